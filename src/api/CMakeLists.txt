@@ -1,5 +1,11 @@
+add_custom_target(gm_commit
+  COMMAND ${CMAKE_COMMAND} -DSOURCE=${PROJECT_SOURCE_DIR} -DOUT=${CMAKE_CURRENT_BINARY_DIR}/commit.c
+          -P ${CMAKE_CURRENT_SOURCE_DIR}/commit.cmake
+  BYPRODUCTS commit.c)
+
 gm_library(NAME gm_api FOLDER api
-  SOURCES args.c context.c device.c gpu_choice.c job_options.c json.c record.c
+  SOURCES ${CMAKE_CURRENT_BINARY_DIR}/commit.c
+          args.c context.c device.c gpu_choice.c job_options.c json.c record.c
           local/event_file.c local/loss_log.c local/outdir.c
           local/generate.c local/merge.c local/model.c local/resume.c local/token_io.c
           local/dry_run.c local/profile.c local/pull.c local/train.c local/train_devices.c

@@ -4,4 +4,7 @@
 
 #define GM_VERSION "0.1.0"
 
+/* That it was built from, as 12 hex digits; "unknown" outside a git repository. */
+extern const char gm_commit[];
+
 #endif

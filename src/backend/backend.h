@@ -67,6 +67,12 @@ struct gm_device_task {
 };
 
 /* Instances start with their operations; each backend's own struct begins with one of these. */
+/* What another thread needs in order to notice that a program hangs. The executor fills it in. */
+struct gm_device_pulse {
+    _Atomic uint64_t run;      /* a number that changes with each; 0: none is on the device */
+    _Atomic uint64_t usual_ms; /* the longest that its program has taken; 0: it is new */
+};
+
 struct gm_device {
     const struct gm_device_ops *ops;
     const struct gm_device_watch *watch; /* NULL: none; set by who opened it, between runs */
@@ -74,6 +80,7 @@ struct gm_device {
        off in the middle of an operation, a GPU ends what was enqueued. NULL: never. Likewise set
        between runs. */
     const atomic_bool *stop;
+    struct gm_device_pulse *pulse; /* NULL: nobody looks; likewise set between runs */
     /* Called once, and then cleared, when the next run of backend/exec.h has been enqueued. It may
        read buffers that the run does not write. Likewise set between runs. */
     struct gm_device_task meanwhile;

@@ -27,10 +27,15 @@ void gm_guest_compute(void)
         (void)sched_setscheduler(0, SCHED_IDLE, &(struct sched_param){0});
 }
 
+bool gm_guest_is_held(const struct gm_guest *guest)
+{
+    return guest != NULL && (atomic_load_explicit(&guest->held, memory_order_relaxed) ||
+                             gm_guest_is_held(guest->whole));
+}
+
 void gm_guest_wait(const atomic_bool *stop)
 {
-    while (current != NULL && atomic_load_explicit(&current->held, memory_order_relaxed) &&
-           (stop == NULL || !atomic_load(stop)))
+    while (gm_guest_is_held(current) && (stop == NULL || !atomic_load(stop)))
         gm_clock_wait_ms(NAP_MS);
 }
 

@@ -1,12 +1,13 @@
 gm_library(NAME gm_broker FOLDER broker
-  SOURCES broker.c decode.c flush.c heartbeat.c partitions.c restore.c
+  SOURCES broker.c decode.c flush.c heartbeat.c hello.c partitions.c restore.c
           state/alarm.c state/buyers.c state/codec.c state/decisions.c state/devices.c state/disputes.c state/doubt.c
           state/drift.c state/escrow.c state/invariant.c state/job_index.c state/list.c state/mail.c state/mark.c
           state/members.c state/proven.c state/provenance.c state/query.c state/record.c state/reply.c state/schemas.c
           state/second_runs.c state/segments.c state/table.c state/table_job.c state/tokens.c state/trust.c state/unit.c state/uploads.c
           billing/bond.c billing/budget.c billing/credits.c billing/history.c billing/income.c billing/ledger.c
           billing/pay.c billing/payout.c billing/price.c billing/request.c billing/settle.c billing/terms.c
-          devices/choice.c devices/fit.c devices/rate.c devices/second_key.c devices/sites.c devices/uplink.c
+          devices/base_allowance.c devices/choice.c devices/clones.c devices/fit.c
+          devices/rate.c devices/second_key.c devices/sites.c devices/uplink.c
           jobs/access.c jobs/ban.c jobs/blob_grants.c jobs/capacity_task.c jobs/checkpoints.c jobs/job.c
           jobs/job_end.c jobs/job_open.c jobs/kept_results.c jobs/lease.c jobs/loss_curve.c jobs/recheck.c
           jobs/segment_end.c jobs/share.c jobs/task_inputs.c jobs/unanswered.c jobs/upload_cap.c

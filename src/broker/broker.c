@@ -15,15 +15,16 @@
 #include "broker/billing/settle.h"
 #include "broker/billing/terms.h"
 #include "broker/devices/choice.h"
+#include "broker/devices/sites.h"
 #include "broker/flush.h"
 #include "broker/heartbeat.h"
+#include "broker/hello.h"
 #include "broker/jobs/ban.h"
 #include "broker/jobs/checkpoints.h"
 #include "broker/jobs/job_open.h"
 #include "broker/jobs/kept_results.h"
 #include "broker/jobs/loss_curve.h"
 #include "broker/jobs/recheck.h"
-#include "broker/jobs/upload_cap.h"
 #include "broker/members/admitted.h"
 #include "broker/members/expel.h"
 #include "broker/members/records.h"
@@ -82,6 +83,7 @@ void gm_broker_config_init(struct gm_broker_config *config)
                    .deposit_nano = 1000000000,
                    .unfunded_jobs = 8,
                    .unfunded_bytes = (uint64_t)24 << 30,
+                   .base_bytes_per_day = (uint64_t)256 << 30,
                    .half_life_ms = (uint64_t)7 * 24 * 3600 * 1000},
         .heartbeat_ms = 5000,
         .lease_ms_min = GM_MODE_LEASE_MS_DEFAULT,
@@ -200,89 +202,18 @@ enum gm_status gm_broker_load_finish(struct gm_broker *broker, struct gm_broker_
     return gm_broker_buyers_survey(broker, now.unix_ms);
 }
 
-/* ---- requests of workers that need no file of their own ---- */
-
-/* Of a key one worker has private data, if any. */
-static enum gm_status sites_note(struct gm_broker_peer *peer, const struct gm_msg_hello *hello)
-{
-    if (hello->sites.size_bytes == 0 && hello->slot != peer->sites_slot)
-        return GM_OK;
-    peer->sites_slot = (uint32_t)hello->slot;
-    return gm_broker_text_set(&peer->sites, hello->sites);
-}
-
-static enum gm_status hello(struct gm_broker *broker, const struct gm_msg_hello *hello,
-                            struct gm_broker_peer *peer)
-{
-    struct gm_message reply = {.type = GM_MESSAGE_HELLO_OK};
-    if (hello->profiles == 0)
-        return gm_broker_out_error(broker->out, broker->event->handle, GM_INVALID, 0,
-                                   "slot %u offers no profile", (unsigned)hello->slot);
-    /* Its leases stay: those of an earlier process end by their silence. */
-    struct gm_broker_slot *slot = &peer->slots[hello->slot];
-    GM_TRY(sites_note(peer, hello));
-    *slot = (struct gm_broker_slot){
-        .uplink_bytes_per_s = slot->uplink_bytes_per_s, /* the line is the same */
-        .uplink_mono_ms = slot->uplink_mono_ms,
-        .uplink_slow_ms = slot->uplink_slow_ms,
-        .upload_cap_bytes_per_s = slot->upload_cap_bytes_per_s,
-        .pace = memcmp(slot->device, hello->device, GM_ID_BYTES) == 0
-                    ? slot->pace
-                    : (struct gm_broker_pace){.flops_per_s = 0},
-        .again = slot->again, /* or HELLO would put off the next challenge */
-        .habits = slot->habits,
-        .there = true,
-        .greeted = true,
-        .features = broker->event->features,
-        .heard_mono_ms = broker->event->now.mono_ms,
-        .flops_claimed = hello->flops_per_s,
-        .native_flops_claimed =
-            gm_profile_is_tensor((enum gm_profile)hello->native) ? hello->native_flops_per_s : 0,
-        .lora_step_us = hello->lora_step_us,
-        .qlora_step_us = hello->qlora_step_us,
-        .memory_bytes = hello->memory_bytes,
-        .profiles = hello->profiles,
-        .native = hello->native,
-    };
-    memcpy(slot->device, hello->device, GM_ID_BYTES);
-    (void)snprintf(slot->name, sizeof slot->name, "%.*s", (int)hello->name.size_bytes,
-                   (const char *)hello->name.data);
-    reply.hello_ok = (struct gm_msg_hello_ok){
-        .house = peer->house,
-        .heartbeat_ms = broker->config.heartbeat_ms,
-        .unix_ms = broker->event->now.unix_ms,
-    };
-    return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
-}
-
-static enum gm_status lease_ask(struct gm_broker *broker, const struct gm_msg_lease_ask *ask,
-                                struct gm_broker_peer *peer)
-{
-    struct gm_broker_slot *slot = &peer->slots[ask->slot];
-    broker->offers_serial += !slot->asked;
-    slot->there = slot->asked = true;
-    slot->segment_bytes = ask->segment_bytes;
-    gm_broker_upload_cap_note(slot, ask->upload_bytes_per_s, broker->event->now.mono_ms);
-    slot->paid_only = ask->paid_only != 0;
-    slot->heard_mono_ms = broker->event->now.mono_ms;
-    slot->memory_bytes = ask->memory_bytes;
-    slot->host_memory_bytes = ask->host_memory_bytes;
-    slot->price_min = ask->price_min;
-    slot->slot_first = ask->slot_first;
-    slot->profiles = ask->profiles;
-    slot->features = broker->event->features;
-    slot->operations = gm_broker_operations(ask);
-    return gm_broker_lease_ask(broker, ask);
-}
+/* ---- requests ---- */
 
 static enum gm_status worker_request(struct gm_broker *broker, const struct gm_message *message,
                                      struct gm_broker_peer *peer)
 {
     switch (message->type) {
     case GM_MESSAGE_HELLO:
-        return hello(broker, &message->hello, peer);
+        return gm_broker_hello(broker, &message->hello, peer);
     case GM_MESSAGE_LEASE_ASK:
-        return lease_ask(broker, &message->lease_ask, peer);
+        return gm_broker_slot_ask(broker, &message->lease_ask, peer);
+    case GM_MESSAGE_TROUBLE:
+        return gm_broker_trouble(broker, &message->trouble, peer);
     case GM_MESSAGE_PROVE_ASK:
         return gm_broker_prove_ask(broker, &message->prove_ask);
     case GM_MESSAGE_HEARTBEAT:
@@ -457,6 +388,7 @@ static enum gm_status tick(struct gm_broker *broker)
     GM_TRY(gm_broker_missing_tick(broker));
     GM_TRY(gm_broker_leases_tick(broker));
     gm_broker_supplies_update(broker);
+    gm_broker_sites_tick(broker);
     GM_TRY(gm_broker_segments_tick(broker));
     GM_TRY(gm_broker_stages_tick(broker));
     GM_TRY(gm_broker_jobs_tick(broker));

@@ -66,8 +66,9 @@ struct gm_broker_quotas {
        if it has none; 0: credits make no difference. */
     uint64_t deposit_nano;
     uint64_t unfunded_jobs, unfunded_bytes;
-    uint64_t disk_bytes;   /* for all blobs; 0: no limit */
-    uint64_t half_life_ms; /* of usage; not 0 */
+    uint64_t disk_bytes;         /* for all blobs; 0: no limit */
+    uint64_t half_life_ms;       /* of usage; not 0 */
+    uint64_t base_bytes_per_day; /* for all new keys (devices/base_allowance.h) */
 };
 
 struct gm_broker_config {
@@ -255,6 +256,14 @@ bool gm_broker_awaits(struct gm_broker *broker, const struct gm_key_public *key,
    results it is not stored: after a restart those that are there count. */
 bool gm_broker_brought(struct gm_broker *broker, const struct gm_key_public *key,
                        const struct gm_hash *root);
+/* So many bytes of a blob are to be sent to the key, or fetched from the Hub for it. GM_LIMIT: they
+   are a base's, and the allowance for new keys does not cover them. */
+enum gm_status gm_broker_base_send(struct gm_broker *broker, const struct gm_key_public *key,
+                                   const struct gm_hash *root, uint64_t size_bytes,
+                                   uint64_t mono_ms, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_broker_base_fetch(struct gm_broker *broker, const struct gm_key_public *key,
+                                    uint64_t size_bytes, uint64_t mono_ms,
+                                    struct gm_error *err) GM_MUST_USE;
 /* Whether jobs lack blobs (schedule/missing.h), as of the last TICK. */
 struct gm_broker_missing {
     bool any;

@@ -95,6 +95,8 @@ int main(int argc, char **argv)
     }
     if (strcmp(argv[1], "--version") == 0) {
         (void)printf("gradmill %s\n", GM_VERSION);
+        (void)fflush(stdout);
+        (void)fprintf(stderr, "commit %s\n", gm_commit); /* scripts compare the whole output */
         return 0;
     }
     const struct gm_verb *verb = verb_find(argv[1]);

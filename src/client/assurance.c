@@ -57,6 +57,8 @@ static void second_add(const struct gm_job_view *view, char *out)
 const char *gm_assurance_text(const struct gm_job_view *view, char out[static GM_ASSURANCE_CHARS])
 {
     out[0] = '\0';
+    if (view->shortfall[0] != '\0')
+        line_add(out, "Not all sites took part: %s.\n", view->shortfall);
     if (strcmp(view->profile, gm_profile_name(GM_PROFILE_FAST)) == 0 ||
         strcmp(view->profile, gm_profile_name(GM_PROFILE_PRIVATE)) == 0)
         return out;

@@ -7,7 +7,8 @@
 
 enum { GM_ASSURANCE_CHARS = 1024 };
 
-/* One sentence on each line. Empty for a job whose profile allows no checks. */
+/* One sentence on each line. A job whose profile allows no checks has one only for missed rounds.
+ */
 const char *gm_assurance_text(const struct gm_job_view *view, char out[static GM_ASSURANCE_CHARS]);
 /* "weighted", "even" or "named"; NULL: the job has no second key. */
 const char *gm_assurance_second_name(const struct gm_job_view *view);

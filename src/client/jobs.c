@@ -41,9 +41,10 @@ static enum gm_status partition_visit(struct gm_market *market, const struct gm_
 enum gm_status gm_market_jobs(struct gm_market *market, const struct gm_jobs_filter *filter,
                               gm_jobs_visit_fn *visit, void *ctx, struct gm_error *err)
 {
-    for (struct gm_market_tour tour = {0}; gm_market_tour_next(market, &tour);)
+    struct gm_market_tour tour = {0};
+    while (gm_market_tour_next(market, &tour))
         GM_TRY(partition_visit(market, filter, visit, ctx, err));
-    return GM_OK;
+    return gm_market_tour_end(&tour, err);
 }
 
 enum { SHOWN_MAX = 4, SHORT_ID_BYTES = 4 };

@@ -41,7 +41,7 @@ enum gm_status gm_join_line_parse(const char *line, struct gm_join_line *out, st
             memcpy(hex, word, sizeof hex);
         if (invited && gm_hex_decode(bytes, GM_ID_BYTES, word))
             memcpy(out->invitation, word, sizeof out->invitation);
-        if (starts_with(word, "tcp://"))
+        if (starts_with(word, "tcp://") || gm_address_is_websocket(word))
             memcpy(out->address, word, strlen(word) + 1);
         invited |= out->address[0] != '\0' && strcmp(word, "invitation") == 0;
     }

@@ -5,10 +5,11 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "client/config.h"
 #include "client/terms.h"
 #include "message/reasons.h"
 
-enum { PATIENCE_MS = 30000 };
+enum { PATIENCE_MS = 30000, TOUR_DESKS_MAX = 32 };
 
 /* Once, however many requests are waiting. */
 static void delay_tell(void *ctx, const char *why)
@@ -23,6 +24,10 @@ static void delay_tell(void *ctx, const char *why)
 
 enum gm_status gm_market_dial(struct gm_market *market, struct gm_error *err)
 {
+    char own[GM_CONFIG_TEXT_SIZE];
+    const char *folder = market->folder;
+    if (folder == NULL && gm_config_path("", own, NULL) == GM_OK)
+        folder = own;
     struct gm_client_config config = {.address = market->address,
                                       .key = &market->key,
                                       .broker = market->broker,
@@ -30,7 +35,9 @@ enum gm_status gm_market_dial(struct gm_market *market, struct gm_error *err)
                                       .unreachable = market->unreachable,
                                       .tell_ctx = market->tell_ctx,
                                       .proxy = market->proxy,
-                                      .upload_bytes_per_s = market->upload_bytes_per_s};
+                                      .upload_bytes_per_s = market->upload_bytes_per_s,
+                                      .download_bytes_per_s = market->download_bytes_per_s,
+                                      .folder = folder};
     enum gm_status status =
         gm_s3_direct_open(market->address, market->tell, market->tell_ctx, &market->bypass, err);
     if (status == GM_OK)
@@ -68,26 +75,36 @@ enum gm_status gm_market_ask(struct gm_market *market, const struct gm_message *
                              enum gm_message_type expected, struct gm_reply *reply,
                              struct gm_error *err)
 {
-    const struct gm_transfer *transfer = &market->transfer;
-    enum gm_status status =
-        gm_transfer_ask(transfer, GM_PORT_CONTROL, request, expected, reply, err);
-    uint32_t desks;
-    const uint32_t first = gm_client_partition(market->client, &desks);
-    if (status != GM_NOT_FOUND || desks <= 1)
-        return status;
+    struct gm_market_tour tour = {0};
     struct gm_error other = {.text = ""};
-    for (uint32_t desk = 1; desk <= desks && status == GM_NOT_FOUND; desk++) {
-        if (desk == first)
-            continue;
-        gm_client_go(market->client, desk);
-        status = gm_transfer_ask(transfer, GM_PORT_CONTROL, request, expected, reply, &other);
-        if (status == GM_NOT_FOUND && other.reason == GM_REASON_JOB_LOST && err != NULL)
+    enum gm_status status = GM_NOT_FOUND;
+    for (bool first = true; status == GM_NOT_FOUND && gm_market_tour_next(market, &tour);
+         first = false) {
+        status =
+            gm_transfer_ask(&market->transfer, GM_PORT_CONTROL, request, expected, reply, &other);
+        if (status != GM_OK && err != NULL &&
+            (first || status != GM_NOT_FOUND || other.reason == GM_REASON_JOB_LOST))
             *err = other;
     }
-    if (status == GM_OK)
-        return GM_OK;
-    gm_client_go(market->client, first); /* whose reason it is */
-    return GM_NOT_FOUND;
+    if (status == GM_OK || tour.first == 0)
+        return status;
+    gm_client_go(market->client, tour.first); /* whose reason it is */
+    GM_TRY(gm_market_tour_end(&tour, err));
+    return status;
+}
+
+/* Where nobody serves a partition, the client stays with any broker that answers. */
+static bool partition_reach(struct gm_market *market, uint32_t desk)
+{
+    const struct gm_message request = {.type = GM_MESSAGE_TERMS_ASK};
+    struct gm_reply reply;
+    uint32_t desks;
+    gm_client_go(market->client, desk);
+    if (gm_transfer_ask(&market->transfer, GM_PORT_CONTROL, &request, GM_MESSAGE_TERMS, &reply,
+                        NULL) != GM_OK)
+        return false;
+    gm_reply_fini(&reply);
+    return gm_client_partition(market->client, &desks) == desk;
 }
 
 bool gm_market_tour_next(struct gm_market *market, struct gm_market_tour *tour)
@@ -99,11 +116,31 @@ bool gm_market_tour_next(struct gm_market *market, struct gm_market_tour *tour)
         return true;
     }
     tour->first = tour->first == 0 ? desk : tour->first;
-    tour->last += 1 + (tour->last + 1 == tour->first);
-    if (tour->last > desks || desks <= 1)
-        return false;
-    gm_client_go(market->client, tour->last);
-    return true;
+    while (desks > 1 && ++tour->last <= desks && tour->last < TOUR_DESKS_MAX) {
+        if (tour->last == tour->first)
+            continue;
+        if (partition_reach(market, tour->last))
+            return true;
+        tour->missing |= UINT32_C(1) << tour->last;
+    }
+    return false;
+}
+
+enum gm_status gm_market_tour_end(const struct gm_market_tour *tour, struct gm_error *err)
+{
+    char list[4 * TOUR_DESKS_MAX] = "";
+    int length = 0;
+    for (uint32_t desk = 1; desk < TOUR_DESKS_MAX; desk++) {
+        if ((tour->missing >> desk & 1) != 0)
+            length += snprintf(list + length, sizeof list - (size_t)length, "%s%u",
+                               length > 0 ? ", " : "", desk);
+    }
+    if (length == 0)
+        return GM_OK;
+    return gm_error_set(err, GM_PEER,
+                        "no broker serves partition %s, so its jobs, workers and credits are left "
+                        "out: try again later",
+                        list);
 }
 
 static float float_from(uint64_t bits)
@@ -168,6 +205,7 @@ enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static
     text_copy(out->name, sizeof out->name, info->name);
     text_copy(out->text, sizeof out->text, info->text);
     text_copy(out->setback, sizeof out->setback, info->setback);
+    text_copy(out->shortfall, sizeof out->shortfall, info->shortfall);
     text_copy(out->profile, sizeof out->profile, info->profile);
     gm_reply_fini(&reply);
     if (out->given_nano != 0)

@@ -17,7 +17,8 @@ struct gm_market {
     void (*unreachable)(void *ctx, const char *text);
     void *tell_ctx;
     const char *proxy;
-    uint64_t upload_bytes_per_s;
+    uint64_t upload_bytes_per_s, download_bytes_per_s;
+    const char *folder;     /* NULL: the user's config folder */
     atomic_bool delay_told; /* `tell` has heard that the broker puts requests off */
     struct gm_client *client;
     struct gm_s3_direct *bypass;
@@ -46,13 +47,16 @@ enum gm_status gm_market_ask(struct gm_market *market, const struct gm_message *
                              enum gm_message_type expected, struct gm_reply *reply,
                              struct gm_error *err) GM_MUST_USE;
 
-/* Every broker of the market once, from the one that is asked already:
-   for (struct gm_market_tour tour = {0}; gm_market_tour_next(market, &tour);) */
+/* Every partition that has a broker once, from the one that is asked already. */
 struct gm_market_tour {
     uint32_t first, last; /* desks */
+    uint32_t missing;     /* a set of those that had none, each at its number */
     bool begun;
 };
 bool gm_market_tour_next(struct gm_market *market, struct gm_market_tour *tour);
+/* GM_PEER names the partitions that were left out. */
+enum gm_status gm_market_tour_end(const struct gm_market_tour *tour,
+                                  struct gm_error *err) GM_MUST_USE;
 
 /* What a job may cost; all 0: nothing. */
 struct gm_market_budget {
@@ -113,6 +117,7 @@ struct gm_job_view {
     float loss_first, loss_last, loss_validation; /* NaN: not known */
     uint64_t tokens_per_s, workers, reissued, rejected, rewinds;
     char text[GM_WIRE_TEXT_MAX + 1], setback[GM_WIRE_TEXT_MAX + 1];
+    char shortfall[GM_WIRE_TEXT_MAX + 1];
     char profile[32];
     uint64_t kept_unix_ms; /* until then an ended job is there; 0: not known, or for good */
     uint64_t given_nano, left_nano;   /* of its budget */

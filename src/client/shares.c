@@ -49,7 +49,8 @@ static enum gm_status partition_visit(struct gm_market *market, gm_share_visit v
 enum gm_status gm_market_shares(struct gm_market *market, gm_share_visit visit, void *ctx,
                                 struct gm_error *err)
 {
-    for (struct gm_market_tour tour = {0}; gm_market_tour_next(market, &tour);)
+    struct gm_market_tour tour = {0};
+    while (gm_market_tour_next(market, &tour))
         GM_TRY(partition_visit(market, visit, ctx, err));
-    return GM_OK;
+    return gm_market_tour_end(&tour, err);
 }

@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "base/scratch.h"
 #include "base/text.h"
+#include "client/base.h"
 #include "client/market.h"
 #include "client/members.h"
 #include "client/offers.h"
@@ -20,23 +21,35 @@ static enum gm_status blob_read(void *ctx, const struct gm_hash *root, uint64_t 
     return gm_blob_store_read(ctx, root, offset_bytes, out, size_bytes, err);
 }
 
+static bool base_has(const struct gm_base_manifest *base, const struct gm_hash *root)
+{
+    for (size_t i = 0; i < base->count; i++) {
+        if (gm_hash_equal(&base->tensors[i].root, root))
+            return true;
+    }
+    return false;
+}
+
 static enum gm_status blobs_send(struct gm_market *market, const struct gm_composed *composed,
-                                 struct gm_error *err)
+                                 bool without_base, struct gm_error *err)
 {
     uint64_t total_bytes = 0;
+    size_t count = 0;
     struct gm_blob_name *names = gm_mem_new(composed->blob_count, sizeof *names);
     if (names == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     for (size_t i = 0; i < composed->blob_count; i++) {
-        names[i].root = composed->blobs[i];
-        (void)gm_blob_store_has(composed->store, &names[i].root, &names[i].size_bytes);
-        total_bytes += names[i].size_bytes;
+        if (without_base && base_has(&composed->base, &composed->blobs[i]))
+            continue;
+        struct gm_blob_name *name = &names[count++];
+        name->root = composed->blobs[i];
+        (void)gm_blob_store_has(composed->store, &name->root, &name->size_bytes);
+        total_bytes += name->size_bytes;
     }
     struct gm_blob_source source = {composed->store, blob_read};
     if (market->expect != NULL)
         market->expect(market->expect_ctx, total_bytes);
-    enum gm_status status =
-        gm_transfer_put(&market->transfer, NULL, names, composed->blob_count, &source, err);
+    enum gm_status status = gm_transfer_put(&market->transfer, NULL, names, count, &source, err);
     gm_mem_free(names);
     return status;
 }
@@ -264,8 +277,8 @@ static bool job_lacks_blobs(struct gm_market *market, const uint8_t id[static GM
 
 static enum gm_status recipe_submit(struct gm_market *market, const struct gm_composed *composed,
                                     const struct gm_market_budget *budget,
-                                    const struct gm_order *order, struct gm_market_sent *sent,
-                                    struct gm_error *err)
+                                    const struct gm_order *order, const struct gm_market_base *base,
+                                    struct gm_market_sent *sent, struct gm_error *err)
 {
     struct gm_message request = {.type = GM_MESSAGE_SUBMIT};
     struct gm_reply reply;
@@ -274,6 +287,7 @@ static enum gm_status recipe_submit(struct gm_market *market, const struct gm_co
         return gm_error_set(err, GM_CANCELLED, "stopped");
     memcpy(request.submit.request, order->id.bytes, GM_ID_BYTES);
     memcpy(request.submit.recipe, composed->recipe_name.bytes, GM_ROOT_BYTES);
+    memcpy(request.submit.manifest, base->manifest.bytes, GM_ROOT_BYTES);
     request.submit.budget_nano = budget->nano;
     request.submit.price_max = budget->price_max;
     request.submit.redo_ppm = budget->redo_ppm;
@@ -289,6 +303,22 @@ static enum gm_status recipe_submit(struct gm_market *market, const struct gm_co
                        (const char *)warning.data);
     gm_reply_fini(&reply);
     return order->repeated ? job_check(market, sent->id, err) : GM_OK;
+}
+
+/* A broker that has taken over meanwhile may lack the base that the last one derived. */
+static enum gm_status job_deliver(struct gm_market *market, const struct gm_composed *composed,
+                                  const struct gm_market_budget *budget,
+                                  const struct gm_order *order, struct gm_market_sent *sent,
+                                  struct gm_error *err)
+{
+    struct gm_market_base base;
+    GM_TRY(gm_market_base_offer(market, composed, budget->workers.size_bytes != 0, &base, err));
+    GM_TRY(blobs_send(market, composed, base.derived, err));
+    const enum gm_status status = recipe_submit(market, composed, budget, order, &base, sent, err);
+    if (status != GM_NOT_FOUND || !base.derived)
+        return status;
+    GM_TRY(blobs_send(market, composed, false, err));
+    return recipe_submit(market, composed, budget, order, &base, sent, err);
 }
 
 enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed *composed,
@@ -313,14 +343,13 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
         .profile = composed->recipe.profile,
         .natives = gm_offer_natives_tell(market, &composed->recipe, has_adapter(composed))};
     gm_offer_memory_tell(market, composed);
-    if (!order.repeated)
-        GM_TRY(blobs_send(market, composed, err));
-    GM_TRY(refusal_explain(market, &quoted, budget->nano, sent,
-                           recipe_submit(market, composed, budget, &order, sent, err), err));
-    if (order.repeated && job_lacks_blobs(market, sent->id)) {
-        GM_TRY(blobs_send(market, composed, err));
-        GM_TRY(recipe_submit(market, composed, budget, &order, sent, err));
-    }
+    const struct gm_market_base none = {.derived = false};
+    const enum gm_status status =
+        order.repeated ? recipe_submit(market, composed, budget, &order, &none, sent, err)
+                       : job_deliver(market, composed, budget, &order, sent, err);
+    GM_TRY(refusal_explain(market, &quoted, budget->nano, sent, status, err));
+    if (order.repeated && job_lacks_blobs(market, sent->id))
+        GM_TRY(job_deliver(market, composed, budget, &order, sent, err));
     wait_note(market, &quoted, sent);
     return GM_OK;
 }

@@ -86,7 +86,7 @@ enum gm_status gm_market_balance_get(struct gm_market *market, uint64_t *out_nan
     }
     if (tour.first != 0)
         gm_client_go(market->client, tour.first);
-    return status;
+    return status == GM_OK ? gm_market_tour_end(&tour, err) : status;
 }
 
 /* ---- quotes ---- */
@@ -119,6 +119,7 @@ static enum gm_status supply_get(struct gm_market *market, const struct gm_estim
         .type = GM_MESSAGE_SUPPLY_ASK,
         .supply_ask = {.profile = out->at_sites ? GM_PROFILE_EXACT : job->recipe.profile,
                        .memory_bytes = job->sizes.memory[GM_TASK_GRADIENT].offloaded_bytes,
+                       .disk_bytes = job->sizes.data_bytes,
                        .workers = workers}};
     struct gm_reply reply;
     memcpy(request.supply_ask.program, job->recipe.gradient_program.bytes, GM_ROOT_BYTES);
@@ -137,6 +138,9 @@ static enum gm_status supply_get(struct gm_market *market, const struct gm_estim
         supply->devices[i] = device_read(said->rows.data + i * GM_SUPPLY_ROW_BYTES);
     out->price_moves = said->price_moves != 0;
     out->device_count = said->device_count;
+    out->small_disk_count = said->small_disk_count;
+    out->data_bytes = job->sizes.data_bytes;
+    out->base_bytes = job->sizes.frozen_bytes;
     out->jobs_running = said->jobs_running;
     gm_reply_fini(&reply);
     return GM_OK;

@@ -39,6 +39,8 @@ struct gm_market_quote {
     bool price_moves;
     double audit_bytes; /* of the evidence for one audit of a segment */
     uint64_t device_count, jobs_running;
+    uint64_t data_bytes, base_bytes; /* of a worker's disk */
+    uint64_t small_disk_count;       /* devices whose worker cannot hold the data */
     uint64_t balance_nano; /* set by gm_market_quote_job and gm_market_quote_state alone */
 };
 /* Quotes a job from `first_step` on, under `out->terms`, which the caller has set. */

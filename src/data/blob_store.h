@@ -84,6 +84,19 @@ uint64_t gm_blob_store_used_bytes(struct gm_blob_store *store);
 /* The quota is for so many bytes of other files as well. False: with the blobs that are here they
    are more than it allows. */
 bool gm_blob_store_count_beside(struct gm_blob_store *store, uint64_t size_bytes);
+/* Counts other files as if they were blobs, for a while. GM_NO_SPACE: the quota does not allow it.
+ */
+enum gm_status gm_blob_store_reserve(struct gm_blob_store *store, uint64_t size_bytes,
+                                     struct gm_error *err) GM_MUST_USE;
+void gm_blob_store_unreserve(struct gm_blob_store *store, uint64_t size_bytes);
+/* The most that can be in use, by the quota and the disk's free space. Fails if the folder cannot
+   be written. */
+enum gm_status gm_blob_store_room(struct gm_blob_store *store, uint64_t *size_bytes,
+                                  struct gm_error *err) GM_MUST_USE;
+/* Makes the folder again if it was *deleted. The blobs that were in it stay listed until they are
+   released, and cannot be read. */
+enum gm_status gm_blob_store_recreate(struct gm_blob_store *store, bool *deleted,
+                                      struct gm_error *err) GM_MUST_USE;
 /* Before any other thread uses the store. */
 void gm_blob_store_quota_set(struct gm_blob_store *store, uint64_t quota_bytes);
 uint64_t gm_blob_store_quota_bytes(const struct gm_blob_store *store); /* 0: none */

@@ -22,7 +22,8 @@ struct gm_cached_program {
     uint64_t others_bytes;
     uint32_t margins;
     uint32_t holds;
-    uint64_t flops; /* of one iteration */
+    uint64_t flops;      /* of one iteration */
+    uint64_t longest_ms; /* that one has taken; 0: none has run */
     uint64_t used;
 };
 

@@ -355,10 +355,20 @@ static enum gm_status run_exec(struct gm_run *run, struct gm_task_result *out, s
 {
     const struct gm_task *task = &run->task;
     struct gm_exec_args args = {task->seed, task->step, task->iterations};
+    struct gm_device_pulse *pulse = run->executor->device->pulse;
     out->first_kernel_ns = gm_clock_monotonic_ns();
+    if (pulse != NULL) {
+        atomic_store(&pulse->usual_ms, run->program->longest_ms * task->iterations);
+        atomic_store(&pulse->run, out->first_kernel_ns);
+    }
     enum gm_status status =
         gm_exec_run(run->exec, &args, run->inputs, run->outputs, &out->bad_output, err);
     out->busy_ns = gm_clock_monotonic_ns() - out->first_kernel_ns;
+    if (pulse != NULL)
+        atomic_store(&pulse->run, 0);
+    if (status == GM_OK)
+        run->program->longest_ms =
+            gm_u64_max(run->program->longest_ms, out->busy_ns / 1000000 / task->iterations + 1);
     out->diverged = status == GM_DIVERGED;
     return out->diverged ? GM_OK : status;
 }

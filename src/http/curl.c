@@ -1,8 +1,21 @@
 #include "http/curl.h"
 
+#include <pthread.h>
+#include <stdlib.h>
+
 #include "base/library.h"
 
 enum { CONNECT_S = 20, SILENCE_S = 30 };
+
+/* Before 7.84, two threads that make their first handles at once race to start the library. */
+static void curl_start(const struct gm_curl *curl)
+{
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    static bool started;
+    (void)pthread_mutex_lock(&lock);
+    started = started || curl->curl_global_init(GM_CURL_GLOBAL_DEFAULT) == 0;
+    (void)pthread_mutex_unlock(&lock);
+}
 
 enum gm_status gm_curl_load(struct gm_curl *curl, struct gm_error *err)
 {
@@ -15,7 +28,48 @@ enum gm_status gm_curl_load(struct gm_curl *curl, struct gm_error *err)
     if (!gm_library_load(names, entries, sizeof entries / sizeof *entries))
         return gm_error_set(err, GM_UNAVAILABLE,
                             "libcurl.so.4 was not found, and HTTP requests need it: install curl");
+    curl_start(curl);
     return GM_OK;
+}
+
+static const char *variable_get(const char *name)
+{
+    const char *value = getenv(name);
+    return value != NULL && value[0] != '\0' ? value : NULL;
+}
+
+/* The variable that names the certificates to trust, or NULL. */
+static const char *bundle_variable(void)
+{
+    static const char *const names[] = {"SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE",
+                                        NULL};
+    const char *const *name = names;
+    while (*name != NULL && variable_get(*name) == NULL)
+        name++;
+    return *name;
+}
+
+void gm_curl_trust_set(const struct gm_curl *curl, void *handle)
+{
+    if (bundle_variable() != NULL)
+        (void)curl->curl_easy_setopt(handle, GM_CURL_CAINFO, getenv(bundle_variable()));
+    if (variable_get("SSL_CERT_DIR") != NULL)
+        (void)curl->curl_easy_setopt(handle, GM_CURL_CAPATH, getenv("SSL_CERT_DIR"));
+}
+
+bool gm_curl_is_distrust(int code)
+{
+    return code == GM_CURL_CODE_PEER_UNVERIFIED || code == GM_CURL_CODE_CA_UNREADABLE;
+}
+
+enum gm_status gm_curl_distrust_explain(const char *why, struct gm_error *err)
+{
+    const char *name = bundle_variable();
+    return gm_error_set(err, GM_PEER, "%s; %s%s", why,
+                        name != NULL ? "the trusted certificates are those in "
+                                     : "to trust a proxy's certificate, name its file in ",
+                        name != NULL ? name
+                                     : "SSL_CERT_FILE, REQUESTS_CA_BUNDLE or CURL_CA_BUNDLE");
 }
 
 static size_t answer_take(char *data, size_t one, size_t length, void *ctx)

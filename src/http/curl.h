@@ -14,14 +14,19 @@ enum {
     GM_CURL_NOBODY = 44,
     GM_CURL_UPLOAD = 46,
     GM_CURL_POSTFIELDSIZE = 60,
+    GM_CURL_HTTPPROXYTUNNEL = 61,
     GM_CURL_CONNECTTIMEOUT = 78,
+    GM_CURL_HTTP_VERSION = 84,
     GM_CURL_NOSIGNAL = 99,
+    GM_CURL_CONNECT_ONLY = 141,
+    GM_CURL_CONNECTTIMEOUT_MS = 156,
     GM_CURL_PROTOCOLS = 181,
     GM_CURL_WRITEDATA = 10001,
     GM_CURL_URL = 10002,
     GM_CURL_PROXY = 10004,
     GM_CURL_RANGE = 10007,
     GM_CURL_READDATA = 10009,
+    GM_CURL_ERRORBUFFER = 10010,
     GM_CURL_POSTFIELDS = 10015,
     GM_CURL_USERAGENT = 10018,
     GM_CURL_HTTPHEADER = 10023,
@@ -45,14 +50,22 @@ enum {
     GM_CURL_INFO_HEADER_SIZE = 0x200000 + 11,
     GM_CURL_INFO_REQUEST_SIZE = 0x200000 + 12,
     GM_CURL_INFO_CONNECT_CODE = 0x200000 + 22,
+    GM_CURL_INFO_PROXYAUTH_AVAIL = 0x200000 + 24,
+    GM_CURL_INFO_ACTIVESOCKET = 0x500000 + 44,
     GM_CURL_INFO_PRIVATE = 0x100000 + 21,
     GM_CURL_INFO_REDIRECT_URL = 0x100000 + 31,
     GM_CURL_PROTOCOLS_HTTP_HTTPS = 3,
+    GM_CURL_GLOBAL_DEFAULT = 3,
+    GM_CURL_HTTP_1_1 = 2,
+    GM_CURL_AUTH_BASIC = 1,
+    GM_CURL_ERROR_SIZE = 256,
     GM_CURL_CODE_WRITE_ERROR = 23,
     GM_CURL_CODE_TIMEDOUT = 28,
+    GM_CURL_CODE_TLS_FAILED = 35,
     GM_CURL_CODE_ABORTED = 42,
     GM_CURL_CODE_PEER_UNVERIFIED = 60,
     GM_CURL_CODE_CA_UNREADABLE = 77,
+    GM_CURL_CODE_AGAIN = 81,
     GM_CURL_MESSAGE_DONE = 1,
 };
 
@@ -81,6 +94,14 @@ struct gm_curl {
 /* GM_UNAVAILABLE: it is not installed. Nothing is held: the library stays until the process ends.
  */
 enum gm_status gm_curl_load(struct gm_curl *curl, struct gm_error *err) GM_MUST_USE;
+
+/* Makes a handle trust the certificates that the environment names, as huggingface_hub and curl do.
+ */
+void gm_curl_trust_set(const struct gm_curl *curl, void *handle);
+/* Whether a request failed for want of a trusted certificate. */
+bool gm_curl_is_distrust(int code);
+/* GM_PEER: `why`, and how to trust a certificate. */
+enum gm_status gm_curl_distrust_explain(const char *why, struct gm_error *err) GM_MUST_USE;
 
 /* Sends JSON to an http or https URL and appends the answer, as much as `answer` has room for.
    GM_PEER and GM_TIMEOUT: there was none, or not with HTTP 200. */

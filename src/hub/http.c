@@ -10,6 +10,8 @@
 #include "hub/retry.h"
 
 enum { CONNECT_S = 60, SILENCE_S = 300, REDIRECTS_MAX = 10, NAP_MS = 100, URL_SIZE = 8192 };
+/* For a gm_hub_source. */
+enum { STALLED_S = 15, STALLED_BYTES_PER_S = 16 << 10, WAIT_S_MAX = 2 };
 
 /* One question, and what became of it. */
 struct request {
@@ -36,25 +38,31 @@ static bool is_plain(const char *text, size_t length_max)
     return text[length] == '\0' && length <= length_max;
 }
 
+enum gm_status gm_hub_endpoint_check(const char *what, const char *text, struct gm_error *err)
+{
+    if ((strncmp(text, "https://", 8) != 0 && strncmp(text, "http://", 7) != 0) ||
+        !is_plain(text, GM_HUB_ENDPOINT_SIZE - 1))
+        return gm_error_set(err, GM_USAGE, "%s: expected https://HOST", what);
+    return GM_OK;
+}
+
 static enum gm_status settings_read(struct gm_hub_http *http, struct gm_error *err)
 {
-    const char *endpoint = getenv("HF_ENDPOINT");
+    const char *endpoint = http->source != NULL ? http->source->endpoint : getenv("HF_ENDPOINT");
     if (endpoint == NULL || endpoint[0] == '\0')
         endpoint = "https://huggingface.co";
+    GM_TRY(gm_hub_endpoint_check("HF_ENDPOINT", endpoint, err));
     size_t length = strlen(endpoint);
     while (length > 0 && endpoint[length - 1] == '/')
         length--;
-    if ((strncmp(endpoint, "https://", 8) != 0 && strncmp(endpoint, "http://", 7) != 0) ||
-        !is_plain(endpoint, sizeof http->endpoint - 1))
-        return gm_error_set(err, GM_USAGE, "HF_ENDPOINT: expected https://HOST");
     (void)snprintf(http->endpoint, sizeof http->endpoint, "%.*s", (int)length, endpoint);
-    return gm_hub_login_read(&http->login, err);
+    return http->source != NULL ? GM_OK : gm_hub_login_read(&http->login, err);
 }
 
-enum gm_status gm_hub_http_open(struct gm_hub_http *http, const struct gm_hub_watch *watch,
-                                struct gm_error *err)
+enum gm_status gm_hub_http_open(struct gm_hub_http *http, const struct gm_hub_source *source,
+                                const struct gm_hub_watch *watch, struct gm_error *err)
 {
-    *http = (struct gm_hub_http){.watch = watch};
+    *http = (struct gm_hub_http){.watch = watch, .source = source};
     GM_TRY(settings_read(http, err));
     GM_TRY(gm_curl_load(&http->curl, err));
     http->handle = http->curl.curl_easy_init();
@@ -156,7 +164,10 @@ static size_t header_take(char *line, size_t one, size_t length, void *ctx)
 static size_t body_take(char *data, size_t one, size_t length, void *ctx)
 {
     struct request *request = ctx;
+    const struct gm_hub_watch *watch = request->http->watch;
     (void)one;
+    if (watch->received != NULL)
+        watch->received(watch->ctx, length);
     if (request->take == NULL || (request->answer.code != 200 && request->answer.code != 206))
         return length;
     if (!request->begun && request->answer.code == 200)
@@ -187,32 +198,18 @@ static bool is_home(const struct gm_hub_http *http, const char *url)
            (url[origin] == '/' || url[origin] == '\0');
 }
 
-static const char *variable_get(const char *name)
+static void source_options_set(const struct gm_hub_http *http)
 {
-    const char *value = getenv(name);
-    return value != NULL && value[0] != '\0' ? value : NULL;
-}
-
-/* The variable that names the certificates to trust, as for huggingface_hub and curl, or NULL. */
-static const char *bundle_variable(void)
-{
-    static const char *const names[] = {"SSL_CERT_FILE", "REQUESTS_CA_BUNDLE", "CURL_CA_BUNDLE",
-                                        NULL};
-    const char *const *name = names;
-    while (*name != NULL && variable_get(*name) == NULL)
-        name++;
-    return *name;
-}
-
-static enum gm_status trust_explain(const struct request *request, int code)
-{
-    const struct gm_hub_http *http = request->http;
-    const char *name = bundle_variable();
-    return gm_error_set(
-        request->err, GM_PEER, "%s: %s; %s%s", http->endpoint, http->curl.curl_easy_strerror(code),
-        name != NULL ? "the trusted certificates are those in "
-                     : "to trust a proxy's certificate, name its file in ",
-        name != NULL ? name : "SSL_CERT_FILE, REQUESTS_CA_BUNDLE or CURL_CA_BUNDLE");
+    const char *proxy = http->source->proxy;
+    void *handle = http->handle;
+    (void)http->curl.curl_easy_setopt(handle, GM_CURL_CONNECTTIMEOUT, (long)STALLED_S);
+    (void)http->curl.curl_easy_setopt(handle, GM_CURL_LOW_SPEED_LIMIT, (long)STALLED_BYTES_PER_S);
+    (void)http->curl.curl_easy_setopt(handle, GM_CURL_LOW_SPEED_TIME, (long)STALLED_S);
+    if (proxy == NULL)
+        return;
+    (void)http->curl.curl_easy_setopt(handle, GM_CURL_PROXY,
+                                      strcmp(proxy, "none") == 0 ? "" : proxy);
+    (void)http->curl.curl_easy_setopt(handle, GM_CURL_NOPROXY, "");
 }
 
 static void options_set(struct request *request, const char *url, struct gm_curl_list *headers)
@@ -224,10 +221,7 @@ static void options_set(struct request *request, const char *url, struct gm_curl
     (void)http->curl.curl_easy_setopt(handle, GM_CURL_URL, url);
     (void)http->curl.curl_easy_setopt(handle, GM_CURL_PROTOCOLS,
                                       (long)GM_CURL_PROTOCOLS_HTTP_HTTPS);
-    if (bundle_variable() != NULL)
-        (void)http->curl.curl_easy_setopt(handle, GM_CURL_CAINFO, getenv(bundle_variable()));
-    if (variable_get("SSL_CERT_DIR") != NULL)
-        (void)http->curl.curl_easy_setopt(handle, GM_CURL_CAPATH, getenv("SSL_CERT_DIR"));
+    gm_curl_trust_set(&http->curl, handle);
     (void)http->curl.curl_easy_setopt(handle, GM_CURL_USERAGENT, "gradmill");
     (void)http->curl.curl_easy_setopt(handle, GM_CURL_HTTPHEADER, headers);
     /* An answer that is packed on the way does not say how long the file is. */
@@ -248,6 +242,8 @@ static void options_set(struct request *request, const char *url, struct gm_curl
     (void)http->curl.curl_easy_setopt(handle, GM_CURL_NOPROGRESS, 0L);
     (void)http->curl.curl_easy_setopt(handle, GM_CURL_XFERINFOFUNCTION, stop_ask);
     (void)http->curl.curl_easy_setopt(handle, GM_CURL_XFERINFODATA, request);
+    if (http->source != NULL)
+        source_options_set(http);
 }
 
 static enum gm_status question_put(struct request *request, const char *url)
@@ -272,9 +268,12 @@ static enum gm_status question_put(struct request *request, const char *url)
         return request->status;
     if (code == GM_CURL_CODE_ABORTED)
         return gm_error_set(request->err, GM_CANCELLED, "stopped");
-    if (code == GM_CURL_CODE_PEER_UNVERIFIED || code == GM_CURL_CODE_CA_UNREADABLE)
-        return trust_explain(request, code);
-    request->broken = true;
+    if (gm_curl_is_distrust(code))
+        return gm_error_at(
+            request->err,
+            gm_curl_distrust_explain(http->curl.curl_easy_strerror(code), request->err), "%s",
+            http->endpoint);
+    request->broken = http->source == NULL || code != GM_CURL_CODE_TIMEDOUT; /* a stall is final */
     return gm_error_set(request->err, code == GM_CURL_CODE_TIMEDOUT ? GM_TIMEOUT : GM_PEER,
                         "%s%s: %s", http->endpoint, is_home(http, url) ? "" : ", and its redirect",
                         http->curl.curl_easy_strerror(code));
@@ -313,7 +312,8 @@ static enum gm_status retry_wait(const struct request *request, uint32_t wait_s)
     char why[32] = "the connection failed";
     if (!request->broken)
         (void)snprintf(why, sizeof why, "HTTP %u", request->answer.code);
-    watch->waits(watch->ctx, why, wait_s);
+    if (watch->waits != NULL)
+        watch->waits(watch->ctx, why, wait_s);
     for (uint32_t waited_ms = 0; waited_ms < wait_s * 1000; waited_ms += NAP_MS) {
         if (watch->stopped(watch->ctx))
             return gm_error_set(request->err, GM_CANCELLED, "stopped");
@@ -354,7 +354,8 @@ static enum gm_status question_repeat(struct request *request, const char *path)
             retries = 0;
         } else if (code == 401 && http->login.stored) {
             http->login = (struct gm_hub_login){0};
-        } else if (gm_hub_retry_plan(code, request->asked_s, retries++, &wait_s)) {
+        } else if (gm_hub_retry_plan(code, request->asked_s, retries++, &wait_s) &&
+                   (http->source == NULL || wait_s <= WAIT_S_MAX)) {
             GM_TRY(retry_wait(request, wait_s));
         } else {
             return status != GM_OK ? status : retries_end(request, path);

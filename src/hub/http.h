@@ -16,11 +16,12 @@ struct gm_hub_http {
     struct gm_hub_login login;
     bool reached; /* the endpoint has answered once */
     const struct gm_hub_watch *watch;
+    const struct gm_hub_source *source; /* NULL: the user's own Hub and token */
 };
 
 /* GM_UNAVAILABLE: libcurl is not installed. On failure nothing is held. */
-enum gm_status gm_hub_http_open(struct gm_hub_http *http, const struct gm_hub_watch *watch,
-                                struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_hub_http_open(struct gm_hub_http *http, const struct gm_hub_source *source,
+                                const struct gm_hub_watch *watch, struct gm_error *err) GM_MUST_USE;
 void gm_hub_http_close(struct gm_hub_http *http);
 
 /* What the headers of a response, and of the redirects before it, say of a file. */

@@ -39,9 +39,22 @@ enum gm_status gm_hub_find(const char *text, char **folder, struct gm_error *err
 /* The same folder, even if it has no weights; NULL: there is none with a config.json. */
 char *gm_hub_find_config(const char *text) GM_MUST_USE;
 
-/* Who waits for a model. */
+/* A Hub that a broker or a worker asks on a stranger's behalf: without a token, into a cache of its
+   own, and with little patience, since there is another way to the same bytes. */
+struct gm_hub_source {
+    const char *endpoint; /* as HF_ENDPOINT */
+    const char *folder;
+    const char *proxy; /* a URL, or "none"; NULL: the environment's */
+};
+/* GM_USAGE: the text, which `what` names in the message, cannot be an endpoint. */
+enum gm_status gm_hub_endpoint_check(const char *what, const char *text,
+                                     struct gm_error *err) GM_MUST_USE;
+
+/* Who waits for a model. All but `admit` and `stopped` may be NULL. */
 struct gm_hub_watch {
-    void (*expect)(void *ctx, uint64_t total_bytes);            /* once, before bytes come */
+    /* Once, before the weights are fetched; a failure ends the pull. */
+    enum gm_status (*admit)(void *ctx, uint64_t total_bytes, struct gm_error *err);
+    void (*received)(void *ctx, uint64_t size_bytes);           /* all that comes, also in vain */
     void (*moved)(void *ctx, uint64_t size_bytes);              /* so many more are here */
     void (*waits)(void *ctx, const char *why, uint32_t wait_s); /* before a retry */
     bool (*stopped)(void *ctx);                                 /* true ends it, GM_CANCELLED */
@@ -56,5 +69,10 @@ struct gm_hub_watch {
    where from, and hub/login.h as whom. `folder` as above. */
 enum gm_status gm_hub_pull(const struct gm_hub_model *model, const struct gm_hub_watch *watch,
                            char **folder, struct gm_error *err) GM_MUST_USE;
+/* The same for the weights alone. */
+enum gm_status gm_hub_pull_weights(const struct gm_hub_source *source,
+                                   const struct gm_hub_model *model,
+                                   const struct gm_hub_watch *watch, char **folder,
+                                   struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 
 #include "base/status.h"
-#include "hub/sha1.h"
+#include "trust/sha1.h"
 
 struct gm_hub_part {
     int fd;

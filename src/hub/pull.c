@@ -4,6 +4,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include <assert.h>
 #include <jansson.h>
 
 #include "base/clock.h"
@@ -55,6 +56,7 @@ struct file {
 struct pull {
     const char *name;
     const struct gm_hub_watch *watch;
+    const struct gm_hub_source *source; /* NULL: all of the model, for the user */
     struct gm_hub_http http;
     char *model;                     /* its folder */
     char revision[GM_HUB_WORD_SIZE]; /* as asked for, then the commit that it is */
@@ -83,6 +85,9 @@ static enum gm_status refusal_tell(const struct pull *pull, uint32_t code, const
         return gm_error_set(err, GM_NOT_FOUND, "%s has no %s with a %s in revision %s%s", endpoint,
                             pull->name, file, pull->revision,
                             gm_hub_short_commit_hint(pull->revision));
+    if ((code == 401 || code == 403) && pull->source != NULL)
+        return gm_error_set(err, GM_REFUSED, "%s/%s is gated or private (HTTP %u)", endpoint,
+                            pull->name, code);
     if (code == 401 || code == 403)
         return gm_error_set(err, GM_REFUSED,
                             "%s/%s: no access (HTTP %u): there is no such model, or it is private, "
@@ -145,7 +150,8 @@ struct fetch {
 static void progress_tell(struct fetch *fetch)
 {
     const struct gm_hub_watch *watch = fetch->pull->watch;
-    if (!fetch->pull->counting || fetch->part.done_bytes <= fetch->told_bytes)
+    if (!fetch->pull->counting || watch->moved == NULL ||
+        fetch->part.done_bytes <= fetch->told_bytes)
         return;
     watch->moved(watch->ctx, fetch->part.done_bytes - fetch->told_bytes);
     fetch->told_bytes = fetch->part.done_bytes;
@@ -281,9 +287,12 @@ static enum gm_status weights_find(struct pull *pull, struct gm_error *err)
     status = file_find(pull, INDEX, err);
     if (status == GM_NOT_FOUND)
         return gm_error_set(err, GM_UNSUPPORTED, "%s has no weights in safetensors", pull->name);
-    if (status == GM_OK)
-        status = file_get(pull, &pull->files[pull->file_count - 1], err);
-    return status == GM_OK ? shards_find(pull, err) : status;
+    GM_TRY(status);
+    const struct file *index = &pull->files[pull->file_count - 1];
+    if (index->size_bytes > INDEX_BYTES_MAX)
+        return gm_error_set(err, GM_LIMIT, "%s: %s is too long", pull->name, INDEX);
+    GM_TRY(file_get(pull, index, err));
+    return shards_find(pull, err);
 }
 
 static enum gm_status config_check(struct pull *pull, struct gm_error *err)
@@ -297,18 +306,23 @@ static enum gm_status config_check(struct pull *pull, struct gm_error *err)
     return status;
 }
 
-/* The first answer says which commit the revision is; all others are asked for that. */
-static enum gm_status files_find(struct pull *pull, struct gm_error *err)
+static enum gm_status folders_make(struct pull *pull, struct gm_error *err)
 {
     char below[GM_HUB_WORD_SIZE + 16];
-    GM_TRY(file_find(pull, CONFIG, err));
     (void)snprintf(below, sizeof below, "snapshots/%s", pull->revision);
     pull->blobs = gm_path_join(pull->model, "blobs");
     pull->snapshot = gm_path_join(pull->model, below);
     if (pull->blobs == NULL || pull->snapshot == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     GM_TRY(gm_dir_make(pull->blobs, 0755, err));
-    GM_TRY(gm_dir_make(pull->snapshot, 0755, err));
+    return gm_dir_make(pull->snapshot, 0755, err);
+}
+
+/* The first answer says which commit the revision is; all others are asked for that. */
+static enum gm_status files_find(struct pull *pull, struct gm_error *err)
+{
+    GM_TRY(file_find(pull, CONFIG, err));
+    GM_TRY(folders_make(pull, err));
     GM_TRY(config_check(pull, err));
     for (size_t i = 0; i < sizeof EXTRAS / sizeof *EXTRAS; i++) {
         enum gm_status status = file_find(pull, EXTRAS[i], err);
@@ -331,7 +345,7 @@ static enum gm_status files_get(struct pull *pull, struct gm_error *err)
     uint64_t total_bytes = 0;
     for (uint32_t i = 0; i < pull->file_count; i++)
         total_bytes += is_here(pull, &pull->files[i]) ? 0 : pull->files[i].size_bytes;
-    pull->watch->expect(pull->watch->ctx, total_bytes);
+    GM_TRY(pull->watch->admit(pull->watch->ctx, total_bytes, err));
     pull->counting = true;
     for (uint32_t i = 0; i < pull->file_count; i++)
         GM_TRY(file_get(pull, &pull->files[i], err));
@@ -360,22 +374,31 @@ static enum gm_status revision_write(const struct pull *pull, const char *revisi
 
 static enum gm_status pull_do(struct pull *pull, const char *revision, struct gm_error *err)
 {
-    GM_TRY(gm_hub_model_folder(pull->name, &pull->model, err));
-    GM_TRY(gm_hub_http_open(&pull->http, pull->watch, err));
+    GM_TRY(gm_hub_http_open(&pull->http, pull->source, pull->watch, err));
     (void)snprintf(pull->revision, sizeof pull->revision, "%s", revision);
-    GM_TRY(files_find(pull, err));
+    if (pull->source == NULL) {
+        GM_TRY(gm_hub_model_folder(pull->name, &pull->model, err));
+        GM_TRY(files_find(pull, err));
+    } else {
+        if ((pull->model = gm_mem_copy_text(pull->source->folder)) == NULL)
+            return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+        GM_TRY(folders_make(pull, err));
+        GM_TRY(weights_find(pull, err));
+    }
     GM_TRY(files_get(pull, err));
     return revision_write(pull, revision, err);
 }
 
-enum gm_status gm_hub_pull(const struct gm_hub_model *model, const struct gm_hub_watch *watch,
-                           char **folder, struct gm_error *err)
+static enum gm_status pull_run(const struct gm_hub_source *source, const struct gm_hub_model *model,
+                               const struct gm_hub_watch *watch, char **folder,
+                               struct gm_error *err)
 {
     struct pull *pull = gm_mem_new(1, sizeof *pull);
     if (pull == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     pull->name = model->name;
     pull->watch = watch;
+    pull->source = source;
     enum gm_status status = pull_do(pull, model->revision, err);
     gm_hub_http_close(&pull->http);
     *folder = status == GM_OK ? pull->snapshot : NULL;
@@ -385,4 +408,19 @@ enum gm_status gm_hub_pull(const struct gm_hub_model *model, const struct gm_hub
     gm_mem_free(pull->model);
     gm_mem_free(pull);
     return status;
+}
+
+enum gm_status gm_hub_pull(const struct gm_hub_model *model, const struct gm_hub_watch *watch,
+                           char **folder, struct gm_error *err)
+{
+    return pull_run(NULL, model, watch, folder, err);
+}
+
+enum gm_status gm_hub_pull_weights(const struct gm_hub_source *source,
+                                   const struct gm_hub_model *model,
+                                   const struct gm_hub_watch *watch, char **folder,
+                                   struct gm_error *err)
+{
+    assert(gm_hub_is_commit(model->revision));
+    return pull_run(source, model, watch, folder, err);
 }

@@ -12,6 +12,12 @@
 
 #include "job/recipe.h"
 
+/* How many of the sites must take part for their sum to be unmasked. */
+static inline uint32_t gm_secagg_threshold(uint32_t sites)
+{
+    return sites - sites / 3;
+}
+
 /* Of tensors that hold bytes, one row for each site. */
 struct gm_tensor_desc gm_secagg_shares_desc(uint32_t sites);
 struct gm_tensor_desc gm_secagg_help_desc(uint32_t sites, enum gm_secagg_version version);

@@ -18,7 +18,7 @@ struct gm_lend_limits {
     struct gm_hours hours;
     bool mains;             /* not on battery */
     bool gpu_alone;         /* not while another program computes on the GPU */
-    int64_t temperature_mc; /* of the hottest device */
+    int64_t temperature_mc; /* of the device */
     uint64_t power_mw;      /* of all devices, on average */
     uint64_t end_ms;        /* monotonic: the worker is over by then */
     uint64_t workless_ms;   /* it ends after so long without a task */

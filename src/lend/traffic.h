@@ -6,7 +6,7 @@
 
 /* Zero: that cap is off. */
 struct gm_traffic_caps {
-    uint64_t upload_bytes_per_s;
+    uint64_t upload_bytes_per_s, download_bytes_per_s;
     uint64_t month_bytes; /* up and down together */
     uint32_t reset_day;   /* 1 to 31; a shorter month resets on its last day */
 };

@@ -24,6 +24,7 @@ struct gm_msg_supply_ask {
     uint64_t memory_bytes;          /* untrusted devices with less are only counted */
     uint8_t program[GM_ROOT_BYTES]; /* of the gradients, as a device may have been timed on it */
     struct gm_bytes workers;        /* as in SUBMIT */
+    uint64_t disk_bytes;            /* devices whose worker can hold less are only counted */
 };
 /* A row of SUPPLY: these numbers, little endian, then a set of operations as in LEASE_ASK. */
 enum gm_supply_column {
@@ -47,6 +48,7 @@ struct gm_msg_supply {
     uint64_t replay_first, audit_full_every, replica_ppm; /* as in trust/token_terms.h */
     uint64_t segments;                                    /* 0: where faster; 1: always; 2: never */
     uint64_t segment_ms;
+    uint64_t small_disk_count;
     uint64_t jobs_running;
     uint64_t device_count; /* of all that are connected and admitted */
     struct gm_bytes rows;  /* as many as fit, trusted ones first */

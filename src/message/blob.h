@@ -72,4 +72,13 @@ struct gm_msg_echo {
     struct gm_bytes data; /* zeros, which sealing makes as random as all else */
 };
 
+/* It is repeated until `done`. The sender may then name the manifest's tensors in a job. */
+struct gm_msg_base_ask {
+    uint8_t manifest[GM_ROOT_BYTES]; /* model/base_manifest.h, uploaded before */
+};
+struct gm_msg_base {
+    uint64_t done;
+    uint64_t download_bytes, received_bytes; /* 0: not begun */
+};
+
 #endif

@@ -48,6 +48,8 @@ enum gm_feature {
 #define GM_FEATURE_TWINS    (UINT64_C(1) << 38) /* untraced segments; a job's second key */
 #define GM_FEATURE_RATES    (UINT64_C(1) << 39) /* claims and proofs of a native profile's rate */
 #define GM_FEATURE_INT8     (UINT64_C(1) << 40) /* programs may be for int8/1 */
-#define GM_FEATURES_ALL     ((UINT64_C(1) << 41) - 1)
+#define GM_FEATURE_WEB      (UINT64_C(1) << 41) /* FEATURES may name brokers by wss:// */
+#define GM_FEATURE_FLEET    (UINT64_C(1) << 42) /* bases from the Hub; workers' disks and health */
+#define GM_FEATURES_ALL     ((UINT64_C(1) << 43) - 1)
 
 #endif

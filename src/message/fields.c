@@ -5,14 +5,15 @@
     {                                                                                              \
         GM_FIELD_##kind, #member, AT(message, member), max, unit, since, 0, 0                      \
     }
-#define U64(message, member)             FIELD(U64, message, member, UINT64_MAX, 1, 0)
-#define NEWER(message, member, since)    FIELD(U64, message, member, UINT64_MAX, 1, since)
-#define UP_TO(message, member, max)      FIELD(U64, message, member, max, 1, 0)
-#define ID(message, member)              FIELD(EXACT, message, member, GM_ID_BYTES, 1, 0)
-#define ROOT(message, member)            FIELD(EXACT, message, member, GM_ROOT_BYTES, 1, 0)
-#define BYTES(message, member, max)      FIELD(BYTES, message, member, max, 1, 0)
-#define LIST(message, member, unit, max) FIELD(BYTES, message, member, max, unit, 0)
-#define TEXT(message, member)            FIELD(TEXT, message, member, GM_WIRE_TEXT_MAX, 1, 0)
+#define U64(message, member)              FIELD(U64, message, member, UINT64_MAX, 1, 0)
+#define NEWER(message, member, since)     FIELD(U64, message, member, UINT64_MAX, 1, since)
+#define UP_TO(message, member, max)       FIELD(U64, message, member, max, 1, 0)
+#define ID(message, member)               FIELD(EXACT, message, member, GM_ID_BYTES, 1, 0)
+#define ROOT(message, member)             FIELD(EXACT, message, member, GM_ROOT_BYTES, 1, 0)
+#define BYTES(message, member, max)       FIELD(BYTES, message, member, max, 1, 0)
+#define LIST(message, member, unit, max)  FIELD(BYTES, message, member, max, unit, 0)
+#define TEXT(message, member)             FIELD(TEXT, message, member, GM_WIRE_TEXT_MAX, 1, 0)
+#define FLEET(kind, message, member, max) FIELD(kind, message, member, max, 1, GM_FEATURE_FLEET)
 #define NATIVE(message)                                                                            \
     {                                                                                              \
         GM_FIELD_U64, "native", AT(message, native), GM_NATIVE_MAX, 1, GM_FEATURE_NATIVE,          \
@@ -52,9 +53,13 @@ static const struct gm_field hello_fields[] = {
     NEWER(hello, lora_step_us, GM_FEATURE_LORA),
     NEWER(hello, qlora_step_us, GM_FEATURE_LORA),
     NEWER(hello, native_flops_per_s, GM_FEATURE_RATES),
+    FLEET(EXACT, hello, instance, GM_ID_BYTES),
+    FLEET(TEXT, hello, version, GM_WIRE_TEXT_MAX),
     END};
-static const struct gm_field hello_ok_fields[] = {U64(hello_ok, house), U64(hello_ok, heartbeat_ms),
-                                                  U64(hello_ok, unix_ms), END};
+static const struct gm_field hello_ok_fields[] = {
+    U64(hello_ok, house), U64(hello_ok, heartbeat_ms), U64(hello_ok, unix_ms),
+    FLEET(U64, hello_ok, other_slot, GM_SLOTS_MAX), END};
+static const struct gm_field trouble_fields[] = {TEXT(trouble, text), END};
 static const struct gm_field lease_ask_fields[] = {
     ID(lease_ask, request),
     U64(lease_ask, wait_ms),
@@ -70,6 +75,10 @@ static const struct gm_field lease_ask_fields[] = {
     NEWER(lease_ask, segment_bytes, GM_FEATURE_SEGMENTS),
     FIELD(EXACT, lease_ask, continues, GM_ID_BYTES, 1, GM_FEATURE_SEGMENTS),
     NEWER(lease_ask, upload_bytes_per_s, GM_FEATURE_QUOTES),
+    FLEET(EXACT, lease_ask, instance, GM_ID_BYTES),
+    NEWER(lease_ask, disk_bytes, GM_FEATURE_FLEET),
+    FIELD(BYTES, lease_ask, models, GM_MODELS_MAX *GM_ROOT_BYTES, GM_ROOT_BYTES, GM_FEATURE_FLEET),
+    FLEET(U64, lease_ask, has_hub, 1),
     END};
 static const struct gm_field lease_fields[] = {
     BYTES(lease, token, TOKEN_MAX),
@@ -84,6 +93,8 @@ static const struct gm_field lease_fields[] = {
     NEWER(lease, hello, GM_FEATURE_HELLO_AGAIN),
     NEWER(lease, unpaid, GM_FEATURE_PAID_ONLY),
     NEWER(lease, segment, GM_FEATURE_SEGMENTS),
+    FLEET(EXACT, lease, model, GM_ROOT_BYTES),
+    FLEET(EXACT, lease, manifest, GM_ROOT_BYTES),
     END};
 static const struct gm_field lease_none_fields[] = {
     U64(lease_none, retry_ms), TEXT(lease_none, reason),
@@ -129,6 +140,7 @@ static const struct gm_field submit_fields[] = {
     FIELD(U64, submit, priority, GM_PRIORITY_MAX, 1, GM_FEATURE_MEMBERS),
     FIELD(BYTES, submit, workers, GM_ADMITTED_BYTES_MAX, 1, GM_FEATURE_MEMBERS),
     FIELD(BYTES, submit, second, GM_KEY_BYTES, GM_KEY_BYTES, GM_FEATURE_TWINS),
+    FLEET(EXACT, submit, manifest, GM_ROOT_BYTES),
     END};
 static const struct gm_field submitted_fields[] = {
     ID(submitted, job), FIELD(TEXT, submitted, warning, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_SEGMENTS),
@@ -167,6 +179,7 @@ static const struct gm_field job_info_fields[] = {
     NEWER(job_info, disputes, GM_FEATURE_TWINS),
     NEWER(job_info, disputed_steps, GM_FEATURE_TWINS),
     FIELD(U64, job_info, second, GM_SECOND_NAMED, 1, GM_FEATURE_TWINS),
+    FLEET(TEXT, job_info, shortfall, GM_WIRE_TEXT_MAX),
     END};
 static const struct gm_field job_list_fields[] = {
     FIELD(TEXT, job_list, match, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_MEMBERS),
@@ -222,6 +235,8 @@ static const struct gm_field worker_info_fields[] = {
     U64(worker_info, voided),
     U64(worker_info, banned_unix_ms),
     TEXT(worker_info, why),
+    FLEET(TEXT, worker_info, version, GM_WIRE_TEXT_MAX),
+    FLEET(TEXT, worker_info, trouble, GM_WIRE_TEXT_MAX),
     END};
 static const struct gm_field terms_ask_fields[] = {END};
 static const struct gm_field terms_fields[] = {
@@ -234,8 +249,12 @@ static const struct gm_field terms_fields[] = {
     FIELD(BYTES, terms, next, TOKEN_MAX, 1, GM_FEATURE_QUOTES),
     END};
 static const struct gm_field supply_ask_fields[] = {
-    U64(supply_ask, profile), U64(supply_ask, memory_bytes), ROOT(supply_ask, program),
-    BYTES(supply_ask, workers, GM_ADMITTED_BYTES_MAX), END};
+    U64(supply_ask, profile),
+    U64(supply_ask, memory_bytes),
+    ROOT(supply_ask, program),
+    BYTES(supply_ask, workers, GM_ADMITTED_BYTES_MAX),
+    NEWER(supply_ask, disk_bytes, GM_FEATURE_FLEET),
+    END};
 static const struct gm_field supply_fields[] = {
     UP_TO(supply, price_moves, 1),
     U64(supply, replay_first),
@@ -246,6 +265,7 @@ static const struct gm_field supply_fields[] = {
     U64(supply, jobs_running),
     U64(supply, device_count),
     LIST(supply, rows, GM_SUPPLY_ROW_BYTES, GM_SUPPLY_ROWS *GM_SUPPLY_ROW_BYTES),
+    NEWER(supply, small_disk_count, GM_FEATURE_FLEET),
     END};
 static const struct gm_field credit_fields[] = {
     ID(credit, request), FIELD(EXACT, credit, key, GM_KEY_BYTES, 1, 0),
@@ -423,6 +443,9 @@ static const struct gm_field many_ask_fields[] = {
 static const struct gm_field many_fields[] = {BYTES(many, blobs, GM_WIRE_COMPANY_BYTES_MAX), END};
 static const struct gm_field put_many_fields[] = {
     ID(put_many, lease), BYTES(put_many, blobs, GM_WIRE_COMPANY_BYTES_MAX), END};
+static const struct gm_field base_ask_fields[] = {ROOT(base_ask, manifest), END};
+static const struct gm_field base_fields[] = {UP_TO(base, done, 1), U64(base, download_bytes),
+                                              U64(base, received_bytes), END};
 static const struct gm_field echo_ask_fields[] = {BYTES(echo_ask, data, GM_WIRE_PIECE_BYTES),
                                                   UP_TO(echo_ask, reply_steps, GM_ECHO_STEPS_MAX),
                                                   END};

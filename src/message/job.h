@@ -21,6 +21,7 @@ struct gm_msg_submit {
     uint64_t priority;       /* as in PRIORITY */
     struct gm_bytes workers; /* who may compute it, as in ADMITTED_ASK; empty: anybody */
     struct gm_bytes second;  /* the key that runs every step again; empty: the broker draws it */
+    uint8_t manifest[GM_ROOT_BYTES]; /* of its base, for workers with a Hub; all zero: none */
 };
 struct gm_msg_submitted {
     uint8_t job[GM_ID_BYTES];
@@ -62,13 +63,14 @@ struct gm_msg_job_info {
     uint64_t cost_nano;             /* to its owner so far, less refunds */
     /* As in gm_diloco. Not 0: the job uses DiLoCo, and the steps above are its rounds. */
     uint64_t replicas, inner_steps, inner_step_count;
-    struct gm_bytes setback; /* why `step` may be lower than it has been; may be empty */
-    uint64_t reasons;        /* a set of enum gm_reason; read it with message/reasons.h */
-    uint64_t single_steps;   /* that the weights depend on, and only one untrusted key computed */
-    uint64_t moved_steps;    /* of those: they came from another broker, and may be anybody's */
-    uint64_t disputes;       /* that are open */
-    uint64_t disputed_steps; /* of these disputes, that the weights depend on */
-    uint64_t second;         /* enum gm_second_choice */
+    struct gm_bytes setback;   /* why `step` may be lower than it has been; may be empty */
+    uint64_t reasons;          /* a set of enum gm_reason; read it with message/reasons.h */
+    uint64_t single_steps;     /* that the weights depend on, and only one untrusted key computed */
+    uint64_t moved_steps;      /* of those: they came from another broker, and may be anybody's */
+    uint64_t disputes;         /* that are open */
+    uint64_t disputed_steps;   /* of these disputes, that the weights depend on */
+    uint64_t second;           /* enum gm_second_choice */
+    struct gm_bytes shortfall; /* text: the rounds and sites that a federated job has missed */
 };
 enum { GM_JOBS_LISTED_MAX = 2048, GM_JOB_PREFIX_DIGITS_MIN = 4 };
 /* Whether the text is the job's name or the start of its id in hex. An empty one is neither. */
@@ -118,6 +120,7 @@ struct gm_msg_worker_info {
     uint64_t verified, held, released, voided; /* pay held back, free, and lost by a ban or a lie */
     uint64_t banned_unix_ms;                   /* 0: it is not */
     struct gm_bytes why;                       /* text */
+    struct gm_bytes version, trouble;          /* texts, of a worker that is here */
 };
 
 struct gm_msg_curve_ask {

@@ -14,6 +14,7 @@ enum {
     GM_ID_BYTES = 16,  /* jobs, leases, idempotency keys */
     GM_KEY_BYTES = 32, /* Ed25519 public keys */
     GM_ROOT_BYTES = 32,
+    GM_MODELS_MAX = 4, /* bases that a worker is known to hold */
     GM_SLOTS_MAX = 16, /* devices that one key offers */
     GM_PROVE_SECONDS_MIN = 2,
     GM_PROVE_SECONDS_MAX = 60,

@@ -106,7 +106,9 @@ static enum gm_status field_put(struct gm_buf *out, const struct gm_field *field
 /* What a whole message came with; 0: the first release. */
 static uint64_t message_since(enum gm_message_type type)
 {
-    enum { MEMBERS_FIRST = 84, QUOTES_FIRST = 100 }; /* blocks of numbers in message.def */
+    enum { MEMBERS_FIRST = 84, QUOTES_FIRST = 100, FLEET_FIRST = 110 }; /* in message.def */
+    if ((int)type >= FLEET_FIRST)
+        return GM_FEATURE_FLEET;
     if ((int)type >= MEMBERS_FIRST)
         return (int)type >= QUOTES_FIRST ? GM_FEATURE_QUOTES : GM_FEATURE_MEMBERS;
     if (type >= GM_MESSAGE_TERMS_ASK && type <= GM_MESSAGE_ASSENT)

@@ -29,13 +29,19 @@ struct gm_msg_hello {
     struct gm_bytes sites; /* gm_site_told (federated/site.h): said of a worker's first slot */
     uint64_t native; /* the tensor profile that its tensor cores compute, by number; 0: none */
     uint64_t lora_step_us,
-        qlora_step_us;           /* of the reference jobs (hw/lora.h), claimed; 0: unknown */
-    uint64_t native_flops_per_s; /* as flops_per_s, under `native` */
+        qlora_step_us;             /* of the reference jobs (hw/lora.h), claimed; 0: unknown */
+    uint64_t native_flops_per_s;   /* as flops_per_s, under `native` */
+    uint8_t instance[GM_ID_BYTES]; /* drawn by the process; all zero: not said */
+    struct gm_bytes version;       /* text, for people */
 };
 struct gm_msg_hello_ok {
     uint64_t house; /* 1: this key is a house worker's */
     uint64_t heartbeat_ms;
     uint64_t unix_ms;
+    uint64_t other_slot; /* its slot is another process's: 1 + the one that it has instead */
+};
+struct gm_msg_trouble {
+    struct gm_bytes text;
 };
 struct gm_msg_lease_ask {
     uint8_t request[GM_ID_BYTES]; /* idempotency: the same request gets the same lease */
@@ -53,6 +59,10 @@ struct gm_msg_lease_ask {
     uint64_t segment_bytes;     /* of host memory for states and evidence; 0: it runs no segments */
     uint8_t continues[GM_ID_BYTES]; /* the segment whose last state the slot holds; or all zero */
     uint64_t upload_bytes_per_s;    /* the slot's share of its owner's cap; 0: there is none */
+    uint8_t instance[GM_ID_BYTES];  /* as in HELLO */
+    uint64_t disk_bytes;    /* that its cache can hold; 0: neither this nor `models` is said */
+    struct gm_bytes models; /* the bases that it holds, as LEASE has named them */
+    uint64_t has_hub;
 };
 struct gm_msg_lease {
     struct gm_bytes token; /* lease token, trust/token.h */
@@ -71,6 +81,9 @@ struct gm_msg_lease {
     uint64_t hello;   /* 1: this broker has not had a HELLO from the slot, as after a restart */
     uint64_t unpaid;  /* 1: the broker has a price, but this task earns nothing */
     uint64_t segment; /* 1: `task` is a segment's encoding */
+    /* Of a job with frozen weights: the root of the first, by which its base is known, and that of
+       its manifest, if it has one. Otherwise all zero. */
+    uint8_t model[GM_ROOT_BYTES], manifest[GM_ROOT_BYTES];
 };
 struct gm_msg_lease_none {
     uint64_t retry_ms;

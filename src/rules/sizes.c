@@ -86,6 +86,14 @@ static enum gm_status program_add(void *ctx, enum gm_task_kind kind,
     return GM_OK;
 }
 
+/* Inputs and targets are often slices of one dataset. */
+static uint64_t data_bytes(const struct gm_slice fields[static GM_RECIPE_DATA_FIELDS])
+{
+    const bool shared = gm_hash_equal(&fields[0].root, &fields[1].root);
+    return gm_tensor_size_bytes(&fields[0].desc) +
+           (shared ? 0 : gm_tensor_size_bytes(&fields[1].desc));
+}
+
 enum gm_status gm_job_sizes_make(const struct gm_recipe *recipe,
                                  const struct gm_recipe_programs *programs,
                                  struct gm_job_sizes *out, struct gm_error *err)
@@ -102,6 +110,9 @@ enum gm_status gm_job_sizes_make(const struct gm_recipe *recipe,
     if (recipe->site_count == 0) {
         out->cost = gm_segment_cost(&inner, &inner_programs);
         out->waiting = gm_results_waiting(&inner);
+        out->data_bytes =
+            gm_u64_max(data_bytes(recipe->train),
+                       recipe->evaluate_every != 0 ? data_bytes(recipe->evaluate) : 0);
     }
     return gm_job_programs_visit(programs, program_add, out, err);
 }

@@ -26,6 +26,8 @@ struct gm_job_sizes {
     uint64_t flops[GM_TASK_KINDS];
     uint64_t trusted_flops[GM_TASK_KINDS]; /* what a trusted worker is paid for (job/cost.h) */
 
+    uint64_t data_bytes; /* that a worker's disk must hold at once */
+
     /* Of a segment, which for DiLoCo is a replica. */
     struct gm_segment_cost cost;
     uint64_t state_bytes, frozen_bytes;

@@ -92,6 +92,11 @@ static enum gm_status kept_add(struct gm_data_sets *sets, const struct gm_hash *
 {
     enum gm_status status = GM_OK;
     (void)pthread_mutex_lock(&sets->lock);
+    if (entry_find(sets, root) < sets->count) { /* it came from the Hub and the broker at once */
+        sets->reading += reader;
+        (void)pthread_mutex_unlock(&sets->lock);
+        return GM_OK;
+    }
     if (sets->count == sets->capacity) {
         const size_t capacity = 2 * sets->capacity + 16;
         struct gm_data_set *more = gm_mem_resize(sets->sets, capacity, sizeof *more);
@@ -120,6 +125,14 @@ static void reader_done(struct gm_data_sets *sets, const struct gm_hash *root)
     if (sets->reading == 0)
         (void)pthread_cond_broadcast(&sets->unread);
     (void)pthread_mutex_unlock(&sets->lock);
+}
+
+enum gm_status gm_data_sets_add(struct gm_data_sets *sets, const struct gm_hash *root,
+                                struct gm_error *err)
+{
+    GM_TRY(kept_add(sets, root, true, err));
+    reader_done(sets, root);
+    return GM_OK;
 }
 
 /* When nothing is kept any more no new readers come: what the last ones hold is free soon. */

@@ -39,6 +39,9 @@ void gm_data_sets_fini(struct gm_data_sets *sets);
 bool gm_data_sets_drop_oldest(struct gm_data_sets *sets);
 /* Its bytes are not what came: it goes, and is fetched when it is read next. */
 void gm_data_sets_forget(struct gm_data_sets *sets, const struct gm_hash *root);
+/* Keeps a blob that was put into the store, and takes the caller's hold over. */
+enum gm_status gm_data_sets_add(struct gm_data_sets *sets, const struct gm_hash *root,
+                                struct gm_error *err) GM_MUST_USE;
 bool gm_data_sets_have(struct gm_data_sets *sets, const struct gm_hash *root);
 
 /* Bytes [offset, offset + size) of the data set, which is fetched if it is not there, or no longer

@@ -371,6 +371,7 @@ void gm_composed_fini(struct gm_composed *composed)
             gm_blob_store_release(composed->store, &composed->blobs[i]);
     }
     gm_mem_free(composed->blobs);
+    gm_base_manifest_fini(&composed->base);
     gm_dataset_fini(&composed->dataset);
     gm_recipe_programs_fini(&composed->programs);
     gm_recipe_fini(&composed->recipe);

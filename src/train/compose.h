@@ -6,6 +6,7 @@
 
 #include "data/dataset.h"
 #include "job/graph.h"
+#include "model/base_manifest.h"
 #include "model/job_file.h"
 #include "model/weights.h"
 
@@ -20,7 +21,8 @@ struct gm_composed {
     /* Every blob the job needs, in `store`, each held once: recipe, programs, data, weights. */
     struct gm_hash *blobs;
     size_t blob_count;
-    struct gm_blob_store *store; /* not owned */
+    struct gm_blob_store *store;  /* not owned */
+    struct gm_base_manifest base; /* those of them that follow from a pulled model; may be none */
 };
 
 enum gm_compose_aim {

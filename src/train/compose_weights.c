@@ -1,9 +1,11 @@
 #include "train/compose_weights.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/mem.h"
 #include "core/tensor_band.h"
+#include "hub/cache.h"
 #include "kernels/num/random.h"
 #include "model/adapter_ends.h"
 #include "model/fingerprint.h"
@@ -49,6 +51,18 @@ static enum gm_status band_put(void *ctx, const struct gm_tensor_band *band, str
     return gm_blob_writer_write(import->writer, band->blob, band->layout.blob_bytes, err);
 }
 
+/* A pulled model's folder is named by its commit. */
+static bool published_find(const struct gm_job *job, const struct gm_weights *weights,
+                           struct gm_hub_model *out)
+{
+    const bool adapter = weights->model->base != NULL;
+    if (!job->base_pulled || adapter ||
+        gm_hub_model_read(job->model.base, NULL, out, NULL) != GM_OK)
+        return false;
+    (void)snprintf(out->revision, sizeof out->revision, "%s", strrchr(job->base, '/') + 1);
+    return gm_hub_is_commit(out->revision);
+}
+
 /* Without `weights`, the roots are placeholders. */
 static enum gm_status model_put(struct gm_composed *out, const struct gm_model *model,
                                 const struct gm_weights *weights, struct gm_hash **roots,
@@ -58,6 +72,7 @@ static enum gm_status model_put(struct gm_composed *out, const struct gm_model *
     if (*roots == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     *count = model->param_count;
+    const bool published = weights != NULL && published_find(out->job, weights, &out->base.model);
     for (uint32_t i = 0; i < model->param_count; i++) {
         const struct gm_param *param = &model->params[i];
         (*roots)[i] = gm_blake3(param->name, strlen(param->name));
@@ -73,6 +88,9 @@ static enum gm_status model_put(struct gm_composed *out, const struct gm_model *
         }
         GM_TRY(gm_blob_writer_commit(import.writer, &(*roots)[i], err));
         GM_TRY(gm_composed_blob_add(out, &(*roots)[i], err));
+        if (published && import.weight != NULL &&
+            gm_base_manifest_add(&out->base, import.weight, &param->desc, &(*roots)[i]) != GM_OK)
+            return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     }
     return GM_OK;
 }

@@ -30,14 +30,14 @@ void gm_transfer_moved(const struct gm_transfer *transfer, uint64_t size_bytes)
         transfer->moved(transfer->moved_ctx, size_bytes);
 }
 
-/* In naps, so that a stop is heard. */
-static void wait_to_retry(const struct gm_transfer *transfer, uint64_t wait_ms)
+bool gm_transfer_wait(const struct gm_transfer *transfer, uint64_t wait_ms)
 {
     while (wait_ms > 0 && !gm_transfer_stopped(transfer)) {
         uint64_t nap_ms = wait_ms < NAP_MS ? wait_ms : NAP_MS;
         gm_clock_wait_ms(nap_ms);
         wait_ms -= nap_ms;
     }
+    return !gm_transfer_stopped(transfer);
 }
 
 enum gm_status gm_transfer_ask(const struct gm_transfer *transfer, enum gm_port port,
@@ -56,6 +56,8 @@ enum gm_status gm_transfer_ask(const struct gm_transfer *transfer, enum gm_port 
                           expected, reply, &asked_ms, err);
         if (status == GM_UNAVAILABLE) /* our own devices' word for being lost, and no one else's */
             return gm_error_at(err, GM_REFUSED, "the broker");
+        if (status == GM_OK && (expected == GM_MESSAGE_PIECE || expected == GM_MESSAGE_MANY))
+            gm_client_download_await(transfer->client, reply->bytes.size_bytes, transfer->stop);
         if (!worth_repeating(status))
             return status;
         if (gm_transfer_stopped(transfer))
@@ -67,7 +69,7 @@ enum gm_status gm_transfer_ask(const struct gm_transfer *transfer, enum gm_port 
             transfer->delayed(transfer->delayed_ctx, err->text);
         if (asked_ms > ASKED_MS_MAX)
             asked_ms = ASKED_MS_MAX;
-        wait_to_retry(transfer, asked_ms > wait_ms ? asked_ms : wait_ms);
+        (void)gm_transfer_wait(transfer, asked_ms > wait_ms ? asked_ms : wait_ms);
         wait_ms = wait_ms * 2 > RETRY_MS_MAX ? RETRY_MS_MAX : wait_ms * 2;
     }
 }

@@ -166,6 +166,7 @@ static size_t bytes_take(char *data, size_t one, size_t size_bytes, void *ctx)
     (void)one;
     gm_client_traffic_add(pour->transfer->client,
                           (struct gm_traffic){.received_bytes = size_bytes});
+    gm_client_download_await(pour->transfer->client, size_bytes, pour->transfer->stop);
     if (http_code(pour) != HTTP_PART)
         return refusal_take(pour, data, size_bytes);
     while (taken < size_bytes && pour->next < pour->end) {
@@ -195,19 +196,6 @@ static int socket_open(void *ctx, int purpose, const struct gm_curl_address *to)
     return pour->proxy != NULL || gm_address_guard_allows(&to->address, pour->bypass->near)
                ? socket(to->family, to->type | SOCK_CLOEXEC, to->protocol)
                : -1;
-}
-
-/* libcurl is not to choose a proxy by the environment: the address guard would not see the host. */
-static void proxy_set(const struct pour *pour)
-{
-    const struct gm_curl *curl = &pour->bypass->curl;
-    const struct gm_proxy *proxy = pour->proxy;
-    (void)curl->curl_easy_setopt(pour->handle, GM_CURL_PROXY, proxy != NULL ? proxy->name : "");
-    (void)curl->curl_easy_setopt(pour->handle, GM_CURL_NOPROXY, "");
-    if (proxy == NULL || (proxy->user[0] == '\0' && proxy->password[0] == '\0'))
-        return;
-    (void)curl->curl_easy_setopt(pour->handle, GM_CURL_PROXYUSERNAME, proxy->user);
-    (void)curl->curl_easy_setopt(pour->handle, GM_CURL_PROXYPASSWORD, proxy->password);
 }
 
 /* No redirects, which libcurl does not follow unless it is told to, and no other protocol. */
@@ -246,7 +234,8 @@ static int bytes_ask(struct pour *pour)
     (void)curl->curl_easy_setopt(pour->handle, GM_CURL_OPENSOCKETFUNCTION, socket_open);
     (void)curl->curl_easy_setopt(pour->handle, GM_CURL_WRITEFUNCTION, bytes_take);
     (void)curl->curl_easy_setopt(pour->handle, GM_CURL_XFERINFOFUNCTION, stop_ask);
-    proxy_set(pour);
+    /* The address guard would not see the host behind a proxy that libcurl chose itself. */
+    gm_proxy_apply(pour->proxy, curl, pour->handle);
     const int code = curl->curl_easy_perform(pour->handle);
     gm_client_traffic_add(pour->transfer->client,
                           (struct gm_traffic){(uint64_t)info_get(pour, GM_CURL_INFO_REQUEST_SIZE),

@@ -31,6 +31,9 @@ enum gm_status gm_transfer_ask(const struct gm_transfer *transfer, enum gm_port 
                                const struct gm_message *request, enum gm_message_type expected,
                                struct gm_reply *reply, struct gm_error *err) GM_MUST_USE;
 
+/* False: it was stopped meanwhile. */
+bool gm_transfer_wait(const struct gm_transfer *transfer, uint64_t wait_ms);
+
 /* Where an upload's bytes come from: read from several threads, by one at a time, and of two blobs
    by turns. */
 struct gm_blob_source {

@@ -16,7 +16,7 @@ set_source_files_properties(blake3_portable.c PROPERTIES COMPILE_OPTIONS "-O3;${
 gm_library(NAME gm_trust FOLDER trust
   SOURCES ${lanes} account.c attestation.c audit_seed.c base64.c blake3.c blake3_lanes.c blake3_tree.c blob_tree.c chunk_values.c
           cbor_head.c cbor_map.c cbor_read.c cbor_write.c chain.c cose.c hash.c keccak.c key.c key_file.c
-          noise.c noise_cipher.c noise_state.c opening.c opening_check.c pair.c random.c request_id.c record.c root.c schema.c sha256.c shamir.c stream.c tile.c
+          noise.c noise_cipher.c noise_state.c opening.c opening_check.c pair.c random.c request_id.c record.c root.c schema.c sha1.c sha256.c shamir.c stream.c tile.c
           token.c token_answer.c token_challenge.c token_claims.c token_folder.c token_lease.c token_payout.c token_posting.c
           token_receipt.c token_terms.c token_verdict.c
   DEPENDS gm_base gm_kernels

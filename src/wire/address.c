@@ -14,10 +14,20 @@ static const char *port_text(const char *address)
     return colon == NULL || colon == address + 6 ? NULL : colon + 1;
 }
 
+bool gm_address_is_websocket(const char *address)
+{
+    return strncmp(address, "wss://", 6) == 0 || strncmp(address, "ws://", 5) == 0;
+}
+
 enum gm_status gm_address_port(const char *address, uint32_t *out, struct gm_error *err)
 {
     const char *text = port_text(address);
     uint64_t port;
+    if (gm_address_is_websocket(address))
+        return gm_error_set(err, GM_USAGE,
+                            "%s: a broker listens at tcp://HOST:PORT, where it also accepts "
+                            "WebSocket from a reverse proxy",
+                            address);
     if (text == NULL || gm_text_u64("port", text, 0, UINT16_MAX, &port, NULL) != GM_OK)
         return gm_error_set(err, GM_USAGE, "\"%s\" is not an address such as tcp://127.0.0.1:7700",
                             address);
@@ -25,7 +35,7 @@ enum gm_status gm_address_port(const char *address, uint32_t *out, struct gm_err
     return GM_OK;
 }
 
-enum gm_status gm_address_split(const char *address, char host[static GM_ADDRESS_CHARS],
+static enum gm_status tcp_split(const char *address, char host[static GM_ADDRESS_CHARS],
                                 char port[static GM_ADDRESS_CHARS], struct gm_error *err)
 {
     uint32_t number;
@@ -39,6 +49,41 @@ enum gm_status gm_address_split(const char *address, char host[static GM_ADDRESS
         return gm_error_set(err, GM_USAGE, "\"%s\" names no machine, as tcp://127.0.0.1:7700 does",
                             address);
     (void)snprintf(host, GM_ADDRESS_CHARS, "%.*s", chars, first + brackets);
+    return GM_OK;
+}
+
+/* Brokers name other brokers, so nothing passes that could add a header or a query to a request. */
+static bool websocket_split(const char *address, char host[static GM_ADDRESS_CHARS],
+                            char port[static GM_ADDRESS_CHARS])
+{
+    char tcp[GM_ADDRESS_CHARS + 16];
+    const char *first = strstr(address, "://") + 3;
+    const bool brackets = *first == '[';
+    const char *end = first + brackets;
+    end += strspn(end, brackets ? GM_ALPHANUMERIC ".:" : GM_ALPHANUMERIC ".-_");
+    if (brackets && *end++ != ']')
+        return false;
+    const char *path = *end == ':' ? end + 1 + strspn(end + 1, "0123456789") : end;
+    if (strlen(address) + 1 >= GM_ADDRESS_CHARS || (*path != '\0' && *path != '/') ||
+        path[strspn(path, GM_ALPHANUMERIC "/.-_~")] != '\0')
+        return false;
+    const char *usual_port = address[2] == 's' ? ":443" : ":80";
+    (void)snprintf(tcp, sizeof tcp, "tcp://%.*s%s", (int)(path - first), first,
+                   path == end ? usual_port : "");
+    return tcp_split(tcp, host, port, NULL) == GM_OK;
+}
+
+enum gm_status gm_address_split(const char *address, char host[static GM_ADDRESS_CHARS],
+                                char port[static GM_ADDRESS_CHARS], struct gm_error *err)
+{
+    if (strncmp(address, "https://", 8) == 0)
+        return gm_error_set(err, GM_USAGE, "a broker behind %s has the address wss://%s", address,
+                            address + 8);
+    if (!gm_address_is_websocket(address))
+        return tcp_split(address, host, port, err);
+    if (!websocket_split(address, host, port))
+        return gm_error_set(err, GM_USAGE, "\"%s\" is not of the form wss://HOST[:PORT][/PATH]",
+                            address);
     return GM_OK;
 }
 
@@ -74,6 +119,17 @@ void gm_address_add(char *list, size_t size, const char *address)
     const size_t length = strlen(list);
     if (!gm_address_listed(list, address) && length + 1 + strlen(address) < size)
         (void)snprintf(list + length, size - length, "%s%s", length > 0 ? "," : "", address);
+}
+
+void gm_address_list_without(const char *list, const char *start, char *out, size_t size)
+{
+    char one[GM_ADDRESS_CHARS];
+    out[0] = '\0';
+    while (list != NULL) {
+        list = gm_address_first(list, one);
+        if (strncmp(one, start, strlen(start)) != 0)
+            gm_address_add(out, size, one);
+    }
 }
 
 enum gm_status gm_address_list_check(const char *list, struct gm_error *err)

@@ -14,6 +14,7 @@
 #include "wire/address.h"
 #include "wire/frame.h"
 #include "wire/handshake.h"
+#include "wire/standbys.h"
 
 enum { HANDSHAKE_WAIT_MS = 5000, DESK_WAIT_MS = 15000, DESK_LOOK_MS = 100, SILENT_MS = 4000 };
 
@@ -38,6 +39,7 @@ struct gm_client {
     struct gm_dialer *dialers[LANE_COUNT];
     struct gm_meter meter;
     struct gm_proxy proxy;
+    struct gm_standbys standbys; /* of the thread that makes the main session */
     pthread_mutex_t lock;   /* guards what follows; never held while the broker is waited for */
     pthread_cond_t settled; /* a handshake has ended */
     /* A paced upload may be overtaken by more requests than the broker's replay window holds, so
@@ -75,6 +77,7 @@ static enum gm_status dialers_open(struct gm_client *client, struct gm_error *er
             .paced = lane == LANE_PACED,
         };
         GM_TRY(gm_dialer_open(client->address, &config, &client->dialers[lane], err));
+        gm_dialer_also(client->dialers[lane], client->standbys.list);
     }
     return GM_OK;
 }
@@ -93,6 +96,8 @@ enum gm_status gm_client_open(const struct gm_client_config *config, struct gm_c
     client->config = *config;
     client->config.address = client->address;
     client->meter.upload_bytes_per_s = config->upload_bytes_per_s;
+    client->meter.download_bytes_per_s = config->download_bytes_per_s;
+    gm_standbys_load(&client->standbys, config->folder, &config->broker, config->address);
     enum gm_status status = dialers_open(client, err);
     if (status != GM_OK) {
         gm_client_close(client);
@@ -213,12 +218,10 @@ static void broker_follow(struct gm_client *client, uint64_t features)
 /* Should this broker die, the session is made with one of those. It need not name itself. */
 static void brokers_learn(struct gm_client *client, struct gm_bytes brokers)
 {
-    char list[GM_WIRE_TEXT_MAX + 1];
-    (void)snprintf(list, sizeof list, "%.*s", (int)brokers.size_bytes, (const char *)brokers.data);
-    if (brokers.size_bytes == 0 || gm_address_list_check(list, NULL) != GM_OK)
+    if (!gm_standbys_learn(&client->standbys, brokers))
         return;
     for (int lane = 0; lane < LANE_COUNT; lane++)
-        gm_dialer_also(client->dialers[lane], list);
+        gm_dialer_also(client->dialers[lane], client->standbys.list);
 }
 
 /* The first words of a session, on its first counter. A broker of the first release does not know
@@ -489,6 +492,17 @@ void gm_client_traffic_add(struct gm_client *client, struct gm_traffic traffic)
 {
     gm_meter_sent(&client->meter, traffic.sent_bytes, gm_clock_monotonic_ns());
     gm_meter_received(&client->meter, traffic.received_bytes);
+}
+
+void gm_client_download_await(struct gm_client *client, uint64_t size_bytes,
+                              const atomic_bool *stop)
+{
+    gm_meter_download_await(&client->meter, size_bytes, stop);
+}
+
+void gm_client_brokers(struct gm_client *client, char out[static GM_ADDRESSES_CHARS])
+{
+    gm_dialer_known(client->dialers[LANE_CONTROL], out);
 }
 
 const struct gm_proxy *gm_client_proxy(const struct gm_client *client)

@@ -4,7 +4,10 @@
 #ifndef GM_WIRE_CLIENT_H
 #define GM_WIRE_CLIENT_H
 
+#include <stdatomic.h>
+
 #include "trust/key.h"
+#include "wire/address.h"
 #include "wire/server.h"
 
 struct gm_client;
@@ -28,6 +31,10 @@ struct gm_client_config {
     /* For all threads together; 0: no limit. Control messages and requests for downloads count
        against it, but never wait. The time that an upload waits for it is not part of wait_ms. */
     uint64_t upload_bytes_per_s;
+    uint64_t download_bytes_per_s; /* for those who call gm_client_download_await */
+    /* Keeps the addresses that the broker names for its standbys, for later processes; NULL: they
+       are not kept. Copied. */
+    const char *folder;
 };
 
 /* Bytes since the client was opened: all that went through its TCP connections, with handshakes,
@@ -62,6 +69,12 @@ void gm_reply_fini(struct gm_reply *reply);
 struct gm_traffic gm_client_traffic(struct gm_client *client);
 /* Counts traffic that took another way on the client's behalf. */
 void gm_client_traffic_add(struct gm_client *client, struct gm_traffic traffic);
+
+/* As gm_meter_download_await. */
+void gm_client_download_await(struct gm_client *client, uint64_t size_bytes,
+                              const atomic_bool *stop);
+/* Its own addresses, and then those that it has learned, as many as fit. */
+void gm_client_brokers(struct gm_client *client, char out[static GM_ADDRESSES_CHARS]);
 
 /* Its proxy (wire/proxy.h), for those who connect elsewhere on its behalf. */
 const struct gm_proxy *gm_client_proxy(const struct gm_client *client);

@@ -1,22 +1,42 @@
 #include "wire/meter.h"
 
+#include "base/clock.h"
+
 enum {
     NS_PER_MS = 1000000,
+    NAP_MS = 10,
     BURSTS_PER_S = 100,
     BURST_BYTES_MIN = 1400,    /* about one packet */
     SLACK_NS = 20 * NS_PER_MS, /* a writer that wakes this late still gets the full rate */
 };
 
+/* Returns the new time. */
+static uint64_t due_advance(_Atomic uint64_t *due, uint64_t size_bytes, uint64_t bytes_per_s,
+                            uint64_t now_ns)
+{
+    const uint64_t cost_ns = size_bytes * 1000 * NS_PER_MS / bytes_per_s;
+    uint64_t due_ns = atomic_load(due), next_ns;
+    do {
+        next_ns = (due_ns + SLACK_NS < now_ns ? now_ns - SLACK_NS : due_ns) + cost_ns;
+    } while (!atomic_compare_exchange_weak(due, &due_ns, next_ns));
+    return next_ns;
+}
+
 void gm_meter_sent(struct gm_meter *meter, uint64_t size_bytes, uint64_t now_ns)
 {
     (void)atomic_fetch_add(&meter->sent_bytes, size_bytes);
-    if (meter->upload_bytes_per_s == 0)
+    if (meter->upload_bytes_per_s != 0)
+        (void)due_advance(&meter->due_ns, size_bytes, meter->upload_bytes_per_s, now_ns);
+}
+
+void gm_meter_download_await(struct gm_meter *meter, uint64_t size_bytes, const atomic_bool *stop)
+{
+    if (meter->download_bytes_per_s == 0)
         return;
-    const uint64_t cost_ns = size_bytes * 1000 * NS_PER_MS / meter->upload_bytes_per_s;
-    uint64_t due_ns = atomic_load(&meter->due_ns), next_ns;
-    do {
-        next_ns = (due_ns + SLACK_NS < now_ns ? now_ns - SLACK_NS : due_ns) + cost_ns;
-    } while (!atomic_compare_exchange_weak(&meter->due_ns, &due_ns, next_ns));
+    const uint64_t due_ns = due_advance(&meter->download_due_ns, size_bytes,
+                                        meter->download_bytes_per_s, gm_clock_monotonic_ns());
+    while (gm_clock_monotonic_ns() < due_ns && (stop == NULL || !atomic_load(stop)))
+        gm_clock_wait_ms(NAP_MS);
 }
 
 void gm_meter_received(struct gm_meter *meter, uint64_t size_bytes)

@@ -9,16 +9,15 @@
 #include <sodium.h>
 
 #include "base/text.h"
+#include "wire/http_head.h"
 
 enum { DEFAULT_PORT = 1080 /* as in curl */, SCHEME_CHARS_MAX = 16 };
-
-#define ALPHANUMERIC "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789"
 
 /* ---- the URL ---- */
 
 static bool host_is_plain(const char *host)
 {
-    return host[0] != '\0' && host[strspn(host, ALPHANUMERIC ".-_:%")] == '\0';
+    return host[0] != '\0' && host[strspn(host, GM_ALPHANUMERIC ".-_:%")] == '\0';
 }
 
 static void authority_write(char *out, size_t out_size, const char *host, const char *port)
@@ -78,7 +77,7 @@ static bool authority_parse(struct gm_proxy *proxy, const char *text)
 static enum gm_status url_parse(struct gm_proxy *proxy, const char *source, const char *url,
                                 struct gm_error *err)
 {
-    const size_t scheme_chars = strspn(url, ALPHANUMERIC "+");
+    const size_t scheme_chars = strspn(url, GM_ALPHANUMERIC "+");
     if (scheme_chars <= SCHEME_CHARS_MAX && strncmp(url + scheme_chars, "://", 3) == 0) {
         if (strncasecmp(url, "http://", 7) != 0)
             return gm_error_set(err, GM_USAGE,
@@ -201,12 +200,22 @@ bool gm_proxy_request(const struct gm_proxy *proxy, const char *host, const char
 enum gm_status gm_proxy_response(const struct gm_proxy *proxy, const char *response,
                                  const char *port, struct gm_error *err)
 {
-    const char *space = strchr(response, ' ');
-    if (strncmp(response, "HTTP/", 5) != 0 || space == NULL || strspn(space + 1, "0123456789") != 3)
+    static const char schemes[] = "Proxy-Authenticate";
+    const long code = gm_http_head_code(response);
+    if (code == 0)
         return gm_error_set(err, GM_PEER, "no HTTP proxy answers there");
-    const long code = strtol(space + 1, NULL, 10);
-    if (code / 100 == 2)
-        return GM_OK;
+    const bool basic = gm_http_head_field(response, schemes) == NULL ||
+                       gm_http_head_lists(response, schemes, "Basic");
+    return code / 100 == 2 ? GM_OK : gm_proxy_refusal(proxy, code, basic, port, err);
+}
+
+enum gm_status gm_proxy_refusal(const struct gm_proxy *proxy, long code, bool basic,
+                                const char *port, struct gm_error *err)
+{
+    if (code == 407 && !basic)
+        return gm_error_set(err, GM_PEER,
+                            "HTTP 407: it offers no Basic authentication; for NTLM or Kerberos, "
+                            "use a local relay such as Cntlm or Px");
     if (code == 407 || code == 401) /* tinyproxy answers a wrong password with 401 */
         return gm_error_set(
             err, GM_PEER, "HTTP %ld: %s", code,
@@ -220,4 +229,14 @@ enum gm_status gm_proxy_response(const struct gm_proxy *proxy, const char *respo
     if (code / 100 == 5)
         return gm_error_set(err, GM_PEER, "HTTP %ld: it cannot reach the broker", code);
     return gm_error_set(err, GM_PEER, "HTTP %ld: it does not open a tunnel (CONNECT)", code);
+}
+
+void gm_proxy_apply(const struct gm_proxy *proxy, const struct gm_curl *curl, void *handle)
+{
+    (void)curl->curl_easy_setopt(handle, GM_CURL_PROXY, proxy != NULL ? proxy->name : "");
+    (void)curl->curl_easy_setopt(handle, GM_CURL_NOPROXY, "");
+    if (proxy == NULL || !has_credentials(proxy))
+        return;
+    (void)curl->curl_easy_setopt(handle, GM_CURL_PROXYUSERNAME, proxy->user);
+    (void)curl->curl_easy_setopt(handle, GM_CURL_PROXYPASSWORD, proxy->password);
 }

@@ -5,6 +5,7 @@
 
 #include <stdatomic.h>
 
+#include "http/curl.h"
 #include "wire/address.h"
 
 enum { GM_PROXY_SECRET_CHARS = 512, GM_PROXY_REQUEST_CHARS = 4096 };
@@ -32,5 +33,10 @@ bool gm_proxy_request(const struct gm_proxy *proxy, const char *host, const char
 /* GM_OK if the response opens the tunnel, else GM_PEER and what to do about it. */
 enum gm_status gm_proxy_response(const struct gm_proxy *proxy, const char *response,
                                  const char *port, struct gm_error *err) GM_MUST_USE;
+/* The same for a status code other than 2xx. `basic`: it accepts Basic authentication. */
+enum gm_status gm_proxy_refusal(const struct gm_proxy *proxy, long code, bool basic,
+                                const char *port, struct gm_error *err) GM_MUST_USE;
+/* Makes a handle of libcurl use this proxy, or none for NULL, whatever the environment says. */
+void gm_proxy_apply(const struct gm_proxy *proxy, const struct gm_curl *curl, void *handle);
 
 #endif

@@ -140,13 +140,19 @@ static struct gm_request *request_new(struct gm_server *server, struct gm_inboun
 /* The first words of a session: what the peer knows, and what we do. */
 static void features_answer(struct gm_request *request)
 {
+    char only_tcp[GM_ADDRESSES_CHARS];
     const char *brokers = request->server->config.brokers;
     struct gm_message ours = {.type = GM_MESSAGE_FEATURES, .features = {.known = GM_FEATURES_ALL}};
     ours.features.desk = request->server->config.desk;
     ours.features.desks = request->server->config.desks;
-    if (brokers != NULL)
-        ours.features.brokers = (struct gm_bytes){(const uint8_t *)brokers, strlen(brokers)};
     request->features = request->message.features.known & GM_FEATURES_ALL;
+    /* An older client would ignore the whole list for one address that it cannot read. */
+    if (brokers != NULL && (request->features & GM_FEATURE_WEB) == 0) {
+        gm_address_list_without(brokers, "ws", only_tcp, sizeof only_tcp);
+        brokers = only_tcp;
+    }
+    if (brokers != NULL)
+        ours.features.brokers = gm_message_text(brokers);
     gm_session_table_know(&request->server->sessions, request->session, request->features);
     gm_request_reply(request, &ours);
 }

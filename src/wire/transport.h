@@ -79,8 +79,9 @@ struct gm_dialer_config {
 enum gm_status gm_dialer_open(const char *address, const struct gm_dialer_config *config,
                               struct gm_dialer **out, struct gm_error *err) GM_MUST_USE;
 /* These are tried as well, in the place of those that it was told of before; the one of
-   gm_dialer_go stays. From any thread, as the next six. */
+   gm_dialer_go stays. From any thread, as the next seven. */
 void gm_dialer_also(struct gm_dialer *dialer, const char *addresses);
+void gm_dialer_known(struct gm_dialer *dialer, char out[static GM_ADDRESSES_CHARS]);
 /* The address that it is connected to, or was last. */
 void gm_dialer_at(struct gm_dialer *dialer, char out[static GM_ADDRESS_CHARS]);
 /* From now on this one is tried first. A connection to another one is given up: what runs on it

@@ -8,12 +8,14 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "wire/http_head.h"
 #include "wire/lookup.h"
 #include "wire/transport_nng.h"
 #include "wire/transport_socket.h"
 
 enum {
     CONNECT_WAIT_MS = 2000, /* at first: there may be another address */
+    TLS_WAIT_MS = 2000,     /* besides */
     GREET_WAIT_MS = 10000,
     TUNNEL_WAIT_MS = 10000,
     LOOKUP_WAIT_MS = 60000,
@@ -31,7 +33,7 @@ static bool link_ready(void *ctx, enum gm_link_side peer)
     (void)peer;
     (void)pthread_mutex_lock(&dialer->lock);
     /* Not before: nng 1.5.2 calls some connected that are not yet, and have no far end. */
-    dialer->socket = gm_socket_of(dialer->stream);
+    dialer->socket = dialer->stream->socket(dialer->stream);
     gm_socket_watch(dialer->socket, GM_DIALER_SILENCE_S);
     atomic_store(&dialer->config.proxy->preferred, dialer->proxied);
     dialer->greeted = true;
@@ -207,8 +209,7 @@ static int bytes_move(struct round *round, nng_stream *stream, bool sending, nng
 
 static bool response_is_whole(const char *response, size_t length)
 {
-    return (length >= 2 && strcmp(response + length - 2, "\n\n") == 0) ||
-           (length >= 3 && strcmp(response + length - 3, "\n\r\n") == 0) ||
+    return gm_http_head_is_whole(response, length) ||
            (length == 5 && strcmp(response, "HTTP/") != 0);
 }
 
@@ -256,8 +257,20 @@ static enum gm_status stream_open(struct round *round, nng_stream_dialer *attemp
     return status;
 }
 
+/* Many TLS servers hang up without a word, as a broker without room does. */
+static enum gm_status stranger_explain(const struct round *round, struct gm_error *err)
+{
+    const struct gm_dialer *dialer = round->dialer;
+    const char *stranger = gm_link_stranger(dialer->link);
+    const bool web_port = !gm_address_is_websocket(dialer->at) && strcmp(round->port, "443") == 0;
+    if (stranger != NULL)
+        return gm_error_set(err, GM_PEER, "%s", stranger);
+    return gm_error_set(err, GM_PEER, "no broker answers there, or it has too many connections%s",
+                        web_port ? "; if TLS is expected there, the address begins wss://" : "");
+}
+
 /* Takes the stream over. Who does not greet is no broker, or has no room. */
-static enum gm_status link_open(struct round *round, nng_stream *stream, struct gm_error *err)
+static enum gm_status link_open(struct round *round, struct gm_stream *stream, struct gm_error *err)
 {
     struct gm_dialer *dialer = round->dialer;
     struct timespec until;
@@ -268,6 +281,10 @@ static enum gm_status link_open(struct round *round, nng_stream *stream, struct 
     if (gm_link_new(stream, round->side, dialer->config.frame_bytes_max, &link_events, dialer,
                     &dialer->link) != GM_OK)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    if (gm_link_ask(dialer->link, dialer->at) != GM_OK) {
+        link_free(dialer);
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    }
     dialer->greeted = dialer->ended = dialer->died = dialer->answered = false;
     gm_link_meter(dialer->link, dialer->config.meter, dialer->config.paced);
     gm_link_start(dialer->link);
@@ -278,8 +295,9 @@ static enum gm_status link_open(struct round *round, nng_stream *stream, struct 
     }
     if (dialer->greeted)
         return GM_OK;
+    const enum gm_status status = stranger_explain(round, err);
     link_free(dialer);
-    return gm_error_set(err, GM_PEER, "no broker answers there, or it has too many connections");
+    return status;
 }
 
 static void address_try(struct round *round, const struct addrinfo *at, const char *port)
@@ -300,7 +318,7 @@ static void address_try(struct round *round, const struct addrinfo *at, const ch
     if (rv != 0)
         why_add(round, host, nng_strerror(rv));
     else if (stream_open(round, *attempt, &stream, &err) != GM_OK ||
-             link_open(round, stream, &err) != GM_OK)
+             link_open(round, gm_stream_of_tcp(stream), &err) != GM_OK)
         why_add(round, host, err.text);
 }
 
@@ -309,6 +327,25 @@ static bool round_goes_on(const struct round *round)
     return round->dialer->link == NULL && !round->dialer->stopped &&
            round->attempt_counts[round->proxied] < ATTEMPTS_MAX &&
            (round->until_ns == 0 || gm_clock_monotonic_ns() < round->until_ns);
+}
+
+/* libcurl looks the name up, and tries its addresses. */
+static void web_try(struct round *round)
+{
+    struct gm_dialer *dialer = round->dialer;
+    struct gm_stream *stream = NULL;
+    struct gm_error err;
+    const uint32_t wait_ms =
+        wait_limit_ms(round, CONNECT_WAIT_MS + TLS_WAIT_MS + 4 * dialer->retry_ms);
+    (void)pthread_mutex_unlock(&dialer->lock); /* only this thread writes `at` */
+    const enum gm_status status =
+        gm_stream_dial_web(dialer->at, round->proxied ? dialer->config.proxy : NULL, wait_ms,
+                           &dialer->stopped, &stream, &err);
+    (void)pthread_mutex_lock(&dialer->lock);
+    if (status == GM_OK && dialer->stopped)
+        stream->free(stream);
+    else if (status != GM_OK || link_open(round, stream, &err) != GM_OK)
+        why_add(round, round->host, err.text);
 }
 
 /* All that the name of the broker or the proxy stands for now, unless there is a link already. */
@@ -322,6 +359,10 @@ static void way_try(struct round *round, bool proxied, uint32_t limit_ms)
     round->until_ns = limit_ms == 0 ? 0 : gm_clock_monotonic_ns() + (uint64_t)limit_ms * 1000000;
     if (!round_goes_on(round))
         return;
+    if (gm_address_is_websocket(dialer->at)) {
+        web_try(round);
+        return;
+    }
     (void)pthread_mutex_unlock(&dialer->lock);
     const int rv =
         gm_lookup(host, port, wait_limit_ms(round, LOOKUP_WAIT_MS), &dialer->stopped, &found);
@@ -361,10 +402,13 @@ static bool round_aim(struct round *round)
     const struct gm_dialer *dialer = round->dialer;
     char address[GM_ADDRESS_CHARS];
     uint32_t port;
-    const bool shares_port = dialer->config.kind == GM_PORT_BLOBS && !dialer->next_port;
+    const bool next_port = dialer->next_port && !gm_address_is_websocket(dialer->at);
+    const bool shares_port = dialer->config.kind == GM_PORT_BLOBS && !next_port;
     round->side = shares_port ? GM_LINK_ASKS_BLOBS : GM_LINK_ASKS;
+    if (!next_port)
+        return gm_address_split(dialer->at, round->host, round->port, NULL) == GM_OK;
     return gm_address_port(dialer->at, &port, NULL) == GM_OK &&
-           gm_address_with_port(dialer->at, port + dialer->next_port, address, NULL) == GM_OK &&
+           gm_address_with_port(dialer->at, port + 1, address, NULL) == GM_OK &&
            gm_address_split(address, round->host, round->port, NULL) == GM_OK;
 }
 

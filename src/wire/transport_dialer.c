@@ -98,12 +98,14 @@ static void exchange_end(struct gm_dialer *dialer, struct exchange *exchange)
         gm_link_forget(dialer->link, exchange->number);
 }
 
-/* TCP's keepalive sees no further than the proxy, so a tunnel is given up when a request has timed
-   out and nothing was answered for as long. Blobs may only be slow: there no byte must have moved.
+/* TCP's keepalive sees no further than a proxy or a reverse proxy, so a tunnel is given up when a
+   request has timed out and nothing was answered for as long. Blobs may only be slow: there no byte
+   must have moved.
  */
 static void tunnel_check(struct gm_dialer *dialer)
 {
-    if (!is_connected(dialer) || !dialer->proxied || dialer->asked_ns == 0)
+    const bool tunnel = dialer->proxied || gm_address_is_websocket(dialer->at);
+    if (!is_connected(dialer) || !tunnel || dialer->asked_ns == 0)
         return;
     const uint64_t since_ms = dialer->config.kind == GM_PORT_BLOBS ? gm_link_moved_ms(dialer->link)
                                                                    : dialer->asked_ns / 1000000;
@@ -197,6 +199,18 @@ void gm_dialer_also(struct gm_dialer *dialer, const char *addresses)
         }
     }
     memcpy(dialer->known, known, sizeof known);
+    (void)pthread_mutex_unlock(&dialer->lock);
+}
+
+void gm_dialer_known(struct gm_dialer *dialer, char out[static GM_ADDRESSES_CHARS])
+{
+    char one[GM_ADDRESS_CHARS];
+    out[0] = '\0';
+    (void)pthread_mutex_lock(&dialer->lock);
+    for (const char *rest = dialer->known; rest != NULL;) {
+        rest = gm_address_first(rest, one);
+        gm_address_add(out, GM_ADDRESSES_CHARS, one);
+    }
     (void)pthread_mutex_unlock(&dialer->lock);
 }
 

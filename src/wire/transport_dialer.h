@@ -39,7 +39,7 @@ struct gm_dialer {
     struct exchange *running;
     uint32_t last_number;
     struct gm_link *link;         /* NULL: there is none */
-    nng_stream *stream;           /* the link's */
+    struct gm_stream *stream;     /* the link's */
     int socket;                   /* its; -1: not known yet */
     bool greeted, ended;          /* the link's peer has; the link has */
     bool died;                    /* the link has ended because it brought nothing */

@@ -5,6 +5,8 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "trust/random.h"
+#include "wire/websocket.h"
 
 enum {
     GREETING_BYTES = 8,
@@ -14,6 +16,7 @@ enum {
     UNREAD_BYTES_MAX = 64 << 20, /* that wait for a peer to read them */
     PAUSE_MS_MAX = 50,           /* a pause is never cancelled, so closing waits for it */
     STALLED_MS = 1000,
+    PONG_NUMBER = 1,     /* without the request bit, so it is no frame's */
     UNPACED_BYTES = 512, /* at first: a broker waits only seconds for the handshake */
 };
 
@@ -23,7 +26,7 @@ static const uint32_t request_bit = 0x80000000u;
 /* Bytes on their way out. */
 struct parcel {
     struct parcel *next;
-    uint32_t number; /* 0: the greeting */
+    uint32_t number; /* 0: the greeting, or HTTP */
     size_t size_bytes;
     uint8_t bytes[];
 };
@@ -31,14 +34,17 @@ struct parcel {
 enum part { PART_GREETING, PART_HEAD, PART_FRAME };
 
 struct gm_link {
-    nng_stream *stream;
-    nng_aio *reading, *writing, *pausing;
+    struct gm_stream *stream;
+    nng_aio *pausing;
     const struct gm_link_events *events;
     void *ctx;
     enum gm_link_side side;
     size_t frame_bytes_max;
     struct gm_meter *meter; /* NULL: nothing is counted */
     bool paced;
+    struct gm_websocket *websocket; /* NULL: plain TCP; settled before anything is sent */
+    struct gm_error failure;        /* of that */
+    atomic_bool refusing;           /* the link ends when all is sent */
 
     /* Of what comes in: touched by one callback at a time. */
     enum part part;
@@ -58,7 +64,10 @@ struct gm_link {
     uint64_t written_bytes;
 };
 
-static void write_begin(struct gm_link *link);
+static void parcel_forget(struct gm_link *link, uint32_t number);
+static bool text_send(struct gm_link *link, const char *text);
+static bool data_send(struct gm_link *link, uint32_t number, struct gm_bytes head,
+                      struct gm_bytes body);
 
 /* ---- the end ---- */
 
@@ -67,7 +76,7 @@ static void close_locked(struct gm_link *link)
     if (link->closed)
         return;
     link->closed = true;
-    nng_stream_close(link->stream);
+    link->stream->close(link->stream);
 }
 
 void gm_link_close(struct gm_link *link)
@@ -130,11 +139,11 @@ static void part_begin(struct gm_link *link, enum part part, size_t want_bytes)
     link->have_bytes = 0;
 }
 
-/* With the lock held. The greeting has been the first parcel from the start. */
-static void greeting_send(struct gm_link *link)
+static bool greeting_send(struct gm_link *link)
 {
-    link->running++;
-    write_begin(link);
+    uint8_t greeting[GREETING_BYTES];
+    greeting_put(greeting, link->side);
+    return data_send(link, 0, (struct gm_bytes){greeting, sizeof greeting}, (struct gm_bytes){0});
 }
 
 static bool greeting_take(struct gm_link *link)
@@ -148,11 +157,7 @@ static bool greeting_take(struct gm_link *link)
     if (memcmp(link->head, expected, sizeof expected) != 0 || !link->events->ready(link->ctx, peer))
         return false;
     part_begin(link, PART_HEAD, HEAD_BYTES);
-    (void)pthread_mutex_lock(&link->lock);
-    if (replies && !link->closed)
-        greeting_send(link);
-    (void)pthread_mutex_unlock(&link->lock);
-    return true;
+    return !replies || greeting_send(link);
 }
 
 static void frame_take(struct gm_link *link)
@@ -203,19 +208,60 @@ static bool part_take(struct gm_link *link)
 static void read_begin(struct gm_link *link)
 {
     uint8_t *to = link->part == PART_FRAME ? link->frame : link->head;
-    nng_iov room = {to + link->have_bytes, link->want_bytes - link->have_bytes};
-    (void)nng_aio_set_iov(link->reading, 1, &room); /* fails for many pieces only */
-    nng_stream_recv(link->stream, link->reading);
+    link->stream->move(link->stream, GM_RECEIVE,
+                       (nng_iov){to + link->have_bytes, link->want_bytes - link->have_bytes});
 }
 
-static void read_done(void *arg)
+/* Leaves the stream's own bytes where the part expects them. After a refusal we go on reading
+   until it is sent. */
+static bool websocket_take(struct gm_link *link, uint8_t *bytes, size_t *size_bytes)
+{
+    struct gm_websocket_input input;
+    struct gm_websocket *websocket = link->websocket;
+    const bool was_open = websocket->open;
+    bool going = gm_websocket_take(websocket, bytes, *size_bytes, &input, &link->failure) == GM_OK;
+    *size_bytes = input.data_bytes;
+    if (input.response != NULL) {
+        link->refusing = !websocket->open;
+        going = text_send(link, input.response) && (going || link->refusing);
+    }
+    if (going && !was_open && websocket->open && link->side != GM_LINK_REPLIES)
+        going = greeting_send(link);
+    if (going && input.pinged) {
+        parcel_forget(link, PONG_NUMBER); /* or pongs that nobody reads would pile up */
+        going = data_send(link, PONG_NUMBER, (struct gm_bytes){0},
+                          (struct gm_bytes){input.ping, input.ping_bytes});
+    }
+    return going;
+}
+
+/* A greeting begins with a zero, and an HTTP request with a capital letter. */
+static bool is_http_request(const struct gm_link *link)
+{
+    return link->side == GM_LINK_REPLIES && link->part == PART_GREETING && link->have_bytes == 0 &&
+           link->head[0] >= 'A' && link->head[0] <= 'Z';
+}
+
+static bool bytes_take(struct gm_link *link, size_t size_bytes)
+{
+    uint8_t *to = link->part == PART_FRAME ? link->frame : link->head;
+    if (link->refusing)
+        return true;
+    if (link->websocket == NULL && is_http_request(link) &&
+        (link->websocket = gm_mem_new(1, sizeof *link->websocket)) == NULL)
+        return false;
+    if (link->websocket != NULL && !websocket_take(link, to + link->have_bytes, &size_bytes))
+        return false;
+    link->have_bytes += size_bytes;
+    return true;
+}
+
+static void read_done(void *arg, size_t size_bytes)
 {
     struct gm_link *link = arg;
-    bool going = nng_aio_result(link->reading) == 0;
-    if (going)
-        link->have_bytes += nng_aio_count(link->reading);
-    if (going && link->meter != NULL)
-        gm_meter_received(link->meter, nng_aio_count(link->reading));
+    if (link->meter != NULL)
+        gm_meter_received(link->meter, size_bytes);
+    bool going = size_bytes > 0 && bytes_take(link, size_bytes);
     going = going && length_fits(link);
     if (going && link->have_bytes == link->want_bytes)
         going = part_take(link);
@@ -247,8 +293,7 @@ static void write_begin(struct gm_link *link)
         if (rest.iov_len > gm_meter_burst_bytes(link->meter))
             rest.iov_len = gm_meter_burst_bytes(link->meter);
     }
-    (void)nng_aio_set_iov(link->writing, 1, &rest);
-    nng_stream_send(link->stream, link->writing);
+    link->stream->move(link->stream, GM_SEND, rest);
 }
 
 static void pause_done(void *arg)
@@ -273,20 +318,20 @@ static void parcel_remove(struct gm_link *link, struct parcel **at)
     gm_mem_free(parcel);
 }
 
-static void write_done(void *arg)
+static void write_done(void *arg, size_t size_bytes)
 {
     struct gm_link *link = arg;
-    const bool going = nng_aio_result(link->writing) == 0;
     (void)pthread_mutex_lock(&link->lock);
-    if (!going || link->closed) {
+    const bool refused = link->refusing && link->sent_bytes + size_bytes == link->first->size_bytes;
+    if (size_bytes == 0 || refused || link->closed) {
         direction_end(link);
         return;
     }
     moved_note(link);
     if (link->meter != NULL)
-        gm_meter_sent(link->meter, nng_aio_count(link->writing), gm_clock_monotonic_ns());
-    link->written_bytes += nng_aio_count(link->writing);
-    link->sent_bytes += nng_aio_count(link->writing);
+        gm_meter_sent(link->meter, size_bytes, gm_clock_monotonic_ns());
+    link->written_bytes += size_bytes;
+    link->sent_bytes += size_bytes;
     if (link->sent_bytes == link->first->size_bytes) {
         parcel_remove(link, &link->first);
         link->sent_bytes = 0;
@@ -298,17 +343,24 @@ static void write_done(void *arg)
     (void)pthread_mutex_unlock(&link->lock);
 }
 
-/* With the lock held: takes the parcel over. */
-static void parcel_add(struct gm_link *link, struct parcel *parcel)
+/* Takes the parcel over; it may be NULL. False: as for gm_link_send. */
+static bool parcel_send(struct gm_link *link, struct parcel *parcel)
 {
-    const bool idle = link->first == NULL;
-    *link->end = parcel;
-    link->end = &parcel->next;
-    link->waiting_bytes += parcel->size_bytes;
-    if (idle) {
-        link->running++;
-        write_begin(link);
+    (void)pthread_mutex_lock(&link->lock);
+    const bool taken = parcel != NULL && !link->closed && link->waiting_bytes <= UNREAD_BYTES_MAX;
+    if (taken) {
+        const bool idle = link->first == NULL && link->running > 0; /* else not started */
+        *link->end = parcel;
+        link->end = &parcel->next;
+        link->waiting_bytes += parcel->size_bytes;
+        link->running += idle;
+        if (idle)
+            write_begin(link);
     }
+    (void)pthread_mutex_unlock(&link->lock);
+    if (!taken)
+        gm_mem_free(parcel);
+    return taken;
 }
 
 static struct parcel *parcel_new(uint32_t number, size_t size_bytes)
@@ -322,6 +374,38 @@ static struct parcel *parcel_new(uint32_t number, size_t size_bytes)
     return parcel;
 }
 
+static bool text_send(struct gm_link *link, const char *text)
+{
+    struct parcel *parcel = parcel_new(0, strlen(text));
+    if (parcel != NULL)
+        memcpy(parcel->bytes, text, parcel->size_bytes);
+    return parcel_send(link, parcel);
+}
+
+/* Over WebSocket each parcel is one frame. Only a pong has no head. */
+static bool data_send(struct gm_link *link, uint32_t number, struct gm_bytes head,
+                      struct gm_bytes body)
+{
+    uint8_t mask[GM_WEBSOCKET_MASK_BYTES];
+    const size_t size_bytes = head.size_bytes + body.size_bytes;
+    const bool framed = link->websocket != NULL, masked = framed && link->side != GM_LINK_REPLIES;
+    const size_t start = framed ? gm_websocket_header_bytes(size_bytes, masked) : 0;
+    struct parcel *parcel = parcel_new(number, start + size_bytes);
+    if (parcel == NULL)
+        return false;
+    if (head.size_bytes > 0)
+        memcpy(parcel->bytes + start, head.data, head.size_bytes);
+    if (body.size_bytes > 0)
+        memcpy(parcel->bytes + start + head.size_bytes, body.data, body.size_bytes);
+    if (masked)
+        gm_random_fill(mask, sizeof mask);
+    if (framed)
+        gm_websocket_frame_put(parcel->bytes,
+                               head.size_bytes > 0 ? GM_WEBSOCKET_BINARY : GM_WEBSOCKET_PONG,
+                               size_bytes, masked ? mask : NULL);
+    return parcel_send(link, parcel);
+}
+
 static void head_put(uint8_t out[static HEAD_BYTES], uint32_t number, size_t frame_bytes)
 {
     const uint64_t length = NUMBER_BYTES + (uint64_t)frame_bytes;
@@ -333,31 +417,25 @@ static void head_put(uint8_t out[static HEAD_BYTES], uint32_t number, size_t fra
 
 bool gm_link_send(struct gm_link *link, uint32_t number, struct gm_bytes frame)
 {
-    struct parcel *parcel = parcel_new(number | request_bit, HEAD_BYTES + frame.size_bytes);
-    if (parcel == NULL)
-        return false;
-    head_put(parcel->bytes, parcel->number, frame.size_bytes);
-    if (frame.size_bytes > 0)
-        memcpy(parcel->bytes + HEAD_BYTES, frame.data, frame.size_bytes);
-    (void)pthread_mutex_lock(&link->lock);
-    const bool taken = !link->closed && link->waiting_bytes <= UNREAD_BYTES_MAX;
-    if (taken)
-        parcel_add(link, parcel);
-    (void)pthread_mutex_unlock(&link->lock);
-    if (!taken)
-        gm_mem_free(parcel);
-    return taken;
+    uint8_t head[HEAD_BYTES];
+    head_put(head, number | request_bit, frame.size_bytes);
+    return data_send(link, number | request_bit, (struct gm_bytes){head, sizeof head}, frame);
 }
 
-void gm_link_forget(struct gm_link *link, uint32_t number)
+static void parcel_forget(struct gm_link *link, uint32_t number)
 {
     (void)pthread_mutex_lock(&link->lock);
     struct parcel **at = link->first != NULL ? &link->first->next : &link->first;
-    while (*at != NULL && (*at)->number != (number | request_bit))
+    while (*at != NULL && (*at)->number != number)
         at = &(*at)->next;
     if (*at != NULL)
         parcel_remove(link, at);
     (void)pthread_mutex_unlock(&link->lock);
+}
+
+void gm_link_forget(struct gm_link *link, uint32_t number)
+{
+    parcel_forget(link, number | request_bit);
 }
 
 bool gm_link_is_sending(struct gm_link *link, uint32_t number)
@@ -377,44 +455,40 @@ bool gm_link_is_sending(struct gm_link *link, uint32_t number)
 void gm_link_free(struct gm_link *link)
 {
     /* Waits for callbacks that are about to return. */
-    nng_aio_free(link->reading);
-    nng_aio_free(link->writing);
     nng_aio_free(link->pausing);
-    nng_stream_free(link->stream);
+    link->stream->free(link->stream);
     while (link->first != NULL)
         parcel_remove(link, &link->first);
     gm_mem_free(link->frame);
+    gm_mem_free(link->websocket);
     (void)pthread_mutex_destroy(&link->lock);
     gm_mem_free(link);
 }
 
-enum gm_status gm_link_new(nng_stream *stream, enum gm_link_side side, size_t frame_bytes_max,
+enum gm_status gm_link_new(struct gm_stream *stream, enum gm_link_side side, size_t frame_bytes_max,
                            const struct gm_link_events *events, void *ctx, struct gm_link **out)
 {
+    if (stream == NULL)
+        return GM_NO_MEMORY;
     struct gm_link *link = gm_mem_new(1, sizeof *link);
     if (link == NULL || pthread_mutex_init(&link->lock, NULL) != 0) {
         gm_mem_free(link);
-        nng_stream_free(stream);
+        stream->free(stream);
         return GM_NO_MEMORY;
     }
+    stream->moved[GM_RECEIVE] = read_done;
+    stream->moved[GM_SEND] = write_done;
+    stream->ctx = link;
     link->stream = stream;
     link->side = side;
     link->frame_bytes_max = frame_bytes_max;
     link->events = events;
     link->ctx = ctx;
     link->end = &link->first;
-    struct parcel *greeting = parcel_new(0, GREETING_BYTES);
-    if (greeting == NULL || nng_aio_alloc(&link->reading, read_done, link) != 0 ||
-        nng_aio_alloc(&link->writing, write_done, link) != 0 ||
-        nng_aio_alloc(&link->pausing, pause_done, link) != 0) {
-        gm_mem_free(greeting);
+    if (nng_aio_alloc(&link->pausing, pause_done, link) != 0) {
         gm_link_free(link);
         return GM_NO_MEMORY;
     }
-    greeting_put(greeting->bytes, side);
-    link->first = greeting;
-    link->end = &greeting->next;
-    link->waiting_bytes = greeting->size_bytes;
     part_begin(link, PART_GREETING, GREETING_BYTES);
     *out = link;
     return GM_OK;
@@ -426,13 +500,44 @@ void gm_link_meter(struct gm_link *link, struct gm_meter *meter, bool paced)
     link->paced = paced;
 }
 
+enum gm_status gm_link_ask(struct gm_link *link, const char *address)
+{
+    uint8_t nonce[GM_UPGRADE_NONCE_BYTES];
+    char request[GM_UPGRADE_TEXT_SIZE];
+    if (!gm_address_is_websocket(address))
+        return greeting_send(link) ? GM_OK : GM_NO_MEMORY;
+    if ((link->websocket = gm_mem_new(1, sizeof *link->websocket)) == NULL)
+        return GM_NO_MEMORY;
+    gm_random_fill(nonce, sizeof nonce);
+    gm_upgrade_request(address, gm_base64_encode(link->websocket->key, nonce, sizeof nonce),
+                       request);
+    return text_send(link, request) ? GM_OK : GM_NO_MEMORY;
+}
+
 void gm_link_start(struct gm_link *link)
 {
     (void)pthread_mutex_lock(&link->lock);
-    link->running = 1;
+    link->running = 1 + (link->first != NULL);
     moved_note(link);
-    if (link->side != GM_LINK_REPLIES)
-        greeting_send(link);
+    if (link->first != NULL)
+        write_begin(link);
     read_begin(link);
     (void)pthread_mutex_unlock(&link->lock);
+}
+
+const char *gm_link_stranger(const struct gm_link *link)
+{
+    static const uint8_t tls_alert[] = {21, 3};
+    if (link->failure.status != GM_OK)
+        return link->failure.text;
+    if (link->have_bytes == 0)
+        return NULL;
+    if (memcmp(link->head, "HTTP/", 5) == 0)
+        return "a web server answers there, and no broker: behind a reverse proxy a broker's "
+               "address begins wss://";
+    if (memcmp(link->head, tls_alert, sizeof tls_alert) == 0)
+        return "a TLS server or a proxy that inspects TLS answers there, and no broker: behind "
+               "one, a broker's address begins wss://";
+    return memcmp(link->head, "SSH-", 4) == 0 ? "an SSH server answers there, and no broker"
+                                              : "another program answers there, and no broker";
 }

@@ -1,16 +1,16 @@
-/* Inside the transport: a connection that carries numbered frames both ways, over nng's streams.
+/* Inside the transport: a connection that carries numbered frames both ways, over a stream.
 
    On the wire it is what nng's REQ and REP say over TCP: a greeting of 8 bytes, then messages of a
    length in 8 bytes, a number in 4, and the frame. nng's own layer for that is not used: in
    1.5.2 a connection that is lost while a long message is half sent stops all cleaning up in the
-   process, for good (docs/adr/0008-own-frames-over-streams.md). */
+   process, for good (docs/adr/0008-own-frames-over-streams.md). The same bytes may travel in
+   WebSocket frames, which the side that replies finds out from the first of them. */
 #ifndef GM_WIRE_TRANSPORT_LINK_H
 #define GM_WIRE_TRANSPORT_LINK_H
 
-#include <nng/nng.h>
-
 #include "base/bytes.h"
 #include "wire/meter.h"
+#include "wire/transport_stream.h"
 
 struct gm_link;
 
@@ -20,7 +20,7 @@ enum { GM_LINK_NUMBER_MAX = 0x7fffffff };
    the greeting's last byte, which nng reserves. The side that replies greets second. */
 enum gm_link_side { GM_LINK_ASKS = 0x30, GM_LINK_REPLIES = 0x31, GM_LINK_ASKS_BLOBS = 0x130 };
 
-/* Called from nng's threads, with none of the link's locks held; must not block. */
+/* Called from the stream's threads, with none of the link's locks held; must not block. */
 struct gm_link_events {
     /* The peer has greeted. False: it is hung up on. */
     bool (*ready)(void *ctx, enum gm_link_side peer);
@@ -30,13 +30,18 @@ struct gm_link_events {
     void (*ended)(void *ctx);
 };
 
-/* Takes the stream over. No event comes before gm_link_start. */
-enum gm_status gm_link_new(nng_stream *stream, enum gm_link_side side, size_t frame_bytes_max,
+/* Takes the stream over; NULL is GM_NO_MEMORY. No event comes before gm_link_start. */
+enum gm_status gm_link_new(struct gm_stream *stream, enum gm_link_side side, size_t frame_bytes_max,
                            const struct gm_link_events *events, void *ctx,
                            struct gm_link **out) GM_MUST_USE;
 /* Before gm_link_start: counts its bytes there and, if `paced`, keeps to the meter's limit. */
 void gm_link_meter(struct gm_link *link, struct gm_meter *meter, bool paced);
+/* Before gm_link_start, for the side that asks: its first words to this address, which are the
+   greeting or the request for a WebSocket. */
+enum gm_status gm_link_ask(struct gm_link *link, const char *address) GM_MUST_USE;
 void gm_link_start(struct gm_link *link);
+/* Of a link that asks, and has ended without a greeting: what answered. NULL: nothing did. */
+const char *gm_link_stranger(const struct gm_link *link);
 /* Never blocks. False: the link has ended, or its peer has not read for too long. */
 bool gm_link_send(struct gm_link *link, uint32_t number, struct gm_bytes frame);
 /* Forgets what has this number, unless it is on its way already. */

@@ -153,8 +153,8 @@ static void connection_add(struct gm_listener *listener, enum gm_port kind, nng_
                                       .kind = kind,
                                       .since_ms = gm_clock_monotonic_ns() / 1000000,
                                       .next = listener->connections};
-    if (gm_link_new(stream, GM_LINK_REPLIES, listener->frame_bytes_max, &connection_events,
-                    connection, &connection->link) != GM_OK) {
+    if (gm_link_new(gm_stream_of_tcp(stream), GM_LINK_REPLIES, listener->frame_bytes_max,
+                    &connection_events, connection, &connection->link) != GM_OK) {
         gm_mem_free(connection);
         return;
     }

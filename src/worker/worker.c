@@ -534,6 +534,7 @@ void gm_worker_step(struct gm_worker *worker, const struct gm_worker_event *even
         gm_worker_segment_advance(worker, event, out);
     memcpy(out->lease, worker->lease.lease, GM_ID_BYTES);
     out->chain = worker->chain;
+    out->base = worker->base;
     out->by_processor = worker->by_processor;
     out->late = worker->late;
 }

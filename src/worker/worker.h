@@ -42,6 +42,11 @@ struct gm_worker_pace {
     double step_s;
 };
 
+/* Of a lease's job, as LEASE has them. */
+struct gm_worker_base {
+    struct gm_hash first, manifest;
+};
+
 /* What goes with a device from one to the other. */
 struct gm_worker_turn {
     struct gm_worker_offer offer;
@@ -57,7 +62,9 @@ struct gm_worker_turn {
     uint8_t continues[GM_ID_BYTES]; /* the segment whose last state the device holds, or zero */
     uint64_t segments_from_ms;      /* it asks for none before then: one did not fit its memory */
     struct gm_worker_pace pace;
-    uint64_t missed_ms; /* when it last returned a replica for lack of time; 0: never */
+    uint32_t other_slot; /* as HELLO_OK has said it; 0: it has the one that it asked for */
+    bool crowded;        /* it has none, because clones use all the slots of its key */
+    uint64_t missed_ms;  /* when it last returned a replica for lack of time; 0: never */
 };
 
 /* A challenge that the device asks for itself. */
@@ -72,6 +79,7 @@ struct gm_worker_config {
     struct gm_key_public broker;
     const char *software; /* "gradmill" */
     const char *version;  /* "0.1.0"; neither is owned */
+    const char *build;    /* the version in HELLO; not owned; may be NULL */
     uint32_t slot;        /* of the key: which of its devices this decides for... */
     uint32_t slot_first;  /* ...and which is the worker's first */
     struct gm_worker_offer offer;
@@ -202,6 +210,7 @@ struct gm_worker_actions {
     const char *command; /* of run: is asked first whether the deal is taken, or NULL */
     const struct gm_policy_deal *deal;
     struct gm_capacity_shape chain; /* of run: what its program is, when the size is not 0 */
+    struct gm_worker_base base;     /* of run */
     bool by_processor;              /* of run: the machine's processor does it, not the device */
     bool stop;                      /* the running task or upload no longer counts */
     bool answer; /* make the answer to `challenge` about the task that ran last, and check it */
@@ -231,6 +240,8 @@ enum gm_worker_phase gm_worker_phase(const struct gm_worker *worker);
 enum { GM_WORKER_HINDRANCE_SIZE = 256 };
 /* Why its last request brought no task: the broker's reason, or why there was no answer; or "". */
 const char *gm_worker_hindrance(const struct gm_worker *worker);
+/* What its owner should know of other workers with its key; or "". */
+const char *gm_worker_clash(const struct gm_worker *worker);
 bool gm_worker_lease_held(const struct gm_worker *worker);
 /* It holds a lease, or awaits a verdict. */
 bool gm_worker_is_engaged(const struct gm_worker *worker);

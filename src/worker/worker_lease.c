@@ -18,6 +18,11 @@ static uint64_t with_rests_per_s(const struct gm_worker *worker, uint64_t flops_
     return flops_per_s - flops_per_s / 100 * worker->rests_percent;
 }
 
+static uint32_t slot_or(const struct gm_worker *worker, uint32_t own)
+{
+    return worker->turn.other_slot != 0 ? worker->turn.other_slot - 1 : own;
+}
+
 void gm_worker_ask_hello(struct gm_worker *worker)
 {
     worker->turn.rests_percent = worker->rests_percent;
@@ -28,7 +33,8 @@ void gm_worker_ask_hello(struct gm_worker *worker)
         .memory_bytes = worker->turn.offer.memory_bytes,
         .flops_per_s = with_rests_per_s(worker, worker->turn.offer.flops_per_s),
         .native_flops_per_s = with_rests_per_s(worker, worker->turn.offer.native_flops_per_s),
-        .slot = worker->config.slot,
+        .slot = slot_or(worker, worker->config.slot),
+        .version = gm_message_text(worker->config.build != NULL ? worker->config.build : ""),
         .profiles = worker->turn.offer.profiles,
         .name = gm_message_text(worker->turn.offer.name),
         .sites = worker->config.sites_told,
@@ -37,6 +43,7 @@ void gm_worker_ask_hello(struct gm_worker *worker)
         .qlora_step_us = with_rests_us(worker, worker->turn.offer.qlora_step_us),
     };
     memcpy(worker->ask.hello.device, worker->turn.offer.device, GM_ID_BYTES);
+    memcpy(worker->ask.hello.instance, worker->turn.instance, GM_ID_BYTES);
 }
 
 void gm_worker_ask_lease(struct gm_worker *worker)
@@ -49,8 +56,9 @@ void gm_worker_ask_lease(struct gm_worker *worker)
     if (worker->now_ms >= worker->turn.segments_from_ms)
         worker->ask.lease_ask.segment_bytes = worker->turn.offer.segment_bytes;
     memcpy(worker->ask.lease_ask.continues, worker->turn.continues, GM_ID_BYTES);
-    worker->ask.lease_ask.slot = worker->config.slot;
-    worker->ask.lease_ask.slot_first = worker->config.slot_first;
+    worker->ask.lease_ask.slot = slot_or(worker, worker->config.slot);
+    worker->ask.lease_ask.slot_first = slot_or(worker, worker->config.slot_first);
+    memcpy(worker->ask.lease_ask.instance, worker->turn.instance, GM_ID_BYTES);
     worker->ask.lease_ask.profiles = worker->turn.offer.profiles;
     worker->ask.lease_ask.price_min = worker->config.price_min;
     worker->ask.lease_ask.paid_only = worker->config.paid_only;
@@ -165,6 +173,8 @@ enum gm_status gm_worker_lease_take(struct gm_worker *worker, const struct gm_ms
                                                .steps = (uint32_t)message->chain_steps};
     if (message->chain_size != 0)
         (void)gm_profile_find(lease.profile, &worker->chain.profile); /* task_check has found it */
+    memcpy(worker->base.first.bytes, message->model, GM_HASH_SIZE);
+    memcpy(worker->base.manifest.bytes, message->manifest, GM_HASH_SIZE);
     /* Nobody else has lent his processor. */
     worker->by_processor = message->by_processor != 0 && worker->turn.house;
     worker->late = (struct gm_worker_outputs){message->late_first, message->late_count};

@@ -44,6 +44,16 @@ const char *gm_worker_hindrance(const struct gm_worker *worker)
     return worker->hindrance;
 }
 
+const char *gm_worker_clash(const struct gm_worker *worker)
+{
+    if (worker->turn.crowded)
+        return "other workers with this key use all of its slots: give each machine its own key";
+    return worker->turn.other_slot == 0
+               ? ""
+               : "another worker has the same key and slot, so this one uses another slot: give "
+                 "each machine its own key or --slot";
+}
+
 static void hindrance_note(struct gm_worker *worker, const char *text)
 {
     (void)snprintf(worker->hindrance, sizeof worker->hindrance, "%.*s",
@@ -156,6 +166,14 @@ static void error_arrived(struct gm_worker *worker, const struct gm_worker_event
     } else if (error->status == GM_REFUSED || error->status == GM_UNTRUSTED ||
                (error->status == GM_INVALID && worker->phase == GM_WORKER_GREETING)) {
         gm_worker_end(worker, out, (enum gm_status)error->status, text);
+    } else if (worker->phase == GM_WORKER_GREETING && !final &&
+               (error->status == GM_BUSY || error->status == GM_EXISTS)) {
+        if (strncmp(worker->hindrance, text, GM_WORKER_HINDRANCE_SIZE - 1) != 0)
+            gm_worker_mention(worker, out, text);
+        hindrance_note(worker, text);
+        worker->turn.crowded = error->status == GM_EXISTS;
+        worker->failures = 0; /* the broker forgets a rival for its slot that waits long */
+        gm_worker_rest(worker, worker->phase, error->retry_ms, event);
     } else {
         hindrance_note(worker, text);
         gm_worker_say(worker, out, text);
@@ -208,6 +226,23 @@ static void verdict_late(struct gm_worker *worker, const struct gm_worker_event 
     settled(worker, verdict->state != GM_VERDICT_PENDING, event, out);
 }
 
+static void greeting_arrived(struct gm_worker *worker, const struct gm_worker_event *event,
+                             struct gm_worker_actions *out)
+{
+    const struct gm_msg_hello_ok *said = &event->message->hello_ok;
+    if (said->heartbeat_ms > 0)
+        worker->turn.heartbeat_ms =
+            said->heartbeat_ms > HEARTBEAT_MS_MIN ? said->heartbeat_ms : HEARTBEAT_MS_MIN;
+    worker->turn.greeted = true;
+    worker->turn.crowded = false;
+    worker->turn.house = said->house != 0;
+    if (said->other_slot != 0) {
+        worker->turn.other_slot = (uint32_t)said->other_slot;
+        gm_worker_say(worker, out, gm_worker_clash(worker));
+    }
+    gm_worker_enter(worker, GM_WORKER_ASKING, event, out);
+}
+
 void gm_worker_reply_take(struct gm_worker *worker, const struct gm_worker_event *event,
                           struct gm_worker_actions *out)
 {
@@ -224,13 +259,7 @@ void gm_worker_reply_take(struct gm_worker *worker, const struct gm_worker_event
     worker->failures = 0;
     hindrance_note(worker, "");
     if (worker->phase == GM_WORKER_GREETING && type == GM_MESSAGE_HELLO_OK) {
-        uint64_t heartbeat_ms = event->message->hello_ok.heartbeat_ms;
-        if (heartbeat_ms > 0)
-            worker->turn.heartbeat_ms =
-                heartbeat_ms > HEARTBEAT_MS_MIN ? heartbeat_ms : HEARTBEAT_MS_MIN;
-        worker->turn.greeted = true;
-        worker->turn.house = event->message->hello_ok.house != 0;
-        gm_worker_enter(worker, GM_WORKER_ASKING, event, out);
+        greeting_arrived(worker, event, out);
     } else if (worker->phase == GM_WORKER_ASKING && type == GM_MESSAGE_LEASE) {
         lease_arrived(worker, event, out);
     } else if (worker->phase == GM_WORKER_ASKING && type == GM_MESSAGE_LEASE_NONE) {

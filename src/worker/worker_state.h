@@ -103,8 +103,9 @@ struct gm_worker {
     const char *command;            /* that is asked whether it is taken; NULL: none */
     struct gm_buf task;             /* its encoding */
     struct gm_capacity_shape chain; /* of a proof of capacity; else zero */
-    bool by_processor;              /* not by the device */
-    struct gm_worker_outputs late;  /* that nobody waits for */
+    struct gm_worker_base base;
+    bool by_processor;             /* not by the device */
+    struct gm_worker_outputs late; /* that nobody waits for */
     struct gm_buf lease_token;
     struct gm_buf attestation;
     struct gm_buf roots;

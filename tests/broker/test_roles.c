@@ -45,6 +45,8 @@ static const struct row {
     CONTROL(UPLOADED, WORKERS),
     CONTROL(VERDICT_ASK, WORKERS),
     CONTROL(RELEASE, WORKERS),
+    CONTROL(TROUBLE, WORKERS),
+    BLOBS(BASE_ASK, BUYERS),
     CONTROL(SUBMIT, BUYERS),
     CONTROL(ADMITTED_ASK, BUYERS),
     CONTROL(JOB_ASK, BUYERS),
@@ -95,7 +97,7 @@ static const char no_requests[] =
     " error ok features hello_ok lease lease_none heartbeat_ok receipt verdict committed submitted"
     " job_info job_listed state_info broker_info job_audit kept result worker_info terms account"
     " curve explain offer proposed settled redeemed listing admitted supply share earnings load"
-    " tree piece put_have many echo ";
+    " tree piece put_have many echo base ";
 
 static const struct row *row_find(enum gm_message_type type)
 {

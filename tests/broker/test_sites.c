@@ -9,6 +9,7 @@
 #include "broker/state/table.h"
 #include "desk.h"
 #include "job/card.h"
+#include "job/secagg.h"
 #include "trust/token_lease.h"
 
 enum { SITES = 40, NONE = -1 };
@@ -62,12 +63,55 @@ static int shard_for(struct scene *s, int who, const struct gm_hash *sets, size_
     return (int)gm_broker_lease_find(s->desk.broker, &id)->task.index;
 }
 
+/* The first `count` sites ask for work, but have no memory for any. */
+static void sites_come(struct scene *s, size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        struct gm_message ask = {.type = GM_MESSAGE_LEASE_ASK};
+        ask.lease_ask.request[0] = ++s->request;
+        ask.lease_ask.profiles = GM_PROFILES_ALL;
+        ask.lease_ask.sites = (struct gm_bytes){s->lab.recipe.sites[i].bytes, GM_HASH_SIZE};
+        cr_assert_eq(gm_desk_ask(&s->desk, 6, &ask)->type, GM_MESSAGE_LEASE_NONE);
+    }
+}
+
+static bool status_has(struct scene *s, const char *part)
+{
+    char text[GM_WIRE_TEXT_MAX + 1];
+    const struct gm_bytes said = gm_desk_job(&s->desk, s->desk.broker->jobs[0]->id.bytes).text;
+    (void)snprintf(text, sizeof text, "%.*s", (int)said.size_bytes, (const char *)said.data);
+    return strstr(text, part) != NULL;
+}
+
+Test(sites, no_round_begins_without_enough_sites_however_long_it_takes)
+{
+    struct scene s;
+    scene_open(&s);
+    const struct gm_hash *sets = s.lab.recipe.sites;
+    const uint32_t quorum = gm_secagg_threshold(SITES);
+    for (int minute = 0; minute < 3; minute++) {
+        gm_desk_tick(&s.desk, 60000);
+        sites_come(&s, quorum - 1);
+        cr_assert_eq(shard_for(&s, GM_DESK_WORKER, sets, 1), NONE);
+        cr_assert_eq(shard_for(&s, GM_DESK_HOUSE, NULL, 0), NONE, "nobody stands in");
+    }
+    char absent[64];
+    (void)snprintf(absent, sizeof absent, "data.sets: %u, %u,", quorum, quorum + 1);
+    cr_assert(status_has(&s, absent));
+    sites_come(&s, quorum);
+    cr_assert_eq(shard_for(&s, GM_DESK_WORKER, sets, 1), 0);
+    cr_assert_eq(shard_for(&s, GM_DESK_HOUSE, NULL, 0), NONE, "the wait is not lateness");
+    cr_assert_not(status_has(&s, "absent"));
+    scene_close(&s);
+}
+
 Test(sites, each_gets_the_task_about_its_data_and_no_other)
 {
     struct scene s;
     struct gm_hash strange[2] = {{{0}}};
     memset(&strange[1], 0xff, sizeof strange[1]); /* before all, and behind all */
     scene_open(&s);
+    sites_come(&s, SITES);
     const struct gm_hash *sets = s.lab.recipe.sites;
     cr_assert_eq(shard_for(&s, GM_DESK_OTHER, NULL, 0), NONE);
     cr_assert_eq(shard_for(&s, GM_DESK_OTHER, strange, 2), NONE);
@@ -122,7 +166,11 @@ Test(sites, the_house_stands_in_after_half_a_minute_and_nobody_else_does)
 {
     struct scene s;
     scene_open(&s);
-    gm_desk_tick(&s.desk, 29000);
+    sites_come(&s, SITES);
+    for (int second = 0; second < 29; second++) {
+        gm_desk_tick(&s.desk, 1000);
+        sites_come(&s, SITES);
+    }
     cr_assert_eq(shard_for(&s, GM_DESK_WORKER, s.lab.recipe.sites, 1), 0);
     cr_assert_eq(shard_for(&s, GM_DESK_HOUSE, NULL, 0), NONE);
     gm_desk_tick(&s.desk, 1000);

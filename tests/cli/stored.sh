@@ -48,6 +48,8 @@ sample_open() {
     # shellcheck disable=SC2086
     expect 0 "$(cat market.expected)" fetch "$job" --out fetched --key keys/me.key $at
     [ ! -f credits.txt ] || credits_add
+    # shellcheck disable=SC2086
+    [ ! -f missed.txt ] || expect 0 "$(cat missed.txt)" status sites --key keys/me.key $at
     [ ! -d site ] || site_check
     [ ! -f invitation.txt ] || members_check
     market_stop

@@ -30,10 +30,11 @@ round_run() { # SEED LR
              "optimizer": { "name": "sgd", "lr": 1 } } }
 END
     job_submit job
-    job_wait
+    until_true job_over
 }
 
-is_lost() { job_text text | grep -q '1 of 1 rounds lost'; }
+is_lost() { [ "$(job_text state)" != done ]; }
+says_why() { job_says 'nothing was trained' && ask status "$job" | grep -q '1 of 1 rounds lost'; }
 
 broker_start
 for member in house site1 site2 site3; do
@@ -44,11 +45,11 @@ round_run 1 0.5
 finish TERM site3
 
 round_run 2 0.5
-is_lost || fail "the buyer is not told: $(job_text text)"
+says_why || fail "the buyer is not told: $(job_text text)"
 grep -q 'round 1 was lost.*train.rounds.lr' "$dir/broker.log" || fail "the broker does not log it"
 finish TERM broker
 broker_start
-is_lost || fail "a restart forgets the lost round"
+{ is_lost && says_why; } || fail "a restart forgets the lost round"
 
 round_run 2 0.501
 ! is_lost || fail "the remedy does not work"

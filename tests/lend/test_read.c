@@ -162,3 +162,34 @@ Test(lend_read, under_wsl_a_quiet_linux_does_not_mean_that_the_owner_is_away)
     order_expect(&root, idle_limit, "cannot see Windows");
     gm_folder_free(&root);
 }
+
+Test(lend_read, heat_or_a_pause_stops_only_the_device_concerned)
+{
+    const struct gm_device_info cpu = {.backend = "cpu"}, other = {.backend = "none"};
+    struct gm_folder root = gm_folder_new();
+    const struct gm_keeper_config config = {.limits.temperature_mc = 80000,
+                                            .root = root.path,
+                                            .look = look_nowhere,
+                                            .order = order_ignore};
+    struct gm_keeper *keeper;
+    struct gm_lend_order whole, own;
+    say(&root, "sys/class/hwmon/hwmon0/name", "coretemp\n");
+    say(&root, "sys/class/hwmon/hwmon0/temp1_input", "99000\n");
+    cr_assert_eq(gm_keeper_start(&config, &keeper, NULL), GM_OK);
+    cr_assert_eq(gm_keeper_watch(keeper, &other, "other", NULL), GM_OK);
+    cr_assert_eq(gm_keeper_watch(keeper, &cpu, "cpu", NULL), GM_OK);
+    gm_keeper_tell(keeper, (struct gm_lend_event){.kind = GM_LEND_LOOK});
+    gm_keeper_order(keeper, &whole);
+    gm_keeper_device_order(keeper, 1, &own);
+    cr_assert(whole.word == GM_LEND_WORK && !whole.still, "%s", whole.why);
+    cr_assert(own.still, "%s", own.why);
+
+    gm_keeper_tell_device(keeper, 0, (struct gm_lend_event){.kind = GM_LEND_PAUSE});
+    gm_keeper_order(keeper, &whole);
+    cr_assert(whole.still);
+    gm_keeper_tell(keeper, (struct gm_lend_event){.kind = GM_LEND_RESUME});
+    gm_keeper_order(keeper, &whole);
+    cr_assert(!whole.still);
+    gm_keeper_stop(keeper);
+    gm_folder_free(&root);
+}

@@ -2,6 +2,7 @@ add_library(gm_wire_kit STATIC net.c raw.c relay.c tinyproxy.c)
 target_link_libraries(gm_wire_kit PUBLIC gm_options gm_test_kit gm_wire)
 
 gm_test(NAME test_wire_message SOURCES test_message.c DEPENDS gm_wire)
+gm_test(NAME test_wire_websocket SOURCES test_websocket.c DEPENDS gm_wire_kit LABELS tsan)
 gm_test(NAME test_wire_reasons SOURCES test_reasons.c DEPENDS gm_message)
 gm_test(NAME test_wire_line SOURCES test_line.c DEPENDS gm_wire_kit LABELS tsan)
 gm_test(NAME test_wire_session SOURCES test_session.c DEPENDS gm_wire_kit LABELS tsan)

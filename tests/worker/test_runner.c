@@ -253,8 +253,8 @@ Test(runner, computes_what_it_is_leased_until_it_is_told_to_end)
     shift_begin(&shift, &desk, &desk.depot.key.public_key);
     done_await(&desk, 3);
     /* The owner plays for a while. */
-    gm_runner_suspend(shift.runner, true);
-    gm_runner_suspend(shift.runner, false);
+    gm_runner_tell(shift.runner, 0, GM_WORKER_SUSPEND);
+    gm_runner_tell(shift.runner, 0, GM_WORKER_RESUME);
     leases_allow(&desk, 2);
     done_await(&desk, 5);
     gm_runner_drain(shift.runner);

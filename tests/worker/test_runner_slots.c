@@ -319,9 +319,11 @@ Test(runner, a_lost_device_costs_its_slot_a_lease_and_the_other_nothing)
     more_await(&desk, 1, 3);
 
     /* Suspended and resumed, both go on; told to end, both do. */
-    gm_runner_suspend(machine.runner, true);
+    for (uint32_t slot = 0; slot < 2; slot++)
+        gm_runner_tell(machine.runner, slot, GM_WORKER_SUSPEND);
     more_await(&desk, 0, 0);
-    gm_runner_suspend(machine.runner, false);
+    for (uint32_t slot = 0; slot < 2; slot++)
+        gm_runner_tell(machine.runner, slot, GM_WORKER_RESUME);
     for (int slot = 0; slot < 2; slot++)
         more_await(&desk, slot, 2);
     gm_runner_drain(machine.runner);

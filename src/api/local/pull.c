@@ -25,11 +25,13 @@ static void transfer_tell(struct pull *pull)
                                         "total_bytes", (json_int_t)pull->total_bytes));
 }
 
-static void pull_expect(void *ctx, uint64_t total_bytes)
+static enum gm_status pull_admit(void *ctx, uint64_t total_bytes, struct gm_error *err)
 {
     struct pull *pull = ctx;
+    (void)err;
     pull->total_bytes = total_bytes;
     transfer_tell(pull);
+    return GM_OK;
 }
 
 static void pull_moved(void *ctx, uint64_t size_bytes)
@@ -77,8 +79,12 @@ static enum gm_status pull_run(struct gm_call *call, void *ctx, struct gm_error 
 {
     const char *name = *(const char **)ctx;
     struct pull pull = {.call = call};
-    const struct gm_hub_watch watch = {pull_expect,  pull_moved,   pull_waits,
-                                       pull_stopped, config_check, &pull};
+    const struct gm_hub_watch watch = {.admit = pull_admit,
+                                       .moved = pull_moved,
+                                       .waits = pull_waits,
+                                       .stopped = pull_stopped,
+                                       .config_check = config_check,
+                                       .ctx = &pull};
     struct gm_hub_model model;
     char *folder;
     if (name == NULL)

@@ -52,6 +52,14 @@ static void devices_note(const struct gm_market_quote *quoted, struct notes *not
         NOTE(notes, "Only one connected key can run this job, so it would wait for a second one.");
     else if (quote->seconds == 0)
         NOTE(notes, "The broker does not know the speed of all its devices yet.");
+    if (quoted->small_disk_count > 0)
+        NOTE(notes,
+             "%llu device%s left out for lack of disk (--disk): the job's data needs %s, and "
+             "with its base %s.",
+             (unsigned long long)quoted->small_disk_count,
+             quoted->small_disk_count == 1 ? " is" : "s are",
+             gm_text_from_size(sizes[0], quoted->data_bytes),
+             gm_text_from_size(sizes[1], quoted->data_bytes + quoted->base_bytes));
     if (quote->device_count < quote->rounds.replicas && quote->rounds.slow_count > 0)
         NOTE(notes,
              "%u more device%s could run a replica, but would be too slow beside the fastest.",

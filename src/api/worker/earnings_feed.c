@@ -58,8 +58,11 @@ static void *feed_main(void *arg)
 enum gm_status gm_earnings_feed_start(struct gm_earnings_feed *feed, const struct gm_market *keys,
                                       struct gm_error *err)
 {
-    feed->market = (struct gm_market){
-        .key = keys->key, .broker = keys->broker, .address = keys->address, .proxy = keys->proxy};
+    feed->market = (struct gm_market){.key = keys->key,
+                                      .broker = keys->broker,
+                                      .address = keys->address,
+                                      .proxy = keys->proxy,
+                                      .folder = keys->folder};
     GM_TRY(gm_market_dial(&feed->market, err));
     feed->market.transfer.patience_ms = PATIENCE_MS;
     feed->started = gm_clock_locks_init(&feed->lock, &feed->wake) &&

@@ -77,6 +77,8 @@ static enum gm_status caps_read(const struct gm_args *args, struct gm_traffic_ca
     out->reset_day = (uint32_t)day;
     GM_TRY(gm_traffic_rate_parse("--max-upload", gm_args_value(args, "--max-upload"),
                                  &out->upload_bytes_per_s, err));
+    GM_TRY(gm_traffic_rate_parse("--max-download", gm_args_value(args, "--max-download"),
+                                 &out->download_bytes_per_s, err));
     return gm_traffic_size_parse("--max-traffic", gm_args_value(args, "--max-traffic"),
                                  &out->month_bytes, err);
 }
@@ -140,6 +142,22 @@ static void leases_look(void *ctx, struct gm_lend_sight *sight)
 
 static void order_carry_out(void *ctx, const struct gm_lend_order *order)
 {
+    struct gm_lending *lending = ctx;
+    (void)pthread_mutex_lock(&lending->lock);
+    atomic_store(&lending->guest.held, order->still && !lending->ended);
+    atomic_store(&lending->ending, order->end);
+    if (order->end && lending->awaited != NULL)
+        gm_client_stop(lending->awaited);
+    if (lending->runner != NULL) {
+        gm_runner_due(lending->runner, order->due_ms);
+        if (order->end)
+            gm_runner_drain(lending->runner);
+    }
+    (void)pthread_mutex_unlock(&lending->lock);
+}
+
+static void device_order_carry_out(void *ctx, uint32_t device, const struct gm_lend_order *order)
+{
     static const enum gm_worker_event_kind words[] = {
         [GM_LEND_WORK] = GM_WORKER_RESUME,
         [GM_LEND_LAST] = GM_WORKER_LAST,
@@ -148,16 +166,10 @@ static void order_carry_out(void *ctx, const struct gm_lend_order *order)
     };
     struct gm_lending *lending = ctx;
     (void)pthread_mutex_lock(&lending->lock);
-    atomic_store(&lending->guest.held, order->still && !lending->ended);
-    atomic_store(&lending->ending, order->end);
-    if (order->end && lending->awaited != NULL)
-        gm_client_stop(lending->awaited);
+    atomic_store(&lending->device_guests[device].held, order->still && !lending->ended);
     if (lending->runner != NULL) {
-        gm_runner_tell(lending->runner, words[order->word]);
-        gm_runner_pace(lending->runner, order->rests_percent);
-        gm_runner_due(lending->runner, order->due_ms);
-        if (order->end)
-            gm_runner_drain(lending->runner);
+        gm_runner_tell(lending->runner, device, words[order->word]);
+        gm_runner_pace(lending->runner, device, order->rests_percent);
     }
     (void)pthread_mutex_unlock(&lending->lock);
 }
@@ -165,8 +177,15 @@ static void order_carry_out(void *ctx, const struct gm_lend_order *order)
 enum gm_status gm_lending_start(struct gm_lending *lending, const struct gm_args *args,
                                 const struct gm_log *log, struct gm_error *err)
 {
-    struct gm_keeper_config config = {
-        .root = "", .log = log, .look = leases_look, .order = order_carry_out, .ctx = lending};
+    struct gm_keeper_config config = {.root = "",
+                                      .log = log,
+                                      .look = leases_look,
+                                      .order = order_carry_out,
+                                      .device_order = device_order_carry_out,
+                                      .ctx = lending};
+    for (int i = 0; i < GM_SLOTS_MAX; i++)
+        lending->device_guests[i] =
+            (struct gm_guest){.idle = lending->guest.idle, .whole = &lending->guest};
     GM_TRY(limits_read(args, &config.limits, err));
     GM_TRY(caps_read(args, &lending->caps, err));
     return gm_keeper_start(&config, &lending->keeper, err);
@@ -187,7 +206,7 @@ enum gm_status gm_lending_join(struct gm_lending *lending, struct gm_runner *run
     for (uint32_t i = 0; i < count; i++) {
         struct gm_device_info info;
         slots[i].device->ops->info(slots[i].device, &info);
-        GM_TRY(gm_keeper_watch(lending->keeper, &info, err));
+        GM_TRY(gm_keeper_watch(lending->keeper, &info, slots[i].name, err));
     }
     (void)pthread_mutex_lock(&lending->lock);
     lending->runner = runner;
@@ -211,6 +230,8 @@ void gm_lending_end(struct gm_lending *lending)
     lending->runner = NULL;
     lending->ended = true;
     atomic_store(&lending->guest.held, false);
+    for (int i = 0; i < GM_SLOTS_MAX; i++)
+        atomic_store(&lending->device_guests[i].held, false);
     (void)pthread_mutex_unlock(&lending->lock);
 }
 

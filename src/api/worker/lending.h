@@ -22,6 +22,7 @@
     {"--max-temperature", "DEGREES", "pause while a device is hotter than this (Celsius)", NULL},  \
     {"--max-power", "WATTS", "pause while the devices' mean power draw is above this", NULL},      \
     {"--max-upload", "RATE", "the cap on the upload rate, such as 20Mbit or 2MiB; 0: none", "0"},  \
+    {"--max-download", "RATE", "the cap on the download rate, such as 100Mbit; 0: none", "0"},     \
     {"--max-traffic", "SIZE",                                                                      \
      "the cap on a month's traffic, up and down together, such as 500GB; 0: none", "0"},           \
     {"--traffic-reset-day", "DAY", "the day of the month on which that count starts anew", "1"},   \
@@ -39,7 +40,7 @@ struct gm_lending {
     struct gm_keeper *keeper;
     struct gm_traffic_caps caps;
     struct gm_meter *meter; /* not owned; there before the runner is */
-    struct gm_guest guest;
+    struct gm_guest guest, device_guests[GM_SLOTS_MAX];
     _Atomic uint64_t alive_ns; /* when keeper and runner were last seen to be awake */
     atomic_bool ending;
     pthread_mutex_t lock; /* guards what follows; it has to be initialized */

@@ -20,6 +20,10 @@
      "the first of the key's 16 slots that this worker uses; workers that share a key "            \
      "need different slots",                                                                       \
      "0"},                                                                                         \
+    {"--hub", "URL",                                                                               \
+     "fetch published bases from this Hub, such as https://huggingface.co, instead of from the "   \
+     "broker",                                                                                     \
+     NULL},                                                                                        \
     {"--models", "DIR",                                                                            \
      "a folder of published models, which then need not be downloaded; the Hugging Face cache "    \
      "is searched too",                                                                            \

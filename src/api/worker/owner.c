@@ -7,15 +7,16 @@
 #include <unistd.h>
 
 #include <jansson.h>
+#include <limits.h>
 
 #include "api/json.h"
+#include "base/buf_print.h"
 #include "base/clock.h"
 #include "base/file.h"
-#include "base/mem.h"
 #include "base/text.h"
 #include "lend/server/numbers_file.h"
 
-enum { DECLINED_SHOWN_MS = 3600000 };
+enum { DECLINED_SHOWN_MS = 3600000, ALL_DEVICES = GM_SLOTS_MAX };
 
 static const char WAITS[] = "waits for a task";
 
@@ -87,7 +88,7 @@ static json_t *replica_add(json_t *slot, struct gm_diloco_run run)
     return slot;
 }
 
-static json_t *slots_view(struct gm_owner *owner, bool still)
+static json_t *slots_view(struct gm_owner *owner, const struct gm_lend_order *whole)
 {
     struct gm_runner_look look;
     json_t *slots = json_array();
@@ -95,8 +96,13 @@ static json_t *slots_view(struct gm_owner *owner, bool still)
     for (uint32_t i = 0; has_slots && i < owner->slot_count; i++) {
         const bool runs =
             look.phases[i] == GM_WORKER_RUNNING || look.phases[i] == GM_WORKER_ANSWERING;
-        const char *does = runs && still ? "stands still" : phase_text(look.phases[i]);
-        json_t *why = hindrance_view(owner, does == WAITS ? look.hindrances[i] : "");
+        struct gm_lend_order own;
+        gm_keeper_device_order(owner->lending->keeper, i, &own);
+        const char *does = look.hung[i]        ? "hangs"
+                           : runs && own.still ? "stands still"
+                                               : phase_text(look.phases[i]);
+        const char *waits = does == WAITS ? look.hindrances[i] : "";
+        json_t *why = hindrance_view(owner, strcmp(own.why, whole->why) != 0 ? own.why : waits);
         json_t *slot =
             json_pack("{s:I, s:s, s:s, s:I, s:I, s:o}", "slot", (json_int_t)owner->slot_first + i,
                       "device", owner->slots[i].name, "does", does, "flops_per_s",
@@ -128,6 +134,37 @@ static json_t *traffic_view(struct gm_lending *lending)
         "declined_bytes", (json_int_t)declined_bytes);
 }
 
+static void line_add(struct gm_buf *out, const char *kind, const char *text)
+{
+    if (text[0] != '\0')
+        gm_buf_print(out, "%s: %s\n", kind, text);
+}
+
+/* A restart would not bring a lost broker back, so that is only a warning. */
+bool gm_owner_health(struct gm_owner *owner, struct gm_buf *out)
+{
+    struct gm_runner_look look;
+    (void)gm_lending_look(owner->lending, &look);
+    if (look.failure[0] == '\0')
+        gm_buf_print(out, "ok\n");
+    line_add(out, "failure", look.failure);
+    line_add(out, "warning", look.warning);
+    (void)pthread_mutex_lock(&owner->lock);
+    line_add(out, "warning", owner->unreachable);
+    (void)pthread_mutex_unlock(&owner->lock);
+    return look.failure[0] == '\0';
+}
+
+static json_t *trouble_view(struct gm_lending *lending)
+{
+    struct gm_runner_look look;
+    char text[2 * GM_WIRE_TEXT_MAX + 2];
+    (void)gm_lending_look(lending, &look);
+    (void)snprintf(text, sizeof text, "%s%s%s", look.failure,
+                   look.failure[0] != '\0' && look.warning[0] != '\0' ? "; " : "", look.warning);
+    return gm_json_text(text, strlen(text));
+}
+
 json_t *gm_owner_view(struct gm_owner *owner, bool fresh)
 {
     struct gm_lend_order order;
@@ -140,51 +177,124 @@ json_t *gm_owner_view(struct gm_owner *owner, bool fresh)
         (void)snprintf(order.why, sizeof order.why,
                        "waits for the broker, to redeem its invitation");
     const char *state = gm_lending_has_ended(owner->lending) ? "ended" : state_name(&order);
-    return json_pack("{s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:s, s:o, s:o, s:o}", "worker",
-                     gm_key_public_hex(hex, owner->key), "state", state, "why", order.why,
-                     "seconds",
-                     (json_int_t)((gm_clock_monotonic_ns() - owner->start_ns) / 1000000000),
-                     "accepted", (json_int_t)sum.accepted, "accepted_earlier",
-                     (json_int_t)sum.earlier, "operations", (json_int_t)sum.operations, "credits",
-                     total != NULL ? total : "0", "slots", slots_view(owner, order.still),
-                     "traffic", traffic_view(owner->lending), "earnings", earnings);
+    return json_pack(
+        "{s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:s, s:o, s:o, s:o, s:o}", "worker",
+        gm_key_public_hex(hex, owner->key), "state", state, "why", order.why, "seconds",
+        (json_int_t)((gm_clock_monotonic_ns() - owner->start_ns) / 1000000000), "accepted",
+        (json_int_t)sum.accepted, "accepted_earlier", (json_int_t)sum.earlier, "operations",
+        (json_int_t)sum.operations, "credits", total != NULL ? total : "0", "slots",
+        slots_view(owner, &order), "traffic", traffic_view(owner->lending), "earnings", earnings,
+        "trouble", trouble_view(owner->lending));
 }
 
 /* ---- commands ---- */
 
-/* The file holds the Unix time at which the pause ends, or 0. */
-static enum gm_status pause_begin(struct gm_owner *owner, uint64_t for_ms, struct gm_error *err)
+static void pause_path(const struct gm_owner *owner, uint32_t device, char out[static PATH_MAX])
 {
+    (void)snprintf(out, PATH_MAX, "%s/paused%s%s", owner->folder, device != ALL_DEVICES ? "-" : "",
+                   device != ALL_DEVICES ? owner->labels[device] : "");
+}
+
+static void keeper_tell(struct gm_owner *owner, uint32_t device, enum gm_lend_event_kind kind,
+                        uint64_t for_ms)
+{
+    if (device == ALL_DEVICES)
+        gm_lending_tell(owner->lending, kind, for_ms);
+    else
+        gm_keeper_tell_device(owner->lending->keeper, device, (struct gm_lend_event){kind, for_ms});
+}
+
+/* The file holds the Unix time at which the pause ends, or 0. */
+static enum gm_status pause_begin(struct gm_owner *owner, uint32_t device, uint64_t for_ms,
+                                  struct gm_error *err)
+{
+    char path[PATH_MAX];
     const uint64_t until_s = for_ms != 0 ? gm_clock_unix_s() + (for_ms + 999) / 1000 : 0;
-    gm_lending_tell(owner->lending, GM_LEND_PAUSE, for_ms);
-    const enum gm_status status = gm_numbers_file_write(owner->pause_path, &until_s, 1, err);
+    pause_path(owner, device, path);
+    keeper_tell(owner, device, GM_LEND_PAUSE, for_ms);
+    const enum gm_status status = gm_numbers_file_write(path, &until_s, 1, err);
     return status == GM_OK ? GM_OK : gm_error_at(err, status, "a restart will end this pause");
 }
 
-static enum gm_status pause_end(struct gm_owner *owner, struct gm_error *err)
+static enum gm_status pause_forget(const struct gm_owner *owner, uint32_t device,
+                                   struct gm_error *err)
 {
-    gm_lending_tell(owner->lending, GM_LEND_RESUME, 0);
-    if (unlink(owner->pause_path) == 0)
-        return gm_file_name_sync(owner->pause_path, err);
+    char path[PATH_MAX];
+    pause_path(owner, device, path);
+    if (unlink(path) == 0)
+        return gm_file_name_sync(path, err);
     return errno == ENOENT ? GM_OK
                            : gm_error_set(err, GM_IO,
                                           "a restart will pause the worker again, because %s "
                                           "cannot be removed",
-                                          owner->pause_path);
+                                          path);
+}
+
+static uint32_t device_count(struct gm_owner *owner)
+{
+    struct gm_runner_look look;
+    return gm_lending_look(owner->lending, &look) ? owner->slot_count : 0;
+}
+
+static enum gm_status pause_end(struct gm_owner *owner, uint32_t device, struct gm_error *err)
+{
+    keeper_tell(owner, device, GM_LEND_RESUME, 0);
+    for (uint32_t i = device == ALL_DEVICES ? device_count(owner) : 0; i-- > 0;)
+        GM_TRY(pause_forget(owner, i, err));
+    return pause_forget(owner, device, err);
+}
+
+/* By its name in --device or in top, or by its slot. "" is all of them. */
+static enum gm_status device_find(struct gm_owner *owner, const char *text, uint32_t *out,
+                                  struct gm_error *err)
+{
+    char known[GM_SLOTS_MAX * (GM_DEVICE_LABEL_CHARS + 2)] = "", slot[16];
+    const uint32_t count = device_count(owner);
+    int length = 0;
+    *out = ALL_DEVICES;
+    if (text[0] == '\0' || strcmp(text, "all") == 0)
+        return GM_OK;
+    for (*out = 0; *out < count; ++*out) {
+        (void)snprintf(slot, sizeof slot, "%u", owner->slot_first + *out);
+        if (strcmp(text, owner->labels[*out]) == 0 || strcmp(text, owner->slots[*out].name) == 0 ||
+            strcmp(text, slot) == 0)
+            return GM_OK;
+        length += snprintf(known + length, sizeof known - (size_t)length, "%s%s",
+                           length > 0 ? ", " : "", owner->labels[*out]);
+    }
+    return gm_error_set(err, GM_USAGE, "this worker has no device \"%.64s\": %s%s", text,
+                        count > 0 ? "it has " : "none is open yet", known);
+}
+
+/* What follows the word and a space; NULL: the text begins otherwise. */
+static const char *after_word(const char *text, const char *word)
+{
+    const size_t length = strlen(word);
+    if (strncmp(text, word, length) != 0 || (text[length] != ' ' && text[length] != '\0'))
+        return NULL;
+    return text + length + (text[length] == ' ');
 }
 
 /* GM_USAGE: the words are no command. Otherwise it is carried out, but may not last. */
 static enum gm_status obey(struct gm_owner *owner, const char *ask, struct gm_error *err)
 {
-    static const char pause[] = "pause ";
+    const char *pause = after_word(ask, "pause"), *resume = after_word(ask, "resume");
+    char time[GM_TEXT_SIZE_CHARS] = "";
     uint64_t for_ms;
-    if (strcmp(ask, "resume") == 0)
-        return pause_end(owner, err);
-    if (strncmp(ask, pause, sizeof pause - 1) == 0 &&
-        gm_text_u64("pause", ask + sizeof pause - 1, 0, UINT64_MAX / 2, &for_ms, NULL) == GM_OK)
-        return pause_begin(owner, for_ms, err);
+    uint32_t device;
+    if (resume != NULL) {
+        GM_TRY(device_find(owner, resume, &device, err));
+        return pause_end(owner, device, err);
+    }
+    if (pause != NULL)
+        (void)snprintf(time, sizeof time, "%.*s", (int)strcspn(pause, " "), pause);
+    if (gm_text_u64("pause", time, 0, UINT64_MAX / 2, &for_ms, NULL) == GM_OK &&
+        (pause = after_word(pause, time)) != NULL) {
+        GM_TRY(device_find(owner, pause, &device, err));
+        return pause_begin(owner, device, for_ms, err);
+    }
     if (strcmp(ask, "finish") != 0)
-        return GM_USAGE;
+        return gm_error_set(err, GM_USAGE, "this worker does not know that command");
     gm_lending_tell(owner->lending, GM_LEND_FINISH, 0);
     return GM_OK;
 }
@@ -197,7 +307,7 @@ static void answer(void *ctx, const char *ask, struct gm_buf *out)
     const enum gm_status status = looks ? GM_OK : obey(owner, ask, &err);
     json_t *view = status != GM_USAGE
                        ? gm_owner_view(owner, looks)
-                       : json_pack("{s:s}", "error", "this worker does not know that command");
+                       : json_pack("{s:o}", "error", gm_json_text(err.text, strlen(err.text)));
     if (status != GM_OK && status != GM_USAGE)
         (void)json_object_set_new(view, "warning", gm_json_text(err.text, strlen(err.text)));
     char *text = view != NULL ? json_dumps(view, JSON_COMPACT | JSON_ENSURE_ASCII) : NULL;
@@ -208,31 +318,36 @@ static void answer(void *ctx, const char *ask, struct gm_buf *out)
 }
 
 /* A file that cannot be read still shows that the owner wanted the machine. */
-static void pause_restore(struct gm_owner *owner)
+static void pause_restore(struct gm_owner *owner, uint32_t device)
 {
-    char when[GM_TEXT_TIME_CHARS];
+    char when[GM_TEXT_TIME_CHARS], path[PATH_MAX];
     const uint64_t now_s = gm_clock_unix_s();
     uint64_t until_s;
-    const enum gm_status status = gm_numbers_file_read(owner->pause_path, &until_s, 1, NULL);
+    pause_path(owner, device, path);
+    const enum gm_status status = gm_numbers_file_read(path, &until_s, 1, NULL);
     if (status != GM_OK)
         until_s = 0;
     if (status == GM_NOT_FOUND || (until_s != 0 && until_s <= now_s))
         return;
     until_s = until_s - now_s < UINT32_MAX ? until_s : 0;
-    gm_log(owner->log, GM_LOG_INFO, "starts paused, until %s%sgradmill resume",
+    gm_log(owner->log, GM_LOG_INFO, "%s%sstarts paused, until %s%sgradmill resume",
+           device != ALL_DEVICES ? owner->labels[device] : "", device != ALL_DEVICES ? " " : "",
            until_s != 0 ? gm_text_from_time(when, until_s) : "", until_s != 0 ? " or " : "");
-    gm_lending_tell(owner->lending, GM_LEND_PAUSE, until_s != 0 ? (until_s - now_s) * 1000 : 0);
+    keeper_tell(owner, device, GM_LEND_PAUSE, until_s != 0 ? (until_s - now_s) * 1000 : 0);
 }
 
-enum gm_status gm_owner_start(struct gm_owner *owner, const char *folder, struct gm_error *err)
+void gm_owner_device_pauses_restore(struct gm_owner *owner)
+{
+    for (uint32_t i = device_count(owner); i-- > 0;)
+        pause_restore(owner, i);
+}
+
+void gm_owner_start(struct gm_owner *owner, const char *folder)
 {
     gm_earnings_init(&owner->earnings);
     owner->start_ns = gm_clock_monotonic_ns();
-    owner->pause_path = gm_path_join(folder, "paused");
-    if (owner->pause_path == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    pause_restore(owner);
-    return GM_OK;
+    owner->folder = folder;
+    pause_restore(owner, ALL_DEVICES);
 }
 
 enum gm_status gm_owner_open(struct gm_owner *owner, const char *folder, struct gm_error *err)
@@ -243,9 +358,11 @@ enum gm_status gm_owner_open(struct gm_owner *owner, const char *folder, struct 
                            err);
 }
 
-void gm_owner_slots(struct gm_owner *owner, const struct gm_runner_slot *slots, uint32_t count,
-                    uint32_t first)
+void gm_owner_slots(struct gm_owner *owner, const struct gm_runner_slot *slots,
+                    const struct gm_devices *devices, uint32_t first)
 {
+    const uint32_t count = devices->count;
+    memcpy(owner->labels, devices->labels, count * sizeof *owner->labels);
     memcpy(owner->slots, slots, count * sizeof *slots);
     owner->slot_count = count;
     owner->slot_first = first;
@@ -254,7 +371,5 @@ void gm_owner_slots(struct gm_owner *owner, const struct gm_runner_slot *slots, 
 void gm_owner_close(struct gm_owner *owner)
 {
     gm_control_close(owner->control);
-    gm_mem_free(owner->pause_path);
     owner->control = NULL;
-    owner->pause_path = NULL;
 }

@@ -30,6 +30,8 @@ static void page_write(const json_t *view, struct gm_buf *out)
     const json_t *slots = json_object_get(view, "slots");
     gm_buf_print(out, "%s, %s%s%s\n\n", word(view, "worker"), word(view, "state"),
                  word(view, "why")[0] != '\0' ? ": " : "", word(view, "why"));
+    if (word(view, "trouble")[0] != '\0')
+        gm_buf_print(out, "trouble: %s\n\n", word(view, "trouble"));
     for (size_t i = 0; i < json_array_size(slots); i++) {
         const json_t *slot = json_array_get(slots, i);
         gm_buf_print(out, "slot %lld  %s: %s%s%s\n", count(slot, "slot"), word(slot, "device"),
@@ -99,7 +101,8 @@ static void serve(void *ctx, const char *path, struct gm_http_answer *answer)
         return;
     if (strcmp(path, "/healthz") == 0) { /* it must not depend on the broker */
         answer->type = "text/plain; charset=utf-8";
-        gm_buf_print(&answer->body, "ok\n");
+        if (!gm_owner_health(pages->owner, &answer->body))
+            answer->code = 503;
         return;
     }
     json_t *view = gm_owner_view(pages->owner, true);

@@ -112,6 +112,7 @@ static enum gm_status slot_fill(struct run *run, uint32_t number, struct gm_erro
     slot->device = run->devices.devices[number];
     slot->device->ops->info(slot->device, &info);
     slot->memory_bytes = info.memory_bytes;
+    slot->guest = &run->worker->lending.device_guests[number];
     if (slot->flops_per_s == 0)
         GM_TRY(slot_measure(slot, err));
     bool named = strncmp(info.id, info.backend, strlen(info.backend)) == 0; /* "opencl:0.0" */
@@ -226,10 +227,11 @@ static enum gm_status runner_make(struct run *run, struct gm_error *err)
     config.keep_ctx = run;
     GM_TRY(gm_runner_new(&config, &run->runner, err));
     account_begin(&run->account);
-    gm_owner_slots(&worker->owner, run->slots, config.slot_count, config.slot_first);
+    gm_owner_slots(&worker->owner, run->slots, &run->devices, config.slot_first);
     json_t *ready = ready_json(run);
     const enum gm_status status =
-        gm_lending_join(&worker->lending, run->runner, run->slots, config.slot_count, err);
+        gm_lending_join(&worker->lending, run->runner, worker->owner.slots, config.slot_count, err);
+    gm_owner_device_pauses_restore(&worker->owner);
     gm_events_add(&worker->events, ready); /* only now does the status show the slots */
     return status;
 }

@@ -20,6 +20,8 @@ struct gradmill_worker {
     struct gm_owner owner;
     struct gm_worker_pages pages;
     char *blobs;
+    char *downloads; /* from the Hub */
+    char build[32];
     char *receipts;
     struct gm_log log;
     struct gm_log_said said[GM_LOG_SAID];

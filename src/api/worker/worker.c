@@ -1,4 +1,5 @@
 /* Opening and closing a worker, and what other threads may do with it in between. */
+#include <stdio.h>
 #include <string.h>
 #include <sys/statvfs.h>
 
@@ -72,6 +73,9 @@ static enum gm_status config_make(gradmill_worker *worker, struct gm_error *err)
         .slot_first = (uint32_t)slot_first,
         .log = &worker->log,
         .version = GM_VERSION,
+        .build = worker->build,
+        .folder = worker->keys.folder,
+        .hub = {.endpoint = gm_args_value(&worker->args, "--hub"), .proxy = worker->keys.proxy},
         .segments = !gm_args_has(&worker->args, "--no-segments"),
         .paid_only = gm_args_has(&worker->args, "--paid-only"),
         .upload_bytes_per_s = worker->lending.caps.upload_bytes_per_s,
@@ -80,6 +84,9 @@ static enum gm_status config_make(gradmill_worker *worker, struct gm_error *err)
         .policy = worker->deals.has_policy ? &worker->deals.policy : NULL,
         .consult = gm_job_policy_consult,
     };
+    (void)snprintf(worker->build, sizeof worker->build, "%s+%s", GM_VERSION, gm_commit);
+    if (worker->config.hub.endpoint != NULL)
+        GM_TRY(gm_hub_endpoint_check("--hub", worker->config.hub.endpoint, err));
     const char *price = gm_args_value(&worker->args, "--min-price");
     GM_TRY(gm_text_credits("--min-price", price, &worker->config.price_min, err));
     return lie_read(worker, &worker->config, err);
@@ -119,7 +126,8 @@ static enum gm_status folders_open(gradmill_worker *worker, struct gm_error *err
         GM_TRY(gm_args_size(&worker->args, "--disk", &disk_bytes, err));
     worker->blobs = gm_path_join(dir, "blobs");
     worker->receipts = gm_path_join(dir, "receipts");
-    if (worker->blobs == NULL || worker->receipts == NULL)
+    worker->config.hub.folder = worker->downloads = gm_path_join(dir, "hub");
+    if (worker->blobs == NULL || worker->receipts == NULL || worker->downloads == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     worker->config.receipts = worker->receipts;
     GM_TRY(gm_dir_make(worker->receipts, 0755, err));
@@ -155,6 +163,8 @@ static enum gm_status broker_find(gradmill_worker *worker, struct gm_error *err)
     worker->keys.unreachable = unreachable_note;
     worker->keys.tell_ctx = worker;
     worker->keys.upload_bytes_per_s = worker->lending.caps.upload_bytes_per_s;
+    worker->keys.download_bytes_per_s = worker->lending.caps.download_bytes_per_s;
+    worker->keys.folder = gm_args_value(&worker->args, "--dir");
     GM_TRY(gm_earnings_feed_start(&worker->feed, &worker->keys, err));
     return gm_market_dial(&worker->keys, err);
 }
@@ -182,7 +192,7 @@ static enum gm_status owner_open(gradmill_worker *worker, struct gm_error *err)
     worker->owner.feed = &worker->feed;
     worker->owner.log = &worker->log;
     worker->owner.key = &worker->keys.key.public_key;
-    GM_TRY(gm_owner_start(&worker->owner, dir, err));
+    gm_owner_start(&worker->owner, dir);
     if (gm_worker_folder_note(&worker->args, &worker->keys, err) != GM_OK)
         gm_log(&worker->log, GM_LOG_WARN, "gradmill account --dir will not work: %s", err->text);
     if (gm_owner_open(&worker->owner, dir, err) != GM_OK)
@@ -269,6 +279,7 @@ void gradmill_worker_close(gradmill_worker *worker)
     gm_blob_store_close(worker->config.store);
     gm_dir_lock_release(&worker->lock);
     gm_mem_free(worker->blobs);
+    gm_mem_free(worker->downloads);
     gm_mem_free(worker->receipts);
     gm_market_close(&worker->keys);
     gm_key_wipe(&worker->settings.key);

@@ -39,7 +39,9 @@ struct gm_broker_parked gm_broker_slot_request(const struct gm_broker_peer *peer
                                      .host_memory_bytes = own->host_memory_bytes,
                                      .segment_bytes = own->segment_bytes,
                                      .price_min = own->price_min,
-                                     .paid_only = own->paid_only};
+                                     .disk_bytes = own->disk_bytes,
+                                     .paid_only = own->paid_only,
+                                     .has_hub = own->has_hub};
 }
 
 uint64_t gm_broker_segment_price(const struct gm_broker *broker, const struct gm_broker_job *job)

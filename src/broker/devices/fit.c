@@ -6,6 +6,7 @@
 #include "base/money.h"
 #include "broker/billing/pay.h"
 #include "broker/billing/terms.h"
+#include "broker/devices/base_allowance.h"
 #include "broker/devices/choice.h"
 #include "broker/devices/sites.h"
 #include "broker/devices/uplink.h"
@@ -104,6 +105,11 @@ enum gm_broker_lack gm_broker_lacks(const struct gm_broker *broker, const struct
         return GM_BROKER_LACKS_MEMORY;
     if (!gm_broker_knows(slot, &request->operations, job, kind))
         return GM_BROKER_LACKS_OPERATION;
+    const bool on_data = kind == GM_TASK_GRADIENT || kind == GM_TASK_EVALUATE;
+    if (on_data && !gm_broker_disk_holds(request->disk_bytes, job->sizes.data_bytes))
+        return GM_BROKER_LACKS_DISK;
+    if (on_data && gm_broker_base_withheld(broker, job, request))
+        return GM_BROKER_LACKS_BASE;
     return gm_broker_uplink_short(broker, job, kind, request, &waits) ? GM_BROKER_LACKS_LINE
                                                                       : GM_BROKER_LACKS_NOTHING;
 }
@@ -169,6 +175,18 @@ static void lack_text(const struct gm_broker *broker, const struct gm_broker_par
         break;
     case GM_BROKER_LACKS_DATA:
         snprintf(out, size, "%s use a dataset of another site", begin);
+        break;
+    case GM_BROKER_LACKS_DISK:
+        snprintf(
+            out, size,
+            "%s need %llu MiB of disk for their data, and this worker can hold %llu MiB (--disk)",
+            begin, mib(job->sizes.data_bytes), (unsigned long long)(request->disk_bytes >> 20));
+        break;
+    case GM_BROKER_LACKS_BASE:
+        snprintf(out, size,
+                 "%s need a base, and the broker has sent new keys all that it allows for today: "
+                 "use --hub, or ask for an invitation",
+                 begin);
         break;
     case GM_BROKER_LACKS_LUCK:
         snprintf(out, size, "%s belong to a job on which this device has just failed or stalled",

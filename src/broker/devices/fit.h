@@ -15,9 +15,16 @@ enum gm_broker_lack {
     GM_BROKER_LACKS_LUCK,      /* it has just failed at the job */
     GM_BROKER_LACKS_ADMISSION, /* the job is restricted to other workers */
     GM_BROKER_LACKS_DATA,      /* the job's stays elsewhere */
+    GM_BROKER_LACKS_DISK,      /* for the job's data */
+    GM_BROKER_LACKS_BASE,      /* and the broker does not send it (base_allowance.h) */
 };
 enum gm_broker_lack gm_broker_lacks(const struct gm_broker *broker, const struct gm_broker_job *job,
                                     enum gm_task_kind kind, const struct gm_broker_parked *request);
+/* 0 is a disk of unknown size. */
+static inline bool gm_broker_disk_holds(uint64_t disk_bytes, uint64_t data_bytes)
+{
+    return disk_bytes == 0 || disk_bytes >= data_bytes;
+}
 /* The device memory that such a task needs at a slot (NULL: unknown) with so much host memory. */
 uint64_t gm_broker_memory_needed(const struct gm_broker_slot *slot, uint64_t host_bytes,
                                  const struct gm_broker_job *job, enum gm_task_kind kind);
@@ -33,8 +40,8 @@ bool gm_broker_greeted(const struct gm_broker *broker, const struct gm_key_publi
                        uint32_t slot);
 /* Whether some job's tasks are withheld from an older worker until it says HELLO again. */
 bool gm_broker_needs_hello(const struct gm_broker *broker, const struct gm_broker_parked *request);
-/* Whether the worker has computed lately beside the weights that a job reads as they are, or it
-   reads none: models lie on workers' disks, and nobody is asked what he has there. */
+/* Whether the worker holds the job's frozen weights, or the job has none. An older worker does not
+   say so, and is taken to hold those that it was given last. */
 bool gm_broker_has_model(const struct gm_broker_peer *peer, const struct gm_broker_job *job);
 /* It gets such a task, and the model with it. */
 void gm_broker_model_note(struct gm_broker_peer *peer, const struct gm_broker_job *job,

@@ -9,8 +9,9 @@
 #include "broker/state/members.h"
 #include "broker/state/table.h"
 #include "job/card.h"
+#include "job/secagg.h"
 
-enum { SITE_WAIT_MS = 30000, SITE_AWAY_WAIT_MS = 5000 };
+enum { SITE_WAIT_MS = 30000, SITE_AWAY_WAIT_MS = 5000, SITES_NAMED_MAX = 12 };
 
 /* ---- by the name of their data ---- */
 
@@ -27,7 +28,9 @@ enum gm_status gm_broker_sites_sort(struct gm_broker_job *job)
     const uint32_t count = job->recipe.site_count;
     gm_mem_free(job->federation.sites);
     job->federation.sites = gm_mem_new(count, sizeof(struct gm_hash *));
-    if (job->federation.sites == NULL)
+    gm_mem_free(job->federation.seen_mono_ms);
+    job->federation.seen_mono_ms = gm_mem_new(count, sizeof(uint64_t));
+    if (job->federation.sites == NULL || job->federation.seen_mono_ms == NULL)
         return GM_NO_MEMORY;
     for (uint32_t i = 0; i < count; i++)
         job->federation.sites[i] = &job->recipe.sites[i];
@@ -72,9 +75,8 @@ static uint32_t level_count(const struct gm_broker_job *job)
 static bool is_late(const struct gm_broker *broker, const struct gm_broker_job *job, uint32_t level,
                     bool away)
 {
-    const uint64_t since_ms = level > 0 && job->federation.site_mono_ms > job->step_mono_ms
-                                  ? job->federation.site_mono_ms
-                                  : job->step_mono_ms;
+    const uint64_t begun_ms = gm_u64_max(job->step_mono_ms, job->federation.gathered_mono_ms);
+    const uint64_t since_ms = gm_u64_max(begun_ms, level > 0 ? job->federation.site_mono_ms : 0);
     if (level > 0 && away)
         return true; /* it has just not come */
     return broker->event->now.mono_ms - since_ms >= (away ? SITE_AWAY_WAIT_MS : SITE_WAIT_MS);
@@ -86,6 +88,24 @@ static bool stands_in(const struct gm_broker *broker, const struct gm_broker_job
     const bool away = job->federation.away_count > 0;
     return gm_broker_is_house(broker, &request->key) &&
            (is_late(broker, job, 0, away) || is_late(broker, job, level_count(job) - 1, away));
+}
+
+static bool has_missed(const struct gm_broker_job *job, uint32_t site)
+{
+    const struct gm_broker_text *missed = &job->federation.missed;
+    return site / 8 < missed->size_bytes && (missed->data[site / 8] >> site % 8 & 1) != 0;
+}
+
+static enum gm_status miss_note(struct gm_broker_job *job, uint32_t site)
+{
+    static const uint8_t none[GM_RECIPE_SHARDS_MAX / 8];
+    struct gm_broker_text *missed = &job->federation.missed;
+    if (missed->size_bytes <= site / 8)
+        GM_TRY(
+            gm_broker_text_set(missed, (struct gm_bytes){none, (job->recipe.site_count + 7) / 8}));
+    missed->data[site / 8] |= (uint8_t)(1u << site % 8);
+    job->dirty = true;
+    return GM_OK;
 }
 
 enum gm_status gm_broker_site_note(const struct gm_broker *broker, struct gm_broker_job *job,
@@ -102,7 +122,127 @@ enum gm_status gm_broker_site_note(const struct gm_broker *broker, struct gm_bro
         job->federation.away_count + away - job->federation.away[task.index];
     job->federation.away[task.index] = away;
     job->federation.site_mono_ms = broker->event->now.mono_ms;
-    return GM_OK;
+    return away && !has_missed(job, task.index) ? miss_note(job, task.index) : GM_OK;
+}
+
+/* ---- who is there ---- */
+
+static uint32_t quorum_of(const struct gm_broker_job *job)
+{
+    return job->recipe.keys != NULL ? gm_secagg_threshold(job->recipe.site_count) : 1;
+}
+
+static bool is_absent(const struct gm_broker_job *job, uint32_t site, uint64_t mono_ms)
+{
+    const uint64_t seen_ms = job->federation.seen_mono_ms[site];
+    return seen_ms == 0 || mono_ms > seen_ms + SITE_AWAY_WAIT_MS;
+}
+
+static bool is_federated(const struct gm_broker_job *job)
+{
+    return job->loaded && job->recipe.site_count > 0 && job->state == GM_JOB_RUNNING;
+}
+
+/* No site has been given a task of the round, and there are too few for one to be. */
+static bool is_gathering(const struct gm_broker_job *job)
+{
+    for (uint32_t i = 0; !job->federation.quorate && i < job->recipe.site_count; i++) {
+        const struct gm_broker_task *task =
+            gm_broker_task_find(job, (struct gm_task_id){GM_TASK_GRADIENT, job->step, 0, i});
+        if (task == NULL || task->state != GM_BROKER_READY)
+            return false;
+    }
+    return !job->federation.quorate;
+}
+
+static void presence_note(const struct gm_broker *broker, struct gm_broker_job *job,
+                          const struct gm_broker_parked *request)
+{
+    for (uint32_t i = 0; i < request->site_count; i++) {
+        const struct gm_hash *set = &request->sites[i];
+        for (size_t at = place_of(job, set);
+             stands_at(job, at, set) && gm_broker_job_admits(broker, job, &request->key); at++)
+            job->federation.seen_mono_ms[job->federation.sites[at] - job->recipe.sites] =
+                broker->event->now.mono_ms;
+    }
+}
+
+static void quorum_review(const struct gm_broker *broker, struct gm_broker_job *job)
+{
+    const uint64_t now = broker->event->now.mono_ms;
+    uint32_t present = 0;
+    for (uint32_t i = 0; i < job->recipe.site_count && present < quorum_of(job); i++)
+        present += !is_absent(job, i, now);
+    if (is_gathering(job))
+        job->federation.gathered_mono_ms = now;
+    job->news |= !job->federation.quorate && present == quorum_of(job);
+    job->federation.quorate = present == quorum_of(job);
+}
+
+void gm_broker_sites_heard(struct gm_broker *broker, const struct gm_broker_parked *request)
+{
+    for (size_t i = 0; request->site_count > 0 && i < broker->index.active_count; i++) {
+        struct gm_broker_job *job = broker->index.active[i];
+        if (!is_federated(job))
+            continue;
+        presence_note(broker, job, request);
+        if (!job->federation.quorate)
+            quorum_review(broker, job);
+    }
+}
+
+void gm_broker_sites_tick(struct gm_broker *broker)
+{
+    for (size_t i = 0; i < broker->index.active_count; i++) {
+        struct gm_broker_job *job = broker->index.active[i];
+        if (!is_federated(job))
+            continue;
+        for (size_t j = 0; j < broker->parked_count; j++)
+            presence_note(broker, job, &broker->parked[j]);
+        quorum_review(broker, job);
+    }
+}
+
+/* Appends the next of a list of sites, which the job's owner knows by their place in data.sets. */
+static void site_append(char out[static GM_WIRE_TEXT_MAX], uint32_t site, uint32_t *count)
+{
+    const size_t length = strlen(out);
+    if (*count < SITES_NAMED_MAX)
+        (void)snprintf(out + length, GM_WIRE_TEXT_MAX - length, "%s%u", *count > 0 ? ", " : "",
+                       site + 1);
+    else if (*count == SITES_NAMED_MAX)
+        (void)snprintf(out + length, GM_WIRE_TEXT_MAX - length, " and more");
+    ++*count;
+}
+
+bool gm_broker_sites_awaited(const struct gm_broker_job *job, uint64_t mono_ms,
+                             char out[static GM_WIRE_TEXT_MAX])
+{
+    if (!is_federated(job) || !is_gathering(job))
+        return false;
+    (void)snprintf(out, GM_WIRE_TEXT_MAX,
+                   "waits for the sites that have the data: a round needs %u of %u; absent, by "
+                   "their place in data.sets: ",
+                   quorum_of(job), job->recipe.site_count);
+    for (uint32_t i = 0, count = 0; i < job->recipe.site_count; i++) {
+        if (is_absent(job, i, mono_ms))
+            site_append(out, i, &count);
+    }
+    return true;
+}
+
+void gm_broker_sites_missed(const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX])
+{
+    const size_t length = strlen(out);
+    if (job->federation.missed.size_bytes == 0)
+        return;
+    (void)snprintf(
+        out + length, GM_WIRE_TEXT_MAX - length,
+        "%ssites that missed a round, by their place in data.sets: ", length > 0 ? "; " : "");
+    for (uint32_t i = 0, count = 0; i < 8 * job->federation.missed.size_bytes; i++) {
+        if (has_missed(job, i))
+            site_append(out, i, &count);
+    }
 }
 
 /* ---- older releases ---- */
@@ -228,6 +368,8 @@ struct gm_broker_task *gm_broker_site_pick(const struct gm_broker *broker,
                                            const struct gm_broker_job *job,
                                            const struct gm_broker_parked *request)
 {
+    if (is_gathering(job))
+        return NULL;
     for (uint32_t level = 0; level < level_count(job); level++) {
         for (uint32_t i = 0; i < request->site_count; i++) {
             struct gm_broker_task *task = own_pick(job, &request->sites[i], level);

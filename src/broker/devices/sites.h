@@ -30,6 +30,15 @@ struct gm_broker_task *gm_broker_site_pick(const struct gm_broker *broker,
    secure aggregation, or a site that the job does not admit; then `out` says so. */
 bool gm_broker_sites_left_out(const struct gm_broker *broker, const struct gm_broker_job *job,
                               char out[static GM_WIRE_TEXT_MAX]);
+/* A round begins only when enough sites are there, or it would be lost and cost the others their
+   privacy budget. These two note who is. */
+void gm_broker_sites_heard(struct gm_broker *broker, const struct gm_broker_parked *request);
+void gm_broker_sites_tick(struct gm_broker *broker);
+/* Whether the next round waits for that; then `out` names the absent sites. */
+bool gm_broker_sites_awaited(const struct gm_broker_job *job, uint64_t mono_ms,
+                             char out[static GM_WIRE_TEXT_MAX]);
+/* Appends which sites have missed a round, if any has. */
+void gm_broker_sites_missed(const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX]);
 /* The shard's result has come, or a trusted worker's word in its place. */
 enum gm_status gm_broker_site_note(const struct gm_broker *broker, struct gm_broker_job *job,
                                    struct gm_task_id task,

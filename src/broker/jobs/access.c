@@ -138,6 +138,8 @@ bool gm_broker_may_read(const struct gm_broker *broker, const struct gm_key_publ
         const struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
         if (job == NULL || !job->loaded || !gm_broker_job_admits(broker, job, key))
             continue;
+        if (job->base.named)
+            search_visit(&search, &job->base.manifest);
         if (lease->segment != NULL) {
             segment_inputs(job, lease->segment, search_visit, &search);
             continue;
@@ -329,6 +331,8 @@ void gm_broker_running_roots(const struct gm_broker *broker, size_t at, gm_broke
     job_roots(job, visit, ctx);
     if (job->state != GM_JOB_RUNNING)
         return;
+    if (job->base.named)
+        visit(ctx, &job->base.manifest);
     segments_roots(job, visit, ctx);
     /* Those of earlier steps that wait for a replay are compared by name. */
     const uint32_t oldest = gm_broker_job_oldest(job);

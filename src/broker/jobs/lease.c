@@ -102,6 +102,11 @@ enum gm_status gm_broker_lease_reply(struct gm_broker *broker, const struct gm_b
                          !gm_broker_is_house(broker, &lease->key);
     if (job != NULL)
         memcpy(reply.lease.owner, job->owner.bytes, GM_KEY_BYTES);
+    if (job != NULL && job->loaded && job->recipe.frozen_count > 0 &&
+        (lease->segment != NULL || gm_graph_frozen_count(&job->recipe, lease->task.kind) > 0)) {
+        memcpy(reply.lease.model, job->recipe.frozen[0].bytes, GM_ROOT_BYTES);
+        memcpy(reply.lease.manifest, job->base.manifest.bytes, GM_ROOT_BYTES);
+    }
     if (lease->role == GM_BROKER_RESULT && lease->task.kind == GM_TASK_UPDATE &&
         gm_broker_unit(job)->early_weights) {
         /* Gradients are computed from the weights alone. */

@@ -37,8 +37,10 @@ static const struct rule rules[] = {
     [GM_MESSAGE_UPLOADED] = {.who = WORKER},
     [GM_MESSAGE_VERDICT_ASK] = {.who = WORKER},
     [GM_MESSAGE_RELEASE] = {.who = WORKER},
+    [GM_MESSAGE_TROUBLE] = {.who = WORKER},
 
     [GM_MESSAGE_SUBMIT] = {.who = BUYER},
+    [GM_MESSAGE_BASE_ASK] = {.who = BUYER},
     [GM_MESSAGE_ADMITTED_ASK] = {.who = BUYER},
     [GM_MESSAGE_JOB_ASK] = {.who = BUYER | OWNER},
     [GM_MESSAGE_JOB_LIST] = {.who = BUYER | OWNER},

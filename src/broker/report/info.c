@@ -88,6 +88,8 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
                      &reply.job_info.profile));
     GM_TRY(text_copy(broker, text, &reply.job_info.text));
     GM_TRY(text_copy(broker, gm_broker_setback_why(job), &reply.job_info.setback));
+    gm_broker_shortfall_text(job, text);
+    GM_TRY(text_copy(broker, text, &reply.job_info.shortfall));
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }
 

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "broker/report/tables.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 
@@ -19,13 +20,19 @@ static uint64_t slots_heard(const struct gm_broker *broker, const struct gm_brok
     return heard;
 }
 
+static bool is_here(const struct gm_broker *broker, const struct gm_broker_peer *peer)
+{
+    return slots_heard(broker, peer) > 0 ||
+           gm_broker_worker_trouble(peer, broker->event->now.mono_ms)[0] != '\0';
+}
+
 uint64_t gm_broker_workers_known(const struct gm_broker *broker)
 {
     uint64_t known = broker->worker_count;
     if (!is_operator(broker, &broker->event->peer))
         return 0;
     for (size_t i = 0; i < broker->peer_count; i++)
-        known += slots_heard(broker, broker->peers[i]) > 0 &&
+        known += is_here(broker, broker->peers[i]) &&
                  gm_broker_worker_find(broker, &broker->peers[i]->key) == NULL;
     return known;
 }
@@ -47,7 +54,7 @@ static const struct gm_key_public *key_after(const struct gm_broker *broker,
     for (size_t i = 0; i < broker->worker_count; i++)
         nearer_take(&nearest, &broker->workers[i]->key, after);
     for (size_t i = 0; i < broker->peer_count; i++) {
-        if (slots_heard(broker, broker->peers[i]) > 0)
+        if (is_here(broker, broker->peers[i]))
             nearer_take(&nearest, &broker->peers[i]->key, after);
     }
     return nearest;
@@ -89,6 +96,11 @@ enum gm_status gm_broker_worker_ask(struct gm_broker *broker, const struct gm_ms
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
     memcpy(info->key, key->bytes, GM_KEY_BYTES);
     info->house = gm_broker_is_house(broker, key);
+    char versions[GM_BROKER_VERSIONS_SIZE];
+    const char *trouble = gm_broker_worker_trouble(peer, broker->event->now.mono_ms);
+    gm_broker_worker_versions(peer, broker->event->now.mono_ms, versions);
+    GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(versions), &info->version));
+    GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(trouble), &info->trouble));
     if (peer != NULL)
         offer_add(broker, peer, info);
     if (worker != NULL) {

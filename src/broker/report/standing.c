@@ -295,7 +295,8 @@ static bool work_tell(const struct gm_broker *broker, const struct gm_broker_job
         return diloco_text(broker, job, mono_ms, silent_s, out);
     if (gm_broker_segments_text(broker, job, out))
         return gm_broker_segment_tip(job) == NULL && !gm_broker_job_stops(job);
-    if (shortage_tell(broker, job, tally, mono_ms, silent_s, out))
+    if (gm_broker_sites_awaited(job, mono_ms, out) ||
+        shortage_tell(broker, job, tally, mono_ms, silent_s, out))
         return true;
     tasks_tell(job, tally, out);
     return job->loaded && job->recipe.site_count > 0 && tally.ready > 0;
@@ -348,15 +349,42 @@ static bool older_heard(const struct gm_broker *broker, uint64_t mono_ms)
     return false;
 }
 
-static void empty_rounds_append(const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX])
+void gm_broker_shortfall_text(const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX])
 {
     uint32_t last = 0;
     const uint32_t count = gm_broker_loss_curve_empty_rounds(job, &last);
+    out[0] = '\0';
+    if (count > 0)
+        snprintf(out, GM_WIRE_TEXT_MAX,
+                 "%u of %u rounds lost, because too few sites took part (last: round %u)", count,
+                 job->step, last + 1);
+    gm_broker_sites_missed(job, out);
+}
+
+static void shortfall_append(const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX])
+{
+    char shortfall[GM_WIRE_TEXT_MAX];
     const size_t length = strlen(out);
+    gm_broker_shortfall_text(job, shortfall);
+    if (shortfall[0] != '\0')
+        snprintf(out + length, GM_WIRE_TEXT_MAX - length, "; %.300s", shortfall);
+}
+
+static void disks_append(const struct gm_broker *broker, const struct gm_broker_job *job,
+                         uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX])
+{
+    const size_t length = strlen(out);
+    unsigned count = 0;
+    for (size_t i = 0; i < broker->peer_count; i++) {
+        const struct gm_broker_peer *peer = broker->peers[i];
+        for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++)
+            count += !gm_broker_disk_holds(peer->slots[slot].disk_bytes, job->sizes.data_bytes) &&
+                     gm_broker_slot_heard(broker, peer, slot, mono_ms);
+    }
     if (count > 0)
         snprintf(out + length, GM_WIRE_TEXT_MAX - length,
-                 "; %u of %u rounds lost, because too few sites took part (last: round %u)", count,
-                 job->step, last + 1);
+                 "; %u device%s the %llu MiB of disk that its data needs (--disk)", count,
+                 count == 1 ? " lacks" : "s lack", mib(job->sizes.data_bytes));
 }
 
 /* An evaluation does not end a job, and clients show NaN as they show no loss at all. */
@@ -428,7 +456,9 @@ uint64_t gm_broker_job_text(const struct gm_broker *broker, const struct gm_brok
     reasons |= gm_reason_bit(gm_broker_recheck_tell(broker, job, out));
     disputes_append(broker, job, out);
     evaluation_append(job, out);
-    empty_rounds_append(job, out);
+    shortfall_append(job, out);
+    if ((reasons & gm_reason_bit(GM_REASON_WAITS)) != 0 || job->step == 0)
+        disks_append(broker, job, mono_ms, out);
     restore_tell(job, broker->config.currency, out);
     setback_append(job, out);
     const char *more = "";

@@ -9,5 +9,7 @@ uint64_t gm_broker_workers_heard(const struct gm_broker *broker, uint64_t mono_m
 /* What the job does or waits for, as a sentence. Returns the same as a set of reasons. */
 uint64_t gm_broker_job_text(const struct gm_broker *broker, const struct gm_broker_job *job,
                             uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX]);
+/* The rounds and the sites that a federated job has missed; "": none. */
+void gm_broker_shortfall_text(const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX]);
 
 #endif

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "broker/devices/choice.h"
+#include "broker/devices/fit.h"
 #include "broker/devices/rate.h"
 #include "broker/devices/uplink.h"
 #include "broker/members/admitted.h"
@@ -74,7 +75,9 @@ static void rows_add(const struct gm_broker *broker, const struct gm_msg_supply_
                 !gm_broker_slot_heard(broker, peer, slot, broker->event->now.mono_ms))
                 continue;
             out->device_count++;
-            if (out->rows.size_bytes / GM_SUPPLY_ROW_BYTES == GM_SUPPLY_ROWS ||
+            const bool holds = gm_broker_disk_holds(peer->slots[slot].disk_bytes, ask->disk_bytes);
+            out->small_disk_count += !holds;
+            if (!holds || out->rows.size_bytes / GM_SUPPLY_ROW_BYTES == GM_SUPPLY_ROWS ||
                 (!house && peer->slots[slot].memory_bytes < ask->memory_bytes))
                 continue;
             row_write(broker, ask, i, slot, rows + out->rows.size_bytes);

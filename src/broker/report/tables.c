@@ -17,7 +17,11 @@
 #include "broker/state/second_runs.h"
 #include "broker/state/table.h"
 
-enum { ONLINE_MS = 60000, DEVICES_TEXT_SIZE = GM_SLOTS_MAX * (GM_BROKER_DEVICE_NAME_SIZE + 8) };
+enum {
+    ONLINE_MS = 60000,
+    TROUBLE_MS = 12000,
+    DEVICES_TEXT_SIZE = GM_SLOTS_MAX * (GM_BROKER_DEVICE_NAME_SIZE + 8)
+};
 
 struct source {
     const struct gm_broker *broker;
@@ -120,6 +124,26 @@ uint32_t gm_broker_devices_online(const struct gm_broker *broker, const struct g
     return count;
 }
 
+const char *gm_broker_worker_trouble(const struct gm_broker_peer *peer, uint64_t mono_ms)
+{
+    return peer != NULL && mono_ms < peer->trouble_mono_ms + TROUBLE_MS ? peer->trouble : "";
+}
+
+void gm_broker_worker_versions(const struct gm_broker_peer *peer, uint64_t mono_ms,
+                               char out[static GM_BROKER_VERSIONS_SIZE])
+{
+    out[0] = '\0';
+    for (uint32_t i = 0; peer != NULL && i < GM_SLOTS_MAX; i++) {
+        const struct gm_broker_slot *slot = &peer->slots[i];
+        const char *version = (slot->features & GM_FEATURE_FLEET) != 0 ? slot->version : "older";
+        const size_t length = strlen(out);
+        if (slot->there && mono_ms < slot->heard_mono_ms + ONLINE_MS &&
+            strstr(out, version) == NULL)
+            (void)snprintf(out + length, GM_BROKER_VERSIONS_SIZE - length, "%s%s",
+                           length > 0 ? ", " : "", version);
+    }
+}
+
 size_t gm_broker_worker_places(const struct gm_broker *broker)
 {
     return broker->worker_count + broker->peer_count;
@@ -132,7 +156,8 @@ const struct gm_key_public *gm_broker_worker_at(const struct gm_broker *broker, 
         return &broker->workers[at]->key;
     const struct gm_broker_peer *peer = broker->peers[at - broker->worker_count];
     const bool listed = gm_broker_worker_find(broker, &peer->key) == NULL &&
-                        gm_broker_devices_online(broker, peer, mono_ms) > 0;
+                        (gm_broker_devices_online(broker, peer, mono_ms) > 0 ||
+                         gm_broker_worker_trouble(peer, mono_ms)[0] != '\0');
     return listed ? &peer->key : NULL;
 }
 
@@ -166,7 +191,10 @@ static void devices_add(const struct gm_broker *broker, const struct gm_key_publ
         if (!gm_broker_device_online(broker, peer, i, mono_ms, &devices[count]))
             continue;
         const struct gm_broker_figures *said = &devices[count++].figures;
-        const uint64_t rate = gm_broker_rate(broker, key, i, GM_PROFILE_EXACT);
+        const double pace = peer->slots[i].pace.flops_per_s; /* of its last shards or segment */
+        const uint64_t rate = pace >= 1 && pace < 1e17
+                                  ? (uint64_t)pace
+                                  : gm_broker_rate(broker, key, i, GM_PROFILE_EXACT);
         if (price_min == 0 || said->price_min < price_min)
             price_min = said->price_min;
         memory_bytes += said->memory_bytes;
@@ -179,6 +207,10 @@ static void devices_add(const struct gm_broker *broker, const struct gm_key_publ
     gm_row_count(row, "memory_bytes", memory_bytes);
     gm_row_count(row, "flops_per_s", flops_per_s);
     gm_row_credits(row, "price_min", price_min);
+    char *versions = gm_row_room(row, GM_BROKER_VERSIONS_SIZE);
+    gm_broker_worker_versions(peer, mono_ms, versions);
+    gm_row_text(row, "version", versions);
+    gm_row_text(row, "trouble", gm_broker_worker_trouble(peer, mono_ms));
 }
 
 static void record_add(const struct gm_broker_worker *worker, struct gm_row *row)

@@ -29,5 +29,11 @@ bool gm_broker_device_online(const struct gm_broker *broker, const struct gm_bro
                              uint32_t slot, uint64_t mono_ms, struct gm_broker_description *out);
 uint32_t gm_broker_devices_online(const struct gm_broker *broker, const struct gm_broker_peer *peer,
                                   uint64_t mono_ms);
+/* What a worker has reported lately; "": nothing. `peer` may be NULL, here and below. */
+const char *gm_broker_worker_trouble(const struct gm_broker_peer *peer, uint64_t mono_ms);
+/* The versions of its devices that are online, each once. */
+enum { GM_BROKER_VERSIONS_SIZE = 3 * GM_BROKER_VERSION_SIZE };
+void gm_broker_worker_versions(const struct gm_broker_peer *peer, uint64_t mono_ms,
+                               char out[static GM_BROKER_VERSIONS_SIZE]);
 
 #endif

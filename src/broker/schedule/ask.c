@@ -4,6 +4,7 @@
 
 #include "broker/devices/choice.h"
 #include "broker/devices/fit.h"
+#include "broker/devices/sites.h"
 #include "broker/jobs/lease.h"
 #include "broker/jobs/segment_end.h"
 #include "broker/jobs/share.h"
@@ -173,7 +174,9 @@ enum gm_status gm_broker_lease_ask(struct gm_broker *broker, const struct gm_msg
         .segment_bytes = ask->segment_bytes,
         .continues = gm_broker_id_of(ask->continues),
         .price_min = ask->price_min,
+        .disk_bytes = ask->disk_bytes,
         .paid_only = ask->paid_only != 0,
+        .has_hub = ask->has_hub != 0,
         .site_count = (uint32_t)(ask->sites.size_bytes / GM_ROOT_BYTES),
     };
     if (ask->sites.size_bytes > 0)
@@ -195,6 +198,7 @@ enum gm_status gm_broker_lease_ask(struct gm_broker *broker, const struct gm_msg
     if (running != NULL)
         GM_TRY(gm_broker_segment_lose(broker, running->segment, "its worker has lost it"));
     gm_broker_supplies_update(broker);
+    gm_broker_sites_heard(broker, &request);
     const char *why = refusal(broker, &request);
     if (why == NULL && leases_held(broker, &request) >= broker->config.leases_per_slot)
         why = held_enough;

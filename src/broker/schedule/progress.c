@@ -7,6 +7,7 @@
 #include "broker/jobs/checkpoints.h"
 #include "broker/jobs/job.h"
 #include "broker/jobs/job_end.h"
+#include "broker/jobs/loss_curve.h"
 #include "broker/jobs/recheck.h"
 #include "broker/segment/settle.h"
 #include "broker/state/disputes.h"
@@ -43,6 +44,9 @@ static bool tasks_left(const struct gm_broker_job *job)
 
 static enum gm_status job_finish(struct gm_broker *broker, struct gm_broker_job *job)
 {
+    uint32_t last;
+    if (job->step > 0 && gm_broker_loss_curve_empty_rounds(job, &last) == job->step)
+        return gm_broker_job_end(broker, job, GM_JOB_FAILED, "nothing was trained");
     const bool early = gm_broker_job_head(job) < job->recipe.step_count;
     const char *text = early ? "stopped early, because the validation loss no longer fell" : "done";
     if (job->recheck.outcome == GM_JOB_DONE) /* a recheck may have moved its end */

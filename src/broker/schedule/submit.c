@@ -82,7 +82,8 @@ static const struct gm_broker_job *failed_find(const struct gm_broker *broker,
             !gm_hash_equal(&failed->recipe_root, &job->recipe_root))
             continue;
         const struct gm_broker_kept *kept = gm_broker_kept_find(failed, failed->step);
-        if (state_is_there(broker, kept) && (found == NULL || kept->step > found->step))
+        if (failed->step < job->recipe.step_count && state_is_there(broker, kept) &&
+            (found == NULL || kept->step > found->step))
             found = failed;
     }
     return found;
@@ -205,6 +206,17 @@ static enum gm_status second_name(const struct gm_broker *broker, struct gm_brok
                : GM_OK;
 }
 
+static void base_name(const struct gm_broker *broker, struct gm_broker_job *job,
+                      const struct gm_msg_submit *submit)
+{
+    struct gm_hash manifest;
+    memcpy(manifest.bytes, submit->manifest, GM_HASH_SIZE);
+    if (job->recipe.frozen_count > 0 && job->recipe.site_count == 0 &&
+        job->workers.size_bytes == 0 && gm_broker_may_name(broker, &manifest) &&
+        broker->config.blobs.has(broker->config.blobs.ctx, &manifest))
+        job->base = (struct gm_broker_base){true, manifest};
+}
+
 static enum gm_status job_admit(struct gm_broker *broker, const struct gm_broker_id *id,
                                 const struct gm_move *move, const struct gm_msg_submit *submit)
 {
@@ -238,6 +250,7 @@ static enum gm_status job_admit(struct gm_broker *broker, const struct gm_broker
     if (status == GM_OK && submit->second.size_bytes != 0)
         status = second_name(broker, job, submit->second, &err);
     if (status == GM_OK) {
+        base_name(broker, job, submit);
         GM_TRY(size_log(broker, job));
         GM_TRY(gm_broker_budget_add(broker, job, submit->budget_nano));
         job->buyer->given_nano += submit->budget_nano;

@@ -229,6 +229,7 @@ static enum gm_status threads_start(struct gm_broker_runner *runner, struct gm_e
         void *(*body)(void *) = runner->thread_count == 0   ? gm_broker_sync_thread
                                 : runner->thread_count == 1 ? gm_broker_status_thread
                                 : runner->thread_count == 2 ? gm_broker_rescan_thread
+                                : runner->thread_count == 3 ? gm_broker_base_thread
                                                             : gm_broker_blob_thread;
         if (pthread_create(&runner->threads[runner->thread_count], NULL, body, runner) != 0)
             return gm_error_set(err, GM_NO_MEMORY, "cannot start a broker thread");
@@ -264,6 +265,7 @@ static void locks_init(struct gm_broker_runner *runner)
     gm_broker_checker_init(&runner->checker);
     (void)pthread_mutex_init(&runner->core, NULL);
     (void)pthread_mutex_init(&runner->arriving, NULL);
+    (void)pthread_mutex_init(&runner->bases.lock, NULL);
     (void)pthread_cond_init(&runner->arrived, NULL);
     gm_broker_queue_init(&runner->control);
     gm_broker_queue_init(&runner->vouched);
@@ -389,6 +391,7 @@ void gm_broker_runner_free(struct gm_broker_runner *runner)
     gm_broker_queue_fini(&runner->rescans);
     (void)pthread_mutex_destroy(&runner->core);
     (void)pthread_mutex_destroy(&runner->arriving);
+    (void)pthread_mutex_destroy(&runner->bases.lock);
     (void)pthread_cond_destroy(&runner->arrived);
     gm_mem_free(runner);
 }

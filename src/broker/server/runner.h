@@ -22,15 +22,17 @@ struct gm_broker_runner_config {
     const char *folder;            /* state.db, blobs/, fraud/; made if need be */
     const char *store_url;         /* in the place of state.db (store.h); NULL: that file */
     const char *blobs_url;         /* of a bucket that has the blobs, too; NULL: none does */
-    const char *blobs_at;     /* where others reach that bucket, "https://HOST"; NULL: nowhere */
-    bool standby;             /* waits until no other broker is at work on the store */
-    const char *log_folder;   /* of the public log and the ledger's second copy, if there is a
-                                 price; NULL: log/ in the folder */
-    uint64_t disk_bytes_max;  /* of blobs; 0: no limit */
-    const char *http_address; /* of the status page (web/http.h); NULL: there is none */
-    bool public_log;          /* /log/ needs no token */
-    const char *http_token;   /* NULL: it is for this machine alone */
-    size_t files_max;         /* that this process may have open; 0: no limit */
+    const char *blobs_at;    /* where others reach that bucket, "https://HOST"; NULL: nowhere */
+    bool standby;            /* waits until no other broker is at work on the store */
+    const char *log_folder;  /* of the public log and the ledger's second copy, if there is a
+                                price; NULL: log/ in the folder */
+    uint64_t disk_bytes_max; /* of blobs; 0: no limit */
+    const char *hub;         /* the endpoint from which bases are fetched; NULL: none */
+    uint64_t download_bytes_per_s; /* from there; 0: no limit */
+    const char *http_address;      /* of the status page (web/http.h); NULL: there is none */
+    bool public_log;               /* /log/ needs no token */
+    const char *http_token;        /* NULL: it is for this machine alone */
+    size_t files_max;              /* that this process may have open; 0: no limit */
     const struct gm_log *log;
     const atomic_bool *stop; /* ends the wait of gm_broker_runner_new; NULL: nothing does */
 };

@@ -9,6 +9,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "broker/server/blobs/base_thread.h"
 #include "broker/server/blobs/s3_mirror.h"
 #include "broker/server/blobs/uploaders.h"
 #include "broker/server/checker.h"
@@ -21,7 +22,8 @@
 
 enum {
     GM_BROKER_BLOB_THREADS = 4,
-    GM_BROKER_THREADS = GM_BROKER_BLOB_THREADS + 3, /* for syncing, status reads and rescans */
+    GM_BROKER_THREADS =
+        GM_BROKER_BLOB_THREADS + 4, /* for syncing, status reads, rescans and bases */
     GM_BROKER_OPEN_BYTES_MAX = 256 << 20,
     GM_BROKER_FULL_RETRY_MS = 5000,
     GM_BROKER_IDLE_MS = 60000, /* a thread without work looks around so often */
@@ -138,10 +140,11 @@ struct gm_broker_runner {
         vouched;                  /* the same, once the blobs that they count on are on the disk */
     struct gm_broker_queue looks; /* to be answered beside it */
     struct gm_broker_queue blob_queue;
-    struct gm_broker_queue rescans; /* stays empty: closing it wakes the thread */
+    struct gm_broker_queue rescans; /* stays empty: closing it wakes the threads that rest */
     pthread_t threads[GM_BROKER_THREADS];
     size_t thread_count;
     struct gm_broker_checker checker;
+    struct gm_broker_bases bases;
     struct gm_broker_ledger_replica second;
     struct gm_broker_pages pages;
     _Atomic uint64_t alive_ms;                      /* when it decided last */

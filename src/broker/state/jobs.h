@@ -163,6 +163,10 @@ struct gm_broker_federation {
     struct gm_hash **sites; /* the recipe's, sorted */
     bool *away; /* by shard, under private/1: the last time its site did not come; NULL: all did */
     uint32_t away_count;
+    struct gm_broker_text missed; /* a bit for each site that has missed a round; may be empty */
+    uint64_t *seen_mono_ms;       /* by site: when it last asked for work; 0: never */
+    bool quorate;                 /* enough sites are there for a round to begin */
+    uint64_t gathered_mono_ms;    /* when the round last had to wait for that */
 };
 
 /* What is usual of a job (alarm.h). */
@@ -199,6 +203,10 @@ struct gm_broker_job {
     uint64_t lost[GM_BROKER_LOST_NUMBERS];
     struct gm_broker_recheck recheck;
     struct gm_broker_segmenting segments;
+    struct gm_broker_base {
+        bool named;
+        struct gm_hash manifest; /* only a hint for workers: the job goes on without the blob */
+    } base;
     struct gm_broker_text payees;      /* keys that are paid for work that nobody checks */
     struct gm_broker_text workers;     /* who may compute it (members.h); empty: anybody */
     char text[GM_WIRE_TEXT_MAX];       /* why it ended */

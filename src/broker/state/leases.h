@@ -113,7 +113,8 @@ struct gm_broker_parked {
     uint64_t memory_bytes, host_memory_bytes, segment_bytes;
     struct gm_broker_id continues; /* as in LEASE_ASK */
     uint64_t price_min;
-    bool paid_only;
+    uint64_t disk_bytes;
+    bool paid_only, has_hub;
     uint32_t site_count;
     struct gm_hash sites[GM_SITES_MAX]; /* private datasets that are there */
     struct gm_broker_job *only;         /* NULL: it is for any job */

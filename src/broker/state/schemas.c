@@ -135,6 +135,9 @@ const struct gm_schema_field gm_broker_job_fields[] = {
     JOB(35, segments.second.choice, UINT, .optional = true, .max = GM_SECOND_NAMED),
     JOB(36, segments.second.key, BYTES, .optional = true),
     JOB(37, segments.moved_steps, UINT, .optional = true),
+    JOB(38, base.manifest, BYTES, .flag = OF_JOB(base.named)),
+    JOB(39, federation.missed, BLOB, .optional = true,
+        .count = OF_JOB(federation.missed.size_bytes)),
     GM_SCHEMA_END,
 };
 

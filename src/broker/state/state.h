@@ -57,7 +57,10 @@ struct gm_broker {
     struct gm_broker_alarms alarms;
     struct gm_broker_counts counts;
     struct gm_broker_uploads uploads;
-    uint64_t offers_serial; /* counts changes of what slots offer */
+    struct gm_broker_allowance {
+        uint64_t bytes, mono_ms; /* used, as of then */
+    } bases_sent, bases_fetched; /* devices/base_allowance.h */
+    uint64_t offers_serial;      /* counts changes of what slots offer */
     uint64_t loaded_mono_ms;
     bool checks_wanted;     /* some answer may wait for its check */
     uint64_t house_mono_ms; /* when a house worker was heard last, or this process began */

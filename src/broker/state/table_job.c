@@ -78,6 +78,8 @@ void gm_broker_job_free(struct gm_broker_job *job)
     gm_mem_free(job->kept);
     gm_mem_free(job->federation.sites);
     gm_mem_free(job->federation.away);
+    gm_mem_free(job->federation.seen_mono_ms);
+    gm_broker_text_fini(&job->federation.missed);
     if (job->loaded) {
         gm_recipe_programs_fini(&job->programs);
         gm_recipe_fini(&job->recipe);

@@ -47,7 +47,7 @@ struct gm_broker_worker {
     struct gm_broker_mark mark;
 };
 
-enum { GM_BROKER_DEVICE_NAME_SIZE = 64 };
+enum { GM_BROKER_DEVICE_NAME_SIZE = 64, GM_BROKER_VERSION_SIZE = 32 };
 
 /* One device of a peer. */
 struct gm_broker_slot {
@@ -64,13 +64,19 @@ struct gm_broker_slot {
     } again;
     uint8_t device[GM_ID_BYTES]; /* as HELLO named it */
     char name[GM_BROKER_DEVICE_NAME_SIZE];
+    char version[GM_BROKER_VERSION_SIZE];
+    uint8_t instance[GM_ID_BYTES]; /* of the process that has the slot */
+    struct gm_broker_rival {
+        uint64_t first_mono_ms, last_mono_ms;
+    } rival;             /* the HELLOs of others that want it (devices/clones.h) */
     uint64_t price_min;  /* that it last asked with */
     uint64_t slot_first; /* the same: slots with the same one are one worker's */
     uint64_t flops_claimed, native_flops_claimed, lora_step_us, qlora_step_us; /* as HELLO said */
     uint64_t memory_bytes;          /* that it last asked with */
     uint64_t host_memory_bytes;     /* the same */
     uint64_t segment_bytes;         /* the same */
-    bool paid_only;                 /* the same */
+    uint64_t disk_bytes;            /* the same */
+    bool paid_only, has_hub;        /* the same */
     uint64_t profiles;              /* the same; a set (message/message.h) */
     uint64_t features;              /* the same: workers of several releases may share a key */
     uint64_t native;                /* as HELLO said */
@@ -98,7 +104,7 @@ struct gm_broker_slot {
     } habits; /* what is usual of it (alarm.h) */
 };
 
-enum { GM_BROKER_MODELS = 4 };
+enum { GM_BROKER_MODELS = GM_MODELS_MAX };
 
 /* What is known of a peer while this process runs. */
 struct gm_broker_peer {
@@ -106,10 +112,12 @@ struct gm_broker_peer {
     bool house;
     uint64_t features; /* that its last request's sender knows (message/message.h) */
     uint64_t heard_mono_ms;
-    bool sent;                   /* to another partition, since it was heard */
-    uint32_t odd_gradients;      /* in a row (alarm.h) */
-    struct gm_broker_text sites; /* private data, as HELLO told of it... */
-    uint32_t sites_slot;         /* ...about this slot */
+    bool sent;                      /* to another partition, since it was heard */
+    uint32_t odd_gradients;         /* in a row (alarm.h) */
+    struct gm_broker_text sites;    /* private data, as HELLO told of it... */
+    uint32_t sites_slot;            /* ...about this slot */
+    char trouble[GM_WIRE_TEXT_MAX]; /* that it reported last... */
+    uint64_t trouble_mono_ms;       /* ...then */
     struct gm_broker_slot slots[GM_SLOTS_MAX];
     struct gm_hash models[GM_BROKER_MODELS]; /* that it computed beside (fit.h), the newest first */
 };

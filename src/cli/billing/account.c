@@ -192,7 +192,8 @@ static enum gm_status sum_show(const struct account *account, struct gm_market *
     struct gm_earned pay;
     char text[GM_WIRE_TEXT_MAX + 1] = "";
     memcpy(request.account_ask.key, account->key.bytes, GM_KEY_BYTES);
-    for (struct gm_market_tour tour = {0}; gm_market_tour_next(market, &tour);) {
+    struct gm_market_tour tour = {0};
+    while (gm_market_tour_next(market, &tour)) {
         struct gm_reply reply;
         GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_ACCOUNT, &reply, err));
         const struct gm_msg_account *said = &reply.message.account;
@@ -202,6 +203,7 @@ static enum gm_status sum_show(const struct account *account, struct gm_market *
                            (const char *)said->text.data);
         gm_reply_fini(&reply);
     }
+    GM_TRY(gm_market_tour_end(&tour, err));
     sum.text = (struct gm_bytes){(const uint8_t *)text, strlen(text)};
     GM_TRY(gm_market_earned(market, &account->key, &pay, err));
     return sum_print(account, &sum, &pay, err);
@@ -242,10 +244,11 @@ static enum gm_status account_open(const struct gm_args *args, struct gm_market 
     if (account.keep != NULL)
         GM_TRY(gm_dir_make(account.keep, 0755, err));
     GM_TRY(sum_show(&account, market, err));
-    for (struct gm_market_tour tour = {0}; gm_market_tour_next(market, &tour);)
+    struct gm_market_tour tour = {0};
+    while (gm_market_tour_next(market, &tour))
         GM_TRY(entries_show(&account, market, err));
     run_print(&account);
-    return GM_OK;
+    return gm_market_tour_end(&tour, err);
 }
 
 static enum gm_status account_run(const struct gm_args *args, struct gm_error *err)

@@ -180,8 +180,11 @@ static enum gm_status offers_run(const struct gm_args *args, struct gm_error *er
     uint64_t count = 0;
     GM_TRY(gm_market_open(args, &market, err));
     enum gm_status status = GM_OK;
-    for (struct gm_market_tour tour = {0}; status == GM_OK && gm_market_tour_next(&market, &tour);)
+    struct gm_market_tour tour = {0};
+    while (status == GM_OK && gm_market_tour_next(&market, &tour))
         status = offers_show(&market, json, &count, err);
+    if (status == GM_OK)
+        status = gm_market_tour_end(&tour, err);
     if (status == GM_OK && count == 0 && !json)
         (void)printf("no devices\n");
     gm_market_close(&market);

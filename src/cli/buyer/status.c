@@ -65,6 +65,12 @@ static void worker_print(const struct gm_msg_worker_info *info)
         gm_plain_print(stdout, "; BANNED %s: %.*s",
                        gm_text_from_time(when, info->banned_unix_ms / 1000),
                        (int)info->why.size_bytes, (const char *)info->why.data);
+    if (info->version.size_bytes > 0)
+        gm_plain_print(stdout, "; version %.*s", (int)info->version.size_bytes,
+                       (const char *)info->version.data);
+    if (info->trouble.size_bytes > 0)
+        gm_plain_print(stdout, "; TROUBLE: %.*s", (int)info->trouble.size_bytes,
+                       (const char *)info->trouble.data);
     (void)putchar('\n');
 }
 
@@ -75,16 +81,18 @@ static enum gm_status worker_json(const struct gm_msg_worker_info *info, struct 
                          ? json_null()
                          : json_string(gm_text_from_time(when, info->banned_unix_ms / 1000));
     return gm_json_print(
-        json_pack("{s:o, s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o}", "worker",
-                  gm_json_hex(info->key, GM_KEY_BYTES), "house", info->house != 0, "devices",
-                  (json_int_t)info->slots, "memory_bytes", (json_int_t)info->memory_bytes,
-                  "flops_per_s", (json_int_t)info->flops_per_s, "proven_memory_bytes",
-                  (json_int_t)info->proven_memory_bytes, "proven_flops_per_s",
-                  (json_int_t)info->proven_flops_per_s, "verified_flops",
-                  (json_int_t)info->verified, "held_flops", (json_int_t)info->held,
-                  "released_flops", (json_int_t)info->released, "void_flops",
-                  (json_int_t)info->voided, "banned", banned, "why",
-                  gm_json_text((const char *)info->why.data, info->why.size_bytes)),
+        json_pack(
+            "{s:o, s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s:o, s:o}", "worker",
+            gm_json_hex(info->key, GM_KEY_BYTES), "house", info->house != 0, "devices",
+            (json_int_t)info->slots, "memory_bytes", (json_int_t)info->memory_bytes, "flops_per_s",
+            (json_int_t)info->flops_per_s, "proven_memory_bytes",
+            (json_int_t)info->proven_memory_bytes, "proven_flops_per_s",
+            (json_int_t)info->proven_flops_per_s, "verified_flops", (json_int_t)info->verified,
+            "held_flops", (json_int_t)info->held, "released_flops", (json_int_t)info->released,
+            "void_flops", (json_int_t)info->voided, "banned", banned, "why",
+            gm_json_text((const char *)info->why.data, info->why.size_bytes), "version",
+            gm_json_text((const char *)info->version.data, info->version.size_bytes), "trouble",
+            gm_json_text((const char *)info->trouble.data, info->trouble.size_bytes)),
         err);
 }
 
@@ -127,8 +135,11 @@ static enum gm_status all_workers_show(const struct gm_broker_call *buyer, struc
     struct gm_market market = gm_market_of(gm_broker_settings(buyer->broker));
     enum gm_status status = GM_OK;
     GM_TRY(gm_market_dial_telling(buyer->call.args, &market, err));
-    for (struct gm_market_tour tour = {0}; status == GM_OK && gm_market_tour_next(&market, &tour);)
+    struct gm_market_tour tour = {0};
+    while (status == GM_OK && gm_market_tour_next(&market, &tour))
         status = workers_show(&market, buyer->json, err);
+    if (status == GM_OK)
+        status = gm_market_tour_end(&tour, err);
     gm_market_close(&market);
     return status;
 }

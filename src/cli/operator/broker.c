@@ -14,6 +14,8 @@
 #include "cli/operator/segment_options.h"
 #include "cli/stop.h"
 #include "cli/verb.h"
+#include "hub/hub.h"
+#include "lend/traffic.h"
 #include "trust/token_terms.h"
 #include "wire/address.h"
 
@@ -272,6 +274,7 @@ static enum gm_status broker_do(struct broker *broker, struct gm_error *err)
         .standby = gm_args_has(broker->args, "--standby"),
         .log_folder = gm_args_value(broker->args, "--log"),
         .http_address = gm_args_value(broker->args, "--http"),
+        .hub = gm_args_value(broker->args, "--hub"),
         .log = &broker->log,
         .stop = &broker->stop.asked,
     };
@@ -279,6 +282,10 @@ static enum gm_status broker_do(struct broker *broker, struct gm_error *err)
     config.files_max = descriptors_raise();
     GM_TRY(store_check(&config, err));
     GM_TRY(gm_args_size(broker->args, "--disk", &config.disk_bytes_max, err));
+    GM_TRY(gm_traffic_rate_parse("--max-download", gm_args_value(broker->args, "--max-download"),
+                                 &config.download_bytes_per_s, err));
+    if (config.hub != NULL)
+        GM_TRY(gm_hub_endpoint_check("--hub", config.hub, err));
     GM_TRY(gm_key_load(&broker->key, key, err));
     GM_TRY(house_read(broker, err));
     GM_TRY(gm_http_token_read(broker->args, broker->token, err));
@@ -352,6 +359,11 @@ static const struct gm_option broker_options[] = {
      "serve only members (gradmill invite); the broker stays closed after a restart", NULL},
     {"--open", NULL, "serve any key again after --closed; a new broker is open", NULL},
     {"--disk", "SIZE", "the disk quota for blobs; 0: no limit", "0"},
+    {"--hub", "URL",
+     "fetch published bases from this Hub, such as https://huggingface.co, so that buyers need "
+     "not upload them",
+     NULL},
+    {"--max-download", "RATE", "the cap on downloads from the Hub, such as 200Mbit; 0: none", "0"},
     GM_QUOTA_OPTIONS,
     {"--keep-checkpoints", "N", "the newest checkpoints kept per running job", "2"},
     {"--recheck-checkpoints", "N",

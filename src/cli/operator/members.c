@@ -296,18 +296,21 @@ static enum gm_status invite_do(const struct gm_args *args, struct gm_market *ma
     struct traits traits;
     char key[GM_KEY_HEX_SIZE], code[2 * GM_INVITATION_CODE_BYTES + 1], line[2 * GM_ADDRESSES_CHARS];
     const char *address = gm_args_value(args, "--address");
-    address = address != NULL ? address : market->address;
+    char known[GM_ADDRESSES_CHARS];
     GM_TRY(traits_read(args, &traits, err));
     GM_TRY(gm_args_u64(args, "--uses", 1, 1000000, &invite->uses, err));
     GM_TRY(gm_args_duration(args, "--expires", &invite->valid_ms, err));
     if (invite->valid_ms == 0 || invite->valid_ms > UINT64_C(3650) * 24 * 3600 * 1000)
         return gm_error_set(err, GM_USAGE, "--expires: more than 0, and at most 3650d");
-    GM_TRY(address_check(address, err));
+    GM_TRY(address_check(address != NULL ? address : market->address, err));
     invite->name = gm_message_text(traits.name);
     invite->groups = gm_message_text(traits.groups);
     invite->roles = traits.roles & GM_ROLES_ALL;
     gm_random_fill(invite->code, sizeof invite->code);
     GM_TRY(listing_get(market, &request, NULL, listing, err));
+    gm_client_brokers(market->client, known); /* with the standbys that the broker has named */
+    if (address == NULL)
+        address = strpbrk(known, "' \t\n") == NULL ? known : market->address;
     gm_hex_encode(code, invite->code, sizeof invite->code);
     (void)snprintf(line, sizeof line, "broker %s at %s invitation %s",
                    gm_key_public_hex(key, &market->broker), address, code);

@@ -120,6 +120,8 @@ void gm_owner_view_print(const json_t *view)
     size_t i;
     row_print("worker", "%s", text_of(view, "worker"));
     gm_owner_state_print(view);
+    if (text_of(view, "trouble")[0] != '\0')
+        row_print("trouble", "%s", text_of(view, "trouble"));
     if (json_object_get(view, "earnings") != NULL)
         gm_earnings_rows(json_object_get(view, "earnings"), earnings_row, NULL);
     else /* an older worker */

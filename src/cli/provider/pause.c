@@ -1,17 +1,35 @@
 /* gradmill pause, resume and finish: control the worker on this machine. */
 #include <stdio.h>
+#include <string.h>
 
 #include "cli/json_print.h"
 #include "cli/provider/control_client.h"
 #include "cli/verb.h"
 
+/* GRADMILL_DEVICE is meant for the worker, and must not make a pause partial. */
+static const char *device_of(const struct gm_args *args)
+{
+    for (size_t i = args->repeat_count; i-- > 0;) {
+        if (strcmp(args->repeats[i].name, "--device") == 0)
+            return args->repeats[i].value;
+    }
+    return NULL;
+}
+
 static enum gm_status tell(const struct gm_args *args, const char *word, struct gm_error *err)
 {
+    const char *device = device_of(args);
+    char command[128];
     json_t *view;
-    GM_TRY(gm_control_request(args, word, &view, err));
+    (void)snprintf(command, sizeof command, "%s%s%s", word, device != NULL ? " " : "",
+                   device != NULL ? device : "");
+    GM_TRY(gm_control_request(args, command, &view, err));
     if (gm_args_has(args, "--json"))
         return gm_json_print(view, err);
-    gm_owner_state_print(view);
+    if (device != NULL)
+        gm_owner_view_print(view);
+    else
+        gm_owner_state_print(view);
     json_decref(view);
     return GM_OK;
 }
@@ -38,6 +56,13 @@ static enum gm_status finish_run(const struct gm_args *args, struct gm_error *er
 
 static const struct gm_option pause_options[] = {
     {"--for", "TIME", "resume automatically after this long, such as 2h", NULL},
+    {"--device", "DEVICE", "only this device, such as cuda:1, or its slot", NULL},
+    GM_OWNER_OPTIONS,
+    {NULL, NULL, NULL, NULL},
+};
+
+static const struct gm_option resume_options[] = {
+    {"--device", "DEVICE", "only this device, such as cuda:1, or its slot", NULL},
     GM_OWNER_OPTIONS,
     {NULL, NULL, NULL, NULL},
 };
@@ -65,7 +90,7 @@ const struct gm_verb gm_verb_resume = {
              .usage = "[options]",
              .summary = "resume the paused worker on this machine",
              .details = "The limits that the worker was started with still apply.",
-             .options = other_options,
+             .options = resume_options,
              .operands_min = 0,
              .operands_max = 0},
     .run = resume_run,

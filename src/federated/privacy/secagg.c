@@ -11,11 +11,6 @@
 
 static const uint8_t nothing[GM_HASH_SIZE];
 
-uint32_t gm_secagg_threshold(uint32_t sites)
-{
-    return sites - sites / 3;
-}
-
 /* ---- the tensors' rows ---- */
 
 /* Which secret a site has of another one, or of itself: row after row a hash of it. */

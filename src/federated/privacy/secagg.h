@@ -18,10 +18,9 @@
 #ifndef GM_FEDERATED_PRIVACY_SECAGG_H
 #define GM_FEDERATED_PRIVACY_SECAGG_H
 
-#include "core/task.h"
+#include "job/secagg.h"
 #include "trust/stream.h"
 
-uint32_t gm_secagg_threshold(uint32_t sites);
 bool gm_secagg_came(const struct gm_task_secagg *sum, const uint8_t *shares, uint32_t site);
 
 /* Hides the numbers, and writes the shares of what they are hidden by. Nobody but the site knows

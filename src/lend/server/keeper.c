@@ -17,10 +17,18 @@ enum {
     WEEK_S = GM_WEEK_MINUTES * 60,
 };
 
+/* Each device decides for itself, by its own heat, other programs and pauses. */
 struct watched {
     struct gm_sensors *sensors;
+    const char *name;
     bool gpu;
+    int64_t temperature_mc;
+    enum gm_lend_answer others;
+    struct gm_lend lend;
+    struct gm_lend_order order;
 };
+
+enum { ALL_DEVICES = GM_DEVICES_MAX };
 
 struct gm_keeper {
     struct gm_keeper_config config;
@@ -28,18 +36,18 @@ struct gm_keeper {
     pthread_mutex_t lock; /* guards what follows */
     pthread_cond_t wake;
     bool closing;
-    struct gm_lend lend;
     struct gm_lend_sight sight;
     struct gm_lend_order order;
     struct gm_logind logind;
-    struct watched devices[GM_DEVICES_MAX];
+    struct watched devices[GM_DEVICES_MAX]; /* the first decides before any is watched, too */
     uint32_t device_count;
     uint64_t devices_ms; /* when they were read last */
 };
 
 /* ---- what there is to see ---- */
 
-/* The hottest, all power, and anybody on any of them, as far as they tell. */
+/* Power is that of all devices together. A device without a sensor is not held up by the limits
+   that another one can keep. */
 static void devices_read(struct gm_keeper *keeper, uint64_t now_ns)
 {
     struct gm_lend_sight *sight = &keeper->sight;
@@ -47,21 +55,18 @@ static void devices_read(struct gm_keeper *keeper, uint64_t now_ns)
         return;
     keeper->devices_ms = sight->now_ms;
     sight->has_temperature = sight->has_power = keeper->device_count == 0;
-    sight->temperature_mc = 0;
     sight->power_mw = 0;
-    sight->others = GM_LEND_NO;
     for (uint32_t i = 0; i < keeper->device_count; i++) {
+        struct watched *device = &keeper->devices[i];
         struct gm_sensors_reading reading;
-        gm_sensors_read(keeper->devices[i].sensors, now_ns, &reading);
+        gm_sensors_read(device->sensors, now_ns, &reading);
         sight->has_temperature = sight->has_temperature || reading.has_temperature;
         sight->has_power = sight->has_power || reading.has_power;
-        if (reading.temperature_mc > sight->temperature_mc)
-            sight->temperature_mc = reading.temperature_mc;
         sight->power_mw += reading.power_mw;
-        if (reading.others > 0)
-            sight->others = GM_LEND_YES;
-        else if (keeper->devices[i].gpu && !reading.has_others && sight->others == GM_LEND_NO)
-            sight->others = GM_LEND_UNKNOWN;
+        device->temperature_mc = reading.temperature_mc;
+        device->others = reading.others > 0                   ? GM_LEND_YES
+                         : device->gpu && !reading.has_others ? GM_LEND_UNKNOWN
+                                                              : GM_LEND_NO;
     }
 }
 
@@ -95,26 +100,58 @@ static void sight_take(struct gm_keeper *keeper)
 
 /* ---- what follows ---- */
 
-static void order_log(const struct gm_keeper *keeper, const struct gm_lend_order *order)
+/* `name` is NULL for the whole worker. */
+static void order_log(const struct gm_keeper *keeper, const char *name,
+                      const struct gm_lend_order *last, const struct gm_lend_order *order)
 {
-    const bool works = order->word == GM_LEND_WORK;
-    const bool worked = keeper->order.word == GM_LEND_WORK;
-    if (works && !worked)
-        gm_log(keeper->config.log, GM_LOG_INFO, "works again");
-    else if (!works && order->why[0] != '\0' &&
-             (worked || strcmp(order->why, keeper->order.why) != 0))
-        gm_log(keeper->config.log, GM_LOG_INFO, "%s", order->why);
+    const bool works = order->word == GM_LEND_WORK, worked = last->word == GM_LEND_WORK;
+    const bool stops =
+        !works && order->why[0] != '\0' && (worked || strcmp(order->why, last->why) != 0);
+    if (stops || (works && !worked))
+        gm_log(keeper->config.log, GM_LOG_INFO, "%s%s%s", name != NULL ? name : "",
+               name != NULL ? ": " : "", works ? "works again" : order->why);
+}
+
+/* That of the device which works most. */
+static struct gm_lend_order orders_join(const struct gm_lend_order *orders, uint32_t count)
+{
+    struct gm_lend_order whole = orders[0];
+    bool still = whole.still;
+    for (uint32_t i = 1; i < count; i++) {
+        if (orders[i].word < whole.word || (orders[i].word == whole.word && !orders[i].still))
+            whole = orders[i];
+        still = still && orders[i].still;
+    }
+    whole.still = still;
+    return whole;
 }
 
 /* Under the lock. */
-static void step(struct gm_keeper *keeper, struct gm_lend_event event)
+static void step(struct gm_keeper *keeper, uint32_t addressee, struct gm_lend_event event)
 {
-    struct gm_lend_order order;
+    const struct gm_lend_event look = {.kind = GM_LEND_LOOK};
+    const uint32_t count = keeper->device_count > 0 ? keeper->device_count : 1;
+    struct gm_lend_order orders[GM_DEVICES_MAX];
     sight_take(keeper);
-    gm_lend_step(&keeper->lend, &event, &keeper->sight, &order);
-    order_log(keeper, &order);
-    keeper->order = order;
-    keeper->config.order(keeper->config.ctx, &order);
+    for (uint32_t i = 0; i < count; i++) {
+        struct watched *device = &keeper->devices[i];
+        keeper->sight.temperature_mc = device->temperature_mc;
+        keeper->sight.others = device->others;
+        gm_lend_step(&device->lend, addressee == ALL_DEVICES || addressee == i ? &event : &look,
+                     &keeper->sight, &orders[i]);
+    }
+    const struct gm_lend_order whole = orders_join(orders, count);
+    order_log(keeper, NULL, &keeper->order, &whole);
+    keeper->config.order(keeper->config.ctx, &whole);
+    for (uint32_t i = 0; i < keeper->device_count; i++) {
+        struct watched *device = &keeper->devices[i];
+        if (whole.word == GM_LEND_WORK && keeper->order.word == GM_LEND_WORK)
+            order_log(keeper, device->name, &device->order, &orders[i]);
+        device->order = orders[i];
+        if (keeper->config.device_order != NULL)
+            keeper->config.device_order(keeper->config.ctx, i, &orders[i]);
+    }
+    keeper->order = whole;
 }
 
 static void *keeper_main(void *arg)
@@ -126,7 +163,7 @@ static void *keeper_main(void *arg)
         gm_clock_deadline(&until, keeper->order.still ? LOOK_STILL_MS : LOOK_MS);
         (void)pthread_cond_timedwait(&keeper->wake, &keeper->lock, &until);
         if (!keeper->closing)
-            step(keeper, (struct gm_lend_event){.kind = GM_LEND_LOOK});
+            step(keeper, ALL_DEVICES, (struct gm_lend_event){.kind = GM_LEND_LOOK});
     }
     (void)pthread_mutex_unlock(&keeper->lock);
     return NULL;
@@ -153,9 +190,9 @@ enum gm_status gm_keeper_start(const struct gm_keeper_config *config, struct gm_
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     }
     keeper->config = *config;
-    keeper->lend.limits = config->limits;
+    keeper->devices[0] = (struct watched){.others = GM_LEND_NO, .lend.limits = config->limits};
     keeper->sight.in_wsl = gm_wsl_read(config->root);
-    step(keeper, (struct gm_lend_event){.kind = GM_LEND_LOOK});
+    step(keeper, ALL_DEVICES, (struct gm_lend_event){.kind = GM_LEND_LOOK});
     if (pthread_create(&keeper->thread, NULL, keeper_main, keeper) != 0) {
         keeper_free(keeper);
         return gm_error_set(err, GM_NO_MEMORY, "no thread for the owner's limits");
@@ -165,7 +202,7 @@ enum gm_status gm_keeper_start(const struct gm_keeper_config *config, struct gm_
 }
 
 enum gm_status gm_keeper_watch(struct gm_keeper *keeper, const struct gm_device_info *device,
-                               struct gm_error *err)
+                               const char *name, struct gm_error *err)
 {
     struct gm_sensors *sensors;
     struct gm_sensors_reading first;
@@ -176,18 +213,36 @@ enum gm_status gm_keeper_watch(struct gm_keeper *keeper, const struct gm_device_
     (void)pthread_mutex_lock(&keeper->lock);
     const bool room = keeper->device_count < GM_DEVICES_MAX;
     const bool gpu = strcmp(device->backend, "cpu") != 0 && !device->cpu_again;
+    keeper->devices_ms = 0;
     if (room)
-        keeper->devices[keeper->device_count++] = (struct watched){sensors, gpu};
+        keeper->devices[keeper->device_count++] = (struct watched){.sensors = sensors,
+                                                                   .name = name,
+                                                                   .gpu = gpu,
+                                                                   .others = GM_LEND_NO,
+                                                                   .lend = keeper->devices[0].lend,
+                                                                   .order = keeper->order};
     (void)pthread_mutex_unlock(&keeper->lock);
     if (!room)
         gm_sensors_close(sensors);
     return GM_OK;
 }
 
-void gm_keeper_tell(struct gm_keeper *keeper, struct gm_lend_event event)
+void gm_keeper_tell_device(struct gm_keeper *keeper, uint32_t device, struct gm_lend_event event)
 {
     (void)pthread_mutex_lock(&keeper->lock);
-    step(keeper, event);
+    step(keeper, device, event);
+    (void)pthread_mutex_unlock(&keeper->lock);
+}
+
+void gm_keeper_tell(struct gm_keeper *keeper, struct gm_lend_event event)
+{
+    gm_keeper_tell_device(keeper, ALL_DEVICES, event);
+}
+
+void gm_keeper_device_order(struct gm_keeper *keeper, uint32_t device, struct gm_lend_order *out)
+{
+    (void)pthread_mutex_lock(&keeper->lock);
+    *out = keeper->devices[device].order;
     (void)pthread_mutex_unlock(&keeper->lock);
 }
 

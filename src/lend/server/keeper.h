@@ -13,8 +13,10 @@ struct gm_keeper_config {
     const struct gm_log *log;
     /* Fills in what the sight has of leases. */
     void (*look)(void *ctx, struct gm_lend_sight *sight);
-    /* Told every time, also when nothing is new. */
+    /* Told every time, also when nothing is new. The first is for the worker as a whole, which
+       works while any device does; the second follows for each device, and may be NULL. */
     void (*order)(void *ctx, const struct gm_lend_order *order);
+    void (*device_order)(void *ctx, uint32_t device, const struct gm_lend_order *order);
     void *ctx;
 };
 
@@ -26,11 +28,14 @@ uint32_t gm_keeper_week_s(uint64_t unix_s);
 /* The first order has been given when it returns. */
 enum gm_status gm_keeper_start(const struct gm_keeper_config *config, struct gm_keeper **out,
                                struct gm_error *err) GM_MUST_USE;
-/* Heat, power and who else computes are read of these. Until then there is nothing to read. */
+/* Heat, power and who else computes are read of these. Until then there is nothing to read. They
+   are numbered from 0 as they come. `name` is for the log, and is not owned. */
 enum gm_status gm_keeper_watch(struct gm_keeper *keeper, const struct gm_device_info *device,
-                               struct gm_error *err) GM_MUST_USE;
+                               const char *name, struct gm_error *err) GM_MUST_USE;
 /* The owner speaks; what follows has been ordered when it returns. */
 void gm_keeper_tell(struct gm_keeper *keeper, struct gm_lend_event event);
+void gm_keeper_tell_device(struct gm_keeper *keeper, uint32_t device, struct gm_lend_event event);
+void gm_keeper_device_order(struct gm_keeper *keeper, uint32_t device, struct gm_lend_order *out);
 void gm_keeper_order(struct gm_keeper *keeper, struct gm_lend_order *out); /* the last one */
 void gm_keeper_stop(struct gm_keeper *keeper);                             /* NULL is allowed */
 

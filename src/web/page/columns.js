@@ -56,10 +56,12 @@ const workers = (summary) => ({
   columns: [
     { title: "Worker", field: "name", kind: "main", cell: (worker) => [
       html("div", { class: "beside" }, keyLink(`#/workers/${worker.key}`, worker.name, worker.key),
-        worker.house && badge("trusted")), below(worker.hardware)] },
+        worker.house && badge("trusted")), below(worker.hardware),
+      worker.trouble && html("div", { class: "trouble" }, worker.trouble)] },
     stateColumn(""),
     { title: "Devices", field: "hardware", kind: "wide main",
       cell: ({ hardware }) => html("span", { class: "clip", title: hardware }, hardware || soft(NONE)) },
+    { title: "Version", field: "version", kind: "wide extra", cell: ({ version }) => version || soft(NONE) },
     number("Memory", "memory_bytes", memory),
     number("Speed on jobs", "flops_per_s", (rate) => metric(rate, "FLOP/s")),
     number("Tasks done", "tasks_done", whole),

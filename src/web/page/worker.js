@@ -85,6 +85,7 @@ function draw(status) {
   render(document.getElementById("view"), html("div", { class: "page" },
     html("div", { class: "heading" }, html("h1", {}, `Worker ${shortKey(status.worker)} `, badge(status.state)),
       status.why && soft(status.why)),
+    status.trouble && html("p", { class: "trouble", role: "alert" }, status.trouble),
     facts("tiles", [["Last hour", earned(earnings.last_hour)], ["Last day", earned(earnings.last_day)],
       ["Earned in all", earned(earnings.total ?? status.credits)],
       ["Tasks accepted", whole(status.accepted), `in ${duration(status.seconds)}`]]),

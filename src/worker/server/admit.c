@@ -1,4 +1,5 @@
-/* Under a cap on traffic, a lease begins only if all that it would download and upload fits. */
+/* Under a cap on traffic, a lease begins only if all that it would download and upload fits. A
+   base that it lacks then comes from the Hub, if it can. */
 #include <string.h>
 
 #include "base/clock.h"
@@ -57,13 +58,13 @@ static enum gm_status discard(void *ctx, uint64_t offset_bytes, const void *data
 }
 
 /* A model is in the owner's folders as a whole, or not at all. */
-static uint64_t download_bytes(const struct need *need)
+static uint64_t base_bytes(const struct need *need)
 {
     const struct gm_source_models *models = &need->slot->source.models;
     const struct gm_tensor_sink nowhere = {.write = discard};
     const bool local = need->weight != NULL && models->read != NULL &&
                        models->read(models->ctx, need->weight, need->weight_root, &nowhere);
-    return need->fetch_bytes + (local ? 0 : need->model_bytes);
+    return local ? 0 : need->model_bytes;
 }
 
 /* ---- whether it fits ---- */
@@ -92,18 +93,20 @@ static uint64_t least_bytes(const struct gm_runner *runner)
     return answer_bytes(runner) + 2 * (uint64_t)SPARE_BYTES;
 }
 
-static enum gm_status admit(const struct need *need, struct gm_error *err)
+/* *spare_bytes: what the cap leaves besides. */
+static enum gm_status cap_check(const struct need *need, uint64_t fetch_bytes,
+                                uint64_t *spare_bytes, struct gm_error *err)
 {
     struct gm_hand *hand = need->slot->hand;
     struct gm_runner *runner = need->slot->runner;
     struct gm_traffic_demand *demand = &runner->look.demand;
     char size[GM_TRAFFIC_CHARS];
-    const uint64_t fetch_bytes = download_bytes(need);
     const uint64_t left_bytes = runner->config.traffic_left(runner->config.traffic_ctx);
     (void)pthread_mutex_lock(&runner->lock);
     const uint64_t bytes = fetch_bytes + need->send_bytes + least_bytes(runner) +
                            need->audit_count * answer_bytes(runner);
     hand->declined = bytes + others_bytes(hand) > left_bytes;
+    *spare_bytes = hand->declined ? 0 : left_bytes - bytes - others_bytes(hand);
     hand->fetch_bytes = hand->declined ? 0 : fetch_bytes;
     hand->send_bytes = hand->declined ? 0 : need->send_bytes;
     demand->declined_count = hand->declined ? demand->declined_count + 1 : 0;
@@ -114,6 +117,22 @@ static enum gm_status admit(const struct need *need, struct gm_error *err)
         return GM_OK;
     return gm_error_set(err, GM_REFUSED, "the monthly traffic cap does not leave the %s needed for",
                         gm_traffic_size_text(size, gm_traffic_billed_bytes(bytes)));
+}
+
+static bool needs_admission(const struct gm_slot *slot)
+{
+    return slot->runner->config.traffic_left != NULL || gm_slot_has_hub(slot);
+}
+
+static enum gm_status admit(const struct need *need, struct gm_error *err)
+{
+    const uint64_t lacking_bytes = base_bytes(need);
+    uint64_t spare_bytes = UINT64_MAX - lacking_bytes;
+    if (need->slot->runner->config.traffic_left != NULL)
+        GM_TRY(cap_check(need, need->fetch_bytes + lacking_bytes, &spare_bytes, err));
+    if (lacking_bytes == 0 || !gm_slot_has_hub(need->slot))
+        return GM_OK;
+    return gm_slot_base_fetch(need->slot, lacking_bytes, lacking_bytes + spare_bytes, err);
 }
 
 /* Programs of a job take turns, and fetching one again would be traffic of its own. */
@@ -146,7 +165,7 @@ enum gm_status gm_slot_task_admit(struct gm_slot *slot, const struct gm_task *ta
                                   struct gm_error *err)
 {
     const struct gm_program *program;
-    if (slot->runner->config.traffic_left == NULL || slot->source.chain.size != 0)
+    if (slot->source.chain.size != 0 || !needs_admission(slot))
         return GM_OK;
     GM_TRY(program_find(slot, &task->program, &program, err));
     /* The answer to an audit of a large task is about as large as its result. */
@@ -198,7 +217,7 @@ enum gm_status gm_slot_segment_admit(struct gm_slot *slot, struct gm_error *err)
     const struct gm_slot_segment *segment = &slot->segment;
     const struct gm_recipe *recipe = &segment->recipe;
     const struct gm_program *gradient = segment->programs.gradient;
-    if (slot->runner->config.traffic_left == NULL)
+    if (!needs_admission(slot))
         return GM_OK;
     const uint64_t state_bytes = gm_task_outputs_bytes(segment->programs.update);
     const bool has_state = segment->last != NULL && segment->terms.state_count > 0 &&

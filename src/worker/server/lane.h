@@ -37,6 +37,7 @@ struct gm_lane_job {
     struct gm_buf lease_token;
     uint8_t lease[GM_ID_BYTES];
     struct gm_capacity_shape chain; /* RUN: what its program is, when the size is not 0 */
+    struct gm_worker_base base;     /* RUN */
     bool by_processor;              /* RUN: not by the slot's device */
     const char *command;            /* RUN: asked first whether this deal is taken; NULL: none */
     struct gm_policy_deal deal;

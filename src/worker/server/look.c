@@ -30,7 +30,7 @@ void gm_hand_step_note(struct gm_hand *hand)
 }
 
 /* Of two who take turns, the one that is at the device. */
-static const struct gm_worker *slot_worker(const struct gm_slot *slot)
+const struct gm_worker *gm_slot_worker(const struct gm_slot *slot)
 {
     const enum gm_worker_phase first = gm_worker_phase(slot->hands[0].worker);
     const enum gm_worker_phase second = gm_worker_phase(slot->hands[1].worker);
@@ -52,13 +52,14 @@ void gm_runner_look_note(struct gm_runner *runner)
             hand_note(look, hand);
             look->steps[i] += hand->copied ? 0 : hand->steps;
         }
-        const struct gm_worker *worker = slot_worker(&runner->slots[i]);
+        const struct gm_worker *worker = gm_slot_worker(&runner->slots[i]);
         look->runs[i] = gm_worker_run(worker);
         look->in_replica = look->in_replica || gm_worker_in_replica(worker);
         look->phases[i] = gm_worker_phase(worker);
         memcpy(look->hindrances[i], gm_worker_hindrance(worker), GM_WORKER_HINDRANCE_SIZE);
     }
     gm_runner_demand_note(runner);
+    gm_runner_health_note(runner);
     if (look->leased_ns != 0 || look->workless_ns == 0)
         look->workless_ns = look->now_ns;
     (void)pthread_mutex_unlock(&runner->lock);

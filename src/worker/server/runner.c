@@ -33,37 +33,48 @@ void gm_runner_notify(struct gm_runner *runner, const struct gm_notice *notice)
     (void)pthread_mutex_unlock(&runner->lock);
 }
 
-/* What all slots hear; false: nothing. Under the lock. */
-static bool word_take(struct gm_runner *runner, enum gm_worker_event_kind *out)
+enum { ALL_SLOTS = GM_SLOTS_MAX };
+
+/* What a slot hears of its owner. */
+struct word {
+    enum gm_worker_event_kind kind;
+    uint32_t slot;
+};
+
+/* False: there is none. Under the lock. */
+static bool word_take(struct gm_runner *runner, struct word *out)
 {
     if (runner->drain_asked && !runner->drain_told) {
         runner->drain_told = true;
-        *out = GM_WORKER_DRAIN;
+        *out = (struct word){GM_WORKER_DRAIN, ALL_SLOTS};
         return true;
     }
-    const bool rests = runner->full && runner->wanted != GM_WORKER_LEAVE;
-    const enum gm_worker_event_kind word = rests ? GM_WORKER_SUSPEND : runner->wanted;
-    if (word == runner->told)
-        return false;
-    runner->told = word;
-    *out = word;
-    return true;
+    for (uint32_t i = 0; i < runner->config.slot_count; i++) {
+        struct gm_slot *slot = &runner->slots[i];
+        const bool rests = runner->full && slot->wanted != GM_WORKER_LEAVE;
+        *out = (struct word){rests ? GM_WORKER_SUSPEND : slot->wanted, i};
+        if (out->kind != slot->told) {
+            slot->told = out->kind;
+            return true;
+        }
+    }
+    return false;
 }
 
 enum heard { HEARD_NOTHING, HEARD_WORD, HEARD_NOTICE };
 
 /* Waits for the next thing to decide on, until the slots are to hear of time again. */
-static enum heard wait(struct gm_runner *runner, enum gm_worker_event_kind *word,
-                       struct gm_notice *notice)
+static enum heard wait(struct gm_runner *runner, struct word *word, struct gm_notice *notice)
 {
     const uint64_t passed_ms = (gm_clock_monotonic_ns() - runner->tick_ns) / 1000000;
     struct timespec until;
     enum heard heard = HEARD_NOTHING;
     gm_clock_deadline(&until, passed_ms < TICK_MS ? TICK_MS - passed_ms : 0);
     (void)pthread_mutex_lock(&runner->lock);
-    if (runner->notice_count == 0)
+    const bool told = word_take(runner, word);
+    if (!told && runner->notice_count == 0)
         (void)pthread_cond_timedwait(&runner->wake, &runner->lock, &until);
-    if (word_take(runner, word)) {
+    if (told || word_take(runner, word)) {
         heard = HEARD_WORD;
     } else if (runner->notice_count > 0) {
         heard = HEARD_NOTICE;
@@ -97,16 +108,23 @@ static enum gm_status hand_step(struct gm_hand *hand, struct gm_worker_event *ev
     return GM_OK;
 }
 
+static enum gm_status word_step(struct gm_runner *runner, struct word word, struct gm_error *err)
+{
+    for (uint32_t i = 0; i < runner->config.slot_count * GM_HANDS; i++) {
+        struct gm_slot *slot = &runner->slots[i / GM_HANDS];
+        struct gm_worker_event event = {.kind = word.kind,
+                                        .rests_percent = atomic_load(&slot->rests_percent),
+                                        .due_ms = atomic_load(&runner->due_ms)};
+        if (word.slot == ALL_SLOTS || word.slot == slot->number)
+            GM_TRY(hand_step(&slot->hands[i % GM_HANDS], &event, err));
+    }
+    return GM_OK;
+}
+
 static enum gm_status all_step(struct gm_runner *runner, enum gm_worker_event_kind kind,
                                struct gm_error *err)
 {
-    for (uint32_t i = 0; i < runner->config.slot_count * GM_HANDS; i++) {
-        struct gm_worker_event event = {.kind = kind,
-                                        .rests_percent = atomic_load(&runner->rests_percent),
-                                        .due_ms = atomic_load(&runner->due_ms)};
-        GM_TRY(hand_step(&runner->slots[i / GM_HANDS].hands[i % GM_HANDS], &event, err));
-    }
-    return GM_OK;
+    return word_step(runner, (struct word){kind, ALL_SLOTS}, err);
 }
 
 static enum gm_status notice_step(struct gm_runner *runner, struct gm_notice *notice,
@@ -149,9 +167,11 @@ static enum gm_status time_tell(struct gm_runner *runner, struct gm_error *err)
     runner->tick_ns = now_ns;
     if (runner->config.stop != NULL && atomic_load(runner->config.stop)) {
         gm_runner_drain(runner);
-        gm_runner_suspend(runner, true);
+        for (uint32_t i = 0; i < runner->config.slot_count; i++)
+            gm_runner_tell(runner, i, GM_WORKER_SUSPEND);
     }
     gm_keep_tick(runner);
+    gm_runner_health_tick(runner, now_ns / 1000000);
     for (uint32_t i = 0; i < runner->config.slot_count; i++)
         gm_kept_weights_expire(&runner->slots[i].segment.weights, now_ns);
     return all_step(runner, GM_WORKER_TICK, err);
@@ -200,8 +220,9 @@ static bool hand_needs(const struct gm_hand *hand)
            phase != GM_WORKER_ENDED;
 }
 
-static void slot_rest(struct gm_slot *slot, bool suspended)
+static void slot_rest(struct gm_slot *slot)
 {
+    const bool suspended = slot->told == GM_WORKER_SUSPEND || slot->told == GM_WORKER_LEAVE;
     const bool rests = suspended && !hand_needs(&slot->hands[0]) && !hand_needs(&slot->hands[1]);
     if (rests && !slot->rests)
         gm_slot_rest(slot);
@@ -211,13 +232,13 @@ static void slot_rest(struct gm_slot *slot, bool suspended)
 enum gm_status gm_runner_run(struct gm_runner *runner, struct gm_error *err)
 {
     struct gm_notice notice;
-    enum gm_worker_event_kind word;
+    struct word word;
     runner->tick_ns = gm_clock_monotonic_ns();
     GM_TRY(all_step(runner, GM_WORKER_START, err));
     while (!all_ended(runner)) {
         switch (wait(runner, &word, &notice)) {
         case HEARD_WORD:
-            GM_TRY(all_step(runner, word, err));
+            GM_TRY(word_step(runner, word, err));
             break;
         case HEARD_NOTICE:
             GM_TRY(notice_step(runner, &notice, err));
@@ -229,8 +250,7 @@ enum gm_status gm_runner_run(struct gm_runner *runner, struct gm_error *err)
             GM_TRY(all_step(runner, GM_WORKER_MOVED, err));
         GM_TRY(time_tell(runner, err));
         for (uint32_t i = 0; i < runner->config.slot_count; i++)
-            slot_rest(&runner->slots[i],
-                      runner->told == GM_WORKER_SUSPEND || runner->told == GM_WORKER_LEAVE);
+            slot_rest(&runner->slots[i]);
         gm_runner_look_note(runner);
     }
     unsettled_keep(runner);
@@ -247,27 +267,22 @@ void gm_runner_drain(struct gm_runner *runner)
     (void)pthread_mutex_unlock(&runner->lock);
 }
 
-void gm_runner_tell(struct gm_runner *runner, enum gm_worker_event_kind word)
+void gm_runner_tell(struct gm_runner *runner, uint32_t slot, enum gm_worker_event_kind word)
 {
     (void)pthread_mutex_lock(&runner->lock);
-    runner->wanted = word;
+    runner->slots[slot].wanted = word;
     (void)pthread_cond_signal(&runner->wake);
     (void)pthread_mutex_unlock(&runner->lock);
 }
 
-void gm_runner_pace(struct gm_runner *runner, uint32_t rests_percent)
+void gm_runner_pace(struct gm_runner *runner, uint32_t slot, uint32_t rests_percent)
 {
-    atomic_store(&runner->rests_percent, rests_percent);
+    atomic_store(&runner->slots[slot].rests_percent, rests_percent);
 }
 
 void gm_runner_due(struct gm_runner *runner, uint64_t due_ms)
 {
     atomic_store(&runner->due_ms, due_ms);
-}
-
-void gm_runner_suspend(struct gm_runner *runner, bool suspend)
-{
-    gm_runner_tell(runner, suspend ? GM_WORKER_SUSPEND : GM_WORKER_RESUME);
 }
 
 /* ---- life ---- */
@@ -287,6 +302,11 @@ static enum gm_status parts_make(struct gm_runner *runner, struct gm_error *err)
     runner->data_ready = true;
     gm_keep_begin(runner);
     unsettled_load(runner);
+    gm_runner_bases_init(runner);
+    if (config->store != NULL)
+        gm_runner_health_check(runner, NULL); /* the first request says what the disk can hold */
+    if (gm_lane_start(&runner->health.lane, gm_runner_health_check, runner) != GM_OK)
+        return gm_error_set(err, GM_NO_MEMORY, "worker: not enough memory");
     for (uint32_t i = 0; i < config->slot_count; i++)
         GM_TRY(gm_slot_init(&runner->slots[i], runner, i, err));
     return GM_OK;
@@ -302,7 +322,7 @@ enum gm_status gm_runner_new(const struct gm_runner_config *config, struct gm_ru
         return gm_error_set(err, GM_NO_MEMORY, "worker: not enough memory");
     }
     runner->config = *config;
-    runner->wanted = runner->told = GM_WORKER_RESUME;
+    (void)pthread_mutex_init(&runner->bases.fetching, NULL);
     enum gm_status status = parts_make(runner, err);
     if (status != GM_OK) {
         gm_runner_free(runner);
@@ -322,6 +342,9 @@ void gm_runner_free(struct gm_runner *runner)
     gm_client_stop(runner->config.client); /* an idle worker waits at the broker for a lease */
     for (uint32_t i = 0; i < count; i++)
         gm_slot_fini(&runner->slots[i]);
+    gm_lane_stop(&runner->health.lane);
+    gm_deriver_clear(&runner->bases.deriver);
+    (void)pthread_mutex_destroy(&runner->bases.fetching);
     for (size_t i = 0; i < runner->notice_count; i++) {
         if (runner->notices[i].has_reply)
             gm_reply_fini(&runner->notices[i].reply);

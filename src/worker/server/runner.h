@@ -1,13 +1,16 @@
 /* A worker at work: carries out what gm_worker_step decides, with a broker, devices, a folder and
    threads. Each device is a slot of its own, and no slot waits for another. Threads: one for the
    decisions of all slots, and seven for each: the work itself, and for both who take turns at the
-   device questions, with uploads between them, heartbeats, and the evidence of segments. */
+   device questions, with uploads between them, heartbeats, and the evidence of segments.
+   One more checks the worker's health. */
 #ifndef GM_WORKER_SERVER_RUNNER_H
 #define GM_WORKER_SERVER_RUNNER_H
 
+#include "base/guest.h"
 #include "base/log.h"
 #include "drill/lie.h"
 #include "federated/site.h"
+#include "hub/hub.h"
 #include "lend/traffic.h"
 #include "source/market_source.h"
 #include "worker/worker.h"
@@ -20,6 +23,7 @@ struct gm_runner_slot {
     uint64_t memory_bytes;
     uint64_t flops_per_s, native_flops_per_s, lora_step_us, qlora_step_us;
     char name[GM_RUNNER_NAME_SIZE]; /* for the log, "cuda GPU-1f2e" */
+    const struct gm_guest *guest;   /* of the work on it; NULL: that of the runner's thread */
 };
 
 struct gm_runner_config {
@@ -45,10 +49,12 @@ struct gm_runner_config {
     void *reopen_ctx;               /* of both */
     struct gm_blob_store *store;    /* for data sets, and weights that nobody trains */
     struct gm_source_models models; /* where such weights may be without being fetched */
+    struct gm_hub_source hub;       /* where they are fetched from, if it has an endpoint */
+    const char *folder;             /* for what the runner remembers; NULL: nothing is */
     struct gm_site *site;           /* private data; NULL: there is none */
     const char *receipts; /* folder for lease, receipt and verdict tokens; NULL: not kept */
     const struct gm_log *log;
-    const char *version;
+    const char *version, *build;    /* worker/worker.h */
     bool segments;                  /* it takes leases for many steps */
     enum gm_lie lie;                /* a drill */
     uint64_t lie_after;             /* this many tasks of a slot, which are honest */
@@ -87,7 +93,10 @@ struct gm_runner_look {
     struct gm_diloco_run runs[GM_SLOTS_MAX]; /* as gm_worker_run gives it of that segment */
     bool in_replica;                         /* gm_worker_in_replica holds at some slot */
     struct gm_traffic_demand demand;         /* under a cap on traffic */
-    uint64_t result_bytes, audit_bytes;      /* uploaded: results and states; answers to audits */
+    bool hung[GM_SLOTS_MAX];
+    /* Why it cannot work, or not with all devices; and what else is wrong. "": nothing. */
+    char failure[GM_WIRE_TEXT_MAX], warning[GM_WIRE_TEXT_MAX];
+    uint64_t result_bytes, audit_bytes; /* uploaded: results and states; answers to audits */
 };
 
 struct gm_runner;
@@ -101,12 +110,11 @@ enum gm_status gm_runner_new(const struct gm_runner_config *config, struct gm_ru
 enum gm_status gm_runner_run(struct gm_runner *runner, struct gm_error *err) GM_MUST_USE;
 /* From any thread: finish the leases and end; calls count for nothing after the first. */
 void gm_runner_drain(struct gm_runner *runner);
-/* From any thread: give the machine back, or take it again. */
-void gm_runner_suspend(struct gm_runner *runner, bool suspend);
-/* The same, said more exactly: GM_WORKER_RESUME, _LAST, _SUSPEND or _LEAVE. */
-void gm_runner_tell(struct gm_runner *runner, enum gm_worker_event_kind word);
-/* From any thread: the devices rest for this share of their time, to keep cool. */
-void gm_runner_pace(struct gm_runner *runner, uint32_t rests_percent);
+/* From any thread: give a device back, or take it again: GM_WORKER_RESUME, _LAST, _SUSPEND or
+   _LEAVE. Slots are counted from 0 here. */
+void gm_runner_tell(struct gm_runner *runner, uint32_t slot, enum gm_worker_event_kind word);
+/* From any thread: the device rests for this share of its time, to keep cool. */
+void gm_runner_pace(struct gm_runner *runner, uint32_t slot, uint32_t rests_percent);
 /* From any thread: a replica must be whole by this monotonic time; 0: no limit. */
 void gm_runner_due(struct gm_runner *runner, uint64_t due_ms);
 /* From any thread. */

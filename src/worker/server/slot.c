@@ -34,21 +34,36 @@ static enum gm_status blob_port_probe(struct gm_hand *hand, struct gm_error *err
     return GM_OK;
 }
 
+/* What only the runner knows. `models` must last as long as the message. */
+static void cache_tell(struct gm_runner *runner, struct gm_msg_lease_ask *ask,
+                       struct gm_hash models[static GM_MODELS_MAX])
+{
+    ask->disk_bytes = atomic_load(&runner->health.room_bytes);
+    ask->has_hub = runner->config.hub.endpoint != NULL;
+    ask->models =
+        (struct gm_bytes){models->bytes, gm_runner_bases_held(runner, models) * sizeof *models};
+}
+
 static void question_ask(struct gm_hand *hand, struct gm_lane_job *job,
                          enum gm_worker_event_kind answered, enum gm_worker_event_kind missing)
 {
     struct gm_message message;
+    struct gm_hash models[GM_MODELS_MAX];
     struct gm_error err = {.status = GM_OK};
     struct gm_notice notice = {.slot = hand->slot->number,
                                .hand = hand->number,
                                .event = {.kind = answered, .number = job->number}};
     enum gm_status status = gm_message_decode(gm_buf_view(&job->bytes), &message, &err);
-    if (status == GM_OK && message.type == GM_MESSAGE_LEASE_ASK)
+    if (status == GM_OK && message.type == GM_MESSAGE_LEASE_ASK) {
         status = blob_port_probe(hand, &err);
+        cache_tell(hand->slot->runner, &message.lease_ask, models);
+    }
     if (status == GM_OK)
         status = gm_client_call(hand->transfer.client, GM_PORT_CONTROL, &message, job->wait_ms,
                                 &notice.reply, &err);
     notice.has_reply = status == GM_OK;
+    if (status == GM_OK && notice.reply.message.type == GM_MESSAGE_HELLO_OK)
+        gm_runner_greeted(hand->slot->runner, notice.reply.message.hello_ok.unix_ms);
     if (status == GM_OK || answered == missing)
         gm_runner_notify(hand->slot->runner, &notice);
     else
@@ -137,6 +152,7 @@ static void work_give(struct gm_hand *hand, const struct gm_worker_actions *acti
                                  : GM_LANE_REOPEN;
     memcpy(job.lease, actions->lease, GM_ID_BYTES);
     job.chain = actions->chain;
+    job.base = actions->base;
     job.by_processor = actions->by_processor;
     job.command = actions->command;
     if (actions->deal != NULL)
@@ -324,6 +340,7 @@ static enum gm_status hand_init(struct gm_slot *slot, uint32_t number, struct gm
         .broker = config->broker,
         .software = config->proof != NULL ? "gradmill bench" : "gradmill",
         .version = config->version,
+        .build = config->build,
         .slot = config->slot_first + slot->number,
         .slot_first = config->slot_first,
         .offer = gm_slot_offer(slot),
@@ -360,6 +377,8 @@ enum gm_status gm_slot_init(struct gm_slot *slot, struct gm_runner *runner, uint
     slot->number = number;
     gm_kept_weights_init(&slot->segment.weights);
     slot->device = config->slots[number];
+    slot->guest = slot->device.guest != NULL ? slot->device.guest : gm_guest_current();
+    slot->wanted = slot->told = GM_WORKER_RESUME;
     slot->transfer = (struct gm_transfer){.client = config->client,
                                           .patience_ms = PATIENCE_MS,
                                           .stop = &slot->hands[0].stop,

@@ -2,6 +2,7 @@
 #ifndef GM_WORKER_SERVER_STATE_H
 #define GM_WORKER_SERVER_STATE_H
 
+#include "derive/derive.h"
 #include "segment/engine/engine.h"
 #include "source/data_sets.h"
 #include "source/market_source.h"
@@ -9,6 +10,7 @@
 #include "trust/token_folder.h"
 #include "worker/server/lane.h"
 #include "worker/server/runner.h"
+#include "worker/watchdog.h"
 
 /* What a lane has to say to the deciding thread. */
 struct gm_notice {
@@ -121,14 +123,22 @@ struct gm_slot {
     struct gm_runner *runner;
     uint32_t number;
     struct gm_hand hands[GM_HANDS];
-    struct gm_worker_turn turn;   /* the deciding thread's */
-    bool free;                    /* the same: the turn is nobody's */
-    bool rests;                   /* the same: its memory was given back to the owner */
-    bool left;                    /* the same: the device was given up */
+    struct gm_worker_turn turn;       /* the deciding thread's */
+    bool free;                        /* the same: the turn is nobody's */
+    bool rests;                       /* the same: its memory was given back to the owner */
+    bool left;                        /* the same: the device was given up */
+    enum gm_worker_event_kind told;   /* the same: RESUME, LAST, SUSPEND or LEAVE, of the owner */
+    enum gm_worker_event_kind wanted; /* under the runner's lock: what it is to be told */
+    _Atomic uint32_t rests_percent;
+    const struct gm_guest *guest;
+    struct gm_watchdog watchdog; /* the deciding thread's; it reads the next two */
+    _Atomic uint64_t job;        /* of the work lane: serial * GM_HANDS + hand; 0: none */
+    struct gm_device_pulse pulse;
     atomic_bool sending;          /* the lanes': one upload at a time, as the line is one */
     atomic_bool reaches_blobs;    /* any thread's: the blob port has answered */
     struct gm_runner_slot device; /* the work lane's, and what follows */
     struct gm_hand *hand;         /* for which it works */
+    struct gm_worker_base base;   /* of that hand's lease */
     struct gm_transfer transfer;
     struct gm_market_source source;
     struct gm_device *processor;  /* works in the place of the device; NULL: it does not */
@@ -147,6 +157,30 @@ struct gm_slot {
     struct gm_lane work_lane;
 };
 
+/* base.c */
+struct gm_runner_bases {
+    pthread_mutex_t fetching; /* guards the next four */
+    struct gm_deriver deriver;
+    uint64_t fetched_ms;    /* when it was used last */
+    struct gm_hash refused; /* the manifest that the Hub has failed at last... */
+    uint64_t refused_ms;    /* ...then */
+    /* Under the runner's lock: the bases that it has computed with, the newest first, and whether
+       that was from the owner's folders or from memory. */
+    struct gm_hash used[GM_MODELS_MAX];
+    bool elsewhere[GM_MODELS_MAX];
+};
+
+/* health.c */
+struct gm_runner_health {
+    struct gm_lane lane;
+    uint64_t checked_ms;         /* the deciding thread's */
+    uint64_t reported_ms;        /* the lane's */
+    _Atomic uint64_t room_bytes; /* of the cache; 0: unknown */
+    /* Under the runner's lock. */
+    uint64_t broker_unix_ms, greeted_ms;
+    char cache[GM_ERROR_TEXT_SIZE], clock[GM_ERROR_TEXT_SIZE]; /* what is wrong with them */
+};
+
 struct gm_runner {
     struct gm_runner_config config;
     struct gm_data_sets data;
@@ -163,7 +197,8 @@ struct gm_runner {
     uint32_t desk;       /* where there is work for a slot (desk.c); 0: nothing is known */
     uint64_t moved_ns;   /* to this desk */
     unsigned vain_moves; /* in a row: there was nothing for us */
-    _Atomic(uint32_t) rests_percent;
+    struct gm_runner_bases bases;
+    struct gm_runner_health health;
     _Atomic(uint64_t) due_ms;
 
     pthread_mutex_t lock; /* guards what follows */
@@ -172,9 +207,8 @@ struct gm_runner {
     size_t notice_count;
     bool drain_asked;
     bool drain_told;
-    enum gm_worker_event_kind wanted, told; /* of the owner: RESUME, LAST, SUSPEND, LEAVE */
-    uint64_t declined_ns;                   /* when a lease last did not fit the cap on traffic */
-    uint64_t answer_bytes;                  /* of the largest answer to an audit */
+    uint64_t declined_ns;  /* when a lease last did not fit the cap on traffic */
+    uint64_t answer_bytes; /* of the largest answer to an audit */
     struct gm_runner_look look;
 };
 
@@ -185,8 +219,30 @@ void gm_runner_notify(struct gm_runner *runner, const struct gm_notice *notice);
 void gm_runner_look_note(struct gm_runner *runner);
 void gm_hand_step_note(struct gm_hand *hand); /* a step of its segment is done */
 
-/* The cap on traffic (admit.c). The work lane's: GM_REFUSED, and hand->declined, unless all that
-   the lease would transfer fits. The segment's job has been loaded. */
+const struct gm_worker *gm_slot_worker(const struct gm_slot *slot); /* that is at the device */
+
+/* Health (health.c). The first two are the deciding thread's, the second under the lock. */
+extern const char gm_slot_hung_text[];
+void gm_runner_health_tick(struct gm_runner *runner, uint64_t now_ms);
+void gm_runner_health_note(struct gm_runner *runner);
+void gm_runner_health_check(void *runner, struct gm_lane_job *job);
+void gm_runner_greeted(struct gm_runner *runner, uint64_t broker_unix_ms); /* any thread's */
+
+/* Bases (base.c). The first roots of those that are here; from any thread. */
+void gm_runner_bases_init(struct gm_runner *runner);
+size_t gm_runner_bases_held(struct gm_runner *runner, struct gm_hash out[static GM_MODELS_MAX]);
+/* The work lane's. Whether the lease's base may come from the Hub. */
+bool gm_slot_has_hub(const struct gm_slot *slot);
+/* Fails only when stopped: what the Hub does not deliver comes from the broker later. */
+enum gm_status gm_slot_base_fetch(struct gm_slot *slot, uint64_t lacking_bytes,
+                                  uint64_t download_bytes_max, struct gm_error *err) GM_MUST_USE;
+void gm_slot_base_note(struct gm_slot *slot); /* the lease has computed with it */
+/* From any thread: removes an interrupted download that no lease has gone on with for a while. */
+void gm_runner_download_drop(struct gm_runner *runner);
+
+/* Admission (admit.c). The work lane's: GM_REFUSED, and hand->declined, unless all that the lease
+   would transfer fits the cap on traffic. Then its base is fetched from the Hub, if it may be. The
+   segment's job has been loaded. */
 enum gm_status gm_slot_task_admit(struct gm_slot *slot, const struct gm_task *task,
                                   struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_slot_segment_admit(struct gm_slot *slot, struct gm_error *err) GM_MUST_USE;

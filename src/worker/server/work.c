@@ -84,6 +84,9 @@ static enum gm_status lease_begin(struct gm_slot *slot, const struct gm_lane_job
         GM_TRY(config->consult(job->command, &job->deal, err));
     GM_TRY(device_choose(slot, job->by_processor, err));
     gm_slot_device(slot)->stop = slot->transfer.stop;
+    /* A CPU does not hang, but its owner's programs may slow it down without bound. */
+    gm_slot_device(slot)->pulse = gm_slot_device(slot)->kernel_at != NULL ? &slot->pulse : NULL;
+    slot->base = job->base;
     if (job->segment.active && slot->result.output_count > 0) {
         gm_task_result_drop(slot->executor, &slot->segment.outer);
         slot->segment.outer = slot->result;
@@ -229,8 +232,10 @@ void gm_slot_executor_drop(struct gm_slot *slot)
     }
     gm_executor_free(slot->executor);
     slot->executor = NULL;
-    if (slot->device.device != NULL)
+    if (slot->device.device != NULL) {
         slot->device.device->stop = NULL;
+        slot->device.device->pulse = NULL;
+    }
     if (slot->processor != NULL)
         slot->processor->ops->close(slot->processor);
     slot->processor = NULL;
@@ -350,6 +355,7 @@ void gm_slot_work(void *ctx, struct gm_lane_job *job)
     struct gm_error err = {.status = GM_OK};
     struct gm_notice notice = {
         .slot = slot->number, .hand = job->hand, .event = {.number = job->number}};
+    gm_guest_enter(slot->guest);
     gm_guest_compute(); /* this thread is the device's first */
     if (job->kind == GM_LANE_REST) {
         memory_give_back(slot);
@@ -363,9 +369,13 @@ void gm_slot_work(void *ctx, struct gm_lane_job *job)
     slot->transfer.stop = job->segment.active ? &hand->abandon : &hand->stop;
     flag_arm(&hand->stop, &hand->halted, job->serial);
     flag_arm(&hand->abandon, &hand->abandoned, job->serial);
+    atomic_store(&slot->job, job->serial * GM_HANDS + job->hand);
     const enum gm_status status = job_do(slot, job, &notice, &err);
-    if (notice.event.kind == GM_WORKER_TASK_DONE || notice.event.kind == GM_WORKER_STEP_DONE)
+    atomic_store(&slot->job, 0);
+    if (notice.event.kind == GM_WORKER_TASK_DONE || notice.event.kind == GM_WORKER_STEP_DONE) {
         gm_hand_fetched(hand);
+        gm_slot_base_note(slot);
+    }
     if (status == GM_OK)
         gm_runner_notify(slot->runner, &notice);
     else

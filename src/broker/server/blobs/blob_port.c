@@ -37,6 +37,20 @@ static bool readable(struct gm_broker_runner *runner, struct gm_request *request
     return false;
 }
 
+/* False: the request has been refused. */
+static bool sendable(struct gm_broker_runner *runner, struct gm_request *request,
+                     const struct gm_hash *root, uint64_t size_bytes)
+{
+    struct gm_error err;
+    (void)pthread_mutex_lock(&runner->core);
+    const enum gm_status status = gm_broker_base_send(runner->broker, gm_request_peer(request),
+                                                      root, size_bytes, gm_broker_now_ms(), &err);
+    (void)pthread_mutex_unlock(&runner->core);
+    if (status != GM_OK)
+        gm_request_refuse(request, status, 0, err.text);
+    return status == GM_OK;
+}
+
 static void ok(struct gm_request *request)
 {
     gm_request_reply(request, &(struct gm_message){.type = GM_MESSAGE_OK});
@@ -66,6 +80,10 @@ static void tree_serve(struct gm_broker_runner *runner, struct gm_request *reque
     gm_buf_init(&pieces, GM_WIRE_BYTES_MAX);
     gm_buf_init(&url, GM_URL_BYTES_MAX);
     url_add(runner, request, &root, reply.tree.size_bytes, &url);
+    if (url.size_bytes > 0 && !sendable(runner, request, &root, reply.tree.size_bytes)) {
+        gm_buf_fini(&url);
+        return;
+    }
     enum gm_status status =
         gm_broker_tree_read(runner, &root, reply.tree.size_bytes, &pieces, &err);
     reply.tree.pieces = gm_buf_view(&pieces);
@@ -92,6 +110,8 @@ static void piece_serve(struct gm_broker_runner *runner, struct gm_request *requ
         return;
     }
     size_t bytes = gm_blob_piece_bytes(size_bytes, ask->piece_index);
+    if (!sendable(runner, request, &root, bytes))
+        return;
     uint8_t *piece = gm_mem_new(bytes, 1);
     enum gm_status status =
         piece == NULL
@@ -140,7 +160,9 @@ static void many_serve(struct gm_broker_runner *runner, struct gm_request *reque
     for (size_t i = 0; fits && i + GM_ROOT_BYTES <= ask->roots.size_bytes; i += GM_ROOT_BYTES) {
         struct gm_hash root = root_of(ask->roots.data + i);
         uint64_t size_bytes;
-        if (!readable(runner, request, &root, &size_bytes)) {
+        if (!readable(runner, request, &root, &size_bytes) ||
+            (size_bytes <= GM_WIRE_SMALL_BYTES_MAX &&
+             !sendable(runner, request, &root, size_bytes))) {
             gm_buf_fini(&blobs);
             return;
         }
@@ -168,20 +190,18 @@ static void wait_init(struct gm_broker_wait *wait, size_t open)
     wait->open = open;
 }
 
-enum gm_status gm_broker_blobs_stage(struct gm_broker_runner *runner, struct gm_request *request,
-                                     const struct gm_hash *roots, const uint64_t *sizes,
-                                     size_t count, bool held, struct gm_broker_wait *wait)
+enum gm_status gm_broker_blobs_stage(struct gm_broker_runner *runner,
+                                     const struct gm_key_public *key, const struct gm_hash *roots,
+                                     const uint64_t *sizes, size_t count, bool held,
+                                     struct gm_broker_wait *wait)
 {
     wait_init(wait, count);
     for (size_t i = 0; i < count; i++) {
         struct gm_broker_call *call = gm_mem_new(1, sizeof *call);
         bool put = false;
         if (call != NULL) {
-            *call = (struct gm_broker_call){.wait = wait,
-                                            .peer = *gm_request_peer(request),
-                                            .root = roots[i],
-                                            .size_bytes = sizes[i],
-                                            .held = held};
+            *call = (struct gm_broker_call){
+                .wait = wait, .peer = *key, .root = roots[i], .size_bytes = sizes[i], .held = held};
             put = gm_broker_queue_put(&runner->control, call);
         }
         if (!put) {
@@ -213,8 +233,7 @@ static enum gm_status may_write(struct gm_broker_runner *runner, struct gm_reque
     return status;
 }
 
-/* The hold that came with a new blob becomes the runner's. */
-static void hold_take(struct gm_broker_runner *runner, const struct gm_hash *root)
+void gm_broker_hold_take(struct gm_broker_runner *runner, const struct gm_hash *root)
 {
     (void)pthread_mutex_lock(&runner->core);
     /* Without memory the hold is lost, and with it the blob: its owner sends it again. */
@@ -228,7 +247,7 @@ static bool here_hold(struct gm_broker_runner *runner, const struct gm_hash *roo
     if (!gm_blob_store_hold(runner->blobs, root))
         return false;
     const bool whole = gm_blob_store_has(runner->blobs, root, NULL);
-    hold_take(runner, root);
+    gm_broker_hold_take(runner, root);
     return whole;
 }
 
@@ -241,8 +260,8 @@ static void begin_serve(struct gm_broker_runner *runner, struct gm_request *requ
     struct gm_error err = {.text = "this key may not store this blob now"};
     struct gm_buf missing, nonce;
     if (lease_is_none(begin->lease) &&
-        gm_broker_blobs_stage(runner, request, &root, &begin->size_bytes, 1, false, &wait) !=
-            GM_OK) {
+        gm_broker_blobs_stage(runner, gm_request_peer(request), &root, &begin->size_bytes, 1, false,
+                              &wait) != GM_OK) {
         gm_request_refuse(request, wait.status, wait.retry_ms, wait.text);
         return;
     }
@@ -253,7 +272,7 @@ static void begin_serve(struct gm_broker_runner *runner, struct gm_request *requ
     if (status == GM_OK)
         status = gm_broker_arrival_begin(runner, begin, &opened, &missing, &err);
     if (opened)
-        hold_take(runner, &root);
+        gm_broker_hold_take(runner, &root);
     else if (status == GM_OK && missing.size_bytes == 0 && !here_hold(runner, &root))
         status = gm_error_set(&err, GM_BUSY, "the blob was just deleted");
     if (status == GM_OK)
@@ -374,7 +393,7 @@ static enum gm_status company_store(struct gm_broker_runner *runner, struct gm_r
     GM_TRY(
         gm_blob_store_put_many(runner->blobs, company->blobs, company->roots, company->count, err));
     for (size_t i = 0; i < company->count; i++)
-        hold_take(runner, &company->roots[i]);
+        gm_broker_hold_take(runner, &company->roots[i]);
     return GM_OK;
 }
 
@@ -387,8 +406,8 @@ static void put_many_serve(struct gm_broker_runner *runner, struct gm_request *r
     enum gm_status status = company_read(&company, put->blobs, &err);
     atomic_fetch_add(&runner->blob_in_bytes, put->blobs.size_bytes);
     if (status == GM_OK && company.count > 0 && lease_is_none(put->lease))
-        (void)!gm_broker_blobs_stage(runner, request, company.roots, company.sizes, company.count,
-                                     true, &wait);
+        (void)!gm_broker_blobs_stage(runner, gm_request_peer(request), company.roots, company.sizes,
+                                     company.count, true, &wait);
     if (status == GM_OK && wait.status == GM_OK)
         status = company_store(runner, request, &company, put->lease, &err);
     if (wait.status != GM_OK)
@@ -479,6 +498,9 @@ void gm_broker_blob_serve(struct gm_broker_runner *runner, struct gm_request *re
         return;
     case GM_MESSAGE_PUT_MANY:
         put_many_serve(runner, request, &message->put_many);
+        return;
+    case GM_MESSAGE_BASE_ASK:
+        gm_broker_base_serve(runner, request);
         return;
     case GM_MESSAGE_ECHO_ASK:
         echo_serve(runner, request, &message->echo_ask);

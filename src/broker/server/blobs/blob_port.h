@@ -14,11 +14,13 @@ enum gm_status gm_broker_arrival_begin(struct gm_broker_runner *runner,
 enum gm_status gm_broker_arrival_put(struct gm_broker_runner *runner,
                                      const struct gm_msg_put_piece *piece, bool *checked,
                                      struct gm_error *err) GM_MUST_USE;
+/* The hold that came with a new blob becomes the runner's. */
+void gm_broker_hold_take(struct gm_broker_runner *runner, const struct gm_hash *root);
 /* Blobs for a submission: the core must take note of them first, all in one go. `held`: they have
    been brought. `wait` says why it refuses. */
-enum gm_status gm_broker_blobs_stage(struct gm_broker_runner *runner, struct gm_request *request,
-                                     const struct gm_hash *roots, const uint64_t *sizes,
-                                     size_t count, bool held,
+enum gm_status gm_broker_blobs_stage(struct gm_broker_runner *runner,
+                                     const struct gm_key_public *key, const struct gm_hash *roots,
+                                     const uint64_t *sizes, size_t count, bool held,
                                      struct gm_broker_wait *wait) GM_MUST_USE;
 
 /* The peer has announced the blob: what it has to bring is added to `missing`, or `nonce` set. */

@@ -16,8 +16,8 @@ static enum gm_status brought_note(struct gm_broker_runner *runner, struct gm_re
     (void)pthread_mutex_lock(&runner->core);
     bool staged = gm_broker_brought(runner->broker, gm_request_peer(request), root);
     (void)pthread_mutex_unlock(&runner->core);
-    if (staged &&
-        gm_broker_blobs_stage(runner, request, root, &size_bytes, 1, true, &wait) != GM_OK)
+    if (staged && gm_broker_blobs_stage(runner, gm_request_peer(request), root, &size_bytes, 1,
+                                        true, &wait) != GM_OK)
         return gm_error_set(err, wait.status, "%s", wait.text);
     return GM_OK;
 }

@@ -1,6 +1,6 @@
-/* SHA-1, by which git names what it keeps. Good for that alone. */
-#ifndef GM_HUB_SHA1_H
-#define GM_HUB_SHA1_H
+/* SHA-1, as git and the WebSocket handshake need it. It is not collision resistant. */
+#ifndef GM_TRUST_SHA1_H
+#define GM_TRUST_SHA1_H
 
 #include <stddef.h>
 #include <stdint.h>

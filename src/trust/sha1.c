@@ -1,4 +1,4 @@
-#include "hub/sha1.h"
+#include "trust/sha1.h"
 
 #include <string.h>
 

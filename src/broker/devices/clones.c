@@ -1,0 +1,74 @@
+#include "broker/devices/clones.h"
+
+#include <string.h>
+
+#include "broker/state/query.h"
+#include "broker/state/table.h"
+
+/* A rival repeats its HELLO sooner than this. */
+enum { RIVAL_GAP_MS = 5000 };
+
+static bool is_at_work(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                       uint32_t slot)
+{
+    const struct gm_broker_leases own = gm_broker_leases_of(broker, &peer->key);
+    for (size_t i = 0; i < own.count; i++) {
+        const struct gm_broker_lease *lease = own.at[i];
+        if (lease->slot == slot && lease->role != GM_BROKER_PROOF && gm_broker_lease_open(lease) &&
+            broker->event->now.mono_ms <= lease->heard_mono_ms + 3 * broker->config.heartbeat_ms)
+            return true;
+    }
+    for (size_t i = 0; i < broker->parked_count; i++) {
+        if (broker->parked[i].slot == slot &&
+            gm_key_public_equal(&broker->parked[i].key, &peer->key))
+            return true;
+    }
+    return false;
+}
+
+bool gm_broker_slot_is_taken(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                             uint32_t slot, const uint8_t instance[static GM_ID_BYTES])
+{
+    static const uint8_t none[GM_ID_BYTES];
+    const uint8_t *holder = peer->slots[slot].instance;
+    return memcmp(instance, none, GM_ID_BYTES) != 0 && memcmp(holder, none, GM_ID_BYTES) != 0 &&
+           memcmp(instance, holder, GM_ID_BYTES) != 0 && is_at_work(broker, peer, slot);
+}
+
+/* From the top, since workers count their devices and --slot from the bottom. */
+static bool free_slot_find(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                           uint32_t *out)
+{
+    for (*out = GM_SLOTS_MAX; (*out)-- > 0;) {
+        if (!gm_broker_slot_heard(broker, peer, *out, broker->event->now.mono_ms) &&
+            !is_at_work(broker, peer, *out))
+            return true;
+    }
+    return false;
+}
+
+enum gm_status gm_broker_slot_assign(const struct gm_broker *broker, struct gm_broker_peer *peer,
+                                     const struct gm_msg_hello *hello, uint32_t *out,
+                                     struct gm_error *err)
+{
+    const uint64_t now = broker->event->now.mono_ms;
+    struct gm_broker_slot *slot = &peer->slots[hello->slot];
+    *out = (uint32_t)hello->slot;
+    if (!gm_broker_slot_is_taken(broker, peer, *out, hello->instance))
+        return GM_OK;
+    if (slot->rival.last_mono_ms == 0 || now > slot->rival.last_mono_ms + RIVAL_GAP_MS)
+        slot->rival.first_mono_ms = now;
+    slot->rival.last_mono_ms = now;
+    /* The last words of a process that was killed may arrive after those of its successor. */
+    if (slot->heard_mono_ms <= slot->rival.first_mono_ms + broker->config.heartbeat_ms)
+        return gm_error_set(err, GM_BUSY,
+                            "waiting to see whether the last worker with this key in slot %u is "
+                            "still running",
+                            *out);
+    if (free_slot_find(broker, peer, out))
+        return GM_OK;
+    return gm_error_set(err, GM_EXISTS,
+                        "other workers with this key use all of its %d slots: give each machine a "
+                        "key of its own",
+                        GM_SLOTS_MAX);
+}

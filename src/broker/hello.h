@@ -1,0 +1,15 @@
+/* What workers say of themselves: their devices, their caches and their troubles. */
+#ifndef GM_BROKER_HELLO_H
+#define GM_BROKER_HELLO_H
+
+#include "broker/state/state.h"
+
+enum gm_status gm_broker_hello(struct gm_broker *broker, const struct gm_msg_hello *hello,
+                               struct gm_broker_peer *peer) GM_MUST_USE;
+/* Notes what the slot offers, and looks for its work. */
+enum gm_status gm_broker_slot_ask(struct gm_broker *broker, const struct gm_msg_lease_ask *ask,
+                                  struct gm_broker_peer *peer) GM_MUST_USE;
+enum gm_status gm_broker_trouble(struct gm_broker *broker, const struct gm_msg_trouble *trouble,
+                                 struct gm_broker_peer *peer) GM_MUST_USE;
+
+#endif

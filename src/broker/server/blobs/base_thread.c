@@ -1,0 +1,333 @@
+/* That a blob is in the store says nothing: it may be another buyer's secret. So a key is granted a
+   manifest's tensors only once all of them have come out of that commit, which a file in
+   FOLDER/hub/derived records. */
+#include "broker/server/blobs/base_thread.h"
+
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "broker/server/blobs/blob_port.h"
+
+enum {
+    ABANDONED_MS = 60000, /* without a question from the buyer */
+    QUEUED_MS_MAX = 600000,
+    IDLE_MS = 200,
+    ORDERS_PER_KEY = 4,
+    ORDER_BYTES = 64 << 20, /* are charged for the requests and the index, whatever comes of them */
+};
+
+/* ---- orders ---- */
+
+static bool is_abandoned(const struct gm_broker_base_order *order, uint64_t now_ms)
+{
+    return now_ms > order->asked_ms + ABANDONED_MS;
+}
+
+/* With the lock held. NULL: there is no room for this one now. */
+static struct gm_broker_base_order *order_get(struct gm_broker_bases *bases,
+                                              const struct gm_key_public *key,
+                                              const struct gm_hash *manifest, uint64_t now_ms)
+{
+    struct gm_broker_base_order *free_order = NULL;
+    size_t own_count = 0;
+    for (struct gm_broker_base_order *at = bases->orders;
+         at < bases->orders + GM_BROKER_BASE_ORDERS; at++) {
+        if (at->state == GM_BASE_FREE || (at->state != GM_BASE_RUNS && is_abandoned(at, now_ms)))
+            free_order = at;
+        else if (gm_key_public_equal(&at->key, key) && gm_hash_equal(&at->manifest, manifest))
+            return at;
+        else
+            own_count += gm_key_public_equal(&at->key, key);
+    }
+    if (free_order == NULL || own_count >= ORDERS_PER_KEY)
+        return NULL;
+    *free_order = (struct gm_broker_base_order){
+        .state = GM_BASE_WAITS, .key = *key, .manifest = *manifest, .since_ms = now_ms};
+    return free_order;
+}
+
+/* With the lock held. GM_OK also while it is under way. */
+static enum gm_status order_poll(struct gm_broker_base_order *order, uint64_t now_ms,
+                                 struct gm_msg_base *out, struct gm_error *err)
+{
+    if (order == NULL ||
+        (order->state == GM_BASE_WAITS && now_ms > order->since_ms + QUEUED_MS_MAX)) {
+        if (order != NULL)
+            order->state = GM_BASE_FREE;
+        return gm_error_set(err, GM_LIMIT, "it is busy fetching other bases");
+    }
+    order->asked_ms = now_ms;
+    *out = (struct gm_msg_base){.done = order->state == GM_BASE_ENDED,
+                                .download_bytes = order->download_bytes,
+                                .received_bytes = order->received_bytes};
+    if (order->state != GM_BASE_ENDED)
+        return GM_OK;
+    order->state = GM_BASE_FREE;
+    *err = order->outcome;
+    return err->status;
+}
+
+static bool has_brought(struct gm_broker_runner *runner, const struct gm_key_public *key,
+                        const struct gm_hash *root)
+{
+    static const uint8_t no_lease[GM_ID_BYTES];
+    uint64_t size_bytes;
+    if (!gm_blob_store_has(runner->blobs, root, &size_bytes))
+        return false;
+    (void)pthread_mutex_lock(&runner->core);
+    const bool brought =
+        gm_broker_may_write(runner->broker, key, root, size_bytes, no_lease) == GM_OK &&
+        !gm_broker_awaits(runner->broker, key, root);
+    (void)pthread_mutex_unlock(&runner->core);
+    return brought;
+}
+
+/* A buyer would ask again after the failures of a transfer, and should upload instead. */
+static enum gm_status final_status(enum gm_status status)
+{
+    return status == GM_REFUSED || status == GM_UNTRUSTED || status == GM_UNSUPPORTED ? status
+                                                                                      : GM_LIMIT;
+}
+
+void gm_broker_base_serve(struct gm_broker_runner *runner, struct gm_request *request)
+{
+    struct gm_broker_bases *bases = &runner->bases;
+    const struct gm_key_public *key = gm_request_peer(request);
+    struct gm_message reply = {.type = GM_MESSAGE_BASE};
+    struct gm_error err;
+    struct gm_hash manifest;
+    enum gm_status status;
+    memcpy(manifest.bytes, gm_request_message(request)->base_ask.manifest, GM_HASH_SIZE);
+    if (runner->config.hub == NULL) {
+        status = gm_error_set(&err, GM_UNSUPPORTED, "its operator has not enabled --hub");
+    } else if (!has_brought(runner, key, &manifest)) {
+        status = gm_error_set(&err, GM_NOT_FOUND, "this key has not uploaded that manifest");
+    } else {
+        const uint64_t now_ms = gm_broker_now_ms();
+        (void)pthread_mutex_lock(&bases->lock);
+        status = order_poll(order_get(bases, key, &manifest, now_ms), now_ms, &reply.base, &err);
+        (void)pthread_mutex_unlock(&bases->lock);
+    }
+    if (status == GM_OK)
+        gm_request_reply(request, &reply);
+    else
+        gm_request_refuse(request, final_status(status), 0, err.text);
+}
+
+/* ---- one order ---- */
+
+struct work {
+    struct gm_broker_runner *runner;
+    struct gm_broker_base_order *order; /* its key and its manifest stay while it runs */
+    struct gm_base_manifest manifest;
+    uint64_t manifest_bytes;
+    char record[PATH_MAX];
+    bool known; /* the record is there */
+    struct gm_hash *held;
+    size_t held_count;
+};
+
+static enum gm_status fetch_charge(const struct work *work, uint64_t size_bytes,
+                                   struct gm_error *err)
+{
+    struct gm_broker_runner *runner = work->runner;
+    (void)pthread_mutex_lock(&runner->core);
+    const enum gm_status status = gm_broker_base_fetch(runner->broker, &work->order->key,
+                                                       size_bytes, gm_broker_now_ms(), err);
+    (void)pthread_mutex_unlock(&runner->core);
+    return status;
+}
+
+static enum gm_status download_admit(void *ctx, uint64_t download_bytes, struct gm_error *err)
+{
+    struct work *work = ctx;
+    char size[GM_TEXT_SIZE_CHARS];
+    GM_TRY(fetch_charge(work, download_bytes, err));
+    (void)pthread_mutex_lock(&work->runner->bases.lock);
+    work->order->download_bytes = download_bytes;
+    work->order->received_bytes = 0;
+    (void)pthread_mutex_unlock(&work->runner->bases.lock);
+    gm_log(work->runner->config.log, GM_LOG_INFO, "fetches %s@%s from the Hub: %s",
+           work->manifest.model.name, work->manifest.model.revision,
+           gm_text_from_size(size, download_bytes));
+    return GM_OK;
+}
+
+static void download_received(void *ctx, uint64_t size_bytes)
+{
+    struct work *work = ctx;
+    struct gm_broker_bases *bases = &work->runner->bases;
+    (void)pthread_mutex_lock(&bases->lock);
+    work->order->received_bytes += size_bytes;
+    (void)pthread_mutex_unlock(&bases->lock);
+    gm_meter_download_await(&bases->meter, size_bytes, &work->runner->stopped);
+}
+
+static bool is_stopped(void *ctx)
+{
+    struct work *work = ctx;
+    (void)pthread_mutex_lock(&work->runner->bases.lock);
+    const bool abandoned = is_abandoned(work->order, gm_broker_now_ms());
+    (void)pthread_mutex_unlock(&work->runner->bases.lock);
+    return abandoned || atomic_load(&work->runner->stopped);
+}
+
+static bool is_wanted(void *ctx, const struct gm_hash *root)
+{
+    const struct work *work = ctx;
+    return !work->known || !gm_blob_store_has(work->runner->blobs, root, NULL);
+}
+
+static enum gm_status blob_keep(void *ctx, const struct gm_hash *root, struct gm_error *err)
+{
+    struct work *work = ctx;
+    (void)err;
+    work->held[work->held_count++] = *root;
+    return GM_OK;
+}
+
+static enum gm_status manifest_read(struct work *work, struct gm_error *err)
+{
+    struct gm_blob_store *store = work->runner->blobs;
+    const struct gm_hash *root = &work->order->manifest;
+    if (!gm_blob_store_has(store, root, &work->manifest_bytes) ||
+        work->manifest_bytes > GM_BASE_MANIFEST_BYTES_MAX)
+        return gm_error_set(err, GM_INVALID, "the manifest is gone, or too long");
+    uint8_t *bytes = gm_mem_new(work->manifest_bytes + 1, 1);
+    if (bytes == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    enum gm_status status = gm_blob_store_read(store, root, 0, bytes, work->manifest_bytes, err);
+    if (status == GM_OK)
+        status = gm_base_manifest_decode((struct gm_bytes){bytes, work->manifest_bytes},
+                                         &work->manifest, err);
+    gm_mem_free(bytes);
+    return status;
+}
+
+/* The tensors count against the key's quota as an upload would. The manifest is named with them,
+   so that it does not expire during a long download. */
+static enum gm_status tensors_stage(const struct work *work, bool held, struct gm_error *err)
+{
+    const size_t count = work->manifest.count;
+    struct gm_hash *roots = gm_mem_new(count + 1, sizeof *roots);
+    uint64_t *sizes = gm_mem_new(count + 1, sizeof *sizes);
+    struct gm_broker_wait wait = {.status = GM_NO_MEMORY, .text = "not enough memory"};
+    for (size_t i = 0; roots != NULL && sizes != NULL && i <= count; i++) {
+        roots[i] = i < count ? work->manifest.tensors[i].root : work->order->manifest;
+        sizes[i] = i < count ? work->manifest.tensors[i].size_bytes : work->manifest_bytes;
+    }
+    if (roots != NULL && sizes != NULL)
+        (void)!gm_broker_blobs_stage(work->runner, &work->order->key, roots, sizes, count + 1, held,
+                                     &wait);
+    gm_mem_free(roots);
+    gm_mem_free(sizes);
+    return wait.status == GM_OK ? GM_OK : gm_error_set(err, wait.status, "%s", wait.text);
+}
+
+/* Blobs of an earlier order must stay while the others are derived. */
+static bool known_hold(struct work *work)
+{
+    bool whole = work->known;
+    for (size_t i = 0; work->known && i < work->manifest.count; i++) {
+        const struct gm_hash *root = &work->manifest.tensors[i].root;
+        if (gm_blob_store_hold(work->runner->blobs, root))
+            work->held[work->held_count++] = *root;
+        whole = whole && !is_wanted(work, root);
+    }
+    return whole;
+}
+
+static enum gm_status work_do(struct work *work, struct gm_error *err)
+{
+    const struct gm_derive_calls calls = {.ctx = work,
+                                          .admit = download_admit,
+                                          .received = download_received,
+                                          .stopped = is_stopped,
+                                          .wanted = is_wanted,
+                                          .keep = blob_keep};
+    char hex[GM_HASH_HEX_SIZE];
+    const int chars =
+        snprintf(work->record, sizeof work->record, "%s/hub/derived", work->runner->config.folder);
+    GM_TRY(gm_dir_make(work->record, 0700, err));
+    (void)snprintf(work->record + chars, sizeof work->record - (size_t)chars, "/%s",
+                   gm_hash_hex(hex, &work->order->manifest));
+    work->known = access(work->record, F_OK) == 0;
+    GM_TRY(manifest_read(work, err));
+    if ((work->held = gm_mem_new(2 * work->manifest.count, sizeof *work->held)) == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    GM_TRY(tensors_stage(work, false, err));
+    if (!known_hold(work)) {
+        GM_TRY(fetch_charge(work, ORDER_BYTES, err));
+        GM_TRY(gm_derive(&work->runner->bases.deriver, &work->manifest, UINT64_MAX, &calls, err));
+        GM_TRY(gm_file_write(work->record, 0600, (struct gm_bytes){NULL, 0}, err));
+    }
+    return tensors_stage(work, true, err);
+}
+
+static void order_run(struct gm_broker_runner *runner, struct gm_broker_base_order *order)
+{
+    struct work work = {.runner = runner, .order = order};
+    struct gm_error outcome = {.text = ""};
+    outcome.status = work_do(&work, &outcome);
+    if (outcome.status != GM_OK)
+        gm_log(runner->config.log, GM_LOG_INFO, "a base does not come from the Hub: %s",
+               outcome.text);
+    const char *cause = strrchr(outcome.text, ':');
+    if (strstr(outcome.text, runner->config.folder) == outcome.text && cause != NULL)
+        memmove(outcome.text, cause + 2,
+                strlen(cause + 1)); /* our paths are not the buyer's business */
+    for (size_t i = 0; i < work.held_count; i++)
+        gm_broker_hold_take(runner, &work.held[i]);
+    gm_mem_free(work.held);
+    gm_base_manifest_fini(&work.manifest);
+    (void)pthread_mutex_lock(&runner->bases.lock);
+    order->outcome = outcome;
+    order->state = GM_BASE_ENDED;
+    (void)pthread_mutex_unlock(&runner->bases.lock);
+}
+
+/* The one that has waited longest; NULL: none does. */
+static struct gm_broker_base_order *order_take(struct gm_broker_bases *bases)
+{
+    struct gm_broker_base_order *next = NULL;
+    (void)pthread_mutex_lock(&bases->lock);
+    for (struct gm_broker_base_order *at = bases->orders;
+         at < bases->orders + GM_BROKER_BASE_ORDERS; at++) {
+        if (at->state == GM_BASE_WAITS && !is_abandoned(at, gm_broker_now_ms()) &&
+            (next == NULL || at->since_ms < next->since_ms))
+            next = at;
+    }
+    if (next != NULL)
+        next->state = GM_BASE_RUNS;
+    (void)pthread_mutex_unlock(&bases->lock);
+    return next;
+}
+
+void *gm_broker_base_thread(void *context)
+{
+    struct gm_broker_runner *runner = context;
+    struct gm_broker_bases *bases = &runner->bases;
+    char folder[PATH_MAX];
+    if (runner->config.hub == NULL)
+        return NULL;
+    (void)snprintf(folder, sizeof folder, "%s/hub/files", runner->config.folder);
+    bases->meter.download_bytes_per_s = runner->config.download_bytes_per_s;
+    bases->deriver = (struct gm_deriver){.hub = {.endpoint = runner->config.hub, .folder = folder},
+                                         .store = runner->blobs};
+    gm_deriver_clear(&bases->deriver);
+    while (!atomic_load(&runner->stopped)) {
+        struct gm_broker_base_order *order = order_take(bases);
+        if (order != NULL) {
+            order_run(runner, order);
+            gm_deriver_clear(&bases->deriver);
+        } else {
+            (void)gm_broker_queue_take(&runner->rescans, 1, IDLE_MS);
+        }
+    }
+    return NULL;
+}

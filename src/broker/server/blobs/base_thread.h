@@ -1,0 +1,34 @@
+/* Published bases, which a thread derives from the Hub for buyers who wait for it (BASE_ASK). */
+#ifndef GM_BROKER_SERVER_BLOBS_BASE_THREAD_H
+#define GM_BROKER_SERVER_BLOBS_BASE_THREAD_H
+
+#include <pthread.h>
+
+#include "derive/derive.h"
+#include "wire/meter.h"
+#include "wire/server.h"
+
+enum { GM_BROKER_BASE_ORDERS = 32 };
+
+struct gm_broker_base_order {
+    enum { GM_BASE_FREE, GM_BASE_WAITS, GM_BASE_RUNS, GM_BASE_ENDED } state;
+    struct gm_key_public key;
+    struct gm_hash manifest;
+    uint64_t since_ms, asked_ms;
+    uint64_t download_bytes, received_bytes;
+    struct gm_error outcome;
+};
+
+struct gm_broker_bases {
+    pthread_mutex_t lock; /* guards the orders; nothing is taken under it */
+    struct gm_broker_base_order orders[GM_BROKER_BASE_ORDERS];
+    /* The thread's. */
+    struct gm_deriver deriver;
+    struct gm_meter meter;
+};
+
+struct gm_broker_runner;
+void gm_broker_base_serve(struct gm_broker_runner *runner, struct gm_request *request);
+void *gm_broker_base_thread(void *runner);
+
+#endif

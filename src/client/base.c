@@ -1,0 +1,119 @@
+#include "client/base.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/text.h"
+#include "train/compose.h"
+#include "trust/blake3.h"
+
+enum { POLL_MS = 250, TELL_EVERY_POLLS = 120 };
+
+static void GM_PRINTF(2, 3) tell(const struct gm_market *market, const char *format, ...)
+{
+    char text[2 * GM_ERROR_TEXT_SIZE];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    if (market->tell != NULL)
+        market->tell(market->tell_ctx, text);
+}
+
+static enum gm_status bytes_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
+                                 void *out, uint64_t size_bytes, struct gm_error *err)
+{
+    (void)root, (void)err;
+    memcpy(out, ((const struct gm_buf *)ctx)->data + offset_bytes, size_bytes);
+    return GM_OK;
+}
+
+static enum gm_status manifest_send(const struct gm_market *market,
+                                    const struct gm_base_manifest *manifest, struct gm_hash *root,
+                                    struct gm_error *err)
+{
+    struct gm_transfer transfer = market->transfer;
+    struct gm_buf bytes;
+    transfer.moved = NULL; /* the upload's progress has not begun */
+    gm_buf_init(&bytes, GM_BASE_MANIFEST_BYTES_MAX);
+    gm_base_manifest_encode(manifest, &bytes);
+    const struct gm_blob_name name = {gm_blake3(bytes.data, bytes.size_bytes), bytes.size_bytes};
+    const enum gm_status status =
+        bytes.status != GM_OK ? gm_error_set(err, bytes.status, "the base has too many tensors")
+                              : gm_transfer_put(&transfer, NULL, &name, 1,
+                                                &(struct gm_blob_source){&bytes, bytes_read}, err);
+    *root = name.root;
+    gm_buf_fini(&bytes);
+    return status;
+}
+
+static enum gm_status derivation_await(const struct gm_market *market, const char *model,
+                                       const struct gm_hash *manifest, struct gm_error *err)
+{
+    struct gm_message request = {.type = GM_MESSAGE_BASE_ASK};
+    char sizes[2][GM_TEXT_SIZE_CHARS];
+    memcpy(request.base_ask.manifest, manifest->bytes, GM_ROOT_BYTES);
+    for (unsigned polls = 0;; polls++) {
+        struct gm_reply reply;
+        GM_TRY(gm_transfer_ask(&market->transfer, GM_PORT_BLOBS, &request, GM_MESSAGE_BASE, &reply,
+                               err));
+        const struct gm_msg_base base = reply.message.base;
+        gm_reply_fini(&reply);
+        if (base.done != 0)
+            return GM_OK;
+        if (polls % TELL_EVERY_POLLS == 8 && base.download_bytes == 0)
+            tell(market, "waits for the broker to fetch %s from the Hub", model);
+        else if (polls % TELL_EVERY_POLLS == 8)
+            tell(market, "the broker fetches and converts %s: %s of %s have come", model,
+                 gm_text_from_size(sizes[0], base.received_bytes),
+                 gm_text_from_size(sizes[1], base.download_bytes));
+        if (!gm_transfer_wait(&market->transfer, POLL_MS))
+            return gm_error_set(err, GM_CANCELLED, "stopped");
+    }
+}
+
+/* A download by a worker would tell the Hub who takes part in the job. */
+static const char *obstacle_find(const struct gm_market *market, const struct gm_recipe *recipe,
+                                 bool restricted)
+{
+    if (restricted)
+        return "the job is restricted to some workers";
+    if (recipe->site_count > 0)
+        return "the job is federated";
+    return (gm_client_features(market->client) & GM_FEATURE_FLEET) == 0
+               ? "the broker is too old to fetch it from the Hub"
+               : NULL;
+}
+
+enum gm_status gm_market_base_offer(struct gm_market *market, const struct gm_composed *composed,
+                                    bool restricted, struct gm_market_base *out,
+                                    struct gm_error *err)
+{
+    const struct gm_base_manifest *base = &composed->base;
+    const char *obstacle = obstacle_find(market, &composed->recipe, restricted);
+    struct gm_error why = {.text = ""};
+    struct gm_hash manifest;
+    char size[GM_TEXT_SIZE_CHARS];
+    *out = (struct gm_market_base){.derived = false};
+    if (base->count == 0)
+        return GM_OK;
+    (void)gm_text_from_size(size, gm_base_manifest_bytes(base));
+    if (obstacle == NULL) {
+        GM_TRY(manifest_send(market, base, &manifest, err));
+        const enum gm_status status = derivation_await(market, base->model.name, &manifest, &why);
+        if (status == GM_CANCELLED)
+            return gm_error_set(err, status, "stopped");
+        out->derived = status == GM_OK;
+        /* Workers may have a Hub even if the broker has none, or no room for the files. */
+        if (status != GM_UNTRUSTED && status != GM_REFUSED)
+            out->manifest = manifest;
+        obstacle = why.text;
+    }
+    if (out->derived)
+        tell(market, "the broker has %s from the Hub, so its %s are not uploaded", base->model.name,
+             size);
+    else
+        tell(market, "uploads the base %s (%s), because %s", base->model.name, size, obstacle);
+    return GM_OK;
+}

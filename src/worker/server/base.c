@@ -1,0 +1,190 @@
+/* A job's base: from the Hub where the owner allows that, and which ones the cache holds. */
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/text.h"
+#include "worker/server/state.h"
+
+enum { NAP_MS = 50, REFUSED_REST_MS = 600000, UNFINISHED_KEPT_MS = 600000 };
+
+/* ---- from the Hub ---- */
+
+struct fetch {
+    struct gm_slot *slot;
+    const struct gm_base_manifest *manifest;
+    uint64_t download_bytes_max;
+};
+
+static enum gm_status download_admit(void *ctx, uint64_t download_bytes, struct gm_error *err)
+{
+    const struct fetch *fetch = ctx;
+    char size[GM_TEXT_SIZE_CHARS];
+    (void)gm_text_from_size(size, download_bytes);
+    if (download_bytes > fetch->download_bytes_max)
+        return gm_error_set(err, GM_LIMIT, "--max-traffic does not leave the %s of its files",
+                            size);
+    gm_log(fetch->slot->runner->config.log, GM_LOG_INFO, "fetches %s@%s from the Hub: %s",
+           fetch->manifest->model.name, fetch->manifest->model.revision, size);
+    return GM_OK;
+}
+
+static bool cache_evict(void *ctx)
+{
+    return gm_data_sets_drop_oldest(&((struct fetch *)ctx)->slot->runner->data);
+}
+
+static void download_received(void *ctx, uint64_t size_bytes)
+{
+    const struct gm_transfer *transfer = &((struct fetch *)ctx)->slot->transfer;
+    gm_client_traffic_add(transfer->client, (struct gm_traffic){.received_bytes = size_bytes});
+    gm_client_download_await(transfer->client, size_bytes, transfer->stop);
+}
+
+static bool is_stopped(void *ctx)
+{
+    return atomic_load(((struct fetch *)ctx)->slot->transfer.stop);
+}
+
+static bool is_wanted(void *ctx, const struct gm_hash *root)
+{
+    return !gm_data_sets_have(&((struct fetch *)ctx)->slot->runner->data, root);
+}
+
+static enum gm_status blob_keep(void *ctx, const struct gm_hash *root, struct gm_error *err)
+{
+    return gm_data_sets_add(&((struct fetch *)ctx)->slot->runner->data, root, err);
+}
+
+/* The manifest may list more than the job reads, so what the job lacks bounds the download too. */
+static enum gm_status base_derive(struct fetch *fetch, const struct gm_hash *root,
+                                  uint64_t lacking_bytes, struct gm_error *err)
+{
+    const struct gm_derive_calls calls = {.ctx = fetch,
+                                          .admit = download_admit,
+                                          .evict = cache_evict,
+                                          .received = download_received,
+                                          .stopped = is_stopped,
+                                          .wanted = is_wanted,
+                                          .keep = blob_keep};
+    struct gm_base_manifest manifest = {.count = 0};
+    struct gm_buf bytes;
+    gm_buf_init(&bytes, GM_BASE_MANIFEST_BYTES_MAX);
+    enum gm_status status = gm_transfer_get(&fetch->slot->transfer, root, &bytes, err);
+    if (status == GM_OK)
+        status = gm_base_manifest_decode(gm_buf_view(&bytes), &manifest, err);
+    gm_buf_fini(&bytes);
+    fetch->manifest = &manifest;
+    if (status == GM_OK)
+        status =
+            gm_derive(&fetch->slot->runner->bases.deriver, &manifest, lacking_bytes, &calls, err);
+    gm_base_manifest_fini(&manifest);
+    return status;
+}
+
+bool gm_slot_has_hub(const struct gm_slot *slot)
+{
+    static const struct gm_hash none;
+    return slot->runner->config.hub.endpoint != NULL && !gm_hash_equal(&slot->base.manifest, &none);
+}
+
+enum gm_status gm_slot_base_fetch(struct gm_slot *slot, uint64_t lacking_bytes,
+                                  uint64_t download_bytes_max, struct gm_error *err)
+{
+    struct gm_runner_bases *bases = &slot->runner->bases;
+    struct fetch fetch = {.slot = slot, .download_bytes_max = download_bytes_max};
+    const struct gm_hash *manifest = &slot->base.manifest;
+    enum gm_status status = GM_OK;
+    while (pthread_mutex_trylock(&bases->fetching) != 0) { /* perhaps the same, for another slot */
+        if (is_stopped(&fetch))
+            return gm_error_set(err, GM_CANCELLED, "stopped");
+        gm_clock_wait_ms(NAP_MS);
+    }
+    if (!gm_hash_equal(manifest, &bases->refused) ||
+        gm_clock_monotonic_ns() / 1000000 > bases->refused_ms + REFUSED_REST_MS)
+        status = base_derive(&fetch, manifest, lacking_bytes, err);
+    if (status != GM_OK && status != GM_CANCELLED) {
+        gm_log(slot->runner->config.log, GM_LOG_WARN,
+               "the base comes from the broker, and not from the Hub: %s", err->text);
+        bases->refused = *manifest;
+        bases->refused_ms = gm_clock_monotonic_ns() / 1000000;
+    }
+    bases->fetched_ms = gm_clock_monotonic_ns() / 1000000;
+    (void)pthread_mutex_unlock(&bases->fetching);
+    return status == GM_CANCELLED ? status : GM_OK;
+}
+
+void gm_runner_download_drop(struct gm_runner *runner)
+{
+    if (pthread_mutex_trylock(&runner->bases.fetching) != 0)
+        return;
+    if (runner->bases.deriver.reserved_bytes != 0 &&
+        gm_clock_monotonic_ns() / 1000000 > runner->bases.fetched_ms + UNFINISHED_KEPT_MS)
+        gm_deriver_clear(&runner->bases.deriver);
+    (void)pthread_mutex_unlock(&runner->bases.fetching);
+}
+
+/* ---- those that are here ---- */
+
+static bool path_make(const struct gm_runner *runner, char out[static PATH_MAX])
+{
+    return runner->config.folder != NULL &&
+           snprintf(out, PATH_MAX, "%s/bases", runner->config.folder) < PATH_MAX;
+}
+
+void gm_runner_bases_init(struct gm_runner *runner)
+{
+    struct gm_runner_bases *bases = &runner->bases;
+    char path[PATH_MAX];
+    struct gm_buf bytes;
+    bases->deriver = (struct gm_deriver){.hub = runner->config.hub, .store = runner->config.store};
+    gm_deriver_clear(&bases->deriver);
+    gm_buf_init(&bytes, sizeof bases->used);
+    if (path_make(runner, path) && gm_file_read(path, &bytes, NULL) == GM_OK &&
+        bytes.size_bytes == sizeof bases->used)
+        memcpy(bases->used, bytes.data, sizeof bases->used);
+    gm_buf_fini(&bytes);
+}
+
+void gm_slot_base_note(struct gm_slot *slot)
+{
+    static const struct gm_hash none;
+    struct gm_runner *runner = slot->runner;
+    struct gm_runner_bases *bases = &runner->bases;
+    const struct gm_hash first = slot->base.first;
+    struct gm_hash used[GM_MODELS_MAX];
+    char path[PATH_MAX];
+    size_t at = 0;
+    if (gm_hash_equal(&first, &none))
+        return;
+    slot->base.first = none; /* once for a lease */
+    const bool cached = gm_data_sets_have(&runner->data, &first);
+    (void)pthread_mutex_lock(&runner->lock);
+    while (at + 1 < GM_MODELS_MAX && !gm_hash_equal(&bases->used[at], &first))
+        at++;
+    const bool known = gm_hash_equal(&bases->used[at], &first);
+    memmove(bases->used + 1, bases->used, at * sizeof *bases->used);
+    memmove(bases->elsewhere + 1, bases->elsewhere, at * sizeof *bases->elsewhere);
+    bases->used[0] = first;
+    bases->elsewhere[0] = !cached;
+    memcpy(used, bases->used, sizeof used);
+    (void)pthread_mutex_unlock(&runner->lock);
+    if (!known && path_make(runner, path)) /* without it the broker only schedules less well */
+        (void)!gm_file_write(path, 0644, (struct gm_bytes){used[0].bytes, sizeof used}, NULL);
+}
+
+/* The cache evicts a base's first tensor before its others. */
+size_t gm_runner_bases_held(struct gm_runner *runner, struct gm_hash out[static GM_MODELS_MAX])
+{
+    const struct gm_runner_bases *bases = &runner->bases;
+    size_t count = 0;
+    (void)pthread_mutex_lock(&runner->lock);
+    for (size_t i = 0; i < GM_MODELS_MAX; i++) {
+        if (bases->elsewhere[i] || gm_data_sets_have(&runner->data, &bases->used[i]))
+            out[count++] = bases->used[i];
+    }
+    (void)pthread_mutex_unlock(&runner->lock);
+    return count;
+}

@@ -1,0 +1,161 @@
+/* What a broker knows of workers' machines: clones, disks, troubles, and the bases of new keys. */
+#include "gm_test.h"
+
+#include <string.h>
+
+#include "broker/devices/fit.h"
+#include "broker/report/tables.h"
+#include "broker/state/table.h"
+#include "desk.h"
+
+enum { GIB = 1 << 30, STRANGER = 6 };
+
+static struct gm_desk desk;
+static struct gm_lab lab;
+static struct gm_broker_job *job;
+
+static void scene_open(void)
+{
+    static const struct gm_lab_options options = {.name = "fleet",
+                                                  .seed = 1,
+                                                  .step_count = 2,
+                                                  .shard_count = 8,
+                                                  .checkpoint_every = 1,
+                                                  .quantized = true,
+                                                  .diverge_step = UINT32_MAX};
+    uint8_t id[GM_ID_BYTES];
+    gm_desk_init(&desk);
+    gm_lab_init(&lab, &options);
+    gm_desk_submit(&desk, &lab, id);
+    cr_assert_eq(gm_desk_work(&desk, GM_DESK_HOUSE, &lab, 200), GM_VERDICT_ACCEPTED);
+    job = desk.broker->jobs[0];
+}
+
+static void scene_close(void)
+{
+    gm_desk_fini(&desk);
+    gm_lab_fini(&lab);
+}
+
+TestSuite(fleet, .init = scene_open, .fini = scene_close);
+
+static const struct gm_message *ask(int who, struct gm_msg_lease_ask said)
+{
+    static uint8_t requests;
+    struct gm_message message = {.type = GM_MESSAGE_LEASE_ASK, .lease_ask = said};
+    message.lease_ask.request[0] = ++requests;
+    message.lease_ask.memory_bytes = GIB;
+    message.lease_ask.profiles = GM_PROFILES_ALL;
+    memset(message.lease_ask.operations, 0xff, GM_OPERATIONS_BYTES);
+    return gm_desk_ask(&desk, who, &message);
+}
+
+static bool is_leased(int who, struct gm_msg_lease_ask said)
+{
+    const struct gm_message *reply = ask(who, said);
+    return reply != NULL && reply->type == GM_MESSAGE_LEASE;
+}
+
+static const struct gm_message *hello(uint8_t instance)
+{
+    const struct gm_message message = {
+        .type = GM_MESSAGE_HELLO, .hello = {.profiles = GM_PROFILES_ALL, .instance = {instance}}};
+    return gm_desk_ask(&desk, GM_DESK_WORKER, &message);
+}
+
+/* The second process repeats its HELLO until it has a slot. */
+static uint64_t rival_slot(bool first_lives)
+{
+    cr_assert_eq(hello(1)->hello_ok.other_slot, 0);
+    cr_assert(is_leased(GM_DESK_WORKER, (struct gm_msg_lease_ask){.instance = {1}}));
+    cr_assert_not(is_leased(GM_DESK_WORKER, (struct gm_msg_lease_ask){.instance = {2}}));
+    for (uint64_t waited_ms = 0; waited_ms <= 4 * desk.config.heartbeat_ms; waited_ms += 500) {
+        const struct gm_message *reply = hello(2);
+        if (reply->type == GM_MESSAGE_HELLO_OK)
+            return reply->hello_ok.other_slot;
+        gm_desk_tick(&desk, 500);
+        if (first_lives)
+            (void)ask(GM_DESK_WORKER, (struct gm_msg_lease_ask){.instance = {1}});
+    }
+    cr_assert_fail("it never got a slot");
+    return 0;
+}
+
+Test(fleet, a_clone_gets_another_slot)
+{
+    cr_assert_eq(rival_slot(true), GM_SLOTS_MAX);
+}
+
+Test(fleet, a_worker_that_was_killed_gets_its_own_slot_back)
+{
+    cr_assert_eq(rival_slot(false), 0);
+}
+
+Test(fleet, a_disk_must_hold_the_data)
+{
+    job->sizes.data_bytes = GIB;
+    cr_assert_not(is_leased(GM_DESK_WORKER, (struct gm_msg_lease_ask){.disk_bytes = GIB - 1}));
+    cr_assert(is_leased(GM_DESK_WORKER, (struct gm_msg_lease_ask){.disk_bytes = GIB}));
+    cr_assert(is_leased(GM_DESK_OTHER, (struct gm_msg_lease_ask){0}), "an older worker");
+}
+
+Test(fleet, a_trouble_is_shown_while_it_is_repeated)
+{
+    const struct gm_message message = {.type = GM_MESSAGE_TROUBLE,
+                                       .trouble.text = gm_message_text("the disk is full")};
+    cr_assert_eq(gm_desk_ask(&desk, STRANGER, &message)->type, GM_MESSAGE_OK);
+    const struct gm_broker_peer *peer =
+        gm_broker_peer_find(desk.broker, &desk.keys[STRANGER].public_key);
+    cr_assert_str_eq(gm_broker_worker_trouble(peer, desk.now_ms + 10000), "the disk is full");
+    cr_assert_str_empty(gm_broker_worker_trouble(peer, desk.now_ms + 15000));
+}
+
+/* ---- bases ---- */
+
+static void base_give(void)
+{
+    job->sizes.frozen_bytes = GIB;
+    desk.broker->config.quotas.base_bytes_per_day = 2 * (uint64_t)GIB;
+}
+
+static enum gm_status base_send(int who, const struct gm_hash *root)
+{
+    return gm_broker_base_send(desk.broker, &desk.keys[who].public_key, root, GIB, desk.now_ms,
+                               NULL);
+}
+
+Test(fleet, any_number_of_new_keys_share_one_allowance_of_fetches)
+{
+    const uint64_t day_bytes = desk.config.quotas.base_bytes_per_day, base_bytes = 16ull * GIB;
+    uint64_t fetched_bytes = 0;
+    for (uint32_t minute = 0; minute <= 3 * 24 * 60; minute++) {
+        struct gm_key_public key = {{0}};
+        memcpy(key.bytes, &minute, sizeof minute);
+        if (gm_broker_base_fetch(desk.broker, &key, base_bytes, minute * 60000ull, NULL) == GM_OK)
+            fetched_bytes += base_bytes;
+    }
+    cr_assert(fetched_bytes <= 4 * day_bytes && fetched_bytes >= 4 * day_bytes - base_bytes);
+    cr_assert_eq(gm_broker_base_fetch(desk.broker, &desk.keys[GM_DESK_HOUSE].public_key,
+                                      2 * day_bytes, 0, NULL),
+                 GM_OK);
+}
+
+Test(fleet, without_an_allowance_new_keys_work_only_if_they_need_no_base_sent)
+{
+    const struct gm_hash data = {{8}}, base = job->recipe.frozen[0];
+    cr_assert(is_leased(GM_DESK_WORKER, (struct gm_msg_lease_ask){0}));
+    base_give();
+    cr_assert_eq(base_send(GM_DESK_WORKER, &base), GM_OK);
+    cr_assert_eq(base_send(GM_DESK_REQUESTER, &base), GM_OK);
+    cr_assert_eq(base_send(GM_DESK_WORKER, &base), GM_LIMIT);
+    cr_assert_eq(base_send(GM_DESK_WORKER, &data), GM_OK);
+
+    cr_assert_not(is_leased(STRANGER, (struct gm_msg_lease_ask){0}));
+    cr_assert_not(is_leased(STRANGER, (struct gm_msg_lease_ask){.has_hub = 1}));
+    job->base.named = true;
+    cr_assert(is_leased(STRANGER, (struct gm_msg_lease_ask){.has_hub = 1}));
+    cr_assert_eq(base_send(STRANGER, &base), GM_LIMIT, "it only claims to have a Hub");
+    cr_assert(
+        is_leased(GM_DESK_OTHER, (struct gm_msg_lease_ask){.disk_bytes = UINT64_MAX,
+                                                           .models = {base.bytes, GM_HASH_SIZE}}));
+}

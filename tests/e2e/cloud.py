@@ -1,0 +1,111 @@
+"""The templates of examples/cloud/.
+
+cloud.py check NAME      reads one with its service's own parser, which must be installed
+cloud.py command NAME    prints the shell commands that a rented machine would run
+"""
+
+import http.server
+import json
+import os
+import pathlib
+import shlex
+import subprocess
+import sys
+import tempfile
+import threading
+
+EXAMPLES = pathlib.Path(__file__).resolve().parents[2] / "examples" / "cloud"
+
+
+def yaml_read(name):
+    import yaml
+
+    return yaml.safe_load((EXAMPLES / name).read_text())
+
+
+def vast_run(folder, **environment):
+    """What vast.sh prints, with the `vastai` of this folder."""
+    environment = {**os.environ, **environment, "PATH": f"{folder}:{os.environ['PATH']}"}
+    command = [EXAMPLES / "vast.sh", "0.2", "17"]
+    return subprocess.check_output(command, env={**environment, "IMAGE": "image"}, text=True)
+
+
+def vast_arguments():
+    """Those of the image's entry point."""
+    with tempfile.TemporaryDirectory() as folder:
+        stand_in = pathlib.Path(folder, "vastai")
+        stand_in.write_text("#!/bin/sh\nprintf '%s\\n' \"$@\"\n")
+        stand_in.chmod(0o755)
+        words = vast_run(folder).splitlines()
+    return words[words.index("--args") + 1 :]
+
+
+def command_get(name):
+    if name == "skypilot":
+        task = yaml_read("skypilot.yaml")
+        return task["setup"] + "exec " + task["run"]
+    if name == "dstack":
+        return "exec " + yaml_read("dstack.yml")["commands"][0]
+    if name == "salad":
+        group = json.loads((EXAMPLES / "salad.json").read_text())
+        return "exec " + shlex.join(group["container"]["command"])
+    return "exec " + shlex.join(["gradmill", *vast_arguments()])
+
+
+def request_record(send):
+    """The path and the JSON of the request that `send` makes of the URL that it is given."""
+    requests = []
+
+    class Service(http.server.BaseHTTPRequestHandler):
+        def do_PUT(self):
+            body = self.rfile.read(int(self.headers["Content-Length"]))
+            requests.append((self.path, json.loads(body)))
+            self.send_response(200)
+            self.end_headers()
+            self.wfile.write(b'{"success": true, "new_contract": 1}')
+
+    with http.server.HTTPServer(("127.0.0.1", 0), Service) as server:
+        threading.Thread(target=server.serve_forever, daemon=True).start()
+        send(f"http://127.0.0.1:{server.server_port}")
+        server.shutdown()
+    (request,) = requests
+    return request
+
+
+def skypilot_check():
+    import sky
+
+    pathlib.Path("gradmill.tar.gz").touch()
+    secrets = [("INVITATION", os.environ["INVITATION"])]
+    task = sky.Task.from_yaml_config(yaml_read("skypilot.yaml"), secrets_overrides=secrets)
+    assert task.resources and all(x.use_spot for x in task.resources)
+
+
+def dstack_check():
+    from dstack._internal.core.models.configurations import parse_run_configuration
+
+    task = parse_run_configuration(yaml_read("dstack.yml"))
+    assert task.type == "task" and task.idle_duration == 0 and task.resources.gpu.memory.min == 24
+
+
+def vast_check():
+    tools = pathlib.Path(sys.executable).parent
+    path, body = request_record(lambda url: vast_run(tools, VAST_URL=url, VAST_API_KEY="none"))
+    assert "/asks/17/" in path and body["runtype"] == "args" and body["price"] == 0.2, body
+    assert body["disk"] == 100 and body["args"] == vast_arguments(), body
+
+
+def salad_check():
+    from salad_cloud_sdk.models import ContainerGroupCreationRequest
+
+    group = json.loads((EXAMPLES / "salad.json").read_text())
+    request = ContainerGroupCreationRequest._unmap(group)
+    parts = (request, request.container, request.container.resources)
+    assert not any(part._kwargs for part in parts), "a field is unknown"
+    assert request._map() == group
+
+
+if sys.argv[1] == "check":
+    globals()[f"{sys.argv[2]}_check"]()
+else:
+    print(command_get(sys.argv[2]))
