@@ -1,0 +1,27 @@
+# An interruptible card through dstack (docs/guides/rent-cards.md). No cloud was tried.
+# Put your copy of the image of docker/README.md below. Then, with INVITATION in the environment:
+#
+#   for i in $(seq 10); do dstack apply -f dstack.yml --name "gradmill-$i" --yes --detach; done
+#   for i in $(seq 10); do dstack stop "gradmill-$i" --yes; done
+#
+# Each card is a run of its own, since dstack restarts all nodes of a run when one is lost.
+type: task
+name: gradmill
+image: registry.example.org/gradmill
+working_dir: /home/gradmill
+env:
+  - INVITATION
+commands:
+  - >-
+    gradmill worker --join "$INVITATION" --device all --disk 60GiB
+    --hub https://huggingface.co --priority normal --grace 20s --exit-when-idle 30m
+resources:
+  gpu: 24GB..
+  memory: 16GB..
+  disk: 100GB..
+spot_policy: auto
+max_price: 0.5
+retry:
+  on_events: [no-capacity, interruption]
+  duration: 2h
+idle_duration: 0s

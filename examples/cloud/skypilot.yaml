@@ -1,0 +1,23 @@
+# Interruptible cards on any cloud that SkyPilot knows (docs/guides/rent-cards.md). No cloud was tried.
+# Copy a release archive to gradmill.tar.gz in the current folder. Then:
+#
+#   sky jobs launch skypilot.yaml --num-jobs 10 --secret INVITATION
+#   sky jobs cancel --all
+#
+# SkyPilot replaces a card that is preempted, and ends its instance when the worker exits.
+name: gradmill
+resources:
+  accelerators: {L4: 1, A10G: 1, RTX4090: 1}
+  memory: 16+
+  disk_size: 100
+  use_spot: true
+secrets:
+  INVITATION: null
+file_mounts:
+  ~/gradmill.tar.gz: gradmill.tar.gz
+setup: |
+  mkdir -p ~/gradmill
+  tar -xzf ~/gradmill.tar.gz -C ~/gradmill --strip-components 1
+run: |
+  ~/gradmill/bin/gradmill worker --join "$INVITATION" --device all --disk 60GiB \
+      --hub https://huggingface.co --priority normal --grace 20s --exit-when-idle 30m

@@ -1,0 +1,17 @@
+#!/bin/sh
+# Bids for interruptible cards at Vast (docs/guides/rent-cards.md). No cloud was tried.
+# IMAGE names your copy of the image of docker/README.md, and INVITATION is in the environment too:
+#
+#   vastai search offers --type bid 'num_gpus=1 gpu_ram>=24 disk_space>=100 inet_down>=500' -o dph
+#   vast.sh DOLLARS-AN-HOUR OFFER...
+#   vastai destroy instances ID...
+#
+# An instance costs money until it is destroyed, even after its worker has exited.
+set -eu
+bid=${1:?the bid in dollars an hour, and then the ids of offers}
+shift
+for offer in "$@"; do
+    vastai create instance "$offer" --image "$IMAGE" --disk 100 --bid_price "$bid" --label gradmill \
+        --args worker --join "$INVITATION" --device all --disk 60GiB \
+        --hub https://huggingface.co --priority normal --grace 20s
+done

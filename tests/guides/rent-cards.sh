@@ -1,0 +1,32 @@
+#!/bin/sh
+# Follows docs/guides/rent-cards.md with a small job and three cards, of which one is lost at work.
+# shellcheck source=tests/guides/reader.sh
+. tests/guides/reader.sh
+reader_open "$1"
+unset XDG_CONFIG_HOME
+export GRADMILL_THREADS=1 GRADMILL_HEARTBEAT=400ms
+job_write job 200 1 0
+train_alone job
+
+be() { # MACHINE
+    export HOME="$dir/$1"
+    mkdir -p "$HOME" && cd "$HOME" || exit 1
+    [ "$1" != mine ] || cp ../server/*.txt ../job.json ../config.json ../text.txt .
+}
+card=$(guide_commands "$sources/docs/guides/rent-cards.md" | sed -n '/^# On each card/{n;N;p}')
+cards_churn() {
+    lost=$!
+    until_true has_tokens card/gradmill-worker lease
+    kill -KILL $lost
+    for name in second third; do
+        be $name
+        eval "$card"
+    done
+}
+
+reader_follow rent-cards.md -e "s/broker.example.org/127.0.0.1/; s/0\.0\.0\.0/127.0.0.1/; s/7700/$port/" \
+    -e 's/^# On the server/be server/; s/^# On your machine/be mine/; s/^# On each card/be card/' \
+    -e "/ >broker.log /a until_true port_taken $port" -e '/ >worker.log /a cards_churn'
+
+reader_saw "$alone"
+cmp "$dir/alone-job/model.safetensors" "$dir/mine/model/model.safetensors" || fail "the cards gave other weights"
