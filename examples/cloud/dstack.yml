@@ -1,5 +1,5 @@
 # An interruptible card through dstack (docs/guides/rent-cards.md). No cloud was tried.
-# Put your copy of the image of docker/README.md below. Then, with INVITATION in the environment:
+# Put your copy of the image of docker/README.md below, and create a fleet. Then, with INVITATION in the environment:
 #
 #   for i in $(seq 10); do dstack apply -f dstack.yml --name "gradmill-$i" --yes --detach; done
 #   for i in $(seq 10); do dstack stop "gradmill-$i" --yes; done

@@ -12,6 +12,7 @@ bid=${1:?the bid in dollars an hour, and then the ids of offers}
 shift
 for offer in "$@"; do
     vastai create instance "$offer" --image "$IMAGE" --disk 100 --bid_price "$bid" --label gradmill \
+        --cancel-unavail \
         --args worker --join "$INVITATION" --device all --disk 60GiB \
         --hub https://huggingface.co --priority normal --grace 20s
 done

@@ -63,7 +63,8 @@ static enum gm_status derivation_await(const struct gm_market *market, const cha
         if (base.done != 0)
             return GM_OK;
         if (polls % TELL_EVERY_POLLS == 8 && base.download_bytes == 0)
-            tell(market, "waits for the broker to fetch %s from the Hub", model);
+            tell(market, "waits for the broker, which fetches one base at a time, to begin with %s",
+                 model);
         else if (polls % TELL_EVERY_POLLS == 8)
             tell(market, "the broker fetches and converts %s: %s of %s have come", model,
                  gm_text_from_size(sizes[0], base.received_bytes),

@@ -343,6 +343,9 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
         .profile = composed->recipe.profile,
         .natives = gm_offer_natives_tell(market, &composed->recipe, has_adapter(composed))};
     gm_offer_memory_tell(market, composed);
+    if (first_step > 0 && composed->recipe.frozen_count > 0 && market->tell != NULL)
+        market->tell(market->tell_ctx, "uploads what the broker lacks of the base, because a saved "
+                                       "state does not say where that is published");
     const struct gm_market_base none = {.derived = false};
     const enum gm_status status =
         order.repeated ? recipe_submit(market, composed, budget, &order, &none, sent, err)

@@ -1,6 +1,10 @@
 #include "derive/derive.h"
 
+#include <dirent.h>
+#include <limits.h>
+#include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "base/mem.h"
 #include "base/scratch.h"
@@ -12,73 +16,162 @@ enum {
     DOWNLOAD_TIMES_MAX = 8,          /* f32 is seven times as large as NF4 */
     DOWNLOAD_SPARE_BYTES = 64 << 20, /* for headers, and for buffers that are no weights */
     ROOM_SPARE_PART = 10,            /* a broker whose store is nearly full gives no leases */
+    UNFINISHED_KEPT_MS = 600000,
 };
 
 struct derivation {
     struct gm_deriver *deriver;
     const struct gm_derive_calls *calls;
-    uint64_t wanted_bytes, useful_bytes;
+    const struct gm_hash *name;
+    const struct gm_base_manifest *manifest;
+    uint64_t useful_bytes;
+    char folder[PATH_MAX];   /* of this manifest's files */
     struct gm_weight weight; /* these two are of the tensor at hand */
     struct gm_blob_writer *writer;
     enum gm_dtype dtype;
 };
 
-/* ---- room ---- */
+/* ---- the files ---- */
 
-static void reservation_end(struct gm_deriver *deriver)
+static void folder_name(const struct gm_deriver *deriver, const struct gm_hash *name,
+                        char out[static PATH_MAX])
 {
+    char hex[GM_HASH_HEX_SIZE];
+    (void)snprintf(out, PATH_MAX, "%s/%s", deriver->hub.folder, gm_hash_hex(hex, name));
+}
+
+uint64_t gm_deriver_begun_bytes(const struct gm_deriver *deriver, const struct gm_hash *name)
+{
+    char folder[PATH_MAX];
+    folder_name(deriver, name, folder);
+    return gm_tree_bytes(folder);
+}
+
+/* For the files that are there, and so many more. */
+static enum gm_status files_reserve(struct gm_deriver *deriver, uint64_t more_bytes,
+                                    struct gm_error *err)
+{
+    const uint64_t size_bytes = gm_tree_bytes(deriver->hub.folder) + more_bytes;
     gm_blob_store_unreserve(deriver->store, deriver->reserved_bytes);
     deriver->reserved_bytes = 0;
-}
-
-void gm_deriver_clear(struct gm_deriver *deriver)
-{
-    if (deriver->hub.endpoint != NULL)
-        gm_tree_remove(deriver->hub.folder);
-    if (deriver->reserved_bytes != 0)
-        reservation_end(deriver);
-    deriver->unfinished = (struct gm_hub_model){.name = ""};
-}
-
-/* Nothing is evicted for a download that would not fit even so. */
-static enum gm_status room_reserve(const struct derivation *derivation, uint64_t download_bytes,
-                                   struct gm_error *err)
-{
-    struct gm_deriver *deriver = derivation->deriver;
-    const struct gm_derive_calls *calls = derivation->calls;
-    char needed[GM_TEXT_SIZE_CHARS];
-    uint64_t room_bytes;
-    const uint64_t files_bytes = gm_u64_max(download_bytes, deriver->reserved_bytes);
-    const uint64_t needed_bytes = files_bytes + derivation->wanted_bytes;
-    GM_TRY(gm_blob_store_room(deriver->store, &room_bytes, err));
-    room_bytes -= room_bytes / ROOM_SPARE_PART;
-    reservation_end(deriver);
-    while (gm_blob_store_used_bytes(deriver->store) + needed_bytes > room_bytes) {
-        if (needed_bytes > room_bytes || calls->evict == NULL || !calls->evict(calls->ctx))
-            return gm_error_set(err, GM_NO_SPACE,
-                                "the files and the converted weights need %s, which the disk or "
-                                "--disk does not leave",
-                                gm_text_from_size(needed, needed_bytes));
-    }
-    GM_TRY(gm_blob_store_reserve(deriver->store, files_bytes, err));
-    deriver->reserved_bytes = files_bytes;
+    GM_TRY(gm_blob_store_reserve(deriver->store, size_bytes, err));
+    deriver->reserved_bytes = size_bytes;
     return GM_OK;
+}
+
+/* Files that the quota has no room for are not kept. */
+static void files_count(struct gm_deriver *deriver)
+{
+    (void)rmdir(deriver->hub.folder); /* if it is empty */
+    if (files_reserve(deriver, 0, NULL) != GM_OK)
+        gm_tree_remove(deriver->hub.folder);
+}
+
+/* Those of other manifests. */
+static void others_remove(const struct derivation *derivation)
+{
+    char path[PATH_MAX];
+    DIR *all = opendir(derivation->deriver->hub.folder);
+    for (const struct dirent *at; all != NULL && (at = readdir(all)) != NULL;) {
+        (void)snprintf(path, sizeof path, "%s/%s", derivation->deriver->hub.folder, at->d_name);
+        if (at->d_name[0] != '.' && strcmp(path, derivation->folder) != 0)
+            gm_tree_remove(path);
+    }
+    if (all != NULL)
+        (void)closedir(all);
+    files_count(derivation->deriver);
+}
+
+void gm_deriver_init(struct gm_deriver *deriver, struct gm_hub_source hub,
+                     struct gm_blob_store *store, uint64_t now_ms)
+{
+    *deriver = (struct gm_deriver){.hub = hub, .store = store, .used_ms = now_ms};
+    if (hub.folder != NULL && store != NULL)
+        files_count(deriver);
+}
+
+void gm_deriver_expire(struct gm_deriver *deriver, uint64_t now_ms)
+{
+    if (deriver->reserved_bytes == 0 || now_ms <= deriver->used_ms + UNFINISHED_KEPT_MS)
+        return;
+    gm_tree_remove(deriver->hub.folder);
+    files_count(deriver);
+}
+
+/* ---- room ---- */
+
+/* It grows when one of the base's own tensors is evicted. */
+static uint64_t wanted_bytes(const struct derivation *derivation)
+{
+    const struct gm_base_manifest *manifest = derivation->manifest;
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < manifest->count; i++) {
+        if (derivation->calls->wanted(derivation->calls->ctx, &manifest->tensors[i].root))
+            bytes += manifest->tensors[i].size_bytes;
+    }
+    return bytes;
+}
+
+/* Two bases that fit together, but not beside the files, would evict each other for ever. */
+static bool may_evict(const struct derivation *derivation, bool blobs_fit)
+{
+    bool again = false;
+    for (int i = 0; i < GM_DERIVED_KEPT; i++)
+        again = again || gm_hash_equal(&derivation->deriver->derived[i], derivation->name);
+    return derivation->calls->evict != NULL && !(again && blobs_fit);
+}
+
+static enum gm_status room_refuse(uint64_t needed_bytes, struct gm_error *err)
+{
+    char needed[GM_TEXT_SIZE_CHARS];
+    return gm_error_set(
+        err, GM_NO_SPACE,
+        "the files and the converted weights need %s, which the disk or --disk does not leave",
+        gm_text_from_size(needed, needed_bytes));
+}
+
+static enum gm_status room_make(const struct derivation *derivation, uint64_t download_bytes,
+                                uint64_t room_bytes, struct gm_error *err)
+{
+    const struct gm_derive_calls *calls = derivation->calls;
+    for (bool alone = false;; alone = true) {
+        const uint64_t wanted = wanted_bytes(derivation);
+        const uint64_t blobs_bytes = gm_blob_store_used_bytes(derivation->deriver->store) + wanted;
+        if (blobs_bytes + download_bytes <= room_bytes)
+            return GM_OK;
+        if (!alone)
+            others_remove(derivation);
+        else if (!may_evict(derivation, blobs_bytes <= room_bytes) || !calls->evict(calls->ctx))
+            return room_refuse(download_bytes + wanted, err);
+    }
 }
 
 /* ---- the download ---- */
 
-/* A job must not make us download a large model for a few small tensors. */
+/* A job must not make us download a large model for a few small tensors. Nothing is evicted for a
+   download that is refused, and nothing is charged for one that has no room. */
 static enum gm_status download_admit(void *ctx, uint64_t download_bytes, struct gm_error *err)
 {
     const struct derivation *derivation = ctx;
+    const struct gm_derive_calls *calls = derivation->calls;
     char sizes[2][GM_TEXT_SIZE_CHARS];
-    const uint64_t useful_bytes = gm_u64_min(derivation->wanted_bytes, derivation->useful_bytes);
+    uint64_t room_bytes;
+    const uint64_t files_bytes = gm_tree_bytes(derivation->folder) + download_bytes;
+    const uint64_t useful_bytes = gm_u64_min(wanted_bytes(derivation), derivation->useful_bytes);
     if (download_bytes > DOWNLOAD_TIMES_MAX * useful_bytes + DOWNLOAD_SPARE_BYTES)
         return gm_error_set(err, GM_LIMIT, "its files have %s, and only %s of weights are wanted",
                             gm_text_from_size(sizes[0], download_bytes),
                             gm_text_from_size(sizes[1], useful_bytes));
-    GM_TRY(derivation->calls->admit(derivation->calls->ctx, download_bytes, err));
-    return room_reserve(derivation, download_bytes, err);
+    GM_TRY(gm_blob_store_room(derivation->deriver->store, &room_bytes, err));
+    room_bytes -= room_bytes / ROOM_SPARE_PART;
+    const uint64_t needed_bytes = files_bytes + gm_base_manifest_bytes(derivation->manifest);
+    if (needed_bytes > room_bytes)
+        return room_refuse(needed_bytes, err);
+    if (calls->evict == NULL)
+        GM_TRY(room_make(derivation, download_bytes, room_bytes, err));
+    GM_TRY(calls->admit(calls->ctx, download_bytes, err));
+    GM_TRY(room_make(derivation, download_bytes, room_bytes, err));
+    return files_reserve(derivation->deriver, download_bytes, err);
 }
 
 static void download_received(void *ctx, uint64_t size_bytes)
@@ -100,8 +193,10 @@ static enum gm_status files_open(struct derivation *derivation, const struct gm_
                                        .received = download_received,
                                        .stopped = is_stopped,
                                        .ctx = derivation};
+    struct gm_hub_source source = derivation->deriver->hub;
     char *folder;
-    GM_TRY(gm_hub_pull_weights(&derivation->deriver->hub, model, &watch, &folder, err));
+    source.folder = derivation->folder;
+    GM_TRY(gm_hub_pull_weights(&source, model, &watch, &folder, err));
     char *path = gm_weights_path(folder);
     const enum gm_status status = path != NULL
                                       ? gm_safetensors_open(path, out, err)
@@ -147,30 +242,31 @@ static enum gm_status tensor_derive(struct derivation *derivation,
                         tensor->name);
 }
 
-enum gm_status gm_derive(struct gm_deriver *deriver, const struct gm_base_manifest *manifest,
-                         uint64_t useful_bytes, const struct gm_derive_calls *calls,
-                         struct gm_error *err)
+enum gm_status gm_derive(struct gm_deriver *deriver, const struct gm_hash *name,
+                         const struct gm_base_manifest *manifest, uint64_t useful_bytes,
+                         const struct gm_derive_calls *calls, struct gm_error *err)
 {
-    struct derivation derivation = {
-        .deriver = deriver, .calls = calls, .useful_bytes = useful_bytes};
+    struct derivation derivation = {.deriver = deriver,
+                                    .calls = calls,
+                                    .name = name,
+                                    .manifest = manifest,
+                                    .useful_bytes = useful_bytes};
     struct gm_safetensors *files = NULL;
-    for (size_t i = 0; i < manifest->count; i++) {
-        if (calls->wanted(calls->ctx, &manifest->tensors[i].root))
-            derivation.wanted_bytes += manifest->tensors[i].size_bytes;
-    }
-    if (derivation.wanted_bytes == 0)
+    if (wanted_bytes(&derivation) == 0)
         return GM_OK;
-    if (strcmp(deriver->unfinished.name, manifest->model.name) != 0 ||
-        strcmp(deriver->unfinished.revision, manifest->model.revision) != 0)
-        gm_deriver_clear(deriver);
-    deriver->unfinished = manifest->model;
+    folder_name(deriver, name, derivation.folder);
     enum gm_status status = files_open(&derivation, &manifest->model, &files, err);
     for (size_t i = 0; i < manifest->count && status == GM_OK; i++) {
         if (calls->wanted(calls->ctx, &manifest->tensors[i].root))
             status = tensor_derive(&derivation, files, &manifest->tensors[i], err);
     }
     gm_safetensors_close(files);
+    if (status == GM_OK) {
+        memmove(deriver->derived + 1, deriver->derived, (GM_DERIVED_KEPT - 1) * sizeof *name);
+        deriver->derived[0] = *name;
+    }
     if (status != GM_CANCELLED)
-        gm_deriver_clear(deriver);
+        gm_tree_remove(derivation.folder);
+    files_count(deriver);
     return status;
 }

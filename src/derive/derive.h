@@ -1,17 +1,21 @@
 /* Makes the blobs of a job's base from the Hub, for a broker or a worker. The files are downloaded
    anonymously into a folder of its own, count against the store's quota, and are removed once they
-   are converted. One thread at a time. */
+   are converted. What an interrupted download has left stays for a while, also across a restart.
+   One thread at a time. */
 #ifndef GM_DERIVE_DERIVE_H
 #define GM_DERIVE_DERIVE_H
 
 #include "data/blob_store.h"
 #include "model/base_manifest.h"
 
+enum { GM_DERIVED_KEPT = 4 };
+
 struct gm_deriver {
     struct gm_hub_source hub; /* no endpoint: its owner has not enabled one */
     struct gm_blob_store *store;
-    struct gm_hub_model unfinished; /* whose files are in the folder */
-    uint64_t reserved_bytes;        /* of the quota, for them */
+    uint64_t reserved_bytes;                 /* of the quota, for the files */
+    uint64_t used_ms;                        /* when the last derivation ended; its caller says */
+    struct gm_hash derived[GM_DERIVED_KEPT]; /* the last manifests, the newest first */
 };
 
 struct gm_derive_calls {
@@ -26,13 +30,19 @@ struct gm_derive_calls {
     enum gm_status (*keep)(void *ctx, const struct gm_hash *root, struct gm_error *err);
 };
 
+/* Takes over the files that an earlier process has left. */
+void gm_deriver_init(struct gm_deriver *deriver, struct gm_hub_source hub,
+                     struct gm_blob_store *store, uint64_t now_ms);
+/* Removes the files if no derivation has wanted them for ten minutes. */
+void gm_deriver_expire(struct gm_deriver *deriver, uint64_t now_ms);
+/* What has been downloaded for the manifest of this name. Any thread may ask. */
+uint64_t gm_deriver_begun_bytes(const struct gm_deriver *deriver, const struct gm_hash *name);
+
 /* Derives the tensors that are wanted, unless the files are many times as large as those or as
-   `useful_bytes`. After GM_CANCELLED the files stay, and the next call for the
-   same model goes on with them. GM_UNTRUSTED: the Hub has other bytes. */
-enum gm_status gm_derive(struct gm_deriver *deriver, const struct gm_base_manifest *manifest,
-                         uint64_t useful_bytes, const struct gm_derive_calls *calls,
-                         struct gm_error *err) GM_MUST_USE;
-/* Removes the files, also those of an earlier process. */
-void gm_deriver_clear(struct gm_deriver *deriver);
+   `useful_bytes`. After GM_CANCELLED the files stay, and the next call for the same manifest goes
+   on with them. GM_UNTRUSTED: the Hub has other bytes. */
+enum gm_status gm_derive(struct gm_deriver *deriver, const struct gm_hash *name,
+                         const struct gm_base_manifest *manifest, uint64_t useful_bytes,
+                         const struct gm_derive_calls *calls, struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -43,6 +43,9 @@ enum gm_status gm_hub_endpoint_check(const char *what, const char *text, struct 
     if ((strncmp(text, "https://", 8) != 0 && strncmp(text, "http://", 7) != 0) ||
         !is_plain(text, GM_HUB_ENDPOINT_SIZE - 1))
         return gm_error_set(err, GM_USAGE, "%s: expected https://HOST", what);
+    if (strncmp(text, "https://huggingface.co/", 23) == 0 && text[23] != '\0')
+        return gm_error_set(err, GM_USAGE, "%s: expected the Hub, without the name of a model",
+                            what);
     return GM_OK;
 }
 
@@ -174,6 +177,9 @@ static size_t body_take(char *data, size_t one, size_t length, void *ctx)
         request->offset = 0;
     request->begun = true;
     request->status = request->take(request->ctx, request->offset, data, length, request->err);
+    /* Under a limit on the rate, libcurl's next look at the progress can be a minute away. */
+    if (request->status == GM_OK && watch->stopped(watch->ctx))
+        request->status = gm_error_set(request->err, GM_CANCELLED, "stopped");
     if (request->status != GM_OK)
         return 0;
     request->offset += length;

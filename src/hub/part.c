@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/file.h>
@@ -97,10 +98,19 @@ static enum gm_status part_take_over(struct gm_hub_part *part, const char *blob,
     return found_read(part, err);
 }
 
+static const char ending[] = ".gradmill.incomplete";
+
+uint64_t gm_hub_part_bytes(const char *blob)
+{
+    char path[PATH_MAX];
+    struct stat info;
+    (void)snprintf(path, sizeof path, "%s%s", blob, ending);
+    return stat(path, &info) == 0 ? (uint64_t)info.st_size : 0;
+}
+
 enum gm_status gm_hub_part_open(struct gm_hub_part *part, const char *blob, const char *hash,
                                 uint64_t size_bytes, struct gm_error *err)
 {
-    static const char ending[] = ".gradmill.incomplete";
     size_t size = strlen(blob) + sizeof ending;
     *part = (struct gm_hub_part){.fd = -1, .hash = hash, .size_bytes = size_bytes};
     part->path = gm_mem_new(size, 1);

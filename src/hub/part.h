@@ -27,6 +27,8 @@ bool gm_hub_is_hash(const char *text);
    another process has it, and done_bytes says how far it is. On failure nothing is held. */
 enum gm_status gm_hub_part_open(struct gm_hub_part *part, const char *blob, const char *hash,
                                 uint64_t size_bytes, struct gm_error *err) GM_MUST_USE;
+/* What is there of the part that becomes `blob`. */
+uint64_t gm_hub_part_bytes(const char *blob);
 /* As gm_hub_take (hub/http.h): bytes follow what is there, or begin anew. */
 enum gm_status gm_hub_part_take(void *part, uint64_t offset, const void *data, size_t size_bytes,
                                 struct gm_error *err) GM_MUST_USE;

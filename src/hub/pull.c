@@ -340,11 +340,21 @@ static bool is_here(const struct pull *pull, const struct file *file)
     return here;
 }
 
+/* The owner of a source counts what an interrupted download has left as there already. */
+static uint64_t missing_bytes(const struct pull *pull, const struct file *file)
+{
+    char *path = pull->source != NULL ? gm_path_join(pull->blobs, file->hash) : NULL;
+    const uint64_t begun_bytes = path != NULL ? gm_hub_part_bytes(path) : 0;
+    gm_mem_free(path);
+    return is_here(pull, file) || begun_bytes > file->size_bytes ? 0
+                                                                 : file->size_bytes - begun_bytes;
+}
+
 static enum gm_status files_get(struct pull *pull, struct gm_error *err)
 {
     uint64_t total_bytes = 0;
     for (uint32_t i = 0; i < pull->file_count; i++)
-        total_bytes += is_here(pull, &pull->files[i]) ? 0 : pull->files[i].size_bytes;
+        total_bytes += missing_bytes(pull, &pull->files[i]);
     GM_TRY(pull->watch->admit(pull->watch->ctx, total_bytes, err));
     pull->counting = true;
     for (uint32_t i = 0; i < pull->file_count; i++)

@@ -223,7 +223,9 @@ static void end_decide(struct gm_lend *lend, const struct gm_lend_sight *sight, 
     const bool waits = late && sight->in_replica && ends_in_time(sight, left_ms);
     if (waits && out->word < GM_LEND_LAST)
         out->word = GM_LEND_LAST;
-    if ((late && !waits) || (limits->workless_ms != 0 && sight->workless_ms >= limits->workless_ms))
+    if (!lend->ending && limits->workless_ms != 0 && sight->workless_ms >= limits->workless_ms)
+        lend->workless = true;
+    if ((late && !waits) || lend->workless)
         lend->ending = true;
     if (lend->end_ms != 0) {
         const uint64_t grace_ms = lend->end_ms > sight->now_ms ? lend->end_ms - sight->now_ms : 0;
@@ -231,6 +233,7 @@ static void end_decide(struct gm_lend *lend, const struct gm_lend_sight *sight, 
     }
     out->end = lend->ending;
     out->preempted = lend->preempted;
+    out->workless = lend->workless;
     /* Nobody waits for a task that stands still; and who waits to compute must come to its end. */
     if (lend->ending && stopped) {
         out->word = GM_LEND_GONE;

@@ -76,6 +76,7 @@ struct gm_lend_order {
     enum gm_lend_word word;
     bool end;                   /* the worker ends as soon as it has no lease */
     bool preempted;             /* somebody else wants its place, and it may be started again */
+    bool workless;              /* it ends because it has had no task for so long */
     uint32_t rests_percent;     /* how much slower than it could it works, to keep cool */
     uint64_t due_ms;            /* monotonic: a replica must be whole by then; 0: no limit */
     char why[GM_LEND_WHY_SIZE]; /* it does not work, or not as fast as it could; "": it does */
@@ -87,7 +88,7 @@ struct gm_lend {
     bool paused;
     uint64_t paused_until_ms; /* 0: for good */
     bool given_back;
-    bool ending, preempted;
+    bool ending, preempted, workless;
     uint64_t end_ms; /* by when that has to be over; 0: it has time */
     bool stopped;    /* a limit holds, since: */
     uint64_t stopped_ms;

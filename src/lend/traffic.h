@@ -48,6 +48,9 @@ struct gm_traffic_demand {
     uint32_t declined_count;
     uint64_t declined_bytes, declined_ms;
 };
+/* Whether so many leases in a row did not fit that it rests; and that count after one more. */
+bool gm_traffic_declines(const struct gm_traffic_demand *demand);
+uint32_t gm_traffic_declined_count(const struct gm_traffic_demand *demand);
 /* Whether the worker must not ask for a lease now, and why; else `why` is empty. */
 bool gm_traffic_holds(const struct gm_traffic_caps *caps, const struct gm_traffic_month *month,
                       const struct gm_traffic_demand *demand, char why[static GM_LEND_WHY_SIZE]);

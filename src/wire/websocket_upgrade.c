@@ -86,7 +86,7 @@ static const char *refusal_explain(long code)
         return "it limits the rate of connections";
     if (code / 100 == 5)
         return "it cannot reach the broker, or the broker is too old for WebSocket";
-    return "it opens no WebSocket there: check the host name and the path";
+    return "it opens no WebSocket there: check ws:// or wss://, the host, the port and the path";
 }
 
 enum gm_status gm_upgrade_response_check(const char *response, const char *key,

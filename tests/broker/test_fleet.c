@@ -5,6 +5,7 @@
 
 #include "broker/devices/fit.h"
 #include "broker/report/tables.h"
+#include "broker/state/query.h"
 #include "broker/state/table.h"
 #include "desk.h"
 
@@ -111,6 +112,30 @@ Test(fleet, a_trouble_is_shown_while_it_is_repeated)
 }
 
 /* ---- bases ---- */
+
+static uint64_t deadline_ms(uint64_t base_bytes, bool has_base)
+{
+    const struct gm_bytes models = {job->recipe.frozen[0].bytes, has_base ? GM_HASH_SIZE : 0};
+    desk.broker->config.lease_ms_unknown = 3600000;
+    job->sizes.frozen_bytes = base_bytes;
+    const struct gm_message *reply = ask(
+        GM_DESK_HOUSE, (struct gm_msg_lease_ask){.models = models, .disk_bytes = UINT64_MAX / 2});
+    cr_assert_eq(reply->type, GM_MESSAGE_LEASE);
+    const struct gm_broker_leases own =
+        gm_broker_leases_of(desk.broker, &desk.keys[GM_DESK_HOUSE].public_key);
+    uint64_t length_ms = 0;
+    for (size_t i = 0; i < own.count; i++)
+        length_ms = gm_broker_lease_open(own.at[i]) ? own.at[i]->length_ms : length_ms;
+    gm_desk_tick(&desk, 4 * desk.config.heartbeat_ms); /* without a heartbeat it ends */
+    return length_ms;
+}
+
+Test(fleet, a_deadline_leaves_time_for_a_base_that_is_lacking_but_no_more_than_an_hour)
+{
+    const uint64_t usual_ms = deadline_ms(GIB, true);
+    cr_assert_eq(deadline_ms(GIB, false), usual_ms + GIB / 1000);
+    cr_assert_eq(deadline_ms(UINT64_C(16) * GIB, false), 3600000);
+}
 
 static void base_give(void)
 {

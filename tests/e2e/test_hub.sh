@@ -70,7 +70,7 @@ house_start() {
 }
 
 text_make | head -n 30 >"$dir/text.txt"
-for seed in 1 2 3 4 5 6; do base_train base$seed $seed; done
+for seed in 1 2 3 4 5 6 7 8; do base_train base$seed $seed; done
 base_bytes=$(wc -c <"$dir/base1/model.safetensors")
 broker_start --http 127.0.0.1:0 --hub "$hub"
 house_start --hub "$hub"
@@ -131,6 +131,44 @@ asked=$(downloads)
 run good/five '' 'the broker has good/five from the Hub'
 grep -q 'the disk or --disk does not leave' "$dir/house.log" || fail "the worker does not name its disk"
 [ "$(downloads)" -eq $((asked + 1)) ] || fail "a worker without room has downloaded"
+
+# A slow download shows in top, and does not keep a worker that is told to end.
+publish good/seven base7
+house_start --hub "$hub" --max-download 256kbit
+sed -i 's,good/five,good/seven,' "$dir/lora.json"
+job=$(ask submit "$dir/lora.json" --json 2>/dev/null | text_field job)
+shows_download() { "$gradmill" top --dir "$dir/house" --json | grep -q 'gets the base from the Hub: .* of '; }
+until_true shows_download
+has_begun() { [ -n "$(find "$1" -name '*.incomplete' -size +63k)" ]; }
+until_true has_begun "$dir/house/hub"
+finish TERM house
+grep -q 'its worker gave it back' "$dir/broker.log" || fail "the worker has finished its download first"
+HF_HOME=$dir/empty worker_start house --hub "$hub"
+job_wait
+resumed() { grep '^store GET' "$dir/owners/log" | tail -n 1 | grep -q 'bytes=[1-9]'; }
+resumed || fail "the worker began its download anew: $(tail -n 1 "$dir/owners/log")"
+
+# A buyer who corrects a job does not wait for the base of the first one.
+finish TERM house
+finish TERM broker
+broker_start --http 127.0.0.1:0 --hub "$hub" --max-download 256kbit
+publish good/eight base8
+sed -i 's,good/seven,good/eight,' "$dir/lora.json"
+set -- submit "$dir/lora.json" --broker "$address" --broker-key "$dir/broker.key.pub" --key "$dir/requester.key"
+start wrong "$@"
+until_true has_begun "$dir/broker/hub"
+finish KILL wrong
+start right "$@" --set model.quantize=nf4
+fetches_twice() { [ "$(grep -c 'fetches good/eight' "$dir/broker.log")" -eq 2 ]; }
+until_true fetches_twice
+[ "$(grep -c 'waits for the broker' "$dir/right.log")" -le 1 ] || fail "it was told again and again to wait"
+
+# Neither another download nor a restart costs what the first has brought.
+finish KILL right
+finish KILL broker
+broker_start --http 127.0.0.1:0 --hub "$hub"
+ask submit "$dir/lora.json" >/dev/null 2>&1 || fail "the job is refused after the restart"
+resumed || fail "the broker began its download anew: $(tail -n 1 "$dir/owners/log")"
 
 ! grep -q Bearer "$dir/owners/log" || fail "a token was sent"
 say "ok: only the configured Hub is asked, and without a token"

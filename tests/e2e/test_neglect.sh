@@ -34,7 +34,8 @@ say "ok: a cache that cannot be made is reported until it can"
 
 cp "$dir/house.key" "$dir/clone.key"
 worker_start clone
-until_true top_has clone '"trouble":"[^"]*key'
+one_has_moved() { top_has clone '"trouble":"[^"]*key' || top_has house '"trouble":"[^"]*key'; }
+until_true one_has_moved
 until_true operator_sees '"trouble":"[^"]*key'
 job_write job 300 2 0
 rm -rf "$dir/alone-job" "$dir/fetched"
@@ -48,3 +49,8 @@ has_tokens clone verdict || fail "the clone got no work"
 finish KILL broker
 until_true health_has $page '^ok warning: .*cannot connect.*200'
 say "ok: a lost broker is a warning"
+
+worker_start rented --exit-when-idle 3s
+finish 0 rented
+[ "$code" -eq 6 ] || fail "a worker that never reached its broker exits with $code"
+grep -q 'no task within --exit-when-idle: .*cannot connect' "$dir/rented.log" || fail "it does not say why"

@@ -79,6 +79,9 @@ Test(traffic, a_worker_that_only_gets_large_tasks_asks_again_after_an_hour)
     demand.declined_count = 3;
     cr_assert(gm_traffic_holds(&caps, &month, &demand, why));
     cr_assert_not_null(strstr(why, "16.8 GB"), "%s", why);
+    demand.declined_count = gm_traffic_declined_count(&demand); /* before anybody has looked */
+    cr_assert(gm_traffic_holds(&caps, &month, &demand, why));
     demand.declined_ms = 3600000;
     cr_assert(!gm_traffic_holds(&caps, &month, &demand, why));
+    cr_assert_eq(gm_traffic_declined_count(&demand), 1);
 }

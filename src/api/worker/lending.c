@@ -215,15 +215,6 @@ enum gm_status gm_lending_join(struct gm_lending *lending, struct gm_runner *run
     return GM_OK;
 }
 
-enum gm_status gm_lending_result(struct gm_lending *lending, struct gm_error *err)
-{
-    struct gm_lend_order order;
-    gm_keeper_order(lending->keeper, &order);
-    return order.preempted
-               ? gm_error_set(err, GM_PREEMPTED, "preempted: start the worker again to continue")
-               : GM_OK;
-}
-
 void gm_lending_end(struct gm_lending *lending)
 {
     (void)pthread_mutex_lock(&lending->lock);

@@ -60,8 +60,6 @@ uint64_t gm_lending_awaited_ms(struct gm_lending *lending); /* 0: it does not wa
 enum gm_status gm_lending_join(struct gm_lending *lending, struct gm_runner *runner,
                                const struct gm_runner_slot *slots, uint32_t count,
                                struct gm_error *err) GM_MUST_USE;
-/* GM_PREEMPTED when others need the place of a worker that has ended. */
-enum gm_status gm_lending_result(struct gm_lending *lending, struct gm_error *err) GM_MUST_USE;
 /* Before the runner goes; nothing is held from then on. */
 void gm_lending_end(struct gm_lending *lending);
 bool gm_lending_has_ended(struct gm_lending *lending);

@@ -68,6 +68,21 @@ void gm_owner_connection_note(struct gm_owner *owner, const char *text)
     (void)pthread_mutex_unlock(&owner->lock);
 }
 
+enum gm_status gm_owner_result(struct gm_owner *owner, struct gm_error *err)
+{
+    struct gm_lend_order order;
+    enum gm_status status = GM_OK;
+    gm_keeper_order(owner->lending->keeper, &order);
+    if (order.preempted)
+        return gm_error_set(err, GM_PREEMPTED, "preempted: start the worker again to continue");
+    (void)pthread_mutex_lock(&owner->lock);
+    if (order.workless && owner->unreachable[0] != '\0')
+        status = gm_error_set(err, GM_PEER, "got no task within --exit-when-idle: %s",
+                              owner->unreachable);
+    (void)pthread_mutex_unlock(&owner->lock);
+    return status;
+}
+
 static json_t *hindrance_view(struct gm_owner *owner, const char *hindrance)
 {
     (void)pthread_mutex_lock(&owner->lock);
@@ -88,6 +103,19 @@ static json_t *replica_add(json_t *slot, struct gm_diloco_run run)
     return slot;
 }
 
+static const char *download_text(char out[static GM_WORKER_HINDRANCE_SIZE],
+                                 const struct gm_runner_look *look)
+{
+    char sizes[2][GM_TEXT_SIZE_CHARS];
+    if (look->download_bytes == 0 || look->received_bytes >= look->download_bytes)
+        return "first gets the base from the Hub, and converts it";
+    (void)snprintf(out, GM_WORKER_HINDRANCE_SIZE,
+                   "first gets the base from the Hub: %.16s of %.16s",
+                   gm_text_from_size(sizes[0], look->received_bytes),
+                   gm_text_from_size(sizes[1], look->download_bytes));
+    return out;
+}
+
 static json_t *slots_view(struct gm_owner *owner, const struct gm_lend_order *whole)
 {
     struct gm_runner_look look;
@@ -101,7 +129,10 @@ static json_t *slots_view(struct gm_owner *owner, const struct gm_lend_order *wh
         const char *does = look.hung[i]        ? "hangs"
                            : runs && own.still ? "stands still"
                                                : phase_text(look.phases[i]);
-        const char *waits = does == WAITS ? look.hindrances[i] : "";
+        char download[GM_WORKER_HINDRANCE_SIZE];
+        const char *waits = does == WAITS       ? look.hindrances[i]
+                            : look.downloads[i] ? download_text(download, &look)
+                                                : "";
         json_t *why = hindrance_view(owner, strcmp(own.why, whole->why) != 0 ? own.why : waits);
         json_t *slot =
             json_pack("{s:I, s:s, s:s, s:I, s:I, s:o}", "slot", (json_int_t)owner->slot_first + i,

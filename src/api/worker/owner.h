@@ -49,4 +49,8 @@ bool gm_owner_health(struct gm_owner *owner, struct gm_buf *out);
 json_t *gm_owner_view(struct gm_owner *owner, bool fresh);
 void gm_owner_close(struct gm_owner *owner);
 
+/* Of a worker that has ended. GM_PREEMPTED: somebody else wanted its place. GM_PEER: it was idle
+   for too long, and its broker is unreachable. */
+enum gm_status gm_owner_result(struct gm_owner *owner, struct gm_error *err) GM_MUST_USE;
+
 #endif

@@ -244,12 +244,12 @@ static enum gm_status work(struct run *run, struct gm_error *err)
         const enum gm_status status =
             gm_join_redeem(invitation, &worker->keys, &worker->lending, err);
         if (status != GM_OK)
-            return status == GM_CANCELLED ? gm_lending_result(&worker->lending, err) : status;
+            return status == GM_CANCELLED ? gm_owner_result(&worker->owner, err) : status;
     }
     GM_TRY(devices_open(run, err));
     GM_TRY(runner_make(run, err));
     GM_TRY(gm_runner_run(run->runner, err));
-    return gm_lending_result(&worker->lending, err);
+    return gm_owner_result(&worker->owner, err);
 }
 
 static void *work_main(void *arg)

@@ -1,5 +1,6 @@
 #include "broker/devices/uplink.h"
 
+#include "base/mem.h"
 #include "broker/devices/rate.h"
 #include "broker/state/table.h"
 #include "rules/fit.h"
@@ -72,4 +73,10 @@ bool gm_broker_uplink_short(const struct gm_broker *broker, const struct gm_brok
     waits->upload_ms = thousand_times(job->sizes.upload_bytes[kind], slot->uplink_bytes_per_s);
     waits->compute_ms = thousand_times(job->sizes.flops[kind], rate);
     return gm_fit_upload_is_too_long((double)waits->upload_ms, (double)waits->compute_ms);
+}
+
+uint64_t gm_broker_download_ms(const struct gm_broker *broker, uint64_t bytes)
+{
+    enum { SLOW_BYTES_PER_MS = 1000 }; /* a download that is waited for */
+    return gm_u64_min(bytes / SLOW_BYTES_PER_MS, broker->config.lease_ms_unknown);
 }

@@ -2,9 +2,11 @@
 
 #include <assert.h>
 
+#include "base/mem.h"
 #include "broker/billing/pay.h"
 #include "broker/devices/fit.h"
 #include "broker/devices/rate.h"
+#include "broker/devices/uplink.h"
 #include "broker/jobs/job.h"
 #include "broker/jobs/lease.h"
 #include "broker/jobs/share.h"
@@ -59,6 +61,12 @@ static enum gm_status lease_fill(struct gm_broker *broker, const struct gm_broke
                         ? PROCESSOR_FLOPS_PER_S
                         : gm_broker_rate(broker, &lease->key, lease->slot, task_profile);
     lease->length_ms = length_find(broker, rate, work.flops);
+    if (gm_graph_frozen_count(&job->recipe, lease->task.kind) > 0 &&
+        !gm_broker_has_model(gm_broker_peer_find(broker, &lease->key), job))
+        lease->length_ms = gm_u64_max(
+            lease->length_ms,
+            gm_u64_min(lease->length_ms + gm_broker_download_ms(broker, job->sizes.frozen_bytes),
+                       broker->config.lease_ms_unknown));
     return gm_broker_sign_lease(broker, &work, lease, seed);
 }
 

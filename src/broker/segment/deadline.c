@@ -16,8 +16,7 @@
 enum {
     STEP_TIMES = 8,
     UPLOAD_TIMES = 4,
-    SLOW_BYTES_PER_MS = 1000,  /* a download that is waited for */
-    SLOWEST_BYTES_PER_MS = 32, /* an upload that is */
+    SLOWEST_BYTES_PER_MS = 32, /* an upload that is waited for */
 };
 
 double gm_broker_segment_upload_ms(const struct gm_broker *broker, const struct gm_key_public *key,
@@ -44,9 +43,7 @@ void gm_broker_segment_extend(const struct gm_broker *broker, const struct gm_br
             : (uint64_t)fmin(fmax(STEP_TIMES * flops * 1000 / rate, (double)config->lease_ms_min),
                              UINT32_MAX);
     if (gm_broker_segment_done(segment) == 0)
-        ms += (uint64_t)fmin((double)(job->sizes.frozen_bytes + job->sizes.state_bytes) /
-                                 SLOW_BYTES_PER_MS,
-                             (double)config->lease_ms_unknown);
+        ms += gm_broker_download_ms(broker, job->sizes.frozen_bytes + job->sizes.state_bytes);
     if (gm_broker_segment_owed(segment) > 0 || lease->state == GM_BROKER_LEASE_COMMITTED)
         ms += config->upload_ms +
               gm_broker_capped_ms(broker, lease,

@@ -40,7 +40,7 @@ enum gm_status gm_control_request(const struct gm_args *args, const char *ask, j
     const char *fault = json_string_value(json_object_get(*out, "error"));
     if (json_object_get(*out, "state") != NULL)
         return GM_OK;
-    status = gm_error_set(err, GM_PEER, "%s",
+    status = gm_error_set(err, fault != NULL ? GM_USAGE : GM_PEER, "%s",
                           fault != NULL ? fault : "the reply does not come from a worker");
     json_decref(*out);
     return status;

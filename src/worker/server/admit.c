@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/mem.h"
 #include "job/memory.h"
 #include "lend/traffic.h"
 #include "worker/server/state.h"
@@ -109,8 +110,9 @@ static enum gm_status cap_check(const struct need *need, uint64_t fetch_bytes,
     *spare_bytes = hand->declined ? 0 : left_bytes - bytes - others_bytes(hand);
     hand->fetch_bytes = hand->declined ? 0 : fetch_bytes;
     hand->send_bytes = hand->declined ? 0 : need->send_bytes;
-    demand->declined_count = hand->declined ? demand->declined_count + 1 : 0;
+    demand->declined_count = hand->declined ? gm_traffic_declined_count(demand) : 0;
     demand->declined_bytes = bytes;
+    demand->declined_ms = 0;
     runner->declined_ns = gm_clock_monotonic_ns();
     (void)pthread_mutex_unlock(&runner->lock);
     if (!hand->declined)
@@ -127,12 +129,17 @@ static bool needs_admission(const struct gm_slot *slot)
 static enum gm_status admit(const struct need *need, struct gm_error *err)
 {
     const uint64_t lacking_bytes = base_bytes(need);
-    uint64_t spare_bytes = UINT64_MAX - lacking_bytes;
+    const uint64_t begun_bytes =
+        lacking_bytes != 0 && gm_slot_has_hub(need->slot)
+            ? gm_deriver_begun_bytes(&need->slot->runner->bases.deriver, &need->slot->base.manifest)
+            : 0;
+    const uint64_t missing_bytes = lacking_bytes - gm_u64_min(begun_bytes, lacking_bytes);
+    uint64_t spare_bytes = UINT64_MAX - missing_bytes;
     if (need->slot->runner->config.traffic_left != NULL)
-        GM_TRY(cap_check(need, need->fetch_bytes + lacking_bytes, &spare_bytes, err));
+        GM_TRY(cap_check(need, need->fetch_bytes + missing_bytes, &spare_bytes, err));
     if (lacking_bytes == 0 || !gm_slot_has_hub(need->slot))
         return GM_OK;
-    return gm_slot_base_fetch(need->slot, lacking_bytes, lacking_bytes + spare_bytes, err);
+    return gm_slot_base_fetch(need->slot, lacking_bytes, missing_bytes + spare_bytes, err);
 }
 
 /* Programs of a job take turns, and fetching one again would be traffic of its own. */

@@ -8,7 +8,7 @@
 #include "base/text.h"
 #include "worker/server/state.h"
 
-enum { NAP_MS = 50, REFUSED_REST_MS = 600000, UNFINISHED_KEPT_MS = 600000 };
+enum { NAP_MS = 50, REFUSED_REST_MS = 600000 };
 
 /* ---- from the Hub ---- */
 
@@ -26,6 +26,8 @@ static enum gm_status download_admit(void *ctx, uint64_t download_bytes, struct 
     if (download_bytes > fetch->download_bytes_max)
         return gm_error_set(err, GM_LIMIT, "--max-traffic does not leave the %s of its files",
                             size);
+    atomic_store(&fetch->slot->runner->bases.received_bytes, 0);
+    atomic_store(&fetch->slot->runner->bases.download_bytes, download_bytes);
     gm_log(fetch->slot->runner->config.log, GM_LOG_INFO, "fetches %s@%s from the Hub: %s",
            fetch->manifest->model.name, fetch->manifest->model.revision, size);
     return GM_OK;
@@ -38,9 +40,13 @@ static bool cache_evict(void *ctx)
 
 static void download_received(void *ctx, uint64_t size_bytes)
 {
-    const struct gm_transfer *transfer = &((struct fetch *)ctx)->slot->transfer;
+    const struct gm_slot *slot = ((struct fetch *)ctx)->slot;
+    const struct gm_transfer *transfer = &slot->transfer;
+    atomic_fetch_add(&slot->runner->bases.received_bytes, size_bytes);
     gm_client_traffic_add(transfer->client, (struct gm_traffic){.received_bytes = size_bytes});
     gm_client_download_await(transfer->client, size_bytes, transfer->stop);
+    while (gm_guest_is_held(slot->guest) && !atomic_load(transfer->stop))
+        gm_clock_wait_ms(NAP_MS);
 }
 
 static bool is_stopped(void *ctx)
@@ -78,8 +84,8 @@ static enum gm_status base_derive(struct fetch *fetch, const struct gm_hash *roo
     gm_buf_fini(&bytes);
     fetch->manifest = &manifest;
     if (status == GM_OK)
-        status =
-            gm_derive(&fetch->slot->runner->bases.deriver, &manifest, lacking_bytes, &calls, err);
+        status = gm_derive(&fetch->slot->runner->bases.deriver, root, &manifest, lacking_bytes,
+                           &calls, err);
     gm_base_manifest_fini(&manifest);
     return status;
 }
@@ -90,8 +96,8 @@ bool gm_slot_has_hub(const struct gm_slot *slot)
     return slot->runner->config.hub.endpoint != NULL && !gm_hash_equal(&slot->base.manifest, &none);
 }
 
-enum gm_status gm_slot_base_fetch(struct gm_slot *slot, uint64_t lacking_bytes,
-                                  uint64_t download_bytes_max, struct gm_error *err)
+static enum gm_status base_fetch(struct gm_slot *slot, uint64_t lacking_bytes,
+                                 uint64_t download_bytes_max, struct gm_error *err)
 {
     struct gm_runner_bases *bases = &slot->runner->bases;
     struct fetch fetch = {.slot = slot, .download_bytes_max = download_bytes_max};
@@ -111,18 +117,26 @@ enum gm_status gm_slot_base_fetch(struct gm_slot *slot, uint64_t lacking_bytes,
         bases->refused = *manifest;
         bases->refused_ms = gm_clock_monotonic_ns() / 1000000;
     }
-    bases->fetched_ms = gm_clock_monotonic_ns() / 1000000;
+    bases->deriver.used_ms = gm_clock_monotonic_ns() / 1000000;
+    atomic_store(&bases->download_bytes, 0);
     (void)pthread_mutex_unlock(&bases->fetching);
     return status == GM_CANCELLED ? status : GM_OK;
+}
+
+enum gm_status gm_slot_base_fetch(struct gm_slot *slot, uint64_t lacking_bytes,
+                                  uint64_t download_bytes_max, struct gm_error *err)
+{
+    atomic_store(&slot->runner->bases.awaited[slot->number], true);
+    const enum gm_status status = base_fetch(slot, lacking_bytes, download_bytes_max, err);
+    atomic_store(&slot->runner->bases.awaited[slot->number], false);
+    return status;
 }
 
 void gm_runner_download_drop(struct gm_runner *runner)
 {
     if (pthread_mutex_trylock(&runner->bases.fetching) != 0)
         return;
-    if (runner->bases.deriver.reserved_bytes != 0 &&
-        gm_clock_monotonic_ns() / 1000000 > runner->bases.fetched_ms + UNFINISHED_KEPT_MS)
-        gm_deriver_clear(&runner->bases.deriver);
+    gm_deriver_expire(&runner->bases.deriver, gm_clock_monotonic_ns() / 1000000);
     (void)pthread_mutex_unlock(&runner->bases.fetching);
 }
 
@@ -139,8 +153,8 @@ void gm_runner_bases_init(struct gm_runner *runner)
     struct gm_runner_bases *bases = &runner->bases;
     char path[PATH_MAX];
     struct gm_buf bytes;
-    bases->deriver = (struct gm_deriver){.hub = runner->config.hub, .store = runner->config.store};
-    gm_deriver_clear(&bases->deriver);
+    gm_deriver_init(&bases->deriver, runner->config.hub, runner->config.store,
+                    gm_clock_monotonic_ns() / 1000000);
     gm_buf_init(&bytes, sizeof bases->used);
     if (path_make(runner, path) && gm_file_read(path, &bytes, NULL) == GM_OK &&
         bytes.size_bytes == sizeof bases->used)

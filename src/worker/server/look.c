@@ -55,9 +55,12 @@ void gm_runner_look_note(struct gm_runner *runner)
         const struct gm_worker *worker = gm_slot_worker(&runner->slots[i]);
         look->runs[i] = gm_worker_run(worker);
         look->in_replica = look->in_replica || gm_worker_in_replica(worker);
+        look->downloads[i] = atomic_load(&runner->bases.awaited[i]);
         look->phases[i] = gm_worker_phase(worker);
         memcpy(look->hindrances[i], gm_worker_hindrance(worker), GM_WORKER_HINDRANCE_SIZE);
     }
+    look->download_bytes = atomic_load(&runner->bases.download_bytes);
+    look->received_bytes = atomic_load(&runner->bases.received_bytes);
     gm_runner_demand_note(runner);
     gm_runner_health_note(runner);
     if (look->leased_ns != 0 || look->workless_ns == 0)

@@ -51,7 +51,9 @@ static bool word_take(struct gm_runner *runner, struct word *out)
     }
     for (uint32_t i = 0; i < runner->config.slot_count; i++) {
         struct gm_slot *slot = &runner->slots[i];
-        const bool rests = runner->full && slot->wanted != GM_WORKER_LEAVE;
+        /* A worker that ends has no use for the base that it is still downloading. */
+        const bool in_vain = runner->drain_told && atomic_load(&runner->bases.awaited[i]);
+        const bool rests = (runner->full || in_vain) && slot->wanted != GM_WORKER_LEAVE;
         *out = (struct word){rests ? GM_WORKER_SUSPEND : slot->wanted, i};
         if (out->kind != slot->told) {
             slot->told = out->kind;
@@ -343,7 +345,6 @@ void gm_runner_free(struct gm_runner *runner)
     for (uint32_t i = 0; i < count; i++)
         gm_slot_fini(&runner->slots[i]);
     gm_lane_stop(&runner->health.lane);
-    gm_deriver_clear(&runner->bases.deriver);
     (void)pthread_mutex_destroy(&runner->bases.fetching);
     for (size_t i = 0; i < runner->notice_count; i++) {
         if (runner->notices[i].has_reply)

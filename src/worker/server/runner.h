@@ -94,6 +94,9 @@ struct gm_runner_look {
     bool in_replica;                         /* gm_worker_in_replica holds at some slot */
     struct gm_traffic_demand demand;         /* under a cap on traffic */
     bool hung[GM_SLOTS_MAX];
+    bool downloads[GM_SLOTS_MAX]; /* its lease waits for a base from the Hub... */
+    uint64_t download_bytes,
+        received_bytes; /* ...whose files have so many, and so many have come */
     /* Why it cannot work, or not with all devices; and what else is wrong. "": nothing. */
     char failure[GM_WIRE_TEXT_MAX], warning[GM_WIRE_TEXT_MAX];
     uint64_t result_bytes, audit_bytes; /* uploaded: results and states; answers to audits */

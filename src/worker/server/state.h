@@ -159,11 +159,12 @@ struct gm_slot {
 
 /* base.c */
 struct gm_runner_bases {
-    pthread_mutex_t fetching; /* guards the next four */
+    pthread_mutex_t fetching; /* guards the next three */
     struct gm_deriver deriver;
-    uint64_t fetched_ms;    /* when it was used last */
     struct gm_hash refused; /* the manifest that the Hub has failed at last... */
     uint64_t refused_ms;    /* ...then */
+    _Atomic(uint64_t) download_bytes, received_bytes; /* of the download under way */
+    atomic_bool awaited[GM_SLOTS_MAX];                /* the slot's lease waits for the Hub */
     /* Under the runner's lock: the bases that it has computed with, the newest first, and whether
        that was from the owner's folders or from memory. */
     struct gm_hash used[GM_MODELS_MAX];

@@ -15,6 +15,7 @@
 
 enum {
     ABANDONED_MS = 60000, /* without a question from the buyer */
+    SILENT_MS = 3000,     /* likewise: it is not begun, and gives way to the same key's next */
     QUEUED_MS_MAX = 600000,
     IDLE_MS = 200,
     ORDERS_PER_KEY = 4,
@@ -26,6 +27,24 @@ enum {
 static bool is_abandoned(const struct gm_broker_base_order *order, uint64_t now_ms)
 {
     return now_ms > order->asked_ms + ABANDONED_MS;
+}
+
+static bool is_awaited(const struct gm_broker_base_order *order, uint64_t now_ms)
+{
+    return now_ms <= order->asked_ms + SILENT_MS;
+}
+
+/* With the lock held. */
+static bool is_replaced(const struct gm_broker_bases *bases,
+                        const struct gm_broker_base_order *order, uint64_t now_ms)
+{
+    for (const struct gm_broker_base_order *at = bases->orders;
+         !is_awaited(order, now_ms) && at < bases->orders + GM_BROKER_BASE_ORDERS; at++) {
+        if (at->state == GM_BASE_WAITS && is_awaited(at, now_ms) &&
+            gm_key_public_equal(&at->key, &order->key))
+            return true;
+    }
+    return false;
 }
 
 /* With the lock held. NULL: there is no room for this one now. */
@@ -51,10 +70,26 @@ static struct gm_broker_base_order *order_get(struct gm_broker_bases *bases,
     return free_order;
 }
 
+/* With the lock held. The order that fetches this one's base: another buyer's, or itself. */
+static const struct gm_broker_base_order *order_lead(const struct gm_broker_bases *bases,
+                                                     const struct gm_broker_base_order *order)
+{
+    for (const struct gm_broker_base_order *at = bases->orders;
+         order != NULL && at < bases->orders + GM_BROKER_BASE_ORDERS; at++) {
+        if (at->state == GM_BASE_RUNS && gm_hash_equal(&at->manifest, &order->manifest))
+            return at;
+    }
+    return order;
+}
+
 /* With the lock held. GM_OK also while it is under way. */
-static enum gm_status order_poll(struct gm_broker_base_order *order, uint64_t now_ms,
+static enum gm_status order_poll(const struct gm_broker_bases *bases,
+                                 struct gm_broker_base_order *order, uint64_t now_ms,
                                  struct gm_msg_base *out, struct gm_error *err)
 {
+    const struct gm_broker_base_order *lead = order_lead(bases, order);
+    if (lead != order)
+        order->since_ms = now_ms; /* it does not wait in vain */
     if (order == NULL ||
         (order->state == GM_BASE_WAITS && now_ms > order->since_ms + QUEUED_MS_MAX)) {
         if (order != NULL)
@@ -63,8 +98,8 @@ static enum gm_status order_poll(struct gm_broker_base_order *order, uint64_t no
     }
     order->asked_ms = now_ms;
     *out = (struct gm_msg_base){.done = order->state == GM_BASE_ENDED,
-                                .download_bytes = order->download_bytes,
-                                .received_bytes = order->received_bytes};
+                                .download_bytes = lead->download_bytes,
+                                .received_bytes = lead->received_bytes};
     if (order->state != GM_BASE_ENDED)
         return GM_OK;
     order->state = GM_BASE_FREE;
@@ -110,7 +145,8 @@ void gm_broker_base_serve(struct gm_broker_runner *runner, struct gm_request *re
     } else {
         const uint64_t now_ms = gm_broker_now_ms();
         (void)pthread_mutex_lock(&bases->lock);
-        status = order_poll(order_get(bases, key, &manifest, now_ms), now_ms, &reply.base, &err);
+        status =
+            order_poll(bases, order_get(bases, key, &manifest, now_ms), now_ms, &reply.base, &err);
         (void)pthread_mutex_unlock(&bases->lock);
     }
     if (status == GM_OK)
@@ -172,7 +208,9 @@ static bool is_stopped(void *ctx)
 {
     struct work *work = ctx;
     (void)pthread_mutex_lock(&work->runner->bases.lock);
-    const bool abandoned = is_abandoned(work->order, gm_broker_now_ms());
+    const uint64_t now_ms = gm_broker_now_ms();
+    const bool abandoned =
+        is_abandoned(work->order, now_ms) || is_replaced(&work->runner->bases, work->order, now_ms);
     (void)pthread_mutex_unlock(&work->runner->bases.lock);
     return abandoned || atomic_load(&work->runner->stopped);
 }
@@ -263,7 +301,8 @@ static enum gm_status work_do(struct work *work, struct gm_error *err)
     GM_TRY(tensors_stage(work, false, err));
     if (!known_hold(work)) {
         GM_TRY(fetch_charge(work, ORDER_BYTES, err));
-        GM_TRY(gm_derive(&work->runner->bases.deriver, &work->manifest, UINT64_MAX, &calls, err));
+        GM_TRY(gm_derive(&work->runner->bases.deriver, &work->order->manifest, &work->manifest,
+                         UINT64_MAX, &calls, err));
         GM_TRY(gm_file_write(work->record, 0600, (struct gm_bytes){NULL, 0}, err));
     }
     return tensors_stage(work, true, err);
@@ -298,7 +337,7 @@ static struct gm_broker_base_order *order_take(struct gm_broker_bases *bases)
     (void)pthread_mutex_lock(&bases->lock);
     for (struct gm_broker_base_order *at = bases->orders;
          at < bases->orders + GM_BROKER_BASE_ORDERS; at++) {
-        if (at->state == GM_BASE_WAITS && !is_abandoned(at, gm_broker_now_ms()) &&
+        if (at->state == GM_BASE_WAITS && is_awaited(at, gm_broker_now_ms()) &&
             (next == NULL || at->since_ms < next->since_ms))
             next = at;
     }
@@ -317,15 +356,15 @@ void *gm_broker_base_thread(void *context)
         return NULL;
     (void)snprintf(folder, sizeof folder, "%s/hub/files", runner->config.folder);
     bases->meter.download_bytes_per_s = runner->config.download_bytes_per_s;
-    bases->deriver = (struct gm_deriver){.hub = {.endpoint = runner->config.hub, .folder = folder},
-                                         .store = runner->blobs};
-    gm_deriver_clear(&bases->deriver);
+    const struct gm_hub_source hub = {.endpoint = runner->config.hub, .folder = folder};
+    gm_deriver_init(&bases->deriver, hub, runner->blobs, gm_broker_now_ms());
     while (!atomic_load(&runner->stopped)) {
         struct gm_broker_base_order *order = order_take(bases);
         if (order != NULL) {
             order_run(runner, order);
-            gm_deriver_clear(&bases->deriver);
+            bases->deriver.used_ms = gm_broker_now_ms();
         } else {
+            gm_deriver_expire(&bases->deriver, gm_broker_now_ms());
             (void)gm_broker_queue_take(&runner->rescans, 1, IDLE_MS);
         }
     }
