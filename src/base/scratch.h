@@ -6,7 +6,8 @@
 
 #include "base/status.h"
 
-/* *path is the caller's, for gm_scratch_remove. */
+/* Only gm_scratch_remove frees *path. Folders that this user's killed processes left are removed.
+ */
 enum gm_status gm_scratch_make(char **path, struct gm_error *err) GM_MUST_USE;
 /* Removes the folder with all that is in it, and frees the path. NULL is allowed. */
 void gm_scratch_remove(char *path);

@@ -18,6 +18,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/scratch.h"
 
 enum { PATH_SIZE = 256 };
 
@@ -287,4 +288,27 @@ Test(file, the_folder_of_a_path)
         cr_assert_str_eq(folder, rows[i][1]);
         gm_mem_free(folder);
     }
+}
+
+Test(file, scratch_of_a_killed_process_is_removed_and_no_other)
+{
+    const struct folder parent = folder_new();
+    char *live, *next, other[2 * PATH_SIZE];
+    int status;
+    cr_assert_eq(setenv("TMPDIR", parent.path, 1), 0);
+    (void)snprintf(other, sizeof other, "%s/gradmill-abcdef", parent.path);
+    cr_assert_eq(mkdir(other, 0700), 0);
+    cr_assert_eq(gm_scratch_make(&live, NULL), GM_OK);
+    const uint64_t before = gm_tree_bytes(parent.path);
+    const pid_t child = fork();
+    if (child == 0)
+        _exit(gm_scratch_make(&next, NULL) == GM_OK ? 0 : 1);
+    cr_assert(waitpid(child, &status, 0) == child && status == 0);
+    cr_assert_gt(gm_tree_bytes(parent.path), before);
+    cr_assert_eq(gm_scratch_make(&next, NULL), GM_OK);
+    gm_scratch_remove(next);
+    cr_assert_eq(gm_tree_bytes(parent.path), before);
+    cr_assert(access(live, F_OK) == 0 && access(other, F_OK) == 0);
+    gm_scratch_remove(live);
+    gm_tree_remove(parent.path);
 }

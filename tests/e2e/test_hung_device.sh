@@ -9,6 +9,7 @@ market_open "$1"
 "$gradmill" devices --no-test | grep -q opencl || { say "skipped: there is no OpenCL device"; exit 77; }
 segments=always
 job_write job 100000 2 0
+# shellcheck disable=SC2119 # it needs no options
 broker_start
 worker_start house --no-segments
 page=127.0.0.1:$((port + 20001))

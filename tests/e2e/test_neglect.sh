@@ -11,6 +11,7 @@ health_has() { curl -s -w '%{http_code}' "$1/healthz" | tr '\n' ' ' | grep -q -e
 top_has() { "$gradmill" top --dir "$dir/$1" --json | grep -q -e "$2"; }
 operator_sees() { operate status --json | grep -q -e "$1"; }
 
+# shellcheck disable=SC2119 # it needs no options
 broker_start
 worker_start house --http $page
 job_submit job

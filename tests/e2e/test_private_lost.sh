@@ -33,7 +33,7 @@ END
     until_true job_over
 }
 
-is_lost() { [ "$(job_text state)" != done ]; }
+is_lost() { [ "$(job_text state)" != "done" ]; }
 says_why() { job_says 'nothing was trained' && ask status "$job" | grep -q '1 of 1 rounds lost'; }
 
 broker_start

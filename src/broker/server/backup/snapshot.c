@@ -94,7 +94,9 @@ enum gm_status gm_snapshot_take(struct gm_snapshot *still, const char *folder,
 void gm_snapshot_drop(struct gm_snapshot *still)
 {
     gm_store_close(still->state);
-    gm_scratch_remove(still->folder);
+    if (still->folder != NULL)
+        gm_tree_remove(still->folder);
+    gm_mem_free(still->folder);
     if (still->lock >= 0)
         (void)close(still->lock);
     *still = (struct gm_snapshot){.lock = -1};
