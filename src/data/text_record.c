@@ -307,6 +307,7 @@ static enum gm_status conversation_encode(struct gm_record_reader *reader,
     GM_TRY(gm_chat_template_write(reader->template, &conversation, &reader->sample, err));
     reader->noted[GM_NOTE_REASONING] |= conversation.losses.reasoning;
     reader->noted[GM_NOTE_ANSWER_CUT] |= conversation.losses.answer;
+    reader->noted[GM_NOTE_OPENING] |= conversation.losses.opening;
     reader->noted[GM_NOTE_NO_STOP] = messages->turn_end.size_bytes == 0;
     GM_TRY(gm_text_sample_encode(&reader->sample, reader->options.model->tokenizer, out, err));
     if (!follows || index > 0 || reader->sample.ends.size_bytes > 0)

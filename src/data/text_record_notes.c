@@ -17,6 +17,10 @@ static const char *const sentences[GM_NOTE_COUNT] = {
     [GM_NOTE_ANSWER_CUT] =
         "the chat template leaves out a part of the last answer, so it is not learned. Templates "
         "for reasoning keep only one <think> block, and what follows the last",
+    [GM_NOTE_OPENING] =
+        "the chat template ends a prompt with text that it does not write before a finished "
+        "answer, such as an empty reasoning, so the model will be prompted otherwise than it was "
+        "trained. Set \"chat_template\" to a template without that ending",
     [GM_NOTE_PROMPT] = "the prompt alone has other tokens than it has before its answer. The "
                        "answer is taken to begin where they differ",
     [GM_NOTE_TURN_END] = "an answer ended with the token that the chat template adds. It is "

@@ -8,6 +8,7 @@
 enum gm_record_note {
     GM_NOTE_REASONING,
     GM_NOTE_ANSWER_CUT,
+    GM_NOTE_OPENING,
     GM_NOTE_PROMPT,
     GM_NOTE_TURN_END,
     GM_NOTE_NO_STOP,

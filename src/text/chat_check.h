@@ -10,6 +10,7 @@
 struct gm_chat_losses {
     bool reasoning; /* of an earlier turn */
     bool answer;    /* a part of the last one */
+    bool opening;   /* the end of the generation prompt, before the last answer */
 };
 
 struct gm_chat_check {

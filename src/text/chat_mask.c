@@ -140,6 +140,8 @@ static enum gm_status begin_find(struct search *search, size_t index, size_t *ou
     if (!prefix_match(prompt, search->whole, search->in->end_mark, &match))
         return ambiguous(err);
     *out = match.end;
+    if (index + 1 == json_array_size(search->in->messages))
+        *search->in->opening_lost = match.rest_bytes != 0;
     if (match.rest_bytes == 0)
         return GM_OK;
     const size_t rest = prompt.size_bytes - match.rest_bytes;

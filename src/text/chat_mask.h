@@ -19,6 +19,7 @@ struct gm_chat_rendering {
     enum gm_status (*render)(void *ctx, json_t *messages, bool asks, struct gm_buf *text,
                              struct gm_error *err);
     void *ctx;
+    bool *opening_lost; /* is set if the last turn lacks the end of the generation prompt */
 };
 
 /* Appends the text to `out`. GM_UNSUPPORTED: the template leaves it open where a turn lies. */

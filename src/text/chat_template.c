@@ -455,7 +455,8 @@ enum gm_status gm_chat_template_write(struct gm_chat_template *template,
         .last_mark = gm_buf_view(&template->last_mark),
         .generations = gm_jinja_has_generation(template->jinja) ? &template->generations : NULL,
         .render = render,
-        .ctx = template};
+        .ctx = template,
+        .opening_lost = &conversation->losses.opening};
     if (wants_mask(conversation))
         return gm_chat_mask(&rendering, out, err);
     gm_text_sample_add(out, rendering.text, false);

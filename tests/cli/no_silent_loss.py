@@ -527,6 +527,17 @@ class Records(Case):
         self.dry()
         self.saw("In 1 record, an answer of the pair has turns of the user")
 
+    def test_a_generation_prompt_that_no_sample_has(self):
+        turns = "{% for m in messages %}<|im_start|>{{ m.role }}\n{{ m.content }}<|im_end|>\n"
+        asks = "{% endfor %}{% if add_generation_prompt %}<|im_start|>assistant\n"
+        for ending in ("", "<think></think>"):
+            with open("own.jinja", "w", encoding="utf-8") as file:
+                file.write(turns + asks + ending + "{% endif %}")
+            chat = {"messages": [said("user", "One?"), said("assistant", "Two.")]}
+            job([chat], train={"seq": 96}, chat_template="own.jinja")
+            self.dry()
+            self.assertEqual("prompted otherwise than it was trained" in self.told, bool(ending))
+
     def test_a_column_of_reasoning(self):
         columns = {"instruction": "q", "reasoning": "why", "output": "a"}
         for _ in self.sources(
