@@ -4,6 +4,7 @@
 
 #include "kernels/num/silu.h"
 #include "kernels/num/softplus.h"
+#include "kernels/num/tanh.h"
 
 GM_KERNEL void gm_k_sigmoid(gm_u64 count, GM_GLOBAL const float *x,
                             GM_GLOBAL float *y GM_ITEM_PARAMS)
@@ -37,6 +38,24 @@ GM_KERNEL void gm_k_exp(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL float 
     gm_u64 i = GM_ID(0);
     if (i < count)
         y[i] = gm_f32_canonical(gm_f32_exp(x[i]));
+}
+
+GM_KERNEL void gm_k_tanh(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL float *y GM_ITEM_PARAMS)
+{
+    gm_u64 i = GM_ID(0);
+    if (i < count)
+        y[i] = gm_f32_canonical(gm_f32_tanh(x[i]));
+}
+
+/* As the sigmoid's: 1 - tanh^2 would cancel. */
+GM_KERNEL void gm_k_tanh_grad(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL const float *dy,
+                              GM_GLOBAL float *dx GM_ITEM_PARAMS)
+{
+    gm_u64 i = GM_ID(0);
+    if (i >= count)
+        return;
+    float e = gm_f32_exp(-2.0f * gm_f32_abs(x[i]));
+    dx[i] = gm_f32_canonical(dy[i] * GM_DIV(4.0f * e, (1.0f + e) * (1.0f + e)));
 }
 
 #endif

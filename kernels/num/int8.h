@@ -91,8 +91,8 @@ GM_FN gm_i32 gm_int8_at(gm_u32 word, gm_u32 place)
     return (gm_i32)((word >> (8 * place) & 255u) ^ 128u) - 128;
 }
 
-/* A whole block, which is overwritten. Returns its scale. */
-GM_FN float gm_int8_block(float v[GM_INT8_BLOCK], GM_GLOBAL gm_u32 *words)
+/* Signs and transform of a whole block. Returns its gm_int8_top. */
+GM_FN gm_i32 gm_int8_spread(float v[GM_INT8_BLOCK])
 {
     gm_i32 top = 0;
     for (gm_u32 first = 0; first < GM_INT8_BLOCK; first += 8) {
@@ -110,6 +110,13 @@ GM_FN float gm_int8_block(float v[GM_INT8_BLOCK], GM_GLOBAL gm_u32 *words)
     }
     for (gm_u32 i = 0; i < GM_INT8_BLOCK; i++)
         top = gm_int8_top(top, v[i]);
+    return top;
+}
+
+/* A whole block, which is overwritten. Returns its scale. */
+GM_FN float gm_int8_block(float v[GM_INT8_BLOCK], GM_GLOBAL gm_u32 *words)
+{
+    const gm_i32 top = gm_int8_spread(v);
     const float factor = gm_int8_factor(top);
     for (gm_u32 i = 0; i < GM_INT8_WORDS; i++)
         words[i] = gm_int8_word(v + 4 * i, factor);

@@ -9,6 +9,7 @@
 #include "kernels/delta.cl"
 #include "kernels/elementwise.cl"
 #include "kernels/embedding.cl"
+#include "kernels/experts.cl"
 #include "kernels/gate.cl"
 #include "kernels/hash.cl"
 #include "kernels/int8.cl"

@@ -114,6 +114,7 @@ void gm_lowering_init(struct gm_lowering *l, const struct gm_node *node,
 /* Kernels of products once more, as tensor cores add: with the node's `tc` behind the arguments. */
 static const enum gm_kernel TC_KERNELS[GM_KERNEL_COUNT] = {
     [GM_KERNEL_matmul] = GM_KERNEL_matmul_tc,
+    [GM_KERNEL_expert_matmul] = GM_KERNEL_expert_matmul_tc,
     [GM_KERNEL_attention_stats] = GM_KERNEL_attention_stats_tc,
     [GM_KERNEL_attention] = GM_KERNEL_attention_tc,
     [GM_KERNEL_attention_grad_q] = GM_KERNEL_attention_grad_q_tc,
@@ -291,6 +292,9 @@ bool gm_lower_index_check(const struct gm_node *node, const struct gm_tensor_des
         return true;
     case GM_OP_EMBEDDING_GRAD:
         *out = (struct gm_index_check){0, node->attrs[0], 0};
+        return true;
+    case GM_OP_EXPERT_MATMUL:
+        *out = (struct gm_index_check){2, node->attrs[0], 0};
         return true;
     case GM_OP_CROSS_ENTROPY:
     case GM_OP_CROSS_ENTROPY_GRAD:

@@ -21,6 +21,16 @@ void gm_lower_exp(struct gm_lowering *l)
     gm_lower_elementwise(l, GM_KERNEL_exp, 1);
 }
 
+void gm_lower_tanh(struct gm_lowering *l)
+{
+    gm_lower_elementwise(l, GM_KERNEL_tanh, 1);
+}
+
+void gm_lower_tanh_grad(struct gm_lowering *l)
+{
+    gm_lower_elementwise(l, GM_KERNEL_tanh_grad, 2);
+}
+
 static void all_inputs(struct gm_lowering *l)
 {
     for (uint32_t i = 0; i < l->node->input_count; i++)

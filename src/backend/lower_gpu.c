@@ -18,6 +18,7 @@ static gm_lower_gpu_rule *const RULES[GM_OP_LIMIT] = {
     [GM_OP_GELU_TANH_GRAD] = gm_lower_gpu_map,
     [GM_OP_SILU_GRAD] = gm_lower_gpu_map,
     [GM_OP_MATMUL] = gm_lower_gpu_matmul,
+    [GM_OP_EXPERT_MATMUL] = gm_lower_gpu_experts,
     [GM_OP_DELTA_RULE] = gm_lower_gpu_delta_rule,
     [GM_OP_DELTA_RULE_GRAD_V] = gm_lower_gpu_delta_rule,
     [GM_OP_DELTA_RULE_GRAD_QK] = gm_lower_gpu_delta_rule,
@@ -47,6 +48,7 @@ static gm_lower_gpu_rule *const RULES[GM_OP_LIMIT] = {
 /* The same of nodes whose products add up as the device's tensor cores add. */
 static gm_lower_gpu_rule *const TENSOR_RULES[GM_OP_LIMIT] = {
     [GM_OP_MATMUL] = gm_lower_gpu_tensor_matmul,
+    [GM_OP_EXPERT_MATMUL] = gm_lower_gpu_experts,
     [GM_OP_ATTENTION] = gm_lower_gpu_tensor_attention,
     [GM_OP_ATTENTION_GRAD] = gm_lower_gpu_tensor_attention_grad,
     [GM_OP_CONV2D] = gm_lower_gpu_tensor_conv2d,

@@ -81,6 +81,14 @@ void gm_lower_gpu_chains(struct gm_lowering *l, const struct gm_tuning *tuning,
 double gm_lower_gpu_tiles_cost(uint64_t size, double rate, uint64_t tiles, uint64_t terms,
                                uint64_t units);
 
+/* ---- products that decode their weights (lower_experts.c) ---- */
+
+gm_lower_gpu_rule gm_lower_gpu_experts;
+/* A matmul of few rows with quantized weights, on tensor cores. */
+bool gm_lower_is_few_rows(const struct gm_tuning *tuning, const struct gm_node *node,
+                          const struct gm_tensor_desc *values);
+gm_lower_gpu_rule gm_lower_few_rows;
+
 /* ---- products whose segments of k go to groups of their own ---- */
 
 /* How many of `count` things of `size` elements at a time, so that scratch memory holds them, in at

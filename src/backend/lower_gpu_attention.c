@@ -1,5 +1,5 @@
 /* Attention on GPUs: tiles of 64 queries by 64 keys, as kernels/groups/attention.h says, and 64 or
-   128 dimensions of a head at a time. On tensor cores 128 queries by 64 keys, heads of up to 256
+   128 dimensions of a head at a time. On tensor cores 128 queries by 64 keys, heads of up to 512
    dimensions (src/backends/cuda/tensor_attention.cu). */
 #include "backend/lower_gpu.h"
 
@@ -18,10 +18,9 @@ enum {
     BLOCKS_MAX = 32,         /* of the Sum rule along T: one level above the first */
     COUNT_MAX = 1 << 30,
     TENSOR_DIM = 64, /* of a panel */
-    TENSOR_PANELS_MAX = 4,
-    TENSOR_PANELS_TOGETHER = 2, /* that one group makes */
-    TENSOR_EIGHT = 8,           /* dimensions that are fetched together */
-    TENSOR_ROWS = 128,          /* queries or keys of a group */
+    TENSOR_PANELS_MAX = 8,
+    TENSOR_EIGHT = 8,  /* dimensions that are fetched together */
+    TENSOR_ROWS = 128, /* queries or keys of a group */
     TENSOR_WARPS = 8,
     TENSOR_FIRST = 2, /* GM_TA_FIRST of tensor_attention_tile.h */
 };
@@ -227,19 +226,21 @@ bool gm_lower_gpu_attention_grad(const struct gm_tuning *tuning, struct gm_lower
 
 /* ---- on tensor cores ---- */
 
-/* The kernels for heads of up to so many panels. */
+/* The kernels for heads of up to so many panels, of which a group makes some. */
 struct tensor_kernels {
-    uint64_t panels;
+    uint64_t panels, made;
     enum gm_kernel forward, grad_q, grad_kv;
 };
 
 static const struct tensor_kernels TENSOR_KERNELS[] = {
-    {1, GM_KERNEL_tensor_attention, GM_KERNEL_tensor_attention_grad_q,
+    {1, 1, GM_KERNEL_tensor_attention, GM_KERNEL_tensor_attention_grad_q,
      GM_KERNEL_tensor_attention_grad_kv},
-    {2, GM_KERNEL_tensor_attention_128, GM_KERNEL_tensor_attention_grad_q_128,
+    {2, 2, GM_KERNEL_tensor_attention_128, GM_KERNEL_tensor_attention_grad_q_128,
      GM_KERNEL_tensor_attention_grad_kv_128},
-    {TENSOR_PANELS_MAX, GM_KERNEL_tensor_attention_256, GM_KERNEL_tensor_attention_grad_q_256,
+    {4, 1, GM_KERNEL_tensor_attention_256, GM_KERNEL_tensor_attention_grad_q_256,
      GM_KERNEL_tensor_attention_grad_kv_256},
+    {TENSOR_PANELS_MAX, 2, GM_KERNEL_tensor_attention_512, GM_KERNEL_tensor_attention_grad_q_512,
+     GM_KERNEL_tensor_attention_grad_kv_512},
 };
 
 static uint64_t panels_of(const struct shape *s)
@@ -278,7 +279,7 @@ static uint64_t lower_rows(struct gm_lowering *l, const struct shape *s, uint32_
 static void tensor_launch(struct gm_lowering *l, const struct shape *s, enum gm_kernel kernel,
                           uint64_t results)
 {
-    const uint64_t groups = panels_of(s) <= TENSOR_PANELS_TOGETHER ? 1 : panels_of(s);
+    const uint64_t made = tensor_kernels_of(s)->made, groups = (panels_of(s) + made - 1) / made;
     gm_lower_launch(l, kernel, tensor_blocks(s), s->batch * s->heads * groups * results);
 }
 

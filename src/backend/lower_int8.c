@@ -65,6 +65,15 @@ static void codes_lower(const struct gm_tuning *tuning, struct gm_lowering *l, u
     gm_lower_u32(l, gm_lower_weights_format(l->inputs[input]->dtype));
 }
 
+uint64_t gm_lower_int8_left(const struct gm_tuning *tuning, struct gm_lowering *l)
+{
+    const uint64_t rows = gm_tensor_rows(l->inputs[0]);
+    const uint64_t at =
+        gm_lower_scratch_new(l, gm_lower_int8_words(rows, gm_tensor_cols(l->inputs[0])));
+    codes_lower(tuning, l, 0, 0, rows, at);
+    return at;
+}
+
 /* Matrix units take the arguments of the tensor profiles' products, and so are fused like them. */
 static void product_lower(const struct gm_tuning *tuning, struct gm_lowering *l,
                           const uint64_t codes[2], uint64_t first, uint64_t count)
@@ -102,9 +111,8 @@ bool gm_lower_int8(const struct gm_tuning *tuning, struct gm_lowering *l)
                                               gm_lower_int8_words(SLICE_COLUMNS, p.k), SLICES_MAX));
     const uint64_t width = gm_u64_min(ceil_div(panels, slices) * SLICE_COLUMNS, p.n);
     uint64_t codes[2];
-    codes[0] = gm_lower_scratch_new(l, gm_lower_int8_words(p.m, p.k));
+    codes[0] = gm_lower_int8_left(tuning, l);
     codes[1] = gm_lower_scratch_new(l, gm_lower_int8_words(width, p.k));
-    codes_lower(tuning, l, 0, 0, p.m, codes[0]);
     for (uint64_t first = 0; first < p.n; first += width) {
         const uint64_t count = gm_u64_min(width, p.n - first);
         codes_lower(tuning, l, 1, first, count, codes[1]);

@@ -8,5 +8,7 @@
 bool gm_lower_int8(const struct gm_tuning *tuning, struct gm_lowering *l);
 /* The size of a quantized operand, with its scales. */
 uint64_t gm_lower_int8_words(uint64_t lines, uint64_t terms);
+/* Quantizes input 0, and returns where its codes are in scratch memory. */
+uint64_t gm_lower_int8_left(const struct gm_tuning *tuning, struct gm_lowering *l);
 
 #endif

@@ -50,10 +50,12 @@ void gm_lower_tuned(const struct gm_tuning *tuning, const struct gm_node *node,
 {
     const bool plain = node->tc != 0 && node->tc != tuning->tensor;
     tuned_rule *rule = plain ? NULL : rule_of(tuning, node->op);
-    if (node->int8)
+    if (node->int8 && node->op == GM_OP_MATMUL)
         rule = gm_lower_int8;
     else if (gm_lower_is_matvec(tuning, node, values))
         rule = gm_lower_matvec;
+    else if (gm_lower_is_few_rows(tuning, node, values))
+        rule = gm_lower_few_rows;
     if (rule != NULL) {
         struct gm_lowering l;
         gm_lowering_init(&l, node, values, out);

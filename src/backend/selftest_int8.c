@@ -7,7 +7,8 @@
 #include "base/mem.h"
 #include "trust/random.h"
 
-enum { CASE_RAGGED, CASE_NEIGHBOURS, CASE_NORMS, CASE_LARGE_TILES, CASE_COUNT, TRACED_NODES = 8 };
+enum { CASE_RAGGED, CASE_EXPERTS, CASE_NEIGHBOURS, CASE_NORMS, CASE_LARGE_TILES, CASE_COUNT };
+enum { TRACED_NODES = 8 };
 
 static gm_value matrix(struct gm_trial *t, enum gm_dtype dtype, uint64_t rows, uint64_t cols)
 {
@@ -85,6 +86,8 @@ static void case_add(struct gm_trial *t, uint32_t index, uint64_t units)
 {
     if (index == CASE_RAGGED)
         ragged_add(t);
+    else if (index == CASE_EXPERTS)
+        gm_trial_experts_add(t);
     else if (index == CASE_NEIGHBOURS)
         neighbours_add(t);
     else if (index == CASE_NORMS)

@@ -44,6 +44,7 @@ static const struct attention ATTENTIONS[] = {
     {.t_count = 70, .heads = 1, .kv_heads = 1, .head_dim = 64, .infinite = true},
     {.t_count = 70, .heads = 1, .kv_heads = 1, .head_dim = 104}, /* two panels */
     {.t_count = 66, .heads = 1, .kv_heads = 1, .head_dim = 136}, /* three, in two tiles */
+    {.t_count = 18, .heads = 1, .kv_heads = 1, .head_dim = 264}, /* five */
     {.t_count = 200, .heads = 1, .kv_heads = 1, .head_dim = 8, .infinite = true, .first = true},
 };
 
@@ -64,7 +65,7 @@ enum {
     CONVOLUTION_COUNT = sizeof CONVOLUTIONS / sizeof *CONVOLUTIONS,
     VECTOR_INPUTS = 2,
     TRACED_NODES = 7,
-    COPY_COUNT = 3, /* of attention */
+    COPY_COUNT = 4, /* of attention */
     /* The first case of each kind. */
     CASE_PRODUCTS = 1,
     CASE_ATTENTIONS = CASE_PRODUCTS + PRODUCT_COUNT,
@@ -73,6 +74,7 @@ enum {
     CASE_NORMS,
     CASE_ROPE,
     CASE_NF4,
+    CASE_EXPERTS,
     CASE_COPIES,
     CASE_LARGE_TILES = CASE_COPIES + COPY_COUNT,
     CASE_COUNT,
@@ -145,14 +147,14 @@ static void rope_add(struct gm_trial *t)
         t, gm_builder_node(t->builder, GM_OP_MATMUL, 2, (gm_value[]){y, y}, turned, 0, NULL), 1);
 }
 
-/* And weights in NF4, whose columns and whose rows are the terms. */
+/* And weights in NF4, whose columns and whose rows are the terms, for more than a few rows. */
 static void nf4_add(struct gm_trial *t)
 {
     const uint64_t turned[3] = {0, 1, 0};
     const struct gm_tensor_desc desc = gm_tensor_desc_make(GM_DTYPE_NF4, 2, (uint64_t[]){38, 64});
     const gm_value w = gm_trial_typed(t, desc, 0, GM_TRIAL_MODERATE);
     const gm_value y = gm_trial_pair(
-        t, GM_OP_MATMUL, gm_trial_input(t, 2, (uint64_t[]){20, 38}, 0, GM_TRIAL_MODERATE), w);
+        t, GM_OP_MATMUL, gm_trial_input(t, 2, (uint64_t[]){66, 38}, 0, GM_TRIAL_MODERATE), w);
     gm_trial_outputs(
         t, gm_builder_node(t->builder, GM_OP_MATMUL, 2, (gm_value[]){y, w}, turned, 0, NULL), 1);
 }
@@ -254,8 +256,10 @@ static void case_add(struct gm_trial *t, uint32_t index, uint64_t units)
         rope_add(t);
     else if (index == CASE_NF4)
         nf4_add(t);
+    else if (index == CASE_EXPERTS)
+        gm_trial_experts_add(t);
     else if (index < CASE_LARGE_TILES)
-        attention_copy_add(t, UINT64_C(64) * (index - CASE_COPIES + 1));
+        attention_copy_add(t, index - CASE_COPIES < 3 ? 64 * (index - CASE_COPIES + 1) : 288);
     else
         large_tiles_add(t, units);
 }

@@ -46,6 +46,23 @@ gm_value gm_trial_pair(struct gm_trial *t, enum gm_op op, gm_value a, gm_value b
                            0, NULL);
 }
 
+void gm_trial_experts_add(struct gm_trial *t)
+{
+    const uint64_t experts = 3, chosen[2] = {19, 2};
+    const struct gm_tensor_desc desc =
+        gm_tensor_desc_make(GM_DTYPE_NF4, 2, (uint64_t[]){experts * 38, 64});
+    gm_value in[3];
+    in[0] = gm_trial_input(t, 2, (uint64_t[]){chosen[0], 64}, 0, GM_TRIAL_MODERATE);
+    in[1] = gm_trial_typed(t, desc, 0, GM_TRIAL_MODERATE);
+    in[2] = gm_builder_node(t->builder, GM_OP_IOTA, 0, NULL, &experts, 2, chosen);
+    in[0] =
+        gm_builder_node(t->builder, GM_OP_EXPERT_MATMUL, 3, in, (uint64_t[]){experts, 1}, 0, NULL);
+    gm_trial_outputs(
+        t,
+        gm_builder_node(t->builder, GM_OP_EXPERT_MATMUL, 3, in, (uint64_t[]){experts, 0}, 0, NULL),
+        1);
+}
+
 const struct gm_trial_cases *gm_trial_cases_of(enum gm_profile profile)
 {
     return profile == GM_PROFILE_INT8 ? &gm_trial_int8_cases : &gm_trial_tensor_cases;

@@ -49,6 +49,9 @@ gm_value gm_trial_input(struct gm_trial *t, uint32_t rank, const uint64_t *dims,
 gm_value gm_trial_pair(struct gm_trial *t, enum gm_op op, gm_value a, gm_value b);
 void gm_trial_outputs(struct gm_trial *t, gm_value first, uint32_t count);
 
+/* A product with three experts in NF4, and one with their transposes. */
+void gm_trial_experts_add(struct gm_trial *t);
+
 /* Only the program. */
 enum gm_status gm_trial_build(struct gm_trial *t, uint64_t compute_units,
                               struct gm_error *err) GM_MUST_USE;

@@ -218,6 +218,7 @@ static bool has_adapter(const struct gm_composed *composed)
 const char *gm_market_broker_lacks(const struct gm_composed *composed, uint64_t features)
 {
     const struct gm_recipe *recipe = &composed->recipe;
+    const struct gm_program *gradient = composed->programs.gradient;
     const char *newer = newer_operations(&composed->programs);
     const char *lacks = NULL;
     if (gm_profile_is_tensor(recipe->profile) && recipe->profile >= GM_PROFILE_TENSOR25 &&
@@ -227,12 +228,16 @@ const char *gm_market_broker_lacks(const struct gm_composed *composed, uint64_t 
         lacks = gm_profile_name(recipe->profile);
     if (recipe->sum_version == GM_SECAGG_V2 && (features & GM_FEATURE_SECAGG_V2) == 0)
         lacks = "version 2 of secure aggregation";
-    if (reads_quantized(composed->programs.gradient) && (features & GM_FEATURE_QUANT) == 0)
+    if (reads_quantized(gradient) && (features & GM_FEATURE_QUANT) == 0)
         lacks = "quantized weights";
     if (gm_recipe_saves(recipe) && (features & GM_FEATURE_BEST) == 0)
         lacks = recipe->patience != 0 ? "train.early_stopping" : "train.save_every";
     if (newer != NULL && (features & GM_FEATURE_BEST) == 0)
         lacks = newer;
+    if (has_operation(gradient, GM_OP_TANH) && (features & GM_FEATURE_EXPERTS) == 0)
+        lacks = "soft-capped logits";
+    if (has_operation(gradient, GM_OP_EXPERT_MATMUL) && (features & GM_FEATURE_EXPERTS) == 0)
+        lacks = "mixtures of experts";
     if (gm_diloco_is_outer(recipe) && (features & GM_FEATURE_DILOCO) == 0)
         lacks = "train.diloco";
     return lacks;

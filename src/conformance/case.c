@@ -14,16 +14,21 @@ const char *gm_case_op_name(const struct gm_case_op *op)
     return op->name != NULL ? op->name : gm_op_find(op->op)->name;
 }
 
+static bool is_matmul(enum gm_op op)
+{
+    return op == GM_OP_MATMUL || op == GM_OP_EXPERT_MATMUL;
+}
+
 bool gm_case_is_of(const struct gm_case_op *op, enum gm_profile profile)
 {
     if (profile == GM_PROFILE_INT8)
-        return op->op == GM_OP_MATMUL;
+        return is_matmul(op->op);
     return profile < GM_PROFILE_COUNT || gm_op_multiplies(op->op);
 }
 
 void gm_case_profile_set(struct gm_case *c, enum gm_profile profile)
 {
-    if (profile == GM_PROFILE_INT8 && c->op == GM_OP_MATMUL)
+    if (profile == GM_PROFILE_INT8 && is_matmul(c->op))
         c->program->inputs[1].frozen = true;
     gm_program_profile_set(c->program, profile);
 }

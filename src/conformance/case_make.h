@@ -11,6 +11,17 @@
         __VA_ARGS__                                                                                \
     }
 
+void gm_case_make_matmul(struct gm_case *c);
+void gm_case_make_matmul_bf16(struct gm_case *c);
+void gm_case_make_matmul_f16(struct gm_case *c);
+void gm_case_make_matmul_nf4(struct gm_case *c);
+void gm_case_make_matmul_q8(struct gm_case *c);
+void gm_case_make_route(struct gm_case *c);
+void gm_case_make_route_grad(struct gm_case *c);
+void gm_case_make_experts(struct gm_case *c);
+void gm_case_make_experts_halves(struct gm_case *c);
+void gm_case_make_experts_quantized(struct gm_case *c);
+void gm_case_make_weighted_sum(struct gm_case *c);
 void gm_case_make_attention(struct gm_case *c);
 void gm_case_make_attention_grad(struct gm_case *c);
 void gm_case_make_attention_next(struct gm_case *c);

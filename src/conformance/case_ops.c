@@ -1,8 +1,6 @@
 /* How to draw a case of every operation. */
 #include "conformance/case_make.h"
-#include "conformance/edges.h"
 #include "conformance/reference.h"
-#include "core/quant.h"
 
 /* One case in six has more rows than a block of the Sum rule, or a table of more. */
 static bool is_tall(const struct gm_case *c)
@@ -120,81 +118,6 @@ static void make_add_channel(struct gm_case *c)
 {
     make_image(c);
     gm_case_input(c, GM_FILL_NORMAL, 0, DIMS(c->inputs[0].desc.dims[1]));
-}
-
-static void matmul_operands(struct gm_case *c, const struct gm_edge_matmul *s)
-{
-    uint64_t a_rows = s->trans_a ? s->k : s->m, a_cols = s->trans_a ? s->m : s->k;
-    uint64_t b_rows = s->trans_b ? s->n : s->k, b_cols = s->trans_b ? s->k : s->n;
-    if (s->batch > 0) {
-        gm_case_input(c, GM_FILL_NORMAL, 0, DIMS(s->batch, 1, a_rows, a_cols));
-        gm_case_input(c, GM_FILL_NORMAL, 0, DIMS(s->batch, 1, b_rows, b_cols));
-    } else {
-        gm_case_input(c, GM_FILL_NORMAL, 0, DIMS(1, a_rows, a_cols));
-        gm_case_input(c, GM_FILL_NORMAL, 0, DIMS(b_rows, b_cols));
-    }
-}
-
-static struct gm_edge_matmul matmul_shape(struct gm_case *c)
-{
-    struct gm_edge_matmul s = {0};
-    s.m = gm_case_dim(c, 20, 150);
-    s.n = gm_case_dim(c, 40, 150);
-    s.k = gm_case_dim(c, 30, 3000);
-    if (c->flavour == GM_CASE_LARGE)
-        s.k = gm_draw_range(&c->draw, 0, 2) * 1024 + gm_draw_range(&c->draw, 0, 3);
-    s.k = s.k == 0 ? 1 : s.k;
-    s.trans_a = gm_draw_u32(&c->draw) % 2;
-    s.trans_b = gm_draw_u32(&c->draw) % 2;
-    bool batched = gm_draw_u32(&c->draw) % 2;
-    s.batch = batched ? gm_case_dim(c, 4, 5) : 0;
-    return s;
-}
-
-/* Small, wide, tall, deep across segments; batched or not, transposed either way, bias or none.
-   The rows of b hold whole blocks of `block` elements. */
-static void make_product(struct gm_case *c, bool may_batch, uint64_t block)
-{
-    bool edge = gm_case_is_edge(c);
-    struct gm_edge_matmul s = edge ? gm_edge_matmul(c->seed) : matmul_shape(c);
-    s.batch = may_batch ? s.batch : 0;
-    uint64_t *b_cols = s.trans_b ? &s.k : &s.n;
-    *b_cols = (*b_cols + block - 1) / block * block;
-    matmul_operands(c, &s);
-    if (edge ? s.bias : gm_draw_u32(&c->draw) % 2)
-        gm_case_input(c, GM_FILL_NORMAL, 0, DIMS(s.n));
-    gm_case_attr(c, s.trans_a);
-    gm_case_attr(c, s.trans_b);
-    gm_case_attr(c, s.batch > 0);
-}
-
-static void make_matmul(struct gm_case *c)
-{
-    make_product(c, true, 1);
-}
-
-static void make_matmul_bf16(struct gm_case *c)
-{
-    make_product(c, false, 1);
-    gm_case_halve(c, 1, GM_DTYPE_BF16);
-}
-
-static void make_matmul_f16(struct gm_case *c)
-{
-    make_product(c, false, 1);
-    gm_case_halve(c, 1, GM_DTYPE_F16);
-}
-
-static void make_matmul_nf4(struct gm_case *c)
-{
-    make_product(c, false, gm_quant_block(GM_DTYPE_NF4));
-    gm_case_quantize(c, 1, GM_DTYPE_NF4);
-}
-
-static void make_matmul_q8(struct gm_case *c)
-{
-    make_product(c, false, gm_quant_block(GM_DTYPE_Q8));
-    gm_case_quantize(c, 1, GM_DTYPE_Q8);
 }
 
 static void make_tall(struct gm_case *c)
@@ -470,6 +393,7 @@ double gm_case_fast_tolerance(const struct gm_case_op *op)
 {
     switch (op->op) {
     case GM_OP_MATMUL:
+    case GM_OP_EXPERT_MATMUL:
     case GM_OP_CONV2D:
     case GM_OP_CONV2D_GRAD_X:
     case GM_OP_CONV2D_GRAD_W:
@@ -511,7 +435,7 @@ const struct gm_case_op gm_case_ops[] = {
     {GM_OP_GELU_GRAD, make_binary, ULPS(2), false, gm_reference_gelu_grad, NULL},
     {GM_OP_GELU_TANH_GRAD, make_binary, ULPS(2), false, gm_reference_gelu_tanh_grad, NULL},
     {GM_OP_SILU_GRAD, make_binary, ULPS(2), false, gm_reference_silu_grad, NULL},
-    {GM_OP_MATMUL, make_matmul, ULPS(16), true, gm_reference_matmul, NULL},
+    {GM_OP_MATMUL, gm_case_make_matmul, ULPS(16), true, gm_reference_matmul, NULL},
     {GM_OP_SUM, make_long, ULPS(16), true, gm_reference_sum, NULL},
     {GM_OP_SUM_SQUARES, make_long, ULPS(8), true, gm_reference_sum_squares, NULL},
     {GM_OP_SUM_ROWS, make_tall, ULPS(16), true, gm_reference_sum_rows, NULL},
@@ -555,12 +479,12 @@ const struct gm_case_op gm_case_ops[] = {
     {GM_OP_RECIPROCAL_COUNT, make_reciprocal_count, 0, false, gm_reference_reciprocal_count, NULL},
     {GM_OP_ADAMW, make_adamw, ULPS(8), false, gm_reference_adamw, NULL},
     {GM_OP_SGD, make_sgd, ULPS(4), false, gm_reference_sgd, NULL},
-    {GM_OP_MATMUL, make_matmul_bf16, ULPS(16), false, gm_reference_matmul, "matmul_bf16"},
-    {GM_OP_MATMUL, make_matmul_f16, ULPS(16), false, gm_reference_matmul, "matmul_f16"},
+    {GM_OP_MATMUL, gm_case_make_matmul_bf16, ULPS(16), false, gm_reference_matmul, "matmul_bf16"},
+    {GM_OP_MATMUL, gm_case_make_matmul_f16, ULPS(16), false, gm_reference_matmul, "matmul_f16"},
     {GM_OP_EMBEDDING, make_embedding_bf16, 0, false, gm_reference_embedding, "embedding_bf16"},
     {GM_OP_EMBEDDING, make_embedding_f16, 0, false, gm_reference_embedding, "embedding_f16"},
-    {GM_OP_MATMUL, make_matmul_nf4, ULPS(16), false, gm_reference_matmul, "matmul_nf4"},
-    {GM_OP_MATMUL, make_matmul_q8, ULPS(16), false, gm_reference_matmul, "matmul_q8"},
+    {GM_OP_MATMUL, gm_case_make_matmul_nf4, ULPS(16), false, gm_reference_matmul, "matmul_nf4"},
+    {GM_OP_MATMUL, gm_case_make_matmul_q8, ULPS(16), false, gm_reference_matmul, "matmul_q8"},
     {GM_OP_TOKEN_LOSSES, make_cross_entropy, ULPS(8), true, gm_reference_token_losses, NULL},
     {GM_OP_TOKEN_LOSSES_GRAD, make_token_losses_grad, ULPS(4), false,
      gm_reference_token_losses_grad, NULL},
@@ -595,6 +519,20 @@ const struct gm_case_op gm_case_ops[] = {
     {GM_OP_PACK_INT4, gm_case_make_pack_int4, 0, false, gm_reference_pack_int4, NULL},
     {GM_OP_UNPACK_INT4, gm_case_make_unpack_int4, 0, false, gm_reference_unpack_int4, NULL},
     {GM_OP_CONCAT_COLS, gm_case_make_concat_u32, 0, false, gm_reference_concat_cols, "concat_u32"},
+    {GM_OP_TANH, make_unary, ULPS(2), true, gm_reference_tanh, NULL},
+    {GM_OP_TANH_GRAD, make_binary, ULPS(3), false, gm_reference_tanh_grad, NULL},
+    {GM_OP_ROUTE, gm_case_make_route, ULPS(8), true, gm_reference_route, NULL},
+    {GM_OP_ROUTE_GRAD, gm_case_make_route_grad, ULPS(16), false, gm_reference_route_grad, NULL},
+    {GM_OP_EXPERT_MATMUL, gm_case_make_experts, ULPS(16), false, gm_reference_expert_matmul, NULL},
+    {GM_OP_EXPERT_MATMUL, gm_case_make_experts_halves, ULPS(16), false, gm_reference_expert_matmul,
+     "expert_matmul_halves"},
+    {GM_OP_EXPERT_MATMUL, gm_case_make_experts_quantized, ULPS(16), false,
+     gm_reference_expert_matmul, "expert_matmul_quantized"},
+    {GM_OP_WEIGHTED_SUM, gm_case_make_weighted_sum, ULPS(4), true, gm_reference_weighted_sum, NULL},
+    {GM_OP_WEIGHTED_SUM_GRAD_X, gm_case_make_weighted_sum, 0, false,
+     gm_reference_weighted_sum_grad_x, NULL},
+    {GM_OP_WEIGHTED_SUM_GRAD_W, gm_case_make_weighted_sum, ULPS(16), false,
+     gm_reference_weighted_sum_grad_w, NULL},
 };
 
 const uint32_t gm_case_op_count = sizeof gm_case_ops / sizeof *gm_case_ops;

@@ -91,6 +91,14 @@ gm_value gm_gen_tame(struct gm_gen *gen, gm_value value, uint64_t terms)
     return gm_gen_node(gen, GM_OP_SCALE, 1, &value, &factor);
 }
 
+gm_value gm_gen_frozen(struct gm_gen *gen, uint32_t rank, const uint64_t *dims)
+{
+    char name[32];
+    (void)snprintf(name, sizeof name, "in.%u", (unsigned)gen->name_count++);
+    return gm_builder_input(gen->builder, GM_SOURCE_FROZEN, name,
+                            gm_tensor_desc_make(GM_DTYPE_F32, rank, dims));
+}
+
 gm_value gm_gen_index(struct gm_gen *gen, uint64_t limit, uint32_t rank, const uint64_t *dims)
 {
     uint64_t modulus = 1 + gm_gen_random(gen, limit);

@@ -1,6 +1,7 @@
 /* One function per family of operations: it takes a value from the pool or makes what it needs,
    and keeps the result. */
 #include "conformance/program_gen_state.h"
+#include "core/autodiff.h"
 
 static uint64_t f32(float value)
 {
@@ -135,6 +136,30 @@ static void matmul(struct gm_gen *gen)
     gm_gen_keep(gen, gm_gen_tame(gen, y, k));
 }
 
+/* A layer of k of these experts, each (inner, width) and back. */
+static void experts(struct gm_gen *gen, uint64_t count, uint64_t rows, uint64_t width,
+                    uint64_t inner)
+{
+    const uint64_t route[] = {1 + gm_gen_random(gen, count), gm_gen_random(gen, 2)};
+    const gm_value logits = gm_gen_fresh(gen, 2, (uint64_t[]){rows, count});
+    const gm_value weights = gm_gen_node(gen, GM_OP_ROUTE, 1, &logits, route);
+    const gm_value w = gm_gen_frozen(gen, 2, (uint64_t[]){count * inner, width});
+    const gm_value rows_in = gm_gen_fresh(gen, 2, (uint64_t[]){rows, width});
+    gm_value x = gm_gen_node(gen, GM_OP_EXPERT_MATMUL, 3, (gm_value[]){rows_in, w, weights + 1},
+                             (uint64_t[]){count, 1});
+    x = gm_gen_node(gen, GM_OP_TANH, 1, &x, NULL);
+    x = gm_gen_node(gen, GM_OP_EXPERT_MATMUL, 3, (gm_value[]){x, w, weights + 1},
+                    (uint64_t[]){count, 0});
+    x = gm_gen_node(gen, GM_OP_WEIGHTED_SUM, 2, (gm_value[]){x, weights}, NULL);
+    gm_gen_keep(gen, gm_gen_tame(gen, x, inner));
+    /* A program's losses seldom read this layer, so it has one of its own. */
+    gm_value gradients[2];
+    gm_autodiff(gen->builder, gm_gen_node(gen, GM_OP_SUM, 1, &x, NULL), 2,
+                (gm_value[]){rows_in, logits}, gradients);
+    gm_gen_sink(gen, gradients[0]);
+    gm_gen_sink(gen, gradients[1]);
+}
+
 static void matmul_batched(struct gm_gen *gen)
 {
     uint64_t batches = gm_gen_size(gen, 5);
@@ -142,6 +167,8 @@ static void matmul_batched(struct gm_gen *gen)
     uint64_t k = gm_gen_size(gen, 65);
     uint64_t n = gm_gen_size(gen, 33);
     uint64_t attrs[] = {gm_gen_random(gen, 2), gm_gen_random(gen, 2), 1};
+    if (attrs[0] != 0 && attrs[1] != 0 && batches > 1)
+        experts(gen, batches, m, k, n);
     uint64_t a[] = {batches, 2, attrs[0] ? k : m, attrs[0] ? m : k};
     uint64_t b[] = {batches, 2, attrs[1] ? n : k, attrs[1] ? k : n};
     gm_value inputs[] = {gm_gen_fresh(gen, 4, a), gm_gen_fresh(gen, 4, b),

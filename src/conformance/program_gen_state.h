@@ -33,6 +33,8 @@ gm_value gm_gen_node(struct gm_gen *gen, enum gm_op op, uint32_t input_count,
                      const gm_value *inputs, const uint64_t *attrs);
 /* An f32 value of this shape out of nothing: an input, or random numbers, or a constant. */
 gm_value gm_gen_fresh(struct gm_gen *gen, uint32_t rank, const uint64_t *dims);
+/* An input that needs no gradient. */
+gm_value gm_gen_frozen(struct gm_gen *gen, uint32_t rank, const uint64_t *dims);
 /* One from the pool. */
 gm_value gm_gen_pick(struct gm_gen *gen);
 /* As above, multiplied so that sums over `terms` products stay near unit size. */

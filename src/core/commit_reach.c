@@ -245,6 +245,33 @@ static struct gm_reach_need causal_conv(const struct gm_node *node, enum gm_reac
                                                                                 : GM_REACH_WHOLE);
 }
 
+/* Rows of a token's k choices lie together. Each row of a product may take another expert. */
+static struct gm_reach_need experts(const struct gm_program *program, const struct gm_node *node,
+                                    enum gm_reach reach, uint32_t slot)
+{
+    if (slot >= node->input_count)
+        return NOTHING;
+    const bool few = reach == GM_REACH_TILE || reach == GM_REACH_ROWS;
+    switch (node->op) {
+    case GM_OP_EXPERT_MATMUL:
+        if (slot == 1 && node->attrs[1] == 0)
+            return part(GM_REACH_COLUMNS, GM_TILE_SIDE, node->attrs[0]);
+        return times(GM_REACH_ROWS, slot == 1 ? GM_TILE_SIDE : 1);
+    case GM_OP_WEIGHTED_SUM:
+        if (slot == 1)
+            return whole_rows(reach);
+        return times(reach, few ? gm_tensor_cols(&program->values[node->inputs[1]]) : 1);
+    case GM_OP_WEIGHTED_SUM_GRAD_X:
+        return slot == 0 ? whole_rows(reach) : once(reach);
+    case GM_OP_WEIGHTED_SUM_GRAD_W:
+        return few && slot == 0
+                   ? times(GM_REACH_ROWS, gm_tensor_cols(&program->values[node->output_first]))
+                   : whole_rows(reach);
+    default:
+        return whole_rows(reach);
+    }
+}
+
 bool gm_reach_is_elementwise(enum gm_op op)
 {
     switch (op) {
@@ -269,6 +296,8 @@ bool gm_reach_is_elementwise(enum gm_op op)
     case GM_OP_SIGMOID_GRAD:
     case GM_OP_SOFTPLUS:
     case GM_OP_EXP:
+    case GM_OP_TANH:
+    case GM_OP_TANH_GRAD:
         return true;
     default:
         return false;
@@ -298,6 +327,32 @@ static struct gm_reach_need by_position(const struct gm_node *node, enum gm_reac
     }
 }
 
+/* Sums and lookups. */
+static struct gm_reach_need gathered(const struct gm_node *node, enum gm_reach reach, uint32_t slot)
+{
+    switch (node->op) {
+    case GM_OP_SUM:
+    case GM_OP_SUM_SQUARES:
+    case GM_OP_SUM_CHANNELS:
+    case GM_OP_MSE:
+        return slot < node->input_count ? once(GM_REACH_WHOLE) : NOTHING;
+    case GM_OP_SUM_ROWS:
+        return slot == 0 ? sums_of_columns(reach) : NOTHING;
+    case GM_OP_ARGMAX:
+        return slot == 0 ? sums_of_rows(reach) : NOTHING;
+    case GM_OP_MIDDLE:
+        return slot == 0 ? sums_of_rows(reach) : slot == 1 ? once(GM_REACH_WHOLE) : NOTHING;
+    case GM_OP_EMBEDDING:
+        if (slot == 1)
+            return number_per_row(reach);
+        return slot == 0 ? times(reach, reach == GM_REACH_TILE ? GM_TILE_SIDE : 1) : NOTHING;
+    case GM_OP_EMBEDDING_GRAD:
+        return slot < 2 ? embedding_grad(reach, slot) : NOTHING;
+    default:
+        return by_position(node, reach, slot);
+    }
+}
+
 struct gm_reach_need gm_reach_need(const struct gm_program *program, const struct gm_node *node,
                                    uint32_t output, enum gm_reach reach, uint32_t slot)
 {
@@ -324,23 +379,13 @@ struct gm_reach_need gm_reach_need(const struct gm_program *program, const struc
     case GM_OP_DELTA_RULE_GRAD_QK:
     case GM_OP_DELTA_RULE_GRAD_GATES:
         return delta_rule(program, node, slot);
-    case GM_OP_SUM:
-    case GM_OP_SUM_SQUARES:
-    case GM_OP_SUM_CHANNELS:
-    case GM_OP_MSE:
-        return slot < node->input_count ? once(GM_REACH_WHOLE) : NOTHING;
-    case GM_OP_SUM_ROWS:
-        return slot == 0 ? sums_of_columns(reach) : NOTHING;
-    case GM_OP_ARGMAX:
-        return slot == 0 ? sums_of_rows(reach) : NOTHING;
-    case GM_OP_MIDDLE:
-        return slot == 0 ? sums_of_rows(reach) : slot == 1 ? once(GM_REACH_WHOLE) : NOTHING;
-    case GM_OP_EMBEDDING:
-        if (slot == 1)
-            return number_per_row(reach);
-        return slot == 0 ? times(reach, reach == GM_REACH_TILE ? GM_TILE_SIDE : 1) : NOTHING;
-    case GM_OP_EMBEDDING_GRAD:
-        return slot < 2 ? embedding_grad(reach, slot) : NOTHING;
+    case GM_OP_ROUTE:
+    case GM_OP_ROUTE_GRAD:
+    case GM_OP_EXPERT_MATMUL:
+    case GM_OP_WEIGHTED_SUM:
+    case GM_OP_WEIGHTED_SUM_GRAD_X:
+    case GM_OP_WEIGHTED_SUM_GRAD_W:
+        return experts(program, node, reach, slot);
     case GM_OP_LAYERNORM:
     case GM_OP_RMSNORM:
         return norm(node, output, reach, slot);
@@ -364,7 +409,7 @@ struct gm_reach_need gm_reach_need(const struct gm_program *program, const struc
     case GM_OP_MAX_POOL2D:
         return slot == 0 ? times(reach, node->attrs[0] * node->attrs[1]) : NOTHING;
     default:
-        return by_position(node, reach, slot);
+        return gathered(node, reach, slot);
     }
 }
 

@@ -100,7 +100,8 @@ static enum gm_status read_operands(struct decoder *d, struct gm_node *node)
                                 ", which is written before",
                                 inputs[i], d->program->value_count);
         /* Audits read quantized tensors from their blobs, so no task may write one. */
-        if (gm_dtype_is_quant(d->program->values[inputs[i]].dtype) && node->op != GM_OP_MATMUL)
+        if (gm_dtype_is_quant(d->program->values[inputs[i]].dtype) && node->op != GM_OP_MATMUL &&
+            node->op != GM_OP_EXPERT_MATMUL)
             return gm_error_set(d->err, GM_INVALID, "only a matmul may read quantized weights");
         node->inputs[i] = (gm_value)inputs[i];
     }

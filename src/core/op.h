@@ -18,6 +18,9 @@ enum {
     GM_OP_ATTRS_MAX = 16,
 };
 
+/* Of a layer, and of those that one row takes. */
+enum { GM_EXPERTS_MAX = 4096, GM_EXPERTS_CHOSEN_MAX = 32 };
+
 /* learning_rate's attribute `kind`; numbers are stable. */
 enum gm_schedule { GM_SCHEDULE_CONSTANT, GM_SCHEDULE_LINEAR, GM_SCHEDULE_COSINE };
 

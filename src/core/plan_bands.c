@@ -433,6 +433,7 @@ static gm_value logits_find(const struct gm_program *program, uint64_t rows)
    bands. Its logits are computed a second time. *out is NULL if there is no such gradient. */
 static enum gm_status passes_separate(const struct gm_derived *from, struct gm_derived **out)
 {
+    enum { CHAIN_MAX = 4 };
     const struct gm_node *nodes = from->program.nodes;
     struct gm_derived turned = *from;
     *out = NULL;
@@ -440,8 +441,17 @@ static enum gm_status passes_separate(const struct gm_derived *from, struct gm_d
         gm_value logits = nodes[n].inputs[0];
         if (nodes[n].op != GM_OP_TOKEN_LOSSES_GRAD || logits < from->program.input_count)
             continue;
+        gm_value drops[CHAIN_MAX] = {logits};
+        uint32_t count = 1;
+        for (; count < CHAIN_MAX; count++) { /* soft-capping stands between the head and the loss */
+            const struct gm_node *writer = gm_program_writer(&from->program, drops[count - 1]);
+            if (!gm_reach_is_elementwise(writer->op) ||
+                writer->inputs[0] < from->program.input_count)
+                break;
+            drops[count] = writer->inputs[0];
+        }
         turned.turn = n - 1;
-        *out = gm_derive_recompute(&turned, (struct gm_plan_moves){&logits, 1});
+        *out = gm_derive_recompute(&turned, (struct gm_plan_moves){drops, count});
         return *out != NULL ? GM_OK : GM_NO_MEMORY;
     }
     return GM_OK;

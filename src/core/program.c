@@ -61,17 +61,47 @@ uint8_t gm_profile_tc(enum gm_profile profile)
     }
 }
 
-/* Rows by frozen weights, which are stored either way round. */
+const struct gm_node *gm_program_writer(const struct gm_program *program, gm_value value)
+{
+    uint32_t low = 0, high = program->node_count;
+    while (high - low > 1) {
+        uint32_t middle = low + (high - low) / 2;
+        if (program->nodes[middle].output_first <= value)
+            low = middle;
+        else
+            high = middle;
+    }
+    return &program->nodes[low];
+}
+
+/* Rows by frozen weights, which are stored either way round. A router stays in f32, as a small
+   error there changes which experts a row takes. */
 static bool multiplies_frozen(const struct gm_program *program, const struct gm_node *node)
 {
     enum { TRANS_A = 0, BATCHED = 2 };
-    return node->op == GM_OP_MATMUL && node->attrs[TRANS_A] == 0 && node->attrs[BATCHED] == 0 &&
-           node->inputs[1] < program->input_count && program->inputs[node->inputs[1]].frozen;
+    const bool by_rows =
+        node->op == GM_OP_EXPERT_MATMUL ||
+        (node->op == GM_OP_MATMUL && node->attrs[TRANS_A] == 0 && node->attrs[BATCHED] == 0);
+    return by_rows && node->inputs[1] < program->input_count &&
+           program->inputs[node->inputs[1]].frozen && !program->inputs[node->inputs[1]].routes;
+}
+
+static void routers_find(struct gm_program *program)
+{
+    for (uint32_t n = 0; n < program->node_count; n++) {
+        const struct gm_node *node = &program->nodes[n];
+        if (node->op != GM_OP_ROUTE || node->inputs[0] < program->input_count)
+            continue;
+        const struct gm_node *router = gm_program_writer(program, node->inputs[0]);
+        if (router->op == GM_OP_MATMUL && router->inputs[1] < program->input_count)
+            program->inputs[router->inputs[1]].routes = true;
+    }
 }
 
 void gm_program_profile_set(struct gm_program *program, enum gm_profile profile)
 {
     program->profile = gm_profile_is_exact(profile) ? profile : GM_PROFILE_EXACT;
+    routers_find(program);
     for (uint32_t n = 0; n < program->node_count; n++) {
         struct gm_node *node = &program->nodes[n];
         node->tc = gm_op_multiplies(node->op) ? gm_profile_tc(program->profile) : 0;
@@ -88,8 +118,24 @@ uint64_t gm_node_flops(const struct gm_program *program, const struct gm_node *n
     return gm_op_find(node->op)->flops(&call, &program->values[node->output_first]);
 }
 
+/* An expert's last tile is partly empty, and its weights are read and decoded for few rows. Under
+   int8/1, quantizing them for so few takes what the codes save. */
+static uint64_t experts_paid_flops(const struct gm_program *program, const struct gm_node *node)
+{
+    enum { EXTRA_ROWS = 64 };
+    const uint64_t rows = gm_tensor_rows(&program->values[node->output_first]);
+    const uint64_t row_flops =
+        2 * gm_tensor_count(&program->values[node->inputs[1]]) / node->attrs[0];
+    uint64_t flops;
+    return gm_u64_mul(row_flops, rows + EXTRA_ROWS * gm_u64_min(node->attrs[0], rows), &flops)
+               ? flops
+               : UINT64_MAX;
+}
+
 uint64_t gm_node_paid_flops(const struct gm_program *program, const struct gm_node *node)
 {
+    if (node->op == GM_OP_EXPERT_MATMUL)
+        return experts_paid_flops(program, node);
     return gm_node_flops(program, node) / (node->int8 ? 4 : 1);
 }
 

@@ -38,6 +38,7 @@ enum gm_source {
 struct gm_input {
     enum gm_source source;
     bool frozen; /* a TENSOR that many tasks read as it is: worth keeping on the disk */
+    bool routes; /* a router's weights; gm_program_profile_set finds out */
     struct gm_tensor_desc desc;
     char name[GM_PROGRAM_NAME_MAX + 1]; /* 1 to 128 bytes of UTF-8 without control characters */
 };
@@ -86,6 +87,8 @@ void gm_program_free(struct gm_program *program); /* NULL is allowed */
 /* Makes it a program for this profile; every program begins as one for exact-f32/1, which serves
    fast/1 as well. */
 void gm_program_profile_set(struct gm_program *program, enum gm_profile profile);
+/* The node that writes a value, which is no input. */
+const struct gm_node *gm_program_writer(const struct gm_program *program, gm_value value);
 /* `tc` of its products. */
 uint8_t gm_profile_tc(enum gm_profile profile);
 /* Whether tasks of this profile can run it. */
@@ -103,7 +106,8 @@ enum gm_status gm_program_decode(struct gm_bytes bytes, struct gm_program **out,
 enum gm_status gm_program_hash(const struct gm_program *program, struct gm_hash *hash) GM_MUST_USE;
 
 /* The cost of one iteration, and one node's part of it, as it is paid, timed and drawn for audits;
-   saturates. Four operations on 8-bit codes count as one, as devices do four in one instruction. */
+   saturates. Four operations on 8-bit codes count as one, as devices do four in one instruction.
+   Every expert that can be chosen counts 64 rows more (docs/internals/numerics.md). */
 uint64_t gm_program_flops(const struct gm_program *program);
 uint64_t gm_node_paid_flops(const struct gm_program *program, const struct gm_node *node);
 /* The same with all operations counted alike. */

@@ -126,7 +126,7 @@ uint64_t gm_tensor_rows(const struct gm_tensor_desc *desc)
 
 uint64_t gm_tensor_cols(const struct gm_tensor_desc *desc)
 {
-    return desc->dims[desc->rank - 1];
+    return desc->rank > 0 ? desc->dims[desc->rank - 1] : 1; /* checkpoints hold scalars */
 }
 
 uint64_t gm_tensor_count(const struct gm_tensor_desc *desc)

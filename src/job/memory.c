@@ -91,6 +91,15 @@ static uint64_t scratch_bytes(const struct gm_tensor_desc *values, const struct 
     return bytes + gm_u64_min(sums_bytes, slice_bytes);
 }
 
+/* The index, checked and sorted, and under int8/1 the codes of a. */
+static uint64_t experts_bytes(const struct gm_tensor_desc *values, const struct gm_node *node)
+{
+    const struct gm_tensor_desc *a = &values[node->inputs[0]];
+    const uint64_t blocks = node->int8 ? (gm_tensor_cols(a) - 1) / GM_INT8_BLOCK + 1 : 0;
+    return 2 * gm_tensor_size_bytes(&values[node->inputs[2]]) + 4 * GM_EXPERTS_MAX +
+           4 * gm_int8_scales_at(gm_tensor_rows(a), blocks, blocks);
+}
+
 static uint64_t with_scratch(const struct gm_plan *plan)
 {
     const struct gm_program *program = plan->program;
@@ -100,6 +109,8 @@ static uint64_t with_scratch(const struct gm_plan *plan)
         if (program->nodes[n].op == GM_OP_MATMUL)
             most =
                 gm_u64_max(most, scratch_bytes(program->values, &program->nodes[n], slice_bytes));
+        if (program->nodes[n].op == GM_OP_EXPERT_MATMUL)
+            most = gm_u64_max(most, experts_bytes(program->values, &program->nodes[n]));
     }
     return gm_plan_device_bytes(plan) + most + tables_bytes(program);
 }

@@ -50,6 +50,7 @@ enum gm_feature {
 #define GM_FEATURE_INT8     (UINT64_C(1) << 40) /* programs may be for int8/1 */
 #define GM_FEATURE_WEB      (UINT64_C(1) << 41) /* FEATURES may name brokers by wss:// */
 #define GM_FEATURE_FLEET    (UINT64_C(1) << 42) /* bases from the Hub; workers' disks and health */
-#define GM_FEATURES_ALL     ((UINT64_C(1) << 43) - 1)
+#define GM_FEATURE_EXPERTS  (UINT64_C(1) << 43) /* a broker knows experts and tanh */
+#define GM_FEATURES_ALL     ((UINT64_C(1) << 44) - 1)
 
 #endif

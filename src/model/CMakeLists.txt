@@ -9,5 +9,5 @@ gm_library(NAME gm_model FOLDER model
           families/net.c
           adapter_ends.c diloco_programs.c job_diloco.c
           config_file.c fingerprint.c job_hints.c
-          wrapper.c families/qwen35.c
+          wrapper.c families/qwen35.c stack.c families/decoder_experts.c families/gemma4.c
   DEPENDS gm_base gm_trust gm_hub gm_core gm_kernels PkgConfig::JANSSON)

@@ -140,6 +140,9 @@ static enum gm_status copy_add(struct gm_model *model, const struct gm_model *ba
                                const struct gm_param *param, struct gm_error *err)
 {
     char name[GM_PARAM_NAME_MAX + 1];
+    if (param->routed)
+        return gm_error_set(err, GM_UNSUPPORTED, "modules_to_save: %s: %s",
+                            gm_adapter_layer(name, param), gm_model_routed_text);
     if (gm_model_is_quantized(base) && gm_adapter_fits(base, param))
         return gm_error_set(err, GM_UNSUPPORTED,
                             "modules_to_save: %s is quantized and cannot be trained as a whole",

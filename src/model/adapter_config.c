@@ -83,6 +83,11 @@ static enum gm_status config_check(const struct gm_json *doc, struct gm_error *e
         return gm_json_fail(doc, "init_lora_weights", GM_UNSUPPORTED, err,
                             "changes the base; let PEFT save it as an ordinary adapter "
                             "(path_initial_model_for_weight_conversion)");
+    if (json_array_size(json_object_get(doc->root, "target_parameters")) > 0)
+        return gm_json_fail(doc, "target_parameters", GM_UNSUPPORTED, err,
+                            "is not supported: %s, and PEFT chooses them for \"all-linear\" or "
+                            "\"down_proj\". An adapter on attention alone can be read",
+                            gm_model_routed_text);
     const char *name;
     json_t *value;
     json_object_foreach(doc->root, name, value)
@@ -221,6 +226,16 @@ static bool layers_append(json_t *names, const struct gm_model *base, const bool
     return true;
 }
 
+/* "mlp.down_proj" for a layer of the kind "down_proj", which PEFT would take for the experts' too.
+ */
+static const char *kind_qualify(char name[GM_PARAM_NAME_MAX + 1], const struct gm_param *param)
+{
+    const char *at = strrchr(gm_adapter_layer(name, param), '.'), *kind = at + 1;
+    while (at > name && at[-1] != '.')
+        at--;
+    return strstr(at, "mlp.") == at || strstr(at, "shared_expert.") == at ? at : kind;
+}
+
 /* A kind of layers by its name, "q_proj", where all of it or none has an adapter; else the names of
    all layers that have one. */
 static json_t *modules_make(const struct gm_adapter *adapter, const struct gm_model *base)
@@ -229,15 +244,19 @@ static json_t *modules_make(const struct gm_adapter *adapter, const struct gm_mo
     json_t *names = json_array();
     bool whole = true, done = true;
     for (uint32_t k = 0; gm_adapter_kind(base, k, name); k++) {
+        char qualified[GM_PARAM_NAME_MAX + 1];
+        const char *said = name;
         uint32_t all = 0, chosen = 0;
         for (uint32_t i = 0; i < base->param_count; i++) {
             const struct gm_param *param = &base->params[i];
             const bool alike = param->desc.rank == 2 && gm_adapter_names(param, name);
             all += alike;
             chosen += alike && adapter->beside[i];
+            if (alike && base->has_experts)
+                said = kind_qualify(qualified, param);
         }
         whole = whole && (chosen == 0 || chosen == all);
-        done = done && (chosen == 0 || json_array_append_new(names, json_string(name)) == 0);
+        done = done && (chosen == 0 || json_array_append_new(names, json_string(said)) == 0);
     }
     if (!whole)
         (void)json_array_clear(names);
@@ -251,7 +270,8 @@ static json_t *modules_make(const struct gm_adapter *adapter, const struct gm_mo
 static bool extras_add(json_t *root, const struct gm_adapter *adapter, const struct gm_model *base)
 {
     /* PEFT would also adapt the layers of a vision tower that have the same names. */
-    static const char tower[] = "(.*\\.)?(visual|vision_tower)\\..*";
+    const char *tower = base->family->tower_modules != NULL ? base->family->tower_modules
+                                                            : "(.*\\.)?(visual|vision_tower)\\..*";
     json_t *saved = json_array();
     const bool done =
         layers_append(saved, base, adapter->saved, false) &&

@@ -112,7 +112,8 @@ static bool conversion_fits(const struct gm_base_tensor *tensor, const struct gm
 {
     if (weight->bnb.state != NULL || tensor->quant == 0)
         return tensor->quant == weight->quant && !tensor->transpose;
-    return gm_dtype_is_quant(tensor->quant) && weight->entry->rank == 2;
+    return gm_dtype_is_quant(tensor->quant) && gm_weight_desc(weight).rank == 2 &&
+           (weight->stack.experts == 0 || !tensor->transpose);
 }
 
 enum gm_status gm_base_tensor_open(const struct gm_base_tensor *tensor,

@@ -160,9 +160,11 @@ static enum gm_status names_choose(const struct gm_job *job, const struct gm_mod
         }
         if (!found)
             return gm_json_fail(job->doc, path, GM_INVALID, err,
-                                "\"%.60s\": the model has no such %s%s", name == NULL ? "" : name,
+                                "\"%.60s\": the model has no such %s%s%s%s",
+                                name == NULL ? "" : name,
                                 pairs ? "linear layer or token embedding; it has " : "layer",
-                                pairs ? base->family->linears : "");
+                                pairs ? base->family->linears : "", base->has_experts ? "; " : "",
+                                base->has_experts ? gm_model_routed_text : "");
     }
     return GM_OK;
 }
@@ -209,7 +211,7 @@ static enum gm_status layers_choose(const struct gm_job *job, const struct gm_mo
     if (job->adapter.layers == NULL)
         return GM_OK;
     GM_TRY(gm_json_read_u64s(job->doc, job->adapter.layers, "adapter.layers", 1, LAYERS_MAX, 0,
-                             base->kept_count - 1, layers, &count, err));
+                             base->kept_count + base->shared_count - 1, layers, &count, err));
     for (uint32_t i = 0; i < base->param_count; i++) {
         bool wanted = gm_adapter_is_end(base, &base->params[i]); /* they are in no layer */
         for (size_t l = 0; l < count; l++)

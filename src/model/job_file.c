@@ -294,6 +294,11 @@ enum gm_status gm_job_model_load(struct gm_job *job, struct gm_model **out, stru
         status = gm_json_fail(job->doc, "model", GM_INVALID, err,
                               "its weights are quantized and cannot be trained: name it as "
                               "\"base\" and add \"adapter\": {}");
+    if (status == GM_OK && (*out)->has_experts && !job->adapter.wanted)
+        status = gm_json_fail(job->doc, "model", GM_UNSUPPORTED, err,
+                              "a mixture of experts cannot be trained as a whole, as %s: name it "
+                              "as \"base\" and add \"adapter\": {}",
+                              gm_model_routed_text);
     if (status == GM_OK && job->adapter.wanted)
         status = gm_job_adapt(job, out, err);
     else if (status == GM_OK && job->base != NULL)

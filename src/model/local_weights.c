@@ -55,15 +55,19 @@ static bool entry_read(const struct gm_safetensors *file, const struct gm_input 
 {
     const struct gm_safetensors_entry *entry = entry_find(file, input->name);
     struct candidate c = {.dtype = input->desc.dtype, .sink = sink};
+    char alias[GM_SAFETENSORS_NAME_MAX + 1];
+    if (entry == NULL && gm_stack_alias(alias, input->name))
+        entry = entry_find(file, alias);
     if (entry == NULL || gm_weight_open(file, entry, &c.weight, NULL) != GM_OK)
         return false;
-    if (c.weight.bnb.state != NULL || !gm_dtype_is_quant(c.dtype) || entry->rank != 2)
+    if (c.weight.bnb.state != NULL || !gm_dtype_is_quant(c.dtype) ||
+        gm_weight_desc(&c.weight).rank != 2)
         return candidate_read(&c, &input->desc, root);
     c.weight.quant = c.dtype;
     if (candidate_read(&c, &input->desc, root))
         return true;
     c.weight.transpose = true;
-    return candidate_read(&c, &input->desc, root);
+    return c.weight.stack.experts == 0 && candidate_read(&c, &input->desc, root);
 }
 
 static bool file_read(const char *path, const struct gm_input *input, const struct gm_hash *root,

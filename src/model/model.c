@@ -10,14 +10,35 @@
 #include "model/families/family.h"
 
 static const struct gm_model_family *const families[] = {
-    &gm_family_gpt2,    &gm_family_llama,        &gm_family_mistral, &gm_family_qwen2,
-    &gm_family_qwen3,   &gm_family_smollm3,      &gm_family_gemma3,  &gm_family_gemma3_text,
-    &gm_family_phi3,    &gm_family_olmo2,        &gm_family_olmo3,   &gm_family_granite,
-    &gm_family_qwen3_5, &gm_family_qwen3_5_text, &gm_family_mlp,     &gm_family_convnet,
+    &gm_family_gpt2,
+    &gm_family_llama,
+    &gm_family_mistral,
+    &gm_family_qwen2,
+    &gm_family_qwen3,
+    &gm_family_smollm3,
+    &gm_family_gemma3,
+    &gm_family_gemma3_text,
+    &gm_family_phi3,
+    &gm_family_olmo2,
+    &gm_family_olmo3,
+    &gm_family_granite,
+    &gm_family_qwen3_5,
+    &gm_family_qwen3_5_text,
+    &gm_family_gemma4,
+    &gm_family_gemma4_text,
+    &gm_family_gemma4_unified,
+    &gm_family_gemma4_unified_text,
+    &gm_family_granitemoe,
+    &gm_family_qwen3_moe,
+    &gm_family_qwen3_5_moe,
+    &gm_family_qwen3_5_moe_text,
+    &gm_family_mlp,
+    &gm_family_convnet,
 };
 enum { FAMILY_COUNT = sizeof families / sizeof *families };
 
 const char gm_model_head_name[] = "lm_head.weight";
+const char gm_model_routed_text[] = "routed experts and their routers stay frozen";
 
 const struct gm_model_family *gm_model_family_of(const struct gm_json *doc)
 {

@@ -25,7 +25,9 @@ enum gm_init { GM_INIT_ZERO, GM_INIT_ONE, GM_INIT_NORMAL, GM_INIT_UNIFORM };
 struct gm_param {
     char name[GM_PARAM_NAME_MAX + 1];
     struct gm_tensor_desc desc; /* f32; of a frozen matrix maybe as published */
-    bool transposed; /* a frozen matrix that is (out, in) here, where its family has (in, out) */
+    bool transposed;  /* a frozen matrix that is (out, in) here, where its family has (in, out) */
+    bool routed;      /* it belongs to routed experts or to their router, and is never trained */
+    uint32_t experts; /* not 0: a stack of so many (stack.h) */
     enum gm_init init;
     double scale; /* NORMAL: standard deviation; UNIFORM: from -scale to scale */
     bool decay;   /* false for biases and norms */
@@ -50,7 +52,8 @@ struct gm_model {
     bool packed;
     /* Tokens: layers whose keys and values may be kept for the next tokens, and columns of each. */
     uint32_t kept_count;
-    uint32_t kept_cols;
+    uint32_t kept_cols[GM_MODEL_LAYERS_MAX];
+    uint32_t shared_count; /* layers after those, which use their keys and values */
     /* The longest sequence for which they may: beyond it LongRoPE changes those of all tokens. */
     uint32_t kept_positions;
     /* Layers that keep a state instead, and the shapes of its two parts, which stand in the places
@@ -60,6 +63,7 @@ struct gm_model {
     /* Any of these ends a text: the config's "eos_token_id". */
     uint32_t end_count;
     uint32_t ends[GM_MODEL_ENDS_MAX];
+    bool has_experts;
     bool padding_left_out; /* see gm_model_leave_padding_out */
     bool bnb;              /* the config says that bitsandbytes quantized its weights */
     enum gm_dtype
@@ -90,6 +94,9 @@ void gm_model_free(struct gm_model *model); /* NULL is allowed */
    embedding learns nothing from places that hold the config's "pad_token_id". Without this call
    they are tokens like others. */
 void gm_model_leave_padding_out(struct gm_model *model);
+
+/* Why a job cannot train a parameter that is `routed`. */
+extern const char gm_model_routed_text[];
 
 /* As published, or as it is read. */
 bool gm_model_is_quantized(const struct gm_model *model);

@@ -12,7 +12,7 @@
 
 enum {
     GM_SAFETENSORS_HEADER_MAX = 100 * 1000 * 1000, /* as the library has it */
-    GM_SAFETENSORS_COUNT_MAX = 1 << 16,
+    GM_SAFETENSORS_COUNT_MAX = 1 << 18, /* bitsandbytes writes six for each matrix of each expert */
     GM_SAFETENSORS_NAME_MAX = 255,
     GM_SAFETENSORS_PARTS_MAX = 512,
 };

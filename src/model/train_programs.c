@@ -134,7 +134,7 @@ struct gm_tensor_desc gm_train_past_desc(const struct gm_model *model, uint32_t 
 {
     if (model->stateful[index / 2])
         return model->state[index % 2];
-    return gm_tensor_desc_make(GM_DTYPE_F32, 3, (uint64_t[]){1, room, model->kept_cols});
+    return gm_tensor_desc_make(GM_DTYPE_F32, 3, (uint64_t[]){1, room, model->kept_cols[index / 2]});
 }
 
 static void past_input(struct draft *draft, uint64_t room, struct gm_kept *past)

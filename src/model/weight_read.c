@@ -7,15 +7,44 @@
 
 enum { PART = 1 << 18 }; /* weights that are converted at a time */
 
-enum gm_status gm_weight_open(const struct gm_safetensors *file,
-                              const struct gm_safetensors_entry *entry, struct gm_weight *out,
-                              struct gm_error *err)
+static enum gm_status tensor_open(const struct gm_safetensors *file,
+                                  const struct gm_safetensors_entry *entry, struct gm_weight *out,
+                                  struct gm_error *err)
 {
     *out = (struct gm_weight){.file = file, .entry = entry};
     GM_TRY(gm_bnb_open(file, entry, &out->bnb, err));
     if (out->bnb.state != NULL)
         out->quant = GM_DTYPE_NF4;
     return GM_OK;
+}
+
+enum gm_status gm_weight_open(const struct gm_safetensors *file,
+                              const struct gm_safetensors_entry *entry, struct gm_weight *out,
+                              struct gm_error *err)
+{
+    GM_TRY(tensor_open(file, entry, out, err));
+    if (gm_weight_desc(out).rank >= 2)
+        out->stack = gm_stack_of(file, entry);
+    return GM_OK;
+}
+
+enum gm_status gm_weight_member(const struct gm_weight *stack, uint32_t index,
+                                struct gm_weight *out, struct gm_error *err)
+{
+    char name[GM_SAFETENSORS_NAME_MAX + 1];
+    const struct gm_safetensors_entry *first = stack->entry;
+    const struct gm_safetensors_entry *entry = gm_stack_member(stack->file, first, index, name);
+    if (entry == NULL)
+        return gm_error_set(err, GM_INVALID, "%s: tensor \"%s\" is missing", stack->file->path,
+                            name);
+    GM_TRY(tensor_open(stack->file, entry, out, err));
+    out->quant = stack->quant;
+    const struct gm_weight like = {stack->file, first, stack->bnb, .quant = stack->quant};
+    const struct gm_tensor_desc found = gm_weight_desc(out), wanted = gm_weight_desc(&like);
+    if (entry->type == first->type && gm_tensor_desc_equal(&found, &wanted))
+        return GM_OK;
+    return gm_error_set(err, GM_INVALID, "%s: tensor \"%s\" differs in type or shape from \"%s\"",
+                        stack->file->path, name, first->name);
 }
 
 enum gm_dtype gm_weight_storage(enum gm_dtype quant, uint64_t cols)
@@ -30,6 +59,11 @@ struct gm_tensor_desc gm_weight_desc(const struct gm_weight *weight)
     memcpy(desc.dims, entry->dims, entry->rank * sizeof *desc.dims);
     if (weight->bnb.state != NULL)
         desc = gm_tensor_desc_make(GM_DTYPE_F32, 2, weight->bnb.dims);
+    if (weight->stack.members > 0)
+        desc.dims[0] *= weight->stack.members;
+    else if (weight->stack.experts > 0)
+        desc = gm_tensor_desc_make(GM_DTYPE_F32, 2,
+                                   (uint64_t[]){entry->dims[0] * entry->dims[1], entry->dims[2]});
     if (weight->transpose)
         desc = gm_tensor_desc_make(GM_DTYPE_F32, 2, (uint64_t[]){entry->dims[1], entry->dims[0]});
     if (gm_dtype_is_quant(weight->quant))
@@ -115,9 +149,28 @@ static enum gm_status quantized_read(const struct gm_weight *weight, enum gm_dty
     return GM_OK;
 }
 
+static enum gm_status members_read(const struct gm_weight *stack, enum gm_dtype dtype,
+                                   uint64_t first, uint64_t count, uint8_t *out,
+                                   struct gm_error *err)
+{
+    const struct gm_tensor_desc desc = gm_weight_desc(stack);
+    const uint64_t each = gm_tensor_count(&desc) / stack->stack.members;
+    for (uint64_t end = first + count, some; first < end; first += some) {
+        struct gm_weight member;
+        some = gm_u64_min(end - first, each - first % each);
+        GM_TRY(gm_weight_member(stack, (uint32_t)(first / each), &member, err));
+        GM_TRY(gm_weight_read(&member, dtype, first % each, some, out, err));
+        out += gm_dtype_is_quant(dtype) ? gm_quant_size_bytes(dtype, some)
+                                        : some * gm_dtype_size_bytes(dtype);
+    }
+    return GM_OK;
+}
+
 enum gm_status gm_weight_read(const struct gm_weight *weight, enum gm_dtype dtype, uint64_t first,
                               uint64_t count, void *out, struct gm_error *err)
 {
+    if (weight->stack.members > 0)
+        return members_read(weight, dtype, first, count, out, err);
     if (!gm_dtype_is_quant(weight->quant))
         return gm_dtype_is_half(dtype)
                    ? gm_safetensors_read_bytes(weight->file, weight->entry, 2 * first, 2 * count,

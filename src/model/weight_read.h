@@ -4,6 +4,7 @@
 #define GM_MODEL_WEIGHT_READ_H
 
 #include "model/bitsandbytes.h"
+#include "model/stack.h"
 
 struct gm_weight {
     const struct gm_safetensors *file;
@@ -12,13 +13,18 @@ struct gm_weight {
     /* Its values are those of this quantized type, in blocks over the row-major (out, in) matrix,
        whatever type they are read as. 0: they are the file's. */
     enum gm_dtype quant;
-    bool transpose; /* the file has it unquantized and (in, out) */
+    bool transpose;        /* the file has it unquantized and (in, out) */
+    struct gm_stack stack; /* with members, `entry` and `bnb` are the first one's */
 };
 
 /* Leaves the values as they are published. */
 enum gm_status gm_weight_open(const struct gm_safetensors *file,
                               const struct gm_safetensors_entry *entry, struct gm_weight *out,
                               struct gm_error *err) GM_MUST_USE;
+
+/* One member of a stack, with the stack's `quant`. */
+enum gm_status gm_weight_member(const struct gm_weight *stack, uint32_t index,
+                                struct gm_weight *out, struct gm_error *err) GM_MUST_USE;
 
 /* The shape in which it is read, and the type that holds its values in the least room. Rank 0 is a
    scalar. */

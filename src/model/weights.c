@@ -1,6 +1,7 @@
 #include "model/weights.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
@@ -33,13 +34,18 @@ static bool is_in_out(const struct gm_model *model, const struct gm_param *param
     return model->family->in_out && gm_adapter_fits(model, param);
 }
 
+static bool is_linear(const struct gm_model *model, const struct gm_param *param)
+{
+    return param->experts > 0 || gm_adapter_fits(model, param);
+}
+
 /* The type that "quantize" gives the parameter, or 0. Like GGUF, it leaves a matrix alone whose
    rows are not whole blocks of Q8_0. */
 static enum gm_dtype quant_choose(const struct gm_model *model, const struct gm_param *param)
 {
     const uint64_t in = param->desc.dims[model->family->in_out ? 0 : 1];
     const bool fits = model->quantize != GM_DTYPE_Q8 || in % gm_quant_block(GM_DTYPE_Q8) == 0;
-    return fits && gm_adapter_fits(model, param) ? model->quantize : 0;
+    return fits && is_linear(model, param) ? model->quantize : 0;
 }
 
 static enum gm_status shape_check(const struct gm_weight *weight,
@@ -59,15 +65,41 @@ static enum gm_status shape_check(const struct gm_weight *weight,
         strchr(found, ' ') == NULL ? found : strchr(found, ' ') + 1, strchr(wanted, ' ') + 1);
 }
 
+/* A stack of the right size may still be cut otherwise, or have members that are not alike. */
+static enum gm_status stack_check(const struct gm_weight *weight, const struct gm_param *param,
+                                  struct gm_error *err)
+{
+    char name[GM_SAFETENSORS_NAME_MAX + 1];
+    const struct gm_stack *stack = &weight->stack;
+    if (stack->members > 0 && stack->experts < param->experts) {
+        (void)gm_stack_member(weight->file, weight->entry, stack->members, name);
+        return gm_error_set(err, GM_INVALID, "%s: tensor \"%s\" is missing", weight->file->path,
+                            name);
+    }
+    if (stack->experts != param->experts)
+        return gm_error_set(
+            err, GM_INVALID, "%s: tensor \"%s\" is one of %u experts, the config needs %u",
+            weight->file->path, weight->entry->name, stack->experts, param->experts);
+    for (uint32_t i = 0; i < stack->members; i++) {
+        struct gm_weight member;
+        GM_TRY(gm_weight_member(weight, i, &member, err));
+    }
+    return GM_OK;
+}
+
 static enum gm_status param_find(const struct gm_model *model, const struct gm_safetensors *file,
                                  const struct gm_param *param, struct gm_weight *out,
                                  struct gm_error *err)
 {
     const struct gm_safetensors_entry *entry = entry_find(model, file, param->name);
+    char alias[GM_SAFETENSORS_NAME_MAX + 1];
+    if (entry == NULL && gm_stack_alias(alias, param->name))
+        entry = entry_find(model, file, alias);
     if (entry == NULL)
         return gm_error_set(err, GM_INVALID, "%s: tensor \"%s\" is missing", file->path,
                             param->name);
     GM_TRY(gm_weight_open(file, entry, out, err));
+    GM_TRY(stack_check(out, param, err));
     if (out->bnb.state == NULL) {
         GM_TRY(shape_check(out, &param->desc, err));
         out->quant = quant_choose(model, param);
@@ -79,7 +111,7 @@ static enum gm_status param_find(const struct gm_model *model, const struct gm_s
             err, GM_INVALID,
             "%s: tensor \"%s\" is quantized, but the config has no quantization_config", file->path,
             entry->name);
-    if (!gm_adapter_fits(model, param) && strcmp(param->name, gm_model_head_name) != 0)
+    if (!is_linear(model, param) && !param->routed && strcmp(param->name, gm_model_head_name) != 0)
         return gm_error_set(err, GM_UNSUPPORTED,
                             "%s: tensor \"%s\" is quantized, which only linear layers may be",
                             file->path, entry->name);
@@ -92,7 +124,9 @@ static enum gm_status param_find(const struct gm_model *model, const struct gm_s
 static bool is_read(const struct gm_weights *weights, const struct gm_safetensors_entry *entry)
 {
     for (uint32_t i = 0; i < weights->model->param_count; i++) {
-        if (weights->params[i].entry == entry || gm_bnb_has(&weights->params[i].bnb, entry))
+        const struct gm_weight *weight = &weights->params[i];
+        if (weight->entry == entry || gm_bnb_has(&weight->bnb, entry) ||
+            gm_stack_has(&weight->stack, weight->entry, entry->name))
             return true;
     }
     return false;
@@ -110,6 +144,19 @@ static bool is_buffer(const struct gm_model *model, const char *name)
         at += *at == '|';
     }
     return false;
+}
+
+/* Published bases and adapters have keys and values for the layers that use another's. */
+static bool is_unshared(const struct gm_model *model, const char *name)
+{
+    const char *at = strstr(name, "layers.");
+    char *end;
+    if (at == NULL)
+        return false;
+    model = model->base != NULL ? model->base : model;
+    const uint64_t layer = strtoull(at + strlen("layers."), &end, 10);
+    return layer >= model->kept_count && layer - model->kept_count < model->shared_count &&
+           (strstr(end, ".self_attn.k_") == end || strstr(end, ".self_attn.v_") == end);
 }
 
 /* A head that repeats the tied table is welcome; one that differs would be lost silently. */
@@ -177,7 +224,8 @@ static enum gm_status strangers_check(const struct gm_weights *weights, struct g
     const struct gm_model *model = weights->model;
     for (uint32_t i = 0; i < weights->file->count; i++) {
         const struct gm_safetensors_entry *entry = &weights->file->entries[i];
-        if (is_read(weights, entry) || is_buffer(model, entry->name))
+        if (is_read(weights, entry) || is_buffer(model, entry->name) ||
+            is_unshared(model, entry->name))
             continue;
         if (model->base != NULL ? gm_adapter_is_extra(model, weights->file, entry)
                                 : gm_wrapper_in_tower(model, entry->name))
@@ -191,8 +239,11 @@ static enum gm_status strangers_check(const struct gm_weights *weights, struct g
             GM_TRY(head_check(weights, entry, err));
             continue;
         }
-        return gm_error_set(err, GM_INVALID, "%s: tensor \"%s\" is not a parameter of this model",
-                            weights->file->path, entry->name);
+        const bool routed = model->base != NULL && model->has_experts;
+        return gm_error_set(err, GM_INVALID,
+                            "%s: tensor \"%s\" is not a parameter of this model%s%s",
+                            weights->file->path, entry->name, routed ? "; " : "",
+                            routed ? gm_model_routed_text : "");
     }
     return GM_OK;
 }

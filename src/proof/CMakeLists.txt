@@ -16,7 +16,7 @@ gm_library(NAME gm_proof FOLDER proof
   SOURCES cone.c cone_run.c cone_stage.c cone_step.c cone_step_run.c cone_strip.c cone_want.c
     ${GM_PROOF_LEVEL_OBJECTS} ${choice}
     region.c region_chunks.c
-    part.c part_attention.c part_attention_grad.c part_conv.c part_elementwise.c part_embedding.c
+    part.c part_attention.c part_attention_grad.c part_conv.c part_elementwise.c part_embedding.c part_experts.c
     part_causal_conv.c part_delta.c part_int4.c
     part_heads.c part_loss.c part_matmul.c part_mix.c part_move.c part_norm.c part_optimizer.c
     part_planes.c part_pool.c part_reduce.c part_rope.c part_source.c part_whole.c

@@ -37,7 +37,7 @@ static enum gm_status no_memory(struct gm_error *err)
 static enum gm_status builder_init(struct gm_cone_builder *b, const struct gm_program *program,
                                    gm_value value, struct gm_error *err)
 {
-    const struct gm_node *last = gm_cone_node(program, value);
+    const struct gm_node *last = gm_program_writer(program, value);
     *b = (struct gm_cone_builder){.program = program, .want_free = NONE, .ended = GM_VALUE_NONE};
     b->end = last->output_first + gm_op_find(last->op)->output_count;
     b->cone = gm_mem_new(1, sizeof *b->cone);
@@ -61,7 +61,7 @@ static enum gm_status check_asked(const struct gm_program *program, gm_value val
     if (value < program->input_count || value >= program->value_count)
         return gm_error_set(err, GM_INVALID, "cone: value %" PRIu32 " is none that is computed",
                             value);
-    const struct gm_node *node = gm_cone_node(program, value);
+    const struct gm_node *node = gm_program_writer(program, value);
     if ((node->commit >> (value - node->output_first) & 1) == 0)
         return gm_error_set(err, GM_INVALID, "cone: value %" PRIu32 " is not committed", value);
     uint64_t chunks = gm_region_chunk_count(&program->values[value]);
@@ -194,7 +194,7 @@ static enum gm_status make(struct gm_cone_builder *b, gm_value value, uint64_t c
         goal.extent = GM_PART_ALL;
     }
     GM_TRY(gm_cone_step_add(b, value, &region, goal, err));
-    GM_TRY(walk_back(b, gm_cone_node(b->program, value)->output_first, err));
+    GM_TRY(walk_back(b, gm_program_writer(b->program, value)->output_first, err));
     reverse_steps(cone);
     GM_TRY(make_leaves(b, err));
     return make_pieces(b, err);

@@ -99,8 +99,6 @@ enum gm_status gm_cone_step_add(struct gm_cone_builder *builder, gm_value value,
                                 const struct gm_region *region, struct gm_cone_goal goal,
                                 struct gm_error *err) GM_MUST_USE;
 
-/* The node that writes the value. */
-const struct gm_node *gm_cone_node(const struct gm_program *program, gm_value value);
 /* What slot `slot` of a node stands for. */
 static inline gm_value gm_cone_slot(const struct gm_node *node, uint32_t slot)
 {

@@ -8,19 +8,6 @@
 #include "base/mem.h"
 #include "core/quant.h"
 
-const struct gm_node *gm_cone_node(const struct gm_program *program, gm_value value)
-{
-    uint32_t low = 0, high = program->node_count;
-    while (high - low > 1) {
-        uint32_t middle = low + (high - low) / 2;
-        if (program->nodes[middle].output_first <= value)
-            low = middle;
-        else
-            high = middle;
-    }
-    return &program->nodes[low];
-}
-
 static enum gm_status wrong_rule(const struct gm_part *part, const char *what, struct gm_error *err)
 {
     return gm_error_set(err, GM_INTERNAL, "part rule of %s: %s", part->desc->name, what);
@@ -51,11 +38,12 @@ static enum gm_status check_operand(const struct gm_cone_step *step, struct gm_p
     if (rows * o->view_cols != gm_tensor_count(value) || !fits(&o->region, rows, o->view_cols))
         return wrong_rule(part, "an operand beyond its value", err);
     const struct gm_tensor_desc *small = &part->shapes[gm_cone_target(step, o)];
-    if (o->indexed) {
+    if (o->entry.rows > 0) {
         const struct gm_tensor_desc *index = &part->shapes[o->index_slot];
         bool right = part->known[o->slot] && o->view_cols == gm_tensor_cols(value) &&
                      o->index_slot < part->small.input_count && index->dtype == GM_DTYPE_U32 &&
-                     gm_tensor_count(index) == gm_tensor_rows(small) &&
+                     within(o->entry.first, o->entry.count, o->entry.rows) &&
+                     gm_tensor_count(index) * o->entry.count == gm_tensor_rows(small) &&
                      o->region.col_count == gm_tensor_cols(small) &&
                      o->region.row_count == gm_tensor_rows(value);
         return right ? GM_OK : wrong_rule(part, "a table of another shape", err);
@@ -153,7 +141,7 @@ enum gm_status gm_cone_step_add(struct gm_cone_builder *b, gm_value value,
         gm_mem_free(step);
         return status;
     }
-    step->node = gm_cone_node(b->program, value);
+    step->node = gm_program_writer(b->program, value);
     struct gm_part *part = &step->part;
     gm_part_ask(b->program, step->node, value - step->node->output_first, region, b->known, part);
     if (goal.extent != GM_PART_ALL) {

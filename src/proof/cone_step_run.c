@@ -114,7 +114,7 @@ static uint32_t sparse_leaf(const struct gm_cone *cone, gm_value value,
     return UINT32_MAX;
 }
 
-/* Row k of the small tensor is the table's row number index[k]. */
+/* Entry k of the small tensor comes from the table's entry index[k]. */
 static enum gm_status gather_rows(struct work *work, const struct gm_part_operand *operand,
                                   struct gm_error *err)
 {
@@ -125,17 +125,19 @@ static enum gm_status gather_rows(struct work *work, const struct gm_part_operan
         sparse_leaf(cone, gm_cone_slot(work->step->node, operand->slot), &operand->region);
     uint32_t *index = work->slots[operand->index_slot];
     uint8_t *out = work->slots[operand->to];
-    uint64_t rows = gm_tensor_rows(small);
-    uint64_t row_bytes = gm_tensor_cols(small) * gm_dtype_size_bytes(small->dtype);
+    const struct gm_part_entry *entry = &operand->entry;
+    const uint64_t count = gm_tensor_rows(small) / entry->count;
+    const uint64_t entries = operand->region.row_count / entry->rows;
+    const uint64_t entry_bytes = gm_tensor_size_bytes(small) / count;
     if (leaf == UINT32_MAX)
         return gm_error_set(err, GM_INTERNAL, "cone: a table was never asked for");
-    for (uint64_t k = 0; k < rows; k++) {
-        struct gm_region row = operand->region;
-        if (index[k] >= row.row_count)
-            return bad_index(work, index[k], row.row_count, err);
-        row.row_first = index[k];
-        row.row_count = 1;
-        GM_TRY(source->leaf(source->ctx, leaf, &row, out + k * row_bytes, err));
+    for (uint64_t k = 0; k < count; k++) {
+        struct gm_region rows = operand->region;
+        if (index[k] >= entries)
+            return bad_index(work, index[k], entries, err);
+        rows.row_first = index[k] * entry->rows + entry->first;
+        rows.row_count = entry->count;
+        GM_TRY(source->leaf(source->ctx, leaf, &rows, out + k * entry_bytes, err));
         index[k] = (uint32_t)k;
     }
     return GM_OK;
@@ -239,10 +241,10 @@ static enum gm_status compute(struct work *work, struct gm_error *err)
 {
     const struct gm_part *part = &work->step->part;
     for (uint32_t i = 0; i < part->operand_count; i++)
-        if (!part->operands[i].indexed)
+        if (part->operands[i].entry.rows == 0)
             GM_TRY(gather(work, &part->operands[i], err));
     for (uint32_t i = 0; i < part->operand_count; i++)
-        if (part->operands[i].indexed)
+        if (part->operands[i].entry.rows > 0)
             GM_TRY(gather_rows(work, &part->operands[i], err));
     void *out = work->run->blocks[work->step->piece];
     if (gm_part_is_direct(part))

@@ -23,7 +23,7 @@ static bool is_over_very_many_terms(const struct gm_program *program, gm_value v
    head, or very many terms. */
 static uint32_t strip_elements(const struct gm_program *program, gm_value value)
 {
-    const struct gm_node *node = gm_cone_node(program, value);
+    const struct gm_node *node = gm_program_writer(program, value);
     bool dear = value >= program->input_count &&
                 (node->op == GM_OP_CONV2D_GRAD_W || node->op == GM_OP_SUM_CHANNELS ||
                  node->op == GM_OP_DELTA_RULE_GRAD_GATES ||
@@ -37,7 +37,7 @@ static bool is_by_rows(const struct gm_program *program, gm_value value)
 {
     if (value < program->input_count || is_linear(&program->values[value]))
         return false;
-    const struct gm_node *node = gm_cone_node(program, value);
+    const struct gm_node *node = gm_program_writer(program, value);
     bool sums = node->op == GM_OP_ATTENTION && value != node->output_first + ATTENTION_O;
     return sums || is_over_very_many_terms(program, value);
 }

@@ -118,7 +118,7 @@ enum gm_status gm_cone_want_operand(struct gm_cone_builder *b,
     const struct gm_region *r = &operand->region;
     uint64_t cols = operand->view_cols;
     if (cols == gm_tensor_cols(&b->program->values[value]))
-        return gm_cone_want_add(b, value, r, operand->indexed, err);
+        return gm_cone_want_add(b, value, r, operand->entry.rows > 0, err);
     uint64_t first = r->row_first * cols + r->col_first;
     uint64_t end = (r->row_first + r->row_count - 1) * cols + r->col_first + r->col_count;
     if (r->row_count > GM_CONE_WANTS_PER_VALUE || r->col_count == cols)

@@ -8,7 +8,7 @@
 #include "proof/answer_narrow.h"
 #include "proof/audit_view.h"
 
-enum { READ_BYTES = 1 << 20 };
+enum { READ_BYTES = 1 << 20, CHUNKS_MAX = 1 << 23 /* 8 GiB, whose hashes take 256 MiB */ };
 
 /* Size of the blob by which input `input` is named; false when it is another one's name. */
 static bool input_size(const struct gm_task *task, const struct gm_program *program, uint32_t input,
@@ -103,7 +103,7 @@ static enum gm_status siblings_make(const struct gm_fraud_notes *notes, struct g
     struct gm_buf siblings;
     if (chunk_count == 1)
         return GM_OK;
-    if (chunk_count > GM_AUDIT_ANSWER_MAX / GM_HASH_SIZE)
+    if (chunk_count > CHUNKS_MAX)
         return gm_error_set(err, GM_LIMIT,
                             "fraud proof: a blob of %" PRIu64 " bytes is too large to be opened",
                             blob->size_bytes);

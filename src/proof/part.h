@@ -26,6 +26,11 @@ enum {
     GM_PART_RUNS_MAX = 48,
 };
 
+/* An entry of a table has `rows` rows, of which [first, + count) are read. */
+struct gm_part_entry {
+    uint64_t rows, first, count;
+};
+
 /* A region of a value that goes to a place in a tensor of the small call. Several may go to one
    tensor. */
 struct gm_part_operand {
@@ -42,11 +47,11 @@ struct gm_part_operand {
     /* Where the region's first element goes in the small tensor, as a matrix of at_cols columns (0:
        its own matrix). */
     uint64_t at_row, at_col, at_cols;
-    /* The value is a table: row k of the small tensor is the table's row number index[k], where
-       index is the small u32 tensor of slot `index_slot`; then index[k] becomes k. Only for slots
-       that are known. `region` has the columns and all rows, the small tensor as many rows as there
-       are indices and as many columns as the region; at_row and at_col are 0, view_cols its own. */
-    bool indexed;
+    /* Unless entry.rows is 0 the value is a table: entry k of the small tensor is what is read of
+       the table's entry index[k], where index is the small u32 tensor of slot `index_slot`; then
+       index[k] becomes k. Only for slots that are known. `region` has the columns and all rows, and
+       the small tensor as many columns; at_row and at_col are 0, view_cols its own. */
+    struct gm_part_entry entry;
     uint32_t index_slot;
 };
 

@@ -32,6 +32,8 @@ ELEMENTWISE(sigmoid, 1)
 ELEMENTWISE(sigmoid_grad, 2)
 ELEMENTWISE(softplus, 1)
 ELEMENTWISE(exp, 1)
+ELEMENTWISE(tanh, 1)
+ELEMENTWISE(tanh_grad, 2)
 
 void gm_part_scale_by(struct gm_part *part)
 {

@@ -15,7 +15,7 @@ void gm_part_embedding(struct gm_part *part)
     gm_part_take_flat(part, IDS, w->row_first, w->row_count);
     if (part->known[TABLE]) {
         part->shapes[TABLE].dims[0] = w->row_count;
-        part->operands[0].indexed = true;
+        part->operands[0].entry = (struct gm_part_entry){1, 0, 1};
         part->operands[0].index_slot = IDS;
     }
 }

@@ -107,7 +107,7 @@ struct gm_stages gm_stages_of(const struct gm_program *program, gm_value value)
 {
     if (value < program->input_count || value >= program->value_count)
         return (struct gm_stages){0};
-    const struct gm_node *node = gm_cone_node(program, value);
+    const struct gm_node *node = gm_program_writer(program, value);
     if (node->input_count == 0)
         return (struct gm_stages){0};
     struct gm_stages s =
@@ -125,7 +125,7 @@ struct gm_stages gm_stages_of(const struct gm_program *program, gm_value value)
 static bool is_for_one(const struct gm_program *program, gm_value value,
                        const struct gm_node *reader)
 {
-    const struct gm_node *node = gm_cone_node(program, value);
+    const struct gm_node *node = gm_program_writer(program, value);
     if (is_committed(node, value - node->output_first))
         return false;
     for (node++; node < reader; node++) {
@@ -142,7 +142,7 @@ gm_value gm_stages_behind(const struct gm_program *program, gm_value value)
         return GM_VALUE_NONE;
     if (gm_stages_of(program, value).count > 0)
         return value;
-    const struct gm_node *node = gm_cone_node(program, value);
+    const struct gm_node *node = gm_program_writer(program, value);
     for (uint32_t i = 0; i < node->input_count && gm_reach_is_elementwise(node->op); i++) {
         gm_value input = node->inputs[i];
         if (gm_tensor_desc_equal(&program->values[input], &program->values[value]) &&

@@ -183,7 +183,8 @@ static void quant_tell(const struct gm_composed *composed, const struct telling 
     for (uint32_t i = 0; i < base->param_count; i++) {
         const bool quantized = gm_dtype_is_quant(base->params[i].desc.dtype);
         stored += quantized;
-        linear += quantized || gm_adapter_fits(base, &base->params[i]);
+        linear +=
+            quantized || base->params[i].experts > 0 || gm_adapter_fits(base, &base->params[i]);
         size_bytes += gm_tensor_size_bytes(&base->params[i].desc);
     }
     if (gm_profile_is_exact(composed->recipe.profile))

@@ -57,8 +57,7 @@ static enum gm_status source_write(const struct piece *piece, struct gm_safetens
 {
     const struct gm_weight *source = &piece->source;
     const uint64_t count = gm_tensor_count(&piece->desc);
-    const bool same =
-        source->bnb.state == NULL && gm_safetensors_type_bytes(source->entry->type) == 2;
+    const bool same = source->quant == 0 && gm_safetensors_type_bytes(source->entry->type) == 2;
     float *values = gm_mem_new(PART, sizeof *values);
     if (values == NULL)
         return no_memory(err);
@@ -142,9 +141,28 @@ static void source_add(struct plan *plan, const struct gm_weight *source)
 {
     struct piece *piece = piece_add(plan, source->entry->name, gm_weight_desc(source));
     piece->source = *source;
-    if (source->bnb.state == NULL && gm_safetensors_type_bytes(source->entry->type) == 2)
+    if (source->quant == 0 && gm_safetensors_type_bytes(source->entry->type) == 2)
         piece->desc.dtype =
             source->entry->type == GM_SAFETENSORS_F16 ? GM_DTYPE_F16 : GM_DTYPE_BF16;
+}
+
+/* Experts and routers are written as the base has them, under its names, for every program that
+   reads the base. Quantized values are exact in bf16. */
+static enum gm_status routed_add(struct plan *plan, const struct gm_weight *weight,
+                                 struct gm_error *err)
+{
+    for (uint32_t i = 0; i < gm_u64_max(weight->stack.members, 1); i++) {
+        struct gm_weight source = *weight;
+        if (weight->stack.members > 0)
+            GM_TRY(gm_weight_member(weight, i, &source, err));
+        source_add(plan, &source);
+        struct gm_tensor_desc *desc = &plan->pieces[plan->count - 1].desc;
+        if (source.stack.experts > 0)
+            *desc = gm_tensor_desc_make(desc->dtype, 3, source.entry->dims);
+        if (gm_dtype_is_quant(source.quant))
+            desc->dtype = GM_DTYPE_BF16;
+    }
+    return GM_OK;
 }
 
 /* Quantized matrices are decoded, so their scales ("x.weight.absmax") are left out. So are buffers
@@ -230,14 +248,24 @@ enum gm_status gm_result_weights_merge(const struct gm_pretrained *model,
                                        struct gm_error *err)
 {
     struct plan plan;
-    GM_TRY(plan_init(&plan, whole->param_count, tower, half != NULL, err));
+    uint32_t count = whole->param_count;
+    for (uint32_t i = 0; i < model->model->param_count; i++)
+        count += model->weights->params[i].stack.members;
+    GM_TRY(plan_init(&plan, count, tower, half != NULL, err));
     plan.merged = model;
     plan.rounding = half;
-    for (uint32_t i = 0; i < whole->param_count; i++) {
+    enum gm_status status = GM_OK;
+    for (uint32_t i = 0; i < whole->param_count && status == GM_OK; i++) {
         const struct gm_param *param = &whole->params[i];
         const uint32_t found = gm_model_param_find(model->model, param->name);
-        piece_add(&plan, param->name, param->desc)->target =
-            found != UINT32_MAX ? found : model->model->param_count;
+        if (param->routed)
+            status = routed_add(&plan, &model->weights->params[found], err);
+        else
+            piece_add(&plan, param->name, param->desc)->target =
+                found != UINT32_MAX ? found : model->model->param_count;
     }
-    return plan_finish(&plan, path, err);
+    if (status == GM_OK)
+        return plan_finish(&plan, path, err);
+    gm_mem_free(plan.pieces);
+    return status;
 }

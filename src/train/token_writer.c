@@ -253,7 +253,6 @@ static uint32_t size_for(const struct gm_writer *writer, uint64_t size, uint32_t
 static enum gm_status room_make(struct gm_writer *writer, uint32_t count, struct gm_error *err)
 {
     const struct gm_device_ops *ops = writer->device->ops;
-    const uint64_t row_bytes = writer->model->kept_cols * sizeof(float);
     const uint32_t room = size_for(writer, ROOM_MIN, count);
     if (room <= writer->room)
         return GM_OK;
@@ -267,6 +266,7 @@ static enum gm_status room_make(struct gm_writer *writer, uint32_t count, struct
     for (uint32_t i = 0; i < kept_count(writer); i++) {
         struct gm_buffer *old = writer->kept[i], *new;
         const struct gm_tensor_desc desc = gm_train_past_desc(writer->model, i, room);
+        const uint64_t row_bytes = writer->model->kept_cols[i / 2] * sizeof(float);
         if (old != NULL && writer->model->stateful[i / 2])
             continue;
         GM_TRY(ops->buffer_new(writer->device, gm_tensor_size_bytes(&desc), &new, err));
@@ -317,8 +317,10 @@ static enum gm_status kept_append(struct gm_writer *writer, const struct gm_writ
                                   uint32_t count, struct gm_error *err)
 {
     const struct gm_device_ops *ops = writer->device->ops;
-    const uint64_t row_bytes = writer->model->kept_cols * sizeof(float);
-    uint8_t *rows = gm_mem_new(count, row_bytes);
+    uint64_t cols_max = 0;
+    for (uint32_t i = 0; i < writer->model->kept_count; i++)
+        cols_max = gm_u64_max(cols_max, writer->model->kept_cols[i]);
+    uint8_t *rows = gm_mem_new(count, cols_max * sizeof(float));
     if (rows == NULL)
         return no_memory(err);
     enum gm_status status = GM_OK;
@@ -328,6 +330,7 @@ static enum gm_status kept_append(struct gm_writer *writer, const struct gm_writ
                                gm_tensor_size_bytes(&writer->model->state[i % 2]), err);
             continue;
         }
+        const uint64_t row_bytes = writer->model->kept_cols[i / 2] * sizeof(float);
         status = ops->read(run->outputs[i], 0, rows, count * row_bytes, err);
         if (status == GM_OK)
             status = ops->write(writer->kept[i], writer->known_count * row_bytes, rows,

@@ -19,7 +19,7 @@ gm_test(NAME attack_paper SOURCES test_paper.c DEPENDS gm_proof_scene)
 if(NOT GM_SANITIZE MATCHES "thread") # where the kit brings a main of its own
   gm_program(NAME cheat_table SOURCES cheat_table.c DEPENDS gm_cheats gm_registry)
   gm_program(NAME segment_table SOURCES segment_table.c DEPENDS gm_segment_kit)
-  gm_program(NAME best_liar SOURCES best_liar.c DEPENDS gm_cheats gm_registry)
+  gm_program(NAME best_liar SOURCES best_liar.c ../backend/shapes.c DEPENDS gm_cheats gm_registry)
 endif()
 if(NOT GM_SANITIZE)
   add_test(NAME attack_best_liar COMMAND best_liar 10)

@@ -23,6 +23,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "../backend/shapes.h"
 #include "../proof/scene.h"
 #include "conformance/draw.h"
 #include "conformance/program_gen.h"
@@ -183,7 +184,8 @@ static bool play_twos(struct game *g, const struct play *firsts)
     return holds;
 }
 
-static bool game_play(const char *name, const struct gm_program *program, uint64_t iterations)
+static bool game_play_by(enum gm_challenge_draw draw, const char *name,
+                         const struct gm_program *program, uint64_t iterations)
 {
     struct game g = {.name = name, .program = program, .iterations = iterations};
     struct play firsts[FIRSTS + 1] = {0};
@@ -194,7 +196,7 @@ static bool game_play(const char *name, const struct gm_program *program, uint64
     idle_init(&g.idle, &g.view, iterations);
     shown_init(&g.shown, &g.view, iterations, CHALLENGES);
     for (uint32_t i = 0; i < CHALLENGES && holds; i++)
-        holds = shown_draw(&g.shown, i, kind_of(i), GM_CHALLENGE_BY_TRAIL, &err) == GM_OK;
+        holds = shown_draw(&g.shown, i, kind_of(i), draw, &err) == GM_OK;
     if (!holds)
         (void)printf("%s: %s\n", name, err.text);
     holds = holds && play_ones(&g, firsts);
@@ -206,6 +208,11 @@ static bool game_play(const char *name, const struct gm_program *program, uint64
     idle_fini(&g.idle);
     gm_audit_view_fini(&g.view);
     return holds;
+}
+
+static bool game_play(const char *name, const struct gm_program *program, uint64_t iterations)
+{
+    return game_play_by(GM_CHALLENGE_BY_TRAIL, name, program, iterations);
 }
 
 /* ---- programs ---- */
@@ -267,6 +274,38 @@ static bool int8_play(struct gm_training_setup setup)
     return holds;
 }
 
+/* Adapters beside frozen experts, with the shapes of published layers. Lies about the router's
+   logits or its choice are forged routes, and zeros for an expert's rows leave it out. */
+static bool experts_play(const char *name, const char *config, enum gm_profile profile,
+                         enum gm_challenge_draw draw)
+{
+    struct gm_program *program = shape_program(&(struct shape){config, 1, 1024, 16, GM_DTYPE_NF4});
+    gm_program_profile_set(program, profile);
+    const bool holds = game_play_by(draw, name, program, 1);
+    gm_program_free(program);
+    return holds;
+}
+
+static bool mixtures_play(void)
+{
+    static const char granite[] =
+        "{\"model_type\":\"granitemoe\",\"vocab_size\":4096,\"hidden_size\":1024,"
+        "\"intermediate_size\":512,\"num_hidden_layers\":4,\"num_attention_heads\":16,"
+        "\"num_key_value_heads\":8,\"num_local_experts\":32,\"num_experts_per_tok\":8,"
+        "\"max_position_embeddings\":1024}";
+    static const char gemma[] =
+        "{\"model_type\":\"gemma4_text\",\"vocab_size\":4096,\"hidden_size\":2816,"
+        "\"intermediate_size\":2112,\"num_hidden_layers\":2,\"num_attention_heads\":16,"
+        "\"hidden_size_per_layer_input\":0,\"enable_moe_block\":true,\"num_experts\":128,"
+        "\"top_k_experts\":8,\"moe_intermediate_size\":704,\"final_logit_softcapping\":30}";
+    bool holds = experts_play("Granite MoE", granite, GM_PROFILE_EXACT, GM_CHALLENGE_BY_TRAIL);
+    holds =
+        experts_play("Granite MoE, int8", granite, GM_PROFILE_INT8, GM_CHALLENGE_BY_TRAIL) && holds;
+    /* With heads of 512, dk and dv are large sums, which only this draw has. Of a worker that does
+       not know it, half of the results are replayed. */
+    return experts_play("Gemma 4 26B", gemma, GM_PROFILE_EXACT, GM_CHALLENGE_BY_OUTPUTS) && holds;
+}
+
 /* Attention with first keys: of packed rows, of a sliding window, or of both. */
 static bool masked_play(const char *name, const char *config, bool packed)
 {
@@ -308,7 +347,8 @@ int main(int argc, char **argv)
 {
     uint64_t programs = argc > 1 ? strtoull(argv[1], NULL, 10) : PROGRAMS_DEFAULT;
     uint64_t seed = argc > 2 ? strtoull(argv[2], NULL, 10) : 1;
-    bool holds = masked_play("packed", MISTRAL(null), true);
+    bool holds = mixtures_play();
+    holds = masked_play("packed", MISTRAL(null), true) && holds;
     holds = masked_play("window", MISTRAL(256), false) && holds;
     holds = masked_play("packed, window", MISTRAL(256), true) && holds;
     holds = setup_play(delta_model()) && holds;

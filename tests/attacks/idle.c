@@ -32,6 +32,10 @@ static uint32_t enough(const struct gm_node *node)
     case GM_OP_GELU_TANH_GRAD:
     case GM_OP_SILU_GRAD:
     case GM_OP_SIGMOID_GRAD:
+    case GM_OP_TANH_GRAD:
+    case GM_OP_WEIGHTED_SUM:
+    case GM_OP_WEIGHTED_SUM_GRAD_X:
+    case GM_OP_WEIGHTED_SUM_GRAD_W:
     case GM_OP_CAUSAL_CONV:
     case GM_OP_CAUSAL_CONV_GRAD_X:
     case GM_OP_CAUSAL_CONV_GRAD_W:
@@ -43,6 +47,11 @@ static uint32_t enough(const struct gm_node *node)
         /* A beta of zero leaves the state empty. A decay of zero, or offsets of zero, clear it at
            every token, and then next to no work is left. The liar is granted all of it. */
         return 1 | 2 | 4 | 8 | 16;
+    case GM_OP_EXPERT_MATMUL:
+        /* With forged routes he holds few experts, and may give a token the same one k times. He is
+           granted all the work of the experts for any route that he makes up. */
+        return 1 | 2 | 4;
+    case GM_OP_ROUTE_GRAD:
     case GM_OP_EMBEDDING_GRAD:
     case GM_OP_MAX_POOL2D_GRAD:
         return 2;
@@ -93,7 +102,7 @@ static void set_states(const struct gm_node *node, uint8_t *states)
 {
     enum idle_state state = state_of(node, states);
     states[node->output_first] = (uint8_t)state;
-    const bool statistics = node->op != GM_OP_ATTENTION_GRAD &&
+    const bool statistics = node->op != GM_OP_ATTENTION_GRAD && node->op != GM_OP_ROUTE &&
                             (node->op < GM_OP_DELTA_RULE || node->op > GM_OP_DELTA_RULE_GRAD_GATES);
     for (uint32_t j = 1; j < output_count(node); j++)
         states[node->output_first + j] =

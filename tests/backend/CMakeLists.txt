@@ -34,6 +34,7 @@ gm_test(NAME test_attention_tiles SOURCES test_attention_tiles.c DEPENDS gm_back
 gm_test(NAME test_halves SOURCES test_halves.c DEPENDS gm_backend_kit)
 gm_test(NAME test_matvec SOURCES test_matvec.c DEPENDS gm_backend_kit)
 gm_test(NAME test_quantized SOURCES test_quantized.c DEPENDS gm_backend_kit LABELS ci)
+gm_test(NAME test_experts SOURCES test_experts.c DEPENDS gm_backend_kit)
 set(int8_sources int8_products.c int8_spec.c)
 gm_test(NAME test_int8 SOURCES test_int8.c ${int8_sources} DEPENDS gm_backend_kit)
 if(NOT GM_SANITIZE)

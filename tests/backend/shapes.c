@@ -27,13 +27,14 @@ static struct gm_model *adapted(struct gm_model *base, const struct shape *shape
     struct gm_adapter adapter;
     struct gm_model *model;
     check(gm_adapter_init(&adapter, base, &err), &err);
-    adapter.rank = shape->rank;
-    adapter.alpha = 2.0 * shape->rank;
+    adapter.rank = shape->rank > 0 ? shape->rank : 1; /* experts are never trained */
+    adapter.alpha = 2.0 * (double)adapter.rank;
     for (uint32_t i = 0; i < base->param_count; i++) {
         struct gm_param *param = &base->params[i];
         adapter.beside[i] = gm_adapter_fits(base, param);
         if (param->desc.rank == 2)
-            param->desc.dtype = adapter.beside[i] ? shape->base : GM_DTYPE_BF16;
+            param->desc.dtype =
+                adapter.beside[i] || param->experts > 0 ? shape->base : GM_DTYPE_BF16;
     }
     check(gm_model_adapt(base, &adapter, NULL, &model, &err), &err);
     gm_adapter_fini(&adapter);
@@ -50,7 +51,7 @@ static struct gm_program *program_of(const struct shape *shape, const struct gm_
     check(gm_json_parse("config", config, &doc, &err), &err);
     check(gm_model_new(doc, true, &model, &err), &err);
     gm_json_free(doc);
-    if (shape->rank > 0)
+    if (shape->rank > 0 || model->has_experts)
         model = adapted(model, shape);
     check(gm_train_loss_program(model, dpo, GM_LOSS_WITH_GRADIENTS, shape->batch, shape->seq,
                                 &program, &err),

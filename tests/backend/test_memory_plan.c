@@ -267,6 +267,11 @@ static void shape_try(struct gm_device *device, struct gm_device *reference,
     gm_program_free(program);
 }
 
+static const char SOFT_CAPPED[] =
+    "{\"model_type\":\"gemma4_text\",\"vocab_size\":1000,\"hidden_size\":16,\"head_dim\":8,"
+    "\"intermediate_size\":24,\"num_hidden_layers\":2,\"global_head_dim\":8,"
+    "\"hidden_size_per_layer_input\":0,\"final_logit_softcapping\":3}";
+
 /* No logits are left whole: neither the reference's, nor those of the losses or their gradient. */
 static void dpo_try(struct gm_device *device, struct gm_device *reference,
                     const struct shape *shape)
@@ -313,8 +318,10 @@ static void device_try(const struct test_device *which, bool all)
     shape_try(device, reference, &(struct shape){WIDE_GPT2, 2, 21, 2, GM_DTYPE_BF16},
               GM_PROFILE_INT8, &models);
     dpo_try(device, reference, &(struct shape){WIDE_GPT2, 2, 21, 2, GM_DTYPE_BF16});
-    if (all)
+    if (all) {
         dpo_try(device, reference, &(struct shape){WIDE_GPT2, 18, 31, 0, 0});
+        dpo_try(device, reference, &(struct shape){SOFT_CAPPED, 2, 21, 2, GM_DTYPE_BF16});
+    }
     cr_assert(random.recomputed > 0 && random.host_outputs > 0);
     cr_assert(models.bands > 0 && models.sums > 0 && models.recomputed > 0);
     cr_assert(models.host_inputs > 0 && models.host_outputs > 0);

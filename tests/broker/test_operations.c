@@ -79,3 +79,22 @@ Test(operations, an_old_broker_is_refused_for_diloco)
     cr_assert_null(gm_market_broker_lacks(&composed, GM_FEATURES_ALL));
     gm_program_free(composed.programs.gradient);
 }
+
+Test(operations, an_old_broker_is_refused_for_experts)
+{
+    struct gm_composed composed = {.model = NULL};
+    struct gm_builder *b = gm_builder_new();
+    const uint64_t dims[] = {4, 4};
+    const struct gm_tensor_desc square = gm_tensor_desc_make(GM_DTYPE_F32, 2, dims);
+    const gm_value x = gm_builder_input(b, GM_SOURCE_DATA, "x", square);
+    const gm_value w = gm_builder_input(b, GM_SOURCE_FROZEN, "w", square);
+    const gm_value index = gm_builder_node(b, GM_OP_ROUTE, 1, &x, (uint64_t[]){1, 0}, 0, NULL) + 1;
+    gm_builder_output(b, "y",
+                      gm_builder_node(b, GM_OP_EXPERT_MATMUL, 3, (gm_value[]){x, w, index},
+                                      (uint64_t[]){4, 1}, 0, NULL));
+    cr_assert_eq(gm_builder_finish(b, &composed.programs.gradient, NULL), GM_OK);
+    cr_assert_str_eq(gm_market_broker_lacks(&composed, GM_FEATURE_EXPERTS - 1),
+                     "mixtures of experts");
+    cr_assert_null(gm_market_broker_lacks(&composed, GM_FEATURES_ALL));
+    gm_program_free(composed.programs.gradient);
+}

@@ -134,7 +134,10 @@ static void devices_close(struct devices d)
 static uint64_t launches(uint64_t head_dim)
 {
     static const char *const kinds[] = {"", "_grad_q", "_grad_kv"};
-    const char *width = head_dim > 128 ? "_256" : head_dim > 64 ? "_128" : "";
+    const char *width = head_dim > 256   ? "_512"
+                        : head_dim > 128 ? "_256"
+                        : head_dim > 64  ? "_128"
+                                         : "";
     uint64_t count = 0;
     for (int i = 0; i < 3; i++) {
         char name[48];
@@ -211,6 +214,12 @@ static const struct shape WIDE[] = {
     {1, 150, 1, 1, 192, WINDOW, 9},
 };
 
+static const struct shape STREAMED[] = {
+    {1, 135, 1, 1, 512, CAUSAL, 0},
+    {2, 20, 2, 1, 264, FULL, 0},
+    {1, 70, 1, 1, 328, SAMPLES, 9},
+};
+
 static const struct shape MASKED[] = {
     {1, 1, 1, 1, 8, ANY, 0},         {2, 150, 2, 1, 64, ANY, 0},
     {1, 300, 1, 1, 16, WINDOW, 1},   {1, 330, 1, 1, 40, WINDOW, 150},
@@ -234,6 +243,11 @@ Test(cuda_tensor_attention, wide_heads_are_exact)
 {
     EXPECT_ALL(WIDE, "80", GM_PROFILE_TENSOR24);
     EXPECT_ALL(WIDE, "90", GM_PROFILE_TENSOR25);
+}
+
+Test(cuda_tensor_attention, heads_of_up_to_512_are_exact)
+{
+    EXPECT_ALL(STREAMED, "89", GM_PROFILE_TENSOR24);
 }
 
 Test(cuda_tensor_attention, any_first_keys_are_exact)

@@ -26,6 +26,15 @@ static const char QWEN3_5_9B[] =
     "\"hidden_size\":4096,\"intermediate_size\":12288,\"num_hidden_layers\":32,\"head_dim\":256,"
     "\"num_attention_heads\":16,\"num_key_value_heads\":4,\"linear_num_key_heads\":16,"
     "\"linear_num_value_heads\":32,\"tie_word_embeddings\":false}";
+static const char QWEN3_30B[] =
+    "{\"model_type\":\"qwen3_moe\",\"vocab_size\":151936,\"max_position_embeddings\":40960,"
+    "\"hidden_size\":2048,\"intermediate_size\":6144,\"num_hidden_layers\":48,\"head_dim\":128,"
+    "\"num_attention_heads\":32,\"num_key_value_heads\":4,\"num_experts\":128,"
+    "\"num_experts_per_tok\":8,\"moe_intermediate_size\":768,\"norm_topk_prob\":true}";
+static const char GEMMA4_E4B[] =
+    "{\"model_type\":\"gemma4_text\",\"hidden_size\":2560,\"intermediate_size\":10240,"
+    "\"num_hidden_layers\":42,\"num_attention_heads\":8,\"num_key_value_heads\":2,"
+    "\"num_kv_shared_layers\":18,\"final_logit_softcapping\":30}";
 
 static const struct shape GPT2_WHOLE = {GPT2, 16, 1024, 0, 0};
 static const struct shape LLAMA_1B_LORA = {LLAMA_1B, 4, 2048, 16, GM_DTYPE_BF16};
@@ -33,6 +42,8 @@ static const struct shape LLAMA_QLORA = {shape_llama_8b, 1, 2048, 16, GM_DTYPE_N
 static const struct shape LLAMA_LONG = {shape_llama_8b, 1, 8192, 16, GM_DTYPE_NF4};
 static const struct shape QWEN3_QLORA = {QWEN3_8B, 1, 2048, 16, GM_DTYPE_NF4};
 static const struct shape QWEN3_5_QLORA = {QWEN3_5_9B, 1, 2048, 16, GM_DTYPE_NF4};
+static const struct shape QWEN3_30B_QLORA = {QWEN3_30B, 1, 2048, 16, GM_DTYPE_NF4};
+static const struct shape GEMMA4_QLORA = {GEMMA4_E4B, 1, 2048, 16, GM_DTYPE_NF4};
 
 static const struct {
     const char *name;
@@ -58,6 +69,8 @@ static const struct {
     {"Qwen3.5 9B", &QWEN3_5_QLORA, GM_TRACE_ROOTS, 24, 464246, 11241, 14581, false},
     {"Qwen3.5 9B", &QWEN3_5_QLORA, GM_TRACE_ROOTS, 16, 514632, 11644, 6162, false},
     {"Qwen3.5 9B", &QWEN3_5_QLORA, GM_TRACE_ROOTS, 12, 550350, 12077, 2667, false},
+    {"Qwen3 30B-A3B", &QWEN3_30B_QLORA, GM_TRACE_ROOTS, 24, 390296, 11007, 4775, false},
+    {"Gemma 4 E4B", &GEMMA4_QLORA, GM_TRACE_ROOTS, 16, 448046, 15131, 5432, false},
     {"Llama 8B, int8", &LLAMA_QLORA, GM_TRACE_ROOTS, 24, 292182, 6582, 13071, true},
     {"Llama 8B, int8", &LLAMA_QLORA, GM_TRACE_ROOTS, 16, 314839, 6796, 8608, true},
     {"Llama 8B, int8", &LLAMA_QLORA, GM_TRACE_ROOTS, 12, 332869, 6943, 4598, true},
@@ -82,7 +95,8 @@ Test(cuda_traffic, steps_fit_are_fused_and_move_no_more_than_was_recorded)
                       (unsigned)STEPS[i].card_gb, (unsigned)(t.bytes / MB), (unsigned)t.launches,
                       (unsigned)(t.memory_bytes / MB));
         cr_expect(t.fused);
-        cr_expect_leq(needed_bytes, limit_bytes);
+        cr_expect_leq(needed_bytes, limit_bytes, "%s needs %u MB", STEPS[i].name,
+                      (unsigned)(needed_bytes / MB));
         cr_expect_leq(t.bytes / MB, STEPS[i].moved_mb);
         cr_expect_leq(t.launches, STEPS[i].launches);
         cr_expect_leq(t.memory_bytes / MB, STEPS[i].memory_mb);
@@ -116,6 +130,8 @@ static void tensor_steps_check(const struct gm_steps *steps, const struct gm_cud
         cr_assert(is_launched(steps, GM_KERNEL_tensor_attention, ATTENTION_COPY));
         cr_assert(is_launched(steps, GM_KERNEL_tensor_attention_128, ATTENTION_COPY));
         cr_assert(is_launched(steps, GM_KERNEL_tensor_attention_256, ATTENTION_COPY));
+        cr_assert(is_launched(steps, GM_KERNEL_tensor_attention_512, ATTENTION_COPY));
+        cr_assert(is_launched(steps, GM_KERNEL_tensor_experts, ANY_ARGS));
         cr_assert(is_launched(steps, GM_KERNEL_tensor_chunks_tree, ANY_ARGS));
         cr_assert(is_launched(steps, GM_KERNEL_tensor_map_hashes, ANY_ARGS));
         cr_assert(is_launched(steps, GM_KERNEL_tensor_matmul_128, PRODUCT_ADDEND));

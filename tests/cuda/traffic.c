@@ -193,14 +193,17 @@ static uint64_t bytes_of(const struct launch *l)
     case GM_KERNEL_tensor_attention:
     case GM_KERNEL_tensor_attention_128:
     case GM_KERNEL_tensor_attention_256:
+    case GM_KERNEL_tensor_attention_512:
         return attention_bytes(l, 2, 4, 8) + size_of(l, 5) + size_of(l, 6);
     case GM_KERNEL_tensor_attention_grad_q:
     case GM_KERNEL_tensor_attention_grad_q_128:
     case GM_KERNEL_tensor_attention_grad_q_256:
+    case GM_KERNEL_tensor_attention_grad_q_512:
         return attention_bytes(l, 8, 4, 12);
     case GM_KERNEL_tensor_attention_grad_kv:
     case GM_KERNEL_tensor_attention_grad_kv_128:
     case GM_KERNEL_tensor_attention_grad_kv_256:
+    case GM_KERNEL_tensor_attention_grad_kv_512:
         return attention_bytes(l, 12, 4, 12);
     case GM_KERNEL_attention_tile_heads:
         return attention_bytes(l, 4, 4, 0);
@@ -261,6 +264,13 @@ static uint64_t flops_of(const struct launch *l)
         return attention_flops(l, 9);
     case GM_KERNEL_tensor_attention_grad_kv_256:
         return attention_flops(l, 14);
+    case GM_KERNEL_tensor_attention_512:
+    case GM_KERNEL_tensor_attention_grad_q_512:
+        return attention_flops(l, 17);
+    case GM_KERNEL_tensor_attention_grad_kv_512:
+        return attention_flops(l, 26);
+    case GM_KERNEL_tensor_experts:
+        return gm_node_flops(l->program, l->node);
     case GM_KERNEL_attention_tile_max:
         return attention_flops(l, 1);
     case GM_KERNEL_attention_tile_64:

@@ -1,4 +1,4 @@
-"""Every field that transformers reads of a family's config: compare_config_fields.py GRADMILL DIR
+"""Every field that transformers reads of a family's config: compare_config_fields.py GRADMILL DIR [TYPE...]
 
 These are the fields of its config class, and those that its model and the masks ask a config for.
 Each is changed in a small model. Gradmill must then refuse it and say how a job overrides it, or
@@ -25,6 +25,10 @@ SLIDING = {"use_sliding_window": True, "sliding_window": 3}
 DELTA = {f"linear_{kind}_head_dim": 4 for kind in ("key", "value")}
 DELTA |= {"linear_num_key_heads": 2, "linear_num_value_heads": 4, "head_dim": 16}
 GEMMA = {"head_dim": 8, "sliding_window": 3, "sliding_window_pattern": 2}
+GEMMA4 = {"head_dim": 8, "global_head_dim": 16, "sliding_window": 3}
+SECOND_TABLE = {"hidden_size_per_layer_input": 8, "vocab_size_per_layer_input": 256}
+EXPERTS = {"num_experts": 4, "moe_intermediate_size": 8}
+SHARED = {"num_experts_per_tok": 2, "shared_expert_intermediate_size": 8}
 GPT2 = {"n_embd": 16, "n_layer": 2, "n_head": 2, "n_positions": 64, "vocab_size": 256}
 YARN = {"rope_type": "yarn", "factor": 4.0, "original_max_position_embeddings": 16}
 LONGROPE = {"rope_type": "longrope", "short_factor": [1.0, 1.5], "long_factor": [3.0, 9.0]}
@@ -38,9 +42,15 @@ FAMILIES = {
     "smollm3": SIZES | IDS | SLIDING,
     "gemma3_text": SIZES | IDS | GEMMA,
     "qwen3_5_text": SIZES | IDS | DELTA,
+    "granitemoe": SIZES | IDS | {"num_local_experts": 4, "num_experts_per_tok": 2},
+    "qwen3_moe": SIZES | IDS | SLIDING | EXPERTS | {"num_experts_per_tok": 2},
+    "qwen3_5_moe_text": SIZES | IDS | DELTA | EXPERTS | SHARED,
+    "gemma4_text": SIZES | IDS | GEMMA4 | EXPERTS | SECOND_TABLE | {"top_k_experts": 2},
+    "gemma4_unified_text": SIZES | IDS | GEMMA4,
 }
 # Of these only the outer fields are tried. No text reaches their vision towers.
 WRAPPERS = {"gemma3": "gemma3_text", "qwen3_5": "qwen3_5_text"}
+WRAPPERS |= {kind: f"{kind}_text" for kind in ("qwen3_5_moe", "gemma4", "gemma4_unified")}
 OTHER = {
     **dict.fromkeys(("hidden_act", "hidden_activation", "activation_function"), "relu"),
     **dict.fromkeys(("rms_norm_eps", "layer_norm_epsilon"), 0.1),
@@ -76,11 +86,16 @@ def fields_of(kind):
     return of_class, {*asked, "per_layer_config", "original_max_position_embeddings", *STRANGERS}
 
 
+def value_of(config, name):
+    """Gemma 4's config refuses getattr for what differs between layers."""
+    return vars(config)[name] if name in vars(config) else getattr(config, name, None)
+
+
 def changed(kind, name, value):
     if name == "layer_types":
         other = "linear_attention" if "qwen3_5" in kind else "sliding_attention"
         return ["full_attention", other, other, "full_attention"]
-    if name == "rope_parameters" and kind in ("olmo3", "gemma3_text"):
+    if name == "rope_parameters" and (kind == "olmo3" or "gemma" in kind):
         return {"full_attention": YARN, "sliding_attention": {"rope_type": "default"}}
     if name in OTHER | STRANGERS:
         return (OTHER | STRANGERS)[name]
@@ -142,7 +157,7 @@ def family_check(program, folder, kind):
     of_class, others = fields_of(kind)
     counts, faults = dict.fromkeys(("implemented", "harmless", "refused", "warned of"), 0), []
     for name in sorted(of_class | others):
-        fields = start | {name: changed(kind, name, getattr(defaults, name, None))}
+        fields = start | {name: changed(kind, name, value_of(defaults, name))}
         theirs = reference(folder, fields)
         loss, told = ours(program, folder)
         if f"{name} is ignored" in told:
@@ -162,7 +177,7 @@ def family_check(program, folder, kind):
     return faults
 
 
-def main(program, folder):
+def main(program, folder, kinds):
     torch.set_num_threads(1)
     torch.set_grad_enabled(False)
     warnings.simplefilter("ignore")
@@ -172,12 +187,13 @@ def main(program, folder):
     data = {"kind": "bytes", "path": "text.txt", "validation": 0}
     train = {"steps": 1, "batch": 1, "seq": len(TEXT) - 1}
     job = {"name": "fields", "model": {"base": "."}, "data": data, "train": train}
-    (folder / "job.json").write_text(json.dumps(job))
-    faults = [
-        fault for kind in [*FAMILIES, *WRAPPERS] for fault in family_check(program, folder, kind)
-    ]
+    faults = []
+    for kind in kinds or [*FAMILIES, *WRAPPERS]:
+        adapter = {"adapter": {}} if "moe" in kind or "gemma4" in kind else {}  # for the experts
+        (folder / "job.json").write_text(json.dumps(job | adapter))
+        faults += family_check(program, folder, kind)
     sys.exit("\n".join(faults) or 0)
 
 
 if __name__ == "__main__":
-    main(sys.argv[1], pathlib.Path(sys.argv[2]))
+    main(sys.argv[1], pathlib.Path(sys.argv[2]), sys.argv[3:])

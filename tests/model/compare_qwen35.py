@@ -57,7 +57,8 @@ class Float64(TorchFunctionMode):
         if func is torch.Tensor.float:
             return args[0].double()
         args = [torch.float64 if each is torch.float32 else each for each in args]
-        return func(*args, **(kwargs or {}))
+        kwargs = {k: torch.float64 if v is torch.float32 else v for k, v in (kwargs or {}).items()}
+        return func(*args, **kwargs)
 
 
 def auto_of(config):
@@ -120,9 +121,11 @@ def gradients_of(model, batch):
             if p.grad is not None} | {"loss": loss}
 
 
-def gradients_check(gradmill, job, model):
+def gradients_check(gradmill, job, model, frozen=None):
     run(gradmill, "grad", job, "--out", job + ".grads", "--batch-out", job + ".batch")
     batch, found = load_file(job + ".batch"), load_file(job + ".grads")
+    for name in [n for n in found if frozen is not None and n.endswith(frozen)]:
+        assert not found.pop(name).any(), name
     single = gradients_of(model, batch)
     with Float64():
         wanted = gradients_of(model.double(), batch)

@@ -11,6 +11,9 @@
 #define FAMILY_DELTA                                                                               \
     ",\"head_dim\":8,\"full_attention_interval\":2,\"linear_num_key_heads\":2,"                    \
     "\"linear_num_value_heads\":4,\"linear_key_head_dim\":6,\"linear_value_head_dim\":5"
+#define FAMILY_EXPERTS ",\"num_experts\":5,\"num_experts_per_tok\":2,\"moe_intermediate_size\":6"
+#define FAMILY_GEMMA4                                                                              \
+    FAMILY_WINDOW ",\"head_dim\":6,\"global_head_dim\":16,\"final_logit_softcapping\":3"
 
 static const char *const family_configs[] = {
     ("{\"model_type\":\"gpt2\",\"n_layer\":2,\"n_head\":2,\"n_embd\":12,\"n_positions\":64,"
@@ -37,6 +40,18 @@ static const char *const family_configs[] = {
                       "\"residual_multiplier\":0.22,\"logits_scaling\":5"),
     FAMILY("qwen3_5_text", FAMILY_DELTA),
     ("{\"model_type\":\"qwen3_5\",\"text_config\":{" FAMILY_SHAPE FAMILY_DELTA "}}"),
+    FAMILY("granitemoe", ",\"num_local_experts\":5,\"num_experts_per_tok\":3"),
+    FAMILY("qwen3_moe", FAMILY_EXPERTS ",\"mlp_only_layers\":[0]"),
+    FAMILY("qwen3_5_moe_text",
+           FAMILY_DELTA FAMILY_EXPERTS ",\"shared_expert_intermediate_size\":7"),
+    FAMILY("gemma4_text",
+           FAMILY_GEMMA4 ",\"hidden_size_per_layer_input\":0,\"attention_k_eq_v\":true,"
+                         "\"enable_moe_block\":true,\"num_experts\":5,\"top_k_experts\":2,"
+                         "\"moe_intermediate_size\":6"),
+    FAMILY("gemma4_text",
+           FAMILY_GEMMA4 ",\"hidden_size_per_layer_input\":4,\"vocab_size_per_layer_input\":17,"
+                         "\"layer_types\":[\"full_attention\",\"full_attention\"],"
+                         "\"num_kv_shared_layers\":1,\"use_double_wide_mlp\":true"),
 };
 enum { FAMILY_CONFIGS = sizeof family_configs / sizeof *family_configs };
 

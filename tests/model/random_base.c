@@ -57,8 +57,14 @@ static enum gm_status base_write(struct gm_model *model, const char *folder, str
     GM_TRY(gm_dir_make(folder, 0755, err));
     (void)snprintf(path, sizeof path, "%s/config.json", folder);
     GM_TRY(gm_file_write(path, 0644, config, err));
-    for (uint32_t i = 0; i < model->param_count; i++)
-        model->params[i].desc.dtype = GM_DTYPE_BF16;
+    for (uint32_t i = 0; i < model->param_count; i++) {
+        struct gm_tensor_desc *desc = &model->params[i].desc;
+        const uint64_t experts = model->params[i].experts;
+        desc->dtype = GM_DTYPE_BF16;
+        if (experts > 0)
+            *desc = gm_tensor_desc_make(
+                desc->dtype, 3, (uint64_t[]){experts, desc->dims[0] / experts, desc->dims[1]});
+    }
     (void)snprintf(path, sizeof path, "%s/model.safetensors", folder);
     GM_TRY(gm_weights_writer_new(model, path, &writer, err));
     const enum gm_status status = params_write(model, writer, err);

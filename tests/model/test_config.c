@@ -16,7 +16,8 @@
 #define PHI3  "\"model_type\":\"phi3\"" LLAMA_SHAPE
 #define TYPES                                                                                      \
     "gpt2, llama, mistral, qwen2, qwen3, smollm3, gemma3, gemma3_text, phi3, olmo2, olmo3, "       \
-    "granite, qwen3_5, qwen3_5_text, gradmill-mlp or gradmill-convnet"
+    "granite, qwen3_5, qwen3_5_text, gemma4, gemma4_text, gemma4_unified, gemma4_unified_text, "   \
+    "granitemoe, qwen3_moe, qwen3_5_moe, qwen3_5_moe_text, gradmill-mlp or gradmill-convnet"
 #define CONVNET                                                                                    \
     "\"model_type\":\"gradmill-convnet\",\"input\":[1,9,9],\"channels\":[3,4],"                    \
     "\"outputs\":5"
@@ -145,8 +146,8 @@ static const struct {
     const char *text, *message;
 } refusals[] = {
     {"{}", "config.json:1: model_type: is missing (expected " TYPES ")"},
-    {"{\"model_type\":\"qwen3_5_moe\"}",
-     "config.json:1: model_type: \"qwen3_5_moe\" is not supported (expected " TYPES ")"},
+    {"{\"model_type\":\"mixtral\"}",
+     "config.json:1: model_type: \"mixtral\" is not supported (expected " TYPES ")"},
     {"{\"model_type\":\"qwen3_5_text\",\"linear_num_key_heads\":5}",
      "config.json:1: linear_num_key_heads: 5 does not divide linear_num_value_heads, 32"},
     {"{\"model_type\":\"bert\"}",
@@ -205,7 +206,7 @@ static const struct {
      "config.json:1: head_dim: 5 is odd, and rotary positions turn pairs"},
     {"{" LLAMA ",\"rope_scaling\":{\"rope_type\":\"dynamic\"}}",
      "config.json:1: rope_scaling.rope_type: \"dynamic\" is not supported (expected "
-     "default|llama3|linear|yarn|longrope|su)"},
+     "default|llama3|linear|proportional|yarn|longrope|su)"},
     {"{" LLAMA ",\"rope_scaling\":{\"type\":\"llama3\",\"factor\":8}}",
      "config.json:1: rope_scaling.low_freq_factor: is missing"},
     {"{" LLAMA ",\"rope_parameters\":{\"rope_type\":\"default\",\"factor\":8}}",

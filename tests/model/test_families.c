@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "families.h"
+#include "model/adapter.h"
 #include "model/train_programs.h"
 #include "run.h"
 
@@ -19,25 +20,53 @@ enum { SAMPLES = (sizeof starts / sizeof *starts) - 1 };
 struct subject {
     struct gm_device *device;
     struct gm_model *model;
-    void **params;
+    void **params, **base_params;
     uint32_t x[TOKENS], y[TOKENS];
 };
+
+static void **params_new(const struct subject *s)
+{
+    struct gm_error err = {0};
+    struct gm_program *init;
+    run_check(gm_train_init_program(s->model, GM_OPTIMIZER_SGD, false, &init, &err), &err);
+    void **params = run_outputs_new(init);
+    run_program(s->device, init, 5, 0, (const void *[1]){NULL}, params);
+    gm_program_free(init);
+    return params;
+}
+
+/* Experts are only trained through an adapter. Its B is not zero, so that A has a gradient. */
+static void subject_adapt(struct subject *s)
+{
+    struct gm_error err = {0};
+    struct gm_adapter adapter;
+    run_check(gm_adapter_init(&adapter, s->model, &err), &err);
+    adapter.rank = 2;
+    adapter.alpha = 4;
+    for (uint32_t i = 0; i < s->model->param_count; i++)
+        adapter.beside[i] = gm_adapter_fits(s->model, &s->model->params[i]);
+    run_check(gm_model_adapt(s->model, &adapter, NULL, &s->model, &err), &err);
+    gm_adapter_fini(&adapter);
+    s->base_params = s->params;
+    s->params = params_new(s);
+    for (uint32_t i = 0; i < s->model->param_count; i++)
+        for (uint64_t j = 0; j < gm_tensor_count(&s->model->params[i].desc); j++)
+            ((float *)s->params[i])[j] += 0.01F * (float)((i + (3 * j)) % 7) - 0.03F;
+}
 
 static void subject_open(struct subject *s, const char *config)
 {
     struct gm_error err = {0};
     struct gm_json *doc;
-    struct gm_program *init;
     *s = (struct subject){.device = run_device_open()};
     run_check(
         gm_json_parse("c", (struct gm_bytes){(const uint8_t *)config, strlen(config)}, &doc, &err),
         &err);
     run_check(gm_model_new(doc, true, &s->model, &err), &err);
     gm_json_free(doc);
-    run_check(gm_train_init_program(s->model, GM_OPTIMIZER_SGD, false, &init, &err), &err);
-    s->params = run_outputs_new(init);
-    run_program(s->device, init, 5, 0, (const void *[1]){NULL}, s->params);
-    gm_program_free(init);
+    s->params = params_new(s);
+    if (s->model->has_experts)
+        subject_adapt(s);
     for (uint32_t i = 0; i < TOKENS; i++) {
         s->x[i] = ((i * i) + 2) % VOCAB;
         s->y[i] = ((5 * i) + 1) % VOCAB;
@@ -49,6 +78,8 @@ static void subject_open(struct subject *s, const char *config)
 static void subject_close(struct subject *s)
 {
     run_tensors_free(s->params, 2 * s->model->param_count);
+    if (s->base_params != NULL)
+        run_tensors_free(s->base_params, 2 * s->model->base->param_count);
     gm_model_free(s->model);
     run_device_close(s->device);
 }
@@ -57,9 +88,11 @@ static void subject_close(struct subject *s)
 static void **outputs_of(const struct subject *s, const struct gm_program *program,
                          const uint32_t *x, const uint32_t *y)
 {
-    const uint32_t count = s->model->param_count;
+    const uint32_t own = s->model->param_count;
+    const uint32_t count = own + (s->base_params != NULL ? s->model->base->param_count : 0);
     const void **inputs = gm_mem_new(count + 2, sizeof *inputs);
-    memcpy(inputs, s->params, count * sizeof *inputs);
+    for (uint32_t i = 0; i < count; i++)
+        inputs[i] = i < own ? s->params[i] : s->base_params[i - own];
     inputs[count] = x;
     inputs[count + 1] = y;
     void **outputs = run_outputs_new(program);
@@ -110,7 +143,7 @@ static double distance(const float *found, const float *wanted, uint64_t count)
         error += pow((double)found[i] - (double)wanted[i], 2);
         size += pow((double)wanted[i], 2);
     }
-    return sqrt(error / size);
+    return error == 0 ? 0 : sqrt(error / size); /* a buffer's gradient is zero */
 }
 
 static void expect_same_gradients(const char *config)

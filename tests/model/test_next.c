@@ -60,7 +60,6 @@ static void story_close(struct story *s)
 static void go_on(struct story *s, uint64_t first, uint64_t count, float *logits)
 {
     const uint32_t params = s->model->param_count, layers = s->model->kept_count;
-    const uint64_t row = s->model->kept_cols;
     struct gm_error err = {0};
     struct gm_program *program;
     run_check(
@@ -80,6 +79,7 @@ static void go_on(struct story *s, uint64_t first, uint64_t count, float *logits
     run_program(s->device, program, 0, 0, inputs, outputs);
     memcpy(logits, outputs[2 * layers], count * s->model->vocab * sizeof *logits);
     for (uint32_t i = 0; i < 2 * layers; i++) {
+        const uint64_t row = s->model->kept_cols[i / 2];
         if (s->model->stateful[i / 2])
             memcpy(s->kept[i], outputs[i], gm_tensor_size_bytes(&s->model->state[i % 2]));
         else

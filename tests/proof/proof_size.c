@@ -109,7 +109,7 @@ static void tables_add(const struct proof_sizes *sizes, const struct gm_cone *co
     for (uint32_t s = 0; s < cone->step_count; s++) {
         const struct gm_cone_step *step = cone->steps[s];
         for (uint32_t i = 0; i < step->part.operand_count; i++)
-            if (step->part.operands[i].indexed)
+            if (step->part.operands[i].entry.rows > 0)
                 *size_bytes += table_bytes(sizes->program, step, &step->part.operands[i]);
     }
 }

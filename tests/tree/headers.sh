@@ -17,7 +17,7 @@ for header in $(find src kernels -name '*.h' ! -name '*_text.h' ! -path 'kernels
     ! -path 'kernels/vector/*' ! -path 'src/backends/cuda/*mma.h' \
     ! -path src/backends/cuda/bf16.h ! -path 'src/backends/cuda/*_tile.h' \
     ! -path src/backends/cuda/tensor_operand.h ! -path src/backends/cuda/tensor_codes.h \
-    ! -path src/backends/cuda/tensor_product_end.h | sort); do
+    ! -path src/backends/cuda/tensor_stage.h ! -path src/backends/cuda/tensor_product_end.h | sort); do
     echo "#include \"${header#src/}\"" >"$unit/alone.c"
     echo 'extern int gm_alone;' >>"$unit/alone.c"
     # shellcheck disable=SC2086

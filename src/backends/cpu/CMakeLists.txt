@@ -34,7 +34,7 @@ gm_library(NAME gm_cpu_gemm FOLDER backends/cpu SOURCES ${GM_CPU_GEMM_SOURCES} D
 # are gathered in levels.c.
 set(GM_CPU_LEVEL_SOURCES level_attention.c level_attention_grad.c level_columns.c level_conv.c
   level_causal_conv.c level_conv_weights.c level_delta.c level_fast.c level_int4.c
-  level_activation.c level_loss.c level_matmul.c level_norm.c level_optimizer.c
+  level_activation.c level_experts.c level_loss.c level_matmul.c level_norm.c level_optimizer.c
   level_pool.c level_random.c level_squares.c level_table.c level_tc.c)
 list(APPEND GM_CPU_LEVEL_SOURCES level_matvec.c level_matvec_attention.c)
 if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")

@@ -17,6 +17,7 @@ const struct gm_cpu_fast GM_LEVEL(gm_cpu_fast)[GM_OP_LIMIT] = {
     [GM_OP_SILU] = ALONE(activation),
     [GM_OP_SILU_GRAD] = ALONE(activation),
     [GM_OP_MATMUL] = WITH_SCRATCH(matmul),
+    [GM_OP_EXPERT_MATMUL] = WITH_SCRATCH(expert_matmul),
     [GM_OP_SUM_SQUARES] = WITH_SCRATCH(sum_squares),
     [GM_OP_SUM_ROWS] = ALONE(sum_rows),
     [GM_OP_SUM_CHANNELS] = ALONE(sum_channels),

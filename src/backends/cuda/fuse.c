@@ -33,6 +33,7 @@ static const struct producer {
     {GM_KERNEL_tensor_attention, 5, false, false},
     {GM_KERNEL_tensor_attention_128, 5, false, false},
     {GM_KERNEL_tensor_attention_256, 5, false, false},
+    {GM_KERNEL_tensor_attention_512, 5, false, false},
     {GM_KERNEL_tensor_norm, 5, false, true},
     {GM_KERNEL_tensor_norm_grad, 6, true, true},
     {GM_KERNEL_tensor_norm_codes, 5, false, true},

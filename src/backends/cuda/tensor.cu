@@ -10,6 +10,7 @@
    y itself. */
 #include "backends/cuda/tensor_operand.h"
 #include "backends/cuda/tensor_product_end.h"
+#include "backends/cuda/tensor_stage.h"
 
 enum { GM_TE_STAGES = 3 };
 
@@ -46,20 +47,6 @@ void gm_k_tensor_operand(GM_GLOBAL const float *x, GM_GLOBAL gm_u32 *y, gm_u32 d
     gm_te_lay(y, turned, d_first, d_count, k_first / 2, words);
 }
 
-/* Where four words of a row begin in a stage: so that neither eight rows read at once nor those of
-   eight items that write meet in a bank. */
-static __device__ __forceinline__ gm_u32 gm_te_at(gm_u32 row, gm_u32 four)
-{
-    return row * GM_TE_WORDS + (four ^ (row / 2 % 4)) * 4;
-}
-
-/* The same of a turned operand, whose stage has a row of QUARTER words for each term. */
-template <gm_u32 QUARTER>
-static __device__ __forceinline__ gm_u32 gm_te_turned_at(gm_u32 term, gm_u32 four)
-{
-    return term * QUARTER + (four ^ (term % 8)) * 4;
-}
-
 template <gm_u32 QUARTER, bool TURNED>
 static __device__ __forceinline__ void gm_te_fetch(gm_u32 *stage, const gm_te_operand &x,
                                                    gm_u32 word)
@@ -75,43 +62,6 @@ static __device__ __forceinline__ void gm_te_fetch(gm_u32 *stage, const gm_te_op
                        x.at + (there ? (gm_u64)term * x.words + across : 0), there);
         } else {
             gm_copy_16(stage + gm_te_at(row, four), gm_te_row(x, row) + word + 4 * four, true);
-        }
-    }
-}
-
-/* Four matrices of 8 x 8 out of a stage. The lane's own begins at this row and this term. */
-template <gm_u32 QUARTER, bool TURNED>
-static __device__ __forceinline__ void gm_te_matrices(gm_u32 x[4], const gm_u32 *stage, gm_u32 row,
-                                                      gm_u32 term)
-{
-    if constexpr (TURNED)
-        gm_matrices_turned(x, stage + gm_te_turned_at<QUARTER>(term + threadIdx.x % 8, row / 8));
-    else
-        gm_matrices(x, stage + gm_te_at(row + threadIdx.x % 8, term / 8));
-}
-
-/* chain += a . b^T over a stage, by a warp: QUARTER rows of each, from `row` and `col` on. */
-template <gm_u32 QUARTER, bool TURNED_A, bool TURNED_B>
-static __device__ __forceinline__ void gm_te_compute(float chain[QUARTER / 16][QUARTER / 8][4],
-                                                     const gm_u32 *a, gm_u32 row, const gm_u32 *b,
-                                                     gm_u32 col)
-{
-    const gm_u32 odd = threadIdx.x / 8 % 2 * 8, upper = threadIdx.x / 16 % 2 * 8;
-    GM_UNROLL
-    for (gm_u32 term = 0; term < 32; term += 16) {
-        gm_u32 left[QUARTER / 16][4];
-        GM_UNROLL
-        for (gm_u32 i = 0; i < QUARTER / 16; i++)
-            gm_te_matrices<QUARTER, TURNED_A>(left[i], a, row + 16 * i + odd, term + upper);
-        GM_UNROLL
-        for (gm_u32 j = 0; j < QUARTER / 16; j++) {
-            gm_u32 right[4];
-            gm_te_matrices<QUARTER, TURNED_B>(right, b, col + 16 * j + upper, term + odd);
-            GM_UNROLL
-            for (gm_u32 i = 0; i < QUARTER / 16; i++) {
-                gm_mma(chain[i][2 * j], left[i], right[0], right[1]);
-                gm_mma(chain[i][2 * j + 1], left[i], right[2], right[3]);
-            }
         }
     }
 }

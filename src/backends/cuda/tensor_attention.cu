@@ -47,8 +47,9 @@ static __device__ __forceinline__ void gm_ta_quad_max(float best[2])
 
 /* What the queries of a block see of their keys, and where those lie. */
 struct gm_ta_keys {
-    gm_ta_head<const gm_half> k, v;
+    gm_ta_head<const gm_half> q, k, v;
     gm_ta_sight sight;
+    gm_u32 block;
     float scale;
 };
 
@@ -62,11 +63,15 @@ static __device__ __forceinline__ void gm_ta_best(float best[2],
     const gm_u32 begin = of.sight.begin, end = of.sight.end;
     float s[GM_AT_COLUMNS][4];
     auto fetch = [&](gm_u32 turn, gm_u32 first) {
-        gm_ta_fetch_all<PANELS>(stages[turn].x, of.k, first);
+        if constexpr (!GM_TA_STREAMED<PANELS>)
+            gm_ta_fetch_all<PANELS>(stages[turn].x, of.k, first);
     };
     best[0] = best[1] = gm_bits_f32(0xff800000u);
     for (gm_u32 first = begin, turn = 0; first < end; first += GM_AT_TILE, turn ^= STAGES - 1) {
-        gm_ta_next<STAGES>(first, begin, end, turn, fetch);
+        if constexpr (GM_TA_STREAMED<PANELS>)
+            gm_ta_wide_dots<PANELS>(s, of.q, of.block, of.k, first, stages[0].x, true);
+        else
+            gm_ta_next<STAGES>(first, begin, end, turn, fetch);
         const gm_u32 seen = gm_ta_keys_seen(of.sight, first);
         if (!gm_any(seen != 0))
             continue;
@@ -103,14 +108,18 @@ static __device__ __forceinline__ void gm_ta_values(float (*total)[4], float sum
                                                     gm_ta_pair<PANELS> *stages, gm_u32 panel)
 {
     enum { STAGES = gm_ta_pair<PANELS>::STAGES, MADE = GM_TA_MADE<PANELS> };
+    constexpr bool streamed = GM_TA_STREAMED<PANELS>;
     const gm_u32 begin = of.sight.begin, end = of.sight.end;
     float s[GM_AT_COLUMNS][4], chain[MADE * GM_AT_COLUMNS][4] = {};
     gm_ta_lanes lanes = {}, blocks = {};
     auto fetch = [&](gm_u32 turn, gm_u32 first) {
-        gm_ta_fetch_all<PANELS>(stages[turn].x, of.k, first);
-        gm_ta_fetch_all<MADE>(stages[turn].y, of.v, first, panel);
+        if constexpr (!streamed)
+            gm_ta_fetch_all<PANELS>(stages[turn].x, of.k, first);
+        gm_ta_fetch_all<MADE>(streamed ? stages[turn].x : stages[turn].y, of.v, first, panel);
     };
     for (gm_u32 first = begin, turn = 0; first < end; first += GM_AT_TILE, turn ^= STAGES - 1) {
+        if constexpr (streamed)
+            gm_ta_wide_dots<PANELS>(s, of.q, of.block, of.k, first, stages[0].x, true);
         gm_ta_next<STAGES>(first, begin, end, turn, fetch);
         if (first % GM_DOT_SEGMENT == 0)
             gm_ta_segment_end<MADE>(total, chain);
@@ -121,7 +130,7 @@ static __device__ __forceinline__ void gm_ta_values(float (*total)[4], float sum
             continue;
         gm_ta_scores<PANELS>(s, queries, stages[turn].x, of.scale);
         gm_ta_weigh(s, lanes, best, seen);
-        gm_ta_product<MADE>(chain, s, stages[turn].y[0], seen);
+        gm_ta_product<MADE>(chain, s, streamed ? stages[turn].x[0] : stages[turn].y[0], seen);
     }
     gm_ta_segment_end<MADE>(total, chain);
     gm_ta_block_end(blocks, lanes, (end - 1) / GM_SUM_BLOCK);
@@ -131,7 +140,7 @@ static __device__ __forceinline__ void gm_ta_values(float (*total)[4], float sum
 
 /* o (B, T, H * dims), m and l (B, H, T), T within two levels of the Sum rule. If o's rows are whole
    blocks it may leave as an operand too, in `copy`, or only so. Group: (128 queries,
-   (batch * heads + head) * groups + first panel). */
+   (batch * heads + head) * groups + which of them). */
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_forward(const gm_ta_args &x, float *m, float *l,
                                                      float *o, gm_u32 *copy, gm_u64 group)
@@ -139,16 +148,17 @@ static __device__ __forceinline__ void gm_ta_forward(const gm_ta_args &x, float 
     enum { MADE = GM_TA_MADE<PANELS> };
     gm_ta_pair<PANELS> *stages = gm_ta_stages<PANELS, gm_ta_pair<PANELS>>();
     const gm_ta_plane p = gm_ta_plane_of(group / gm_ta_groups<PANELS>(x.dims), x);
-    const gm_u32 panel = group % gm_ta_groups<PANELS>(x.dims);
-    const gm_ta_keys of = {gm_ta_operand(x.k, x, p.batch, x.kv_heads, p.kv_head),
+    const gm_u32 panel = group % gm_ta_groups<PANELS>(x.dims) * MADE;
+    const gm_ta_keys of = {gm_ta_operand(x.q, x, p.batch, x.heads, p.head),
+                           gm_ta_operand(x.k, x, p.batch, x.kv_heads, p.kv_head),
                            gm_ta_operand(x.v, x, p.batch, x.kv_heads, p.kv_head),
-                           gm_ta_sight_of(x, p), x.scale};
+                           gm_ta_sight_of(x, p), p.first, x.scale};
     gm_u32 queries[PANELS][GM_AT_STEPS][4];
     float totals[MADE * GM_AT_COLUMNS][4] = {}, best[2], sum[2];
     /* They are touched once in 1,024 keys. For two panels an index that the compiler does not know
        keeps them out of the registers. */
     float (*total)[4] = totals + (MADE > 1 ? gm_late(0) : 0);
-    gm_ta_left<PANELS>(queries, gm_ta_operand(x.q, x, p.batch, x.heads, p.head), p.first);
+    gm_ta_left<PANELS>(queries, of.q, p.first);
     gm_ta_best<PANELS>(best, queries, of, stages);
     gm_ta_values<PANELS>(total, sum, best, queries, of, stages, panel);
     GM_UNROLL
@@ -188,3 +198,4 @@ static __device__ __forceinline__ void gm_ta_forward(const gm_ta_args &x, float 
 GM_TA_FORWARD(tensor_attention, 1)
 GM_TA_FORWARD(tensor_attention_128, 2)
 GM_TA_FORWARD(tensor_attention_256, 4)
+GM_TA_FORWARD(tensor_attention_512, 8)

@@ -44,26 +44,6 @@ static __device__ __forceinline__ gm_ta_slope gm_ta_slope_of(float score, float 
     return {p, p * (dp - dot) * scale};
 }
 
-/* dp of wide heads: the rows of `left` from `block` on by those of `right` from `first` on. Neither
-   registers nor shared memory hold these beside the operands of the scores, so the left one is
-   read again every time, and the right one passes through the tiles before those do. */
-static __device__ __forceinline__ void gm_ta_wide_dots(
-    float dp[GM_AT_COLUMNS][4], const gm_ta_head<const gm_half> &left, gm_u32 block,
-    const gm_ta_head<const gm_half> &right, gm_u32 first, gm_u32 (*tiles)[GM_AT_TILE_WORDS],
-    bool wanted)
-{
-    __syncthreads(); /* all have done with the last */
-    gm_ta_fetch_all<GM_TA_WIDE>(tiles, right, first);
-    gm_at_arrived();
-    gm_at_zero(dp);
-    _Pragma("unroll 1") for (gm_u32 panel = 0; wanted && GM_AT_DIM * panel < left.dims; panel++)
-    {
-        gm_u32 a[GM_AT_STEPS][4];
-        gm_ta_left_panel(a, left, panel, block);
-        gm_at_product(dp, a, tiles[panel]);
-    }
-}
-
 /* dq (B, T, H * dims). Group as gm_ta_forward. */
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_grad_q(const gm_ta_args &x, float *dq, gm_u64 group)
@@ -71,7 +51,9 @@ static __device__ __forceinline__ void gm_ta_grad_q(const gm_ta_args &x, float *
     enum { STAGES = gm_ta_pair<PANELS>::STAGES, MADE = GM_TA_MADE<PANELS> };
     gm_ta_pair<PANELS> *stages = gm_ta_stages<PANELS, gm_ta_pair<PANELS>>();
     const gm_ta_plane p = gm_ta_plane_of(group / gm_ta_groups<PANELS>(x.dims), x);
-    const gm_u32 panel = group % gm_ta_groups<PANELS>(x.dims);
+    constexpr bool streamed = GM_TA_STREAMED<PANELS>;
+    const gm_u32 panel = group % gm_ta_groups<PANELS>(x.dims) * MADE;
+    const gm_ta_head<const gm_half> q = gm_ta_operand(x.q, x, p.batch, x.heads, p.head);
     const gm_ta_head<const gm_half> k = gm_ta_operand(x.k, x, p.batch, x.kv_heads, p.kv_head);
     const gm_ta_head<const gm_half> v = gm_ta_operand(x.v, x, p.batch, x.kv_heads, p.kv_head);
     const gm_ta_head<const gm_half> d_o = gm_ta_operand(x.d_o, x, p.batch, x.heads, p.head);
@@ -81,11 +63,12 @@ static __device__ __forceinline__ void gm_ta_grad_q(const gm_ta_args &x, float *
     gm_u32 queries[PANELS][GM_AT_STEPS][4], outs[PANELS][GM_AT_STEPS][4];
     float s[GM_AT_COLUMNS][4], dp[GM_AT_COLUMNS][4], chain[MADE * GM_AT_COLUMNS][4] = {}, of[2][3];
     auto fetch = [&](gm_u32 turn, gm_u32 first) {
-        gm_ta_fetch_all<PANELS>(stages[turn].x, k, first);
+        gm_ta_fetch_all<streamed ? (gm_u32)MADE : PANELS>(stages[turn].x, k, first,
+                                                          streamed ? panel : 0);
         if constexpr (PANELS < GM_TA_WIDE)
             gm_ta_fetch_all<PANELS>(stages[turn].y, v, first);
     };
-    gm_ta_left<PANELS>(queries, gm_ta_operand(x.q, x, p.batch, x.heads, p.head), p.first);
+    gm_ta_left<PANELS>(queries, q, p.first);
     if constexpr (PANELS < GM_TA_WIDE)
         gm_ta_left<PANELS>(outs, d_o, p.first);
     GM_UNROLL
@@ -100,8 +83,10 @@ static __device__ __forceinline__ void gm_ta_grad_q(const gm_ta_args &x, float *
         if (first > begin && first % GM_DOT_SEGMENT == 0)
             gm_ta_close<MADE>(y, panel, gm_late(p.first), chain,
                               gm_ta_is_one_segment(begin, first));
-        if constexpr (PANELS == GM_TA_WIDE)
-            gm_ta_wide_dots(dp, d_o, p.first, v, first, stages[0].x, wanted);
+        if constexpr (PANELS >= GM_TA_WIDE)
+            gm_ta_wide_dots<PANELS>(dp, d_o, p.first, v, first, stages[0].x, wanted);
+        if constexpr (streamed)
+            gm_ta_wide_dots<PANELS>(s, q, p.first, k, first, stages[0].x, wanted);
         gm_ta_next<STAGES>(first, begin, end, turn, fetch);
         if (!wanted)
             continue;
@@ -115,7 +100,7 @@ static __device__ __forceinline__ void gm_ta_grad_q(const gm_ta_args &x, float *
             ds = gm_ta_slope_of(s[i / 4][i % 4], ds, row[0], row[1], row[2], x.scale).ds;
             ds = gm_ta_has(seen, i) ? ds : 0.0f;
         }
-        gm_ta_product<MADE>(chain, dp, stages[turn].x[panel], seen);
+        gm_ta_product<MADE>(chain, dp, stages[turn].x[streamed ? 0 : panel], seen);
     }
     gm_ta_close<MADE>(y, panel, gm_late(p.first), chain, gm_ta_is_one_segment(begin, end));
 }
@@ -201,10 +186,11 @@ static __device__ __forceinline__ void gm_ta_grad_of(const gm_ta_args &x, const 
                                                      gm_u32 panel)
 {
     enum { STAGES = gm_ta_pair<PANELS>::STAGES, MADE = GM_TA_MADE<PANELS> };
-    constexpr bool wide = PANELS == GM_TA_WIDE;
+    constexpr bool wide = PANELS >= GM_TA_WIDE, streamed = GM_TA_STREAMED<PANELS>;
     const gm_ta_plane p = gm_ta_plane_of(plane, x);
     const gm_ta_head<const gm_half> q = gm_ta_operand(x.q, x, p.batch, x.heads, p.head);
     const gm_ta_head<const gm_half> d_o = gm_ta_operand(x.d_o, x, p.batch, x.heads, p.head);
+    const gm_ta_head<const gm_half> k = gm_ta_operand(x.k, x, p.batch, x.kv_heads, p.kv_head);
     const gm_ta_head<const gm_half> v = gm_ta_operand(x.v, x, p.batch, x.kv_heads, p.kv_head);
     const gm_u32 blocks = (x.t_count + GM_AT_ROWS - 1) / GM_AT_ROWS;
     const gm_u32 begin = x.causal ? p.first : 0;
@@ -213,10 +199,13 @@ static __device__ __forceinline__ void gm_ta_grad_of(const gm_ta_args &x, const 
     float chain_k[MADE * GM_AT_COLUMNS][4] = {}, chain_v[MADE * GM_AT_COLUMNS][4] = {};
     float s[GM_AT_COLUMNS][4], dp[GM_AT_COLUMNS][4];
     auto fetch = [&](gm_u32 turn, gm_u32 first) {
-        gm_ta_fetch_all<PANELS>(stages[turn].tiles.x, q, first);
+        if constexpr (streamed)
+            gm_ta_fetch_all<MADE>(stages[turn].tiles.x, DK ? q : d_o, first, panel);
+        else
+            gm_ta_fetch_all<PANELS>(stages[turn].tiles.x, q, first);
         if constexpr (DK && !wide)
             gm_ta_fetch_all<PANELS>(stages[turn].tiles.y, d_o, first);
-        else if constexpr (DV)
+        else if constexpr (DV && !streamed)
             gm_ta_fetch_all<MADE>(stages[turn].tiles.y, d_o, first, panel);
         gm_ta_fetch_known(stages[turn], x, p, first);
     };
@@ -228,14 +217,16 @@ static __device__ __forceinline__ void gm_ta_grad_of(const gm_ta_args &x, const 
             gm_ta_close<MADE>(gm_ta_result(dv, x, p), panel, gm_late(p.first), chain_v, is_first);
     };
     gm_at_zero(dp);
-    gm_ta_left<PANELS>(keys, gm_ta_operand(x.k, x, p.batch, x.kv_heads, p.kv_head), p.first);
+    gm_ta_left<PANELS>(keys, k, p.first);
     if constexpr (DK && !wide)
         gm_ta_left<PANELS>(values, v, p.first);
     for (gm_u32 first = begin, turn = 0; first < end; first += GM_AT_TILE, turn ^= STAGES - 1) {
         if (first > begin && first % GM_DOT_SEGMENT == 0)
             close(first);
         if constexpr (DK && wide)
-            gm_ta_wide_dots(dp, v, p.first, d_o, first, stages[0].tiles.x, true);
+            gm_ta_wide_dots<PANELS>(dp, v, p.first, d_o, first, stages[0].tiles.x, true);
+        if constexpr (streamed)
+            gm_ta_wide_dots<PANELS>(s, k, p.first, q, first, stages[0].tiles.x, true);
         gm_ta_next<STAGES>(first, begin, end, turn, fetch);
         const gm_ta_queries<PANELS> &at = stages[turn];
         const gm_u32 seen = gm_ta_queries_seen(x, at.begins, p.first, first);
@@ -246,22 +237,22 @@ static __device__ __forceinline__ void gm_ta_grad_of(const gm_ta_args &x, const 
             gm_ta_dots<PANELS>(dp, values, at.tiles.y);
         gm_ta_slopes(s, dp, at.known, seen, x.scale);
         if (DV)
-            gm_ta_product<MADE>(chain_v, s, at.tiles.y[0], seen);
+            gm_ta_product<MADE>(chain_v, s, streamed ? at.tiles.x[0] : at.tiles.y[0], seen);
         if (DK)
-            gm_ta_product<MADE>(chain_k, dp, at.tiles.x[panel], seen);
+            gm_ta_product<MADE>(chain_k, dp, at.tiles.x[streamed ? 0 : panel], seen);
     }
     close(end);
 }
 
 /* Of heads of several panels: registers have no room for both dk and dv. Group: (128 keys,
-   ((batch * heads + head) * groups + first panel) * 2 + (dk ? 1 : 0)). */
+   ((batch * heads + head) * groups + which of them) * 2 + (dk ? 1 : 0)). */
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_grad_apart(const gm_ta_args &x, const gm_u32 *ends,
                                                         float *dk, float *dv, gm_u64 group)
 {
     gm_ta_queries<PANELS> *stages = gm_ta_stages<PANELS, gm_ta_queries<PANELS>>();
     const gm_u64 plane = group / 2 / gm_ta_groups<PANELS>(x.dims);
-    const gm_u32 panel = group / 2 % gm_ta_groups<PANELS>(x.dims);
+    const gm_u32 panel = group / 2 % gm_ta_groups<PANELS>(x.dims) * GM_TA_MADE<PANELS>;
     if (group % 2 != 0)
         gm_ta_grad_of<PANELS, true, false>(x, ends, dk, dv, stages, plane, panel);
     else
@@ -294,6 +285,11 @@ GM_TA_GRADIENT(tensor_attention_grad_q_256, float *dq)
     gm_ta_grad_q<4>(GM_TA_GIVEN, dq, GM_GROUP(1));
 }
 
+GM_TA_GRADIENT(tensor_attention_grad_q_512, float *dq)
+{
+    gm_ta_grad_q<8>(GM_TA_GIVEN, dq, GM_GROUP(1));
+}
+
 /* Group: (128 keys, batch * heads + head). */
 GM_TA_GRADIENT(tensor_attention_grad_kv, const gm_u32 *ends, float *dk, float *dv)
 {
@@ -309,4 +305,9 @@ GM_TA_GRADIENT(tensor_attention_grad_kv_128, const gm_u32 *ends, float *dk, floa
 GM_TA_GRADIENT(tensor_attention_grad_kv_256, const gm_u32 *ends, float *dk, float *dv)
 {
     gm_ta_grad_apart<4>(GM_TA_GIVEN, ends, dk, dv, GM_GROUP(1));
+}
+
+GM_TA_GRADIENT(tensor_attention_grad_kv_512, const gm_u32 *ends, float *dk, float *dv)
+{
+    gm_ta_grad_apart<8>(GM_TA_GIVEN, ends, dk, dv, GM_GROUP(1));
 }

@@ -1,10 +1,11 @@
-/* Attention of the tensor profiles on tensor cores, for heads of up to 256 dimensions in whole
+/* Attention of the tensor profiles on tensor cores, for heads of up to 512 dimensions in whole
    eights: the rules of kernels/attention.cl, by the tiles of attention_tile.h. Operands come in
    bf16, as tensor.cu lays them down; the rest is f32. Products go 16 terms at a time, upwards.
 
-   A head is one, two or four panels of 64 dimensions, with zeros for those it lacks. Scores go over
-   all of them. A group makes both panels of a result that has two, so that it computes each score
-   once; of wider results it makes one.
+   A head is one, two, four or eight panels of 64 dimensions, with zeros for those it lacks. Scores
+   go over all of them. A group makes both panels of a result that has two, so that it computes each
+   score once; of four it makes one. Eight are *streamed*: their scores' operands only pass through,
+   which leaves registers for two panels of the result.
 
    The mask of a tile is a word `seen` in each item: bit i is set if the item's element
    [i / 4][i % 4] of the scores has a term. A warp skips the tiles and steps in which it has none.
@@ -21,12 +22,14 @@
 #include "kernels/num/exp.h"
 
 enum {
-    GM_TA_WIDE = 4, /* panels of the widest heads: shared memory holds one operand's at a time */
+    GM_TA_WIDE = 4, /* panels: shared memory holds so many of one operand at a time */
     GM_TA_FIRST = 2 /* `causal` of a node that has the operand `first` */
 };
 
 /* The panels of a result that one group makes. */
-template <gm_u32 PANELS> constexpr gm_u32 GM_TA_MADE = PANELS < GM_TA_WIDE ? PANELS : 1;
+template <gm_u32 PANELS>
+constexpr gm_u32 GM_TA_MADE = PANELS < GM_TA_WIDE ? PANELS : PANELS / GM_TA_WIDE;
+template <gm_u32 PANELS> constexpr bool GM_TA_STREAMED = PANELS > GM_TA_WIDE;
 
 static __device__ __forceinline__ bool gm_ta_has(gm_u32 seen, gm_u32 i)
 {
@@ -163,7 +166,8 @@ static __device__ __forceinline__ gm_ta_head<float> gm_ta_result(float *y, const
 /* How many groups make a result of one head. */
 template <gm_u32 PANELS> static __device__ __forceinline__ gm_u32 gm_ta_groups(gm_u32 dims)
 {
-    return PANELS < GM_TA_WIDE ? 1 : (dims + GM_AT_DIM - 1) / GM_AT_DIM;
+    enum { EACH = GM_TA_MADE<PANELS> * GM_AT_DIM };
+    return PANELS < GM_TA_WIDE ? 1 : (dims + EACH - 1) / EACH;
 }
 
 /* ---- masks ---- */
@@ -262,10 +266,12 @@ static __device__ __forceinline__ void gm_ta_fetch_all(gm_u32 (*tiles)[GM_AT_TIL
         gm_ta_fetch(tiles[panel], x, panel_first + panel, first);
 }
 
-/* Tiles of two operands, which come together; of wide heads only one panel of the second. */
+/* Tiles of two operands, which come together; of wide heads only one panel of the second. Of
+   streamed heads x takes the panels that are made, of whichever operand. */
 template <gm_u32 PANELS> struct gm_ta_pair {
     enum { STAGES = PANELS < GM_TA_WIDE ? 2 : 1 }; /* so many pairs fit in shared memory */
-    gm_u32 x[PANELS][GM_AT_TILE_WORDS], y[GM_TA_MADE<PANELS>][GM_AT_TILE_WORDS];
+    gm_u32 x[PANELS < GM_TA_WIDE ? PANELS : (gm_u32)GM_TA_WIDE][GM_AT_TILE_WORDS];
+    gm_u32 y[PANELS < GM_TA_WIDE ? PANELS : 1][GM_AT_TILE_WORDS];
 };
 
 /* Those of two panels are more than static shared memory may be. */
@@ -304,7 +310,7 @@ static __device__ __forceinline__ void gm_ta_left(gm_u32 a[PANELS][GM_AT_STEPS][
                                                   const gm_ta_head<const gm_half> &x, gm_u32 first)
 {
     GM_UNROLL
-    for (gm_u32 panel = 0; panel < PANELS; panel++)
+    for (gm_u32 panel = 0; !GM_TA_STREAMED<PANELS> && panel < PANELS; panel++)
         gm_ta_left_panel(a[panel], x, panel, first);
 }
 
@@ -335,13 +341,39 @@ static __device__ __forceinline__ void gm_ta_dots(float c[GM_AT_COLUMNS][4],
         gm_at_product(c, a[panel], tiles[panel]);
 }
 
+/* The rows of `left` from `block` on by those of `right` from `first` on, where neither registers
+   nor shared memory can keep them. The left one is read again every time, and the right one passes
+   through the tiles before anything else does. */
+template <gm_u32 PANELS>
+static __device__ __forceinline__ void gm_ta_wide_dots(
+    float c[GM_AT_COLUMNS][4], const gm_ta_head<const gm_half> &left, gm_u32 block,
+    const gm_ta_head<const gm_half> &right, gm_u32 first, gm_u32 (*tiles)[GM_AT_TILE_WORDS],
+    bool wanted)
+{
+    gm_at_zero(c);
+    _Pragma("unroll 1") for (gm_u32 done = 0; done < PANELS; done += GM_TA_WIDE)
+    {
+        __syncthreads(); /* all have done with the last */
+        gm_ta_fetch_all<GM_TA_WIDE>(tiles, right, first, done);
+        gm_at_arrived();
+        _Pragma("unroll 1") for (gm_u32 panel = 0; wanted && panel < GM_TA_WIDE; panel++)
+        {
+            gm_u32 a[GM_AT_STEPS][4];
+            gm_ta_left_panel(a, left, done + panel, block);
+            gm_at_product(c, a, tiles[panel]);
+        }
+    }
+}
+
+/* Of streamed heads, s has the dots already. */
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_scores(float s[GM_AT_COLUMNS][4],
                                                     const gm_u32 a[PANELS][GM_AT_STEPS][4],
                                                     const gm_u32 (*tiles)[GM_AT_TILE_WORDS],
                                                     float scale)
 {
-    gm_ta_dots<PANELS>(s, a, tiles);
+    if constexpr (!GM_TA_STREAMED<PANELS>)
+        gm_ta_dots<PANELS>(s, a, tiles);
     GM_UNROLL
     for (gm_u32 i = 0; i < 4 * GM_AT_COLUMNS; i++)
         s[i / 4][i % 4] *= scale;

@@ -6,13 +6,8 @@
    chains at once. Local memory holds two blocks of a, and one of b, whose next is fetched as soon
    as all warps have its last columns in their registers. */
 #include "backends/cuda/tensor_product_end.h"
+#include "backends/cuda/tensor_stage.h"
 #include "kernels/num/int8.h"
-
-/* Where four words of a line begin, so that eight lines read at once do not meet in a bank. */
-static __device__ __forceinline__ gm_u32 gm_ti_at(gm_u32 line, gm_u32 four)
-{
-    return line * GM_INT8_WORDS + (four ^ (line % 8)) * 4;
-}
 
 template <gm_u32 QUARTER>
 static __device__ __forceinline__ void gm_ti_fetch(gm_u32 *stage, const gm_te_operand &x,
@@ -21,7 +16,7 @@ static __device__ __forceinline__ void gm_ti_fetch(gm_u32 *stage, const gm_te_op
     const gm_u32 first = gm_late(threadIdx.x / 8), four = threadIdx.x % 8;
     /* Turing copies through registers, and has no room for all at once. */
     _Pragma("unroll 2") for (gm_u32 line = 0; line < 2 * QUARTER; line += 16)
-        gm_copy_16(stage + gm_ti_at(first + line, four),
+        gm_copy_16(stage + gm_codes_at(first + line, four),
                    gm_te_row(x, first + line) + block * GM_INT8_WORDS + 4 * four, true);
 }
 
@@ -30,56 +25,6 @@ static __device__ __forceinline__ float gm_ti_scale(const gm_te_operand &x, gm_u
 {
     const gm_u32 *scales = x.at + gm_int8_scales_at(x.count, x.words / GM_INT8_WORDS, block);
     return gm_bits_f32(scales[x.first + line < x.count ? x.first + line : x.count - 1]);
-}
-
-/* A block of 32 of the warp's columns. */
-struct gm_ti_columns {
-    gm_u32 codes[4][8]; /* for each eight, as b of mma.h for each 32 terms */
-    float scales[4][2];
-};
-
-static __device__ __forceinline__ void gm_ti_columns_read(gm_ti_columns &to, const gm_u32 *stage,
-                                                          gm_u32 col, float lane_scale)
-{
-    GM_UNROLL
-    for (gm_u32 e = 0; e < 8; e++) {
-        const gm_u32 j = e / 2, half = e % 2;
-        to.scales[j][half] =
-            gm_bits_f32(gm_lane_value(gm_f32_bits(lane_scale), 8 * j + threadIdx.x % 4 * 2 + half));
-        gm_matrices(to.codes[j] + 4 * half, stage + gm_ti_at(col + 8 * j + threadIdx.x % 8,
-                                                             4 * half + threadIdx.x / 8 % 4));
-    }
-}
-
-/* 16 rows by those columns. Sums start at the bits of GM_INT8_ROUNDER, so that a subtraction makes
-   them f32: the conversion has a quarter of its rate. */
-static __device__ __forceinline__ void gm_ti_compute(float chain[4][4], const gm_u32 *stage,
-                                                     gm_u32 row, float lane_scale,
-                                                     const gm_ti_columns &b)
-{
-    gm_u32 sums[4][4];
-    GM_UNROLL
-    for (gm_u32 e = 0; e < 16; e++)
-        sums[e / 4][e % 4] = GM_INT8_ROUNDER_BITS;
-    GM_UNROLL
-    for (gm_u32 step = 0; step < 4; step++) {
-        gm_u32 a[4];
-        gm_matrices(a, stage + gm_ti_at(row + threadIdx.x % 16, 2 * step + threadIdx.x / 16 % 2));
-        GM_UNROLL
-        for (gm_u32 j = 0; j < 4; j++)
-            gm_mma_int8(sums[j], a, b.codes[j][2 * step], b.codes[j][2 * step + 1]);
-    }
-    float scales[2];
-    GM_UNROLL
-    for (gm_u32 i = 0; i < 2; i++)
-        scales[i] = gm_bits_f32(
-            gm_lane_value(gm_f32_bits(lane_scale), row % 32 + 8 * i + threadIdx.x % 32 / 4));
-    GM_UNROLL
-    for (gm_u32 e = 0; e < 16; e++) {
-        const gm_u32 j = e / 4, i = e % 4;
-        chain[j][i] = gm_int8_term(chain[j][i], gm_bits_f32(sums[j][i]) - GM_INT8_ROUNDER,
-                                   scales[i / 2], b.scales[j][i % 2]);
-    }
 }
 
 template <gm_u32 QUARTER> struct gm_ti_stages {

@@ -77,6 +77,7 @@ ACTIVATION(GELU, gelu, flops_function);
 ACTIVATION(GELU_TANH, gelu_tanh, flops_function);
 ACTIVATION(SILU, silu, flops_function);
 ACTIVATION(SIGMOID, sigmoid, flops_function);
+ACTIVATION(TANH, tanh, flops_function);
 
 /* A function whose derivative `slope` is a value that other operations give. */
 #define FUNCTION(NAME, name_, slope)                                                               \

@@ -13,6 +13,63 @@ static const char *const norm_names[][4] = {
                          "post_feedforward_layernorm"},
 };
 
+/* ---- what a layer has ---- */
+
+struct heads {
+    uint64_t count, kv_count, size;
+};
+
+static struct heads heads_of(const struct gm_decoder *c, unsigned layer)
+{
+    return c->types[layer] == GM_LAYER_FULL
+               ? (struct heads){c->num_attention_heads, c->full_kv_heads, c->full_head_dim}
+               : (struct heads){c->num_attention_heads, c->num_key_value_heads, c->head_dim};
+}
+
+static bool shares_keys(const struct gm_decoder *c, unsigned layer)
+{
+    return layer + c->num_kv_shared_layers >= c->num_hidden_layers;
+}
+
+unsigned gm_decoder_keys_layer(const struct gm_decoder *c, unsigned layer)
+{
+    for (unsigned i = layer + 1; i-- > 0;) {
+        if (!shares_keys(c, i) && c->types[i] == c->types[layer])
+            return i;
+    }
+    return GM_MODEL_LAYERS_MAX;
+}
+
+static bool has_v_proj(const struct gm_decoder *c, unsigned layer)
+{
+    return !c->attention_k_eq_v || c->types[layer] != GM_LAYER_FULL;
+}
+
+static bool has_experts(const struct gm_decoder *c, unsigned layer)
+{
+    return c->experts != NULL && !c->mlp_only[layer];
+}
+
+/* The MLP that every token takes. */
+struct mlp {
+    const char *gate, *up, *down;
+    uint64_t inner; /* 0: there is none */
+};
+
+static struct mlp mlp_of(const struct gm_decoder *c, unsigned layer)
+{
+    if (has_experts(c, layer) && !c->experts->beside)
+        return (struct mlp){"mlp.shared_expert.gate_proj", "mlp.shared_expert.up_proj",
+                            "mlp.shared_expert.down_proj", c->shared_expert_intermediate_size};
+    const uint64_t times = c->use_double_wide_mlp && shares_keys(c, layer) ? 2 : 1;
+    return (struct mlp){"mlp.gate_proj", "mlp.up_proj", "mlp.down_proj",
+                        times * c->intermediate_size};
+}
+
+/* With experts beside the MLP: after the MLP, and before and after the experts. */
+static const char *const branch_norms[] = {
+    "post_feedforward_layernorm_1", "pre_feedforward_layernorm_2", "post_feedforward_layernorm_2"};
+
 /* ---- parameters ---- */
 
 enum gm_status gm_decoder_linear_add(struct gm_model *model, uint64_t in, uint64_t out, bool bias,
@@ -45,29 +102,55 @@ static enum gm_status norm_add(struct gm_model *model, uint64_t size, unsigned l
 static enum gm_status attention_add(struct gm_model *model, unsigned layer, struct gm_error *err)
 {
     const struct gm_decoder *c = model->config;
-    const uint64_t in = c->hidden_size, q = c->num_attention_heads * c->head_dim;
-    const uint64_t kv = model->kept_cols, gates = c->attention_gate != 0 ? q : 0;
+    const struct heads h = heads_of(c, layer);
+    const uint64_t in = c->hidden_size, q = h.count * h.size, kv = h.kv_count * h.size;
+    const uint64_t gates = c->attention_gate != 0 ? q : 0;
     const bool bias = c->qkv_bias, whole = c->qk_norm == GM_QK_NORM_WHOLE;
+    const bool own_keys = !shares_keys(c, layer);
+    model->kept_cols[layer] = (uint32_t)kv;
+    GM_TRY(gm_decoder_linear_add(model, in, c->fused ? q + (2 * kv) : q + gates, bias, layer,
+                                 c->fused ? "self_attn.qkv_proj" : "self_attn.q_proj", err));
+    if (!c->fused && own_keys)
+        GM_TRY(gm_decoder_linear_add(model, in, kv, bias, layer, "self_attn.k_proj", err));
+    if (!c->fused && own_keys && has_v_proj(c, layer))
+        GM_TRY(gm_decoder_linear_add(model, in, kv, bias, layer, "self_attn.v_proj", err));
+    if (c->qk_norm != GM_QK_NORM_NONE)
+        GM_TRY(norm_add(model, whole ? q : h.size, layer, "self_attn.q_norm", err));
+    if (c->qk_norm != GM_QK_NORM_NONE && own_keys)
+        GM_TRY(norm_add(model, whole ? kv : h.size, layer, "self_attn.k_norm", err));
+    return gm_decoder_linear_add(model, q, in, c->attention_bias, layer, "self_attn.o_proj", err);
+}
+
+static enum gm_status mlp_add(struct gm_model *model, unsigned layer, struct gm_error *err)
+{
+    const struct gm_decoder *c = model->config;
+    const struct mlp mlp = mlp_of(c, layer);
+    const uint64_t in = c->hidden_size;
+    const bool bias = c->mlp_bias;
+    if (has_experts(c, layer)) {
+        GM_TRY(gm_decoder_experts_add(model, layer, err));
+        for (int i = 0; c->experts->beside && i < 3; i++)
+            GM_TRY(norm_add(model, in, layer, branch_norms[i], err));
+        if (c->shared_expert_intermediate_size != 0)
+            GM_TRY(
+                gm_decoder_linear_add(model, in, 1, false, layer, "mlp.shared_expert_gate", err));
+    }
+    if (mlp.inner == 0)
+        return GM_OK;
     if (c->fused) {
         GM_TRY(
-            gm_decoder_linear_add(model, in, q + (2 * kv), bias, layer, "self_attn.qkv_proj", err));
+            gm_decoder_linear_add(model, in, 2 * mlp.inner, bias, layer, "mlp.gate_up_proj", err));
     } else {
-        GM_TRY(gm_decoder_linear_add(model, in, q + gates, bias, layer, "self_attn.q_proj", err));
-        GM_TRY(gm_decoder_linear_add(model, in, kv, bias, layer, "self_attn.k_proj", err));
-        GM_TRY(gm_decoder_linear_add(model, in, kv, bias, layer, "self_attn.v_proj", err));
+        GM_TRY(gm_decoder_linear_add(model, in, mlp.inner, bias, layer, mlp.gate, err));
+        GM_TRY(gm_decoder_linear_add(model, in, mlp.inner, bias, layer, mlp.up, err));
     }
-    if (c->qk_norm != GM_QK_NORM_NONE) {
-        GM_TRY(norm_add(model, whole ? q : c->head_dim, layer, "self_attn.q_norm", err));
-        GM_TRY(norm_add(model, whole ? kv : c->head_dim, layer, "self_attn.k_norm", err));
-    }
-    return gm_decoder_linear_add(model, q, in, c->attention_bias, layer, "self_attn.o_proj", err);
+    return gm_decoder_linear_add(model, mlp.inner, in, bias, layer, mlp.down, err);
 }
 
 static enum gm_status layer_add(struct gm_model *model, unsigned layer, struct gm_error *err)
 {
     const struct gm_decoder *c = model->config;
-    const uint64_t in = c->hidden_size, inner = c->intermediate_size;
-    const bool bias = c->mlp_bias;
+    const uint64_t in = c->hidden_size, extra = c->hidden_size_per_layer_input;
     for (int i = 0; i < 4; i++) {
         if (norm_names[c->norms][i] != NULL)
             GM_TRY(norm_add(model, in, layer, norm_names[c->norms][i], err));
@@ -75,13 +158,29 @@ static enum gm_status layer_add(struct gm_model *model, unsigned layer, struct g
     model->stateful[layer] = c->types[layer] == GM_LAYER_MIXER;
     GM_TRY(model->stateful[layer] ? c->mixer->describe(model, layer, err)
                                   : attention_add(model, layer, err));
-    if (c->fused) {
-        GM_TRY(gm_decoder_linear_add(model, in, 2 * inner, bias, layer, "mlp.gate_up_proj", err));
-    } else {
-        GM_TRY(gm_decoder_linear_add(model, in, inner, bias, layer, "mlp.gate_proj", err));
-        GM_TRY(gm_decoder_linear_add(model, in, inner, bias, layer, "mlp.up_proj", err));
+    if (c->layer_scalar)
+        GM_TRY(gm_model_param_add(model, (struct gm_param_init){.init = GM_INIT_ONE}, 1, 0, 0, 0,
+                                  err, "%slayers.%u.layer_scalar", model->family->prefix, layer));
+    if (extra != 0) {
+        GM_TRY(gm_decoder_linear_add(model, in, extra, false, layer, "per_layer_input_gate", err));
+        GM_TRY(gm_decoder_linear_add(model, extra, in, false, layer, "per_layer_projection", err));
+        GM_TRY(norm_add(model, in, layer, "post_per_layer_input_norm", err));
     }
-    return gm_decoder_linear_add(model, inner, in, bias, layer, "mlp.down_proj", err);
+    return mlp_add(model, layer, err);
+}
+
+static enum gm_status layer_inputs_add(struct gm_model *model, struct gm_error *err)
+{
+    const struct gm_decoder *c = model->config;
+    const struct gm_param_init weight = {GM_INIT_NORMAL, c->initializer_range, true};
+    const uint64_t each = c->hidden_size_per_layer_input, all = c->num_hidden_layers * each;
+    const char *prefix = model->family->prefix;
+    GM_TRY(gm_model_param_add(model, weight, c->vocab_size_per_layer_input, all, 0, 0, err,
+                              "%sembed_tokens_per_layer.weight", prefix));
+    GM_TRY(gm_model_param_add(model, weight, all, c->hidden_size, 0, 0, err,
+                              "%sper_layer_model_projection.weight", prefix));
+    return gm_model_param_add(model, norm_init(c), each, 0, 0, 0, err,
+                              "%sper_layer_projection_norm.weight", prefix);
 }
 
 enum gm_status gm_decoder_describe(struct gm_model *model, struct gm_error *err)
@@ -94,8 +193,10 @@ enum gm_status gm_decoder_describe(struct gm_model *model, struct gm_error *err)
     model->kept_positions = (uint32_t)gm_rotary_steady_positions(&c->rope, model->positions);
     model->seq_default_max = c->seq_within_window ? (uint32_t)c->sliding_window : 0;
     model->loss = GM_LOSS_CROSS_ENTROPY;
-    model->kept_count = (uint32_t)c->num_hidden_layers;
-    model->kept_cols = (uint32_t)(c->num_key_value_heads * c->head_dim);
+    model->shared_count = (uint32_t)c->num_kv_shared_layers;
+    model->kept_count = (uint32_t)c->num_hidden_layers - model->shared_count;
+    if (c->hidden_size_per_layer_input != 0)
+        GM_TRY(layer_inputs_add(model, err));
     GM_TRY(gm_model_param_add(model, table, c->vocab_size, c->hidden_size, 0, 0, err, "%s",
                               model->family->table));
     for (unsigned i = 0; i < c->num_hidden_layers; i++)
@@ -117,6 +218,8 @@ struct pass {
     uint64_t batch, seq;
     struct gm_rotary_tables tables[2];
     gm_value first_keys[2];
+    struct gm_kept last[2]; /* the keys and values that were computed last */
+    gm_value layer_inputs;  /* (B, T, layers * hidden_size_per_layer_input) */
 };
 
 static gm_value layer_param(const struct gm_net *net, unsigned layer, const char *name,
@@ -140,11 +243,8 @@ static gm_value times(const struct pass *p, gm_value x, double multiplier)
 static gm_value norm_by(const struct pass *p, gm_value x, gm_value w)
 {
     const struct gm_tensor_desc *desc = gm_builder_desc(p->net->builder, w);
-    if (p->c->norms_plus_one && desc != NULL) {
-        const uint64_t one = gm_attr_from_f32(1), size = desc->dims[0];
-        w = gm_net_add(p->net, w,
-                       gm_builder_node(p->net->builder, GM_OP_FILL, 0, NULL, &one, 1, &size));
-    }
+    if (p->c->norms_plus_one && desc != NULL)
+        w = gm_net_add(p->net, w, gm_net_fill(p->net, 1, 1, (uint64_t[]){desc->dims[0]}));
     return gm_net_rmsnorm(p->net, x, w, p->c->rms_norm_eps);
 }
 
@@ -159,9 +259,16 @@ static gm_value heads_split(const struct pass *p, gm_value x, uint64_t heads, ui
     return gm_net_reshape(p->net, x, 4, (uint64_t[]){p->batch, p->seq, heads, size});
 }
 
-static gm_value heads_join(const struct pass *p, gm_value x, uint64_t heads)
+static gm_value heads_join(const struct pass *p, gm_value x, uint64_t cols)
 {
-    return gm_net_reshape(p->net, x, 3, (uint64_t[]){p->batch, p->seq, heads * p->c->head_dim});
+    return gm_net_reshape(p->net, x, 3, (uint64_t[]){p->batch, p->seq, cols});
+}
+
+/* The norm of each head of x (B, T, heads * size). */
+static gm_value heads_norm(const struct pass *p, gm_value x, uint64_t heads, uint64_t size,
+                           gm_value w)
+{
+    return heads_join(p, norm_by(p, heads_split(p, x, heads, size), w), heads * size);
 }
 
 /* Queries or keys (B, T, heads * D) as attention takes them. */
@@ -169,40 +276,58 @@ static gm_value positioned(const struct pass *p, gm_value x, uint64_t heads, uns
                            const char *norm_name)
 {
     const struct gm_decoder *c = p->c;
+    const uint64_t size = heads_of(c, layer).size;
     if (c->qk_norm == GM_QK_NORM_HEAD)
-        x = heads_join(p, norm(p, heads_split(p, x, heads, c->head_dim), layer, norm_name), heads);
+        x = heads_norm(p, x, heads, size, layer_param(p->net, layer, norm_name, "weight"));
     else if (c->qk_norm == GM_QK_NORM_WHOLE)
         x = norm(p, x, layer, norm_name);
     if (c->no_rope[layer])
         return x;
-    return gm_rotary_apply(p->net, &p->tables[c->types[layer]], x, c->head_dim);
+    return gm_rotary_apply(p->net, &p->tables[c->types[layer]], x, size);
 }
 
-/* x (B, T, C) -> (B, T, C), without the residual */
-static gm_value attention(const struct pass *p, gm_value x, unsigned layer)
+/* From x, or from the fused projection of x. */
+static struct gm_kept keys_make(const struct pass *p, gm_value x, gm_value fused, unsigned layer)
 {
     const struct gm_net *net = p->net;
     const struct gm_decoder *c = p->c;
-    const uint64_t heads = c->num_attention_heads, kv_heads = c->num_key_value_heads;
-    const uint64_t size = c->head_dim, q_cols = heads * size, kv_cols = kv_heads * size;
+    const struct heads h = heads_of(c, layer);
+    const uint64_t q_cols = h.count * h.size, cols = h.kv_count * h.size;
+    struct gm_kept out;
+    out.v = c->fused ? gm_net_cols(net, fused, q_cols, cols)
+                     : gm_decoder_linear(net, x, c->qkv_bias, layer, "self_attn.k_proj");
+    out.k = positioned(p, out.v, h.kv_count, layer, "self_attn.k_norm");
+    if (has_v_proj(c, layer))
+        out.v = c->fused ? gm_net_cols(net, fused, q_cols + cols, cols)
+                         : gm_decoder_linear(net, x, c->qkv_bias, layer, "self_attn.v_proj");
+    if (c->value_norm)
+        out.v = heads_norm(p, out.v, h.kv_count, h.size, gm_net_fill(net, 1, 1, &h.size));
+    return out;
+}
+
+/* x (B, T, C) -> (B, T, C), without the residual */
+static gm_value attention(struct pass *p, gm_value x, unsigned layer)
+{
+    const struct gm_net *net = p->net;
+    const struct gm_decoder *c = p->c;
+    const struct heads h = heads_of(c, layer);
+    const uint64_t q_cols = h.count * h.size;
     const gm_value first = gm_decoder_linear(net, x, c->qkv_bias, layer,
                                              c->fused ? "self_attn.qkv_proj" : "self_attn.q_proj");
     gm_value q = c->fused ? gm_net_cols(net, first, 0, q_cols) : first, gate = GM_VALUE_NONE;
     if (c->attention_gate != 0) {
-        const gm_value both = heads_split(p, q, heads, 2 * size);
-        q = heads_join(p, gm_net_cols(net, both, 0, size), heads);
-        gate = heads_join(p, gm_net_cols(net, both, size, size), heads);
+        const gm_value both = heads_split(p, q, h.count, 2 * h.size);
+        q = heads_join(p, gm_net_cols(net, both, 0, h.size), q_cols);
+        gate = heads_join(p, gm_net_cols(net, both, h.size, h.size), q_cols);
     }
-    q = positioned(p, q, heads, layer, "self_attn.q_norm");
-    gm_value k = c->fused ? gm_net_cols(net, first, q_cols, kv_cols)
-                          : gm_decoder_linear(net, x, c->qkv_bias, layer, "self_attn.k_proj");
-    k = positioned(p, k, kv_heads, layer, "self_attn.k_norm");
-    const gm_value v = c->fused ? gm_net_cols(net, first, q_cols + kv_cols, kv_cols)
-                                : gm_decoder_linear(net, x, c->qkv_bias, layer, "self_attn.v_proj");
+    q = positioned(p, q, h.count, layer, "self_attn.q_norm");
+    struct gm_kept *keys = &p->last[c->types[layer]];
+    if (!shares_keys(c, layer))
+        *keys = keys_make(p, x, first, layer);
     const double scale =
-        c->attention_multiplier != 0 ? c->attention_multiplier : 1.0 / sqrt((double)size);
-    gm_value o = gm_net_attention(net, layer, q, k, v, heads, kv_heads, scale,
-                                  p->first_keys[c->types[layer]]);
+        c->attention_multiplier != 0 ? c->attention_multiplier : 1.0 / sqrt((double)h.size);
+    gm_value o = gm_net_attention(net, gm_decoder_keys_layer(c, layer), q, keys->k, keys->v,
+                                  h.count, h.kv_count, scale, p->first_keys[c->types[layer]]);
     if (c->attention_gate != 0)
         o = gm_net_mul(net, o, gm_net_node(net, c->attention_gate, 1, &gate, NULL));
     return gm_decoder_linear(net, o, c->attention_bias, layer, "self_attn.o_proj");
@@ -213,20 +338,69 @@ static gm_value mlp(const struct pass *p, gm_value x, unsigned layer)
 {
     const struct gm_net *net = p->net;
     const struct gm_decoder *c = p->c;
+    const struct mlp names = mlp_of(c, layer);
     gm_value gate, up;
     if (c->fused) {
         const gm_value both = gm_decoder_linear(net, x, c->mlp_bias, layer, "mlp.gate_up_proj");
-        gate = gm_net_cols(net, both, 0, c->intermediate_size);
-        up = gm_net_cols(net, both, c->intermediate_size, c->intermediate_size);
+        gate = gm_net_cols(net, both, 0, names.inner);
+        up = gm_net_cols(net, both, names.inner, names.inner);
     } else {
-        gate = gm_decoder_linear(net, x, c->mlp_bias, layer, "mlp.gate_proj");
-        up = gm_decoder_linear(net, x, c->mlp_bias, layer, "mlp.up_proj");
+        gate = gm_decoder_linear(net, x, c->mlp_bias, layer, names.gate);
+        up = gm_decoder_linear(net, x, c->mlp_bias, layer, names.up);
     }
     const gm_value inner = gm_net_mul(net, gm_net_activation(net, c->hidden_act, gate), up);
-    return gm_decoder_linear(net, inner, c->mlp_bias, layer, "mlp.down_proj");
+    return gm_decoder_linear(net, inner, c->mlp_bias, layer, names.down);
 }
 
-static gm_value layer_forward(const struct pass *p, gm_value x, unsigned layer)
+/* The MLP, the experts or both. `normal` is x after the norm that stands before them. */
+static gm_value feed_forward(const struct pass *p, gm_value x, gm_value normal, unsigned layer)
+{
+    const struct gm_net *net = p->net;
+    if (!has_experts(p->c, layer))
+        return mlp(p, normal, layer);
+    if (p->c->experts->beside) {
+        const gm_value dense = norm(p, mlp(p, normal, layer), layer, branch_norms[0]);
+        const gm_value y = gm_decoder_experts(net, x, norm(p, x, layer, branch_norms[1]), layer);
+        return gm_net_add(net, dense, norm(p, y, layer, branch_norms[2]));
+    }
+    const gm_value y = gm_decoder_experts(net, normal, normal, layer);
+    if (p->c->shared_expert_intermediate_size == 0)
+        return y;
+    gm_value shared[2];
+    shared[0] = mlp(p, normal, layer);
+    shared[1] = gm_decoder_linear(net, normal, false, layer, "mlp.shared_expert_gate");
+    shared[1] = gm_net_node(net, GM_OP_SIGMOID, 1, &shared[1], NULL);
+    return gm_net_add(net, y, gm_net_node(net, GM_OP_WEIGHTED_SUM, 2, shared, NULL));
+}
+
+/* The branch that the token's numbers for this layer gate. */
+static gm_value layer_input_branch(const struct pass *p, gm_value x, unsigned layer)
+{
+    const struct gm_net *net = p->net;
+    const uint64_t each = p->c->hidden_size_per_layer_input;
+    gm_value y = gm_decoder_linear(net, x, false, layer, "per_layer_input_gate");
+    y = gm_net_activation(net, p->c->hidden_act, y);
+    y = gm_net_mul(net, y, gm_net_cols(net, p->layer_inputs, layer * each, each));
+    y = gm_decoder_linear(net, y, false, layer, "per_layer_projection");
+    return norm(p, y, layer, "post_per_layer_input_norm");
+}
+
+/* The scalar is a buffer, so it passes as padding, which has no gradient. */
+static gm_value layer_scaled(const struct gm_net *net, gm_value x, unsigned layer)
+{
+    const uint64_t ones[2] = {1, 1};
+    gm_value in[2];
+    in[0] = gm_net_param(net, "%slayers.%u.layer_scalar", net->model->family->prefix, layer);
+    if (net->adapter == NULL && net->now == NULL) {
+        in[0] = gm_net_reshape(net, in[0], 2, ones);
+        in[1] = gm_builder_node(net->builder, GM_OP_IOTA, 0, NULL, ones, 1, ones);
+        in[0] = gm_net_node(net, GM_OP_PADDING, 2, in, (uint64_t[]){0, 0});
+        in[0] = gm_net_reshape(net, in[0], 1, ones);
+    }
+    return gm_net_node(net, GM_OP_SCALE_BY, 2, (gm_value[]){x, in[0]}, NULL);
+}
+
+static gm_value layer_forward(struct pass *p, gm_value x, unsigned layer)
 {
     const struct gm_decoder *c = p->c;
     const char *const *names = norm_names[c->norms];
@@ -234,8 +408,30 @@ static gm_value layer_forward(const struct pass *p, gm_value x, unsigned layer)
     y = c->types[layer] == GM_LAYER_MIXER ? c->mixer->forward(p->net, y, layer)
                                           : attention(p, y, layer);
     x = gm_net_add(p->net, x, times(p, norm(p, y, layer, names[1]), c->residual_multiplier));
-    y = mlp(p, norm(p, x, layer, names[2]), layer);
-    return gm_net_add(p->net, x, times(p, norm(p, y, layer, names[3]), c->residual_multiplier));
+    y = feed_forward(p, x, norm(p, x, layer, names[2]), layer);
+    x = gm_net_add(p->net, x, times(p, norm(p, y, layer, names[3]), c->residual_multiplier));
+    if (c->hidden_size_per_layer_input != 0)
+        x = gm_net_add(p->net, x, layer_input_branch(p, x, layer));
+    return c->layer_scalar ? layer_scaled(p->net, x, layer) : x;
+}
+
+/* Half from the second table, and half from the embeddings x. */
+static gm_value layer_inputs_make(const struct pass *p, gm_value ids, gm_value x)
+{
+    const struct gm_net *net = p->net;
+    const struct gm_decoder *c = p->c;
+    const char *prefix = net->model->family->prefix;
+    const uint64_t each = c->hidden_size_per_layer_input;
+    const bool padded = c->has_padding && (net->model->padding_left_out || net->adapter != NULL);
+    gm_value y = gm_net_param(net, "%sper_layer_model_projection.weight", prefix);
+    y = gm_net_linear(net, x, y, true, GM_VALUE_NONE);
+    y = gm_net_scale(net, y, 1 / sqrt((double)c->hidden_size));
+    y = heads_norm(p, y, c->num_hidden_layers, each,
+                   gm_net_param(net, "%sper_layer_projection_norm.weight", prefix));
+    gm_value rows = gm_net_param(net, "%sembed_tokens_per_layer.weight", prefix);
+    rows = gm_net_rows(net, rows, ids, padded ? &c->padding : NULL);
+    rows = gm_net_scale(net, rows, sqrt((double)each));
+    return gm_net_scale(net, gm_net_add(net, y, rows), sqrt(0.5));
 }
 
 static bool has_layers(const struct gm_decoder *c, enum gm_layer_type type)
@@ -274,6 +470,8 @@ gm_value gm_decoder_forward(const struct gm_net *net, gm_value ids)
     pass_prepare(&p);
     gm_value x = gm_net_tokens(net, ids, c->has_padding ? &c->padding : NULL); /* (B, T, C) */
     x = times(&p, x, c->embedding_multiplier);
+    if (c->hidden_size_per_layer_input != 0)
+        p.layer_inputs = layer_inputs_make(&p, ids, x);
     for (unsigned layer = 0; layer < c->num_hidden_layers; layer++)
         x = layer_forward(&p, x, layer);
     x = norm_by(&p, x, gm_net_param(net, "%snorm.weight", net->model->family->prefix));
@@ -281,5 +479,8 @@ gm_value gm_decoder_forward(const struct gm_net *net, gm_value ids)
        logits in bands only if they go straight into the loss. */
     if (c->logits_scaling != 0)
         x = gm_net_scale(net, x, 1 / c->logits_scaling);
-    return gm_net_head(net, x); /* (B, T, V) */
+    if (c->final_logit_softcapping == 0)
+        return gm_net_head(net, x); /* (B, T, V) */
+    x = gm_net_head(net, gm_net_scale(net, x, 1 / c->final_logit_softcapping));
+    return gm_net_scale(net, gm_net_node(net, GM_OP_TANH, 1, &x, NULL), c->final_logit_softcapping);
 }

@@ -1,7 +1,7 @@
 /* One decoder for every family that descends from Llama: embeddings, layers of attention and a
    gated MLP around RMS norms, rotary positions, a head. `struct gm_decoder` says how one model
    differs from the next, and a family is a `struct gm_decoder_kind`: the fields of its config, and
-   what it has where they say nothing. decoder_kinds.c has the dense families. */
+   what it has where they say nothing. decoder_kinds.c has most families. */
 #ifndef GM_MODEL_FAMILIES_DECODER_H
 #define GM_MODEL_FAMILIES_DECODER_H
 
@@ -29,6 +29,14 @@ struct gm_mixer {
     gm_value (*forward)(const struct gm_net *net, gm_value x, unsigned layer);
 };
 
+/* The names of a layer's router and stacks of experts. */
+struct gm_experts {
+    const char *router, *gate_up, *down;
+    /* They stand beside the MLP, not in its place. Each branch then has norms of its own, and the
+       router has a norm, and a scale for each expert. */
+    bool beside;
+};
+
 /* A family with more fields has a struct of its own that begins with this one. */
 struct gm_decoder {
     /* Under their names in the config. */
@@ -53,6 +61,24 @@ struct gm_decoder {
        multiplied by this function of it. */
     enum gm_op attention_gate;
     const struct gm_mixer *mixer;
+    uint64_t full_head_dim, full_kv_heads; /* of the full layers */
+    bool value_norm;                       /* of each head, without weights */
+    bool attention_k_eq_v;                 /* full layers take their values from k_proj */
+    bool layer_scalar;                     /* a stored number multiplies each layer's output */
+    /* So many layers at the end use the keys and values of the last earlier one of their type, and
+       may have an MLP that is twice as wide. */
+    uint64_t num_kv_shared_layers;
+    bool use_double_wide_mlp;
+    /* Not 0: a second table has so many numbers for each token and layer, which gate a branch. */
+    uint64_t hidden_size_per_layer_input, vocab_size_per_layer_input;
+    double final_logit_softcapping; /* not 0: logits are c tanh(x / c) */
+
+    const struct gm_experts *experts; /* NULL: it has none */
+    uint64_t num_experts, num_experts_per_tok, moe_intermediate_size;
+    uint64_t shared_expert_intermediate_size; /* not 0: every token also takes this one, gated */
+    bool norm_topk_prob;                      /* the weights of a token's experts add up to 1 */
+    bool mlp_only[GM_MODEL_LAYERS_MAX];
+
     struct gm_rotary rope;
     struct gm_rotary sliding_rope; /* of sliding layers, unless its theta is 0 */
     uint8_t types[GM_MODEL_LAYERS_MAX];
@@ -66,9 +92,13 @@ struct gm_decoder {
     /* Without "layer_types", layers before max_window_layers and every full_interval-th are full;
        the others have the mixer, if there is one, or slide. */
     uint64_t max_window_layers, full_interval;
-    uint64_t no_rope_layer_interval;
-    const json_t *rope_scaling, *rope_parameters, *no_rope_layers, *layer_types;
+    uint64_t no_rope_layer_interval, decoder_sparse_step;
+    const json_t *mlp_only_layers, *rope_scaling, *rope_parameters, *no_rope_layers, *layer_types;
 };
+
+/* `path` is "" or "text_config". */
+typedef enum gm_status gm_decoder_hook(const struct gm_json *doc, const char *path,
+                                       struct gm_decoder *config, struct gm_error *err);
 
 struct gm_decoder_kind {
     const struct gm_field *fields;
@@ -77,9 +107,8 @@ struct gm_decoder_kind {
     const struct gm_field *outer_fields;
     size_t outer_field_count;
     struct gm_decoder absent; /* a size that is 0 here is required */
-    /* May be NULL. Runs last; `path` is "" or "text_config". */
-    enum gm_status (*finish)(const struct gm_json *doc, const char *path, struct gm_decoder *config,
-                             struct gm_error *err);
+    /* Both may be NULL. The first runs once the layers have their types, and the second last. */
+    gm_decoder_hook *layers, *finish;
 };
 
 #define GM_DECODER_FIELDS(table) .fields = (table), .field_count = sizeof(table) / sizeof *(table)
@@ -118,6 +147,15 @@ struct gm_decoder_kind {
     GM_DECODER_AS("partial_rotary_factor", GM_FIELD_REAL, rope.partial_rotary_factor,              \
                   .nullable = true, .low = 1e-3, .high = 1)
 
+/* The balancing loss would only train the router. */
+#define GM_DECODER_EXPERTS(count, chosen)                                                          \
+    GM_DECODER_AS(count, GM_FIELD_U64, num_experts, .nullable = true, .min = 1,                    \
+                  .max = GM_EXPERTS_MAX),                                                          \
+        GM_DECODER_AS(chosen, GM_FIELD_U64, num_experts_per_tok, .nullable = true, .min = 1,       \
+                      .max = GM_EXPERTS_CHOSEN_MAX),                                               \
+        GM_FIXED("output_router_logits", "false"), GM_IGNORED("router_aux_loss_coef")
+#define GM_DECODER_EXPERT_SIZE GM_COUNT_OR_NULL(moe_intermediate_size, struct gm_decoder, 1, 65536)
+
 /* The members of a struct gm_model_family but for `linears` and `config_bytes`. */
 #define GM_DECODER_FAMILY(type, kind, prefix_)                                                     \
     .model_type = (type), .decoder = (kind), .parse = gm_decoder_parse,                            \
@@ -129,6 +167,20 @@ enum gm_status gm_decoder_parse(const struct gm_json *doc, bool dropout_off, voi
                                 struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_decoder_describe(struct gm_model *model, struct gm_error *err) GM_MUST_USE;
 gm_value gm_decoder_forward(const struct gm_net *net, gm_value ids);
+
+/* The layer whose keys and values this one uses; GM_MODEL_LAYERS_MAX: there is none. */
+unsigned gm_decoder_keys_layer(const struct gm_decoder *c, unsigned layer);
+
+/* ---- decoder_experts.c ---- */
+
+extern const struct gm_experts gm_experts_of_qwen;
+enum gm_status gm_decoder_experts_check(const struct gm_json *doc, const char *path,
+                                        const struct gm_decoder *c,
+                                        struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_decoder_experts_add(struct gm_model *model, unsigned layer,
+                                      struct gm_error *err) GM_MUST_USE;
+/* The router chooses by `seen`, and the experts take x; both are (B, T, C), as the result is. */
+gm_value gm_decoder_experts(const struct gm_net *net, gm_value seen, gm_value x, unsigned layer);
 
 /* For mixers: the linear layer "<prefix>layers.<layer>.<name>", its weight stored (out, in). */
 enum gm_status gm_decoder_linear_add(struct gm_model *model, uint64_t in, uint64_t out, bool bias,

@@ -43,6 +43,8 @@ static enum gm_status sizes_check(struct source *s, struct gm_decoder *c, struct
     if (c->head_dim % 2 != 0)
         return gm_json_fail(s->doc, at(s, "head_dim"), GM_INVALID, err,
                             "%" PRIu64 " is odd, and rotary positions turn pairs", c->head_dim);
+    c->full_head_dim = c->head_dim;
+    c->full_kv_heads = c->num_key_value_heads;
     return GM_OK;
 }
 
@@ -51,9 +53,9 @@ static enum gm_status sizes_check(struct source *s, struct gm_decoder *c, struct
 static enum gm_status rope_read(struct source *s, const struct gm_decoder *c, const json_t *node,
                                 const char *field, struct gm_rotary *rope, struct gm_error *err)
 {
-    return gm_rotary_read(s->doc, json_is_null(node) ? NULL : node,
-                          node == NULL ? s->path : at(s, field), c->head_dim,
-                          c->max_position_embeddings, rope, err);
+    return gm_rotary_read(
+        s->doc, json_is_null(node) ? NULL : node, node == NULL ? s->path : at(s, field),
+        rope == &c->rope ? c->full_head_dim : c->head_dim, c->max_position_embeddings, rope, err);
 }
 
 /* With two ropes "rope_parameters" has one for each type of layer. Settings that name no type, as
@@ -63,8 +65,10 @@ static enum gm_status ropes_read(struct source *s, struct gm_decoder *c, struct 
     const json_t *all = c->rope_parameters;
     if (c->sliding_rope.rope_theta != 0) /* transformers reads it only for a single rope */
         c->rope.outer_original = 0;
-    GM_TRY(rope_read(s, c, c->rope_scaling, "rope_scaling", &c->rope, err));
     const json_t *full = json_object_get(all, "full_attention");
+    if (full != NULL && c->rope.type == GM_ROTARY_PROPORTIONAL) /* that was only the default */
+        c->rope = (struct gm_rotary){.rope_theta = c->rope.rope_theta};
+    GM_TRY(rope_read(s, c, c->rope_scaling, "rope_scaling", &c->rope, err));
     const json_t *sliding = json_object_get(all, "sliding_attention");
     const size_t typed = (size_t)(full != NULL) + (size_t)(sliding != NULL);
     if (c->sliding_rope.rope_theta == 0)
@@ -130,6 +134,22 @@ static enum gm_status types_read(struct source *s, struct gm_decoder *c, struct 
     return GM_OK;
 }
 
+/* Layers without experts: those of a list, and all but every so many. */
+static enum gm_status mlp_only_read(struct source *s, struct gm_decoder *c, struct gm_error *err)
+{
+    uint64_t listed[GM_MODEL_LAYERS_MAX];
+    size_t count = 0;
+    if (c->mlp_only_layers != NULL)
+        GM_TRY(gm_json_read_u64s(s->doc, c->mlp_only_layers, at(s, "mlp_only_layers"), 0,
+                                 GM_MODEL_LAYERS_MAX, 0, GM_MODEL_LAYERS_MAX - 1, listed, &count,
+                                 err));
+    for (size_t i = 0; i < c->num_hidden_layers; i++)
+        c->mlp_only[i] = c->decoder_sparse_step > 0 && (i + 1) % c->decoder_sparse_step != 0;
+    while (count > 0)
+        c->mlp_only[listed[--count]] = true;
+    return GM_OK;
+}
+
 /* ---- the whole ---- */
 
 /* Of these fields null does not mean the same as absent, but "none". */
@@ -177,15 +197,21 @@ enum gm_status gm_decoder_parse(const struct gm_json *doc, bool dropout_off, voi
     GM_TRY(fields_read(&s, kind, c, err));
     none_take(&s, "num_key_value_heads", &c->num_key_value_heads);
     none_take(&s, "sliding_window", &c->sliding_window);
+    none_take(&s, "hidden_size_per_layer_input", &c->hidden_size_per_layer_input);
     if (!c->use_sliding_window)
         c->sliding_window = 0;
     c->qkv_bias = c->qkv_bias || c->attention_bias;
     GM_TRY(sizes_check(&s, c, err));
     padding_take(&s, c);
-    GM_TRY(ropes_read(&s, c, err));
     GM_TRY(no_rope_read(&s, c, err));
     GM_TRY(types_read(&s, c, err));
-    c->rope_scaling = c->rope_parameters = c->no_rope_layers = c->layer_types = NULL;
+    GM_TRY(mlp_only_read(&s, c, err));
+    if (kind->layers != NULL)
+        GM_TRY(kind->layers(doc, s.path, c, err));
+    GM_TRY(ropes_read(&s, c, err));
+    GM_TRY(gm_decoder_experts_check(doc, s.path, c, err));
+    c->mlp_only_layers = c->rope_scaling = c->rope_parameters = c->no_rope_layers = c->layer_types =
+        NULL;
     GM_TRY(
         gm_dropout_check(doc, at(&s, "attention_dropout"), c->attention_dropout, dropout_off, err));
     GM_TRY(gm_dropout_check(doc, at(&s, "resid_pdrop"), c->resid_pdrop, dropout_off, err));

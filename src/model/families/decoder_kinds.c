@@ -1,4 +1,4 @@
-/* The dense families: for each the fields of its config, and what transformers' classes take where
+/* Most families: for each the fields of its config, and what transformers' classes take where
    a field is absent. */
 #include <math.h>
 
@@ -86,6 +86,32 @@ static const struct gm_decoder_kind qwen3 = {
                .qk_norm = GM_QK_NORM_HEAD},
 };
 FAMILY(qwen3, GM_DECODER_LINEARS);
+
+static const struct gm_field qwen3_moe_fields[] = {
+    SHARED,
+    WINDOW,
+    FLAG(use_sliding_window),
+    FLAG(attention_bias),
+    FLAG(norm_topk_prob),
+    GM_DECODER_EXPERTS("num_experts", "num_experts_per_tok"),
+    GM_DECODER_AS("num_local_experts", GM_FIELD_U64, num_experts, .min = 1, .max = GM_EXPERTS_MAX),
+    GM_DECODER_EXPERT_SIZE,
+    COUNT(decoder_sparse_step, 1, 1 << 24),
+    GM_DECODER_NODE(mlp_only_layers),
+    GM_IGNORED("max_window_layers"), /* all layers slide, or none */
+};
+static const struct gm_decoder_kind qwen3_moe = {
+    GM_DECODER_FIELDS(qwen3_moe_fields),
+    .absent = {.rope.rope_theta = 1e4,
+               .num_key_value_heads = 4,
+               .sliding_window = 4096,
+               .qk_norm = GM_QK_NORM_HEAD,
+               .experts = &gm_experts_of_qwen,
+               .num_experts = 128,
+               .num_experts_per_tok = 8,
+               .moe_intermediate_size = 768},
+};
+FAMILY(qwen3_moe, GM_DECODER_LINEARS);
 
 static const struct gm_field smollm3_fields[] = {
     SHARED,
@@ -239,17 +265,39 @@ FAMILY(olmo3, GM_DECODER_LINEARS);
 
 /* ---- Granite ---- */
 
-static const struct gm_field granite_fields[] = {
-    SHARED,
-    FLAG(attention_bias),
-    FLAG(mlp_bias),
-    REAL(embedding_multiplier, 1e-6, 1e6),
-    REAL(attention_multiplier, 1e-6, 1e6),
-    REAL(residual_multiplier, 1e-6, 1e6),
-    REAL(logits_scaling, 1e-6, 1e6),
-};
+#define GRANITE                                                                                    \
+    SHARED, FLAG(attention_bias), REAL(embedding_multiplier, 1e-6, 1e6),                           \
+        REAL(attention_multiplier, 1e-6, 1e6), REAL(residual_multiplier, 1e-6, 1e6),               \
+        REAL(logits_scaling, 1e-6, 1e6)
+
+static const struct gm_field granite_fields[] = {GRANITE, FLAG(mlp_bias)};
 static const struct gm_decoder_kind granite = {
     GM_DECODER_FIELDS(granite_fields),
     .absent = {.rope.rope_theta = 1e4, .attention_multiplier = 1},
 };
 FAMILY(granite, GM_DECODER_LINEARS);
+
+static enum gm_status granitemoe_layers(const struct gm_json *doc, const char *path,
+                                        struct gm_decoder *c, struct gm_error *err)
+{
+    (void)doc, (void)path, (void)err;
+    c->moe_intermediate_size = c->intermediate_size;
+    return GM_OK;
+}
+
+static const struct gm_experts granite_experts = {
+    "block_sparse_moe.router.layer.weight", "block_sparse_moe.input_linear.weight",
+    "block_sparse_moe.output_linear.weight", .beside = false};
+static const struct gm_field granitemoe_fields[] = {
+    GRANITE, GM_DECODER_EXPERTS("num_local_experts", "num_experts_per_tok")};
+static const struct gm_decoder_kind granitemoe = {
+    GM_DECODER_FIELDS(granitemoe_fields),
+    .layers = granitemoe_layers,
+    .absent = {.rope.rope_theta = 1e4,
+               .attention_multiplier = 1,
+               .experts = &granite_experts,
+               .num_experts = 8,
+               .num_experts_per_tok = 2,
+               .norm_topk_prob = true},
+};
+FAMILY(granitemoe, "q_proj|k_proj|v_proj|o_proj");

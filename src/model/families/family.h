@@ -24,6 +24,7 @@ struct gm_model_family {    /* static const; every function is mandatory */
     const char *table;           /* what a tied head repeats */
     const char *buffer_suffixes; /* "a|b": tensors that are no parameters */
     const char *tower; /* "a|b": how the names of a vision tower's tensors begin (wrapper.h) */
+    const char *tower_modules; /* the same for PEFT, as a regular expression; NULL: the usual */
 
     /* Its linear layers by the last part of their names, "a|b": an adapter may stand beside them.
      */
@@ -45,6 +46,14 @@ extern const struct gm_model_family gm_family_phi3;
 extern const struct gm_model_family gm_family_olmo2;
 extern const struct gm_model_family gm_family_olmo3;
 extern const struct gm_model_family gm_family_granite;
+extern const struct gm_model_family gm_family_gemma4;
+extern const struct gm_model_family gm_family_gemma4_text;
+extern const struct gm_model_family gm_family_gemma4_unified;
+extern const struct gm_model_family gm_family_gemma4_unified_text;
+extern const struct gm_model_family gm_family_granitemoe;
+extern const struct gm_model_family gm_family_qwen3_moe;
+extern const struct gm_model_family gm_family_qwen3_5_moe;
+extern const struct gm_model_family gm_family_qwen3_5_moe_text;
 extern const struct gm_model_family gm_family_mlp;
 extern const struct gm_model_family gm_family_convnet;
 
@@ -95,12 +104,16 @@ gm_value gm_net_node(const struct gm_net *net, enum gm_op op, uint32_t input_cou
 gm_value gm_net_add(const struct gm_net *net, gm_value a, gm_value b);
 gm_value gm_net_mul(const struct gm_net *net, gm_value a, gm_value b);
 gm_value gm_net_scale(const struct gm_net *net, gm_value x, double factor); /* by 1: x itself */
+gm_value gm_net_fill(const struct gm_net *net, double value, uint32_t rank, const uint64_t *dims);
 gm_value gm_net_reshape(const struct gm_net *net, gm_value x, uint32_t rank, const uint64_t *dims);
 /* x (..., in) by w: (in, out), or (out, in) when `transposed`; bias (out) may be NONE. With what an
    adapter adds. */
 gm_value gm_net_linear(const struct gm_net *net, gm_value x, gm_value w, bool transposed,
                        gm_value bias);
 gm_value gm_net_embedding(const struct gm_net *net, gm_value table, gm_value ids);
+/* The same, where the row of `padding`, unless that is NULL, learns nothing. */
+gm_value gm_net_rows(const struct gm_net *net, gm_value table, gm_value ids,
+                     const uint32_t *padding);
 /* The family's embeddings of `ids`, with what an adapter adds. `padding`: the id whose row learns
    nothing, or NULL. */
 gm_value gm_net_tokens(const struct gm_net *net, gm_value ids, const uint32_t *padding);

@@ -117,7 +117,8 @@ static enum gm_status gpt2_describe(struct gm_model *model, struct gm_error *err
     model->positions = model->kept_positions = (uint32_t)c->n_positions;
     model->loss = GM_LOSS_CROSS_ENTROPY;
     model->kept_count = (uint32_t)c->n_layer;
-    model->kept_cols = (uint32_t)c->n_embd;
+    for (uint32_t i = 0; i < model->kept_count; i++)
+        model->kept_cols[i] = (uint32_t)c->n_embd;
     GM_TRY(gm_model_param_add(model, table, c->vocab_size, c->n_embd, 0, 0, err,
                               "transformer.wte.weight"));
     GM_TRY(gm_model_param_add(model, table, c->n_positions, c->n_embd, 0, 0, err,

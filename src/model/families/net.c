@@ -54,6 +54,12 @@ gm_value gm_net_scale(const struct gm_net *net, gm_value x, double factor)
     return factor == 1 ? x : gm_net_node(net, GM_OP_SCALE, 1, &x, &attr);
 }
 
+gm_value gm_net_fill(const struct gm_net *net, double value, uint32_t rank, const uint64_t *dims)
+{
+    const uint64_t attr = gm_attr_from_f32((float)value);
+    return gm_builder_node(net->builder, GM_OP_FILL, 0, NULL, &attr, rank, dims);
+}
+
 gm_value gm_net_reshape(const struct gm_net *net, gm_value x, uint32_t rank, const uint64_t *dims)
 {
     return gm_builder_node(net->builder, GM_OP_RESHAPE, 1, &x, NULL, rank, dims);
@@ -126,8 +132,8 @@ static gm_value transpose(const struct gm_net *net, gm_value a, uint64_t n)
     return gm_net_node(net, GM_OP_MATMUL, 2, (gm_value[]){a, identity}, (uint64_t[]){1, 0, 0});
 }
 
-static gm_value rows_take(const struct gm_net *net, gm_value table, gm_value ids,
-                          const uint32_t *padding)
+gm_value gm_net_rows(const struct gm_net *net, gm_value table, gm_value ids,
+                     const uint32_t *padding)
 {
     const gm_value x = gm_net_embedding(net, table, ids);
     if (padding == NULL)
@@ -140,13 +146,13 @@ gm_value gm_net_tokens(const struct gm_net *net, gm_value ids, const uint32_t *p
     const gm_value table = gm_net_param(net, "%s", net->model->family->table);
     const struct gm_param *weight = param_of(net, table); /* NULL: it is an adapter's copy */
     const bool left_out = weight == NULL || net->model->padding_left_out;
-    const gm_value x = rows_take(net, table, ids, left_out ? padding : NULL);
+    const gm_value x = gm_net_rows(net, table, ids, left_out ? padding : NULL);
     const uint32_t a =
         net->adapter != NULL && weight != NULL ? gm_adapter_find(net->adapter, weight) : UINT32_MAX;
     if (a == UINT32_MAX)
         return x;
     gm_value z = transpose(net, net->adapter_params[a], net->adapter->params[a].desc.dims[0]);
-    z = scaled(net, rows_take(net, z, ids, padding));
+    z = scaled(net, gm_net_rows(net, z, ids, padding));
     z = gm_net_node(net, GM_OP_MATMUL, 2, (gm_value[]){z, net->adapter_params[a + 1]}, by_rows);
     return gm_net_add(net, x, z);
 }

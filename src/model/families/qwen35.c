@@ -1,4 +1,4 @@
-/* Qwen3.5, dense: the decoder with gated attention in some layers and a gated delta network
+/* Qwen3.5: the decoder with gated attention in some layers and a gated delta network
    (Yang, Kautz and Hatamizadeh, 2024) in the others. */
 #include <inttypes.h>
 #include <math.h>
@@ -77,12 +77,6 @@ static gm_value unary(const struct delta *d, enum gm_op op, gm_value x)
     return gm_net_node(d->net, op, 1, &x, NULL);
 }
 
-static gm_value filled(const struct delta *d, double value, uint32_t rank, const uint64_t *dims)
-{
-    const uint64_t attr = gm_attr_from_f32((float)value);
-    return gm_builder_node(d->net->builder, GM_OP_FILL, 0, NULL, &attr, rank, dims);
-}
-
 /* Each token's position in its sample, u32 (B, T). State is cleared where that is 0. */
 static gm_value offsets_of(const struct delta *d)
 {
@@ -108,7 +102,7 @@ static gm_value with_length(const struct delta *d, gm_value qkv, uint64_t start,
 {
     const uint64_t size = d->c->linear_key_head_dim;
     const gm_value x = gm_net_cols(d->net, qkv, start, key_cols(d->c));
-    const gm_value w = filled(d, length / sqrt((double)size), 1, &size);
+    const gm_value w = gm_net_fill(d->net, length / sqrt((double)size), 1, &size);
     return heads_norm(d, x, d->c->linear_num_key_heads, size, w, 1e-6 / (double)size);
 }
 
@@ -123,7 +117,7 @@ static gm_value gates_of(const struct delta *d, gm_value x)
     const gm_value steps = unary(d, GM_OP_SOFTPLUS, biased);
     const gm_value rate = gm_net_scale(net, unary(d, GM_OP_EXP, param(d, "A_log")), -1);
     const gm_value zeros =
-        filled(d, 0, 3, (uint64_t[]){d->batch, d->seq, d->c->linear_num_value_heads});
+        gm_net_fill(d->net, 0, 3, (uint64_t[]){d->batch, d->seq, d->c->linear_num_value_heads});
     const gm_value rates = gm_net_node(net, GM_OP_ADD_ROW, 2, (gm_value[]){zeros, rate}, NULL);
     const gm_value decay = gm_net_mul(net, steps, rates);
     const gm_value b = gm_net_scale(net, linear(d, x, "linear_attn.in_proj_b"), -1);
@@ -169,24 +163,27 @@ static const struct gm_mixer delta_mixer = {delta_describe, delta_forward};
 
 #define COUNT(name, min, max) GM_COUNT(name, struct qwen35, false, min, max)
 
-static const struct gm_field text_fields[] = {
-    GM_DECODER_SHARED_FIELDS,
-    GM_DECODER_HIDDEN_ACT,
-    GM_DECODER_PARTIAL_ROPE,
-    GM_DECODER_FLAG(attention_bias),
-    GM_DECODER_NODE(layer_types),
-    GM_DECODER_AS("full_attention_interval", GM_FIELD_U64, full_interval, .min = 1, .max = 1 << 24),
-    COUNT(linear_conv_kernel_dim, 2, 16),
-    COUNT(linear_key_head_dim, 1, 256),
-    COUNT(linear_value_head_dim, 1, 256),
-    COUNT(linear_num_key_heads, 1, 1024),
-    COUNT(linear_num_value_heads, 1, 1024),
-    GM_UNUSED("attn_output_gate", "true"),
-    GM_UNUSED("output_gate_type", "\"swish\""),
-    GM_UNUSED("mlp_only_layers", "[]"),
-    GM_IGNORED("mamba_ssm_dtype"), /* the state is always f32 */
-    GM_IGNORED("mtp_num_hidden_layers"),
-    GM_IGNORED("mtp_use_dedicated_embeddings"),
+/* clang-format off */
+#define TEXT_FIELDS                                                                                \
+    GM_DECODER_SHARED_FIELDS, GM_DECODER_HIDDEN_ACT, GM_DECODER_PARTIAL_ROPE,                      \
+    GM_DECODER_FLAG(attention_bias), GM_DECODER_NODE(layer_types),                                 \
+    GM_DECODER_AS("full_attention_interval", GM_FIELD_U64, full_interval, .min = 1,                \
+                  .max = 1 << 24),                                                                 \
+    COUNT(linear_conv_kernel_dim, 2, 16), COUNT(linear_key_head_dim, 1, 256),                      \
+    COUNT(linear_value_head_dim, 1, 256), COUNT(linear_num_key_heads, 1, 1024),                    \
+    COUNT(linear_num_value_heads, 1, 1024), GM_UNUSED("attn_output_gate", "true"),                 \
+    GM_UNUSED("output_gate_type", "\"swish\""), GM_UNUSED("mlp_only_layers", "[]"),                \
+    GM_IGNORED("mamba_ssm_dtype"), /* the state is always f32 */                                   \
+    GM_IGNORED("mtp_num_hidden_layers"), GM_IGNORED("mtp_use_dedicated_embeddings")
+/* clang-format on */
+
+static const struct gm_field text_fields[] = {TEXT_FIELDS};
+static const struct gm_field moe_fields[] = {
+    TEXT_FIELDS,
+    GM_DECODER_EXPERTS("num_experts", "num_experts_per_tok"),
+    GM_DECODER_EXPERT_SIZE,
+    GM_DECODER_COUNT(shared_expert_intermediate_size, 1, 1 << 20),
+    GM_UNUSED("norm_topk_prob", "true"),
 };
 
 static const struct gm_field outer_fields[] = {
@@ -225,23 +222,35 @@ static enum gm_status config_finish(const struct gm_json *doc, const char *path,
 }
 
 /* clang-format off */
+#define ABSENT                                                                                     \
+    .vocab_size = 248320, .intermediate_size = 12288, .num_attention_heads = 16, .head_dim = 256,  \
+    .max_position_embeddings = 32768, .full_interval = 4,                                          \
+    .rope = {.rope_theta = 1e4, .partial_rotary_factor = 0.25}, .norms_plus_one = true,            \
+    .qk_norm = GM_QK_NORM_HEAD, .attention_gate = GM_OP_SIGMOID, .mixer = &delta_mixer
 #define QWEN35                                                                                     \
     GM_DECODER_FIELDS(text_fields), .finish = config_finish,                                       \
-    .absent = {.vocab_size = 248320, .hidden_size = 4096, .intermediate_size = 12288,              \
-               .num_hidden_layers = 32, .num_attention_heads = 16, .num_key_value_heads = 4,       \
-               .head_dim = 256, .max_position_embeddings = 32768, .full_interval = 4,              \
-               .rope = {.rope_theta = 1e4, .partial_rotary_factor = 0.25},                         \
-               .norms_plus_one = true, .qk_norm = GM_QK_NORM_HEAD,                                 \
-               .attention_gate = GM_OP_SIGMOID, .mixer = &delta_mixer}
-#define FILES                                                                                      \
+    .absent = {ABSENT, .hidden_size = 4096, .num_hidden_layers = 32, .num_key_value_heads = 4}
+#define MOE                                                                                        \
+    GM_DECODER_FIELDS(moe_fields), .finish = config_finish,                                        \
+    .absent = {ABSENT, .hidden_size = 2048, .num_hidden_layers = 40, .num_key_value_heads = 2,     \
+               .experts = &gm_experts_of_qwen, .num_experts = 256, .num_experts_per_tok = 8,       \
+               .moe_intermediate_size = 512, .shared_expert_intermediate_size = 512,               \
+               .norm_topk_prob = true}
+#define FILES(more)                                                                                \
     .config_bytes = sizeof(struct qwen35), .tower = "model.visual.|visual.|mtp.",                  \
-    .linears = GM_DECODER_LINEARS "|in_proj_qkv|in_proj_z|in_proj_a|in_proj_b|out_proj"
+    .linears = GM_DECODER_LINEARS "|in_proj_qkv|in_proj_z|in_proj_a|in_proj_b|out_proj" more
 /* clang-format on */
 
+static const struct gm_decoder_kind moe_text = {MOE};
+static const struct gm_decoder_kind moe = {MOE, GM_DECODER_OUTER_FIELDS(outer_fields)};
 static const struct gm_decoder_kind text = {QWEN35};
 static const struct gm_decoder_kind wrapped = {QWEN35, GM_DECODER_OUTER_FIELDS(outer_fields)};
 
 const struct gm_model_family gm_family_qwen3_5_text = {
-    GM_DECODER_FAMILY("qwen3_5_text", &text, "model."), FILES};
+    GM_DECODER_FAMILY("qwen3_5_text", &text, "model."), FILES("")};
 const struct gm_model_family gm_family_qwen3_5 = {
-    GM_DECODER_FAMILY("qwen3_5", &wrapped, "model.language_model."), FILES};
+    GM_DECODER_FAMILY("qwen3_5", &wrapped, "model.language_model."), FILES("")};
+const struct gm_model_family gm_family_qwen3_5_moe_text = {
+    GM_DECODER_FAMILY("qwen3_5_moe_text", &moe_text, "model."), FILES("|shared_expert_gate")};
+const struct gm_model_family gm_family_qwen3_5_moe = {
+    GM_DECODER_FAMILY("qwen3_5_moe", &moe, "model.language_model."), FILES("|shared_expert_gate")};

@@ -80,6 +80,31 @@ static struct gm_rotary_tables tables_by_pair(const struct gm_net *net, gm_value
     return tables;
 }
 
+/* The first `turned` columns of a table, and `rest` in the others. */
+static gm_value columns_stop(const struct gm_net *net, gm_value table, uint64_t turned, double rest)
+{
+    const struct gm_tensor_desc *desc = gm_builder_desc(net->builder, table);
+    if (desc == NULL || desc->dims[1] == turned)
+        return table;
+    const uint64_t dims[2] = {desc->dims[0], desc->dims[1] - turned};
+    gm_value parts[2];
+    parts[0] = gm_net_cols(net, table, 0, turned);
+    parts[1] = gm_net_fill(net, rest, 2, dims);
+    return gm_net_node(net, GM_OP_CONCAT_COLS, 2, parts, NULL);
+}
+
+static struct gm_rotary_tables tables_proportional(const struct gm_net *net, gm_value positions,
+                                                   const struct gm_rotary *r)
+{
+    const uint64_t turned = (uint64_t)(r->partial_rotary_factor * (double)r->dim) / 2;
+    const double factor = r->factor != 0 ? r->factor : 1;
+    struct gm_rotary_tables tables =
+        tables_of(angles_divided(net, positions, r->dim, r->rope_theta, factor), r->dim);
+    tables.cos = columns_stop(net, tables.cos, turned, 1);
+    tables.sin = columns_stop(net, tables.sin, turned, 0);
+    return tables;
+}
+
 struct gm_rotary_tables gm_rotary_tables(const struct gm_net *net, const struct gm_rotary *rotary,
                                          uint64_t batch, uint64_t seq)
 {
@@ -90,6 +115,8 @@ struct gm_rotary_tables gm_rotary_tables(const struct gm_net *net, const struct 
         return tables_of(gm_net_node(net, GM_OP_ROPE_TABLE, 0, NULL, attrs), r->dim);
     }
     const gm_value positions = positions_of(net, batch, seq);
+    if (r->type == GM_ROTARY_PROPORTIONAL)
+        return tables_proportional(net, positions, r);
     if (r->type == GM_ROTARY_LLAMA3)
         return tables_of(angles_llama3(net, positions, r), r->dim);
     if (r->type == GM_ROTARY_DEFAULT || r->type == GM_ROTARY_LINEAR) {

@@ -10,6 +10,7 @@ enum gm_rotary_type {
     GM_ROTARY_DEFAULT,
     GM_ROTARY_LLAMA3,
     GM_ROTARY_LINEAR,
+    GM_ROTARY_PROPORTIONAL, /* only the first pairs turn, with the frequencies of the whole head */
     GM_ROTARY_YARN,
     GM_ROTARY_LONGROPE,
 };

@@ -16,7 +16,7 @@ struct reading {
     const json_t *short_factor, *long_factor;
 };
 
-static const char types[] = "default|llama3|linear|yarn|longrope|su";
+static const char types[] = "default|llama3|linear|proportional|yarn|longrope|su";
 enum { TYPE_SU = GM_ROTARY_LONGROPE + 1 }; /* LongRoPE's first name */
 
 #define TYPE(name_)                                                                                \
@@ -127,7 +127,8 @@ static enum gm_status longrope_fill(const struct gm_json *doc, const char *path,
 /* The first field that the type needs and does not have, or NULL. */
 static const char *missing_find(const struct gm_rotary *r)
 {
-    if (r->type == GM_ROTARY_DEFAULT || r->type == GM_ROTARY_LONGROPE)
+    if (r->type == GM_ROTARY_DEFAULT || r->type == GM_ROTARY_LONGROPE ||
+        r->type == GM_ROTARY_PROPORTIONAL)
         return NULL;
     if (r->factor == 0)
         return "factor";
@@ -168,6 +169,13 @@ static enum gm_status dim_take(const struct gm_json *doc, const char *path, uint
     char at[GM_JSON_PATH_CHARS];
     const double share = r->partial_rotary_factor != 0 ? r->partial_rotary_factor : 1;
     gm_json_path(at, path, "partial_rotary_factor");
+    if (r->type == GM_ROTARY_PROPORTIONAL) {
+        r->partial_rotary_factor = share;
+        r->dim = head_dim;
+        return share * (double)head_dim >= 2
+                   ? GM_OK
+                   : gm_json_fail(doc, at, GM_INVALID, err, "%g of a head is no pair", share);
+    }
     if (!partial && share != 1)
         return gm_json_fail(doc, at, GM_UNSUPPORTED, err, "%g is not supported (expected 1)",
                             share);

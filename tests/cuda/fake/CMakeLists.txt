@@ -15,7 +15,7 @@ foreach(text backends/cuda/bf16.cl backends/cuda/attention.cu backends/cuda/halv
     backends/cuda/tensor.cu backends/cuda/tensor_conv.cu backends/cuda/tensor_attention.cu
     backends/cuda/tensor_attention_grad.cu backends/cuda/tensor_map.cu backends/cuda/tensor_norm.cu
     backends/cuda/tensor_weights.cu backends/cuda/tensor_int8.cu backends/cuda/tensor_thin.cu
-    backends/cuda/tensor_warpgroups.cu)
+    backends/cuda/tensor_experts.cu backends/cuda/tensor_warpgroups.cu)
   string(APPEND GM_FAKE_INCLUDES "#include \"${text}\"\n")
 endforeach()
 configure_file(kernels.cpp.in ${CMAKE_CURRENT_BINARY_DIR}/kernels.cpp @ONLY)

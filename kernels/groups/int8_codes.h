@@ -1,0 +1,124 @@
+/* Quantizing on a GPU. A group of 128 takes one block of 32 lines through local memory, and an item
+   does five stages of the transform in its registers, and then the other two. */
+#ifndef GM_KERNELS_GROUPS_INT8_CODES_H
+#define GM_KERNELS_GROUPS_INT8_CODES_H
+
+#include "kernels/int8.cl"
+
+#define GM_CODES_LINES 32u
+#define GM_CODES_PITCH 129u /* from line to line: no access below meets another in a bank */
+
+/* Eight neighbours of a stored row, of which `count` exist. `whole`: all rows are whole eights, so
+   these come in one or two loads. `nf4` is the table, where each item can read another entry. */
+GM_FN void gm_codes_read(float v[8], GM_GLOBAL const unsigned short *x, gm_u64 at, gm_u32 count,
+                         gm_u32 whole, gm_u32 format, GM_LOCAL_MEM const float *nf4)
+{
+    if (count == 8 && whole && format == GM_WEIGHTS_F32) {
+        const gm_f4 low = ((GM_GLOBAL const gm_f4 *)x)[at / 4];
+        const gm_f4 high = ((GM_GLOBAL const gm_f4 *)x)[at / 4 + 1];
+        v[0] = low.x, v[1] = low.y, v[2] = low.z, v[3] = low.w;
+        v[4] = high.x, v[5] = high.y, v[6] = high.z, v[7] = high.w;
+    } else if (count == 8 && whole && format == GM_WEIGHTS_NF4) {
+        GM_GLOBAL const gm_u32 *block =
+            (GM_GLOBAL const gm_u32 *)x + at / GM_NF4_BLOCK * (GM_NF4_BLOCK_BYTES / 4);
+        const gm_u32 codes = block[1 + at % GM_NF4_BLOCK / 8];
+        const float scale = gm_bits_f32(block[0]);
+        GM_UNROLL
+        for (gm_u32 j = 0; j < 8; j++)
+            v[j] = gm_tc_operand(nf4[codes >> (4 * (j ^ 1u)) & 15u] * scale);
+    } else if (count == 8 && whole && format != GM_WEIGHTS_Q8) {
+        const gm_u4 four = ((GM_GLOBAL const gm_u4 *)x)[at / 8];
+        const gm_u32 pairs[4] = {four.x, four.y, four.z, four.w};
+        GM_UNROLL
+        for (gm_u32 j = 0; j < 8; j++)
+            v[j] = gm_f32_from_half(pairs[j / 2] >> (16 * (j % 2)) & 0xffffu, format);
+    } else {
+        GM_UNROLL
+        for (gm_u32 j = 0; j < 8; j++)
+            v[j] = j < count ? gm_int8_element(x, at + j, format) : 0.0f;
+    }
+}
+
+/* The block has `line_count` lines and `term_count` terms, and its first element is x's `at`. */
+GM_FN void gm_codes_fetch(GM_LOCAL_MEM float *tile, GM_GLOBAL const unsigned short *x, gm_u64 at,
+                          gm_u64 cols, gm_u32 line_count, gm_u32 term_count, gm_u32 turned,
+                          gm_u32 format, GM_LOCAL_MEM const float *nf4)
+{
+    const gm_u32 rows = turned ? term_count : line_count, width = turned ? line_count : term_count;
+    for (gm_u32 round = 0; round < 4; round++) {
+        const gm_u32 row = GM_LOCAL_ID / 4 + (turned ? 32 * round : 0);
+        const gm_u32 col = GM_LOCAL_ID % 4 * 8 + (turned ? 0 : 32 * round);
+        const gm_u32 left = row < rows && col < width ? width - col : 0;
+        float v[8];
+        gm_codes_read(v, x, at + row * cols + col, left < 8 ? left : 8, cols % 8 == 0, format, nf4);
+        GM_UNROLL
+        for (gm_u32 j = 0; j < 8; j++)
+            tile[turned ? (col + j) * GM_CODES_PITCH + row : row * GM_CODES_PITCH + col + j] = v[j];
+    }
+}
+
+/* Of 32 neighbours of a line. */
+GM_FN void gm_codes_first_stages(GM_LOCAL_MEM float *tile)
+{
+    const gm_u32 first = GM_LOCAL_ID / GM_CODES_LINES * 32;
+    GM_LOCAL_MEM float *own = tile + GM_LOCAL_ID % GM_CODES_LINES * GM_CODES_PITCH + first;
+    float v[32];
+    GM_UNROLL
+    for (gm_u32 i = 0; i < 32; i++)
+        v[i] = gm_int8_signed(own[i], first | i);
+    gm_int8_transform(v, 32, 1);
+    GM_UNROLL
+    for (gm_u32 i = 0; i < 32; i++)
+        own[i] = v[i];
+}
+
+/* Four items share line GM_LOCAL_ID / 4. This is the place in it of the item's word `i` of eight.
+ */
+GM_FN gm_u32 gm_codes_word(gm_u32 i)
+{
+    return i / 2 * 8 + GM_LOCAL_ID % 4 * 2 + i % 2;
+}
+
+/* The item's words, and their line's scale. The block is that of gm_codes_fetch, but its counts may
+   be larger than it is. `tops` has a number for each item. */
+GM_FN float gm_codes_make(gm_u32 words[8], GM_LOCAL_MEM float *tile, GM_LOCAL_MEM gm_i32 *tops,
+                          GM_GLOBAL const unsigned short *x, gm_u64 at, gm_u64 cols,
+                          gm_u64 line_count, gm_u64 term_count, gm_u32 turned, gm_u32 format,
+                          GM_LOCAL_MEM const float *nf4)
+{
+    gm_codes_fetch(
+        tile, x, at, cols, line_count < GM_CODES_LINES ? (gm_u32)line_count : GM_CODES_LINES,
+        term_count < GM_INT8_BLOCK ? (gm_u32)term_count : GM_INT8_BLOCK, turned, format, nf4);
+    GM_BARRIER();
+    gm_codes_first_stages(tile);
+    GM_BARRIER();
+    const gm_u32 line = GM_LOCAL_ID / 4, place = GM_LOCAL_ID % 4;
+    float v[32];
+    gm_i32 top = 0;
+    GM_UNROLL
+    for (gm_u32 i = 0; i < 32; i++)
+        v[i] = tile[line * GM_CODES_PITCH + i / 8 * 32 + 8 * place + i % 8];
+    gm_int8_transform(v, 32, 8);
+    GM_UNROLL
+    for (gm_u32 i = 0; i < 32; i++)
+        top = gm_int8_top(top, v[i]);
+    tops[GM_LOCAL_ID] = top;
+    GM_BARRIER();
+    GM_UNROLL
+    for (gm_u32 i = 0; i < 4; i++)
+        top = tops[4 * line + i] > top ? tops[4 * line + i] : top;
+    const float factor = gm_int8_factor(top);
+    GM_UNROLL
+    for (gm_u32 i = 0; i < 8; i++)
+        words[i] = gm_int8_word(v + 4 * i, factor);
+    return gm_int8_scale(top);
+}
+
+/* Where four words of a line begin in local memory, so that eight lines read at once do not meet in
+   a bank. */
+GM_FN gm_u32 gm_codes_at(gm_u32 line, gm_u32 four)
+{
+    return line * GM_INT8_WORDS + (four ^ (line % 8)) * 4;
+}
+
+#endif

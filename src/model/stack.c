@@ -1,0 +1,104 @@
+#include "model/stack.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "core/op.h"
+
+/* How a parameter's name ends, and how it may end instead. */
+static const struct {
+    const char *own, *other;
+} aliases[] = {
+    {".input_linear.weight", ".experts.gate_up_proj"},
+    {".output_linear.weight", ".experts.down_proj"},
+    {".experts.gate_up_proj", ".experts.0.gate_proj.weight"},
+    {".experts.down_proj", ".experts.0.down_proj.weight"},
+    {".router.layer.weight", ".router.weight"},
+};
+enum { ALIAS_COUNT = sizeof aliases / sizeof *aliases };
+
+static const char GATE[] = "gate_proj.weight", UP[] = "up_proj.weight", DOWN[] = "down_proj.weight";
+static const char FIRST[] = ".experts.0.";
+
+static bool ends_with(const char *name, const char *end)
+{
+    return strlen(name) >= strlen(end) && strcmp(name + strlen(name) - strlen(end), end) == 0;
+}
+
+/* ALIAS_COUNT: it has none. */
+static size_t alias_find(const char *name)
+{
+    size_t i = 0;
+    while (i < ALIAS_COUNT && !ends_with(name, aliases[i].own))
+        i++;
+    return i;
+}
+
+bool gm_stack_alias(char out[static GM_SAFETENSORS_NAME_MAX + 1], const char *name)
+{
+    const size_t i = alias_find(name);
+    if (i < ALIAS_COUNT)
+        (void)snprintf(out, GM_SAFETENSORS_NAME_MAX + 1, "%.*s%s",
+                       (int)(strlen(name) - strlen(aliases[i].own)), name, aliases[i].other);
+    return i < ALIAS_COUNT;
+}
+
+static uint32_t members_each(const struct gm_safetensors_entry *first)
+{
+    return ends_with(first->name, GATE) ? 2 : 1;
+}
+
+/* Of what stands before the expert's number in a member's name. */
+static size_t stem_size(const struct gm_safetensors_entry *first)
+{
+    return (size_t)(strstr(first->name, FIRST) - first->name) + strlen(FIRST) - strlen("0.");
+}
+
+static const char *member_end(const struct gm_safetensors_entry *first, uint32_t index)
+{
+    return members_each(first) == 1 ? DOWN : index % 2 == 0 ? GATE : UP;
+}
+
+const struct gm_safetensors_entry *gm_stack_member(const struct gm_safetensors *file,
+                                                   const struct gm_safetensors_entry *first,
+                                                   uint32_t index,
+                                                   char out[static GM_SAFETENSORS_NAME_MAX + 1])
+{
+    (void)snprintf(out, GM_SAFETENSORS_NAME_MAX + 1, "%.*s%u.%s", (int)stem_size(first),
+                   first->name, index / members_each(first), member_end(first, index));
+    return gm_safetensors_find(file, out);
+}
+
+struct gm_stack gm_stack_of(const struct gm_safetensors *file,
+                            const struct gm_safetensors_entry *entry)
+{
+    char name[GM_SAFETENSORS_NAME_MAX + 1];
+    const char *first = strstr(entry->name, FIRST);
+    struct gm_stack stack = {0, 0};
+    if (entry->rank == 3 && entry->dims[0] <= GM_EXPERTS_MAX &&
+        alias_find(entry->name) < ALIAS_COUNT)
+        return (struct gm_stack){(uint32_t)entry->dims[0], 0};
+    if (first == NULL || strcmp(first + strlen(FIRST), member_end(entry, 0)) != 0)
+        return stack;
+    while (stack.experts < GM_EXPERTS_MAX &&
+           gm_stack_member(file, entry, stack.members, name) != NULL) {
+        stack.experts++;
+        stack.members += members_each(entry);
+    }
+    return stack;
+}
+
+bool gm_stack_has(const struct gm_stack *stack, const struct gm_safetensors_entry *first,
+                  const char *name)
+{
+    char *end;
+    if (stack->members == 0 || strncmp(name, first->name, stem_size(first)) != 0 ||
+        strtoul(name + stem_size(first), &end, 10) >= stack->experts || *end++ != '.')
+        return false;
+    for (uint32_t i = 0; i < members_each(first); i++) {
+        if (strncmp(end, member_end(first, i), strlen(member_end(first, i))) == 0)
+            return true;
+    }
+    return false;
+}

@@ -1,0 +1,76 @@
+"""The first LoRA steps on a published mixture of experts have the loss that PEFT has.
+
+  compare_granite.py GRADMILL DIR
+
+PEFT starts from Gradmill's adapter after one step, and both take three more with the same batch.
+It runs in float64, which takes 11 GB: in float32 its own third loss is off by 1e-4.
+"""
+import json
+import subprocess
+import sys
+
+import numpy as np
+import peft
+import torch
+import torch.nn.functional as F
+import transformers as hf
+from compare_peft import run
+from safetensors.torch import load_file
+
+MODEL = "ibm-granite/granite-3.1-1b-a400m-instruct"
+TEXT = ("A mixture of experts sends each token to a few of its many small networks, so that a large "
+        "model costs little for each token. A router chooses them, and weighs what they return.")
+RATE, STEPS, SEQ = 2e-4, 3, 32
+
+
+def job_write(path, base, adapter, steps):
+    job = {"name": "granite", "model": {"base": base}, "adapter": adapter,
+           "data": {"kind": "tokens", "path": "tokens.npy", "validation": 0},
+           "train": {"steps": steps, "batch": 1, "seq": SEQ, "clip_norm": 1,
+                     "schedule": {"name": "constant"},
+                     "optimizer": {"name": "adamw", "lr": RATE, "weight_decay": 0,
+                                   "betas": [0.9, 0.999], "eps": 1e-8}}}
+    with open(path, "w", encoding="utf-8") as file:
+        json.dump(job, file)
+    return path
+
+
+def peft_losses(base, adapter, batch):
+    model = hf.AutoModelForCausalLM.from_pretrained(base, dtype=torch.float64,
+                                                    experts_implementation="eager")
+    model = peft.PeftModel.from_pretrained(model, adapter, is_trainable=True)
+    trained = [p for p in model.parameters() if p.requires_grad]
+    optimizer = torch.optim.AdamW(trained, lr=RATE, weight_decay=0)
+    for _ in range(STEPS):
+        optimizer.zero_grad()
+        logits = model(input_ids=batch["x"].long(), use_cache=False).logits
+        loss = F.cross_entropy(logits.flatten(0, 1), batch["y"].long().flatten())
+        loss.backward()
+        torch.nn.utils.clip_grad_norm_(trained, 1)
+        optimizer.step()
+        yield loss.item()
+
+
+def check(gradmill, at):
+    pulled = subprocess.run([gradmill, "pull", MODEL, "--json"], check=False, capture_output=True)
+    if pulled.returncode != 0:
+        print(f"SKIPPED: {MODEL} cannot be pulled")
+        sys.exit(77)
+    base = json.loads(pulled.stdout.splitlines()[-1])["folder"]
+    np.save(at + "/tokens.npy", hf.AutoTokenizer.from_pretrained(base)(TEXT).input_ids[:SEQ + 1])
+    run(gradmill, "train", job_write(at + "/first.json", base, {"rank": 8}, 1), "--out", at + "/first")
+    job = job_write(at + "/more.json", base, {"from": "first"}, STEPS)
+    run(gradmill, "grad", job, "--out", at + "/grads", "--batch-out", at + "/batch")
+    events = map(json.loads, run(gradmill, "train", job, "--out", at + "/more", "--json").splitlines())
+    ours = [event["loss"] for event in events if event.get("event") == "step"]
+    theirs = list(peft_losses(base, at + "/first", load_file(at + "/batch")))
+    print(f"Gradmill {ours}\nPEFT     {theirs}")
+    assert len(ours) == STEPS and ours[-1] < 0.98 * ours[0], "nothing was learned"
+    assert all(abs(a / b - 1) <= 1e-5 for a, b in zip(ours, theirs, strict=True))
+
+
+if __name__ == "__main__":
+    if len(sys.argv) != 3:
+        sys.exit(__doc__)
+    hf.utils.logging.disable_progress_bar()
+    check(sys.argv[1], sys.argv[2])
