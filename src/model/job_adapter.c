@@ -138,11 +138,28 @@ bool gm_job_has_reference_copy(const struct gm_job *job)
             (saves && job->profile == GM_PROFILE_INT8));
 }
 
+/* Those of the family's kinds of linear layers that this model has, as "q_proj|k_proj". */
+static const char *kinds_text(char *text, size_t size, const struct gm_model *base)
+{
+    char kind[GM_PARAM_NAME_MAX + 1];
+    text[0] = '\0';
+    for (uint32_t k = 0; gm_adapter_kind(base, k, kind); k++) {
+        const size_t used = strlen(text);
+        bool has = false;
+        for (uint32_t i = 0; i < base->param_count && !has; i++)
+            has = gm_adapter_names(&base->params[i], kind);
+        if (has)
+            (void)snprintf(text + used, size - used, "%s%s", used > 0 ? "|" : "", kind);
+    }
+    return text;
+}
+
 /* Marks the targets that a list of the job names: with `pairs`, those that can have one. */
 static enum gm_status names_choose(const struct gm_job *job, const struct gm_model *base,
                                    const json_t *names, bool pairs, bool *chosen,
                                    struct gm_error *err)
 {
+    char kinds[256];
     const char *path = pairs ? "adapter.modules" : "adapter.modules_to_save";
     if (!json_is_array(names) || (pairs && json_array_size(names) == 0))
         return gm_json_fail(job->doc, path, GM_INVALID, err,
@@ -159,12 +176,12 @@ static enum gm_status names_choose(const struct gm_job *job, const struct gm_mod
                 chosen[i] = found = true;
         }
         if (!found)
-            return gm_json_fail(job->doc, path, GM_INVALID, err,
-                                "\"%.60s\": the model has no such %s%s%s%s",
-                                name == NULL ? "" : name,
-                                pairs ? "linear layer or token embedding; it has " : "layer",
-                                pairs ? base->family->linears : "", base->has_experts ? "; " : "",
-                                base->has_experts ? gm_model_routed_text : "");
+            return gm_json_fail(
+                job->doc, path, GM_INVALID, err, "\"%.60s\": the model has no such %s%s%s%s",
+                name == NULL ? "" : name,
+                pairs ? "linear layer or token embedding; it has " : "layer",
+                pairs ? kinds_text(kinds, sizeof kinds, base) : "", base->has_experts ? "; " : "",
+                base->has_experts ? gm_model_routed_text : "");
     }
     return GM_OK;
 }

@@ -123,8 +123,8 @@ Test(experts, a_row_has_the_same_bits_alone_as_among_others)
                 inputs[ROUTER],
                 inputs[STACK]};
             run(device, layer_build(alone, 3, false), PROFILES[p], alone, &one);
-            cr_assert_eq(memcmp(one.data, (float *)all.data + row * INNER, sizeof(float) * INNER),
-                         0);
+            const size_t row_bytes = sizeof(float) * INNER;
+            cr_assert_eq(memcmp(one.data, (char *)all.data + row * row_bytes, row_bytes), 0);
             gm_host_tensors_fini(&one, 1);
         }
         gm_host_tensors_fini(&all, 1);

@@ -191,6 +191,7 @@ def check(gradmill, at, name):
         refused(gradmill, job_of(at, "whole", None))
         refused(gradmill, job_of(at, "experts", {"modules": ["q_proj", "experts"]}), "q_proj")
         if name == "qwen3":
+            refused(gradmill, job_of(at, "dense", {"modules": ["up_proj"]}), "v_proj|o_proj;")
             config = peft.LoraConfig(target_modules="all-linear")
             peft.get_peft_model(load(auto, at + "/base"), config).save_pretrained(at + "/all")
             refused(gradmill, job_of(at, "all", {"from": "all"}), "target_parameters")

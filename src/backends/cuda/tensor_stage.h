@@ -2,6 +2,7 @@
 #ifndef GM_CUDA_TENSOR_STAGE_H
 #define GM_CUDA_TENSOR_STAGE_H
 
+#include "backends/cuda/mma.h"
 #include "backends/cuda/tensor_operand.h"
 #include "kernels/groups/int8_codes.h"
 
