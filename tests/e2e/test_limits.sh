@@ -66,13 +66,14 @@ for name in small large house; do
     finish TERM $name
 done
 
-# Too little disk for the data set: the lease is given back with the reason, and others do it.
+# Too little disk for the data set: no lease is given, the job says why, and others do it.
 rm -rf "$dir/house" # the receipts in there count, too
 worker_start cramped --disk 40KiB
 worker_start house --disk 40KiB
 job_submit wide
-until_true told 'last failure: .* of the quota of 40.0 KiB'
+until_true told '2 devices .* MiB of disk that its data needs'
 say "ok: $(job_text text)"
+! told 'last failure' || fail "a worker was given what its disk cannot hold"
 finish TERM house
 worker_start house
 job_wait
