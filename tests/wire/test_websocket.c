@@ -125,7 +125,7 @@ Test(websocket, standbys_are_remembered_for_one_broker_and_never_without_tls)
     gm_standbys_load(&standbys, folder.path, &key, "wss://a");
     cr_assert_str_eq(standbys.list, "wss://b,tcp://c:7700");
     gm_standbys_load(&standbys, folder.path, &other, "wss://a");
-    cr_assert_str_empty(standbys.list);
+    cr_assert_str_eq(standbys.list, "");
     gm_folder_free(&folder);
 }
 
