@@ -61,11 +61,15 @@ enum gm_status gm_text_size(const char *what, const char *text, uint64_t *out_by
         {"MiB", 1ull << 20},
         {"GiB", 1ull << 30},
         {"TiB", 1ull << 40},
+        {"kB", 1000},
+        {"MB", 1000000},
+        {"GB", 1000000000},
+        {"TB", 1000000000000},
     };
     if (!unit_read(text, units, sizeof units / sizeof *units, out_bytes))
         return gm_error_set(err, GM_USAGE,
                             "%s: \"%s\" is not a size such as 512MiB or 8GiB "
-                            "(B, KiB, MiB, GiB, TiB)",
+                            "(B, KiB, MiB, GiB, TiB, or kB, MB, GB, TB)",
                             what, text);
     return GM_OK;
 }

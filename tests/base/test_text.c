@@ -34,8 +34,10 @@ Test(text, a_refusal_names_the_option_the_text_and_the_bounds)
     uint64_t value;
     cr_assert_eq(gm_text_u64("--threads", "many", 1, 512, &value, &err), GM_USAGE);
     cr_assert_str_eq(err.text, "--threads: \"many\" is not an integer from 1 to 512");
-    cr_assert_eq(gm_text_size("--memory", "8GB", &value, &err), GM_USAGE);
-    cr_assert_not_null(strstr(err.text, "--memory: \"8GB\""), "%s", err.text);
+    cr_assert_eq(gm_text_size("--memory", "8GB", &value, &err), GM_OK);
+    cr_assert_eq(value, 8000000000);
+    cr_assert_eq(gm_text_size("--memory", "8G", &value, &err), GM_USAGE);
+    cr_assert_not_null(strstr(err.text, "--memory: \"8G\""), "%s", err.text);
     cr_assert_not_null(strstr(err.text, "GiB"), "%s", err.text);
     cr_assert_eq(gm_text_duration("--wait", "90", &value, &err), GM_USAGE);
     cr_assert_not_null(strstr(err.text, "--wait: \"90\""), "%s", err.text);
