@@ -129,7 +129,9 @@ static enum gm_status read_node(struct decoder *d, struct gm_node *node)
     GM_TRY(gm_cbor_read_u64(&d->reader, "op", &number));
     const struct gm_op_desc *desc = gm_op_find(number);
     if (desc == NULL || desc->planned)
-        return gm_error_set(d->err, GM_UNSUPPORTED, "unknown operation %" PRIu64, number);
+        return gm_error_set(d->err, GM_UNSUPPORTED,
+                            "unknown operation %" PRIu64 ", which a newer gradmill may have",
+                            number);
     node->op = desc->op;
     GM_TRY(read_operands(d, node));
     uint32_t attr_count;

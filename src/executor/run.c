@@ -190,19 +190,11 @@ static enum gm_status output_hash(const struct gm_run *run, uint32_t index, stru
 bool gm_run_record_place(const struct gm_program *program, gm_value value, uint32_t *node,
                          uint32_t *output)
 {
-    uint32_t low = 0;
-    uint32_t high = program->node_count;
-    if (value < program->input_count || high == 0)
+    if (value < program->input_count || program->node_count == 0)
         return false;
-    while (high - low > 1) {
-        uint32_t middle = low + (high - low) / 2;
-        if (program->nodes[middle].output_first <= value)
-            low = middle;
-        else
-            high = middle;
-    }
-    *node = low;
-    *output = value - program->nodes[low].output_first;
+    const struct gm_node *writer = gm_program_writer(program, value);
+    *node = (uint32_t)(writer - program->nodes);
+    *output = value - writer->output_first;
     return true;
 }
 

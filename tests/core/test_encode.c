@@ -264,7 +264,7 @@ Test(encode, what_is_wrong_with_a_strangers_program_is_said)
                                   "80"
                                   "80"
                                   "01" TAIL),
-                     "program: operation 0: unknown operation 76");
+                     "program: operation 0: unknown operation 76, which a newer gradmill may have");
     /* relu of its own result */
     cr_assert_str_eq(refusal(HEAD "04"
                                   "81"

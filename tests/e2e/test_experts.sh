@@ -40,12 +40,17 @@ same_on() { # OPTIONS...
     say "ok: $profile with $*"
 }
 has_opencl() { "$gradmill" devices --no-test --json | grep -q '"backend":"opencl"'; }
-has_stand_in() { [ -n "$driver" ] && ! "$gradmill" devices --no-test | grep -q 'built without CUDA kernels'; }
+has_stand_in() { ! "$gradmill" devices --no-test | grep -q 'built without CUDA kernels'; }
+if [ -n "$driver" ] && ! { has_opencl && has_stand_in; }; then
+    say "skipped: there is no OpenCL device, or the program was built without CUDA kernels"
+    exit 77
+fi
 for profile in exact-f32/1 tensor24/2 int8/1; do
     job_make short 2 "$packed" "\"profile\": \"$profile\","
     same_on --level scalar
-    [ -z "$driver" ] || ! has_opencl || same_on --backend opencl
-    ! has_stand_in || (
+    [ -n "$driver" ] || continue
+    same_on --backend opencl
+    (
         export LD_LIBRARY_PATH="${driver%/*}" OCL_ICD_VENDORS=/dev/null GM_FAKE_CUDA_CAPABILITY=89
         same_on --device cuda:0
     ) || fail "the stand-in differs"
