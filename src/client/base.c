@@ -1,10 +1,14 @@
 #include "client/base.h"
 
+#include <limits.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
 
+#include "base/file.h"
+#include "base/mem.h"
 #include "base/text.h"
+#include "derive/derive.h"
 #include "train/compose.h"
 #include "trust/blake3.h"
 
@@ -74,6 +78,46 @@ static enum gm_status derivation_await(const struct gm_market *market, const cha
     }
 }
 
+/* The tokenizer is most of what is left to upload of a published model. */
+static bool config_offer(const struct gm_market *market, const struct gm_composed *composed)
+{
+    struct gm_base_manifest manifest = {.count = 0};
+    struct gm_hash root;
+    struct gm_error why;
+    uint64_t size_bytes;
+    if (!gm_blob_store_has(composed->store, &composed->recipe.config, &size_bytes) ||
+        size_bytes > GM_BASE_CONFIG_BYTES_MAX)
+        return false;
+    uint8_t *config = gm_mem_new(size_bytes + 1, 1);
+    const bool derived =
+        config != NULL &&
+        gm_blob_store_read(composed->store, &composed->recipe.config, 0, config, size_bytes,
+                           &why) == GM_OK &&
+        gm_base_manifest_for_config(&composed->base.model, (struct gm_bytes){config, size_bytes},
+                                    &manifest) == GM_OK &&
+        manifest_send(market, &manifest, &root, &why) == GM_OK &&
+        derivation_await(market, "its tokenizer", &root, &why) == GM_OK;
+    gm_base_manifest_fini(&manifest);
+    gm_mem_free(config);
+    return derived;
+}
+
+static bool is_stopped(void *ctx)
+{
+    const struct gm_market *market = ctx;
+    return market->transfer.stop != NULL && atomic_load(market->transfer.stop);
+}
+
+/* Workers may have a Hub even if the broker has none, or no room for the files. They are not told
+   the name of a private model. */
+static bool workers_may_derive(struct gm_market *market, const struct gm_hub_model *model,
+                               enum gm_status at_broker)
+{
+    return at_broker == GM_OK ||
+           (at_broker != GM_UNTRUSTED && at_broker != GM_REFUSED &&
+            gm_hub_is_public(model, &(struct gm_hub_watch){.stopped = is_stopped, .ctx = market}));
+}
+
 /* A download by a worker would tell the Hub who takes part in the job. */
 static const char *obstacle_find(const struct gm_market *market, const struct gm_recipe *recipe,
                                  bool restricted)
@@ -106,8 +150,8 @@ enum gm_status gm_market_base_offer(struct gm_market *market, const struct gm_co
         if (status == GM_CANCELLED)
             return gm_error_set(err, status, "stopped");
         out->derived = status == GM_OK;
-        /* Workers may have a Hub even if the broker has none, or no room for the files. */
-        if (status != GM_UNTRUSTED && status != GM_REFUSED)
+        out->config_derived = out->derived && config_offer(market, composed);
+        if (workers_may_derive(market, &base->model, status))
             out->manifest = manifest;
         obstacle = why.text;
     }
@@ -117,4 +161,42 @@ enum gm_status gm_market_base_offer(struct gm_market *market, const struct gm_co
     else
         tell(market, "uploads the base %s (%s), because %s", base->model.name, size, obstacle);
     return GM_OK;
+}
+
+/* ---- of a saved job ---- */
+
+static bool path_make(const char *dir, char out[static PATH_MAX])
+{
+    return snprintf(out, PATH_MAX, "%s/base.manifest", dir) < PATH_MAX;
+}
+
+void gm_market_base_save(struct gm_market *market, const struct gm_hash *manifest, const char *dir,
+                         struct gm_blob_store *store)
+{
+    static const struct gm_hash none;
+    char path[PATH_MAX];
+    struct gm_base_manifest base = {.count = 0};
+    struct gm_buf bytes;
+    struct gm_error why;
+    gm_buf_init(&bytes, GM_BASE_MANIFEST_BYTES_MAX);
+    if (!gm_hash_equal(manifest, &none) && path_make(dir, path) &&
+        gm_transfer_get(&market->transfer, manifest, &bytes, &why) == GM_OK &&
+        gm_base_manifest_decode(gm_buf_view(&bytes), &base, &why) == GM_OK &&
+        gm_file_write(path, 0644, gm_buf_view(&bytes), &why) == GM_OK)
+        gm_derive_from_cache(store, &base, market->transfer.stop);
+    gm_base_manifest_fini(&base);
+    gm_buf_fini(&bytes);
+}
+
+void gm_market_base_load(const char *dir, struct gm_base_manifest *out)
+{
+    char path[PATH_MAX];
+    struct gm_buf bytes;
+    struct gm_error why;
+    *out = (struct gm_base_manifest){.count = 0};
+    gm_buf_init(&bytes, GM_BASE_MANIFEST_BYTES_MAX);
+    if (path_make(dir, path) && gm_file_read(path, &bytes, &why) == GM_OK &&
+        gm_base_manifest_decode(gm_buf_view(&bytes), out, &why) != GM_OK)
+        gm_base_manifest_fini(out);
+    gm_buf_fini(&bytes);
 }

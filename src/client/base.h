@@ -3,10 +3,12 @@
 #define GM_CLIENT_BASE_H
 
 #include "client/market.h"
+#include "model/base_manifest.h"
 
 struct gm_market_base {
     struct gm_hash manifest; /* for SUBMIT; zeros: workers get the base from the broker */
     bool derived;            /* the broker has the manifest's tensors, for this key */
+    bool config_derived;     /* and the recipe's config, which holds the tokenizer */
 };
 
 /* Asks the broker to derive the base, waits for that, and says how the base travels. Fails only if
@@ -14,5 +16,12 @@ struct gm_market_base {
 enum gm_status gm_market_base_offer(struct gm_market *market, const struct gm_composed *composed,
                                     bool restricted, struct gm_market_base *out,
                                     struct gm_error *err) GM_MUST_USE;
+
+/* For a job that is saved in `dir`, with its blobs in `store`: keeps its manifest there, and takes
+   the base from the user's own cache if that has it. A job can do without either. */
+void gm_market_base_save(struct gm_market *market, const struct gm_hash *manifest, const char *dir,
+                         struct gm_blob_store *store);
+/* Reads that manifest. `out` is empty if there is none; gm_base_manifest_fini follows. */
+void gm_market_base_load(const char *dir, struct gm_base_manifest *out);
 
 #endif

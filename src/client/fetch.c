@@ -44,6 +44,7 @@ enum gm_status gm_state_view_get(struct gm_market *market, const uint8_t id[stat
     *out = (struct gm_state_view){.step = info->step,
                                   .root_count = info->roots.size_bytes / GM_HASH_SIZE};
     memcpy(out->recipe.bytes, info->recipe, GM_HASH_SIZE);
+    memcpy(out->manifest.bytes, info->manifest, GM_HASH_SIZE);
     enum gm_status status = GM_OK;
     if (out->root_count == 0)
         status = gm_error_set(err, GM_NOT_FOUND, "the job has no weights yet");

@@ -158,6 +158,7 @@ enum gm_status gm_job_view_outcome(const struct gm_job_view *view,
 struct gm_state_view {
     uint64_t step; /* it is the one before this step */
     struct gm_hash recipe;
+    struct gm_hash manifest; /* of its base; zeros: it has none */
     size_t root_count;
     struct gm_hash *roots; /* gm_state_view_fini */
 };

@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "client/base.h"
 #include "client/market.h"
 #include "client/members.h"
 #include "client/recheck.h"
@@ -14,6 +15,7 @@
 #include "train/compose.h"
 
 struct folder {
+    const char *dir;
     char *file;
     struct gm_blob_store *store;
 };
@@ -21,7 +23,7 @@ struct folder {
 static enum gm_status folder_open(struct folder *folder, const char *dir, struct gm_error *err)
 {
     char *blobs = gm_path_join(dir, "blobs");
-    *folder = (struct folder){.file = gm_path_join(dir, "job.state")};
+    *folder = (struct folder){.dir = dir, .file = gm_path_join(dir, "job.state")};
     const enum gm_status status = blobs == NULL || folder->file == NULL
                                       ? gm_error_set(err, GM_NO_MEMORY, "not enough memory")
                                       : gm_blob_store_open(blobs, 0, &folder->store, err);
@@ -180,7 +182,7 @@ static enum gm_status file_write(struct taking *taking, const uint8_t id[static 
 }
 
 static enum gm_status job_take(struct taking *taking, const uint8_t id[static GM_ID_BYTES],
-                               const char *path, uint64_t *step)
+                               const struct folder *folder, uint64_t *step)
 {
     struct gm_state_view state;
     struct gm_recipe recipe;
@@ -190,10 +192,12 @@ static enum gm_status job_take(struct taking *taking, const uint8_t id[static GM
         *step = state.step;
         if (state.step >= recipe.step_count)
             taking->status = done_refuse(taking->err);
+        else
+            gm_market_base_save(taking->market, &state.manifest, folder->dir, taking->store);
         gm_recipe_blobs(&recipe, blob_take, taking);
         status = taking->status;
         if (status == GM_OK)
-            status = file_write(taking, id, &recipe, &state, path);
+            status = file_write(taking, id, &recipe, &state, folder->file);
         gm_recipe_fini(&recipe);
     }
     gm_state_view_fini(&state);
@@ -211,7 +215,7 @@ enum gm_status gm_market_take(struct gm_market *market, const uint8_t id[static 
         status = gm_market_workers_save(market, id, dir, err);
     if (status == GM_OK) {
         struct taking taking = {.market = market, .store = folder.store, .err = err};
-        status = job_take(&taking, id, folder.file, step);
+        status = job_take(&taking, id, &folder, step);
     }
     if (status == GM_OK)
         gm_blob_store_sweep(folder.store); /* states that were left behind */
@@ -327,7 +331,9 @@ static enum gm_status folder_give(struct gm_market *market, const struct folder 
     if (status == GM_OK) {
         status = gm_blob_store_put(folder->store, gm_buf_view(&bytes), &composed.recipe_name, err);
         if (status == GM_OK) {
+            gm_market_base_load(folder->dir, &composed.base);
             status = job_give(market, &composed, &move, giving, err);
+            gm_base_manifest_fini(&composed.base);
             gm_blob_store_release(folder->store, &composed.recipe_name);
         }
         gm_recipe_fini(&composed.recipe);

@@ -14,6 +14,7 @@
 #include "job/best.h"
 #include "job/diloco.h"
 #include "train/compose_words.h"
+#include "trust/blake3.h"
 
 static enum gm_status blob_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
                                 void *out, uint64_t size_bytes, struct gm_error *err)
@@ -21,17 +22,18 @@ static enum gm_status blob_read(void *ctx, const struct gm_hash *root, uint64_t 
     return gm_blob_store_read(ctx, root, offset_bytes, out, size_bytes, err);
 }
 
-static bool base_has(const struct gm_base_manifest *base, const struct gm_hash *root)
+static bool is_derived(const struct gm_composed *composed, const struct gm_market_base *base,
+                       const struct gm_hash *root)
 {
-    for (size_t i = 0; i < base->count; i++) {
-        if (gm_hash_equal(&base->tensors[i].root, root))
+    for (size_t i = 0; base->derived && i < composed->base.count; i++) {
+        if (gm_hash_equal(&composed->base.tensors[i].root, root))
             return true;
     }
-    return false;
+    return base->config_derived && gm_hash_equal(&composed->recipe.config, root);
 }
 
 static enum gm_status blobs_send(struct gm_market *market, const struct gm_composed *composed,
-                                 bool without_base, struct gm_error *err)
+                                 const struct gm_market_base *base, struct gm_error *err)
 {
     uint64_t total_bytes = 0;
     size_t count = 0;
@@ -39,7 +41,7 @@ static enum gm_status blobs_send(struct gm_market *market, const struct gm_compo
     if (names == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     for (size_t i = 0; i < composed->blob_count; i++) {
-        if (without_base && base_has(&composed->base, &composed->blobs[i]))
+        if (is_derived(composed, base, &composed->blobs[i]))
             continue;
         struct gm_blob_name *name = &names[count++];
         name->root = composed->blobs[i];
@@ -310,6 +312,42 @@ static enum gm_status recipe_submit(struct gm_market *market, const struct gm_co
     return order->repeated ? job_check(market, sent->id, err) : GM_OK;
 }
 
+/* Equal blobs are stored once. */
+static uint64_t stored_bytes(const struct gm_composed *composed)
+{
+    uint64_t total_bytes = 0, size_bytes;
+    for (size_t i = 0; i < composed->blob_count; i++) {
+        size_t first = 0;
+        while (!gm_hash_equal(&composed->blobs[first], &composed->blobs[i]))
+            first++;
+        if (first == i && gm_blob_store_has(composed->store, &composed->blobs[i], &size_bytes))
+            total_bytes += size_bytes;
+    }
+    return total_bytes;
+}
+
+/* Asks whether the job would be refused after its upload. The recipe is named by its own hash,
+   since a saved job's `recipe_name` is that of its state. */
+static enum gm_status job_try(struct gm_market *market, const struct gm_composed *composed,
+                              const struct gm_market_budget *budget, struct gm_error *err)
+{
+    struct gm_message request = {
+        .type = GM_MESSAGE_SUBMIT,
+        .submit = {.budget_nano = budget->nano, .trial_bytes = stored_bytes(composed)}};
+    struct gm_reply reply;
+    struct gm_buf recipe;
+    if ((gm_client_features(market->client) & GM_FEATURE_FLEET) == 0)
+        return GM_OK;
+    gm_buf_init(&recipe, GM_RECIPE_ENCODED_MAX);
+    if (gm_recipe_encode(&composed->recipe, &recipe) == GM_OK)
+        memcpy(request.submit.recipe, gm_blake3(recipe.data, recipe.size_bytes).bytes,
+               GM_ROOT_BYTES);
+    gm_buf_fini(&recipe);
+    GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_OK, &reply, err));
+    gm_reply_fini(&reply);
+    return GM_OK;
+}
+
 /* A broker that has taken over meanwhile may lack the base that the last one derived. */
 static enum gm_status job_deliver(struct gm_market *market, const struct gm_composed *composed,
                                   const struct gm_market_budget *budget,
@@ -317,12 +355,14 @@ static enum gm_status job_deliver(struct gm_market *market, const struct gm_comp
                                   struct gm_error *err)
 {
     struct gm_market_base base;
+    if (!order->repeated)
+        GM_TRY(job_try(market, composed, budget, err));
     GM_TRY(gm_market_base_offer(market, composed, budget->workers.size_bytes != 0, &base, err));
-    GM_TRY(blobs_send(market, composed, base.derived, err));
+    GM_TRY(blobs_send(market, composed, &base, err));
     const enum gm_status status = recipe_submit(market, composed, budget, order, &base, sent, err);
     if (status != GM_NOT_FOUND || !base.derived)
         return status;
-    GM_TRY(blobs_send(market, composed, false, err));
+    GM_TRY(blobs_send(market, composed, &(struct gm_market_base){.derived = false}, err));
     return recipe_submit(market, composed, budget, order, &base, sent, err);
 }
 
@@ -348,9 +388,6 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
         .profile = composed->recipe.profile,
         .natives = gm_offer_natives_tell(market, &composed->recipe, has_adapter(composed))};
     gm_offer_memory_tell(market, composed);
-    if (first_step > 0 && composed->recipe.frozen_count > 0 && market->tell != NULL)
-        market->tell(market->tell_ctx, "uploads what the broker lacks of the base, because a saved "
-                                       "state does not say where that is published");
     const struct gm_market_base none = {.derived = false};
     const enum gm_status status =
         order.repeated ? recipe_submit(market, composed, budget, &order, &none, sent, err)

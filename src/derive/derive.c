@@ -6,11 +6,14 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/clock.h"
+#include "base/file.h"
 #include "base/mem.h"
 #include "base/scratch.h"
 #include "base/text.h"
 #include "core/tensor_band.h"
 #include "model/weights.h"
+#include "trust/blake3.h"
 
 enum {
     DOWNLOAD_TIMES_MAX = 8,          /* f32 is seven times as large as NF4 */
@@ -25,6 +28,7 @@ struct derivation {
     const struct gm_hash *name;
     const struct gm_base_manifest *manifest;
     uint64_t useful_bytes;
+    uint64_t begun_bytes;    /* by an earlier derivation */
     char folder[PATH_MAX];   /* of this manifest's files */
     struct gm_weight weight; /* these two are of the tensor at hand */
     struct gm_blob_writer *writer;
@@ -92,7 +96,12 @@ void gm_deriver_init(struct gm_deriver *deriver, struct gm_hub_source hub,
 
 void gm_deriver_expire(struct gm_deriver *deriver, uint64_t now_ms)
 {
+    uint64_t room_bytes;
     if (deriver->reserved_bytes == 0 || now_ms <= deriver->used_ms + UNFINISHED_KEPT_MS)
+        return;
+    if (now_ms <= deriver->used_ms + GM_DAY_MS &&
+        gm_blob_store_room(deriver->store, &room_bytes, NULL) == GM_OK &&
+        gm_blob_store_used_bytes(deriver->store) <= room_bytes / 2)
         return;
     gm_tree_remove(deriver->hub.folder);
     files_count(deriver);
@@ -169,7 +178,7 @@ static enum gm_status download_admit(void *ctx, uint64_t download_bytes, struct 
         return room_refuse(needed_bytes, err);
     if (calls->evict == NULL)
         GM_TRY(room_make(derivation, download_bytes, room_bytes, err));
-    GM_TRY(calls->admit(calls->ctx, download_bytes, err));
+    GM_TRY(calls->admit(calls->ctx, download_bytes, derivation->begun_bytes, err));
     GM_TRY(room_make(derivation, download_bytes, room_bytes, err));
     return files_reserve(derivation->deriver, download_bytes, err);
 }
@@ -186,24 +195,18 @@ static bool is_stopped(void *ctx)
     return calls->stopped(calls->ctx);
 }
 
-static enum gm_status files_open(struct derivation *derivation, const struct gm_hub_model *model,
-                                 struct gm_safetensors **out, struct gm_error *err)
+static enum gm_status files_pull(struct derivation *derivation, char **folder, struct gm_error *err)
 {
+    const struct gm_base_manifest *manifest = derivation->manifest;
     const struct gm_hub_watch watch = {.admit = download_admit,
                                        .received = download_received,
                                        .stopped = is_stopped,
                                        .ctx = derivation};
     struct gm_hub_source source = derivation->deriver->hub;
-    char *folder;
     source.folder = derivation->folder;
-    GM_TRY(gm_hub_pull_weights(&source, model, &watch, &folder, err));
-    char *path = gm_weights_path(folder);
-    const enum gm_status status = path != NULL
-                                      ? gm_safetensors_open(path, out, err)
-                                      : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    gm_mem_free(path);
-    gm_mem_free(folder);
-    return status;
+    return gm_hub_pull_part(&source, &manifest->model,
+                            manifest->is_config ? gm_base_tokenizer_file : NULL, &watch, folder,
+                            err);
 }
 
 /* ---- the conversion ---- */
@@ -242,6 +245,53 @@ static enum gm_status tensor_derive(struct derivation *derivation,
                         tensor->name);
 }
 
+static enum gm_status tensors_derive(struct derivation *derivation, const char *folder,
+                                     struct gm_error *err)
+{
+    const struct gm_base_manifest *manifest = derivation->manifest;
+    const struct gm_derive_calls *calls = derivation->calls;
+    struct gm_safetensors *files = NULL;
+    char *path = gm_weights_path(folder);
+    enum gm_status status = path != NULL ? gm_safetensors_open(path, &files, err)
+                                         : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    for (size_t i = 0; i < manifest->count && status == GM_OK; i++) {
+        if (calls->wanted(calls->ctx, &manifest->tensors[i].root))
+            status = tensor_derive(derivation, files, &manifest->tensors[i], err);
+    }
+    gm_safetensors_close(files);
+    gm_mem_free(path);
+    return status;
+}
+
+static enum gm_status config_keep(const struct derivation *derivation, struct gm_bytes config,
+                                  struct gm_error *err)
+{
+    const struct gm_base_tensor *wanted = &derivation->manifest->tensors[0];
+    struct gm_hash root = gm_blake3(config.data, config.size_bytes);
+    if (config.size_bytes != wanted->size_bytes || !gm_hash_equal(&root, &wanted->root))
+        return gm_error_set(err, GM_UNTRUSTED, "the Hub's tokenizer is not the job's");
+    GM_TRY(gm_blob_store_put(derivation->deriver->store, config, &root, err));
+    return derivation->calls->keep(derivation->calls->ctx, &root, err);
+}
+
+static enum gm_status config_derive(const struct derivation *derivation, const char *folder,
+                                    struct gm_error *err)
+{
+    char path[PATH_MAX];
+    struct gm_buf tokenizer, config;
+    gm_buf_init(&tokenizer, derivation->manifest->tensors[0].size_bytes);
+    gm_buf_init(&config, derivation->manifest->tensors[0].size_bytes);
+    (void)snprintf(path, sizeof path, "%s/%s", folder, gm_base_tokenizer_file);
+    enum gm_status status = gm_file_read(path, &tokenizer, err);
+    if (status == GM_OK) {
+        gm_base_config_make(derivation->manifest, gm_buf_view(&tokenizer), &config);
+        status = config_keep(derivation, gm_buf_view(&config), err);
+    }
+    gm_buf_fini(&tokenizer);
+    gm_buf_fini(&config);
+    return status;
+}
+
 enum gm_status gm_derive(struct gm_deriver *deriver, const struct gm_hash *name,
                          const struct gm_base_manifest *manifest, uint64_t useful_bytes,
                          const struct gm_derive_calls *calls, struct gm_error *err)
@@ -251,16 +301,16 @@ enum gm_status gm_derive(struct gm_deriver *deriver, const struct gm_hash *name,
                                     .name = name,
                                     .manifest = manifest,
                                     .useful_bytes = useful_bytes};
-    struct gm_safetensors *files = NULL;
+    char *folder = NULL;
     if (wanted_bytes(&derivation) == 0)
         return GM_OK;
     folder_name(deriver, name, derivation.folder);
-    enum gm_status status = files_open(&derivation, &manifest->model, &files, err);
-    for (size_t i = 0; i < manifest->count && status == GM_OK; i++) {
-        if (calls->wanted(calls->ctx, &manifest->tensors[i].root))
-            status = tensor_derive(&derivation, files, &manifest->tensors[i], err);
-    }
-    gm_safetensors_close(files);
+    derivation.begun_bytes = gm_tree_bytes(derivation.folder);
+    enum gm_status status = files_pull(&derivation, &folder, err);
+    if (status == GM_OK)
+        status = manifest->is_config ? config_derive(&derivation, folder, err)
+                                     : tensors_derive(&derivation, folder, err);
+    gm_mem_free(folder);
     if (status == GM_OK) {
         memmove(deriver->derived + 1, deriver->derived, (GM_DERIVED_KEPT - 1) * sizeof *name);
         deriver->derived[0] = *name;
@@ -269,4 +319,40 @@ enum gm_status gm_derive(struct gm_deriver *deriver, const struct gm_hash *name,
         gm_tree_remove(derivation.folder);
     files_count(deriver);
     return status;
+}
+
+/* ---- from a buyer's own files ---- */
+
+static bool own_is_stopped(void *ctx)
+{
+    const atomic_bool *const *stop = ctx;
+    return *stop != NULL && atomic_load(*stop);
+}
+
+static bool own_is_wanted(void *ctx, const struct gm_hash *root)
+{
+    (void)ctx, (void)root;
+    return true;
+}
+
+static enum gm_status own_keep(void *ctx, const struct gm_hash *root, struct gm_error *err)
+{
+    (void)ctx, (void)root, (void)err;
+    return GM_OK;
+}
+
+void gm_derive_from_cache(struct gm_blob_store *store, const struct gm_base_manifest *manifest,
+                          const atomic_bool *stop)
+{
+    const struct gm_derive_calls calls = {
+        .ctx = &stop, .stopped = own_is_stopped, .wanted = own_is_wanted, .keep = own_keep};
+    struct gm_deriver deriver = {.store = store};
+    struct derivation derivation = {.deriver = &deriver, .calls = &calls, .manifest = manifest};
+    char name[sizeof manifest->model], *folder;
+    struct gm_error err;
+    (void)snprintf(name, sizeof name, "%s@%s", manifest->model.name, manifest->model.revision);
+    if (gm_hub_find(name, &folder, &err) != GM_OK)
+        return;
+    (void)!tensors_derive(&derivation, folder, &err);
+    gm_mem_free(folder);
 }

@@ -5,6 +5,8 @@
 #ifndef GM_DERIVE_DERIVE_H
 #define GM_DERIVE_DERIVE_H
 
+#include <stdatomic.h>
+
 #include "data/blob_store.h"
 #include "model/base_manifest.h"
 
@@ -20,8 +22,9 @@ struct gm_deriver {
 
 struct gm_derive_calls {
     void *ctx;
-    /* Before the weights are downloaded; a failure ends it. */
-    enum gm_status (*admit)(void *ctx, uint64_t download_bytes, struct gm_error *err);
+    /* Before the download, of which `begun_bytes` more are here already; a failure ends it. */
+    enum gm_status (*admit)(void *ctx, uint64_t download_bytes, uint64_t begun_bytes,
+                            struct gm_error *err);
     bool (*evict)(void *ctx); /* frees some of the store; false or NULL: nothing can go */
     void (*received)(void *ctx, uint64_t size_bytes); /* may block, to limit the rate */
     bool (*stopped)(void *ctx);
@@ -33,7 +36,8 @@ struct gm_derive_calls {
 /* Takes over the files that an earlier process has left. */
 void gm_deriver_init(struct gm_deriver *deriver, struct gm_hub_source hub,
                      struct gm_blob_store *store, uint64_t now_ms);
-/* Removes the files if no derivation has wanted them for ten minutes. */
+/* Removes the files if no derivation has wanted them for a day, or for ten minutes if the store is
+   more than half full. A slow link needs several leases for one base, which may be hours apart. */
 void gm_deriver_expire(struct gm_deriver *deriver, uint64_t now_ms);
 /* What has been downloaded for the manifest of this name. Any thread may ask. */
 uint64_t gm_deriver_begun_bytes(const struct gm_deriver *deriver, const struct gm_hash *name);
@@ -44,5 +48,10 @@ uint64_t gm_deriver_begun_bytes(const struct gm_deriver *deriver, const struct g
 enum gm_status gm_derive(struct gm_deriver *deriver, const struct gm_hash *name,
                          const struct gm_base_manifest *manifest, uint64_t useful_bytes,
                          const struct gm_derive_calls *calls, struct gm_error *err) GM_MUST_USE;
+
+/* Puts the tensors into the store, held, if the user's own cache of models has them. For a buyer:
+   a broker or a worker must not read that cache on a stranger's behalf. */
+void gm_derive_from_cache(struct gm_blob_store *store, const struct gm_base_manifest *manifest,
+                          const atomic_bool *stop);
 
 #endif

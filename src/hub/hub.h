@@ -69,10 +69,12 @@ struct gm_hub_watch {
    where from, and hub/login.h as whom. `folder` as above. */
 enum gm_status gm_hub_pull(const struct gm_hub_model *model, const struct gm_hub_watch *watch,
                            char **folder, struct gm_error *err) GM_MUST_USE;
-/* The same for the weights alone. */
-enum gm_status gm_hub_pull_weights(const struct gm_hub_source *source,
-                                   const struct gm_hub_model *model,
-                                   const struct gm_hub_watch *watch, char **folder,
-                                   struct gm_error *err) GM_MUST_USE;
+/* The same for one file, or with NULL for the weights. */
+enum gm_status gm_hub_pull_part(const struct gm_hub_source *source,
+                                const struct gm_hub_model *model, const char *file,
+                                const struct gm_hub_watch *watch, char **folder,
+                                struct gm_error *err) GM_MUST_USE;
+/* Whether the user's own Hub gives this commit to anybody. Only `stopped` of the watch is used. */
+bool gm_hub_is_public(const struct gm_hub_model *model, const struct gm_hub_watch *watch);
 
 #endif

@@ -6,6 +6,7 @@
 
 #include <assert.h>
 #include <jansson.h>
+#include <stdlib.h>
 
 #include "base/clock.h"
 #include "base/file.h"
@@ -57,6 +58,7 @@ struct pull {
     const char *name;
     const struct gm_hub_watch *watch;
     const struct gm_hub_source *source; /* NULL: all of the model, for the user */
+    const char *file;                   /* with a source; NULL: the weights */
     struct gm_hub_http http;
     char *model;                     /* its folder */
     char revision[GM_HUB_WORD_SIZE]; /* as asked for, then the commit that it is */
@@ -393,14 +395,14 @@ static enum gm_status pull_do(struct pull *pull, const char *revision, struct gm
         if ((pull->model = gm_mem_copy_text(pull->source->folder)) == NULL)
             return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
         GM_TRY(folders_make(pull, err));
-        GM_TRY(weights_find(pull, err));
+        GM_TRY(pull->file != NULL ? file_find(pull, pull->file, err) : weights_find(pull, err));
     }
     GM_TRY(files_get(pull, err));
     return revision_write(pull, revision, err);
 }
 
 static enum gm_status pull_run(const struct gm_hub_source *source, const struct gm_hub_model *model,
-                               const struct gm_hub_watch *watch, char **folder,
+                               const char *file, const struct gm_hub_watch *watch, char **folder,
                                struct gm_error *err)
 {
     struct pull *pull = gm_mem_new(1, sizeof *pull);
@@ -409,6 +411,7 @@ static enum gm_status pull_run(const struct gm_hub_source *source, const struct 
     pull->name = model->name;
     pull->watch = watch;
     pull->source = source;
+    pull->file = file;
     enum gm_status status = pull_do(pull, model->revision, err);
     gm_hub_http_close(&pull->http);
     *folder = status == GM_OK ? pull->snapshot : NULL;
@@ -423,14 +426,31 @@ static enum gm_status pull_run(const struct gm_hub_source *source, const struct 
 enum gm_status gm_hub_pull(const struct gm_hub_model *model, const struct gm_hub_watch *watch,
                            char **folder, struct gm_error *err)
 {
-    return pull_run(NULL, model, watch, folder, err);
+    return pull_run(NULL, model, NULL, watch, folder, err);
 }
 
-enum gm_status gm_hub_pull_weights(const struct gm_hub_source *source,
-                                   const struct gm_hub_model *model,
-                                   const struct gm_hub_watch *watch, char **folder,
-                                   struct gm_error *err)
+enum gm_status gm_hub_pull_part(const struct gm_hub_source *source,
+                                const struct gm_hub_model *model, const char *file,
+                                const struct gm_hub_watch *watch, char **folder,
+                                struct gm_error *err)
 {
     assert(gm_hub_is_commit(model->revision));
-    return pull_run(source, model, watch, folder, err);
+    return pull_run(source, model, file, watch, folder, err);
+}
+
+bool gm_hub_is_public(const struct gm_hub_model *model, const struct gm_hub_watch *watch)
+{
+    const struct gm_hub_source anonymous = {.endpoint = getenv("HF_ENDPOINT")};
+    struct gm_error err;
+    struct pull *pull = gm_mem_new(1, sizeof *pull);
+    if (pull == NULL)
+        return false;
+    pull->name = model->name;
+    pull->source = &anonymous;
+    (void)snprintf(pull->revision, sizeof pull->revision, "%s", model->revision);
+    const bool found = gm_hub_http_open(&pull->http, &anonymous, watch, &err) == GM_OK &&
+                       file_find(pull, CONFIG, &err) == GM_OK;
+    gm_hub_http_close(&pull->http);
+    gm_mem_free(pull);
+    return found;
 }

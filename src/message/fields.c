@@ -141,6 +141,7 @@ static const struct gm_field submit_fields[] = {
     FIELD(BYTES, submit, workers, GM_ADMITTED_BYTES_MAX, 1, GM_FEATURE_MEMBERS),
     FIELD(BYTES, submit, second, GM_KEY_BYTES, GM_KEY_BYTES, GM_FEATURE_TWINS),
     FLEET(EXACT, submit, manifest, GM_ROOT_BYTES),
+    NEWER(submit, trial_bytes, GM_FEATURE_FLEET),
     END};
 static const struct gm_field submitted_fields[] = {
     ID(submitted, job), FIELD(TEXT, submitted, warning, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_SEGMENTS),
@@ -209,7 +210,8 @@ static const struct gm_field cancel_fields[] = {ID(cancel, job), END};
 static const struct gm_field state_ask_fields[] = {ID(state_ask, job), U64(state_ask, step), END};
 static const struct gm_field state_info_fields[] = {
     U64(state_info, step), ROOT(state_info, recipe),
-    LIST(state_info, roots, GM_ROOT_BYTES, LONG_MAX), END};
+    LIST(state_info, roots, GM_ROOT_BYTES, LONG_MAX),
+    FLEET(EXACT, state_info, manifest, GM_ROOT_BYTES), END};
 static const struct gm_field broker_ask_fields[] = {END};
 static const struct gm_field broker_info_fields[] = {
     U64(broker_info, workers),

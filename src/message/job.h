@@ -22,6 +22,9 @@ struct gm_msg_submit {
     struct gm_bytes workers; /* who may compute it, as in ADMITTED_ASK; empty: anybody */
     struct gm_bytes second;  /* the key that runs every step again; empty: the broker draws it */
     uint8_t manifest[GM_ROOT_BYTES]; /* of its base, for workers with a Hub; all zero: none */
+    /* Not 0: nothing is submitted. OK says that a job with so many bytes of blobs is worth
+       uploading, and a refusal is the one that would follow the upload. */
+    uint64_t trial_bytes;
 };
 struct gm_msg_submitted {
     uint8_t job[GM_ID_BYTES];
@@ -94,7 +97,8 @@ struct gm_msg_state_ask {
 struct gm_msg_state_info {
     uint64_t step;
     uint8_t recipe[GM_ROOT_BYTES];
-    struct gm_bytes roots; /* 32 bytes per tensor of the state: parameters first */
+    struct gm_bytes roots;           /* 32 bytes per tensor of the state: parameters first */
+    uint8_t manifest[GM_ROOT_BYTES]; /* as in SUBMIT */
 };
 struct gm_msg_broker_ask {
     char unused;

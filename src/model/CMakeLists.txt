@@ -11,3 +11,4 @@ gm_library(NAME gm_model FOLDER model
           config_file.c fingerprint.c job_hints.c
           wrapper.c families/qwen35.c stack.c families/decoder_experts.c families/gemma4.c
   DEPENDS gm_base gm_trust gm_hub gm_core gm_kernels PkgConfig::JANSSON)
+set_source_files_properties(base_manifest.c PROPERTIES COMPILE_DEFINITIONS _GNU_SOURCE) # memmem

@@ -7,11 +7,7 @@ curl -fsIL -m 60 -o /dev/null "$hub/$model/resolve/main/config.json" || { say "s
 market_open "$1"
 export HF_HOME="$dir/cache"
 unset HF_HUB_CACHE
-folder=$("$gradmill" pull $model --json 2>/dev/null | text_field folder)
-[ -n "$folder" ] || fail "$model cannot be pulled"
-# The tokenizer goes from the buyer to the broker with each job, because results include it.
-tokenizer_bytes=$(wc -c <"$folder/tokenizer.json")
-[ "$tokenizer_bytes" -lt $(($(wc -c <"$folder/model.safetensors") / 100)) ] || fail "the tokenizer alone is too large"
+"$gradmill" pull $model >/dev/null 2>&1 || fail "$model cannot be pulled"
 text_make | head -n 20 >"$dir/text.txt"
 broker_start --http 127.0.0.1:0 --hub "$hub"
 mkdir "$dir/empty"
@@ -33,7 +29,7 @@ END
     before=$(moved)
     job=$(ask submit "$dir/lora.json" --json 2>"$dir/submit.log" | text_field job)
     job_wait
-    passed=$(($(moved) - before - tokenizer_bytes)) # with the adapter, the data and the programs
+    passed=$(($(moved) - before)) # with the adapter, the data and the programs
     base_bytes=$(sed -n 's/.*so its \([0-9]*\)[.0-9]* MiB are not uploaded.*/\1/p' "$dir/submit.log")
     [ -n "$base_bytes" ] || fail "the base was uploaded"
     base_bytes=$((base_bytes << 20))

@@ -227,6 +227,9 @@ static void eligible_add(const struct gm_broker *broker, struct gm_broker_job *j
     if (has_segment(broker, request))
         return;
     supply->proven_idle_rate = fmax(supply->proven_idle_rate, proven ? rate : -1);
+    double *holder_rate = request->house ? &supply->trusted_holder_rate : &supply->holder_rate;
+    if (proven && gm_broker_has_model(gm_broker_peer_find(broker, &request->key), job))
+        *holder_rate = fmax(*holder_rate, rate);
     if (request->house) {
         const double ms = rate == 0 ? 0 : step_delivery_ms(broker, job, request, rate);
         if (supply->trusted_step_ms == 0 || (ms > 0 && ms < supply->trusted_step_ms))

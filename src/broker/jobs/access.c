@@ -80,6 +80,8 @@ bool gm_broker_jobs_name(const struct gm_broker *broker, const struct gm_key_pub
         const struct gm_broker_job *job = broker->jobs[i];
         if (!gm_key_public_equal(&job->owner, key))
             continue;
+        if (job->base.named)
+            search_visit(&search, &job->base.manifest);
         job_files(job, search_visit, &search);
         job_states(job, search_visit, &search);
         if (job->loaded) {

@@ -182,6 +182,7 @@ enum gm_status gm_broker_state_ask(struct gm_broker *broker, const struct gm_msg
     struct gm_message reply = {.type = GM_MESSAGE_STATE_INFO};
     reply.state_info.step = step;
     memcpy(reply.state_info.recipe, job->recipe_root.bytes, GM_ROOT_BYTES);
+    memcpy(reply.state_info.manifest, job->base.manifest.bytes, GM_ROOT_BYTES);
     struct gm_bytes roots = {(const uint8_t *)kept->roots, kept->root_count * sizeof *kept->roots};
     GM_TRY(gm_broker_out_copy(broker->out, roots, &reply.state_info.roots));
     if (hidden)

@@ -313,6 +313,47 @@ static bool is_submitted_reply(const struct gm_broker *broker)
     return broker->out->replies[broker->out->reply_count - 1].message.type == GM_MESSAGE_SUBMITTED;
 }
 
+/* Refuses the request if its key lacks the credits or the quota for another job. */
+static enum gm_status means_check(struct gm_broker *broker, const struct gm_msg_submit *submit,
+                                  bool *refused)
+{
+    *refused = true;
+    const uint64_t there =
+        gm_broker_balance(broker, gm_broker_account_free(broker, &broker->event->peer));
+    if (there < submit->budget_nano)
+        return gm_broker_credits_lack(broker, &broker->event->peer, there, submit->budget_nano);
+    struct gm_broker_buyer *buyer;
+    struct gm_broker_excess excess;
+    GM_TRY(gm_broker_buyer_get(broker, &broker->event->peer, &buyer));
+    if (gm_broker_jobs_exceed(broker, buyer, &excess))
+        return gm_broker_refused_because(
+            broker, excess.status == GM_REFUSED ? GM_REASON_TOO_MANY_JOBS : GM_REASON_NONE,
+            gm_broker_excess_reply(broker, &excess));
+    *refused = false;
+    return GM_OK;
+}
+
+/* A buyer should hear of a refusal before an upload or a download that can take hours. */
+static enum gm_status trial_answer(struct gm_broker *broker, const struct gm_msg_submit *submit)
+{
+    const struct gm_broker_blobs *blobs = &broker->config.blobs;
+    char sizes[2][GM_TEXT_SIZE_CHARS];
+    uint64_t used_bytes, quota_bytes;
+    struct gm_hash recipe;
+    bool refused = false;
+    memcpy(recipe.bytes, submit->recipe, GM_HASH_SIZE);
+    blobs->usage(blobs->ctx, &used_bytes, &quota_bytes);
+    if (quota_bytes != 0 && submit->trial_bytes > quota_bytes)
+        return gm_broker_out_error(broker->out, broker->event->handle, GM_NO_SPACE, 0,
+                                   "the job's model and data have %s, and the broker stores %s in "
+                                   "all: its operator has to raise --disk",
+                                   gm_text_from_size(sizes[0], submit->trial_bytes),
+                                   gm_text_from_size(sizes[1], quota_bytes));
+    if (gm_broker_missing_find(broker, &recipe) == NULL)
+        GM_TRY(means_check(broker, submit, &refused));
+    return refused ? GM_OK : gm_broker_ok(broker);
+}
+
 enum gm_status gm_broker_submit(struct gm_broker *broker, const struct gm_msg_submit *submit)
 {
     struct gm_move move;
@@ -321,6 +362,8 @@ enum gm_status gm_broker_submit(struct gm_broker *broker, const struct gm_msg_su
     struct gm_broker_id id = job_id(&broker->event->peer, submit->request);
     struct gm_message done = {.type = GM_MESSAGE_SUBMITTED};
     bool answered;
+    if (submit->trial_bytes != 0)
+        return trial_answer(broker, submit);
     memcpy(done.submitted.job, id.bytes, GM_ID_BYTES);
     GM_TRY(gm_broker_request_replay(broker, &done, &answered));
     struct gm_broker_job *job = gm_broker_job_find(broker, &id);
@@ -350,18 +393,9 @@ enum gm_status gm_broker_submit(struct gm_broker *broker, const struct gm_msg_su
         return gm_broker_out_error(broker->out, handle, GM_NOT_FOUND, 0,
                                    "the recipe, or what it names, was not uploaded by this key: "
                                    "upload it first");
-    const uint64_t there =
-        gm_broker_balance(broker, gm_broker_account_free(broker, &broker->event->peer));
-    if (there < submit->budget_nano)
-        return gm_broker_credits_lack(broker, &broker->event->peer, there, submit->budget_nano);
-    struct gm_broker_buyer *buyer;
-    struct gm_broker_excess excess;
-    GM_TRY(gm_broker_buyer_get(broker, &broker->event->peer, &buyer));
-    if (gm_broker_jobs_exceed(broker, buyer, &excess))
-        return gm_broker_refused_because(
-            broker, excess.status == GM_REFUSED ? GM_REASON_TOO_MANY_JOBS : GM_REASON_NONE,
-            gm_broker_excess_reply(broker, &excess));
-    return job_admit(broker, &id, &move, submit);
+    bool refused;
+    GM_TRY(means_check(broker, submit, &refused));
+    return refused ? GM_OK : job_admit(broker, &id, &move, submit);
 }
 
 enum gm_status gm_broker_cancel(struct gm_broker *broker, const struct gm_msg_cancel *cancel)

@@ -223,6 +223,22 @@ static bool is_wanted_by_provider(const struct gm_broker *broker, const struct g
            gm_fit_keeps_up(idle_rate, gm_broker_pace(broker, job, &request->key, request->slot));
 }
 
+/* An idle slot has the base, and would be done with the job before this one is. A trusted one
+   leaves the work to providers unless it would be done before their download. */
+static bool holder_is_sooner(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             const struct gm_broker_parked *request)
+{
+    const struct gm_broker_job_supply *supply = &job->segments.supply;
+    const double steps = gm_broker_loss_curve_last_step(job, job->step) - job->step;
+    const double own_ms = steps * step_ms(broker, job, &request->key, request->slot);
+    const double lost_ms = (double)job->sizes.frozen_bytes / GM_SPEED_HOME_DOWN_BYTES_PER_MS -
+                           3.0 * (double)broker->config.heartbeat_ms;
+    const double work = steps * (double)job->sizes.cost.step_flops * 1000;
+    return lost_ms > 0 && !gm_broker_has_model(gm_broker_peer_find(broker, &request->key), job) &&
+           (work < supply->trusted_holder_rate * lost_ms ||
+            work < supply->holder_rate * (lost_ms + own_ms));
+}
+
 /* For a while, others who are here have the first claim. */
 static bool stands_back(const struct gm_broker *broker, const struct gm_broker_job *job,
                         const struct gm_broker_parked *request)
@@ -233,6 +249,8 @@ static bool stands_back(const struct gm_broker *broker, const struct gm_broker_j
     if (request->house && is_left_to_house(broker, job))
         return false;
     if (is_wanted_by_provider(broker, job, request) && waited_ms < 3 * broker->config.heartbeat_ms)
+        return true;
+    if (waited_ms < 6 * broker->config.heartbeat_ms && holder_is_sooner(broker, job, request))
         return true;
     const uint32_t stalls = job->segments.stalls;
     const bool proven_there =

@@ -153,8 +153,9 @@ struct gm_broker_segmenting {
         struct gm_key_public awaited;   /* whose second run the job needs next; zeros: nobody's */
         bool lacks_second;              /* it needs one, and that key is not there to run it */
         double trusted_rate;            /* of the fastest trusted one; -1: there is none */
-        double proven_rate, proven_idle_rate; /* the same of established or trusted ones */
-        double idle_rate;                     /* of the untrusted ones that have no segment */
+        double proven_rate, proven_idle_rate;    /* the same of established or trusted ones */
+        double idle_rate;                        /* of the untrusted ones that have no segment */
+        double holder_rate, trusted_holder_rate; /* of the idle, established ones with the base */
         double trusted_step_ms;    /* until a trusted one would have delivered a step; 0: none */
         uint64_t eligible_mono_ms; /* when there was one last */
     } supply;

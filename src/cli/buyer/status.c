@@ -46,7 +46,7 @@ static void worker_print(const struct gm_msg_worker_info *info)
     (void)printf("%s  %-7s  ", gm_key_public_hex(hex, &key),
                  info->house != 0 ? "trusted" : "worker");
     if (info->slots == 0)
-        (void)printf("offline");
+        (void)printf("%s", info->trouble.size_bytes > 0 ? "takes no work" : "offline");
     else
         (void)printf("%llu device%s: ", (unsigned long long)info->slots, gm_text_s(info->slots));
     if (info->slots != 0)

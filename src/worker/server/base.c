@@ -18,7 +18,8 @@ struct fetch {
     uint64_t download_bytes_max;
 };
 
-static enum gm_status download_admit(void *ctx, uint64_t download_bytes, struct gm_error *err)
+static enum gm_status download_admit(void *ctx, uint64_t download_bytes, uint64_t begun_bytes,
+                                     struct gm_error *err)
 {
     const struct fetch *fetch = ctx;
     char size[GM_TEXT_SIZE_CHARS];
@@ -26,10 +27,11 @@ static enum gm_status download_admit(void *ctx, uint64_t download_bytes, struct 
     if (download_bytes > fetch->download_bytes_max)
         return gm_error_set(err, GM_LIMIT, "--max-traffic does not leave the %s of its files",
                             size);
-    atomic_store(&fetch->slot->runner->bases.received_bytes, 0);
-    atomic_store(&fetch->slot->runner->bases.download_bytes, download_bytes);
-    gm_log(fetch->slot->runner->config.log, GM_LOG_INFO, "fetches %s@%s from the Hub: %s",
-           fetch->manifest->model.name, fetch->manifest->model.revision, size);
+    atomic_store(&fetch->slot->runner->bases.received_bytes, begun_bytes);
+    atomic_store(&fetch->slot->runner->bases.download_bytes, begun_bytes + download_bytes);
+    gm_log(fetch->slot->runner->config.log, GM_LOG_INFO, "fetches %s@%s from the Hub: %s%s",
+           fetch->manifest->model.name, fetch->manifest->model.revision, size,
+           begun_bytes > 0 ? " more" : "");
     return GM_OK;
 }
 

@@ -179,18 +179,20 @@ static enum gm_status fetch_charge(const struct work *work, uint64_t size_bytes,
     return status;
 }
 
-static enum gm_status download_admit(void *ctx, uint64_t download_bytes, struct gm_error *err)
+static enum gm_status download_admit(void *ctx, uint64_t download_bytes, uint64_t begun_bytes,
+                                     struct gm_error *err)
 {
     struct work *work = ctx;
     char size[GM_TEXT_SIZE_CHARS];
     GM_TRY(fetch_charge(work, download_bytes, err));
     (void)pthread_mutex_lock(&work->runner->bases.lock);
-    work->order->download_bytes = download_bytes;
-    work->order->received_bytes = 0;
+    work->order->download_bytes = begun_bytes + download_bytes;
+    work->order->received_bytes = begun_bytes;
     (void)pthread_mutex_unlock(&work->runner->bases.lock);
-    gm_log(work->runner->config.log, GM_LOG_INFO, "fetches %s@%s from the Hub: %s",
-           work->manifest.model.name, work->manifest.model.revision,
-           gm_text_from_size(size, download_bytes));
+    gm_log(work->runner->config.log, GM_LOG_INFO, "fetches %s%s@%s from the Hub: %s%s",
+           work->manifest.is_config ? "the tokenizer of " : "", work->manifest.model.name,
+           work->manifest.model.revision, gm_text_from_size(size, download_bytes),
+           begun_bytes > 0 ? " more" : "");
     return GM_OK;
 }
 
