@@ -50,8 +50,7 @@ static bool release_failed(uint64_t reason)
 static void job_rest(const struct gm_broker *broker, const struct gm_msg_release *release,
                      struct gm_broker_job *job, struct gm_broker_slot *slot)
 {
-    slot->failed_job = job->id;
-    slot->failed_until_mono_ms = broker->event->now.mono_ms + FAILED_REST_MS;
+    gm_broker_slot_rest(slot, &job->id, broker->event->now.mono_ms + FAILED_REST_MS);
     size_t size = release->text.size_bytes;
     size = size < sizeof job->failure - 1 ? size : sizeof job->failure - 1;
     if (size != 0)

@@ -48,6 +48,7 @@ struct gm_traffic_demand {
     uint32_t declined_count;
     uint64_t declined_bytes, declined_ms;
 };
+bool gm_traffic_has_declined(const struct gm_traffic_demand *demand);
 /* Whether so many leases in a row did not fit that it rests; and that count after one more. */
 bool gm_traffic_declines(const struct gm_traffic_demand *demand);
 uint32_t gm_traffic_declined_count(const struct gm_traffic_demand *demand);

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "broker/state/state.h"
+#include "broker/state/table.h"
 #include "desk.h"
 
 enum { EXACT = 1 << GM_PROFILE_EXACT, FAST = 1 << GM_PROFILE_FAST };
@@ -207,6 +208,18 @@ Test(slots, a_failure_rests_the_slot_that_failed_and_no_other)
     gm_handwork_fini(&work);
     gm_desk_fini(&desk);
     gm_lab_fini(&lab);
+}
+
+Test(slots, a_slot_rests_from_each_job_that_it_failed)
+{
+    struct gm_broker_slot slot = {.price_min = 0};
+    const struct gm_broker_id jobs[] = {{{1}}, {{2}}, {{3}}};
+    gm_broker_slot_rest(&slot, &jobs[0], 100);
+    gm_broker_slot_rest(&slot, &jobs[1], 200);
+    cr_assert(gm_broker_slot_is_resting(&slot, &jobs[0], 99));
+    cr_assert(gm_broker_slot_is_resting(&slot, &jobs[1], 199));
+    cr_assert(!gm_broker_slot_is_resting(&slot, &jobs[0], 100));
+    cr_assert(!gm_broker_slot_is_resting(&slot, &jobs[2], 0));
 }
 
 /* A gradient of the lab's model is some hundred operations: at 1 per second that is minutes. */

@@ -67,6 +67,23 @@ broker_anew --hub "$hub" --price 1
 refused 'are available, not .* to get credits' --budget 5
 broker_anew --hub "$hub" --disk 2MB
 refused 'has to raise --disk'
+broker_anew --disk 1MB
+job_write roomy 2 1 0
+sed -i 's/"n_embd": [0-9]*, "n_layer": [0-9]*/"n_embd": 64, "n_layer": 1/' "$dir/config.json"
+ask submit "$dir/roomy.json" 2>&1 | grep -q 'training states need' || fail "no warning that the states do not fit"
+
+# A capped worker declines each of two jobs once, and the operator sees why.
+segments=always
+broker_anew
+house_start --no-segments
+for seed in 1 2; do ask submit "$dir/lora.json" --set train.seed=$seed >/dev/null 2>&1; done
+worker_start capped --max-traffic 15MB
+is_listed() { operate status | grep -q 'traffic cap does not leave what a task needs'; }
+until_true is_listed
+[ "$(grep -c 'needed for job' "$dir/capped.log")" -le 2 ] || fail "the capped worker declines in a loop"
+finish TERM capped
+finish TERM house
+segments=never
 
 # Only the buyer can tell whether the base is public.
 broker_anew

@@ -92,8 +92,7 @@ enum gm_broker_lack gm_broker_lacks(const struct gm_broker *broker, const struct
     struct gm_broker_waits waits;
     if (!gm_broker_job_admits(broker, job, &request->key))
         return GM_BROKER_LACKS_ADMISSION;
-    if (slot != NULL && broker->event->now.mono_ms < slot->failed_until_mono_ms &&
-        gm_broker_id_equal(&slot->failed_job, &job->id))
+    if (slot != NULL && gm_broker_slot_is_resting(slot, &job->id, broker->event->now.mono_ms))
         return GM_BROKER_LACKS_LUCK;
     const enum gm_profile profile = gm_graph_profile(&job->recipe, kind);
     if (gm_broker_is_sites(job, kind) && !gm_broker_at_site(broker, job, request))

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "base/money.h"
 #include "base/text.h"
 #include "broker/billing/budget.h"
@@ -289,8 +290,8 @@ static bool work_tell(const struct gm_broker *broker, const struct gm_broker_job
                       uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX])
 {
     const struct tally tally = tally_of(broker, job);
-    const uint64_t silent_s =
-        mono_ms > broker->house_mono_ms ? (mono_ms - broker->house_mono_ms) / 1000 : 0;
+    const uint64_t since_ms = gm_u64_max(broker->house_mono_ms, job->step_mono_ms);
+    const uint64_t silent_s = mono_ms > since_ms ? (mono_ms - since_ms) / 1000 : 0;
     if (gm_broker_is_diloco(job))
         return diloco_text(broker, job, mono_ms, silent_s, out);
     if (gm_broker_segments_text(broker, job, out))

@@ -1,6 +1,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "base/text.h"
 #include "broker/billing/budget.h"
 #include "broker/billing/credits.h"
@@ -50,13 +51,30 @@ static bool second_warns(const struct gm_broker *broker, const struct gm_broker_
            !gm_broker_key_can_run(broker, job, &job->segments.second.key);
 }
 
+/* A step keeps the state that it reads until the one that it writes is whole. */
+static bool disk_warns(const struct gm_broker *broker, const struct gm_broker_job *job,
+                       char out[static GM_WIRE_TEXT_MAX])
+{
+    char sizes[2][GM_TEXT_SIZE_CHARS];
+    uint64_t used_bytes, quota_bytes;
+    broker->config.blobs.usage(broker->config.blobs.ctx, &used_bytes, &quota_bytes);
+    const uint64_t free_bytes = quota_bytes - gm_u64_min(used_bytes, quota_bytes);
+    (void)snprintf(out, GM_WIRE_TEXT_MAX,
+                   "the job's training states need %s, and the broker has %s left: the job may "
+                   "pause until the operator raises --disk",
+                   gm_text_from_size(sizes[0], 2 * job->sizes.state_bytes),
+                   gm_text_from_size(sizes[1], free_bytes));
+    return quota_bytes != 0 && free_bytes < 2 * job->sizes.state_bytes;
+}
+
 static enum gm_status submitted_reply(struct gm_broker *broker, struct gm_broker_job *job)
 {
     struct gm_message reply = {.type = GM_MESSAGE_SUBMITTED};
     char warning[GM_WIRE_TEXT_MAX];
     memcpy(reply.submitted.job, job->id.bytes, GM_ID_BYTES);
     if (job->state == GM_JOB_RUNNING && !job->broken &&
-        (gm_broker_choice_warns(broker, job, warning) || second_warns(broker, job, warning)))
+        (disk_warns(broker, job, warning) || gm_broker_choice_warns(broker, job, warning) ||
+         second_warns(broker, job, warning)))
         GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(warning), &reply.submitted.warning));
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }

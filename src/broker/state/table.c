@@ -196,6 +196,27 @@ struct gm_broker_peer *gm_broker_peer_find(const struct gm_broker *broker,
     return found ? broker->peers[at] : NULL;
 }
 
+void gm_broker_slot_rest(struct gm_broker_slot *slot, const struct gm_broker_id *job,
+                         uint64_t until_mono_ms)
+{
+    struct gm_broker_rest *oldest = slot->rests;
+    for (size_t i = 1; i < sizeof slot->rests / sizeof *slot->rests; i++) {
+        if (slot->rests[i].until_mono_ms < oldest->until_mono_ms)
+            oldest = &slot->rests[i];
+    }
+    *oldest = (struct gm_broker_rest){*job, until_mono_ms};
+}
+
+bool gm_broker_slot_is_resting(const struct gm_broker_slot *slot, const struct gm_broker_id *job,
+                               uint64_t mono_ms)
+{
+    for (size_t i = 0; i < sizeof slot->rests / sizeof *slot->rests; i++) {
+        if (mono_ms < slot->rests[i].until_mono_ms && gm_broker_id_equal(&slot->rests[i].job, job))
+            return true;
+    }
+    return false;
+}
+
 enum gm_status gm_broker_peer_get(struct gm_broker *broker, const struct gm_key_public *key,
                                   struct gm_broker_peer **out)
 {

@@ -72,6 +72,11 @@ struct gm_broker_peer *gm_broker_peer_find(const struct gm_broker *broker,
 enum gm_status gm_broker_peer_get(struct gm_broker *broker, const struct gm_key_public *key,
                                   struct gm_broker_peer **out) GM_MUST_USE;
 void gm_broker_peer_free(struct gm_broker_peer *peer);
+/* Keeps a job from the slot until then, so that other jobs go first. */
+void gm_broker_slot_rest(struct gm_broker_slot *slot, const struct gm_broker_id *job,
+                         uint64_t until_mono_ms);
+bool gm_broker_slot_is_resting(const struct gm_broker_slot *slot, const struct gm_broker_id *job,
+                               uint64_t mono_ms);
 
 struct gm_broker_staged *gm_broker_staged_find(const struct gm_broker *broker,
                                                const struct gm_key_public *key,

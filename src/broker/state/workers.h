@@ -72,17 +72,19 @@ struct gm_broker_slot {
     uint64_t price_min;  /* that it last asked with */
     uint64_t slot_first; /* the same: slots with the same one are one worker's */
     uint64_t flops_claimed, native_flops_claimed, lora_step_us, qlora_step_us; /* as HELLO said */
-    uint64_t memory_bytes;          /* that it last asked with */
-    uint64_t host_memory_bytes;     /* the same */
-    uint64_t segment_bytes;         /* the same */
-    uint64_t disk_bytes;            /* the same */
-    bool paid_only, has_hub;        /* the same */
-    uint64_t profiles;              /* the same; a set (message/message.h) */
-    uint64_t features;              /* the same: workers of several releases may share a key */
-    uint64_t native;                /* as HELLO said */
-    struct gm_op_set operations;    /* that it last asked with */
-    struct gm_broker_id failed_job; /* gave this one back as failed: not again before... */
-    uint64_t failed_until_mono_ms;
+    uint64_t memory_bytes;       /* that it last asked with */
+    uint64_t host_memory_bytes;  /* the same */
+    uint64_t segment_bytes;      /* the same */
+    uint64_t disk_bytes;         /* the same */
+    bool paid_only, has_hub;     /* the same */
+    uint64_t profiles;           /* the same; a set (message/message.h) */
+    uint64_t features;           /* the same: workers of several releases may share a key */
+    uint64_t native;             /* as HELLO said */
+    struct gm_op_set operations; /* that it last asked with */
+    struct gm_broker_rest {
+        struct gm_broker_id job; /* that it failed or declined, and is not offered for a while */
+        uint64_t until_mono_ms;
+    } rests[8];
     uint64_t uplink_bytes_per_s;     /* measured; 0: unknown */
     uint64_t uplink_mono_ms;         /* when */
     uint64_t uplink_slow_ms;         /* that its last uploads took together, while each was slow */

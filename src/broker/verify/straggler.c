@@ -180,10 +180,9 @@ static enum gm_status attested_overtake(struct gm_broker *broker, struct gm_brok
 {
     bool agree;
     struct gm_broker_peer *peer = gm_broker_peer_find(broker, &slow->key);
-    if (peer != NULL) { /* or it would hold up every step */
-        peer->slots[slow->slot].failed_job = job->id;
-        peer->slots[slow->slot].failed_until_mono_ms = broker->event->now.mono_ms + REST_MS;
-    }
+    if (peer != NULL) /* or it would hold up every step */
+        gm_broker_slot_rest(&peer->slots[slow->slot], &job->id,
+                            broker->event->now.mono_ms + REST_MS);
     GM_TRY(gm_broker_leases_agree(slow, backup, &agree));
     if (!agree && gm_broker_answer_owed(slow))
         return gm_broker_silence(broker, slow, "a trusted worker got another result meanwhile");

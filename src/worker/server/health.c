@@ -78,8 +78,8 @@ void gm_runner_health_note(struct gm_runner *runner)
     text_add(look->failure, "", runner->health.cache);
     text_add(look->failure, "", runner->full ? "the disk has no room for receipts (--disk)" : "");
     text_add(look->warning, "", runner->health.clock);
-    if (gm_traffic_declines(&look->demand))
-        text_add(look->warning, "", "the monthly traffic cap does not leave what the tasks need");
+    if (gm_traffic_has_declined(&look->demand))
+        text_add(look->warning, "", "the monthly traffic cap does not leave what a task needs");
 }
 
 /* ---- the lane's ---- */
