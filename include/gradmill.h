@@ -69,6 +69,16 @@ typedef void gradmill_callback(void *user, const gradmill_record *event);
 gradmill_context *gradmill_context_new(gradmill_callback *callback, void *user);
 void gradmill_context_free(gradmill_context *context); /* as all that free or close, takes NULL */
 
+/* Sets a reward for each of the `count` answers of a step of GRPO. The batch has a list "answers",
+   each with its "completion", its "tokens", and the "row" of the data that has its prompt. It runs
+   in the thread that called gradmill_train. Any status but GRADMILL_OK stops the run at that step.
+ */
+typedef gradmill_status gradmill_reward(void *user, const gradmill_record *batch, double *rewards,
+                                        size_t count);
+#define GRADMILL_REWARD_NONE (-1e308) /* the answer cannot be scored, and teaches nothing */
+/* It gets the context's `user`. NULL: there is none. */
+void gradmill_context_set_reward(gradmill_context *context, gradmill_reward *reward);
+
 /* Asks the running call to stop: training saves a checkpoint, and a worker finishes its tasks. The
    context stays cancelled, and later calls return GRADMILL_CANCELLED at once. Safe from any thread
    and from a signal handler. */
@@ -103,6 +113,10 @@ gradmill_status gradmill_train(gradmill_context *context, const char *job_file,
  */
 gradmill_status gradmill_merge(gradmill_context *context, const char *adapter,
                                gradmill_options options);
+/* Answers every prompt in the file of the option "prompts" with a model, named as for
+   gradmill_model_open. Each answer is an event "answer", and a line in the file "out". */
+gradmill_status gradmill_generate(gradmill_context *context, const char *model,
+                                  gradmill_options options);
 /* Checks a fraud proof, a token, a benchmark report or a folder of receipts. */
 gradmill_status gradmill_verify(gradmill_context *context, const char *path,
                                 gradmill_options options);

@@ -17,7 +17,7 @@ else()
   target_link_libraries(gm_test_kit INTERFACE PkgConfig::CRITERION)
 endif()
 
-foreach(part base kernels trust log hub s3 text settlement core backend proof attacks opencl cuda bench hw pricing model data job segment rules federated wire lend worker broker market contracts api cli library python fuzz e2e guides tree)
+foreach(part base kernels trust log hub s3 text settlement core backend proof attacks opencl cuda bench hw pricing model data rollout job segment rules federated wire lend worker broker market contracts api cli library python fuzz e2e guides tree)
   if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${part}/CMakeLists.txt)
     add_subdirectory(${part})
   endif()

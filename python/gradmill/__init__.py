@@ -2,7 +2,7 @@
 
 from . import _library
 from ._errors import CancelledError, Error, InputError, NotFoundError, RefusedError
-from ._local import Model, Run, bench, devices, dry_run, merge, pull, train, verify
+from ._local import Model, Run, bench, devices, dry_run, generate, merge, pull, train, verify
 from ._market import Broker, Job, Worker
 
 __all__ = [
@@ -19,6 +19,7 @@ __all__ = [
     "bench",
     "devices",
     "dry_run",
+    "generate",
     "merge",
     "pull",
     "train",

@@ -167,6 +167,12 @@ def _rows(what: str, data: Any) -> Any:
     )
 
 
+def prompt_rows(what: str, data: Any) -> Iterator[Any]:
+    """A row that is a list, of messages or of token ids, is a prompt without other columns."""
+    rows = _rows(what, data)
+    return ({"prompt": row} if isinstance(row, (list, tuple)) else row for row in rows)
+
+
 def _line(row: Any, columns: Mapping[str, Any]) -> bytes:
     if isinstance(row, str):
         row = {"text": row}

@@ -32,7 +32,10 @@ FIELDS = {name: at + name for at, names in _KEYWORDS.items() for name in names.s
 FIELDS["data"] = "data.path"
 
 _GLOBS = ("data.path", "data.validation")
-_PATHS = ("chat_template", "model.config", "model.weights", "adapter.from", "data.x", "data.y")
+_PATHS = (
+    *("chat_template", "model.config", "model.weights", "adapter.from"),
+    *("data.x", "data.y", "objective.record"),
+)
 _REPLACES = {
     "train.steps": "train.epochs",
     "train.epochs": "train.steps",
@@ -145,7 +148,7 @@ def _hint(keyword: str, known: Sequence[str]) -> str:
     return f', did you mean "{close[0]}"?' if close else ""
 
 
-def _in_rows(message: str, path: Path, what: str) -> str:
+def in_rows(message: str, path: Path, what: str) -> str:
     place = rf"{re.escape(str(path))}(?::(\d+)(?::\d+)?)?"
     return re.sub(place, lambda at: f"{what}, row {int(at[1]) - 1}" if at[1] else what, message)
 
@@ -178,13 +181,16 @@ class JobFile:
             self._complete()
         if self._rows and _get(self._job, "data.kind") not in (None, "text"):
             raise error("USAGE", 'rows need "data.kind": "text"; other kinds take a path')
+        self.samples = "grpo" in (self._job.get("objective"), _get(self._job, "objective.name"))
         self.path = Path()
         self.files = _folder.Files(Path())
 
     def _changes(self, given: Record) -> Record:
+        objective = given.get("objective", self._job.get("objective"))
+        name = objective.get("name") if isinstance(objective, Mapping) else objective
         if "data" in given:
             given["data"], validation = _data.splits(given["data"])
-            if validation is not None:
+            if validation is not None and name != "grpo":
                 given.setdefault("validation", validation)
         for what in ("data", "validation"):
             value = given.get(what)
@@ -232,7 +238,8 @@ class JobFile:
         columns = _get(self._job, "data.columns")
         for what, rows in self._rows.items():
             with self.files.new(f"{what}.jsonl") as file:
-                _data.write(what, rows, file, self._progress, columns)
+                given = _data.prompt_rows(what, rows) if self.samples else rows
+                _data.write(what, given, file, self._progress, columns)
             self._row_files[what] = self.files.used[-1]
             _put(self._job, FIELDS[what], self.files.used[-1].name)
         with self.files.new("job.json") as file:
@@ -253,7 +260,7 @@ class JobFile:
     def _reworded(self, message: str) -> str:
         """Names rows and keywords, since the user has not written these files."""
         for what, path in self._row_files.items():
-            message = _in_rows(message, path, what)
+            message = in_rows(message, path, what)
             renamed = rf'{FIELDS[what]} was "{what}[-\d]*\.jsonl" and is "{re.escape(path.name)}"'
             message = re.sub(renamed, f"the rows of {what}= have changed", message)
         if self._source is None:

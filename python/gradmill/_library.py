@@ -21,6 +21,7 @@ from ._errors import error
 
 Record = dict[str, Any]
 Listener = Callable[[Record], object]
+Scorer = Callable[[Record], list[float]]
 Reword = Callable[[str], str]
 StrPath = Union[str, "os.PathLike[str]"]
 
@@ -28,6 +29,10 @@ logger = logging.getLogger("gradmill")
 
 _POLL_S = 0.05
 _CALLBACK = ctypes.CFUNCTYPE(None, ctypes.c_void_p, ctypes.c_void_p)
+_REWARD = ctypes.CFUNCTYPE(
+    ctypes.c_int, ctypes.c_void_p, ctypes.c_void_p, ctypes.POINTER(ctypes.c_double), ctypes.c_size_t
+)
+_CANCELLED = 18  # of gradmill_status
 
 
 def _load() -> ctypes.CDLL:
@@ -166,6 +171,7 @@ class _Call:
         self._ended = threading.Event()
         self._cancelled = False
         self._abandoned = False
+        self.scorer: Scorer | None = None
         self._result: Record = {}
         self._failure: Exception | None = None
         self._context = _Pointer()
@@ -181,6 +187,18 @@ class _Call:
             self._events.put(_record(_Pointer(event)))
             self._handled.get()
 
+    def _on_reward(self, _user: int, batch: int, rewards: Any, count: int) -> int:
+        """The caller's thread computes them, where Ctrl-C and signals reach a slow function."""
+        request = {"event": "reward", **_record(_Pointer(batch))}
+        if not self._abandoned:
+            self._events.put(request)
+            self._handled.get()
+        if "rewards" not in request:
+            return _CANCELLED
+        for i in range(count):
+            rewards[i] = request["rewards"][i]
+        return 0
+
     def _cancel(self) -> None:
         with self._context_lock:
             self._cancelled = True
@@ -189,12 +207,14 @@ class _Call:
 
     @contextlib.contextmanager
     def _context_opened(self) -> Iterator[_Pointer]:
-        callback = _CALLBACK(self._on_event)
+        callback, reward = _CALLBACK(self._on_event), _REWARD(self._on_reward)
         with self._context_lock:
             self._context = _c.gradmill_context_new(callback, None)
         if not self._context:
             raise error("NO_MEMORY", "out of memory")
         try:
+            if self.scorer is not None:
+                _c.gradmill_context_set_reward(self._context, reward)
             if self._cancelled:
                 self._cancel()
             yield self._context
@@ -242,7 +262,9 @@ class _Call:
                 level = level if isinstance(level, int) else logging.INFO
                 level = logging.WARNING if event.get("notice") else level
                 logger.log(level, "%s", self._in_python(event["text"]))
-            if event and listener is not None:
+            if event.get("event") == "reward" and self.scorer is not None:
+                event["rewards"] = self.scorer(event)
+            elif event and listener is not None:
                 listener(event)
             if cancel is not None and cancel.is_set():
                 self._cancel()
@@ -275,9 +297,12 @@ def call(
     cancel: threading.Event | None = None,
     listener: Listener | None = None,
     reword: Reword = str,
+    scorer: Scorer | None = None,
 ) -> Record:
     """Calls gradmill_NAME with a new context, and returns its result. A Handle goes first."""
     handle = arguments[0] if isinstance(arguments[0], Handle) else None
     if handle is not None:
         arguments = (handle.pointer, *arguments[1:])
-    return _Call(name, arguments, handle, reword).run(cancel, listener)
+    running = _Call(name, arguments, handle, reword)
+    running.scorer = scorer
+    return running.run(cancel, listener)

@@ -4,12 +4,13 @@ from __future__ import annotations
 
 import dataclasses
 import json
+import tempfile
 import threading
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, TypeVar
 
-from . import _data, _folder, _job
+from . import _data, _folder, _job, _reward
 from ._errors import error
 from ._library import Handle, Listener, Record, StrPath, call, logger, options, text
 from ._progress import Callback, Progress
@@ -19,11 +20,17 @@ TRAIN_OPTIONS = (
     *("device", "backend", "threads", "level", "memory", "host_memory", "reserve_memory"),
 )
 
+_PROMPT_FIELDS = (
+    *("prompt", "messages", "input_ids", "text"),
+    *("system", "tools", "functions", "chat_template_kwargs"),
+)
+
 # What transformers calls the options of generation.
 _SAMPLING_HINTS = {
     "do_sample": "temperature=0 is greedy",
     "max_new_tokens": 'did you mean "tokens"?',
     "max_tokens": 'did you mean "tokens"?',
+    "num_return_sequences": 'gradmill.generate takes answers=N',
     "enable_thinking": 'chat takes chat_template_kwargs={"enable_thinking": ...}',
 }
 
@@ -64,6 +71,7 @@ def train(
     *,
     out: StrPath,
     resume: bool = False,
+    reward: _reward.Reward | None = None,
     callback: Callback | None = None,
     progress: bool | None = None,
     cancel: threading.Event | None = None,
@@ -76,6 +84,9 @@ def train(
     batch, seq and lr, or both. `data` is a path, rows, a pandas frame or a Hugging Face dataset.
     `callback` gets the metrics of every step and evaluation. Ctrl-C leaves a checkpoint, from which
     `resume=True` continues. `overwrite=True` replaces an earlier result.
+
+    With `objective="grpo"`, `data` holds prompts, and `reward(prompts, completions, **columns)`
+    returns a number for each answer, as in TRL.
     """
     folder = Path(out).expanduser().absolute()
     if _data.is_path(resume):
@@ -95,6 +106,9 @@ def train(
     watch = Progress(progress, cancel, on_event, callback)
     job_file = _job.JobFile(job, settings, TRAIN_OPTIONS, watch)
     job_file.of_keywords = of_keywords
+    if reward is not None and not job_file.samples:
+        raise error("USAGE", 'reward= needs objective="grpo"')
+    watch.scorer = None if reward is None else _reward.scorer(reward)
     saved_before = _has_state(folder)
     try:
         job_file.write(folder, bool(settings.get("overwrite")))
@@ -144,8 +158,59 @@ def dry_run(
     **settings: Any,
 ) -> Record:
     """Checks a job and its data, and returns the steps, tokens and memory that `train` needs."""
+    settings.pop("reward", None)
     job_file = _job.JobFile(job, settings, TRAIN_OPTIONS, Progress(progress, cancel, on_event))
     return job_file.call_once("train", dry_run=True)
+
+
+def generate(
+    model: StrPath | Run,
+    prompts: Any,
+    *,
+    out: StrPath | None = None,
+    progress: bool | None = None,
+    cancel: threading.Event | None = None,
+    on_event: Listener | None = None,
+    **settings: Any,
+) -> list[Record]:
+    """Answers many prompts at once, and returns the answers with their log-probabilities.
+
+    `prompts` is a path, or rows as `train` takes them; a row may also be a string or a list of
+    messages. With `out`, the answers go to that file too, and `resume=True` continues it.
+    """
+    _sampling_check(settings, ("chat", "resume", "overwrite"))
+    watch = Progress(progress, cancel, on_event)
+    with tempfile.TemporaryDirectory(prefix="gradmill-") as folder:
+        rows = Path(folder, "prompts.jsonl")
+        answers = Path(out).expanduser() if out is not None else Path(folder, "answers.jsonl")
+        if _data.is_path(prompts) and not _data.is_parquet(prompts):
+            settings["prompts"] = Path(prompts).expanduser()
+        else:
+            settings["prompts"] = rows
+            with rows.open("wb") as file:
+                given = map(_prompt_fields, _data.prompt_rows("prompts", prompts))
+                _data.write("prompts", given, file, watch)
+        watch.call(
+            "generate",
+            text(model),
+            options({**settings, "out": answers}),
+            reword=lambda message: _job.in_rows(message, rows, "prompts"),
+        )
+        with answers.open("rb") as lines:
+            return [json.loads(line) for line in lines]
+
+
+def _prompt_fields(row: Any) -> Any:
+    """Other columns need not be such as JSON can hold."""
+    return {k: row[k] for k in _PROMPT_FIELDS if k in row} if isinstance(row, Mapping) else row
+
+
+def _sampling_check(settings: Record, switches: Sequence[str]) -> None:
+    for name, value in settings.items():
+        # A switch that is off never reaches the library, which refuses other unknown names.
+        if name in _SAMPLING_HINTS or (value is False and name not in switches):
+            hint = _SAMPLING_HINTS.get(name, "there is no such switch")
+            raise error("USAGE", f'unknown keyword "{name}"; {hint}')
 
 
 def pull(
@@ -231,11 +296,7 @@ class Model(Closing):
         cancel: threading.Event | None,
         settings: Record,
     ) -> Record:
-        for name, value in settings.items():
-            # A switch that is off never reaches the library, which refuses other unknown names.
-            if name in _SAMPLING_HINTS or (value is False and name != "truncate"):
-                hint = _SAMPLING_HINTS.get(name, "there is no such switch")
-                raise error("USAGE", f'unknown keyword "{name}"; {hint}')
+        _sampling_check(settings, ("truncate",))
 
         def hear(event: Record) -> None:
             if on_text is not None and event["event"] == "token" and event.get("text"):

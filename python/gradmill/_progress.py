@@ -10,14 +10,18 @@ from typing import Any
 
 from . import _library
 from ._errors import error
-from ._library import Listener, Record, Reword
+from ._library import Listener, Record, Reword, Scorer
 
 Callback = Callable[[dict[str, Any]], object]
 
 _METRICS = {
-    "step": ("step", "loss", "learning_rate", "grad_norm", "tokens_per_s"),
+    "step": (
+        *("step", "loss", "learning_rate", "grad_norm", "tokens_per_s"),
+        *("reward", "reward_std", "answer_tokens", "truncated"),
+    ),
     "evaluation": ("step", "loss_validation"),
 }
+_LOSSES = ("loss", "loss_validation")
 
 
 def _metrics(event: Record) -> Record:
@@ -50,6 +54,7 @@ class Progress:
             if function is not None and not callable(function):
                 raise error("USAGE", f"{name} must be a function")
         self.history: list[Record] = []
+        self.scorer: Scorer | None = None
         self._bars = _someone_watches() if bars is None else bars
         self._cancel = cancel
         self._on_event = on_event
@@ -62,7 +67,12 @@ class Progress:
     def call(self, name: str, *arguments: object, reword: Reword = str) -> Record:
         try:
             return _library.call(
-                name, *arguments, cancel=self._cancel, listener=self._hear, reword=reword
+                name,
+                *arguments,
+                cancel=self._cancel,
+                listener=self._hear,
+                reword=reword,
+                scorer=self.scorer,
             )
         finally:
             self.end_bar()
@@ -104,7 +114,8 @@ class Progress:
         if kind in _METRICS:
             metrics = _metrics(event)
             self.history.append(metrics)
-            self._losses.update({k: v for k, v in metrics.items() if k.startswith("loss")})
+            shown = ("reward", "answer_tokens") if "reward" in metrics else _LOSSES
+            self._losses.update({name: metrics[name] for name in shown if name in metrics})
             if kind == "step":
                 self.show("training", event["step"], event["steps"], _unit(event))
             if self._callback is not None:
@@ -112,6 +123,8 @@ class Progress:
         elif kind == "inner_step":
             self._losses["loss"] = event["loss"]
             self.show("training", event["step"], event["steps"], _unit(event))
+        elif kind == "answer":
+            self.show("generating", event["done"], event["answers"], " answers")
         elif kind == "transfer":
             self.show(event["what"], event["bytes"], event["total_bytes"] or None, "B")
         elif kind == "status":

@@ -48,7 +48,8 @@ def _assignment(keywords: Mapping[str, str], field: str, value: str) -> str:
     if parent in keywords and parent != "objective":
         return f'{keywords[parent]}={{"{last}": {value or "..."}}}'
     if parent == "objective":
-        return f'objective={{"name": "dpo", "{last}": {value or "..."}}}'
+        name = "dpo" if last == "beta" else "grpo"
+        return f'objective={{"name": "{name}", "{last}": {value or "..."}}}'
     return f'set={{"{field}": {value or "..."}}}'
 
 

@@ -21,6 +21,7 @@ enum { LOG_TEXT_SIZE = 2048 };
 
 struct gradmill_context {
     gradmill_callback *callback;
+    gradmill_reward *reward;
     void *user;
     pthread_mutex_t callback_mutex;
     locale_t c_locale;
@@ -73,6 +74,12 @@ void gradmill_context_free(gradmill_context *context)
     (void)pthread_mutex_destroy(&context->callback_mutex);
     freelocale(context->c_locale);
     gm_mem_free(context);
+}
+
+void gradmill_context_set_reward(gradmill_context *context, gradmill_reward *reward)
+{
+    if (context != NULL)
+        context->reward = reward;
 }
 
 void gradmill_context_cancel(gradmill_context *context)
@@ -178,6 +185,29 @@ void gm_call_event(struct gm_call *call, json_t *event)
         (void)pthread_mutex_unlock(&context->callback_mutex);
     }
     gm_record_fini(&record);
+}
+
+bool gm_call_has_reward(const struct gm_call *call)
+{
+    return call->context->reward != NULL;
+}
+
+enum gm_status gm_call_reward(struct gm_call *call, json_t *batch, double *rewards, size_t count,
+                              struct gm_error *err)
+{
+    struct gradmill_record record = {.object = batch};
+    if (batch == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    const locale_t locale = uselocale(LC_GLOBAL_LOCALE);
+    const gradmill_status status =
+        call->context->reward(call->context->user, &record, rewards, count);
+    (void)uselocale(locale);
+    (void)gm_fpmode_enter(); /* it may have loaded a library that flushes denormals */
+    gm_record_fini(&record);
+    if (status == GRADMILL_OK)
+        return GM_OK;
+    return gm_error_set(err, status == GRADMILL_CANCELLED ? GM_CANCELLED : GM_INVALID,
+                        "the reward function has failed");
 }
 
 enum gm_status gm_call_result(struct gm_call *call, json_t *result, struct gm_error *err)

@@ -38,6 +38,11 @@ void gm_call_log(struct gm_call *call, enum gm_log_level level, const char *form
 /* Such an event for each of the warnings. */
 void gm_call_warn(struct gm_call *call, const struct gm_warnings *warnings);
 
+bool gm_call_has_reward(const struct gm_call *call);
+/* Calls the reward function, and takes `batch`. */
+enum gm_status gm_call_reward(struct gm_call *call, json_t *batch, double *rewards, size_t count,
+                              struct gm_error *err) GM_MUST_USE;
+
 /* For work that waits instead of looking at `cancelled`: `wake` is called once, from another
    thread, if the context is cancelled before gm_call_wake_end, or has been. One at a time. */
 enum gm_status gm_call_wake_begin(struct gm_call *call, void (*wake)(void *ctx), void *ctx,

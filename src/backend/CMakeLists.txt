@@ -10,7 +10,7 @@ gm_library(NAME gm_backend FOLDER backend
     selftest_int8.c selftest_trial.c
     lower_attention.c lower_elementwise.c lower_image.c lower_loss.c lower_move.c lower_norm.c
     lower_optimizer.c lower_reduce.c lower_vector.c lower_vector_attention.c lower_vector_image.c
-    lower_experts.c lower_delta.c lower_gpu_delta.c
+    lower_experts.c lower_decode.c lower_delta.c lower_gpu_delta.c
     lower_vector_columns.c lower_vector_map.c
     lower_gpu.c lower_gpu_matmul.c lower_gpu_attention.c lower_gpu_conv.c lower_gpu_map.c
     lower_gpu_rows.c lower_gpu_tensor.c ${GM_CPU_KERNEL_OBJECTS}

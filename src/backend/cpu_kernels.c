@@ -6,6 +6,7 @@
 #include "kernels/causal_conv.cl"
 #include "kernels/check.cl"
 #include "kernels/conv.cl"
+#include "kernels/decode.cl"
 #include "kernels/delta.cl"
 #include "kernels/elementwise.cl"
 #include "kernels/embedding.cl"

@@ -172,7 +172,10 @@ static void figures_add(struct line *line, const struct gm_progress *progress,
         note_add(line, figures->note);
         return;
     }
-    if (!isnan(figures->loss))
+    if (figures->answer_tokens > 0)
+        part_add(line, "reward %.3f, length %.1f", (double)figures->reward,
+                 (double)figures->answer_tokens);
+    else if (!isnan(figures->loss))
         part_add(line, "loss %.4f", (double)figures->loss);
     if (!isnan(figures->loss_validation))
         part_add(line, "validation %.4f", (double)figures->loss_validation);
@@ -208,6 +211,10 @@ static void json_print(const struct gm_progress *progress,
                      progress->inner_steps);
     gm_figure_print("loss", figures->loss);
     gm_figure_print("loss_validation", figures->loss_validation);
+    if (figures->answer_tokens > 0) {
+        gm_figure_print("reward", figures->reward);
+        gm_figure_print("answer_tokens", figures->answer_tokens);
+    }
     (void)printf(",\"tokens_per_s\":%.1f,\"workers\":%u", figures->tokens_per_s, figures->workers);
     if (figures->cost != NULL) {
         gm_figure_print_text("cost", figures->cost);

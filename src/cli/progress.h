@@ -45,8 +45,9 @@ struct gm_progress_figures {
     float loss;    /* NaN: not known */
     float loss_validation;
     double tokens_per_s;
-    uint32_t workers;    /* 0: not a market */
-    const char *note;    /* NULL: none */
+    float reward, answer_tokens; /* of GRPO, shown in place of the loss; else a length of 0 */
+    uint32_t workers;            /* 0: not a market */
+    const char *note;            /* NULL: none */
     const char *setback; /* for JSON: why `step` is lower than it was; NULL or empty: it is not */
     bool stopped;        /* before its last step, for good */
     const char *cost, *currency; /* for JSON; NULL: none */

@@ -181,6 +181,26 @@ gm_value gm_builder_node(struct gm_builder *builder, enum gm_op op, uint32_t inp
     return first;
 }
 
+gm_value gm_builder_planned(struct gm_builder *builder, enum gm_op op, uint32_t input_count,
+                            const gm_value *inputs, const uint64_t attrs[static GM_OP_ATTRS_MAX],
+                            struct gm_tensor_desc output)
+{
+    struct gm_tensor_desc shapes[GM_OP_INPUTS_MAX];
+    assert(gm_op_find(op)->planned && input_count <= GM_OP_INPUTS_MAX);
+    if (builder->fault.status != GM_OK ||
+        !operands(builder, gm_op_find(op), input_count, inputs, shapes))
+        return GM_VALUE_NONE;
+    struct gm_node *node =
+        append(builder, &builder->nodes, sizeof(*node), GM_PROGRAM_NODES_MAX, "operations");
+    if (node == NULL)
+        return GM_VALUE_NONE;
+    *node = (struct gm_node){
+        .op = op, .input_count = input_count, .output_first = builder->values.count};
+    memcpy(node->inputs, inputs, input_count * sizeof *inputs);
+    memcpy(node->attrs, attrs, sizeof node->attrs);
+    return append_value(builder, &output, builder->nodes.count - 1, false);
+}
+
 void gm_builder_output(struct gm_builder *builder, const char *name, gm_value value)
 {
     if (builder->fault.status != GM_OK)

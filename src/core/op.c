@@ -30,7 +30,7 @@ bool gm_op_multiplies(enum gm_op op)
 {
     if (op >= GM_OP_DELTA_RULE && op <= GM_OP_DELTA_RULE_GRAD_GATES)
         return false; /* a recurrence, which is f32 under every profile */
-    return gm_op_find(op)->heavy && op != GM_OP_ATTENTION_NEXT;
+    return (gm_op_find(op)->heavy && op != GM_OP_ATTENTION_NEXT) || op == GM_OP_ATTENTION_CACHED;
 }
 
 bool gm_node_has_first(const struct gm_node *node)

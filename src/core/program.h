@@ -134,6 +134,11 @@ gm_value gm_builder_input(struct gm_builder *builder, enum gm_source source, con
 gm_value gm_builder_node(struct gm_builder *builder, enum gm_op op, uint32_t input_count,
                          const gm_value *inputs, const uint64_t *attrs, uint32_t dim_count,
                          const uint64_t *dims);
+/* The same for an operation of op_plan.def, which has no shape rule. No task can hold the program.
+ */
+gm_value gm_builder_planned(struct gm_builder *builder, enum gm_op op, uint32_t input_count,
+                            const gm_value *inputs, const uint64_t attrs[static GM_OP_ATTRS_MAX],
+                            struct gm_tensor_desc output);
 void gm_builder_output(struct gm_builder *builder, const char *name, gm_value value);
 void gm_builder_carry(struct gm_builder *builder, uint32_t output, uint32_t input);
 void gm_builder_fail(struct gm_builder *builder, enum gm_status status, const char *format, ...)

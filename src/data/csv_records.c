@@ -101,7 +101,8 @@ static enum gm_status header_refuse(struct gm_bytes header, const char *column,
         return gm_error_set(err, GM_INVALID, "the header has no column \"%.100s\": it reads %.*s",
                             column, size, (const char *)header.data);
     return gm_error_set(err, GM_INVALID,
-                        "the first line must be a header, and \"columns\" in \"data\" must say "
+                        "the first line must be a header with a field such as \"prompt\", or "
+                        "\"columns\" in \"data\" must say "
                         "which of its columns to train on, as in {\"instruction\": \"question\", "
                         "\"output\": \"answer\"}; the line reads %.*s",
                         size, (const char *)header.data);

@@ -88,6 +88,14 @@ enum gm_status gm_executor_load(struct gm_executor *executor, const struct gm_ha
                                 const struct gm_tensor_desc *desc,
                                 struct gm_error *err) GM_MUST_USE;
 
+/* The same of a program's input, for a caller that runs programs of its own. The buffer is on the
+   device, and valid until the tensor is released or a task runs. */
+enum gm_status gm_executor_lend(struct gm_executor *executor, const struct gm_hash *root,
+                                const struct gm_input *input, struct gm_buffer **out,
+                                struct gm_error *err) GM_MUST_USE;
+/* Frees the buffers that nobody holds, or else a prepared program; false: there was nothing. */
+bool gm_executor_shed(struct gm_executor *executor);
+
 /* Copies a tensor that is kept into host memory, row-major; GM_NOT_FOUND when it is not kept. */
 enum gm_status gm_executor_get(struct gm_executor *executor, const struct gm_hash *root,
                                const struct gm_tensor_desc *desc, void *out,

@@ -54,6 +54,11 @@ bool gm_program_cache_drop_one(struct gm_program_cache *cache)
     return oldest_drop(cache, true);
 }
 
+bool gm_program_cache_drop_any(struct gm_program_cache *cache)
+{
+    return oldest_drop(cache, false);
+}
+
 static enum gm_status program_fetch(const struct gm_task_source *source, const struct gm_hash *name,
                                     struct gm_program **out, struct gm_error *err)
 {

@@ -69,6 +69,8 @@ bool gm_program_cache_yield(struct gm_program_cache *cache);
 void gm_program_cache_idle(struct gm_cached_program *entry);
 /* Drops the oldest program that is not held, but never the newest; false: there is no other. */
 bool gm_program_cache_drop_one(struct gm_program_cache *cache);
+/* The same, also of the newest. */
+bool gm_program_cache_drop_any(struct gm_program_cache *cache);
 
 /* Prepares a program of the caller's own, making room as above. */
 enum gm_status gm_program_cache_exec(struct gm_program_cache *cache,

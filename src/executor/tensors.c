@@ -117,6 +117,27 @@ enum gm_status gm_executor_load_input(struct gm_executor *executor, const struct
     return tensor_fetch(executor, root, &input->desc, input->frozen ? input : NULL, host, err);
 }
 
+enum gm_status gm_executor_lend(struct gm_executor *executor, const struct gm_hash *root,
+                                const struct gm_input *input, struct gm_buffer **out,
+                                struct gm_error *err)
+{
+    GM_TRY(gm_executor_load_input(executor, root, input, false, err));
+    const enum gm_status status = gm_executor_move(executor, root, &input->desc, false, err);
+    if (status == GM_OK)
+        *out = gm_tensor_cache_find(&executor->tensors, root, &input->desc)->buffer;
+    else
+        gm_executor_release(executor, root, &input->desc);
+    return status;
+}
+
+bool gm_executor_shed(struct gm_executor *executor)
+{
+    const bool dropped = gm_tensor_cache_drop_one(&executor->tensors);
+    while (gm_tensor_cache_drop_one(&executor->tensors))
+        continue;
+    return dropped || gm_program_cache_drop_any(&executor->programs);
+}
+
 void gm_executor_release(struct gm_executor *executor, const struct gm_hash *root,
                          const struct gm_tensor_desc *desc)
 {

@@ -254,7 +254,8 @@ static struct gm_slice task_slice(const struct gm_recipe *recipe, struct gm_task
 {
     if (id.kind == GM_TASK_EVALUATE || id.kind == GM_TASK_UPDATE)
         return recipe->evaluate[field];
-    struct gm_slice slice = recipe->train[field];
+    struct gm_slice slice =
+        field < GM_RECIPE_DATA_FIELDS ? recipe->train[field] : recipe->token_weights;
     if (recipe->site_count > 0) {
         slice.root = recipe->sites[id.index];
         return slice;
@@ -300,6 +301,7 @@ static enum gm_status task_make(const struct gm_recipe *recipe,
     }
 
     const size_t all_count = tensor_count + gm_graph_frozen_count(recipe, id.kind);
+    const size_t field_count = GM_RECIPE_DATA_FIELDS + (recipe->token_weights.samples_total != 0);
     size_t tensor = 0;
     size_t field = 0;
     for (uint32_t i = 0; i < program->input_count; i++) {
@@ -309,7 +311,7 @@ static enum gm_status task_make(const struct gm_recipe *recipe,
             input->root =
                 tensor < tensor_count ? tensors[tensor] : recipe->frozen[tensor - tensor_count];
             tensor++;
-        } else if (program->inputs[i].source == GM_SOURCE_DATA && field < GM_RECIPE_DATA_FIELDS) {
+        } else if (program->inputs[i].source == GM_SOURCE_DATA && field < field_count) {
             input->kind = GM_TASK_INPUT_SLICE;
             input->slice = task_slice(recipe, in_job, field++);
         } else if (program->inputs[i].source == GM_SOURCE_TENSOR ||

@@ -85,9 +85,10 @@ struct gm_recipe {
 
     struct gm_slice train[GM_RECIPE_DATA_FIELDS];    /* position and count are set per task */
     struct gm_slice evaluate[GM_RECIPE_DATA_FIELDS]; /* as they are */
-    uint32_t evaluate_every;                         /* steps; 0: never */
-    uint32_t checkpoint_every;                       /* steps, at least 1 */
-    uint32_t tokens_per_sample;                      /* for rates; 1 for rows */
+    struct gm_slice token_weights; /* a third field, of one step of GRPO; never encoded */
+    uint32_t evaluate_every;       /* steps; 0: never */
+    uint32_t checkpoint_every;     /* steps, at least 1 */
+    uint32_t tokens_per_sample;    /* for rates; 1 for rows */
     uint32_t save_every; /* steps between the checkpoints that the job's owner wants; 0: none */
     uint32_t patience;   /* evaluations without a better loss that end the job; 0: it never stops */
 

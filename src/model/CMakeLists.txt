@@ -8,7 +8,7 @@ gm_library(NAME gm_model FOLDER model
           families/rotary_config.c
           families/net.c
           adapter_ends.c diloco_programs.c job_diloco.c
-          config_file.c fingerprint.c job_hints.c
+          config_file.c fingerprint.c job_hints.c job_objective.c
           wrapper.c families/qwen35.c stack.c families/decoder_experts.c families/gemma4.c
   DEPENDS gm_base gm_trust gm_hub gm_core gm_kernels PkgConfig::JANSSON)
 set_source_files_properties(base_manifest.c PROPERTIES COMPILE_DEFINITIONS _GNU_SOURCE) # memmem

@@ -16,10 +16,10 @@ static const char data_defaults[] = "{\"kind\": \"text\", \"validation\": 0.05}"
 static const char train_defaults[] = "{\"clip_norm\": 1, \"dropout\": 0, \"optimizer\": {},"
                                      " \"schedule\": {\"name\": \"linear\"}}";
 
-/* Adapters want ten times the rate of whole models. DPO's is TRL's. */
+/* Adapters want ten times the rate of whole models. The others are TRL's. */
 static double rate_of(const struct gm_job *job)
 {
-    if (job->objective == GM_OBJECTIVE_DPO)
+    if (job->objective != GM_OBJECTIVE_SUPERVISED)
         return job->adapter.wanted ? 1e-5 : 1e-6;
     return job->adapter.wanted ? 5e-4 : 5e-5;
 }
@@ -41,7 +41,10 @@ static bool train_complete(const struct gm_job *job, json_t *train)
     const json_int_t usual =
         job->train.diloco.outer.replicas > 0 ? (json_int_t)job->train.shards : 1;
     const json_int_t shards = said > 0 && said <= GM_JOB_SHARDS_MAX ? said : usual;
-    return default_add(train, "batch", json_integer((BATCH + shards - 1) / shards * shards)) &&
+    const json_int_t group =
+        job->objective == GM_OBJECTIVE_GRPO ? (json_int_t)job->grpo.answers : 1;
+    return default_add(train, "batch",
+                       json_integer((BATCH + shards - 1) / shards * shards * group)) &&
            default_add(json_object_get(train, "schedule"), "name", json_string("linear")) &&
            ((name != NULL && strcmp(name, "adamw") != 0) ||
             default_add(optimizer, "lr", json_real(rate_of(job))));
@@ -71,6 +74,8 @@ enum gm_status gm_job_base_defaults(struct gm_job *job, const json_t **data, con
     bool done = added[0] != NULL && added[1] != NULL;
     if (done && kind != NULL && strcmp(kind, "private") == 0)
         (void)json_object_clear(added[0]); /* nothing can be held back of it here */
+    if (job->objective == GM_OBJECTIVE_GRPO)
+        (void)json_object_del(added[0], "validation");
     if (done && kept[1] == NULL) {
         kept[1] = json_object();
         done = json_object_set_new(root, "train", kept[1]) == 0;

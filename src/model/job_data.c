@@ -184,7 +184,8 @@ enum gm_status gm_job_data_parse(struct gm_job *job, const json_t *object, struc
                                 "does not fit this kind of data (expected %s)",
                                 arrays ? "x and y" : "path");
     }
-    if (data->kind == GM_DATA_TEXT && job->model.base == NULL)
+    if (data->kind == GM_DATA_TEXT && job->model.base == NULL &&
+        job->objective != GM_OBJECTIVE_GRPO)
         return gm_json_fail(job->doc, "data.kind", GM_INVALID, err,
                             "\"text\" needs \"base\" in \"model\": a published model, whose "
                             "tokenizer reads it");

@@ -93,27 +93,6 @@ static enum gm_status verify_parse(struct gm_job *job, const json_t *object, str
                         err);
 }
 
-/* A name, or an object with the name and its settings. */
-static enum gm_status objective_parse(struct gm_job *job, const json_t *value, struct gm_error *err)
-{
-    static const struct gm_field fields[] = {
-        GM_IGNORED("name"),
-        GM_REAL(beta, struct gm_job, 1e-6, 100),
-    };
-    const bool detailed = json_is_object(value);
-    const char *name = json_string_value(detailed ? json_object_get(value, "name") : value);
-    if (value == NULL || (name != NULL && strcmp(name, "sft") == 0))
-        return detailed ? gm_json_read(job->doc, value, "objective", fields, 1, job, err) : GM_OK;
-    if (name == NULL || strcmp(name, "dpo") != 0)
-        return gm_json_fail(job->doc, "objective", GM_UNSUPPORTED, err,
-                            "expected \"sft\", \"dpo\" or {\"name\": \"dpo\", \"beta\": 0.1}");
-    job->objective = GM_OBJECTIVE_DPO;
-    job->beta = 0.1;
-    return detailed ? gm_json_read(job->doc, value, "objective", fields, GM_FIELD_COUNT(fields),
-                                   job, err)
-                    : GM_OK;
-}
-
 static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
 {
     struct gm_field fields[] = {
@@ -157,7 +136,9 @@ static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
     GM_TRY(model_parse(job, parts.model, err));
     GM_TRY(gm_job_adapter_parse(job, parts.adapter, err));
     GM_TRY(gm_job_quantize_check(job, err));
-    GM_TRY(objective_parse(job, parts.objective, err));
+    GM_TRY(gm_job_objective_parse(job, parts.objective, err));
+    if (job->objective == GM_OBJECTIVE_GRPO)
+        GM_TRY(gm_job_grpo_check(job, err));
     if (job->model.base != NULL)
         GM_TRY(gm_job_base_defaults(job, &parts.data, &parts.train, err));
     if (parts.train == NULL)
@@ -303,10 +284,11 @@ enum gm_status gm_job_model_load(struct gm_job *job, struct gm_model **out, stru
         status = gm_job_adapt(job, out, err);
     else if (status == GM_OK && job->base != NULL)
         gm_model_leave_padding_out(*out);
-    if (status == GM_OK && job->base != NULL && job->train.seq == 0 && (*out)->tokens)
+    if (status == GM_OK && job->base != NULL && job->train.seq == 0 && (*out)->tokens &&
+        job->objective != GM_OBJECTIVE_GRPO)
         job->train.seq = gm_job_base_seq(job, *out);
     if (status == GM_OK) {
-        (*out)->packed = job->data.packing;
+        (*out)->packed = job->data.packing || job->objective == GM_OBJECTIVE_GRPO;
         status = fit_check(job, *out, err);
     }
     if (status != GM_OK) {

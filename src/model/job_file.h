@@ -71,7 +71,14 @@ struct gm_job_verify {
     uint64_t samples; /* tiles of every audit at least; 0: as many as the broker takes */
 };
 
-enum gm_objective { GM_OBJECTIVE_SUPERVISED, GM_OBJECTIVE_DPO };
+enum gm_objective { GM_OBJECTIVE_SUPERVISED, GM_OBJECTIVE_DPO, GM_OBJECTIVE_GRPO };
+
+struct gm_job_grpo {
+    uint64_t answers; /* to each prompt */
+    uint64_t tokens;  /* of an answer at most */
+    double temperature;
+    const char *record; /* a path: an earlier run's answers and rewards; NULL: none */
+};
 
 struct gm_job {
     struct gm_job_source source; /* its texts are not owned */
@@ -90,6 +97,7 @@ struct gm_job {
     struct gm_job_verify verify;
     enum gm_objective objective;
     double beta; /* of DPO */
+    struct gm_job_grpo grpo;
     enum gm_profile profile;
     /* Shards from this one on are computed under `second_profile`, those before it under `profile`.
        0: all under `profile`. */

@@ -43,17 +43,33 @@ static enum gm_status shares_parse(struct gm_job *job, const json_t *shares, con
 
 /* A precision names one profile for good, whatever device is at hand: a job's hash depends on its
    file alone. */
+static const struct {
+    const char *name;
+    enum gm_profile profile;
+} precisions[GM_JOB_PRECISION_ABSENT] = {
+    {"f32", GM_PROFILE_EXACT}, {"bf16", GM_PROFILE_TENSOR24}, {"int8", GM_PROFILE_INT8}};
+
+bool gm_precision_find(const char *name, enum gm_profile *out)
+{
+    for (int i = 0; i < GM_JOB_PRECISION_ABSENT; i++) {
+        if (strcmp(name, precisions[i].name) == 0) {
+            *out = precisions[i].profile;
+            return true;
+        }
+    }
+    return false;
+}
+
 enum gm_status gm_job_profile_parse(struct gm_job *job, const struct gm_job_profile *given,
                                     const json_t *train, struct gm_error *err)
 {
-    const enum gm_profile profiles[] = {
-        GM_PROFILE_EXACT, GM_PROFILE_TENSOR24,
-        GM_PROFILE_INT8, [GM_JOB_PRECISION_ABSENT] = given->profile};
     if (given->precision != GM_JOB_PRECISION_ABSENT &&
         json_object_get(job->doc->root, "profile") != NULL)
         return gm_json_fail(job->doc, "precision", GM_INVALID, err,
                             "a job has either \"precision\" or \"profile\"");
-    job->profile = profiles[given->precision];
+    job->profile = given->precision == GM_JOB_PRECISION_ABSENT
+                       ? given->profile
+                       : precisions[given->precision].profile;
     return given->shares == NULL ? GM_OK : shares_parse(job, given->shares, train, err);
 }
 

@@ -18,6 +18,8 @@ struct gm_job_profile {
 enum gm_status gm_job_precision_check(const struct gm_json *doc, struct gm_error *err) GM_MUST_USE;
 /* Refuses int8 where nothing is frozen; once the adapter is known. */
 enum gm_status gm_job_int8_check(const struct gm_job *job, struct gm_error *err) GM_MUST_USE;
+/* The profile that "f32", "bf16" or "int8" stands for. */
+bool gm_precision_find(const char *name, enum gm_profile *out);
 /* Sets the job's profiles, and its number of shards where they are divided. */
 enum gm_status gm_job_profile_parse(struct gm_job *job, const struct gm_job_profile *given,
                                     const json_t *train, struct gm_error *err) GM_MUST_USE;

@@ -16,6 +16,11 @@
 
 /* Refuses a field that is ours under another name or in another place, and says which. */
 enum gm_status gm_job_hints_check(const struct gm_json *doc, struct gm_error *err) GM_MUST_USE;
+/* A name, or an object with the name and its settings. `value` may be NULL. */
+enum gm_status gm_job_objective_parse(struct gm_job *job, const json_t *value,
+                                      struct gm_error *err) GM_MUST_USE;
+/* Refuses what the file says and GRPO cannot do, before the defaults are added. */
+enum gm_status gm_job_grpo_check(const struct gm_job *job, struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_job_data_parse(struct gm_job *job, const json_t *object,
                                  struct gm_error *err) GM_MUST_USE;
 /* Comes first, because the defaults of "shards" and "batch" follow from the replicas. */

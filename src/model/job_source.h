@@ -14,6 +14,7 @@ struct gm_job_source {
     /* Resumes a run that an earlier release began, so its files are read as they were then: without
        the corrections that CHANGELOG.md lists under "Corrected results". */
     bool as_released;
+    bool has_rewards; /* whoever opens the job can run GRPO */
 };
 
 /* Reads the file and applies the settings in order. GM_USAGE names one that is malformed. */

@@ -182,7 +182,8 @@ static enum gm_status counts_check(const struct gm_job *job, struct gm_error *er
         return gm_json_fail(
             job->doc, "train.steps", GM_INVALID, err, "is missing%s",
             job->train.epochs > 0 ? ": sites sample their records, so they have no epochs" : "");
-    if (arrays != (job->train.seq == 0) && (arrays || !based))
+    if (arrays != (job->train.seq == 0) && (arrays || !based) &&
+        job->objective != GM_OBJECTIVE_GRPO)
         return gm_json_fail(job->doc, "train.seq", GM_INVALID, err, "%s",
                             arrays ? "has no meaning for arrays" : "is missing");
     return GM_OK;

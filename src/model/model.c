@@ -283,17 +283,41 @@ gm_value gm_model_forward(const struct gm_model *model, struct gm_builder *build
     return gm_model_forward_next(model, builder, params, x, GM_VALUE_NONE, NULL, NULL);
 }
 
-gm_value gm_model_forward_next(const struct gm_model *model, struct gm_builder *builder,
-                               const gm_value *params, gm_value x, gm_value positions,
-                               const struct gm_kept *past, struct gm_kept *now)
+static struct gm_net net_of(const struct gm_model *model, struct gm_builder *builder,
+                            const gm_value *params, const struct gm_kept *past, struct gm_kept *now)
 {
-    struct gm_net net = {model, builder, params, positions, past, now, NULL, NULL, GM_VALUE_NONE};
+    struct gm_net net = {.model = model,
+                         .builder = builder,
+                         .params = params,
+                         .positions = GM_VALUE_NONE,
+                         .past = past,
+                         .now = now,
+                         .offsets = GM_VALUE_NONE};
     if (model->base != NULL) {
         net.model = model->base;
         net.params = params + model->param_count;
         net.adapter = model;
         net.adapter_params = params;
     }
+    return net;
+}
+
+gm_value gm_model_forward_cached(const struct gm_model *model, struct gm_builder *builder,
+                                 const gm_value *params, gm_value x, const struct gm_cache *cache,
+                                 const struct gm_kept *past, struct gm_kept *now)
+{
+    struct gm_net net = net_of(model, builder, params, past, now);
+    net.offsets = cache->positions;
+    net.cache = cache;
+    return model->family->forward(&net, x);
+}
+
+gm_value gm_model_forward_next(const struct gm_model *model, struct gm_builder *builder,
+                               const gm_value *params, gm_value x, gm_value positions,
+                               const struct gm_kept *past, struct gm_kept *now)
+{
+    struct gm_net net = net_of(model, builder, params, past, now);
+    net.positions = positions;
     if (now == NULL && (model->packed || net.model->packed)) {
         x = gm_net_node(&net, GM_OP_UNPACK, 1, &x, NULL);
         net.offsets = x == GM_VALUE_NONE ? x : x + 1;

@@ -142,4 +142,19 @@ gm_value gm_model_forward_next(const struct gm_model *model, struct gm_builder *
                                const gm_value *params, gm_value x, gm_value positions,
                                const struct gm_kept *past, struct gm_kept *now);
 
+/* ---- many sequences at once ----
+   x is u32 (R, 1), a token of any sequence in each row. A layer with attention adds its keys and
+   values to its cache, which becomes now[layer].k; that must be GM_VALUE_NONE before. A stateful
+   layer has `past` and `now` as above, with a state for each row. */
+struct gm_cache {
+    gm_value positions; /* u32 (R, 1) */
+    gm_value spans;     /* kernels/num/span.h */
+    uint64_t rows;      /* of each layer's cache */
+    uint64_t keys;      /* of the longest sequence */
+    bool halves;        /* it holds bf16 */
+};
+gm_value gm_model_forward_cached(const struct gm_model *model, struct gm_builder *builder,
+                                 const gm_value *params, gm_value x, const struct gm_cache *cache,
+                                 const struct gm_kept *past, struct gm_kept *now);
+
 #endif

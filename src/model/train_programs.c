@@ -32,17 +32,21 @@ static enum gm_status draft_finish(struct draft *draft, struct gm_program **out,
     return gm_builder_finish(draft->builder, out, err);
 }
 
+void gm_train_params_input(const struct gm_model *model, struct gm_builder *builder,
+                           gm_value *values)
+{
+    for (const struct gm_model *part = model; part != NULL; part = part->base) {
+        const enum gm_source source =
+            part == model && !gm_model_is_quantized(part) ? GM_SOURCE_TENSOR : GM_SOURCE_FROZEN;
+        for (uint32_t i = 0; i < part->param_count; i++)
+            *values++ =
+                gm_builder_input(builder, source, part->params[i].name, part->params[i].desc);
+    }
+}
+
 static void params_input(struct draft *draft)
 {
-    gm_value *value = draft->params;
-    for (const struct gm_model *model = draft->model; model != NULL; model = model->base) {
-        for (uint32_t i = 0; i < model->param_count; i++)
-            *value++ = gm_builder_input(draft->builder,
-                                        model == draft->model && !gm_model_is_quantized(model)
-                                            ? GM_SOURCE_TENSOR
-                                            : GM_SOURCE_FROZEN,
-                                        model->params[i].name, model->params[i].desc);
-    }
+    gm_train_params_input(draft->model, draft->builder, draft->params);
 }
 
 static gm_value supervised_loss(struct draft *draft, uint64_t batch, uint64_t seq)
@@ -95,6 +99,35 @@ enum gm_status gm_train_loss_program(const struct gm_model *model, const struct 
         gradients_output(&draft, built.objective);
     else if (outputs == GM_LOSS_WITH_REWARDS)
         gm_builder_output(draft.builder, "rewards", built.rewards);
+    return draft_finish(&draft, out, err);
+}
+
+enum gm_status gm_train_weighted_program(const struct gm_model *model, double temperature,
+                                         uint64_t batch, uint64_t seq, struct gm_program **out,
+                                         struct gm_error *err)
+{
+    struct draft draft;
+    const uint64_t dims[] = {batch, seq}, factor = gm_attr_from_f32((float)(1 / temperature));
+    GM_TRY(draft_init(&draft, model, err));
+    struct gm_builder *builder = draft.builder;
+    params_input(&draft);
+    gm_value x = gm_builder_input(builder, GM_SOURCE_DATA, "x", gm_model_x_desc(model, batch, seq));
+    gm_value y = gm_builder_input(builder, GM_SOURCE_DATA, "y", gm_model_y_desc(model, batch, seq));
+    gm_value weights = gm_builder_input(builder, GM_SOURCE_DATA, "weights",
+                                        gm_tensor_desc_make(GM_DTYPE_F32, 2, dims));
+    gm_value logits = gm_model_forward(model, builder, draft.params, x);
+    if (temperature != 1)
+        logits = gm_builder_node(builder, GM_OP_SCALE, 1, &logits, &factor, 0, NULL);
+    const gm_value losses =
+        gm_builder_node(builder, GM_OP_TOKEN_LOSSES, 2, (gm_value[]){logits, y}, NULL, 0, NULL);
+    gm_value loss = gm_builder_node(builder, GM_OP_RESHAPE, 1, &losses, NULL, 2, dims);
+    loss = gm_builder_node(builder, GM_OP_MUL, 2, (gm_value[]){loss, weights}, NULL, 0, NULL);
+    loss = gm_builder_node(builder, GM_OP_SUM, 1, &loss, NULL, 0, NULL);
+    if (loss == GM_VALUE_NONE)
+        return draft_finish(&draft, out, err);
+    gm_builder_output(builder, "loss", loss);
+    gm_builder_output(builder, "count", losses + 1);
+    gradients_output(&draft, loss);
     return draft_finish(&draft, out, err);
 }
 

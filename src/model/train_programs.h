@@ -32,6 +32,12 @@ enum gm_status gm_train_loss_program(const struct gm_model *model, const struct 
                                      enum gm_loss_outputs outputs, uint64_t batch, uint64_t seq,
                                      struct gm_program **out, struct gm_error *err) GM_MUST_USE;
 
+/* A gradient program with a third input "weights" f32 (batch, seq) (DATA), by which the losses of
+   the tokens at that temperature are multiplied. */
+enum gm_status gm_train_weighted_program(const struct gm_model *model, double temperature,
+                                         uint64_t batch, uint64_t seq, struct gm_program **out,
+                                         struct gm_error *err) GM_MUST_USE;
+
 /* inputs: <p>, "x" (DATA; batch 1 of seq tokens, or one row); output: "logits" f32 (seq, vocab), or
    (1, outputs). */
 enum gm_status gm_train_logits_program(const struct gm_model *model, uint64_t seq,
@@ -63,6 +69,10 @@ const char *gm_optimizer_state_prefix(enum gm_optimizer kind, uint32_t index);
 enum gm_status gm_train_init_program(const struct gm_model *model, enum gm_optimizer optimizer,
                                      bool params_given, struct gm_program **out,
                                      struct gm_error *err) GM_MUST_USE;
+
+/* Adds the inputs <p>, and writes their gm_model_value_count values. */
+void gm_train_params_input(const struct gm_model *model, struct gm_builder *builder,
+                           gm_value *values);
 
 /* Parts of such programs: the outputs <p> with their "seed", and zeros in the shapes of <p>. */
 void gm_train_weights_output(const struct gm_model *model, struct gm_builder *builder);

@@ -9,6 +9,7 @@
 #include "job/secagg.h"
 #include "model/job_base.h"
 #include "train/compose_data.h"
+#include "train/compose_prompts.h"
 #include "train/compose_sites.h"
 #include "train/compose_weights.h"
 #include "train/result_files.h"
@@ -75,7 +76,7 @@ static uint32_t fanin_choose(const struct gm_composed *out)
 /* What the update adds up itself is a task and an upload less between two steps. */
 static uint32_t update_fanin_choose(const struct gm_composed *out, enum gm_compose_aim aim)
 {
-    bool one = aim == GM_COMPOSE_GRADIENTS || out->recipe.shard_count == 1;
+    bool one = aim == GM_COMPOSE_GRADIENTS || out->recipe.shard_count == 1 || out->prompts != NULL;
     uint32_t fanin = one ? 1 : out->recipe.fanin;
     while (fanin > 1 && (fanin * gm_model_size_bytes(out->model) > UPDATE_OPERANDS_BYTES ||
                          !task_fits(out, fanin, out->recipe.state_count)))
@@ -83,20 +84,27 @@ static uint32_t update_fanin_choose(const struct gm_composed *out, enum gm_compo
     return fanin;
 }
 
+static enum gm_status reduction_make(struct gm_composed *out, uint32_t count, struct gm_error *err)
+{
+    if (count < 2 || out->programs.reduce[count] != NULL)
+        return GM_OK;
+    GM_TRY(gm_train_reduce_program(out->model, count, &out->programs.reduce[count], err));
+    return program_put(out, out->programs.reduce[count], &out->recipe.reduce_programs[count], err);
+}
+
 static enum gm_status reductions_make(struct gm_composed *out, struct gm_error *err)
 {
     const struct gm_recipe inner = gm_diloco_inner(&out->recipe), *recipe = &inner;
     if (recipe->keys != NULL)
         return gm_secagg_programs(recipe, &out->programs, err);
+    /* A step of GRPO may have any number of shards up to the recipe's. */
+    for (uint32_t k = 2;
+         out->prompts != NULL && k <= gm_u64_min(recipe->fanin, recipe->shard_count); k++)
+        GM_TRY(reduction_make(out, k, err));
     for (uint32_t level = 1; level <= gm_graph_levels(recipe); level++) {
         for (uint32_t i = 0; i < gm_graph_width(recipe, level); i++) {
             struct gm_task_id id = {GM_TASK_REDUCE, 0, level, i};
-            uint32_t count = gm_graph_operands(recipe, id).count;
-            if (count < 2 || out->programs.reduce[count] != NULL)
-                continue;
-            GM_TRY(gm_train_reduce_program(out->model, count, &out->programs.reduce[count], err));
-            GM_TRY(program_put(out, out->programs.reduce[count],
-                               &out->recipe.reduce_programs[count], err));
+            GM_TRY(reduction_make(out, gm_graph_operands(recipe, id).count, err));
         }
     }
     return GM_OK;
@@ -110,8 +118,13 @@ enum gm_status gm_composed_loss_program(const struct gm_composed *composed,
     const struct gm_job *job = composed->job;
     const struct gm_dpo dpo = {job->beta, gm_job_has_reference_copy(job),
                                profile == GM_PROFILE_INT8};
-    GM_TRY(gm_train_loss_program(composed->model, job->objective == GM_OBJECTIVE_DPO ? &dpo : NULL,
-                                 outputs, samples, job->train.seq, out, err));
+    if (job->objective == GM_OBJECTIVE_GRPO)
+        GM_TRY(gm_train_weighted_program(composed->model, job->grpo.temperature, samples,
+                                         job->train.seq, out, err));
+    else
+        GM_TRY(gm_train_loss_program(composed->model,
+                                     job->objective == GM_OBJECTIVE_DPO ? &dpo : NULL, outputs,
+                                     samples, job->train.seq, out, err));
     gm_program_profile_set(*out, profile);
     return GM_OK;
 }
@@ -274,6 +287,9 @@ static enum gm_status compose(const struct gm_job_source *source, enum gm_compos
 {
     GM_TRY(gm_job_open(source, &out->job, err));
     struct gm_split split;
+    if (out->job->objective == GM_OBJECTIVE_GRPO && !source->has_rewards)
+        return gm_json_fail(out->job->doc, "objective", GM_UNSUPPORTED, err,
+                            "a GRPO job gets its rewards while it runs, which only `train` can do");
     changes_apply(out->job, changes);
     if (aim == GM_COMPOSE_OUTLINE && out->job->model.base != NULL)
         GM_TRY(gm_job_base_find_config(out->job, err));
@@ -282,6 +298,11 @@ static enum gm_status compose(const struct gm_job_source *source, enum gm_compos
         numbers_set(out, aim);
         GM_TRY(gm_compose_sites(out, err));
         gm_compose_rounds(out);
+    } else if (out->job->objective == GM_OBJECTIVE_GRPO) {
+        GM_TRY(gm_compose_files_inherit(out, err));
+        GM_TRY(gm_compose_prompts(out, err));
+        numbers_set(out, aim);
+        gm_compose_prompt_slices(out);
     } else {
         GM_TRY(gm_compose_files_inherit(out, err));
         GM_TRY(gm_compose_data_import(out, err));
@@ -329,7 +350,12 @@ static enum gm_status compose_like(const char *job_path, enum gm_compose_aim aim
                                    const struct gm_compose_changes *changes,
                                    struct gm_composed *out, struct gm_error *err)
 {
-    *out = (struct gm_composed){.store = like->store, .dataset = like->dataset, .text = like->text};
+    *out = (struct gm_composed){.store = like->store,
+                                .dataset = like->dataset,
+                                .text = like->text,
+                                .prompts = like->prompts};
+    if (out->prompts != NULL)
+        out->prompts->holds++;
     for (uint32_t i = 0; i < out->dataset.field_count; i++)
         (void)gm_blob_store_hold(out->store, &out->dataset.fields[i].root);
     struct gm_job_source source = like->job->source;
@@ -373,6 +399,7 @@ void gm_composed_fini(struct gm_composed *composed)
     gm_mem_free(composed->blobs);
     gm_base_manifest_fini(&composed->base);
     gm_dataset_fini(&composed->dataset);
+    gm_job_prompts_release(composed->prompts);
     gm_recipe_programs_fini(&composed->programs);
     gm_recipe_fini(&composed->recipe);
     gm_model_free(composed->model);

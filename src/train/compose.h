@@ -14,7 +14,8 @@ struct gm_composed {
     struct gm_job *job;
     struct gm_model *model;
     struct gm_dataset dataset;
-    struct gm_text_facts text; /* of a data set of text */
+    struct gm_text_facts text;      /* of a data set of text */
+    struct gm_job_prompts *prompts; /* in place of those two, for GRPO; else NULL */
     struct gm_recipe recipe;
     struct gm_recipe_programs programs;
     struct gm_hash recipe_name;

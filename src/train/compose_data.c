@@ -11,7 +11,7 @@
 #include "train/compose_weights.h"
 
 /* The job's folder is a name, whatever characters it has. */
-static char *pattern_of(const struct gm_job *job, const char *pattern)
+char *gm_compose_pattern(const struct gm_job *job, const char *pattern)
 {
     char *folder = pattern[0] == '/' ? NULL : gm_pattern_escape(job->folder);
     char *path = folder == NULL ? gm_mem_copy_text(pattern) : gm_path_join(folder, pattern);
@@ -307,11 +307,12 @@ enum gm_status gm_compose_data_import(struct gm_composed *out, struct gm_error *
     const struct gm_job_data *data = &job->data;
     if (out->dataset.field_count > 0) /* it is shared with an outline */
         return blobs_list(out, err);
-    const struct paths paths = {
-        .training = data->x != NULL ? gm_job_path(job, data->x) : pattern_of(job, data->path),
-        .y = data->y != NULL ? gm_job_path(job, data->y) : NULL,
-        .validation =
-            data->validation_path != NULL ? pattern_of(job, data->validation_path) : NULL};
+    const struct paths paths = {.training = data->x != NULL ? gm_job_path(job, data->x)
+                                                            : gm_compose_pattern(job, data->path),
+                                .y = data->y != NULL ? gm_job_path(job, data->y) : NULL,
+                                .validation = data->validation_path != NULL
+                                                  ? gm_compose_pattern(job, data->validation_path)
+                                                  : NULL};
     const bool made = paths.training != NULL && (data->y == NULL || paths.y != NULL) &&
                       (data->validation_path == NULL || paths.validation != NULL);
     const enum gm_status status =

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "base/warnings.h"
 #include "model/adapter.h"
+#include "train/compose_prompts.h"
 
 enum { LINE_SIZE = 1024, ROUND = 64 };
 
@@ -115,6 +116,21 @@ void gm_composed_warn(const struct gm_composed *composed, void (*tell)(void *ctx
         say(&to, "%.*s", (int)size, line);
         line += size + (line[size] == '\n');
     }
+}
+
+static void prompts_tell(const struct gm_composed *composed, const struct telling *to)
+{
+    const struct gm_prompts *prompts = &composed->prompts->read;
+    const struct gm_job_grpo *grpo = &composed->job->grpo;
+    const uint64_t count = gm_prompts_count(prompts),
+                   groups = composed->job->train.batch / grpo->answers;
+    say(to,
+        "GRPO: %" PRIu64 " prompt%s of up to %u tokens; each step samples %" PRIu64
+        " answers of up to %" PRIu64 " tokens to %" PRIu64 " of them",
+        count, gm_text_s(count), prompts->longest, grpo->answers, grpo->tokens, groups);
+    if (prompts->longest + grpo->tokens > prompts->positions)
+        say(to, GM_WARNING "%u positions leave the longest prompt only %u tokens for its answers",
+            prompts->positions, prompts->positions - prompts->longest);
 }
 
 static void text_tell(const struct gm_composed *composed, const struct telling *to)
@@ -249,7 +265,9 @@ void gm_composed_tell(const struct gm_composed *composed, void (*tell)(void *ctx
             gm_profile_name(recipe->profile), recipe->shard_count - recipe->second_first,
             gm_profile_name(recipe->second_profile));
     version_tell(recipe, &to);
-    if (composed->job->data.kind == GM_DATA_TEXT)
+    if (composed->prompts != NULL)
+        prompts_tell(composed, &to);
+    else if (composed->job->data.kind == GM_DATA_TEXT)
         text_tell(composed, &to);
     gm_composed_warn(composed, tell, ctx);
     evaluation_tell(composed, &to);
@@ -262,7 +280,9 @@ void gm_composed_tell(const struct gm_composed *composed, void (*tell)(void *ctx
         quant_tell(composed, &to);
     say(&to, "training: %" PRIu64 " step%s of %" PRIu64 " %s%s, %s, learning rate %g, %s",
         train->steps, gm_text_s(train->steps), train->batch,
-        composed->job->data.packing ? "row" : "sample", gm_text_s(train->batch),
-        update->optimizer.kind == GM_OPTIMIZER_ADAMW ? "adamw" : "sgd", update->optimizer.lr,
-        schedules[update->schedule.kind]);
+        composed->prompts != NULL     ? "answer"
+        : composed->job->data.packing ? "row"
+                                      : "sample",
+        gm_text_s(train->batch), update->optimizer.kind == GM_OPTIMIZER_ADAMW ? "adamw" : "sgd",
+        update->optimizer.lr, schedules[update->schedule.kind]);
 }

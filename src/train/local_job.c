@@ -23,7 +23,9 @@ enum gm_status gm_local_new(const struct gm_composed *composed, struct gm_device
         status = gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     } else {
         *local = (struct gm_local){.composed = composed,
+                                   .recipe = &composed->recipe,
                                    .store = composed->store,
+                                   .device = device,
                                    .memory = memory,
                                    .state = state,
                                    .loss_first = NAN,
@@ -122,7 +124,7 @@ static enum gm_status inner_step_note(void *ctx, const struct gm_step *inner, fl
 
 static struct gm_step step_of(struct gm_local *local)
 {
-    return (struct gm_step){.recipe = &local->composed->recipe,
+    return (struct gm_step){.recipe = local->recipe,
                             .programs = &local->composed->programs,
                             .executor = local->executor,
                             .number = local->step,
@@ -280,6 +282,15 @@ enum gm_status gm_local_step(struct gm_local *local, struct gm_error *err)
         local->loss_first = local->loss_last;
     local->step++;
     return GM_OK;
+}
+
+enum gm_status gm_local_step_of(struct gm_local *local, const struct gm_recipe *recipe,
+                                struct gm_error *err)
+{
+    local->recipe = recipe;
+    const enum gm_status status = gm_local_step(local, err);
+    local->recipe = &local->composed->recipe;
+    return status;
 }
 
 /* ---- an evaluation ---- */

@@ -27,7 +27,9 @@ struct gm_round_watch {
 /* For a DiLoCo job, steps are rounds. */
 struct gm_local {
     const struct gm_composed *composed; /* not owned */
+    const struct gm_recipe *recipe;     /* of the running step; else the job's */
     struct gm_blob_store *store;        /* not owned: programs, data, given weights, checkpoints */
+    struct gm_device *device;           /* not owned */
     struct gm_executor *executor;
     struct gm_replicas *replicas; /* NULL: there is one device */
     struct gm_local_memory memory;
@@ -67,6 +69,9 @@ enum gm_status gm_local_gradients(struct gm_local *local, struct gm_task_result 
    when it fails, GM_DIVERGED included, there is none any more, but for what was saved. A round that
    is cancelled, with GM_CANCELLED, leaves the state as it was. */
 enum gm_status gm_local_step(struct gm_local *local, struct gm_error *err) GM_MUST_USE;
+/* The same with a recipe that differs from the job's in its data, and may have fewer shards. */
+enum gm_status gm_local_step_of(struct gm_local *local, const struct gm_recipe *recipe,
+                                struct gm_error *err) GM_MUST_USE;
 /* Mean loss of the state on the validation part, into loss_validation, `best` and `rewards`. */
 enum gm_status gm_local_evaluate(struct gm_local *local, struct gm_error *err) GM_MUST_USE;
 

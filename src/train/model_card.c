@@ -310,12 +310,14 @@ bool gm_run_decline(const struct gm_run_facts *run, char text[static GM_RUN_DECL
 
 static void training_put(struct card *card, const struct gm_run_facts *run)
 {
+    static const char *const methods[] = {"supervised training",
+                                          "direct preference optimization (DPO)",
+                                          "reinforcement learning (GRPO)"};
+    const bool replays = run->job != NULL && run->job->objective == GM_OBJECTIVE_GRPO;
     char hex[GM_HASH_HEX_SIZE], decline[GM_RUN_DECLINE_CHARS];
     put(card, "%s\n", training_heading);
     if (run->job != NULL)
-        put(card, "- Method: %s of %s\n- Profile: `%s`\n",
-            run->job->objective == GM_OBJECTIVE_DPO ? "direct preference optimization (DPO)"
-                                                    : "supervised training",
+        put(card, "- Method: %s of %s\n- Profile: `%s`\n", methods[run->job->objective],
             card->adapter != NULL ? "a LoRA adapter" : "all weights",
             gm_profile_name(run->profile));
     if (run->diloco.replicas != 0)
@@ -347,8 +349,12 @@ static void training_put(struct card *card, const struct gm_run_facts *run)
     else
         put(card, "These weights were fetched from a broker, which does not keep the job file. "
                   "Save the file that was submitted as `job.json`.\n");
-    put(card, "\n```sh\ngradmill train job.json --out result%s%s\n```\n\n",
-        run->merge ? " --merge" : "", run->half ? " --half" : "");
+    if (replays)
+        put(card, "\nThe rewards come from the run's `rollouts.jsonl`, which belongs beside that "
+                  "file.\n");
+    put(card, "\n```sh\ngradmill train job.json --out result%s%s%s\n```\n\n",
+        replays ? " --set objective.record=rollouts.jsonl" : "", run->merge ? " --merge" : "",
+        run->half ? " --half" : "");
     if (gm_profile_is_exact(run->profile))
         put(card, "The weights after %s %" PRIu64 " then have the hash above on any machine%s.\n",
             run->diloco.replicas != 0 ? "round" : "step", run->step,

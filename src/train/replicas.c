@@ -247,6 +247,7 @@ static enum gm_status step_begin(struct gm_replicas *all, const struct gm_step *
             .desc = step->programs->gradient->inputs[i].desc, .root = step->state[i]};
     GM_TRY(parcel_pack(&all->params, step->executor, err));
     (void)pthread_mutex_lock(&all->lock);
+    all->dealer.shard_count = step->recipe->shard_count;
     gm_dealer_begin(&all->dealer, all->now_ns());
     all->stepping = true;
     (void)pthread_cond_broadcast(&all->changed);

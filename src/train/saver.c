@@ -130,6 +130,8 @@ static enum gm_status model_write(struct gm_saver *saver, const char *folder, bo
     GM_TRY(gm_result_files_write(gm_buf_view(&saver->files), folder, err));
     if (changed || !weights_link(saver, path))
         GM_TRY(gm_local_write_model(saver->local, path, &saver->params, err));
+    /* GRPO's loss says nothing of how good the model is. */
+    const bool has_loss = composed->prompts == NULL;
     const struct gm_run_facts facts = {.job = composed->job,
                                        .name = composed->recipe.name,
                                        .profile = composed->recipe.profile,
@@ -138,8 +140,8 @@ static enum gm_status model_write(struct gm_saver *saver, const char *folder, bo
                                        .step = local->step,
                                        .step_count = composed->recipe.step_count,
                                        .diloco = composed->recipe.diloco,
-                                       .loss_first = local->loss_first,
-                                       .loss_last = local->loss_last,
+                                       .loss_first = has_loss ? local->loss_first : NAN,
+                                       .loss_last = has_loss ? local->loss_last : NAN,
                                        .loss_validation = validation_loss(local),
                                        .loss_start = saver->loss_start,
                                        .best = local->best,

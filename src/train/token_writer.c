@@ -148,7 +148,7 @@ static uint32_t late_first(const struct gm_writer *writer, uint64_t memory_bytes
 }
 
 static enum gm_status source_open(struct gm_writer *writer, const char *path, const char *base,
-                                  uint32_t window, struct gm_error *err)
+                                  uint32_t window, bool apart, struct gm_error *err)
 {
     GM_TRY(gm_pretrained_open(path, base, &writer->source, err));
     writer->model = writer->source.model;
@@ -156,7 +156,7 @@ static enum gm_status source_open(struct gm_writer *writer, const char *path, co
     const bool quantized = gm_model_is_quantized(writer->model);
     gm_weights_keep_types(writer->source.weights, writer->source.model, false);
     /* Merged, the one would take 32 bits a weight, and the other would need a head of its own. */
-    if (adapted != NULL && (quantized || gm_adapter_unties(adapted)))
+    if (adapted != NULL && (apart || quantized || gm_adapter_unties(adapted)))
         writer->model = adapted;
     for (uint32_t i = 0; i < writer->source.model->param_count; i++) {
         struct gm_param *param = &writer->source.model->params[i];
@@ -183,18 +183,33 @@ enum gm_status gm_writer_open(const char *path, const char *base, uint32_t windo
     return gm_writer_open_until(path, base, window, device, NULL, out, err);
 }
 
-enum gm_status gm_writer_open_until(const char *path, const char *base, uint32_t window,
-                                    struct gm_device *device, const atomic_bool *cancelled,
-                                    struct gm_writer *out, struct gm_error *err)
+static enum gm_status writer_open(const char *path, const char *base, uint32_t window, bool apart,
+                                  const atomic_bool *cancelled, struct gm_writer *out,
+                                  struct gm_error *err)
 {
-    *out = (struct gm_writer){.device = device};
-    enum gm_status status = source_open(out, path, base, window, err);
+    enum gm_status status = source_open(out, path, base, window, apart, err);
     if (status == GM_OK)
         status = limit_explain(out, weights_load(out, cancelled, err),
                                "raise --memory or use a larger device", err);
     if (status != GM_OK)
         gm_writer_close(out);
     return status;
+}
+
+enum gm_status gm_writer_open_until(const char *path, const char *base, uint32_t window,
+                                    struct gm_device *device, const atomic_bool *cancelled,
+                                    struct gm_writer *out, struct gm_error *err)
+{
+    *out = (struct gm_writer){.device = device};
+    return writer_open(path, base, window, false, cancelled, out, err);
+}
+
+enum gm_status gm_writer_open_apart(const char *path, const char *base, uint32_t window,
+                                    struct gm_device *device, const atomic_bool *cancelled,
+                                    struct gm_writer *out, struct gm_error *err)
+{
+    *out = (struct gm_writer){.device = device};
+    return writer_open(path, base, window, true, cancelled, out, err);
 }
 
 static void run_drop(const struct gm_writer *writer, struct gm_writer_run *run)

@@ -56,6 +56,10 @@ enum gm_status gm_writer_open(const char *path, const char *base, uint32_t windo
 enum gm_status gm_writer_open_until(const char *path, const char *base, uint32_t window,
                                     struct gm_device *device, const atomic_bool *cancelled,
                                     struct gm_writer *out, struct gm_error *err) GM_MUST_USE;
+/* The same, but an adapter is never merged: it stays beside its base, as it does in training. */
+enum gm_status gm_writer_open_apart(const char *path, const char *base, uint32_t window,
+                                    struct gm_device *device, const atomic_bool *cancelled,
+                                    struct gm_writer *out, struct gm_error *err) GM_MUST_USE;
 void gm_writer_close(struct gm_writer *writer);
 
 /* The token that comes after `count` tokens (at least 1), each below the vocabulary; only the last

@@ -175,7 +175,7 @@ Test(text, that_cannot_be_read_is_refused_with_its_cause)
         {"a.txt", "\x28\xb5\x2f\xfd", "a.txt: is compressed with Zstandard"},
         {"a.txt", "\3757zXZ", "a.txt: is compressed with xz"},
         {"a.txt", "PAR1", "a.txt: is Parquet"},
-        {"a.csv", "a,b\n", "a.csv:1: the first line must be a header, and \"columns\""},
+        {"a.csv", "a,b\n", "a.csv:1: the first line must be a header with a field such as"},
         {"a.csv", "text,id\n\"a\nb\",1\nc,d,2\n", "a.csv:4: has more cells than the first line"},
         {"a.csv", "text\na\n\"b\nc\n", "a.csv:3: cell 1 has a quote at its start but none"},
         {"a.csv", "Text,TEXT\na,b\n", "a.csv:1: two columns are called \"text\""},

@@ -91,8 +91,8 @@ void gm_dry_run_tell(struct gm_call *call, const struct gm_composed *composed,
              gm_text_from_size(host, memory->host_bytes));
     if (memory->fits && memory->parks)
         tell(&to, "to save memory, the outer optimizer's state waits on the disk during a round");
-    gm_composed_tell_native(recipe, composed->model->base != NULL, device->native, info.name,
-                            notes.tell, notes.ctx);
+    gm_composed_tell_native(recipe, composed->model->base != NULL && composed->prompts == NULL,
+                            device->native, info.name, notes.tell, notes.ctx);
     json_decref(to.warnings);
 }
 
@@ -222,7 +222,9 @@ static enum gm_status job_report(struct gm_call *call, const char *job_path,
     GM_TRY(gm_local_memory_least(composed, device, info.host_memory_bytes, &least, err));
     json_t *report = report_json(composed, &placed->memory, least.peak_bytes);
     const enum gm_status status =
-        composed->job->data.kind == GM_DATA_TEXT ? text_add(report, composed, err) : GM_OK;
+        composed->job->data.kind == GM_DATA_TEXT && composed->prompts == NULL
+            ? text_add(report, composed, err)
+            : GM_OK;
     if (status != GM_OK) {
         json_decref(report);
         return status;
@@ -238,7 +240,8 @@ static enum gm_status job_outline(struct gm_call *call, const char *job_path,
 {
     struct gm_composed composed;
     struct gm_train_devices devices = {0};
-    const struct gm_job_source source = gm_args_job(&call->args, job_path);
+    struct gm_job_source source = gm_args_job(&call->args, job_path);
+    source.has_rewards = true;
     GM_TRY(gm_compose_source(&source, GM_COMPOSE_OUTLINE, store, &composed, err));
     enum gm_status status = gm_train_devices_open(&devices, call, &composed, err);
     if (status == GM_OK)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "api/local/answer_json.h"
 #include "api/local/model.h"
 #include "api/local/options.h"
 #include "base/json_decode.h"
@@ -191,25 +192,13 @@ static enum gm_status conversation_read(struct generation *run, struct gm_error 
 
 /* ---- events and the result ---- */
 
-static json_t *tokens_json(const uint32_t *tokens, size_t count)
-{
-    json_t *array = json_array();
-    for (size_t i = 0; array != NULL && i < count; i++) {
-        if (json_array_append_new(array, json_integer(tokens[i])) != 0) {
-            json_decref(array);
-            return NULL;
-        }
-    }
-    return array;
-}
-
 static void prompt_tell(const struct generation *run)
 {
     struct gm_buf text;
     gm_buf_init(&text, SIZE_MAX);
     gm_token_io_text(&run->model->speech, run->tokens, run->prompt_count, &text);
     gm_call_event(run->call, json_pack("{s:s, s:o, s:o}", "event", "prompt", "prompt_tokens",
-                                       tokens_json(run->tokens, run->prompt_count), "bytes",
+                                       gm_json_tokens(run->tokens, run->prompt_count), "bytes",
                                        gm_json_hex(text.data, text.size_bytes)));
     gm_buf_fini(&text);
 }
@@ -242,9 +231,10 @@ static json_t *result_json(const struct generation *run, const char *finish_reas
 {
     const bool has_text = run->model->speech.kind != GM_TOKEN_IO_NUMBERS;
     return json_pack(
-        "{s:o, s:o, s:o*, s:s, s:o*}", "prompt_tokens", tokens_json(run->tokens, run->prompt_count),
-        "tokens", tokens_json(run->tokens + run->prompt_count, run->count - run->prompt_count),
-        "text", has_text ? gm_json_text((const char *)run->text.data, run->text.size_bytes) : NULL,
+        "{s:o, s:o, s:o*, s:s, s:o*}", "prompt_tokens",
+        gm_json_tokens(run->tokens, run->prompt_count), "tokens",
+        gm_json_tokens(run->tokens + run->prompt_count, run->count - run->prompt_count), "text",
+        has_text ? gm_json_text((const char *)run->text.data, run->text.size_bytes) : NULL,
         "finish_reason", finish_reason, "dropped",
         run->chat ? json_integer((json_int_t)run->dropped) : NULL);
 }

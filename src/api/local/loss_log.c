@@ -10,16 +10,17 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "hw/plot_panel.h"
+#include "rollout/grpo.h"
 #include "train/local_job.h"
 
-enum { LINE_SIZE = 256, WIDTH = 800, HEIGHT = 420, LEFT = 64, RIGHT = 16, TOP = 48, BOTTOM = 48 };
+enum { LINE_SIZE = 512, WIDTH = 800, HEIGHT = 420, LEFT = 64, RIGHT = 16, TOP = 48, BOTTOM = 48 };
 enum { TICKS = 5, POINTS_MAX = 2000 };
 
 /* ---- lines ---- */
 
 struct entry {
     uint32_t step;
-    bool validation;
+    bool validation, rewarded;
     double loss;
 };
 
@@ -27,7 +28,8 @@ static bool entry_read(const char *line, struct entry *out)
 {
     json_t *object = json_loads(line, 0, NULL);
     const json_t *step = json_object_get(object, "step");
-    const json_t *loss = json_object_get(object, "loss");
+    out->rewarded = json_object_get(object, "reward") != NULL;
+    const json_t *loss = json_object_get(object, out->rewarded ? "reward" : "loss");
     out->validation = loss == NULL;
     if (loss == NULL)
         loss = json_object_get(object, "loss_validation");
@@ -109,11 +111,18 @@ static void line_write(const struct gm_loss_log *log, uint32_t step, const struc
 
 void gm_loss_log_step(const struct gm_loss_log *log, uint32_t step, struct gm_step_figures figures)
 {
+    const struct gm_rollout_figures r = figures.rollouts != NULL
+                                            ? *figures.rollouts
+                                            : (struct gm_rollout_figures){NAN, NAN, NAN, NAN};
     const struct figure all[] = {
         {"loss", "train/loss", figures.loss},
         {"learning_rate", "train/learning_rate", figures.learning_rate},
         {"grad_norm", "train/grad_norm", figures.grad_norm},
         {"tokens_per_s", "train/tokens_per_s", figures.tokens_per_s},
+        {"reward", "train/reward", r.reward},
+        {"reward_std", "train/reward_std", r.reward_std},
+        {"answer_tokens", "train/completions/mean_length", r.answer_tokens},
+        {"truncated", "train/completions/clipped_ratio", r.truncated},
     };
     line_write(log, step, all, sizeof all / sizeof *all);
 }
@@ -227,20 +236,21 @@ static void line_put(struct gm_buf *out, const struct curve *curve, bool validat
 
 static void drawing_make(struct gm_buf *out, const struct curve *curve, const char *name)
 {
+    const bool rewarded = curve->entries[0].rewarded;
     gm_plot_put(out,
                 "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"%d\" height=\"%d\" "
-                "viewBox=\"0 0 %d %d\">\n<title>Loss</title>\n<rect width=\"100%%\" "
+                "viewBox=\"0 0 %d %d\">\n<title>%s</title>\n<rect width=\"100%%\" "
                 "height=\"100%%\" fill=\"#ffffff\"/>\n<g font-family=\"DejaVu Sans, Verdana, "
                 "sans-serif\" font-size=\"12\" fill=\"#333a45\">\n<text x=\"%d\" y=\"28\" "
                 "font-size=\"16\">",
-                WIDTH, HEIGHT, WIDTH, HEIGHT, LEFT);
+                WIDTH, HEIGHT, WIDTH, HEIGHT, rewarded ? "Reward" : "Loss", LEFT);
     gm_plot_put_text(out, name);
-    gm_plot_put(
-        out,
-        "</text>\n"
-        "<text x=\"%d\" y=\"28\" text-anchor=\"end\" fill=\"#1f5fa8\">loss</text>\n"
-        "<text x=\"%d\" y=\"28\" text-anchor=\"end\" fill=\"#b8500f\">validation loss</text>\n",
-        WIDTH - RIGHT - 120, WIDTH - RIGHT);
+    gm_plot_put(out,
+                "</text>\n"
+                "<text x=\"%d\" y=\"28\" text-anchor=\"end\" fill=\"#1f5fa8\">%s</text>\n"
+                "<text x=\"%d\" y=\"28\" text-anchor=\"end\" fill=\"#b8500f\">%s</text>\n",
+                WIDTH - RIGHT - 120, rewarded ? "reward" : "loss", WIDTH - RIGHT,
+                rewarded ? "" : "validation loss");
     axes_put(out, curve);
     line_put(out, curve, false, "#1f5fa8");
     line_put(out, curve, true, "#b8500f");

@@ -1,6 +1,6 @@
 /* The figures of a training run, written beside its model: log.jsonl has a line for every step and
-   every evaluation, runs/ has the same for TensorBoard, and loss.svg plots the losses. A failure to
-   write them does not fail the run. */
+   every evaluation, runs/ has the same for TensorBoard, and loss.svg plots the losses, or GRPO's
+   rewards. A failure to write them does not fail the run. */
 #ifndef GM_API_LOCAL_LOSS_LOG_H
 #define GM_API_LOCAL_LOSS_LOG_H
 
@@ -9,6 +9,7 @@
 #include <stdio.h>
 
 struct gm_rewards;
+struct gm_rollout_figures;
 
 struct gm_loss_log {
     char *path; /* of log.jsonl */
@@ -21,6 +22,7 @@ struct gm_loss_log {
 /* Of one step. NaN: it is not known, and left out. */
 struct gm_step_figures {
     float loss, learning_rate, grad_norm, tokens_per_s;
+    const struct gm_rollout_figures *rollouts; /* of GRPO; else NULL */
 };
 
 /* Whether the folder's log.jsonl begins as ours do. */

@@ -8,6 +8,7 @@
 struct opening {
     const char *name;
     gradmill_model **out;
+    bool apart;
 };
 
 static enum gm_status speech_open(gradmill_model *model, const char *name, struct gm_error *err)
@@ -33,15 +34,16 @@ struct loading {
     struct gm_call *call;
     const char *name;
     uint64_t window;
+    bool apart;
     struct gm_writer *writer;
 };
 
 static enum gm_status writer_open(const struct loading *loading, struct gm_device *device,
                                   struct gm_error *err)
 {
-    return gm_writer_open_until(loading->name, gm_args_value(&loading->call->args, "--base"),
-                                (uint32_t)loading->window, device, loading->call->cancelled,
-                                loading->writer, err);
+    return (loading->apart ? gm_writer_open_apart : gm_writer_open_until)(
+        loading->name, gm_args_value(&loading->call->args, "--base"), (uint32_t)loading->window,
+        device, loading->call->cancelled, loading->writer, err);
 }
 
 static enum gm_status gpu_trial(void *ctx, struct gm_devices *one, struct gm_error *err)
@@ -49,12 +51,14 @@ static enum gm_status gpu_trial(void *ctx, struct gm_devices *one, struct gm_err
     return writer_open(ctx, one->devices[0], err);
 }
 
-static enum gm_status model_load(struct gm_call *call, const char *name, gradmill_model *model,
-                                 struct gm_error *err)
+static enum gm_status model_load(struct gm_call *call, const struct opening *opening,
+                                 gradmill_model *model, struct gm_error *err)
 {
+    const char *name = opening->name;
     const struct gm_args *args = &call->args;
     struct gm_writer *writer = &model->writer;
-    struct loading loading = {.call = call, .name = name, .writer = writer};
+    struct loading loading = {
+        .call = call, .name = name, .apart = opening->apart, .writer = writer};
     struct gm_devices gpu = {.count = 0};
     GM_TRY(gm_args_u64(args, "--window", 0, UINT32_MAX, &loading.window, err));
     if (gm_gpu_choice_is_open(args))
@@ -84,12 +88,18 @@ static enum gm_status open_run(struct gm_call *call, void *ctx, struct gm_error 
     gradmill_model *model = gm_mem_new(1, sizeof *model);
     if (model == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    const enum gm_status status = model_load(call, opening->name, model, err);
+    const enum gm_status status = model_load(call, opening, model, err);
     if (status == GM_OK)
         *opening->out = model;
     else
         gradmill_model_close(model);
     return status;
+}
+
+enum gm_status gm_model_open_apart(struct gm_call *call, const char *name, gradmill_model **out,
+                                   struct gm_error *err)
+{
+    return open_run(call, &(struct opening){name, out, true}, err);
 }
 
 const struct gm_option gm_model_open_options[] = {
@@ -105,7 +115,7 @@ gradmill_status gradmill_model_open(gradmill_context *context, const char *name,
     if (model != NULL)
         *model = NULL;
     return gm_call_run(context, "generate", gm_model_open_options, options, open_run,
-                       &(struct opening){name, model});
+                       &(struct opening){name, model, false});
 }
 
 void gradmill_model_close(gradmill_model *model)

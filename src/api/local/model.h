@@ -3,8 +3,8 @@
 #define GM_API_LOCAL_MODEL_H
 
 #include "api/context.h"
-#include "api/local/token_io.h"
 #include "text/chat_template.h"
+#include "text/token_io.h"
 #include "train/token_writer.h"
 
 struct gradmill_model {
@@ -21,6 +21,10 @@ struct gm_sampling {
     float temperature, top_p;
     uint64_t top, seed;
 };
+
+/* As gradmill_model_open, with the call's options, but an adapter stays beside its base. */
+enum gm_status gm_model_open_apart(struct gm_call *call, const char *name, gradmill_model **out,
+                                   struct gm_error *err) GM_MUST_USE;
 
 /* Reads GM_SAMPLING_OPTIONS. */
 enum gm_status gm_sampling_read(const struct gm_args *args, struct gm_sampling *out,

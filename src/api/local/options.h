@@ -42,6 +42,13 @@
     {"--top-k", "K", "sample from the K likeliest tokens only; 0: all", "0"},                      \
     {"--top-p", "P", "of those, keep the fewest whose probability reaches P; 1: all", "1"},        \
     {"--seed", "S", "the random seed for sampling", "0"}
+#define GM_BATCH_OPTIONS                                                                           \
+    {"--prompts", "FILE", "answer every prompt of this file", NULL},                               \
+    {"--out", "FILE", "with --prompts: where the answers go; otherwise standard output", NULL},    \
+    {"--answers", "N", "with --prompts: the number of answers to each prompt", "1"},               \
+    {"--precision", "P", "with --prompts: f32, bf16 or a profile, as in a job", "f32"},            \
+    {"--resume", NULL, "continue an interrupted --out", NULL},                                     \
+    {"--overwrite", NULL, "replace an earlier --out", NULL}
 #define GM_WINDOW_OPTION                                                                           \
     {"--window", "N",                                                                              \
      "the context length in tokens, ideally the one used in training; 0: the model's maximum", "0"}
@@ -49,5 +56,6 @@
 
 extern const struct gm_option gm_train_options[], gm_merge_options[], gm_pull_options[];
 extern const struct gm_option gm_model_open_options[], gm_generate_options[], gm_chat_options[];
+extern const struct gm_option gm_generate_file_options[];
 
 #endif

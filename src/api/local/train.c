@@ -11,6 +11,7 @@
 #include "api/local/outdir.h"
 #include "api/local/profile.h"
 #include "api/local/resume.h"
+#include "api/local/rewards.h"
 #include "api/local/train_devices.h"
 #include "api/local/value.h"
 #include "base/clock.h"
@@ -19,6 +20,7 @@
 #include "job/diloco.h"
 #include "model/adapter.h"
 #include "train/local_job.h"
+#include "train/local_rollouts.h"
 #include "train/refusal.h"
 #include "train/saver.h"
 
@@ -35,6 +37,9 @@ struct train {
     struct gm_local *local;
     struct gm_saver saver;
     struct gm_loss_log log;
+    struct gm_reward_source rewards;              /* these three: of GRPO */
+    struct gm_rollout_figures rollouts;           /* of the newest step */
+    double answer_tokens;                         /* of this run's steps */
     struct gm_profiler profilers[GM_DEVICES_MAX]; /* in the order of the placement */
     uint64_t start_ns;
     uint64_t saved_ns;
@@ -82,6 +87,23 @@ static json_t *rewards_json(const struct gm_rewards *rewards)
                      gm_value_number(rewards->accuracy));
 }
 
+static bool has_rollouts(const struct train *train)
+{
+    return train->composed.prompts != NULL;
+}
+
+static json_t *with_rollouts(const struct train *train, json_t *object)
+{
+    const struct gm_rollout_figures *last = &train->rollouts;
+    if (has_rollouts(train) && train->local->step > train->start_step)
+        (void)json_object_update_new(
+            object, json_pack("{s:o, s:o, s:o, s:o}", "reward", gm_value_number(last->reward),
+                              "reward_std", gm_value_number(last->reward_std), "answer_tokens",
+                              gm_value_number(last->answer_tokens), "truncated",
+                              gm_value_number(last->truncated)));
+    return object;
+}
+
 /* The path of a folder in the output folder, or null if it is not there. */
 static json_t *folder_json(const struct train *train, const char *name)
 {
@@ -111,12 +133,17 @@ static double steps_taken(const struct train *train)
     return (double)atomic_load(&train->local->inner_steps) / train->composed.recipe.diloco.replicas;
 }
 
-static double tokens_per_s(const struct train *train, double steps, uint64_t since_ns)
+/* That this run has trained on; of GRPO, that it has sampled. */
+static double tokens_taken(const struct train *train)
 {
-    const struct gm_recipe *recipe = &train->composed.recipe;
+    return has_rollouts(train) ? train->answer_tokens
+                               : steps_taken(train) * (double)train->composed.job->train.batch *
+                                     train->composed.recipe.tokens_per_sample;
+}
+
+static double per_s(double tokens, uint64_t since_ns)
+{
     const double seconds = (double)(gm_clock_monotonic_ns() - since_ns) * 1e-9;
-    const double tokens =
-        steps * (double)train->composed.job->train.batch * recipe->tokens_per_sample;
     return seconds > 0 ? tokens / seconds : NAN;
 }
 
@@ -124,7 +151,7 @@ static void inner_step_tell(void *ctx, uint32_t replica, uint32_t job_step, floa
 {
     const struct train *train = ctx;
     const uint32_t round = train->local->step;
-    const double mean = tokens_per_s(train, steps_taken(train), train->start_ns);
+    const double mean = per_s(tokens_taken(train), train->start_ns);
     json_t *event = json_pack(
         "{s:s, s:I, s:I, s:I, s:I, s:o, s:o}", "event", "inner_step", "step", (json_int_t)round,
         "steps", (json_int_t)train->composed.recipe.step_count, "replica", (json_int_t)replica + 1,
@@ -137,7 +164,7 @@ static void step_tell(struct train *train, const struct gm_step_figures *figures
 {
     const struct gm_recipe *recipe = &train->composed.recipe;
     const uint32_t step = train->local->step;
-    const double mean = tokens_per_s(train, steps_taken(train), train->start_ns);
+    const double mean = per_s(tokens_taken(train), train->start_ns);
     json_t *event = json_pack(
         "{s:s, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:b}", "event", "step", "step",
         (json_int_t)step, "steps", (json_int_t)recipe->step_count, "loss",
@@ -146,7 +173,7 @@ static void step_tell(struct train *train, const struct gm_step_figures *figures
         gm_value_number(figures->tokens_per_s), "mean_tokens_per_s", gm_value_number(mean),
         "loss_validation", gm_value_number(train->local->loss_validation), "evaluates",
         gm_graph_evaluates(recipe, step), "last", is_done(train));
-    gm_call_event(train->call, with_rounds(train, event));
+    gm_call_event(train->call, with_rollouts(train, with_rounds(train, event)));
 }
 
 static json_t *result_json(const struct train *train, const struct gm_hash *params)
@@ -184,6 +211,8 @@ static bool checkpoint_due(const struct train *train)
 
 static enum gm_status checkpoint_save(struct train *train, struct gm_error *err)
 {
+    if (has_rollouts(train))
+        GM_TRY(gm_json_lines_sync(&train->rewards.own, err));
     GM_TRY(gm_local_save(train->local, train->dir.checkpoint, err));
     train->saved_ns = gm_clock_monotonic_ns();
     return GM_OK;
@@ -222,18 +251,35 @@ static enum gm_status evaluate(struct train *train, struct gm_error *err)
     return GM_OK;
 }
 
+static enum gm_status rollouts_step(struct train *train, struct gm_error *err)
+{
+    struct gm_rollouts rollouts;
+    enum gm_status status = gm_local_rollouts_sample(train->local, &rollouts, err);
+    if (status == GM_OK)
+        status = gm_reward_source_get(&train->rewards, train->local->step, &rollouts, err);
+    if (status == GM_OK) {
+        train->rollouts = gm_rollouts_figures(&rollouts);
+        train->answer_tokens += (double)train->rollouts.answer_tokens * rollouts.count;
+        status = gm_local_rollouts_step(train->local, &rollouts, err);
+    }
+    gm_local_rollouts_fini(&rollouts);
+    return status;
+}
+
 static enum gm_status step_run(struct train *train, struct gm_error *err)
 {
     struct gm_local *local = train->local;
     const uint64_t begin_ns = gm_clock_monotonic_ns();
-    const uint32_t first = job_steps(train, local->step), end = job_steps(train, local->step + 1);
+    const uint32_t end = job_steps(train, local->step + 1);
+    const double tokens_before = tokens_taken(train);
     const struct gm_program *update = gm_diloco_inner_programs(&train->composed.programs).update;
-    GM_TRY(gm_local_step(local, err));
+    GM_TRY(has_rollouts(train) ? rollouts_step(train, err) : gm_local_step(local, err));
     const struct gm_step_figures figures = {
         .loss = local->loss_last,
         .learning_rate = gm_graph_learning_rate(update, end - 1),
         .grad_norm = local->grad_norm,
-        .tokens_per_s = (float)tokens_per_s(train, end - first, begin_ns),
+        .tokens_per_s = (float)per_s(tokens_taken(train) - tokens_before, begin_ns),
+        .rollouts = has_rollouts(train) ? &train->rollouts : NULL,
     };
     gm_loss_log_step(&train->log, local->step, figures);
     step_tell(train, &figures);
@@ -265,6 +311,17 @@ static enum gm_status steps_stop(struct train *train, struct gm_error *err)
         has_rounds(train) ? "round" : "step", step, train->composed.recipe.step_count, model);
 }
 
+/* Sampling or the rewards have failed, and the state is still that before the step. */
+static enum gm_status steps_fail(struct train *train, struct gm_error *err)
+{
+    const struct gm_error why = *err;
+    if (train->local->step > 0)
+        GM_TRY(checkpoint_save(train, err));
+    return gm_error_set(
+        err, why.status, "step %u: %s%s", train->local->step + 1, why.text,
+        train->local->step > 0 && why.status != GM_STALE ? "; --resume continues from there" : "");
+}
+
 /* A step's state is saved after its folders, so a run that was killed in between writes them again.
  */
 static enum gm_status steps_run(struct train *train, struct gm_error *err)
@@ -274,8 +331,11 @@ static enum gm_status steps_run(struct train *train, struct gm_error *err)
     while (!is_done(train)) {
         const uint32_t before = train->local->step;
         const enum gm_status status = step_run(train, err);
-        if (status == GM_CANCELLED && has_rounds(train) && train->local->step == before)
+        const bool intact = train->local->step == before && train->local->state_held;
+        if (status == GM_CANCELLED && intact && (before > 0 || !has_rollouts(train)))
             return steps_stop(train, err);
+        if (status != GM_OK && intact && has_rollouts(train))
+            return steps_fail(train, err);
         GM_TRY(status);
         if (folder_due(train))
             GM_TRY(folder_save(train, err));
@@ -315,6 +375,7 @@ static enum gm_status earlier_remove(struct train *train, struct gm_error *err)
     struct gm_warnings kept = {0};
     GM_TRY(gm_saver_clear(&train->saver, &kept, err));
     gm_call_warn(train->call, &kept);
+    gm_reward_record_remove(train->dir.path);
     if (unlink(train->dir.checkpoint) != 0 && errno != ENOENT)
         return gm_error_errno(err, errno, train->dir.checkpoint, "cannot remove");
     return GM_OK;
@@ -331,7 +392,11 @@ static enum gm_status train_prepare(struct train *train, struct gm_error *err)
     struct gm_job_source source = gm_args_job(train->args, job_path);
     source.as_released =
         gm_args_has(train->args, "--resume") && gm_resume_is_of_earlier_release(&train->dir);
+    source.has_rewards = true;
     GM_TRY(gm_compose_source(&source, GM_COMPOSE_OUTLINE, train->store, &train->composed, err));
+    if (has_rollouts(train))
+        GM_TRY(gm_reward_source_open(&train->rewards, train->call, &train->composed,
+                                     train->dir.path, err));
     const struct gm_model *whole = base_of(train) != NULL ? base_of(train) : train->composed.model;
     const bool merge = gm_args_has(train->args, "--merge");
     if (merge && whole == train->composed.model)
@@ -414,6 +479,8 @@ static enum gm_status train_do(struct train *train, struct gm_error *err)
     if (train->replaces)
         GM_TRY(earlier_remove(train, err));
     GM_TRY(gm_resume_begin(train->call, &train->dir, &train->saver, err));
+    if (has_rollouts(train))
+        GM_TRY(gm_reward_source_begin(&train->rewards, err));
     gm_blob_store_sweep(train->store);
     train->start_ns = gm_clock_monotonic_ns();
     train->saved_ns = train->start_ns;
@@ -426,11 +493,13 @@ static enum gm_status train_do(struct train *train, struct gm_error *err)
     GM_TRY(status);
     GM_TRY(gm_saver_result(&train->saver, &params, err));
     gm_call_warn(train->call, &train->saver.notes.warnings);
-    return gm_call_result(train->call, with_rounds(train, result_json(train, &params)), err);
+    return gm_call_result(
+        train->call, with_rollouts(train, with_rounds(train, result_json(train, &params))), err);
 }
 
 static void train_fini(struct train *train, bool done)
 {
+    gm_reward_source_close(&train->rewards);
     gm_saver_fini(&train->saver);
     gm_local_free(train->local);
     for (uint32_t i = 0; i < train->devices.placement.used_count; i++)

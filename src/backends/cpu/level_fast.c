@@ -32,6 +32,7 @@ const struct gm_cpu_fast GM_LEVEL(gm_cpu_fast)[GM_OP_LIMIT] = {
     [GM_OP_ATTENTION] = WITH_SCRATCH(attention),
     [GM_OP_ATTENTION_GRAD] = WITH_SCRATCH(attention_grad),
     [GM_OP_ATTENTION_NEXT] = WITH_SCRATCH(attention_next),
+    [GM_OP_ATTENTION_CACHED] = WITH_SCRATCH(attention_next),
     [GM_OP_CROSS_ENTROPY] = WITH_SCRATCH(cross_entropy),
     [GM_OP_CROSS_ENTROPY_GRAD] = ALONE(cross_entropy_grad),
     [GM_OP_TOKEN_LOSSES] = WITH_SCRATCH(cross_entropy),

@@ -10,6 +10,7 @@
 #include "base/utf8.h"
 #include "cli/call.h"
 #include "cli/json_print.h"
+#include "cli/local/generate_file.h"
 #include "cli/verb.h"
 #include "text/chat_json.h"
 
@@ -200,6 +201,9 @@ static enum gm_status generate_work(struct gm_cli_call *call)
 
 static enum gm_status generate_run(const struct gm_args *args, struct gm_error *err)
 {
+    GM_TRY(gm_cli_generate_options_check(args, err));
+    if (gm_args_has(args, "--prompts"))
+        return gm_cli_generate_file(args, err);
     struct generate run = {.json = gm_args_has(args, "--json"),
                            .chat = gm_args_has(args, "--chat"),
                            .terminal = isatty(STDOUT_FILENO) == 1,
@@ -219,7 +223,8 @@ static const struct gm_option generate_options[] = {
     GM_PROMPT_TOKENS_OPTION,
     {"--chat", NULL,
      "use the model's chat template to answer --prompt, or each line of standard input", NULL},
-    {"--system", "TEXT", "with --chat: the system prompt", NULL},
+    {"--system", "TEXT", "the system prompt of a chat", NULL},
+    GM_BATCH_OPTIONS,
     GM_BASE_OPTION,
     GM_SAMPLING_OPTIONS,
     GM_WINDOW_OPTION,
@@ -234,11 +239,14 @@ static const char generate_details[] =
     "models. Byte-level models (a vocabulary of 256) need no tokenizer; other models without one "
     "take and print token ids. The same command generates the same text on every machine. "
     "Generation stops early at an end-of-sequence token. With --json, \"text\" has U+FFFD for "
-    "invalid UTF-8; \"tokens\" are exact.";
+    "invalid UTF-8; \"tokens\" are exact.\n\n"
+    "--prompts answers many prompts at once, and writes a JSON line for each answer, with its "
+    "tokens' log-probabilities. FILE has a prompt on each line, or records with \"prompt\" or "
+    "\"messages\". After Ctrl-C, --resume continues --out.";
 
 const struct gm_verb gm_verb_generate = {
     .text = {.name = "generate",
-             .usage = "DIR|MODEL.safetensors|ORG/NAME --prompt TEXT|--chat [options]",
+             .usage = "DIR|MODEL.safetensors|ORG/NAME --prompt TEXT|--chat|--prompts FILE",
              .summary = "generate text with a trained model, or chat with it",
              .details = generate_details,
              .options = generate_options,

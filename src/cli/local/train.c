@@ -71,6 +71,8 @@ static void step_show(struct train *train, const gradmill_record *event)
         .loss = figure_of(event, "loss"),
         .loss_validation = figure_of(event, "loss_validation"),
         .tokens_per_s = fmax(0, gradmill_record_number(event, "mean_tokens_per_s")),
+        .reward = figure_of(event, "reward"),
+        .answer_tokens = figure_of(event, "answer_tokens"),
     };
     train->held = is_set(event, "last") && is_set(event, "evaluates");
     if (!train->held)
@@ -137,9 +139,12 @@ static void result_print(const gradmill_record *result, const char *out)
     const uint32_t step = count_of(result, "step"), best = count_of(result, "best_step");
     const char *unit = has_rounds(result) ? "round" : "step";
     path_print("model   ", out, gradmill_record_text(result, "weights"));
-    (void)printf("\nparams  %s\nloss    %.4f -> %.4f", gradmill_record_text(result, "params"),
-                 gradmill_record_number(result, "loss_first"),
-                 gradmill_record_number(result, "loss_last"));
+    (void)printf("\nparams  %s\n", gradmill_record_text(result, "params"));
+    if (!isnan(figure_of(result, "reward")))
+        (void)printf("reward  %.4f in the last step", gradmill_record_number(result, "reward"));
+    else
+        (void)printf("loss    %.4f -> %.4f", gradmill_record_number(result, "loss_first"),
+                     gradmill_record_number(result, "loss_last"));
     if (!isnan(figure_of(result, "loss_validation")))
         (void)printf(", validation %.4f", gradmill_record_number(result, "loss_validation"));
     if (!isnan(figure_of(result, "rewards.accuracy")))

@@ -327,7 +327,8 @@ static gm_value attention(struct pass *p, gm_value x, unsigned layer)
     const double scale =
         c->attention_multiplier != 0 ? c->attention_multiplier : 1.0 / sqrt((double)h.size);
     gm_value o = gm_net_attention(net, gm_decoder_keys_layer(c, layer), q, keys->k, keys->v,
-                                  h.count, h.kv_count, scale, p->first_keys[c->types[layer]]);
+                                  h.count, h.kv_count, scale, p->first_keys[c->types[layer]],
+                                  c->types[layer] == GM_LAYER_SLIDING ? c->sliding_window : 0);
     if (c->attention_gate != 0)
         o = gm_net_mul(net, o, gm_net_node(net, c->attention_gate, 1, &gate, NULL));
     return gm_decoder_linear(net, o, c->attention_bias, layer, "self_attn.o_proj");

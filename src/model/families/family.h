@@ -95,6 +95,7 @@ struct gm_net {
     const struct gm_model *adapter;
     const gm_value *adapter_params;
     gm_value offsets; /* packed: u32 (B, T), each token's position in its sample; else NONE */
+    const struct gm_cache *cache; /* as in gm_model_forward_cached, with `offsets`; else NULL */
 };
 
 /* An adapter's copy of the parameter, if it trains one. */
@@ -127,10 +128,10 @@ gm_value gm_net_cols(const struct gm_net *net, gm_value x, uint64_t start, uint6
    many keys (0: none). NONE, and no node, if nothing is hidden at this length. */
 gm_value gm_net_first_keys(const struct gm_net *net, uint64_t batch, uint64_t seq, uint64_t window);
 /* Causal, behind the layer's past if there is one; q (B, T, heads * D), k and v
-   (B, T, kv_heads * D). */
+   (B, T, kv_heads * D). `first` is that of `window`. */
 gm_value gm_net_attention(const struct gm_net *net, unsigned layer, gm_value q, gm_value k,
                           gm_value v, uint64_t heads, uint64_t kv_heads, double scale,
-                          gm_value first);
+                          gm_value first, uint64_t window);
 
 /* "relu|gelu|gelu_new|gelu_pytorch_tanh|silu", and the node for an index into it. */
 extern const char gm_activation_choices[];

@@ -155,7 +155,7 @@ static gm_value attention(const struct gm_net *g, const struct gpt2 *c, gm_value
     double scale = c->scale_attn_weights ? 1.0 / sqrt((double)(c->n_embd / c->n_head)) : 1.0;
     if (c->scale_attn_by_inverse_layer_idx)
         scale /= (double)(layer + 1);
-    gm_value o = gm_net_attention(g, layer, q, k, v, c->n_head, c->n_head, scale, first);
+    gm_value o = gm_net_attention(g, layer, q, k, v, c->n_head, c->n_head, scale, first, 0);
     return conv1d(g, o, layer, "attn.c_proj");
 }
 

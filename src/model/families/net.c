@@ -203,6 +203,8 @@ static uint64_t past_room(const struct gm_net *net)
 
 gm_value gm_net_first_keys(const struct gm_net *net, uint64_t batch, uint64_t seq, uint64_t window)
 {
+    if (net->cache != NULL)
+        return GM_VALUE_NONE;
     const uint64_t keys = seq + (net->past != NULL ? past_room(net) : 0);
     gm_value offsets = net->offsets;
     window = keys > window ? window : 0;
@@ -214,11 +216,39 @@ gm_value gm_net_first_keys(const struct gm_net *net, uint64_t batch, uint64_t se
     return gm_net_node(net, GM_OP_FIRST_KEYS, 1, &offsets, &window);
 }
 
+/* Layers that share keys and values share their cache, which the first of them writes. */
+static gm_value cache_of(const struct gm_net *net, unsigned layer, gm_value k, gm_value v)
+{
+    static const uint64_t none[GM_OP_ATTRS_MAX];
+    const struct gm_cache *cache = net->cache;
+    const uint64_t dims[2] = {cache->rows,
+                              (uint64_t)net->model->kept_cols[layer] * (cache->halves ? 1 : 2)};
+    if (net->now[layer].k == GM_VALUE_NONE)
+        net->now[layer].k =
+            gm_builder_planned(net->builder, GM_OP_CACHE_WRITE, 3, (gm_value[]){k, v, cache->spans},
+                               none, gm_tensor_desc_make(GM_DTYPE_U32, 2, dims));
+    return net->now[layer].k;
+}
+
+static gm_value attention_cached(const struct gm_net *net, gm_value q, gm_value cache,
+                                 const uint64_t attrs[static GM_OP_ATTRS_MAX])
+{
+    const struct gm_tensor_desc *desc = gm_builder_desc(net->builder, q);
+    return desc == NULL
+               ? GM_VALUE_NONE
+               : gm_builder_planned(net->builder, GM_OP_ATTENTION_CACHED, 3,
+                                    (gm_value[]){q, cache, net->cache->spans}, attrs, *desc);
+}
+
 gm_value gm_net_attention(const struct gm_net *net, unsigned layer, gm_value q, gm_value k,
                           gm_value v, uint64_t heads, uint64_t kv_heads, double scale,
-                          gm_value first)
+                          gm_value first, uint64_t window)
 {
     const uint64_t factor = gm_attr_from_f32((float)scale);
+    if (net->cache != NULL)
+        return attention_cached(
+            net, q, cache_of(net, layer, k, v),
+            (uint64_t[GM_OP_ATTRS_MAX]){heads, kv_heads, factor, window, net->cache->keys});
     if (net->now != NULL)
         net->now[layer] = (struct gm_kept){k, v};
     if (net->past == NULL)

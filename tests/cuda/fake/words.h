@@ -68,6 +68,11 @@ static inline unsigned __funnelshift_r(unsigned low, unsigned high, unsigned bit
     return bits == 0 ? low : low >> bits | high << (32 - bits);
 }
 
+static inline int __clzll(long long x)
+{
+    return x == 0 ? 64 : __builtin_clzll((unsigned long long)x);
+}
+
 static inline unsigned __umulhi(unsigned a, unsigned b)
 {
     return (unsigned)(((std::uint64_t)a * b) >> 32);

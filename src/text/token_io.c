@@ -1,18 +1,22 @@
-#include "api/local/token_io.h"
+#include "text/token_io.h"
 
 #include <string.h>
 
 enum { BYTE_VOCAB = 256 };
+
+enum gm_token_io_kind gm_token_io_kind(bool has_tokenizer, uint32_t vocab)
+{
+    return has_tokenizer         ? GM_TOKEN_IO_WORDS
+           : vocab == BYTE_VOCAB ? GM_TOKEN_IO_BYTES
+                                 : GM_TOKEN_IO_NUMBERS;
+}
 
 enum gm_status gm_token_io_open(const char *folder, const char *adapter, uint32_t vocab,
                                 struct gm_token_io *out, struct gm_error *err)
 {
     *out = (struct gm_token_io){0};
     const enum gm_status status = gm_model_files_open_with(folder, adapter, NULL, &out->voice, err);
-    if (status == GM_OK)
-        out->kind = GM_TOKEN_IO_WORDS;
-    else if (status == GM_NOT_FOUND)
-        out->kind = vocab == BYTE_VOCAB ? GM_TOKEN_IO_BYTES : GM_TOKEN_IO_NUMBERS;
+    out->kind = gm_token_io_kind(status == GM_OK, vocab);
     return status == GM_NOT_FOUND ? GM_OK : status;
 }
 

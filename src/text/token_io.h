@@ -1,7 +1,7 @@
 /* Converts between text and tokens: as bytes, with a published model's tokenizer, or as numeric ids
    when the model has no tokenizer. */
-#ifndef GM_API_LOCAL_TOKEN_IO_H
-#define GM_API_LOCAL_TOKEN_IO_H
+#ifndef GM_TEXT_TOKEN_IO_H
+#define GM_TEXT_TOKEN_IO_H
 
 #include "text/model_files.h"
 
@@ -12,6 +12,7 @@ struct gm_token_io {
     struct gm_model_files voice; /* WORDS */
 };
 
+enum gm_token_io_kind gm_token_io_kind(bool has_tokenizer, uint32_t vocab);
 /* The model's folder, and its adapter's or NULL. */
 enum gm_status gm_token_io_open(const char *folder, const char *adapter, uint32_t vocab,
                                 struct gm_token_io *out, struct gm_error *err) GM_MUST_USE;

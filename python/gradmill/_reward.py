@@ -1,0 +1,156 @@
+"""Calls reward functions as TRL's GRPOTrainer does."""
+
+from __future__ import annotations
+
+import asyncio
+import functools
+import inspect
+import math
+import os
+import threading
+import types
+from collections.abc import Awaitable, Callable, Sequence
+from typing import Any, Union
+
+from ._errors import Error, error
+from ._library import Record, logger
+
+Function = Callable[..., Any]
+Reward = Union[Function, Sequence[Function]]
+
+_F32_MAX = 3.4028234663852886e38
+_PROMPTS_NAMED = 16
+_REWARD_NONE = -1e308  # GRADMILL_REWARD_NONE
+
+
+def _prompts(answers: Sequence[Record]) -> str:
+    numbers = list(dict.fromkeys(answer["index"] for answer in answers))
+    more = f" and {len(numbers) - _PROMPTS_NAMED} more" if len(numbers) > _PROMPTS_NAMED else ""
+    plural = "s" if len(numbers) > 1 else ""
+    return f"prompt{plural} {', '.join(map(str, numbers[:_PROMPTS_NAMED]))}{more}"
+
+
+def _name(function: Function) -> str:
+    return str(getattr(function, "__name__", type(function).__name__))
+
+
+def _failure(function: Function, answers: Sequence[Record], what: str) -> Error:
+    return error(
+        "INVALID",
+        f"step {answers[0]['step']}, {_prompts(answers)} (counted from 0): the reward function "
+        f"{_name(function)} {what}; nothing is lost, and resume=True continues with this step",
+    )
+
+
+@functools.cache
+def _loop(_pid: int) -> asyncio.AbstractEventLoop:
+    """One for all steps, because semaphores and clients stay bound to the loop that first used
+    them. It has a thread of its own, as a notebook's thread has a running loop already."""
+    loop = asyncio.new_event_loop()
+    threading.Thread(target=loop.run_forever, name="gradmill-rewards", daemon=True).start()
+    return loop
+
+
+def _wait(result: Awaitable[Any]) -> Any:
+    async def value() -> Any:
+        return await result
+
+    future = asyncio.run_coroutine_threadsafe(value(), _loop(os.getpid()))
+    try:
+        return future.result()
+    finally:
+        future.cancel()
+
+
+def _ignore(*_arguments: object, **_keywords: object) -> None:
+    pass
+
+
+def _keywords(function: Function, answers: Sequence[Record], steps: int) -> Record:
+    """Those of TRL's that the function takes."""
+    names = dict.fromkeys(name for answer in answers for name in answer["row"])
+    offered: Record = {name: [answer["row"].get(name) for answer in answers] for name in names}
+    offered.update(
+        prompts=offered.pop("prompt"),
+        completions=[answer["completion"] for answer in answers],
+        completion_ids=[answer["tokens"] for answer in answers],
+        trainer_state=types.SimpleNamespace(global_step=answers[0]["step"] - 1, max_steps=steps),
+        log_metric=_ignore,
+        log_extra=_ignore,
+    )
+    try:
+        signature = inspect.signature(function)
+    except (TypeError, ValueError):
+        return offered
+    takes_all = any(p.kind is p.VAR_KEYWORD for p in signature.parameters.values())
+    taken = {k: v for k, v in offered.items() if takes_all or k in signature.parameters}
+    try:
+        signature.bind(**taken)
+    except TypeError as cause:
+        message = f"reward: {_name(function)} is {cause}; it can take {', '.join(offered)}"
+        raise error("USAGE", message) from None
+    return taken
+
+
+def _call(function: Function, keywords: Record) -> Any:
+    result = function(**keywords)
+    return _wait(result) if inspect.isawaitable(result) else result
+
+
+def _culprit(function: Function, batch: Record) -> Sequence[Record]:
+    """The first prompt's answers on which it raises again, or all of them."""
+    answers: Sequence[Record] = batch["answers"]
+    group = batch["group"]
+    for first in range(0, len(answers) if len(answers) > group else 0, group):
+        try:
+            _call(function, _keywords(function, answers[first : first + group], batch["steps"]))
+        except Exception:  # noqa: BLE001, PERF203 - the first failure is the one that is raised
+            return answers[first : first + group]
+    return answers
+
+
+def _number(function: Function, answer: Record, value: Any) -> float | None:
+    if value is None:
+        return None
+    try:
+        number = math.nan if isinstance(value, (str, bytes)) else float(value)
+    except (TypeError, ValueError, OverflowError, RuntimeError):
+        number = math.nan
+    if not abs(number) <= _F32_MAX:
+        raise _failure(function, [answer], f"returned {value!r:.80}, which is no finite number")
+    return number
+
+
+def _numbers(function: Function, batch: Record) -> list[float | None]:
+    answers = batch["answers"]
+    keywords = _keywords(function, answers, batch["steps"])
+    try:
+        result = _call(function, keywords)
+        is_list = hasattr(result, "__iter__") and not isinstance(result, (str, dict, set))
+        values = list(result) if is_list else None
+    except Exception as cause:
+        what = f"raised {type(cause).__name__}: {cause}"
+        raise _failure(function, _culprit(function, batch), what) from cause
+    if values is None or len(values) != len(answers):
+        got = f"{result!r:.80}" if values is None else f"{len(values)} rewards"
+        raise _failure(function, answers, f"returned {got} for {len(answers)} answers")
+    return [_number(function, answer, value) for answer, value in zip(answers, values)]
+
+
+def scorer(reward: Reward) -> Callable[[Record], list[float]]:
+    """Several functions are added up. One that does not apply to an answer returns None for it."""
+    functions = list(reward) if isinstance(reward, (list, tuple)) else [reward]
+    callables = [function for function in functions if callable(function)]
+    if not functions or len(callables) < len(functions):
+        raise error("USAGE", "reward: expected a function, or a list of functions")
+
+    def score(batch: Record) -> list[float]:
+        columns = [_numbers(function, batch) for function in callables]
+        given = [[part for part in parts if part is not None] for parts in zip(*columns)]
+        unscored = [answer for answer, parts in zip(batch["answers"], given) if not parts]
+        if unscored:
+            message = "step %d: answers to %s got no reward but None, and teach nothing"
+            logger.warning(message, unscored[0]["step"], _prompts(unscored))
+        return [math.fsum(parts) if parts else _REWARD_NONE for parts in given]
+
+    return score

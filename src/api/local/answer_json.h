@@ -1,0 +1,14 @@
+/* Answers as their readers get them. All return NULL without memory. */
+#ifndef GM_API_LOCAL_ANSWER_JSON_H
+#define GM_API_LOCAL_ANSWER_JSON_H
+
+#include "rollout/prompts.h"
+
+enum { GM_F32_DIGITS = 9 }; /* enough to tell all binary32 numbers apart */
+
+json_t *gm_json_tokens(const uint32_t *tokens, size_t count);
+/* Its text without the end token, or for a conversation a list with the assistant's message. */
+json_t *gm_json_completion(const struct gm_token_io *speech, const struct gm_answer *answer,
+                           bool chat);
+
+#endif

@@ -1,0 +1,325 @@
+/* gradmill_generate: answers to a file of prompts, as JSON lines in the order of the prompts. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "api/local/answer_json.h"
+#include "api/local/json_lines.h"
+#include "api/local/model.h"
+#include "api/local/options.h"
+#include "base/clock.h"
+#include "base/mem.h"
+#include "data/files.h"
+#include "model/job_profile.h"
+
+enum { ANSWERS_MAX = 1 << 16 };
+
+struct batch {
+    const char *name, *prompts_path;
+    struct gm_call *call;
+    struct gm_sampling sampling;
+    uint64_t answers; /* to each prompt */
+    enum gm_profile profile;
+    gradmill_model *model;
+    struct gm_prompts prompts;
+    struct gm_json_lines out; /* without a file, answers are only events */
+    uint64_t total, next;     /* the number of the answer whose line comes next */
+    json_t *waiting;          /* lines from `next` on; null for those that have not ended */
+    json_t *last;             /* an earlier run's last line, until it has been made again */
+    uint64_t token_count, start_ns;
+};
+
+static enum gm_status no_memory(struct gm_error *err)
+{
+    return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+}
+
+static enum gm_status profile_read(const char *text, enum gm_profile *out, struct gm_error *err)
+{
+    if (gm_precision_find(text, out) || gm_profile_find(text, out))
+        return gm_decode_profile_check(*out, err);
+    return gm_error_set(err, GM_USAGE, "--precision: \"%s\" is not f32, bf16 or a profile", text);
+}
+
+static bool is_among(const char *pattern, const struct stat *file)
+{
+    struct gm_files files;
+    struct stat each;
+    bool found = false;
+    if (gm_files_find(pattern, &files, NULL) != GM_OK)
+        return false;
+    for (size_t i = 0; i < files.count && !found; i++)
+        found = stat(files.paths[i], &each) == 0 && each.st_dev == file->st_dev &&
+                each.st_ino == file->st_ino;
+    gm_files_fini(&files);
+    return found;
+}
+
+static enum gm_status options_read(struct batch *run, struct gm_error *err)
+{
+    const struct gm_args *args = &run->call->args;
+    const char *out = gm_args_value(args, "--out");
+    const bool resume = gm_args_has(args, "--resume"), overwrite = gm_args_has(args, "--overwrite");
+    struct stat info;
+    GM_TRY(gm_sampling_read(args, &run->sampling, err));
+    GM_TRY(gm_args_u64(args, "--answers", 1, ANSWERS_MAX, &run->answers, err));
+    GM_TRY(profile_read(gm_args_value(args, "--precision"), &run->profile, err));
+    if (run->sampling.top != 0 || run->sampling.top_p != 1)
+        return gm_error_set(err, GM_USAGE,
+                            "--prompts samples from all tokens, without --top-k or --top-p");
+    if (strcmp(run->prompts_path, "-") == 0 ||
+        (stat(run->prompts_path, &info) == 0 && S_ISFIFO(info.st_mode)))
+        return gm_error_set(err, GM_USAGE, "--prompts reads a file, not a pipe or standard input");
+    if ((resume || overwrite) && (out == NULL || resume == overwrite))
+        return gm_error_set(err, GM_USAGE, "give one of --resume and --overwrite, with --out");
+    if (out == NULL || stat(out, &info) != 0)
+        return GM_OK;
+    if (!S_ISREG(info.st_mode) || is_among(run->prompts_path, &info))
+        return gm_error_set(err, GM_USAGE, "--out: %s is %s", out,
+                            S_ISREG(info.st_mode) ? "among the files of prompts"
+                                                  : "not a regular file");
+    if (info.st_size > 0 && !resume && !overwrite)
+        return gm_error_set(
+            err, GM_EXISTS,
+            "%s: exists already; --resume continues it, and --overwrite replaces it", out);
+    return GM_OK;
+}
+
+static enum gm_status prompts_read(struct batch *run, struct gm_error *err)
+{
+    const struct gm_args *args = &run->call->args;
+    const struct gm_prompt_options options = {.model = run->model->writer.model,
+                                              .speech = &run->model->speech,
+                                              .chat = gm_args_has(args, "--chat"),
+                                              .system = gm_args_value(args, "--system"),
+                                              .positions = run->model->writer.window,
+                                              .stop = run->call->cancelled};
+    GM_TRY(gm_prompts_read(run->prompts_path, &options, &run->prompts, err));
+    run->total = gm_prompts_count(&run->prompts) * run->answers;
+    if (run->total > UINT32_MAX)
+        return gm_error_set(err, GM_LIMIT, "one run makes at most %u answers", UINT32_MAX);
+    return GM_OK;
+}
+
+/* ---- lines ---- */
+
+static struct gm_decode_request request_of(const struct batch *run, uint64_t index)
+{
+    return gm_prompts_request(&run->prompts, index, (uint32_t)run->sampling.tokens,
+                              (uint32_t)(index * run->answers), (uint32_t)run->answers);
+}
+
+static json_t *prompt_of(const struct batch *run, uint64_t number)
+{
+    return json_object_get(json_array_get(run->prompts.records, number / run->answers), "prompt");
+}
+
+static json_t *prompt_tokens_of(const struct batch *run, uint64_t number)
+{
+    const struct gm_decode_request request = request_of(run, number / run->answers);
+    return gm_json_tokens(request.tokens, request.count);
+}
+
+/* A reader of the file and one of the event get the same number. */
+static json_t *real_of(float number)
+{
+    char digits[32];
+    (void)snprintf(digits, sizeof digits, "%.*g", GM_F32_DIGITS, (double)number);
+    return json_real(strtod(digits, NULL));
+}
+
+static json_t *line_make(const struct batch *run, const struct gm_answer *answer)
+{
+    const uint64_t index = answer->number / run->answers;
+    json_t *logprobs = json_array();
+    for (uint32_t i = 0; i < answer->count; i++) {
+        if (json_array_append_new(logprobs, real_of(answer->logprobs[i])) != 0)
+            break;
+    }
+    if (json_array_size(logprobs) != answer->count) {
+        json_decref(logprobs);
+        return NULL;
+    }
+    return json_pack(
+        "{s:I, s:I, s:O, s:o, s:s, s:o, s:o, s:o, s:o, s:I}", "index", (json_int_t)index, "answer",
+        (json_int_t)(answer->number % run->answers), "prompt", prompt_of(run, answer->number),
+        "completion",
+        gm_json_completion(&run->model->speech, answer, gm_prompts_at(&run->prompts, index)->chat),
+        "finish_reason", answer->stopped ? "stop" : "length", "prompt_tokens",
+        prompt_tokens_of(run, answer->number), "tokens",
+        gm_json_tokens(answer->tokens, answer->count), "logprobs", logprobs, "temperature",
+        real_of(run->sampling.temperature), "seed", (json_int_t)run->sampling.seed);
+}
+
+static enum gm_status other_run_refuse(const struct batch *run, struct gm_error *err)
+{
+    return gm_error_set(err, GM_STALE,
+                        "%s:%llu: this line is of other prompts, options or weights, so the file "
+                        "cannot be continued; --overwrite replaces it",
+                        run->out.path, (unsigned long long)run->out.count);
+}
+
+static bool line_fits(const struct batch *run, const json_t *line, uint64_t number)
+{
+    if (number >= run->total)
+        return false;
+    const size_t count = json_array_size(json_object_get(line, "tokens"));
+    const uint32_t most = request_of(run, number / run->answers).tokens_max;
+    const char *reason = json_string_value(json_object_get(line, "finish_reason"));
+    json_t *tokens = prompt_tokens_of(run, number);
+    const bool same = json_equal(json_object_get(line, "prompt_tokens"), tokens);
+    json_decref(tokens);
+    return same &&
+           json_integer_value(json_object_get(line, "answer")) ==
+               (json_int_t)(number % run->answers) &&
+           json_equal(json_object_get(line, "prompt"), prompt_of(run, number)) && reason != NULL &&
+           (count == most || (count < most && strcmp(reason, "stop") == 0));
+}
+
+/* The last line is made again: its log-probabilities show any change of weights or settings. */
+static enum gm_status earlier_read(struct batch *run, struct gm_error *err)
+{
+    for (json_t *line;; run->next = run->out.count - 1) {
+        GM_TRY(gm_json_lines_read(&run->out, &line, err));
+        if (line == NULL)
+            return GM_OK;
+        json_decref(run->last);
+        run->last = line;
+        if (!line_fits(run, line, run->out.count - 1))
+            return other_run_refuse(run, err);
+    }
+}
+
+static double seconds_taken(const struct batch *run)
+{
+    return (double)(gm_clock_monotonic_ns() - run->start_ns) * 1e-9;
+}
+
+static enum gm_status line_give(struct batch *run, json_t *line, struct gm_error *err)
+{
+    if (run->last != NULL) {
+        const bool same = json_equal(line, run->last);
+        json_decref(run->last);
+        run->last = NULL;
+        return same ? GM_OK : other_run_refuse(run, err);
+    }
+    if (run->out.file != NULL)
+        GM_TRY(gm_json_lines_append(&run->out, line, GM_F32_DIGITS, err));
+    gm_call_event(run->call,
+                  json_pack("{s:s, s:O, s:I, s:I, s:f}", "event", "answer", "answer", line, "done",
+                            (json_int_t)run->next + 1, "answers", (json_int_t)run->total,
+                            "tokens_per_s", (double)run->token_count / seconds_taken(run)));
+    return GM_OK;
+}
+
+static enum gm_status answer_take(void *ctx, const struct gm_answer *answer, struct gm_error *err)
+{
+    struct batch *run = ctx;
+    const size_t at = answer->number - run->next;
+    run->token_count += answer->count;
+    while (json_array_size(run->waiting) <= at) {
+        if (json_array_append_new(run->waiting, json_null()) != 0)
+            return no_memory(err);
+    }
+    if (json_array_set_new(run->waiting, at, line_make(run, answer)) != 0)
+        return no_memory(err);
+    for (; json_is_object(json_array_get(run->waiting, 0)); run->next++) {
+        GM_TRY(line_give(run, json_array_get(run->waiting, 0), err));
+        (void)json_array_remove(run->waiting, 0);
+    }
+    return GM_OK;
+}
+
+/* ---- the run ---- */
+
+static enum gm_status answers_make(struct batch *run, struct gm_error *err)
+{
+    const struct gm_writer *writer = &run->model->writer;
+    const struct gm_decoding decoding = {.device = writer->device,
+                                         .model = writer->model,
+                                         .weights = writer->weights,
+                                         .profile = run->profile,
+                                         .temperature = run->sampling.temperature,
+                                         .seed = run->sampling.seed,
+                                         .stop = run->call->cancelled,
+                                         .answered = answer_take,
+                                         .ctx = run};
+    const size_t first = run->next / run->answers, count = gm_prompts_count(&run->prompts) - first;
+    struct gm_decode_request *requests = gm_mem_new(count, sizeof *requests);
+    if (requests == NULL)
+        return no_memory(err);
+    for (size_t i = 0; i < count; i++)
+        requests[i] = request_of(run, first + i);
+    requests[0].first_number = (uint32_t)run->next;
+    requests[0].answer_count -= (uint32_t)(run->next % run->answers);
+    run->start_ns = gm_clock_monotonic_ns();
+    const enum gm_status status = gm_decode(&decoding, requests, count, err);
+    gm_mem_free(requests);
+    return status == GM_LIMIT ? gm_error_at(err, status, "lower --tokens, or raise --memory")
+                              : status;
+}
+
+static enum gm_status batch_do(struct batch *run, struct gm_error *err)
+{
+    const char *out = gm_args_value(&run->call->args, "--out");
+    GM_TRY(options_read(run, err));
+    GM_TRY(gm_model_open_apart(run->call, run->name, &run->model, err));
+    GM_TRY(prompts_read(run, err));
+    if (out != NULL)
+        GM_TRY(gm_json_lines_open(&run->out, out, "{\"index\":", err));
+    if (gm_args_has(&run->call->args, "--resume"))
+        GM_TRY(earlier_read(run, err));
+    const enum gm_status status = answers_make(run, err);
+    if (status != GM_OK && status != GM_CANCELLED)
+        return status;
+    if (out != NULL)
+        GM_TRY(gm_json_lines_sync(&run->out, err));
+    const uint64_t done = out != NULL ? run->out.count : run->next;
+    GM_TRY(gm_call_result(run->call,
+                          json_pack("{s:I, s:I, s:I, s:f, s:s}", "done", (json_int_t)done,
+                                    "answers", (json_int_t)run->total, "tokens",
+                                    (json_int_t)run->token_count, "seconds", seconds_taken(run),
+                                    "profile", gm_profile_name(run->profile)),
+                          err));
+    if (status == GM_OK)
+        return GM_OK;
+    return gm_error_set(err, status, "stopped after %llu of %llu answers%s",
+                        (unsigned long long)done, (unsigned long long)run->total,
+                        out != NULL ? "; --resume continues from there" : "");
+}
+
+static enum gm_status batch_run(struct gm_call *call, void *ctx, struct gm_error *err)
+{
+    struct batch *run = ctx;
+    run->prompts_path = gm_args_value(&call->args, "--prompts");
+    if (run->name == NULL || run->prompts_path == NULL)
+        return gm_error_set(err, GM_USAGE, "generating needs a model and a file of prompts");
+    run->call = call;
+    run->waiting = json_array();
+    const enum gm_status status = batch_do(run, err);
+    json_decref(run->waiting);
+    json_decref(run->last);
+    gm_json_lines_close(&run->out);
+    gm_prompts_fini(&run->prompts);
+    gradmill_model_close(run->model);
+    return status;
+}
+
+const struct gm_option gm_generate_file_options[] = {
+    GM_BATCH_OPTIONS,
+    {"--chat", NULL, "a prompt that is a text is the user's message", NULL},
+    {"--system", "TEXT", "the system prompt of conversations", NULL},
+    GM_BASE_OPTION,
+    GM_SAMPLING_OPTIONS,
+    GM_WINDOW_OPTION,
+    GM_DEVICE_OPTIONS,
+    {NULL, NULL, NULL, NULL},
+};
+
+gradmill_status gradmill_generate(gradmill_context *context, const char *model,
+                                  gradmill_options options)
+{
+    struct batch run = {.name = model};
+    return gm_call_run(context, "generate", gm_generate_file_options, options, batch_run, &run);
+}

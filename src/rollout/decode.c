@@ -1,0 +1,290 @@
+#include "rollout/decode.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "kernels/num/gumbel.h"
+#include "rollout/cache_rows.h"
+#include "rollout/decode_device.h"
+
+struct slot {
+    const struct gm_decode_request *request; /* NULL: the slot is free */
+    uint32_t number;
+    uint32_t position; /* of the token that it takes next */
+    uint32_t filled;   /* of the shared rows; less than all only for a prompt's first answer */
+    struct gm_cache_run shared, own;
+    uint32_t *tokens;
+    float *logprobs;
+};
+
+struct decoder {
+    const struct gm_decoding *config;
+    const struct gm_decode_request *next, *end;
+    uint32_t begun;             /* answers to the next request */
+    struct gm_cache_run shared; /* its prompt, held once the first of them has begun */
+    /* A state cannot be shared, and stays in its row of the batch. So each answer takes in its
+       whole prompt, token by token. */
+    bool stateful;
+    struct gm_cache_rows rows;
+    struct gm_decode_device device;
+    struct gm_decode_batch batch;
+    struct slot slots[GM_DECODE_SLOTS_MAX];
+};
+
+enum gm_status gm_decode_profile_check(enum gm_profile profile, struct gm_error *err)
+{
+    if (profile == GM_PROFILE_EXACT || profile == GM_PROFILE_TENSOR24 ||
+        profile == GM_PROFILE_TENSOR25)
+        return GM_OK;
+    return gm_error_set(
+        err, GM_UNSUPPORTED,
+        "answers are sampled under exact-f32/1, tensor24/2 or tensor25/2, for which "
+        "decoding has the bits of training, and not under %s",
+        gm_profile_name(profile));
+}
+
+/* ---- room ---- */
+
+/* All of the prompt but its last token, from which the first one of the answer is sampled. */
+static uint32_t shared_count(const struct decoder *d, const struct gm_decode_request *request)
+{
+    return d->stateful ? 0 : request->count - 1;
+}
+
+static uint32_t own_count(const struct decoder *d, const struct gm_decode_request *request)
+{
+    return request->count - 1 + request->tokens_max - shared_count(d, request);
+}
+
+/* Rows that three quarters of the memory beside the weights can hold. */
+static uint64_t rows_affordable(const struct gm_decoding *config)
+{
+    const struct gm_model *model = config->model;
+    struct gm_device_info info;
+    uint64_t row_bytes = 1, weights_bytes = 0;
+    config->device->ops->info(config->device, &info);
+    for (uint32_t i = 0; i < model->kept_count; i++)
+        row_bytes += model->stateful[i] ? 0 : (uint64_t)model->kept_cols[i] * 2 * sizeof(float);
+    for (uint32_t i = 0; i < gm_model_value_count(model); i++)
+        weights_bytes += config->weights[i]->host ? 0 : config->weights[i]->size_bytes;
+    const uint64_t left_bytes = info.memory_bytes - gm_u64_min(info.memory_bytes, weights_bytes);
+    return left_bytes / 4 * 3 / row_bytes * (gm_profile_tc(config->profile) != 0 ? 2 : 1);
+}
+
+/* With which no answer ever waits for rows. */
+static struct gm_decode_shape shape_wanted(const struct decoder *d)
+{
+    const struct gm_decoding *config = d->config;
+    struct gm_decode_shape shape = {
+        .profile = config->profile, .temperature = config->temperature, .seed = config->seed};
+    uint64_t answers = 0, rows = 0;
+    for (const struct gm_decode_request *at = d->next; at < d->end; at++) {
+        assert(at->count > 0 && at->tokens_max > 0 && at->answer_count > 0);
+        shape.keys = (uint32_t)gm_u64_max(shape.keys, at->count - 1 + at->tokens_max);
+        answers += at->answer_count;
+        rows += shared_count(d, at) + (uint64_t)at->answer_count * own_count(d, at);
+    }
+    shape.rows = (uint32_t)gm_u64_min(answers, config->slots_max != 0 ? config->slots_max
+                                                                      : GM_DECODE_SLOTS_MAX);
+    rows = gm_u64_min(gm_u64_min(rows, (uint64_t)shape.rows * shape.keys), rows_affordable(config));
+    shape.cache_rows = (uint32_t)gm_u64_max(rows, shape.keys);
+    return shape;
+}
+
+static enum gm_status device_open(struct decoder *d, struct gm_error *err)
+{
+    const struct gm_decoding *config = d->config;
+    struct gm_decode_shape shape = shape_wanted(d);
+    for (;;) {
+        d->device = (struct gm_decode_device){.device = config->device,
+                                              .model = config->model,
+                                              .weights = config->weights,
+                                              .shape = shape};
+        const enum gm_status status = gm_decode_device_open(&d->device, err);
+        if (status != GM_LIMIT && status != GM_NO_MEMORY)
+            return status;
+        if (config->make_room != NULL && config->make_room(config->ctx))
+            continue;
+        if (shape.rows == 1 && shape.cache_rows == shape.keys)
+            return gm_error_at(err, status,
+                               "an answer that ends at token %u does not fit the device",
+                               shape.keys + 1);
+        shape.rows -= shape.rows / 2;
+        shape.cache_rows = (uint32_t)gm_u64_max(shape.cache_rows / 2, shape.keys);
+    }
+}
+
+/* ---- slots ---- */
+
+/* False: the cache has no room for the next answer now. */
+static bool slot_begin(struct decoder *d, struct slot *slot)
+{
+    const struct gm_decode_request *request = d->next;
+    const bool first = d->begun == 0;
+    if (first && !gm_cache_rows_take(&d->rows, shared_count(d, request), &d->shared))
+        return false;
+    if (!gm_cache_rows_take(&d->rows, own_count(d, request), &slot->own)) {
+        if (first)
+            gm_cache_rows_release(&d->rows, d->shared);
+        return false;
+    }
+    slot->request = request;
+    slot->number = request->first_number + d->begun++;
+    slot->shared = d->shared;
+    slot->position = d->shared.count;
+    slot->filled = first ? 0 : d->shared.count;
+    if (d->begun < request->answer_count) {
+        gm_cache_rows_hold(&d->rows, d->shared);
+    } else {
+        d->next++;
+        d->begun = 0;
+    }
+    return true;
+}
+
+static bool is_end(const struct gm_decode_ends *ends, uint32_t token)
+{
+    for (uint32_t i = 0; i < ends->count; i++) {
+        if (ends->tokens[i] == token)
+            return true;
+    }
+    return false;
+}
+
+/* Takes what its row has given. */
+static enum gm_status slot_advance(struct decoder *d, struct slot *slot, uint32_t row,
+                                   struct gm_error *err)
+{
+    const struct gm_decode_request *request = slot->request;
+    if (++slot->position < request->count)
+        return GM_OK;
+    const struct gm_answer answer = {.number = slot->number,
+                                     .count = slot->position - request->count + 1,
+                                     .tokens = slot->tokens,
+                                     .logprobs = slot->logprobs,
+                                     .stopped = is_end(request->ends, d->batch.tokens[row])};
+    slot->tokens[answer.count - 1] = d->batch.tokens[row];
+    slot->logprobs[answer.count - 1] = 0.0F - d->batch.losses[row];
+    if (!answer.stopped && answer.count < request->tokens_max)
+        return GM_OK;
+    gm_cache_rows_release(&d->rows, slot->shared);
+    gm_cache_rows_release(&d->rows, slot->own);
+    slot->request = NULL;
+    return d->config->answered(d->config->ctx, &answer, err);
+}
+
+/* ---- batches ---- */
+
+static void row_add(struct gm_decode_batch *batch, const struct slot *slot, uint32_t position)
+{
+    const struct gm_decode_request *request = slot->request;
+    const uint32_t row = batch->count++;
+    batch->ids[row] = position < request->count ? request->tokens[position]
+                                                : slot->tokens[position - request->count];
+    batch->positions[row] = position;
+    batch->spans[row][GM_SPAN_END] = position + 1;
+    batch->spans[row][GM_SPAN_SHARED] = slot->shared.count;
+    batch->spans[row][GM_SPAN_SHARED_ROW] = slot->shared.first;
+    batch->spans[row][GM_SPAN_OWN_ROW] = slot->own.first;
+    batch->draws[row][0] = position + 1 < request->count ? GM_SAMPLE_NONE : position;
+    batch->draws[row][1] = slot->number;
+}
+
+static enum gm_status batch_run(struct decoder *d, bool samples, struct gm_error *err)
+{
+    if (d->config->stop != NULL && atomic_load(d->config->stop))
+        return gm_error_set(err, GM_CANCELLED, "stopped");
+    const enum gm_status status = gm_decode_batch_run(&d->device, &d->batch, samples, err);
+    return status == GM_DIVERGED ? gm_error_set(err, status, "the model gives NaN or infinity")
+                                 : status;
+}
+
+/* Puts the keys and values of all new prompts into the cache. */
+static enum gm_status prompts_fill(struct decoder *d, struct gm_error *err)
+{
+    uint64_t left = 0;
+    for (uint32_t i = 0; i < d->device.shape.rows; i++)
+        left += d->slots[i].shared.count - d->slots[i].filled;
+    for (struct slot *slot = d->slots; left > 0; left -= d->batch.count) {
+        const uint32_t count = gm_decode_fill_count(&d->device, left);
+        for (d->batch.count = 0; d->batch.count < count;) {
+            if (slot->filled < slot->shared.count)
+                row_add(&d->batch, slot, slot->filled++);
+            else
+                slot++;
+        }
+        GM_TRY(batch_run(d, false, err));
+    }
+    return GM_OK;
+}
+
+/* One more token of every answer. */
+static enum gm_status tokens_sample(struct decoder *d, struct gm_error *err)
+{
+    uint32_t rows[GM_DECODE_SLOTS_MAX] = {0};
+    d->batch.count = 0;
+    for (uint32_t i = 0; i < d->device.shape.rows; i++) {
+        rows[i] = d->batch.count;
+        if (d->slots[i].request != NULL)
+            row_add(&d->batch, &d->slots[i], d->slots[i].position);
+        else if (d->stateful)
+            gm_decode_row_idle(&d->batch, d->batch.count++);
+    }
+    GM_TRY(batch_run(d, true, err));
+    for (uint32_t i = 0; i < d->device.shape.rows; i++) {
+        if (d->slots[i].request != NULL)
+            GM_TRY(slot_advance(d, &d->slots[i], rows[i], err));
+    }
+    return GM_OK;
+}
+
+static enum gm_status answers_make(struct decoder *d, struct gm_error *err)
+{
+    const uint32_t slot_count = d->device.shape.rows;
+    d->rows.size = d->device.shape.cache_rows;
+    for (uint32_t i = 0; i < slot_count; i++) {
+        d->slots[i].tokens = gm_mem_new(d->device.shape.keys, sizeof *d->slots[i].tokens);
+        d->slots[i].logprobs = gm_mem_new(d->device.shape.keys, sizeof *d->slots[i].logprobs);
+        if (d->slots[i].tokens == NULL || d->slots[i].logprobs == NULL)
+            return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    }
+    while (d->next < d->end || d->rows.count > 0) {
+        for (uint32_t i = 0; i < slot_count && d->next < d->end; i++) {
+            if (d->slots[i].request == NULL && !slot_begin(d, &d->slots[i]))
+                break;
+        }
+        GM_TRY(prompts_fill(d, err));
+        GM_TRY(tokens_sample(d, err));
+    }
+    return GM_OK;
+}
+
+enum gm_status gm_decode(const struct gm_decoding *decoding,
+                         const struct gm_decode_request *requests, size_t count,
+                         struct gm_error *err)
+{
+    const struct gm_model *model = decoding->model;
+    assert(model->tokens && model->kept_count > 0);
+    GM_TRY(gm_decode_profile_check(decoding->profile, err));
+    if (count == 0)
+        return GM_OK;
+    struct decoder *d = gm_mem_new(1, sizeof *d);
+    if (d == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    d->config = decoding;
+    d->next = requests;
+    d->end = requests + count;
+    d->stateful = memchr(model->stateful, true, model->kept_count) != NULL;
+    enum gm_status status = device_open(d, err);
+    if (status == GM_OK) {
+        status = answers_make(d, err);
+        gm_decode_device_close(&d->device);
+    }
+    for (int i = 0; i < GM_DECODE_SLOTS_MAX; i++) {
+        gm_mem_free(d->slots[i].tokens);
+        gm_mem_free(d->slots[i].logprobs);
+    }
+    gm_mem_free(d);
+    return status;
+}

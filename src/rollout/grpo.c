@@ -1,0 +1,139 @@
+#include "rollout/grpo.h"
+
+#include <math.h>
+
+#include "base/mem.h"
+#include "data/packing.h"
+#include "data/text_rows.h"
+
+struct moments {
+    double mean, deviation;
+};
+
+/* Of the answers that have a reward. Sums of up to 1,024 equal binary32 numbers are exact in
+   binary64, so equal rewards give exactly their value and 0. */
+static struct moments moments_of(const struct gm_rollout *list, uint32_t count)
+{
+    double sum = 0, squares = 0, rewarded = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        sum += isnan(list[i].reward) ? 0 : list[i].reward;
+        rewarded += !isnan(list[i].reward);
+    }
+    const double mean = rewarded > 0 ? sum / rewarded : NAN;
+    for (uint32_t i = 0; i < count; i++)
+        squares += isnan(list[i].reward) ? 0 : (list[i].reward - mean) * (list[i].reward - mean);
+    return (struct moments){mean, rewarded > 1 ? sqrt(squares / (rewarded - 1)) : 0};
+}
+
+double gm_grpo_advantage(const struct gm_rollouts *rollouts, uint32_t number)
+{
+    const float reward = rollouts->list[number].reward;
+    const struct moments group =
+        moments_of(rollouts->list + (number - number % rollouts->group), rollouts->group);
+    return isnan(reward) ? 0 : (reward - group.mean) / (group.deviation + 1e-4);
+}
+
+struct gm_rollout_figures gm_rollouts_figures(const struct gm_rollouts *rollouts)
+{
+    double deviations = 0, tokens = 0, truncated = 0;
+    for (uint32_t i = 0; i < rollouts->count; i++) {
+        tokens += rollouts->list[i].answer.count;
+        truncated += !rollouts->list[i].answer.stopped;
+        if (i % rollouts->group == 0)
+            deviations +=
+                moments_of(rollouts->list + i, rollouts->group).deviation * rollouts->group;
+    }
+    const double count = rollouts->count;
+    return (struct gm_rollout_figures){(float)moments_of(rollouts->list, rollouts->count).mean,
+                                       (float)(deviations / count), (float)(tokens / count),
+                                       (float)(truncated / count)};
+}
+
+/* ---- rows ---- */
+
+static uint32_t token_at(const struct gm_rollout *rollout, uint32_t position)
+{
+    return position < rollout->prompt_count
+               ? rollout->prompt[position]
+               : rollout->answer.tokens[position - rollout->prompt_count];
+}
+
+static uint32_t length_of(const struct gm_rollout *rollout)
+{
+    return rollout->prompt_count + rollout->answer.count - 1;
+}
+
+static void sample_write(struct gm_grpo_rows *rows, size_t at, const struct gm_rollout *rollout,
+                         float weight)
+{
+    for (uint32_t i = 0; i < length_of(rollout); i++) {
+        rows->x[at + i] = token_at(rollout, i) | (i == 0 ? GM_TOKEN_BEGINS : 0);
+        if (i + 1 >= rollout->prompt_count) {
+            rows->y[at + i] = token_at(rollout, i + 1);
+            rows->weights[at + i] = weight;
+        }
+    }
+}
+
+static bool rows_new(struct gm_grpo_rows *rows, uint32_t count, uint32_t seq)
+{
+    const size_t size = (size_t)count * seq;
+    *rows = (struct gm_grpo_rows){count, gm_mem_new(size, sizeof *rows->x),
+                                  gm_mem_new(size, sizeof *rows->y),
+                                  gm_mem_new(size, sizeof *rows->weights)};
+    if (rows->x == NULL || rows->y == NULL || rows->weights == NULL)
+        return false;
+    for (size_t i = 0; i < size; i++) {
+        rows->x[i] = GM_TOKEN_BEGINS;
+        rows->y[i] = GM_TARGET_NONE;
+    }
+    return true;
+}
+
+/* `lengths` and `order` have room for all answers. */
+static bool rows_fill(const struct gm_rollouts *rollouts, uint32_t seq, uint32_t multiple,
+                      uint32_t *lengths, uint32_t *order, struct gm_grpo_rows *out)
+{
+    double all_targets = 0, kept_targets = 0;
+    uint32_t placed, row_count = 0;
+    for (uint32_t i = 0; i < rollouts->count; i++) {
+        const struct gm_rollout *rollout = &rollouts->list[i];
+        lengths[i] = gm_grpo_advantage(rollouts, i) != 0 ? length_of(rollout) : 0;
+        all_targets += rollout->answer.count;
+        kept_targets += lengths[i] != 0 ? rollout->answer.count : 0;
+    }
+    if (!gm_packing_order(lengths, rollouts->count, seq, order, &placed))
+        return false;
+    for (uint32_t i = 0; i < placed; i++)
+        row_count += (order[i] & GM_TOKEN_BEGINS) != 0;
+    if (!rows_new(out, row_count == 0 ? multiple : (row_count + multiple - 1) / multiple * multiple,
+                  seq))
+        return false;
+    for (size_t i = 0, row = 0, at = 0; i < placed; i++) {
+        const uint32_t number = order[i] & ~GM_TOKEN_BEGINS;
+        at = order[i] != number ? row++ * seq : at;
+        sample_write(out, at, &rollouts->list[number],
+                     (float)(gm_grpo_advantage(rollouts, number) * kept_targets / all_targets));
+        at += lengths[number];
+    }
+    return true;
+}
+
+enum gm_status gm_grpo_rows_make(const struct gm_rollouts *rollouts, uint32_t seq,
+                                 uint32_t multiple, struct gm_grpo_rows *out, struct gm_error *err)
+{
+    uint32_t *lengths = gm_mem_new(2 * (size_t)rollouts->count, sizeof *lengths);
+    *out = (struct gm_grpo_rows){.count = 0};
+    const bool made = lengths != NULL &&
+                      rows_fill(rollouts, seq, multiple, lengths, lengths + rollouts->count, out);
+    gm_mem_free(lengths);
+    return made ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+}
+
+void gm_grpo_rows_fini(struct gm_grpo_rows *rows)
+{
+    gm_mem_free(rows->x);
+    gm_mem_free(rows->y);
+    gm_mem_free(rows->weights);
+    *rows = (struct gm_grpo_rows){.count = 0};
+}

@@ -1,0 +1,15 @@
+gm_test(NAME test_rollout_decode SOURCES test_decode.c ../model/run.c DEPENDS gm_rollout gm_registry)
+gm_test(NAME test_rollout_grpo SOURCES test_grpo.c DEPENDS gm_api)
+if(TARGET test_rollout_grpo)
+  set_tests_properties(test_rollout_grpo PROPERTIES WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
+endif()
+gm_script_test(NAME rollout_record SCRIPT record.sh ARGS $<TARGET_FILE:gradmill> cpu)
+gm_script_test(NAME rollout_opencl SCRIPT devices.sh
+               ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:test_rollout_decode> opencl LABELS all opencl)
+if(TARGET fake_cuda)
+  gm_script_test(NAME rollout_cuda SCRIPT devices.sh
+                 ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:test_rollout_decode> cuda $<TARGET_FILE_DIR:fake_cuda> LABELS all)
+endif()
+foreach(part update sums)
+  gm_script_test(NAME rollout_trl_${part} SCRIPT compare_trl.sh ARGS $<TARGET_FILE:gradmill_shared> ${part} LABELS all)
+endforeach()

@@ -1,0 +1,11 @@
+#!/bin/sh
+# devices.sh GRADMILL TEST_DECODE BACKEND [FAKE-FOLDER]: decoding and GRPO on OpenCL, or on the stand-in CUDA driver.
+set -eu
+export LD_LIBRARY_PATH="${4:-}"
+unset CUDA_VISIBLE_DEVICES
+if ! "$1" devices --json | grep -q "\"$3:0\""; then
+    echo "SKIPPED: there is no device $3:0"
+    exit 77
+fi
+sh tests/rollout/record.sh "$1" "$3:0"
+GM_TEST_BACKEND=$3 "$2" --filter 'decode/*' --timeout 1500

@@ -1,0 +1,333 @@
+/* Answers have the tokens and the log-probabilities that the training forward pass gives, to the
+   bit, in whatever company they are decoded. */
+#include "gm_test.h"
+
+#include <math.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "../model/families.h"
+#include "../model/run.h"
+#include "backend/registry.h"
+#include "base/mem.h"
+#include "kernels/num/gumbel.h"
+#include "model/adapter.h"
+#include "model/train_programs.h"
+#include "rollout/cache_rows.h"
+#include "rollout/decode.h"
+
+enum { ANSWERS_MAX = 80, TOKENS_MAX = 16, PROMPT_MAX = 1100, SEED = 9 };
+
+struct kept_answer {
+    uint32_t count;
+    uint32_t tokens[TOKENS_MAX];
+    float logprobs[TOKENS_MAX];
+    bool stopped;
+};
+
+struct trial {
+    struct gm_decoding decoding;
+    struct gm_model *model;
+    void **params;
+    struct gm_buffer **weights;
+    struct kept_answer answers[ANSWERS_MAX];
+};
+
+static enum gm_status answer_keep(void *ctx, const struct gm_answer *answer, struct gm_error *err)
+{
+    struct kept_answer *kept = &((struct trial *)ctx)->answers[answer->number];
+    (void)err;
+    cr_assert_eq(kept->count, 0, "answer %u came twice", answer->number);
+    kept->count = answer->count;
+    kept->stopped = answer->stopped;
+    memcpy(kept->tokens, answer->tokens, answer->count * sizeof *kept->tokens);
+    memcpy(kept->logprobs, answer->logprobs, answer->count * sizeof *kept->logprobs);
+    return GM_OK;
+}
+
+/* devices.sh runs these tests on the other backends. */
+static struct gm_device *device_open(void)
+{
+    const char *backend = getenv("GM_TEST_BACKEND");
+    struct gm_error err = {0};
+    struct gm_device *device;
+    run_check(gm_device_open(backend != NULL ? backend : "cpu",
+                             &(struct gm_device_options){.thread_count = 1}, &device, &err),
+              &err);
+    return device;
+}
+
+static void trial_open(struct trial *t, const char *config, enum gm_profile profile)
+{
+    struct gm_error err = {0};
+    struct gm_json *doc;
+    struct gm_program *init;
+    struct gm_device *device = device_open();
+    *t = (struct trial){.model = NULL};
+    run_check(
+        gm_json_parse("c", (struct gm_bytes){(const uint8_t *)config, strlen(config)}, &doc, &err),
+        &err);
+    run_check(gm_model_new(doc, true, &t->model, &err), &err);
+    gm_json_free(doc);
+    run_check(gm_train_init_program(t->model, GM_OPTIMIZER_SGD, false, &init, &err), &err);
+    t->params = run_outputs_new(init);
+    run_program(device, init, 5, 0, (const void *[1]){NULL}, t->params);
+    gm_program_free(init);
+    t->weights = gm_mem_new(t->model->param_count, sizeof(struct gm_buffer *));
+    for (uint32_t i = 0; i < t->model->param_count; i++) {
+        const uint64_t size_bytes = gm_tensor_size_bytes(&t->model->params[i].desc);
+        run_check(device->ops->buffer_new(device, size_bytes, &t->weights[i], &err), &err);
+        run_check(device->ops->write(t->weights[i], 0, t->params[i], size_bytes, &err), &err);
+    }
+    t->decoding = (struct gm_decoding){.device = device,
+                                       .model = t->model,
+                                       .weights = t->weights,
+                                       .profile = profile,
+                                       .temperature = 0.7F,
+                                       .seed = SEED,
+                                       .answered = answer_keep,
+                                       .ctx = t};
+}
+
+static void trial_close(struct trial *t)
+{
+    for (uint32_t i = 0; i < t->model->param_count; i++)
+        t->decoding.device->ops->buffer_free(t->weights[i]);
+    gm_mem_free(t->weights);
+    run_tensors_free(t->params, 2 * t->model->param_count);
+    gm_model_free(t->model);
+    run_device_close(t->decoding.device);
+}
+
+/* The rule as it is written, without its short cut. */
+static uint32_t token_choose(const float *logits, uint32_t vocab, float temperature, uint64_t seed,
+                             uint64_t stream)
+{
+    uint32_t best = 0;
+    float best_score = 0;
+    for (uint32_t j = 0; j < vocab; j++) {
+        const float noise = gm_gumbel(gm_philox(seed, stream, j / 4).word[j % 4]);
+        const float score = temperature == 0 ? logits[j] : logits[j] / temperature + noise;
+        if (j == 0 || score > best_score)
+            best = j, best_score = score;
+    }
+    return best;
+}
+
+/* Logits and token losses of a training row. */
+static void **row_run(struct trial *t, const uint32_t *row, uint64_t seq)
+{
+    const struct gm_model *model = t->model;
+    struct gm_error err = {0};
+    struct gm_program *program;
+    struct gm_exec *exec;
+    struct gm_device *device = t->decoding.device;
+    struct gm_builder *b = gm_builder_new();
+    gm_value *params = gm_mem_new(model->param_count, sizeof *params);
+    gm_train_params_input(model, b, params);
+    const gm_value x = gm_builder_input(b, GM_SOURCE_DATA, "x", gm_model_x_desc(model, 1, seq));
+    const gm_value y = gm_builder_input(b, GM_SOURCE_DATA, "y", gm_model_y_desc(model, 1, seq));
+    const gm_value logits = gm_model_forward(model, b, params, x);
+    gm_builder_output(b, "logits", logits);
+    gm_builder_output(
+        b, "losses",
+        gm_builder_node(b, GM_OP_TOKEN_LOSSES, 2, (gm_value[]){logits, y}, NULL, 0, NULL));
+    run_check(gm_builder_finish(b, &program, &err), &err);
+    gm_program_profile_set(program, t->decoding.profile);
+    run_check(gm_exec_new(device, program, t->decoding.profile, GM_TRACE_NONE, &exec, &err), &err);
+    struct gm_buffer **inputs = gm_mem_new(model->param_count + 2, sizeof(struct gm_buffer *));
+    struct gm_buffer **data = inputs + model->param_count, *outputs[2];
+    void **results = run_outputs_new(program);
+    memcpy(inputs, t->weights, model->param_count * sizeof(struct gm_buffer *));
+    for (int i = 0; i < 2; i++) {
+        run_check(device->ops->buffer_new(device, 4 * seq, &data[i], &err), &err);
+        run_check(device->ops->write(data[i], 0, row + i, 4 * seq, &err), &err);
+        run_check(device->ops->buffer_new(device, 4 * seq * (i == 0 ? model->vocab : 1),
+                                          &outputs[i], &err),
+                  &err);
+    }
+    run_check(
+        gm_exec_run(exec, &(struct gm_exec_args){.iterations = 1}, inputs, outputs, NULL, &err),
+        &err);
+    for (int i = 0; i < 2; i++) {
+        run_check(device->ops->read(outputs[i], 0, results[i], outputs[i]->size_bytes, &err), &err);
+        device->ops->buffer_free(outputs[i]);
+        device->ops->buffer_free(data[i]);
+    }
+    gm_exec_free(exec);
+    gm_program_free(program);
+    gm_mem_free(inputs);
+    gm_mem_free(params);
+    return results;
+}
+
+static void answer_check(struct trial *t, const struct gm_decode_request *request, uint32_t number)
+{
+    const struct kept_answer *answer = &t->answers[number];
+    const uint32_t vocab = t->model->vocab, first = request->count - 1;
+    uint32_t row[PROMPT_MAX + TOKENS_MAX + 1] = {0};
+    memcpy(row, request->tokens, request->count * sizeof *row);
+    memcpy(row + request->count, answer->tokens, answer->count * sizeof *row);
+    void **results = row_run(t, row, first + request->tokens_max);
+    const float *logits = results[0], *losses = results[1];
+    cr_assert(answer->count == request->tokens_max || (answer->count > 0 && answer->stopped));
+    for (uint32_t i = 0, at = first; i < answer->count; i++, at++) {
+        cr_assert_eq(answer->tokens[i],
+                     token_choose(logits + at * vocab, vocab, t->decoding.temperature, SEED,
+                                  gm_sample_stream(number, at)),
+                     "%s: answer %u, token %u", t->model->config_text, number, i);
+        cr_assert(answer->logprobs[i] == -losses[at], "%s: answer %u, token %u: %a, not %a",
+                  t->model->config_text, number, i, (double)answer->logprobs[i],
+                  (double)-losses[at]);
+        cr_assert_eq(answer->tokens[i] == request->ends->tokens[0],
+                     answer->stopped && i + 1 == answer->count);
+    }
+    run_tensors_free(results, 2);
+}
+
+static const struct gm_decode_ends ends = {1, {3}};
+
+static const uint32_t *prompt_tokens(void)
+{
+    static uint32_t tokens[PROMPT_MAX + 8];
+    for (uint32_t i = 0; i < PROMPT_MAX + 8; i++)
+        tokens[i] = i * i % 17;
+    return tokens;
+}
+
+static void decode_must(struct trial *t, const struct gm_decode_request *requests, size_t count)
+{
+    struct gm_error err = {0};
+    memset(t->answers, 0, sizeof t->answers);
+    run_check(gm_decode(&t->decoding, requests, count, &err), &err);
+}
+
+static void answers_check(struct trial *t, const struct gm_decode_request *requests, size_t count)
+{
+    decode_must(t, requests, count);
+    for (size_t i = 0; i < count; i++) {
+        for (uint32_t k = 0; k < requests[i].answer_count; k++)
+            answer_check(t, &requests[i], requests[i].first_number + k);
+    }
+}
+
+static void same_with_slots(struct trial *t, const struct gm_decode_request *requests, size_t count,
+                            uint32_t slots)
+{
+    static struct kept_answer before[ANSWERS_MAX];
+    memcpy(before, t->answers, sizeof before);
+    t->decoding.slots_max = slots;
+    decode_must(t, requests, count);
+    cr_assert_eq(memcmp(before, t->answers, sizeof before), 0, "%u slots: %s", slots,
+                 t->model->config_text);
+}
+
+static void families_check(enum gm_profile profile)
+{
+    const uint32_t *tokens = prompt_tokens();
+    const struct gm_decode_request requests[] = {{tokens, 1, 9, &ends, 0, 2},
+                                                 {tokens + 1, 15, 5, &ends, 2, 3},
+                                                 {tokens + 2, 6, 14, &ends, 7, 1},
+                                                 {tokens + 3, 2, 1, &ends, 8, 2}};
+    for (size_t i = 0; i < FAMILY_CONFIGS; i++) {
+        struct trial t;
+        trial_open(&t, family_configs[i], profile);
+        answers_check(&t, requests, 4);
+        same_with_slots(&t, requests, 4, 1 + 2 * (i % 2));
+        trial_close(&t);
+    }
+}
+
+Test(decode, every_family_has_the_bits_of_training_in_f32)
+{
+    families_check(GM_PROFILE_EXACT);
+}
+
+Test(decode, every_family_has_the_bits_of_training_under_tensor24)
+{
+    families_check(GM_PROFILE_TENSOR24);
+}
+
+Test(decode, every_family_has_the_bits_of_training_under_tensor25)
+{
+    families_check(GM_PROFILE_TENSOR25);
+}
+
+/* Sums over keys are cut at 1,024, and a prompt takes several batches. */
+Test(decode, a_long_prompt_is_cut_where_a_training_row_is)
+{
+    const struct gm_decode_request request = {prompt_tokens(), 1020, 10, &ends, 0, 2};
+    for (int i = 0; i < 4; i++) {
+        struct trial t;
+        trial_open(&t,
+                   i % 2 == 0 ? FAMILY("llama", "") : FAMILY("mistral", ",\"sliding_window\":9"),
+                   i < 2 ? GM_PROFILE_EXACT : GM_PROFILE_TENSOR24);
+        answers_check(&t, &request, 1);
+        trial_close(&t);
+    }
+}
+
+Test(decode, more_answers_than_slots_and_greedy_ones)
+{
+    const uint32_t *tokens = prompt_tokens();
+    const struct gm_decode_request requests[] = {{tokens, 5, 12, &ends, 0, 70},
+                                                 {tokens + 4, 9, 12, &ends, 70, 10}};
+    struct trial t;
+    trial_open(&t, FAMILY("llama", ""), GM_PROFILE_EXACT);
+    answers_check(&t, requests, 2);
+    same_with_slots(&t, requests, 2, 13);
+    cr_assert_neq(memcmp(&t.answers[0], &t.answers[1], sizeof *t.answers), 0);
+    t.decoding.temperature = 0;
+    answers_check(&t, requests + 1, 1);
+    cr_assert_eq(memcmp(&t.answers[70], &t.answers[79], sizeof *t.answers), 0);
+    trial_close(&t);
+}
+
+Test(decode, other_profiles_are_refused_with_the_reason)
+{
+    struct trial t;
+    struct gm_error err = {0};
+    trial_open(&t, FAMILY("llama", ""), GM_PROFILE_INT8);
+    cr_assert_eq(gm_decode(&t.decoding, NULL, 0, &err), GM_UNSUPPORTED);
+    cr_assert_not_null(strstr(err.text, "not under int8/1"), "%s", err.text);
+    trial_close(&t);
+}
+
+Test(sample, known_answers)
+{
+    const uint32_t words[] = {0xe3e80670, 0xe50a0ebc, 0x95f222c0, 0xb615aa27};
+    const float noise[] = {-0.792827F, -0.811284F, 0.126439F, -0.216930F}, logits[] = {0, 1, 2, 3};
+    const uint32_t expected[] = {32227, 86892, 236436, 644445};
+    uint32_t counts[4] = {0};
+    for (int j = 0; j < 4; j++) {
+        cr_assert_eq(gm_philox(1, gm_sample_stream(0, 0), 0).word[j], words[j]);
+        cr_assert_lt(fabsf(gm_gumbel(words[j]) - noise[j]), 1e-6F);
+    }
+    for (uint32_t t = 0; t < 1000000; t++)
+        counts[gm_sample_choose(logits, 0, 4, 1, 1, gm_sample_stream(0, t)).token]++;
+    cr_assert_eq(memcmp(counts, expected, sizeof counts), 0);
+}
+
+Test(sample, the_bound_that_saves_logarithms_holds)
+{
+    for (uint64_t word = 0; word <= UINT32_MAX; word += word / 4096 + 1) {
+        const float noise = gm_gumbel((uint32_t)word);
+        cr_assert(noise < gm_gumbel_bound((uint32_t)word), "%08llx", (unsigned long long)word);
+    }
+    cr_assert(gm_gumbel(UINT32_MAX) == -INFINITY && gm_gumbel(0) > 22);
+}
+
+Test(cache_rows, a_run_is_free_once_all_have_released_it)
+{
+    struct gm_cache_rows rows = {.size = 10};
+    struct gm_cache_run a, b, c;
+    cr_assert(gm_cache_rows_take(&rows, 4, &a) && gm_cache_rows_take(&rows, 4, &b));
+    cr_assert_not(gm_cache_rows_take(&rows, 3, &c));
+    gm_cache_rows_hold(&rows, a);
+    gm_cache_rows_release(&rows, a);
+    cr_assert_not(gm_cache_rows_take(&rows, 3, &c));
+    gm_cache_rows_release(&rows, a);
+    cr_assert(gm_cache_rows_take(&rows, 3, &c) && c.first == 0);
+    cr_assert(gm_cache_rows_take(&rows, 2, &a) && a.first == 8);
+    cr_assert(gm_cache_rows_take(&rows, 1, &a) && a.first == 3);
+}
