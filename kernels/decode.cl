@@ -159,10 +159,21 @@ GM_KERNEL void gm_k_sample_rows(gm_u64 count, GM_GLOBAL const gm_u32 *draws,
     const gm_u64 row = GM_ID(0);
     if (row >= count)
         return;
-    gm_u64 best = row * chunks;
-    for (gm_u64 at = best + 1; draws[2 * row] != GM_SAMPLE_NONE && at < (row + 1) * chunks; at++)
-        best = gm_f32_argmax_takes(scores[best], scores[at]) ? at : best;
-    chosen[row] = draws[2 * row] == GM_SAMPLE_NONE ? GM_SAMPLE_NONE : tokens[best];
+    if (draws[2 * row] == GM_SAMPLE_NONE) {
+        chosen[row] = GM_SAMPLE_NONE;
+        return;
+    }
+    /* Intel's compiler crashes if the loop keeps the best chunk's index instead. */
+    struct gm_choice best;
+    best.token = tokens[row * chunks];
+    best.score = scores[row * chunks];
+    for (gm_u64 at = row * chunks + 1; at < (row + 1) * chunks; at++) {
+        if (gm_f32_argmax_takes(best.score, scores[at])) {
+            best.token = tokens[at];
+            best.score = scores[at];
+        }
+    }
+    chosen[row] = best.token;
 }
 
 #endif

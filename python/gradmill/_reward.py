@@ -104,7 +104,7 @@ def _culprit(function: Function, batch: Record) -> Sequence[Record]:
     for first in range(0, len(answers) if len(answers) > group else 0, group):
         try:
             _call(function, _keywords(function, answers[first : first + group], batch["steps"]))
-        except Exception:  # noqa: BLE001, PERF203 - the first failure is the one that is raised
+        except Exception:  # noqa: BLE001 - the first failure is the one that is raised
             return answers[first : first + group]
     return answers
 

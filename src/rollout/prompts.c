@@ -118,8 +118,8 @@ static enum gm_status record_settle(const struct gm_prompt_options *options, jso
     if (field == field_count)
         return gm_error_set(
             err, GM_INVALID,
-            "the record has no \"prompt\", \"messages\", \"input_ids\" or \"text\"; in a job, "
-            "\"columns\": {\"prompt\": NAME} names another field");
+            "the record has no \"prompt\", \"messages\", \"input_ids\" or \"text\"; training can "
+            "take another field with \"columns\": {\"prompt\": NAME}");
     json_t *given = json_object_get(record, fields[field]);
     json_t *prompt = options->chat && json_is_string(given)
                          ? json_pack("[{sssO}]", "role", "user", "content", given)

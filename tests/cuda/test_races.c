@@ -11,13 +11,12 @@
 
 enum { SEEDS = 5, SEEDS_DEAF = 2, HASHED = 290 }; /* 361 tiles: a tree of two launches */
 
-static void run_case(struct gm_device *device, const struct gm_case_op *op, enum gm_profile profile,
-                     uint64_t seed)
+static void run_case(struct gm_device *device, const struct gm_case_op *op, uint64_t seed)
 {
     struct gm_case c;
     struct gm_error err = {0};
     cr_assert_eq(gm_case_init(&c, op, GM_CASE_EDGE, seed, &err), GM_OK, "%s", err.text);
-    cr_assert_eq(gm_case_run(&c, device, profile, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(gm_case_run(&c, device, GM_PROFILE_EXACT, &err), GM_OK, "%s", err.text);
     gm_case_fini(&c);
 }
 
@@ -37,7 +36,7 @@ static void run_operations(uint32_t tile, uint32_t dims, bool all)
     const uint64_t seeds = getenv("GM_FAKE_CUDA_DEAF") != NULL ? SEEDS_DEAF : SEEDS;
     for (uint32_t i = 0; i < gm_case_op_count; i++) {
         for (uint64_t seed = 0; seed < seeds && (all || is_tiled(gm_case_ops[i].op)); seed++)
-            run_case(device, &gm_case_ops[i], GM_PROFILE_EXACT, seed);
+            run_case(device, &gm_case_ops[i], seed);
     }
     device->ops->close(device);
 }
@@ -118,13 +117,10 @@ Test(cuda_races, every_kernel_that_shares_memory)
     cr_assert_eq(gm_selftest_tensor_apply(device, &err), GM_OK, "%s", err.text);
     cr_assert_eq(gm_selftest_int8_apply(device, &err), GM_OK, "%s", err.text);
     device->int8 = GM_INT8_DOTS;
-    cr_assert_eq(
-        gm_selftest_case(device, GM_PROFILE_INT8, 0, 1, &(struct gm_selftest_difference){0}, &err),
-        GM_OK, "%s", err.text);
-    for (uint32_t i = 0; i < gm_case_op_count; i++) {
-        if (gm_case_ops[i].op == GM_OP_EXPERT_MATMUL)
-            run_case(device, &gm_case_ops[i], GM_PROFILE_INT8, 0);
-    }
+    for (uint32_t index = 0; index < 2; index++) /* a matmul, and experts */
+        cr_assert_eq(gm_selftest_case(device, GM_PROFILE_INT8, index, 1,
+                                      &(struct gm_selftest_difference){0}, &err),
+                     GM_OK, "%s", err.text);
     cr_assert_str_eq(device->reason, "");
     size_t idle = 0;
     for (size_t i = 0; i < sizeof kernels / sizeof *kernels; i++) {

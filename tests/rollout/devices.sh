@@ -1,7 +1,7 @@
 #!/bin/sh
-# devices.sh GRADMILL TEST_DECODE BACKEND [FAKE-FOLDER]: decoding and GRPO on OpenCL, or on the stand-in CUDA driver.
+# devices.sh GRADMILL TEST_DECODE BACKEND [FAKE-FOLDER]: decoding and GRPO on OpenCL or CUDA, whose driver may be the stand-in.
 set -eu
-export LD_LIBRARY_PATH="${4:-}"
+[ -z "${4:-}" ] || export LD_LIBRARY_PATH="$4"
 unset CUDA_VISIBLE_DEVICES
 if ! "$1" devices --json | grep -q "\"$3:0\""; then
     echo "SKIPPED: there is no device $3:0"

@@ -10,7 +10,7 @@ stored=$sources/tests/stored/rollouts1
 cmp counted/rollouts.jsonl "$stored/rollouts.jsonl" || fail "the record is written differently"
 expect 4 'step 3: .*has no further steps; --resume' train "$stored/job.json" --out longer --set objective.record=rollouts.jsonl --set train.steps=3
 expect 2 'GRPO needs rewards' train "$stored/job.json" --out unrewarded
-expect 3 'only `train` can' grad "$stored/job.json" --out gradients.safetensors
+expect 3 'gets its rewards while it runs' grad "$stored/job.json" --out gradients.safetensors
 expect 2 '--answers needs --prompts' generate counted --prompt-tokens 1 --answers 2
 
 # An adapter on a quantized base, trained so that it changes the answers.
@@ -26,7 +26,7 @@ for model in counted adapter; do
     for precision in f32 bf16 tensor25/2; do
         set -- generate $model --prompts prompts.jsonl --answers 3 --tokens 4 --precision $precision
         "$gradmill" "$@" --device cpu --threads 1 --level reference >"$model.jsonl" || fail "$*"
-        expect 0 '^6 answers in' "$@" --device "$device" --threads 2 --out answers.jsonl --overwrite
+        expect 0 '^6 answers in' "$@" --device "$device" --out answers.jsonl --overwrite
         cmp "$model.jsonl" answers.jsonl || fail "$device gives other answers: $*"
     done
 done

@@ -28,16 +28,11 @@ enum gm_status gm_json_lines_open(struct gm_json_lines *lines, const char *path,
     return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 
-/* Only what we may have written is ever removed. A file that is only read need not end its last
- * line. */
-static bool is_cut_off(const struct gm_json_lines *lines, const char *line, size_t size,
-                       const json_t *parsed)
+/* Of a last line that is no JSON. Only what we may have written is ever removed. */
+static bool is_cut_off(const struct gm_json_lines *lines, const char *line, size_t size)
 {
-    if (line[size - 1] == '\n')
-        return false;
-    return lines->begins == NULL
-               ? parsed == NULL
-               : memcmp(line, lines->begins, gm_u64_min(size, strlen(lines->begins))) == 0;
+    return lines->begins == NULL ||
+           memcmp(line, lines->begins, gm_u64_min(size, strlen(lines->begins))) == 0;
 }
 
 enum gm_status gm_json_lines_read(struct gm_json_lines *lines, json_t **out, struct gm_error *err)
@@ -46,7 +41,10 @@ enum gm_status gm_json_lines_read(struct gm_json_lines *lines, json_t **out, str
     size_t room = 0;
     const ssize_t size = lines->appends ? -1 : getline(&line, &room, lines->file);
     *out = size > 0 ? json_loadb(line, (size_t)size, JSON_ALLOW_NUL, NULL) : NULL;
-    const bool whole = size > 0 && !is_cut_off(lines, line, (size_t)size, *out);
+    const bool ended = size > 0 && line[size - 1] == '\n';
+    const bool whole =
+        ended || *out != NULL || (size > 0 && !is_cut_off(lines, line, (size_t)size));
+    lines->unended = whole ? !ended : lines->unended;
     free(line); /* getline's */
     lines->count += whole;
     lines->size_bytes += whole ? (uint64_t)size : 0;
@@ -85,6 +83,10 @@ enum gm_status gm_json_lines_append(struct gm_json_lines *lines, const json_t *o
 {
     const int fd = fileno(lines->file);
     GM_TRY(gm_json_lines_cut(lines, err));
+    if (lines->unended && !bytes_write(fd, "\n", 1, lines->size_bytes))
+        return gm_error_errno(err, errno, lines->path, "cannot write");
+    lines->size_bytes += lines->unended;
+    lines->unended = false;
     char *text = json_dumps(object, JSON_COMPACT | JSON_REAL_PRECISION((size_t)digits));
     if (text == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");

@@ -16,6 +16,7 @@ struct gm_json_lines {
     FILE *file;
     uint64_t count;      /* of the lines that were read or written */
     uint64_t size_bytes; /* of those */
+    bool unended;        /* the last of those lacks its newline */
     bool appends;
 };
 

@@ -9,6 +9,7 @@
 #include "api/local/value.h"
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/text.h"
 
 enum { OWN, GIVEN };
 enum { FLAT_STEPS = 10 };
@@ -236,11 +237,11 @@ static void flatness_note(struct gm_reward_source *source, uint32_t step,
         source->warned)
         return;
     source->warned = true;
-    gm_call_log(
-        source->call, GM_LOG_WARN,
-        "in steps %u to %u all answers to a prompt had the same reward, from which GRPO learns "
-        "nothing; the task may be too hard or too easy, or the answers too short",
-        step + 2 - source->flat_steps, step + 1);
+    gm_call_log(source->call, GM_LOG_WARN,
+                "step %u: no answer has had a better reward than the others to its prompt for %u "
+                "step%s, so GRPO learns nothing; check the reward function, and whether the task "
+                "is too hard or too easy",
+                step + 1, source->flat_steps, gm_text_s(source->flat_steps));
 }
 
 enum gm_status gm_reward_source_get(struct gm_reward_source *source, uint32_t step,

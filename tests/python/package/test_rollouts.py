@@ -64,10 +64,13 @@ def test_generation_resumes(base):
     with pytest.raises(gradmill.Error, match="of other prompts, options or weights"):
         gradmill.generate(base, **settings, out="a.jsonl", resume=True, seed=1)
     assert gradmill.generate(base, **settings, out="a.jsonl", resume=True) == whole
+    first = pathlib.Path("a.jsonl").read_text().splitlines()[0]
+    pathlib.Path("a.jsonl").write_text(first)
+    assert gradmill.generate(base, **settings, out="a.jsonl", resume=True) == whole
 
 
 def test_resume_keeps_what_is_not_its_own(base):
-    for text in ("my notes", '{"kept": 1}'):
+    for text in ("my notes", '{"kept": 1}', '{"index":0}'):
         pathlib.Path("notes").write_text(text)
         with pytest.raises(gradmill.Error, match="notes:1"):
             gradmill.generate(base, ["tide"], out="notes", resume=True)
@@ -135,7 +138,7 @@ def test_what_else_trl_allows(grpo, caplog):
     run = gradmill.train(**job, out="out")
     assert (len(loops), steps) == (1, [(n, 4) for n in range(4)])
     assert "prompt 3 got no reward" in caplog.text
-    assert "in steps 1 to 4 all answers to a prompt had the same reward" in caplog.text
+    assert "for 4 steps, so GRPO learns nothing" in caplog.text
     record = pathlib.Path("out/rollouts.jsonl").read_text()
     assert '"reward":null' in record
     pathlib.Path("edited").write_text(record.rstrip())
