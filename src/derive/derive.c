@@ -142,7 +142,6 @@ static enum gm_status room_refuse(uint64_t needed_bytes, struct gm_error *err)
 static enum gm_status room_make(const struct derivation *derivation, uint64_t download_bytes,
                                 uint64_t room_bytes, struct gm_error *err)
 {
-    const struct gm_derive_calls *calls = derivation->calls;
     for (bool alone = false;; alone = true) {
         const uint64_t wanted = wanted_bytes(derivation);
         const uint64_t blobs_bytes = gm_blob_store_used_bytes(derivation->deriver->store) + wanted;
@@ -150,7 +149,8 @@ static enum gm_status room_make(const struct derivation *derivation, uint64_t do
             return GM_OK;
         if (!alone)
             others_remove(derivation);
-        else if (!may_evict(derivation, blobs_bytes <= room_bytes) || !calls->evict(calls->ctx))
+        else if (!may_evict(derivation, blobs_bytes <= room_bytes) ||
+                 !derivation->calls->evict(derivation->calls->ctx))
             return room_refuse(download_bytes + wanted, err);
     }
 }

@@ -222,12 +222,13 @@ static enum gm_status lines_read(struct reading *r, struct gm_text_file *text, s
         status = gm_text_file_read(text, &all, err);
     }
     for (size_t at = 0, line = 1; status == GM_OK && at < all.size_bytes; line++) {
+        const uint8_t *begin = all.data + at;
         size_t size = 0;
         bool blank = true;
-        for (; at + size < all.size_bytes && memchr("\r\n", all.data[at + size], 2) == NULL; size++)
-            blank = blank && memchr(" \t", all.data[at + size], 2) != NULL;
+        for (; at + size < all.size_bytes && begin[size] != '\n' && begin[size] != '\r'; size++)
+            blank = blank && (begin[size] == ' ' || begin[size] == '\t');
         if (!blank)
-            status = record_add(r, json_pack("{ss%}", "prompt", (const char *)all.data + at, size),
+            status = record_add(r, json_pack("{ss%}", "prompt", (const char *)begin, size),
                                 text->file.path, line, err);
         at += size + 1;
     }

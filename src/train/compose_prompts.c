@@ -50,11 +50,12 @@ static enum gm_status prompts_read(struct gm_composed *out, struct gm_error *err
 static uint64_t shards_choose(const struct gm_job_train *train)
 {
     uint64_t rows = gm_u64_min(train->batch, gm_u64_max(1, SHARD_TOKENS / train->seq));
-    while (train->batch % rows != 0)
+    while (rows > 1 && train->batch % rows != 0)
         rows--;
-    while (train->batch % rows != 0 || train->batch / rows > GM_JOB_SHARDS_MAX)
-        rows++;
-    return train->batch / rows;
+    uint64_t shards = gm_u64_min(rows > 1 ? train->batch / rows : train->batch, GM_JOB_SHARDS_MAX);
+    while (shards > 1 && train->batch % shards != 0)
+        shards--;
+    return shards;
 }
 
 enum gm_status gm_compose_prompts(struct gm_composed *out, struct gm_error *err)

@@ -106,8 +106,8 @@ def update_compare(base, temperature):
 
 
 def update_check(base):
-    """A lower temperature magnifies the rounding of the logits, which over all 30 layers reaches
-    1.4e-5 of the update at 0.7. So that is compared on the first four."""
+    """Rounding in f32 alone is about 1e-5 of this model's gradients (bench/results/accuracy.md),
+    and 1.4e-5 at a temperature of 0.7. So that one is compared on the first four layers."""
     record = update_compare(base, 1)
     assert {r["finish_reason"] for r in record} == {"stop", "length"}
     hf.AutoModelForCausalLM.from_pretrained(base, num_hidden_layers=4).save_pretrained("shallow")

@@ -211,6 +211,15 @@ static void answers_check(struct trial *t, const struct gm_decode_request *reque
     }
 }
 
+static bool are_equal(const struct kept_answer *a, const struct kept_answer *b)
+{
+    bool equal = a->count == b->count && a->stopped == b->stopped;
+    for (uint32_t i = 0; equal && i < a->count; i++)
+        equal = a->tokens[i] == b->tokens[i] &&
+                gm_f32_bits(a->logprobs[i]) == gm_f32_bits(b->logprobs[i]);
+    return equal;
+}
+
 static void same_with_slots(struct trial *t, const struct gm_decode_request *requests, size_t count,
                             uint32_t slots)
 {
@@ -218,8 +227,9 @@ static void same_with_slots(struct trial *t, const struct gm_decode_request *req
     memcpy(before, t->answers, sizeof before);
     t->decoding.slots_max = slots;
     decode_must(t, requests, count);
-    cr_assert_eq(memcmp(before, t->answers, sizeof before), 0, "%u slots: %s", slots,
-                 t->model->config_text);
+    for (int i = 0; i < ANSWERS_MAX; i++)
+        cr_assert(are_equal(&before[i], &t->answers[i]), "%u slots: %s", slots,
+                  t->model->config_text);
 }
 
 static void families_check(enum gm_profile profile)
@@ -276,10 +286,10 @@ Test(decode, more_answers_than_slots_and_greedy_ones)
     trial_open(&t, FAMILY("llama", ""), GM_PROFILE_EXACT);
     answers_check(&t, requests, 2);
     same_with_slots(&t, requests, 2, 13);
-    cr_assert_neq(memcmp(&t.answers[0], &t.answers[1], sizeof *t.answers), 0);
+    cr_assert(!are_equal(&t.answers[0], &t.answers[1]));
     t.decoding.temperature = 0;
     answers_check(&t, requests + 1, 1);
-    cr_assert_eq(memcmp(&t.answers[70], &t.answers[79], sizeof *t.answers), 0);
+    cr_assert(are_equal(&t.answers[70], &t.answers[79]));
     trial_close(&t);
 }
 

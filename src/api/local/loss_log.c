@@ -236,7 +236,7 @@ static void line_put(struct gm_buf *out, const struct curve *curve, bool validat
 
 static void drawing_make(struct gm_buf *out, const struct curve *curve, const char *name)
 {
-    const bool rewarded = curve->entries[0].rewarded;
+    const bool rewarded = curve->count > 0 && curve->entries[0].rewarded;
     gm_plot_put(out,
                 "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"%d\" height=\"%d\" "
                 "viewBox=\"0 0 %d %d\">\n<title>%s</title>\n<rect width=\"100%%\" "

@@ -315,11 +315,9 @@ static enum gm_status steps_stop(struct train *train, struct gm_error *err)
 static enum gm_status steps_fail(struct train *train, struct gm_error *err)
 {
     const struct gm_error why = *err;
-    if (train->local->step > 0)
-        GM_TRY(checkpoint_save(train, err));
-    return gm_error_set(
-        err, why.status, "step %u: %s%s", train->local->step + 1, why.text,
-        train->local->step > 0 && why.status != GM_STALE ? "; --resume continues from there" : "");
+    const bool saved = train->local->step > 0 && checkpoint_save(train, NULL) == GM_OK;
+    return gm_error_set(err, why.status, "step %u: %s%s", train->local->step + 1, why.text,
+                        saved && why.status != GM_STALE ? "; --resume continues from there" : "");
 }
 
 /* A step's state is saved after its folders, so a run that was killed in between writes them again.
@@ -491,6 +489,8 @@ static enum gm_status train_do(struct train *train, struct gm_error *err)
     status = steps_profiled(train, err);
     gm_loss_log_close(&train->log, train->dir.path, train->composed.recipe.name);
     GM_TRY(status);
+    if (has_rollouts(train))
+        GM_TRY(gm_json_lines_sync(&train->rewards.own, err));
     GM_TRY(gm_saver_result(&train->saver, &params, err));
     gm_call_warn(train->call, &train->saver.notes.warnings);
     return gm_call_result(

@@ -88,6 +88,7 @@ static enum gm_status base_derive(struct fetch *fetch, const struct gm_hash *roo
     if (status == GM_OK)
         status = gm_derive(&fetch->slot->runner->bases.deriver, root, &manifest, lacking_bytes,
                            &calls, err);
+    fetch->manifest = NULL;
     gm_base_manifest_fini(&manifest);
     return status;
 }
