@@ -19,7 +19,6 @@ static const struct hint {
     {" tokens max_new_tokens max_completion_length ", "objective.tokens", NULL},
     {" temperature ", "objective.temperature", NULL},
     {" reward reward_funcs ", NULL, "Python's gradmill.train takes reward functions as reward"},
-
     {" model_name model_name_or_path base_model_name_or_path ", "model.base", NULL},
     {" config model_init_kwargs rope_scaling ", "model.config", NULL},
     {" load_in_4bit load_in_8bit quantization_config ", "model.quantize",
