@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/bytes.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/mem.h"
@@ -43,6 +44,14 @@ Test(derive, a_begun_download_outlasts_the_leases_of_others_unless_room_is_short
     cr_assert_not(part_stays(3 * PART_BYTES / 2, HOUR_MS));
 }
 
+/* Version 2, as brokers have stored it. */
+static const char stored_hex[] =
+    "8502a200686f72672f6e616d6501782835656531356565313565653135656531356565313565653135656531"
+    "356565313565653135656531a60060010002000300041a000284db055820074559c406f1a586c5e6ada5fe01"
+    "ce6e36950ec1fd87995c5163d6f50dcfc4fd58417b226e6f7465223a225c22746f6b656e697a65722e6a736f"
+    "6e5c223a5c226465636f795c22222c2266696c6573223a7b22746f6b656e697a65722e6a736f6e223a4e2c22"
+    "4e4f54494345223a22227d7d";
+
 Test(derive, a_config_is_made_again_from_its_manifest_and_the_tokenizer)
 {
     static const char piece[] = "\"a\\\\\": \"\\u0120\xc3\xa9/\x7f\",\r\n\t";
@@ -63,7 +72,11 @@ Test(derive, a_config_is_made_again_from_its_manifest_and_the_tokenizer)
     cr_assert_eq(gm_base_manifest_for_config(&model, config, &sent), GM_OK);
     gm_base_manifest_encode(&sent, &encoded);
     cr_assert_lt(encoded.size_bytes, 300);
-    cr_assert_eq(gm_base_manifest_decode(gm_buf_view(&encoded), &got, NULL), GM_OK);
+    uint8_t stored[sizeof stored_hex / 2];
+    cr_assert(gm_hex_decode(stored, sizeof stored, stored_hex));
+    cr_assert(gm_bytes_equal(gm_buf_view(&encoded), (struct gm_bytes){stored, sizeof stored}));
+    cr_assert_eq(gm_base_manifest_decode((struct gm_bytes){stored, sizeof stored}, &got, NULL),
+                 GM_OK);
     gm_base_config_make(&got, gm_buf_view(&tokenizer), &made);
     cr_assert(gm_bytes_equal(gm_buf_view(&made), config));
     const struct gm_hash name = gm_blake3(made.data, made.size_bytes);
