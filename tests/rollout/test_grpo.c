@@ -103,7 +103,6 @@ static gradmill_status counting_train(gradmill_context *context, const char *fol
                           (const char *[]){out, "device=cpu", "threads=1", steps, more, NULL});
 }
 
-#ifndef __SANITIZE_ADDRESS__ /* it would take a minute, and the next test runs the same code */
 Test(grpo, a_new_model_learns_to_count)
 {
     static struct counting run;
@@ -119,7 +118,6 @@ Test(grpo, a_new_model_learns_to_count)
     gradmill_context_free(context);
     gm_scratch_remove(folder);
 }
-#endif
 
 Test(grpo, a_reward_that_is_no_number_names_its_prompt_and_loses_nothing)
 {
