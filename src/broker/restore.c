@@ -171,7 +171,8 @@ static enum gm_status refund_take_back(struct gm_broker *broker, const struct gm
    given up after the backup. */
 static enum gm_status leases_cover(struct gm_broker *broker, struct gm_broker_job *job)
 {
-    for (size_t i = 0; i < broker->lease_count && !gm_broker_budget_covers(broker, job); i++) {
+    for (size_t i = 0; i < broker->lease_count && gm_broker_budget_lack_nano(broker, job) > 0;
+         i++) {
         struct gm_broker_lease *lease = broker->leases[i];
         if (lease->price != 0 && gm_broker_id_equal(&lease->job, &job->id))
             GM_TRY(lease_unprice(broker, lease));
@@ -224,6 +225,19 @@ static enum gm_status job_balance(struct gm_broker *broker, struct gm_broker_job
     return job->state == GM_JOB_RUNNING ? GM_OK : gm_broker_budget_end(broker, job);
 }
 
+/* An older backup lacked these results, so the cancel did not wait for them and refunded their pay.
+ */
+static bool has_unpaid_results(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    for (size_t i = 0; job->loaded && i < broker->lease_count; i++) {
+        const struct gm_broker_lease *lease = broker->leases[i];
+        if (gm_broker_id_equal(&lease->job, &job->id) && lease->price != 0 &&
+            lease->state == GM_BROKER_LEASE_DONE && lease->verdict == GM_VERDICT_PENDING)
+            return true;
+    }
+    return false;
+}
+
 /* Carries out what the owner has decided since the backup. */
 static enum gm_status decisions_apply(struct gm_broker *broker, struct gm_broker_job *job,
                                       bool cancelled)
@@ -244,10 +258,13 @@ static enum gm_status decisions_apply(struct gm_broker *broker, struct gm_broker
     }
     if (!cancelled && !record.cancelled)
         return GM_OK;
+    const bool unpaid = has_unpaid_results(broker, job);
+    if (unpaid)
+        GM_TRY(budget_renew(broker, job, gm_broker_budget_lack_nano(broker, job)));
     /* A job that was closing still holds the pay of the results that it waits for. Nothing is paid
        while a restore is reconciled, so its delivered segments are settled right afterwards. */
     if (gm_broker_balance(broker, account_of(&job->id)) == 0 || !job->loaded ||
-        (!job->recheck.closing && job->segments.count == 0))
+        (!unpaid && !job->recheck.closing && job->segments.count == 0))
         return gm_broker_job_end(broker, job, GM_JOB_CANCELLED, "cancelled");
     if (!job->recheck.closing) {
         gm_broker_job_closing_begin(job);

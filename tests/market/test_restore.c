@@ -9,6 +9,7 @@
 #include "broker/billing/ledger.h"
 #include "broker/server/store/ledger_replica.h"
 #include "broker/state/codec.h"
+#include "broker/state/query.h"
 #include "broker/state/table.h"
 #include "job/cost.h"
 #include "sim_state.h"
@@ -441,6 +442,71 @@ Test(market_restore, a_cancelled_job_stays_cancelled_and_the_buyer_is_told)
     cr_assert_not(status_says(sim, 0, "owes"));
     books_check(sim);
     backup_fini(&backup);
+    gm_sim_free(sim);
+    labs_fini(labs);
+}
+
+/* Runs until the first job has a provider's result that is accepted or is being audited. */
+static const struct gm_broker_task *result_await(struct gm_sim *sim, bool accepted)
+{
+    for (;;) {
+        cr_assert_not(gm_sim_run(sim, sim->market.now_ms + 10), "no such result came");
+        const struct gm_broker_job *job = gm_sim_job(sim, 0);
+        for (size_t i = 0; i < job->task_count; i++) {
+            const struct gm_broker_task *task = job->tasks[i];
+            const struct gm_broker_lease *lease =
+                gm_broker_lease_find(sim->at->broker, &task->lease);
+            if (task->traced && !gm_broker_is_house(sim->at->broker, &task->key) &&
+                (accepted ? task->state == GM_BROKER_ACCEPTED && task->replay == GM_BROKER_UNSEEN
+                          : lease->state == GM_BROKER_LEASE_DONE && gm_broker_audit_open(lease)))
+                return task;
+        }
+    }
+}
+
+Test(market_restore, a_result_whose_key_was_found_wrong_after_the_backup_is_replayed)
+{
+    struct gm_lab labs[JOBS];
+    labs_init(labs);
+    struct gm_sim *sim = market_new(labs, JOBS, 1);
+    const struct gm_broker_task task = *result_await(sim, true);
+    struct backup backup = backup_of(sim->at->store, &sim->at->blobs);
+    struct gm_broker_worker *worker = gm_broker_worker_find(sim->at->broker, &task.key);
+    for (size_t i = 0; i < sim->market.machine_count; i++)
+        sim->market.machines[i].liar =
+            gm_key_public_equal(&sim->market.machines[i].key.public_key, &task.key);
+    worker->faults++;
+    gm_broker_mark_set(&worker->mark);
+    operator_fund(sim, OPERATOR_NANO);
+    restore(sim, &backup);
+    first_step(sim);
+    cr_assert_neq(gm_broker_task_find(gm_sim_job(sim, 0), task.id)->replay, GM_BROKER_UNSEEN);
+    backup_fini(&backup);
+    gm_sim_free(sim);
+    labs_fini(labs);
+}
+
+Test(market_restore, a_result_that_comes_back_after_its_job_was_cancelled_is_paid)
+{
+    struct gm_lab labs[JOBS];
+    labs_init(labs);
+    struct gm_sim *sim = market_new(labs, JOBS, 1);
+    operator_fund(sim, OPERATOR_NANO);
+    struct backup older = backup_of(sim->at->store, &sim->at->blobs);
+    const struct gm_broker_id lease = result_await(sim, false)->lease;
+    struct backup newer = backup_of(sim->at->store, &sim->at->blobs);
+    restore(sim, &older);
+    cancel(sim, 0);
+    restore(sim, &newer);
+    first_step(sim);
+    while (gm_broker_lease_find(sim->at->broker, &lease)->verdict == GM_VERDICT_PENDING)
+        cr_assert_not(gm_sim_run(sim, sim->market.now_ms + 10));
+    cr_assert_eq(gm_broker_lease_find(sim->at->broker, &lease)->verdict, GM_VERDICT_ACCEPTED);
+    run_to_end(sim);
+    cr_assert_eq(gm_sim_job(sim, 0)->state, GM_JOB_CANCELLED);
+    books_check(sim);
+    backup_fini(&older);
+    backup_fini(&newer);
     gm_sim_free(sim);
     labs_fini(labs);
 }

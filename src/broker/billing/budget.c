@@ -404,10 +404,9 @@ enum gm_status gm_broker_house_charge(struct gm_broker *broker, struct gm_broker
                           gm_account_make(GM_ACCOUNT_HOUSE, NULL), nano, &job->id);
 }
 
-bool gm_broker_budget_covers(const struct gm_broker *broker, const struct gm_broker_job *job)
+uint64_t gm_broker_budget_lack_nano(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
-    const uint64_t there = left(broker, job);
-    return set_aside(broker, job) <= there && promised(broker, job) <= there;
+    return excess(gm_u64_max(set_aside(broker, job), promised(broker, job)), left(broker, job));
 }
 
 enum gm_status gm_broker_budget_post(struct gm_broker *broker, enum gm_posting_kind kind,

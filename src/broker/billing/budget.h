@@ -28,8 +28,9 @@ uint64_t gm_broker_job_cost_nano(const struct gm_broker_job *job);
  */
 void gm_broker_budget_repaid(struct gm_broker_job *job, uint64_t nano);
 
-/* Whether what is left pays for all that is under way. */
-bool gm_broker_budget_covers(const struct gm_broker *broker, const struct gm_broker_job *job);
+/* How much more than is left it takes to pay for all that is under way. */
+uint64_t gm_broker_budget_lack_nano(const struct gm_broker *broker,
+                                    const struct gm_broker_job *job);
 
 /* As gm_broker_move, with a note. */
 enum gm_status gm_broker_budget_post(struct gm_broker *broker, enum gm_posting_kind kind,

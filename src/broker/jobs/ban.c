@@ -152,11 +152,11 @@ enum gm_status gm_broker_ban(struct gm_broker *broker, const struct gm_key_publi
     return leases_cleanse(broker, &key);
 }
 
-enum gm_status gm_broker_distrust(struct gm_broker *broker, struct gm_broker_worker *worker)
+/* Results that are still tasks are not in any job's provenance yet, so no recheck finds them. */
+static void results_replay(struct gm_broker *broker, const struct gm_broker_worker *worker)
 {
-    gm_broker_trust_fault(worker);
-    for (size_t i = 0; i < broker->index.active_count; i++) {
-        const struct gm_broker_job *job = broker->index.active[i];
+    for (size_t i = 0; i < broker->job_count; i++) {
+        const struct gm_broker_job *job = broker->jobs[i];
         for (size_t j = 0; j < job->task_count; j++) {
             struct gm_broker_task *task = job->tasks[j];
             if (!is_unverified_of(task, &worker->key) || !task->traced ||
@@ -166,6 +166,12 @@ enum gm_status gm_broker_distrust(struct gm_broker *broker, struct gm_broker_wor
             gm_broker_mark_set(&task->mark);
         }
     }
+}
+
+enum gm_status gm_broker_distrust(struct gm_broker *broker, struct gm_broker_worker *worker)
+{
+    gm_broker_trust_fault(worker);
+    results_replay(broker, worker);
     GM_TRY(gm_broker_recheck_begin(broker, &worker->key));
     return gm_broker_forfeit(broker, worker);
 }
@@ -176,6 +182,8 @@ enum gm_status gm_broker_bans_enforce(struct gm_broker *broker)
         GM_TRY(gm_broker_provenance_migrate(broker, broker->jobs[i]));
     for (size_t i = 0; i < broker->worker_count; i++) {
         const struct gm_broker_worker *worker = broker->workers[i];
+        if (!worker->banned && worker->faults > 0) /* which may be newer than the jobs */
+            results_replay(broker, worker);
         if (!worker->banned)
             continue;
         if (gm_broker_worker_broken(broker, worker) != NULL)

@@ -244,7 +244,7 @@ static enum gm_status job_catch_up(struct gm_broker *broker, struct gm_broker_jo
     if (job->state == GM_JOB_RUNNING)
         GM_TRY(gm_broker_job_fill(job));
     for (size_t i = 0; job->state == GM_JOB_RUNNING && job->restore.lost_nano != 0 &&
-                       i < broker->lease_count && !gm_broker_budget_covers(broker, job);
+                       i < broker->lease_count && gm_broker_budget_lack_nano(broker, job) > 0;
          i++) {
         struct gm_broker_lease *lease = broker->leases[i];
         if (!gm_broker_id_equal(&lease->job, &job->id))
