@@ -7,6 +7,7 @@
 #include "kernels/num/exp.h"
 #include "kernels/num/gumbel.h"
 #include "kernels/num/products.h"
+#include "kernels/num/prompt_row.h"
 #include "kernels/num/span.h"
 #include "kernels/num/sum.h"
 
@@ -151,16 +152,24 @@ GM_KERNEL void gm_k_sample_chunks(gm_u64 count, GM_GLOBAL const float *x,
     tokens[at] = best.token;
 }
 
+#define GM_SAMPLE_COPIES 16u /* of each token */
+
+GM_FN void gm_sample_store(GM_GLOBAL gm_u32 *copies, gm_u64 row, gm_u32 token)
+{
+    for (gm_u32 i = 0; i < GM_SAMPLE_COPIES; i++)
+        copies[row * GM_SAMPLE_COPIES + i] = token;
+}
+
 /* Item: row. */
 GM_KERNEL void gm_k_sample_rows(gm_u64 count, GM_GLOBAL const gm_u32 *draws,
                                 GM_GLOBAL const float *scores, GM_GLOBAL const gm_u32 *tokens,
-                                GM_GLOBAL gm_u32 *chosen, gm_u64 chunks GM_ITEM_PARAMS)
+                                GM_GLOBAL gm_u32 *copies, gm_u64 chunks GM_ITEM_PARAMS)
 {
     const gm_u64 row = GM_ID(0);
     if (row >= count)
         return;
     if (draws[2 * row] == GM_SAMPLE_NONE) {
-        chosen[row] = GM_SAMPLE_NONE;
+        gm_sample_store(copies, row, GM_SAMPLE_NONE);
         return;
     }
     /* Intel's compiler crashes if the loop keeps the best chunk's index instead. */
@@ -173,7 +182,43 @@ GM_KERNEL void gm_k_sample_rows(gm_u64 count, GM_GLOBAL const gm_u32 *draws,
             best.score = scores[at];
         }
     }
-    chosen[row] = best.token;
+    gm_sample_store(copies, row, best.token);
+}
+
+/* Item: row. */
+GM_KERNEL void gm_k_sample_tokens(gm_u64 count, GM_GLOBAL const gm_u32 *copies,
+                                  GM_GLOBAL gm_u32 *tokens GM_ITEM_PARAMS)
+{
+    if (GM_ID(0) < count)
+        tokens[GM_ID(0)] = copies[GM_ID(0) * GM_SAMPLE_COPIES];
+}
+
+/* answers[t] is the token that was sampled after position t. Any words are allowed there, so that
+   false answers can be checked, too. Idle positions repeat the prompt's first token, since token 0
+   may have an embedding of zeros, which audits take for idle work. Item: (position, row). */
+GM_KERNEL void gm_k_answer_rows(gm_u64 count, GM_GLOBAL const gm_u32 *prompts,
+                                GM_GLOBAL const gm_u32 *answers, GM_GLOBAL gm_u32 *x,
+                                GM_GLOBAL gm_u32 *targets, GM_GLOBAL gm_u32 *draws, gm_u64 seq,
+                                gm_u32 vocab, gm_u32 tokens_max GM_ITEM_PARAMS)
+{
+    if (GM_ID(0) >= count)
+        return;
+    GM_GLOBAL const gm_u32 *head = prompts + GM_ID(1) * (GM_PROMPT_HEAD + seq + 1);
+    GM_GLOBAL const gm_u32 *prompt = head + GM_PROMPT_HEAD;
+    const gm_u64 at = GM_ID(1) * seq + GM_ID(0);
+    const gm_u32 t = (gm_u32)GM_ID(0), length = head[GM_PROMPT_COUNT];
+    const gm_u32 token = t < length ? prompt[t] : t > 0 ? answers[at - 1] : GM_SAMPLE_NONE;
+    gm_u32 ended = token >= vocab;
+    for (gm_u32 i = GM_PROMPT_ENDS; i < GM_PROMPT_HEAD; i++)
+        ended |= token == head[i];
+    const gm_u32 samples = length > 0 && t + 1 >= length && t + 1 - length < tokens_max &&
+                           t + 1 - length < head[GM_PROMPT_TOKENS_MAX] &&
+                           (t + 1 == length || ended == 0);
+    const gm_u32 target = t + 1 < length ? prompt[t + 1] : samples ? answers[at] : GM_SAMPLE_NONE;
+    x[at] = token < vocab ? token : prompt[0] < vocab ? prompt[0] : 0;
+    targets[at] = target < vocab ? target : GM_SAMPLE_NONE;
+    draws[2 * at] = samples ? t : GM_SAMPLE_NONE;
+    draws[2 * at + 1] = head[GM_PROMPT_NUMBER];
 }
 
 #endif

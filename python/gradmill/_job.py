@@ -181,7 +181,9 @@ class JobFile:
             self._complete()
         if self._rows and _get(self._job, "data.kind") not in (None, "text"):
             raise error("USAGE", 'rows need "data.kind": "text"; other kinds take a path')
-        self.samples = "grpo" in (self._job.get("objective"), _get(self._job, "objective.name"))
+        objectives = (self._job.get("objective"), _get(self._job, "objective.name"))
+        self.rewarded = "grpo" in objectives
+        self.samples = self.rewarded or "generate" in objectives
         self.path = Path()
         self.files = _folder.Files(Path())
 
@@ -190,7 +192,7 @@ class JobFile:
         name = objective.get("name") if isinstance(objective, Mapping) else objective
         if "data" in given:
             given["data"], validation = _data.splits(given["data"])
-            if validation is not None and name != "grpo":
+            if validation is not None and name not in ("grpo", "generate"):
                 given.setdefault("validation", validation)
         for what in ("data", "validation"):
             value = given.get(what)

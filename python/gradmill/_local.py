@@ -106,7 +106,7 @@ def train(
     watch = Progress(progress, cancel, on_event, callback)
     job_file = _job.JobFile(job, settings, TRAIN_OPTIONS, watch)
     job_file.of_keywords = of_keywords
-    if reward is not None and not job_file.samples:
+    if reward is not None and not job_file.rewarded:
         raise error("USAGE", 'reward= needs objective="grpo"')
     watch.scorer = None if reward is None else _reward.scorer(reward)
     saved_before = _has_state(folder)

@@ -6,6 +6,8 @@ import threading
 from pathlib import Path
 from typing import Any
 
+from . import _reward
+from ._errors import error
 from ._job import JobFile
 from ._library import Handle, Listener, Record, StrPath, call, logger, options, text
 from ._local import Closing, Run
@@ -34,14 +36,26 @@ class Broker(Closing):
         self,
         job: StrPath | None = None,
         *,
+        reward: _reward.Reward | None = None,
+        out: StrPath | None = None,
+        callback: Callback | None = None,
         progress: bool | None = None,
         cancel: threading.Event | None = None,
         on_event: Listener | None = None,
         **settings: Any,
     ) -> Job:
-        """Uploads and starts a job, given as for `train`. It may spend `budget` credits."""
-        watch = Progress(progress, cancel, on_event)
-        result = _order(job, settings, watch).call_once("broker_submit", self._handle)
+        """Uploads and starts a job, given as for `train`. It may spend `budget` credits.
+
+        With `objective="grpo"` or `"generate"`, it feeds the job from this process and returns when
+        that has ended. `reward` and `callback` are as for `train`. The folder `out` gets the
+        answers, and the same call goes on with the job after an interruption.
+        """
+        watch = Progress(progress, cancel, on_event, callback)
+        order = _order(job, settings, watch)
+        if reward is not None and not order.rewarded:
+            raise error("USAGE", 'reward= needs objective="grpo"')
+        watch.scorer = None if reward is None else _reward.scorer(reward)
+        result = order.call_once("broker_submit", self._handle, out=out)
         watch.note_waiting(result)
         return Job(self, result["job"], result)
 
@@ -55,6 +69,8 @@ class Broker(Closing):
         **settings: Any,
     ) -> Record:
         """What `submit` would cost, and how long the job would take. Nothing is uploaded."""
+        for name in ("reward", "out", "callback"):
+            settings.pop(name, None)
         order = _order(job, settings, Progress(progress, cancel, on_event))
         return order.call_once("broker_submit", self._handle, dry_run=True)
 

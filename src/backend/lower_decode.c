@@ -1,4 +1,4 @@
-/* The operations of decoding (core/op_plan.def). */
+/* The operations of decoding and sampling. */
 #include "backend/lower_rules.h"
 
 #include "kernels/decode.cl"
@@ -74,6 +74,23 @@ void gm_lower_sample(struct gm_lowering *l)
     gm_lower_in(l, 1);
     gm_lower_scratch(l, scores);
     gm_lower_scratch(l, tokens);
-    gm_lower_out(l, 0);
+    gm_lower_out(l, 1);
     gm_lower_u64(l, chunks);
+
+    gm_lower_launch(l, GM_KERNEL_sample_tokens, rows, 1);
+    gm_lower_out(l, 1);
+    gm_lower_out(l, 0);
+}
+
+void gm_lower_answer_rows(struct gm_lowering *l)
+{
+    const uint64_t seq = gm_tensor_cols(l->outputs);
+    gm_lower_launch(l, GM_KERNEL_answer_rows, seq, gm_tensor_rows(l->outputs));
+    gm_lower_in(l, 0);
+    gm_lower_in(l, 1);
+    for (uint32_t j = 0; j < 3; j++)
+        gm_lower_out(l, j);
+    gm_lower_u64(l, seq);
+    gm_lower_attr_u32(l, 0);
+    gm_lower_attr_u32(l, 1);
 }

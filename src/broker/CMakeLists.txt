@@ -1,7 +1,7 @@
 gm_library(NAME gm_broker FOLDER broker
   SOURCES broker.c decode.c flush.c heartbeat.c hello.c partitions.c restore.c
           state/alarm.c state/buyers.c state/codec.c state/decisions.c state/devices.c state/disputes.c state/doubt.c
-          state/drift.c state/escrow.c state/invariant.c state/job_index.c state/list.c state/mail.c state/mark.c
+          state/drift.c state/escrow.c state/feeds.c state/invariant.c state/job_index.c state/list.c state/mail.c state/mark.c
           state/members.c state/proven.c state/provenance.c state/query.c state/record.c state/reply.c state/schemas.c
           state/second_runs.c state/segments.c state/table.c state/table_job.c state/tokens.c state/trust.c state/unit.c state/uploads.c
           billing/bond.c billing/budget.c billing/credits.c billing/history.c billing/income.c billing/ledger.c
@@ -12,7 +12,7 @@ gm_library(NAME gm_broker FOLDER broker
           jobs/job_end.c jobs/job_open.c jobs/kept_results.c jobs/lease.c jobs/loss_curve.c jobs/recheck.c
           jobs/segment_end.c jobs/share.c jobs/task_inputs.c jobs/unanswered.c jobs/upload_cap.c
           segment/commit.c segment/deadline.c segment/diloco_plan.c segment/diloco_settle.c segment/dispute.c
-          segment/divergence.c segment/plan.c segment/second_plan.c
+          segment/divergence.c segment/feed.c segment/plan.c segment/second_plan.c
           segment/query.c segment/replay.c segment/settle.c
           verify/audit.c verify/compare.c verify/policy.c verify/prove.c verify/prove_again.c verify/redo.c
           verify/result.c verify/straggler.c

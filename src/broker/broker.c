@@ -45,6 +45,7 @@
 #include "broker/schedule/requester.h"
 #include "broker/schedule/share_requests.h"
 #include "broker/segment/commit.h"
+#include "broker/segment/feed.h"
 #include "broker/segment/settle.h"
 #include "broker/state/alarm.h"
 #include "broker/state/devices.h"
@@ -273,6 +274,10 @@ static enum gm_status request(struct gm_broker *broker, struct gm_broker_peer *p
         return gm_broker_share_ask(broker, &message->share_ask);
     case GM_MESSAGE_STATE_ASK:
         return gm_broker_state_ask(broker, &message->state_ask);
+    case GM_MESSAGE_FEED:
+        return gm_broker_feed(broker, &message->feed);
+    case GM_MESSAGE_FEEDS_ASK:
+        return gm_broker_feeds_ask(broker, &message->feeds_ask);
     case GM_MESSAGE_JOB_AUDIT_ASK:
         return gm_broker_job_audit_ask(broker, &message->job_audit_ask);
     case GM_MESSAGE_KEPT_ASK:

@@ -7,6 +7,7 @@
 #include "broker/members/records.h"
 #include "broker/restore.h"
 #include "broker/state/devices.h"
+#include "broker/state/feeds.h"
 #include "broker/state/provenance.h"
 #include "broker/state/schemas.h"
 #include "broker/state/table.h"
@@ -236,6 +237,7 @@ enum gm_status gm_broker_load(struct gm_broker *broker, const struct gm_entry *e
         [GM_ENTRY_ACCESS] = gm_broker_members_load,
         [GM_ENTRY_USAGE] = gm_broker_buyer_load,
         [GM_ENTRY_DEVICE] = gm_broker_device_load,
+        [GM_ENTRY_FEED] = gm_broker_feed_load,
         [GM_ENTRY_RESTORED] = gm_broker_restored_load,
         [GM_ENTRY_BAN_DUE] = gm_broker_ban_due_load,
     };

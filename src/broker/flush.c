@@ -5,6 +5,7 @@
 #include "broker/members/records.h"
 #include "broker/state/codec.h"
 #include "broker/state/devices.h"
+#include "broker/state/feeds.h"
 #include "broker/state/invariant.h"
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
@@ -35,6 +36,7 @@ static enum gm_status part_put(struct flush *f, const struct gm_broker_mark *mar
     const struct gm_broker_kept *kept = mark->object;
     const struct gm_broker_task *task = mark->object;
     const struct gm_broker_past *past = mark->object;
+    const struct gm_broker_feed *feed = mark->object;
     switch (mark->kind) {
     case GM_ENTRY_STATE:
         gm_schema_put(gm_broker_kept_fields, kept, &f->value);
@@ -49,6 +51,9 @@ static enum gm_status part_put(struct flush *f, const struct gm_broker_mark *mar
         gm_broker_provenance_encode(mark->object, &f->value);
         return put(f, gm_broker_provenance_key(job, mark->object),
                    gm_broker_provenance_broken(f->broker, mark->object));
+    case GM_ENTRY_FEED:
+        gm_schema_put(gm_broker_feed_fields, feed, &f->value);
+        return put(f, gm_broker_feed_key(job, feed->step), NULL);
     default:
         assert(mark->kind == GM_ENTRY_PAST);
         gm_schema_put(gm_broker_past_fields, past, &f->value);
@@ -190,6 +195,7 @@ static enum gm_status all_put(struct flush *f)
         TABLE_PUT(f, job->tasks, job->task_count);
         TABLE_PUT(f, job->provenance, job->provenance_count);
         TABLE_PUT(f, job->past, job->past_count);
+        TABLE_PUT(f, job->feeds, job->feed_count);
     }
     TABLE_PUT(f, broker->leases, broker->lease_count);
     TABLE_PUT(f, broker->workers, broker->worker_count);

@@ -29,6 +29,9 @@ static void singles_add(const struct gm_job_view *view, char *out)
                  view->replicas != 0 && view->single_steps != 0 ? ", in at least one replica" : "");
     if (view->single_steps == 0)
         return;
+    if (view->fed)
+        line_add(out, "The tokens of those steps were not checked: only a second key finds tokens "
+                      "from another model.\n");
     if (view->moved_steps > 0)
         line_add(
             out,

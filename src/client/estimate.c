@@ -35,7 +35,8 @@ enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
     GM_TRY(gm_job_sizes_make(recipe, programs, &sizes, err));
     GM_TRY(gm_job_sizes_lower(recipe, programs, &sizes, err));
     if (recipe->site_count > 0) /* which has no segments */
-        sizes.cost = (struct gm_segment_cost){1, sizes.flops[GM_TASK_EVALUATE]};
+        sizes.cost = (struct gm_segment_cost){.step_flops = 1,
+                                              .evaluate_flops = sizes.flops[GM_TASK_EVALUATE]};
     const bool initialises = first_step == 0 && (recipe->given_count < recipe->state_count ||
                                                  gm_diloco_is_outer(recipe));
     *out = (struct gm_estimate_job){
@@ -95,6 +96,7 @@ bool gm_estimate_takes_segments(const struct view *view, const struct gm_estimat
     return computes(view, device) && gm_segment_suits(recipe) &&
            gm_fit_segment(&view->job->sizes, &offer) &&
            (!gm_diloco_is_inner(recipe) || (device->features & GM_FEATURE_DILOCO) != 0) &&
+           (!recipe->fed || (device->features & GM_FEATURE_FEEDS) != 0) &&
            (!gm_recipe_saves(recipe) || (device->features & GM_FEATURE_BEST) != 0);
 }
 
@@ -324,8 +326,24 @@ static struct plan plan_assume(const struct gm_estimate_job *job,
     return plan;
 }
 
+/* At most: the feeds are not known yet, and neither is the escrow of those who will run them. */
+static struct plan fed_plan(const struct view *view)
+{
+    const struct gm_estimate_job *job = view->job;
+    const struct gm_estimate_device *trainer = trainer_find(view);
+    struct plan plan =
+        trainer != NULL ? segments_plan(view, trainer) : (struct plan){.in_segments = true};
+    plan.checks_flops = steps_of(job) * gm_feed_checks_flops(&job->recipe, &job->sizes.cost.fed);
+    plan.flops = steps_of(job) * (double)job->sizes.cost.step_flops + plan.checks_flops +
+                 job->house_init_flops;
+    plan.reserve_flops = (double)job->sizes.cost.step_flops;
+    return plan;
+}
+
 static struct plan plan_make(const struct view *view)
 {
+    if (view->job->recipe.fed)
+        return fed_plan(view);
     if (gm_diloco_is_outer(&view->job->recipe))
         return gm_estimate_rounds_plan(view);
     const struct plan plan = plan_choose(view);
@@ -369,6 +387,7 @@ struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
                                 .memory_bytes = job->sizes.memory[GM_TASK_GRADIENT].offloaded_bytes,
                                 .host_bytes = job->sizes.memory[GM_TASK_GRADIENT].host_bytes,
                                 .alone_bytes = job->sizes.memory[GM_TASK_GRADIENT].least_bytes,
+                                .fed = job->recipe.fed,
                                 .stops_early = job->recipe.patience != 0};
     /* The broker rounds what it sets aside for each task up to a whole nano-credit. */
     if (market->price != 0)

@@ -26,8 +26,8 @@ static inline double steps_of(const struct gm_estimate_job *job)
 
 static inline double evaluations_of(const struct gm_estimate_job *job)
 {
-    return (double)gm_segment_flops(&job->recipe, (struct gm_segment_cost){0, 1}, job->first_step,
-                                    job->recipe.step_count - job->first_step);
+    return (double)gm_segment_flops(&job->recipe, (struct gm_segment_cost){.evaluate_flops = 1},
+                                    job->first_step, job->recipe.step_count - job->first_step);
 }
 
 /* As for the broker, a device of unknown speed is never too slow. */

@@ -199,6 +199,7 @@ enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static
         .replicas = info->replicas,
         .inner_steps = info->inner_steps,
         .inner_step_count = info->inner_step_count,
+        .fed = (enum gm_fed)info->fed,
         .reasons = gm_message_job_reasons(info, gm_client_features(market->client)),
     };
     memcpy(out->job, info->job, GM_ID_BYTES);

@@ -90,8 +90,15 @@ enum gm_status gm_market_submit(struct gm_market *market, const struct gm_job_so
                                 const struct gm_market_budget *budget, struct gm_market_sent *sent,
                                 struct gm_error *err) GM_MUST_USE;
 
-/* Sends what is composed in the same way. The job goes on from `first_step`. */
+/* Composes the job file in a scratch folder, tells of it, and calls `use`. An outline reads no
+ * weights. */
 struct gm_composed;
+typedef enum gm_status gm_market_job_fn(void *ctx, const struct gm_composed *composed,
+                                        struct gm_error *err);
+enum gm_status gm_market_compose(struct gm_market *market, const struct gm_job_source *source,
+                                 bool outline, gm_market_job_fn *use, void *ctx,
+                                 struct gm_error *err) GM_MUST_USE;
+/* Sends what is composed in the same way. The job goes on from `first_step`. */
 enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed *composed,
                               uint32_t first_step, const struct gm_market_budget *budget,
                               struct gm_market_sent *sent, struct gm_error *err) GM_MUST_USE;
@@ -125,6 +132,7 @@ struct gm_job_view {
     char currency[GM_CURRENCY_CHARS]; /* of a job with a budget */
     uint64_t doubtful_steps, clean_step;
     bool rechecking;
+    enum gm_fed fed;       /* by its buyer (job/feed.h) */
     uint64_t single_steps; /* UINT64_MAX: the broker is too old to say */
     uint64_t moved_steps, disputes, disputed_steps;
     enum gm_second_choice second;

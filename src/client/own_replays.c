@@ -52,6 +52,11 @@ static enum gm_status recipe_get(struct redo *redo, const struct gm_hash *expect
     if (status == GM_OK)
         status = gm_recipe_decode(gm_buf_view(&bytes), &redo->recipe, err);
     gm_buf_fini(&bytes);
+    if (status == GM_OK && redo->recipe.fed)
+        return gm_error_set(
+            err, GM_UNSUPPORTED,
+            "a fed job is repeated whole instead: by `train` with its rollouts.jsonl as "
+            "objective.record, or by `generate`");
     return status;
 }
 

@@ -84,8 +84,10 @@ static void cost_tell(const struct gm_market *market, const struct gm_recipe *re
         (void)snprintf(text, sizeof text,
                        "%s%s at today's price of %s per TFLOPS-hour, replays included; "
                        "what is left of the budget is refunded",
-                       nano < 1 ? "" : "about ", GM_MONEY_ROUNDED(nano, currency),
-                       GM_MONEY(quoted->terms.price, currency));
+                       nano < 1      ? ""
+                       : recipe->fed ? "at most about "
+                                     : "about ",
+                       GM_MONEY_ROUNDED(nano, currency), GM_MONEY(quoted->terms.price, currency));
         market->tell(market->tell_ctx, text);
     }
     if (!gm_profile_is_exact(recipe->profile) || (quoted->terms.price == 0 && !replicated))
@@ -242,6 +244,8 @@ const char *gm_market_broker_lacks(const struct gm_composed *composed, uint64_t 
         lacks = "mixtures of experts";
     if (gm_diloco_is_outer(recipe) && (features & GM_FEATURE_DILOCO) == 0)
         lacks = "train.diloco";
+    if (recipe->fed && (features & GM_FEATURE_FEEDS) == 0)
+        lacks = "rollouts";
     return lacks;
 }
 
@@ -413,47 +417,65 @@ enum gm_status gm_market_quote_composed(struct gm_market *market,
     return out->terms.price == 0 ? GM_OK : gm_market_balance_get(market, &out->balance_nano, err);
 }
 
-/* It is quoted if `sent` is NULL. */
-static enum gm_status job_send(struct gm_market *market, const struct gm_job_source *source,
-                               const struct gm_market_budget *budget, const char *scratch,
-                               struct gm_market_sent *sent, struct gm_market_quote *quoted,
-                               struct gm_error *err)
+static enum gm_status job_use(struct gm_market *market, const struct gm_job_source *source,
+                              bool outline, const char *scratch, gm_market_job_fn *use, void *ctx,
+                              struct gm_error *err)
 {
     struct gm_blob_store *store;
     struct gm_composed composed;
     GM_TRY(gm_blob_store_open(scratch, 0, &store, err));
     gm_blob_store_cancel_on(store, market->transfer.stop);
     enum gm_status status = gm_compose_source(
-        source, sent != NULL ? GM_COMPOSE_TRAINING : GM_COMPOSE_OUTLINE, store, &composed, err);
+        source, outline ? GM_COMPOSE_OUTLINE : GM_COMPOSE_TRAINING, store, &composed, err);
     if (status == GM_OK) {
         if (market->tell != NULL)
-            gm_composed_tell(&composed, market->tell, market->tell_ctx);
-        status = sent != NULL ? gm_market_send(market, &composed, 0, budget, sent, err)
-                              : gm_market_quote_composed(market, &composed, 0, budget, quoted, err);
+            (composed.recipe.fed == GM_FED_PROMPTS ? gm_composed_warn : gm_composed_tell)(
+                &composed, market->tell, market->tell_ctx);
+        status = use(ctx, &composed, err);
         gm_composed_fini(&composed);
     }
     gm_blob_store_close(store);
     return status;
 }
 
+enum gm_status gm_market_compose(struct gm_market *market, const struct gm_job_source *source,
+                                 bool outline, gm_market_job_fn *use, void *ctx,
+                                 struct gm_error *err)
+{
+    char *scratch;
+    GM_TRY(gm_scratch_make(&scratch, err));
+    const enum gm_status status = job_use(market, source, outline, scratch, use, ctx, err);
+    gm_scratch_remove(scratch);
+    return status;
+}
+
+struct sending {
+    struct gm_market *market;
+    const struct gm_market_budget *budget;
+    struct gm_market_sent *sent; /* NULL: it is only quoted */
+    struct gm_market_quote *quoted;
+};
+
+static enum gm_status job_send(void *ctx, const struct gm_composed *composed, struct gm_error *err)
+{
+    const struct sending *s = ctx;
+    return s->sent != NULL
+               ? gm_market_send(s->market, composed, 0, s->budget, s->sent, err)
+               : gm_market_quote_composed(s->market, composed, 0, s->budget, s->quoted, err);
+}
+
 enum gm_status gm_market_submit(struct gm_market *market, const struct gm_job_source *source,
                                 const struct gm_market_budget *budget, struct gm_market_sent *sent,
                                 struct gm_error *err)
 {
-    char *scratch;
-    GM_TRY(gm_scratch_make(&scratch, err));
-    enum gm_status status = job_send(market, source, budget, scratch, sent, NULL, err);
-    gm_scratch_remove(scratch);
-    return status;
+    return gm_market_compose(market, source, false, job_send,
+                             &(struct sending){market, budget, sent, NULL}, err);
 }
 
 enum gm_status gm_market_quote_job(struct gm_market *market, const struct gm_job_source *source,
                                    const struct gm_market_budget *budget,
                                    struct gm_market_quote *out, struct gm_error *err)
 {
-    char *scratch;
-    GM_TRY(gm_scratch_make(&scratch, err));
-    enum gm_status status = job_send(market, source, budget, scratch, NULL, out, err);
-    gm_scratch_remove(scratch);
-    return status;
+    return gm_market_compose(market, source, true, job_send,
+                             &(struct sending){market, budget, NULL, out}, err);
 }

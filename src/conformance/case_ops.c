@@ -1,6 +1,7 @@
 /* How to draw a case of every operation. */
 #include "conformance/case_make.h"
 #include "conformance/reference.h"
+#include "kernels/num/prompt_row.h"
 
 /* One case in six has more rows than a block of the Sum rule, or a table of more. */
 static bool is_tall(const struct gm_case *c)
@@ -207,6 +208,25 @@ static void make_first_keys(struct gm_case *c)
     const uint64_t samples = gm_case_dim(c, 3, 20);
     gm_case_input(c, GM_FILL_TARGET, 60, DIMS(samples, gm_case_dim(c, 50, 700)));
     gm_case_attr(c, c->seed % 3 * gm_draw_range(&c->draw, 1, 20));
+}
+
+/* Lengths, ends and tokens come from one range, so that all of a row's rules apply somewhere. */
+static void make_answer_rows(struct gm_case *c)
+{
+    const uint64_t samples = gm_case_dim(c, 6, 20), seq = gm_case_dim(c, 50, 300);
+    gm_case_input(c, GM_FILL_TARGET, 70, DIMS(samples, GM_PROMPT_HEAD + seq + 1));
+    gm_case_input(c, GM_FILL_TARGET, 70, DIMS(samples * seq));
+    gm_case_attr(c, gm_draw_range(&c->draw, 50, 70));
+    gm_case_attr(c, gm_draw_range(&c->draw, 0, 70));
+}
+
+static void make_sample(struct gm_case *c)
+{
+    const uint64_t count = gm_case_dim(c, 20, 40);
+    gm_case_input(c, GM_FILL_DISTINCT, 0, DIMS(count, gm_case_dim(c, 60, 1500)));
+    gm_case_input(c, GM_FILL_TARGET, 1000, DIMS(count, 2));
+    gm_case_attr(c, (uint64_t)gm_draw_u32(&c->draw) << 32 | gm_draw_u32(&c->draw));
+    gm_case_attr_f32(c, (float)(c->seed % 3) * 0.7F);
 }
 
 static void make_norm(struct gm_case *c)
@@ -490,6 +510,8 @@ const struct gm_case_op gm_case_ops[] = {
      gm_reference_token_losses_grad, NULL},
     {GM_OP_UNPACK, make_unpack, 0, false, gm_reference_unpack, NULL},
     {GM_OP_FIRST_KEYS, make_first_keys, 0, false, gm_reference_first_keys, NULL},
+    {GM_OP_ANSWER_ROWS, make_answer_rows, 0, false, gm_reference_answer_rows, NULL},
+    {GM_OP_SAMPLE, make_sample, 0, false, gm_reference_sample, NULL},
     {GM_OP_ATTENTION, gm_case_make_attention_first, ULPS(16), true, gm_reference_attention,
      "attention_first"},
     {GM_OP_ATTENTION_GRAD, gm_case_make_attention_grad_first, ULPS(32), false,

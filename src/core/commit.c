@@ -269,7 +269,8 @@ enum gm_status gm_commit_choose(struct gm_program *program)
         /* Backwards: the first output may go on from the others. */
         for (uint32_t j = desc->output_count; j-- > 0;) {
             gm_value value = node->output_first + j;
-            bool commit = desc->heavy || p.is_output[value];
+            /* A dispute could not open the logits of a whole chunk of tokens. */
+            bool commit = desc->heavy || p.is_output[value] || (node->op == GM_OP_SAMPLE && j == 1);
             if (!commit) {
                 set_inner_cost(&p, node, j);
                 commit = is_worth_it(&p, value);

@@ -317,6 +317,7 @@ static struct gm_reach_need by_position(const struct gm_node *node, enum gm_reac
     case GM_OP_ROPE_ANGLES:
         return slot == 0 ? number_per_row(reach) : NOTHING;
     case GM_OP_ATTENTION_NEXT:
+    case GM_OP_ANSWER_ROWS:
         return slot < node->input_count ? once(GM_REACH_WHOLE) : NOTHING;
     case GM_OP_ROPE:
         return slot > 0 || reach == GM_REACH_ROWS || reach == GM_REACH_WHOLE
@@ -402,6 +403,12 @@ struct gm_reach_need gm_reach_need(const struct gm_program *program, const struc
     case GM_OP_CROSS_ENTROPY_GRAD:
     case GM_OP_TOKEN_LOSSES_GRAD:
         return slot < node->input_count ? cross_entropy_grad(node, reach, slot) : NOTHING;
+    case GM_OP_SAMPLE:
+        if (output == 0)
+            return slot == 3 ? sums_of_rows(reach) : NOTHING;
+        return slot < 2 ? once(reach == GM_REACH_TILE || reach == GM_REACH_ROWS ? GM_REACH_ROWS
+                                                                                : GM_REACH_WHOLE)
+                        : NOTHING;
     case GM_OP_PACK_INT4:
         return slot == 0 ? pack_int4(&program->values[node->inputs[0]], reach) : NOTHING;
     case GM_OP_UNPACK_INT4:

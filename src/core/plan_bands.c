@@ -75,6 +75,7 @@ static uint32_t inputs_by_rows(const struct gm_node *node)
         return is_sum(node) ? 3 : node->attrs[0] == 0 && node->attrs[2] == 0;
     case GM_OP_CROSS_ENTROPY:
     case GM_OP_TOKEN_LOSSES:
+    case GM_OP_SAMPLE:
         return 3;
     case GM_OP_TOKEN_LOSSES_GRAD:
         return 31;
@@ -108,12 +109,12 @@ static bool widen(struct banding *b, gm_value value)
     return is_new;
 }
 
-/* Matmuls and the loss bound the wide values; all other operations pass the width on. */
+/* Matmuls, the loss and sampling bound the wide values; all other operations pass the width on. */
 static bool width_spread(struct banding *b, const struct gm_node *node)
 {
     bool grown = false;
     if (node->op == GM_OP_MATMUL || node->op == GM_OP_SUM_ROWS || is_softmax(node->op) ||
-        !touches_wide(b, node))
+        node->op == GM_OP_SAMPLE || !touches_wide(b, node))
         return false;
     const uint32_t inputs = is_softmax_grad(node->op) ? 1 : inputs_by_rows(node);
     for (uint32_t i = 0; i < node->input_count; i++)

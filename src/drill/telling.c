@@ -270,6 +270,20 @@ static bool record_is_output(const struct gm_task_result *out, uint32_t outputs,
     return false;
 }
 
+/* A rollout task says that it has chosen the answers that it was given. */
+static enum gm_status answers_echo(struct gm_run *run, struct gm_task_result *out,
+                                   struct gm_error *err)
+{
+    const struct gm_tensor_desc *desc = &out->outputs[0].desc;
+    if (desc->dtype != GM_DTYPE_U32 ||
+        !gm_tensor_desc_equal(desc, &run->program->program->inputs[0].desc))
+        return GM_OK;
+    out->outputs[0].root = run->task.inputs[0].root;
+    record_rename(run, out, 0);
+    return run->executor->device->ops->copy(run->outputs[0], run->inputs[0],
+                                            gm_tensor_size_bytes(desc), err);
+}
+
 static enum gm_status after(struct gm_run *run, struct gm_task_result *out, struct gm_error *err)
 {
     uint32_t outputs = run->program->program->output_count;
@@ -281,6 +295,8 @@ static enum gm_status after(struct gm_run *run, struct gm_task_result *out, stru
     case GM_LIE_RANDOM:
     case GM_LIE_TRUNCATED:
         return outputs_change(run, out, err);
+    case GM_LIE_TOKEN:
+        return answers_echo(run, out, err);
     case GM_LIE_GARBAGE:
         for (uint64_t i = 0; i < out->record_count; i++) {
             if (!record_is_output(out, outputs, &out->records[i]))

@@ -42,6 +42,16 @@ void gm_executor_forget(struct gm_executor *executor)
     gm_task_fini(&executor->told);
 }
 
+struct gm_device *gm_executor_device(const struct gm_executor *executor)
+{
+    return executor->device;
+}
+
+const struct gm_task_source *gm_executor_source(const struct gm_executor *executor)
+{
+    return &executor->source;
+}
+
 void gm_executor_set_alone(struct gm_executor *executor)
 {
     executor->alone = true;

@@ -52,6 +52,8 @@ enum gm_status gm_executor_new(struct gm_device *device, const struct gm_task_so
                                bool traced, struct gm_executor **out,
                                struct gm_error *err) GM_MUST_USE;
 void gm_executor_free(struct gm_executor *executor); /* NULL is allowed */
+struct gm_device *gm_executor_device(const struct gm_executor *executor);
+const struct gm_task_source *gm_executor_source(const struct gm_executor *executor);
 
 /* For who computes for himself: outputs are named by the task and their number instead of by their
    bytes, which are then not hashed. Such names mean nothing to anybody else. And outputs are

@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "job/diloco.h"
+#include "job/feed.h"
 
 static uint64_t add(uint64_t a, uint64_t b)
 {
@@ -67,10 +68,22 @@ static double rounds_flops(const struct gm_recipe *recipe,
            house(recipe, programs, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});
 }
 
+/* At most: every feed is as large as it may be, and every worker is new. */
+static double fed_flops(const struct gm_recipe *recipe, const struct gm_recipe_programs *programs)
+{
+    const struct gm_feed_cost cost = gm_feed_cost(recipe, programs);
+    const struct gm_feed largest = gm_feed_largest(recipe);
+    return ((double)gm_feed_flops(&cost, &largest, true) + gm_feed_checks_flops(recipe, &cost)) *
+               recipe->step_count +
+           house(recipe, programs, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});
+}
+
 double gm_cost_job_flops(const struct gm_recipe *recipe, const struct gm_recipe_programs *programs)
 {
     if (gm_diloco_is_outer(recipe))
         return rounds_flops(recipe, programs);
+    if (recipe->fed)
+        return fed_flops(recipe, programs);
     const struct gm_task_id gradient = {GM_TASK_GRADIENT, 0, 0, 0};
     const double replays = (double)recipe->replay_ppm / GM_PPM;
     const double replicas = (double)recipe->replicate_ppm / GM_PPM;

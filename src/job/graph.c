@@ -252,8 +252,11 @@ static uint64_t task_seed(const struct gm_recipe *recipe, struct gm_task_id id)
 static struct gm_slice task_slice(const struct gm_recipe *recipe, struct gm_task_id id,
                                   size_t field)
 {
-    if (id.kind == GM_TASK_EVALUATE || id.kind == GM_TASK_UPDATE)
-        return recipe->evaluate[field];
+    if (id.kind == GM_TASK_EVALUATE || id.kind == GM_TASK_UPDATE) {
+        struct gm_slice slice = recipe->evaluate[field];
+        slice.position += id.index * slice.count; /* a fed step has several */
+        return slice;
+    }
     struct gm_slice slice =
         field < GM_RECIPE_DATA_FIELDS ? recipe->train[field] : recipe->token_weights;
     if (recipe->site_count > 0) {
@@ -268,9 +271,12 @@ static struct gm_slice task_slice(const struct gm_recipe *recipe, struct gm_task
     return slice;
 }
 
-/* A replica's tasks have the samples, seeds and step that they would have without DiLoCo. */
+/* A replica's tasks have the samples, seeds and step that they would have without DiLoCo. A fed job
+   counts only the steps that train. */
 static struct gm_task_id job_id(const struct gm_recipe *recipe, struct gm_task_id id)
 {
+    if (recipe->fed)
+        id.step = recipe->feed.update_count;
     if (!gm_diloco_is_inner(recipe))
         return id;
     if (id.kind == GM_TASK_GRADIENT)

@@ -20,9 +20,10 @@ void gm_recipe_blobs(const struct gm_recipe *recipe,
                      void (*visit)(void *ctx, const struct gm_hash *name), void *ctx)
 {
     static const struct gm_hash none;
-    const struct gm_hash *files[] = {&recipe->config,           &recipe->init_program,
-                                     &recipe->gradient_program, &recipe->second_program,
-                                     &recipe->update_program,   &recipe->evaluate_program};
+    const struct gm_hash *files[] = {
+        &recipe->config,         &recipe->init_program,   &recipe->gradient_program,
+        &recipe->second_program, &recipe->update_program, &recipe->evaluate_program,
+        &recipe->model};
     for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
         if (!gm_hash_equal(files[i], &none))
             visit(ctx, files[i]);
@@ -38,7 +39,7 @@ void gm_recipe_blobs(const struct gm_recipe *recipe,
     for (uint32_t i = 0; i < recipe->frozen_count; i++)
         visit(ctx, &recipe->frozen[i]);
     for (int i = 0; i < GM_RECIPE_DATA_FIELDS; i++) {
-        if (recipe->site_count == 0)
+        if (gm_recipe_has_data(recipe))
             visit(ctx, &recipe->train[i].root);
         if (recipe->evaluate_every != 0)
             visit(ctx, &recipe->evaluate[i].root);
@@ -55,6 +56,9 @@ static void arities_find(const struct gm_recipe *recipe, bool used[GM_RECIPE_FAN
             used[gm_graph_operands(recipe, id).count] = true;
         }
     }
+    /* A fed step may have any number of shards. */
+    for (uint32_t k = 2; recipe->fed && k <= recipe->fanin && k <= recipe->shard_count; k++)
+        used[k] = true;
     used[1] = false;
 }
 

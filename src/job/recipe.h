@@ -42,6 +42,16 @@ struct gm_diloco {
     bool inner; /* the recipe is the inner one, which is never encoded */
 };
 
+/* What the steps of a job take from its buyer while it runs (job/feed.h). Numbers are stable. */
+enum gm_fed { GM_FED_NOTHING, GM_FED_ROWS_AND_PROMPTS, GM_FED_PROMPTS };
+
+/* The data of one step of a fed job. It has rows to train on, prompts to answer, or both. */
+struct gm_feed {
+    uint32_t update_count;               /* of the steps before it, as the optimizer counts them */
+    uint32_t shard_count, rollout_count; /* tasks */
+    struct gm_hash rows, prompts;        /* blobs; zeros where there is no task */
+};
+
 struct gm_recipe {
     char name[GM_RECIPE_NAME_MAX + 1];
     uint64_t seed;
@@ -102,9 +112,19 @@ struct gm_recipe {
     uint32_t replicate_ppm; /* share of tasks that go to a second operator too */
     uint32_t audit_samples; /* tiles of every audit at least; 0: as many as the broker takes */
     struct gm_diloco diloco;
+
+    enum gm_fed fed;
+    struct gm_hash model; /* of a fed job: its description, for decoding (model/description.h) */
+    struct gm_feed feed;  /* of the recipe of one step of it; never encoded */
 };
 
 void gm_recipe_fini(struct gm_recipe *recipe);
+
+/* Whether `train` names blobs. Sites keep their data, and a fed job's comes later. */
+static inline bool gm_recipe_has_data(const struct gm_recipe *recipe)
+{
+    return recipe->site_count == 0 && recipe->fed == GM_FED_NOTHING;
+}
 
 /* Every blob that the recipe names, repeats included. */
 void gm_recipe_blobs(const struct gm_recipe *recipe,

@@ -5,6 +5,7 @@
 #include <math.h>
 
 #include "job/diloco.h"
+#include "job/feed.h"
 
 static enum gm_status fault(struct gm_error *err, const char *field, uint64_t value,
                             const char *expected)
@@ -94,9 +95,34 @@ static enum gm_status numbers_check(const struct gm_recipe *recipe, struct gm_er
     return GM_OK;
 }
 
+static enum gm_status fed_check(const struct gm_recipe *recipe, struct gm_error *err)
+{
+    const struct gm_feed largest = gm_feed_largest(recipe);
+    if (!gm_profile_is_exact(recipe->profile) || recipe->diloco.replicas != 0 ||
+        recipe->second_first != 0 || recipe->evaluate_every != 0 || recipe->save_every != 0 ||
+        recipe->update_fanin != 1)
+        return gm_error_set(err, GM_INVALID,
+                            "recipe: a fed job has one exact profile and an update of one operand, "
+                            "and neither replicas, evaluations nor saved steps");
+    if (recipe->step_count > GM_FEED_STEPS_MAX)
+        return gm_error_set(err, GM_LIMIT, "a fed job has at most %d steps, and this one has %u",
+                            GM_FEED_STEPS_MAX, recipe->step_count);
+    if ((uint64_t)recipe->samples_per_step * recipe->tokens_per_sample > GM_FEED_BYTES_MAX ||
+        gm_feed_rows_bytes(recipe, &largest) + gm_feed_prompts_bytes(recipe, &largest) >
+            GM_FEED_BYTES_MAX)
+        return gm_error_set(err, GM_LIMIT,
+                            "a step's feed may have %d MiB, and %u rows of %u tokens need more: "
+                            "lower train.batch",
+                            GM_FEED_BYTES_MAX >> 20, recipe->samples_per_step,
+                            recipe->tokens_per_sample);
+    return GM_OK;
+}
+
 enum gm_status gm_recipe_check(const struct gm_recipe *recipe, struct gm_error *err)
 {
     GM_TRY(numbers_check(recipe, err));
+    if (recipe->fed)
+        return fed_check(recipe, err);
     if (!gm_diloco_is_outer(recipe))
         return GM_OK;
     GM_TRY(gm_diloco_check(recipe, err));
@@ -172,6 +198,12 @@ static enum gm_status desc_check(const struct gm_tensor_desc *have,
                         gm_tensor_desc_text(want_text, want));
 }
 
+/* A rollout task reads its answers before the parameters. */
+static uint32_t answer_inputs(const struct gm_recipe *recipe)
+{
+    return recipe->fed != GM_FED_NOTHING;
+}
+
 /* The state's shapes are those the update program takes; all others must follow it. */
 static enum gm_status state_check(const struct gm_recipe *recipe,
                                   const struct gm_recipe_programs *programs, struct gm_error *err)
@@ -186,7 +218,8 @@ static enum gm_status state_check(const struct gm_recipe *recipe,
         if (i < recipe->param_count)
             GM_TRY(desc_check(tensor_input(programs->gradient, i), want, "gradient", i, err));
         if (i < recipe->param_count && programs->evaluate != NULL)
-            GM_TRY(desc_check(tensor_input(programs->evaluate, i), want, "evaluate", i, err));
+            GM_TRY(desc_check(tensor_input(programs->evaluate, answer_inputs(recipe) + i), want,
+                              "evaluate", i, err));
     }
     return GM_OK;
 }
@@ -196,13 +229,14 @@ static enum gm_status frozen_check(const struct gm_recipe *recipe,
                                    const struct gm_recipe_programs *programs, struct gm_error *err)
 {
     GM_TRY(frozen_last(programs->gradient, "gradient", recipe->param_count, err));
-    GM_TRY(frozen_last(programs->evaluate, "evaluate", recipe->param_count, err));
+    GM_TRY(frozen_last(programs->evaluate, "evaluate", answer_inputs(recipe) + recipe->param_count,
+                       err));
     GM_TRY(frozen_last(programs->update, "update", UINT32_MAX, err));
     for (uint32_t k = 2; k <= GM_RECIPE_FANIN; k++)
         GM_TRY(frozen_last(programs->reduce[k], "reduce", UINT32_MAX, err));
     for (uint32_t i = 0; i < recipe->frozen_count && programs->evaluate != NULL; i++) {
         const uint32_t at = recipe->param_count + i;
-        GM_TRY(desc_check(tensor_input(programs->evaluate, at),
+        GM_TRY(desc_check(tensor_input(programs->evaluate, answer_inputs(recipe) + at),
                           tensor_input(programs->gradient, at), "evaluate", at, err));
     }
     return GM_OK;
@@ -289,6 +323,36 @@ static enum gm_status second_check(const struct gm_recipe *recipe, struct gm_pro
     return GM_OK;
 }
 
+static bool begins_with_weights(const struct gm_recipe *recipe, const struct gm_program *gradient)
+{
+    for (uint32_t i = 0; i < recipe->param_count + recipe->frozen_count; i++) {
+        if (gradient->inputs[i].source != GM_SOURCE_TENSOR)
+            return false;
+    }
+    return true;
+}
+
+/* Workers decode by the attributes of its two operations, and index its inputs by their places. */
+static enum gm_status rollout_check(const struct gm_recipe *recipe,
+                                    const struct gm_program *gradient,
+                                    const struct gm_program *rollout, struct gm_error *err)
+{
+    const uint32_t tensors = 1 + recipe->param_count + recipe->frozen_count;
+    const uint64_t count = (uint64_t)gm_feed_task_rows(recipe) * recipe->tokens_per_sample;
+    const struct gm_tensor_desc words = gm_tensor_desc_make(GM_DTYPE_U32, 1, &count);
+    const struct gm_tensor_desc reals = gm_tensor_desc_make(GM_DTYPE_F32, 1, &count);
+    if (rollout == NULL || gm_feed_node(rollout, GM_OP_ANSWER_ROWS) == NULL ||
+        gm_feed_node(rollout, GM_OP_SAMPLE) == NULL || rollout->input_count != tensors + 1 ||
+        rollout->inputs[tensors].source != GM_SOURCE_DATA || !begins_with_weights(recipe, gradient))
+        return gm_error_set(err, GM_INVALID, "recipe: a fed job needs a program that samples");
+    GM_TRY(counts_check(rollout, "rollout", tensors, 1, GM_ROLLOUT_OUTPUTS, err));
+    GM_TRY(desc_check(&rollout->inputs[0].desc, &words, "rollout", 0, err));
+    for (uint32_t j = 0; j < GM_ROLLOUT_OUTPUTS; j++)
+        GM_TRY(desc_check(output_desc(rollout, j), j == GM_ROLLOUT_CHOSEN ? &words : &reals,
+                          "rollout", j, err));
+    return GM_OK;
+}
+
 static enum gm_status steps_check(const struct gm_recipe *recipe,
                                   const struct gm_recipe_programs *programs, struct gm_error *err)
 {
@@ -296,8 +360,8 @@ static enum gm_status steps_check(const struct gm_recipe *recipe,
     GM_TRY(
         counts_check(programs->init, "init", 0, 0, recipe->state_count - recipe->given_count, err));
     const uint32_t read = recipe->param_count + recipe->frozen_count;
-    GM_TRY(
-        counts_check(programs->gradient, "gradient", read, GM_RECIPE_DATA_FIELDS, gradients, err));
+    GM_TRY(counts_check(programs->gradient, "gradient", read,
+                        recipe->fed ? GM_FEED_ROW_FIELDS : GM_RECIPE_DATA_FIELDS, gradients, err));
     GM_TRY(counts_check(
         programs->update, "update", recipe->state_count + update_width(recipe) * gradients,
         recipe->judges ? GM_RECIPE_DATA_FIELDS : 0, recipe->state_count + GM_UPDATE_FIGURES, err));
@@ -305,7 +369,9 @@ static enum gm_status steps_check(const struct gm_recipe *recipe,
         if (programs->reduce[k] != NULL)
             GM_TRY(counts_check(programs->reduce[k], "reduce", k * gradients, 0, gradients, err));
     }
-    if (programs->evaluate != NULL)
+    if (recipe->fed)
+        GM_TRY(rollout_check(recipe, programs->gradient, programs->evaluate, err));
+    else if (programs->evaluate != NULL)
         GM_TRY(counts_check(programs->evaluate, "evaluate", read, GM_RECIPE_DATA_FIELDS,
                             GM_OUTPUT_GRADIENTS, err));
     GM_TRY(profiles_check(recipe, programs, err));

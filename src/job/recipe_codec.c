@@ -116,6 +116,11 @@ static bool has_keys(const void *record)
     return ((const struct gm_recipe *)record)->keys != NULL;
 }
 
+static bool is_fed(const void *record)
+{
+    return ((const struct gm_recipe *)record)->fed != GM_FED_NOTHING;
+}
+
 static bool has_update_fanin(const void *record)
 {
     return ((const struct gm_recipe *)record)->update_fanin != 1;
@@ -187,6 +192,8 @@ static const struct gm_schema_field recipe_fields[] = {
     FIELD(37, save_every, UINT, .optional = true, .min = 1),
     FIELD(38, patience, UINT, .optional = true, .min = 1),
     GM_SCHEMA_GROUP(39, "DiLoCo", diloco_fields, .optional = true, COUNT(diloco.replicas)),
+    FIELD(40, fed, UINT, .optional = true, .min = 1, .max = GM_FED_PROMPTS),
+    FIELD(41, model, BYTES, .exists = is_fed),
     GM_SCHEMA_END,
 };
 

@@ -124,8 +124,14 @@ static const struct gm_field commit_fields[] = {ID(commit, lease),
                                                 BYTES(commit, results, LONG_MAX / 4),
                                                 END};
 static const struct gm_field committed_fields[] = {
-    U64(committed, count),       ROOT(committed, nonce),    BYTES(committed, queries, LONG_MAX),
-    UP_TO(committed, finish, 1), UP_TO(committed, more, 1), END};
+    U64(committed, count),
+    ROOT(committed, nonce),
+    BYTES(committed, queries, LONG_MAX),
+    UP_TO(committed, finish, 1),
+    UP_TO(committed, more, 1),
+    FIELD(BYTES, committed, feed, GM_FEED_BYTES, GM_FEED_BYTES, GM_FEATURE_FEEDS),
+    FIELD(BYTES, committed, answers, GM_ROOT_BYTES, GM_ROOT_BYTES, GM_FEATURE_FEEDS),
+    END};
 static const struct gm_field evidence_fields[] = {ID(evidence, lease), U64(evidence, query),
                                                   ROOT(evidence, root), U64(evidence, size_bytes),
                                                   END};
@@ -181,12 +187,19 @@ static const struct gm_field job_info_fields[] = {
     NEWER(job_info, disputed_steps, GM_FEATURE_TWINS),
     FIELD(U64, job_info, second, GM_SECOND_NAMED, 1, GM_FEATURE_TWINS),
     FLEET(TEXT, job_info, shortfall, GM_WIRE_TEXT_MAX),
+    NEWER(job_info, fed, GM_FEATURE_FEEDS),
     END};
 static const struct gm_field job_list_fields[] = {
     FIELD(TEXT, job_list, match, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_MEMBERS),
     NEWER(job_list, running, GM_FEATURE_MEMBERS), NEWER(job_list, own, GM_FEATURE_MEMBERS), END};
 static const struct gm_field job_listed_fields[] = {
     LIST(job_listed, jobs, GM_ID_BYTES, CONTENT_MAX), END};
+static const struct gm_field feed_fields[] = {ID(feed, job), U64(feed, step),
+                                              FIELD(EXACT, feed, feed, GM_FEED_BYTES, 1, 0),
+                                              ROOT(feed, after), END};
+static const struct gm_field feeds_ask_fields[] = {ID(feeds_ask, job), U64(feeds_ask, step), END};
+static const struct gm_field feeds_fields[] = {U64(feeds, count), ROOT(feeds, answers),
+                                               UP_TO(feeds, wanted, 1), UP_TO(feeds, over, 1), END};
 static const struct gm_field priority_fields[] = {ID(priority, job),
                                                   UP_TO(priority, priority, GM_PRIORITY_MAX), END};
 static const struct gm_field share_ask_fields[] = {

@@ -66,6 +66,7 @@ struct gm_msg_job_info {
     uint64_t cost_nano;             /* to its owner so far, less refunds */
     /* As in gm_diloco. Not 0: the job uses DiLoCo, and the steps above are its rounds. */
     uint64_t replicas, inner_steps, inner_step_count;
+    uint64_t fed;              /* enum gm_fed */
     struct gm_bytes setback;   /* why `step` may be lower than it has been; may be empty */
     uint64_t reasons;          /* a set of enum gm_reason; read it with message/reasons.h */
     uint64_t single_steps;     /* that the weights depend on, and only one untrusted key computed */
@@ -202,6 +203,25 @@ struct gm_msg_result_ask {
 };
 struct gm_msg_result {
     struct gm_bytes attestation; /* token */
+};
+
+/* The feed's blobs must have been uploaded by this key. To repeat it changes nothing. */
+struct gm_msg_feed {
+    uint8_t job[GM_ID_BYTES];
+    uint64_t step;
+    uint8_t feed[GM_FEED_BYTES];
+    /* The answers to the step before, if it was made from them; else zeros. */
+    uint8_t after[GM_ROOT_BYTES];
+};
+struct gm_msg_feeds_ask {
+    uint8_t job[GM_ID_BYTES];
+    uint64_t step; /* whose answers are wanted; beyond the last feed: those of the last */
+};
+struct gm_msg_feeds {
+    uint64_t count; /* of the job's feeds; it falls if answers turn out to be false */
+    uint8_t answers[GM_ROOT_BYTES]; /* a blob; zeros: none has arrived */
+    uint64_t wanted;                /* 1: the job would take another feed now */
+    uint64_t over;                  /* 1: it has ended, and is not being rechecked */
 };
 
 #endif

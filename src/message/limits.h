@@ -21,6 +21,7 @@ enum {
     GM_KEPT_BYTES = 4 + GM_ROOT_BYTES,
     GM_SHOWN_MAX = 64, /* pieces that one PUT_SHOW is about: the broker reads them all */
     GM_NONCE_BYTES = 32,
+    GM_FEED_BYTES = 76, /* gm_feed_store (job/feed.h) */
     GM_URL_BYTES_MAX = 4096,
     GM_OPERATIONS_BYTES = 16, /* struct gm_op_set (core/op.h) */
     GM_PROVE_KIND_MAX = 2,

@@ -150,6 +150,9 @@ struct gm_msg_committed {
     struct gm_bytes queries;       /* all that EVIDENCE has not named yet (segment/query.h) */
     uint64_t finish;               /* 1: begin no further step */
     uint64_t more; /* 1: queries about the last step may follow, so keep its input and ask again */
+    /* Of a fed job: the feed of the step after `count`, or empty while there is none. A run that
+       checks another one also gets the blob of that one's answers. */
+    struct gm_bytes feed, answers;
 };
 struct gm_msg_evidence {
     uint8_t lease[GM_ID_BYTES];

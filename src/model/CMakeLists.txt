@@ -1,5 +1,5 @@
 gm_library(NAME gm_model FOLDER model
-  SOURCES adapter.c adapter_config.c base_manifest.c bitsandbytes.c dpo.c job_source.c hf_fields.c job_adapter.c job_base.c job_data.c job_file.c job_train.c job_profile.c json.c json_line.c
+  SOURCES adapter.c adapter_config.c base_manifest.c bitsandbytes.c description.c dpo.c job_source.c hf_fields.c job_adapter.c job_base.c job_data.c job_file.c job_train.c job_profile.c json.c json_line.c
           json_read.c local_weights.c model.c pretrained.c reduce_program.c robust_aggregate.c
           safetensors_header.c safetensors_index.c safetensors_read.c safetensors_types.c
           safetensors_write.c train_programs.c tree_sum.c update_program.c weight_read.c weights.c

@@ -339,6 +339,8 @@ enum gm_status gm_job_adapt(struct gm_job *job, struct gm_model **model, struct 
                             "the base is quantized already; leave this out");
     (*model)->quantize = gm_adapter_quant_find(job->model.quantize);
     GM_TRY(adapter_find(job, *model, &adapter, err));
+    for (uint32_t i = 0, pairs = 0; job->adapter.idle && i < (*model)->param_count; i++)
+        adapter.beside[i] = adapter.beside[i] && pairs++ == 0;
     enum gm_status status =
         gm_adapter_write(&adapter, *model, pinned ? pulled.name : job->model.base,
                          pinned ? pulled.revision : NULL, &text, err);

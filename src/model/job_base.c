@@ -9,6 +9,7 @@
 #include "model/job_profile.h"
 #include "model/pretrained.h"
 
+enum { GENERATION_BATCH = 64 }; /* as many answers as are decoded at a time */
 enum { EPOCHS = 3, BATCH = 8, SEQ = 512, SEQ_DPO = 1024, EVALUATIONS = 20 };
 
 /* What suits a few hundred to some thousand texts; docs/reference/job-file.md names them. */
@@ -43,8 +44,10 @@ static bool train_complete(const struct gm_job *job, json_t *train)
     const json_int_t shards = said > 0 && said <= GM_JOB_SHARDS_MAX ? said : usual;
     const json_int_t group =
         job->objective == GM_OBJECTIVE_GRPO ? (json_int_t)job->grpo.answers : 1;
+    const json_int_t prompts =
+        job->grpo.only_answers ? (GENERATION_BATCH + group - 1) / group : BATCH;
     return default_add(train, "batch",
-                       json_integer((BATCH + shards - 1) / shards * shards * group)) &&
+                       json_integer((prompts + shards - 1) / shards * shards * group)) &&
            default_add(json_object_get(train, "schedule"), "name", json_string("linear")) &&
            ((name != NULL && strcmp(name, "adamw") != 0) ||
             default_add(optimizer, "lr", json_real(rate_of(job))));

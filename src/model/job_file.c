@@ -135,8 +135,8 @@ static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
     GM_TRY(name_check(job->doc, job->name, err));
     GM_TRY(model_parse(job, parts.model, err));
     GM_TRY(gm_job_adapter_parse(job, parts.adapter, err));
-    GM_TRY(gm_job_quantize_check(job, err));
     GM_TRY(gm_job_objective_parse(job, parts.objective, err));
+    GM_TRY(gm_job_quantize_check(job, err));
     if (job->objective == GM_OBJECTIVE_GRPO)
         GM_TRY(gm_job_grpo_check(job, err));
     if (job->model.base != NULL)

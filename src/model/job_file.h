@@ -21,6 +21,7 @@ struct gm_job_model {
 /* What a job with an adapter says of it; docs/reference/job-file.md. */
 struct gm_job_adapter {
     bool wanted;
+    bool idle;        /* the job has not asked for it, and does not train it */
     const char *from; /* a folder; the rest is then what is found there */
     uint64_t rank;
     double alpha;
@@ -77,6 +78,7 @@ struct gm_job_grpo {
     uint64_t answers; /* to each prompt */
     uint64_t tokens;  /* of an answer at most */
     double temperature;
+    bool only_answers;  /* "objective": "generate", which trains nothing */
     const char *record; /* a path: an earlier run's answers and rewards; NULL: none */
 };
 

@@ -25,6 +25,26 @@ static enum gm_status grpo_parse(struct gm_job *job, const json_t *object, struc
                                          GM_FIELD_COUNT(fields), &job->grpo, err);
 }
 
+/* A published base gets the smallest adapter, which changes nothing. Its weights are then frozen,
+   so workers keep them, and there is hardly any state to upload. */
+static enum gm_status generate_parse(struct gm_job *job, const json_t *object, struct gm_error *err)
+{
+    static const struct gm_field fields[] = {
+        GM_IGNORED("name"),
+        GM_COUNT(answers, struct gm_job_grpo, false, 1, ANSWERS_MAX),
+        GM_COUNT(tokens, struct gm_job_grpo, false, 0, TOKENS_MAX),
+        GM_REAL(temperature, struct gm_job_grpo, 0, 100),
+    };
+    job->objective = GM_OBJECTIVE_GRPO;
+    job->grpo =
+        (struct gm_job_grpo){.answers = 1, .tokens = 200, .temperature = 0.8, .only_answers = true};
+    if (job->model.base != NULL && !job->adapter.wanted)
+        job->adapter = (struct gm_job_adapter){.wanted = true, .idle = true, .rank = 1, .alpha = 1};
+    return object == NULL ? GM_OK
+                          : gm_json_read(job->doc, object, "objective", fields,
+                                         GM_FIELD_COUNT(fields), &job->grpo, err);
+}
+
 enum gm_status gm_job_objective_parse(struct gm_job *job, const json_t *value, struct gm_error *err)
 {
     static const struct gm_field fields[] = {
@@ -37,10 +57,12 @@ enum gm_status gm_job_objective_parse(struct gm_job *job, const json_t *value, s
         return detailed ? gm_json_read(job->doc, value, "objective", fields, 1, job, err) : GM_OK;
     if (name != NULL && strcmp(name, "grpo") == 0)
         return grpo_parse(job, detailed ? value : NULL, err);
+    if (name != NULL && strcmp(name, "generate") == 0)
+        return generate_parse(job, detailed ? value : NULL, err);
     if (name == NULL || strcmp(name, "dpo") != 0)
-        return gm_json_fail(
-            job->doc, "objective", GM_UNSUPPORTED, err,
-            "expected \"sft\", \"dpo\", \"grpo\" or {\"name\": \"dpo\", \"beta\": 0.1}");
+        return gm_json_fail(job->doc, "objective", GM_UNSUPPORTED, err,
+                            "expected \"sft\", \"dpo\", \"grpo\", \"generate\" or {\"name\": "
+                            "\"dpo\", \"beta\": 0.1}");
     job->objective = GM_OBJECTIVE_DPO;
     job->beta = 0.1;
     return detailed ? gm_json_read(job->doc, value, "objective", fields, GM_FIELD_COUNT(fields),
@@ -51,7 +73,8 @@ enum gm_status gm_job_objective_parse(struct gm_job *job, const json_t *value, s
 static enum gm_status grpo_refuse(const struct gm_job *job, const char *field, const char *why,
                                   struct gm_error *err)
 {
-    return gm_json_fail(job->doc, field, GM_UNSUPPORTED, err, "does not go with GRPO, %s", why);
+    return gm_json_fail(job->doc, field, GM_UNSUPPORTED, err, "does not go with %s, %s",
+                        job->grpo.only_answers ? "generation" : "GRPO", why);
 }
 
 enum gm_status gm_job_grpo_check(const struct gm_job *job, struct gm_error *err)

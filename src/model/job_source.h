@@ -15,6 +15,7 @@ struct gm_job_source {
        the corrections that CHANGELOG.md lists under "Corrected results". */
     bool as_released;
     bool has_rewards; /* whoever opens the job can run GRPO */
+    bool feeds;       /* it does so by feeding a job at a broker */
 };
 
 /* Reads the file and applies the settings in order. GM_USAGE names one that is malformed. */

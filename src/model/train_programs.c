@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "core/autodiff.h"
+#include "kernels/num/prompt_row.h"
 
 /* What every builder function here starts with and what it must give back. */
 struct draft {
@@ -128,6 +129,36 @@ enum gm_status gm_train_weighted_program(const struct gm_model *model, double te
     gm_builder_output(builder, "loss", loss);
     gm_builder_output(builder, "count", losses + 1);
     gradients_output(&draft, loss);
+    return draft_finish(&draft, out, err);
+}
+
+enum gm_status gm_train_rollout_program(const struct gm_model *model,
+                                        const struct gm_rollout_sampling *sampling, uint64_t batch,
+                                        uint64_t seq, struct gm_program **out, struct gm_error *err)
+{
+    enum { X, TARGETS, DRAWS, SUMS = 3 };
+    struct draft draft;
+    const uint64_t limits[] = {model->vocab, sampling->tokens};
+    const uint64_t attrs[] = {sampling->seed, gm_attr_from_f32(sampling->temperature)};
+    GM_TRY(draft_init(&draft, model, err));
+    struct gm_builder *builder = draft.builder;
+    const gm_value answers =
+        gm_builder_input(builder, GM_SOURCE_TENSOR, "answers",
+                         gm_tensor_desc_make(GM_DTYPE_U32, 1, (uint64_t[]){batch * seq}));
+    params_input(&draft);
+    const gm_value prompts = gm_builder_input(
+        builder, GM_SOURCE_DATA, "prompts",
+        gm_tensor_desc_make(GM_DTYPE_U32, 2, (uint64_t[]){batch, GM_PROMPT_HEAD + seq + 1}));
+    const gm_value rows = gm_builder_node(builder, GM_OP_ANSWER_ROWS, 2,
+                                          (gm_value[]){prompts, answers}, limits, 0, NULL);
+    const gm_value logits = gm_model_forward(model, builder, draft.params, rows + X);
+    const gm_value chosen = gm_builder_node(builder, GM_OP_SAMPLE, 2,
+                                            (gm_value[]){logits, rows + DRAWS}, attrs, 0, NULL);
+    const gm_value losses = gm_builder_node(builder, GM_OP_TOKEN_LOSSES, 2,
+                                            (gm_value[]){logits, rows + TARGETS}, NULL, 0, NULL);
+    gm_builder_output(builder, "chosen", chosen);
+    gm_builder_output(builder, "losses", losses);
+    gm_builder_output(builder, "sums", losses + SUMS);
     return draft_finish(&draft, out, err);
 }
 

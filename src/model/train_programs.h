@@ -38,6 +38,20 @@ enum gm_status gm_train_weighted_program(const struct gm_model *model, double te
                                          uint64_t batch, uint64_t seq, struct gm_program **out,
                                          struct gm_error *err) GM_MUST_USE;
 
+/* Checks answers to `batch` prompts, which are sampled with `seed` and have at most `tokens`.
+   inputs: "answers" u32 (batch * seq) (TENSOR), <p>, "prompts" (DATA), both as answer_rows takes
+   them; outputs, one for each position: "chosen", which equals "answers" if these are right,
+   "losses" of the next token, and the "sums" of its softmax. */
+struct gm_rollout_sampling {
+    uint64_t seed;
+    float temperature;
+    uint32_t tokens;
+};
+enum gm_status gm_train_rollout_program(const struct gm_model *model,
+                                        const struct gm_rollout_sampling *sampling, uint64_t batch,
+                                        uint64_t seq, struct gm_program **out,
+                                        struct gm_error *err) GM_MUST_USE;
+
 /* inputs: <p>, "x" (DATA; batch 1 of seq tokens, or one row); output: "logits" f32 (seq, vocab), or
    (1, outputs). */
 enum gm_status gm_train_logits_program(const struct gm_model *model, uint64_t seq,

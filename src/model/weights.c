@@ -300,6 +300,11 @@ static void param_retype(struct gm_model *model, struct gm_param *param, bool qu
     param->desc.dtype = dtype;
 }
 
+void gm_weights_param_retype(struct gm_model *model, struct gm_param *param, enum gm_dtype dtype)
+{
+    param_retype(model, param, gm_dtype_is_quant(dtype), dtype);
+}
+
 void gm_weights_keep_types(const struct gm_weights *weights, struct gm_model *model, bool f32)
 {
     for (uint32_t i = 0; i < model->param_count; i++)

@@ -46,4 +46,7 @@ enum gm_status gm_weights_writer_new(const struct gm_model *model, const char *p
                                      struct gm_safetensors_writer **out,
                                      struct gm_error *err) GM_MUST_USE;
 
+/* Gives a frozen parameter the type in which it is stored, and the layout that goes with that. */
+void gm_weights_param_retype(struct gm_model *model, struct gm_param *param, enum gm_dtype dtype);
+
 #endif

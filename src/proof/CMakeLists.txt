@@ -19,7 +19,7 @@ gm_library(NAME gm_proof FOLDER proof
     part.c part_attention.c part_attention_grad.c part_conv.c part_elementwise.c part_embedding.c part_experts.c
     part_causal_conv.c part_delta.c part_int4.c
     part_heads.c part_loss.c part_matmul.c part_mix.c part_move.c part_norm.c part_optimizer.c
-    part_planes.c part_pool.c part_reduce.c part_rope.c part_source.c part_whole.c
+    part_planes.c part_pool.c part_reduce.c part_rope.c part_sample.c part_source.c part_whole.c
     stages.c stages_columns.c stages_heads.c
     capacity.c capacity_memory.c capacity_proof.c capacity_shape.c capacity_together.c confidence.c
     answer.c answer_cost.c answer_make.c answer_narrow.c answer_open.c answer_shape.c

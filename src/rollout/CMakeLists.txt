@@ -1,3 +1,3 @@
 gm_library(NAME gm_rollout FOLDER rollout
-  SOURCES cache_rows.c decode.c decode_device.c decode_program.c grpo.c prompts.c
+  SOURCES cache_rows.c decode.c decode_device.c decode_program.c grpo.c prompt_rows.c prompts.c
   DEPENDS gm_base gm_kernels gm_trust gm_text gm_backend gm_model gm_data PkgConfig::JANSSON)

@@ -104,7 +104,7 @@ static enum gm_status device_open(struct decoder *d, struct gm_error *err)
         const enum gm_status status = gm_decode_device_open(&d->device, err);
         if (status != GM_LIMIT && status != GM_NO_MEMORY)
             return status;
-        if (config->make_room != NULL && config->make_room(config->ctx))
+        if (config->make_room != NULL && config->make_room(config->room_ctx))
             continue;
         if (shape.rows == 1 && shape.cache_rows == shape.keys)
             return gm_error_at(err, status,
@@ -143,7 +143,7 @@ static bool slot_begin(struct decoder *d, struct slot *slot)
     return true;
 }
 
-static bool is_end(const struct gm_decode_ends *ends, uint32_t token)
+bool gm_decode_is_end(const struct gm_decode_ends *ends, uint32_t token)
 {
     for (uint32_t i = 0; i < ends->count; i++) {
         if (ends->tokens[i] == token)
@@ -163,7 +163,8 @@ static enum gm_status slot_advance(struct decoder *d, struct slot *slot, uint32_
                                      .count = slot->position - request->count + 1,
                                      .tokens = slot->tokens,
                                      .logprobs = slot->logprobs,
-                                     .stopped = is_end(request->ends, d->batch.tokens[row])};
+                                     .stopped =
+                                         gm_decode_is_end(request->ends, d->batch.tokens[row])};
     slot->tokens[answer.count - 1] = d->batch.tokens[row];
     slot->logprobs[answer.count - 1] = 0.0F - d->batch.losses[row];
     if (!answer.stopped && answer.count < request->tokens_max)

@@ -16,6 +16,8 @@ struct gm_decode_ends {
     uint32_t tokens[GM_DECODE_ENDS_MAX];
 };
 
+bool gm_decode_is_end(const struct gm_decode_ends *ends, uint32_t token);
+
 struct gm_decode_request {
     const uint32_t *tokens; /* of the prompt: at least one, each below the vocabulary */
     uint32_t count;
@@ -44,9 +46,10 @@ struct gm_decoding {
     const atomic_bool *stop; /* ends it with GM_CANCELLED; may be NULL */
     /* Called in the order in which answers end. Its failure ends the decoding. */
     enum gm_status (*answered)(void *ctx, const struct gm_answer *answer, struct gm_error *err);
-    /* Asked before a smaller batch is tried. False or NULL: nothing can leave the device. */
-    bool (*make_room)(void *ctx);
     void *ctx;
+    /* Asked before a smaller batch is tried. False or NULL: nothing can leave the device. */
+    bool (*make_room)(void *room_ctx);
+    void *room_ctx;
 };
 
 /* GM_UNSUPPORTED, with the reason: no answers are sampled under it. */

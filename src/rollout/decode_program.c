@@ -28,11 +28,9 @@ static void kept_output(struct gm_builder *builder, uint32_t layer, int part, gm
 static void results_output(const struct gm_decode_shape *shape, struct gm_builder *builder,
                            gm_value logits, gm_value draws)
 {
-    const uint64_t attrs[GM_OP_ATTRS_MAX] = {shape->seed, gm_attr_from_f32(shape->temperature)};
-    const struct gm_tensor_desc desc =
-        gm_tensor_desc_make(GM_DTYPE_U32, 2, (uint64_t[]){shape->rows, 1});
+    const uint64_t attrs[] = {shape->seed, gm_attr_from_f32(shape->temperature)};
     const gm_value tokens =
-        gm_builder_planned(builder, GM_OP_SAMPLE, 2, (gm_value[]){logits, draws}, attrs, desc);
+        gm_builder_node(builder, GM_OP_SAMPLE, 2, (gm_value[]){logits, draws}, attrs, 0, NULL);
     gm_builder_output(builder, "tokens", tokens);
     gm_builder_output(builder, "losses",
                       gm_builder_node(builder, GM_OP_TOKEN_LOSSES, 2, (gm_value[]){logits, tokens},

@@ -14,6 +14,7 @@ enum {
     LATE_COMPUTE_TIMES = 12, /* a quarter of the speed, and an audit of every step */
     LATE_TRANSFER_TIMES = 2,
     LATE_LEASE_PART = 4,
+    FREE_WAIT_MS = 30000, /* for feeds, in a segment that has computed nothing */
 };
 
 uint64_t gm_length_longest_ms(uint64_t segment_ms)
@@ -27,13 +28,14 @@ static uint64_t multiple_after(uint32_t step, uint64_t every)
 }
 
 /* The last step is a segment of its own, because the buyer needs its input to recompute it. So is
-   each state that the job saves, or that may be its best. */
+   each state that the job saves, or that may be its best. The buyer of a fed job has its record
+   instead. */
 uint32_t gm_length_end_max(const struct gm_recipe *recipe, uint32_t first, uint32_t end,
                            bool checked)
 {
     const uint32_t before_last = first < end - 1 ? end - 1 : first + 1;
     if (!gm_recipe_saves(recipe))
-        return before_last;
+        return recipe->fed ? end : before_last;
     const uint64_t evaluated = multiple_after(first, recipe->evaluate_every);
     return (uint32_t)gm_u64_min(before_last,
                                 gm_u64_min(evaluated - (checked && evaluated > first + 1),
@@ -43,6 +45,11 @@ uint32_t gm_length_end_max(const struct gm_recipe *recipe, uint32_t first, uint3
 bool gm_length_evaluation_decides(const struct gm_recipe *recipe, uint32_t steps)
 {
     return gm_recipe_saves(recipe) && steps > 0 && gm_graph_evaluates(recipe, steps);
+}
+
+bool gm_length_waits_too_long(uint64_t waited_ms, uint64_t worked_ms)
+{
+    return waited_ms > FREE_WAIT_MS + worked_ms;
 }
 
 double gm_length_late_ms(const struct gm_late_facts *facts)

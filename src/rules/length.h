@@ -33,4 +33,7 @@ struct gm_late_facts {
 /* How long a new key may hold a segment that another one could run. */
 double gm_length_late_ms(const struct gm_late_facts *facts);
 
+/* Whether a segment of a fed job ends, since waiting for feeds is not paid. */
+bool gm_length_waits_too_long(uint64_t waited_ms, uint64_t worked_ms);
+
 #endif

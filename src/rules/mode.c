@@ -72,6 +72,8 @@ enum gm_mode gm_mode_choose(const struct gm_mode_facts *facts)
     const bool forced = facts->policy == GM_SEGMENTS_ALWAYS;
     if (gm_diloco_is_outer(facts->recipe))
         return GM_MODE_SEGMENTS_DILOCO;
+    if (facts->recipe->fed)
+        return GM_MODE_SEGMENTS_FED;
     if (!gm_segment_suits(facts->recipe))
         return GM_MODE_SHARDS_UNSUITED;
     if (facts->policy == GM_SEGMENTS_NEVER)
@@ -104,6 +106,7 @@ const char *gm_mode_reason(enum gm_mode mode)
         [GM_MODE_SHARDS_FAST_ENOUGH] = "segments would not save much",
         [GM_MODE_SHARDS_DIVERGING] = "a trusted worker is to confirm that this step diverges",
         [GM_MODE_SEGMENTS_FORCED] = "the operator prefers them",
+        [GM_MODE_SEGMENTS_FED] = "a fed job samples from weights that stay on one device",
         [GM_MODE_SEGMENTS_DILOCO] = "each replica of a DiLoCo job is one",
         [GM_MODE_SEGMENTS_FASTER] = "shards would be slower",
         [GM_MODE_SEGMENTS_NO_REPLAYS] =

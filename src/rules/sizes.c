@@ -114,7 +114,14 @@ enum gm_status gm_job_sizes_make(const struct gm_recipe *recipe,
             gm_u64_max(data_bytes(recipe->train),
                        recipe->evaluate_every != 0 ? data_bytes(recipe->evaluate) : 0);
     }
-    return gm_job_programs_visit(programs, program_add, out, err);
+    if (recipe->fed) {
+        const struct gm_feed largest = gm_feed_largest(recipe);
+        out->data_bytes =
+            gm_feed_rows_bytes(recipe, &largest) + gm_feed_prompts_bytes(recipe, &largest);
+    }
+    GM_TRY(gm_job_programs_visit(programs, program_add, out, err));
+    out->audit_flops = out->flops[recipe->fed ? GM_TASK_EVALUATE : GM_TASK_GRADIENT];
+    return GM_OK;
 }
 
 static enum gm_status program_lower(const struct gm_program *program, enum gm_profile profile,

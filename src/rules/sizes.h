@@ -29,6 +29,7 @@ struct gm_job_sizes {
     uint64_t data_bytes; /* that a worker's disk must hold at once */
 
     /* Of a segment, which for DiLoCo is a replica. */
+    uint64_t audit_flops; /* of the task that an audit of a segment verifies, at least */
     struct gm_segment_cost cost;
     uint64_t state_bytes, frozen_bytes;
     uint64_t delivery_bytes; /* uploaded at its end: the state, or a replica's update */

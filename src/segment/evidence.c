@@ -31,6 +31,14 @@ static uint32_t job_step(const struct gm_evidence_case *evidence)
     return gm_diloco_job_step(evidence->recipe, evidence->query.step);
 }
 
+/* A new adapter has zeros until its first update, which a warmup may put off by a step. */
+static bool may_have_zeros(const struct gm_evidence_case *evidence)
+{
+    const struct gm_recipe *recipe = evidence->recipe;
+    return recipe->fed ? recipe->fed == GM_FED_ROWS_AND_PROMPTS && recipe->feed.update_count <= 1
+                       : job_step(evidence) <= 1;
+}
+
 /* The attestation is the committed one, and says of the task what the manifest says. */
 static enum gm_status attestation_check(const struct check *c, uint32_t task,
                                         const struct gm_audit_case *audit, struct gm_error *err)
@@ -105,9 +113,8 @@ static enum gm_status part_check(struct check *c, uint32_t index, const struct g
     GM_TRY(answer_check(c, &audit, part, &result, err));
     c->out->outcome = result.outcome;
     c->out->tile_count += result.tile_count;
-    /* A new adapter has zeros until its first update, which a warmup may put off by a step. */
     c->out->idle |= result.idle_forward && query->kind == GM_QUERY_AUDIT &&
-                    job_step(c->evidence) > 1 &&
+                    !may_have_zeros(c->evidence) &&
                     (kind == GM_TASK_GRADIENT || kind == GM_TASK_EVALUATE);
     (void)snprintf(c->out->text, sizeof c->out->text, "step %u, %s: %.400s", job_step(c->evidence),
                    gm_task_kind_name(kind), result.text);
@@ -159,6 +166,15 @@ static enum gm_status challenges_open(struct check *c, struct gm_error *err)
     return GM_OK;
 }
 
+static void answers_check(const struct gm_evidence_case *evidence, struct gm_bytes bytes,
+                          struct gm_evidence_result *out)
+{
+    const bool fit = gm_manifest_answers_fit(evidence->recipe, &evidence->commit.fed, bytes);
+    out->outcome = fit ? GM_AUDIT_RIGHT : GM_AUDIT_UNANSWERED;
+    (void)snprintf(out->text, sizeof out->text, "step %u: the answers are %sthe committed ones",
+                   job_step(evidence), fit ? "" : "not ");
+}
+
 enum gm_status gm_evidence_check(const struct gm_evidence_case *evidence, struct gm_bytes bytes,
                                  const struct gm_audit_known *known, struct gm_evidence_result *out,
                                  struct gm_buf *proof, struct gm_error *err)
@@ -167,6 +183,10 @@ enum gm_status gm_evidence_check(const struct gm_evidence_case *evidence, struct
     struct gm_error story = {.text = ""};
     const size_t proof_bytes = proof->size_bytes;
     *out = (struct gm_evidence_result){.outcome = GM_AUDIT_RIGHT};
+    if (evidence->query.kind == GM_QUERY_ANSWERS) {
+        answers_check(evidence, bytes, out);
+        return GM_OK;
+    }
     GM_TRY(challenges_open(&c, err));
     const enum gm_status status = bytes_check(&c, bytes, &story);
     if (status != GM_OK) {

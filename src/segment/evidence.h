@@ -12,7 +12,7 @@
 
 /* What the broker knows before it reads the evidence. Nothing is owned. */
 struct gm_evidence_case {
-    const struct gm_recipe *recipe;
+    const struct gm_recipe *recipe; /* the step's */
     const struct gm_recipe_programs *programs;
     struct gm_key_public worker;
     struct gm_hash before; /* the state root that the step began with */
@@ -27,10 +27,10 @@ struct gm_evidence_result {
     char text[GM_ERROR_TEXT_SIZE];
 };
 
-/* Of a query with challenges. WRONG appends a fraud proof to `proof`. Evidence that is malformed,
-   lacks an opening, or does not fit the commit (roots, losses, attestations) is UNANSWERED. Another
-   status than GM_OK is the broker's own trouble, and nothing that a worker can cause. `known` is
-   asked only for data and frozen weights. */
+/* Of a query with challenges, or for answers. WRONG appends a fraud proof to `proof`. Evidence that
+   is malformed, lacks an opening, or does not fit the commit (roots, losses, attestations) is
+   UNANSWERED. Another status than GM_OK is the broker's own trouble, and nothing that a worker can
+   cause. `known` is asked only for data and frozen weights. */
 enum gm_status gm_evidence_check(const struct gm_evidence_case *evidence, struct gm_bytes bytes,
                                  const struct gm_audit_known *known, struct gm_evidence_result *out,
                                  struct gm_buf *proof, struct gm_error *err) GM_MUST_USE;

@@ -7,6 +7,8 @@
 #include "trust/blake3.h"
 #include "trust/tile.h"
 
+#define ANSWERS_CONTEXT "gradmill 2026-12-29 answers 1"
+
 enum { VERSION = 1, HEAD_ITEMS = 3, NAN_BITS = 0x7fc00000 };
 
 /* ---- where the roots are ---- */
@@ -23,7 +25,8 @@ static uint32_t weight_count(const struct gm_recipe *recipe)
 
 uint32_t gm_manifest_input_count(const struct gm_recipe *recipe, uint32_t step)
 {
-    return (gm_segment_trains(recipe, step) ? recipe->state_count : 0) + weight_count(recipe);
+    return (gm_segment_trains(recipe, step) || recipe->fed ? recipe->state_count : 0) +
+           weight_count(recipe);
 }
 
 _Static_assert((int)GM_REPLICA_OUTPUTS == (int)GM_OUTPUT_GRADIENTS,
@@ -38,7 +41,8 @@ size_t gm_manifest_at(const struct gm_recipe *recipe, uint32_t step, uint32_t ta
     const size_t updates = task > update;
     const size_t evaluations = task - sums - updates;
     return gm_manifest_input_count(recipe, step) + (size_t)task +
-           evaluations * GM_OUTPUT_GRADIENTS + sums * (GM_OUTPUT_GRADIENTS + recipe->param_count) +
+           evaluations * (recipe->fed ? GM_ROLLOUT_OUTPUTS + 1 : GM_OUTPUT_GRADIENTS) +
+           sums * (GM_OUTPUT_GRADIENTS + recipe->param_count) +
            updates * (recipe->state_count + GM_UPDATE_FIGURES);
 }
 
@@ -74,7 +78,7 @@ static struct after after_find(const struct gm_manifest *manifest)
     const struct gm_hash *roots = manifest->roots;
     const uint32_t last = gm_segment_task_count(recipe, manifest->step) - 1;
     if (!gm_segment_trains(recipe, manifest->step))
-        return (struct after){{roots, roots}, {recipe->param_count, 0}};
+        return (struct after){{roots, roots}, {gm_manifest_input_count(recipe, manifest->step), 0}};
     if (gm_segment_packs(recipe, manifest->step))
         return (struct after){{gm_manifest_outputs(manifest, last), roots},
                               {GM_REPLICA_OUTPUTS, 0}};
@@ -147,6 +151,22 @@ static enum gm_status pack_task(const struct gm_manifest *manifest, struct gm_ta
     return status;
 }
 
+static enum gm_status rollout_task(const struct gm_manifest *manifest, uint32_t task,
+                                   const struct gm_hash *state, struct gm_task *out)
+{
+    const struct gm_recipe *recipe = manifest->recipe;
+    struct gm_hash *tensors = gm_mem_new(1 + recipe->param_count, sizeof *tensors);
+    if (tensors == NULL)
+        return GM_NO_MEMORY;
+    tensors[0] = gm_manifest_outputs(manifest, task)[GM_ROLLOUT_OUTPUTS];
+    memcpy(tensors + 1, state, recipe->param_count * sizeof *tensors);
+    const enum gm_status status =
+        gm_graph_task(recipe, manifest->programs, gm_segment_task(recipe, manifest->step, task),
+                      tensors, 1 + recipe->param_count, out);
+    gm_mem_free(tensors);
+    return status;
+}
+
 enum gm_status gm_manifest_task(const struct gm_manifest *manifest, uint32_t task,
                                 struct gm_task *out, struct gm_error *err)
 {
@@ -156,8 +176,9 @@ enum gm_status gm_manifest_task(const struct gm_manifest *manifest, uint32_t tas
         id.step == manifest->step ? manifest->roots : gm_manifest_state_after(manifest);
     const enum gm_status status =
         id.kind == GM_TASK_REDUCE || id.kind == GM_TASK_UPDATE ? sum_task(manifest, id, out)
-        : id.kind == GM_TASK_PACK
-            ? pack_task(manifest, id, out)
+        : id.kind == GM_TASK_PACK                              ? pack_task(manifest, id, out)
+        : id.kind == GM_TASK_EVALUATE && recipe->fed
+            ? rollout_task(manifest, task, state, out)
             : gm_graph_task(recipe, manifest->programs, id, state, recipe->param_count, out);
     if (status != GM_OK)
         return gm_error_set(err, status, "step %u: the %s task cannot be made", manifest->step,
@@ -191,7 +212,8 @@ static bool evaluation_find(const struct gm_manifest *manifest, uint32_t which, 
 {
     *task = which == 0 ? 0 : gm_segment_task_count(manifest->recipe, manifest->step) - 1;
     const struct gm_task_id id = gm_segment_task(manifest->recipe, manifest->step, *task);
-    return id.kind == GM_TASK_EVALUATE && id.step == manifest->step + which;
+    return id.kind == GM_TASK_EVALUATE && id.step == manifest->step + which &&
+           !manifest->recipe->fed;
 }
 
 /* Processors differ in the NaN that a division gives, and the chain must not. */
@@ -205,6 +227,54 @@ static uint32_t mean_bits(const uint32_t figures[static GM_OUTPUT_GRADIENTS])
     const float mean = sum / (float)figures[GM_OUTPUT_COUNT];
     memcpy(&bits, &mean, sizeof bits);
     return bits;
+}
+
+/* Over `count` roots of each rollout, from that of its output `first` on. */
+static struct gm_hash rollouts_hash(const struct gm_manifest *manifest, uint32_t first,
+                                    uint32_t count)
+{
+    const uint32_t end = gm_segment_task_count(manifest->recipe, manifest->step);
+    struct gm_blake3 hasher;
+    gm_blake3_init_derive(&hasher, ANSWERS_CONTEXT);
+    for (uint32_t task = end - manifest->recipe->feed.rollout_count; task < end; task++)
+        gm_blake3_update(&hasher, gm_manifest_outputs(manifest, task) + first,
+                         count * sizeof(struct gm_hash));
+    return gm_blake3_final(&hasher);
+}
+
+static void rollouts_commit(const struct gm_manifest *manifest, struct gm_step_commit *commit)
+{
+    const struct gm_hash witness = rollouts_hash(manifest, GM_ROLLOUT_SUMS, 1);
+    commit->validation[0] = gm_load_u32(witness.bytes);
+    commit->validation[1] = gm_load_u32(witness.bytes + 4);
+    commit->fed = (struct gm_step_fed){.feed = manifest->recipe->feed,
+                                       .answers = rollouts_hash(manifest, GM_ROLLOUT_OUTPUTS, 1),
+                                       .results = rollouts_hash(manifest, 0, GM_ROLLOUT_SHOWN)};
+}
+
+/* Padding that is not zero would give roots that no second run can have. */
+bool gm_manifest_answers_fit(const struct gm_recipe *recipe, const struct gm_step_fed *fed,
+                             struct gm_bytes blob)
+{
+    const uint64_t each_bytes = gm_feed_output_bytes(recipe);
+    const uint64_t data_bytes =
+        recipe->evaluate[0].count * recipe->tokens_per_sample * sizeof(float);
+    struct gm_blake3 answers, results;
+    bool fits = blob.size_bytes == gm_feed_answers_bytes(recipe);
+    gm_blake3_init_derive(&answers, ANSWERS_CONTEXT);
+    gm_blake3_init_derive(&results, ANSWERS_CONTEXT);
+    for (uint64_t i = 0; fits && i < blob.size_bytes / each_bytes; i++) {
+        const uint8_t *output = blob.data + i * each_bytes;
+        const struct gm_hash root = gm_blake3(output, each_bytes);
+        for (uint64_t at = data_bytes; at < each_bytes; at++)
+            fits = fits && output[at] == 0;
+        gm_blake3_update(&results, root.bytes, GM_HASH_SIZE);
+        if (i % GM_ROLLOUT_SHOWN == GM_ROLLOUT_CHOSEN)
+            gm_blake3_update(&answers, root.bytes, GM_HASH_SIZE);
+    }
+    const struct gm_hash found[] = {gm_blake3_final(&answers), gm_blake3_final(&results)};
+    return fits && gm_hash_equal(&found[0], &fed->answers) &&
+           gm_hash_equal(&found[1], &fed->results);
 }
 
 struct gm_step_commit gm_manifest_commit(const struct gm_manifest *manifest)
@@ -222,6 +292,8 @@ struct gm_step_commit gm_manifest_commit(const struct gm_manifest *manifest)
         commit.validation[i] = evaluation_find(manifest, i, &task)
                                    ? mean_bits(manifest->evaluations[i])
                                    : GM_STEP_NO_LOSS;
+    if (recipe->fed)
+        rollouts_commit(manifest, &commit);
     return commit;
 }
 
@@ -310,6 +382,10 @@ static enum gm_status manifest_check(const struct gm_manifest *manifest,
         return gm_error_set(err, GM_UNTRUSTED, "the roots are not those of the committed step");
     if (!gm_hash_equal(&commit.state, &evidence->commit.state))
         return gm_error_set(err, GM_UNTRUSTED, "the committed state is not the update's");
+    if (!gm_hash_equal(&commit.fed.answers, &evidence->commit.fed.answers) ||
+        !gm_hash_equal(&commit.fed.results, &evidence->commit.fed.results))
+        return gm_error_set(err, GM_UNTRUSTED,
+                            "the committed answers are not those of the rollouts");
     if (!figures_fit(manifest) ||
         memcmp(commit.validation, evidence->commit.validation, sizeof commit.validation) != 0)
         return gm_error_set(err, GM_UNTRUSTED, "a committed loss is not the one that was computed");

@@ -4,7 +4,9 @@
    Under DiLoCo the round's weights stand behind the input state, and a state root covers them, too.
    There are three exceptions. Before a replica's first step the root is that of the weights alone,
    from which the state follows. After its last step it is that of PACK's outputs. And an evaluation
-   has the weights alone, before and after. */
+   has the weights alone, before and after.
+
+   Behind the outputs of a rollout task stands the root of the answers that it has read. */
 #ifndef GM_SEGMENT_MANIFEST_H
 #define GM_SEGMENT_MANIFEST_H
 
@@ -42,6 +44,10 @@ enum gm_status gm_manifest_task(const struct gm_manifest *manifest, uint32_t tas
 /* What the task's attestation must say. */
 enum gm_status gm_manifest_outputs_root(const struct gm_manifest *manifest, uint32_t task,
                                         struct gm_hash *out, struct gm_error *err) GM_MUST_USE;
+
+/* Whether the blob has the committed answers of a step, and the rollouts have chosen just those. */
+bool gm_manifest_answers_fit(const struct gm_recipe *recipe, const struct gm_step_fed *fed,
+                             struct gm_bytes blob);
 
 /* Without the attestations. */
 struct gm_step_commit gm_manifest_commit(const struct gm_manifest *manifest);

@@ -37,7 +37,7 @@ enum gm_status gm_query_take(struct gm_bytes *bytes, struct gm_query *out, struc
     GM_TRY(u32_read(&r, "number", &out->number));
     GM_TRY(u32_read(&r, "step", &out->step));
     GM_TRY(u32_read(&r, "kind", &kind));
-    if (kind < GM_QUERY_AUDIT || kind > GM_QUERY_TILE)
+    if (kind < GM_QUERY_AUDIT || kind > GM_QUERY_ANSWERS)
         return gm_error_set(err, GM_INVALID, "query: unknown kind %u", kind);
     out->kind = (enum gm_query_kind)kind;
     GM_TRY(u32_read(&r, "task", &out->place.task));

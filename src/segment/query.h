@@ -5,12 +5,13 @@
 #include "segment/segment.h"
 #include "trust/cbor.h"
 
-/* Numbers are stable. The last three are the rounds of a dispute. */
+/* Numbers are stable. TRACE, CHUNKS and TILE are the rounds of a dispute. */
 enum gm_query_kind {
-    GM_QUERY_AUDIT = 1,  /* the answers to the challenges of a drawn step */
-    GM_QUERY_TRACE = 2,  /* the roots of all records of all its tasks */
-    GM_QUERY_CHUNKS = 3, /* the chaining values of all chunks of `place`'s value */
-    GM_QUERY_TILE = 4,   /* the answer to one challenge, for `place`'s chunk */
+    GM_QUERY_AUDIT = 1,   /* the answers to the challenges of a drawn step */
+    GM_QUERY_TRACE = 2,   /* the roots of all records of all its tasks */
+    GM_QUERY_CHUNKS = 3,  /* the chaining values of all chunks of `place`'s value */
+    GM_QUERY_TILE = 4,    /* the answer to one challenge, for `place`'s chunk */
+    GM_QUERY_ANSWERS = 5, /* of a fed step: the blob of its answers, without a manifest */
 };
 
 /* A chunk of a committed value of one of the step's tasks. */

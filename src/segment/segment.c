@@ -108,8 +108,9 @@ bool gm_segment_suits(const struct gm_recipe *recipe)
 bool gm_segment_trains(const struct gm_recipe *recipe, uint32_t step)
 {
     assert(!gm_diloco_is_outer(recipe));
-    return !gm_diloco_is_inner(recipe) ||
-           gm_diloco_run_at(&recipe->diloco, step).task.kind == GM_TASK_GRADIENT;
+    return gm_diloco_is_inner(recipe)
+               ? gm_diloco_run_at(&recipe->diloco, step).task.kind == GM_TASK_GRADIENT
+               : recipe->shard_count > 0;
 }
 
 bool gm_segment_packs(const struct gm_recipe *recipe, uint32_t step)
@@ -129,7 +130,15 @@ bool gm_segment_uploads(const struct gm_segment *segment, const struct gm_recipe
 
 static uint32_t evaluations_before(const struct gm_recipe *recipe, uint32_t step)
 {
-    return (step == 0 && gm_graph_evaluates(recipe, 0)) || !gm_segment_trains(recipe, step);
+    if (!gm_segment_trains(recipe, step))
+        return recipe->fed ? recipe->feed.rollout_count : 1;
+    return step == 0 && gm_graph_evaluates(recipe, 0);
+}
+
+/* Of a step that trains. */
+static uint32_t evaluations_after(const struct gm_recipe *recipe, uint32_t step)
+{
+    return recipe->fed ? recipe->feed.rollout_count : gm_graph_evaluates(recipe, step + 1);
 }
 
 /* The last block of a level needs no task if it has one operand. */
@@ -149,16 +158,16 @@ static uint32_t reductions(const struct gm_recipe *recipe)
 uint32_t gm_segment_task_count(const struct gm_recipe *recipe, uint32_t step)
 {
     if (!gm_segment_trains(recipe, step))
-        return 1;
+        return evaluations_before(recipe, step);
     return evaluations_before(recipe, step) + recipe->shard_count + reductions(recipe) + 1 +
-           (gm_graph_evaluates(recipe, step + 1) || gm_segment_packs(recipe, step));
+           (gm_segment_packs(recipe, step) ? 1 : evaluations_after(recipe, step));
 }
 
 struct gm_task_id gm_segment_task(const struct gm_recipe *recipe, uint32_t step, uint32_t index)
 {
     assert(index < gm_segment_task_count(recipe, step));
     if (index < evaluations_before(recipe, step))
-        return (struct gm_task_id){GM_TASK_EVALUATE, step, 0, 0};
+        return (struct gm_task_id){GM_TASK_EVALUATE, step, 0, index};
     index -= evaluations_before(recipe, step);
     if (index < recipe->shard_count)
         return (struct gm_task_id){GM_TASK_GRADIENT, step, 0, index};
@@ -170,8 +179,9 @@ struct gm_task_id gm_segment_task(const struct gm_recipe *recipe, uint32_t step,
     }
     if (index == 0)
         return (struct gm_task_id){GM_TASK_UPDATE, step, 0, 0};
-    return gm_segment_packs(recipe, step) ? (struct gm_task_id){GM_TASK_PACK, step, 0, 0}
-                                          : (struct gm_task_id){GM_TASK_EVALUATE, step + 1, 0, 0};
+    return gm_segment_packs(recipe, step)
+               ? (struct gm_task_id){GM_TASK_PACK, step, 0, 0}
+               : (struct gm_task_id){GM_TASK_EVALUATE, step + 1, 0, index - 1};
 }
 
 uint32_t gm_segment_task_index(const struct gm_recipe *recipe, uint32_t step, struct gm_task_id id)
@@ -180,7 +190,9 @@ uint32_t gm_segment_task_index(const struct gm_recipe *recipe, uint32_t step, st
     if (id.kind == GM_TASK_GRADIENT)
         return index + id.index;
     if (id.kind == GM_TASK_EVALUATE)
-        return id.step == step ? 0 : gm_segment_task_count(recipe, step) - 1;
+        return id.index + (id.step == step ? 0
+                                           : gm_segment_task_count(recipe, step) -
+                                                 evaluations_after(recipe, step));
     index += recipe->shard_count;
     if (id.kind == GM_TASK_UPDATE || id.kind == GM_TASK_PACK)
         return index + reductions(recipe) + (id.kind == GM_TASK_PACK);
@@ -197,6 +209,12 @@ static uint64_t saturated(wide value)
 struct gm_segment_cost gm_segment_cost(const struct gm_recipe *recipe,
                                        const struct gm_recipe_programs *programs)
 {
+    if (recipe->fed) {
+        const struct gm_feed_cost fed = gm_feed_cost(recipe, programs);
+        const struct gm_feed largest = gm_feed_largest(recipe);
+        return (struct gm_segment_cost){.step_flops = gm_feed_flops(&fed, &largest, true),
+                                        .fed = fed};
+    }
     return (struct gm_segment_cost){
         .step_flops = gm_graph_step_flops(recipe, programs),
         .evaluate_flops = programs->evaluate == NULL ? 0 : gm_program_flops(programs->evaluate)};
@@ -223,8 +241,25 @@ uint64_t gm_segment_flops(const struct gm_recipe *recipe, struct gm_segment_cost
 
 /* ---- commits ---- */
 
-static void head_store(const struct gm_step_commit *commit,
-                       uint8_t out[static GM_STEP_COMMIT_HEAD_BYTES])
+enum { HEAD_BYTES_MAX = GM_STEP_COMMIT_HEAD_BYTES + GM_STEP_FED_BYTES };
+
+void gm_step_fed_store(const struct gm_step_fed *fed, uint8_t out[static GM_STEP_FED_BYTES])
+{
+    gm_feed_store(&fed->feed, out);
+    memcpy(out + GM_FEED_ENCODED_BYTES, fed->answers.bytes, GM_HASH_SIZE);
+    memcpy(out + GM_FEED_ENCODED_BYTES + GM_HASH_SIZE, fed->results.bytes, GM_HASH_SIZE);
+}
+
+struct gm_step_fed gm_step_fed_load(const uint8_t bytes[static GM_STEP_FED_BYTES])
+{
+    struct gm_step_fed fed = {.feed = gm_feed_load(bytes)};
+    memcpy(fed.answers.bytes, bytes + GM_FEED_ENCODED_BYTES, GM_HASH_SIZE);
+    memcpy(fed.results.bytes, bytes + GM_FEED_ENCODED_BYTES + GM_HASH_SIZE, GM_HASH_SIZE);
+    return fed;
+}
+
+/* All but the attestations. Returns the size. */
+static size_t head_store(const struct gm_step_commit *commit, uint8_t out[static HEAD_BYTES_MAX])
 {
     memcpy(out, commit->trace.bytes, GM_HASH_SIZE);
     memcpy(out + GM_HASH_SIZE, commit->state.bytes, GM_HASH_SIZE);
@@ -232,13 +267,14 @@ static void head_store(const struct gm_step_commit *commit,
     gm_store_u32(out, commit->loss);
     gm_store_u32(out + 4, commit->validation[0]);
     gm_store_u32(out + 8, commit->validation[1]);
+    gm_step_fed_store(&commit->fed, out + 12);
+    return gm_feed_exists(&commit->fed.feed) ? HEAD_BYTES_MAX : GM_STEP_COMMIT_HEAD_BYTES;
 }
 
 void gm_step_commit_encode(const struct gm_step_commit *commit, struct gm_buf *out)
 {
-    uint8_t head[GM_STEP_COMMIT_HEAD_BYTES];
-    head_store(commit, head);
-    gm_buf_append(out, head, sizeof head);
+    uint8_t head[HEAD_BYTES_MAX];
+    gm_buf_append(out, head, head_store(commit, head));
     gm_buf_append(out, commit->attestations, commit->task_count * sizeof *commit->attestations);
 }
 
@@ -246,17 +282,24 @@ enum gm_status gm_step_commit_take(const struct gm_recipe *recipe, uint32_t step
                                    struct gm_bytes *bytes, struct gm_step_commit *out,
                                    struct gm_error *err)
 {
-    const uint32_t task_count = gm_segment_task_count(recipe, step);
-    const size_t size_bytes = GM_STEP_COMMIT_HEAD_BYTES + (size_t)task_count * GM_HASH_SIZE;
+    const size_t head_bytes = recipe->fed ? HEAD_BYTES_MAX : GM_STEP_COMMIT_HEAD_BYTES;
+    struct gm_step_fed fed = {.feed = {0}};
+    if (recipe->fed && bytes->size_bytes >= head_bytes)
+        fed = gm_step_fed_load(bytes->data + GM_STEP_COMMIT_HEAD_BYTES);
+    GM_TRY(recipe->fed ? gm_feed_check(recipe, &fed.feed, err) : GM_OK);
+    const struct gm_recipe own = gm_feed_recipe(recipe, &fed.feed);
+    const uint32_t task_count = gm_segment_task_count(&own, step);
+    const size_t size_bytes = head_bytes + (size_t)task_count * GM_HASH_SIZE;
     if (bytes->size_bytes < size_bytes)
         return gm_error_set(err, GM_INVALID, "the commit of step %u has %zu bytes, not %zu", step,
                             bytes->size_bytes, size_bytes);
     const uint8_t *losses = bytes->data + (size_t)2 * GM_HASH_SIZE;
-    *out = (struct gm_step_commit){
-        .loss = gm_load_u32(losses),
-        .validation = {gm_load_u32(losses + 4), gm_load_u32(losses + 8)},
-        .task_count = task_count,
-        .attestations = (const struct gm_hash *)(bytes->data + GM_STEP_COMMIT_HEAD_BYTES)};
+    *out =
+        (struct gm_step_commit){.loss = gm_load_u32(losses),
+                                .validation = {gm_load_u32(losses + 4), gm_load_u32(losses + 8)},
+                                .fed = fed,
+                                .task_count = task_count,
+                                .attestations = (const struct gm_hash *)(bytes->data + head_bytes)};
     memcpy(out->trace.bytes, bytes->data, GM_HASH_SIZE);
     memcpy(out->state.bytes, bytes->data + GM_HASH_SIZE, GM_HASH_SIZE);
     *bytes = (struct gm_bytes){bytes->data + size_bytes, bytes->size_bytes - size_bytes};
@@ -276,10 +319,36 @@ struct gm_hash gm_segment_chain_begin(const struct gm_segment *segment)
 struct gm_hash gm_segment_chain_add(const struct gm_hash *chain,
                                     const struct gm_step_commit *commit)
 {
-    uint8_t text[GM_HASH_SIZE + GM_STEP_COMMIT_HEAD_BYTES];
+    uint8_t text[GM_HASH_SIZE + HEAD_BYTES_MAX];
     memcpy(text, chain->bytes, GM_HASH_SIZE);
-    head_store(commit, text + GM_HASH_SIZE);
-    return gm_blake3_derive(CHAIN_CONTEXT, text, sizeof text);
+    return gm_blake3_derive(CHAIN_CONTEXT, text,
+                            GM_HASH_SIZE + head_store(commit, text + GM_HASH_SIZE));
+}
+
+static uint64_t feed_flops(const struct gm_segment *segment, const struct gm_segment_cost *cost,
+                           const struct gm_feed *feed)
+{
+    return gm_feed_flops(&cost->fed, feed, segment->purpose == GM_SEGMENT_TRAIN);
+}
+
+struct gm_segment_head gm_segment_head_add(const struct gm_segment *segment,
+                                           const struct gm_segment_cost *cost,
+                                           const struct gm_segment_head *head,
+                                           const struct gm_step_commit *commit)
+{
+    return (struct gm_segment_head){
+        .count = head->count + 1,
+        .chain = gm_segment_chain_add(&head->chain, commit),
+        .state = commit->state,
+        .fed_flops =
+            saturated((wide)head->fed_flops + feed_flops(segment, cost, &commit->fed.feed))};
+}
+
+uint64_t gm_segment_head_flops(const struct gm_segment *segment, const struct gm_recipe *recipe,
+                               struct gm_segment_cost cost, const struct gm_segment_head *head)
+{
+    return recipe->fed ? head->fed_flops
+                       : gm_segment_flops(recipe, cost, segment->first, head->count);
 }
 
 struct gm_work gm_segment_work(const struct gm_segment *segment, const struct gm_recipe *recipe,
@@ -294,7 +363,7 @@ struct gm_work gm_segment_work(const struct gm_segment *segment, const struct gm
                            .has_trace = true,
                            .trace_root = head->chain,
                            .record_count = head->count,
-                           .flops = gm_segment_flops(recipe, cost, segment->first, head->count)};
+                           .flops = gm_segment_head_flops(segment, recipe, cost, head)};
     (void)snprintf(work.profile, sizeof work.profile, "%s", gm_profile_name(recipe->profile));
     memcpy(work.lease, lease, sizeof work.lease);
     return work;
@@ -310,16 +379,30 @@ void gm_segment_nonce_back(uint8_t nonce[static GM_TOKEN_NONCE_BYTES], uint32_t 
     }
 }
 
-uint32_t gm_segment_audit_ppm(const struct gm_segment *segment, const struct gm_recipe *recipe,
-                              struct gm_segment_cost cost, uint32_t step)
+/* Of a step with `own` operations, in a segment that has `all` up to and including it. */
+static uint32_t chance_ppm(const struct gm_segment *segment, uint64_t own, uint64_t all)
 {
     if (segment->audit_ppm == 0)
         return 0;
-    const uint64_t own = gm_segment_flops(recipe, cost, step, 1);
-    const uint64_t all = gm_segment_flops(recipe, cost, segment->first, step + 1 - segment->first);
     assert(all >= own && own > 0);
     const wide ppm = ((wide)own * GM_SEGMENT_STAKE_PPM + all - 1) / all;
     return ppm > GM_PPM ? GM_PPM : ppm > segment->audit_ppm ? (uint32_t)ppm : segment->audit_ppm;
+}
+
+uint32_t gm_segment_audit_ppm(const struct gm_segment *segment, const struct gm_recipe *recipe,
+                              struct gm_segment_cost cost, uint32_t step)
+{
+    return chance_ppm(segment, gm_segment_flops(recipe, cost, step, 1),
+                      gm_segment_flops(recipe, cost, segment->first, step + 1 - segment->first));
+}
+
+uint32_t gm_segment_head_audit_ppm(const struct gm_segment *segment, const struct gm_recipe *recipe,
+                                   struct gm_segment_cost cost, const struct gm_feed *feed,
+                                   const struct gm_segment_head *head)
+{
+    return recipe->fed
+               ? chance_ppm(segment, feed_flops(segment, &cost, feed), head->fed_flops)
+               : gm_segment_audit_ppm(segment, recipe, cost, segment->first + head->count - 1);
 }
 
 uint32_t gm_segment_sums_every(const struct gm_recipe *recipe)
@@ -341,28 +424,45 @@ static uint32_t heavy_draw(const struct gm_recipe *recipe, struct gm_segment_cos
     return first ? 0 : gm_segment_task_count(recipe, step) - 1;
 }
 
+/* The same of a gradient or a rollout. No tile shows whether its answers were decoded. */
+static uint32_t fed_draw(const struct gm_recipe *recipe, const struct gm_feed_cost *cost,
+                         uint32_t step, uint64_t word)
+{
+    const struct gm_feed rows = {.shard_count = recipe->shard_count};
+    const uint64_t training = gm_feed_flops(cost, &rows, false);
+    const uint64_t at = word % gm_feed_flops(cost, &recipe->feed, false);
+    if (at < training)
+        return (uint32_t)((wide)at * recipe->shard_count / training);
+    return gm_segment_task_count(recipe, step) - 1 -
+           (uint32_t)((at - training) / cost->rollout_flops);
+}
+
 struct gm_segment_draw gm_segment_draw(const struct gm_segment *segment,
                                        const struct gm_recipe *recipe, struct gm_segment_cost cost,
-                                       uint32_t step,
-                                       const uint8_t nonce[static GM_TOKEN_NONCE_BYTES],
-                                       const struct gm_hash *chain)
+                                       const struct gm_feed *feed,
+                                       const struct gm_segment_head *head,
+                                       const uint8_t nonce[static GM_TOKEN_NONCE_BYTES])
 {
-    const struct gm_hash seed = gm_audit_seed(nonce, chain);
+    const struct gm_hash seed = gm_audit_seed(nonce, &head->chain);
+    const struct gm_recipe own = gm_feed_recipe(recipe, feed);
+    const uint32_t step = segment->first + head->count - 1;
+    const uint64_t word = gm_load_u64(seed.bytes + 8);
     struct gm_segment_draw draw = {
         .outputs = gm_load_u64(seed.bytes + 24) % GM_SEGMENT_OUTPUTS_EVERY == 0};
-    if (gm_load_u64(seed.bytes) % GM_PPM >= gm_segment_audit_ppm(segment, recipe, cost, step))
+    if (gm_load_u64(seed.bytes) % GM_PPM >=
+        gm_segment_head_audit_ppm(segment, recipe, cost, feed, head))
         return draw;
-    if (!gm_segment_trains(recipe, step)) {
-        draw.count = 1;
+    if (!gm_segment_trains(&own, step)) {
+        draw.tasks[draw.count++] = own.fed ? fed_draw(&own, &cost.fed, step, word) : 0;
         return draw;
     }
-    const bool packs = gm_segment_packs(recipe, step);
-    const uint32_t heavy = heavy_draw(recipe, cost, step, gm_load_u64(seed.bytes + 8));
-    const uint32_t sums = evaluations_before(recipe, step) + recipe->shard_count;
-    const uint32_t reduction_count = reductions(recipe);
+    const bool packs = gm_segment_packs(&own, step);
+    const uint32_t heavy =
+        own.fed ? fed_draw(&own, &cost.fed, step, word) : heavy_draw(&own, cost, step, word);
+    const uint32_t sums = evaluations_before(&own, step) + own.shard_count;
+    const uint32_t reduction_count = reductions(&own);
     const bool summed =
-        gm_load_u64(seed.bytes + 24) / GM_SEGMENT_OUTPUTS_EVERY % gm_segment_sums_every(recipe) ==
-        0;
+        gm_load_u64(seed.bytes + 24) / GM_SEGMENT_OUTPUTS_EVERY % gm_segment_sums_every(&own) == 0;
     if (heavy < sums)
         draw.tasks[draw.count++] = heavy;
     if (summed && reduction_count > 0 && !packs)

@@ -3,11 +3,13 @@
    draw. docs/adr/0011-segments.md has the reasons. Pure.
 
    Of a DiLoCo job, everything in this folder takes the inner recipe and its programs. A segment
-   then begins with the first step of a replica or of an evaluation (job/diloco.h). */
+   then begins with the first step of a replica or of an evaluation (job/diloco.h). Of a fed job,
+   what is about the tasks of one step takes that step's recipe (job/feed.h). */
 #ifndef GM_SEGMENT_SEGMENT_H
 #define GM_SEGMENT_SEGMENT_H
 
 #include "job/diloco.h"
+#include "job/feed.h"
 #include "trust/attestation.h"
 
 enum {
@@ -57,7 +59,7 @@ struct gm_hash gm_state_root(const struct gm_hash *roots, size_t count);
    In this order, in which each reads only earlier ones: in step 0 the evaluation of the initial
    state; the gradients; the reductions, level by level; the update; the evaluation of its state.
    The last step of a replica ends with PACK instead, and an evaluation of DiLoCo has no other task.
- */
+   A fed step has rollouts in the place of the last evaluation, and may have nothing else. */
 
 /* Whether the job's steps give the same bits on every worker, and all of them may be seen. */
 bool gm_segment_suits(const struct gm_recipe *recipe);
@@ -78,6 +80,8 @@ bool gm_segment_uploads(const struct gm_segment *segment, const struct gm_recipe
 struct gm_segment_cost {
     uint64_t step_flops; /* without evaluations */
     uint64_t evaluate_flops;
+    /* Of a fed job, whose `step_flops` are those of the largest step with its rollouts. */
+    struct gm_feed_cost fed;
 };
 struct gm_segment_cost gm_segment_cost(const struct gm_recipe *recipe,
                                        const struct gm_recipe_programs *programs);
@@ -89,18 +93,36 @@ uint64_t gm_segment_flops(const struct gm_recipe *recipe, struct gm_segment_cost
 
 #define GM_STEP_NO_LOSS UINT32_MAX
 
+/* What a step of a fed job took and gave. */
+struct gm_step_fed {
+    struct gm_feed feed;
+    struct gm_hash answers; /* over the roots of the rollouts' first inputs */
+    struct gm_hash results; /* over those of their outputs that are shown */
+};
+enum { GM_STEP_FED_BYTES = GM_FEED_ENCODED_BYTES + 2 * GM_HASH_SIZE };
+void gm_step_fed_store(const struct gm_step_fed *fed, uint8_t out[static GM_STEP_FED_BYTES]);
+struct gm_step_fed gm_step_fed_load(const uint8_t bytes[static GM_STEP_FED_BYTES]);
+
+/* What a worker needs for the next step of a fed job. */
+struct gm_step_input {
+    struct gm_feed feed;
+    struct gm_hash answers_blob; /* of the run that it checks; zeros: it decodes */
+};
+
 /* What a worker says of a step. Only the attestations depend on who it is. */
 struct gm_step_commit {
     struct gm_hash trace; /* over the trace root and the output roots of every task */
     struct gm_hash state; /* gm_state_root after the step (segment/manifest.h) */
     uint32_t loss;        /* bits of an f32: the update's mean loss */
-    /* The same on the validation data, of the state before and after; or GM_STEP_NO_LOSS. */
+    /* The same on the validation data, of the state before and after; or GM_STEP_NO_LOSS. A fed
+       step has 64 bits of a hash here, which only who has run its rollouts knows. */
     uint32_t validation[2];
+    struct gm_step_fed fed; /* zeros unless the job is fed */
     uint32_t task_count;
     const struct gm_hash *attestations; /* the hash of each task's token; not owned */
 };
 
-enum { GM_STEP_COMMIT_HEAD_BYTES = 2 * GM_HASH_SIZE + 12 }; /* then the attestations */
+enum { GM_STEP_COMMIT_HEAD_BYTES = 2 * GM_HASH_SIZE + 12 }; /* then `fed`, and the attestations */
 void gm_step_commit_encode(const struct gm_step_commit *commit, struct gm_buf *out);
 /* Takes the commit of this step from the front of `bytes`, and points into them. */
 enum gm_status gm_step_commit_take(const struct gm_recipe *recipe, uint32_t step,
@@ -117,7 +139,15 @@ struct gm_segment_head {
     uint32_t count;       /* of steps */
     struct gm_hash chain; /* after them */
     struct gm_hash state;
+    uint64_t fed_flops; /* of these steps, if the job is fed */
 };
+struct gm_segment_head gm_segment_head_add(const struct gm_segment *segment,
+                                           const struct gm_segment_cost *cost,
+                                           const struct gm_segment_head *head,
+                                           const struct gm_step_commit *commit);
+/* What its steps are paid. */
+uint64_t gm_segment_head_flops(const struct gm_segment *segment, const struct gm_recipe *recipe,
+                               struct gm_segment_cost cost, const struct gm_segment_head *head);
 /* What the attestation of a head says: `name`, the hash of the segment's encoding, as its task, the
    recipe as its program, state roots as inputs and outputs, and the chain as a trace with a record
    for each step. */
@@ -140,6 +170,10 @@ enum {
 /* The chance that the step is audited, in parts of a million. */
 uint32_t gm_segment_audit_ppm(const struct gm_segment *segment, const struct gm_recipe *recipe,
                               struct gm_segment_cost cost, uint32_t step);
+/* The same of the step with this feed that has led to `head`, in a job of any kind. */
+uint32_t gm_segment_head_audit_ppm(const struct gm_segment *segment, const struct gm_recipe *recipe,
+                                   struct gm_segment_cost cost, const struct gm_feed *feed,
+                                   const struct gm_segment_head *head);
 /* One audit in so many challenges the update and a reduction. */
 uint32_t gm_segment_sums_every(const struct gm_recipe *recipe);
 
@@ -148,11 +182,12 @@ struct gm_segment_draw {
     uint32_t tasks[GM_SEGMENT_CHALLENGES_MAX]; /* ascending */
     bool outputs; /* tiles of the outputs are drawn from the gradient or evaluation, too */
 };
-/* `nonce` is the step's, and `chain` the one after it. */
+/* Of the step with this feed that has led to `head`. It takes the job's recipe and the step's
+ * nonce. */
 struct gm_segment_draw gm_segment_draw(const struct gm_segment *segment,
                                        const struct gm_recipe *recipe, struct gm_segment_cost cost,
-                                       uint32_t step,
-                                       const uint8_t nonce[static GM_TOKEN_NONCE_BYTES],
-                                       const struct gm_hash *chain);
+                                       const struct gm_feed *feed,
+                                       const struct gm_segment_head *head,
+                                       const uint8_t nonce[static GM_TOKEN_NONCE_BYTES]);
 
 #endif

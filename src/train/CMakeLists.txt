@@ -1,6 +1,6 @@
 gm_library(NAME gm_train FOLDER train
   SOURCES checkpoint.c compose.c compose_data.c compose_sites.c compose_weights.c compose_words.c dealer.c file_hash.c local_executor.c local_job.c local_memory.c placement.c refusal.c replicas.c result_files.c sampler.c step.c inner_steps.c token_writer.c
-          compose_prompts.c late_merge.c local_rollouts.c
+          compose_prompts.c executor_decode.c late_merge.c local_rollouts.c
           model_card.c
           result_finish.c result_rounding.c result_sentencepiece.c result_weights.c
           saver.c untrained_rows.c

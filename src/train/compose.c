@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "job/diloco.h"
 #include "job/secagg.h"
+#include "model/description.h"
 #include "model/job_base.h"
 #include "train/compose_data.h"
 #include "train/compose_prompts.h"
@@ -119,8 +120,9 @@ enum gm_status gm_composed_loss_program(const struct gm_composed *composed,
     const struct gm_dpo dpo = {job->beta, gm_job_has_reference_copy(job),
                                profile == GM_PROFILE_INT8};
     if (job->objective == GM_OBJECTIVE_GRPO)
-        GM_TRY(gm_train_weighted_program(composed->model, job->grpo.temperature, samples,
-                                         job->train.seq, out, err));
+        GM_TRY(gm_train_weighted_program(composed->model,
+                                         job->grpo.only_answers ? 1 : job->grpo.temperature,
+                                         samples, job->train.seq, out, err));
     else
         GM_TRY(gm_train_loss_program(composed->model,
                                      job->objective == GM_OBJECTIVE_DPO ? &dpo : NULL, outputs,
@@ -167,6 +169,32 @@ static enum gm_status rounds_make(struct gm_composed *out, struct gm_error *err)
     return GM_OK;
 }
 
+/* GRPO's first answers come before any update, which takes one step more. */
+static enum gm_status feeds_prepare(struct gm_composed *out, struct gm_error *err)
+{
+    const struct gm_job *job = out->job;
+    struct gm_recipe *recipe = &out->recipe;
+    const struct gm_rollout_sampling sampling = {job->train.seed, (float)job->grpo.temperature,
+                                                 (uint32_t)job->grpo.tokens};
+    struct gm_buf description;
+    if (recipe->save_every != 0)
+        return gm_json_fail(
+            job->doc, "train.save_every", GM_UNSUPPORTED, err,
+            "a broker saves no chosen steps of a job that its buyer feeds; leave this out");
+    recipe->fed = job->grpo.only_answers ? GM_FED_PROMPTS : GM_FED_ROWS_AND_PROMPTS;
+    recipe->step_count += !job->grpo.only_answers;
+    GM_TRY(gm_train_rollout_program(out->model, &sampling, job->train.batch / job->train.shards,
+                                    job->train.seq, &out->programs.evaluate, err));
+    gm_program_profile_set(out->programs.evaluate, recipe->profile);
+    GM_TRY(program_put(out, out->programs.evaluate, &recipe->evaluate_program, err));
+    gm_buf_init(&description, SIZE_MAX);
+    enum gm_status status = gm_model_describe(out->model, &description, err);
+    if (status == GM_OK)
+        status = bytes_put(out, gm_buf_view(&description), &recipe->model, err);
+    gm_buf_fini(&description);
+    return status;
+}
+
 static enum gm_status programs_make(struct gm_composed *out, struct gm_error *err)
 {
     const struct gm_job_train *train = &out->job->train;
@@ -189,6 +217,8 @@ static enum gm_status programs_make(struct gm_composed *out, struct gm_error *er
                                         recipe->profile, &programs->evaluate, err));
         GM_TRY(program_put(out, programs->evaluate, &recipe->evaluate_program, err));
     }
+    if (out->prompts != NULL && out->job->source.feeds)
+        GM_TRY(feeds_prepare(out, err));
     return reductions_make(out, err);
 }
 
@@ -287,9 +317,14 @@ static enum gm_status compose(const struct gm_job_source *source, enum gm_compos
 {
     GM_TRY(gm_job_open(source, &out->job, err));
     struct gm_split split;
+    if (out->job->grpo.only_answers && !source->feeds)
+        return gm_json_fail(
+            out->job->doc, "objective", GM_UNSUPPORTED, err,
+            "\"generate\" is for `submit`; on this machine, use `generate --prompts`");
     if (out->job->objective == GM_OBJECTIVE_GRPO && !source->has_rewards)
-        return gm_json_fail(out->job->doc, "objective", GM_UNSUPPORTED, err,
-                            "a GRPO job gets its rewards while it runs, which only `train` can do");
+        return gm_json_fail(
+            out->job->doc, "objective", GM_UNSUPPORTED, err,
+            "a GRPO job gets its rewards while it runs, which only `train` and `submit` can do");
     changes_apply(out->job, changes);
     if (aim == GM_COMPOSE_OUTLINE && out->job->model.base != NULL)
         GM_TRY(gm_job_base_find_config(out->job, err));

@@ -72,11 +72,14 @@ enum gm_status gm_compose_prompts(struct gm_composed *out, struct gm_error *err)
         GM_TRY(prompts_read(out, err));
     const struct gm_prompts *prompts = &out->prompts->read;
     if (train->seq == 0)
-        train->seq = gm_u64_min(prompts->longest + job->grpo.tokens, prompts->positions) - 1;
+        train->seq =
+            gm_u64_max(2, gm_u64_min(prompts->longest + job->grpo.tokens, prompts->positions)) - 1;
     if (train->shards == 1 &&
         json_object_get(json_object_get(job->doc->root, "train"), "shards") == NULL)
         train->shards = shards_choose(train);
     out->text.turn_end = prompts->turn_end;
+    if (job->grpo.only_answers)
+        train->steps = (gm_composed_answer_count(out) + train->batch - 1) / train->batch;
     gm_job_complete(job, gm_prompts_count(prompts) * job->grpo.answers);
     if (train->steps > GM_JOB_STEPS_MAX || train->steps * train->batch > UINT32_MAX)
         return gm_json_fail(job->doc, "train", GM_LIMIT, err,
@@ -125,10 +128,27 @@ void gm_compose_prompt_slices(struct gm_composed *out)
         .desc = gm_tensor_desc_make(GM_DTYPE_U32, 2, (uint64_t[]){count, train->seq}),
         .samples_total = count,
         .count = 1,
-        .shuffle = true,
+        .shuffle = !out->job->grpo.only_answers,
         .order_seed = train->seed};
     for (int i = 0; i < GM_RECIPE_DATA_FIELDS; i++)
         out->recipe.train[i] = out->recipe.evaluate[i] = slice;
+}
+
+uint64_t gm_composed_answer_count(const struct gm_composed *composed)
+{
+    const struct gm_job *job = composed->job;
+    return job->grpo.only_answers ? gm_prompts_count(&composed->prompts->read) * job->grpo.answers
+                                  : job->train.steps * job->train.batch;
+}
+
+struct gm_decode_request gm_composed_request(const struct gm_composed *composed, uint32_t number,
+                                             uint64_t *index)
+{
+    const struct gm_job_grpo *grpo = &composed->job->grpo;
+    const uint32_t group = (uint32_t)grpo->answers;
+    *index = gm_slice_sample(&composed->recipe.train[0], number / group);
+    return gm_prompts_request(&composed->prompts->read, *index, (uint32_t)grpo->tokens,
+                              number - number % group, group);
 }
 
 void gm_job_prompts_release(struct gm_job_prompts *prompts)

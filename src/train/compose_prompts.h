@@ -17,6 +17,11 @@ struct gm_job_prompts {
 /* Reads them unless they are shared, and completes the job's numbers that depend on them. */
 enum gm_status gm_compose_prompts(struct gm_composed *out, struct gm_error *err) GM_MUST_USE;
 void gm_compose_prompt_slices(struct gm_composed *out);
+/* Of the whole job. */
+uint64_t gm_composed_answer_count(const struct gm_composed *composed);
+/* For all answers to the prompt of the job's answer `number`; `index` gets that prompt's. */
+struct gm_decode_request gm_composed_request(const struct gm_composed *composed, uint32_t number,
+                                             uint64_t *index);
 void gm_job_prompts_release(struct gm_job_prompts *prompts); /* NULL is allowed */
 
 #endif

@@ -4,25 +4,18 @@
 
 #include "base/mem.h"
 #include "train/compose_prompts.h"
+#include "train/executor_decode.h"
 
 /* ---- sampling ---- */
 
-struct sampling {
-    struct gm_local *local;
-    struct gm_rollouts *out;
-    struct gm_decode_request *requests; /* one for each group */
-    struct gm_buffer **weights;
-    uint32_t lent; /* of the weights */
-};
-
 static enum gm_status answer_keep(void *ctx, const struct gm_answer *answer, struct gm_error *err)
 {
-    const struct sampling *s = ctx;
+    const struct gm_rollouts *rollouts = ctx;
     uint32_t *tokens = gm_mem_new(answer->count, sizeof *tokens);
     if (tokens == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     memcpy(tokens, answer->tokens, answer->count * sizeof *tokens);
-    s->out->list[answer->number % s->out->count].answer =
+    rollouts->list[answer->number % rollouts->count].answer =
         (struct gm_answer){.number = answer->number,
                            .count = answer->count,
                            .tokens = tokens,
@@ -30,80 +23,44 @@ static enum gm_status answer_keep(void *ctx, const struct gm_answer *answer, str
     return GM_OK;
 }
 
-static bool room_make(void *ctx)
+static enum gm_status answers_make(const struct gm_local *local, struct gm_decode_request *requests,
+                                   struct gm_rollouts *out, struct gm_error *err)
 {
-    return gm_executor_shed(((const struct sampling *)ctx)->local->executor);
-}
-
-static void requests_make(const struct sampling *s)
-{
-    const struct gm_composed *composed = s->local->composed;
-    const uint32_t group = s->out->group, first = s->local->step * s->out->count;
-    for (uint32_t i = 0; i < s->out->count; i++) {
-        const uint64_t index = gm_slice_sample(&composed->recipe.train[0], (first + i) / group);
-        struct gm_decode_request *request = &s->requests[i / group];
-        if (i % group == 0)
-            *request = gm_prompts_request(&composed->prompts->read, index,
-                                          (uint32_t)composed->job->grpo.tokens, first + i, group);
-        s->out->list[i] = (struct gm_rollout){
-            .index = index, .prompt = request->tokens, .prompt_count = request->count};
-    }
-}
-
-static const struct gm_hash *weight_root(const struct gm_local *local, uint32_t index)
-{
-    const struct gm_recipe *recipe = &local->composed->recipe;
-    return index < recipe->param_count ? &local->state[index]
-                                       : &recipe->frozen[index - recipe->param_count];
-}
-
-static enum gm_status answers_make(struct sampling *s, struct gm_error *err)
-{
-    const struct gm_local *local = s->local;
     const struct gm_composed *composed = local->composed;
-    requests_make(s);
-    for (; s->lent < gm_model_value_count(composed->model); s->lent++)
-        GM_TRY(gm_executor_lend(local->executor, weight_root(local, s->lent),
-                                &composed->programs.gradient->inputs[s->lent], &s->weights[s->lent],
-                                err));
-    const struct gm_decoding decoding = {.device = local->device,
-                                         .model = composed->model,
-                                         .weights = s->weights,
-                                         .profile = composed->recipe.profile,
+    for (uint32_t i = 0; i < out->count; i++) {
+        uint64_t index;
+        const struct gm_decode_request request =
+            gm_composed_request(composed, local->step * out->count + i, &index);
+        if (i % out->group == 0)
+            requests[i / out->group] = request;
+        out->list[i] = (struct gm_rollout){
+            .index = index, .prompt = request.tokens, .prompt_count = request.count};
+    }
+    const struct gm_step step = {.recipe = &composed->recipe,
+                                 .programs = &composed->programs,
+                                 .executor = local->executor,
+                                 .state = local->state};
+    const struct gm_decoding decoding = {.model = composed->model,
                                          .temperature = (float)composed->job->grpo.temperature,
                                          .seed = composed->job->train.seed,
                                          .stop = local->watch.cancelled,
                                          .answered = answer_keep,
-                                         .make_room = room_make,
-                                         .ctx = s};
-    return gm_decode(&decoding, s->requests, s->out->count / s->out->group, err);
+                                         .ctx = out};
+    return gm_step_decode(&step, decoding, requests, out->count / out->group, err);
 }
 
 enum gm_status gm_local_rollouts_sample(struct gm_local *local, struct gm_rollouts *out,
                                         struct gm_error *err)
 {
-    const struct gm_composed *composed = local->composed;
-    const struct gm_job *job = composed->job;
+    const struct gm_job *job = local->composed->job;
     *out = (struct gm_rollouts){(uint32_t)job->train.batch, (uint32_t)job->grpo.answers,
                                 gm_mem_new(job->train.batch, sizeof *out->list)};
-    struct sampling s = {
-        .local = local,
-        .out = out,
-        .requests = gm_mem_new(out->count / out->group, sizeof *s.requests),
-        .weights = gm_mem_new(gm_model_value_count(composed->model), sizeof(struct gm_buffer *))};
-    const enum gm_status status = out->list != NULL && s.requests != NULL && s.weights != NULL
-                                      ? answers_make(&s, err)
+    struct gm_decode_request *requests = gm_mem_new(out->count / out->group, sizeof *requests);
+    const enum gm_status status = out->list != NULL && requests != NULL
+                                      ? answers_make(local, requests, out, err)
                                       : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    for (uint32_t i = 0; i < s.lent; i++)
-        gm_executor_release(local->executor, weight_root(local, i),
-                            &composed->programs.gradient->inputs[i].desc);
-    gm_mem_free(s.requests);
-    gm_mem_free(s.weights);
-    return status == GM_LIMIT
-               ? gm_error_at(err, status,
-                             "sampling needs all weights and one answer's KV cache on the device; "
-                             "raise --memory, or lower objective.tokens")
-               : status;
+    gm_mem_free(requests);
+    return status;
 }
 
 void gm_local_rollouts_fini(struct gm_rollouts *rollouts)

@@ -313,7 +313,8 @@ static void training_put(struct card *card, const struct gm_run_facts *run)
     static const char *const methods[] = {"supervised training",
                                           "direct preference optimization (DPO)",
                                           "reinforcement learning (GRPO)"};
-    const bool replays = run->job != NULL && run->job->objective == GM_OBJECTIVE_GRPO;
+    const bool replays =
+        run->job != NULL ? run->job->objective == GM_OBJECTIVE_GRPO : run->rewarded;
     char hex[GM_HASH_HEX_SIZE], decline[GM_RUN_DECLINE_CHARS];
     put(card, "%s\n", training_heading);
     if (run->job != NULL)

@@ -16,6 +16,7 @@ struct gm_run_facts {
     bool doubtful;         /* a worker who was later banned had a part in the weights */
     const char *assurance; /* of a broker's job: who checked its steps, a sentence on each line */
     bool unconfirmed;      /* by that account, somebody may have forged a step */
+    bool rewarded;         /* of a broker's job: it is one of GRPO */
     struct gm_hash job_hash, params;
     uint64_t step, step_count;                    /* the weights are those after `step` */
     struct gm_diloco diloco;                      /* with replicas, those two count rounds */

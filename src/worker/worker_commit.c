@@ -1,6 +1,7 @@
 /* A segment's commits: when one is sent, and what the broker may ask for in its answer. */
 #include <string.h>
 
+#include "base/mem.h"
 #include "trust/audit_seed.h"
 #include "worker/worker_state.h"
 
@@ -8,6 +9,8 @@ enum {
     GROUP_MS = 1000,   /* short steps wait so long for company */
     POLL_MS = 500,     /* for the next round of a dispute */
     SILENT_MS = 10000, /* without a step: the broker may want the segment finished */
+    FEED_MS_MIN = 100, /* between two questions for a feed: a quarter of the wait so far */
+    FEED_MS_MAX = 2000,
     RETRY_MS = 1000,
     ASKED_MS_MAX = 10000, /* of what the broker asks to wait */
     ROUNDS_MAX = 16,      /* of a dispute; each costs a step */
@@ -31,6 +34,10 @@ static bool is_due(const struct gm_worker *worker, bool urgent)
         return false;
     if (segment->stored < segment->head.count)
         return urgent || segment->stored == 0 || passed_ms >= GROUP_MS;
+    if (gm_worker_segment_lacks_feed(segment) && !segment->ending)
+        return passed_ms >=
+               gm_u64_min(FEED_MS_MAX,
+                          gm_u64_max(FEED_MS_MIN, (worker->now_ms - segment->hungry_ms) / 4));
     return passed_ms >= (segment->more && segment->ending ? POLL_MS : SILENT_MS);
 }
 
@@ -78,7 +85,9 @@ static enum gm_status steps_store(struct gm_worker_segment *segment, uint32_t co
         GM_TRY(gm_step_commit_take(segment->opened.recipe, segment->terms.first + segment->stored,
                                    &rest, &commit, err));
         last.size_bytes -= rest.size_bytes;
-        segment->stored_chain = gm_segment_chain_add(&segment->stored_chain, &commit);
+        segment->stored_head = gm_segment_head_add(&segment->terms, &segment->opened.cost,
+                                                   &segment->stored_head, &commit);
+        segment->stored_feed = commit.fed.feed;
     }
     if (last.size_bytes > 0 && !gm_worker_buf_set(&segment->last, last, GM_WIRE_BYTES_MAX))
         return gm_error_set(err, GM_NO_MEMORY, "a commit: not enough memory");
@@ -110,34 +119,39 @@ static bool is_drawn(const struct gm_worker_segment *segment, const struct gm_qu
                      const uint8_t nonce[static GM_TOKEN_NONCE_BYTES])
 {
     const struct gm_segment_draw draw =
-        gm_segment_draw(&segment->terms, segment->opened.recipe, segment->opened.cost, query->step,
-                        nonce, &segment->stored_chain);
+        gm_segment_draw(&segment->terms, segment->opened.recipe, segment->opened.cost,
+                        &segment->stored_feed, &segment->stored_head, nonce);
     bool same = draw.count > 0 && draw.count == query->challenge_count;
     for (uint32_t i = 0; same && i < draw.count; i++)
         same = draw.tasks[i] == query->challenges[i].task;
     return same;
 }
 
-/* Whether the query is about a step whose input is still held, and comes in its turn: an audit with
-   the answer that stores its step, and a round of a dispute once the last step is stored. */
+/* Whether the query is about a step whose input is still held, and comes in its turn: an audit or a
+   query for answers with the reply that stores its step, and a round of a dispute once the last
+   step is stored. `before` steps were stored before that reply. */
 static bool is_timely(const struct gm_worker_segment *segment, const struct gm_query *query,
-                      uint32_t count)
+                      uint32_t before, uint32_t count)
 {
     const uint64_t after = (uint64_t)query->step + 1 - segment->terms.first;
     if (query->number != segment->evidence.count || query->step < segment->terms.first)
         return false;
-    if (query->kind == GM_QUERY_AUDIT)
-        return after > segment->stored && after <= count;
+    if (query->kind == GM_QUERY_ANSWERS)
+        return gm_worker_segment_answers(segment) && after > segment->stored && after <= count;
+    if (query->kind == GM_QUERY_AUDIT) /* which may follow the query for that step's answers */
+        return after > (gm_worker_segment_answers(segment) ? before : segment->stored) &&
+               after >= segment->stored && after <= count;
     return segment->more && segment->terms.audit_ppm == 0 && after == count &&
            count == segment->terms.count && query->number < ROUNDS_MAX;
 }
 
 static enum gm_status query_take(struct gm_worker *worker, const struct gm_query *query,
-                                 const struct gm_msg_committed *reply, struct gm_error *err)
+                                 uint32_t before, const struct gm_msg_committed *reply,
+                                 struct gm_error *err)
 {
     struct gm_worker_segment *segment = &worker->segment;
     uint8_t nonce[GM_TOKEN_NONCE_BYTES];
-    if (!is_timely(segment, query, (uint32_t)reply->count))
+    if (!is_timely(segment, query, before, (uint32_t)reply->count))
         return gm_error_set(err, GM_UNTRUSTED, "a query about step %u out of turn", query->step);
     GM_TRY(steps_store(segment, query->step + 1 - segment->terms.first, err));
     memcpy(nonce, reply->nonce, sizeof nonce);
@@ -150,13 +164,24 @@ static enum gm_status query_take(struct gm_worker *worker, const struct gm_query
     if (segment->evidence.queries.status != GM_OK)
         return gm_error_set(err, GM_NO_MEMORY, "a query: not enough memory");
     segment->evidence.count++;
+    segment->answer_count += query->kind == GM_QUERY_ANSWERS;
     return GM_OK;
+}
+
+static void feed_take(struct gm_worker_segment *segment, const struct gm_msg_committed *reply)
+{
+    if (reply->feed.size_bytes == 0 || reply->count != segment->head.count)
+        return;
+    segment->input.feed = gm_feed_load(reply->feed.data);
+    if (reply->answers.size_bytes != 0)
+        memcpy(segment->input.answers_blob.bytes, reply->answers.data, GM_HASH_SIZE);
 }
 
 static enum gm_status committed_take(struct gm_worker *worker, const struct gm_msg_committed *reply,
                                      struct gm_error *err)
 {
     struct gm_worker_segment *segment = &worker->segment;
+    const uint32_t before = segment->stored;
     uint8_t nonce[GM_TOKEN_NONCE_BYTES];
     if (reply->count < segment->stored || reply->count > segment->head.count)
         return gm_error_set(err, GM_UNTRUSTED, "the broker has %llu steps, expected %u to %u",
@@ -169,10 +194,11 @@ static enum gm_status committed_take(struct gm_worker *worker, const struct gm_m
         struct gm_query query;
         GM_TRY(gm_query_take(&rest, &query, err));
         if (query.number >= segment->evidence.count)
-            GM_TRY(query_take(worker, &query, reply, err));
+            GM_TRY(query_take(worker, &query, before, reply, err));
     }
     GM_TRY(steps_store(segment, (uint32_t)reply->count, err));
     memcpy(segment->nonce, reply->nonce, sizeof nonce);
+    feed_take(segment, reply);
     segment->finished = segment->finished || reply->finish != 0;
     segment->ending = segment->ending || segment->finished;
     segment->more = segment->more && reply->more != 0;

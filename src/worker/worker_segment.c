@@ -40,8 +40,9 @@ enum gm_status gm_worker_segment_take(struct gm_worker *worker, struct gm_error 
     if (!gm_worker_buf_set(&worker->roots, roots, GM_WIRE_BYTES_MAX))
         return gm_error_set(err, GM_NO_MEMORY, "a segment: not enough memory");
     segment->active = true;
-    segment->head.chain = segment->stored_chain = gm_segment_chain_begin(terms);
+    segment->head.chain = gm_segment_chain_begin(terms);
     segment->head.state = gm_state_root(terms->state, terms->state_count);
+    segment->stored_head = segment->head;
     segment->more = terms->purpose == GM_SEGMENT_DISPUTE;
     segment->heard_ms = worker->now_ms;
     memcpy(segment->nonce, worker->lease.audit.bytes, sizeof segment->nonce);
@@ -60,6 +61,11 @@ bool gm_worker_segment_waits(const struct gm_worker *worker)
 {
     return gm_worker_segment_has_steps(worker) &&
            worker->now_ms - worker->segment.heard_ms < DRAIN_PATIENCE_MS;
+}
+
+bool gm_worker_segment_lacks_feed(const struct gm_worker_segment *segment)
+{
+    return segment->opened.recipe->fed && !gm_feed_exists(&segment->input.feed);
 }
 
 struct gm_diloco_run gm_worker_run(const struct gm_worker *worker)
@@ -98,7 +104,7 @@ static void opened(struct gm_worker *worker, const struct gm_worker_event *event
     if (gm_diloco_is_inner(recipe))
         worker->segment.run = gm_diloco_run_at(&recipe->diloco, worker->segment.terms.first);
     worker->segment.first_ns = worker->segment.stepped_ns = event->now_ns;
-    worker->segment.commit_ms = worker->now_ms;
+    worker->segment.commit_ms = worker->segment.hungry_ms = worker->now_ms;
     if (gm_worker_in_replica(worker)) {
         gm_worker_pace_guess(worker);
         (void)gm_worker_pace_declines(worker, event, out);
@@ -124,9 +130,10 @@ static void stepped(struct gm_worker *worker, const struct gm_worker_event *even
                                 "a step: not enough memory", event, out);
         return;
     }
-    segment->head.count++;
-    segment->head.chain = gm_segment_chain_add(&segment->head.chain, &step->commit);
-    segment->head.state = step->commit.state;
+    segment->head =
+        gm_segment_head_add(&segment->terms, &segment->opened.cost, &segment->head, &step->commit);
+    segment->input = (struct gm_step_input){.feed = {0}};
+    segment->hungry_ms = worker->now_ms;
     segment->uploads =
         segment->terms.purpose == GM_SEGMENT_TRAIN &&
         gm_segment_uploads(&segment->terms, segment->opened.recipe, segment->head.count);
@@ -175,13 +182,19 @@ bool gm_worker_segment_survives(struct gm_worker *worker, const struct gm_worker
 
 /* ---- host memory ---- */
 
+bool gm_worker_segment_answers(const struct gm_worker_segment *segment)
+{
+    return segment->opened.recipe != NULL && segment->opened.recipe->fed &&
+           segment->terms.purpose == GM_SEGMENT_TRAIN;
+}
+
 /* The first step whose input may still be needed. */
 static uint32_t first_held(const struct gm_worker_segment *segment)
 {
     const struct gm_worker_evidence *evidence = &segment->evidence;
     if (evidence->made < evidence->count)
         return evidence->next.step - segment->terms.first;
-    if (segment->terms.audit_ppm != 0)
+    if (segment->terms.audit_ppm != 0 || gm_worker_segment_answers(segment))
         return segment->stored;
     return segment->head.count - (segment->more && segment->head.count == segment->terms.count);
 }
@@ -242,9 +255,11 @@ static void device_advance(struct gm_worker *worker, const struct gm_worker_even
             return;
         segment->device = GM_DOES_EVIDENCE;
         out->segment.query = &segment->evidence.next;
-    } else if (!is_ending(worker) && step_fits(worker, event)) {
+    } else if (!is_ending(worker) && !gm_worker_segment_lacks_feed(segment) &&
+               step_fits(worker, event)) {
         segment->device = GM_DOES_STEP;
         out->segment.step = true;
+        out->segment.input = segment->input;
     }
 }
 
@@ -294,11 +309,11 @@ static void summary_mention(struct gm_worker *worker, struct gm_worker_actions *
                                         [GM_SEGMENT_DISPUTE] = "repeated for a dispute"};
     const struct gm_worker_segment *segment = &worker->segment;
     const uint64_t took_ms = worker->now_ms - worker->lease_ns / 1000000;
+    const uint32_t audits = segment->evidence.count - segment->answer_count;
     char text[GM_ERROR_TEXT_SIZE], size[GM_TEXT_SIZE_CHARS], steps[STEPS_CHARS];
     (void)snprintf(text, sizeof text, "%s %s in %.1f s; %u audit%s, %s of evidence%s",
                    verbs[segment->terms.purpose], steps_text(worker, steps), (double)took_ms / 1000,
-                   segment->evidence.count, gm_text_s(segment->evidence.count),
-                   gm_text_from_size(size, segment->evidence.all_bytes),
+                   audits, gm_text_s(audits), gm_text_from_size(size, segment->evidence.all_bytes),
                    segment->diverged ? "; the next step diverges" : "");
     gm_worker_mention(worker, out, text);
 }

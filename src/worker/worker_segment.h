@@ -41,7 +41,8 @@ struct gm_worker_segment_actions {
     bool active;     /* the lease is a segment; once it is not, free all that is held for it */
     uint64_t number; /* the same from `run` to the end */
 
-    bool step;    /* run the next step, and hold its input */
+    bool step;                  /* run the next step, and hold its input */
+    struct gm_step_input input; /* of `step`, in a fed job */
     bool abandon; /* interrupt the running step; it ends with STEP_DONE or TASK_FAILED */
     const struct gm_query *query; /* make its evidence, and hold that; NULL: none */
 

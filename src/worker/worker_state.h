@@ -37,6 +37,10 @@ struct gm_worker_segment {
     struct gm_segment terms;        /* points into the worker's `task` */
     struct gm_worker_opened opened; /* without a recipe until then */
     struct gm_diloco_run run;       /* of DiLoCo, once it is opened; otherwise its count is 0 */
+    struct gm_step_input input; /* of a fed job's next step; without a feed until that has come */
+    uint32_t answer_count;      /* of its queries, those for answers */
+    struct gm_feed stored_feed; /* of the last step that the broker has stored */
+    uint64_t hungry_ms;         /* since when it has waited for that */
 
     enum { GM_DOES_NOTHING, GM_DOES_STEP, GM_DOES_EVIDENCE } device;
     uint64_t retry_ms; /* the device is given nothing before then */
@@ -51,7 +55,7 @@ struct gm_worker_segment {
     uint64_t stepped_ns, longest_ns; /* of a replica: when its last step ended; the slowest one */
 
     uint32_t stored;                     /* steps that the broker has acknowledged */
-    struct gm_hash stored_chain;         /* after them */
+    struct gm_segment_head stored_head;  /* after them */
     uint8_t nonce[GM_TOKEN_NONCE_BYTES]; /* of the last of them */
     struct gm_buf commits;               /* of the others */
     struct gm_buf last;                  /* the commit of the last stored step */
@@ -200,6 +204,10 @@ void gm_worker_segment_advance(struct gm_worker *worker, const struct gm_worker_
                                struct gm_worker_actions *out);
 /* What the log says when the owner's pause has to wait for the broker. */
 const char *gm_worker_suspension_text(const struct gm_worker *worker);
+/* Of an opened one. */
+bool gm_worker_segment_lacks_feed(const struct gm_worker_segment *segment);
+/* Whether the broker asks for the answers to its steps. */
+bool gm_worker_segment_answers(const struct gm_worker_segment *segment);
 /* Whether the lease has steps that would be lost with it. */
 bool gm_worker_segment_has_steps(const struct gm_worker *worker);
 /* Whether a worker that drains still waits for a broker that is away. */

@@ -11,4 +11,16 @@ json_t *gm_json_tokens(const uint32_t *tokens, size_t count);
 json_t *gm_json_completion(const struct gm_token_io *speech, const struct gm_answer *answer,
                            bool chat);
 
+/* The answers to prompt i have the numbers from i * `answers` on. */
+struct gm_answer_origin {
+    const struct gm_prompts *prompts;
+    const struct gm_token_io *speech;
+    uint32_t answers;
+    float temperature;
+    uint64_t seed;
+};
+/* A line of batch generation (docs/reference/rollouts.md). */
+json_t *gm_json_answer(const struct gm_answer_origin *origin, const struct gm_answer *answer);
+json_t *gm_json_reals(const float *numbers, size_t count);
+
 #endif

@@ -121,35 +121,12 @@ static json_t *prompt_tokens_of(const struct batch *run, uint64_t number)
     return gm_json_tokens(request.tokens, request.count);
 }
 
-/* A reader of the file and one of the event get the same number. */
-static json_t *real_of(float number)
-{
-    char digits[32];
-    (void)snprintf(digits, sizeof digits, "%.*g", GM_F32_DIGITS, (double)number);
-    return json_real(strtod(digits, NULL));
-}
-
 static json_t *line_make(const struct batch *run, const struct gm_answer *answer)
 {
-    const uint64_t index = answer->number / run->answers;
-    json_t *logprobs = json_array();
-    for (uint32_t i = 0; i < answer->count; i++) {
-        if (json_array_append_new(logprobs, real_of(answer->logprobs[i])) != 0)
-            break;
-    }
-    if (json_array_size(logprobs) != answer->count) {
-        json_decref(logprobs);
-        return NULL;
-    }
-    return json_pack(
-        "{s:I, s:I, s:O, s:o, s:s, s:o, s:o, s:o, s:o, s:I}", "index", (json_int_t)index, "answer",
-        (json_int_t)(answer->number % run->answers), "prompt", prompt_of(run, answer->number),
-        "completion",
-        gm_json_completion(&run->model->speech, answer, gm_prompts_at(&run->prompts, index)->chat),
-        "finish_reason", answer->stopped ? "stop" : "length", "prompt_tokens",
-        prompt_tokens_of(run, answer->number), "tokens",
-        gm_json_tokens(answer->tokens, answer->count), "logprobs", logprobs, "temperature",
-        real_of(run->sampling.temperature), "seed", (json_int_t)run->sampling.seed);
+    const struct gm_answer_origin origin = {&run->prompts, &run->model->speech,
+                                            (uint32_t)run->answers, run->sampling.temperature,
+                                            run->sampling.seed};
+    return gm_json_answer(&origin, answer);
 }
 
 static enum gm_status other_run_refuse(const struct batch *run, struct gm_error *err)

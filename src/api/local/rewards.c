@@ -21,6 +21,11 @@ static enum gm_status no_memory(struct gm_error *err)
     return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 
+static bool goes_on(const struct gm_reward_source *source)
+{
+    return source->composed->recipe.fed || gm_args_has(&source->call->args, "--resume");
+}
+
 enum gm_status gm_reward_source_open(struct gm_reward_source *source, struct gm_call *call,
                                      const struct gm_composed *composed, const char *folder,
                                      struct gm_error *err)
@@ -36,8 +41,9 @@ enum gm_status gm_reward_source_open(struct gm_reward_source *source, struct gm_
         return no_memory(err);
     if (record == NULL && !gm_call_has_reward(call))
         return gm_error_set(err, GM_USAGE,
-                            "GRPO needs rewards: pass a function to Python's gradmill.train as "
-                            "reward, or name an earlier run's rollouts.jsonl as objective.record");
+                            "GRPO needs rewards: pass a function to Python's %s as "
+                            "reward, or name an earlier run's rollouts.jsonl as objective.record",
+                            composed->recipe.fed ? "Broker.submit" : "gradmill.train");
     if (record != NULL)
         GM_TRY(gm_json_lines_open(&source->given, source->paths[GIVEN], NULL, err));
     if (stat(source->paths[OWN], &own) != 0 || own.st_size == 0)
@@ -46,7 +52,7 @@ enum gm_status gm_reward_source_open(struct gm_reward_source *source, struct gm_
         own.st_ino == given.st_ino)
         return gm_error_set(err, GM_USAGE, "%s is the job's record, so --out needs another folder",
                             source->paths[OWN]);
-    if (gm_args_has(&call->args, "--resume") || gm_args_has(&call->args, "--overwrite"))
+    if (goes_on(source) || gm_args_has(&call->args, "--overwrite"))
         return GM_OK;
     return gm_error_set(err, GM_EXISTS,
                         "%s: exists already; --resume continues it, and --overwrite replaces it",
@@ -56,8 +62,7 @@ enum gm_status gm_reward_source_open(struct gm_reward_source *source, struct gm_
 enum gm_status gm_reward_source_begin(struct gm_reward_source *source, struct gm_error *err)
 {
     GM_TRY(gm_json_lines_open(&source->own, source->paths[OWN], line_begins, err));
-    return gm_args_has(&source->call->args, "--resume") ? GM_OK
-                                                        : gm_json_lines_cut(&source->own, err);
+    return goes_on(source) ? GM_OK : gm_json_lines_cut(&source->own, err);
 }
 
 void gm_reward_source_close(struct gm_reward_source *source)
@@ -67,6 +72,14 @@ void gm_reward_source_close(struct gm_reward_source *source)
     gm_mem_free(source->paths[OWN]);
     gm_mem_free(source->paths[GIVEN]);
     *source = (struct gm_reward_source){.call = NULL};
+}
+
+bool gm_reward_record_exists(const char *folder)
+{
+    char *path = gm_path_join(folder, record_name);
+    const bool exists = path != NULL && access(path, F_OK) == 0;
+    gm_mem_free(path);
+    return exists;
 }
 
 void gm_reward_record_remove(const char *folder)
@@ -143,6 +156,8 @@ static enum gm_status step_read(struct gm_json_lines *lines, const json_t *sampl
                                               : line_take(lines, line, json_array_get(sampled, i),
                                                           &rollouts->list[i].reward, err);
         json_decref(line);
+        if (status != GM_OK)
+            *lines = before;
         GM_TRY(status);
         before = earlier ? *lines : before;
         i += !earlier;
@@ -167,7 +182,7 @@ static json_t *batch_make(const struct gm_reward_source *source, const json_t *s
             return NULL;
         }
     }
-    return json_pack("{s:I, s:I, s:o}", "steps", (json_int_t)source->composed->recipe.step_count,
+    return json_pack("{s:I, s:I, s:o}", "steps", (json_int_t)source->composed->job->train.steps,
                      "group", (json_int_t)rollouts->group, "answers", answers);
 }
 
@@ -202,7 +217,9 @@ static enum gm_status rewards_find(struct gm_reward_source *source, const json_t
                                    struct gm_rollouts *rollouts, struct gm_error *err)
 {
     bool found = false;
-    GM_TRY(step_read(&source->own, sampled, rollouts, &found, err));
+    const enum gm_status status = step_read(&source->own, sampled, rollouts, &found, err);
+    if (status != GM_STALE || !source->composed->recipe.fed)
+        GM_TRY(status);
     if (found)
         return GM_OK;
     if (source->given.file != NULL)
@@ -233,7 +250,7 @@ static void flatness_note(struct gm_reward_source *source, uint32_t step,
                           const struct gm_rollouts *rollouts)
 {
     source->flat_steps = gm_rollouts_figures(rollouts).reward_std == 0 ? source->flat_steps + 1 : 0;
-    if (source->flat_steps != gm_u64_min(FLAT_STEPS, source->composed->recipe.step_count) ||
+    if (source->flat_steps != gm_u64_min(FLAT_STEPS, source->composed->job->train.steps) ||
         source->warned)
         return;
     source->warned = true;
@@ -244,9 +261,21 @@ static void flatness_note(struct gm_reward_source *source, uint32_t step,
                 step + 1, source->flat_steps, gm_text_s(source->flat_steps));
 }
 
+static enum gm_status files_rewind(struct gm_reward_source *source, struct gm_error *err)
+{
+    gm_json_lines_close(&source->own);
+    gm_json_lines_close(&source->given);
+    if (source->paths[GIVEN] != NULL)
+        GM_TRY(gm_json_lines_open(&source->given, source->paths[GIVEN], NULL, err));
+    return gm_reward_source_begin(source, err);
+}
+
 enum gm_status gm_reward_source_get(struct gm_reward_source *source, uint32_t step,
                                     struct gm_rollouts *rollouts, struct gm_error *err)
 {
+    if (step < source->next_step)
+        GM_TRY(files_rewind(source, err));
+    source->next_step = step + 1;
     json_t *sampled = json_array();
     enum gm_status status = GM_OK;
     for (uint32_t i = 0; status == GM_OK && i < rollouts->count; i++) {

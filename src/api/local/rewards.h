@@ -2,7 +2,8 @@
 
    A step's rewards come from that file if a stopped run has got so far, else from the job's
    "record", else from the caller's function. The answers are always sampled, and recorded ones must
-   have the same tokens. So a run from a record checks every token in it. */
+   have the same tokens. So a run from a record checks every token in it. Only a fed job may go
+   back, or get other answers than before; its own record is then cut there. */
 #ifndef GM_API_LOCAL_REWARDS_H
 #define GM_API_LOCAL_REWARDS_H
 
@@ -18,6 +19,7 @@ struct gm_reward_source {
     struct gm_json_lines own, given; /* `given` may have no file */
     uint32_t flat_steps;             /* in a row, in which no answer had an advantage */
     bool warned;                     /* of that */
+    uint32_t next_step;              /* the files stand before its lines */
     bool has_gap;                    /* `own` has, and the user was told */
 };
 
@@ -26,11 +28,13 @@ struct gm_reward_source {
 enum gm_status gm_reward_source_open(struct gm_reward_source *source, struct gm_call *call,
                                      const struct gm_composed *composed, const char *folder,
                                      struct gm_error *err) GM_MUST_USE;
-/* Once the run starts. Unless it resumes, an earlier run's record is emptied. */
+/* Once the run starts. Unless it resumes or is fed, an earlier run's record is emptied. */
 enum gm_status gm_reward_source_begin(struct gm_reward_source *source,
                                       struct gm_error *err) GM_MUST_USE;
 void gm_reward_source_close(struct gm_reward_source *source); /* zeroed is allowed */
 
+/* Whether the folder has a file of the record's name. */
+bool gm_reward_record_exists(const char *folder);
 /* Removes an earlier run's record from the folder, but no other file of that name. */
 void gm_reward_record_remove(const char *folder);
 

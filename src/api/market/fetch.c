@@ -17,6 +17,13 @@
 
 const struct gm_option gm_fetch_options[] = {GM_FETCH_OPTIONS, {NULL, NULL, NULL, NULL}};
 
+/* The first step of a GRPO job at a broker only samples. The files count updates, as `train` does.
+ */
+static uint32_t lead_of(const struct gm_fetched *fetched)
+{
+    return fetched->recipe.fed ? 1 : 0;
+}
+
 /* The training loss of the step that led to the weights of `step`. */
 static float loss_of(const struct gm_fetched *fetched, uint32_t step)
 {
@@ -43,13 +50,15 @@ static void log_write(const struct gm_fetched *fetched, const char *dir)
     struct gm_loss_log log;
     gm_loss_log_open(&log, dir, 0);
     log.rounds = gm_diloco_is_outer(&fetched->recipe);
-    for (uint32_t step = 0; step < fetched->curve.size_bytes / GM_POINT_BYTES; step++) {
+    const uint32_t lead = lead_of(fetched);
+    for (uint32_t step = lead; step < fetched->curve.size_bytes / GM_POINT_BYTES; step++) {
         const struct gm_step_figures figures = {.loss = loss_of(fetched, step + 1),
-                                                .learning_rate = learning_rate_of(fetched, step),
+                                                .learning_rate =
+                                                    learning_rate_of(fetched, step - lead),
                                                 .grad_norm = NAN,
                                                 .tokens_per_s = NAN};
         gm_loss_log_evaluation(&log, step, validation_of(fetched, step), NULL);
-        gm_loss_log_step(&log, step + 1, figures);
+        gm_loss_log_step(&log, step + 1 - lead, figures);
     }
     gm_loss_log_close(&log, dir, fetched->recipe.name);
 }
@@ -68,10 +77,11 @@ static enum gm_status folder_finish(struct gm_call *call, const struct gm_fetche
             view->single_steps != 0 || view->disputed_steps != 0 || view->second == GM_SECOND_EVEN,
         .job_hash = fetched->job_hash,
         .params = fetched->params,
-        .step = fetched->step,
-        .step_count = fetched->recipe.step_count,
+        .step = fetched->step > 0 ? fetched->step - lead_of(fetched) : 0,
+        .step_count = fetched->recipe.step_count - lead_of(fetched),
+        .rewarded = fetched->recipe.fed,
         .diloco = fetched->recipe.diloco,
-        .loss_first = loss_of(fetched, 1),
+        .loss_first = loss_of(fetched, 1 + lead_of(fetched)),
         .loss_last = loss_of(fetched, fetched->step),
         .loss_validation = validation_of(fetched, fetched->step),
         .loss_start = validation_of(fetched, 0),
@@ -195,6 +205,10 @@ static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[sta
     struct gm_job_view before, after; /* a doubt may arise, or be resolved, during the download */
     GM_TRY(gm_outdir_idle_check(buyer->call, dir, err));
     GM_TRY(gm_job_view_get(market, id, &before, err));
+    if (before.fed == GM_FED_PROMPTS)
+        return gm_error_set(
+            err, GM_USAGE,
+            "this job trains nothing; its answers are in the folder that its submit has as --out");
     enum gm_status status = gm_market_fetch(market, id, step, dir, &fetched, err);
     if (status == GM_OK && step == UINT64_MAX)
         lag_tell(buyer->call, &before, fetched.step);

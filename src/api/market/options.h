@@ -24,6 +24,8 @@
      "several times",                                                                              \
      NULL},                                                                                        \
     {"--priority", "N", "from 0 to 1000: among your own jobs, the highest goes first", "0"},       \
+    {"--out", "DIR",                                                                               \
+     "for a job that this command feeds (GRPO or generation): the folder for its answers", NULL},  \
     GM_SET_OPTION,                                                                                 \
     GM_ID_OPTION,                                                                                  \
     {"--dry-run", NULL, "quote cost and time, without uploading or submitting anything", NULL}

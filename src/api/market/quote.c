@@ -83,6 +83,9 @@ static void notes_make(const struct gm_market_quote *quoted, const struct gm_mar
     devices_note(quoted, notes);
     if (quote->stops_early)
         NOTE(notes, "The figures are for all steps. With early stopping they are an upper bound.");
+    if (quote->fed)
+        NOTE(notes, "The figures are for answers of full length that all teach something, and "
+                    "leave out the time of your rewards. You pay for the rows that are fed.");
     if (quoted->terms.price == 0)
         return;
     if (quote->cost_high_nano > 1.1 * quote->cost_nano)
@@ -102,6 +105,11 @@ static void notes_make(const struct gm_market_quote *quoted, const struct gm_mar
         NOTE(notes, "With your --budget of %s, the job %s wait for more before its end.",
              GM_MONEY(budget->nano, currency),
              (double)budget->nano < quote->cost_nano ? "would" : "may");
+}
+
+static bool is_upper_bound(const struct gm_estimate *quote)
+{
+    return quote->stops_early || quote->fed;
 }
 
 static uint64_t evidence_bytes(const struct gm_market_quote *quoted)
@@ -158,7 +166,7 @@ static void text_write(FILE *out, const struct gm_market_quote *quoted, uint64_t
                        const char *currency)
 {
     const struct gm_estimate *quote = &quoted->quote;
-    const char *about = quote->stops_early ? "at most about" : "about";
+    const char *about = is_upper_bound(quote) ? "at most about" : "about";
     char text[GM_TEXT_SIZE_CHARS], advice[GM_ADVICE_TEXT_SIZE];
     if (quoted->terms.price == 0)
         (void)fprintf(out, "cost     nothing: this broker has no price\n");
@@ -229,7 +237,7 @@ static json_t *quote_json(const struct gm_market_quote *quoted, const char *curr
         "budget", gm_text_from_credits(budget, quote->budget_nano), "balance",
         gm_text_from_credits(has, quoted->balance_nano), "currency", currency, "price",
         gm_text_from_credits(price, quoted->terms.price), "price_moves", quoted->price_moves,
-        "upper_bound", quote->stops_early, "seconds",
+        "upper_bound", is_upper_bound(quote), "seconds",
         quote->seconds > 0 ? json_real(quote->seconds) : json_null(), "seconds_high",
         quote->seconds > 0 ? json_real(quote->seconds_high) : json_null(), "mode", mode_name(quote),
         "devices", (json_int_t)quote->device_count, "credits_help", quoted->terms.help, "notes",

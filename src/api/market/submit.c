@@ -2,9 +2,11 @@
 #include <string.h>
 
 #include "api/market/buyer.h"
+#include "api/market/feed.h"
 #include "api/market/job_json.h"
 #include "api/market/options.h"
 #include "api/market/quote.h"
+#include "train/compose.h"
 
 const struct gm_option gm_submit_options[] = {GM_SUBMIT_OPTIONS, {NULL, NULL, NULL, NULL}};
 
@@ -52,13 +54,33 @@ static enum gm_status job_quote(struct gm_buyer *buyer, const struct gm_job_sour
                           gm_market_quote_json(&quoted, budget, gm_market_currency(market)), err);
 }
 
+struct submission {
+    struct gm_buyer *buyer;
+    const struct gm_market_budget *budget;
+    struct gm_market_sent *sent;
+};
+
+static enum gm_status composed_send(void *ctx, const struct gm_composed *composed,
+                                    struct gm_error *err)
+{
+    const struct submission *s = ctx;
+    if (composed->recipe.fed)
+        return gm_buyer_feed(s->buyer, composed, *s->budget, s->sent, err);
+    if (gm_args_has(&s->buyer->call->args, "--out"))
+        gm_call_log(s->buyer->call, GM_LOG_WARN,
+                    "--out has no effect on this job: `fetch` gets its weights");
+    return gm_market_send(&s->buyer->market, composed, 0, s->budget, s->sent, err);
+}
+
 static enum gm_status job_submit(struct gm_buyer *buyer, struct gm_error *err)
 {
     const struct gm_args *args = &buyer->call->args;
     const char *state = gm_args_value(args, "--state");
-    const struct gm_job_source source = gm_args_job(args, buyer->operand);
+    struct gm_job_source source = gm_args_job(args, buyer->operand);
     struct gm_budget_options limits;
     struct gm_market_sent sent = {.needs_credits = false};
+    struct submission submission = {buyer, &limits.budget, &sent};
+    source.has_rewards = source.feeds = true;
     if ((state != NULL) == (buyer->operand != NULL))
         return gm_error_set(err, GM_USAGE, "give either a job file or --state DIR");
     if (state != NULL && source.setting_count > 0)
@@ -68,8 +90,9 @@ static enum gm_status job_submit(struct gm_buyer *buyer, struct gm_error *err)
         return job_quote(buyer, &source, state, &limits.budget, err);
     buyer->transfer.what = "sending";
     const enum gm_status status =
-        state != NULL ? gm_market_give(&buyer->market, state, &limits.budget, &sent, err)
-                      : gm_market_submit(&buyer->market, &source, &limits.budget, &sent, err);
+        state != NULL
+            ? gm_market_give(&buyer->market, state, &limits.budget, &sent, err)
+            : gm_market_compose(&buyer->market, &source, false, composed_send, &submission, err);
     if (status == GM_REFUSED && sent.needs_credits)
         return lack_report(buyer, err);
     GM_TRY(status);

@@ -81,7 +81,7 @@ uint64_t gm_broker_segment_trust(const struct gm_broker *broker, const struct gm
                                  const struct gm_key_public *key)
 {
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
-    const uint64_t flops = job->sizes.flops[GM_TASK_GRADIENT];
+    const uint64_t flops = job->sizes.audit_flops;
     return worker == NULL ? 0 : worker->verified_flops / (flops == 0 ? 1 : flops);
 }
 

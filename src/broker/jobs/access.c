@@ -2,6 +2,7 @@
 
 #include "broker/jobs/job.h"
 #include "broker/state/doubt.h"
+#include "broker/state/feeds.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 #include "core/tensor.h"
@@ -41,6 +42,7 @@ static void job_files(const struct gm_broker_job *job, gm_broker_visit visit, vo
         program_visit(&recipe->reduce_programs[i], visit, ctx);
     program_visit(&recipe->update_program, visit, ctx);
     program_visit(&recipe->evaluate_program, visit, ctx);
+    program_visit(&recipe->model, visit, ctx);
     for (int i = 0; i < GM_DILOCO_PROGRAMS; i++)
         program_visit(&recipe->diloco.programs[i], visit, ctx);
 }
@@ -48,7 +50,7 @@ static void job_files(const struct gm_broker_job *job, gm_broker_visit visit, vo
 /* What gradients are computed from: the buyer may redo those that are kept. */
 static void job_training(const struct gm_broker_job *job, gm_broker_visit visit, void *ctx)
 {
-    for (int i = 0; i < GM_RECIPE_DATA_FIELDS && job->recipe.site_count == 0; i++)
+    for (int i = 0; i < GM_RECIPE_DATA_FIELDS && gm_recipe_has_data(&job->recipe); i++)
         visit(ctx, &job->recipe.train[i].root);
     for (uint32_t i = 0; i < job->recipe.frozen_count; i++)
         visit(ctx, &job->recipe.frozen[i]);
@@ -62,6 +64,23 @@ static void job_data(const struct gm_broker_job *job, gm_broker_visit visit, voi
         visit(ctx, &recipe->evaluate[i].root);
     for (uint32_t i = 0; i < recipe->given_count; i++)
         visit(ctx, &recipe->given[i]);
+}
+
+/* The newest first, as those are asked for most. */
+static void job_feeds(const struct gm_broker_job *job, gm_broker_visit visit, void *ctx)
+{
+    for (size_t i = job->feed_count; i-- > 0;)
+        gm_broker_fed_blobs(&job->feeds[i]->at, visit, ctx);
+}
+
+static void segment_feeds(const struct gm_broker_segment *segment, gm_broker_visit visit, void *ctx)
+{
+    gm_broker_fed_blobs(&segment->next, visit, ctx);
+    for (uint32_t step = segment->plan.first;
+         segment->fed.size_bytes > 0 && step < gm_broker_segment_end(segment); step++) {
+        const struct gm_broker_fed_step own = gm_broker_segment_fed(segment, step);
+        gm_broker_fed_blobs(&own, visit, ctx);
+    }
 }
 
 static void job_states(const struct gm_broker_job *job, gm_broker_visit visit, void *ctx)
@@ -84,6 +103,7 @@ bool gm_broker_jobs_name(const struct gm_broker *broker, const struct gm_key_pub
             search_visit(&search, &job->base.manifest);
         job_files(job, search_visit, &search);
         job_states(job, search_visit, &search);
+        job_feeds(job, search_visit, &search);
         if (job->loaded) {
             job_training(job, search_visit, &search);
             job_data(job, search_visit, &search);
@@ -110,6 +130,7 @@ static void segment_inputs(const struct gm_broker_job *job, const struct gm_brok
     if (segment->plan.purpose != GM_SEGMENT_TRAIN || gm_broker_segment_step(segment) <= job->step)
         roots_visit(segment->plan.state, segment->plan.state_count, visit, ctx);
     roots_visit(segment->plan.updates, segment->plan.update_count, visit, ctx);
+    segment_feeds(segment, visit, ctx);
 }
 
 static void segments_roots(const struct gm_broker_job *job, gm_broker_visit visit, void *ctx)
@@ -118,6 +139,7 @@ static void segments_roots(const struct gm_broker_job *job, gm_broker_visit visi
         const struct gm_broker_segment *segment = job->segments.at[i];
         roots_visit(segment->plan.state, segment->plan.state_count, visit, ctx);
         roots_visit(segment->plan.updates, segment->plan.update_count, visit, ctx);
+        segment_feeds(segment, visit, ctx);
         roots_visit((const struct gm_hash *)segment->roots.data,
                     segment->roots.size_bytes / GM_HASH_SIZE, visit, ctx);
         for (size_t j = 0; j < segment->query_count; j++) {
@@ -236,7 +258,8 @@ enum gm_status gm_broker_may_write(const struct gm_broker *broker, const struct 
     return GM_STALE;
 }
 
-/* Of the newest state the optimizer's tensors may still be on their way. */
+/* Of the newest state the optimizer's tensors may still be on their way. Feeds count among these,
+   because a job that has lost one goes back to an earlier step, too. */
 void gm_broker_job_checkpoints(const struct gm_broker_job *job, gm_broker_visit visit, void *ctx)
 {
     const bool behind = gm_broker_job_behind(job) != NULL;
@@ -247,6 +270,7 @@ void gm_broker_job_checkpoints(const struct gm_broker_job *job, gm_broker_visit 
         for (uint32_t j = 0; j < count; j++)
             visit(ctx, &kept->roots[j]);
     }
+    job_feeds(job, visit, ctx);
 }
 
 void gm_broker_job_inputs(const struct gm_broker_job *job, gm_broker_visit visit, void *ctx)
@@ -266,6 +290,8 @@ void gm_broker_job_results(const struct gm_broker *broker, const struct gm_broke
         const struct gm_broker_segment *segment = job->segments.at[i];
         if (segment->adopted)
             roots_visit(segment->plan.state, segment->plan.state_count, visit, ctx);
+        if (segment->plan.purpose == GM_SEGMENT_TRAIN)
+            segment_feeds(segment, visit, ctx);
         if (segment->lease->state == GM_BROKER_LEASE_DONE)
             roots_visit((const struct gm_hash *)segment->roots.data,
                         segment->roots.size_bytes / GM_HASH_SIZE, visit, ctx);

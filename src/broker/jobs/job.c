@@ -404,11 +404,12 @@ enum gm_status gm_broker_job_step_back(struct gm_broker *broker, struct gm_broke
     return gm_broker_provenance_record(job, job->step, &(struct gm_hash){{0}});
 }
 
-enum gm_status gm_broker_job_cut(struct gm_broker *broker, struct gm_broker_job *job)
+enum gm_status gm_broker_job_cut(struct gm_broker *broker, struct gm_broker_job *job,
+                                 const char *why)
 {
     const uint32_t head = gm_broker_job_head(job);
     GM_TRY(gm_broker_tasks_close(broker, job, job->step));
-    gm_broker_setback_note(job, "early stopping ends the rechecked job sooner");
+    gm_broker_setback_note(job, "%s", why);
     for (uint32_t step = job->step; step < head; step++)
         GM_TRY(gm_broker_provenance_record(job, step, &(struct gm_hash){{0}}));
     while (gm_broker_job_repeats(job))

@@ -46,7 +46,8 @@ void gm_broker_job_step_set(struct gm_broker_job *job, uint32_t step);
 enum gm_status gm_broker_job_move(struct gm_broker *broker, struct gm_broker_job *job,
                                   uint32_t step) GM_MUST_USE;
 /* Gives up the steps after the running state. */
-enum gm_status gm_broker_job_cut(struct gm_broker *broker, struct gm_broker_job *job) GM_MUST_USE;
+enum gm_status gm_broker_job_cut(struct gm_broker *broker, struct gm_broker_job *job,
+                                 const char *why) GM_MUST_USE;
 /* By the losses so far, the running state is the job's last one. */
 bool gm_broker_job_stops(const struct gm_broker_job *job);
 /* It has no further step to compute, unless a pending evaluation says otherwise. */

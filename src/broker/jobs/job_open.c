@@ -24,7 +24,7 @@ static enum gm_status data_check(const struct gm_broker *broker, const struct gm
                                  struct gm_error *err)
 {
     for (int i = 0; i < GM_RECIPE_DATA_FIELDS; i++) {
-        if (recipe->site_count == 0)
+        if (gm_recipe_has_data(recipe))
             GM_TRY(blob_check(broker, &recipe->train[i].root, "dataset", err));
         if (recipe->evaluate_every != 0)
             GM_TRY(blob_check(broker, &recipe->evaluate[i].root, "dataset", err));
@@ -125,7 +125,10 @@ static enum gm_status task_fit(struct gm_broker_job *job, const struct gm_recipe
 /* One task of every program: what does not fit must be refused now, not in the middle of a job. */
 static enum gm_status tasks_fit(struct gm_broker_job *job, struct gm_error *err)
 {
-    const struct gm_recipe *recipe = gm_broker_segment_recipe(job);
+    /* Even a job that is fed only prompts has the programs for rows. */
+    const struct gm_feed feed = {.shard_count = job->recipe.shard_count, .rollout_count = 1};
+    const struct gm_recipe step = gm_feed_recipe(gm_broker_segment_recipe(job), &feed),
+                           *recipe = &step;
     bool seen[GM_RECIPE_FANIN + 1] = {false};
     if (recipe->given_count < recipe->state_count)
         GM_TRY(task_fit(job, recipe, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0}, err));
@@ -139,7 +142,7 @@ static enum gm_status tasks_fit(struct gm_broker_job *job, struct gm_error *err)
         GM_TRY(task_fit(job, &job->recipe, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0}, err));
         GM_TRY(task_fit(job, &job->recipe, (struct gm_task_id){GM_TASK_UPDATE, 0, 0, 0}, err));
     }
-    if (job->recipe.evaluate_every != 0)
+    if (job->recipe.evaluate_every != 0 || job->recipe.fed)
         GM_TRY(task_fit(job, recipe, (struct gm_task_id){GM_TASK_EVALUATE, 0, 0, 0}, err));
     if (recipe->keys != NULL) {
         GM_TRY(task_fit(job, recipe, (struct gm_task_id){GM_TASK_GRADIENT, 0, 1, 0}, err));

@@ -156,7 +156,7 @@ static enum gm_status end_settle(struct gm_broker *broker, struct gm_broker_job 
 {
     if (gm_broker_job_repeats(job) && job->recheck.choice != GM_RECHECK_KEEP &&
         gm_broker_job_stops(job) && gm_broker_job_wanted_step(job) >= job->step && may_move(job))
-        return gm_broker_job_cut(broker, job);
+        return gm_broker_job_cut(broker, job, "early stopping ends the rechecked job sooner");
     if (job->recheck.outcome == GM_JOB_DONE && !gm_broker_job_repeats(job) &&
         !gm_broker_job_at_end(job)) {
         job->recheck.outcome = 0;

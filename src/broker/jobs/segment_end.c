@@ -12,6 +12,7 @@
 #include "broker/jobs/share.h"
 #include "broker/state/disputes.h"
 #include "broker/state/doubt.h"
+#include "broker/state/feeds.h"
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
 #include "broker/state/second_runs.h"
@@ -22,9 +23,8 @@
 void gm_broker_segment_unplan(const struct gm_broker *broker, struct gm_broker_job *job,
                               const struct gm_broker_segment *segment)
 {
-    const uint64_t unused = gm_broker_segment_flops(job, segment) -
-                            gm_segment_flops(gm_broker_segment_recipe(job), job->sizes.cost,
-                                             segment->plan.first, gm_broker_segment_done(segment));
+    const uint64_t unused =
+        gm_broker_segment_flops(job, segment) - gm_broker_segment_done_flops(job, segment);
     gm_broker_share_refund(broker, job, segment->lease, unused);
 }
 
@@ -175,7 +175,7 @@ enum gm_status gm_broker_segment_lose(struct gm_broker *broker, struct gm_broker
     struct gm_broker_worker *worker = gm_broker_worker_find(broker, &lease->key);
     worker->dropped++;
     gm_broker_mark_set(&worker->mark);
-    if (segment->plan.purpose != GM_SEGMENT_DISPUTE && gm_broker_segment_owed(segment) > 0) {
+    if (segment->plan.purpose != GM_SEGMENT_DISPUTE && gm_broker_segment_owes_proof(segment)) {
         gm_broker_trust_reset(worker);
         job->tally.silent++;
     }
@@ -243,6 +243,14 @@ enum gm_status gm_broker_segment_doubt(struct gm_broker *broker, struct gm_broke
         job->recipe.name, gm_broker_unit(job)->segment_name(segment->lease->task, name));
 }
 
+static bool had_same_feed(const struct gm_broker_job *job, const struct gm_broker_segment *run,
+                          uint32_t step)
+{
+    const struct gm_broker_feed *feed = gm_broker_feed_find(job, step);
+    const struct gm_broker_fed_step own = gm_broker_segment_fed(run, step);
+    return !job->recipe.fed || (feed != NULL && gm_feed_equal(&feed->at.fed.feed, &own.fed.feed));
+}
+
 /* A step that is itself in doubt, or follows from one, says nothing against the twin. */
 static bool is_refuted(const struct gm_broker_job *job, const struct gm_broker_segment *twin)
 {
@@ -252,7 +260,8 @@ static bool is_refuted(const struct gm_broker_job *job, const struct gm_broker_s
         gm_broker_segment_end(twin) > head)
         return true; /* it has gone through a step that gives NaN */
     for (uint32_t step = twin->plan.first + (uint32_t)twin->contest.matched;
-         step < gm_broker_segment_end(twin) && step < clean; step++) {
+         step < gm_broker_segment_end(twin) && step < clean && had_same_feed(job, twin, step);
+         step++) {
         if (!gm_broker_provenance_gave(job, step, gm_broker_segment_state(twin, step + 1)))
             return true;
     }

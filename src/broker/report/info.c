@@ -75,6 +75,7 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
         .replicas = job->recipe.diloco.replicas,
         .inner_steps = job->recipe.diloco.inner_steps,
         .inner_step_count = job->recipe.diloco.step_count,
+        .fed = job->recipe.fed,
         .reasons = reasons,
         .single_steps = gm_broker_single_steps(job),
         .moved_steps = job->segments.moved_steps,
@@ -161,9 +162,12 @@ enum gm_status gm_broker_state_ask(struct gm_broker *broker, const struct gm_msg
     if (job == NULL)
         return gm_broker_no_job(broker);
     if ((gm_broker_unit(job)->features & ~broker->event->features) != 0)
-        return gm_broker_refuse(broker, GM_UNSUPPORTED,
-                                "the job uses DiLoCo, and your gradmill is too old to read its "
-                                "weights: update it");
+        return gm_broker_refuse(
+            broker, GM_UNSUPPORTED,
+            job->recipe.fed
+                ? "the job is fed, and your gradmill is too old to read its weights: update it"
+                : "the job uses DiLoCo, and your gradmill is too old to read its "
+                  "weights: update it");
     uint64_t step = ask->step == UINT64_MAX ? gm_broker_job_head(job) : ask->step;
     if (ask->step == GM_STATE_BEST && (step = gm_broker_checkpoints_best(job, UINT32_MAX)) == 0)
         return gm_broker_refuse(broker, GM_NOT_FOUND,

@@ -19,6 +19,7 @@
 #include "broker/schedule/missing.h"
 #include "broker/state/disputes.h"
 #include "broker/state/doubt.h"
+#include "broker/state/feeds.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 #include "broker/state/unit.h"
@@ -329,6 +330,14 @@ static uint64_t standing_text(const struct gm_broker *broker, const struct gm_br
             "gradmill cancel ends it",
             gm_broker_unit(job)->word, job->step + gm_broker_unit(job)->first_number);
         return waits | gm_reason_bit(GM_REASON_NAN_CLAIMED);
+    }
+    if (gm_broker_feed_awaited(job) && gm_broker_segment_tip(job) == NULL) {
+        snprintf(out, GM_WIRE_TEXT_MAX,
+                 GM_JOB_WAITS_TEXT
+                 " the feed of step %u; the submit that began the job goes on with it "
+                 "when it is run again",
+                 job->step + 1);
+        return waits;
     }
     if (broker->paused[0] == '\0') {
         const bool lacks_workers = work_tell(broker, job, mono_ms, out);

@@ -15,6 +15,7 @@
 #include "broker/jobs/lease.h"
 #include "broker/jobs/unanswered.h"
 #include "broker/state/doubt.h"
+#include "broker/state/feeds.h"
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
@@ -62,13 +63,26 @@ static bool has_tasks(const struct gm_broker_job *job, uint32_t step)
     return false;
 }
 
+/* How many feeds come before the first one that lacks a blob; UINT32_MAX: none does. */
+static uint32_t feeds_complete(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    struct count count = {.blobs = &broker->config.blobs};
+    for (uint32_t step = 0; step < job->feed_count; step++) {
+        gm_broker_fed_blobs(&job->feeds[step]->at, count_visit, &count);
+        if (count.missing > 0)
+            return step;
+    }
+    return UINT32_MAX;
+}
+
 /* The checkpoint to go on from, or NULL for the beginning. Each one for which an earlier task
    still waits has to be there too. Without the others, a ban can only mark the job. */
 static const struct gm_broker_kept *fallback_find(const struct gm_broker *broker,
                                                   const struct gm_broker_job *job)
 {
     const struct gm_broker_kept *found = NULL;
-    for (size_t i = 0; i < job->kept_count; i++) {
+    const uint32_t fed = feeds_complete(broker, job);
+    for (size_t i = 0; i < job->kept_count && job->kept[i]->step <= fed; i++) {
         if (is_complete(broker, job->kept[i]))
             found = job->kept[i];
         else if (has_tasks(job, job->kept[i]->step))
@@ -345,6 +359,7 @@ static enum gm_status job_fall_back(struct gm_broker *broker, struct gm_broker_j
     GM_TRY(gm_broker_unanswered_drop(broker, &job->id, NULL)); /* their inputs may be missing */
     GM_TRY(loss_refund(broker, job, kept.spent_nano));
     GM_TRY(steps_drop(broker, job, kept.step));
+    GM_TRY(gm_broker_feeds_drop(broker, job, feeds_complete(broker, job)));
     if (kept.step < job->step && job->recheck.outcome == GM_JOB_DONE)
         job->recheck.outcome = 0;
     job->step = kept.step;

@@ -100,8 +100,8 @@ static const struct gm_broker_job *failed_find(const struct gm_broker *broker,
             !gm_hash_equal(&failed->recipe_root, &job->recipe_root))
             continue;
         const struct gm_broker_kept *kept = gm_broker_kept_find(failed, failed->step);
-        if (failed->step < job->recipe.step_count && state_is_there(broker, kept) &&
-            (found == NULL || kept->step > found->step))
+        if (!job->recipe.fed && failed->step < job->recipe.step_count &&
+            state_is_there(broker, kept) && (found == NULL || kept->step > found->step))
             found = failed;
     }
     return found;
@@ -145,6 +145,8 @@ static enum gm_status move_check(const struct gm_broker *broker, const struct gm
     const size_t count = move->state.size_bytes / GM_HASH_SIZE;
     if (count == 0)
         return GM_OK; /* it begins here */
+    if (job->recipe.fed)
+        return gm_error_set(err, GM_UNSUPPORTED, "a fed job cannot be moved without its feeds");
     if (count != job->recipe.state_count || move->step >= job->recipe.step_count)
         return gm_error_set(err, GM_INVALID,
                             "step %u of %u with %zu tensors of %u: not a checkpoint of this job",
@@ -264,7 +266,8 @@ static enum gm_status job_admit(struct gm_broker *broker, const struct gm_broker
     if (status == GM_OK && !gm_broker_may_use_shards(job) &&
         broker->config.segments == GM_SEGMENTS_NEVER)
         status = gm_error_set(&err, GM_REFUSED,
-                              "DiLoCo needs segments, which this broker's operator has turned off");
+                              "%s needs segments, which this broker's operator has turned off",
+                              job->recipe.fed ? "a fed job" : "DiLoCo");
     if (status == GM_OK && submit->second.size_bytes != 0)
         status = second_name(broker, job, submit->second, &err);
     if (status == GM_OK) {

@@ -13,6 +13,7 @@
 #include "broker/segment/deadline.h"
 #include "broker/segment/diloco_plan.h"
 #include "broker/segment/dispute.h"
+#include "broker/segment/feed.h"
 #include "broker/segment/query.h"
 #include "broker/segment/settle.h"
 #include "broker/state/disputes.h"
@@ -116,10 +117,15 @@ static enum gm_status commit_check(const struct gm_broker *broker, const struct 
             return gm_error_set(err, GM_INVALID, "commit: more steps than the lease allows");
         GM_TRY(gm_step_commit_take(gm_broker_segment_recipe(job), plan->first + head.count, &steps,
                                    &commit, err));
-        if (head.count == 0 && gm_broker_segment_done(segment) == 0 && leads(job, segment))
+        if (head.count == 0 && gm_broker_segment_done(segment) == 0 && leads(job, segment) &&
+            !job->recipe.fed)
             GM_TRY(results_check(&job->recipe, plan->first, &commit, message->results, err));
-        head = (struct gm_segment_head){head.count + 1, gm_segment_chain_add(&head.chain, &commit),
-                                        commit.state};
+        if (job->recipe.fed && head.count >= gm_broker_segment_done(segment) &&
+            (head.count > gm_broker_segment_done(segment) ||
+             !gm_broker_feed_was_read(segment, &commit.fed)))
+            return gm_error_set(err, GM_STALE, "commit: step %u has not read what it was given",
+                                plan->first + head.count);
+        head = gm_segment_head_add(plan, &job->sizes.cost, &head, &commit);
         if (contradicts(segment, &head))
             return gm_error_set(err, GM_UNTRUSTED,
                                 "commit: step %u is not what this key has signed before",
@@ -173,11 +179,13 @@ static enum gm_status steps_take(struct gm_broker *broker, struct gm_broker_job 
         GM_TRY(gm_step_commit_take(gm_broker_segment_recipe(job), step, &steps, &commit, NULL));
         if (step < end)
             continue;
-        GM_TRY(gm_broker_segment_append(segment, &commit));
+        GM_TRY(gm_broker_segment_append(job, segment, &commit));
+        if (leads(job, segment) && commit.fed.feed.rollout_count > 0)
+            GM_TRY(gm_broker_answers_query(segment, &commit));
         GM_TRY(segment->plan.purpose == GM_SEGMENT_DISPUTE
                    ? gm_broker_rerun_step(broker, job, segment, &commit)
                    : gm_broker_step_audit(broker, job, segment, &commit, nonces[step - end].bytes));
-        if (leads(job, segment))
+        if (leads(job, segment) && (!job->recipe.fed || commit.fed.feed.shard_count > 0))
             GM_TRY(losses_note(job, step, &commit));
         if (segment->lease->task.kind == GM_TASK_EVALUATE)
             GM_TRY(evaluation_keep(segment, &commit));
@@ -200,7 +208,7 @@ static void pace_note(struct gm_broker *broker, struct gm_broker_job *job,
         segment->paced_count = gm_broker_segment_done(segment);
         return;
     }
-    if (took_ms < PACE_MS)
+    if (took_ms < PACE_MS || job->recipe.fed) /* whose time is partly its buyer's */
         return;
     /* The first steps are mostly audited, and say little about the others. But a short replica has
        no others. */
@@ -216,6 +224,18 @@ static void pace_note(struct gm_broker *broker, struct gm_broker_job *job,
                        count * 1000 / (double)took_ms);
 }
 
+static enum gm_status input_tell(struct gm_broker *broker, const struct gm_broker_segment *segment,
+                                 struct gm_msg_committed *out)
+{
+    uint8_t feed[GM_FEED_ENCODED_BYTES];
+    if (!gm_feed_exists(&segment->next.fed.feed))
+        return GM_OK;
+    gm_feed_store(&segment->next.fed.feed, feed);
+    GM_TRY(gm_broker_out_copy(broker->out, (struct gm_bytes){feed, sizeof feed}, &out->feed));
+    return gm_broker_out_copy(
+        broker->out, (struct gm_bytes){segment->next.blob.bytes, GM_HASH_SIZE}, &out->answers);
+}
+
 static enum gm_status committed_reply(struct gm_broker *broker,
                                       const struct gm_broker_segment *segment)
 {
@@ -226,6 +246,7 @@ static enum gm_status committed_reply(struct gm_broker *broker,
     said->finish = segment->finish;
     said->more = segment->plan.purpose == GM_SEGMENT_DISPUTE && !segment->finish;
     gm_broker_nonce(broker, segment, gm_broker_segment_done(segment), said->nonce);
+    GM_TRY(input_tell(broker, segment, said));
     gm_buf_init(&queries, GM_WIRE_BYTES_MAX);
     for (size_t i = 0; i < segment->query_count; i++) {
         const struct gm_broker_query *query = &segment->queries[i];
@@ -288,6 +309,7 @@ enum gm_status gm_broker_commit(struct gm_broker *broker, const struct gm_msg_co
         gm_broker_lease_left_ms(broker, segment->lease, broker->event->now.mono_ms) <
             broker->config.lease_ms_min / 2)
         gm_broker_segment_extend(broker, job, segment);
+    gm_broker_feed_offer(broker, job, segment);
     return committed_reply(broker, segment);
 }
 
@@ -303,7 +325,8 @@ static void arrival_note(struct gm_broker *broker, struct gm_broker_job *job,
     query->state = GM_BROKER_QUERY_ARRIVED;
     segment->sent_bytes += query->size_bytes;
     broker->uploads.evidence_bytes += query->size_bytes;
-    *mean = *mean == 0 ? query->size_bytes : *mean - *mean / 8 + query->size_bytes / 8;
+    if (gm_broker_query_read(query).kind != GM_QUERY_ANSWERS)
+        *mean = *mean == 0 ? query->size_bytes : *mean - *mean / 8 + query->size_bytes / 8;
     broker->checks_wanted = true;
     if (segment->plan.purpose == GM_SEGMENT_DISPUTE)
         gm_broker_rerun_answered(broker, job, segment);

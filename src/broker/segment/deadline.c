@@ -95,7 +95,8 @@ bool gm_broker_segment_late(const struct gm_broker *broker, const struct gm_brok
     const struct gm_broker_job_supply *supply = &job->segments.supply;
     const int64_t since_ms =
         lease->granted_here ? lease->granted_mono_ms : (int64_t)broker->loaded_mono_ms;
-    const double took_ms = (double)((int64_t)broker->event->now.mono_ms - since_ms);
+    const double took_ms =
+        (double)((int64_t)broker->event->now.mono_ms - since_ms) - (double)segment->unfed_ms;
     if (segment->plan.purpose != GM_SEGMENT_TRAIN || !gm_broker_unit(job)->chained ||
         segment->plan.first != job->step || !gm_broker_lease_open(lease) ||
         supply->proven_rate < 0 || gm_broker_is_established(broker, job, &lease->key))

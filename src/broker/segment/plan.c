@@ -16,6 +16,7 @@
 #include "broker/segment/deadline.h"
 #include "broker/segment/diloco_plan.h"
 #include "broker/segment/dispute.h"
+#include "broker/segment/feed.h"
 #include "broker/segment/second_plan.h"
 #include "broker/state/disputes.h"
 #include "broker/state/doubt.h"
@@ -271,7 +272,7 @@ static uint64_t trust_ahead(const struct gm_broker *broker, const struct gm_brok
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = job->segments.at[i];
         if (segment->plan.purpose == GM_SEGMENT_TRAIN && !segment->adopted)
-            trust += segment->asked;
+            trust += gm_broker_segment_audits_asked(segment);
     }
     return trust;
 }
@@ -295,8 +296,8 @@ static bool train_offer(const struct gm_broker *broker, struct gm_broker_job *jo
 {
     const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
     const uint32_t first = tip == NULL ? job->step : gm_broker_segment_end(tip);
-    if (!goes_on(broker, job) || !may_take(broker, job, request) ||
-        leaves_last_step(broker, job, request, first) ||
+    if (!goes_on(broker, job) || !gm_broker_feed_is_ready(job, tip) ||
+        !may_take(broker, job, request) || leaves_last_step(broker, job, request, first) ||
         gm_broker_has_twin_at(job, request, first) ||
         (tip == NULL ? stands_back(broker, job, request)
                      : !may_continue(broker, job, tip, request)))

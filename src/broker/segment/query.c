@@ -8,6 +8,7 @@
 #include "broker/jobs/segment_end.h"
 #include "broker/segment/deadline.h"
 #include "broker/segment/dispute.h"
+#include "broker/segment/feed.h"
 #include "broker/state/disputes.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
@@ -93,9 +94,10 @@ static enum gm_status audit_fill(struct gm_broker *broker, const struct gm_broke
     const struct gm_segment_head head =
         gm_broker_segment_head(segment, gm_broker_segment_done(segment));
     const struct gm_segment_draw draw =
-        gm_segment_draw(&segment->plan, recipe, job->sizes.cost, step, nonce, &head.chain);
+        gm_segment_draw(&segment->plan, recipe, job->sizes.cost, &commit->fed.feed, &head, nonce);
+    const struct gm_recipe own = gm_feed_recipe(recipe, &commit->fed.feed);
     for (uint32_t i = 0; i < draw.count; i++) {
-        const enum gm_task_kind kind = gm_segment_task(recipe, step, draw.tasks[i]).kind;
+        const enum gm_task_kind kind = gm_segment_task(&own, step, draw.tasks[i]).kind;
         const bool sum = kind != GM_TASK_GRADIENT && kind != GM_TASK_EVALUATE;
         struct gm_challenge_token token =
             gm_audit_challenge(&job->recipe, broker->config.audit_samples, sum, draw.outputs);
@@ -130,6 +132,14 @@ enum gm_status gm_broker_step_audit(struct gm_broker *broker, const struct gm_br
     return query_set(segment, &query, &segment->queries[segment->query_count - 1]);
 }
 
+enum gm_status gm_broker_answers_query(struct gm_broker_segment *segment,
+                                       const struct gm_step_commit *commit)
+{
+    GM_TRY(gm_broker_step_query_add(segment, commit));
+    return query_set(segment, &(struct gm_query){.kind = GM_QUERY_ANSWERS},
+                     &segment->queries[segment->query_count - 1]);
+}
+
 enum gm_status gm_broker_round_query(struct gm_broker *broker, struct gm_broker_job *job,
                                      struct gm_broker_segment *side,
                                      const struct gm_broker_segment *dispute)
@@ -156,13 +166,6 @@ enum gm_status gm_broker_round_query(struct gm_broker *broker, struct gm_broker_
     return GM_OK;
 }
 
-static enum gm_query_kind query_kind(const struct gm_broker_query *query)
-{
-    struct gm_bytes bytes = gm_broker_text_view(&query->query);
-    struct gm_query decoded;
-    return gm_query_take(&bytes, &decoded, NULL) == GM_OK ? decoded.kind : GM_QUERY_AUDIT;
-}
-
 /* ---- checking ---- */
 
 static enum gm_status side_add(struct gm_broker *broker, const struct gm_broker_segment *segment,
@@ -181,7 +184,7 @@ static enum gm_status side_add(struct gm_broker *broker, const struct gm_broker_
 static enum gm_status check_issue(struct gm_broker *broker, const struct gm_broker_job *job,
                                   struct gm_broker_segment *segment, struct gm_broker_query *query)
 {
-    const enum gm_query_kind kind = query_kind(query);
+    const enum gm_query_kind kind = gm_broker_query_read(query).kind;
     struct gm_broker_check check = {.recipe = job->recipe_root};
     struct gm_broker_segment *second = NULL;
     if (kind == GM_QUERY_TRACE || kind == GM_QUERY_CHUNKS) {
@@ -269,6 +272,19 @@ static enum gm_status audit_checked(struct gm_broker *broker, struct gm_broker_j
                                       checked->text);
 }
 
+/* A segment whose answers cannot be read is of no use to the buyer, whoever is at fault. */
+static enum gm_status answers_checked(struct gm_broker *broker, struct gm_broker_job *job,
+                                      struct gm_broker_segment *segment,
+                                      struct gm_broker_query *query,
+                                      const struct gm_broker_checked *checked)
+{
+    if (checked->outcome != GM_BROKER_OUTCOME_RIGHT)
+        return gm_broker_segment_lose(broker, segment, checked->text);
+    gm_broker_answers_note(job, segment, gm_broker_query_read(query).step, &query->evidence);
+    gm_broker_query_remove(segment, query);
+    return GM_OK;
+}
+
 enum gm_status gm_broker_evidence_checked(struct gm_broker *broker, struct gm_broker_lease *lease,
                                           const struct gm_broker_checked *checked)
 {
@@ -282,6 +298,8 @@ enum gm_status gm_broker_evidence_checked(struct gm_broker *broker, struct gm_br
     if (query == NULL || query->state != GM_BROKER_QUERY_ARRIVED)
         return GM_OK;
     gm_broker_segment_touch(job, segment);
+    if (gm_broker_query_read(query).kind == GM_QUERY_ANSWERS)
+        return answers_checked(broker, job, segment, query, checked);
     return segment->plan.purpose == GM_SEGMENT_DISPUTE
                ? gm_broker_round_checked(broker, job, segment, checked)
                : audit_checked(broker, job, segment, query, checked);

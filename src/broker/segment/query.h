@@ -32,4 +32,8 @@ enum gm_status gm_broker_evidence_checks_issue(struct gm_broker *broker,
 enum gm_status gm_broker_evidence_checked(struct gm_broker *broker, struct gm_broker_lease *lease,
                                           const struct gm_broker_checked *checked) GM_MUST_USE;
 
+/* Asks for the answers of the last committed step of a fed job. */
+enum gm_status gm_broker_answers_query(struct gm_broker_segment *segment,
+                                       const struct gm_step_commit *commit) GM_MUST_USE;
+
 #endif

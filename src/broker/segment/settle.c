@@ -2,6 +2,7 @@
 
 #include <assert.h>
 
+#include "base/mem.h"
 #include "broker/devices/choice.h"
 #include "broker/jobs/job.h"
 #include "broker/jobs/job_end.h"
@@ -13,6 +14,7 @@
 #include "broker/segment/diloco_settle.h"
 #include "broker/segment/dispute.h"
 #include "broker/segment/divergence.h"
+#include "broker/segment/feed.h"
 #include "broker/segment/plan.h"
 #include "broker/segment/replay.h"
 #include "broker/state/doubt.h"
@@ -88,8 +90,12 @@ static void checks_note(struct gm_broker *broker, struct gm_broker_job *job,
     uint8_t drawn[8];
     if (gm_broker_is_house(broker, &segment->lease->key))
         return;
-    const uint64_t ppm = gm_segment_audit_ppm(&segment->plan, recipe, job->sizes.cost,
-                                              gm_broker_segment_end(segment) - 1);
+    const struct gm_segment_head head =
+        gm_broker_segment_head(segment, gm_broker_segment_done(segment));
+    const struct gm_feed feed =
+        gm_broker_segment_fed(segment, gm_broker_segment_end(segment) - 1).fed.feed;
+    const uint64_t ppm =
+        gm_segment_head_audit_ppm(&segment->plan, recipe, job->sizes.cost, &feed, &head);
     /* A step that evaluates has a better chance than the one before it. */
     const uint64_t last_ppm = gm_graph_evaluates(recipe, gm_broker_segment_end(segment)) &&
                                       gm_broker_segment_done(segment) > 1
@@ -101,11 +107,13 @@ static void checks_note(struct gm_broker *broker, struct gm_broker_job *job,
     all->steps += changed ? gm_broker_segment_done(segment) : 0;
     all->audits += changed ? segment->audits : 0;
     gm_broker_trust_add(gm_broker_worker_find(broker, &segment->lease->key),
-                        segment->audits * job->sizes.flops[GM_TASK_GRADIENT]);
+                        segment->audits * job->sizes.audit_flops);
     gm_broker_draw(broker, drawn, sizeof drawn);
     if (segment->second == GM_BROKER_SECOND_NONE &&
         (replayed || is_contradicted(job, segment) ||
-         gm_load_u64(drawn) % GM_PPM < job->recipe.replay_ppm + job->recipe.replicate_ppm))
+         gm_load_u64(drawn) % GM_PPM <
+             gm_u64_max(job->recipe.replay_ppm + job->recipe.replicate_ppm,
+                        gm_broker_tokens_replay_ppm(broker, job, segment))))
         segment->second = GM_BROKER_SECOND_DRAWN;
 }
 
@@ -118,16 +126,18 @@ static enum gm_status steps_adopt(struct gm_broker *broker, struct gm_broker_job
     const struct gm_segment_head head =
         gm_broker_segment_head(segment, gm_broker_segment_done(segment));
     const bool repeated = gm_broker_job_repeats(job), refutes = gm_broker_divergence_claimed(job);
-    const bool changed = !repeated || !gm_broker_provenance_gave(job, end - 1, &head.state);
+    const bool changed = !repeated || !gm_broker_provenance_gave(job, end - 1, &head.state) ||
+                         !gm_broker_feeds_repeated(job, segment);
     const bool contradicts =
         repeated && changed && !gm_broker_provenance_is(job, GM_BROKER_STEPS_STALE, job->step);
     if (contradicts)
         GM_TRY(gm_broker_recheck_rewind(broker, job, end - 1));
     if (changed && job->segments.zeros_step > segment->plan.first)
         job->segments.zeros_step = segment->plan.first;
-    GM_TRY(results_keep(broker, job, segment));
+    GM_TRY(job->recipe.fed ? GM_OK : results_keep(broker, job, segment));
     GM_TRY(
         gm_broker_job_leap(broker, job, end, (const struct gm_hash *)segment->roots.data, changed));
+    GM_TRY(gm_broker_feeds_adopt(broker, job, segment));
     GM_TRY(provenance_note(broker, job, segment));
     checks_note(broker, job, segment, changed,
                 contradicts || refutes || gm_length_evaluation_decides(&job->recipe, end));
@@ -250,7 +260,8 @@ static enum gm_status job_tick(struct gm_broker *broker, struct gm_broker_job *j
                                               ? "its worker has not begun"
                                               : "its worker is new, and late");
         if (segment->lease->state != GM_BROKER_LEASE_LIVE || segment->finish ||
-            !gm_broker_segment_yields(broker, job, segment))
+            !(gm_broker_feed_is_overdue(broker, job, segment) ||
+              gm_broker_segment_yields(broker, job, segment)))
             continue;
         segment->finish = 1;
         segment->contested |= gm_broker_run_contested(job, segment);

@@ -64,13 +64,16 @@ static enum gm_status job_find(struct gm_broker_check_thread *thread, const stru
 
 static enum gm_status side_load(struct gm_broker_check_thread *thread,
                                 const struct gm_broker_side *side, struct gm_evidence_case *out,
-                                struct gm_buf *evidence, struct gm_error *err)
+                                struct gm_recipe *step, struct gm_buf *evidence,
+                                struct gm_error *err)
 {
     struct gm_bytes query = side->query, commit = side->commit;
     out->worker = side->key;
     out->before = side->before;
     GM_TRY(gm_query_take(&query, &out->query, err));
     GM_TRY(gm_step_commit_take(out->recipe, out->query.step, &commit, &out->commit, err));
+    *step = gm_feed_recipe(out->recipe, &out->commit.fed.feed);
+    out->recipe = step;
     const enum gm_status status = gm_broker_checker_load(thread->pool->blobs, &side->evidence,
                                                          GM_SEGMENT_EVIDENCE_MAX, evidence, err);
     return evidence->status == GM_LIMIT ? GM_OK
@@ -101,8 +104,9 @@ static enum gm_status sides_check(struct gm_broker_check_thread *thread,
     const struct gm_recipe_programs programs = gm_diloco_inner_programs(&thread->programs);
     struct gm_evidence_case cases[2] = {{.recipe = &recipe, .programs = &programs},
                                         {.recipe = &recipe, .programs = &programs}};
+    struct gm_recipe steps[2];
     for (uint32_t i = 0; i < check->side_count; i++)
-        GM_TRY(side_load(thread, &check->sides[i], &cases[i], &evidence[i], err));
+        GM_TRY(side_load(thread, &check->sides[i], &cases[i], &steps[i], &evidence[i], err));
     const struct gm_bytes bytes[2] = {gm_buf_view(&evidence[0]), gm_buf_view(&evidence[1])};
     if (check->side_count == 1)
         return one_check(thread, &cases[0], bytes[0], out, err);

@@ -17,6 +17,7 @@ enum gm_status gm_broker_hold(struct gm_broker_out *out, const struct gm_entry_k
         [GM_ENTRY_ACCOUNT] = "account", [GM_ENTRY_LOT] = "held pay",
         [GM_ENTRY_ORDER] = "order",     [GM_ENTRY_BOOK] = "book",
         [GM_ENTRY_CURVE] = "losses",    [GM_ENTRY_DEBT] = "debt",
+        [GM_ENTRY_FEED] = "feed",
     };
     char name[2 * GM_ENTRY_KEY_MAX + 1];
     if (broken == NULL)

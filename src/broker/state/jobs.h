@@ -243,6 +243,8 @@ struct gm_broker_job {
     bool migrating;               /* the provenance was loaded from entries of an earlier release */
     struct gm_broker_past **past; /* sorted as tasks are */
     size_t past_count, past_capacity;
+    struct gm_broker_feed **feeds; /* by step, without a gap (feeds.h) */
+    size_t feed_count, feed_capacity;
 
     /* Whose slot made the running state, and so has it on its device; of this process. */
     struct gm_broker_seat {

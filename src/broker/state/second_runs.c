@@ -3,6 +3,7 @@
 #include "base/mem.h"
 #include "broker/state/disputes.h"
 #include "broker/state/doubt.h"
+#include "broker/state/feeds.h"
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
@@ -26,6 +27,17 @@ uint32_t gm_broker_run_reach(const struct gm_broker_segment *run)
                                                      : gm_broker_segment_end(run);
 }
 
+/* Runs of a fed step can be compared only if they had the same feed and answers. A second run that
+   has claimed NaN has not committed the step, but still has what it was given for it. */
+static bool had_same_input(const struct gm_broker_segment *segment,
+                           const struct gm_broker_segment *second, uint32_t step)
+{
+    const struct gm_broker_fed_step own = gm_broker_segment_fed(segment, step);
+    const struct gm_broker_fed_step other =
+        step < gm_broker_segment_end(second) ? gm_broker_segment_fed(second, step) : second->next;
+    return gm_broker_fed_same_input(&own, &other);
+}
+
 struct gm_broker_overlap gm_broker_overlap(const struct gm_broker_segment *segment,
                                            const struct gm_broker_segment *second)
 {
@@ -40,11 +52,15 @@ struct gm_broker_overlap gm_broker_overlap(const struct gm_broker_segment *segme
                                         gm_broker_segment_state(second, first))))
         return (struct gm_broker_overlap){.exists = false};
     uint32_t step = first;
-    while (step < end && gm_broker_step_agrees(segment, second, step))
+    while (step < end && had_same_input(segment, second, step) &&
+           gm_broker_step_agrees(segment, second, step))
         step++;
     const bool claimed = second->diverged && step == gm_broker_segment_end(second) &&
                          step < gm_broker_segment_end(segment);
-    return (struct gm_broker_overlap){true, step < end || claimed, step};
+    const bool differs = step < end || claimed;
+    if (differs && !had_same_input(segment, second, step))
+        return (struct gm_broker_overlap){.exists = false};
+    return (struct gm_broker_overlap){true, differs, step};
 }
 
 /* Nobody has drawn the run of a replica that came second. Any key may confirm the second key. */
@@ -94,15 +110,16 @@ static bool serves(const struct gm_broker *broker, const struct gm_broker_job *j
                               (!segment->adopted && second->dispute == 0));
 }
 
-/* A twin can begin as soon as the first state is stored. Steps that follow from a doubtful state
+/* A twin can begin as soon as the first state is stored. That of a fed job needs the answers, and
+   begins after the segment so that it never waits for them. Steps that follow from a doubtful state
    wait for its recheck, which may replace them. */
 bool gm_broker_second_wanted(const struct gm_broker *broker, const struct gm_broker_job *job,
                              const struct gm_broker_segment *segment)
 {
     const bool chained = gm_broker_unit(job)->chained;
-    const bool early = chained && segment->second == GM_BROKER_SECOND_REQUIRED &&
-                       segment->plan.first == job->step &&
-                       gm_broker_run_reach(segment) > segment->plan.first;
+    const bool early =
+        chained && !job->recipe.fed && segment->second == GM_BROKER_SECOND_REQUIRED &&
+        segment->plan.first == job->step && gm_broker_run_reach(segment) > segment->plan.first;
     if (segment->plan.purpose != GM_SEGMENT_TRAIN || segment->second == GM_BROKER_SECOND_NONE ||
         segment->second == GM_BROKER_SECOND_ZEROS || !(segment->adopted || early) ||
         (chained && gm_broker_job_rechecking(job) &&
@@ -139,6 +156,10 @@ bool gm_broker_segment_on_record(const struct gm_broker_job *job,
     const uint32_t end = gm_broker_segment_end(segment);
     if (!gm_broker_unit(job)->chained)
         return !segment->contest.doubted;
+    for (uint32_t step = segment->plan.first; job->recipe.fed && step < end; step++) {
+        if (!gm_broker_fed_on_record(job, segment, step))
+            return false;
+    }
     return end > segment->plan.first &&
            gm_broker_provenance_gave(job, end - 1, gm_broker_segment_state(segment, end));
 }

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "broker/state/codec.h"
 #include "broker/state/doubt.h"
+#include "broker/state/feeds.h"
 #include "broker/state/list.h"
 #include "broker/state/reply.h"
 #include "broker/state/schemas.h"
@@ -31,6 +32,7 @@ enum gm_status gm_broker_segment_add(struct gm_broker_job *job, struct gm_broker
     (*out)->lease = lease;
     gm_buf_init(&(*out)->links, GM_SEGMENT_STEPS_MAX * sizeof(struct gm_broker_link));
     gm_buf_init(&(*out)->losses, (size_t)GM_SEGMENT_STEPS_MAX * LOSSES_BYTES);
+    gm_buf_init(&(*out)->fed, (size_t)GM_SEGMENT_STEPS_MAX * GM_BROKER_FED_STEP_BYTES);
     return gm_list_insert((void ***)&all->at, &all->count, &all->capacity, all->count, *out);
 }
 
@@ -56,6 +58,7 @@ void gm_broker_segment_free(struct gm_broker_segment *segment)
     gm_broker_text_fini(&segment->results);
     gm_buf_fini(&segment->links);
     gm_buf_fini(&segment->losses);
+    gm_buf_fini(&segment->fed);
     gm_mem_free(segment);
 }
 
@@ -122,6 +125,15 @@ void gm_broker_query_remove(struct gm_broker_segment *segment, struct gm_broker_
     memmove(query, query + 1, later * sizeof *query);
 }
 
+struct gm_query gm_broker_query_read(const struct gm_broker_query *query)
+{
+    struct gm_bytes bytes = gm_broker_text_view(&query->query);
+    struct gm_query decoded;
+    return gm_query_take(&bytes, &decoded, NULL) == GM_OK
+               ? decoded
+               : (struct gm_query){.kind = GM_QUERY_AUDIT};
+}
+
 struct gm_broker_query *gm_broker_query_find(const struct gm_broker_segment *segment,
                                              uint64_t number)
 {
@@ -186,17 +198,29 @@ struct gm_segment_head gm_broker_segment_head(const struct gm_broker_segment *se
     const struct gm_segment *plan = &segment->plan;
     if (count == 0)
         return (struct gm_segment_head){0, gm_segment_chain_begin(plan),
-                                        gm_state_root(plan->state, plan->state_count)};
+                                        gm_state_root(plan->state, plan->state_count), 0};
     const struct gm_broker_link *link = (const struct gm_broker_link *)segment->links.data;
-    return (struct gm_segment_head){count, link[count - 1].chain, link[count - 1].state};
+    return (struct gm_segment_head){count, link[count - 1].chain, link[count - 1].state,
+                                    gm_broker_segment_fed(segment, plan->first + count - 1).flops};
+}
+
+uint64_t gm_broker_segment_done_flops(const struct gm_broker_job *job,
+                                      const struct gm_broker_segment *segment)
+{
+    const uint32_t count = gm_broker_segment_done(segment);
+    const struct gm_segment_head head =
+        count == 0 ? (struct gm_segment_head){.count = 0} : gm_broker_segment_head(segment, count);
+    return gm_segment_head_flops(&segment->plan, gm_broker_segment_recipe(job), job->sizes.cost,
+                                 &head);
 }
 
 uint64_t gm_broker_segment_flops(const struct gm_broker_job *job,
                                  const struct gm_broker_segment *segment)
 {
-    const bool live = segment->lease->state == GM_BROKER_LEASE_LIVE;
-    return gm_segment_flops(gm_broker_segment_recipe(job), job->sizes.cost, segment->plan.first,
-                            live ? segment->plan.count : gm_broker_segment_done(segment));
+    return segment->lease->state == GM_BROKER_LEASE_LIVE
+               ? gm_segment_flops(gm_broker_segment_recipe(job), job->sizes.cost,
+                                  segment->plan.first, segment->plan.count)
+               : gm_broker_segment_done_flops(job, segment);
 }
 
 static bool has_losses(const struct gm_broker_segment *segment)
@@ -204,13 +228,28 @@ static bool has_losses(const struct gm_broker_segment *segment)
     return segment->losses.size_bytes == (size_t)gm_broker_segment_done(segment) * LOSSES_BYTES;
 }
 
-enum gm_status gm_broker_segment_append(struct gm_broker_segment *segment,
+static enum gm_status fed_append(struct gm_broker_segment *segment, const struct gm_step_fed *fed,
+                                 uint64_t flops)
+{
+    uint8_t bytes[GM_BROKER_FED_STEP_BYTES];
+    gm_broker_fed_store(&(struct gm_broker_fed_step){*fed, segment->next.blob, flops}, bytes);
+    gm_buf_append(&segment->fed, bytes, sizeof bytes);
+    segment->next = (struct gm_broker_fed_step){.flops = 0};
+    return segment->fed.status;
+}
+
+enum gm_status gm_broker_segment_append(const struct gm_broker_job *job,
+                                        struct gm_broker_segment *segment,
                                         const struct gm_step_commit *commit)
 {
     const struct gm_segment_head before =
         gm_broker_segment_head(segment, gm_broker_segment_done(segment));
-    const struct gm_broker_link link = {gm_segment_chain_add(&before.chain, commit), commit->state};
+    const struct gm_segment_head head =
+        gm_segment_head_add(&segment->plan, &job->sizes.cost, &before, commit);
+    const struct gm_broker_link link = {head.chain, head.state};
     uint8_t losses[LOSSES_BYTES];
+    if (job->recipe.fed)
+        GM_TRY(fed_append(segment, &commit->fed, head.fed_flops));
     gm_store_u32(losses, commit->loss);
     gm_store_u32(losses + 4, commit->validation[0]);
     gm_store_u32(losses + 8, commit->validation[1]);
@@ -245,7 +284,10 @@ bool gm_broker_step_agrees(const struct gm_broker_segment *a, const struct gm_br
 {
     if (!a->plan.untraced && !b->plan.untraced && a->plan.first == b->plan.first)
         return gm_hash_equal(&link_of(a, step)->chain, &link_of(b, step)->chain);
+    const struct gm_broker_fed_step fed[] = {gm_broker_segment_fed(a, step),
+                                             gm_broker_segment_fed(b, step)};
     return gm_hash_equal(&link_of(a, step)->state, &link_of(b, step)->state) &&
+           gm_hash_equal(&fed[0].fed.results, &fed[1].fed.results) &&
            (!has_losses(a) || !has_losses(b) ||
             memcmp(losses_of(a, step), losses_of(b, step), LOSSES_BYTES) == 0);
 }
@@ -255,6 +297,25 @@ uint32_t gm_broker_segment_owed(const struct gm_broker_segment *segment)
     uint32_t count = 0;
     for (size_t i = 0; i < segment->query_count; i++)
         count += segment->queries[i].state < GM_BROKER_QUERY_ARRIVED;
+    return count;
+}
+
+bool gm_broker_segment_owes_proof(const struct gm_broker_segment *segment)
+{
+    for (size_t i = 0; i < segment->query_count; i++) {
+        if (segment->queries[i].state < GM_BROKER_QUERY_ARRIVED &&
+            gm_broker_query_read(&segment->queries[i]).kind != GM_QUERY_ANSWERS)
+            return true;
+    }
+    return false;
+}
+
+uint64_t gm_broker_segment_audits_asked(const struct gm_broker_segment *segment)
+{
+    uint64_t count = segment->asked;
+    for (uint32_t step = segment->plan.first;
+         segment->fed.size_bytes > 0 && step < gm_broker_segment_end(segment); step++)
+        count -= gm_broker_segment_fed(segment, step).fed.feed.rollout_count > 0;
     return count;
 }
 
@@ -355,10 +416,17 @@ static const struct gm_schema_field contest_items[] = {
     GM_SCHEMA_END,
 };
 
+static bool has_next(const void *record)
+{
+    return gm_feed_exists(&((const struct gm_broker_segment *)record)->next.fed.feed);
+}
+
 static const struct gm_schema_field contest_fields[] = {
     GM_SCHEMA_GROUP(GM_BROKER_LEASE_SEGMENT_KEY + 1, "contest", contest_items, .optional = true),
     SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 2, contested, &gm_schema_uint, .optional = true),
     SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 3, part_paid, &gm_schema_uint, .optional = true),
+    SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 4, next, &gm_broker_fed_type, .optional = true,
+            .kept = has_next),
     GM_SCHEMA_END,
 };
 
@@ -398,7 +466,7 @@ enum gm_status gm_broker_segment_read(struct gm_broker *broker, struct gm_broker
 }
 
 struct block {
-    struct gm_bytes bytes, losses;
+    struct gm_bytes bytes, losses, fed;
 };
 
 #define BLOCK(...) GM_SCHEMA_FIELD(struct block, __VA_ARGS__)
@@ -406,6 +474,8 @@ static const struct gm_schema_field block_fields[] = {
     BLOCK(0, bytes, &gm_schema_view),
     BLOCK(1, losses, &gm_schema_view, .optional = true,
           .count = GM_SCHEMA_MEMBER(struct block, losses.size_bytes)),
+    BLOCK(2, fed, &gm_schema_view, .optional = true,
+          .count = GM_SCHEMA_MEMBER(struct block, fed.size_bytes)),
     GM_SCHEMA_END,
 };
 
@@ -425,7 +495,8 @@ static enum gm_status block_put(const struct gm_broker_segment *segment, uint32_
     struct gm_buf value;
     if (block > 0)
         stored = (struct block){block_part(&segment->links, block, sizeof(struct gm_broker_link)),
-                                block_part(&segment->losses, block, LOSSES_BYTES)};
+                                block_part(&segment->losses, block, LOSSES_BYTES),
+                                block_part(&segment->fed, block, GM_BROKER_FED_STEP_BYTES)};
     gm_buf_init(&value, GM_ENTRY_VALUE_MAX);
     gm_schema_put(block_fields, &stored, &value);
     const enum gm_status status =
@@ -460,7 +531,7 @@ enum gm_status gm_broker_segment_block_load(struct gm_broker *broker,
     const struct gm_broker_id id = gm_broker_id_of(key->bytes);
     struct gm_broker_segment *segment =
         key->size_bytes == GM_ID_BYTES + 4 ? gm_broker_segment_find(broker, &id) : NULL;
-    struct block stored = {{NULL, 0}, {NULL, 0}};
+    struct block stored = {.bytes = {NULL, 0}};
     if (segment == NULL)
         return gm_error_set(r->err, GM_INVALID, "a segment's steps: its lease is not stored");
     GM_TRY(gm_schema_pairs_read(block_fields, &stored, r));
@@ -475,10 +546,14 @@ enum gm_status gm_broker_segment_block_load(struct gm_broker *broker,
         return gm_error_set(r->err, GM_INVALID, "a segment's steps have a gap");
     gm_buf_append(&segment->links, bytes.data, bytes.size_bytes);
     gm_buf_append(&segment->losses, stored.losses.data, stored.losses.size_bytes);
+    gm_buf_append(&segment->fed, stored.fed.data, stored.fed.size_bytes);
     segment->stored_count = gm_broker_segment_done(segment);
     GM_TRY(segment->losses.status);
-    if (segment->losses.size_bytes != 0 && !has_losses(segment))
-        return gm_error_set(r->err, GM_INVALID, "a segment's losses have a gap");
+    GM_TRY(segment->fed.status);
+    if ((segment->losses.size_bytes != 0 && !has_losses(segment)) ||
+        (segment->fed.size_bytes != 0 &&
+         segment->fed.size_bytes != (size_t)segment->stored_count * GM_BROKER_FED_STEP_BYTES))
+        return gm_error_set(r->err, GM_INVALID, "a segment's losses or feeds have a gap");
     return segment->links.status;
 }
 

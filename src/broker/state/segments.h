@@ -51,6 +51,13 @@ struct gm_broker_link {
     struct gm_hash chain, state;
 };
 
+/* A step of a fed job (feeds.h). */
+struct gm_broker_fed_step {
+    struct gm_step_fed fed;
+    struct gm_hash blob; /* with the answers that it has read; zeros: they have not arrived */
+    uint64_t flops;      /* of its segment, up to and including it */
+};
+
 struct gm_broker_segment {
     uint64_t finish;       /* 1: its worker is to begin no further step */
     uint64_t diverged;     /* 1: its worker says that the step after its last one does */
@@ -69,11 +76,13 @@ struct gm_broker_segment {
     struct gm_broker_id other;
     struct gm_broker_contest contest;
     struct gm_broker_text encoding;
-    struct gm_segment plan;        /* points into the encoding */
-    struct gm_buf links;           /* one for each committed step */
-    struct gm_buf losses;          /* of the same steps; empty if store 10 or older had the first */
-    struct gm_broker_text roots;   /* of its last state, from the attestation to the adoption */
-    struct gm_broker_text results; /* as in COMMIT */
+    struct gm_segment plan; /* points into the encoding */
+    struct gm_buf links;    /* one for each committed step */
+    struct gm_buf losses;   /* of the same steps; empty if store 10 or older had the first */
+    struct gm_buf fed;      /* of the same steps, if the job is fed: gm_broker_fed_store */
+    struct gm_broker_fed_step next; /* what its worker was given for the step after them */
+    struct gm_broker_text roots;    /* of its last state, from the attestation to the adoption */
+    struct gm_broker_text results;  /* as in COMMIT */
     struct gm_broker_query *queries;
     size_t query_count, query_capacity;
     struct gm_broker_lease *lease;
@@ -87,6 +96,8 @@ struct gm_broker_segment {
     uint32_t paced_count;         /* steps at `paced_mono_ms`, from which its rate is measured */
     uint64_t paced_mono_ms;       /* 0: it has not committed yet */
     uint64_t waits_mono_ms;       /* since when for a second run, or for the other side */
+    uint64_t unfed_ms;            /* that it has waited for its job's buyer, in all */
+    uint64_t unfed_mono_ms;       /* up to when that is counted; 0: it does not wait */
     uint64_t due_mono_ms;         /* a replica without a sign of progress by then is late */
     uint64_t sent_bytes;          /* of evidence, since the attestation */
     struct gm_key_public quitter; /* whose replay of it has ended early */
@@ -182,6 +193,8 @@ void gm_broker_segments_discount(struct gm_broker_job *job, uint32_t steps);
 enum gm_status gm_broker_query_add(struct gm_broker_segment *segment,
                                    struct gm_broker_query **out) GM_MUST_USE;
 void gm_broker_query_remove(struct gm_broker_segment *segment, struct gm_broker_query *query);
+/* Decoded; it points into `query`. */
+struct gm_query gm_broker_query_read(const struct gm_broker_query *query);
 struct gm_broker_query *gm_broker_query_find(const struct gm_broker_segment *segment,
                                              uint64_t number);
 
@@ -202,11 +215,15 @@ uint32_t gm_broker_segment_end(const struct gm_broker_segment *segment);  /* the
 /* After so many of its steps. */
 struct gm_segment_head gm_broker_segment_head(const struct gm_broker_segment *segment,
                                               uint32_t count);
-/* Of its committed steps; while it computes, of all that it may. */
+/* Of its committed steps. */
+uint64_t gm_broker_segment_done_flops(const struct gm_broker_job *job,
+                                      const struct gm_broker_segment *segment);
+/* The same; while it computes, of all that it may. */
 uint64_t gm_broker_segment_flops(const struct gm_broker_job *job,
                                  const struct gm_broker_segment *segment);
 /* Adds a step that is committed. */
-enum gm_status gm_broker_segment_append(struct gm_broker_segment *segment,
+enum gm_status gm_broker_segment_append(const struct gm_broker_job *job,
+                                        struct gm_broker_segment *segment,
                                         const struct gm_step_commit *commit) GM_MUST_USE;
 /* The root of its state before this step, which is one of its own or the one after them. */
 const struct gm_hash *gm_broker_segment_state(const struct gm_broker_segment *segment,
@@ -214,8 +231,11 @@ const struct gm_hash *gm_broker_segment_state(const struct gm_broker_segment *se
 /* Whether two runs have committed the same to a step that both have. */
 bool gm_broker_step_agrees(const struct gm_broker_segment *a, const struct gm_broker_segment *b,
                            uint32_t step);
-/* Queries whose evidence has not arrived. */
+/* Queries whose evidence has not arrived, and whether one of them is about more than answers. */
 uint32_t gm_broker_segment_owed(const struct gm_broker_segment *segment);
+bool gm_broker_segment_owes_proof(const struct gm_broker_segment *segment);
+/* Of all queries so far, those that were not for answers. */
+uint64_t gm_broker_segment_audits_asked(const struct gm_broker_segment *segment);
 /* A segment of this purpose whose `other` is `about`, from place *at on; NULL: there is no more. */
 struct gm_broker_segment *gm_broker_segment_next(const struct gm_broker_job *job,
                                                  const struct gm_broker_segment *about,

@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "broker/state/codec.h"
+#include "broker/state/feeds.h"
 #include "broker/state/invariant.h"
 #include "broker/state/list.h"
 #include "broker/state/provenance.h"
@@ -70,6 +71,7 @@ void gm_broker_job_free(struct gm_broker_job *job)
         gm_mem_free(job->kept[i]);
     }
     gm_broker_provenance_fini(job);
+    gm_broker_feeds_fini(job);
     gm_broker_text_fini(&job->payees);
     gm_broker_text_fini(&job->workers);
     gm_buf_fini(&job->losses.curve);
@@ -106,6 +108,7 @@ enum gm_status gm_broker_job_remove(struct gm_broker *broker, struct gm_broker_j
     while (job->kept_count > 0)
         GM_TRY(gm_broker_kept_remove(broker, job, job->kept_count - 1));
     GM_TRY(gm_broker_provenance_drop(broker, job));
+    GM_TRY(gm_broker_feeds_drop(broker, job, 0));
     while (job->past_count > 0)
         GM_TRY(gm_broker_past_remove(broker, job, job->past_count - 1));
     for (uint32_t i = 0; i < gm_broker_loss_curve_blocks(job); i++)

@@ -54,6 +54,22 @@ static const struct gm_broker_unit steps = {
     .segment_name = steps_name,
 };
 
+static const struct gm_broker_unit fed_steps = {
+    .word = "step",
+    .part_word = "shard",
+    .preposition = "at",
+    .features = GM_FEATURE_FEEDS,
+    .chained = true,
+    .segment_kinds = 1u << GM_TASK_GRADIENT,
+    .divisible = true,
+    .segment_recipe = steps_recipe,
+    .segment_roots = steps_roots,
+    .segment_result = steps_result,
+    .segment_task = steps_task,
+    .segment_steps = steps_steps,
+    .segment_name = steps_name,
+};
+
 /* ---- rounds ---- */
 
 static const struct gm_recipe *rounds_recipe(const struct gm_broker_job *job)
@@ -110,5 +126,5 @@ static const struct gm_broker_unit rounds = {
 
 const struct gm_broker_unit *gm_broker_unit(const struct gm_broker_job *job)
 {
-    return gm_diloco_is_outer(&job->recipe) ? &rounds : &steps;
+    return gm_diloco_is_outer(&job->recipe) ? &rounds : job->recipe.fed ? &fed_steps : &steps;
 }

@@ -174,8 +174,8 @@ static bool config_fits(const struct gm_engine_config *config)
     const struct gm_recipe *recipe = config->recipe;
     return gm_segment_suits(recipe) && steps_fit(config) &&
            is_number(config->programs->update, recipe->state_count + GM_UPDATE_MEAN_LOSS) &&
-           is_number(config->programs->evaluate, GM_OUTPUT_LOSS) &&
-           is_number(config->programs->evaluate, GM_OUTPUT_COUNT);
+           (recipe->fed || (is_number(config->programs->evaluate, GM_OUTPUT_LOSS) &&
+                            is_number(config->programs->evaluate, GM_OUTPUT_COUNT)));
 }
 
 /* The tasks of a segment are a sequence of their own, which has the lease's id. */
@@ -197,6 +197,7 @@ static enum gm_status engine_init(struct gm_engine *engine, struct gm_state_copy
     const struct gm_recipe *recipe = config->recipe;
     const uint32_t first = config->segment->first, count = config->segment->state_count;
     engine->root_count = count;
+    engine->cost = gm_segment_cost(recipe, config->programs);
     engine->count = gm_segment_trains(recipe, first) ? recipe->state_count : recipe->param_count;
     GM_TRY(gm_state_pool_new(config->programs->update, engine->count, &engine->pool, err));
     engine->state = gm_mem_new(gm_manifest_input_count(recipe, first), sizeof *engine->state);
@@ -267,10 +268,19 @@ const struct gm_hash *gm_engine_state(const struct gm_engine *engine)
 
 /* ---- steps ---- */
 
+enum gm_status gm_engine_feed(struct gm_engine *engine, const struct gm_step_input *input,
+                              struct gm_error *err)
+{
+    GM_TRY(gm_feed_check(engine->config.recipe, &input->feed, err));
+    engine->input = *input;
+    return GM_OK;
+}
+
 /* One block holds the step and its arrays. */
 static struct gm_held_step *step_new(const struct gm_engine *engine)
 {
-    const struct gm_recipe *recipe = engine->config.recipe;
+    const struct gm_recipe own = gm_feed_recipe(engine->config.recipe, &engine->input.feed),
+                           *recipe = &own;
     const uint32_t number = engine->config.segment->first + engine->head.count;
     const uint32_t task_count = gm_segment_task_count(recipe, number);
     const size_t root_count = gm_manifest_at(recipe, number, task_count);
@@ -284,7 +294,8 @@ static struct gm_held_step *step_new(const struct gm_engine *engine)
     step->places = (struct gm_held_token *)(step + 1);
     step->attestations = (struct gm_hash *)(step->places + task_count);
     step->roots = step->attestations + task_count;
-    step->manifest = (struct gm_manifest){.recipe = recipe,
+    step->recipe = own;
+    step->manifest = (struct gm_manifest){.recipe = &step->recipe,
                                           .programs = engine->config.programs,
                                           .step = number,
                                           .roots = step->roots};
@@ -301,7 +312,8 @@ static bool can_be_queried(const struct gm_engine *engine)
            gm_segment_disputes(segment, segment->first + engine->head.count);
 }
 
-/* Drills would not repeat their steps, and a replica's would need the round's weights. */
+/* Drills would not repeat their steps. A replica's would need the round's weights, and a fed job's
+   their feeds. */
 static bool copy_is_due(const struct gm_engine *engine)
 {
     const struct gm_engine_config *config = &engine->config;
@@ -312,7 +324,8 @@ static bool copy_is_due(const struct gm_engine *engine)
             : gm_audit_copy_every(gm_audit_chance(count, config->segment->audit_ppm),
                                   engine->step_ms, engine->copy_ms);
     return engine->newest == NULL || engine->copy != NULL || config->lie != GM_LIE_NONE ||
-           gm_diloco_is_inner(config->recipe) || count - engine->newest_count >= every;
+           gm_diloco_is_inner(config->recipe) || config->recipe->fed ||
+           count - engine->newest_count >= every;
 }
 
 static enum gm_status input_hold(struct gm_engine *engine, struct gm_held_step *step,
@@ -394,7 +407,7 @@ static enum gm_status replica_end(struct gm_engine *engine, struct gm_task_resul
 static enum gm_status step_run(struct gm_engine *engine, struct gm_held_step *step,
                                struct gm_error *err)
 {
-    const struct gm_recipe *recipe = engine->config.recipe;
+    const struct gm_recipe *recipe = &step->recipe;
     struct gm_task_result result;
     gm_executor_set_tracing(engine->config.executor,
                             gm_segment_traces(engine->config.segment, step->manifest.step));
@@ -409,9 +422,8 @@ static enum gm_status step_run(struct gm_engine *engine, struct gm_held_step *st
     engine->root_count = gm_manifest_roots_after(&step->manifest, engine->state);
     step->commit = gm_manifest_commit(&step->manifest);
     step->commit.attestations = step->attestations;
-    engine->head = (struct gm_segment_head){
-        engine->head.count + 1, gm_segment_chain_add(&engine->head.chain, &step->commit),
-        step->commit.state};
+    engine->head =
+        gm_segment_head_add(engine->config.segment, &engine->cost, &engine->head, &step->commit);
     return GM_OK;
 }
 
@@ -419,6 +431,7 @@ enum gm_status gm_engine_step(struct gm_engine *engine, struct gm_held_step **ou
                               struct gm_error *err)
 {
     assert(engine->head.count < engine->config.segment->count);
+    assert(!engine->config.recipe->fed || gm_feed_exists(&engine->input.feed));
     struct gm_held_step *step = step_new(engine);
     if (step == NULL)
         return no_memory(err);
@@ -460,5 +473,6 @@ void gm_held_step_free(struct gm_held_step *step)
         return;
     gm_state_copy_free(step->input);
     gm_buf_fini(&step->tokens);
+    gm_mem_free(step->answers);
     gm_mem_free(step);
 }

@@ -12,6 +12,8 @@
 #include "segment/engine/kept_weights.h"
 #include "segment/query.h"
 
+struct gm_model;
+
 /* What it points to must outlive the engine. */
 struct gm_engine_config {
     struct gm_executor *executor;   /* traced; nobody else runs tasks on it meanwhile */
@@ -19,6 +21,7 @@ struct gm_engine_config {
     const struct gm_recipe_programs *programs;
     const struct gm_segment *segment;
     struct gm_kept_weights *weights; /* needed for DiLoCo; the round's weights are left there */
+    const struct gm_model *model;    /* needed for decoding, in a fed job */
 
     const struct gm_key *key;
     struct gm_hash audience; /* thumbprint of the broker */
@@ -50,6 +53,9 @@ const struct gm_hash *gm_engine_state(const struct gm_engine *engine);
    of a few steps earlier. */
 struct gm_held_step;
 
+/* Gives the next step of a fed job what it needs. GM_INVALID: the job has no such step. */
+enum gm_status gm_engine_feed(struct gm_engine *engine, const struct gm_step_input *input,
+                              struct gm_error *err) GM_MUST_USE;
 /* Runs the next step. GM_DIVERGED: a gradient, a reduction or the update holds NaN or infinity; in
    an evaluation that is only a loss, and a disputed step is traced whatever it holds. After any
    failure the head and the state are as before, unless the device was lost (GM_UNAVAILABLE). */

@@ -177,7 +177,7 @@ static const struct gm_query_challenge *challenge_find(const struct gm_query *qu
     return NULL;
 }
 
-static bool is_asked(const struct gm_query *query, uint32_t task)
+bool gm_engine_is_asked(const struct gm_query *query, uint32_t task)
 {
     return query->kind == GM_QUERY_TRACE || challenge_find(query, task) != NULL ||
            (query->kind == GM_QUERY_CHUNKS && query->place.task == task);
@@ -190,7 +190,7 @@ static enum gm_status task_visit(void *ctx, uint32_t index, const struct gm_task
     if (!gm_hash_equal(&result->trace_root, gm_manifest_trace(&r->manifest, index)) &&
         r->engine->config.lie == GM_LIE_NONE)
         return fault(r, "two runs of one step differ", err);
-    if (!is_asked(r->query, index))
+    if (!gm_engine_is_asked(r->query, index))
         return GM_OK;
     if (r->query->challenge_count > 0)
         return reply_put(r, challenge_find(r->query, index), task, result, err);
@@ -202,7 +202,7 @@ static enum gm_status task_visit(void *ctx, uint32_t index, const struct gm_task
 static bool runs(const struct rerun *r, uint32_t task, enum gm_task_kind kind)
 {
     return gm_segment_task(r->manifest.recipe, r->manifest.step, task).kind == kind &&
-           is_asked(r->query, task);
+           gm_engine_is_asked(r->query, task);
 }
 
 static enum gm_status task_pass(void *ctx, uint32_t index, const struct gm_task *task,
@@ -215,7 +215,8 @@ static enum gm_status task_pass(void *ctx, uint32_t index, const struct gm_task 
 /* Takes the held state in `roots` through the steps before the queried one. */
 static enum gm_status state_catch_up(struct rerun *r, struct gm_hash *roots, struct gm_error *err)
 {
-    struct gm_engine_pass pass = {.engine = r->engine, .state = roots, .visit = task_pass};
+    struct gm_engine_pass pass = {
+        .engine = r->engine, .recipe = r->manifest.recipe, .state = roots, .visit = task_pass};
     for (pass.step = r->manifest.step - r->step->input_age; pass.step < r->manifest.step;
          pass.step++) {
         struct gm_task_result update;
@@ -235,8 +236,11 @@ static enum gm_status step_rerun(struct rerun *r, struct gm_error *err)
     struct gm_task_id alone;
     const struct gm_engine_pass pass = {
         .engine = r->engine,
+        .recipe = r->manifest.recipe,
         .step = r->manifest.step,
         .state = r->manifest.roots,
+        .held = r->step,
+        .query = r->query,
         .evaluates = {runs(r, 0, GM_TASK_EVALUATE), runs(r, last, GM_TASK_EVALUATE)},
         .packs = runs(r, last, GM_TASK_PACK),
         .alone = gm_query_gradient_alone(r->query, r->manifest.recipe, &alone) ? &alone : NULL,
@@ -292,12 +296,19 @@ enum gm_status gm_engine_evidence(struct gm_engine *engine, const struct gm_held
     const struct gm_engine_config *config = &engine->config;
     const uint32_t task_count = step->commit.task_count;
     struct rerun r = {.engine = engine, .step = step, .query = query, .manifest = step->manifest};
-    r.manifest.recipe = config->recipe;
+    const struct gm_recipe recipe = gm_feed_recipe(config->recipe, &step->commit.fed.feed);
+    r.manifest.recipe = &recipe;
     r.manifest.programs = config->programs;
     *faulty = false;
+    if (query->kind == GM_QUERY_ANSWERS) {
+        gm_buf_append(out, step->answers, gm_feed_answers_bytes(&recipe));
+        return out->status == GM_OK
+                   ? GM_OK
+                   : gm_error_set(err, out->status, "there is no room for the answers");
+    }
     if (query->step != step->manifest.step || step->input == NULL)
         return gm_error_set(err, GM_INVALID, "the input of step %u is not held", query->step);
-    GM_TRY(gm_query_check(query, config->recipe, config->programs, err));
+    GM_TRY(gm_query_check(query, &recipe, config->programs, err));
     r.parts = gm_mem_new(task_count, sizeof *r.parts);
     if (r.parts == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "evidence: not enough memory");

@@ -41,11 +41,16 @@ struct gm_engine {
     struct gm_state_copy *newest;  /* the last copy that was made, after `newest_count` steps */
     uint32_t newest_count;
     double step_ms, copy_ms;    /* of the last ones; 0: unknown */
+    struct gm_step_input input; /* of a fed job's next step */
+    struct gm_segment_cost cost;
     struct gm_attestation next; /* all that the next attestation has in common with the others */
 };
 
 struct gm_held_step {
-    struct gm_manifest manifest; /* its recipe and programs are those of the engine that made it */
+    struct gm_recipe recipe;     /* the step's: a view of that of the engine that made it */
+    struct gm_manifest manifest; /* of these, and that engine's programs */
+    /* Of a fed step: the blob of its answers, and one like it with the tokens that it has read. */
+    uint8_t *answers, *given;
     struct gm_step_commit commit;
     struct gm_state_copy *input; /* NULL: the step cannot be queried */
     uint32_t input_age;          /* the steps that lead from that state to this step's input */
@@ -78,6 +83,17 @@ enum gm_status gm_engine_stop_check(const struct gm_engine *engine,
 /* Makes the first state of a replica or an evaluation; `state` begins with the weights' roots. */
 enum gm_status gm_engine_round_begin(struct gm_engine *engine, struct gm_error *err) GM_MUST_USE;
 
+/* ---- rollouts.c ---- */
+
+struct gm_engine_pass;
+
+/* Makes room for a new fed step's answers, and fetches those that it is to check. */
+enum gm_status gm_engine_answers_begin(struct gm_engine *engine, struct gm_held_step *step,
+                                       struct gm_error *err) GM_MUST_USE;
+/* The rollout tasks of a pass, with the parameters in `step`. A new step decodes before them. */
+enum gm_status gm_engine_rollouts_run(const struct gm_engine_pass *pass, const struct gm_step *step,
+                                      struct gm_error *err) GM_MUST_USE;
+
 /* ---- step.c ---- */
 
 /* Before (`begins`) and after INIT, APPLY or PACK. Only drills that are meant for it touch these.
@@ -87,9 +103,12 @@ void gm_engine_drill(const struct gm_engine *engine, enum gm_task_kind kind, boo
 /* One pass over the tasks of a step, whose input state is held. */
 struct gm_engine_pass {
     struct gm_engine *engine;
+    const struct gm_recipe *recipe; /* the step's */
     uint32_t step;
     const struct gm_hash *state;
-    bool evaluates[2]; /* the state before and after */
+    const struct gm_held_step *held; /* a fed step, for its answers */
+    const struct gm_query *query;    /* what it runs again for; NULL: it is new */
+    bool evaluates[2];               /* the state before and after */
     bool packs;
     const struct gm_task_id *alone; /* a gradient that takes the place of all tasks, or NULL */
     /* After each task, while that is the executor's last run. */
@@ -97,7 +116,9 @@ struct gm_engine_pass {
                             const struct gm_task_result *result, struct gm_error *err);
     void *ctx;
 };
-/* On success the caller drops the result: the update's, PACK's, or that of the only task. */
+/* Whether evidence for the query needs the task to run again. */
+bool gm_engine_is_asked(const struct gm_query *query, uint32_t task);
+/* On success the caller drops the result: the update's, PACK's, that of the only task, or none. */
 enum gm_status gm_engine_pass_run(const struct gm_engine_pass *pass, struct gm_task_result *update,
                                   struct gm_error *err) GM_MUST_USE;
 /* Fills in a new step by running it, or in a drill by making it up. */

@@ -18,8 +18,8 @@ static enum gm_status task_ran(void *ctx, struct gm_task_id id, const struct gm_
         id.kind != GM_TASK_EVALUATE && !gm_segment_disputes(config->segment, pass->step);
     if (result->diverged)
         return GM_OK;
-    GM_TRY(pass->visit(pass->ctx, gm_segment_task_index(config->recipe, pass->step, id), task,
-                       result, err));
+    GM_TRY(pass->visit(pass->ctx, gm_segment_task_index(pass->recipe, pass->step, id), task, result,
+                       err));
     return gm_engine_stop_check(pass->engine, err);
 }
 
@@ -79,7 +79,7 @@ static enum gm_status evaluate(const struct gm_step *step, uint32_t number,
     return GM_OK;
 }
 
-static enum gm_status evaluate_after(const struct gm_step *step,
+static enum gm_status evaluate_after(const struct gm_engine_pass *pass, const struct gm_step *step,
                                      const struct gm_task_result *update, struct gm_error *err)
 {
     struct gm_hash *params = gm_mem_new(step->recipe->param_count, sizeof *params);
@@ -87,7 +87,10 @@ static enum gm_status evaluate_after(const struct gm_step *step,
         return gm_error_set(err, GM_NO_MEMORY, "segment: not enough memory");
     for (uint32_t i = 0; i < step->recipe->param_count; i++)
         params[i] = update->outputs[i].root;
-    const enum gm_status status = evaluate(step, step->number + 1, params, err);
+    struct gm_step after = *step;
+    after.state = params;
+    const enum gm_status status = pass->recipe->fed ? gm_engine_rollouts_run(pass, &after, err)
+                                                    : evaluate(step, step->number + 1, params, err);
     gm_mem_free(params);
     return status;
 }
@@ -140,7 +143,7 @@ enum gm_status gm_engine_pass_run(const struct gm_engine_pass *pass, struct gm_t
                                   struct gm_error *err)
 {
     const struct gm_engine_config *config = &pass->engine->config;
-    struct gm_step step = {.recipe = config->recipe,
+    struct gm_step step = {.recipe = pass->recipe,
                            .programs = config->programs,
                            .executor = config->executor,
                            .number = pass->step,
@@ -150,6 +153,9 @@ enum gm_status gm_engine_pass_run(const struct gm_engine_pass *pass, struct gm_t
     GM_TRY(gm_engine_stop_check(pass->engine, err));
     if (pass->alone != NULL)
         return shard_run(&step, pass->alone->index, update, err);
+    *update = (struct gm_task_result){.output_count = 0};
+    if (!gm_segment_trains(step.recipe, step.number) && step.recipe->fed)
+        return gm_engine_rollouts_run(pass, &step, err);
     if (!gm_segment_trains(step.recipe, step.number))
         return gm_step_task(&step, gm_segment_task(step.recipe, step.number, 0), step.state,
                             step.recipe->param_count, update, err);
@@ -158,7 +164,8 @@ enum gm_status gm_engine_pass_run(const struct gm_engine_pass *pass, struct gm_t
     GM_TRY(update_run(&step, update, err));
     if (pass->packs)
         return pack(pass->engine, &step, update, err);
-    const enum gm_status status = pass->evaluates[1] ? evaluate_after(&step, update, err) : GM_OK;
+    const enum gm_status status =
+        pass->evaluates[1] || step.recipe->fed ? evaluate_after(pass, &step, update, err) : GM_OK;
     if (status != GM_OK)
         gm_task_result_drop(step.executor, update);
     return status;
@@ -214,7 +221,8 @@ static enum gm_status figures_read(const struct recording *r, uint32_t index,
     if (kind == GM_TASK_UPDATE)
         return number_read(r, &outputs[manifest->recipe->state_count + GM_UPDATE_MEAN_LOSS],
                            &manifest->loss, err);
-    for (uint32_t j = 0; kind == GM_TASK_EVALUATE && j < GM_OUTPUT_GRADIENTS; j++)
+    for (uint32_t j = 0;
+         kind == GM_TASK_EVALUATE && !manifest->recipe->fed && j < GM_OUTPUT_GRADIENTS; j++)
         GM_TRY(number_read(r, &outputs[j], &manifest->evaluations[index != 0][j], err));
     return GM_OK;
 }
@@ -229,6 +237,9 @@ static enum gm_status task_record(void *ctx, uint32_t index, const struct gm_tas
     roots[0] = result->trace_root;
     for (uint32_t j = 0; j < result->output_count; j++)
         roots[1 + j] = result->outputs[j].root;
+    if (manifest->recipe->fed &&
+        gm_segment_task(manifest->recipe, manifest->step, index).kind == GM_TASK_EVALUATE)
+        roots[1 + GM_ROLLOUT_OUTPUTS] = task->inputs[0].root;
     GM_TRY(figures_read(r, index, result->outputs, err));
     return attest(r, index, task, result, err);
 }
@@ -257,7 +268,7 @@ static bool is_skipped(const struct gm_engine *engine, uint32_t number)
 {
     const struct gm_recipe *recipe = engine->config.recipe;
     const enum gm_lie lie = engine->config.lie;
-    if (lie != GM_LIE_STEPS && lie != GM_LIE_LEAVE)
+    if ((lie != GM_LIE_STEPS && lie != GM_LIE_LEAVE) || recipe->fed)
         return false;
     if (!gm_diloco_is_inner(recipe))
         return engine->head.count % 2 == 1;
@@ -267,11 +278,13 @@ static bool is_skipped(const struct gm_engine *engine, uint32_t number)
 enum gm_status gm_engine_step_fill(struct gm_engine *engine, struct gm_held_step *step,
                                    struct gm_task_result *update, struct gm_error *err)
 {
-    const struct gm_recipe *recipe = engine->config.recipe;
+    const struct gm_recipe *recipe = &step->recipe;
     const uint32_t number = step->manifest.step;
     struct recording recording = {engine, step};
     const struct gm_engine_pass pass = {.engine = engine,
+                                        .recipe = recipe,
                                         .step = number,
+                                        .held = step,
                                         .state = engine->state,
                                         .evaluates = {number == 0 && gm_graph_evaluates(recipe, 0),
                                                       gm_graph_evaluates(recipe, number + 1)},
@@ -282,5 +295,6 @@ enum gm_status gm_engine_step_fill(struct gm_engine *engine, struct gm_held_step
         step_make_up(engine, step);
         return GM_OK;
     }
+    GM_TRY(gm_engine_answers_begin(engine, step, err));
     return gm_engine_pass_run(&pass, update, err);
 }

@@ -239,7 +239,7 @@ enum gm_status gm_slot_segment_admit(struct gm_slot *slot, struct gm_error *err)
         if (gradient->inputs[i].frozen)
             tensor_count(&need, &gradient->inputs[i], &recipe->frozen[frozen++]);
     }
-    for (size_t i = 0; i < GM_RECIPE_DATA_FIELDS; i++) {
+    for (size_t i = 0; i < GM_RECIPE_DATA_FIELDS && gm_recipe_has_data(recipe); i++) {
         struct gm_slice train = recipe->train[i];
         train.count = train.samples_total; /* the recipe leaves it to each task */
         slice_count(&need, &train);

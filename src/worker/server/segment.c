@@ -7,6 +7,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "model/description.h"
 #include "rules/fit.h"
 #include "trust/token_lease.h"
 #include "worker/server/state.h"
@@ -90,6 +91,8 @@ static void job_drop(struct gm_slot_segment *segment)
 {
     gm_recipe_programs_fini(&segment->job_programs);
     gm_recipe_fini(&segment->job);
+    gm_model_free(segment->model);
+    segment->model = NULL;
     segment->programs = (struct gm_recipe_programs){.update = NULL};
     segment->name = (struct gm_hash){{0}};
 }
@@ -168,6 +171,12 @@ static enum gm_status job_fetch(struct gm_slot *slot, struct fetch *fetch, struc
         return gm_error_set(err, GM_INVALID, "a segment of a job that cannot run in segments");
     GM_TRY(gm_recipe_programs_load(&segment->job, &lookup, &segment->job_programs, err));
     segment->programs = gm_diloco_inner_programs(&segment->job_programs);
+    if (segment->job.fed) {
+        GM_TRY(blob_fetch(fetch, &segment->job.model, &bytes, err));
+        GM_TRY(gm_model_from_description(bytes, segment->programs.gradient->inputs,
+                                         segment->job.param_count + segment->job.frozen_count,
+                                         &segment->model, err));
+    }
     return room_check(slot, err);
 }
 
@@ -199,6 +208,7 @@ static enum gm_status engine_make(struct gm_slot *slot, struct gm_bytes lease_to
                                       .programs = &segment->programs,
                                       .segment = &segment->terms,
                                       .weights = &segment->weights,
+                                      .model = segment->model,
                                       .key = runner->key,
                                       .audience = gm_key_thumbprint(&runner->broker),
                                       .software = "gradmill",
@@ -263,6 +273,8 @@ enum gm_status gm_slot_segment_step(struct gm_slot *slot, const struct gm_lane_j
     struct gm_held_step *step;
     assert(index < segment->terms.count);
     steps_free(segment, job->segment.keep_step);
+    if (segment->recipe.fed)
+        GM_TRY(gm_engine_feed(segment->engine, &job->segment.input, err));
     const enum gm_status status = gm_engine_step(segment->engine, &step, err);
     gm_kept_weights_touch(&segment->weights, &segment->name, gm_clock_monotonic_ns());
     if (status != GM_OK && status != GM_DIVERGED)
@@ -272,7 +284,7 @@ enum gm_status gm_slot_segment_step(struct gm_slot *slot, const struct gm_lane_j
     if (status == GM_DIVERGED)
         return GM_OK;
     segment->held[index] = step;
-    if (index == 0)
+    if (index == 0 && !segment->recipe.fed)
         results_encode(&segment->recipe, step, &segment->results);
     notice->stepped = (struct gm_worker_stepped){
         .commit = *gm_held_step_commit(step),
@@ -292,9 +304,9 @@ enum gm_status gm_slot_segment_evidence(struct gm_slot *slot, const struct gm_la
     struct gm_query query;
     struct gm_buf bytes;
     bool faulty = false;
-    if (slot->lie == GM_LIE_SILENT)
-        return gm_slot_say_nothing(slot, err);
     GM_TRY(gm_query_take(&encoding, &query, err));
+    if (slot->lie == GM_LIE_SILENT && query.kind != GM_QUERY_ANSWERS)
+        return gm_slot_say_nothing(slot, err);
     steps_free(segment, job->segment.keep_step);
     const struct gm_held_step *step = segment->held[query.step - segment->terms.first];
     assert(step != NULL);

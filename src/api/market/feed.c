@@ -1,0 +1,336 @@
+#include "api/market/feed.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "api/local/answer_json.h"
+#include "api/local/rewards.h"
+#include "api/local/value.h"
+#include "base/clock.h"
+#include "base/file.h"
+#include "base/mem.h"
+#include "client/assurance.h"
+#include "client/feeder.h"
+#include "client/order.h"
+#include "trust/random.h"
+
+enum {
+    POLL_MS_MIN = 20, /* between two questions: a quarter of the wait so far */
+    POLL_MS_MAX = 1000,
+    TELL_MS = 5000, /* between two lines about the job */
+};
+
+struct feeding {
+    struct gm_buyer *buyer;
+    struct gm_feeder feeder;
+    const char *folder;
+    char id[GM_ORDER_NAME_MAX + 1];
+    struct gm_reward_source rewards; /* of GRPO */
+    uint64_t count;                  /* of feeds that the broker had last */
+    uint64_t moved_ms, told_ms;
+    char told[GM_WIRE_TEXT_MAX + 1];
+};
+
+static uint64_t now_ms(void)
+{
+    return gm_clock_monotonic_ns() / 1000000;
+}
+
+static void GM_PRINTF(2, 3) tell(struct feeding *f, const char *format, ...)
+{
+    const struct gm_market *market = &f->buyer->market;
+    char line[2 * GM_WIRE_TEXT_MAX];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(line, sizeof line, format, arguments);
+    va_end(arguments);
+    f->told_ms = now_ms();
+    if (market->tell != NULL)
+        market->tell(market->tell_ctx, line);
+}
+
+static bool trains(const struct feeding *f)
+{
+    return f->feeder.composed->recipe.fed == GM_FED_ROWS_AND_PROMPTS;
+}
+
+/* ---- the folder ---- */
+
+/* The file has the recipe's hash and the id, each on a line. A given id takes the place of the old
+ * one. */
+static enum gm_status id_settle(struct feeding *f, const char *path, const char *given,
+                                struct gm_buf *text, struct gm_error *err)
+{
+    char recipe[GM_HASH_HEX_SIZE], line[GM_HASH_HEX_SIZE + sizeof f->id + 2];
+    uint8_t drawn[GM_ID_BYTES];
+    gm_hash_hex(recipe, &f->feeder.composed->recipe_name);
+    const enum gm_status status = gm_file_read(path, text, err);
+    if (status != GM_OK && status != GM_NOT_FOUND)
+        return status;
+    if (status == GM_OK ? text->size_bytes <= GM_HASH_HEX_SIZE + 1 ||
+                              memcmp(text->data, recipe, strlen(recipe)) != 0
+                        : gm_reward_record_exists(f->folder))
+        return gm_error_set(err, GM_EXISTS,
+                            "%s belongs to another run, so --out needs another folder", f->folder);
+    gm_random_fill(drawn, sizeof drawn);
+    if (given != NULL)
+        (void)snprintf(f->id, sizeof f->id, "%s", given);
+    else if (status == GM_OK)
+        (void)snprintf(f->id, sizeof f->id, "%.*s", (int)(text->size_bytes - GM_HASH_HEX_SIZE - 1),
+                       (const char *)text->data + GM_HASH_HEX_SIZE);
+    else
+        gm_hex_encode(f->id, drawn, sizeof drawn);
+    const int length = snprintf(line, sizeof line, "%s\n%s\n", recipe, f->id);
+    return gm_file_write(path, 0644, (struct gm_bytes){(const uint8_t *)line, (size_t)length}, err);
+}
+
+static enum gm_status folder_open(struct feeding *f, const char *given_id, struct gm_error *err)
+{
+    struct gm_buf text;
+    if (f->folder == NULL)
+        return gm_error_set(err, GM_USAGE, "this job needs --out, a folder for its answers");
+    if (trains(f))
+        GM_TRY(
+            gm_reward_source_open(&f->rewards, f->buyer->call, f->feeder.composed, f->folder, err));
+    GM_TRY(gm_dir_make(f->folder, 0777, err));
+    char *path = gm_path_join(f->folder, "submission.txt");
+    gm_buf_init(&text, GM_HASH_HEX_SIZE + sizeof f->id);
+    const enum gm_status status = path != NULL
+                                      ? id_settle(f, path, given_id, &text, err)
+                                      : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    gm_buf_fini(&text);
+    gm_mem_free(path);
+    return status == GM_OK && trains(f) ? gm_reward_source_begin(&f->rewards, err) : status;
+}
+
+/* ---- GRPO ---- */
+
+static void step_tell(struct feeding *f, uint32_t step, const struct gm_rollouts *rollouts)
+{
+    const struct gm_rollout_figures figures = gm_rollouts_figures(rollouts);
+    const uint64_t steps = f->feeder.composed->job->train.steps;
+    gm_call_event(f->buyer->call,
+                  json_pack("{s:s, s:I, s:I, s:n, s:o, s:o, s:o, s:o}", "event", "step", "step",
+                            (json_int_t)step, "steps", (json_int_t)steps, "loss", "reward",
+                            gm_value_number(figures.reward), "reward_std",
+                            gm_value_number(figures.reward_std), "answer_tokens",
+                            gm_value_number(figures.answer_tokens), "truncated",
+                            gm_value_number(figures.truncated)));
+    if (now_ms() - f->told_ms >= TELL_MS || step == steps)
+        tell(f, "step %u of %llu: reward %.4g, answers of %.1f tokens", step,
+             (unsigned long long)steps, (double)figures.reward, (double)figures.answer_tokens);
+}
+
+/* The rewards are on the disk before the broker has anything that follows from them. */
+static enum gm_status answers_reward(struct feeding *f, uint32_t step,
+                                     struct gm_fed_answers *answers, struct gm_error *err)
+{
+    const enum gm_status status =
+        gm_reward_source_get(&f->rewards, step - 1, &answers->rollouts, err);
+    if (status != GM_OK)
+        return gm_error_at(err, status, "step %u", step);
+    GM_TRY(gm_json_lines_sync(&f->rewards.own, err));
+    GM_TRY(gm_feeder_append(&f->feeder, step, answers, err));
+    step_tell(f, step, &answers->rollouts);
+    return GM_OK;
+}
+
+/* ---- the loop ---- */
+
+static bool has_answers(const struct gm_msg_feeds *feeds)
+{
+    static const uint8_t none[GM_ROOT_BYTES];
+    return memcmp(feeds->answers, none, sizeof none) != 0;
+}
+
+static enum gm_status feed_next(struct feeding *f, const struct gm_msg_feeds *feeds,
+                                struct gm_error *err)
+{
+    const uint32_t step = (uint32_t)feeds->count;
+    struct gm_fed_answers answers;
+    if (!trains(f) || step == 0)
+        return gm_feeder_append(&f->feeder, step, NULL, err);
+    enum gm_status status =
+        gm_feeder_answers_get(&f->feeder, step - 1, feeds->answers, &answers, err);
+    if (status == GM_OK)
+        status = answers_reward(f, step, &answers, err);
+    gm_fed_answers_fini(&answers);
+    return status;
+}
+
+/* Now and then it says what the job does, which may be to wait for credits or for a worker. */
+static enum gm_status job_await(struct feeding *f, struct gm_error *err)
+{
+    struct gm_job_view view;
+    if (atomic_load(f->buyer->call->cancelled))
+        return gm_error_set(err, GM_CANCELLED, "stopped");
+    gm_clock_wait_ms(
+        (uint32_t)gm_u64_min(POLL_MS_MAX, gm_u64_max(POLL_MS_MIN, (now_ms() - f->moved_ms) / 4)));
+    if (now_ms() - f->told_ms < TELL_MS)
+        return GM_OK;
+    GM_TRY(gm_job_view_get(&f->buyer->market, f->feeder.job, &view, err));
+    f->told_ms = now_ms();
+    if (strcmp(view.text, f->told) == 0)
+        return GM_OK;
+    memcpy(f->told, view.text, sizeof f->told);
+    if (gm_job_view_has(&view, GM_REASON_WAITS))
+        gm_call_log(f->buyer->call, GM_LOG_WARN, "%s", view.text);
+    else if (!trains(f))
+        tell(f, "step %llu of %llu: %s", (unsigned long long)view.step,
+             (unsigned long long)view.step_count, view.text);
+    return GM_OK;
+}
+
+/* Whatever the broker has lost or dropped is simply fed again. So a feed that it does not take is
+   no error if the job has changed meanwhile. */
+static enum gm_status job_feed(struct feeding *f, struct gm_error *err)
+{
+    struct gm_msg_feeds feeds, failed = {.count = UINT64_MAX};
+    for (;;) {
+        GM_TRY(gm_feeder_ask(&f->feeder, UINT64_MAX, &feeds, err));
+        if (feeds.over)
+            return GM_OK;
+        if (feeds.count < f->count)
+            gm_call_log(f->buyer->call, GM_LOG_WARN,
+                        "the job goes back to step %llu: the broker was restored, or has found "
+                        "false answers",
+                        (unsigned long long)feeds.count);
+        f->count = feeds.count;
+        if (!feeds.wanted || (trains(f) && feeds.count > 0 && !has_answers(&feeds))) {
+            GM_TRY(job_await(f, err));
+            continue;
+        }
+        const enum gm_status status = feed_next(f, &feeds, err);
+        const bool again = memcmp(&feeds, &failed, sizeof feeds) == 0;
+        if (status != GM_OK && (again || (status != GM_STALE && status != GM_NOT_FOUND)))
+            return status;
+        failed = status != GM_OK ? feeds : (struct gm_msg_feeds){.count = UINT64_MAX};
+        f->moved_ms = now_ms();
+    }
+}
+
+/* ---- generation ---- */
+
+static json_t *line_make(const struct gm_composed *composed, const struct gm_rollout *rollout,
+                         const float *losses, float *logprobs)
+{
+    const struct gm_job *job = composed->job;
+    const struct gm_answer_origin origin = {&composed->prompts->read, &composed->prompts->speech,
+                                            (uint32_t)job->grpo.answers,
+                                            (float)job->grpo.temperature, job->train.seed};
+    struct gm_answer answer = rollout->answer;
+    for (uint32_t t = 0; t < rollout->prompt_count - 1 + answer.count; t++)
+        logprobs[t] = 0.0F - losses[t];
+    answer.logprobs = logprobs + rollout->prompt_count - 1;
+    json_t *line = gm_json_answer(&origin, &answer);
+    if (job->grpo.tokens == 0 &&
+        json_object_set_new(line, "prompt_logprobs",
+                            gm_json_reals(logprobs, rollout->prompt_count - 1)) != 0) {
+        json_decref(line);
+        return NULL;
+    }
+    return line;
+}
+
+static enum gm_status step_write(const struct feeding *f, const struct gm_fed_answers *answers,
+                                 struct gm_json_lines *out, struct gm_error *err)
+{
+    const struct gm_composed *composed = f->feeder.composed;
+    float *logprobs = gm_mem_new(composed->recipe.tokens_per_sample, sizeof *logprobs);
+    enum gm_status status = GM_OK;
+    for (uint32_t i = 0; status == GM_OK && i < answers->rollouts.count; i++) {
+        json_t *line = logprobs == NULL ? NULL
+                                        : line_make(composed, &answers->rollouts.list[i],
+                                                    answers->losses[i], logprobs);
+        status = line != NULL ? gm_json_lines_append(out, line, GM_F32_DIGITS, err)
+                              : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+        json_decref(line);
+    }
+    gm_mem_free(logprobs);
+    return status;
+}
+
+/* Of a cancelled job, too: it has paid for so many steps. */
+static enum gm_status steps_write(const struct feeding *f, uint64_t steps,
+                                  struct gm_json_lines *out, struct gm_error *err)
+{
+    for (uint32_t step = 0; step < steps; step++) {
+        struct gm_msg_feeds feeds;
+        struct gm_fed_answers answers;
+        GM_TRY(gm_feeder_ask(&f->feeder, step, &feeds, err));
+        if (feeds.count <= step || !has_answers(&feeds))
+            return gm_error_set(err, GM_NOT_FOUND,
+                                "the broker lacks the answers of step %u; try again", step + 1);
+        enum gm_status status =
+            gm_feeder_answers_get(&f->feeder, step, feeds.answers, &answers, err);
+        if (status == GM_OK)
+            status = step_write(f, &answers, out, err);
+        gm_fed_answers_fini(&answers);
+        GM_TRY(status);
+    }
+    return gm_json_lines_sync(out, err);
+}
+
+/* Only now, since any answer can be replaced for as long as the job runs. */
+static enum gm_status answers_write(struct feeding *f, const struct gm_job_view *view,
+                                    struct gm_error *err)
+{
+    struct gm_json_lines out = {.file = NULL};
+    char assurance[GM_ASSURANCE_CHARS];
+    char *path = gm_path_join(f->folder, "answers.jsonl");
+    enum gm_status status = path != NULL ? gm_json_lines_open(&out, path, "{\"index\":", err)
+                                         : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    if (status == GM_OK)
+        status = steps_write(f, view->step, &out, err);
+    if (status == GM_OK)
+        tell(f, "%s has %llu answers", path, (unsigned long long)out.count);
+    if (status == GM_OK && view->single_steps != 0)
+        gm_call_log(f->buyer->call, GM_LOG_WARN, "%s", gm_assurance_text(view, assurance));
+    gm_json_lines_close(&out);
+    gm_mem_free(path);
+    return status;
+}
+
+/* ---- all of it ---- */
+
+static enum gm_status job_run(struct feeding *f, struct gm_market_budget budget,
+                              struct gm_market_sent *sent, struct gm_error *err)
+{
+    struct gm_market *market = &f->buyer->market;
+    struct gm_job_view view;
+    char hex[GM_JOB_HEX_SIZE];
+    GM_TRY(folder_open(f, budget.id, err));
+    budget.id = budget.id != NULL ? budget.id : f->id;
+    GM_TRY(gm_market_send(market, f->feeder.composed, 0, &budget, sent, err));
+    f->buyer->transfer.what = NULL;
+    memcpy(f->feeder.job, sent->id, GM_ID_BYTES);
+    gm_hex_encode(hex, sent->id, GM_ID_BYTES);
+    tell(f,
+         "job %s runs for as long as it is fed from here; after an interruption, the same submit "
+         "goes on with it",
+         hex);
+    if (sent->warning[0] != '\0')
+        gm_call_log(f->buyer->call, GM_LOG_WARN, "%s", sent->warning);
+    sent->warning[0] = sent->waits[0] = '\0';
+    sent->needs_credits = false;
+    f->moved_ms = now_ms();
+    GM_TRY(job_feed(f, err));
+    GM_TRY(gm_job_view_get(market, sent->id, &view, err));
+    if (!trains(f))
+        GM_TRY(answers_write(f, &view, err));
+    gm_buyer_doubt_tell(f->buyer, &view);
+    return gm_job_view_outcome(&view, err);
+}
+
+enum gm_status gm_buyer_feed(struct gm_buyer *buyer, const struct gm_composed *composed,
+                             struct gm_market_budget budget, struct gm_market_sent *sent,
+                             struct gm_error *err)
+{
+    struct feeding f = {.buyer = buyer,
+                        .feeder = {.market = &buyer->market, .composed = composed},
+                        .folder = gm_args_value(&buyer->call->args, "--out")};
+    const enum gm_status status = job_run(&f, budget, sent, err);
+    gm_reward_source_close(&f.rewards);
+    return status;
+}

@@ -1,0 +1,253 @@
+#include "broker/segment/feed.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "broker/jobs/blob_grants.h"
+#include "broker/jobs/job.h"
+#include "broker/jobs/lease.h"
+#include "broker/segment/deadline.h"
+#include "broker/state/disputes.h"
+#include "broker/state/doubt.h"
+#include "broker/state/escrow.h"
+#include "broker/state/query.h"
+#include "broker/state/reply.h"
+#include "broker/state/table.h"
+#include "rules/length.h"
+
+/* ---- the buyer ---- */
+
+/* NULL: the reply is written. */
+static struct gm_broker_job *fed_job(struct gm_broker *broker, const uint8_t id[static GM_ID_BYTES],
+                                     enum gm_status *status)
+{
+    const struct gm_broker_id name = gm_broker_id_of(id);
+    struct gm_broker_job *job = gm_broker_job_find(broker, &name);
+    if (job == NULL || !gm_key_public_equal(&job->owner, &broker->event->peer))
+        *status = gm_broker_no_job(broker);
+    else if (job->loaded && !job->recipe.fed)
+        *status = gm_broker_refuse(broker, GM_INVALID, "this job takes no feeds");
+    else
+        return job;
+    return NULL;
+}
+
+static bool wants_feed(const struct gm_broker_job *job)
+{
+    return !gm_broker_job_over(job) && !job->recheck.closing && !job->broken &&
+           job->feed_count < job->recipe.step_count &&
+           job->feed_count < (size_t)gm_broker_job_progress(job) + GM_FEED_AHEAD_MAX;
+}
+
+static enum gm_status feeds_reply(struct gm_broker *broker, const struct gm_broker_job *job,
+                                  uint64_t step)
+{
+    const struct gm_broker_feed *feed =
+        gm_broker_feed_find(job, step < job->feed_count ? step : job->feed_count - 1);
+    struct gm_message reply = {.type = GM_MESSAGE_FEEDS,
+                               .feeds = {.count = job->feed_count,
+                                         .wanted = wants_feed(job),
+                                         .over = gm_broker_job_over(job)}};
+    if (feed != NULL && !job->broken)
+        memcpy(reply.feeds.answers, feed->at.blob.bytes, GM_ROOT_BYTES);
+    return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
+}
+
+enum gm_status gm_broker_feeds_ask(struct gm_broker *broker, const struct gm_msg_feeds_ask *ask)
+{
+    enum gm_status status;
+    const struct gm_broker_job *job = fed_job(broker, ask->job, &status);
+    return job == NULL ? status : feeds_reply(broker, job, ask->step);
+}
+
+/* The stage knows its size, and that the name does not open the blob of another key. */
+static bool is_uploaded(const struct gm_broker *broker, const struct gm_hash *root,
+                        uint64_t size_bytes)
+{
+    const struct gm_broker_staged *staged =
+        gm_broker_staged_find(broker, &broker->event->peer, root);
+    return size_bytes == 0 || (staged != NULL && gm_broker_may_name(broker, root) &&
+                               staged->size_bytes == size_bytes &&
+                               broker->config.blobs.has(broker->config.blobs.ctx, root));
+}
+
+static enum gm_status append_check(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                   const struct gm_msg_feed *message, const struct gm_feed *feed,
+                                   struct gm_error *err)
+{
+    static const uint8_t none[GM_ROOT_BYTES];
+    const struct gm_broker_feed *last = gm_broker_feed_find(job, message->step - 1);
+    if (message->step != job->feed_count || !wants_feed(job))
+        return gm_error_set(err, GM_STALE,
+                            "the job has %zu feeds, and does not take that of step %llu now",
+                            job->feed_count, (unsigned long long)message->step);
+    if (memcmp(message->after, none, GM_ROOT_BYTES) != 0 &&
+        (last == NULL || memcmp(message->after, last->at.blob.bytes, GM_ROOT_BYTES) != 0))
+        return gm_error_set(err, GM_STALE, "the feed was made from answers that no longer stand");
+    GM_TRY(gm_feed_check(&job->recipe, feed, err));
+    if (!is_uploaded(broker, &feed->rows, gm_feed_rows_bytes(&job->recipe, feed)) ||
+        !is_uploaded(broker, &feed->prompts, gm_feed_prompts_bytes(&job->recipe, feed)))
+        return gm_error_set(err, GM_NOT_FOUND,
+                            "this key has not uploaded blobs of the feed's names and sizes");
+    return GM_OK;
+}
+
+enum gm_status gm_broker_feed(struct gm_broker *broker, const struct gm_msg_feed *message)
+{
+    enum gm_status status;
+    struct gm_error err;
+    struct gm_broker_job *job = fed_job(broker, message->job, &status);
+    if (job == NULL)
+        return status;
+    const struct gm_feed feed = gm_feed_load(message->feed);
+    const struct gm_broker_feed *known = gm_broker_feed_find(job, message->step);
+    if (known != NULL && gm_feed_equal(&known->at.fed.feed, &feed))
+        return feeds_reply(broker, job, UINT64_MAX);
+    status = append_check(broker, job, message, &feed, &err);
+    if (status != GM_OK)
+        return gm_broker_refuse(broker, status, err.text);
+    if (gm_broker_feed_awaited(job)) /* who stands back for whom is counted from here */
+        job->step_mono_ms = job->segments.progress_mono_ms = broker->event->now.mono_ms;
+    GM_TRY(gm_broker_feed_append(job, &feed));
+    gm_broker_feed_touch(job, job->feeds[message->step]);
+    broker->out->sweep = true;
+    return feeds_reply(broker, job, UINT64_MAX);
+}
+
+/* ---- the next step ---- */
+
+/* Its last step has other answers than those from which the later feeds may have been made. */
+static bool departs(const struct gm_broker_job *job, const struct gm_broker_segment *segment)
+{
+    return gm_broker_segment_done(segment) > 0 &&
+           !gm_broker_fed_on_record(job, segment, gm_broker_segment_end(segment) - 1);
+}
+
+bool gm_broker_feed_is_ready(const struct gm_broker_job *job, const struct gm_broker_segment *tip)
+{
+    if (!job->recipe.fed)
+        return true;
+    return tip == NULL ? job->step < job->feed_count
+                       : gm_broker_segment_end(tip) < job->feed_count && !departs(job, tip);
+}
+
+/* The training segment whose feeds and answers a second run or a rerun takes; NULL: it is gone. */
+static const struct gm_broker_segment *origin_of(const struct gm_broker *broker,
+                                                 const struct gm_broker_job *job,
+                                                 const struct gm_broker_segment *run)
+{
+    if (run->plan.purpose == GM_SEGMENT_REPLAY)
+        return gm_broker_segment_find(broker, &run->other);
+    struct gm_broker_segment *dispute = gm_broker_rerun_dispute(job, run);
+    return dispute == NULL ? NULL : gm_broker_dispute_run(broker, dispute, 0);
+}
+
+void gm_broker_feed_offer(struct gm_broker *broker, struct gm_broker_job *job,
+                          struct gm_broker_segment *segment)
+{
+    const uint32_t step = gm_broker_segment_end(segment);
+    if (!job->recipe.fed || segment->lease->state != GM_BROKER_LEASE_LIVE || segment->finish ||
+        gm_feed_exists(&segment->next.fed.feed) ||
+        gm_broker_segment_done(segment) == segment->plan.count)
+        return;
+    if (segment->plan.purpose != GM_SEGMENT_TRAIN) {
+        const struct gm_broker_segment *origin = origin_of(broker, job, segment);
+        segment->finish =
+            origin == NULL || step < origin->plan.first || step >= gm_broker_segment_end(origin);
+        if (!segment->finish)
+            segment->next = gm_broker_segment_fed(origin, step);
+    } else if (departs(job, segment)) {
+        segment->finish = 1;
+    } else if (step < job->feed_count) {
+        segment->next.fed.feed = job->feeds[step]->at.fed.feed;
+    } else if (!gm_broker_feed_awaited(job) ||
+               gm_broker_lease_left_ms(broker, segment->lease, broker->event->now.mono_ms) >=
+                   broker->config.lease_ms_min / 2) {
+        return;
+    }
+    gm_broker_segment_extend(broker, job, segment);
+}
+
+bool gm_broker_feed_was_read(const struct gm_broker_segment *segment, const struct gm_step_fed *fed)
+{
+    const struct gm_step_fed *given = &segment->next.fed;
+    return gm_feed_equal(&given->feed, &fed->feed) &&
+           (segment->plan.purpose == GM_SEGMENT_TRAIN ||
+            gm_hash_equal(&given->answers, &fed->answers));
+}
+
+bool gm_broker_feed_is_overdue(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               struct gm_broker_segment *segment)
+{
+    const uint64_t now = broker->event->now.mono_ms;
+    const bool waits = segment == gm_broker_segment_tip(job) && gm_broker_feed_awaited(job);
+    segment->unfed_ms += segment->unfed_mono_ms != 0 ? now - segment->unfed_mono_ms : 0;
+    segment->unfed_mono_ms = waits ? now : 0;
+    return waits && gm_length_waits_too_long(segment->unfed_ms,
+                                             now - segment->waits_mono_ms - segment->unfed_ms);
+}
+
+/* ---- answers ---- */
+
+void gm_broker_answers_note(struct gm_broker_job *job, struct gm_broker_segment *segment,
+                            uint32_t step, const struct gm_hash *blob)
+{
+    gm_broker_segment_answers_set(segment, step, blob);
+    if (!gm_broker_fed_on_record(job, segment, step))
+        return;
+    job->feeds[step]->at = gm_broker_segment_fed(segment, step);
+    gm_broker_feed_touch(job, job->feeds[step]);
+}
+
+bool gm_broker_feeds_repeated(const struct gm_broker_job *job,
+                              const struct gm_broker_segment *segment)
+{
+    for (uint32_t step = segment->plan.first;
+         job->recipe.fed && step < gm_broker_segment_end(segment); step++) {
+        if (!gm_broker_fed_on_record(job, segment, step) || !job->feeds[step]->adopted)
+            return false;
+    }
+    return true;
+}
+
+/* A segment ends with the first step that departs, so only its last one can. */
+enum gm_status gm_broker_feeds_adopt(struct gm_broker *broker, struct gm_broker_job *job,
+                                     const struct gm_broker_segment *segment)
+{
+    const uint32_t end = gm_broker_segment_end(segment);
+    if (!job->recipe.fed)
+        return GM_OK;
+    const bool replaced = departs(job, segment);
+    assert(end <= job->feed_count);
+    for (uint32_t step = segment->plan.first; step < end; step++) {
+        job->feeds[step]->at = gm_broker_segment_fed(segment, step);
+        job->feeds[step]->adopted = true;
+        gm_broker_feed_touch(job, job->feeds[step]);
+    }
+    if (!replaced)
+        return GM_OK;
+    GM_TRY(gm_broker_out_line(
+        broker->out, GM_LOG_WARN,
+        "job %s: step %u has other answers than before, so its later feeds are dropped",
+        job->recipe.name, end - 1));
+    GM_TRY(gm_broker_feeds_drop(broker, job, end));
+    return gm_broker_job_repeats(job)
+               ? gm_broker_job_cut(broker, job, "a recheck gave other answers")
+               : GM_OK;
+}
+
+uint32_t gm_broker_tokens_replay_ppm(const struct gm_broker *broker,
+                                     const struct gm_broker_job *job,
+                                     const struct gm_broker_segment *segment)
+{
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &segment->lease->key);
+    const uint64_t flops = gm_broker_segment_done_flops(job, segment);
+    uint64_t checked_flops = 0;
+    if (!job->recipe.fed)
+        return 0;
+    for (uint32_t step = segment->plan.first; step < gm_broker_segment_end(segment); step++) {
+        const struct gm_broker_fed_step own = gm_broker_segment_fed(segment, step);
+        checked_flops += gm_feed_flops(&job->sizes.cost.fed, &own.fed.feed, false);
+    }
+    return gm_feed_replay_ppm(flops - checked_flops, flops, gm_broker_escrow_held(&worker->escrow));
+}

@@ -1,0 +1,191 @@
+#include "job/feed.h"
+
+#include <math.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "kernels/num/prompt_row.h"
+#include "trust/tile.h"
+
+/* Decoding is bound by memory. It takes about as long as the forward pass for answers of up to so
+   many tokens, and longer in proportion beyond that, where it mostly reads the KV cache. */
+enum { DECODE_TOKENS = 1024 };
+
+__extension__ typedef unsigned __int128 wide;
+
+/* ---- a feed ---- */
+
+bool gm_feed_equal(const struct gm_feed *a, const struct gm_feed *b)
+{
+    return a->update_count == b->update_count && a->shard_count == b->shard_count &&
+           a->rollout_count == b->rollout_count && gm_hash_equal(&a->rows, &b->rows) &&
+           gm_hash_equal(&a->prompts, &b->prompts);
+}
+
+void gm_feed_store(const struct gm_feed *feed, uint8_t out[static GM_FEED_ENCODED_BYTES])
+{
+    gm_store_u32(out, feed->update_count);
+    gm_store_u32(out + 4, feed->shard_count);
+    gm_store_u32(out + 8, feed->rollout_count);
+    memcpy(out + 12, feed->rows.bytes, GM_HASH_SIZE);
+    memcpy(out + 12 + GM_HASH_SIZE, feed->prompts.bytes, GM_HASH_SIZE);
+}
+
+struct gm_feed gm_feed_load(const uint8_t bytes[static GM_FEED_ENCODED_BYTES])
+{
+    struct gm_feed feed = {.update_count = gm_load_u32(bytes),
+                           .shard_count = gm_load_u32(bytes + 4),
+                           .rollout_count = gm_load_u32(bytes + 8)};
+    memcpy(feed.rows.bytes, bytes + 12, GM_HASH_SIZE);
+    memcpy(feed.prompts.bytes, bytes + 12 + GM_HASH_SIZE, GM_HASH_SIZE);
+    return feed;
+}
+
+struct gm_feed gm_feed_largest(const struct gm_recipe *recipe)
+{
+    return (struct gm_feed){.shard_count =
+                                recipe->fed == GM_FED_ROWS_AND_PROMPTS ? recipe->shard_count : 0,
+                            .rollout_count = recipe->shard_count};
+}
+
+enum gm_status gm_feed_check(const struct gm_recipe *recipe, const struct gm_feed *feed,
+                             struct gm_error *err)
+{
+    static const struct gm_hash none;
+    const struct gm_feed most = gm_feed_largest(recipe);
+    if (!gm_feed_exists(feed) || feed->shard_count > most.shard_count ||
+        feed->rollout_count > most.rollout_count)
+        return gm_error_set(err, GM_INVALID,
+                            "a feed of %u shards and %u rollout tasks: the job takes at most %u "
+                            "and %u, and at least one task",
+                            feed->shard_count, feed->rollout_count, most.shard_count,
+                            most.rollout_count);
+    if (gm_hash_equal(&feed->rows, &none) != (feed->shard_count == 0) ||
+        gm_hash_equal(&feed->prompts, &none) != (feed->rollout_count == 0))
+        return gm_error_set(err, GM_INVALID,
+                            "a feed must name the blobs of its tasks, and no others");
+    return GM_OK;
+}
+
+/* ---- its step ---- */
+
+uint32_t gm_feed_task_rows(const struct gm_recipe *recipe)
+{
+    return recipe->samples_per_step / recipe->shard_count;
+}
+
+static struct gm_slice rows_slice(const struct gm_recipe *recipe, const struct gm_feed *feed,
+                                  uint32_t field, enum gm_dtype dtype)
+{
+    const uint64_t rows = (uint64_t)feed->shard_count * gm_feed_task_rows(recipe);
+    const uint64_t dims[] = {GM_FEED_ROW_FIELDS * rows, recipe->tokens_per_sample};
+    return (struct gm_slice){.kind = GM_SLICE_ROWS,
+                             .root = feed->rows,
+                             .desc = gm_tensor_desc_make(dtype, 2, dims),
+                             .samples_first = field * rows,
+                             .samples_total = rows};
+}
+
+static struct gm_slice prompts_slice(const struct gm_recipe *recipe, const struct gm_feed *feed)
+{
+    const uint64_t dims[] = {(uint64_t)feed->rollout_count * gm_feed_task_rows(recipe),
+                             (uint64_t)GM_PROMPT_HEAD + recipe->tokens_per_sample + 1};
+    return (struct gm_slice){.kind = GM_SLICE_ROWS,
+                             .root = feed->prompts,
+                             .desc = gm_tensor_desc_make(GM_DTYPE_U32, 2, dims),
+                             .samples_total = dims[0],
+                             .count = gm_feed_task_rows(recipe)};
+}
+
+struct gm_recipe gm_feed_recipe(const struct gm_recipe *recipe, const struct gm_feed *feed)
+{
+    struct gm_recipe step = *recipe;
+    if (recipe->fed == GM_FED_NOTHING)
+        return step;
+    step.feed = *feed;
+    step.shard_count = feed->shard_count;
+    step.samples_per_step = feed->shard_count * gm_feed_task_rows(recipe);
+    step.train[0] = rows_slice(recipe, feed, 0, GM_DTYPE_U32);
+    step.train[1] = rows_slice(recipe, feed, 1, GM_DTYPE_U32);
+    step.token_weights = rows_slice(recipe, feed, 2, GM_DTYPE_F32);
+    step.evaluate[0] = prompts_slice(recipe, feed);
+    return step;
+}
+
+uint64_t gm_feed_rows_bytes(const struct gm_recipe *recipe, const struct gm_feed *feed)
+{
+    const struct gm_slice slice = rows_slice(recipe, feed, 0, GM_DTYPE_U32);
+    return slice.desc.dims[0] * slice.desc.dims[1] * sizeof(uint32_t);
+}
+
+uint64_t gm_feed_prompts_bytes(const struct gm_recipe *recipe, const struct gm_feed *feed)
+{
+    const struct gm_slice slice = prompts_slice(recipe, feed);
+    return slice.desc.dims[0] * slice.desc.dims[1] * sizeof(uint32_t);
+}
+
+uint64_t gm_feed_output_bytes(const struct gm_recipe *step)
+{
+    const uint64_t bytes = step->evaluate[0].count * step->tokens_per_sample * sizeof(uint32_t);
+    return (bytes + GM_TILE_BYTES - 1) / GM_TILE_BYTES * GM_TILE_BYTES;
+}
+
+uint64_t gm_feed_answers_bytes(const struct gm_recipe *step)
+{
+    return (uint64_t)step->feed.rollout_count * GM_ROLLOUT_SHOWN * gm_feed_output_bytes(step);
+}
+
+const struct gm_node *gm_feed_node(const struct gm_program *rollout, enum gm_op op)
+{
+    for (uint32_t i = 0; i < rollout->node_count; i++) {
+        if (rollout->nodes[i].op == op)
+            return &rollout->nodes[i];
+    }
+    return NULL;
+}
+
+/* ---- pay ---- */
+
+static uint64_t saturated(wide value)
+{
+    return value > UINT64_MAX ? UINT64_MAX : (uint64_t)value;
+}
+
+struct gm_feed_cost gm_feed_cost(const struct gm_recipe *recipe,
+                                 const struct gm_recipe_programs *programs)
+{
+    const uint64_t rollout = gm_program_flops(programs->evaluate);
+    const uint64_t tokens = gm_u64_min(
+        gm_feed_node(programs->evaluate, GM_OP_ANSWER_ROWS)->attrs[1], recipe->tokens_per_sample);
+    const uint64_t sum = programs->reduce[2] != NULL ? gm_program_flops(programs->reduce[2]) : 0;
+    return (struct gm_feed_cost){
+        .shard_flops = saturated((wide)gm_program_flops(programs->gradient) + sum),
+        .update_flops = gm_program_flops(programs->update),
+        .rollout_flops = rollout,
+        .decode_flops = tokens == 0 ? 0
+                                    : saturated((wide)rollout * gm_u64_max(tokens, DECODE_TOKENS) /
+                                                DECODE_TOKENS)};
+}
+
+uint64_t gm_feed_flops(const struct gm_feed_cost *cost, const struct gm_feed *feed, bool decodes)
+{
+    const wide rollout = (wide)cost->rollout_flops + (decodes ? cost->decode_flops : 0);
+    return saturated((wide)cost->shard_flops * feed->shard_count + rollout * feed->rollout_count +
+                     (feed->shard_count > 0 ? cost->update_flops : 0));
+}
+
+uint32_t gm_feed_replay_ppm(uint64_t decode_flops, uint64_t segment_flops, uint64_t escrow_flops)
+{
+    const double stake = (double)segment_flops + (double)escrow_flops;
+    return decode_flops == 0 ? 0 : (uint32_t)ceil(fmin(1, (double)decode_flops / stake) * GM_PPM);
+}
+
+double gm_feed_checks_flops(const struct gm_recipe *recipe, const struct gm_feed_cost *cost)
+{
+    const struct gm_feed largest = gm_feed_largest(recipe);
+    const uint64_t first = gm_feed_flops(cost, &largest, true),
+                   second = gm_feed_flops(cost, &largest, false);
+    const uint64_t ppm = gm_u64_max(recipe->replay_ppm + recipe->replicate_ppm,
+                                    gm_feed_replay_ppm(first - second, first, 0));
+    return (double)second * (double)gm_u64_min(ppm, GM_PPM) / GM_PPM;
+}

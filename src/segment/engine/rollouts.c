@@ -1,0 +1,221 @@
+/* The rollouts of a fed step. Decoding only proposes answers. What counts is the task, which runs
+   the training forward pass over them and must choose the same tokens. */
+#include <string.h>
+
+#include "base/mem.h"
+#include "rollout/prompt_rows.h"
+#include "segment/engine/state.h"
+#include "train/executor_decode.h"
+
+static enum gm_status no_memory(struct gm_error *err)
+{
+    return gm_error_set(err, GM_NO_MEMORY, "segment: not enough memory");
+}
+
+static uint32_t *output_at(const struct gm_recipe *recipe, uint8_t *blob, uint32_t task,
+                           uint32_t output)
+{
+    return (uint32_t *)(void *)(blob +
+                                (task * GM_ROLLOUT_SHOWN + output) * gm_feed_output_bytes(recipe));
+}
+
+enum gm_status gm_engine_answers_begin(struct gm_engine *engine, struct gm_held_step *step,
+                                       struct gm_error *err)
+{
+    const struct gm_task_source *source = gm_executor_source(engine->config.executor);
+    const uint64_t size_bytes = gm_feed_answers_bytes(&step->recipe);
+    if (size_bytes == 0)
+        return GM_OK;
+    step->answers = gm_mem_new(2, size_bytes);
+    if (step->answers == NULL)
+        return no_memory(err);
+    step->given = step->answers + size_bytes;
+    step->size_bytes += 2 * size_bytes;
+    return engine->config.segment->purpose == GM_SEGMENT_TRAIN
+               ? GM_OK
+               : source->data(source->ctx, &engine->input.answers_blob, 0, step->given, size_bytes,
+                              err);
+}
+
+/* ---- decoding ---- */
+
+struct decoding {
+    const struct gm_held_step *step;
+    struct gm_prompt_limits limits;
+    uint32_t row_count, request_count;
+    uint32_t *prompts;
+    struct gm_decode_ends *ends;        /* of each row */
+    struct gm_decode_request *requests; /* rows that repeat a prompt share one, and its KV cache */
+};
+
+static const uint32_t *prompt_at(const struct decoding *d, uint32_t row)
+{
+    return d->prompts + row * gm_prompt_row_words(d->limits.seq);
+}
+
+static uint32_t *tokens_at(const struct decoding *d, uint32_t row)
+{
+    const struct gm_recipe *recipe = &d->step->recipe;
+    const uint32_t task_rows = (uint32_t)recipe->evaluate[0].count;
+    return output_at(recipe, d->step->given, row / task_rows, GM_ROLLOUT_CHOSEN) +
+           (size_t)(row % task_rows) * d->limits.seq;
+}
+
+/* The rows of a feed are numbered consecutively. */
+static enum gm_status answer_place(void *ctx, const struct gm_answer *answer, struct gm_error *err)
+{
+    const struct decoding *d = ctx;
+    const uint32_t row = answer->number - d->prompts[GM_PROMPT_NUMBER];
+    (void)err;
+    memcpy(tokens_at(d, row) + prompt_at(d, row)[GM_PROMPT_COUNT] - 1, answer->tokens,
+           answer->count * sizeof *answer->tokens);
+    return GM_OK;
+}
+
+static bool continues(const struct gm_decode_request *last, const struct gm_decode_request *next)
+{
+    return next->first_number == last->first_number + last->answer_count &&
+           next->count == last->count && next->tokens_max == last->tokens_max &&
+           memcmp(next->ends, last->ends, sizeof *next->ends) == 0 &&
+           memcmp(next->tokens, last->tokens, next->count * sizeof *next->tokens) == 0;
+}
+
+static enum gm_status requests_make(struct decoding *d, struct gm_error *err)
+{
+    for (uint32_t row = 0; row < d->row_count; row++) {
+        struct gm_decode_request *next = &d->requests[d->request_count];
+        memset(tokens_at(d, row), 0xff, d->limits.seq * sizeof(uint32_t));
+        if (!gm_prompt_row_read(prompt_at(d, row), &d->limits, &d->ends[row], next))
+            continue;
+        if (next->first_number != d->prompts[GM_PROMPT_NUMBER] + row)
+            return gm_error_set(err, GM_INVALID, "the answers of a feed are not numbered in order");
+        if (d->request_count > 0 && continues(next - 1, next))
+            next[-1].answer_count++;
+        else
+            d->request_count++;
+    }
+    return GM_OK;
+}
+
+/* A drill: the first answer's last token becomes another one, which ends it just as well. */
+static void token_alter(const struct decoding *d)
+{
+    const struct gm_decode_request *request = d->requests;
+    uint32_t *tokens = tokens_at(d, request->first_number - d->prompts[GM_PROMPT_NUMBER]);
+    const struct gm_answer answer = gm_prompt_row_answer(request, 0, d->limits.vocab, tokens);
+    uint32_t *last = tokens + request->count - 2 + answer.count;
+    *last = (*last + 1) % d->limits.vocab;
+}
+
+static enum gm_status answers_decode(const struct gm_engine_config *config,
+                                     const struct gm_step *step, struct decoding *d,
+                                     struct gm_error *err)
+{
+    const uint64_t *attrs = gm_feed_node(config->programs->evaluate, GM_OP_SAMPLE)->attrs;
+    const struct gm_slice *prompts = &step->recipe->evaluate[0];
+    const struct gm_task_source *source = gm_executor_source(config->executor);
+    GM_TRY(source->data(source->ctx, &prompts->root, 0, d->prompts,
+                        gm_tensor_size_bytes(&prompts->desc), err));
+    GM_TRY(requests_make(d, err));
+    const struct gm_decoding decoding = {.model = config->model,
+                                         .seed = attrs[0],
+                                         .temperature = gm_attr_to_f32(attrs[1]),
+                                         .stop = config->stop,
+                                         .answered = answer_place,
+                                         .ctx = d};
+    if (d->request_count == 0)
+        return GM_OK;
+    gm_executor_forget(config->executor);
+    GM_TRY(gm_step_decode(step, decoding, d->requests, d->request_count, err));
+    if (config->lie == GM_LIE_TOKEN)
+        token_alter(d);
+    return GM_OK;
+}
+
+static enum gm_status answers_propose(const struct gm_engine_pass *pass, const struct gm_step *step,
+                                      struct gm_error *err)
+{
+    const struct gm_engine_config *config = &pass->engine->config;
+    const struct gm_tensor_desc *prompts = &step->recipe->evaluate[0].desc;
+    const uint64_t tokens_max =
+        gm_feed_node(config->programs->evaluate, GM_OP_ANSWER_ROWS)->attrs[1];
+    struct decoding d = {
+        .step = pass->held,
+        .limits = {step->recipe->tokens_per_sample, config->model->vocab, (uint32_t)tokens_max},
+        .row_count = (uint32_t)prompts->dims[0],
+        .prompts = gm_mem_new(gm_tensor_count(prompts), sizeof *d.prompts),
+        .ends = gm_mem_new(prompts->dims[0], sizeof *d.ends),
+        .requests = gm_mem_new(prompts->dims[0], sizeof *d.requests)};
+    const enum gm_status status = d.prompts != NULL && d.ends != NULL && d.requests != NULL
+                                      ? answers_decode(config, step, &d, err)
+                                      : no_memory(err);
+    gm_mem_free(d.prompts);
+    gm_mem_free(d.ends);
+    gm_mem_free(d.requests);
+    return status;
+}
+
+/* ---- the tasks ---- */
+
+static enum gm_status outputs_keep(const struct gm_engine_pass *pass, uint32_t index,
+                                   const struct gm_task_result *result, const struct gm_hash *given,
+                                   struct gm_error *err)
+{
+    const struct gm_engine_config *config = &pass->engine->config;
+    if (config->segment->purpose != GM_SEGMENT_TRAIN)
+        return GM_OK;
+    if (!gm_hash_equal(&result->outputs[GM_ROLLOUT_CHOSEN].root, given))
+        return gm_error_set(err, GM_INTERNAL,
+                            "step %u: decoding gave other tokens than the forward pass: this "
+                            "device or the job is faulty",
+                            pass->step);
+    for (uint32_t j = 0; j < GM_ROLLOUT_SHOWN; j++)
+        GM_TRY(gm_executor_get(config->executor, &result->outputs[j].root, &result->outputs[j].desc,
+                               output_at(pass->recipe, pass->held->answers, index, j), err));
+    return GM_OK;
+}
+
+/* `tensors` has the parameters behind a free place. */
+static enum gm_status rollout_run(const struct gm_engine_pass *pass, const struct gm_step *step,
+                                  struct gm_task_id id, struct gm_hash *tensors,
+                                  struct gm_error *err)
+{
+    const struct gm_tensor answers = {
+        .desc = step->programs->evaluate->inputs[0].desc,
+        .data = output_at(pass->recipe, pass->held->given, id.index, GM_ROLLOUT_CHOSEN)};
+    struct gm_task_result result;
+    GM_TRY(gm_executor_put(step->executor, &answers, tensors, err));
+    if (gm_executor_hold(step->executor, tensors, &answers.desc) != GM_OK)
+        return no_memory(err);
+    enum gm_status status =
+        gm_step_task(step, id, tensors, 1 + step->recipe->param_count, &result, err);
+    gm_executor_release(step->executor, tensors, &answers.desc);
+    GM_TRY(status);
+    if (pass->query == NULL)
+        status = outputs_keep(pass, id.index, &result, tensors, err);
+    gm_task_result_drop(step->executor, &result);
+    return status;
+}
+
+enum gm_status gm_engine_rollouts_run(const struct gm_engine_pass *pass, const struct gm_step *step,
+                                      struct gm_error *err)
+{
+    const struct gm_recipe *recipe = pass->recipe;
+    const uint32_t end = gm_segment_task_count(recipe, pass->step);
+    if (recipe->feed.rollout_count == 0)
+        return GM_OK;
+    if (pass->query == NULL && pass->engine->config.segment->purpose == GM_SEGMENT_TRAIN)
+        GM_TRY(answers_propose(pass, step, err));
+    struct gm_hash *tensors = gm_mem_new(1 + recipe->param_count, sizeof *tensors);
+    if (tensors == NULL)
+        return no_memory(err);
+    memcpy(tensors + 1, step->state, recipe->param_count * sizeof *tensors);
+    enum gm_status status = GM_OK;
+    for (uint32_t task = end - recipe->feed.rollout_count; status == GM_OK && task < end; task++) {
+        if (pass->query == NULL || gm_engine_is_asked(pass->query, task))
+            status =
+                rollout_run(pass, step, gm_segment_task(recipe, pass->step, task), tensors, err);
+    }
+    gm_mem_free(tensors);
+    return status;
+}

@@ -1,0 +1,14 @@
+/* Samples answers with weights that an executor keeps. */
+#ifndef GM_TRAIN_EXECUTOR_DECODE_H
+#define GM_TRAIN_EXECUTOR_DECODE_H
+
+#include "rollout/decode.h"
+#include "train/step.h"
+
+/* Decodes with the step's parameters and frozen weights. `decoding` lacks only the device, the
+   weights, the profile and `make_room`. */
+enum gm_status gm_step_decode(const struct gm_step *step, struct gm_decoding decoding,
+                              const struct gm_decode_request *requests, size_t count,
+                              struct gm_error *err) GM_MUST_USE;
+
+#endif

@@ -1,0 +1,85 @@
+#!/bin/sh
+# Jobs that their buyer feeds, with real workers: GRPO from a stored record, generation and scoring.
+# shellcheck disable=SC1091,SC2034,SC2154
+. "$(dirname "$0")/market.sh"
+market_open "$1"
+stored=$(dirname "$0")/../stored/rollouts1
+cp "$stored"/* "$dir/"
+alone=$(cat "$stored/params")
+
+feed() { # JOB-FILE FOLDER [OPTIONS]
+    file=$1 out=$2
+    shift 2
+    rm -rf "$dir/fetched"
+    job=$(ask submit "$dir/$file.json" --out "$dir/$out" --budget 100 --json "$@" 2>"$dir/$out.log" | text_field job)
+    [ -n "$job" ] || fail "$file was not fed to its end"
+}
+grpo() { # FOLDER [OPTIONS]
+    out=$1
+    shift
+    feed job "$out" --set objective.record=rollouts.jsonl "$@"
+    same_params "$out"
+    cmp "$dir/$out/rollouts.jsonl" "$stored/rollouts.jsonl" || fail "$out has another record"
+}
+refused() { # TEXT ARGUMENTS
+    text=$1
+    shift
+    ! ask "$@" >"$dir/refused.txt" 2>&1 && grep -q -e "$text" "$dir/refused.txt" || fail "$*: $(cat "$dir/refused.txt")"
+}
+
+broker_start --segments auto --price 1000000
+operate credit "$dir/requester.key.pub" 1000 >/dev/null 2>&1 || fail "no credits came in"
+refused 'needs --out' submit "$dir/job.json" --set objective.record=rollouts.jsonl --budget 100
+refused 'GRPO needs rewards' submit "$dir/job.json" --out "$dir/unrewarded" --budget 100
+worker_start house --no-segments # for the first weights
+worker_start a --json
+until_true worker_ready a
+
+grpo single
+ask verify "$job" 2>&1 | grep -q 'tokens of those steps were not checked' || fail "one key's tokens pass as checked"
+spent=$(job_text spent) first=$job
+grpo single
+[ "$job $(job_text spent)" = "$first $spent" ] || fail "the same submit has paid twice"
+refused 'belongs to another run' submit "$dir/job.json" --set objective.record=rollouts.jsonl \
+    --set train.seed=9 --out "$dir/single" --budget 100
+
+# The answers of a job are those of `generate`, and its scores are their log-probabilities.
+"$gradmill" train "$dir/job.json" --set objective.record=rollouts.jsonl --out "$dir/model" >/dev/null 2>&1 || fail "no model"
+"$gradmill" generate "$dir/model" --prompts "$dir/prompts.jsonl" --answers 3 --tokens 5 --seed 4 \
+    >"$dir/local.jsonl" 2>/dev/null || fail "no local answers"
+cat >"$dir/generate.json" <<END
+{"name": "answers", "model": {"base": "model"}, "data": {"kind": "text", "path": "prompts.jsonl"},
+ "objective": {"name": "generate", "answers": 3, "tokens": 5}, "train": {"seed": 4, "batch": 12}}
+END
+feed generate answers
+cmp "$dir/local.jsonl" "$dir/answers/answers.jsonl" || fail "a job gives other answers than generate"
+line=$(tail -n 1 "$dir/local.jsonl")
+list_field() { sed "s/.*\"$1\":\[\([^]]*\)\].*/\1/"; }
+echo "{\"prompt\": [9,$(echo "$line" | list_field tokens)]}" >"$dir/texts.jsonl"
+feed generate scores --set data.path=texts.jsonl --set objective.tokens=0 --set objective.answers=1
+[ "$(list_field prompt_logprobs <"$dir/scores/answers.jsonl")" = "$(echo "$line" | list_field logprobs)" ] ||
+    fail "the scores are not the log-probabilities of the answer"
+say "ok: generation and scoring"
+
+worker_start b
+grpo twins --set verify.replicate=1
+[ "$(job_number single_steps)" = 0 ] || fail "a step had no twin"
+finish TERM a
+finish TERM b
+
+# One token of each step is false. The buyer's record would show it, but a generation job has none.
+is_banned() { grep -q "key $(key_hex forger) is banned" "$dir/broker.log"; }
+has_forged() { is_banned || grep -q ': ran ' "$dir/forger.log"; }
+sleep 2 # or a key that has just left would be drawn
+worker_start forger --lie token
+feed generate forged --set verify.replicate=1 &
+feeder=$!
+until_true has_forged
+worker_start b
+until_true is_banned
+"$gradmill" verify "$dir"/broker/fraud/*.fraud >"$dir/proof.txt" || fail "the false token left no fraud proof"
+grep -q sample "$dir/proof.txt" || fail "the proof is about something else: $(cat "$dir/proof.txt")"
+worker_start a
+wait "$feeder" || fail "the forged job did not end"
+cmp "$dir/local.jsonl" "$dir/forged/answers.jsonl" || fail "the buyer has kept a false token"
+say "ok: a false token ends in a fraud proof"
