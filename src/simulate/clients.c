@@ -49,22 +49,33 @@ static enum gm_status refusal_check(const struct gm_message *reply, struct gm_er
 
 /* ---- a job ---- */
 
+enum gm_status gm_simulate_blob_stage(struct gm_sim_broker *at, const struct gm_key_public *buyer,
+                                      const struct gm_hash *root, uint64_t size_bytes,
+                                      struct gm_error *err)
+{
+    static const uint8_t no_lease[GM_ID_BYTES];
+    const struct gm_broker_event event = {.kind = GM_BROKER_STAGE,
+                                          .peer = *buyer,
+                                          .root = *root,
+                                          .size_bytes = size_bytes,
+                                          .held = true};
+    const struct gm_message *reply = NULL;
+    while (reply == NULL)
+        GM_TRY(event_send(at, event, &reply, err));
+    GM_TRY(refusal_check(reply, err));
+    GM_TRY(gm_broker_may_write(at->broker, buyer, root, size_bytes, no_lease));
+    return gm_simulate_blob_add(&at->blobs, root);
+}
+
 static enum gm_status blobs_stage(struct gm_sim_broker *at, const struct gm_key_public *buyer,
                                   const struct gm_simulate_files *files,
                                   const struct gm_hash *roots, size_t count, struct gm_error *err)
 {
-    static const uint8_t no_lease[GM_ID_BYTES];
     for (size_t i = 0; i < count; i++) {
-        struct gm_broker_event event = {
-            .kind = GM_BROKER_STAGE, .peer = *buyer, .root = roots[i], .held = true};
-        const struct gm_message *reply = NULL;
-        if (!files->has(files->ctx, &roots[i], &event.size_bytes))
-            event.size_bytes = 1;
-        while (reply == NULL)
-            GM_TRY(event_send(at, event, &reply, err));
-        GM_TRY(refusal_check(reply, err));
-        GM_TRY(gm_broker_may_write(at->broker, buyer, &roots[i], event.size_bytes, no_lease));
-        GM_TRY(gm_simulate_blob_add(&at->blobs, &roots[i]));
+        uint64_t size_bytes;
+        if (!files->has(files->ctx, &roots[i], &size_bytes))
+            size_bytes = 1;
+        GM_TRY(gm_simulate_blob_stage(at, buyer, &roots[i], size_bytes, err));
     }
     return GM_OK;
 }
@@ -100,6 +111,14 @@ static enum gm_status buyer_admit(struct gm_market_sim *sim, const struct gm_key
                : gm_simulate_request(sim->brokers, &sim->key.public_key, &member, &reply, err);
 }
 
+struct gm_key_public gm_simulate_buyer(const struct gm_market_sim *sim,
+                                       const struct gm_sim_job *job)
+{
+    struct gm_key_public buyer = sim->requester.public_key;
+    buyer.bytes[0] ^= job->given->buyer; /* buyers sign nothing, so any bytes will do */
+    return buyer;
+}
+
 enum gm_status gm_simulate_submit(struct gm_market_sim *sim, size_t job, struct gm_error *err)
 {
     const struct gm_simulate_job *given = sim->jobs[job].given;
@@ -109,8 +128,7 @@ enum gm_status gm_simulate_submit(struct gm_market_sim *sim, size_t job, struct 
         .submit = {.redo_ppm = GM_PPM,
                    .budget_nano = given->budget_nano != 0 ? given->budget_nano : nano}};
     const struct gm_message *reply;
-    struct gm_key_public buyer = sim->requester.public_key;
-    buyer.bytes[0] ^= given->buyer; /* buyers sign nothing, so any bytes will do */
+    const struct gm_key_public buyer = gm_simulate_buyer(sim, &sim->jobs[job]);
     memcpy(message.submit.recipe, sim->jobs[job].name.bytes, GM_ROOT_BYTES);
     gm_store_u64(message.submit.request, job + 1);
     GM_TRY(buyer_admit(sim, &buyer, job, nano, err));

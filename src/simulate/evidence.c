@@ -46,17 +46,18 @@ enum gm_status gm_simulate_evidence_cost(struct gm_market_sim *sim, const struct
                                          struct gm_error *err)
 {
     const struct gm_recipe_programs *programs = &job->inner_programs;
+    const struct gm_recipe recipe = gm_simulate_step_recipe(sim, job, query->step);
     const uint64_t roots =
-        job->inner.state_count + (query->kind == GM_QUERY_TRACE
-                                      ? job->inner.shard_count * gm_fake_records(programs->gradient)
-                                      : 0);
+        recipe.state_count + (query->kind == GM_QUERY_TRACE
+                                  ? recipe.shard_count * gm_fake_records(programs->gradient)
+                                  : 0);
     *out = (struct gm_evidence_cost){.size_bytes = roots * GM_HASH_SIZE};
     for (uint32_t i = 0; i < query->challenge_count; i++) {
         const struct gm_task_id id =
-            gm_segment_task(&job->inner, query->step, query->challenges[i].task);
+            gm_segment_task(&recipe, query->step, query->challenges[i].task);
         struct gm_evidence_cost cost;
-        GM_TRY(cost_find(sim, gm_graph_program(&job->inner, programs, id),
-                         query->challenges[i].token, &cost, err));
+        GM_TRY(cost_find(sim, gm_graph_program(&recipe, programs, id), query->challenges[i].token,
+                         &cost, err));
         out->size_bytes += cost.size_bytes;
         out->hashed_bytes += cost.hashed_bytes;
     }
@@ -64,11 +65,13 @@ enum gm_status gm_simulate_evidence_cost(struct gm_market_sim *sim, const struct
 }
 
 /* The first committed value of the step's first gradient, or of its only task. */
-static struct gm_query_place place_of(const struct gm_sim_job *job, uint32_t step)
+static struct gm_query_place place_of(const struct gm_market_sim *sim, const struct gm_sim_job *job,
+                                      uint32_t step)
 {
+    const struct gm_recipe recipe = gm_simulate_step_recipe(sim, job, step);
     const struct gm_recipe_programs *programs = &job->inner_programs;
     const struct gm_node *nodes =
-        (gm_segment_trains(&job->inner, step) ? programs->gradient : programs->evaluate)->nodes;
+        (gm_segment_trains(&recipe, step) ? programs->gradient : programs->evaluate)->nodes;
     struct gm_query_place place = {.task = step == 0 && gm_graph_evaluates(&job->inner, 0)};
     while ((nodes[place.node].commit & 1) == 0)
         place.node++;
@@ -87,12 +90,14 @@ enum gm_status gm_simulate_evidence_check(struct gm_market_sim *sim,
     GM_TRY(gm_query_take(&bytes, &query, err));
     bytes = check->sides[0].commit;
     GM_TRY(gm_step_commit_take(&job->inner, query.step, &bytes, &commit, err));
+    const uint64_t lie = gm_fake_taint(&commit.trace);
     out->number = query.number;
     if (check->side_count == 2)
         out->difference = (struct gm_evidence_difference){
-            .valid = {true, true}, .found = true, .place = place_of(job, query.step)};
-    else if (gm_fake_taint(&commit.trace) != 0 &&
-             (query.kind != GM_QUERY_AUDIT || gm_simulate_random_chance(sim, sim->catch_ppm)))
+            .valid = {true, true}, .found = true, .place = place_of(sim, job, query.step)};
+    else if (lie != 0 && query.kind != GM_QUERY_ANSWERS &&
+             (query.kind != GM_QUERY_AUDIT ||
+              (lie != GM_FAKE_TOKEN_LIE && gm_simulate_random_chance(sim, sim->catch_ppm))))
         out->outcome = GM_BROKER_OUTCOME_WRONG;
     sim->out->disputes += check->side_count == 2 && query.kind == GM_QUERY_TRACE;
     return GM_OK;

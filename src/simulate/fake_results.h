@@ -14,6 +14,7 @@ uint64_t gm_fake_records(const struct gm_program *program);
 /* Roots that say whether they follow from a lie, so that a step's state can be named without its
    tasks. A taint is 0 if all that went before is right, and every lie adds to it. */
 void gm_fake_roots(const struct gm_hash *seed, uint64_t taint, struct gm_hash *roots, size_t count);
+#define GM_FAKE_TOKEN_LIE (UINT64_C(1) << 31) /* the taint of a trace with false tokens alone */
 uint64_t gm_fake_taint(const struct gm_hash *root);      /* 0 of any other hash */
 uint64_t gm_fake_task_taint(const struct gm_task *task); /* the greatest of its inputs' */
 /* The seed of the state that a step leaves, and that of the evaluation of the state before it. */

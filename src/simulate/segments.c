@@ -59,6 +59,7 @@ void gm_simulate_segment_fini(struct gm_sim_segment *segment)
     gm_mem_free(segment->attestations);
     gm_buf_fini(&segment->evidence);
     gm_buf_fini(&segment->results);
+    gm_buf_fini(&segment->answers);
     *segment = (struct gm_sim_segment){.job = NULL};
 }
 
@@ -73,10 +74,26 @@ static double task_ms(const struct gm_machine *machine, const struct gm_sim_job 
                : gm_machine_task_ms(machine, program, gm_program_flops(program), traced);
 }
 
-static double step_ms(const struct gm_sim_segment *segment, uint32_t step)
+static double fed_step_ms(const struct gm_sim_segment *segment, const struct gm_sim_times *times,
+                          const struct gm_feed *feed)
+{
+    const struct gm_feed_cost *cost = &segment->job->cost.fed;
+    const uint32_t idle = segment->job->inner.shard_count - feed->shard_count;
+    const double decodes = segment->terms.purpose == GM_SEGMENT_TRAIN
+                               ? (double)cost->decode_flops / (double)cost->rollout_flops
+                               : 0;
+    return (feed->shard_count > 0 ? times->step_ms - idle * times->shard_ms : 0) +
+           feed->rollout_count * (times->evaluate_ms + decodes * segment->times[false].evaluate_ms);
+}
+
+static double step_ms(const struct gm_market_sim *sim, const struct gm_sim_segment *segment,
+                      uint32_t step)
 {
     const struct gm_recipe *recipe = &segment->job->inner;
     const struct gm_sim_times *times = &segment->times[gm_segment_traces(&segment->terms, step)];
+    const struct gm_feed feed = gm_simulate_feed_make(sim, segment->job, step, 0);
+    if (recipe->fed)
+        return fed_step_ms(segment, times, &feed);
     if (!gm_segment_trains(recipe, step))
         return times->evaluate_ms;
     const int evaluations =
@@ -89,11 +106,11 @@ static struct gm_sim_times times_find(const struct gm_machine *machine,
                                       const struct gm_sim_job *job, bool traced)
 {
     struct gm_sim_times times = {
-        .step_ms = job->inner.shard_count *
-                   task_ms(machine, job, (struct gm_task_id){.kind = GM_TASK_GRADIENT}, traced),
+        .shard_ms = task_ms(machine, job, (struct gm_task_id){.kind = GM_TASK_GRADIENT}, traced),
         .evaluate_ms = task_ms(machine, job, (struct gm_task_id){.kind = GM_TASK_EVALUATE}, traced),
         .pack_ms = task_ms(machine, job, (struct gm_task_id){.kind = GM_TASK_PACK}, traced) +
                    gm_speed_copy_ms(job->weights_bytes)};
+    times.step_ms = job->inner.shard_count * times.shard_ms;
     for (uint32_t i = 0; i < gm_segment_task_count(&job->inner, 0); i++) {
         const struct gm_task_id id = gm_segment_task(&job->inner, 0, i);
         if (id.kind == GM_TASK_REDUCE || id.kind == GM_TASK_UPDATE)
@@ -112,14 +129,37 @@ static bool can_fetch(const struct gm_machine *machine, const struct gm_hash *ro
     return true;
 }
 
+static bool is_live(const struct gm_machine *machine, const struct gm_simulate_worker *hand)
+{
+    const struct gm_broker_lease *lease = gm_simulate_lease_find(machine->at, hand->lease);
+    return lease != NULL && lease->state == GM_BROKER_LEASE_LIVE;
+}
+
 /* What a live lease names must be there for its worker, unless that has it on the device. */
 static bool starves(const struct gm_machine *machine, const struct gm_simulate_worker *hand,
                     const struct gm_segment *terms, bool held)
 {
-    const struct gm_broker_lease *lease = gm_simulate_lease_find(machine->at, hand->lease);
-    return lease != NULL && lease->state == GM_BROKER_LEASE_LIVE && !held &&
+    return is_live(machine, hand) && !held &&
            !(can_fetch(machine, terms->state, terms->state_count) &&
              can_fetch(machine, terms->updates, terms->update_count));
+}
+
+/* After a failover, the broker may no longer know of the feed that it has given. */
+static bool is_given(const struct gm_machine *machine, const struct gm_simulate_worker *hand)
+{
+    return is_live(machine, hand) &&
+           gm_feed_equal(&gm_simulate_lease_find(machine->at, hand->lease)->segment->next.fed.feed,
+                         &hand->segment.input.feed);
+}
+
+static bool has_input(const struct gm_machine *machine, const struct gm_sim_segment *segment)
+{
+    const struct gm_step_input *input = &segment->input;
+    const bool answers = input->feed.rollout_count > 0;
+    return can_fetch(machine, &input->feed.rows, input->feed.shard_count > 0) &&
+           can_fetch(machine, &input->feed.prompts, answers) &&
+           can_fetch(machine, &input->answers_blob,
+                     answers && segment->terms.purpose != GM_SEGMENT_TRAIN);
 }
 
 static enum gm_status segment_open(struct gm_market_sim *sim, uint32_t index,
@@ -139,7 +179,7 @@ static enum gm_status segment_open(struct gm_market_sim *sim, uint32_t index,
     segment->terms = terms;
     segment->terms.state = segment->terms.updates = NULL;
     segment->state = gm_mem_new(recipe->state_count, sizeof *segment->state);
-    segment->attestations = gm_mem_new((size_t)2 * recipe->shard_count + 3, GM_HASH_SIZE);
+    segment->attestations = gm_mem_new((size_t)3 * recipe->shard_count + 3, GM_HASH_SIZE);
     if (segment->state == NULL || segment->attestations == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     segment->root_count = terms.state_count;
@@ -151,6 +191,7 @@ static enum gm_status segment_open(struct gm_market_sim *sim, uint32_t index,
     segment->opened = (struct gm_worker_opened){recipe, segment->job->cost};
     gm_buf_init(&segment->evidence, SIZE_MAX);
     gm_buf_init(&segment->results, SIZE_MAX);
+    gm_buf_init(&segment->answers, SIZE_MAX);
     for (int traced = 0; traced <= 1; traced++)
         segment->times[traced] = times_find(machine, segment->job, traced);
     const struct gm_hash start = gm_state_root(terms.state, terms.state_count);
@@ -178,17 +219,22 @@ static enum gm_status segment_open(struct gm_market_sim *sim, uint32_t index,
 static uint32_t copy_every(const struct gm_sim_segment *segment, uint32_t step)
 {
     const double chance = gm_audit_chance(step - segment->first, segment->terms.audit_ppm);
-    return gm_diloco_is_inner(&segment->job->inner) || segment->terms.audit_ppm == 0
+    return gm_diloco_is_inner(&segment->job->inner) || segment->job->inner.fed ||
+                   segment->terms.audit_ppm == 0
                ? 1
                : gm_audit_copy_every(chance, segment->times[true].step_ms,
                                      gm_speed_copy_ms(segment->job->state_bytes));
 }
 
-static enum gm_status step_begin(struct gm_market_sim *sim, uint32_t index)
+static enum gm_status step_begin(struct gm_market_sim *sim, uint32_t index,
+                                 const struct gm_step_input *input)
 {
     struct gm_machine *machine = machine_of(sim, index);
-    const struct gm_sim_segment *segment = &hand_of(sim, index)->segment;
+    struct gm_sim_segment *segment = &hand_of(sim, index)->segment;
     const struct gm_sim_job *job = segment->job;
+    segment->input = *input;
+    segment->starved = !has_input(machine, segment);
+    sim->starved += segment->starved && is_given(machine, hand_of(sim, index));
     if (misbehaves(sim, index, segment->step, GM_STALLS))
         return GM_OK;
     uint64_t fetch_ms = gm_machine_download(sim, machine, job->data_bytes) - 1;
@@ -198,16 +244,16 @@ static enum gm_status step_begin(struct gm_market_sim *sim, uint32_t index)
         segment->terms.audit_ppm != 0 || gm_segment_disputes(&segment->terms, segment->step);
     const double hold_ms =
         gm_speed_hold_ms(job->state_bytes, segment->times[true].step_ms, job->inner.shard_count);
-    const double ms =
-        step_ms(segment, segment->step) + (held ? hold_ms / copy_every(segment, segment->step) : 0);
+    const double ms = step_ms(sim, segment, segment->step) +
+                      (held ? hold_ms / copy_every(segment, segment->step) : 0);
     figures_of(sim, segment)->device_s += ms / 1000;
     return outcome_put(sim, index, GM_SIMULATE_EVENT_STEPPED,
                        gm_machine_compute(sim, machine, fetch_ms, ms));
 }
 
-static uint64_t lie_of(struct gm_market_sim *sim, uint32_t index, uint32_t step)
+static uint64_t lie_of(struct gm_market_sim *sim, uint32_t index, const struct gm_recipe *recipe,
+                       uint32_t step)
 {
-    const struct gm_recipe *recipe = &hand_of(sim, index)->segment.job->inner;
     const bool lies =
         misbehaves(sim, index, step, GM_FORGES_STEPS) ||
         (gm_segment_packs(recipe, step) && misbehaves(sim, index, step, GM_FORGES_UPDATES)) ||
@@ -228,9 +274,9 @@ static void results_make(struct gm_sim_segment *segment)
 }
 
 /* A replica's last step leaves its result, and an evaluation of DiLoCo the weights as they were. */
-static void state_advance(struct gm_sim_segment *segment, uint32_t step)
+static void state_advance(struct gm_sim_segment *segment, const struct gm_recipe *recipe,
+                          uint32_t step)
 {
-    const struct gm_recipe *recipe = &segment->job->inner;
     const struct gm_hash seed = gm_fake_state_seed(&segment->origin, step);
     if (!gm_segment_trains(recipe, step))
         return;
@@ -249,11 +295,36 @@ static uint32_t validation_of(const struct gm_market_sim *sim, const struct gm_s
     return gm_graph_evaluates(&segment->job->inner, step) ? bits : GM_STEP_NO_LOSS;
 }
 
+/* A second run reads the first one's answers, and commits those that it would have chosen. */
+static void rollouts_commit(struct gm_sim_segment *segment, uint32_t step, uint64_t taint,
+                            struct gm_step_commit *commit)
+{
+    struct gm_step_fed *fed = &commit->fed;
+    fed->feed = segment->input.feed;
+    if (fed->feed.rollout_count > 0) {
+        fed->results = gm_simulate_answers_name(segment->job, step, taint);
+        fed->answers =
+            segment->terms.purpose == GM_SEGMENT_TRAIN ? fed->results : segment->input.answers_blob;
+    }
+    memcpy(commit->validation, fed->results.bytes, sizeof commit->validation);
+    gm_buf_append(&segment->answers, &fed->answers, sizeof fed->answers);
+}
+
+static uint64_t step_flops(const struct gm_sim_segment *segment,
+                           const struct gm_step_commit *commit, uint32_t step)
+{
+    const struct gm_sim_job *job = segment->job;
+    return job->inner.fed ? gm_feed_flops(&job->cost.fed, &commit->fed.feed,
+                                          segment->terms.purpose == GM_SEGMENT_TRAIN)
+                          : gm_segment_flops(&job->inner, job->cost, step, 1);
+}
+
 static void step_end(struct gm_market_sim *sim, uint32_t index)
 {
     struct gm_machine *machine = machine_of(sim, index);
     struct gm_sim_segment *segment = &hand_of(sim, index)->segment;
-    const struct gm_recipe *recipe = &segment->job->inner;
+    const struct gm_recipe own = gm_feed_recipe(&segment->job->inner, &segment->input.feed),
+                           *recipe = &own;
     const uint32_t step = segment->step;
     segment->stepped =
         (struct gm_worker_stepped){.diverged = step + 1 == segment->job->diverges ||
@@ -261,10 +332,16 @@ static void step_end(struct gm_market_sim *sim, uint32_t index)
     if (segment->stepped.diverged)
         return;
     const bool trains = gm_segment_trains(recipe, step);
-    const uint64_t lie = lie_of(sim, index, step);
+    const uint64_t forged = lie_of(sim, index, recipe, step);
+    const uint64_t tokens =
+        own.feed.rollout_count > 0 && misbehaves(sim, index, step, GM_FORGES_TOKENS)
+            ? liar_of(machine, index)
+            : 0;
+    const uint64_t lie = tokens != 0 ? GM_FAKE_TOKEN_LIE : forged;
+    const uint64_t taint = gm_u64_max(segment->taint, gm_fake_taint(&own.feed.rows)) + forged;
     segment->step++;
-    segment->taint += lie;
-    state_advance(segment, step);
+    segment->taint = trains ? taint : segment->taint;
+    state_advance(segment, recipe, step);
     struct gm_step_commit commit = {
         .state = gm_state_root(segment->state, segment->root_count),
         .loss = trains ? LOSS_ONE : 0,
@@ -274,20 +351,22 @@ static void step_end(struct gm_market_sim *sim, uint32_t index)
         .attestations = segment->attestations};
     if (!trains)
         commit.validation[0] = lie != 0 ? LOSS_HALF : LOSS_ONE;
+    if (recipe->fed)
+        rollouts_commit(segment, step, taint + tokens, &commit);
     /* The trace's taint is that of this step alone, which tells a check what it might find. */
     if (gm_segment_traces(&segment->terms, step))
         gm_fake_roots(&commit.state, lie, &commit.trace, 1);
     gm_fake_roots(&commit.trace, index, segment->attestations, commit.task_count);
-    if (step == segment->first && trains)
+    if (step == segment->first && trains && !recipe->fed)
         results_make(segment);
     segment->stepped = (struct gm_worker_stepped){
         .commit = commit,
         .roots = {segment->state->bytes, segment->root_count * sizeof *segment->state},
         .results = gm_buf_view(&segment->results),
         .held_bytes = trains ? segment->job->state_bytes : 0,
-        .busy_ns = (uint64_t)(step_ms(segment, step) * 1e6)};
+        .busy_ns = (uint64_t)(step_ms(sim, segment, step) * 1e6)};
     machine->state = commit.state;
-    machine->honest_flops += lie != 0 ? 0 : gm_segment_flops(recipe, segment->job->cost, step, 1);
+    machine->honest_flops += lie != 0 ? 0 : step_flops(segment, &commit, step);
     sim->out->tasks += commit.task_count;
 }
 
@@ -300,6 +379,30 @@ static struct gm_worker_answer evidence_of(const struct gm_sim_segment *segment,
     return blob;
 }
 
+static enum gm_status evidence_keep(struct gm_market_sim *sim, uint32_t index,
+                                    struct gm_worker_answer blob, double ms)
+{
+    struct gm_sim_segment *segment = &hand_of(sim, index)->segment;
+    gm_buf_append(&segment->evidence, &blob, sizeof blob);
+    GM_TRY(segment->evidence.status);
+    segment->made = blob;
+    figures_of(sim, segment)->device_s += ms / 1000;
+    figures_of(sim, segment)->evidence_bytes += blob.size_bytes;
+    return outcome_put(sim, index, GM_SIMULATE_EVENT_EVIDENCE_MADE,
+                       gm_machine_compute(sim, machine_of(sim, index), 0, ms));
+}
+
+static enum gm_status answers_begin(struct gm_market_sim *sim, uint32_t index, uint32_t step)
+{
+    const struct gm_sim_segment *segment = &hand_of(sim, index)->segment;
+    const struct gm_recipe recipe = gm_simulate_step_recipe(sim, segment->job, step);
+    struct gm_worker_answer blob = {.size_bytes = gm_feed_answers_bytes(&recipe)};
+    GM_TRY(segment->answers.status);
+    memcpy(&blob.root, segment->answers.data + (step - segment->first) * sizeof blob.root,
+           sizeof blob.root);
+    return evidence_keep(sim, index, blob, 0);
+}
+
 /* The step, or its one challenged gradient, runs again from the held input, without evaluations
    that nobody asks about. Each challenged task runs once more for its answer. */
 static enum gm_status evidence_begin(struct gm_market_sim *sim, uint32_t index,
@@ -310,29 +413,26 @@ static enum gm_status evidence_begin(struct gm_market_sim *sim, uint32_t index,
     struct gm_sim_job *job = segment->job;
     struct gm_evidence_cost cost;
     struct gm_worker_answer blob;
+    const struct gm_recipe recipe = gm_simulate_step_recipe(sim, job, query->step);
+    if (query->kind == GM_QUERY_ANSWERS)
+        return answers_begin(sim, index, query->step);
     GM_TRY(gm_simulate_evidence_cost(sim, job, query, &cost, err));
     struct gm_task_id alone;
     double ms =
         2 * gm_speed_copy_ms(job->state_bytes) + gm_speed_answer_ms(&cost) +
         (query->step % copy_every(segment, query->step)) * segment->times[true].step_ms +
-        (gm_query_gradient_alone(query, &job->inner, &alone) ? task_ms(machine, job, alone, true)
-         : gm_segment_trains(&job->inner, query->step)       ? segment->times[true].step_ms
-                                                             : 0);
+        (gm_query_gradient_alone(query, &recipe, &alone) ? task_ms(machine, job, alone, true)
+         : gm_segment_trains(&recipe, query->step)       ? segment->times[true].step_ms
+                                                         : 0);
     for (uint32_t i = 0; i < query->challenge_count; i++) {
         const struct gm_task_id id =
-            gm_segment_task(&job->inner, query->step, query->challenges[i].task);
+            gm_segment_task(&recipe, query->step, query->challenges[i].task);
         ms += (id.kind == GM_TASK_EVALUATE ? 2 : 1) * task_ms(machine, job, id, true);
     }
     gm_simulate_random_bytes(sim, blob.root.bytes, GM_HASH_SIZE);
     blob.size_bytes = cost.size_bytes;
-    gm_buf_append(&segment->evidence, &blob, sizeof blob);
-    GM_TRY(segment->evidence.status);
-    segment->made = blob;
-    figures_of(sim, segment)->device_s += ms / 1000;
-    figures_of(sim, segment)->evidence_bytes += cost.size_bytes;
     sim->out->audits += query->kind == GM_QUERY_AUDIT;
-    return outcome_put(sim, index, GM_SIMULATE_EVENT_EVIDENCE_MADE,
-                       gm_machine_compute(sim, machine, 0, ms));
+    return evidence_keep(sim, index, blob, ms);
 }
 
 /* ---- uploads ---- */
@@ -387,7 +487,7 @@ static enum gm_status state_arrive(struct gm_market_sim *sim, uint32_t index)
         GM_TRY(gm_simulate_output_take(machine, hand, program, segment->state, i));
     figures_of(sim, segment)->up_bytes += machine->house ? 0 : result_bytes(job);
     for (uint32_t step = segment->first; step < segment->step; step++)
-        job->step_ms[step] = machine->house ? 0 : (float)step_ms(segment, step);
+        job->step_ms[step] = machine->house ? 0 : (float)step_ms(sim, segment, step);
     sim->out->segments++;
     return GM_OK;
 }
@@ -408,7 +508,7 @@ enum gm_status gm_simulate_segment_act(struct gm_market_sim *sim, uint32_t index
     if (actions->run)
         GM_TRY(segment_open(sim, index, actions, err));
     if (actions->segment.step)
-        GM_TRY(step_begin(sim, index));
+        GM_TRY(step_begin(sim, index, &actions->segment.input));
     if (actions->segment.query != NULL)
         GM_TRY(evidence_begin(sim, index, actions->segment.query, err));
     if (actions->segment.upload) {
@@ -440,6 +540,11 @@ enum gm_status gm_simulate_segment_outcome(struct gm_market_sim *sim,
         event->opened = &segment->opened;
         return GM_OK;
     case GM_SIMULATE_EVENT_STEPPED:
+        if (segment->starved) {
+            event->kind = GM_WORKER_TASK_FAILED;
+            event->status = GM_NOT_FOUND;
+            return GM_OK;
+        }
         step_end(sim, moment->hand);
         event->kind = GM_WORKER_STEP_DONE;
         event->stepped = &segment->stepped;

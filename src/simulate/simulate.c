@@ -276,6 +276,7 @@ static enum gm_status run(struct gm_market_sim *sim, struct gm_error *err)
         looked_ms = sim->now_ms;
         if (all_ended(sim))
             return GM_OK;
+        GM_TRY(gm_simulate_jobs_feed(sim, err));
         if (sim->options.stop != NULL && atomic_load(sim->options.stop))
             return gm_error_set(err, GM_CANCELLED, "stopped");
     }

@@ -63,12 +63,14 @@ struct gm_sim_segment {
     uint64_t taint;
     struct gm_hash origin; /* what its roots follow from */
     struct gm_sim_times {
-        double step_ms, evaluate_ms, pack_ms;
+        double step_ms, shard_ms, evaluate_ms, pack_ms;
     } times[2];                           /* without a trace, and with one */
     uint32_t root_count;                  /* in `state` */
     struct gm_hash *state, *attestations; /* of the last step */
     struct gm_buf evidence;               /* a struct gm_worker_answer for each query */
     struct gm_buf results;                /* as COMMIT has them */
+    struct gm_step_input input;           /* of the running step */
+    struct gm_buf answers;                /* the name of those of each step */
     bool starved, sends_state;
     uint64_t state_left_bytes, evidence_left_bytes;
     struct gm_worker_opened opened;
@@ -152,6 +154,7 @@ enum gm_misconduct {
     GM_STALLS,
     GM_WITHHOLDS_RESULTS,
     GM_WITHHOLDS_EVIDENCE,
+    GM_FORGES_TOKENS, /* of a fed job, where no audit finds them */
 };
 
 /* The weights of a DiLoCo job that a machine keeps in host memory. */
@@ -246,7 +249,7 @@ struct gm_market_sim {
     int64_t unix_shift_ms; /* of the brokers' calendar */
     uint64_t tick_ms;      /* of a worker that waits for no message */
     uint32_t catch_ppm;    /* that an audit finds a lie */
-    bool losses_vary;      /* by gm_fake_word; else each is 1 */
+    bool losses_vary;      /* by gm_fake_word, and so do feeds; else each is 1 */
     struct gm_event_queue agenda;
 
     struct gm_key key, requester;
@@ -390,6 +393,11 @@ enum gm_status gm_simulate_request(struct gm_sim_broker *at, const struct gm_key
                                    const struct gm_message *message,
                                    const struct gm_message **reply,
                                    struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_simulate_blob_stage(struct gm_sim_broker *at, const struct gm_key_public *buyer,
+                                      const struct gm_hash *root, uint64_t size_bytes,
+                                      struct gm_error *err) GM_MUST_USE;
+struct gm_key_public gm_simulate_buyer(const struct gm_market_sim *sim,
+                                       const struct gm_sim_job *job);
 /* Uploads all that the job needs. */
 enum gm_status gm_simulate_stage(struct gm_sim_broker *at, const struct gm_key_public *buyer,
                                  const struct gm_sim_job *job, struct gm_error *err) GM_MUST_USE;
@@ -397,6 +405,23 @@ enum gm_status gm_simulate_stage(struct gm_sim_broker *at, const struct gm_key_p
 enum gm_status gm_simulate_submit(struct gm_market_sim *sim, size_t job,
                                   struct gm_error *err) GM_MUST_USE;
 const struct gm_broker_job *gm_simulate_broker_job(const struct gm_market_sim *sim, size_t job);
+
+/* ---- fed jobs (feeds.c) ---- */
+/* What the buyer makes of answers with this taint; zeros unless the job is fed. */
+struct gm_feed gm_simulate_feed_make(const struct gm_market_sim *sim, const struct gm_sim_job *job,
+                                     uint32_t step, uint64_t taint);
+/* The recipe that has the tasks of this step of a segment, in a job of any kind. */
+struct gm_recipe gm_simulate_step_recipe(const struct gm_market_sim *sim,
+                                         const struct gm_sim_job *job, uint32_t step);
+struct gm_hash gm_simulate_answers_name(const struct gm_sim_job *job, uint32_t step,
+                                        uint64_t taint);
+/* Uploads the blobs of the job's next feed. *out is a FEED to send, unless it needs none now. */
+enum gm_status gm_simulate_feed_next(struct gm_sim_broker *at, const struct gm_key_public *buyer,
+                                     const struct gm_sim_job *job,
+                                     const uint8_t id[static GM_ID_BYTES], struct gm_message *out,
+                                     struct gm_error *err) GM_MUST_USE;
+/* Each job that gm_simulate_submit has begun gets a feed, if it takes one. */
+enum gm_status gm_simulate_jobs_feed(struct gm_market_sim *sim, struct gm_error *err) GM_MUST_USE;
 
 /* ---- workers (workers.c) ---- */
 enum gm_status gm_simulate_workers_start(struct gm_market_sim *sim, size_t machine,

@@ -40,6 +40,8 @@ enum {
     X(PAID_SEGMENT, "honest segments found paid")                                                  \
     X(PAID_REPLICA, "honest replicas of DiLoCo found paid")                                        \
     X(CLEAN_FEDERATED, "federated jobs that were done")                                            \
+    X(CLEAN_FED, "clean fed jobs whose answers were compared")                                     \
+    X(FEED_REPEATED, "feeds that were sent again")                                                 \
     X(PAID_TWIN, "honest twins found paid")                                                        \
     X(MOVE, "moves of a worker to another partition")                                              \
     X(TRANSFER, "transfers of credits between partitions")                                         \
@@ -57,6 +59,9 @@ enum {
     X(DISPUTE_WON, "disputes that an honest key won")                                              \
     X(DISPUTE_OUTLIVES, "reruns for disputes after their job's end")                               \
     X(REDO_RAISED, "times that a buyer raised --redo")                                             \
+    X(BUYER_DIED, "deaths of a buyer that was feeding")                                            \
+    X(FEEDS_DROPPED, "times that a job lost or dropped feeds")                                     \
+    X(TOKENS_CAUGHT, "clean fed jobs that had got false tokens")                                   \
     X(UNPAID_LOST, "exception: unjudged results lost with the state")                              \
     X(PAID_PAIR, "exception: twins of one owner that were paid for a forgery")                     \
     X(UNPAID_FORK, "exception: pay lost in a fork")                                                \
@@ -105,10 +110,11 @@ struct gm_faults_job {
     bool decided; /* on its doubtful steps: if it still waits, its --redo is too low */
     uint8_t id[GM_ID_BYTES];
     size_t buyer;
-    uint64_t redo_ppm;  /* the most that its buyer has allowed */
-    uint64_t approved;  /* the first moment at which its buyer agreed to pay for a recheck */
-    uint64_t cancelled; /* the moment at which its buyer saw that it was */
-    uint64_t done;      /* the first at which its buyer saw that it was */
+    uint64_t redo_ppm;        /* the most that its buyer has allowed */
+    uint64_t approved;        /* the first moment at which its buyer agreed to pay for a recheck */
+    uint64_t cancelled;       /* the moment at which its buyer saw that it was */
+    uint64_t done;            /* the first at which its buyer saw that it was */
+    struct gm_message fed[2]; /* its buyer's newest feed, and an older one; type 0: none */
 };
 
 struct gm_faults_buyer {
@@ -117,6 +123,7 @@ struct gm_faults_buyer {
     bool gave_up; /* it cancels instead */
     bool content; /* all of its jobs had ended when it last looked */
     uint64_t redo_ppm;
+    uint64_t dead_until_ms; /* it feeds nothing before then */
     uint64_t recheck; /* its choice about doubtful steps; 0: it raises --redo where that helps */
 };
 
@@ -253,6 +260,8 @@ struct gm_faults_lease *gm_faults_lease_find(struct gm_faults *faults, const uin
                                              uint64_t moment);
 const struct gm_sim_job *gm_faults_job_of(const struct gm_faults *faults,
                                           const struct gm_faults_lease *lease);
+uint64_t gm_faults_step_flops(const struct gm_faults *faults, const struct gm_sim_job *job,
+                              uint32_t step, bool decodes);
 struct gm_faults_job *gm_faults_job_find(struct gm_faults *faults, const uint8_t *id);
 void gm_faults_weights_check(struct gm_faults *faults);
 /* Ends the day and stops the broker. Afterwards `postings` are those of the final ledger. Returns

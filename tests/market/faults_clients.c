@@ -222,6 +222,50 @@ static void running_tend(struct gm_faults *faults, struct gm_faults_job *job,
     }
 }
 
+/* A feed that is repeated is taken only if the job has it, or is where it was when it was made. */
+static void feed_send(struct gm_faults *faults, const struct gm_faults_job *job,
+                      const struct gm_message *feed)
+{
+    struct gm_sim *sim = faults->sim;
+    const struct gm_message *reply;
+    GM_SIM_MUST(sim, gm_simulate_request_try(sim->at, &faults->buyers[job->buyer].key.public_key,
+                                             feed, &reply, &err));
+    GM_FAULTS_CHECK(faults,
+                    reply == NULL || reply->type == GM_MESSAGE_FEEDS ||
+                        reply->error.status == GM_STALE || reply->error.status == GM_NOT_FOUND,
+                    "feed: it is refused: %.*s", (int)reply->error.text.size_bytes,
+                    (const char *)reply->error.text.data);
+}
+
+/* Its buyer dies now and then, for up to two minutes, and old feeds arrive once more. */
+static void job_feed(struct gm_faults *faults, struct gm_faults_job *job)
+{
+    struct gm_sim *sim = faults->sim;
+    struct gm_faults_buyer *buyer = &faults->buyers[job->buyer];
+    const struct gm_sim_job *own = &sim->market.jobs[job->buyer];
+    struct gm_message feed;
+    if (!own->recipe.fed || sim->market.now_ms < buyer->dead_until_ms)
+        return;
+    const struct gm_message *old = &job->fed[gm_faults_below(faults, 2)];
+    if (old->type == GM_MESSAGE_FEED && gm_faults_below(faults, 4) == 0) {
+        faults->counts[GM_FAULTS_FEED_REPEATED]++;
+        feed_send(faults, job, old);
+    }
+    GM_SIM_MUST(sim,
+                gm_simulate_feed_next(sim->at, &buyer->key.public_key, own, job->id, &feed, &err));
+    if (feed.type != GM_MESSAGE_FEED)
+        return;
+    if (gm_faults_below(faults, 16) == 0) {
+        buyer->dead_until_ms = sim->market.now_ms + gm_faults_below(faults, 120000);
+        faults->counts[GM_FAULTS_BUYER_DIED]++;
+        return;
+    }
+    faults->counts[GM_FAULTS_FEEDS_DROPPED] += feed.feed.step < job->fed[0].feed.step;
+    job->fed[1] = gm_faults_below(faults, 3) == 0 ? job->fed[0] : job->fed[1];
+    job->fed[0] = feed;
+    feed_send(faults, job, &feed);
+}
+
 static bool is_waiting(const struct gm_faults *faults, size_t buyer)
 {
     for (size_t i = 0; i < faults->command_count; i++) {
@@ -265,6 +309,7 @@ static void buyer_act(struct gm_faults *faults, size_t index)
             faults->counts[GM_FAULTS_CANCEL]++;
         }
         served = served || info->state != GM_JOB_CANCELLED;
+        job_feed(faults, job);
     }
     if (served)
         return;

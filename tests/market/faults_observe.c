@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "faults.h"
 #include "job/cost.h"
 #include "trust/attestation.h"
@@ -141,6 +142,14 @@ static void lease_observe(struct gm_faults *faults, const struct gm_broker_reply
            lease->key);
 }
 
+uint64_t gm_faults_step_flops(const struct gm_faults *faults, const struct gm_sim_job *job,
+                              uint32_t step, bool decodes)
+{
+    const struct gm_feed feed = gm_simulate_feed_make(&faults->sim->market, job, step, 0);
+    return job->recipe.fed ? gm_feed_flops(&job->cost.fed, &feed, decodes)
+                           : gm_segment_flops(&job->inner, job->cost, step, 1);
+}
+
 /* A segment is worth the steps that the broker has taken from its worker. */
 static void commit_observe(const struct gm_faults *faults, struct gm_faults_lease *lease,
                            const struct gm_msg_commit *said, const struct gm_msg_committed *taken)
@@ -151,9 +160,13 @@ static void commit_observe(const struct gm_faults *faults, struct gm_faults_leas
         struct gm_step_commit commit;
         cr_assert_eq(gm_step_commit_take(&job->inner, step, &rest, &commit, NULL), GM_OK);
         lease->lied |= step < lease->step + taken->count && gm_fake_taint(&commit.trace) != 0;
+        lease->taint = gm_u64_max(lease->taint, gm_fake_taint(&commit.fed.feed.rows));
     }
     lease->step_count = (uint32_t)taken->count;
-    lease->flops = gm_segment_flops(&job->inner, job->cost, lease->step, lease->step_count);
+    lease->flops = 0;
+    for (uint32_t i = 0; i < lease->step_count; i++)
+        lease->flops +=
+            gm_faults_step_flops(faults, job, lease->step + i, lease->purpose == GM_SEGMENT_TRAIN);
 }
 
 static void note_add(struct gm_faults *faults, enum gm_faults_note_kind kind,

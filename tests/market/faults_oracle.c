@@ -66,6 +66,32 @@ static uint64_t lie_moment(const struct gm_faults *faults, size_t job)
     return 0;
 }
 
+static void answers_compare(struct gm_faults *faults, size_t index, uint32_t steps)
+{
+    const struct gm_faults_job *job = &faults->jobs[index];
+    const struct gm_sim_job *own = &faults->sim->market.jobs[job->buyer];
+    struct gm_message ask = {.type = GM_MESSAGE_FEEDS_ASK};
+    memcpy(ask.feeds_ask.job, job->id, GM_ID_BYTES);
+    for (uint32_t step = 0; step < steps; step++) {
+        const struct gm_hash right = gm_simulate_answers_name(own, step, 0);
+        if (gm_simulate_feed_make(&faults->sim->market, own, step, 0).rollout_count == 0)
+            continue;
+        ask.feeds_ask.step = step;
+        const struct gm_message *reply =
+            gm_sim_ask(faults->sim, &faults->buyers[job->buyer].key, &ask);
+        GM_FAULTS_CHECK(faults,
+                        reply->type == GM_MESSAGE_FEEDS &&
+                            memcmp(reply->feeds.answers, right.bytes, GM_HASH_SIZE) == 0,
+                        "answers: job %zu is called clean, but those of step %u are false", index,
+                        step);
+        GM_FAULTS_CHECK(faults, gm_blob_table_find(&faults->at->blobs, &right) != NULL,
+                        "answers: those of step %u of job %zu cannot be fetched", step, index);
+    }
+    faults->counts[GM_FAULTS_CLEAN_FED]++;
+    faults->counts[GM_FAULTS_TOKENS_CAUGHT] +=
+        faults->sim->options.misconduct == GM_FORGES_TOKENS && lie_moment(faults, index) != 0;
+}
+
 static void weights_compare(struct gm_faults *faults, size_t index)
 {
     const struct gm_faults_job *job = &faults->jobs[index];
@@ -96,6 +122,8 @@ static void weights_compare(struct gm_faults *faults, size_t index)
                         "weights: tensor %zu of job %zu cannot be fetched", i, index);
     free(alone);
     faults->counts[GM_FAULTS_CLEAN]++;
+    if (lab->recipe.fed)
+        answers_compare(faults, index, (uint32_t)state->step);
 }
 
 /* Marking every job would pass the comparison. */
@@ -261,8 +289,7 @@ static uint64_t steps_once_nano(const struct gm_faults *faults, const bool *coun
     const struct gm_sim_job *own = &faults->sim->market.jobs[faults->jobs[job].buyer];
     uint64_t sum = 0;
     for (uint32_t step = 0; step < own->inner.step_count; step++) {
-        const struct gm_faults_lease one = {.flops =
-                                                gm_segment_flops(&own->inner, own->cost, step, 1)};
+        const struct gm_faults_lease one = {.flops = gm_faults_step_flops(faults, own, step, true)};
         bool house = false, second = false, twin = false;
         size_t first = SIZE_MAX;
         for (size_t i = 0; i < faults->lease_count; i++) {

@@ -59,6 +59,13 @@ struct gm_lab_rounds {
     const char *train, *verify; /* further fields of these sections, those of `train` with commas */
 };
 void gm_lab_rounds_init(struct gm_lab *lab, const struct gm_lab_rounds *rounds);
+/* A fed job with a tiny Llama: GRPO, or generation. */
+struct gm_lab_fed {
+    uint64_t seed;
+    uint32_t steps, shards;
+    bool generates, twins;
+};
+void gm_lab_fed_init(struct gm_lab *lab, const struct gm_lab_fed *fed);
 void gm_lab_fini(struct gm_lab *lab);
 /* One file more with the submission; its name. */
 struct gm_hash gm_lab_file_add(struct gm_lab *lab, struct gm_bytes bytes);

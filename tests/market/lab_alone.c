@@ -86,6 +86,8 @@ static struct gm_hash step_run(const struct gm_lab *lab, uint32_t step, struct g
 void gm_lab_alone(const struct gm_lab *lab, uint32_t step, struct gm_hash *out)
 {
     const struct gm_recipe *recipe = &lab->recipe;
+    if (recipe->fed == GM_FED_PROMPTS || (recipe->fed && step == 1)) /* nothing was trained */
+        step = 0;
     if (step > 0 && !gm_diloco_is_outer(recipe)) {
         const struct gm_hash seed = gm_fake_state_seed(&lab->recipe_root, step - 1);
         gm_fake_roots(&seed, 0, out, recipe->state_count);

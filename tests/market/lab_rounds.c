@@ -1,4 +1,4 @@
-/* Labs for DiLoCo, whose recipes are composed from a job file as `submit` does it. */
+/* Labs for DiLoCo and fed jobs, whose recipes are composed from a job file as `submit` does it. */
 #include "gm_test.h"
 
 #include <stdio.h>
@@ -24,12 +24,11 @@ static void file_write(char path[static PATH_SIZE], const char *folder, const ch
     cr_assert_eq(fclose(file), 0);
 }
 
-static void job_compose(const struct gm_lab_rounds *given, const char *folder,
-                        struct gm_blob_store *store, struct gm_composed *out)
+static void rounds_write(const void *ctx, const char *folder, char path[static PATH_SIZE])
 {
     static char data[4000];
-    struct gm_error err = {.text = ""};
-    char path[PATH_SIZE], rounds[128] = "", job[1024];
+    const struct gm_lab_rounds *given = ctx;
+    char rounds[128] = "", job[1024];
     memset(data, 'x', sizeof data - 1);
     file_write(path, folder, "text.txt", data);
     file_write(path, folder, "config.json",
@@ -49,7 +48,29 @@ static void job_compose(const struct gm_lab_rounds *given, const char *folder,
                    rounds, given->train == NULL ? "" : given->train, given->steps,
                    2 * given->replicas, 2 * given->replicas, given->inner_steps);
     file_write(path, folder, "job.json", job);
-    MUST(gm_compose(path, GM_COMPOSE_OUTLINE, store, out, &err));
+}
+
+static void fed_write(const void *ctx, const char *folder, char path[static PATH_SIZE])
+{
+    const struct gm_lab_fed *given = ctx;
+    char prompts[8192] = "", job[1024];
+    for (uint32_t i = 0; i < given->steps * given->shards; i++)
+        (void)snprintf(prompts + strlen(prompts), sizeof prompts - strlen(prompts),
+                       "{\"prompt\": [1]}\n");
+    file_write(path, folder, "prompts.jsonl", prompts);
+    file_write(path, folder, "config.json",
+               "{\"model_type\": \"llama\", \"vocab_size\": 256, \"max_position_embeddings\": 8,"
+               " \"hidden_size\": 16, \"intermediate_size\": 16, \"num_hidden_layers\": 1,"
+               " \"num_attention_heads\": 1, \"eos_token_id\": null}");
+    (void)snprintf(job, sizeof job,
+                   "{\"name\": \"fed\", \"model\": {\"config\": \"config.json\"},"
+                   " \"objective\": {\"name\": \"%s\", \"answers\": 2, \"tokens\": 7},"
+                   " \"data\": {\"kind\": \"text\", \"path\": \"prompts.jsonl\"},"
+                   " \"verify\": {\"replicate\": %d}, \"train\": {\"steps\": %u, \"batch\": %u,"
+                   " \"shards\": %u, \"optimizer\": {\"name\": \"sgd\", \"lr\": 1}}}",
+                   given->generates ? "generate" : "grpo", given->twins, given->steps,
+                   2 * given->shards, given->shards);
+    file_write(path, folder, "job.json", job);
 }
 
 static void blob_copy(struct gm_lab *lab, struct gm_blob_store *store, const struct gm_hash *root)
@@ -62,8 +83,12 @@ static void blob_copy(struct gm_lab *lab, struct gm_blob_store *store, const str
     free(bytes);
 }
 
-void gm_lab_rounds_init(struct gm_lab *lab, const struct gm_lab_rounds *rounds)
+static void lab_compose(struct gm_lab *lab, uint64_t seed, const void *ctx,
+                        void (*write)(const void *ctx, const char *folder,
+                                      char path[static PATH_SIZE]))
 {
+    char path[PATH_SIZE];
+    const struct gm_job_source source = {.path = path, .has_rewards = true, .feeds = true};
     struct gm_error err = {.text = ""};
     struct gm_blob_store *store;
     struct gm_composed composed;
@@ -71,13 +96,24 @@ void gm_lab_rounds_init(struct gm_lab *lab, const struct gm_lab_rounds *rounds)
     *lab = (struct gm_lab){.options.diverge_step = UINT32_MAX};
     MUST(gm_scratch_make(&folder, &err));
     MUST(gm_blob_store_open(folder, 0, &store, &err));
-    job_compose(rounds, folder, store, &composed);
+    write(ctx, folder, path);
+    MUST(gm_compose_source(&source, GM_COMPOSE_OUTLINE, store, &composed, &err));
     for (size_t i = 0; i < composed.blob_count; i++)
         blob_copy(lab, store, &composed.blobs[i]);
     lab->recipe = composed.recipe; /* it has no arrays of its own */
-    lab->recipe.seed += rounds->seed;
+    lab->recipe.seed += seed;
     gm_lab_recipe_add(lab);
     gm_composed_fini(&composed);
     gm_blob_store_close(store);
     gm_scratch_remove(folder);
+}
+
+void gm_lab_rounds_init(struct gm_lab *lab, const struct gm_lab_rounds *rounds)
+{
+    lab_compose(lab, rounds->seed, rounds, rounds_write);
+}
+
+void gm_lab_fed_init(struct gm_lab *lab, const struct gm_lab_fed *fed)
+{
+    lab_compose(lab, fed->seed, fed, fed_write);
 }

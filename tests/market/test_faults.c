@@ -27,7 +27,7 @@ enum {
 
 enum lag { LAG_NONE, LAG_GROWS, LAG_PROMOTED };
 
-enum mode { SHARDS, SEGMENTS, DILOCO, FEDERATED, MODE_COUNT };
+enum mode { SHARDS, SEGMENTS, DILOCO, FEDERATED, FED };
 
 /* What is still to happen at a partition. */
 struct part {
@@ -229,8 +229,17 @@ static void rounds_draw(struct gm_lab *lab, uint64_t *state, size_t index)
     gm_lab_rounds_init(lab, &job);
 }
 
+static void fed_draw(struct gm_lab *lab, uint64_t *state, size_t index)
+{
+    struct gm_lab_fed job = {.seed = index, .steps = 2 + below(state, 10)};
+    job.shards = 1 + below(state, 3);
+    job.generates = below(state, 4) == 0;
+    job.twins = below(state, 2) == 0;
+    gm_lab_fed_init(lab, &job);
+}
+
 /* The first job has the market's mode. Beside a federated one the others run in shards, and beside
-   DiLoCo the last runs in segments. */
+   DiLoCo and fed jobs the last runs in segments. */
 static void lab_draw(struct gm_lab *lab, uint64_t *state, size_t index, enum mode mode)
 {
     static const char *const names[GM_FAULTS_BUYERS] = {"one", "two", "three"};
@@ -238,6 +247,10 @@ static void lab_draw(struct gm_lab *lab, uint64_t *state, size_t index, enum mod
         .name = names[index], .update_fanin = 8, .diverge_step = UINT32_MAX};
     if (mode == DILOCO && index + 1 < GM_FAULTS_BUYERS) {
         rounds_draw(lab, state, index);
+        return;
+    }
+    if (mode == FED && index + 1 < GM_FAULTS_BUYERS) {
+        fed_draw(lab, state, index);
         return;
     }
     job.seed = gm_draw_next(state);
@@ -287,7 +300,7 @@ static void adversary_draw(uint64_t *state, struct gm_sim_options *options)
 
 static struct gm_sim_options market_draw(struct story *story, struct gm_lab *labs, uint64_t seed)
 {
-    const enum mode mode = (enum mode)(seed % MODE_COUNT);
+    const enum mode mode = seed % (FED + 1) == 0 ? FED : (enum mode)(seed % FED);
     uint64_t state = seed;
     struct gm_sim_options options = gm_sim_calm(labs, GM_FAULTS_BUYERS, seed);
     for (size_t i = 0; i < GM_FAULTS_BUYERS; i++)
@@ -298,11 +311,13 @@ static struct gm_sim_options market_draw(struct story *story, struct gm_lab *lab
     options.partition_count = story->part_count > 1 ? (uint32_t)story->part_count : 0;
     options.house_count = story->part_count;
     options.worker_count = mode == FEDERATED ? SITES + 1 : 2 + story->part_count;
-    options.segments = mode == SEGMENTS || mode == DILOCO;
+    options.segments = mode == SEGMENTS || mode == DILOCO || mode == FED;
     options.price = 4 * GM_COST_UNIT + gm_draw_next(&state) % GM_COST_UNIT;
     options.check_every = 64;
     options.rebuild_every = 512;
     liar_draw(story, &state, &options);
+    if (mode == FED && below(&state, 2) == 0)
+        options.misconduct = GM_FORGES_TOKENS;
     if (options.liar_count > 0 && mode != FEDERATED && below(&state, 2) == 0)
         adversary_draw(&state, &options);
     options.alone = below(&state, 3) != 0;

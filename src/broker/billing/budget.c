@@ -290,7 +290,8 @@ bool gm_broker_budget_covers_all(const struct gm_broker *broker, const struct gm
 
 /* ---- why a job waits ---- */
 
-/* Of the cheapest task that could be given now. */
+/* Of the cheapest task that could be given now. Nothing is set aside for the twin of a segment
+   that was paid before a restore. */
 static uint64_t need_ready(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     uint64_t least = UINT64_MAX;
@@ -300,6 +301,13 @@ static uint64_t need_ready(const struct gm_broker *broker, const struct gm_broke
             continue;
         const uint64_t need = gm_broker_need_nano(broker, job, job->tasks[i]->id.kind);
         least = need < least ? need : least;
+    }
+    for (size_t i = 0; i < job->segments.count; i++) {
+        const struct gm_broker_segment *segment = job->segments.at[i];
+        if (segment->lease->price == 0 && segment->second == GM_BROKER_SECOND_REQUIRED &&
+            gm_broker_second_wanted(broker, job, segment))
+            least = gm_u64_min(
+                least, value(gm_broker_second_flops(job, segment), gm_broker_price(broker)));
     }
     return least;
 }

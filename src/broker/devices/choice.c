@@ -119,24 +119,26 @@ void gm_broker_pace_note(struct gm_broker *broker, const struct gm_broker_job *j
 
 /* ---- second runs ---- */
 
+static uint64_t nano_of(uint64_t flops, uint64_t price)
+{
+    uint64_t rest = 0;
+    return price == 0 ? 0 : gm_cost_nano(flops, price, &rest) + 1;
+}
+
 uint64_t gm_broker_steps_nano(const struct gm_broker_job *job, uint32_t first, uint32_t count,
                               uint64_t price)
 {
-    uint64_t rest = 0;
-    const uint64_t flops =
-        gm_segment_flops(gm_broker_segment_recipe(job), job->sizes.cost, first, count);
-    return price == 0 ? 0 : gm_cost_nano(flops, price, &rest) + 1;
+    return nano_of(gm_segment_flops(gm_broker_segment_recipe(job), job->sizes.cost, first, count),
+                   price);
 }
 
 bool gm_broker_second_affordable(const struct gm_broker *broker, const struct gm_broker_job *job,
                                  const struct gm_broker_segment *segment)
 {
-    const uint32_t first = segment->plan.first, count = gm_broker_run_reach(segment) - first;
-    const uint64_t there = gm_broker_second_reserved(job, segment)
-                               ? gm_broker_steps_nano(job, first, count, segment->lease->price)
-                               : 0;
-    const uint64_t needed =
-        gm_broker_steps_nano(job, first, count, gm_broker_segment_price(broker, job));
+    const uint64_t flops = gm_broker_second_flops(job, segment);
+    const uint64_t there =
+        gm_broker_second_reserved(job, segment) ? nano_of(flops, segment->lease->price) : 0;
+    const uint64_t needed = nano_of(flops, gm_broker_segment_price(broker, job));
     return needed <= there || needed - there <= gm_broker_spare_nano(broker, job);
 }
 

@@ -138,6 +138,8 @@ bool gm_broker_job_at_end(const struct gm_broker_job *job)
 
 enum gm_status gm_broker_job_fill(struct gm_broker_job *job)
 {
+    if (job->recheck.closing == GM_BROKER_CLOSING_FOR_DISPUTES)
+        return GM_OK;
     if (gm_broker_kept_find(job, job->step) == NULL)
         return task_ensure(job, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});
     if (evaluation_counts(job) && !gm_broker_loss_curve_evaluated(job, job->step))

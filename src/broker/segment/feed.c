@@ -230,10 +230,15 @@ enum gm_status gm_broker_feeds_adopt(struct gm_broker *broker, struct gm_broker_
         broker->out, GM_LOG_WARN,
         "job %s: step %u has other answers than before, so its later feeds are dropped",
         job->recipe.name, end - 1));
-    GM_TRY(gm_broker_feeds_drop(broker, job, end));
-    return gm_broker_job_repeats(job)
-               ? gm_broker_job_cut(broker, job, "a recheck gave other answers")
-               : GM_OK;
+    return gm_broker_feeds_drop(broker, job, end);
+}
+
+enum gm_status gm_broker_unfed_steps_cut(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    if (!job->recipe.fed || gm_broker_job_head(job) <= job->feed_count)
+        return GM_OK;
+    GM_TRY(gm_broker_job_cut(broker, job, "a recheck gave other answers"));
+    return gm_broker_job_fill(job);
 }
 
 uint32_t gm_broker_tokens_replay_ppm(const struct gm_broker *broker,

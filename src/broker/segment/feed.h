@@ -9,8 +9,8 @@ enum gm_status gm_broker_feed(struct gm_broker *broker, const struct gm_msg_feed
 enum gm_status gm_broker_feeds_ask(struct gm_broker *broker,
                                    const struct gm_msg_feeds_ask *ask) GM_MUST_USE;
 
-/* Whether a segment could begin after `tip`, or without one at the job's step. True unless it is
- * fed. */
+/* Whether the job has the feed for a segment after `tip`, or without one at its step. True unless
+   it is fed. */
 bool gm_broker_feed_is_ready(const struct gm_broker_job *job, const struct gm_broker_segment *tip);
 /* Gives a live segment its next input if there is one, and tells it to finish if none will come. */
 void gm_broker_feed_offer(struct gm_broker *broker, struct gm_broker_job *job,
@@ -31,6 +31,9 @@ bool gm_broker_feeds_repeated(const struct gm_broker_job *job,
 /* The job has just gone on from the segment, whose answers now stand. */
 enum gm_status gm_broker_feeds_adopt(struct gm_broker *broker, struct gm_broker_job *job,
                                      const struct gm_broker_segment *segment) GM_MUST_USE;
+/* Gives up the steps whose feeds that has dropped. It may free any segment of the job. */
+enum gm_status gm_broker_unfed_steps_cut(struct gm_broker *broker,
+                                         struct gm_broker_job *job) GM_MUST_USE;
 /* The chance of a replay that takes the gain out of false tokens, in millionths. */
 uint32_t gm_broker_tokens_replay_ppm(const struct gm_broker *broker,
                                      const struct gm_broker_job *job,

@@ -189,7 +189,7 @@ static enum gm_status adopt(struct gm_broker *broker, struct gm_broker_job *job,
     adopted_note(broker, job, segment);
     gm_broker_text_fini(&segment->roots);
     gm_broker_text_fini(&segment->results);
-    return GM_OK;
+    return gm_broker_unfed_steps_cut(broker, job);
 }
 
 /* ---- deciding ---- */

@@ -195,6 +195,15 @@ uint32_t gm_broker_single_steps(const struct gm_broker_job *job)
     return count;
 }
 
+uint64_t gm_broker_second_flops(const struct gm_broker_job *job,
+                                const struct gm_broker_segment *segment)
+{
+    const uint32_t first = segment->plan.first;
+    return job->recipe.fed ? gm_broker_segment_done_flops(job, segment)
+                           : gm_segment_flops(gm_broker_segment_recipe(job), job->sizes.cost, first,
+                                              gm_broker_run_reach(segment) - first);
+}
+
 bool gm_broker_second_reserved(const struct gm_broker_job *job,
                                const struct gm_broker_segment *segment)
 {

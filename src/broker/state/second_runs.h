@@ -46,6 +46,9 @@ uint32_t gm_broker_single_steps(const struct gm_broker_job *job);
 /* Whether the budget holds the pay for a required second run of it that has not begun. */
 bool gm_broker_second_reserved(const struct gm_broker_job *job,
                                const struct gm_broker_segment *segment);
+/* What its second run is paid for at most. */
+uint64_t gm_broker_second_flops(const struct gm_broker_job *job,
+                                const struct gm_broker_segment *segment);
 /* The operations that it may still cost the job, a required second run included. */
 uint64_t gm_broker_segment_reserve_flops(const struct gm_broker_job *job,
                                          const struct gm_broker_segment *segment);

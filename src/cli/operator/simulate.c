@@ -88,6 +88,7 @@ static enum gm_status job_read(struct gm_job_source source, struct gm_blob_store
                                struct gm_composed *out, struct gm_error *err)
 {
     struct gm_job *job;
+    source.has_rewards = source.feeds = true;
     GM_TRY(gm_job_open(&source, &job, err));
     const bool stops = job->train.early_stopping != 0;
     if (stops)

@@ -1,0 +1,109 @@
+/* Fed jobs (job/feed.h) that nobody computes: their buyer, and the answers of their steps. The name
+   of a step's answers has the taint of the weights that gave them, and passes it on to the rows of
+   the next feed. */
+#include <string.h>
+
+#include "simulate/fake_results.h"
+#include "simulate/state.h"
+
+enum { ROWS = 2, PROMPTS, ANSWERS }; /* beside the seeds of states and evaluations */
+
+static struct gm_hash name_of(const struct gm_sim_job *job, uint32_t step, uint32_t what,
+                              uint64_t taint)
+{
+    const struct gm_hash seed = gm_fake_output(&job->name, step, what);
+    struct gm_hash name;
+    gm_fake_roots(&seed, taint, &name, 1);
+    return name;
+}
+
+struct gm_feed gm_simulate_feed_make(const struct gm_market_sim *sim, const struct gm_sim_job *job,
+                                     uint32_t step, uint64_t taint)
+{
+    struct gm_feed feed = gm_feed_largest(&job->recipe);
+    if (!job->recipe.fed)
+        return (struct gm_feed){.shard_count = 0};
+    if (feed.shard_count > 0 && step > 0) {
+        feed.update_count = step - 1;
+        feed.rows = name_of(job, step, ROWS, taint);
+        if (sim->losses_vary)
+            feed.shard_count = 1 + name_of(job, step, ROWS, 0).bytes[0] % feed.shard_count;
+        if (step + 1 == job->recipe.step_count)
+            feed.rollout_count = 0;
+    } else {
+        feed.shard_count = 0;
+    }
+    if (feed.rollout_count > 0)
+        feed.prompts = name_of(job, step, PROMPTS, 0);
+    return feed;
+}
+
+struct gm_recipe gm_simulate_step_recipe(const struct gm_market_sim *sim,
+                                         const struct gm_sim_job *job, uint32_t step)
+{
+    const struct gm_feed feed = gm_simulate_feed_make(sim, job, step, 0);
+    return gm_feed_recipe(&job->inner, &feed);
+}
+
+struct gm_hash gm_simulate_answers_name(const struct gm_sim_job *job, uint32_t step, uint64_t taint)
+{
+    return name_of(job, step, ANSWERS, taint);
+}
+
+/* ---- the buyer ---- */
+
+static bool can_read(const struct gm_sim_broker *at, const struct gm_key_public *buyer,
+                     const struct gm_hash *root)
+{
+    return gm_blob_table_find(&at->blobs, root) != NULL &&
+           gm_broker_may_read(at->broker, buyer, root);
+}
+
+enum gm_status gm_simulate_feed_next(struct gm_sim_broker *at, const struct gm_key_public *buyer,
+                                     const struct gm_sim_job *job,
+                                     const uint8_t id[static GM_ID_BYTES], struct gm_message *out,
+                                     struct gm_error *err)
+{
+    const struct gm_recipe *recipe = &job->recipe;
+    const struct gm_message *reply;
+    struct gm_hash answers = {{0}};
+    *out = (struct gm_message){.type = GM_MESSAGE_FEEDS_ASK, .feeds_ask.step = UINT64_MAX};
+    memcpy(out->feeds_ask.job, id, GM_ID_BYTES);
+    GM_TRY(gm_simulate_request(at, buyer, out, &reply, err));
+    if (reply->type != GM_MESSAGE_FEEDS || !reply->feeds.wanted)
+        return GM_OK;
+    const uint32_t step = (uint32_t)reply->feeds.count;
+    if (recipe->fed == GM_FED_ROWS_AND_PROMPTS && step > 0) {
+        memcpy(answers.bytes, reply->feeds.answers, GM_HASH_SIZE);
+        if (!can_read(at, buyer, &answers))
+            return GM_OK;
+    }
+    const struct gm_feed feed = gm_simulate_feed_make(at->sim, job, step, gm_fake_taint(&answers));
+    if (feed.shard_count > 0)
+        GM_TRY(
+            gm_simulate_blob_stage(at, buyer, &feed.rows, gm_feed_rows_bytes(recipe, &feed), err));
+    if (feed.rollout_count > 0)
+        GM_TRY(gm_simulate_blob_stage(at, buyer, &feed.prompts,
+                                      gm_feed_prompts_bytes(recipe, &feed), err));
+    *out = (struct gm_message){.type = GM_MESSAGE_FEED, .feed.step = step};
+    memcpy(out->feed.job, id, GM_ID_BYTES);
+    memcpy(out->feed.after, answers.bytes, GM_ROOT_BYTES);
+    gm_feed_store(&feed, out->feed.feed);
+    return GM_OK;
+}
+
+enum gm_status gm_simulate_jobs_feed(struct gm_market_sim *sim, struct gm_error *err)
+{
+    for (size_t i = 0; i < sim->job_count; i++) {
+        const struct gm_sim_job *job = &sim->jobs[i];
+        const struct gm_key_public buyer = gm_simulate_buyer(sim, job);
+        struct gm_message feed;
+        const struct gm_message *reply;
+        if (!job->recipe.fed || sim->out->jobs[i].ended_ms != 0)
+            continue;
+        GM_TRY(gm_simulate_feed_next(sim->brokers, &buyer, job, job->id.bytes, &feed, err));
+        if (feed.type == GM_MESSAGE_FEED)
+            GM_TRY(gm_simulate_request(sim->brokers, &buyer, &feed, &reply, err));
+    }
+    return GM_OK;
+}
