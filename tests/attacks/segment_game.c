@@ -9,7 +9,8 @@ double segment_game_gain(const struct segment_game *game)
     const struct gm_recipe recipe = {.step_count = 1 << 20, .evaluate_every = game->evaluate_every};
     const struct gm_segment segment = {
         .first = game->first, .count = game->count, .audit_ppm = game->audit_ppm};
-    const struct gm_segment_cost cost = {STEP_FLOPS, (uint64_t)(game->evaluation * STEP_FLOPS)};
+    const struct gm_segment_cost cost = {
+        .step_flops = STEP_FLOPS, .evaluate_flops = (uint64_t)(game->evaluation * STEP_FLOPS)};
     /* The best that is still to come for a liar that has passed so far. */
     double value = (double)gm_segment_flops(&recipe, cost, game->first, game->count);
     for (uint32_t done = game->count; done-- > 0;) {

@@ -42,8 +42,9 @@ static bool is_caught(const struct strategy *s, uint32_t step, const uint8_t *no
     static const struct gm_recipe recipe = {
         .step_count = STEPS, .shard_count = SHARDS, .fanin = 8, .update_fanin = 8};
     static const struct gm_segment segment = {.count = STEPS, .audit_ppm = 2000};
-    const struct gm_segment_draw draw =
-        gm_segment_draw(&segment, &recipe, (struct gm_segment_cost){1000, 0}, step, nonce, chain);
+    const struct gm_segment_draw draw = gm_segment_draw(
+        &segment, &recipe, (struct gm_segment_cost){.step_flops = 1000}, &recipe.feed,
+        &(struct gm_segment_head){.count = step + 1, .chain = *chain}, nonce);
     return draw.count > 0 && draw.tasks[0] < s->shards;
 }
 

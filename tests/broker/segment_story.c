@@ -255,8 +255,8 @@ bool run_begin(struct market *market, int who, struct run *out)
     memcpy(out->start, out->plan.state, out->plan.state_count * sizeof *out->start);
     memcpy(out->state, out->start, sizeof out->state);
     out->plan.state = out->start;
-    out->head = (struct gm_segment_head){0, gm_segment_chain_begin(&out->plan),
-                                         gm_state_root(out->start, out->plan.state_count)};
+    out->head = (struct gm_segment_head){.chain = gm_segment_chain_begin(&out->plan),
+                                         .state = gm_state_root(out->start, out->plan.state_count)};
     return true;
 }
 
@@ -292,8 +292,9 @@ static void step_add(const struct market *market, struct run *run, struct gm_buf
         .task_count = gm_segment_task_count(&market->story.lab.recipe, step),
         .attestations = names};
     gm_step_commit_encode(&commit, steps);
-    run->head = (struct gm_segment_head){
-        run->head.count + 1, gm_segment_chain_add(&run->head.chain, &commit), commit.state};
+    run->head = (struct gm_segment_head){.count = run->head.count + 1,
+                                         .chain = gm_segment_chain_add(&run->head.chain, &commit),
+                                         .state = commit.state};
 }
 
 static void committed_take(struct run *run, const struct gm_msg_committed *said)

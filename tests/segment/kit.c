@@ -423,9 +423,11 @@ void kit_audit_init(struct kit_query *q, struct kit_worker *worker, uint32_t ste
     struct gm_challenge_token challenge = {.kind = GM_CHALLENGE_TILES};
     kit_query_init(q, worker, step, GM_QUERY_AUDIT);
     gm_store_u32(challenge.nonce, seed);
-    const struct gm_segment_draw draw =
-        gm_segment_draw(&worker->segment, recipe, gm_segment_cost(recipe, q->asked.programs), step,
-                        challenge.nonce, &q->asked.commit.trace);
+    const struct gm_segment_draw draw = gm_segment_draw(
+        &worker->segment, recipe, gm_segment_cost(recipe, q->asked.programs), &recipe->feed,
+        &(struct gm_segment_head){.count = step + 1 - worker->segment.first,
+                                  .chain = q->asked.commit.trace},
+        challenge.nonce);
     for (uint32_t i = 0; i < draw.count; i++) {
         const enum gm_task_kind kind = gm_segment_task(recipe, step, draw.tasks[i]).kind;
         const bool sum = kind == GM_TASK_REDUCE || kind == GM_TASK_UPDATE || kind == GM_TASK_PACK;

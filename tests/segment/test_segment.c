@@ -51,6 +51,15 @@ static void order_check(const struct gm_recipe *recipe, uint32_t step)
     cr_assert_eq(kinds[GM_TASK_EVALUATE], recipe->evaluate_every == 0 ? 0 : 1u + (step == 0));
 }
 
+static struct gm_segment_draw draw_of(const struct gm_segment *segment,
+                                      const struct gm_recipe *recipe, struct gm_segment_cost cost,
+                                      uint32_t step, const uint8_t *nonce)
+{
+    const struct gm_segment_head head = {.count = step + 1 - segment->first,
+                                         .chain = segment->recipe};
+    return gm_segment_draw(segment, recipe, cost, &recipe->feed, &head, nonce);
+}
+
 Test(segment, tasks_read_only_earlier_ones)
 {
     for (uint32_t shards = 1; shards <= 100; shards++) {
@@ -65,7 +74,7 @@ Test(segment, tasks_read_only_earlier_ones)
 
 Test(segment, operations_are_those_of_the_tasks)
 {
-    const struct gm_segment_cost cost = {1000, 1};
+    const struct gm_segment_cost cost = {.step_flops = 1000, .evaluate_flops = 1};
     for (uint32_t every = 0; every < 9; every++) {
         const struct gm_recipe recipe = recipe_of(1, 8, 8, every);
         uint64_t flops = 0;
@@ -168,21 +177,19 @@ Test(segment, step_i_is_drawn_with_1_5_over_i_or_at_the_floor)
     enum { TRIALS = 20000 };
     static const uint32_t places[] = {1, 2, 3, 10, 100, 400};
     const struct gm_recipe recipe = recipe_of(4, 8, 8, 0);
-    const struct gm_segment_cost cost = {1000, 0};
+    const struct gm_segment_cost cost = {.step_flops = 1000};
     struct gm_segment segment = {.first = 50, .count = 400, .audit_ppm = 20000};
     uint8_t nonce[GM_TOKEN_NONCE_BYTES] = {0};
     for (size_t p = 0; p < sizeof places / sizeof *places; p++) {
         uint32_t drawn = 0;
         for (uint32_t t = 0; t < TRIALS; t++) {
             gm_segment_nonce_back(nonce, 1);
-            drawn +=
-                gm_segment_draw(&segment, &recipe, cost, 49 + places[p], nonce, &segment.recipe)
-                    .count > 0;
+            drawn += draw_of(&segment, &recipe, cost, 49 + places[p], nonce).count > 0;
         }
         expect_about(drawn, TRIALS, fmin(1, fmax(1.5 / places[p], 0.02)));
     }
     segment.audit_ppm = 0;
-    cr_assert_eq(gm_segment_draw(&segment, &recipe, cost, 50, nonce, &segment.recipe).count, 0);
+    cr_assert_eq(draw_of(&segment, &recipe, cost, 50, nonce).count, 0);
 }
 
 Test(segment, a_large_step_has_its_update_in_one_audit_of_four)
@@ -196,8 +203,8 @@ Test(segment, a_large_step_has_its_update_in_one_audit_of_four)
     recipe.tokens_per_sample = 1024;
     for (uint32_t t = 0; t < TRIALS; t++) {
         gm_segment_nonce_back(nonce, 1);
-        const struct gm_segment_draw draw = gm_segment_draw(
-            &segment, &recipe, (struct gm_segment_cost){1000, 0}, 0, nonce, &segment.recipe);
+        const struct gm_segment_draw draw =
+            draw_of(&segment, &recipe, (struct gm_segment_cost){.step_flops = 1000}, 0, nonce);
         cr_assert(draw.count > 0 && draw.tasks[0] < 4, "a gradient is always challenged");
         updates += draw.count == 2;
     }
@@ -213,8 +220,9 @@ Test(segment, tasks_are_drawn_by_cost)
     uint32_t drawn[UPDATE + 2] = {0}, outputs = 0;
     for (uint32_t t = 0; t < TRIALS; t++) {
         gm_segment_nonce_back(nonce, 1);
-        const struct gm_segment_draw draw = gm_segment_draw(
-            &segment, &recipe, (struct gm_segment_cost){1000, 500}, 0, nonce, &segment.recipe);
+        const struct gm_segment_draw draw =
+            draw_of(&segment, &recipe,
+                    (struct gm_segment_cost){.step_flops = 1000, .evaluate_flops = 500}, 0, nonce);
         cr_assert(draw.count == 3 && draw.tasks[0] < draw.tasks[1] &&
                   draw.tasks[1] < draw.tasks[2]);
         for (uint32_t i = 0; i < draw.count; i++)

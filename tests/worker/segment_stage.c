@@ -194,8 +194,9 @@ struct gm_segment_draw draw_of(const struct run *run, uint32_t index)
 {
     uint8_t nonce[GM_TOKEN_NONCE_BYTES];
     nonce_of(run, index + 1, nonce);
-    return gm_segment_draw(&run->segment, &run->recipe, run->cost, FIRST_STEP + index, nonce,
-                           &run->chains[index + 1]);
+    return gm_segment_draw(
+        &run->segment, &run->recipe, run->cost, &run->recipe.feed,
+        &(struct gm_segment_head){.count = index + 1, .chain = run->chains[index + 1]}, nonce);
 }
 
 void query_add(struct run *run, enum gm_query_kind kind, uint32_t index,
