@@ -249,6 +249,36 @@ static enum gm_status refuse(struct gm_broker *broker, const struct gm_error *er
     return gm_broker_refuse(broker, err->status, err->text);
 }
 
+static enum gm_status money_request(struct gm_broker *broker, const struct gm_message *message,
+                                    struct gm_broker_peer *peer)
+{
+    switch (message->type) {
+    case GM_MESSAGE_TERMS_ASK:
+        return gm_broker_terms_ask(broker);
+    case GM_MESSAGE_CREDIT:
+        return gm_broker_credit(broker, &message->credit);
+    case GM_MESSAGE_BUDGET:
+        return message->budget.recheck != 0 ? gm_broker_recheck_ask(broker, &message->budget)
+                                            : gm_broker_budget(broker, &message->budget);
+    case GM_MESSAGE_ACCOUNT_ASK:
+        return gm_broker_account_ask(broker, &message->account_ask);
+    case GM_MESSAGE_EARNINGS_ASK:
+        return gm_broker_earnings_ask(broker, &message->earnings_ask);
+    case GM_MESSAGE_LOAD_ASK:
+        return gm_broker_load_ask(broker);
+    case GM_MESSAGE_PAYOUT:
+        return gm_broker_payout_ask(broker, &message->payout);
+    case GM_MESSAGE_SETTLE:
+        return gm_broker_settle(broker, &message->settle);
+    case GM_MESSAGE_REQUEST_ASK:
+        return gm_broker_request_ask(broker, &message->request_ask);
+    case GM_MESSAGE_BOND:
+        return gm_broker_bond_ask(broker, &message->bond);
+    default:
+        return worker_request(broker, message, peer);
+    }
+}
+
 /* `peer` is NULL on the read-only path, and for keys that are not served. */
 static enum gm_status request(struct gm_broker *broker, struct gm_broker_peer *peer)
 {
@@ -300,31 +330,10 @@ static enum gm_status request(struct gm_broker *broker, struct gm_broker_peer *p
         return gm_broker_explain_ask(broker, &message->explain_ask);
     case GM_MESSAGE_SUPPLY_ASK:
         return gm_broker_supply_ask(broker, &message->supply_ask);
-    case GM_MESSAGE_TERMS_ASK:
-        return gm_broker_terms_ask(broker);
-    case GM_MESSAGE_CREDIT:
-        return gm_broker_credit(broker, &message->credit);
-    case GM_MESSAGE_BUDGET:
-        return message->budget.recheck != 0 ? gm_broker_recheck_ask(broker, &message->budget)
-                                            : gm_broker_budget(broker, &message->budget);
-    case GM_MESSAGE_ACCOUNT_ASK:
-        return gm_broker_account_ask(broker, &message->account_ask);
-    case GM_MESSAGE_EARNINGS_ASK:
-        return gm_broker_earnings_ask(broker, &message->earnings_ask);
-    case GM_MESSAGE_LOAD_ASK:
-        return gm_broker_load_ask(broker);
-    case GM_MESSAGE_PAYOUT:
-        return gm_broker_payout_ask(broker, &message->payout);
-    case GM_MESSAGE_SETTLE:
-        return gm_broker_settle(broker, &message->settle);
-    case GM_MESSAGE_REQUEST_ASK:
-        return gm_broker_request_ask(broker, &message->request_ask);
-    case GM_MESSAGE_BOND:
-        return gm_broker_bond_ask(broker, &message->bond);
     case GM_MESSAGE_ADMITTED_ASK:
         return gm_broker_admitted_ask(broker, &message->admitted_ask);
     default:
-        return worker_request(broker, message, peer);
+        return money_request(broker, message, peer);
     }
 }
 

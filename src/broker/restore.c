@@ -225,14 +225,14 @@ static enum gm_status job_balance(struct gm_broker *broker, struct gm_broker_job
     return job->state == GM_JOB_RUNNING ? GM_OK : gm_broker_budget_end(broker, job);
 }
 
-/* An older backup lacked these results, so the cancel did not wait for them and refunded their pay.
- */
+/* A cancel waits for audits. If it has not paid these results, it came after the restore of an
+   older backup, which lacked them. One that only waits for a replay may have failed it since. */
 static bool has_unpaid_results(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     for (size_t i = 0; job->loaded && i < broker->lease_count; i++) {
         const struct gm_broker_lease *lease = broker->leases[i];
         if (gm_broker_id_equal(&lease->job, &job->id) && lease->price != 0 &&
-            lease->state == GM_BROKER_LEASE_DONE && lease->verdict == GM_VERDICT_PENDING)
+            lease->state == GM_BROKER_LEASE_DONE && gm_broker_audit_open(lease))
             return true;
     }
     return false;

@@ -326,7 +326,7 @@ static struct plan plan_assume(const struct gm_estimate_job *job,
     return plan;
 }
 
-/* At most: the feeds are not known yet, and neither is the escrow of those who will run them. */
+/* At most, since the feeds are not known yet. */
 static struct plan fed_plan(const struct view *view)
 {
     const struct gm_estimate_job *job = view->job;

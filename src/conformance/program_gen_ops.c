@@ -2,6 +2,7 @@
    and keeps the result. */
 #include "conformance/program_gen_state.h"
 #include "core/autodiff.h"
+#include "kernels/num/prompt_row.h"
 
 static uint64_t f32(float value)
 {
@@ -186,6 +187,17 @@ static void reduce(struct gm_gen *gen)
     gm_gen_keep(gen, gm_gen_tame(gen, y, gm_tensor_count(&desc)));
 }
 
+static void sampling(struct gm_gen *gen, uint64_t vocab, uint64_t samples, uint64_t seq)
+{
+    const uint64_t count = samples * seq, limits[] = {vocab, seq}, how[] = {seq, f32(0.7F)};
+    const gm_value given[] = {
+        gm_gen_index(gen, vocab, 2, (uint64_t[]){samples, GM_PROMPT_HEAD + seq + 1}),
+        gm_gen_index(gen, vocab, 1, &count)};
+    const gm_value rows = gm_gen_node(gen, GM_OP_ANSWER_ROWS, 2, given, limits);
+    const gm_value inputs[] = {gm_gen_frozen(gen, 2, (uint64_t[]){count, vocab}), rows + 2};
+    gm_gen_sink(gen, gm_gen_node(gen, GM_OP_SAMPLE, 2, inputs, how));
+}
+
 /* Rows by index, or by the argmax of other rows. */
 static void embedding(struct gm_gen *gen)
 {
@@ -199,6 +211,8 @@ static void embedding(struct gm_gen *gen)
             index = gm_gen_node(gen, GM_OP_UNPACK, 1, &index, NULL);
             gm_gen_sink(gen,
                         gm_gen_node(gen, GM_OP_FIRST_KEYS, 1, (gm_value[]){index + 1}, &vocab));
+        } else {
+            sampling(gen, vocab, ids[0], ids[1]);
         }
     } else {
         uint64_t scores[] = {ids[0], ids[1], vocab};

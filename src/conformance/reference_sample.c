@@ -16,7 +16,8 @@ static double token_choose(const struct gm_case *c, const double *x, const doubl
     const uint64_t stream = (uint64_t)draw[1] << 32 | (uint64_t)draw[0];
     double token = NONE, best = -INFINITY;
     for (uint64_t j = 0; draw[0] != NONE && j < gm_tensor_cols(&c->inputs[0].desc); j++) {
-        const double v = fmax(1, gm_philox(c->attrs[0], stream, j / 4).word[j % 4]) * 0x1p-32;
+        const uint32_t word = gm_philox(c->attrs[0], stream, j / 4).word[j % 4];
+        const double v = fmax(1, word) * 0x1p-32;
         const double score = temperature == 0 ? x[j] : x[j] / temperature - log(-log1p(-v));
         token = score > best ? (double)j : token;
         best = fmax(best, score);

@@ -68,7 +68,7 @@ static double rounds_flops(const struct gm_recipe *recipe,
            house(recipe, programs, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});
 }
 
-/* At most: every feed is as large as it may be, and every worker is new. */
+/* At most: every feed is as large as it may be. */
 static double fed_flops(const struct gm_recipe *recipe, const struct gm_recipe_programs *programs)
 {
     const struct gm_feed_cost cost = gm_feed_cost(recipe, programs);

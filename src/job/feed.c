@@ -11,6 +11,9 @@
    many tokens, and longer in proportion beyond that, where it mostly reads the KV cache. */
 enum { DECODE_TOKENS = 1024 };
 
+/* Above the share of replays at which a liar breaks even, since not all that are drawn are run. */
+static const double REPLAY_MARGIN = 1.25;
+
 __extension__ typedef unsigned __int128 wide;
 
 /* ---- a feed ---- */
@@ -174,10 +177,10 @@ uint64_t gm_feed_flops(const struct gm_feed_cost *cost, const struct gm_feed *fe
                      (feed->shard_count > 0 ? cost->update_flops : 0));
 }
 
-uint32_t gm_feed_replay_ppm(uint64_t decode_flops, uint64_t segment_flops, uint64_t escrow_flops)
+uint32_t gm_feed_replay_ppm(uint64_t decode_flops, uint64_t segment_flops)
 {
-    const double stake = (double)segment_flops + (double)escrow_flops;
-    return decode_flops == 0 ? 0 : (uint32_t)ceil(fmin(1, (double)decode_flops / stake) * GM_PPM);
+    const double even = decode_flops == 0 ? 0 : (double)decode_flops / (double)segment_flops;
+    return (uint32_t)ceil(fmin(1, REPLAY_MARGIN * even) * GM_PPM);
 }
 
 double gm_feed_checks_flops(const struct gm_recipe *recipe, const struct gm_feed_cost *cost)
@@ -186,6 +189,6 @@ double gm_feed_checks_flops(const struct gm_recipe *recipe, const struct gm_feed
     const uint64_t first = gm_feed_flops(cost, &largest, true),
                    second = gm_feed_flops(cost, &largest, false);
     const uint64_t ppm = gm_u64_max(recipe->replay_ppm + recipe->replicate_ppm,
-                                    gm_feed_replay_ppm(first - second, first, 0));
+                                    gm_feed_replay_ppm(first - second, first));
     return (double)second * (double)gm_u64_min(ppm, GM_PPM) / GM_PPM;
 }

@@ -60,9 +60,10 @@ struct gm_feed_cost gm_feed_cost(const struct gm_recipe *recipe,
 uint64_t gm_feed_flops(const struct gm_feed_cost *cost, const struct gm_feed *feed, bool decodes);
 
 /* The share of segments that must be replayed, in millionths, so that tokens from a cheaper model
-   do not pay: they save the decoding, and a replay costs the segment's pay and the escrow. */
-uint32_t gm_feed_replay_ppm(uint64_t decode_flops, uint64_t segment_flops, uint64_t escrow_flops);
-/* What the second runs of the largest step cost on average, if its worker has nothing in escrow. */
+   do not pay: they save the decoding, and a replay costs the segment's pay. Escrow does not count,
+   because a worker that stays away from the dispute keeps it. */
+uint32_t gm_feed_replay_ppm(uint64_t decode_flops, uint64_t segment_flops);
+/* What the second runs of the largest step cost on average. */
 double gm_feed_checks_flops(const struct gm_recipe *recipe, const struct gm_feed_cost *cost);
 
 #endif

@@ -110,7 +110,7 @@ bool gm_segment_trains(const struct gm_recipe *recipe, uint32_t step)
     assert(!gm_diloco_is_outer(recipe));
     return gm_diloco_is_inner(recipe)
                ? gm_diloco_run_at(&recipe->diloco, step).task.kind == GM_TASK_GRADIENT
-               : recipe->shard_count > 0;
+               : !recipe->fed || recipe->shard_count > 0;
 }
 
 bool gm_segment_packs(const struct gm_recipe *recipe, uint32_t step)

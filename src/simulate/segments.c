@@ -311,11 +311,11 @@ static void rollouts_commit(struct gm_sim_segment *segment, uint32_t step, uint6
 }
 
 static uint64_t step_flops(const struct gm_sim_segment *segment,
-                           const struct gm_step_commit *commit, uint32_t step)
+                           const struct gm_step_commit *commit, uint32_t step, bool decodes)
 {
     const struct gm_sim_job *job = segment->job;
     return job->inner.fed ? gm_feed_flops(&job->cost.fed, &commit->fed.feed,
-                                          segment->terms.purpose == GM_SEGMENT_TRAIN)
+                                          decodes && segment->terms.purpose == GM_SEGMENT_TRAIN)
                           : gm_segment_flops(&job->inner, job->cost, step, 1);
 }
 
@@ -366,7 +366,7 @@ static void step_end(struct gm_market_sim *sim, uint32_t index)
         .held_bytes = trains ? segment->job->state_bytes : 0,
         .busy_ns = (uint64_t)(step_ms(sim, segment, step) * 1e6)};
     machine->state = commit.state;
-    machine->honest_flops += lie != 0 ? 0 : step_flops(segment, &commit, step);
+    machine->honest_flops += forged != 0 ? 0 : step_flops(segment, &commit, step, tokens == 0);
     sim->out->tasks += commit.task_count;
 }
 

@@ -17,7 +17,8 @@
    twentieth, at most 1. And every lie must be found by what is drawn for tiles alone at least as
    often as it spares work, so that lying does not even pay while nothing is held back.
 
-   That is also what a segment's draw needs of an audit: segment_game.h plays on from there. */
+   That is also what a segment's draw needs of an audit: segment_game.h plays on from there. Tokens
+   from a cheaper model are taken to pass every audit, so replays alone must make them a loss. */
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -328,6 +329,49 @@ static bool masked_play(const char *name, const char *config, bool packed)
     "\"num_hidden_layers\":4,\"num_attention_heads\":4,\"num_key_value_heads\":2,"                 \
     "\"vocab_size\":1024,\"max_position_embeddings\":1024,\"sliding_window\":" #window "}"
 
+/* A replay costs the liar that segment's pay. It stays away from the dispute, and so keeps its
+   escrow. The usual share of replays would not do. */
+static bool tokens_play(const char *name, const struct gm_recipe *recipe,
+                        const struct gm_recipe_programs *programs)
+{
+    const struct gm_feed_cost cost = gm_feed_cost(recipe, programs);
+    double best = 0, usual = 0;
+    for (uint32_t shards = 0; shards <= 8; shards++) {
+        const struct gm_feed feed = {.shard_count = shards, .rollout_count = 8};
+        const uint64_t pay = gm_feed_flops(&cost, &feed, true),
+                       work = gm_feed_flops(&cost, &feed, false);
+        const double replayed = (double)gm_feed_replay_ppm(pay - work, pay) / GM_PPM;
+        best = fmax(best, (1 - replayed) * (double)pay / (double)work);
+        usual = fmax(usual, (1 - REPLAYS[1]) * (double)pay / (double)work);
+    }
+    (void)printf("%-20s cheap tokens earn %.2f; with the usual replays %.2f\n", name, best, usual);
+    return best < 1 && usual > 1;
+}
+
+/* Both programs of a GRPO job, and its tokens. */
+static bool fed_play(struct gm_training_setup setup)
+{
+    const struct gm_rollout_sampling sampling = {1, 1, (uint32_t)setup.seq};
+    const struct gm_recipe recipe = {.tokens_per_sample = (uint32_t)setup.seq};
+    struct gm_recipe_programs programs = {.gradient = NULL};
+    struct gm_training training;
+    char names[2][48];
+    (void)snprintf(names[0], sizeof names[0], "%s, rollout", setup.name);
+    (void)snprintf(names[1], sizeof names[1], "%s, GRPO", setup.name);
+    bool holds = gm_training_init(&training, &setup, 1, NULL) == GM_OK &&
+                 gm_train_rollout_program(training.model, &sampling, 1, setup.seq,
+                                          &programs.evaluate, NULL) == GM_OK &&
+                 gm_train_weighted_program(training.model, 1, 1, setup.seq, &programs.gradient,
+                                           NULL) == GM_OK;
+    programs.update = training.programs[GM_TRAINING_UPDATE];
+    holds = holds && game_play(names[0], programs.evaluate, 1) &&
+            game_play(names[1], programs.gradient, 1) && tokens_play(names[1], &recipe, &programs);
+    gm_program_free(programs.evaluate);
+    gm_program_free(programs.gradient);
+    gm_training_fini(&training);
+    return holds;
+}
+
 static bool random_play(uint64_t seed)
 {
     const struct gm_program_gen_options options = {
@@ -347,7 +391,10 @@ int main(int argc, char **argv)
 {
     uint64_t programs = argc > 1 ? strtoull(argv[1], NULL, 10) : PROGRAMS_DEFAULT;
     uint64_t seed = argc > 2 ? strtoull(argv[2], NULL, 10) : 1;
-    bool holds = mixtures_play();
+    bool holds = true;
+    for (uint32_t i = 0; i < PEOPLES_MODELS; i++)
+        holds = fed_play(peoples_model(i)) && holds;
+    holds = mixtures_play() && holds;
     holds = masked_play("packed", MISTRAL(null), true) && holds;
     holds = masked_play("window", MISTRAL(256), false) && holds;
     holds = masked_play("packed, window", MISTRAL(256), true) && holds;

@@ -54,6 +54,8 @@ static const struct row {
     CONTROL(CANCEL, BUYERS),
     CONTROL(STATE_ASK, BUYERS),
     CONTROL(JOB_AUDIT_ASK, BUYERS),
+    CONTROL(FEED, BUYERS),
+    CONTROL(FEEDS_ASK, BUYERS),
     CONTROL(KEPT_ASK, BUYERS),
     CONTROL(RESULT_ASK, BUYERS),
     CONTROL(CURVE_ASK, BUYERS),
@@ -95,7 +97,8 @@ static const struct row {
 /* FEATURES is answered by the session, before any broker. */
 static const char no_requests[] =
     " error ok features hello_ok lease lease_none heartbeat_ok receipt verdict committed submitted"
-    " job_info job_listed state_info broker_info job_audit kept result worker_info terms account"
+    " job_info job_listed feeds state_info broker_info job_audit kept result worker_info terms "
+    "account"
     " curve explain offer proposed settled redeemed listing admitted supply share earnings load"
     " tree piece put_have many echo base ";
 

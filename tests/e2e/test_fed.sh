@@ -24,7 +24,8 @@ grpo() { # FOLDER [OPTIONS]
 refused() { # TEXT ARGUMENTS
     text=$1
     shift
-    ! ask "$@" >"$dir/refused.txt" 2>&1 && grep -q -e "$text" "$dir/refused.txt" || fail "$*: $(cat "$dir/refused.txt")"
+    ! ask "$@" >"$dir/refused.txt" 2>&1 || fail "$* was not refused"
+    grep -q -e "$text" "$dir/refused.txt" || fail "$*: $(cat "$dir/refused.txt")"
 }
 
 broker_start --segments auto --price 1000000

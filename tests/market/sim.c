@@ -230,6 +230,8 @@ static void second_pass(struct gm_sim *sim)
         sim->options.hooks->second(sim);
     for (size_t i = 0; sim->options.hooks == NULL && i < sim->options.lab_count; i++)
         gm_sim_top_up(sim, i);
+    if (sim->options.hooks == NULL && !sim->options.unfed)
+        GM_SIM_MUST(sim, gm_simulate_jobs_feed(market, &err));
     if (sim->options.economy)
         gm_sim_treasure(sim);
     gm_sim_workers_disturb(sim);

@@ -5,6 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "backups.h"
 #include "broker/billing/budget.h"
 #include "broker/billing/ledger.h"
 #include "broker/server/store/ledger_replica.h"
@@ -15,104 +16,10 @@
 #include "sim_state.h"
 #include "trust/token_posting.h"
 
-enum { JOBS = 2, BACKUPS = 6, RESTORES = 5, HOUR_MS = 3600 * 1000 };
+enum { JOBS = 2, BACKUPS = 6, HOUR_MS = 3600 * 1000 };
 
 static const uint64_t BUYER_NANO = INT64_MAX / 4; /* gm_sim_credit */
 static const uint64_t OPERATOR_NANO = INT64_MAX / 8;
-
-/* The ranges of the ledger that paid for work which a store's jobs do not hold. */
-struct losses {
-    uint64_t first[RESTORES], end[RESTORES];
-    size_t count;
-};
-
-static struct losses losses; /* of the broker that runs */
-
-struct backup {
-    struct gm_store *store;
-    struct gm_blob_table blobs;
-    struct losses losses;
-};
-
-static enum gm_status entry_copy(void *ctx, const struct gm_entry *entry, struct gm_error *err)
-{
-    return gm_store_apply(ctx, entry, 1, err);
-}
-
-static struct backup backup_of(struct gm_store *store, const struct gm_blob_table *blobs)
-{
-    const struct gm_entry_key from = {.size_bytes = 0};
-    const struct gm_entry_key to = {.kind = GM_ENTRY_REVISION + 1};
-    struct backup backup = {.losses = losses};
-    cr_assert_eq(gm_store_mem_open(&backup.store), GM_OK);
-    cr_assert_eq(gm_store_range(store, &from, &to, entry_copy, backup.store, NULL), GM_OK);
-    gm_sim_blobs_add(&backup.blobs, blobs);
-    return backup;
-}
-
-static void backup_fini(struct backup *backup)
-{
-    gm_store_close(backup->store);
-    gm_blob_table_clear(&backup->blobs);
-}
-
-static void store_use(struct gm_sim *sim, struct backup now)
-{
-    sim->at->store = now.store;
-    sim->at->blobs = now.blobs;
-    GM_SIM_MUST(sim, gm_simulate_broker_start(sim->at, &err));
-}
-
-/* The lost store stands in for the ledger's replica. */
-static void restore(struct gm_sim *sim, const struct backup *backup)
-{
-    struct backup lost = {.store = sim->at->store, .blobs = sim->at->blobs};
-    const struct backup now = backup_of(backup->store, &backup->blobs);
-    bool copied = false;
-    losses = backup->losses;
-    cr_assert_eq(gm_broker_ledger_next(now.store, &losses.first[losses.count], NULL), GM_OK);
-    cr_assert_eq(gm_broker_ledger_next(lost.store, &losses.end[losses.count++], NULL), GM_OK);
-    cr_assert_eq(gm_broker_ledger_copy(lost.store, now.store, true, &copied, NULL), GM_OK);
-    store_use(sim, now);
-    backup_fini(&lost);
-}
-
-static void ask(struct gm_sim *sim, const struct gm_key *who, const struct gm_message *message)
-{
-    cr_assert_neq(gm_sim_ask(sim, who, message)->type, GM_MESSAGE_ERROR);
-}
-
-static void first_step(struct gm_sim *sim)
-{
-    ask(sim, &sim->market.requester, &(struct gm_message){.type = GM_MESSAGE_JOB_LIST});
-}
-
-static void operator_fund(struct gm_sim *sim, uint64_t nano)
-{
-    struct gm_message message = {.type = GM_MESSAGE_CREDIT,
-                                 .credit = {.request = {2}, .nano = nano}};
-    memcpy(message.credit.key, sim->market.key.public_key.bytes, GM_KEY_BYTES);
-    ask(sim, &sim->market.key, &message);
-}
-
-/* Empties the operator's account; returns what was in it. */
-static uint64_t operator_withdraw(struct gm_sim *sim)
-{
-    const uint64_t nano =
-        gm_broker_balance(sim->at->broker, gm_account_make(GM_ACCOUNT_HOUSE, NULL));
-    struct gm_message message = {.type = GM_MESSAGE_CREDIT,
-                                 .credit = {.request = {3}, .nano = nano, .out = 1}};
-    memcpy(message.credit.key, sim->market.key.public_key.bytes, GM_KEY_BYTES);
-    ask(sim, &sim->market.key, &message);
-    return nano;
-}
-
-static void cancel(struct gm_sim *sim, size_t job)
-{
-    struct gm_message message = {.type = GM_MESSAGE_CANCEL};
-    memcpy(message.cancel.job, sim->market.jobs[job].id.bytes, GM_ID_BYTES);
-    ask(sim, &sim->market.requester, &message);
-}
 
 static void run_for(struct gm_sim *sim, uint64_t most_ms)
 {

@@ -9,7 +9,6 @@
 #include "broker/segment/deadline.h"
 #include "broker/state/disputes.h"
 #include "broker/state/doubt.h"
-#include "broker/state/escrow.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
@@ -241,11 +240,9 @@ enum gm_status gm_broker_unfed_steps_cut(struct gm_broker *broker, struct gm_bro
     return gm_broker_job_fill(job);
 }
 
-uint32_t gm_broker_tokens_replay_ppm(const struct gm_broker *broker,
-                                     const struct gm_broker_job *job,
+uint32_t gm_broker_tokens_replay_ppm(const struct gm_broker_job *job,
                                      const struct gm_broker_segment *segment)
 {
-    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &segment->lease->key);
     const uint64_t flops = gm_broker_segment_done_flops(job, segment);
     uint64_t checked_flops = 0;
     if (!job->recipe.fed)
@@ -254,5 +251,5 @@ uint32_t gm_broker_tokens_replay_ppm(const struct gm_broker *broker,
         const struct gm_broker_fed_step own = gm_broker_segment_fed(segment, step);
         checked_flops += gm_feed_flops(&job->sizes.cost.fed, &own.fed.feed, false);
     }
-    return gm_feed_replay_ppm(flops - checked_flops, flops, gm_broker_escrow_held(&worker->escrow));
+    return gm_feed_replay_ppm(flops - checked_flops, flops);
 }

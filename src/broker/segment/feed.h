@@ -35,8 +35,7 @@ enum gm_status gm_broker_feeds_adopt(struct gm_broker *broker, struct gm_broker_
 enum gm_status gm_broker_unfed_steps_cut(struct gm_broker *broker,
                                          struct gm_broker_job *job) GM_MUST_USE;
 /* The chance of a replay that takes the gain out of false tokens, in millionths. */
-uint32_t gm_broker_tokens_replay_ppm(const struct gm_broker *broker,
-                                     const struct gm_broker_job *job,
+uint32_t gm_broker_tokens_replay_ppm(const struct gm_broker_job *job,
                                      const struct gm_broker_segment *segment);
 
 #endif

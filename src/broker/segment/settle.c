@@ -113,7 +113,7 @@ static void checks_note(struct gm_broker *broker, struct gm_broker_job *job,
         (replayed || is_contradicted(job, segment) ||
          gm_load_u64(drawn) % GM_PPM <
              gm_u64_max(job->recipe.replay_ppm + job->recipe.replicate_ppm,
-                        gm_broker_tokens_replay_ppm(broker, job, segment))))
+                        gm_broker_tokens_replay_ppm(job, segment))))
         segment->second = GM_BROKER_SECOND_DRAWN;
 }
 

@@ -1,0 +1,163 @@
+/* What a broker does with the feeds of a job, and while it waits for them. test_faults.c has these
+   jobs among restores, failovers and liars. */
+#include "gm_test.h"
+
+#include <string.h>
+
+#include "broker/state/doubt.h"
+#include "broker/state/feeds.h"
+#include "broker/state/query.h"
+#include "broker/state/table.h"
+#include "sim_state.h"
+
+enum { LIMIT_MS = 3600 * 1000 };
+
+static struct gm_lab lab;
+
+/* Only its one provider can run segments. */
+static struct gm_sim *market_open(struct gm_lab_fed job)
+{
+    gm_lab_fed_init(&lab, &job);
+    struct gm_sim_options options = gm_sim_calm(&lab, 1, 1);
+    options.segments = options.unfed = true;
+    options.worker_count = 1;
+    struct gm_sim *sim = gm_sim_new(&options);
+    sim->at->config.segment_ms = 600000;
+    GM_SIM_MUST(sim, gm_simulate_broker_start(sim->at, &err));
+    sim->market.machines->segment_bytes = 0;
+    gm_simulate_workers_stop(&sim->market, 0);
+    GM_SIM_MUST(sim, gm_simulate_workers_start(&sim->market, 0, &err));
+    return sim;
+}
+
+static void market_close(struct gm_sim *sim)
+{
+    gm_sim_free(sim);
+    gm_lab_fini(&lab);
+}
+
+static void run_for(struct gm_sim *sim, uint64_t ms)
+{
+    (void)gm_sim_run(sim, gm_sim_now_ms(sim) + ms);
+}
+
+/* Waits until the job takes it. */
+static struct gm_message feed_make(struct gm_sim *sim)
+{
+    struct gm_message feed;
+    for (;; run_for(sim, 100)) {
+        cr_assert_lt(gm_sim_now_ms(sim), LIMIT_MS);
+        GM_SIM_MUST(sim, gm_simulate_feed_next(sim->at, &sim->market.requester.public_key,
+                                               sim->market.jobs, gm_sim_job(sim, 0)->id.bytes,
+                                               &feed, &err));
+        if (feed.type == GM_MESSAGE_FEED)
+            return feed;
+    }
+}
+
+static enum gm_status feed_send(struct gm_sim *sim, const struct gm_key *key,
+                                struct gm_message feed)
+{
+    const struct gm_message *reply = gm_sim_ask(sim, key, &feed);
+    return reply->type == GM_MESSAGE_FEEDS ? GM_OK : (enum gm_status)reply->error.status;
+}
+
+static struct gm_message feed_append(struct gm_sim *sim)
+{
+    const struct gm_message feed = feed_make(sim);
+    cr_assert_eq(feed_send(sim, &sim->market.requester, feed), GM_OK);
+    return feed;
+}
+
+static uint64_t feed_flops(const struct gm_sim *sim, const struct gm_message *message)
+{
+    const struct gm_feed feed = gm_feed_load(message->feed.feed);
+    return gm_feed_flops(&sim->market.jobs->cost.fed, &feed, true);
+}
+
+Test(fed, a_segment_that_waits_too_long_ends_and_is_paid_for_what_was_fed)
+{
+    struct gm_sim *sim = market_open((struct gm_lab_fed){.steps = 8, .shards = 3});
+    const struct gm_message first = feed_append(sim), second = feed_append(sim);
+    const struct gm_message third = feed_make(sim);
+    const uint64_t waits_ms = gm_sim_now_ms(sim);
+    run_for(sim, 25000);
+    cr_assert_not_null(gm_broker_segment_tip(gm_sim_job(sim, 0)));
+    cr_assert_eq(gm_sim_job(sim, 0)->step, 0);
+    run_for(sim, waits_ms + 15000); /* it has computed for less than the time before the wait */
+    cr_assert_null(gm_broker_segment_tip(gm_sim_job(sim, 0)));
+    cr_assert_eq(gm_sim_job(sim, 0)->step, 2);
+    run_for(sim, LIMIT_MS / 2);
+    cr_assert_eq(gm_sim_earned(sim, 1), feed_flops(sim, &first) + feed_flops(sim, &second));
+
+    cr_assert_eq(feed_send(sim, &sim->market.requester, feed_make(sim)), GM_OK);
+    cr_assert_eq(feed_send(sim, &sim->market.requester, third), GM_OK);
+    sim->options.unfed = false;
+    cr_assert(gm_sim_run(sim, LIMIT_MS));
+    gm_sim_expect_alone(sim, 0, &lab, GM_JOB_DONE, 9, 1);
+    market_close(sim);
+}
+
+Test(fed, a_feed_is_taken_once_in_its_turn_and_from_the_owner)
+{
+    struct gm_sim *sim = market_open((struct gm_lab_fed){.steps = 8, .shards = 3});
+    const struct gm_key *owner = &sim->market.requester;
+    const struct gm_message first = feed_append(sim), next = feed_make(sim);
+    struct gm_message wrong = next;
+    cr_assert_eq(feed_send(sim, &sim->market.machines[1].key, next), GM_NOT_FOUND);
+    wrong.feed.step = 0;
+    cr_assert_eq(feed_send(sim, owner, wrong), GM_STALE, "a step keeps its feed");
+    wrong.feed.step = 2;
+    cr_assert_eq(feed_send(sim, owner, wrong), GM_STALE, "there are no gaps");
+    wrong = next;
+    wrong.feed.after[0] ^= 1;
+    cr_assert_eq(feed_send(sim, owner, wrong), GM_STALE, "it was made from other answers");
+
+    const struct gm_feed right = gm_feed_load(next.feed.feed);
+    struct gm_feed feeds[] = {right, right, right, {.shard_count = 0}};
+    const enum gm_status statuses[] = {GM_NOT_FOUND, GM_NOT_FOUND, GM_INVALID, GM_INVALID};
+    feeds[0].rows.bytes[0] ^= 1;
+    feeds[1].rollout_count--; /* its blob is too large then */
+    feeds[2].shard_count = 4;
+    for (size_t i = 0; i < sizeof feeds / sizeof *feeds; i++) {
+        wrong = next;
+        gm_feed_store(&feeds[i], wrong.feed.feed);
+        cr_assert_eq(feed_send(sim, owner, wrong), statuses[i], "feed %zu", i);
+    }
+    cr_assert_eq(gm_sim_job(sim, 0)->feed_count, 1);
+    for (int again = 0; again < 2; again++) {
+        cr_assert_eq(feed_send(sim, owner, next), GM_OK);
+        cr_assert_eq(feed_send(sim, owner, first), GM_OK);
+        GM_SIM_MUST(sim, gm_simulate_broker_start(sim->at, &err));
+    }
+    cr_assert_eq(gm_sim_job(sim, 0)->feed_count, 2);
+    market_close(sim);
+}
+
+Test(fed, prompts_are_taken_only_so_far_ahead)
+{
+    struct gm_sim *sim =
+        market_open((struct gm_lab_fed){.steps = 40, .shards = 1, .generates = true});
+    struct gm_message feed;
+    for (uint32_t step = 0; step < GM_FEED_AHEAD_MAX; step++)
+        feed = feed_append(sim);
+    feed.feed.step++;
+    cr_assert_eq(feed_send(sim, &sim->market.requester, feed), GM_STALE);
+    sim->options.unfed = false;
+    cr_assert(gm_sim_run(sim, LIMIT_MS));
+    gm_sim_expect_alone(sim, 0, &lab, GM_JOB_DONE, 40, 1);
+    market_close(sim);
+}
+
+Test(fed, a_worker_that_knows_no_feeds_gets_no_such_segment)
+{
+    struct gm_sim *sim = market_open((struct gm_lab_fed){.steps = 2, .shards = 1});
+    sim->market.machines[1].features &= ~GM_FEATURE_FEEDS;
+    sim->options.unfed = false;
+    run_for(sim, 600000);
+    cr_assert_eq(gm_broker_job_progress(gm_sim_job(sim, 0)), 0);
+    cr_assert_eq(gm_sim_job(sim, 0)->reissued, 0);
+    sim->market.machines[1].features = GM_FEATURES_ALL;
+    cr_assert(gm_sim_run(sim, LIMIT_MS));
+    market_close(sim);
+}
