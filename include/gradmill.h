@@ -71,8 +71,8 @@ void gradmill_context_free(gradmill_context *context); /* as all that free or cl
 
 /* Sets a reward for each of the `count` answers of a step of GRPO. The batch has a list "answers",
    each with its "completion", its "tokens", and the "row" of the data that has its prompt. It runs
-   in the thread that called gradmill_train. Any status but GRADMILL_OK stops the run at that step.
- */
+   in the thread that called gradmill_train or gradmill_broker_submit. Any status but GRADMILL_OK
+   stops the run at that step. */
 typedef gradmill_status gradmill_reward(void *user, const gradmill_record *batch, double *rewards,
                                         size_t count);
 #define GRADMILL_REWARD_NONE (-1e308) /* the answer cannot be scored, and teaches nothing */

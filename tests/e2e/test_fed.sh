@@ -28,19 +28,22 @@ refused() { # TEXT ARGUMENTS
     grep -q -e "$text" "$dir/refused.txt" || fail "$*: $(cat "$dir/refused.txt")"
 }
 
+# The stored broker has this job, with two of its three feeds.
+tar -C "$dir" --no-same-owner -xJf "$stored/../store11-fed.txz"
 broker_start --segments auto --price 1000000
-operate credit "$dir/requester.key.pub" 1000 >/dev/null 2>&1 || fail "no credits came in"
 refused 'needs --out' submit "$dir/job.json" --set objective.record=rollouts.jsonl --budget 100
 refused 'GRPO needs rewards' submit "$dir/job.json" --out "$dir/unrewarded" --budget 100
 worker_start house --no-segments # for the first weights
 worker_start a --json
 until_true worker_ready a
 
+grpo fed
+[ "$(ask status --json | grep -c '"job"')" = 1 ] || fail "the stored job was not continued"
 grpo single
 ask verify "$job" 2>&1 | grep -q 'tokens of those steps were not checked' || fail "one key's tokens pass as checked"
-spent=$(job_text spent) first=$job
+cost=$(job_text cost) first=$job
 grpo single
-[ "$job $(job_text spent)" = "$first $spent" ] || fail "the same submit has paid twice"
+[ "$job $(job_text cost)" = "$first $cost" ] || fail "the same submit has paid twice"
 refused 'belongs to another run' submit "$dir/job.json" --set objective.record=rollouts.jsonl \
     --set train.seed=9 --out "$dir/single" --budget 100
 

@@ -128,6 +128,7 @@ def sums_check(_base):
     assert first < 0.15
     assert last >= 0.3
     assert names["accuracy"](run) >= 0.3
+    assert names["job"].fetch("bought").params == run.params
     record = {"objective.record": "sums/rollouts.jsonl"}
     assert gradmill.train("sums/job.json", set=record, out="again").params == run.params
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# compare_trl.sh LIBRARY PART: runs compare_trl.py with the package of this checkout. GM_PYTHON is a Python that has TRL.
+# compare_trl.sh LIBRARY PART GRADMILL: runs compare_trl.py with the package of this checkout. GM_PYTHON is a Python that has TRL.
 set -eu
 python=${GM_PYTHON:-/usr/bin/python3}
 if ! "$python" -c 'import trl, peft' 2>/dev/null; then
@@ -8,4 +8,12 @@ if ! "$python" -c 'import trl, peft' 2>/dev/null; then
 fi
 GRADMILL_LIBRARY=$(realpath "$1")
 export GRADMILL_LIBRARY PYTHONPATH="$PWD/python" PYTHONDONTWRITEBYTECODE=1 TRL_EXPERIMENTAL_SILENCE=1
-exec "$python" tests/rollout/compare_trl.py "$2"
+set +e
+# shellcheck source=tests/e2e/market.sh
+. tests/e2e/market.sh
+market_open "$3"
+segments=auto
+broker_start
+worker_start house
+GRADMILL_BROKER=$address GRADMILL_BROKER_KEY=$dir/broker.key.pub GRADMILL_KEY=$dir/requester.key \
+    "$python" tests/rollout/compare_trl.py "$2"

@@ -1,6 +1,8 @@
 import concurrent.futures
 import contextlib
+import json
 import os
+import pathlib
 import signal
 import threading
 
@@ -46,6 +48,33 @@ def test_a_broker_gives_the_local_hash(market, broker, job):
     assert whole.fetch("bot").result["model"] == str(run.out / "model.safetensors")
     assert [path.suffix for path in run.out.glob("adapter_*")] == [".old", ".old"]
     assert bought.id in [status["job"] for status in broker.jobs()]
+
+
+def test_a_fed_job_gives_the_local_hash_after_its_reward_has_failed(market, broker, base):
+    rows = [{"prompt": f"{n}?"} for n in range(6)]
+    objective = {"name": "grpo", "answers": 4, "tokens": 6}
+    job = {"base": base, "data": rows, "adapter": {"rank": 2}, "objective": objective}
+    job |= {"steps": 4, "batch": 8, "lr": 0.01}
+    asked, seen = [], []
+
+    def reward(completion_ids, trainer_state):
+        asked.append(trainer_state.global_step)
+        return [ids[0] / (asked != [0, 1, 2]) for ids in completion_ids]
+
+    run = gradmill.train(**job, reward=lambda completion_ids: [ids[0] for ids in completion_ids], out="local")
+    assert broker.quote(**job, reward=reward)["upper_bound"]
+    with working(market):
+        with pytest.raises(gradmill.InputError, match="step 3"):
+            broker.submit(**job, reward=reward, budget=1, out="fed", callback=seen.append)
+        bought = broker.submit(**job, reward=reward, budget=1, out="fed", callback=seen.append)
+        answers = broker.submit(base=base, data=rows, objective={"name": "generate", "tokens": 5}, budget=1, out="answers")
+    assert asked.count(1) == 1
+    assert [m["reward"] for m in seen] == [m["reward"] for m in run.history]
+    assert bought.fetch("fetched").params == run.params
+    lines = pathlib.Path("answers/answers.jsonl").read_text().splitlines()
+    assert [json.loads(line) for line in lines] == gradmill.generate(base, rows, tokens=5)
+    with pytest.raises(gradmill.Error, match="trains nothing"):
+        answers.fetch("nothing")
 
 
 def test_a_wait_that_ends_leaves_the_job_running(broker, job, caplog):
