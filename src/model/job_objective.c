@@ -38,6 +38,7 @@ static enum gm_status generate_parse(struct gm_job *job, const json_t *object, s
     job->objective = GM_OBJECTIVE_GRPO;
     job->grpo =
         (struct gm_job_grpo){.answers = 1, .tokens = 200, .temperature = 0.8, .only_answers = true};
+    job->train.seed = 0; /* that of `generate` */
     if (job->model.base != NULL && !job->adapter.wanted)
         job->adapter = (struct gm_job_adapter){.wanted = true, .idle = true, .rank = 1, .alpha = 1};
     return object == NULL ? GM_OK

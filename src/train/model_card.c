@@ -291,6 +291,11 @@ static void loss_put(struct card *card, const char *what, float loss)
 }
 
 /* Without validation there are only the losses of two different batches, so it takes more. */
+static bool is_rewarded(const struct gm_run_facts *run)
+{
+    return run->job != NULL ? run->job->objective == GM_OBJECTIVE_GRPO : run->rewarded;
+}
+
 bool gm_run_decline(const struct gm_run_facts *run, char text[static GM_RUN_DECLINE_CHARS])
 {
     const bool validated = !isnan(run->loss_start) && !isnan(run->loss_validation);
@@ -305,7 +310,7 @@ bool gm_run_decline(const struct gm_run_facts *run, char text[static GM_RUN_DECL
                    "and %s; a lower learning rate or fewer steps may help",
                    validated ? "was" : "may have been", validated ? "validation" : "training", from,
                    to, validated ? best : "there is no validation loss to tell");
-    return to > (validated ? from : 1.5 * from);
+    return !is_rewarded(run) && to > (validated ? from : 1.5 * from);
 }
 
 static void training_put(struct card *card, const struct gm_run_facts *run)
@@ -313,8 +318,7 @@ static void training_put(struct card *card, const struct gm_run_facts *run)
     static const char *const methods[] = {"supervised training",
                                           "direct preference optimization (DPO)",
                                           "reinforcement learning (GRPO)"};
-    const bool replays =
-        run->job != NULL ? run->job->objective == GM_OBJECTIVE_GRPO : run->rewarded;
+    const bool replays = is_rewarded(run);
     char hex[GM_HASH_HEX_SIZE], decline[GM_RUN_DECLINE_CHARS];
     put(card, "%s\n", training_heading);
     if (run->job != NULL)

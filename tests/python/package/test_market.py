@@ -50,7 +50,9 @@ def test_a_broker_gives_the_local_hash(market, broker, job):
     assert bought.id in [status["job"] for status in broker.jobs()]
 
 
-def test_a_fed_job_gives_the_local_hash_after_its_reward_has_failed(market, broker, base):
+def test_a_fed_job_gives_the_local_hash_after_its_reward_has_failed(
+    market, broker, base, caplog
+):
     rows = [{"prompt": f"{n}?"} for n in range(6)]
     objective = {"name": "grpo", "answers": 4, "tokens": 6}
     job = {"base": base, "data": rows, "adapter": {"rank": 2}, "objective": objective}
@@ -61,18 +63,35 @@ def test_a_fed_job_gives_the_local_hash_after_its_reward_has_failed(market, brok
         asked.append(trainer_state.global_step)
         return [ids[0] / (asked != [0, 1, 2]) for ids in completion_ids]
 
-    run = gradmill.train(**job, reward=lambda completion_ids: [ids[0] for ids in completion_ids], out="local")
+    run = gradmill.train(
+        **job,
+        reward=lambda completion_ids: [ids[0] for ids in completion_ids],
+        out="local",
+    )
     assert broker.quote(**job, reward=reward)["upper_bound"]
     with working(market):
         with pytest.raises(gradmill.InputError, match="step 3"):
-            broker.submit(**job, reward=reward, budget=1, out="fed", callback=seen.append)
-        bought = broker.submit(**job, reward=reward, budget=1, out="fed", callback=seen.append)
-        answers = broker.submit(base=base, data=rows, objective={"name": "generate", "tokens": 5}, budget=1, out="answers")
+            broker.submit(
+                **job, reward=reward, budget=1, out="fed", callback=seen.append
+            )
+        bought = broker.submit(
+            **job, reward=reward, budget=1, out="fed", callback=seen.append
+        )
+        answers = broker.submit(
+            base=base,
+            data=rows,
+            objective={"name": "generate", "tokens": 5},
+            budget=1,
+            out="answers",
+        )
     assert asked.count(1) == 1
     assert [m["reward"] for m in seen] == [m["reward"] for m in run.history]
     assert bought.fetch("fetched").params == run.params
+    assert "better before" not in caplog.text
     lines = pathlib.Path("answers/answers.jsonl").read_text().splitlines()
-    assert [json.loads(line) for line in lines] == gradmill.generate(base, rows, tokens=5)
+    assert [json.loads(line) for line in lines] == gradmill.generate(
+        base, rows, tokens=5
+    )
     with pytest.raises(gradmill.Error, match="trains nothing"):
         answers.fetch("nothing")
 
