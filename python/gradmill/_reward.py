@@ -25,7 +25,11 @@ _REWARD_NONE = -1e308  # GRADMILL_REWARD_NONE
 
 def _prompts(answers: Sequence[Record]) -> str:
     numbers = list(dict.fromkeys(answer["index"] for answer in answers))
-    more = f" and {len(numbers) - _PROMPTS_NAMED} more" if len(numbers) > _PROMPTS_NAMED else ""
+    more = (
+        f" and {len(numbers) - _PROMPTS_NAMED} more"
+        if len(numbers) > _PROMPTS_NAMED
+        else ""
+    )
     plural = "s" if len(numbers) > 1 else ""
     return f"prompt{plural} {', '.join(map(str, numbers[:_PROMPTS_NAMED]))}{more}"
 
@@ -38,7 +42,8 @@ def _failure(function: Function, answers: Sequence[Record], what: str) -> Error:
     return error(
         "INVALID",
         f"step {answers[0]['step']}, {_prompts(answers)} (counted from 0): the reward function "
-        f"{_name(function)} {what}; nothing is lost, and resume=True continues with this step",
+        f"{_name(function)} {what}; nothing is lost: train with resume=True, or the same submit, "
+        "continues with this step",
     )
 
 
@@ -47,7 +52,9 @@ def _loop(_pid: int) -> asyncio.AbstractEventLoop:
     """One for all steps, because semaphores and clients stay bound to the loop that first used
     them. It has a thread of its own, as a notebook's thread has a running loop already."""
     loop = asyncio.new_event_loop()
-    threading.Thread(target=loop.run_forever, name="gradmill-rewards", daemon=True).start()
+    threading.Thread(
+        target=loop.run_forever, name="gradmill-rewards", daemon=True
+    ).start()
     return loop
 
 
@@ -69,12 +76,16 @@ def _ignore(*_arguments: object, **_keywords: object) -> None:
 def _keywords(function: Function, answers: Sequence[Record], steps: int) -> Record:
     """Those of TRL's that the function takes."""
     names = dict.fromkeys(name for answer in answers for name in answer["row"])
-    offered: Record = {name: [answer["row"].get(name) for answer in answers] for name in names}
+    offered: Record = {
+        name: [answer["row"].get(name) for answer in answers] for name in names
+    }
     offered.update(
         prompts=offered.pop("prompt"),
         completions=[answer["completion"] for answer in answers],
         completion_ids=[answer["tokens"] for answer in answers],
-        trainer_state=types.SimpleNamespace(global_step=answers[0]["step"] - 1, max_steps=steps),
+        trainer_state=types.SimpleNamespace(
+            global_step=answers[0]["step"] - 1, max_steps=steps
+        ),
         log_metric=_ignore,
         log_extra=_ignore,
     )
@@ -87,7 +98,9 @@ def _keywords(function: Function, answers: Sequence[Record], steps: int) -> Reco
     try:
         signature.bind(**taken)
     except TypeError as cause:
-        message = f"reward: {_name(function)} is {cause}; it can take {', '.join(offered)}"
+        message = (
+            f"reward: {_name(function)} is {cause}; it can take {', '.join(offered)}"
+        )
         raise error("USAGE", message) from None
     return taken
 
@@ -103,7 +116,10 @@ def _culprit(function: Function, batch: Record) -> Sequence[Record]:
     group = batch["group"]
     for first in range(0, len(answers) if len(answers) > group else 0, group):
         try:
-            _call(function, _keywords(function, answers[first : first + group], batch["steps"]))
+            _call(
+                function,
+                _keywords(function, answers[first : first + group], batch["steps"]),
+            )
         except Exception:  # noqa: BLE001 - the first failure is the one that is raised
             return answers[first : first + group]
     return answers
@@ -117,7 +133,9 @@ def _number(function: Function, answer: Record, value: Any) -> float | None:
     except (TypeError, ValueError, OverflowError, RuntimeError):
         number = math.nan
     if not abs(number) <= _F32_MAX:
-        raise _failure(function, [answer], f"returned {value!r:.80}, which is no finite number")
+        raise _failure(
+            function, [answer], f"returned {value!r:.80}, which is no finite number"
+        )
     return number
 
 
@@ -126,7 +144,9 @@ def _numbers(function: Function, batch: Record) -> list[float | None]:
     keywords = _keywords(function, answers, batch["steps"])
     try:
         result = _call(function, keywords)
-        is_list = hasattr(result, "__iter__") and not isinstance(result, (str, dict, set))
+        is_list = hasattr(result, "__iter__") and not isinstance(
+            result, (str, dict, set)
+        )
         values = list(result) if is_list else None
     except Exception as cause:
         what = f"raised {type(cause).__name__}: {cause}"
@@ -146,8 +166,12 @@ def scorer(reward: Reward) -> Callable[[Record], list[float]]:
 
     def score(batch: Record) -> list[float]:
         columns = [_numbers(function, batch) for function in callables]
-        given = [[part for part in parts if part is not None] for parts in zip(*columns)]
-        unscored = [answer for answer, parts in zip(batch["answers"], given) if not parts]
+        given = [
+            [part for part in parts if part is not None] for parts in zip(*columns)
+        ]
+        unscored = [
+            answer for answer, parts in zip(batch["answers"], given) if not parts
+        ]
         if unscored:
             message = "step %d: answers to %s got no reward but None, and teach nothing"
             logger.warning(message, unscored[0]["step"], _prompts(unscored))

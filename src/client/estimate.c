@@ -383,12 +383,14 @@ struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
     const struct plan fast = plan_make(&(struct view){job, market, false, HUGE_VAL});
     const struct plan slow = plan_make(&(struct view){job, market, true, HUGE_VAL});
     const double high = fmax(fast.flops + fast.spread_flops, slow.flops + slow.spread_flops);
-    struct gm_estimate quote = {.cost_high_nano = high * nano_per_flop,
-                                .memory_bytes = job->sizes.memory[GM_TASK_GRADIENT].offloaded_bytes,
-                                .host_bytes = job->sizes.memory[GM_TASK_GRADIENT].host_bytes,
-                                .alone_bytes = job->sizes.memory[GM_TASK_GRADIENT].least_bytes,
-                                .fed = job->recipe.fed,
-                                .stops_early = job->recipe.patience != 0};
+    struct gm_estimate quote = {
+        .cost_high_nano = high * nano_per_flop,
+        .memory_bytes = job->sizes.memory[GM_TASK_GRADIENT].offloaded_bytes,
+        .host_bytes = job->sizes.memory[GM_TASK_GRADIENT].host_bytes,
+        .alone_bytes = job->sizes.memory[GM_TASK_GRADIENT].least_bytes,
+        .held_bytes = job->recipe.fed ? gm_fit_held_bytes(job->sizes.state_bytes, 0) : 0,
+        .fed = job->recipe.fed,
+        .stops_early = job->recipe.patience != 0};
     /* The broker rounds what it sets aside for each task up to a whole nano-credit. */
     if (market->price != 0)
         quote.budget_nano = round_up((RESERVE * high + fast.reserve_flops) * nano_per_flop +

@@ -76,8 +76,9 @@ struct gm_estimate {
     bool lacks_house;      /* the job would run in shards, and no trusted worker is able to */
     bool lacks_second;     /* it needs two keys, and only one can run it */
     bool in_segments;
-    bool fed;         /* its feeds are not known yet, and are taken to be the largest */
-    bool stops_early; /* the job may end before its last step, and then costs less */
+    uint64_t held_bytes; /* of a fed job: the host memory that a worker must offer to segments */
+    bool fed;            /* its feeds are not known yet, and are taken to be the largest */
+    bool stops_early;    /* the job may end before its last step, and then costs less */
     struct gm_estimate_rounds {
         uint32_t count, replicas; /* 0: the job does not use DiLoCo */
         /* A replica sends one update in a round, and its worker receives one. A worker that joins

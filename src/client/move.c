@@ -115,6 +115,10 @@ static enum gm_status newest_take(struct taking *taking, const uint8_t id[static
     struct gm_job_view job;
     *out = (struct gm_state_view){.step = 0};
     GM_TRY(gm_job_view_get(taking->market, id, &job, taking->err));
+    if (job.fed)
+        return gm_error_set(taking->err, GM_UNSUPPORTED,
+                            "a fed job cannot be moved; at another broker it starts anew, with the "
+                            "rewards of its record");
     if (job.state == GM_JOB_DONE && job.doubtful_steps == 0) /* it may have stopped early */
         return done_refuse(taking->err);
     /* Another broker would know nothing of the doubt, and call the weights clean. */

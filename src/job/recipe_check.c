@@ -105,8 +105,10 @@ static enum gm_status fed_check(const struct gm_recipe *recipe, struct gm_error 
                             "recipe: a fed job has one exact profile and an update of one operand, "
                             "and neither replicas, evaluations nor saved steps");
     if (recipe->step_count > GM_FEED_STEPS_MAX)
-        return gm_error_set(err, GM_LIMIT, "a fed job has at most %d steps, and this one has %u",
-                            GM_FEED_STEPS_MAX, recipe->step_count);
+        return gm_error_set(err, GM_LIMIT, "a fed job has at most %d steps, and this one has %u%s",
+                            GM_FEED_STEPS_MAX, recipe->step_count,
+                            recipe->fed == GM_FED_PROMPTS ? ""
+                                                          : ", with one for the first answers");
     if ((uint64_t)recipe->samples_per_step * recipe->tokens_per_sample > GM_FEED_BYTES_MAX ||
         gm_feed_rows_bytes(recipe, &largest) + gm_feed_prompts_bytes(recipe, &largest) >
             GM_FEED_BYTES_MAX)

@@ -75,6 +75,12 @@ static uint64_t resident_bytes(const struct gm_job_sizes *sizes, enum gm_task_ki
     return sizes->state_bytes + others * result_bytes + frozen_bytes;
 }
 
+/* All weights are on the device, beside a KV cache that shrinks to what is left. */
+static uint64_t decoding_bytes(const struct gm_job_sizes *sizes)
+{
+    return sizes->memory[GM_TASK_EVALUATE].least_bytes + sizes->state_bytes;
+}
+
 bool gm_fit_segment(const struct gm_job_sizes *sizes, const struct gm_fit_offer *offer)
 {
     /* Frozen weights that a plan leaves in host memory are not on the device. */
@@ -84,6 +90,8 @@ bool gm_fit_segment(const struct gm_job_sizes *sizes, const struct gm_fit_offer 
         offer->segment_bytes < gm_fit_held_bytes(sizes->state_bytes, sizes->weights_bytes) ||
         (offer->flops_per_s > 0 &&
          (double)sizes->cost.step_flops / offer->flops_per_s > STEP_S_MAX))
+        return false;
+    if (sizes->cost.fed.decode_flops != 0 && decoding_bytes(sizes) > offer->memory_bytes)
         return false;
     for (enum gm_task_kind kind = 0; kind <= GM_TASK_PACK; kind++) {
         if (gm_fit_segment_runs(sizes, kind) &&

@@ -71,11 +71,14 @@ enum gm_status gm_compose_prompts(struct gm_composed *out, struct gm_error *err)
     if (out->prompts == NULL)
         GM_TRY(prompts_read(out, err));
     const struct gm_prompts *prompts = &out->prompts->read;
+    const bool sharded =
+        json_object_get(json_object_get(job->doc->root, "train"), "shards") != NULL;
+    if (job->grpo.only_answers && !sharded) /* idle rows are paid, too */
+        train->batch = gm_u64_min(train->batch, gm_composed_answer_count(out));
     if (train->seq == 0)
         train->seq =
             gm_u64_max(2, gm_u64_min(prompts->longest + job->grpo.tokens, prompts->positions)) - 1;
-    if (train->shards == 1 &&
-        json_object_get(json_object_get(job->doc->root, "train"), "shards") == NULL)
+    if (train->shards == 1 && !sharded)
         train->shards = shards_choose(train);
     out->text.turn_end = prompts->turn_end;
     if (job->grpo.only_answers)

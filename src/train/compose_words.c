@@ -237,8 +237,9 @@ void gm_composed_tell_native(const struct gm_recipe *recipe, bool adapter, enum 
         recipe->second_first != 0)
         return;
     const char *int8 =
-        adapter ? "; the experimental \"precision\": \"int8\" needs no emulation on any device"
-                : "";
+        adapter && !recipe->fed
+            ? "; the experimental \"precision\": \"int8\" needs no emulation on any device"
+            : "";
     if (gm_profile_is_tensor(native))
         say(&to, "%.100s would emulate %s, " EMULATION ": \"profile\": \"%s\" is native there%s",
             devices, gm_profile_name(latest), gm_profile_name(native), int8);

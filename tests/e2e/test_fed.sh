@@ -42,7 +42,9 @@ grpo fed
 grpo single
 ask verify "$job" 2>&1 | grep -q 'tokens of those steps were not checked' || fail "one key's tokens pass as checked"
 cost=$(job_text cost) first=$job
-grpo single
+grpo single --redo 50%
+grep -q 'keeps the budget and options' "$dir/single.log" || fail "changed options are dropped without a word"
+ask verify "$job" --job "$dir/job.json" >/dev/null 2>&1 || fail "verify --job ended with $?"
 [ "$job $(job_text cost)" = "$first $cost" ] || fail "the same submit has paid twice"
 refused 'belongs to another run' submit "$dir/job.json" --set objective.record=rollouts.jsonl \
     --set train.seed=9 --out "$dir/single" --budget 100
@@ -55,12 +57,21 @@ cat >"$dir/generate.json" <<END
 {"name": "answers", "model": {"base": "model"}, "data": {"kind": "text", "path": "prompts.jsonl"},
  "objective": {"name": "generate", "answers": 3, "tokens": 5}, "train": {"seed": 4, "batch": 12}}
 END
+mkdir "$dir/taken"
+echo mine >"$dir/taken/answers.jsonl"
+refused 'belongs to another run' submit "$dir/generate.json" --out "$dir/taken" --budget 100
 feed generate answers
+grep -q '3 of 3 steps, so their tokens were not checked' "$dir/answers.log" || fail "$(cat "$dir/answers.log")"
+(cd "$dir" && ask explain answers >/dev/null) || fail "a folder hides the job of its name"
+refused 'cannot be moved' fetch "$job" --state --out "$dir/moved"
 cmp "$dir/local.jsonl" "$dir/answers/answers.jsonl" || fail "a job gives other answers than generate"
 line=$(tail -n 1 "$dir/local.jsonl")
 list_field() { sed "s/.*\"$1\":\[\([^]]*\)\].*/\1/"; }
 echo "{\"prompt\": [9,$(echo "$line" | list_field tokens)]}" >"$dir/texts.jsonl"
 feed generate scores --set data.path=texts.jsonl --set objective.tokens=0 --set objective.answers=1
+cost=$(job_text cost)
+feed generate one --set data.path=texts.jsonl --set objective.tokens=0 --set objective.answers=1 --set train.batch=1
+[ "$(job_text cost)" = "$cost" ] || fail "rows without a prompt have cost $cost"
 [ "$(list_field prompt_logprobs <"$dir/scores/answers.jsonl")" = "$(echo "$line" | list_field logprobs)" ] ||
     fail "the scores are not the log-probabilities of the answer"
 say "ok: generation and scoring"

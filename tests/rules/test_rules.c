@@ -38,6 +38,11 @@ Test(fit, the_base_stays_on_the_device_beside_an_update)
     card.memory_bytes = 4 * GIB;
     card.room.host_bytes = 15 * GIB;
     cr_assert(gm_fit_segment(&sizes, &card), "unless it is in host memory");
+    struct gm_job_sizes fed = sizes;
+    fed.memory[GM_TASK_EVALUATE] = (struct gm_task_memory){40 * GIB, 30 * GIB, GIB, GIB, 1};
+    cr_assert(gm_fit_segment(&fed, &card));
+    fed.cost.fed.decode_flops = 1;
+    cr_assert(!gm_fit_segment(&fed, &card), "from where nothing is decoded");
 }
 
 Test(sizes, results_wait_for_the_rest_of_their_reduction)

@@ -235,10 +235,9 @@ static enum gm_status rewards_find(struct gm_reward_source *source, const json_t
     return GM_OK;
 }
 
-static void gap_note(struct gm_reward_source *source, uint32_t step,
-                     const struct gm_rollouts *rollouts)
+static void gap_note(struct gm_reward_source *source, uint64_t answer_count)
 {
-    if (source->has_gap || source->own.count == (uint64_t)(step + 1) * rollouts->count)
+    if (source->has_gap || source->own.count == answer_count)
         return;
     source->has_gap = true;
     gm_call_log(source->call, GM_LOG_WARN,
@@ -285,9 +284,41 @@ enum gm_status gm_reward_source_get(struct gm_reward_source *source, uint32_t st
     if (status == GM_OK)
         status = rewards_find(source, sampled, rollouts, err);
     if (status == GM_OK) {
-        gap_note(source, step, rollouts);
+        gap_note(source, (uint64_t)(step + 1) * rollouts->count);
         flatness_note(source, step, rollouts);
     }
     json_decref(sampled);
     return status;
+}
+
+/* Reads the own record anew, up to its first line of an answer after `step` steps or more. */
+static enum gm_status record_seek(struct gm_reward_source *source, uint32_t step,
+                                  struct gm_error *err)
+{
+    gm_json_lines_close(&source->own);
+    GM_TRY(gm_json_lines_open(&source->own, source->paths[OWN], line_begins, err));
+    for (bool earlier = true; earlier;) {
+        const struct gm_json_lines before = source->own;
+        json_t *line;
+        GM_TRY(gm_json_lines_read(&source->own, &line, err));
+        earlier = line != NULL && json_integer_value(json_object_get(line, "step")) <= step;
+        source->own = earlier ? source->own : before;
+        json_decref(line);
+    }
+    return GM_OK;
+}
+
+enum gm_status gm_reward_source_retract(struct gm_reward_source *source, uint32_t step,
+                                        struct gm_error *err)
+{
+    GM_TRY(record_seek(source, step, err));
+    return gm_json_lines_cut(&source->own, err);
+}
+
+enum gm_status gm_reward_source_end(struct gm_reward_source *source, struct gm_error *err)
+{
+    const struct gm_job_train *train = &source->composed->job->train;
+    GM_TRY(record_seek(source, (uint32_t)train->steps, err));
+    gap_note(source, train->steps * train->batch);
+    return GM_OK;
 }

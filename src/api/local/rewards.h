@@ -41,5 +41,11 @@ void gm_reward_record_remove(const char *folder);
 /* Sets the rewards of the answers that were sampled after `step` steps, and records them. */
 enum gm_status gm_reward_source_get(struct gm_reward_source *source, uint32_t step,
                                     struct gm_rollouts *rollouts, struct gm_error *err) GM_MUST_USE;
+/* Removes those, and all later ones, from the record. Nothing but closing may follow. */
+enum gm_status gm_reward_source_retract(struct gm_reward_source *source, uint32_t step,
+                                        struct gm_error *err) GM_MUST_USE;
+/* Warns unless the record has the whole job. */
+enum gm_status gm_reward_source_end(struct gm_reward_source *source,
+                                    struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -3,6 +3,7 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "api/local/answer_json.h"
 #include "api/local/rewards.h"
@@ -10,7 +11,6 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/mem.h"
-#include "client/assurance.h"
 #include "client/feeder.h"
 #include "client/order.h"
 #include "trust/random.h"
@@ -19,6 +19,7 @@ enum {
     POLL_MS_MIN = 20, /* between two questions: a quarter of the wait so far */
     POLL_MS_MAX = 1000,
     TELL_MS = 5000, /* between two lines about the job */
+    SUBMISSION_BYTES = 128 + GM_ORDER_NAME_MAX,
 };
 
 struct feeding {
@@ -27,7 +28,7 @@ struct feeding {
     const char *folder;
     char id[GM_ORDER_NAME_MAX + 1];
     struct gm_reward_source rewards; /* of GRPO */
-    uint64_t count;                  /* of feeds that the broker had last */
+    uint64_t count; /* of the broker's feeds, as far as this process knows; 0: it has not asked */
     uint64_t moved_ms, told_ms;
     char told[GM_WIRE_TEXT_MAX + 1];
 };
@@ -57,51 +58,105 @@ static bool trains(const struct feeding *f)
 
 /* ---- the folder ---- */
 
-/* The file has the recipe's hash and the id, each on a line. A given id takes the place of the old
- * one. */
-static enum gm_status id_settle(struct feeding *f, const char *path, const char *given,
-                                struct gm_buf *text, struct gm_error *err)
+static const char submission_name[] = "submission.txt", answers_name[] = "answers.jsonl";
+
+static enum gm_status no_memory(struct gm_error *err)
 {
-    char recipe[GM_HASH_HEX_SIZE], line[GM_HASH_HEX_SIZE + sizeof f->id + 2];
+    return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+}
+
+static bool folder_has(const struct feeding *f, const char *name)
+{
+    char *path = gm_path_join(f->folder, name);
+    const bool exists = path != NULL && access(path, F_OK) == 0;
+    gm_mem_free(path);
+    return exists;
+}
+
+/* The job is all zeros until the broker has named it. The id comes last, as it is the user's text.
+ */
+static enum gm_status submission_write(const struct feeding *f, struct gm_error *err)
+{
+    char recipe[GM_HASH_HEX_SIZE], job[GM_JOB_HEX_SIZE], text[SUBMISSION_BYTES];
+    gm_hex_encode(job, f->feeder.job, GM_ID_BYTES);
+    const int length = snprintf(text, sizeof text, "recipe %s\njob %s\nid %s\n",
+                                gm_hash_hex(recipe, &f->feeder.composed->recipe_name), job, f->id);
+    char *path = gm_path_join(f->folder, submission_name);
+    const enum gm_status status =
+        path == NULL ? no_memory(err)
+                     : gm_file_write(path, 0644,
+                                     (struct gm_bytes){(const uint8_t *)text, (size_t)length}, err);
+    gm_mem_free(path);
+    return status;
+}
+
+static bool submission_parse(struct feeding *f, struct gm_bytes bytes)
+{
+    char text[SUBMISSION_BYTES], recipe[GM_HASH_HEX_SIZE], own[GM_HASH_HEX_SIZE],
+        job[GM_JOB_HEX_SIZE];
+    int id_at = 0;
+    if (bytes.size_bytes == 0)
+        return false;
+    (void)snprintf(text, sizeof text, "%.*s", (int)bytes.size_bytes - 1, (const char *)bytes.data);
+    if (sscanf(text, "recipe %64s job %32s id%n", recipe, job, &id_at) != 2 || text[id_at] != ' ')
+        return false;
+    (void)snprintf(f->id, sizeof f->id, "%s", text + id_at + 1);
+    return strcmp(recipe, gm_hash_hex(own, &f->feeder.composed->recipe_name)) == 0 &&
+           gm_hex_decode(f->feeder.job, GM_ID_BYTES, job);
+}
+
+/* Takes the id and the job of an earlier submit, or draws an id. */
+static enum gm_status submission_read(struct feeding *f, struct gm_error *err)
+{
+    struct gm_buf text;
     uint8_t drawn[GM_ID_BYTES];
-    gm_hash_hex(recipe, &f->feeder.composed->recipe_name);
-    const enum gm_status status = gm_file_read(path, text, err);
+    gm_random_fill(drawn, sizeof drawn);
+    gm_hex_encode(f->id, drawn, sizeof drawn);
+    gm_buf_init(&text, SUBMISSION_BYTES);
+    char *path = gm_path_join(f->folder, submission_name);
+    const enum gm_status status = path != NULL ? gm_file_read(path, &text, err) : no_memory(err);
+    const bool foreign = status == GM_OK
+                             ? !submission_parse(f, gm_buf_view(&text))
+                             : gm_reward_record_exists(f->folder) || folder_has(f, answers_name);
+    gm_mem_free(path);
+    gm_buf_fini(&text);
     if (status != GM_OK && status != GM_NOT_FOUND)
         return status;
-    if (status == GM_OK ? text->size_bytes <= GM_HASH_HEX_SIZE + 1 ||
-                              memcmp(text->data, recipe, strlen(recipe)) != 0
-                        : gm_reward_record_exists(f->folder))
-        return gm_error_set(err, GM_EXISTS,
-                            "%s belongs to another run, so --out needs another folder", f->folder);
-    gm_random_fill(drawn, sizeof drawn);
-    if (given != NULL)
-        (void)snprintf(f->id, sizeof f->id, "%s", given);
-    else if (status == GM_OK)
-        (void)snprintf(f->id, sizeof f->id, "%.*s", (int)(text->size_bytes - GM_HASH_HEX_SIZE - 1),
-                       (const char *)text->data + GM_HASH_HEX_SIZE);
-    else
-        gm_hex_encode(f->id, drawn, sizeof drawn);
-    const int length = snprintf(line, sizeof line, "%s\n%s\n", recipe, f->id);
-    return gm_file_write(path, 0644, (struct gm_bytes){(const uint8_t *)line, (size_t)length}, err);
+    return foreign
+               ? gm_error_set(err, GM_EXISTS,
+                              "%s belongs to another run, so --out needs another folder", f->folder)
+               : GM_OK;
+}
+
+static bool job_runs(const struct feeding *f)
+{
+    struct gm_job_view view;
+    return gm_job_view_get(&f->buyer->market, f->feeder.job, &view, NULL) == GM_OK &&
+           view.state == GM_JOB_RUNNING;
 }
 
 static enum gm_status folder_open(struct feeding *f, const char *given_id, struct gm_error *err)
 {
-    struct gm_buf text;
+    char hex[GM_JOB_HEX_SIZE];
     if (f->folder == NULL)
         return gm_error_set(err, GM_USAGE, "this job needs --out, a folder for its answers");
     if (trains(f))
         GM_TRY(
             gm_reward_source_open(&f->rewards, f->buyer->call, f->feeder.composed, f->folder, err));
     GM_TRY(gm_dir_make(f->folder, 0777, err));
-    char *path = gm_path_join(f->folder, "submission.txt");
-    gm_buf_init(&text, GM_HASH_HEX_SIZE + sizeof f->id);
-    const enum gm_status status = path != NULL
-                                      ? id_settle(f, path, given_id, &text, err)
-                                      : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    gm_buf_fini(&text);
-    gm_mem_free(path);
-    return status == GM_OK && trains(f) ? gm_reward_source_begin(&f->rewards, err) : status;
+    GM_TRY(submission_read(f, err));
+    if (given_id != NULL && strcmp(given_id, f->id) != 0) {
+        gm_hex_encode(hex, f->feeder.job, GM_ID_BYTES);
+        if (job_runs(f))
+            return gm_error_set(err, GM_EXISTS,
+                                "job %s of %s is still running: go on with it without this --id, "
+                                "or cancel it first",
+                                hex, f->folder);
+        (void)snprintf(f->id, sizeof f->id, "%s", given_id);
+        memset(f->feeder.job, 0, GM_ID_BYTES);
+    }
+    GM_TRY(submission_write(f, err));
+    return trains(f) ? gm_reward_source_begin(&f->rewards, err) : GM_OK;
 }
 
 /* ---- GRPO ---- */
@@ -177,9 +232,18 @@ static enum gm_status job_await(struct feeding *f, struct gm_error *err)
     if (gm_job_view_has(&view, GM_REASON_WAITS))
         gm_call_log(f->buyer->call, GM_LOG_WARN, "%s", view.text);
     else if (!trains(f))
-        tell(f, "step %llu of %llu: %s", (unsigned long long)view.step,
-             (unsigned long long)view.step_count, view.text);
+        tell(f, "step %llu of %llu", (unsigned long long)view.step,
+             (unsigned long long)view.step_count);
     return GM_OK;
+}
+
+/* Its rewards may differ, and only those that the broker has taken belong in a record. */
+static enum gm_status feeder_yield(struct feeding *f, struct gm_error *err)
+{
+    GM_TRY(gm_reward_source_retract(&f->rewards, (uint32_t)f->count - 1, err));
+    return gm_error_set(err, GM_BUSY,
+                        "another process has fed step %llu of this job, and has its record",
+                        (unsigned long long)f->count);
 }
 
 /* Whatever the broker has lost or dropped is simply fed again. So a feed that it does not take is
@@ -189,6 +253,8 @@ static enum gm_status job_feed(struct feeding *f, struct gm_error *err)
     struct gm_msg_feeds feeds, failed = {.count = UINT64_MAX};
     for (;;) {
         GM_TRY(gm_feeder_ask(&f->feeder, UINT64_MAX, &feeds, err));
+        if (trains(f) && f->count != 0 && feeds.count > f->count)
+            return feeder_yield(f, err);
         if (feeds.over)
             return GM_OK;
         if (feeds.count < f->count)
@@ -206,6 +272,7 @@ static enum gm_status job_feed(struct feeding *f, struct gm_error *err)
         if (status != GM_OK && (again || (status != GM_STALE && status != GM_NOT_FOUND)))
             return status;
         failed = status != GM_OK ? feeds : (struct gm_msg_feeds){.count = UINT64_MAX};
+        f->count += status == GM_OK;
         f->moved_ms = now_ms();
     }
 }
@@ -243,8 +310,8 @@ static enum gm_status step_write(const struct feeding *f, const struct gm_fed_an
         json_t *line = logprobs == NULL ? NULL
                                         : line_make(composed, &answers->rollouts.list[i],
                                                     answers->losses[i], logprobs);
-        status = line != NULL ? gm_json_lines_append(out, line, GM_F32_DIGITS, err)
-                              : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+        status =
+            line != NULL ? gm_json_lines_append(out, line, GM_F32_DIGITS, err) : no_memory(err);
         json_decref(line);
     }
     gm_mem_free(logprobs);
@@ -277,16 +344,18 @@ static enum gm_status answers_write(struct feeding *f, const struct gm_job_view 
                                     struct gm_error *err)
 {
     struct gm_json_lines out = {.file = NULL};
-    char assurance[GM_ASSURANCE_CHARS];
-    char *path = gm_path_join(f->folder, "answers.jsonl");
-    enum gm_status status = path != NULL ? gm_json_lines_open(&out, path, "{\"index\":", err)
-                                         : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    char *path = gm_path_join(f->folder, answers_name);
+    enum gm_status status =
+        path != NULL ? gm_json_lines_open(&out, path, "{\"index\":", err) : no_memory(err);
     if (status == GM_OK)
         status = steps_write(f, view->step, &out, err);
     if (status == GM_OK)
         tell(f, "%s has %llu answers", path, (unsigned long long)out.count);
     if (status == GM_OK && view->single_steps != 0)
-        gm_call_log(f->buyer->call, GM_LOG_WARN, "%s", gm_assurance_text(view, assurance));
+        gm_call_log(f->buyer->call, GM_LOG_WARN,
+                    "only one untrusted key computed %llu of %llu steps, so their tokens were not "
+                    "checked; with \"verify\": {\"replicate\": 1}, all are",
+                    (unsigned long long)view->single_steps, (unsigned long long)view->step);
     gm_json_lines_close(&out);
     gm_mem_free(path);
     return status;
@@ -294,33 +363,68 @@ static enum gm_status answers_write(struct feeding *f, const struct gm_job_view 
 
 /* ---- all of it ---- */
 
-static enum gm_status job_run(struct feeding *f, struct gm_market_budget budget,
-                              struct gm_market_sent *sent, struct gm_error *err)
+/* A broker refuses a repeated submit whose budget or other options have changed. */
+static enum gm_status job_send(struct feeding *f, struct gm_market_budget budget,
+                               struct gm_market_sent *sent, struct gm_error *err)
 {
     struct gm_market *market = &f->buyer->market;
     struct gm_job_view view;
     char hex[GM_JOB_HEX_SIZE];
-    GM_TRY(folder_open(f, budget.id, err));
     budget.id = budget.id != NULL ? budget.id : f->id;
-    GM_TRY(gm_market_send(market, f->feeder.composed, 0, &budget, sent, err));
+    const enum gm_status status = gm_market_send(market, f->feeder.composed, 0, &budget, sent, err);
     f->buyer->transfer.what = NULL;
-    memcpy(f->feeder.job, sent->id, GM_ID_BYTES);
+    if (status == GM_OK) {
+        memcpy(f->feeder.job, sent->id, GM_ID_BYTES);
+        return submission_write(f, err);
+    }
+    if (status != GM_EXISTS || gm_job_view_get(market, f->feeder.job, &view, NULL) != GM_OK)
+        return status;
+    memcpy(sent->id, f->feeder.job, GM_ID_BYTES);
     gm_hex_encode(hex, sent->id, GM_ID_BYTES);
-    tell(f,
-         "job %s runs for as long as it is fed from here; after an interruption, the same submit "
-         "goes on with it",
-         hex);
+    gm_call_log(f->buyer->call, GM_LOG_WARN,
+                "the job keeps the budget and options of its first submit; to add credits, run "
+                "gradmill budget %s AMOUNT",
+                hex);
+    return GM_OK;
+}
+
+static enum gm_status job_finish(struct feeding *f, struct gm_error *err)
+{
+    struct gm_job_view view;
+    GM_TRY(gm_job_view_get(&f->buyer->market, f->feeder.job, &view, err));
+    if (!trains(f))
+        GM_TRY(answers_write(f, &view, err));
+    else if (view.state == GM_JOB_DONE)
+        GM_TRY(gm_reward_source_end(&f->rewards, err));
+    gm_buyer_doubt_tell(f->buyer, &view);
+    if (view.state == GM_JOB_CANCELLED)
+        return gm_error_set(err, GM_CANCELLED,
+                            "the job was cancelled after step %llu; a new --id starts it anew",
+                            (unsigned long long)view.step);
+    return gm_job_view_outcome(&view, err);
+}
+
+static enum gm_status job_run(struct feeding *f, struct gm_market_budget budget,
+                              struct gm_market_sent *sent, struct gm_error *err)
+{
+    char hex[GM_JOB_HEX_SIZE];
+    GM_TRY(folder_open(f, budget.id, err));
+    GM_TRY(job_send(f, budget, sent, err));
+    gm_hex_encode(hex, sent->id, GM_ID_BYTES);
+    tell(f, "job %s runs for as long as it is fed from here", hex);
     if (sent->warning[0] != '\0')
         gm_call_log(f->buyer->call, GM_LOG_WARN, "%s", sent->warning);
     sent->warning[0] = sent->waits[0] = '\0';
     sent->needs_credits = false;
     f->moved_ms = now_ms();
-    GM_TRY(job_feed(f, err));
-    GM_TRY(gm_job_view_get(market, sent->id, &view, err));
-    if (!trains(f))
-        GM_TRY(answers_write(f, &view, err));
-    gm_buyer_doubt_tell(f->buyer, &view);
-    return gm_job_view_outcome(&view, err);
+    const enum gm_status status = job_feed(f, err);
+    if (status == GM_OK)
+        return job_finish(f, err);
+    gm_call_log(f->buyer->call, GM_LOG_WARN,
+                "unless a restore of the broker has lost it, job %s waits with its budget: the "
+                "same submit goes on with it, and gradmill cancel ends it",
+                hex);
+    return status;
 }
 
 enum gm_status gm_buyer_feed(struct gm_buyer *buyer, const struct gm_composed *composed,

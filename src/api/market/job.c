@@ -212,6 +212,7 @@ static enum gm_status job_cancel(struct gm_buyer *buyer, struct gm_error *err)
     const char *was = gm_job_state_name(view.state);
     json_t *event = gm_job_view_json(&view);
     (void)json_object_set_new(event, "event", json_string("cancelled"));
+    (void)json_object_set_new(event, "generates", json_boolean(view.fed == GM_FED_PROMPTS));
     gm_call_event(buyer->call, event);
     if (view.state == GM_JOB_RUNNING)
         view.state = GM_JOB_CANCELLED;

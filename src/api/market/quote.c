@@ -27,6 +27,10 @@ static void devices_note(const struct gm_market_quote *quoted, struct notes *not
         (void)snprintf(beside, sizeof beside, ", or a GPU with %s and %s of host memory",
                        gm_text_from_size(sizes[0], quote->memory_bytes),
                        gm_text_from_size(sizes[1], quote->host_bytes));
+    if (quote->fed)
+        (void)snprintf(beside, sizeof beside,
+                       ", and %s of host memory for segments (on a CPU a quarter of --memory)",
+                       gm_text_from_size(sizes[1], quote->held_bytes));
     if (!quoted->knows_devices)
         NOTE(notes, "The broker is too old to describe its devices. The cost assumes established "
                     "providers, and the time is unknown.");
@@ -84,8 +88,8 @@ static void notes_make(const struct gm_market_quote *quoted, const struct gm_mar
     if (quote->stops_early)
         NOTE(notes, "The figures are for all steps. With early stopping they are an upper bound.");
     if (quote->fed)
-        NOTE(notes, "The figures are for answers of full length that all teach something, and "
-                    "leave out the time of your rewards. You pay for the rows that are fed.");
+        NOTE(notes, "The figures are for full feeds, without the time that it takes you to send "
+                    "them. Smaller feeds cost less.");
     if (quoted->terms.price == 0)
         return;
     if (quote->cost_high_nano > 1.1 * quote->cost_nano)

@@ -13,12 +13,15 @@ struct cancel {
     bool funded; /* a job had credits left */
 };
 
-static void cancelled_print(const char *job, const char *was, bool rechecking, bool json)
+static void cancelled_print(const char *job, const char *was, bool rechecking, bool generates,
+                            bool json)
 {
     if (json)
         (void)printf("{\"event\":\"cancelled\",\"job\":\"%s\"}\n", job);
     else if (strcmp(was, "running") == 0)
-        (void)printf("cancelled %s; gradmill fetch downloads its latest weights\n", job);
+        (void)printf("cancelled %s; %s\n", job,
+                     generates ? "its submit writes the answers so far"
+                               : "gradmill fetch downloads its latest weights");
     else
         (void)printf("job %s had already ended (%s)%s\n", job, was,
                      rechecking ? "; its recheck is stopped" : "");
@@ -31,6 +34,7 @@ static bool cancelled_show(struct gm_cli_call *call, const gradmill_record *even
         return false;
     cancelled_print(gradmill_record_text(event, "job"), gradmill_record_text(event, "state"),
                     gradmill_record_number(event, "rechecking") == 1,
+                    gradmill_record_number(event, "generates") == 1,
                     gm_args_has(call->args, "--json"));
     return true;
 }
@@ -56,7 +60,8 @@ static enum gm_status job_cancel(void *ctx, const struct gm_job_view *job, struc
     cancel->count++;
     cancel->funded |= job->left_nano != 0;
     gm_hex_encode(hex, job->job, GM_ID_BYTES);
-    cancelled_print(hex, gm_job_state_name(job->state), job->rechecking, cancel->json);
+    cancelled_print(hex, gm_job_state_name(job->state), job->rechecking, job->fed == GM_FED_PROMPTS,
+                    cancel->json);
     return GM_OK;
 }
 

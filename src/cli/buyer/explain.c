@@ -1,6 +1,7 @@
 /* gradmill explain: why a job waits, a lease was not paid, or a worker is idle. */
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/plain_text.h"
 #include "cli/json_print.h"
@@ -18,7 +19,10 @@ static enum gm_status what_read(struct gm_market *market, const char *text,
     if (gm_hex_decode(out, GM_ID_BYTES, text))
         return GM_OK;
     const enum gm_status status = gm_market_key_find(market, text, &key, err);
-    if (status == GM_NOT_FOUND && strchr(text, '/') == NULL && strstr(text, ".pub") == NULL)
+    struct stat file; /* a fed job's folder often has its name */
+    const bool folder = stat(text, &file) == 0 && S_ISDIR(file.st_mode);
+    if ((status == GM_NOT_FOUND || (status != GM_OK && folder)) && strchr(text, '/') == NULL &&
+        strstr(text, ".pub") == NULL)
         return gm_market_job_find(market, text, GM_JOB_ONLY_RUNNING, out, err);
     GM_TRY(status);
     memcpy(out, key.bytes, GM_KEY_BYTES);

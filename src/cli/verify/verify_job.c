@@ -50,10 +50,12 @@ static enum gm_status recipe_of(const struct gm_job_source *source, struct gm_ha
     char *folder;
     struct gm_blob_store *store = NULL;
     struct gm_composed composed;
+    struct gm_job_source submitted = *source;
+    submitted.has_rewards = submitted.feeds = true;
     GM_TRY(gm_scratch_make(&folder, err));
     enum gm_status status = gm_blob_store_open(folder, 0, &store, err);
     if (status == GM_OK)
-        status = gm_compose_source(source, GM_COMPOSE_TRAINING, store, &composed, err);
+        status = gm_compose_source(&submitted, GM_COMPOSE_TRAINING, store, &composed, err);
     if (status == GM_OK) {
         *name = composed.recipe_name;
         gm_composed_fini(&composed);

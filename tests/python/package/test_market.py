@@ -3,6 +3,7 @@ import contextlib
 import json
 import os
 import pathlib
+import shutil
 import signal
 import threading
 
@@ -94,6 +95,39 @@ def test_a_fed_job_gives_the_local_hash_after_its_reward_has_failed(
     )
     with pytest.raises(gradmill.Error, match="trains nothing"):
         answers.fetch("nothing")
+
+
+def test_a_second_feeder_stops_and_keeps_no_false_record(market, broker, base, caplog):
+    objective = {"name": "grpo", "answers": 4, "tokens": 3}
+    job = {
+        "base": base,
+        "data": [{"prompt": "a"}],
+        "adapter": {"rank": 2},
+        "objective": objective,
+    }
+    job |= {"steps": 3, "batch": 4, "lr": 0.01, "budget": 1}
+    bought = []
+
+    def slow(completion_ids, trainer_state):
+        if trainer_state.global_step == 1:
+            shutil.copytree("first", "copy")
+            with pytest.raises(gradmill.Error, match="still running"):
+                broker.submit(**job, reward=slow, out="copy", id="other")
+            bought.append(broker.submit(**job, reward=lambda: [1, 2, 3, 4], out="copy"))
+        return [ids[0] for ids in completion_ids]
+
+    with working(market):
+        with pytest.raises(gradmill.Error, match="another process has fed step 2"):
+            broker.submit(**job, reward=slow, out="first")
+        assert len(pathlib.Path("first/rollouts.jsonl").read_text().splitlines()) == 4
+        assert "lacks answers" not in caplog.text
+        broker.submit(**job, reward=slow, out="first")
+        assert "lacks answers" in caplog.text
+    del job["budget"]
+    job["objective"] = {**objective, "record": os.path.abspath("copy/rollouts.jsonl")}
+    assert (
+        gradmill.train(**job, out="again").params == bought[0].fetch("fetched").params
+    )
 
 
 def test_a_wait_that_ends_leaves_the_job_running(broker, job, caplog):
