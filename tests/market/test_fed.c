@@ -8,6 +8,7 @@
 #include "broker/state/feeds.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
+#include "job/cost.h"
 #include "sim_state.h"
 
 enum { LIMIT_MS = 3600 * 1000 };
@@ -160,4 +161,34 @@ Test(fed, a_worker_that_knows_no_feeds_gets_no_such_segment)
     sim->market.machines[1].features = GM_FEATURES_ALL;
     cr_assert(gm_sim_run(sim, LIMIT_MS));
     market_close(sim);
+}
+
+Test(fed, the_steps_that_follow_from_false_tokens_count_against_redo)
+{
+    uint32_t cuts = 0;
+    for (uint64_t seed = 1; cuts == 0; seed++) {
+        cr_assert_lt(seed, 30, "no job has dropped steps");
+        gm_lab_fed_init(&lab, &(struct gm_lab_fed){.steps = 8, .shards = 1, .twins = true});
+        struct gm_sim_options options = gm_sim_calm(&lab, 1, seed);
+        options.segments = true;
+        options.price = GM_COST_UNIT;
+        options.liar_count = 1;
+        options.misconduct = GM_FORGES_TOKENS;
+        options.forged_ppm = GM_PPM;
+        struct gm_sim *sim = gm_sim_new(&options);
+        const struct gm_broker_job *job = gm_sim_job(sim, 0);
+        while (!gm_broker_job_over(job)) {
+            const uint32_t head = gm_broker_job_head(job);
+            const uint64_t redone_nano = job->budget.redone_nano;
+            cr_assert_lt(gm_sim_now_ms(sim), LIMIT_MS);
+            run_for(sim, 1);
+            const uint32_t dropped =
+                head > gm_broker_job_head(job) ? head - gm_broker_job_head(job) : 0;
+            cr_assert_geq(job->budget.redone_nano - redone_nano,
+                          dropped * job->sizes.cost.fed.shard_flops);
+            cuts += dropped > 0;
+        }
+        gm_sim_expect_alone(sim, 0, &lab, GM_JOB_DONE, 9, seed);
+        market_close(sim);
+    }
 }

@@ -92,17 +92,16 @@ static enum gm_status submission_write(const struct feeding *f, struct gm_error 
 
 static bool submission_parse(struct feeding *f, struct gm_bytes bytes)
 {
-    char text[SUBMISSION_BYTES], recipe[GM_HASH_HEX_SIZE], own[GM_HASH_HEX_SIZE],
-        job[GM_JOB_HEX_SIZE];
-    int id_at = 0;
-    if (bytes.size_bytes == 0)
+    char recipe[GM_HASH_HEX_SIZE], head[SUBMISSION_BYTES], job[GM_JOB_HEX_SIZE] = "";
+    const size_t job_at = (size_t)snprintf(head, sizeof head, "recipe %s\njob ",
+                                           gm_hash_hex(recipe, &f->feeder.composed->recipe_name));
+    const size_t id_at = job_at + sizeof job - 1 + strlen("\nid ");
+    if (bytes.size_bytes <= id_at + 1 || memcmp(bytes.data, head, job_at) != 0)
         return false;
-    (void)snprintf(text, sizeof text, "%.*s", (int)bytes.size_bytes - 1, (const char *)bytes.data);
-    if (sscanf(text, "recipe %64s job %32s id%n", recipe, job, &id_at) != 2 || text[id_at] != ' ')
-        return false;
-    (void)snprintf(f->id, sizeof f->id, "%s", text + id_at + 1);
-    return strcmp(recipe, gm_hash_hex(own, &f->feeder.composed->recipe_name)) == 0 &&
-           gm_hex_decode(f->feeder.job, GM_ID_BYTES, job);
+    memcpy(job, bytes.data + job_at, sizeof job - 1);
+    (void)snprintf(f->id, sizeof f->id, "%.*s", (int)(bytes.size_bytes - id_at - 1),
+                   (const char *)bytes.data + id_at);
+    return gm_hex_decode(f->feeder.job, GM_ID_BYTES, job);
 }
 
 /* Takes the id and the job of an earlier submit, or draws an id. */
@@ -122,10 +121,11 @@ static enum gm_status submission_read(struct feeding *f, struct gm_error *err)
     gm_buf_fini(&text);
     if (status != GM_OK && status != GM_NOT_FOUND)
         return status;
-    return foreign
-               ? gm_error_set(err, GM_EXISTS,
-                              "%s belongs to another run, so --out needs another folder", f->folder)
-               : GM_OK;
+    return foreign ? gm_error_set(err, GM_EXISTS,
+                                  "%s belongs to another run, or to other settings or prompts, so "
+                                  "--out needs another folder",
+                                  f->folder)
+                   : GM_OK;
 }
 
 static bool job_runs(const struct feeding *f)
@@ -411,7 +411,10 @@ static enum gm_status job_run(struct feeding *f, struct gm_market_budget budget,
     GM_TRY(folder_open(f, budget.id, err));
     GM_TRY(job_send(f, budget, sent, err));
     gm_hex_encode(hex, sent->id, GM_ID_BYTES);
-    tell(f, "job %s runs for as long as it is fed from here", hex);
+    tell(f,
+         "job %s runs for as long as it is fed from here; after Ctrl-C it waits, and the same "
+         "submit goes on with it",
+         hex);
     if (sent->warning[0] != '\0')
         gm_call_log(f->buyer->call, GM_LOG_WARN, "%s", sent->warning);
     sent->warning[0] = sent->waits[0] = '\0';
@@ -420,6 +423,8 @@ static enum gm_status job_run(struct feeding *f, struct gm_market_budget budget,
     const enum gm_status status = job_feed(f, err);
     if (status == GM_OK)
         return job_finish(f, err);
+    if (status == GM_BUSY) /* another process feeds it */
+        return status;
     gm_call_log(f->buyer->call, GM_LOG_WARN,
                 "unless a restore of the broker has lost it, job %s waits with its budget: the "
                 "same submit goes on with it, and gradmill cancel ends it",

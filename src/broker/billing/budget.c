@@ -162,7 +162,7 @@ static bool recheck_is_too_dear(const struct gm_broker *broker, const struct gm_
            gm_broker_redo_left_nano(job);
 }
 
-/* Earlier releases rolled jobs back, and counted the cost at once. */
+/* What a fed job drops counts at once, as did the rollbacks of earlier releases. */
 static bool is_redone_too_much(const struct gm_broker_job *job)
 {
     return !is_approved(job) && job->budget.redone_nano > redo_limit(job);
@@ -176,19 +176,29 @@ static uint64_t usable(const struct gm_broker *broker, const struct gm_broker_jo
                                                                      : there;
 }
 
-enum gm_status gm_broker_budget_spend(struct gm_broker *broker, struct gm_broker_job *job,
-                                      uint64_t nano)
+static enum gm_status redone_add(struct gm_broker *broker, struct gm_broker_job *job, uint64_t nano)
 {
     struct gm_broker_budget *budget = &job->budget;
     const uint64_t lost = excess(budget->redone_nano, budget->returned_nano);
-    budget->spent_nano += nano;
     job->dirty = true;
-    if (!gm_broker_job_repeats(job))
-        return GM_OK;
     budget->redone_nano += nano;
     job->recheck.approved_nano += is_approved(job) ? nano : 0;
     return gm_broker_bond_owe(broker, job,
                               excess(budget->redone_nano, budget->returned_nano) - lost);
+}
+
+enum gm_status gm_broker_budget_spend(struct gm_broker *broker, struct gm_broker_job *job,
+                                      uint64_t nano)
+{
+    job->budget.spent_nano += nano;
+    job->dirty = true;
+    return gm_broker_job_repeats(job) ? redone_add(broker, job, nano) : GM_OK;
+}
+
+enum gm_status gm_broker_budget_waste(struct gm_broker *broker, struct gm_broker_job *job,
+                                      uint64_t flops)
+{
+    return redone_add(broker, job, value(flops, job->budget.priced ? gm_broker_price(broker) : 0));
 }
 
 uint64_t gm_broker_job_cost_nano(const struct gm_broker_job *job)

@@ -51,6 +51,9 @@ bool gm_broker_budget_covers_all(const struct gm_broker *broker, const struct gm
 /* Counts what the job is about to pay; during a recheck, as work that is redone. */
 enum gm_status gm_broker_budget_spend(struct gm_broker *broker, struct gm_broker_job *job,
                                       uint64_t nano) GM_MUST_USE;
+/* A recheck drops so much paid work for good, which counts against --redo. */
+enum gm_status gm_broker_budget_waste(struct gm_broker *broker, struct gm_broker_job *job,
+                                      uint64_t flops) GM_MUST_USE;
 /* What --redo and liars' forfeits still allow for work that is redone. */
 uint64_t gm_broker_redo_left_nano(const struct gm_broker_job *job);
 /* The budget that a recheck needs at today's price: if what is in doubt proves right, and with room

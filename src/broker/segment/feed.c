@@ -3,12 +3,14 @@
 #include <assert.h>
 #include <string.h>
 
+#include "broker/billing/budget.h"
 #include "broker/jobs/blob_grants.h"
 #include "broker/jobs/job.h"
 #include "broker/jobs/lease.h"
 #include "broker/segment/deadline.h"
 #include "broker/state/disputes.h"
 #include "broker/state/doubt.h"
+#include "broker/state/provenance.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
@@ -209,6 +211,22 @@ bool gm_broker_feeds_repeated(const struct gm_broker_job *job,
     return true;
 }
 
+/* What was paid for the steps that a recheck still has before it. */
+static uint64_t repeated_flops(const struct gm_broker_job *job)
+{
+    const struct gm_feed_cost *cost = &job->sizes.cost.fed;
+    uint64_t flops = 0;
+    for (uint32_t step = job->step; step < gm_broker_job_head(job) && step < job->feed_count;
+         step++) {
+        const struct gm_feed *feed = &job->feeds[step]->at.fed.feed;
+        flops += gm_feed_flops(cost, feed, true);
+        flops += gm_broker_provenance_is(job, GM_BROKER_STEPS_SINGLE, step)
+                     ? 0
+                     : gm_feed_flops(cost, feed, false);
+    }
+    return flops;
+}
+
 /* A segment ends with the first step that departs, so only its last one can. */
 enum gm_status gm_broker_feeds_adopt(struct gm_broker *broker, struct gm_broker_job *job,
                                      const struct gm_broker_segment *segment)
@@ -229,6 +247,7 @@ enum gm_status gm_broker_feeds_adopt(struct gm_broker *broker, struct gm_broker_
         broker->out, GM_LOG_WARN,
         "job %s: step %u has other answers than before, so its later feeds are dropped",
         job->recipe.name, end - 1));
+    GM_TRY(gm_broker_budget_waste(broker, job, repeated_flops(job)));
     return gm_broker_feeds_drop(broker, job, end);
 }
 
