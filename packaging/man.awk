@@ -1,4 +1,4 @@
-# One verb's --help (src/cli/args.c writes it) as a section of the manual page.
+# One verb's --help-all (src/cli/help.c writes it) as a section of the manual page.
 
 function text(line) {
     gsub(/\\/, "\\e", line)
@@ -27,6 +27,7 @@ function option(head,    blank) {
     next
 }
 /^options:$/ { part = "options"; next }
+/^[a-z ]* options:$/ && part == "options" { print ".PP\n.I " text($0); next }
 part == "prose" {
     if ($0 == "")
         print ".PP"

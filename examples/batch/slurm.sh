@@ -6,14 +6,14 @@
 #   export GRADMILL_BROKER=tcp://HOST:7700 GRADMILL_BROKER_KEY=$HOME/broker.key.pub
 #   export GRADMILL_KEY=$HOME/workers.key
 #   gradmill key new "$GRADMILL_KEY"
-#   sbatch --partition=NAME slurm.sh
+#   sbatch --partition=NAME slurm.sh [OPTIONS OF THE WORKERS]
 #
 # The workers share the key. Each has its own directory, which it reuses after a requeue.
 member=${SLURM_ARRAY_TASK_ID:-0}
 
 # Only processes started by srun get SIGTERM as soon as the job is preempted.
 srun gradmill worker --slot "$member" --dir "${GRADMILL_HOME:-$HOME/gradmill}/worker-$member" \
-    --threads "${SLURM_CPUS_PER_TASK:-1}" --exit-when-idle 30m --grace 5s
+    --threads "${SLURM_CPUS_PER_TASK:-1}" --exit-when-idle 30m --grace 5s "$@"
 code=$?
 
 # Exit code 75 follows both preemption and scancel. Only a preempted job is requeued.

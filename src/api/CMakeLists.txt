@@ -5,7 +5,7 @@ add_custom_target(gm_commit
 
 gm_library(NAME gm_api FOLDER api
   SOURCES ${CMAKE_CURRENT_BINARY_DIR}/commit.c
-          args.c context.c device.c gpu_choice.c job_options.c json.c record.c
+          args.c environment.c context.c device.c gpu_choice.c job_options.c json.c record.c
           local/event_file.c local/loss_log.c local/outdir.c
           local/answer_json.c local/json_lines.c local/rewards.c
           local/generate.c local/generate_file.c local/merge.c local/model.c local/resume.c

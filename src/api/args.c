@@ -1,10 +1,9 @@
 #include "api/args.h"
 
 #include <assert.h>
-#include <ctype.h>
-#include <stdlib.h>
 #include <string.h>
 
+#include "api/environment.h"
 #include "base/text.h"
 
 const struct gm_option *gm_option_find(const struct gm_option *table, const char *name,
@@ -31,21 +30,10 @@ static size_t option_known(const struct gm_args *args, const char *name)
     return index;
 }
 
-/* "--keep-checkpoints" -> "GRADMILL_KEEP_CHECKPOINTS" */
-static const char *environment_value(const char *name)
-{
-    char variable[64] = "GRADMILL_";
-    size_t at = strlen(variable);
-    for (const char *c = name + 2; *c != '\0' && at + 1 < sizeof variable; c++)
-        variable[at++] = (char)(*c == '-' ? '_' : toupper((unsigned char)*c));
-    variable[at] = '\0';
-    return getenv(variable);
-}
-
 static enum gm_status unknown_option(const struct gm_verb_text *text, const char *argument,
                                      struct gm_error *err)
 {
-    return gm_error_set(err, GM_USAGE, "unknown option %s (see gradmill %s --help)", argument,
+    return gm_error_set(err, GM_USAGE, "unknown option %s (see gradmill %s --help-all)", argument,
                         text->name);
 }
 
@@ -85,12 +73,10 @@ static enum gm_status option_parse(struct gm_args *args, int argc, char **argv, 
 
 static void defaults_take(struct gm_args *args)
 {
+    gm_environment_take(args);
     for (size_t i = 0; args->text->options[i].name != NULL; i++) {
-        const struct gm_option *option = &args->text->options[i];
-        if (args->values[i] == NULL && option->value != NULL)
-            args->values[i] = environment_value(option->name);
         if (args->values[i] == NULL)
-            args->values[i] = option->standard;
+            args->values[i] = args->text->options[i].standard;
     }
 }
 
@@ -116,8 +102,10 @@ enum gm_status gm_args_parse(const struct gm_verb_text *text, int argc, char **a
         if (!options_over && strcmp(argument, "--") == 0) {
             options_over = true;
         } else if (!options_over &&
-                   (strcmp(argument, "--help") == 0 || strcmp(argument, "-h") == 0)) {
+                   (strcmp(argument, "--help") == 0 || strcmp(argument, "-h") == 0 ||
+                    strcmp(argument, "--help-all") == 0)) {
             out->help = true;
+            out->help_all = strcmp(argument, "--help-all") == 0;
             return GM_OK;
         } else if (!options_over && argument[0] == '-' && argument[1] != '\0') {
             GM_TRY(option_parse(out, argc, argv, &at, err));

@@ -1,5 +1,5 @@
 /* Options: one table of options per verb gives parsing, --help and errors. A value comes from
-   the flag, else from the environment (GRADMILL_THREADS for --threads), else from the default. */
+   the flag, else from the environment (api/environment.h), else from the default. */
 #ifndef GM_API_ARGS_H
 #define GM_API_ARGS_H
 
@@ -23,7 +23,7 @@ struct gm_verb_text {
     const char *name;
     const char *usage;   /* "JOB --out DIR" */
     const char *summary; /* one line */
-    const char *details; /* paragraphs for --help; NULL: none */
+    const char *details; /* paragraphs for --help-all; NULL: none */
     const struct gm_option *options;
     size_t operands_min;
     size_t operands_max;
@@ -40,7 +40,8 @@ struct gm_args {
         const char *name;
         const char *value;
     } repeats[GM_ARGS_VALUES_MAX];
-    bool help;
+    bool from_environment[GM_ARGS_OPTIONS_MAX];
+    bool help, help_all;
 };
 
 /* `argv` begins after the verb and must outlive the result. GM_USAGE names the argument. */

@@ -14,6 +14,7 @@
 
 #define GM_STATUS(code, number, exit_code, sentence)                                               \
     _Static_assert(GRADMILL_##code == (number), "the header has the numbers of status.def");
+#include "api/environment.h"
 #include "base/status.def"
 #undef GM_STATUS
 
@@ -134,6 +135,11 @@ static const char *reason_field(enum gm_reason reason)
                                                : NULL;
 }
 
+static void variable_log(void *call, const char *line)
+{
+    gm_call_log(call, GM_LOG_WARN, "%s", line);
+}
+
 gradmill_status gm_call_run(gradmill_context *context, const char *verb,
                             const struct gm_option *table, gradmill_options options,
                             gm_call_fn *work, void *ctx)
@@ -155,8 +161,10 @@ gradmill_status gm_call_run(gradmill_context *context, const char *verb,
     enum gm_status status = atomic_load(&context->cancelled)
                                 ? GM_CANCELLED
                                 : gm_args_from_list(&text, options, &call.args, &err);
-    if (status == GM_OK)
+    if (status == GM_OK) {
+        gm_environment_tell(&call.args, variable_log, &call);
         status = work(&call, ctx, &err);
+    }
     assert(context->waker.wake == NULL);
     if (status == GM_OK)
         err.text[0] = '\0';

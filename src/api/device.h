@@ -9,15 +9,15 @@
 /* clang-format off */
 #define GM_DEVICE_OPTIONS                                                                          \
     {"--device", "ID",                                                                             \
-     "the device to compute on: an id, PCI address or backend as gradmill devices "                \
-     "shows it, or cuda:1 (default: cpu; generate takes the best GPU unless it is given "   \
-     "another option for devices, threads or memory)", NULL},                       \
+     "the device to compute on, such as cuda:1; an id, PCI address or backend as gradmill "        \
+     "devices shows it (default: cpu; generate takes the best GPU unless it is given another "     \
+     "option for devices, threads or memory)", NULL},                                              \
     GM_DEVICE_LIMIT_OPTIONS
 /* Of a verb that takes several. */
 #define GM_DEVICES_OPTIONS                                                                         \
     {"--device", "ID,...",                                                                         \
-     "the devices to compute on: ids, PCI addresses or backends as gradmill devices "              \
-     "shows them, cuda:1, or all; may be given several times (default: cpu; train takes the "      \
+     "the devices to compute on, such as cuda:1 or all; ids, PCI addresses or backends as "        \
+     "gradmill devices shows them, and several may be given (default: cpu; train takes the "       \
      "best GPU unless it is given another option for devices, threads or memory)", NULL},          \
     GM_DEVICE_LIMIT_OPTIONS
 #define GM_DEVICE_LIMIT_OPTIONS                                                                    \

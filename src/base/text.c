@@ -211,3 +211,13 @@ const char *gm_text_s(uint64_t count)
 {
     return count == 1 ? "" : "s";
 }
+
+const char *gm_text_word_find(const char *list, const char *word)
+{
+    for (size_t length; *list != '\0'; list += length + (list[length] == ' ')) {
+        length = strcspn(list, " ");
+        if (length == strlen(word) && memcmp(list, word, length) == 0)
+            return list;
+    }
+    return NULL;
+}

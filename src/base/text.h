@@ -43,4 +43,7 @@ char *gm_text_from_time(char out[GM_TEXT_TIME_CHARS], uint64_t unix_s);
 /* What a counted noun ends with: "%u worker%s", "" for 1, else "s". */
 const char *gm_text_s(uint64_t count);
 
+/* Where `word` stands in a list of words with blanks between them; NULL: it does not. */
+const char *gm_text_word_find(const char *list, const char *word);
+
 #endif

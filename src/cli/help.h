@@ -6,6 +6,7 @@
 
 #include "api/args.h"
 
-void gm_args_help(const struct gm_verb_text *text, FILE *stream);
+/* With `all`, that of --help-all. */
+void gm_args_help(const struct gm_verb_text *text, bool all, FILE *stream);
 
 #endif

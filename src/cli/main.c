@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/environment.h"
 #include "api/version.h"
 #include "base/plain_text.h"
 #include "cli/help.h"
@@ -39,12 +40,13 @@ static void help_print(FILE *stream)
 #undef GM_VERB
 #undef GM_VERB_GROUP
     (void)fputc('\n', stream);
-    gm_screen_say(stream, 0,
-                  "gradmill VERB --help describes a verb and its options.\n"
-                  "\n"
-                  "Exit codes: 0 done, 2 wrong usage, 3 bad input, 4 files or disk, 5 memory or "
-                  "device, 6 network, 7 refused or not trusted, 8 diverged, 9 cancelled, 75 "
-                  "preempted, 1 internal error.");
+    gm_screen_say(
+        stream, 0,
+        "gradmill VERB --help describes a verb, and --help-all lists all of its options.\n"
+        "\n"
+        "Exit codes: 0 done, 2 wrong usage, 3 bad input, 4 files or disk, 5 memory or "
+        "device, 6 network, 7 refused or not trusted, 8 diverged, 9 cancelled, 75 "
+        "preempted, 1 internal error.");
 }
 
 static const struct gm_verb *verb_find(const char *name)
@@ -56,6 +58,12 @@ static const struct gm_verb *verb_find(const char *name)
     return NULL;
 }
 
+static void warning_print(void *ctx, const char *line)
+{
+    const struct gm_args *args = ctx;
+    (void)fprintf(stderr, "gradmill %s: warning: %s\n", args->text->name, line);
+}
+
 static int verb_run(const struct gm_verb *verb, int argc, char **argv)
 {
     struct gm_error err = {.status = GM_OK};
@@ -63,9 +71,11 @@ static int verb_run(const struct gm_verb *verb, int argc, char **argv)
     enum gm_status status = gm_args_parse(&verb->text, argc - 2, argv + 2, &args, &err);
     args.program = argv[0];
     if (status == GM_OK && args.help) {
-        gm_args_help(&verb->text, stdout);
+        gm_args_help(&verb->text, args.help_all, stdout);
         return 0;
     }
+    if (status == GM_OK)
+        gm_environment_tell(&args, warning_print, &args);
     if (status == GM_OK)
         status = verb->run(&args, &err);
     if (status != GM_OK)

@@ -13,6 +13,14 @@ grouped=$(sed -n '/^[A-Z].*:$/,/^$/s/^  \([a-z][a-z]*\)  *[a-z].*/\1/p' said.txt
 for verb in $verbs; do
     expect 0 "usage: gradmill $verb" "$verb" --help
     grep -q '^options:' said.txt || fail "$verb --help lists no options"
+    [ "$(wc -l <said.txt)" -le 24 ] || fail "$verb --help does not fit a screen"
+    example=$(sed -n '/^example: /,/^$/p' said.txt)
+    case $example in "example: gradmill $verb"*) ;; *) fail "$verb --help has no example" ;; esac
+    expect 0 "usage: gradmill $verb" "$verb" --help-all
+    main=$(sed -n "s/^GM_HELP($verb, .*, \"\(.*\)\")$/\1/p" "$sources/src/cli/help.def")
+    for option in $main $(echo "$example" | grep -o -e ' --[a-z-]*' | cut -c4-); do
+        grep -q -e "^  --$option " said.txt || fail "the help of $verb names --$option, which it does not have"
+    done
     expect 0 "usage: gradmill $verb" "$verb" -h
     expect 2 'unknown option --no-such-option' "$verb" --no-such-option
 done
@@ -36,6 +44,13 @@ job_write job 1
 GRADMILL_OUT=there GRADMILL_THREADS=many expect 2 -- '--threads' train job.json
 GRADMILL_OUT=there GRADMILL_THREADS=many expect 0 'params' train job.json --threads 1
 [ -f there/model.safetensors ] || fail "GRADMILL_OUT was not looked at"
+
+# A variable that is not meant for use is named, once; a new option has none; an option wins against its rival's.
+GRADMILL_OUT=elsewhere GRADMILL_THREADS=1 "$gradmill" train job.json 2>err.txt >/dev/null
+[ "$(grep GRADMILL_ err.txt)" = "gradmill train: warning: the variable GRADMILL_OUT sets --out" ] || fail "$(cat err.txt)"
+GRADMILL_TOP_P=none GRADMILL_OUT=answers GRADMILL_PROMPT=a expect 0 '[0-9]' generate there --prompt-tokens 1 --tokens 1 --json
+"$gradmill" key new worker.key >/dev/null
+GRADMILL_BROKER=tcp://127.0.0.1:1 GRADMILL_BROKER_KEY=none expect 2 -- '--join: ' worker --join nonsense --key worker.key
 
 # A full disk behind standard output is no success.
 if [ -w /dev/full ]; then

@@ -26,7 +26,7 @@ said "gradmill - $("$work/bin/gradmill" --help | sed -n '1s/^gradmill: //p')"
 [ -s "$work/verbs" ] || fail "the program lists no verbs"
 while read -r verb; do
     said "gradmill $verb "
-    "$work/bin/gradmill" "$verb" --help >"$work/help"
+    "$work/bin/gradmill" "$verb" --help-all >"$work/help"
     sed -n '3p; /^options:/,$s/^  *//p' "$work/help" | words_of_lines >"$work/lines"
     while read -r line; do said "$line"; done <"$work/lines"
 done <"$work/verbs"

@@ -23,8 +23,7 @@
      NULL}
 #define GM_ID_OPTION                                                                               \
     {"--id", "TEXT",                                                                               \
-     "a name for this request: repeated with the same id, it is booked only once "                 \
-     "(never read from the environment)",                                                          \
+     "a name for this request: repeated with the same id, it is booked only once",                 \
      NULL}
 /* clang-format on */
 

@@ -17,7 +17,7 @@
     GM_WORKERS_OPTION,                                                                             \
     {"--second", "KEY",                                                                            \
      "with \"replicate\": 1, the worker that computes every step again, such as your own card; "   \
-     "otherwise the broker draws one (never read from the environment)",                           \
+     "otherwise the broker draws one",                           \
      NULL},                                                                                        \
     {"--pay", "KEY",                                                                               \
      "a worker that may be paid for work under fast/1, which cannot be verified; may be given "    \

@@ -264,9 +264,7 @@ static enum gm_status account_run(const struct gm_args *args, struct gm_error *e
 
 static const struct gm_option account_options[] = {
     GM_MARKET_OPTIONS,
-    {"--dir", "DIR",
-     "use the broker and the key of the worker in this folder (never read from the environment)",
-     NULL},
+    {"--dir", "DIR", "use the broker and the key of the worker in this folder", NULL},
     {"--keep", "DIR",
      "write every entry into DIR as the broker signed it; gradmill log verify --entries finds them "
      "in the transparency log",
