@@ -59,8 +59,8 @@ static size_t brief_length(const char *help)
     return length;
 }
 
-/* What an option is for stands beside it, or below where there is little room. In brief, that ends
- * at the first semicolon. */
+/* What an option is for stands beside it, or below where there is little room. A default of 0
+   means little without the whole text. */
 static void option_help(const struct gm_option *option, bool all, FILE *stream)
 {
     char help[HELP_SIZE];

@@ -31,8 +31,8 @@ enum gm_status gm_feeder_ask(const struct gm_feeder *feeder, uint64_t step,
     return feeds_ask(feeder, &request, out, err);
 }
 
-/* GRPO's last step has none, and the last one of a generation job may have fewer than the others.
- */
+/* GRPO's last step has none, and the last one of a generation job may have fewer than the
+   others. */
 static uint32_t answer_count(const struct gm_composed *composed, uint32_t step)
 {
     const uint64_t batch = composed->recipe.samples_per_step,

@@ -11,8 +11,8 @@ struct gm_feeder {
     uint8_t job[GM_ID_BYTES];
 };
 
-/* What the broker has, and its answers to the feed of `step`, or with UINT64_MAX to its last one.
- */
+/* What the broker has, and its answers to the feed of `step`, or with UINT64_MAX to its last
+   one. */
 enum gm_status gm_feeder_ask(const struct gm_feeder *feeder, uint64_t step,
                              struct gm_msg_feeds *out, struct gm_error *err) GM_MUST_USE;
 

@@ -183,7 +183,7 @@ struct gm_segment_draw {
     bool outputs; /* tiles of the outputs are drawn from the gradient or evaluation, too */
 };
 /* Of the step with this feed that has led to `head`. It takes the job's recipe and the step's
- * nonce. */
+   nonce. */
 struct gm_segment_draw gm_segment_draw(const struct gm_segment *segment,
                                        const struct gm_recipe *recipe, struct gm_segment_cost cost,
                                        const struct gm_feed *feed,

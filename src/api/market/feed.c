@@ -73,8 +73,8 @@ static bool folder_has(const struct feeding *f, const char *name)
     return exists;
 }
 
-/* The job is all zeros until the broker has named it. The id comes last, as it is the user's text.
- */
+/* The job is all zeros until the broker has named it. The id comes last, as it is the user's
+   text. */
 static enum gm_status submission_write(const struct feeding *f, struct gm_error *err)
 {
     char recipe[GM_HASH_HEX_SIZE], job[GM_JOB_HEX_SIZE], text[SUBMISSION_BYTES];

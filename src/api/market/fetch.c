@@ -17,8 +17,8 @@
 
 const struct gm_option gm_fetch_options[] = {GM_FETCH_OPTIONS, {NULL, NULL, NULL, NULL}};
 
-/* The first step of a GRPO job at a broker only samples. The files count updates, as `train` does.
- */
+/* The first step of a GRPO job at a broker only samples. The files count updates, as `train`
+   does. */
 static uint32_t lead_of(const struct gm_fetched *fetched)
 {
     return fetched->recipe.fed ? 1 : 0;

@@ -1,6 +1,6 @@
 /* The feeds of a fed job (job/feed.h), and the answers that its buyer has been shown. Each segment
-   also keeps those of its own steps, since its second runs need them whatever becomes of the job's.
- */
+   also keeps those of its own steps, since its second runs need them whatever becomes of the
+   job's. */
 #ifndef GM_BROKER_STATE_FEEDS_H
 #define GM_BROKER_STATE_FEEDS_H
 

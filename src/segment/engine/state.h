@@ -64,8 +64,8 @@ struct gm_held_step {
 };
 
 /* Holds the first `count` tensors of a state on the device, all or none. What is missing comes from
-   `copy`, or without one from the executor's source. GM_UNTRUSTED: the copy's bytes have changed.
- */
+   `copy`, or without one from the executor's source. GM_UNTRUSTED: the copy's bytes have
+   changed. */
 enum gm_status gm_engine_hold(struct gm_engine *engine, const struct gm_hash *roots, uint32_t count,
                               const struct gm_state_copy *copy, struct gm_error *err) GM_MUST_USE;
 void gm_engine_release(struct gm_engine *engine, const struct gm_hash *roots, uint32_t count);
@@ -96,8 +96,8 @@ enum gm_status gm_engine_rollouts_run(const struct gm_engine_pass *pass, const s
 
 /* ---- step.c ---- */
 
-/* Before (`begins`) and after INIT, APPLY or PACK. Only drills that are meant for it touch these.
- */
+/* Before (`begins`) and after INIT, APPLY or PACK. Only drills that are meant for it touch
+   these. */
 void gm_engine_drill(const struct gm_engine *engine, enum gm_task_kind kind, bool begins);
 
 /* One pass over the tasks of a step, whose input state is held. */
