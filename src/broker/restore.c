@@ -225,14 +225,14 @@ static enum gm_status job_balance(struct gm_broker *broker, struct gm_broker_job
     return job->state == GM_JOB_RUNNING ? GM_OK : gm_broker_budget_end(broker, job);
 }
 
-/* A cancel waits for audits. If it has not paid these results, it came after the restore of an
-   older backup, which lacked them. One that only waits for a replay may have failed it since. */
+/* A cancel pays for such results unless they are contested. So it came after the restore of an
+   older backup, which lacked them. */
 static bool has_unpaid_results(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     for (size_t i = 0; job->loaded && i < broker->lease_count; i++) {
         const struct gm_broker_lease *lease = broker->leases[i];
         if (gm_broker_id_equal(&lease->job, &job->id) && lease->price != 0 &&
-            lease->state == GM_BROKER_LEASE_DONE && gm_broker_audit_open(lease))
+            lease->state == GM_BROKER_LEASE_DONE && lease->verdict == GM_VERDICT_PENDING)
             return true;
     }
     return false;
@@ -258,7 +258,7 @@ static enum gm_status decisions_apply(struct gm_broker *broker, struct gm_broker
     }
     if (!cancelled && !record.cancelled)
         return GM_OK;
-    const bool unpaid = has_unpaid_results(broker, job);
+    const bool unpaid = !record.contested && has_unpaid_results(broker, job);
     if (unpaid)
         GM_TRY(budget_renew(broker, job, gm_broker_budget_lack_nano(broker, job)));
     /* A job that was closing still holds the pay of the results that it waits for. Nothing is paid

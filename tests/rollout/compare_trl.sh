@@ -12,8 +12,7 @@ set +e
 # shellcheck source=tests/e2e/market.sh
 . tests/e2e/market.sh
 market_open "$3"
-segments=auto
-broker_start
+broker_start --segments auto
 worker_start house
 GRADMILL_BROKER=$address GRADMILL_BROKER_KEY=$dir/broker.key.pub GRADMILL_KEY=$dir/requester.key \
     "$python" tests/rollout/compare_trl.py "$2"

@@ -14,6 +14,7 @@
 #include "broker/state/doubt.h"
 #include "broker/state/provenance.h"
 #include "broker/state/query.h"
+#include "broker/state/record.h"
 #include "broker/state/second_runs.h"
 #include "broker/state/table.h"
 
@@ -78,8 +79,12 @@ static enum gm_status result_close(struct gm_broker *broker, struct gm_broker_jo
         return GM_OK;
     if (task->replica == GM_BROKER_REPLICA_DISPUTED)
         GM_TRY(replica_close(broker, job, task));
-    if (is_contested(task))
+    if (is_contested(task)) {
+        job->dropped_contested = true;
+        if (gm_broker_job_shown_state(job) == GM_JOB_CANCELLED)
+            GM_TRY(gm_broker_job_record(broker, job));
         return gm_broker_unanswered_begin(broker, job, lease);
+    }
     /* During a restore the ledger is newer than the job, and may have paid already. */
     return is_payable(task, lease) && !broker->restored.pending
                ? gm_broker_lease_settle(broker, lease, GM_SETTLE_UNUSED)
