@@ -192,7 +192,7 @@ static void field_sized(struct gm_buf *out, uint64_t type, size_t field, const u
                         size_t size)
 {
     const struct gm_field *fields = gm_message_fields(type);
-    static const uint8_t zeros[GM_ROOT_BYTES] = {0};
+    static const uint8_t zeros[GM_FEED_BYTES] = {0};
     size_t count = 0;
     while (fields[count].kind != GM_FIELD_END)
         count++;
