@@ -13,6 +13,7 @@ set +e
 . tests/e2e/market.sh
 market_open "$3"
 broker_start --segments auto
+operate credit "$dir/requester.key.pub" 1 >/dev/null
 worker_start house
 GRADMILL_BROKER=$address GRADMILL_BROKER_KEY=$dir/broker.key.pub GRADMILL_KEY=$dir/requester.key \
     "$python" tests/rollout/compare_trl.py "$2"
