@@ -365,7 +365,7 @@ static uint64_t liar_replicas_nano(const struct gm_faults *faults, size_t job)
 }
 
 /* "--redo does not limit the first three disputes": docs/reference/billing.md. Each has a segment
-   or a round computed again, under two keys. A fed job is allowed the price of full feeds. */
+   or a round computed again, under two keys. */
 static uint64_t disputes_nano(const struct gm_faults *faults, size_t job, uint64_t once_nano)
 {
     const struct gm_recipe *recipe = &faults->sim->market.jobs[faults->jobs[job].buyer].recipe;
@@ -376,9 +376,7 @@ static uint64_t disputes_nano(const struct gm_faults *faults, size_t job, uint64
             !(lease->lied || lease->claims_nan))
             continue;
         count++;
-        const struct gm_faults_lease full = {
-            .flops = lease->step_count * gm_faults_job_of(faults, lease)->cost.step_flops};
-        most = gm_u64_max(most, lease_nano(recipe->fed ? &full : lease, lease->price) + 1);
+        most = gm_u64_max(most, lease_nano(lease, lease->price) + 1);
     }
     return gm_u64_min(count, 3) * 2 * most;
 }

@@ -198,6 +198,10 @@ enum gm_status gm_broker_budget_spend(struct gm_broker *broker, struct gm_broker
 enum gm_status gm_broker_budget_waste(struct gm_broker *broker, struct gm_broker_job *job,
                                       uint64_t flops)
 {
+    /* What is left of a dispute's allowance was for the disputed steps alone. */
+    if (flops > 0 && !is_approved(job))
+        job->recheck.approved_nano =
+            gm_u64_min(job->recheck.approved_nano, job->budget.redone_nano);
     return redone_add(broker, job, value(flops, job->budget.priced ? gm_broker_price(broker) : 0));
 }
 
