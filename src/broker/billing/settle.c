@@ -121,6 +121,18 @@ static bool is_banned(const struct gm_broker *broker, const struct gm_key_public
     return worker != NULL && worker->banned;
 }
 
+/* During a restore the ledger is newer than the job, and may have paid already. The rerun of a
+   dispute is paid from what was set aside for the loser. If that was paid before, the rerun must
+   not take what is set aside for others. */
+static bool is_payable(const struct gm_broker *broker, const struct gm_broker_job *job,
+                       const struct gm_broker_lease *lease)
+{
+    const bool rerun = lease->segment != NULL && lease->segment->plan.purpose == GM_SEGMENT_DISPUTE;
+    return !broker->restored.pending &&
+           gm_broker_budget_has(broker, job, gm_broker_lease_flops(job, lease), lease->price) &&
+           (!rerun || gm_broker_budget_lack_nano(broker, job) == 0);
+}
+
 enum gm_status gm_broker_lease_settle(struct gm_broker *broker, struct gm_broker_lease *lease,
                                       enum gm_settlement outcome)
 {
@@ -131,10 +143,7 @@ enum gm_status gm_broker_lease_settle(struct gm_broker *broker, struct gm_broker
            lease->verdict == GM_VERDICT_PENDING);
     if (outcome == GM_SETTLE_UNUSED && is_banned(broker, &lease->key))
         return GM_OK; /* it is voided with its task */
-    /* During a restore the ledger is newer than the job, and may have paid already. */
-    if (outcome == GM_SETTLE_SEGMENT &&
-        (broker->restored.pending ||
-         !gm_broker_budget_has(broker, job, gm_broker_lease_flops(job, lease), lease->price)))
+    if (outcome == GM_SETTLE_SEGMENT && !is_payable(broker, job, lease))
         lease->price = 0;
 
     lease->verdict = rule.verdict;
