@@ -28,7 +28,7 @@ static enum gm_status tensor_read(const struct gm_audit_known *known, const stru
     struct gm_chunk_runs runs = {0};
     uint8_t *chunks = NULL;
     enum gm_status status = gm_region_runs(desc, region, &runs, err);
-    uint64_t size_bytes = gm_opening_chunk_count(runs.runs, runs.count) * GM_TILE_BYTES;
+    uint64_t size_bytes = runs.chunk_count * GM_TILE_BYTES;
     if (status == GM_OK) {
         chunks = gm_mem_new(1, size_bytes);
         if (chunks == NULL)

@@ -54,7 +54,7 @@ static inline uint64_t gm_audit_need_siblings(const struct gm_audit_need *need)
 
 static inline uint64_t gm_audit_need_chunks(const struct gm_audit_need *need)
 {
-    return gm_opening_chunk_count(need->runs.runs, need->runs.count);
+    return need->runs.chunk_count;
 }
 
 #endif

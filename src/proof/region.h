@@ -49,6 +49,7 @@ struct gm_chunk_runs {
     struct gm_chunk_run *runs;
     uint32_t count;
     uint32_t capacity;
+    uint64_t chunk_count; /* in all runs */
 };
 
 void gm_chunk_runs_fini(struct gm_chunk_runs *list);

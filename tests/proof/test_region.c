@@ -205,6 +205,7 @@ Test(chunk_runs, are_one_list_for_one_set_whatever_the_order)
             cr_assert_eq(gm_chunk_runs_add(&list, first, count, NULL), GM_OK);
             memset(set + first, 1, count);
         }
+        cr_assert_eq(list.chunk_count, gm_opening_chunk_count(list.runs, list.count));
         uint64_t at = 0;
         for (uint32_t i = 0; i < list.count; i++) {
             for (; at < list.runs[i].first; at++)
