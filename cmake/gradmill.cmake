@@ -174,6 +174,10 @@ function(gm_test_labels name labels)
   endif()
 endfunction()
 
+# There are hundreds of test programs, and lld links each in a quarter of the time.
+include(CheckLinkerFlag)
+check_linker_flag(C -fuse-ld=lld GM_HAS_LLD)
+
 # Every test program is one ctest entry. Under ThreadSanitizer tests/gm_test.h is a plain runner,
 # so Criterion is neither needed nor linked there, and only the tests labelled "tsan" are built:
 # those that start threads.
@@ -189,6 +193,7 @@ function(gm_test)
   else()
     target_compile_options(${A_NAME} PRIVATE -O1)
   endif()
+  target_link_options(${A_NAME} PRIVATE $<$<BOOL:${GM_HAS_LLD}>:-fuse-ld=lld>)
   add_test(NAME ${A_NAME} COMMAND ${A_NAME})
   gm_test_labels(${A_NAME} "${A_LABELS}" ${A_NAME})
 endfunction()

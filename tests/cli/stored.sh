@@ -14,6 +14,7 @@ market_start() {
     running=$!
     until port=$(sed -n 's/^broker .* at tcp:.*:\([0-9]*\) (.*/\1/p' broker.log | head -n 1) && [ "$port" ]; do
         kill -0 $running 2>/dev/null || { cat broker.log; fail "the stored broker does not start"; }
+        sleep 0.02
     done
     at="--broker tcp://127.0.0.1:$port --broker-key keys/broker.key.pub"
     # shellcheck disable=SC2086 # two options
@@ -43,7 +44,9 @@ sample_open() {
     job=$(cat job.txt)
     # shellcheck disable=SC2086
     until "$gradmill" status "$job" --json --key keys/me.key $at >status.txt &&
-        [ "$(json state status.txt)" != running ] && grep -q '"rechecking":false' status.txt; do :; done
+        [ "$(json state status.txt)" != running ] && grep -q '"rechecking":false' status.txt; do
+        sleep 0.1
+    done
     grep -q '"doubtful_steps":0' status.txt || fail "the job ends in doubt: $(cat status.txt)"
     # shellcheck disable=SC2086
     expect 0 "$(cat market.expected)" fetch "$job" --out fetched --key keys/me.key $at

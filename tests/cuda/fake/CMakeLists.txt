@@ -46,8 +46,15 @@ target_compile_options(fake_cuda PRIVATE
 target_link_options(fake_cuda PRIVATE -fsanitize=alignment)
 # Read as C++, the kernels keep a word of CUDA's that C++ compilers warn of, and helpers that no
 # kernel uses.
-set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/kernels.cpp PROPERTIES COMPILE_OPTIONS
-  "-std=c++17;-O2;-Wno-unknown-pragmas;-Wno-unused-function;-fno-math-errno;-fno-strict-aliasing")
+set(options -std=c++17 -O2 -Wno-unknown-pragmas -Wno-unused-function -fno-math-errno -fno-strict-aliasing)
+# Otherwise every fma is a call into libm. The stand-in runs only where it was built.
+if("avx2" IN_LIST GM_CPU_LEVELS AND EXISTS /proc/cpuinfo)
+  file(STRINGS /proc/cpuinfo has_fma REGEX "^flags.* fma .* avx2 " LIMIT_COUNT 1)
+  if(has_fma)
+    list(APPEND options ${GM_AVX2_FLAGS})
+  endif()
+endif()
+set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/kernels.cpp PROPERTIES COMPILE_OPTIONS "${options}")
 foreach(version 12 13)
   fake_library(fake_cublaslt_${version} libcublasLt.so.${version} lt.c)
   target_link_libraries(fake_cublaslt_${version} PRIVATE fake_cuda)

@@ -24,14 +24,12 @@ static inline struct fake_tensor_core fake_tensor_core_of(int capability)
 /* The power of two that the exponent field of a finite number stands for; 0 of a zero. */
 static inline double fake_binade(float x)
 {
-    double power = fabs((double)x);
-    uint64_t bits;
-    if (power < 0x1p-126)
-        return power == 0 ? 0 : 0x1p-126;
-    memcpy(&bits, &power, sizeof bits);
-    bits = bits >> 52 << 52;
-    memcpy(&power, &bits, sizeof power);
-    return power;
+    uint32_t bits;
+    memcpy(&bits, &x, sizeof bits);
+    const uint32_t field = bits & 0x7f800000u, least = (uint32_t)(bits << 1 != 0) << 23;
+    bits = field > least ? field : least;
+    memcpy(&x, &bits, sizeof x);
+    return x;
 }
 
 static inline float fake_towards_zero(double x)
@@ -42,23 +40,33 @@ static inline float fake_towards_zero(double x)
     return fabs((double)nearest) > fabs(x) ? nextafterf(nearest, 0.0f) : nearest;
 }
 
-/* No product of two bf16 overflows a double, so `plain` is finite exactly when all operands are. */
+/* No product of two bf16 overflows a double, so `plain` is finite exactly when all operands are.
+   Loops over eight terms without a branch become vector code, which the tests' time depends on. */
 static inline float fake_fused_sum(struct fake_tensor_core core, const float *a, const float *b,
                                    float sum)
 {
-    double plain = sum, top = core.floor;
-    for (int i = 0; i < core.terms; i++)
-        plain += (double)a[i] * b[i];
+    double products[16], totals[8] = {0}, tops[8] = {0};
+    for (int first = 0; first < core.terms; first += 8) {
+        for (int i = 0; i < 8; i++) {
+            const double binade = fake_binade(a[first + i]) * fake_binade(b[first + i]);
+            products[first + i] = (double)a[first + i] * b[first + i];
+            totals[i] += products[first + i];
+            tops[i] = binade > tops[i] ? binade : tops[i];
+        }
+    }
+    double plain = sum, top = fake_binade(sum) > core.floor ? fake_binade(sum) : core.floor;
+    for (int i = 0; i < 8; i++) {
+        plain += totals[i];
+        top = tops[i] > top ? tops[i] : top;
+    }
     if (!isfinite(plain))
         return (float)plain;
-    for (int i = -1; i < core.terms; i++) {
-        const double binade = i < 0 ? fake_binade(sum) : fake_binade(a[i]) * fake_binade(b[i]);
-        top = binade > top ? binade : top;
-    }
     const double per_unit = (double)(1 << core.fraction_bits) / top;
     int64_t units = (int64_t)(sum * per_unit);
-    for (int i = 0; i < core.terms; i++)
-        units += (int64_t)((double)a[i] * b[i] * per_unit);
+    for (int first = 0; first < core.terms; first += 8) {
+        for (int i = 0; i < 8; i++)
+            units += (int32_t)(products[first + i] * per_unit); /* below 2^27 */
+    }
     return fake_towards_zero((double)units / per_unit) + 0.0f;
 }
 
