@@ -142,6 +142,16 @@ gradmill_status gradmill_broker_open(gradmill_context *context, const char *line
                                      gradmill_options options, gradmill_broker **broker);
 gradmill_status gradmill_broker_account(gradmill_context *context, gradmill_broker *broker);
 gradmill_status gradmill_broker_jobs(gradmill_context *context, gradmill_broker *broker);
+/* The result is a list of the same name. Only the broker's own key is shown workers. */
+gradmill_status gradmill_broker_offers(gradmill_context *context, gradmill_broker *broker);
+gradmill_status gradmill_broker_shares(gradmill_context *context, gradmill_broker *broker);
+gradmill_status gradmill_broker_workers(gradmill_context *context, gradmill_broker *broker);
+/* The result's "text" says why a job waits, a lease is unpaid, or a worker's key gets no work. */
+gradmill_status gradmill_broker_explain(gradmill_context *context, gradmill_broker *broker,
+                                        const char *what);
+/* Cancels all of the key's running jobs, or all with this name. Each is an event "cancelled". */
+gradmill_status gradmill_broker_cancel(gradmill_context *context, gradmill_broker *broker,
+                                       const char *name);
 /* The result's "job" is the new job's id. With the option "dry-run" the result is a quote. */
 gradmill_status gradmill_broker_submit(gradmill_context *context, gradmill_broker *broker,
                                        const char *job_file, gradmill_options options);
@@ -158,6 +168,15 @@ gradmill_status gradmill_job_fetch(gradmill_context *context, gradmill_broker *b
                                    const char *job, gradmill_options options);
 gradmill_status gradmill_job_cancel(gradmill_context *context, gradmill_broker *broker,
                                     const char *job);
+/* Adds credits to the job's budget, such as "2.5"; "0" changes only the limits in the options. */
+gradmill_status gradmill_job_budget(gradmill_context *context, gradmill_broker *broker,
+                                    const char *job, const char *credits, gradmill_options options);
+/* From "0" to "1000": among the key's own jobs, the highest goes first. */
+gradmill_status gradmill_job_priority(gradmill_context *context, gradmill_broker *broker,
+                                      const char *job, const char *priority);
+/* Recomputes the steps that are in doubt. With "wait", GRADMILL_UNTRUSTED if some still are. */
+gradmill_status gradmill_job_recheck(gradmill_context *context, gradmill_broker *broker,
+                                     const char *job, gradmill_options options);
 
 /* ---- selling: while a worker runs, other threads may pause it and ask for its status ---- */
 

@@ -86,6 +86,27 @@ class Broker(Closing):
         """Your key and balance, and the broker's price."""
         return call("broker_account", self._handle)
 
+    def offers(self) -> list[Record]:
+        """The devices that can be rented, as `gradmill offers --json` lists them."""
+        return list(call("broker_offers", self._handle)["offers"])
+
+    def shares(self) -> list[Record]:
+        """Your fair share, usage and quotas, for each partition."""
+        return list(call("broker_shares", self._handle)["shares"])
+
+    def workers(self) -> list[Record]:
+        """What each worker offers and has earned. Only the broker's own key is shown any."""
+        return list(call("broker_workers", self._handle)["workers"])
+
+    def explain(self, what: str) -> str:
+        """Why a job waits, a lease is unpaid, or a worker's key gets no work."""
+        return str(call("broker_explain", self._handle, text(what))["text"])
+
+    def cancel_all(self, name: str | None = None) -> int:
+        """Cancels your running jobs, or those with this name, and returns their number."""
+        match = None if name is None else text(name)
+        return int(call("broker_cancel", self._handle, match)["cancelled"])
+
 
 class Job:
     """A job at a broker. It keeps running when this process ends."""
@@ -137,6 +158,26 @@ class Job:
     def cancel(self) -> Record:
         """Stops the job at the broker, and returns its status."""
         return call("job_cancel", *self._job)
+
+    def budget(self, credits: float | str = 0, **settings: Any) -> Record:
+        """Adds credits to the budget, or changes `max_price` and `redo`. Returns what is "left"."""
+        return call("job_budget", *self._job, text(credits), options(settings))
+
+    def priority(self, priority: int) -> None:
+        """From 0 to 1000: among your own jobs, the highest goes first."""
+        call("job_priority", *self._job, text(priority))
+
+    def recheck(self, *, cancel: threading.Event | None = None, **settings: Any) -> Record:
+        """Recomputes the steps that are in doubt, and returns the status.
+
+        `wait=True` waits for the end, and raises if steps are still in doubt. `keep=True` goes on
+        with the weights as they are.
+        """
+        return call("job_recheck", *self._job, options(settings), cancel=cancel)
+
+    def explain(self) -> str:
+        """Why the job waits."""
+        return str(call("broker_explain", *self._job)["text"])
 
 
 class Worker(Closing):

@@ -55,3 +55,10 @@ json_t *gm_json_text(const char *bytes, size_t size_bytes)
     gm_buf_fini(&text);
     return value;
 }
+
+enum gm_status gm_json_append(json_t *list, json_t *item, struct gm_error *err)
+{
+    return json_array_append_new(list, item) == 0
+               ? GM_OK
+               : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+}

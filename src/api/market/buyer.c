@@ -132,7 +132,7 @@ static enum gm_status hang_up(struct gm_buyer *buyer, enum gm_status status, str
 
 struct request {
     const gradmill_broker *broker;
-    const char *operand;
+    const char *operand, *value;
     gm_buyer_fn *work;
 };
 
@@ -142,8 +142,11 @@ static enum gm_status request_serve(struct gm_call *call, void *ctx, struct gm_e
     struct gm_buyer buyer;
     if (request->broker == NULL)
         return gm_error_set(err, GM_USAGE, "the broker is NULL");
+    if (request->value == NULL)
+        return gm_error_set(err, GM_USAGE, "an argument is NULL");
     GM_TRY(dial(&buyer, call, request->broker, err));
     buyer.operand = request->operand;
+    buyer.value = request->value;
     return hang_up(&buyer, request->work(&buyer, err), err);
 }
 
@@ -151,7 +154,15 @@ gradmill_status gm_buyer_run(gradmill_context *context, const gradmill_broker *b
                              const char *verb, const struct gm_option *table,
                              gradmill_options options, const char *operand, gm_buyer_fn *work)
 {
-    struct request request = {broker, operand, work};
+    return gm_buyer_run_with(context, broker, verb, table, options, operand, "", work);
+}
+
+gradmill_status gm_buyer_run_with(gradmill_context *context, const gradmill_broker *broker,
+                                  const char *verb, const struct gm_option *table,
+                                  gradmill_options options, const char *operand, const char *value,
+                                  gm_buyer_fn *work)
+{
+    struct request request = {broker, operand, value, work};
     return gm_call_run(context, verb, table, options, request_serve, &request);
 }
 
@@ -216,11 +227,6 @@ gradmill_status gradmill_broker_open(gradmill_context *context, const char *line
     if (broker != NULL)
         *broker = NULL;
     return gm_call_run(context, "join", gm_market_options, options, broker_open, &opening);
-}
-
-const struct gm_market_settings *gm_broker_settings(const gradmill_broker *broker)
-{
-    return &broker->settings;
 }
 
 void gradmill_broker_close(gradmill_broker *broker)

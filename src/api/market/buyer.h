@@ -12,6 +12,7 @@ struct gm_buyer {
     struct gm_call *call;
     struct gm_market market;
     const char *operand; /* the job, or the job file; may be NULL */
+    const char *value;   /* what the job is given: credits, or a priority */
     struct {
         pthread_mutex_t mutex;
         const char *what; /* "sending"; NULL: there are no "transfer" events */
@@ -21,12 +22,15 @@ struct gm_buyer {
 
 typedef enum gm_status gm_buyer_fn(struct gm_buyer *buyer, struct gm_error *err);
 
-const struct gm_market_settings *gm_broker_settings(const gradmill_broker *broker);
-
 /* As gm_call_run, with a market that is dialled. */
 gradmill_status gm_buyer_run(gradmill_context *context, const gradmill_broker *broker,
                              const char *verb, const struct gm_option *table,
                              gradmill_options options, const char *operand, gm_buyer_fn *work);
+/* The same with a second operand, which must not be NULL. */
+gradmill_status gm_buyer_run_with(gradmill_context *context, const gradmill_broker *broker,
+                                  const char *verb, const struct gm_option *table,
+                                  gradmill_options options, const char *operand, const char *value,
+                                  gm_buyer_fn *work);
 
 /* The job that the operand names. */
 enum gm_status gm_buyer_job_find(struct gm_buyer *buyer, enum gm_job_choice choice,

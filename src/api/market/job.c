@@ -12,9 +12,7 @@ enum { POLL_MS = 200, REFUND_MS = 10000 };
 
 static enum gm_status job_list(void *list, const struct gm_job_view *job, struct gm_error *err)
 {
-    if (json_array_append_new(list, gm_job_view_json(job)) != 0)
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    return GM_OK;
+    return gm_json_append(list, gm_job_view_json(job), err);
 }
 
 static enum gm_status jobs_list(struct gm_buyer *buyer, struct gm_error *err)
@@ -204,16 +202,23 @@ static void refund_wait(struct gm_market *market, struct gm_job_view *view)
     }
 }
 
+static enum gm_status cancel_send(struct gm_buyer *buyer, const struct gm_job_view *view,
+                                  struct gm_error *err)
+{
+    GM_TRY(gm_market_job_cancel(&buyer->market, view->job, err));
+    json_t *event = gm_job_view_json(view);
+    (void)json_object_set_new(event, "event", json_string("cancelled"));
+    (void)json_object_set_new(event, "generates", json_boolean(view->fed == GM_FED_PROMPTS));
+    gm_call_event(buyer->call, event);
+    return GM_OK;
+}
+
 static enum gm_status job_cancel(struct gm_buyer *buyer, struct gm_error *err)
 {
     struct gm_job_view view;
     GM_TRY(view_find(buyer, GM_JOB_ONLY_RUNNING, &view, err));
-    GM_TRY(gm_market_job_cancel(&buyer->market, view.job, err));
+    GM_TRY(cancel_send(buyer, &view, err));
     const char *was = gm_job_state_name(view.state);
-    json_t *event = gm_job_view_json(&view);
-    (void)json_object_set_new(event, "event", json_string("cancelled"));
-    (void)json_object_set_new(event, "generates", json_boolean(view.fed == GM_FED_PROMPTS));
-    gm_call_event(buyer->call, event);
     if (view.state == GM_JOB_RUNNING)
         view.state = GM_JOB_CANCELLED;
     const struct gm_job_view before = view;
@@ -229,4 +234,40 @@ gradmill_status gradmill_job_cancel(gradmill_context *context, gradmill_broker *
                                     const char *job)
 {
     return gm_buyer_run(context, broker, "cancel", NULL, NULL, job, job_cancel);
+}
+
+struct cancelling {
+    struct gm_buyer *buyer;
+    size_t count;
+    bool funded; /* a job had credits left */
+};
+
+static enum gm_status listed_cancel(void *ctx, const struct gm_job_view *job, struct gm_error *err)
+{
+    struct cancelling *all = ctx;
+    all->count++;
+    all->funded |= job->left_nano != 0;
+    return cancel_send(all->buyer, job, err);
+}
+
+static enum gm_status all_cancel(struct gm_buyer *buyer, struct gm_error *err)
+{
+    const struct gm_jobs_filter filter = {.match = buyer->operand, .running = true, .own = true};
+    struct cancelling all = {.buyer = buyer};
+    size_t before;
+    do { /* a list has a greatest length */
+        before = all.count;
+        GM_TRY(gm_market_jobs(&buyer->market, &filter, listed_cancel, &all, err));
+    } while (all.count - before >= GM_JOBS_LISTED_MAX);
+    if (all.funded)
+        gm_call_log(buyer->call, GM_LOG_INFO,
+                    "tasks that are under way are still delivered and paid for, so a job's cost "
+                    "and weights are final only when gradmill status shows no credits left");
+    return gm_call_result(buyer->call, json_pack("{s:I}", "cancelled", (json_int_t)all.count), err);
+}
+
+gradmill_status gradmill_broker_cancel(gradmill_context *context, gradmill_broker *broker,
+                                       const char *name)
+{
+    return gm_buyer_run(context, broker, "cancel", NULL, NULL, name, all_cancel);
 }

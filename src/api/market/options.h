@@ -39,9 +39,17 @@
      NULL},                                                                                        \
     {"--half", NULL, "write the weights as bfloat16: half the size, but that can undo training",   \
      NULL}
+#define GM_RECHECK_OPTIONS                                                                         \
+    {"--budget", "CREDITS",                                                                        \
+     "add this much to the job's budget, instead of as much as the recheck can need", NULL},       \
+    {"--keep", NULL, "recompute nothing: keep the weights, marked as doubtful, and go on", NULL},  \
+    {"--wait", NULL, "wait for the end; the exit code is 7 if the weights are still doubtful",     \
+     NULL},                                                                                        \
+    GM_ID_OPTION
 /* clang-format on */
 
-/* Of gradmill_broker_open, gradmill_broker_submit and gradmill_job_fetch. */
-extern const struct gm_option gm_market_options[], gm_submit_options[], gm_fetch_options[];
+/* Of gradmill_broker_open, and of the functions with the same last word. */
+extern const struct gm_option gm_market_options[], gm_submit_options[], gm_fetch_options[],
+    gm_budget_options[], gm_recheck_options[];
 
 #endif

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "api/market/options.h"
-#include "api/market/settings.h"
 #include "base/plain_text.h"
 
 bool gm_event_is(const gradmill_record *event, const char *name)
@@ -43,6 +42,18 @@ bool gm_broker_call_show(struct gm_cli_call *call, const gradmill_record *event)
 enum gm_status gm_broker_call_status(struct gm_broker_call *buyer, gradmill_status status)
 {
     transfer_end(buyer);
+    return gm_cli_status(&buyer->call, status);
+}
+
+enum gm_status gm_list_show(struct gm_broker_call *buyer, gradmill_status status, const char *name,
+                            const char *none, void (*print)(const gradmill_record *, bool json))
+{
+    const json_t *list =
+        json_object_get(gradmill_context_result(buyer->call.context)->object, name);
+    for (size_t i = 0; i < json_array_size(list); i++)
+        print(&(gradmill_record){.object = json_array_get(list, i)}, buyer->json);
+    if (status == GRADMILL_OK && json_array_size(list) == 0 && !buyer->json && none != NULL)
+        (void)printf("%s\n", none);
     return gm_cli_status(&buyer->call, status);
 }
 

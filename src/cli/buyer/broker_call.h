@@ -2,6 +2,7 @@
 #ifndef GM_CLI_BUYER_BROKER_CALL_H
 #define GM_CLI_BUYER_BROKER_CALL_H
 
+#include "api/market/settings.h"
 #include "cli/buyer/amount.h"
 #include "cli/call.h"
 
@@ -23,6 +24,11 @@ enum gm_status gm_broker_call_run(const struct gm_args *args, const struct gm_op
 /* Ends the display of a transfer, and returns the status as gm_cli_status does. */
 enum gm_status gm_broker_call_status(struct gm_broker_call *buyer,
                                      gradmill_status status) GM_MUST_USE;
+/* Prints the list `name` of the last result, as far as the call got, or `none` (NULL: nothing) if
+   it is empty. Returns the status as gm_cli_status does. */
+enum gm_status gm_list_show(struct gm_broker_call *buyer, gradmill_status status, const char *name,
+                            const char *none,
+                            void (*print)(const gradmill_record *, bool json)) GM_MUST_USE;
 /* Shows transfers, and warnings about a job's weights, which name no verb. */
 bool gm_broker_call_show(struct gm_cli_call *call, const gradmill_record *event);
 

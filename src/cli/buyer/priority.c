@@ -1,37 +1,27 @@
 /* gradmill priority: changes which of a buyer's jobs goes first. */
 #include <stdio.h>
 
-#include "base/text.h"
-#include "cli/json_print.h"
-#include "cli/market_options.h"
+#include "cli/buyer/broker_call.h"
+#include "cli/fields.h"
 #include "cli/verb.h"
-#include "client/jobs.h"
-#include "client/shares.h"
 
-static enum gm_status priority_ask(const struct gm_args *args, struct gm_market *market,
-                                   struct gm_error *err)
+static enum gm_status priority_set(struct gm_broker_call *buyer)
 {
-    uint8_t id[GM_ID_BYTES];
-    uint64_t priority;
-    GM_TRY(gm_text_u64("N", args->operands[1], 0, GM_PRIORITY_MAX, &priority, err));
-    GM_TRY(gm_market_job_find(market, args->operands[0], GM_JOB_ONLY_RUNNING, id, err));
-    GM_TRY(gm_market_priority_set(market, id, priority, err));
-    if (gm_args_has(args, "--json"))
-        return gm_json_print(json_pack("{s:s, s:o, s:i}", "event", "priority", "job",
-                                       gm_json_hex(id, sizeof id), "priority", (int)priority),
-                             err);
-    (void)printf("%s has priority %u among its owner's jobs\n", args->operands[0],
-                 (unsigned)priority);
+    struct gm_cli_call *call = &buyer->call;
+    GM_TRY(gm_cli_status(call, gradmill_job_priority(call->context, buyer->broker, buyer->operand,
+                                                     call->args->operands[1])));
+    const gradmill_record *job = gradmill_context_result(call->context);
+    if (buyer->json)
+        gm_event_print("priority", job, "job priority");
+    else
+        (void)printf("%s has priority %llu among its owner's jobs\n", buyer->operand,
+                     gm_field_count(job, "priority"));
     return GM_OK;
 }
 
 static enum gm_status priority_run(const struct gm_args *args, struct gm_error *err)
 {
-    struct gm_market market;
-    GM_TRY(gm_market_open(args, &market, err));
-    const enum gm_status status = priority_ask(args, &market, err);
-    gm_market_close(&market);
-    return status;
+    return gm_broker_call_run(args, NULL, priority_set, err);
 }
 
 static const struct gm_option priority_options[] = {

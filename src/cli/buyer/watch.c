@@ -4,15 +4,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "api/market/job_json.h"
-#include "base/clock.h"
 #include "base/money.h"
 #include "base/plain_text.h"
 #include "base/text.h"
-#include "cli/figure.h"
 #include "cli/progress.h"
-
-enum { WATCH_MS = 200 };
 
 static bool is_running(const gradmill_record *job)
 {
@@ -24,14 +19,9 @@ static bool has_cost(const gradmill_record *job)
     return gradmill_record_text(job, "cost")[0] != '\0';
 }
 
-static unsigned long long count_of(const gradmill_record *job, const char *name)
-{
-    return (unsigned long long)json_integer_value(json_object_get(job->object, name));
-}
-
 const char *gm_job_unit(const gradmill_record *job)
 {
-    return count_of(job, "replicas") != 0 ? "round" : "step";
+    return gm_field_count(job, "replicas") != 0 ? "round" : "step";
 }
 
 /* ---- progress ---- */
@@ -54,19 +44,19 @@ static void progress_show(struct watch *watch)
     }
     watch->stuck = stuck;
     struct gm_progress_figures figures = {
-        .step = (uint32_t)count_of(job, "step"),
+        .step = (uint32_t)gm_field_count(job, "step"),
         .loss = (float)gradmill_record_number(job, "loss_last"),
         .loss_validation = (float)gradmill_record_number(job, "loss_validation"),
         .tokens_per_s = gradmill_record_number(job, "tokens_per_s"),
-        .workers = (uint32_t)count_of(job, "workers"),
+        .workers = (uint32_t)gm_field_count(job, "workers"),
         .setback = gradmill_record_text(job, "setback"),
         .stopped = !is_running(job),
         .note = text[0] != '\0' ? text : NULL,
     };
     /* 0 while the broker lacks the recipe */
-    watch->progress.step_count = (uint32_t)count_of(job, "steps");
-    watch->progress.replicas = (uint32_t)count_of(job, "replicas");
-    watch->progress.inner_steps = (uint32_t)count_of(job, "inner_steps");
+    watch->progress.step_count = (uint32_t)gm_field_count(job, "steps");
+    watch->progress.replicas = (uint32_t)gm_field_count(job, "replicas");
+    watch->progress.inner_steps = (uint32_t)gm_field_count(job, "inner_steps");
     watch->ended = gradmill_record_number(job, "nan_claimed") == 1 ||
                    (!is_running(job) && gradmill_record_number(job, "rechecking") == 0);
     if (watch->ended && watch->cost_only && has_cost(job)) {
@@ -108,58 +98,13 @@ enum gm_status gm_watch(struct gm_broker_call *buyer, const char *job, bool cost
     return gm_cli_status(&buyer->call, status);
 }
 
-enum gm_status gm_watch_recheck(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
-                                struct gm_job_view *out, struct gm_error *err)
-{
-    for (bool told = false;;) {
-        GM_TRY(gm_job_view_get(market, id, out, err));
-        if (!out->rechecking || gm_job_view_rests(out))
-            return GM_OK;
-        const bool waits = gm_job_view_has(out, GM_REASON_WAITS);
-        if (waits && !told)
-            gm_plain_print(stderr, "%s\n", out->text);
-        told = waits;
-        gm_clock_wait_ms(WATCH_MS);
-    }
-}
-
 /* ---- status ---- */
-
-static void field_print(const char *name, const json_t *value)
-{
-    if (json_is_string(value))
-        gm_figure_print_text(name, json_string_value(value));
-    else if (json_is_integer(value))
-        (void)printf(",\"%s\":%llu", name, (unsigned long long)json_integer_value(value));
-    else if (json_is_boolean(value))
-        (void)printf(",\"%s\":%s", name, json_is_true(value) ? "true" : "false");
-    else if (value != NULL)
-        gm_figure_print(name, json_is_real(value) ? (float)json_real_value(value) : NAN);
-}
-
-void gm_fields_print(const gradmill_record *record, const char *names)
-{
-    while (*names != '\0') {
-        char name[32];
-        const size_t length = strcspn(names, " ");
-        (void)snprintf(name, sizeof name, "%.*s", (int)length, names);
-        field_print(name, json_object_get(record->object, name));
-        names += length + (names[length] == ' ');
-    }
-}
 
 void gm_assurance_print(const char *label, const char *lines)
 {
     for (const char *at = lines; *at != '\0'; at += strcspn(at, "\n") + 1)
         (void)printf("%-*s%.*s\n", (int)strlen(label), at == lines ? label : "",
                      (int)strcspn(at, "\n"), at);
-}
-
-uint64_t gm_field_nano(const gradmill_record *record, const char *name)
-{
-    uint64_t nano;
-    return gm_text_credits(name, gradmill_record_text(record, name), &nano, NULL) == GM_OK ? nano
-                                                                                           : 0;
 }
 
 /* A job that has ended keeps credits only for tasks that are under way, or for a recheck. */
@@ -216,16 +161,16 @@ void gm_job_print(const gradmill_record *job, bool json)
         return;
     }
     (void)printf("%s  %-9s %s %llu", gradmill_record_text(job, "job"), state, gm_job_unit(job),
-                 count_of(job, "step"));
-    if (count_of(job, "steps") != 0) /* unknown while the broker lacks the recipe */
-        (void)printf("/%llu", count_of(job, "steps"));
+                 gm_field_count(job, "step"));
+    if (gm_field_count(job, "steps") != 0) /* unknown while the broker lacks the recipe */
+        (void)printf("/%llu", gm_field_count(job, "steps"));
     if (!isnan(loss))
         (void)printf("  loss %.4f", loss);
     if (!isnan(validation))
         (void)printf("  validation %.4f", validation);
     gm_plain_print(stdout, "  %llu worker%s, %llu reissued, %llu rejected  %s",
-                   count_of(job, "workers"), gm_text_s(count_of(job, "workers")),
-                   count_of(job, "reissued"), count_of(job, "rejected"),
+                   gm_field_count(job, "workers"), gm_text_s(gm_field_count(job, "workers")),
+                   gm_field_count(job, "reissued"), gm_field_count(job, "rejected"),
                    gradmill_record_text(job, "name"));
     if (text[0] != '\0' && strcmp(text, state) != 0)
         gm_plain_print(stdout, "  (%s)", text);
@@ -233,11 +178,4 @@ void gm_job_print(const gradmill_record *job, bool json)
     if (kept[0] != '\0')
         (void)printf("  kept until %s", kept);
     (void)putchar('\n');
-}
-
-void gm_job_view_print(const struct gm_job_view *view, bool json)
-{
-    gradmill_record job = {.object = gm_job_view_json(view)};
-    gm_job_print(&job, json);
-    gm_record_fini(&job);
 }

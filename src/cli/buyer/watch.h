@@ -3,22 +3,13 @@
 #define GM_CLI_BUYER_WATCH_H
 
 #include "cli/buyer/broker_call.h"
-#include "client/market.h"
+#include "cli/fields.h"
 
 /* Shows progress until the job neither runs nor is being rechecked, then prints its
    status, or only its cost. GM_OK for a job that is done, else why it ended. */
 enum gm_status gm_watch(struct gm_broker_call *buyer, const char *job, bool cost_only) GM_MUST_USE;
-/* Blocks until the job is not being rechecked any more. */
-enum gm_status gm_watch_recheck(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
-                                struct gm_job_view *out, struct gm_error *err) GM_MUST_USE;
 
 /* These print on standard output. */
-
-/* As fields of a JSON object that is being printed; `names` has spaces between them. Those that the
-   record lacks are left out. */
-void gm_fields_print(const gradmill_record *record, const char *names);
-/* A field that holds credits; 0 if there is none. */
-uint64_t gm_field_nano(const gradmill_record *record, const char *name);
 
 /* A line with what the job has cost, if it had a budget and the broker says. */
 void gm_job_cost_print(const gradmill_record *job);
@@ -26,7 +17,6 @@ void gm_job_cost_print(const gradmill_record *job);
 void gm_job_cost_print_fields(const gradmill_record *job);
 /* One job as a person or a program reads it. */
 void gm_job_print(const gradmill_record *job, bool json);
-void gm_job_view_print(const struct gm_job_view *view, bool json);
 /* What the record's steps are: "step", or "round" under DiLoCo. */
 const char *gm_job_unit(const gradmill_record *job);
 /* The lines of gm_assurance_text, in a column beside the label. */

@@ -133,5 +133,6 @@ def market(tmp_path_factory):
         yield types.SimpleNamespace(
             line=f"broker {key} at {address}",
             house=home / "house",
+            operator=home / "broker",
             credit=lambda account, amount: command("credit", account, amount, *operator),
         )

@@ -149,3 +149,42 @@ def test_no_credits(broker, job):
     with pytest.raises(gradmill.RefusedError) as caught:
         broker.submit(**job, budget=1e6)
     assert caught.value.result["needs_credits"]
+
+
+def test_a_buyer_steers_its_jobs(market, broker, job):
+    first, second = (broker.submit(**job, budget=1, id=name) for name in ("first", "second"))
+    assert first.explain() == broker.explain(first.id[:12]) != ""
+    assert first.budget(0.5, id="more")["budget"] == "1.5"
+    assert first.budget(0.5, id="more")["budget"] == "1.5"  # booked once
+    assert first.budget(redo="30%")["budget"] == "1.5"
+    with pytest.raises(gradmill.RefusedError):
+        first.budget(1e6)
+    second.priority(7)
+    with pytest.raises(gradmill.InputError, match="1000"):
+        second.priority(1001)
+    assert first.recheck(wait=True)["doubtful_steps"] == 0
+    with pytest.raises(gradmill.InputError, match="keep=True takes neither"):
+        first.recheck(keep=True, wait=True)
+    assert [(share["key"], share["jobs"]) for share in broker.shares()] == [
+        (broker.account()["key"], 2)
+    ]
+    assert broker.cancel_all("no such name") == 0
+    assert broker.cancel_all() == 2
+    assert {first.status()["state"], second.status()["state"]} == {"cancelled"}
+
+
+def test_offers_are_for_buyers_and_workers_for_the_operator(market, broker):
+    stop = threading.Event()
+    worker = gradmill.Worker(market.line, dir="provider", threads=1)
+    with worker, concurrent.futures.ThreadPoolExecutor(1) as pool:
+        running = pool.submit(worker.run, cancel=stop)
+        try:
+            while not (offers := broker.offers()):
+                assert not running.done()
+                stop.wait(0.05)
+            with gradmill.Broker(market.line, key=market.operator) as operator:
+                assert offers[0]["worker"] in [known["worker"] for known in operator.workers()]
+        finally:
+            stop.set()
+    assert offers[0]["memory_bytes"] > 0
+    assert broker.workers() == []

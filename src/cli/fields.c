@@ -1,0 +1,56 @@
+#include "cli/fields.h"
+
+#include <math.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/text.h"
+#include "cli/figure.h"
+
+unsigned long long gm_field_count(const gradmill_record *record, const char *name)
+{
+    return (unsigned long long)json_integer_value(json_object_get(record->object, name));
+}
+
+uint64_t gm_field_nano(const gradmill_record *record, const char *name)
+{
+    uint64_t nano;
+    return gm_text_credits(name, gradmill_record_text(record, name), &nano, NULL) == GM_OK ? nano
+                                                                                           : 0;
+}
+
+static void field_print(const char *name, const json_t *value)
+{
+    if (json_is_string(value))
+        gm_figure_print_text(name, json_string_value(value));
+    else if (json_is_integer(value))
+        (void)printf(",\"%s\":%llu", name, (unsigned long long)json_integer_value(value));
+    else if (json_is_boolean(value))
+        (void)printf(",\"%s\":%s", name, json_is_true(value) ? "true" : "false");
+    else if (value != NULL)
+        gm_figure_print(name, json_is_real(value) ? (float)json_real_value(value) : NAN);
+}
+
+void gm_fields_print(const gradmill_record *record, const char *names)
+{
+    while (*names != '\0') {
+        char name[32];
+        const size_t length = strcspn(names, " ");
+        (void)snprintf(name, sizeof name, "%.*s", (int)length, names);
+        field_print(name, json_object_get(record->object, name));
+        names += length + (names[length] == ' ');
+    }
+}
+
+void gm_event_print(const char *event, const gradmill_record *record, const char *names)
+{
+    (void)printf("{\"event\":\"%s\"", event);
+    gm_fields_print(record, names);
+    (void)printf("}\n");
+}
+
+void gm_record_print(const gradmill_record *record)
+{
+    (void)json_dumpf(record->object, stdout, JSON_COMPACT | JSON_ENSURE_ASCII);
+    (void)putchar('\n');
+}
