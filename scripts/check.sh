@@ -7,6 +7,10 @@ failed=0
 skipped=0
 notes=
 fixed_addresses=
+asan=-DGM_SANITIZE=address,undefined
+tsan=-DGM_SANITIZE=thread
+asan_ahead=
+tsan_ahead=
 # Hopper has every kernel, so it is enough for the tests, beside this machine's GPUs. ./run dist compiles for all.
 one_gpu="-DGM_CUDA=ON -UGM_NVCC -DGM_CUDA_ARCHITECTURES=90$(scripts/cuda-here | sed -n 's/.*ARCHITECTURES=/;/p')"
 # Where the suites' logs go. Those of an interrupted `--all` stay, so that it can be continued.
@@ -89,8 +93,22 @@ check_sanitized() { # TARGET CHOICE
     if setarch "$(uname -m)" -R true 2>/dev/null; then
         fixed_addresses="setarch $(uname -m) -R"
     fi
-    suite "address and undefined behaviour sanitizers" build-asan "$1" "$2" -DGM_SANITIZE=address,undefined
-    suite "thread sanitizer" build-tsan "$1" "$2" -DGM_SANITIZE=thread
+    [ -z "$tsan_ahead" ] || wait "$tsan_ahead"
+    suite "thread sanitizer" build-tsan "$1" "$2" $tsan
+    [ -z "$asan_ahead" ] || wait "$asan_ahead"
+    suite "address and undefined behaviour sanitizers" build-asan "$1" "$2" $asan
+}
+
+# Builds in the time that tests leave idle. Its suite builds again, and so reports what fails here.
+build_ahead() { # FOLDER TARGET CMAKE-OPTION
+    { nice -n 19 cmake -S . -B "$1" -G Ninja "$3" && nice -n 19 cmake --build "$1" --target "$2" -j "$(nproc)"; } \
+        >/dev/null 2>&1 || true
+}
+
+# A compiler cache is used where the machine has one, whichever folder the clone is in.
+cache_use() {
+    command -v ccache >/dev/null 2>&1 || return 0
+    export CMAKE_C_COMPILER_LAUNCHER=ccache CMAKE_CXX_COMPILER_LAUNCHER=ccache CCACHE_BASEDIR="$PWD" CCACHE_NOHASHDIR=1
 }
 
 check_ordinary() { # NAME CHOICE
@@ -106,6 +124,11 @@ check_fuzz() { # SECONDS
 check_landing() {
     export GM_SKIPS=fail
     trials_shorten
+    cache_use
+    build_ahead build-tsan landing $tsan &
+    tsan_ahead=$!
+    build_ahead build-asan landing $asan &
+    asan_ahead=$!
     check_ordinary "tests" "-LE ^(all|long)$"
     check_sanitized landing "-LE ^(all|long|lint)$"
 }
