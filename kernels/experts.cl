@@ -1,5 +1,5 @@
 /* Mixtures of experts: which ones a row takes, its products with them, and their weighted sum.
-   Indices are in range: the device refuses others before it runs (backend/lower.h). */
+   Indices are in range: the device refuses others before it runs (backend/lower/lower.h). */
 #ifndef GM_KERNELS_EXPERTS_CL
 #define GM_KERNELS_EXPERTS_CL
 

@@ -17,7 +17,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "conformance/host_run.h"
-#include "proof/answer.h"
+#include "proof/answer/answer.h"
 
 struct bench {
     uint64_t batch, seq, draws, samples;

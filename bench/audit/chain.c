@@ -12,7 +12,7 @@
 #include "../../tests/proof/scene.h"
 #include "backend/registry.h"
 #include "base/mem.h"
-#include "proof/capacity.h"
+#include "proof/capacity/capacity.h"
 
 static void must(enum gm_status status, const struct gm_error *err)
 {

@@ -9,7 +9,7 @@
 
 #include "conformance/draw.h"
 #include "conformance/training.h"
-#include "proof/cone.h"
+#include "proof/cone/cone.h"
 
 enum { KINDS_MAX = 256, SAMPLES = 16 };
 

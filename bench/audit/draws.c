@@ -13,9 +13,9 @@
 #include "../../tests/proof/scene.h"
 #include "base/file.h"
 #include "base/mem.h"
-#include "proof/answer.h"
-#include "proof/audit_limit.h"
-#include "proof/audit_trail.h"
+#include "proof/answer/answer.h"
+#include "proof/audit/audit_limit.h"
+#include "proof/audit/audit_trail.h"
 
 enum { CONFIG_BYTES_MAX = 1 << 20, MIB = 1 << 20, CHECKS_MAX = 3, PLACES = 32 };
 

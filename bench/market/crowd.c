@@ -16,7 +16,7 @@
 
 #include "base/clock.h"
 #include "trust/random.h"
-#include "trust/token_lease.h"
+#include "trust/token/token_lease.h"
 #include "wire/client.h"
 
 enum {

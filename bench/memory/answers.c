@@ -8,8 +8,8 @@
 
 #include "../../tests/backend/shapes.h"
 #include "backend/tap.h"
-#include "proof/answer.h"
-#include "proof/answer_open.h"
+#include "proof/answer/answer.h"
+#include "proof/answer/answer_open.h"
 
 enum { DRAWS = 3, SAMPLES = 8, PIECE_BYTES = 1 << 20, BAND_BYTES_MAX = 16 << 20 };
 

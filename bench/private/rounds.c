@@ -21,7 +21,7 @@
 #include "federated/dataset/dataset.h"
 #include "federated/privacy/budget_log.h"
 #include "federated/site.h"
-#include "train/compose.h"
+#include "train/compose/compose.h"
 
 enum { SITES_MAX = 64 };
 static const float LIE = -100;

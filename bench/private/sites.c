@@ -19,10 +19,10 @@
 #include "executor/executor.h"
 #include "job/card.h"
 #include "transfer/transfer.h"
-#include "trust/attestation.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 #include "trust/random.h"
-#include "trust/token_lease.h"
+#include "trust/token/attestation.h"
+#include "trust/token/token_lease.h"
 
 enum { ROUNDS_MAX = 64, CALL_MS = 120000, LEASE_WAIT_MS = 10000, STACK_BYTES = 512 << 10 };
 

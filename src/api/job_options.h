@@ -3,7 +3,7 @@
 #define GM_API_JOB_OPTIONS_H
 
 #include "api/args.h"
-#include "model/job_source.h"
+#include "model/job/job_source.h"
 
 #define GM_SET_OPTION                                                                              \
     {                                                                                              \

@@ -6,12 +6,15 @@ foreach(level ${GM_CPU_LEVELS})
 endforeach()
 
 gm_library(NAME gm_backend FOLDER backend
-  SOURCES exec.c fusion.c select.c selftest.c selftest_answers.c selftest_fast.c selftest_tensor.c share.c tc_vectors.c tuning.c lower.c lower_bands.c lower_tuned.c lower_hash.c steps.c tap.c transfers.c lower_slices.c lower_int8.c
-    selftest_int8.c selftest_trial.c
-    lower_attention.c lower_elementwise.c lower_image.c lower_loss.c lower_move.c lower_norm.c
-    lower_optimizer.c lower_reduce.c lower_vector.c lower_vector_attention.c lower_vector_image.c
-    lower_experts.c lower_decode.c lower_delta.c lower_gpu_delta.c
-    lower_vector_columns.c lower_vector_map.c
-    lower_gpu.c lower_gpu_matmul.c lower_gpu_attention.c lower_gpu_conv.c lower_gpu_map.c
-    lower_gpu_rows.c lower_gpu_tensor.c ${GM_CPU_KERNEL_OBJECTS}
+  SOURCES exec.c fusion.c select.c share.c steps.c tap.c transfers.c tuning.c
+    lower/lower.c lower/lower_attention.c lower/lower_bands.c lower/lower_decode.c lower/lower_delta.c
+    lower/lower_elementwise.c lower/lower_experts.c lower/lower_gpu.c lower/lower_gpu_attention.c
+    lower/lower_gpu_conv.c lower/lower_gpu_delta.c lower/lower_gpu_map.c lower/lower_gpu_matmul.c
+    lower/lower_gpu_rows.c lower/lower_gpu_tensor.c lower/lower_hash.c lower/lower_image.c lower/lower_int8.c
+    lower/lower_loss.c lower/lower_move.c lower/lower_norm.c lower/lower_optimizer.c lower/lower_reduce.c
+    lower/lower_slices.c lower/lower_tuned.c lower/lower_vector.c lower/lower_vector_attention.c
+    lower/lower_vector_columns.c lower/lower_vector_image.c lower/lower_vector_map.c
+    selftest/selftest.c selftest/selftest_answers.c selftest/selftest_fast.c selftest/selftest_int8.c
+    selftest/selftest_tensor.c selftest/selftest_trial.c selftest/tc_vectors.c
+    ${GM_CPU_KERNEL_OBJECTS}
   DEPENDS gm_core gm_kernels gm_trust)

@@ -189,8 +189,8 @@ struct gm_device_ops { /* every pointer is mandatory; the registry asserts them 
        GM_PLACE_OUTPUT with that index (others may be NULL). May return before the work is done. */
     enum gm_status (*run)(struct gm_prepared *prepared, struct gm_buffer *const *inputs,
                           struct gm_buffer *const *outputs, struct gm_error *err);
-    /* Of what was prepared from a traced plan: the tensor roots (trust/root.h) of plan->records, in
-       their order, as of the last run. Blocks. */
+    /* Of what was prepared from a traced plan: the tensor roots (trust/merkle/root.h) of
+       plan->records, in their order, as of the last run. Blocks. */
     enum gm_status (*roots)(struct gm_prepared *prepared, struct gm_hash *out,
                             struct gm_error *err);
     /* Bytes [offset_bytes, + size_bytes) of a committed value in the arena, row-major: one that is

@@ -5,7 +5,7 @@
 #define GM_BACKEND_EXEC_H
 
 #include "backend/backend.h"
-#include "trust/record.h"
+#include "trust/cbor/record.h"
 
 struct gm_exec;
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "backend/select.h"
-#include "backend/selftest.h"
+#include "backend/selftest/selftest.h"
 #include "backend/share.h"
 #include "backends/cpu/cpu.h"
 #include "backends/cuda/cuda.h"

@@ -17,8 +17,8 @@ enum gm_status gm_backend_probe_all(struct gm_device_list *list, struct gm_buf *
 const struct gm_backend *gm_backend_at(uint32_t index);
 /* NULL: no such backend. */
 const struct gm_backend *gm_backend_find(const char *name);
-/* Opens a device that was found, and tests it (backend/selftest.h): what it fails at it is not
-   offered for. A device on which the test cannot run, as one that is lost, is not opened. */
+/* Opens a device that was found, and tests it (backend/selftest/selftest.h): what it fails at it is
+   not offered for. A device on which the test cannot run, as one that is lost, is not opened. */
 enum gm_status gm_device_open_info(const struct gm_device_info *info,
                                    const struct gm_device_options *options, struct gm_device **out,
                                    struct gm_error *err) GM_MUST_USE;

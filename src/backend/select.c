@@ -8,7 +8,7 @@
 
 #include "backend/share.h"
 #include "base/text.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 enum { PREFIX_CHARS_MIN = 4 };
 

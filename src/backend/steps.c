@@ -3,8 +3,8 @@
 #include <assert.h>
 #include <inttypes.h>
 
-#include "backend/lower_hash.h"
-#include "backend/lower_slices.h"
+#include "backend/lower/lower_hash.h"
+#include "backend/lower/lower_slices.h"
 #include "base/bytes.h"
 #include "base/mem.h"
 

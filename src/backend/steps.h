@@ -4,7 +4,7 @@
 #ifndef GM_BACKEND_STEPS_H
 #define GM_BACKEND_STEPS_H
 
-#include "backend/lower.h"
+#include "backend/lower/lower.h"
 #include "backend/transfers.h"
 #include "core/plan.h"
 #include "core/profile.h"

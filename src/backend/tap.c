@@ -1,7 +1,7 @@
 #include "backend/tap.h"
 
 #include "base/mem.h"
-#include "trust/tile.h"
+#include "trust/merkle/tile.h"
 
 /* Small enough to be hashed out of the cache, large enough to hide a GPU's latency. */
 enum { PIECE_BYTES = 1 << 20 };

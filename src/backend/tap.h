@@ -7,8 +7,8 @@
 #include "backend/exec.h"
 
 /* Bytes of a committed value, row-major. The pieces of one value come in order, and those of a
-   tiled value (trust/tile.h) are whole bands of 16 rows but for the last. Pieces of different
-   values may alternate. */
+   tiled value (trust/merkle/tile.h) are whole bands of 16 rows but for the last. Pieces of
+   different values may alternate. */
 struct gm_tap_piece {
     uint64_t iteration;
     gm_value value; /* of the task's program, whatever the plan made of it */

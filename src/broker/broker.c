@@ -47,7 +47,7 @@
 #include "broker/segment/commit.h"
 #include "broker/segment/feed.h"
 #include "broker/segment/settle.h"
-#include "broker/state/alarm.h"
+#include "broker/state/checks/alarm.h"
 #include "broker/state/devices.h"
 #include "broker/state/escrow.h"
 #include "broker/state/reply.h"

@@ -21,7 +21,7 @@
 #include "segment/evidence.h"
 #include "trust/account.h"
 #include "trust/key.h"
-#include "trust/token_terms.h"
+#include "trust/token/token_terms.h"
 
 /* Reads of the blob store. A blob counts as there once all its pieces are stored durably. */
 struct gm_broker_blobs {
@@ -91,7 +91,7 @@ struct gm_broker_config {
     size_t operator_count; /* GM_TERMS_OPERATORS_MAX at most */
     size_t purse_count;
     struct gm_chain_purse purses[GM_TERMS_PURSES_MAX]; /* what is paid out with on chains */
-    uint32_t burn_ppm, bond_ppm, demand_ppm;           /* shares of a fee (trust/token_terms.h) */
+    uint32_t burn_ppm, bond_ppm, demand_ppm; /* shares of a fee (trust/token/token_terms.h) */
     uint32_t keep_checkpoints;
     uint32_t recheck_checkpoints; /* of a job at most, before its unverified results; at least 1 */
     /* A result is taken unseen only once its key has verified work for this many of its size. */

@@ -7,11 +7,11 @@
 #include "broker/members/records.h"
 #include "broker/restore.h"
 #include "broker/state/devices.h"
-#include "broker/state/feeds.h"
-#include "broker/state/provenance.h"
-#include "broker/state/schemas.h"
+#include "broker/state/records/schemas.h"
+#include "broker/state/segment/feeds.h"
+#include "broker/state/segment/provenance.h"
 #include "broker/state/table.h"
-#include "trust/token_lease.h"
+#include "trust/token/token_lease.h"
 
 static enum gm_status key_size_check(const struct gm_entry_key *key, size_t size_bytes,
                                      struct gm_error *err)

@@ -3,13 +3,13 @@
 #include "broker/flush.h"
 #include "broker/jobs/loss_curve.h"
 #include "broker/members/records.h"
-#include "broker/state/codec.h"
+#include "broker/state/checks/invariant.h"
 #include "broker/state/devices.h"
-#include "broker/state/feeds.h"
-#include "broker/state/invariant.h"
-#include "broker/state/provenance.h"
 #include "broker/state/query.h"
-#include "broker/state/schemas.h"
+#include "broker/state/records/codec.h"
+#include "broker/state/records/schemas.h"
+#include "broker/state/segment/feeds.h"
+#include "broker/state/segment/provenance.h"
 #include "broker/state/table.h"
 
 struct flush {

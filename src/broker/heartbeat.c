@@ -5,7 +5,7 @@
 #include "broker/jobs/lease.h"
 #include "broker/jobs/segment_end.h"
 #include "broker/jobs/upload_cap.h"
-#include "broker/state/alarm.h"
+#include "broker/state/checks/alarm.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"

@@ -7,10 +7,10 @@
 #include "broker/billing/ledger.h"
 #include "broker/jobs/ban.h"
 #include "broker/members/records.h"
-#include "broker/state/codec.h"
 #include "broker/state/mail.h"
 #include "broker/state/query.h"
-#include "broker/state/record.h"
+#include "broker/state/records/codec.h"
+#include "broker/state/records/record.h"
 #include "broker/state/table.h"
 
 enum { ANSWERED_MS = 3000 }; /* within which a key that lacked credits asks again */

@@ -14,16 +14,16 @@
 #include "broker/jobs/job_end.h"
 #include "broker/jobs/lease.h"
 #include "broker/report/info.h"
-#include "broker/state/codec.h"
 #include "broker/state/list.h"
 #include "broker/state/mail.h"
 #include "broker/state/query.h"
-#include "broker/state/record.h"
+#include "broker/state/records/codec.h"
+#include "broker/state/records/record.h"
 #include "broker/state/reply.h"
+#include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
-#include "broker/state/unit.h"
 #include "message/reasons.h"
-#include "trust/cbor.h"
+#include "trust/cbor/cbor.h"
 
 enum { GATHER_AGAIN_MS = 30000 };
 

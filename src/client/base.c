@@ -9,8 +9,8 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "derive/derive.h"
-#include "train/compose.h"
-#include "trust/blake3.h"
+#include "train/compose/compose.h"
+#include "trust/blake3/blake3.h"
 
 enum { POLL_MS = 250, TELL_EVERY_POLLS = 120 };
 

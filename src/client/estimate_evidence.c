@@ -1,6 +1,6 @@
 /* What an audit costs its worker. */
 #include "client/estimate_plan.h"
-#include "proof/audit.h"
+#include "proof/audit/audit.h"
 
 enum { DRAWS = 8, SHARD_DRAWS = 2 }; /* a shard has more tiles, so its draws vary less */
 

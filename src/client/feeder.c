@@ -5,8 +5,8 @@
 #include "base/mem.h"
 #include "job/feed.h"
 #include "rollout/prompt_rows.h"
-#include "train/compose_prompts.h"
-#include "trust/blake3.h"
+#include "train/compose/compose_prompts.h"
+#include "trust/blake3/blake3.h"
 
 static enum gm_status no_memory(struct gm_error *err)
 {

@@ -9,10 +9,10 @@
 #include "client/market.h"
 #include "job/diloco.h"
 #include "model/adapter.h"
-#include "model/safetensors.h"
+#include "model/safetensors/safetensors.h"
 #include "source/market_source.h"
-#include "train/file_hash.h"
-#include "train/result_files.h"
+#include "train/result/file_hash.h"
+#include "train/result/result_files.h"
 
 enum { CONFIG_BYTES_MAX = 256 << 20 }; /* with a tokenizer inside */
 

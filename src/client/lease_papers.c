@@ -2,12 +2,12 @@
 
 #include <string.h>
 
-#include "trust/attestation.h"
 #include "trust/audit_seed.h"
-#include "trust/token_answer.h"
-#include "trust/token_challenge.h"
-#include "trust/token_lease.h"
-#include "trust/token_receipt.h"
+#include "trust/token/attestation.h"
+#include "trust/token/token_answer.h"
+#include "trust/token/token_challenge.h"
+#include "trust/token/token_lease.h"
+#include "trust/token/token_receipt.h"
 
 /* ---- reading ---- */
 

@@ -3,8 +3,8 @@
 #ifndef GM_CLIENT_LEASE_PAPERS_H
 #define GM_CLIENT_LEASE_PAPERS_H
 
-#include "trust/token.h"
-#include "trust/token_verdict.h"
+#include "trust/token/token.h"
+#include "trust/token/token_verdict.h"
 
 /* As much of a token as the others are held against. */
 struct gm_paper {

@@ -5,7 +5,7 @@
 #include "base/money.h"
 #include "core/profile.h"
 #include "job/recipe.h"
-#include "model/job_source.h"
+#include "model/job/job_source.h"
 #include "transfer/transfer.h"
 
 struct gm_market {

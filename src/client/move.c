@@ -12,7 +12,7 @@
 #include "client/terms.h"
 #include "job/best.h"
 #include "job/move.h"
-#include "train/compose.h"
+#include "train/compose/compose.h"
 
 struct folder {
     const char *dir;

@@ -5,8 +5,8 @@
 
 #include "base/text.h"
 #include "job/memory.h"
-#include "train/compose.h"
-#include "train/compose_words.h"
+#include "train/compose/compose.h"
+#include "train/compose/compose_words.h"
 
 enum { DEVICES_ASKED = 64 }; /* each takes a round trip */
 

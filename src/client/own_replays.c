@@ -9,8 +9,8 @@
 #include "segment/segment.h"
 #include "source/market_source.h"
 #include "train/step.h"
-#include "trust/attestation.h"
 #include "trust/random.h"
+#include "trust/token/attestation.h"
 
 static const uint64_t TENSOR_BYTES_MAX = UINT64_C(16) << 30;
 

@@ -13,8 +13,8 @@
 #include "client/terms.h"
 #include "job/best.h"
 #include "job/diloco.h"
-#include "train/compose_words.h"
-#include "trust/blake3.h"
+#include "train/compose/compose_words.h"
+#include "trust/blake3/blake3.h"
 
 static enum gm_status blob_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
                                 void *out, uint64_t size_bytes, struct gm_error *err)

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/plain_text.h"
-#include "train/compose.h"
+#include "train/compose/compose.h"
 
 static void currency_keep(struct gm_market *market, struct gm_bytes name)
 {

@@ -5,7 +5,7 @@
 #include "base/money.h"
 #include "client/advice.h"
 #include "client/market.h"
-#include "trust/token_terms.h"
+#include "trust/token/token_terms.h"
 
 /* The operator's name for a credit, safe to show. The broker is asked once. "credits" if it is too
    old or does not answer. The text lives as long as `market`. */

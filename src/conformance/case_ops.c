@@ -1,6 +1,6 @@
 /* How to draw a case of every operation. */
 #include "conformance/case_make.h"
-#include "conformance/reference.h"
+#include "conformance/reference/reference.h"
 #include "kernels/num/prompt_row.h"
 
 /* One case in six has more rows than a block of the Sum rule, or a table of more. */

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 static void add_tensor(struct gm_blake3 *hasher, const struct gm_tensor *tensor)
 {

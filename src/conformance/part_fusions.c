@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-#include "backend/selftest.h"
+#include "backend/selftest/selftest.h"
 #include "conformance/suite.h"
 
 static void check(struct gm_suite *suite, uint32_t subject, uint32_t index)

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "conformance/draw.h"
 #include "conformance/host_run.h"
-#include "trust/root.h"
+#include "trust/merkle/root.h"
 
 static enum gm_status no_memory(struct gm_error *err)
 {

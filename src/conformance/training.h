@@ -1,10 +1,11 @@
-/* Training steps of small models by the programs that jobs are made of (model/train_programs.h). */
+/* Training steps of small models by the programs that jobs are made of
+ * (model/programs/train_programs.h). */
 #ifndef GM_CONFORMANCE_TRAINING_H
 #define GM_CONFORMANCE_TRAINING_H
 
 #include "backend/backend.h"
 #include "conformance/draw.h"
-#include "model/train_programs.h"
+#include "model/programs/train_programs.h"
 
 enum gm_training_program {
     GM_TRAINING_INIT,   /* the first state */

@@ -18,7 +18,7 @@
 
 #include "base/mem.h"
 #include "core/commit_reach.h"
-#include "trust/tile.h"
+#include "trust/merkle/tile.h"
 
 enum {
     COST_TIMES_MAX = 3,

@@ -3,7 +3,7 @@
 #include <assert.h>
 
 #include "base/bytes.h"
-#include "trust/tile.h"
+#include "trust/merkle/tile.h"
 
 enum { SIBLING_BYTES = 32, CHUNK_ELEMENTS = GM_TILE_BYTES / 4 };
 

@@ -7,7 +7,7 @@
 
 #include "base/mem.h"
 #include "core/format.h"
-#include "trust/cbor.h"
+#include "trust/cbor/cbor.h"
 
 struct decoder {
     struct gm_cbor_reader reader;

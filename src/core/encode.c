@@ -1,8 +1,8 @@
 #include "core/program.h"
 
 #include "core/format.h"
-#include "trust/blake3.h"
-#include "trust/cbor.h"
+#include "trust/blake3/blake3.h"
+#include "trust/cbor/cbor.h"
 
 static void put_numbers(struct gm_buf *out, uint32_t count, const uint64_t *numbers)
 {

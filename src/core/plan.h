@@ -43,7 +43,7 @@ enum gm_trace {
 
 /* A value whose root the trace holds: output `output` of operation `node`. */
 struct gm_plan_record {
-    uint32_t node; /* `op` of the record (trust/record.h) */
+    uint32_t node; /* `op` of the record (trust/cbor/record.h) */
     uint32_t output;
     gm_value value;
 };

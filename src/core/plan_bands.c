@@ -6,7 +6,7 @@
 #include "core/commit_reach.h"
 #include "core/plan_derive.h"
 #include "kernels/num/dot.h"
-#include "trust/tile.h"
+#include "trust/merkle/tile.h"
 
 enum {
     BAND_ROWS = 512, /* enough for a GPU's matmuls to run at their rate */

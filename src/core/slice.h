@@ -1,6 +1,6 @@
 /* A slice of a data set, described: which samples, in which order, in which form. A description is
    a few numbers, so a task can name its data without anybody reading it; src/data/slice.h reads all
-   of it, src/proof/audit_input.c parts.
+   of it, src/proof/audit/audit_input.c parts.
 
    Sample order: position g counts through the infinite sequence of epochs; with n = samples_total,
    epoch = g / n, p = g % n, sample = samples_first + (shuffle ? feistel(order_seed, epoch, n, p) :
@@ -9,7 +9,7 @@
 #define GM_CORE_SLICE_H
 
 #include "core/tensor.h"
-#include "trust/cbor.h"
+#include "trust/cbor/cbor.h"
 #include "trust/hash.h"
 
 /* Numbers are stable. */

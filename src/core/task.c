@@ -6,7 +6,7 @@
 
 #include "base/mem.h"
 #include "core/format.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 /* Keys of a task's map. Stable. */
 enum {

@@ -108,8 +108,8 @@ enum gm_status gm_task_check(const struct gm_task *task, const struct gm_program
 /* Whether the slice gives what the program reads. */
 bool gm_task_slice_fits(const struct gm_slice *slice, const struct gm_input *input);
 
-/* The attested list root (trust/root.h) over the task's inputs: tensors by their root, slices by
-   the BLAKE3 derive-key hash of their encoding, generated inputs by zeros. */
+/* The attested list root (trust/merkle/root.h) over the task's inputs: tensors by their root,
+   slices by the BLAKE3 derive-key hash of their encoding, generated inputs by zeros. */
 enum gm_status gm_task_inputs_root(const struct gm_task *task, const struct gm_program *program,
                                    struct gm_hash *root) GM_MUST_USE;
 

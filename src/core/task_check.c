@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "trust/blake3.h"
-#include "trust/record.h"
+#include "trust/blake3/blake3.h"
+#include "trust/cbor/record.h"
 
 #define SLICE_CONTEXT "gradmill 2026-11-22 data slice 1"
 

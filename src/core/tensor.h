@@ -1,5 +1,6 @@
 /* What a tensor is: an element type and a static shape, row-major, without strides. Views and
-   layouts are operations, so that a tensor root (trust/root.h) depends on nothing but this. */
+   layouts are operations, so that a tensor root (trust/merkle/root.h) depends on nothing but this.
+ */
 #ifndef GM_CORE_TENSOR_H
 #define GM_CORE_TENSOR_H
 
@@ -8,7 +9,7 @@
 #include <stdint.h>
 
 #include "base/status.h"
-#include "trust/tile.h"
+#include "trust/merkle/tile.h"
 
 /* Numbers are stable: they are part of programs and trace records. */
 enum gm_dtype {

@@ -6,8 +6,8 @@
 
 #include "base/mem.h"
 #include "data/dataset.h"
-#include "data/text_record.h"
-#include "data/text_record_values.h"
+#include "data/text/text_record.h"
+#include "data/text/text_record_values.h"
 
 enum {
     ROW_BYTES_MAX = 256 << 20,

@@ -6,7 +6,7 @@
 #include <jansson.h>
 
 #include "data/csv.h"
-#include "data/text_file.h"
+#include "data/text/text_file.h"
 
 struct gm_csv_records {
     struct gm_text_file *text; /* not owned */

@@ -13,9 +13,9 @@
    arrays  x.npy and y.npy with equal first dimensions. x: f32, f64 (rounded to f32) or u8, (n,
    ...); y: class numbers u8, i32, i64 or u32, (n), kept as u32, or f32 or f64 targets (n, ...).
 
-   text    plain files, each a document, and records (data/text_record.h) in JSON or CSV, as tokens
-   of a published model: rows x and y, u32 (n, seq), of which y says what is learned. A preference
-   pair is one row of (n, 2 * seq): the chosen sequence, then the rejected one.
+   text    plain files, each a document, and records (data/text/text_record.h) in JSON or CSV, as
+   tokens of a published model: rows x and y, u32 (n, seq), of which y says what is learned. A
+   preference pair is one row of (n, 2 * seq): the chosen sequence, then the rejected one.
 
    Samples: tokens have (n - 1) / seq of them, as sample i is the window [i * seq, i * seq + seq]
    and its targets are one token later; arrays have one per row. */
@@ -25,7 +25,7 @@
 #include <jansson.h>
 
 #include "core/slice.h"
-#include "data/blob_store.h"
+#include "data/blob/blob_store.h"
 #include "text/model_files.h"
 
 struct gm_dataset_field {
@@ -98,7 +98,7 @@ struct gm_text_rules {
     /* Success says nothing of the JSON objects: one that cannot be read gives no row, and there is
        a last row that is of none. */
     bool discreet;
-    bool as_released; /* as in model/job_source.h */
+    bool as_released; /* as in model/job/job_source.h */
 };
 
 enum { GM_TEXT_LENGTH_BINS = 33, GM_TEXT_NOTES_CHARS = 8192, GM_TEXT_MARKS_MAX = 32 };

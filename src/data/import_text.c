@@ -9,9 +9,9 @@
 #include "base/plain_text.h"
 #include "data/dataset.h"
 #include "data/records.h"
-#include "data/text_record.h"
-#include "data/text_record_values.h"
-#include "data/text_rows.h"
+#include "data/text/text_record.h"
+#include "data/text/text_record_values.h"
+#include "data/text/text_rows.h"
 
 struct import {
     const struct gm_text_rules *rules;

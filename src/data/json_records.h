@@ -6,7 +6,7 @@
 
 #include <jansson.h>
 
-#include "data/text_file.h"
+#include "data/text/text_file.h"
 
 struct gm_json_records {
     struct gm_text_file *text; /* not owned */

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "data/text_rows.h"
+#include "data/text/text_rows.h"
 
 enum { TOKEN_BYTES = 4 };
 #define NONE UINT32_MAX

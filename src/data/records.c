@@ -6,7 +6,7 @@
 #include <strings.h>
 
 #include "data/dataset.h"
-#include "data/text_record.h"
+#include "data/text/text_record.h"
 
 /* ---- formats ---- */
 

@@ -13,7 +13,7 @@
 #include "base/text.h"
 #include "core/tensor_band.h"
 #include "model/weights.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 enum {
     DOWNLOAD_TIMES_MAX = 8,          /* f32 is seven times as large as NF4 */

@@ -7,7 +7,7 @@
 
 #include <stdatomic.h>
 
-#include "data/blob_store.h"
+#include "data/blob/blob_store.h"
 #include "model/base_manifest.h"
 
 enum { GM_DERIVED_KEPT = 4 };

@@ -5,8 +5,8 @@
 #include "base/mem.h"
 #include "drill/lie.h"
 #include "executor/state.h"
-#include "trust/blake3.h"
-#include "trust/root.h"
+#include "trust/blake3/blake3.h"
+#include "trust/merkle/root.h"
 
 enum { LARGE_BYTES = 64 }; /* from here on an output is taken for a tensor of weights */
 

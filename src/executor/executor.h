@@ -33,7 +33,7 @@ struct gm_task_result {
     uint32_t output_count;
     struct gm_task_output *outputs;
     struct gm_hash inputs_root;  /* core/task.h */
-    struct gm_hash outputs_root; /* the list root (trust/record.h) of the outputs */
+    struct gm_hash outputs_root; /* the list root (trust/cbor/record.h) of the outputs */
     bool has_trace;              /* of a traced executor's exact tasks */
     struct gm_hash trace_root;   /* over the records */
     uint64_t record_count;
@@ -68,7 +68,7 @@ void gm_executor_set_alone(struct gm_executor *executor);
    is held. */
 enum gm_status gm_executor_run(struct gm_executor *executor, const struct gm_task *task,
                                struct gm_task_result *out, struct gm_error *err) GM_MUST_USE;
-/* The list root (trust/record.h) of outputs. */
+/* The list root (trust/cbor/record.h) of outputs. */
 enum gm_status gm_task_outputs_root(const struct gm_task_output *outputs, uint32_t count,
                                     struct gm_hash *root, struct gm_error *err) GM_MUST_USE;
 void gm_task_result_drop(struct gm_executor *executor, struct gm_task_result *result);

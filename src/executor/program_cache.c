@@ -1,7 +1,7 @@
 #include "executor/program_cache.h"
 
 #include "base/mem.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 /* What is left free after each failure, in parts of the device's memory. Drivers take a little more
    than is asked for, and some refuse a single allocation of more than a quarter. */

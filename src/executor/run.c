@@ -6,9 +6,9 @@
 #include "base/mem.h"
 #include "data/slice.h"
 #include "executor/state.h"
-#include "trust/blake3.h"
-#include "trust/record.h"
-#include "trust/root.h"
+#include "trust/blake3/blake3.h"
+#include "trust/cbor/record.h"
+#include "trust/merkle/root.h"
 
 #define OUTPUT_CONTEXT "gradmill 2026-12-17 output of a task 1"
 

@@ -5,7 +5,7 @@
 #include "executor/executor.h"
 #include "executor/program_cache.h"
 #include "executor/tensor_cache.h"
-#include "trust/tile.h"
+#include "trust/merkle/tile.h"
 
 /* The buffers of one run. Those of the last traced one stay, so that what it left on the device can
    be read (values.c). */

@@ -1,6 +1,6 @@
 #include "executor/task_source.h"
 
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 struct stream {
     const struct gm_task_source *source;

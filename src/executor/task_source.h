@@ -13,8 +13,8 @@ struct gm_task_source {
     /* Appends the encoded program. */
     enum gm_status (*program)(void *ctx, const struct gm_hash *name, struct gm_buf *out,
                               struct gm_error *err);
-    /* Bytes [offset, offset + size) of a tensor's blob (tile order, trust/tile.h), read from its
-       start to its end. */
+    /* Bytes [offset, offset + size) of a tensor's blob (tile order, trust/merkle/tile.h), read from
+       its start to its end. */
     enum gm_status (*read)(void *ctx, const struct gm_hash *root, uint64_t offset_bytes, void *out,
                            uint64_t size_bytes, struct gm_error *err);
     /* The same for a data set, read here and there. */

@@ -1,7 +1,7 @@
 /* Tensors in and out of the device, by their roots. */
 #include "base/mem.h"
 #include "executor/state.h"
-#include "trust/root.h"
+#include "trust/merkle/root.h"
 
 enum gm_status gm_executor_layout(const struct gm_tensor_desc *desc, struct gm_tile_layout *layout,
                                   struct gm_error *err)

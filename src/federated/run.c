@@ -13,7 +13,7 @@
 #include "federated/state.h"
 #include "job/graph.h"
 #include "job/secagg.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 enum { NAP_MS = 5, BLANKS = 6 /* the first is slow */ };
 

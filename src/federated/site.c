@@ -9,7 +9,7 @@
 #include "federated/privacy/secagg_rules.h"
 #include "federated/state.h"
 #include "federated/step_name.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 enum { NAP_MS = 100, WITNESS_WAIT_S = 300, READER_BYTES_MAX = 256 << 20 };
 

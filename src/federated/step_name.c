@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 /* A name: the begin of `asked`, a keyed hash of all of it and the records, their count under a mask
    that follows from both. */

@@ -3,9 +3,9 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "hw/bench_impl.h"
+#include "hw/bench/bench_impl.h"
 #include "hw/train_step.h"
-#include "model/train_programs.h"
+#include "model/programs/train_programs.h"
 
 enum { VOCAB_UNIT = 64 };
 

@@ -4,7 +4,7 @@
 #ifndef GM_HW_LORA_H
 #define GM_HW_LORA_H
 
-#include "hw/bench.h"
+#include "hw/bench/bench.h"
 #include "hw/shape.h"
 
 /* Reports and messages name these jobs, so they never change. */

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "hw/bench.h"
+#include "hw/bench/bench.h"
 #include "hw/plot_panel.h"
 
 enum {

@@ -1,6 +1,6 @@
 #include "hw/price.h"
 
-#include "hw/bench.h"
+#include "hw/bench/bench.h"
 
 static const struct row {
     const char *name;

@@ -1,7 +1,7 @@
 #include "hw/rate.h"
 
 #include "backend/share.h"
-#include "hw/bench_impl.h"
+#include "hw/bench/bench_impl.h"
 
 enum { SIDE_MIN = 512, SIDE_MAX = 16384, RUNS_MIN = 3, RUNS_MAX = 64 };
 

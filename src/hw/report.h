@@ -2,7 +2,7 @@
    COSE_Sign1 like our tokens, typ application/gradmill-bench+cwt, deterministic CBOR of whole
    numbers only (docs/internals/format-attest.md). "Valid" means strictly encoded and signed by the
    key inside. Its figures are claims: only the proofs that it carries can make one more than that,
-   and those are signed by a broker (proof/capacity_proof.h). */
+   and those are signed by a broker (proof/capacity/capacity_proof.h). */
 #ifndef GM_HW_REPORT_H
 #define GM_HW_REPORT_H
 
@@ -10,7 +10,7 @@
 #include "hw/figure.h"
 #include "hw/sensors.h"
 #include "trust/key.h"
-#include "trust/token.h"
+#include "trust/token/token.h"
 
 enum {
     GM_REPORT_BYTES_MAX = 8 << 20,
@@ -61,7 +61,7 @@ enum gm_report_token {
 };
 struct gm_report_proof {
     uint32_t device;      /* which of the report's */
-    uint32_t size, steps; /* of the chain (proof/capacity.h) */
+    uint32_t size, steps; /* of the chain (proof/capacity/capacity.h) */
     uint32_t token_sizes[GM_REPORT_TOKEN_COUNT];
     uint8_t tokens[GM_REPORT_TOKEN_COUNT][GM_TOKEN_BYTES_MAX];
 };

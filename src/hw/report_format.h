@@ -2,8 +2,8 @@
 #ifndef GM_HW_REPORT_FORMAT_H
 #define GM_HW_REPORT_FORMAT_H
 
-#include "trust/schema.h"
-#include "trust/token_claims.h"
+#include "trust/cbor/schema.h"
+#include "trust/token/token_claims.h"
 
 #define GM_REPORT_TYP     "application/gradmill-bench+cwt"
 #define GM_REPORT_PROFILE "urn:gradmill:bench:1"

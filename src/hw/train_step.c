@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "hw/bench_impl.h"
-#include "model/train_programs.h"
+#include "hw/bench/bench_impl.h"
+#include "model/programs/train_programs.h"
 
 enum { STATE_PARTS = 3 }; /* weights and AdamW's two moments */
 

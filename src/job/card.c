@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 #define CONTEXT "gradmill 2026-12-24 data set that stays at its site 1"
 

@@ -5,7 +5,7 @@
 
 #include "base/mem.h"
 #include "kernels/num/prompt_row.h"
-#include "trust/tile.h"
+#include "trust/merkle/tile.h"
 
 /* Decoding is bound by memory. It takes about as long as the forward pass for answers of up to so
    many tokens, and longer in proportion beyond that, where it mostly reads the KV cache. */

@@ -8,7 +8,7 @@
 #include "job/diloco.h"
 #include "job/learning_rate.h"
 #include "kernels/num/philox.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 const char *gm_task_kind_name(enum gm_task_kind kind)
 {

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "trust/cbor.h"
+#include "trust/cbor/cbor.h"
 
 enum {
     KEY_FORMAT,

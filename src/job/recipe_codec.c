@@ -1,7 +1,7 @@
 /* A recipe's bytes: one CBOR map. Its hash names a job, so a recipe has only one encoding: a field
    that may be left out must be left out. */
 #include "job/recipe.h"
-#include "trust/schema.h"
+#include "trust/cbor/schema.h"
 
 enum { RECIPE_VERSION = 1 };
 

@@ -2,7 +2,7 @@
 #ifndef GM_LOG_ASSENT_H
 #define GM_LOG_ASSENT_H
 
-#include "trust/token_terms.h"
+#include "trust/token/token_terms.h"
 
 /* Begins as zeros. */
 struct gm_log_assent {

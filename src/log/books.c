@@ -6,7 +6,7 @@
 
 #include "base/mem.h"
 #include "base/text.h"
-#include "trust/token_payout.h"
+#include "trust/token/token_payout.h"
 
 /* Goes on with a day, or begins one. */
 static enum gm_status day_follow(struct gm_log_books *books, const struct gm_leaf *leaf,

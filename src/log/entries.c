@@ -6,7 +6,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "trust/sha256.h"
-#include "trust/token_folder.h"
+#include "trust/token/token_folder.h"
 
 struct reading {
     struct gm_log_entries *entries;

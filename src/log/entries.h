@@ -17,7 +17,7 @@ struct gm_log_entries {
     size_t count, capacity;
 };
 
-/* Files of one token, and folders of them (trust/token_folder.h). */
+/* Files of one token, and folders of them (trust/token/token_folder.h). */
 enum gm_status gm_log_entries_read(struct gm_log_entries *entries, const char *const *paths,
                                    size_t path_count, struct gm_error *err) GM_MUST_USE;
 void gm_log_entries_fini(struct gm_log_entries *entries);

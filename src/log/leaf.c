@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "trust/cbor.h"
+#include "trust/cbor/cbor.h"
 #include "trust/sha256.h"
 
 void gm_log_chain_add(struct gm_hash *chain, const struct gm_hash *entry)

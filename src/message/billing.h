@@ -45,7 +45,7 @@ enum { GM_SUPPLY_ROW_BYTES = 8 * GM_SUPPLY_COLUMNS + GM_OPERATIONS_BYTES, GM_SUP
 enum { GM_SUPPLY_NATIVE_SHIFT = 32 };
 struct gm_msg_supply {
     uint64_t price_moves;
-    uint64_t replay_first, audit_full_every, replica_ppm; /* as in trust/token_terms.h */
+    uint64_t replay_first, audit_full_every, replica_ppm; /* as in trust/token/token_terms.h */
     uint64_t segments;                                    /* 0: where faster; 1: always; 2: never */
     uint64_t segment_ms;
     uint64_t small_disk_count;
@@ -98,7 +98,7 @@ struct gm_msg_assent {
     struct gm_bytes token; /* the same terms, by an operator */
 };
 struct gm_msg_payout {
-    struct gm_bytes token; /* trust/token_payout.h */
+    struct gm_bytes token; /* trust/token/token_payout.h */
 };
 /* Rows of SETTLED: an account's name with zeros behind it, what it has, and what it had before this
    day; both little endian. */

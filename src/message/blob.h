@@ -34,7 +34,7 @@ struct gm_msg_put_have {
     struct gm_bytes nonce;
 };
 /* For pieces from `first` on the hash of nonce, number and bytes (gm_blob_piece_shown,
- * trust/blob_tree.h). */
+ * trust/merkle/blob_tree.h). */
 struct gm_msg_put_show {
     uint8_t root[GM_ROOT_BYTES];
     uint64_t first;

@@ -4,7 +4,7 @@
 
 #include "base/utf8.h"
 #include "message/fields.h"
-#include "trust/cbor.h"
+#include "trust/cbor/cbor.h"
 
 enum { KEY_TYPE = 0 }; /* fields follow from key 1 */
 

@@ -65,11 +65,11 @@ struct gm_msg_lease_ask {
     uint64_t has_hub;
 };
 struct gm_msg_lease {
-    struct gm_bytes token; /* lease token, trust/token.h */
+    struct gm_bytes token; /* lease token, trust/token/token.h */
     struct gm_bytes task;  /* core/task.h encoding */
     uint64_t deadline_ms;  /* from now */
-    /* Of a proof of capacity: its program is this chain (proof/capacity.h), which is no blob, and
-       of its outputs only the answer is wanted. 0: the task is a job's. */
+    /* Of a proof of capacity: its program is this chain (proof/capacity/capacity.h), which is no
+       blob, and of its outputs only the answer is wanted. 0: the task is a job's. */
     uint64_t chain_size, chain_steps;
     /* 1: the machine's processor is to compute it in the place of the slot's device, which may be
        wrong. Said to house workers alone. */
@@ -162,7 +162,7 @@ struct gm_msg_evidence {
 };
 
 /* The lease that comes of it goes on as every lease. Its task is the chain of
-   gm_capacity_shape_for (proof/capacity.h) for just these numbers. */
+   gm_capacity_shape_for (proof/capacity/capacity.h) for just these numbers. */
 struct gm_msg_prove_ask {
     uint8_t request[GM_ID_BYTES]; /* idempotency, as for LEASE_ASK */
     uint8_t device[GM_ID_BYTES];  /* as in HELLO: what is proven is its, whichever slot it is */
@@ -172,7 +172,8 @@ struct gm_msg_prove_ask {
     uint64_t kind;        /* enum gm_capacity_kind */
     uint64_t profile;     /* the exact one, or for a rate a tensor profile, by number */
 };
-/* Of a proof of memory: gm_capacity_recall (proof/capacity_memory.h). The answer follows. */
+/* Of a proof of memory: gm_capacity_recall (proof/capacity/capacity_memory.h). The answer follows.
+ */
 struct gm_msg_recall {
     uint8_t lease[GM_ID_BYTES];
     uint8_t hash[GM_ROOT_BYTES];

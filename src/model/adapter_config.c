@@ -7,7 +7,7 @@
 #include "model/adapter_ends.h"
 #include "model/families/family.h"
 #include "model/json.h"
-#include "model/safetensors.h"
+#include "model/safetensors/safetensors.h"
 #include "model/wrapper.h"
 
 const char gm_adapter_config_file[] = "adapter_config.json";

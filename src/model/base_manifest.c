@@ -7,8 +7,8 @@
 
 #include "base/mem.h"
 #include "hub/cache.h"
-#include "trust/blake3.h"
-#include "trust/schema.h"
+#include "trust/blake3/blake3.h"
+#include "trust/cbor/schema.h"
 
 enum {
     VERSION = 1,

@@ -7,7 +7,7 @@
 
 #include "base/fpmode.h"
 #include "core/quant.h"
-#include "model/safetensors_types.h"
+#include "model/safetensors/safetensors_types.h"
 
 enum { BLOCK = 64, CODES = 16, NESTED_CODES = 256, STATE_BYTES_MAX = 4096, PART_BLOCKS = 512 };
 

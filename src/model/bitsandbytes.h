@@ -10,7 +10,7 @@
 #define GM_MODEL_BITSANDBYTES_H
 
 #include "model/json.h"
-#include "model/safetensors.h"
+#include "model/safetensors/safetensors.h"
 
 /* *quantized: the model's config has a "quantization_config" for NF4. Any other is refused by name.
  */

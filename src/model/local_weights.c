@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "hub/hub.h"
 #include "model/weight_read.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 /* Files leave out the first parts of some names: "h.0.ln_1.bias" is "transformer.h.0.ln_1.bias". */
 static const struct gm_safetensors_entry *entry_find(const struct gm_safetensors *file,

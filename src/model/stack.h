@@ -4,7 +4,7 @@
 #ifndef GM_MODEL_STACK_H
 #define GM_MODEL_STACK_H
 
-#include "model/safetensors.h"
+#include "model/safetensors/safetensors.h"
 
 struct gm_stack {
     uint32_t experts; /* 0: the tensor is no stack */

@@ -41,7 +41,7 @@ const struct gm_weight *gm_weights_start(const struct gm_weights *weights,
                                          const struct gm_model *model, uint32_t index);
 
 /* A canonical file of the model's parameters: write each one's bytes in canonical order, then
-   commit (model/safetensors.h). */
+   commit (model/safetensors/safetensors.h). */
 enum gm_status gm_weights_writer_new(const struct gm_model *model, const char *path,
                                      struct gm_safetensors_writer **out,
                                      struct gm_error *err) GM_MUST_USE;

@@ -5,7 +5,7 @@
 #define GM_MODEL_WRAPPER_H
 
 #include "model/model.h"
-#include "model/safetensors.h"
+#include "model/safetensors/safetensors.h"
 
 /* Of a model with an adapter: whether its base is one. */
 bool gm_wrapper_is(const struct gm_model *model);

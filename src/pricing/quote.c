@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "proof/capacity_together.h"
+#include "proof/capacity/capacity_together.h"
 
 enum { DAY_S = 86400 };
 

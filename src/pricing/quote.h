@@ -4,7 +4,7 @@
 #define GM_PRICING_QUOTE_H
 
 #include "pricing/policy_file.h"
-#include "proof/capacity_proof.h"
+#include "proof/capacity/capacity_proof.h"
 
 /* What the reader of a report judges it by. */
 struct gm_price_basis {

@@ -13,19 +13,22 @@ foreach(level ${levels})
 endforeach()
 
 gm_library(NAME gm_proof FOLDER proof
-  SOURCES cone.c cone_run.c cone_stage.c cone_step.c cone_step_run.c cone_strip.c cone_want.c
+  SOURCES confidence.c operation.c region.c region_chunks.c stages.c stages_columns.c stages_heads.c
+    answer/answer.c answer/answer_cost.c answer/answer_make.c answer/answer_narrow.c answer/answer_open.c
+    answer/answer_shape.c
+    audit/audit_case.c audit/audit_check.c audit/audit_draw.c audit/audit_ground.c audit/audit_group.c
+    audit/audit_input.c audit/audit_limit.c audit/audit_need.c audit/audit_outputs.c audit/audit_piece.c
+    audit/audit_strips.c audit/audit_trail.c audit/audit_view.c
+    capacity/capacity.c capacity/capacity_memory.c capacity/capacity_proof.c capacity/capacity_shape.c
+    capacity/capacity_together.c
+    cone/cone.c cone/cone_run.c cone/cone_stage.c cone/cone_step.c cone/cone_step_run.c cone/cone_strip.c
+    cone/cone_want.c
+    fraud/fraud_file.c fraud/fraud_known.c fraud/fraud_make.c fraud/fraud_piece.c fraud/fraud_verify.c
+    part/part.c part/part_attention.c part/part_attention_grad.c part/part_causal_conv.c part/part_conv.c
+    part/part_delta.c part/part_elementwise.c part/part_embedding.c part/part_experts.c part/part_heads.c
+    part/part_int4.c part/part_loss.c part/part_matmul.c part/part_mix.c part/part_move.c part/part_norm.c
+    part/part_optimizer.c part/part_planes.c part/part_pool.c part/part_reduce.c part/part_rope.c part/part_sample.c
+    part/part_source.c part/part_whole.c
     ${GM_PROOF_LEVEL_OBJECTS} ${choice}
-    region.c region_chunks.c
-    part.c part_attention.c part_attention_grad.c part_conv.c part_elementwise.c part_embedding.c part_experts.c
-    part_causal_conv.c part_delta.c part_int4.c
-    part_heads.c part_loss.c part_matmul.c part_mix.c part_move.c part_norm.c part_optimizer.c
-    part_planes.c part_pool.c part_reduce.c part_rope.c part_sample.c part_source.c part_whole.c
-    stages.c stages_columns.c stages_heads.c
-    capacity.c capacity_memory.c capacity_proof.c capacity_shape.c capacity_together.c confidence.c
-    answer.c answer_cost.c answer_make.c answer_narrow.c answer_open.c answer_shape.c
-    audit_case.c audit_check.c audit_draw.c audit_ground.c
-    audit_group.c audit_input.c audit_limit.c audit_need.c audit_outputs.c audit_piece.c
-    audit_strips.c audit_trail.c audit_view.c
-    operation.c fraud_file.c fraud_known.c fraud_make.c fraud_piece.c fraud_verify.c
   DEPENDS gm_core gm_trust gm_base
   PRIVATE gm_backend gm_kernels)

@@ -8,7 +8,7 @@
 #include "core/quant.h"
 #include "kernels/num/int8.h"
 #include "kernels/num/tc.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 #define VECTOR_CONTEXT "gradmill 2026-11-22 operation vectors 1"
 

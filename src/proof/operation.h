@@ -9,8 +9,8 @@
 #ifndef GM_PROOF_OPERATION_H
 #define GM_PROOF_OPERATION_H
 
-#include "proof/audit_ground.h"
-#include "proof/audit_piece.h"
+#include "proof/audit/audit_ground.h"
+#include "proof/audit/audit_piece.h"
 
 enum {
     GM_OPERATION_BYTES_MAX = 64 << 20, /* of product and factors together */

@@ -1,5 +1,5 @@
-/* Rectangles of a tensor, and the chunks of its blob (trust/tile.h) that hold them. A tensor is
-   seen as a matrix: rows = product of the leading dimensions, columns = last dimension; one
+/* Rectangles of a tensor, and the chunks of its blob (trust/merkle/tile.h) that hold them. A tensor
+   is seen as a matrix: rows = product of the leading dimensions, columns = last dimension; one
    dimension is one row. A quantized tensor is only ever read, and its regions come out decoded,
    as bf16. Pure, any thread. */
 #ifndef GM_PROOF_REGION_H
@@ -7,7 +7,7 @@
 
 #include "base/bytes.h"
 #include "core/tensor.h"
-#include "trust/opening.h"
+#include "trust/merkle/opening.h"
 
 /* Rows [row_first, + row_count) x columns [col_first, + col_count) of a tensor's matrix. Never
    empty, and within the matrix. */
@@ -44,7 +44,8 @@ void gm_region_pack(const struct gm_tensor_desc *desc, const struct gm_region *r
 
 enum { GM_CHUNK_RUNS_MAX = 1 << 20 };
 
-/* A list for trust/opening.h: ascending, disjoint, not adjacent. All zeros is an empty one. */
+/* A list for trust/merkle/opening.h: ascending, disjoint, not adjacent. All zeros is an empty one.
+ */
 struct gm_chunk_runs {
     struct gm_chunk_run *runs;
     uint32_t count;

@@ -9,7 +9,7 @@
 #include "kernels/num/exp.h"
 #include "kernels/num/int8.h"
 #include "kernels/num/sum.h"
-#include "proof/cone_impl.h"
+#include "proof/cone/cone_impl.h"
 
 /* Operands of 256 terms are 16 KiB for every sixteen columns. A term of attention's gradient has
    three rows of a head, so a stage has half as many. Segments and blocks end where a stage does. */

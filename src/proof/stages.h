@@ -1,9 +1,9 @@
 /* What the rules of long sums are written with: one function per operation, which answers for a
-   stage and for the end (proof/part.h). */
+   stage and for the end (proof/part/part.h). */
 #ifndef GM_PROOF_STAGES_H
 #define GM_PROOF_STAGES_H
 
-#include "proof/part.h"
+#include "proof/part/part.h"
 
 enum { GM_STAGE_TERMS_MAX = 256 };
 

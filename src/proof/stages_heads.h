@@ -4,7 +4,7 @@
 #define GM_PROOF_STAGES_HEADS_H
 
 #include "kernels/num/tc.h"
-#include "proof/part_heads.h"
+#include "proof/part/part_heads.h"
 #include "proof/stages.h"
 
 struct gm_stage_heads {

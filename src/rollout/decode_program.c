@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 #include "kernels/num/span.h"
-#include "model/train_programs.h"
+#include "model/programs/train_programs.h"
 
 const uint32_t gm_decode_input_words[GM_DECODE_INPUTS] = {1, 1, GM_SPAN_WORDS, 2};
 

@@ -4,7 +4,7 @@
 
 #include "base/mem.h"
 #include "data/packing.h"
-#include "data/text_rows.h"
+#include "data/text/text_rows.h"
 
 struct moments {
     double mean, deviation;

@@ -4,7 +4,7 @@
 
 #include "data/files.h"
 #include "data/records.h"
-#include "data/text_record_messages.h"
+#include "data/text/text_record_messages.h"
 #include "text/chat_json.h"
 
 struct reading {

@@ -3,7 +3,7 @@
 #include <math.h>
 
 #include "base/mem.h"
-#include "proof/audit.h"
+#include "proof/audit/audit.h"
 #include "segment/segment.h"
 
 enum {

@@ -4,7 +4,7 @@
 #define GM_RULES_AUDIT_H
 
 #include "job/recipe.h"
-#include "trust/token_challenge.h"
+#include "trust/token/token_challenge.h"
 
 enum {
     GM_AUDIT_SAMPLES_DEFAULT = 8, /* the operator's --audit-samples */

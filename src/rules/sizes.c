@@ -3,7 +3,7 @@
 #include "base/mem.h"
 #include "job/cost.h"
 #include "job/diloco.h"
-#include "trust/tile.h"
+#include "trust/merkle/tile.h"
 
 enum gm_status gm_job_programs_visit(const struct gm_recipe_programs *programs,
                                      gm_job_program_visit *visit, void *ctx, struct gm_error *err)

@@ -4,7 +4,7 @@
 #define GM_RULES_SPEED_H
 
 #include "core/program.h"
-#include "proof/answer_cost.h"
+#include "proof/answer/answer_cost.h"
 
 enum {
     GM_SPEED_HOME_UP_BYTES_PER_MS = 2500, /* assumed of an uplink that has not been measured */

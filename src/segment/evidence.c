@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "segment/reply.h"
-#include "trust/blake3.h"
-#include "trust/token_answer.h"
+#include "trust/blake3/blake3.h"
+#include "trust/token/token_answer.h"
 
 struct check {
     const struct gm_evidence_case *evidence;

@@ -7,7 +7,7 @@
 #ifndef GM_SEGMENT_EVIDENCE_H
 #define GM_SEGMENT_EVIDENCE_H
 
-#include "proof/audit.h"
+#include "proof/audit/audit.h"
 #include "segment/query.h"
 
 /* What the broker knows before it reads the evidence. Nothing is owned. */

@@ -3,10 +3,10 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "proof/answer.h"
-#include "proof/audit_piece.h"
+#include "proof/answer/answer.h"
+#include "proof/audit/audit_piece.h"
 #include "segment/reply.h"
-#include "trust/blob_tree.h"
+#include "trust/merkle/blob_tree.h"
 
 /* The chaining values of a value with more chunks would not fit the evidence. */
 enum { CHUNKS_MAX = GM_AUDIT_ANSWER_MAX / GM_HASH_SIZE };

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "trust/blake3.h"
-#include "trust/tile.h"
+#include "trust/blake3/blake3.h"
+#include "trust/merkle/tile.h"
 
 #define ANSWERS_CONTEXT "gradmill 2026-12-29 answers 1"
 

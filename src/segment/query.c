@@ -1,6 +1,6 @@
 #include "segment/query.h"
 
-#include "proof/audit_view.h"
+#include "proof/audit/audit_view.h"
 
 enum { HEAD_ITEMS = 7 };
 

@@ -3,7 +3,7 @@
 #define GM_SEGMENT_QUERY_H
 
 #include "segment/segment.h"
-#include "trust/cbor.h"
+#include "trust/cbor/cbor.h"
 
 /* Numbers are stable. TRACE, CHUNKS and TILE are the rounds of a dispute. */
 enum gm_query_kind {

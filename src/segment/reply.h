@@ -3,7 +3,7 @@
 #ifndef GM_SEGMENT_REPLY_H
 #define GM_SEGMENT_REPLY_H
 
-#include "proof/fraud_known.h"
+#include "proof/fraud/fraud_known.h"
 #include "segment/manifest.h"
 
 /* Views, except for the list. Without an answer, the challenge is said to exceed the limits. */

@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "trust/audit_seed.h"
-#include "trust/blake3.h"
-#include "trust/cbor.h"
+#include "trust/blake3/blake3.h"
+#include "trust/cbor/cbor.h"
 
 #define CHAIN_CONTEXT "gradmill 2026-12-26 segment chain 1"
 

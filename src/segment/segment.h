@@ -10,7 +10,7 @@
 
 #include "job/diloco.h"
 #include "job/feed.h"
-#include "trust/attestation.h"
+#include "trust/token/attestation.h"
 
 enum {
     GM_SEGMENT_STEPS_MAX = 1 << 14,

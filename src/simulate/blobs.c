@@ -3,7 +3,7 @@
 
 #include "simulate/fake_results.h"
 #include "simulate/state.h"
-#include "trust/tile.h"
+#include "trust/merkle/tile.h"
 
 enum { FEW_JOBS = 16, SWEEP_JOB_MS = 1000 };
 

@@ -4,12 +4,12 @@
 #include "base/mem.h"
 #include "broker/server/store/ledger_replica.h"
 #include "broker/server/store/requests.h"
-#include "broker/state/codec.h"
+#include "broker/state/records/codec.h"
 #include "broker/state/table.h"
 #include "broker/verify/audit.h"
 #include "simulate/fake_results.h"
 #include "simulate/state.h"
-#include "trust/token_lease.h"
+#include "trust/token/token_lease.h"
 
 enum { WAY_MS = 40, CHECK_JITTER_MS = 300, HALF_PPM = GM_PPM / 2, REBOOT_PPM = GM_PPM / 5 };
 enum { FIRST_HANDLE = GM_SIM_CLIENT_HANDLE + 1 };

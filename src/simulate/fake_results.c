@@ -5,8 +5,8 @@
 #include "base/draw.h"
 #include "base/mem.h"
 #include "segment/segment.h"
-#include "trust/blake3.h"
-#include "trust/record.h"
+#include "trust/blake3/blake3.h"
+#include "trust/cbor/record.h"
 
 struct gm_hash gm_fake_output(const struct gm_hash *task, uint32_t index, uint32_t liar)
 {

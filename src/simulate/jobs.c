@@ -5,7 +5,7 @@
 #include "broker/state/table.h"
 #include "simulate/fake_results.h"
 #include "simulate/state.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 static void sizes_find(struct gm_sim_job *job)
 {

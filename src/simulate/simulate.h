@@ -8,7 +8,7 @@
 
 #include "broker/broker.h"
 #include "client/estimate.h"
-#include "data/blob_store.h"
+#include "data/blob/blob_store.h"
 #include "job/graph.h"
 
 struct gm_market_sim;

@@ -5,8 +5,8 @@
 
 #include "broker/server/store/store.h"
 #include "broker/state/state.h"
-#include "data/blob_table.h"
-#include "proof/answer_cost.h"
+#include "data/blob/blob_table.h"
+#include "proof/answer/answer_cost.h"
 #include "rules/speed.h"
 #include "simulate/event_queue.h"
 #include "simulate/simulate.h"

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "simulate/fake_results.h"
 #include "simulate/state.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 enum { ANSWER_MS = 200, COPY_MS = 200 };
 

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 static enum gm_status locks_make(struct gm_data_sets *sets, struct gm_error *err)
 {

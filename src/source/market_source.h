@@ -5,7 +5,7 @@
 #define GM_SOURCE_MARKET_SOURCE_H
 
 #include "executor/executor.h"
-#include "proof/capacity.h"
+#include "proof/capacity/capacity.h"
 #include "source/data_sets.h"
 
 /* Whether a folder of the owner's has this tensor, by its name, its shape and at last its root:

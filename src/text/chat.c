@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "text/unicode.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 /* What stands around a message. */
 struct around {

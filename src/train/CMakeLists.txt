@@ -1,9 +1,12 @@
 gm_library(NAME gm_train FOLDER train
-  SOURCES checkpoint.c compose.c compose_data.c compose_sites.c compose_weights.c compose_words.c dealer.c file_hash.c local_executor.c local_job.c local_memory.c placement.c refusal.c replicas.c result_files.c sampler.c step.c inner_steps.c token_writer.c
-          compose_prompts.c executor_decode.c late_merge.c local_rollouts.c
-          model_card.c
-          result_finish.c result_rounding.c result_sentencepiece.c result_weights.c
-          saver.c untrained_rows.c
+  SOURCES inner_steps.c step.c
+    compose/compose.c compose/compose_data.c compose/compose_prompts.c compose/compose_sites.c
+    compose/compose_weights.c compose/compose_words.c compose/untrained_rows.c
+    generate/executor_decode.c generate/late_merge.c generate/sampler.c generate/token_writer.c
+    local/checkpoint.c local/dealer.c local/local_executor.c local/local_job.c local/local_memory.c
+    local/local_rollouts.c local/placement.c local/refusal.c local/replicas.c local/saver.c
+    result/file_hash.c result/model_card.c result/result_files.c result/result_finish.c result/result_rounding.c
+    result/result_sentencepiece.c result/result_weights.c
   DEPENDS gm_base gm_trust gm_backend gm_model gm_data gm_rollout gm_job gm_rules gm_executor)
-set_source_files_properties(sampler.c PROPERTIES COMPILE_OPTIONS "-O3")
-set_source_files_properties(result_sentencepiece.c PROPERTIES COMPILE_DEFINITIONS _GNU_SOURCE) # memmem
+set_source_files_properties(generate/sampler.c PROPERTIES COMPILE_OPTIONS "-O3")
+set_source_files_properties(result/result_sentencepiece.c PROPERTIES COMPILE_DEFINITIONS _GNU_SOURCE) # memmem

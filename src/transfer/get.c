@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "transfer/parts.h"
 #include "transfer/ways.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 /* ---- whole blobs ---- */
 

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "transfer/parts.h"
 #include "transfer/ways.h"
-#include "trust/blob_tree.h"
+#include "trust/merkle/blob_tree.h"
 
 /* What all ways share. */
 struct put {

@@ -6,7 +6,7 @@
 
 #include <stdatomic.h>
 
-#include "data/blob_store.h"
+#include "data/blob/blob_store.h"
 #include "transfer/s3_direct.h"
 #include "wire/client.h"
 

@@ -5,7 +5,7 @@
 #define GM_TRUST_ACCOUNT_H
 
 #include "base/bytes.h"
-#include "trust/cbor.h"
+#include "trust/cbor/cbor.h"
 #include "trust/chain.h"
 #include "trust/key.h"
 

@@ -4,7 +4,7 @@
 
 #include <sodium.h>
 
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 /* What only the broker can work out of a lease and 32 bytes more. */
 static struct gm_hash secret_derive(const char *context, const struct gm_key *broker,

@@ -5,7 +5,7 @@
 #define GM_TRUST_AUDIT_SEED_H
 
 #include "trust/key.h"
-#include "trust/token.h"
+#include "trust/token/token.h"
 
 #define GM_AUDIT_SECRET_CONTEXT "gradmill 2026-11-22 audit secret 1"
 #define GM_AUDIT_NONCE_CONTEXT  "gradmill 2026-11-22 audit nonce 1"

@@ -4,7 +4,7 @@
 
 #include <sodium.h>
 
-#include "trust/noise_state.h"
+#include "trust/noise/noise_state.h"
 
 bool gm_pair_make(struct gm_pair *pair, const struct gm_key *own, const struct gm_key_public *peer,
                   const struct gm_hash *purpose)

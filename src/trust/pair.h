@@ -3,7 +3,7 @@
 #define GM_TRUST_PAIR_H
 
 #include "trust/key.h"
-#include "trust/noise.h"
+#include "trust/noise/noise.h"
 #include "trust/stream.h"
 
 struct gm_pair {

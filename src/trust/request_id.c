@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/utf8.h"
-#include "trust/blake3.h"
-#include "trust/token_posting.h"
+#include "trust/blake3/blake3.h"
+#include "trust/token/token_posting.h"
 
 static struct gm_request_id id_derive(const char *context, const void *data, size_t size_bytes)
 {

@@ -10,7 +10,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "message/reasons.h"
-#include "trust/noise.h"
+#include "trust/noise/noise.h"
 #include "wire/address.h"
 #include "wire/frame.h"
 #include "wire/handshake.h"

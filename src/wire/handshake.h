@@ -2,7 +2,7 @@
 #ifndef GM_WIRE_HANDSHAKE_H
 #define GM_WIRE_HANDSHAKE_H
 
-#include "trust/noise.h"
+#include "trust/noise/noise.h"
 #include "wire/client.h"
 #include "wire/transport.h"
 

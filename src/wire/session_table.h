@@ -8,7 +8,7 @@
 
 #include <pthread.h>
 
-#include "trust/noise.h"
+#include "trust/noise/noise.h"
 
 enum {
     GM_SESSION_COUNT_MAX = 4096,

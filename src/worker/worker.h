@@ -12,9 +12,9 @@
 #include "core/task.h"
 #include "lend/policy.h"
 #include "message/message.h"
-#include "proof/capacity.h"
+#include "proof/capacity/capacity.h"
 #include "trust/key.h"
-#include "trust/token.h"
+#include "trust/token/token.h"
 #include "worker/worker_segment.h"
 
 enum {

@@ -2,10 +2,10 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "proof/audit.h"
+#include "proof/audit/audit.h"
 #include "trust/audit_seed.h"
-#include "trust/blake3.h"
-#include "trust/token_answer.h"
+#include "trust/blake3/blake3.h"
+#include "trust/token/token_answer.h"
 #include "worker/worker_state.h"
 
 static uint64_t with_rests_us(const struct gm_worker *worker, uint64_t us)

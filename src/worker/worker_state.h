@@ -2,10 +2,10 @@
 #ifndef GM_WORKER_WORKER_STATE_H
 #define GM_WORKER_WORKER_STATE_H
 
-#include "trust/attestation.h"
-#include "trust/token_challenge.h"
-#include "trust/token_lease.h"
-#include "trust/token_receipt.h"
+#include "trust/token/attestation.h"
+#include "trust/token/token_challenge.h"
+#include "trust/token/token_lease.h"
+#include "trust/token/token_receipt.h"
 #include "worker/worker.h"
 
 /* A lease whose result is with the broker. */

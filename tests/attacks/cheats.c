@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "core/slice.h"
 #include "gm_test.h"
-#include "proof/audit_view.h"
+#include "proof/audit/audit_view.h"
 
 enum { CHALLENGES_FORETOLD = 1000 };
 

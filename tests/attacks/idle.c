@@ -3,7 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "proof/audit_group.h"
+#include "proof/audit/audit_group.h"
 
 static uint32_t output_count(const struct gm_node *node)
 {

@@ -6,7 +6,7 @@
 #ifndef GM_TESTS_ATTACKS_IDLE_H
 #define GM_TESTS_ATTACKS_IDLE_H
 
-#include "proof/audit_view.h"
+#include "proof/audit/audit_view.h"
 
 /* What a value takes to know. */
 enum idle_state { IDLE_WORK, IDLE_KNOWN, IDLE_ZEROS };

@@ -5,7 +5,7 @@
 
 #include "conformance/training.h"
 #include "idle.h"
-#include "proof/audit.h"
+#include "proof/audit/audit.h"
 
 enum {
     SHOWS_WHOLE = 1, /* a lie about all of a value */

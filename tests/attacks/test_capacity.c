@@ -8,7 +8,7 @@
 #include "../backend/devices.h"
 #include "../proof/scene.h"
 #include "gm_test.h"
-#include "proof/capacity_memory.h"
+#include "proof/capacity/capacity_memory.h"
 #include "proof/confidence.h"
 
 enum { SIZE = 128, STEPS = 20, DRAWS = 40 };

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "cheats.h"
 #include "gm_test.h"
-#include "proof/answer.h"
+#include "proof/answer/answer.h"
 #include "shown.h"
 
 enum { TASKS = 20, CHALLENGES = 200 };

@@ -7,7 +7,7 @@
 #include "../proof/scene.h"
 #include "base/mem.h"
 #include "gm_test.h"
-#include "proof/audit_group.h"
+#include "proof/audit/audit_group.h"
 
 struct stage {
     struct gm_device *device;

@@ -5,7 +5,7 @@
 #include "gm_test.h"
 #include "gm_trials.h"
 #include "segment_game.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 Test(segments, no_way_of_skipping_and_pausing_gains_anything)
 {

@@ -9,7 +9,7 @@
 #include "cheats.h"
 #include "gm_test.h"
 #include "page.h"
-#include "proof/audit_ground.h"
+#include "proof/audit/audit_ground.h"
 #include "trust/audit_seed.h"
 
 enum { TASKS = 50 };

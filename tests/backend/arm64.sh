@@ -20,8 +20,8 @@ flags="-std=c17 -O2 -Wall -Wextra -Wpedantic -Werror -Wshadow -Wstrict-prototype
        -Wmissing-prototypes -ffp-contract=off -fno-math-errno -fno-strict-aliasing
        -D_POSIX_C_SOURCE=200809L -D_DEFAULT_SOURCE -DGM_TEST_PLAIN -Isrc -I. -Itests"
 cpu=src/backends/cpu
-sources="src/base/fpmode.c $cpu/gemm.c $cpu/gemm_areas.c $cpu/gemm_own.c $cpu/gemm_thin.c $cpu/gemm_panels.c $cpu/gemm_levels.c $cpu/gemm_pack.c $cpu/gemm_micro_scalar.c
-         $cpu/gemm_micro_neon.c src/base/cpu.c src/base/mem.c src/base/status.c
+sources="src/base/fpmode.c $cpu/gemm/gemm.c $cpu/gemm/gemm_areas.c $cpu/gemm/gemm_own.c $cpu/gemm/gemm_thin.c $cpu/gemm/gemm_panels.c $cpu/gemm/gemm_levels.c $cpu/gemm/gemm_pack.c $cpu/gemm/gemm_micro_scalar.c
+         $cpu/gemm/gemm_micro_neon.c src/base/cpu.c src/base/mem.c src/base/status.c
          tests/gm_test_plain.c tests/backend/pool_alone.c"
 
 # Lists of words, split on purpose.

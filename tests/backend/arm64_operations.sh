@@ -28,7 +28,7 @@ END
 
 cpu=src/backends/cpu
 for level in scalar neon; do
-    for source in $cpu/level_*.c $cpu/int8_kernels.c src/backend/cpu_kernels.c; do
+    for source in $cpu/level/level_*.c $cpu/int8_kernels.c src/backend/cpu_kernels.c; do
         # shellcheck disable=SC2086
         "$compiler" $flags -DGM_CPU_LEVEL=$level -c "$source" \
             -o "$work/$level-$(basename "$source" .c).o"
@@ -36,20 +36,20 @@ for level in scalar neon; do
 done
 # shellcheck disable=SC2086
 "$compiler" $flags -march=armv8.2-a+dotprod -DGM_CPU_LEVEL=sdot -c $cpu/int8_kernels.c -o "$work/sdot-int8_kernels.o"
-sources="$cpu/int8.c $cpu/fuse.c $cpu/buffer.c $cpu/cpu.c $cpu/finite.c $cpu/gemm.c $cpu/gemm_areas.c $cpu/gemm_own.c $cpu/gemm_thin.c $cpu/gemm_panels.c $cpu/gemm_levels.c
-         $cpu/gemm_micro_neon.c $cpu/gemm_micro_scalar.c $cpu/gemm_pack.c $cpu/launch.c
-         $cpu/levels.c $cpu/memory.c $cpu/prepared.c $cpu/selftest.c $cpu/trace.c
-         src/backend/exec.c src/backend/fusion.c $work/registry.c src/backend/lower*.c src/backend/select.c src/backend/share.c
-         src/backend/selftest*.c src/backend/tc_vectors.c $work/random.c
+sources="$cpu/int8.c $cpu/fuse.c $cpu/buffer.c $cpu/cpu.c $cpu/finite.c $cpu/gemm/gemm.c $cpu/gemm/gemm_areas.c $cpu/gemm/gemm_own.c $cpu/gemm/gemm_thin.c $cpu/gemm/gemm_panels.c $cpu/gemm/gemm_levels.c
+         $cpu/gemm/gemm_micro_neon.c $cpu/gemm/gemm_micro_scalar.c $cpu/gemm/gemm_pack.c $cpu/launch.c
+         $cpu/level/levels.c $cpu/memory.c $cpu/prepared.c $cpu/selftest.c $cpu/trace.c
+         src/backend/exec.c src/backend/fusion.c $work/registry.c src/backend/lower/*.c src/backend/select.c src/backend/share.c
+         src/backend/selftest/*.c $work/random.c
          src/core/autodiff.c src/core/builder.c src/core/check.c src/core/commit*.c src/core/finish.c src/core/op.c
          src/core/plan*.c src/core/profile.c src/core/program.c src/core/quant.c src/core/tensor.c src/core/ops/*.c
          src/base/bytes.c src/base/clock.c src/base/cpu.c src/base/fpmode.c src/base/guest.c src/base/mem.c src/base/status.c src/base/text.c
-         src/base/utf8.c src/trust/blake3.c src/trust/blake3_lanes.c src/trust/blake3_portable.c
-         src/trust/blake3_tree.c src/trust/blob_tree.c src/trust/cbor_head.c src/trust/chunk_values.c src/trust/hash.c
-         src/trust/root.c src/trust/tile.c
+         src/base/utf8.c src/trust/blake3/blake3.c src/trust/blake3/blake3_lanes.c src/trust/blake3/blake3_portable.c
+         src/trust/blake3/blake3_tree.c src/trust/merkle/blob_tree.c src/trust/cbor/cbor_head.c src/trust/merkle/chunk_values.c src/trust/hash.c
+         src/trust/merkle/root.c src/trust/merkle/tile.c
          tests/gm_test_plain.c tests/backend/pool_alone.c tests/backend/topology_alone.c
          src/conformance/case.c src/conformance/case_ops*.c src/conformance/draw.c src/conformance/edges.c
-         src/conformance/golden.c src/conformance/host_run.c src/conformance/reference_*.c
+         src/conformance/golden.c src/conformance/host_run.c src/conformance/reference/*.c
          tests/backend/devices.c tests/backend/test_golden.c $work/golden_lines.c
          tests/backend/kit.c tests/backend/test_attention_tiles.c tests/backend/test_matvec.c"
 # The CPU's backend alone.

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "model/adapter.h"
-#include "model/train_programs.h"
+#include "model/programs/train_programs.h"
 
 const char shape_llama_8b[] =
     "{\"model_type\":\"llama\",\"vocab_size\":128256,\"max_position_embeddings\":131072,"

@@ -7,7 +7,7 @@
 #include "conformance/program_gen.h"
 #include "core/quant.h"
 #include "gm_test.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 /* Every seventh target is left out of the loss. */
 static void input_fill(const struct subject *s, uint32_t input, void *data)

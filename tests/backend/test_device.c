@@ -3,7 +3,7 @@
 #include <math.h>
 #include <string.h>
 
-#include "backend/selftest.h"
+#include "backend/selftest/selftest.h"
 #include "base/mem.h"
 #include "gm_test.h"
 #include "kit.h"

@@ -6,7 +6,7 @@
 #include "gm_folder.h"
 #include "gm_test.h"
 #include "model/weights.h"
-#include "train/local_job.h"
+#include "train/local/local_job.h"
 
 /* The base has 300 kB. */
 enum { DEVICE_BYTES = 250000, HOST_BYTES = 1 << 20, STEPS = 3 };

@@ -8,8 +8,8 @@
 #include "devices.h"
 #include "gm_folder.h"
 #include "model/adapter.h"
-#include "model/safetensors.h"
-#include "train/token_writer.h"
+#include "model/safetensors/safetensors.h"
+#include "train/generate/token_writer.h"
 
 #define MUST(call) cr_assert_eq(call, GM_OK, "%s", err.text)
 

@@ -1,5 +1,5 @@
 /* Which group kernels a GPU runs for a shape: a pure function, so it is tried without a GPU. */
-#include "backend/lower.h"
+#include "backend/lower/lower.h"
 #include "gm_test.h"
 
 static const struct gm_tuning GPU = {.kind = GM_TUNING_GPU, .compute_units = 132};

@@ -1,5 +1,5 @@
 /* The launches that take a tensor's root, for every kind of device: a pure function. */
-#include "backend/lower_hash.h"
+#include "backend/lower/lower_hash.h"
 #include "backend/steps.h"
 #include "gm_test.h"
 #include "kernels/num/blake3.h"

@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "backend/registry.h"
-#include "backend/selftest.h"
+#include "backend/selftest/selftest.h"
 #include "base/mem.h"
 #include "devices.h"
 #include "gm_test.h"

@@ -3,11 +3,11 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "backend/selftest.h"
+#include "backend/selftest/selftest.h"
 #include "base/mem.h"
 #include "gm_test.h"
 #include "kit.h"
-#include "trust/root.h"
+#include "trust/merkle/root.h"
 
 static struct gm_hash host_root(const struct gm_tensor_desc *desc, const void *data)
 {

@@ -6,11 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "trust/blake3.h"
-#include "trust/record.h"
-#include "trust/tile.h"
-#include "trust/token_answer.h"
-#include "trust/token_lease.h"
+#include "trust/blake3/blake3.h"
+#include "trust/cbor/record.h"
+#include "trust/merkle/tile.h"
+#include "trust/token/token_answer.h"
+#include "trust/token/token_lease.h"
 
 /* Bytes of an output: unlike those of any other task. */
 static uint8_t *output_make(const struct gm_hash *task, uint32_t index, uint64_t size_bytes)

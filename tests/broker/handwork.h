@@ -4,7 +4,7 @@
 
 #include "message/message.h"
 #include "transfer/transfer.h"
-#include "trust/attestation.h"
+#include "trust/token/attestation.h"
 
 #include "../market/lab.h"
 

@@ -5,7 +5,7 @@
 #include "broker/state/state.h"
 #include "gm_test.h"
 #include "job/cost.h"
-#include "trust/token_payout.h"
+#include "trust/token/token_payout.h"
 
 enum { OPERATOR = 1 };
 

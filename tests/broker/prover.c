@@ -8,9 +8,9 @@
 #include "broker/state/proven.h"
 #include "broker/state/table.h"
 #include "broker/verify/audit.h"
-#include "proof/fraud.h"
-#include "trust/blake3.h"
-#include "trust/token_answer.h"
+#include "proof/fraud/fraud.h"
+#include "trust/blake3/blake3.h"
+#include "trust/token/token_answer.h"
 
 static struct gm_bytes view(const struct prover_token *token)
 {

@@ -5,10 +5,10 @@
 
 #include "desk.h"
 #include "executor/executor.h"
-#include "proof/audit.h"
-#include "proof/capacity_proof.h"
-#include "trust/token_lease.h"
-#include "trust/token_verdict.h"
+#include "proof/audit/audit.h"
+#include "proof/capacity/capacity_proof.h"
+#include "trust/token/token_lease.h"
+#include "trust/token/token_verdict.h"
 
 /* Just fast enough for the least chain that may be asked for, in two seconds. */
 enum { PROVER_SECONDS = 2, PROVER_MEMORY = 1 << 25 };

@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/state/provenance.h"
+#include "broker/state/segment/provenance.h"
 #include "broker/state/table.h"
 #include "gm_test.h"
 

@@ -5,7 +5,7 @@
 
 #include "broker/broker.h"
 #include "broker/server/store/store.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 static enum gm_status entry_load(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {

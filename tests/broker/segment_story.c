@@ -11,7 +11,7 @@
 #include "broker/state/trust.h"
 #include "broker/verify/audit.h"
 #include "core/tensor.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 enum { GROUP_STEPS = 50, EVIDENCE_BYTES = 1000, TASKS_MAX = 16 };
 

@@ -6,7 +6,7 @@
 #include "broker/state/state.h"
 #include "job/cost.h"
 #include "story.h"
-#include "trust/token_lease.h"
+#include "trust/token/token_lease.h"
 
 enum { OPERATOR = 1, HOUSE = GM_DESK_HOUSE, BUYER = GM_DESK_REQUESTER };
 enum { FIRST = GM_DESK_WORKER, SECOND = GM_DESK_OTHER, THIRD = 6, FOURTH = 7 };

@@ -4,7 +4,7 @@
 #define GM_BROKER_STORY_H
 
 #include "desk.h"
-#include "trust/token_verdict.h"
+#include "trust/token/token_verdict.h"
 
 struct story {
     struct gm_desk desk;

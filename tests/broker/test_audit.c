@@ -9,10 +9,10 @@
 #include "broker/verify/result.h"
 #include "story.h"
 #include "trust/audit_seed.h"
-#include "trust/token_answer.h"
-#include "trust/token_challenge.h"
-#include "trust/token_lease.h"
-#include "trust/token_receipt.h"
+#include "trust/token/token_answer.h"
+#include "trust/token/token_challenge.h"
+#include "trust/token/token_lease.h"
+#include "trust/token/token_receipt.h"
 
 Test(audit, a_challenge_is_what_the_lease_committed_to_and_stays_the_same)
 {

@@ -11,7 +11,7 @@
 #include "broker/server/runner.h"
 #include "gm_folder.h"
 #include "person.h"
-#include "proof/fraud.h"
+#include "proof/fraud/fraud.h"
 #include "worker/server/runner.h"
 
 enum { BROKER = 1, HOUSE = 2, HONEST = 3, LIAR = 4, REQUESTER = 5 };

@@ -10,7 +10,7 @@
 #include "broker/billing/ledger.h"
 #include "broker/state/table.h"
 #include "payday.h"
-#include "trust/token_terms.h"
+#include "trust/token/token_terms.h"
 
 static const struct gm_broker_config shared = {
     .fee_ppm = 100000, .burn_ppm = 400000, .bond_ppm = 300000, .demand_ppm = 300000};

@@ -10,8 +10,8 @@
 #include "job/cost.h"
 #include "story.h"
 #include "trust/audit_seed.h"
-#include "trust/token_lease.h"
-#include "trust/token_terms.h"
+#include "trust/token/token_lease.h"
+#include "trust/token/token_terms.h"
 
 enum { OPERATOR = 1 };
 

@@ -8,7 +8,7 @@
 #include "broker/state/table.h"
 #include "gm_test.h"
 #include "payday.h"
-#include "trust/token_lease.h"
+#include "trust/token/token_lease.h"
 
 enum { HOUR_MS = 3600000 };
 

@@ -5,10 +5,10 @@
 #include <string.h>
 
 #include "broker/jobs/job.h"
-#include "broker/state/codec.h"
+#include "broker/state/checks/invariant.h"
 #include "broker/state/escrow.h"
-#include "broker/state/invariant.h"
-#include "broker/state/schemas.h"
+#include "broker/state/records/codec.h"
+#include "broker/state/records/schemas.h"
 #include "broker/state/table.h"
 #include "story.h"
 

@@ -8,7 +8,7 @@
 #include "broker/billing/ledger.h"
 #include "broker/server/backup/dry_run.h"
 #include "broker/server/store/ledger_replica.h"
-#include "broker/state/codec.h"
+#include "broker/state/records/codec.h"
 #include "gm_folder.h"
 #include "log/books.h"
 #include "log/files.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "broker/server/store/ledger_replica.h"
-#include "broker/state/codec.h"
+#include "broker/state/records/codec.h"
 #include "broker/state/table.h"
 #include "segment_story.h"
 

@@ -7,7 +7,7 @@
 
 #include "desk.h"
 #include "job/move.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 enum { TENSORS_MAX = 8, STEP = 2 };
 

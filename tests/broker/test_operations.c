@@ -4,7 +4,7 @@
 
 #include "broker/devices/fit.h"
 #include "client/market.h"
-#include "train/compose.h"
+#include "train/compose/compose.h"
 
 enum kind { CAUSAL, MASKED, PACKED };
 

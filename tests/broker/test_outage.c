@@ -8,7 +8,7 @@
 
 #include "broker/server/state.h"
 #include "broker/state/state.h"
-#include "data/blob_store_impl.h"
+#include "data/blob/blob_store_impl.h"
 #include "office.h"
 
 /* A limit on file sizes stands in for a full disk. */

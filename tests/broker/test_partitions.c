@@ -10,7 +10,7 @@
 #include "broker/billing/bond.h"
 #include "broker/billing/ledger.h"
 #include "broker/server/store/ledger_replica.h"
-#include "broker/state/codec.h"
+#include "broker/state/records/codec.h"
 #include "job/cost.h"
 #include "log/leaf.h"
 #include "story.h"

@@ -9,7 +9,7 @@
 #include "job/cost.h"
 #include "log/books.h"
 #include "payday.h"
-#include "trust/token_payout.h"
+#include "trust/token/token_payout.h"
 
 static const char *const homes[] = {"0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed",
                                     "0xfB6916095ca1df60bB79Ce92cE3Ea74c37c5d359",

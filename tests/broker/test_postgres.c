@@ -12,7 +12,7 @@
 #include "broker/server/backup/backup.h"
 #include "broker/server/store/partition_mail.h"
 #include "broker/server/store/pq.h"
-#include "broker/state/codec.h"
+#include "broker/state/records/codec.h"
 #include "conform.h"
 
 enum { URL_SIZE = 512 };

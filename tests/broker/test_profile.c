@@ -7,7 +7,7 @@
 #include "broker/devices/rate.h"
 #include "broker/state/table.h"
 #include "desk.h"
-#include "trust/token_lease.h"
+#include "trust/token/token_lease.h"
 
 /* Everything would be replayed, if it could be. */
 static const struct gm_lab_options swift = {.name = "swift",

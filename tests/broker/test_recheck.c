@@ -4,12 +4,12 @@
 #include <string.h>
 
 #include "broker/jobs/checkpoints.h"
-#include "broker/state/codec.h"
-#include "broker/state/doubt.h"
-#include "broker/state/provenance.h"
+#include "broker/state/records/codec.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/provenance.h"
 #include "broker/state/table.h"
 #include "recheck_story.h"
-#include "trust/cbor.h"
+#include "trust/cbor/cbor.h"
 
 /* ---- running jobs ---- */
 

@@ -5,12 +5,12 @@
 #include <string.h>
 
 #include "broker/server/store/ledger_replica.h"
-#include "broker/state/doubt.h"
+#include "broker/state/segment/doubt.h"
 #include "broker/state/table.h"
 #include "job/move.h"
 #include "message/reasons.h"
 #include "recheck_story.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 enum { LIE = 10, FOUND = 120, TENSORS_MAX = 256 };
 

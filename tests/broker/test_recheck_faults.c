@@ -4,8 +4,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/state/doubt.h"
-#include "broker/state/provenance.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/provenance.h"
 #include "broker/state/table.h"
 #include "recheck_story.h"
 

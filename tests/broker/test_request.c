@@ -7,7 +7,7 @@
 #include "broker/billing/request.h"
 #include "broker/server/store/ledger_replica.h"
 #include "payday.h"
-#include "trust/token_folder.h"
+#include "trust/token/token_folder.h"
 
 enum { OPERATOR = 1, MANY = 1030 };
 

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "office.h"
-#include "trust/blob_tree.h"
+#include "trust/merkle/blob_tree.h"
 
 /* The whole of a blob, or the refusal. */
 static enum gm_status blob_get(struct gm_person *person, const struct gm_hash *root,

@@ -10,7 +10,7 @@
 #include "desk.h"
 #include "job/card.h"
 #include "job/secagg.h"
-#include "trust/token_lease.h"
+#include "trust/token/token_lease.h"
 
 enum { SITES = 40, NONE = -1 };
 

@@ -7,7 +7,7 @@
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 #include "story.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 enum exit { SILENT, SUSPENDED, FAULTY, GARBAGE, LATE, EXIT_COUNT };
 

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "story.h"
-#include "trust/token_challenge.h"
+#include "trust/token/token_challenge.h"
 
 /* A long job of one worker whose every audit is a full set, or none is. */
 Test(worth, pay_is_held_back_until_twenty_more_results)

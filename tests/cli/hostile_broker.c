@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/file.h"
-#include "trust/token_posting.h"
+#include "trust/token/token_posting.h"
 #include "wire/server.h"
 
 /* ESC, LF, CR, DEL, CSI, a right-to-left override and its end; then a letter. */

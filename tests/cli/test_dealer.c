@@ -2,7 +2,7 @@
    one as soon as it is free. */
 #include "gm_test.h"
 
-#include "train/dealer.h"
+#include "train/local/dealer.h"
 
 enum { SHARDS_MAX = 64, DEVICES_MAX = 4, WARM_STEPS = 4 };
 

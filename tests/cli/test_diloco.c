@@ -9,7 +9,7 @@
 #include "gm_folder.h"
 #include "job/diloco.h"
 #include "job/recipe_check.h"
-#include "train/local_job.h"
+#include "train/local/local_job.h"
 
 #define MUST(call) cr_assert_eq((call), GM_OK, "%s", err.text)
 

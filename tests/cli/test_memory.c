@@ -5,7 +5,7 @@
 #include "backend/registry.h"
 #include "gm_folder.h"
 #include "job/memory.h"
-#include "train/local_job.h"
+#include "train/local/local_job.h"
 
 enum { BLOCKS_MAX = 1 << 14, LIMITS = 3, HOST_STEPS = 8 };
 

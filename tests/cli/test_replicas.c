@@ -4,7 +4,7 @@
 #include "backend/registry.h"
 #include "base/clock.h"
 #include "bench_job.h"
-#include "train/local_job.h"
+#include "train/local/local_job.h"
 
 enum { DEVICES_MAX = 3, STEPS = 4 };
 

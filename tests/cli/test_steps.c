@@ -7,8 +7,8 @@
 #include "base/mem.h"
 #include "bench_job.h"
 #include "tally.h"
-#include "train/local_job.h"
-#include "trust/tile.h"
+#include "train/local/local_job.h"
+#include "trust/merkle/tile.h"
 
 enum { SETTLED = 8, STEPS = 14 };
 

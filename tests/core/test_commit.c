@@ -7,7 +7,7 @@
 #include "core/autodiff.h"
 #include "core/commit.h"
 #include "gm_test.h"
-#include "model/train_programs.h"
+#include "model/programs/train_programs.h"
 
 static bool committed(const struct gm_program *program, gm_value value)
 {

@@ -3,7 +3,7 @@
 #include "core/autodiff.h"
 #include "core/program.h"
 #include "gm_test.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 #include <stdlib.h>
 #include <string.h>

@@ -3,7 +3,7 @@
 #include <cublasLt.h>
 #include <cuda.h>
 
-#include "backends/cuda/api_driver.h"
+#include "backends/cuda/api/api_driver.h"
 
 #define SAME(ours, theirs) _Static_assert((unsigned)(ours) == (unsigned)(theirs), #theirs)
 #define SAME_NUMBER(name)  SAME(GM_##name, name)
@@ -13,7 +13,7 @@
 /* ---- the driver ---- */
 
 #define GM_CU(name, parameters) SAME_FUNCTION(name, parameters);
-#include "backends/cuda/driver.def"
+#include "backends/cuda/api/driver.def"
 #undef GM_CU
 
 _Static_assert(sizeof(CUuuid) == GM_CU_UUID_BYTES, "CUuuid");
@@ -79,7 +79,7 @@ SAME_PLACE(row_count, Height);
 
 /* ---- cuBLASLt ---- */
 
-#include "backends/cuda/api_lt.h"
+#include "backends/cuda/api/api_lt.h"
 
 SAME_NUMBER(CUBLAS_STATUS_SUCCESS);
 SAME_NUMBER(CUBLAS_STATUS_ALLOC_FAILED);
@@ -119,5 +119,5 @@ SAME_FIELD(waves, wavesCount);
 #define gm_lt_algorithm         cublasLtMatmulAlgo_t
 #define gm_lt_choice            cublasLtMatmulHeuristicResult_t
 #define GM_LT(name, parameters) SAME_FUNCTION(name, parameters);
-#include "backends/cuda/lt.def"
+#include "backends/cuda/api/lt.def"
 #undef GM_LT

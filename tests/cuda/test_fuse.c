@@ -1,4 +1,5 @@
-/* Fused launches (backends/cuda/fuse.h) give the processor's outputs, trace and tapped values. */
+/* Fused launches (backends/cuda/fuse/fuse.h) give the processor's outputs, trace and tapped values.
+ */
 #include <stdlib.h>
 
 #include "../backend/shapes.h"

@@ -2,7 +2,7 @@
    exact profile. */
 #include <math.h>
 
-#include "backend/selftest.h"
+#include "backend/selftest/selftest.h"
 #include "backends/cuda/values.h"
 #include "conformance/training.h"
 #include "gm_test.h"

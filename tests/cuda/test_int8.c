@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "../backend/int8_products.h"
-#include "backend/selftest.h"
+#include "backend/selftest/selftest.h"
 #include "backends/cuda/device.h"
 #include "gm_test.h"
 #include "kit.h"

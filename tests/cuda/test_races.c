@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "backend/selftest.h"
+#include "backend/selftest/selftest.h"
 #include "backend/tuning.h"
 #include "conformance/case.h"
 #include "gm_test.h"

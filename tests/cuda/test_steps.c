@@ -4,7 +4,7 @@
 
 #include "bench_job.h"
 #include "kit.h"
-#include "train/local_job.h"
+#include "train/local/local_job.h"
 
 Test(cuda_steps, training_becomes_the_replay_of_graphs)
 {

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "backend/selftest.h"
+#include "backend/selftest/selftest.h"
 #include "backends/cuda/device.h"
 #include "conformance/conformance.h"
 #include "gm_test.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-#include "backend/selftest.h"
+#include "backend/selftest/selftest.h"
 #include "base/mem.h"
 #include "conformance/host_run.h"
 #include "gm_test.h"

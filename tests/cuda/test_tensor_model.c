@@ -1,7 +1,7 @@
 /* The stand-in's model of tensor cores and kernels/num/tc.h are written apart, and must agree. */
 #include "gm_test.h"
 
-#include "backend/tc_vectors.h"
+#include "backend/selftest/tc_vectors.h"
 #include "fake/tensor_core_model.h"
 #include "kernels/num/philox.h"
 

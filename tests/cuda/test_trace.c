@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "gm_test.h"
 #include "kit.h"
-#include "trust/root.h"
+#include "trust/merkle/root.h"
 
 enum { N = 290, COUNT = N * N }; /* 361 tiles: two launches for a root */
 

@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "../backend/shapes.h"
-#include "backend/selftest.h"
-#include "backends/cuda/fuse.h"
+#include "backend/selftest/selftest.h"
+#include "backends/cuda/fuse/fuse.h"
 #include "core/profile.h"
 #include "gm_test.h"
 #include "traffic.h"

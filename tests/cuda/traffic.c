@@ -4,9 +4,9 @@
 #include <string.h>
 
 #include "backend/exec.h"
-#include "backend/lower_gpu.h"
-#include "backend/lower_int8.h"
-#include "backends/cuda/fuse.h"
+#include "backend/lower/lower_gpu.h"
+#include "backend/lower/lower_int8.h"
+#include "backends/cuda/fuse/fuse.h"
 #include "base/mem.h"
 #include "core/profile.h"
 #include "kernels/num/dot.h"

@@ -6,7 +6,7 @@
 
 #include <jansson.h>
 
-#include "data/text_record.h"
+#include "data/text/text_record.h"
 
 static void tokens_append(const struct gm_sample_tokens *tokens, json_t *result)
 {

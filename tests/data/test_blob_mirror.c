@@ -1,9 +1,9 @@
 /* Blobs that a second place has, too. */
 #include "gm_test.h"
 
-#include "data/blob_store_impl.h"
+#include "data/blob/blob_store_impl.h"
 #include "gm_folder.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 static struct gm_blob_store *store_open(const struct gm_folder *folder)
 {

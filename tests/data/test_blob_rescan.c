@@ -6,9 +6,9 @@
 
 #include "base/file.h"
 #include "base/mem.h"
-#include "data/blob_store_impl.h"
+#include "data/blob/blob_store_impl.h"
 #include "gm_folder.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 static const struct gm_bytes texts[] = {{(const uint8_t *)"weights", 7},
                                         {(const uint8_t *)"a loss", 6},

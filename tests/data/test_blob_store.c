@@ -11,9 +11,9 @@
 #include <sys/wait.h>
 
 #include "base/mem.h"
-#include "data/blob_store_impl.h"
+#include "data/blob/blob_store_impl.h"
 #include "gm_folder.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 static struct gm_blob_store *store_open(const struct gm_folder *folder, uint64_t quota_bytes)
 {

@@ -6,7 +6,7 @@
 #include "data/dataset.h"
 #include "data/slice.h"
 #include "gm_folder.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 struct place {
     struct gm_folder folder;

@@ -12,7 +12,7 @@
 #include "base/scratch.h"
 #include "derive/derive.h"
 #include "gm_folder.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 enum { PART_BYTES = 1 << 20, HOUR_MS = 3600000 };
 

@@ -2,7 +2,7 @@
    expected; records are written with single quotes. */
 #include "gm_test.h"
 
-#include "data/text_record.h"
+#include "data/text/text_record.h"
 #include "gm_folder.h"
 
 enum { TEXT_SIZE = 1 << 16 };

@@ -9,7 +9,7 @@
 
 #include "base/file.h"
 #include "hw/report.h"
-#include "trust/token_receipt.h"
+#include "trust/token/token_receipt.h"
 
 static bool at_once(const struct gm_report *report, unsigned long count)
 {

@@ -5,8 +5,8 @@
 #include <stdio.h>
 
 #include "base/file.h"
-#include "trust/token_challenge.h"
-#include "trust/token_verdict.h"
+#include "trust/token/token_challenge.h"
+#include "trust/token/token_verdict.h"
 
 static enum gm_status verdict_forge(struct gm_bytes token, const struct gm_key *key,
                                     struct gm_buf *out, struct gm_error *err)

@@ -8,7 +8,7 @@
 #include <string.h>
 
 #include "base/file.h"
-#include "trust/token_lease.h"
+#include "trust/token/token_lease.h"
 #include "wire/client.h"
 
 enum { WAIT_MS = 20000 };

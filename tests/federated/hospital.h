@@ -5,7 +5,7 @@
 #include "federated/site.h"
 #include "gm_folder.h"
 #include "job/card.h"
-#include "train/compose.h"
+#include "train/compose/compose.h"
 
 enum { HOSPITAL_PEOPLE = 40, HOSPITAL_RECORDS = 10, HOSPITAL_INPUTS = 4 };
 

@@ -4,7 +4,7 @@
 #include "federated/dataset/people.h"
 #include "federated/dataset/table.h"
 #include "gm_test.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 static struct gm_site_column inputs[] = {{"temperature", 0, 100}, {"rpm", 0, 4000}};
 static const struct gm_site_columns columns = {

@@ -7,8 +7,8 @@
 
 #include "again.h"
 #include "base/mem.h"
-#include "trust/blake3.h"
-#include "trust/opening.h"
+#include "trust/blake3/blake3.h"
+#include "trust/merkle/opening.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

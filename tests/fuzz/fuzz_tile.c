@@ -5,8 +5,8 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "trust/record.h"
-#include "trust/tile.h"
+#include "trust/cbor/record.h"
+#include "trust/merkle/tile.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

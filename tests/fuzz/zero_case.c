@@ -5,11 +5,11 @@
 
 #include "backend/tap.h"
 #include "base/mem.h"
-#include "proof/audit_view.h"
+#include "proof/audit/audit_view.h"
 #include "trust/audit_seed.h"
-#include "trust/blake3.h"
-#include "trust/root.h"
-#include "trust/token_answer.h"
+#include "trust/blake3/blake3.h"
+#include "trust/merkle/root.h"
+#include "trust/token/token_answer.h"
 
 enum { SIDE = 16, TERMS = 1100, RECORDS = 2 };
 

@@ -2,7 +2,7 @@
 #include "backend/registry.h"
 #include "gm_folder.h"
 #include "gm_test.h"
-#include "hw/bench.h"
+#include "hw/bench/bench.h"
 
 struct watcher {
     uint32_t asked, stop_at; /* stops when asked this often; 0: never */

@@ -1,7 +1,7 @@
 /* Figures from samples: medians, spreads, comparisons and the texts that people read. */
 #include "sample_report.h"
 
-#include "hw/bench.h"
+#include "hw/bench/bench.h"
 #include "hw/plot.h"
 #include "hw/price.h"
 

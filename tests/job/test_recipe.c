@@ -4,7 +4,7 @@
 #include "base/mem.h"
 #include "gm_test.h"
 #include "job/recipe.h"
-#include "trust/cbor.h"
+#include "trust/cbor/cbor.h"
 
 static struct gm_slice slice_make(enum gm_slice_kind kind)
 {

@@ -5,7 +5,7 @@
 #   kernels/*.cl            C, OpenCL C and CUDA (as C it is compiled with the CPU backend)
 #   kernels/groups/*.cl     OpenCL C and CUDA
 #   kernels/vector/*.cl     OpenCL C
-#   src/backends/cuda/      CUDA
+#   src/backends/cuda/kernels/  CUDA
 #
 # Intel's and AMD's compilers get each text as the OpenCL backend gives it to their drivers. What they
 # keep in memory for want of registers, where a loop needs it, is a fault: it is many times slower.
@@ -100,8 +100,8 @@ cuda_meaning() { # NAME TEXT [OPTION...]
 }
 
 cuda_all() {
-    { marked; include kernels/num/*.h kernels/*.cl kernels/groups/*.cl src/backends/cuda/*.cl \
-        src/backends/cuda/*.cu; } >"$work/all.cu"
+    { marked; include kernels/num/*.h kernels/*.cl kernels/groups/*.cl src/backends/cuda/kernels/*.cl \
+        src/backends/cuda/kernels/*.cu; } >"$work/all.cu"
     # The texts tell apart what is older than 80, and 90a: with the newest that is enough for each check.
     known=$(nvcc --list-gpu-arch | sed 's/compute_//' | sort -n | sed -n '/^75$/,$p')
     [ "${GM_CONFORMANCE:-}" = full ] || known="75 $(echo "$known" | tail -n 1)"

@@ -1,11 +1,11 @@
-/* The kernels of tensor roots, as C, against the host's own hashing (trust/root.h), which another
-   program's b3sum vouches for. */
+/* The kernels of tensor roots, as C, against the host's own hashing (trust/merkle/root.h), which
+   another program's b3sum vouches for. */
 #include <stdlib.h>
 #include <string.h>
 
 #include "gm_test.h"
 #include "kernels/hash.cl"
-#include "trust/root.h"
+#include "trust/merkle/root.h"
 
 enum { BYTES_MAX = 2 << 20 };
 

@@ -2,8 +2,8 @@
    tiles of it against the plain form. */
 #include "gm_test.h"
 
+#include "backend/selftest/tc_vectors.h"
 #include "backend/tc_tile.h"
-#include "backend/tc_vectors.h"
 #include "kernels/num/philox.h"
 
 Test(tensor_cores, add_as_was_published)

@@ -19,7 +19,7 @@
 #include "trust/base64.h"
 #include "trust/key.h"
 #include "trust/sha256.h"
-#include "trust/token_terms.h"
+#include "trust/token/token_terms.h"
 
 enum { KEYS = 6, JOBS = 900, ACCOUNTS = 3 + 2 * KEYS + JOBS, FIRST_DAY = 20810 };
 enum {

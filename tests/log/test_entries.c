@@ -2,7 +2,7 @@
 #include "gm_folder.h"
 #include "gm_test.h"
 #include "log/entries.h"
-#include "trust/token.h"
+#include "trust/token/token.h"
 
 /* Of "abc" (FIPS 180-2) and of "a". */
 #define ABC "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"

@@ -1,18 +1,18 @@
 /* What must hold after every step of the broker, whatever happened, and what the broker cannot know
-   or look at in each step. The rest is its own to check (broker/state/invariant.h): a step does it
-   over what it changed, the snapshot that is compared with the store over everything. */
+   or look at in each step. The rest is its own to check (broker/state/checks/invariant.h): a step
+   does it over what it changed, the snapshot that is compared with the store over everything. */
 #include "gm_test.h"
 
 #include <stdlib.h>
 #include <string.h>
 
 #include "broker/jobs/job.h"
-#include "broker/state/doubt.h"
 #include "broker/state/query.h"
+#include "broker/state/segment/doubt.h"
 #include "broker/state/table.h"
 #include "sim_state.h"
-#include "trust/token_lease.h"
-#include "trust/token_verdict.h"
+#include "trust/token/token_lease.h"
+#include "trust/token/token_verdict.h"
 
 static bool is_stored(const struct gm_sim *sim, const struct gm_hash *root)
 {

@@ -10,7 +10,7 @@
 
 #include "broker/server/store/journal.h"
 #include "sim_state.h"
-#include "trust/token_posting.h"
+#include "trust/token/token_posting.h"
 
 enum {
     GM_FAULTS_BUYERS = 3,

@@ -6,9 +6,9 @@
 #include "base/mem.h"
 #include "faults.h"
 #include "job/cost.h"
-#include "trust/attestation.h"
 #include "trust/sha256.h"
-#include "trust/token_lease.h"
+#include "trust/token/attestation.h"
+#include "trust/token/token_lease.h"
 
 /* ---- histories ---- */
 

@@ -8,9 +8,9 @@
 
 #include "base/mem.h"
 #include "model/adapter.h"
-#include "model/train_programs.h"
+#include "model/programs/train_programs.h"
 #include "simulate/state.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 enum { MODEL_TEXT_SIZE = 512 };
 

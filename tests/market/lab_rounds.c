@@ -7,7 +7,7 @@
 
 #include "base/scratch.h"
 #include "lab.h"
-#include "train/compose.h"
+#include "train/compose/compose.h"
 
 enum { PATH_SIZE = 1024 };
 

@@ -9,7 +9,7 @@
 #include "broker/state/escrow.h"
 #include "broker/state/table.h"
 #include "sim_state.h"
-#include "trust/token_payout.h"
+#include "trust/token/token_payout.h"
 
 static void ask(struct gm_sim *sim, const struct gm_key *who, const struct gm_message *message)
 {

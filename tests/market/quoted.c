@@ -12,7 +12,7 @@
 #include "base/scratch.h"
 #include "client/estimate.h"
 #include "simulate/simulate.h"
-#include "train/compose.h"
+#include "train/compose/compose.h"
 
 enum { SEEDS_MAX = 100, GIGA = 1000000000 };
 

@@ -1,6 +1,6 @@
 /* What most stories of the market begin and end with. */
 #include "broker/jobs/checkpoints.h"
-#include "broker/state/doubt.h"
+#include "broker/state/segment/doubt.h"
 #include "broker/state/table.h"
 #include "gm_test.h"
 

@@ -3,8 +3,8 @@
 
 #include <stdio.h>
 
-#include "broker/state/doubt.h"
-#include "broker/state/second_runs.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/second_runs.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
 #include "gm_trials.h"

@@ -9,7 +9,7 @@
 #include "client/advice.h"
 #include "message/features.h"
 #include "simulate/simulate.h"
-#include "train/compose.h"
+#include "train/compose/compose.h"
 
 enum { PATH_SIZE = 1024 };
 

@@ -4,9 +4,9 @@
 
 #include <string.h>
 
-#include "broker/state/doubt.h"
-#include "broker/state/feeds.h"
 #include "broker/state/query.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/feeds.h"
 #include "broker/state/table.h"
 #include "job/cost.h"
 #include "sim_state.h"

@@ -9,12 +9,12 @@
 #include "broker/billing/budget.h"
 #include "broker/billing/ledger.h"
 #include "broker/server/store/ledger_replica.h"
-#include "broker/state/codec.h"
 #include "broker/state/query.h"
+#include "broker/state/records/codec.h"
 #include "broker/state/table.h"
 #include "job/cost.h"
 #include "sim_state.h"
-#include "trust/token_posting.h"
+#include "trust/token/token_posting.h"
 
 enum { JOBS = 2, BACKUPS = 6, HOUR_MS = 3600 * 1000 };
 

@@ -8,7 +8,7 @@
 #include "base/file.h"
 #include "base/scratch.h"
 #include "simulate/simulate.h"
-#include "train/compose.h"
+#include "train/compose/compose.h"
 
 enum { SWEEP = 12, MINUTE_MS = 60000, PATH_SIZE = 1024 };
 

@@ -13,7 +13,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
-#include "model/train_programs.h"
+#include "model/programs/train_programs.h"
 #include "model/weights.h"
 #include "run.h"
 

@@ -8,7 +8,7 @@
 
 #include "base/mem.h"
 #include "model/adapter.h"
-#include "model/train_programs.h"
+#include "model/programs/train_programs.h"
 #include "run.h"
 
 enum { BATCH = 2, SEQ = 7, RANK = 3 };

@@ -4,7 +4,7 @@
 #include <math.h>
 #include <string.h>
 
-#include "model/train_programs.h"
+#include "model/programs/train_programs.h"
 #include "run.h"
 
 enum { SITES = 5, PEOPLE = 10, ROWS = 4 };

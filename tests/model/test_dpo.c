@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "gm_test.h"
-#include "model/train_programs.h"
+#include "model/programs/train_programs.h"
 #include "run.h"
 
 enum { PAIRS = 3, SEQ = 8, VOCAB = 19, TOKENS = 2 * PAIRS * SEQ, PROMPT = 3 };

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/file.h"
-#include "model/job_file.h"
+#include "model/job/job_file.h"
 
 Test(examples, every_job_fits_its_model_and_gives_its_programs)
 {

@@ -7,7 +7,7 @@
 #include "base/mem.h"
 #include "families.h"
 #include "model/adapter.h"
-#include "model/train_programs.h"
+#include "model/programs/train_programs.h"
 #include "run.h"
 
 enum { VOCAB = 17, ROWS = 2, SEQ = 14, TOKENS = ROWS * SEQ };

@@ -2,7 +2,7 @@
 #include "gm_test.h"
 
 #include "gm_folder.h"
-#include "model/job_file.h"
+#include "model/job/job_file.h"
 
 /* One good job, a line per field, so that a mistake can be put on any of them. */
 static const char *const good[] = {

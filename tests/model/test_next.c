@@ -7,7 +7,7 @@
 
 #include "base/mem.h"
 #include "families.h"
-#include "model/train_programs.h"
+#include "model/programs/train_programs.h"
 #include "run.h"
 
 /* What a sequence has left behind: keys and values of every layer, `room` rows each. */

@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "model/diloco_programs.h"
+#include "model/programs/diloco_programs.h"
 #include "run.h"
 
 enum { PARAMS = 3, GROUPS = 3, KEPT = GM_OUTER_UPDATES_KEPT, STATE = GROUPS * PARAMS + KEPT };

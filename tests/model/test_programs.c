@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "model/train_programs.h"
+#include "model/programs/train_programs.h"
 #include "run.h"
 
 /* 2 -> 2, so that four parameters are enough: layers.0.bias, layers.0.weight. */

@@ -8,7 +8,7 @@
 #include "gm_folder.h"
 #include "model/local_weights.h"
 #include "model/weights.h"
-#include "trust/root.h"
+#include "trust/merkle/root.h"
 
 /* attn.c_proj is square, and the rows of mlp.c_proj are whole blocks of Q8_0 but not of NF4. */
 static const char gpt2[] = "{\"model_type\": \"gpt2\", \"dtype\": \"bfloat16\", \"n_layer\": 1,"

@@ -7,7 +7,7 @@
 #include <string.h>
 
 #include "model/adapter.h"
-#include "model/train_programs.h"
+#include "model/programs/train_programs.h"
 #include "run.h"
 
 #define SHAPE                                                                                      \

@@ -9,7 +9,7 @@
 
 #include "base/mem.h"
 #include "gm_folder.h"
-#include "model/safetensors.h"
+#include "model/safetensors/safetensors.h"
 
 static const struct gm_tensor_desc two_by_three = {GM_DTYPE_F32, 2, {2, 3}};
 static const struct gm_tensor_desc one_word = {GM_DTYPE_U32, 1, {1}};

@@ -11,8 +11,8 @@
 #include "core/tensor.h"
 #include "gm_folder.h"
 #include "model/local_weights.h"
-#include "model/safetensors.h"
-#include "trust/root.h"
+#include "model/safetensors/safetensors.h"
+#include "trust/merkle/root.h"
 
 enum { ROWS = 40, COLUMNS = 24 };
 

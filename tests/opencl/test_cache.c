@@ -10,7 +10,7 @@
 #include "base/mem.h"
 #include "gm_test.h"
 #include "kit.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 static const char CONTENT[] = "a program that a driver built";
 

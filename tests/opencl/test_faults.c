@@ -5,7 +5,7 @@
 
 #include "gm_test.h"
 #include "kit.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 /* The driver's own calls, how many may still succeed, and what the others return. */
 static struct gm_opencl_api driver;

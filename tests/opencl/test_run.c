@@ -3,7 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "backend/selftest.h"
+#include "backend/selftest/selftest.h"
 #include "gm_test.h"
 #include "kit.h"
 

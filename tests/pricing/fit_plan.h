@@ -2,7 +2,7 @@
 #ifndef GM_TESTS_PRICING_FIT_PLAN_H
 #define GM_TESTS_PRICING_FIT_PLAN_H
 
-#include "model/train_programs.h"
+#include "model/programs/train_programs.h"
 #include "pricing/fit.h"
 
 static inline enum gm_status fit_plan(const struct gm_fit_row *row, enum gm_profile profile,

@@ -3,13 +3,13 @@
 #include "gm_folder.h"
 #include "gm_test.h"
 #include "pricing/quote.h"
-#include "trust/attestation.h"
 #include "trust/audit_seed.h"
-#include "trust/token_answer.h"
-#include "trust/token_challenge.h"
-#include "trust/token_lease.h"
-#include "trust/token_receipt.h"
-#include "trust/token_verdict.h"
+#include "trust/token/attestation.h"
+#include "trust/token/token_answer.h"
+#include "trust/token/token_challenge.h"
+#include "trust/token/token_lease.h"
+#include "trust/token/token_receipt.h"
+#include "trust/token/token_verdict.h"
 
 enum { START_S = 1798000000, PROOF_S = 2, DAY_S = 86400, CLAIMED = 1000000000 };
 static const uint64_t NS = 1000000000;

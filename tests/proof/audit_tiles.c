@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/cpu.h"
 #include "conformance/training.h"
-#include "proof/audit.h"
+#include "proof/audit/audit.h"
 #include "random_run.h"
 #include "values.h"
 

@@ -1,6 +1,6 @@
 #include "proof_size.h"
 
-#include "proof/cone_impl.h"
+#include "proof/cone/cone_impl.h"
 
 /* Four tokens; what a slice takes in a task beyond a tensor; levels of the trees that answers and
    data sets are. */

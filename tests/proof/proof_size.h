@@ -3,7 +3,7 @@
 #ifndef GM_TESTS_PROOF_PROOF_SIZE_H
 #define GM_TESTS_PROOF_PROOF_SIZE_H
 
-#include "proof/fraud_piece.h"
+#include "proof/fraud/fraud_piece.h"
 
 /* Of a gradient task over a data set of up to 2^30 tokens. */
 struct proof_sizes {

@@ -8,11 +8,11 @@
 #include "core/plan.h"
 #include "data/slice.h"
 #include "gm_test.h"
-#include "proof/audit_view.h"
+#include "proof/audit/audit_view.h"
 #include "trust/audit_seed.h"
-#include "trust/blake3.h"
-#include "trust/root.h"
-#include "trust/token_answer.h"
+#include "trust/blake3/blake3.h"
+#include "trust/merkle/root.h"
+#include "trust/token/token_answer.h"
 
 enum { TOKEN_LIMIT = GM_TOKEN_BYTES_MAX };
 

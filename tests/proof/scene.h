@@ -6,9 +6,9 @@
 #include "backend/exec.h"
 #include "conformance/draw.h"
 #include "conformance/training.h"
-#include "proof/audit.h"
-#include "proof/fraud.h"
-#include "trust/token_lease.h"
+#include "proof/audit/audit.h"
+#include "proof/fraud/fraud.h"
+#include "trust/token/token_lease.h"
 
 struct scene_blob {
     struct gm_hash root;

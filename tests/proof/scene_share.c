@@ -2,8 +2,8 @@
 
 #include "base/mem.h"
 #include "gm_test.h"
-#include "proof/audit_group.h"
-#include "proof/audit_piece.h"
+#include "proof/audit/audit_group.h"
+#include "proof/audit/audit_piece.h"
 
 enum { STRIPS = 512 }; /* numbers of strips and of lone elements */
 

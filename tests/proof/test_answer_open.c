@@ -6,7 +6,7 @@
 #include "backend/tap.h"
 #include "base/mem.h"
 #include "conformance/draw.h"
-#include "proof/answer_open.h"
+#include "proof/answer/answer_open.h"
 
 enum { VALUES = 3 };
 

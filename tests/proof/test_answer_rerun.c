@@ -11,7 +11,7 @@
 #include "conformance/host_run.h"
 #include "executor/executor.h"
 #include "scene.h"
-#include "trust/root.h"
+#include "trust/merkle/root.h"
 
 /* An executor on the task of a scene, whose own answers are made from whole values. */
 struct rig {

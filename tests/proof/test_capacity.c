@@ -9,8 +9,8 @@
 #include "kernels/num/mix.h"
 #include "kernels/num/philox.h"
 #include "kit.h"
-#include "proof/audit.h"
-#include "proof/capacity_memory.h"
+#include "proof/audit/audit.h"
+#include "proof/capacity/capacity_memory.h"
 #include "proof/confidence.h"
 #include "trust/audit_seed.h"
 

@@ -4,14 +4,14 @@
 
 #include "core/task.h"
 #include "gm_test.h"
-#include "proof/capacity_proof.h"
-#include "trust/attestation.h"
+#include "proof/capacity/capacity_proof.h"
 #include "trust/audit_seed.h"
-#include "trust/token_answer.h"
-#include "trust/token_challenge.h"
-#include "trust/token_lease.h"
-#include "trust/token_receipt.h"
-#include "trust/token_verdict.h"
+#include "trust/token/attestation.h"
+#include "trust/token/token_answer.h"
+#include "trust/token/token_challenge.h"
+#include "trust/token/token_lease.h"
+#include "trust/token/token_receipt.h"
+#include "trust/token/token_verdict.h"
 
 enum { TILES = 400 };
 

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "gm_test.h"
-#include "proof/capacity_together.h"
+#include "proof/capacity/capacity_together.h"
 
 #define RATE UINT64_C(1000000000)
 

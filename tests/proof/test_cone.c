@@ -1,6 +1,6 @@
 /* Cones as such: what they refuse, what they say of themselves, and products computed stage by
    stage. */
-#include "proof/cone.h"
+#include "proof/cone/cone.h"
 
 #include <stdlib.h>
 #include <string.h>

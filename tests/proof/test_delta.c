@@ -8,7 +8,7 @@
 #include "core/autodiff.h"
 #include "gm_test.h"
 #include "kit.h"
-#include "proof/audit_limit.h"
+#include "proof/audit/audit_limit.h"
 #include "proof_size.h"
 
 enum { X, W, GATES, OFFSETS, DY, PAST = DY, STATE, INPUTS_MAX };

@@ -10,10 +10,10 @@
 #include "gm_test.h"
 #include "gm_trials.h"
 #include "long_program.h"
-#include "proof/audit_view.h"
+#include "proof/audit/audit_view.h"
 #include "scene.h"
 #include "trust/audit_seed.h"
-#include "trust/token_answer.h"
+#include "trust/token/token_answer.h"
 
 enum { SMALL = 16 };
 

@@ -4,8 +4,8 @@
 #include <stdio.h>
 
 #include "gm_test.h"
-#include "proof/answer.h"
-#include "proof/audit_limit.h"
+#include "proof/answer/answer.h"
+#include "proof/audit/audit_limit.h"
 #include "proof_size.h"
 #include "scene.h"
 

@@ -2,7 +2,7 @@
    draws never ask for them, and the draw with the outputs finds and proves a lie in them. */
 #include "../backend/devices.h"
 #include "gm_test.h"
-#include "proof/audit_limit.h"
+#include "proof/audit/audit_limit.h"
 #include "scene.h"
 
 enum { INPUTS_MAX = 4, VOCAB = 262144, POSITIONS = 144, HEADS = 88, HEAD_DIM = 128 };

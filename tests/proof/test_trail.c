@@ -4,7 +4,7 @@
 
 #include "base/file.h"
 #include "gm_test.h"
-#include "proof/audit_trail.h"
+#include "proof/audit/audit_trail.h"
 
 enum { ROWS = 256, SIDE = 48, ITERATIONS = 3 };
 

@@ -6,7 +6,7 @@
 
 #include "base/mem.h"
 #include "core/quant.h"
-#include "trust/tile.h"
+#include "trust/merkle/tile.h"
 
 enum gm_status values_show(struct gm_program *program, struct gm_error *err)
 {

@@ -5,7 +5,7 @@
 #define GM_TESTS_PROOF_VALUES_H
 
 #include "conformance/draw.h"
-#include "proof/cone.h"
+#include "proof/cone/cone.h"
 
 /* Makes every value an output, behind the program's own ones; commit bits stay as they are, so
    cones do too. */
@@ -33,7 +33,7 @@ enum gm_status audit_chunk(const struct gm_program *program, const struct gm_ten
                            gm_value value, uint64_t chunk, struct audit_cost *cost,
                            struct gm_error *err) GM_MUST_USE;
 
-/* The same of one strip, or element (proof/cone.h), alone. */
+/* The same of one strip, or element (proof/cone/cone.h), alone. */
 enum gm_status audit_strip(const struct gm_program *program, const struct gm_tensor *values,
                            gm_value value, uint64_t chunk, uint32_t strip, struct audit_cost *cost,
                            struct gm_error *err) GM_MUST_USE;

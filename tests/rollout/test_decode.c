@@ -12,7 +12,7 @@
 #include "base/mem.h"
 #include "kernels/num/gumbel.h"
 #include "model/adapter.h"
-#include "model/train_programs.h"
+#include "model/programs/train_programs.h"
 #include "rollout/cache_rows.h"
 #include "rollout/decode.h"
 

@@ -9,7 +9,7 @@
 
 #include "base/scratch.h"
 #include "data/packing.h"
-#include "data/text_rows.h"
+#include "data/text/text_rows.h"
 #include "rollout/grpo.h"
 
 static const uint32_t prompt[] = {7, 8}, tokens[] = {1, 2, 3, 4};

@@ -3,9 +3,9 @@
 #include "backend/registry.h"
 #include "base/mem.h"
 #include "executor/state.h"
-#include "train/local_job.h"
-#include "trust/blake3.h"
-#include "trust/root.h"
+#include "train/local/local_job.h"
+#include "trust/blake3/blake3.h"
+#include "trust/merkle/root.h"
 
 _Thread_local struct gm_error kit_err;
 

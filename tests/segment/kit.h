@@ -4,10 +4,10 @@
 #define GM_TESTS_SEGMENT_KIT_H
 
 #include "../gm_folder.h"
-#include "proof/fraud.h"
+#include "proof/fraud/fraud.h"
 #include "segment/engine/engine.h"
 #include "segment/evidence.h"
-#include "train/compose.h"
+#include "train/compose/compose.h"
 
 enum { KIT_STEPS = 6, KIT_HELD = 64, KIT_SAMPLES = 4 };
 

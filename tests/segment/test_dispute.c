@@ -4,7 +4,7 @@
 #include "gm_test.h"
 #include "gm_trials.h"
 #include "kit.h"
-#include "proof/audit_view.h"
+#include "proof/audit/audit_view.h"
 #include "segment/manifest.h"
 
 enum { HONEST, LIAR };

@@ -6,7 +6,7 @@
 #include "gm_test.h"
 #include "kit.h"
 #include "segment/engine/state.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 enum { NAN_BITS = 0x7fc00000 };
 

@@ -4,9 +4,9 @@
 #include "gm_test.h"
 #include "gm_trials.h"
 #include "kit.h"
-#include "proof/answer.h"
+#include "proof/answer/answer.h"
 #include "segment/reply.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 static const char LLAMA_8B[] =
     "{\"model_type\": \"llama\", \"hidden_size\": 4096, \"intermediate_size\": 14336,"

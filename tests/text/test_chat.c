@@ -3,7 +3,7 @@
 #include "gm_test.h"
 
 #include "text/chat.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 #define SMOLLM2                                                                                    \
     "{% for message in messages %}{% if loop.first and messages[0]['role'] != 'system' %}{{ "      \

@@ -1,5 +1,5 @@
 #!/bin/sh
-# No call cycle crosses the folders of a library. layers.sh sees includes; this sees the symbols of the built
+# No call cycle crosses the top folders of a library. layers.sh sees includes; this sees the symbols of the built
 # objects, and so also calls through a header that every folder may include.
 #
 #   calls.sh OBJECT:OBJECT:...
@@ -9,6 +9,7 @@ set -eu
 calls() {
     echo "$1" | tr ':' '\n' | xargs nm -A -g | awk '
         { folder = $1; sub(/\/[^\/]*$/, "", folder); sub(/.*\.dir/, ".", folder) }
+        { split(folder, levels, "/"); folder = "./" levels[2] }
         $(NF - 1) == "U" { wanted[folder, $NF]; next }
         { home[$NF] = folder }
         END {

@@ -29,6 +29,11 @@ of() { # NAMES [INTERPRETER]
             'FILENAME ~ names || $0 ~ first { print FILENAME } { nextfile }'
 }
 
+# The files in which more has changed than their place, and the paths of our headers that they include.
+changed() { # COMMIT
+    git diff -M -l0 -U0 -I '^#include "' "$1" | sed -n 's,^+++ b/,,p'
+}
+
 # clang-tidy takes seconds for a file. At the commit that linted.txt names it had nothing to say of any, so it
 # reads what changed since. All it reads for `./run check --long`, which says so, by other rules, and where
 # the history does not reach as far.
@@ -38,7 +43,7 @@ news() {
         cat
         return
     fi
-    grep -xF -e "$(git diff --name-only "$since" && git ls-files --others --exclude-standard)" || true
+    grep -xF -e "$(changed "$since" && git ls-files --others --exclude-standard)" || true
 }
 
 # A header stands alone, unless only a GPU's compiler takes it; a source is read as this machine compiles it,
@@ -47,7 +52,7 @@ sources() { # BUILD
     of '[.][ch]$' | news | while read -r file; do
         case $file in
             kernels/groups/*) ;;
-            *.h) grep -q '^#include "backends/cuda/\(mma\|bf16\)[.]h"' "$file" || echo "$file" ;;
+            *.h) grep -q '^#include "backends/cuda/kernels/\(mma\|bf16\)[.]h"' "$file" || echo "$file" ;;
             *) ! grep -qF "\"$PWD/$file\"" "$1/compile_commands.json" || echo "$file" ;;
         esac
     done

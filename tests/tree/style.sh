@@ -1,7 +1,7 @@
 #!/bin/sh
 # The shape of files: at most 600 lines of 100 columns, functions of at most 70 lines, every header
 # with a comment that says what it is for, an include guard of its own, and no marks of unfinished
-# work. Tables may be wide (*.def, a row is one line) and those of test vectors long.
+# work. A folder of src/ has at most 45 files. Tables may be wide (*.def, a row is one line) and those of test vectors long.
 #
 #   style.sh [ROOT]
 set -eu
@@ -41,6 +41,11 @@ awk '
 # shellcheck disable=SC2086
 marks=$(grep -nEs '\b(TO''DO|FIX''ME|X''XX|HA''CK|not imple''mented)\b' $files \
     run scripts/* cmake/* docs/*.md docs/*/*.md README.md || true)
+crowded=$(find src -type f | sed 's,/[^/]*$,,' | sort | uniq -c | awk '$1 > 45 { print $2 " has " $1 " files" }')
+if [ -n "$crowded" ]; then
+    printf '%s\n    a folder with more than 45 gets subfolders by subject\n' "$crowded"
+    faults=1
+fi
 if [ -n "$marks" ]; then
     printf '%s\n    unfinished work is named in the documentation or not at all\n' "$marks"
     faults=1

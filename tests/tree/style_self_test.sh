@@ -32,6 +32,7 @@ awk 'BEGIN { printf "int %0100d;\n", 0 }' >"$root/src/bad.c"; expect_fault "a lo
 { printf 'int f(void)\n{\n'; lines 71; echo '}'; } >"$root/src/bad.c"; expect_fault "a long function"
 printf '/* TO''DO */\n' >"$root/src/bad.c"; expect_fault "unfinished work"
 printf 'int a; \n' >"$root/src/bad.c"; expect_fault "a blank at the end"
+for i in $(seq 44); do : >"$root/src/bad$i.txt"; done; expect_fault "a crowded folder"
 echo "self-test: every fault was found"
 
 docs=$(dirname "$style")/docs.sh

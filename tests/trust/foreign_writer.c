@@ -11,16 +11,16 @@
 
 #include "base/file.h"
 #include "base/mem.h"
-#include "trust/attestation.h"
 #include "trust/audit_seed.h"
-#include "trust/opening.h"
-#include "trust/record.h"
-#include "trust/root.h"
-#include "trust/token_answer.h"
-#include "trust/token_challenge.h"
-#include "trust/token_lease.h"
-#include "trust/token_receipt.h"
-#include "trust/token_verdict.h"
+#include "trust/cbor/record.h"
+#include "trust/merkle/opening.h"
+#include "trust/merkle/root.h"
+#include "trust/token/attestation.h"
+#include "trust/token/token_answer.h"
+#include "trust/token/token_challenge.h"
+#include "trust/token/token_lease.h"
+#include "trust/token/token_receipt.h"
+#include "trust/token/token_verdict.h"
 
 enum { PATH_SIZE = 512, RUNS_MAX = 8 };
 

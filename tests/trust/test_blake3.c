@@ -6,7 +6,7 @@
 #include "base/bytes.h"
 #include "base/mem.h"
 #include "gm_test.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 struct vector {
     size_t size_bytes;

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "gm_test.h"
-#include "trust/cbor.h"
+#include "trust/cbor/cbor.h"
 
 struct input {
     uint8_t data[256];

@@ -4,7 +4,7 @@
 #include "gm_test.h"
 #include "trust/account.h"
 #include "trust/keccak.h"
-#include "trust/token_payout.h"
+#include "trust/token/token_payout.h"
 
 static void expect_keccak(struct gm_bytes text, const char *hex)
 {

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "gm_test.h"
-#include "trust/cose.h"
+#include "trust/cbor/cose.h"
 
 static const char seed_hex[] = "9d61b19deffd5a60ba844af492ec2cc44449c5697b326919703bac031cae7f60";
 static const char payload_hex[] =

@@ -2,8 +2,8 @@
 #include <string.h>
 
 #include "gm_test.h"
-#include "trust/noise.h"
-#include "trust/noise_state.h"
+#include "trust/noise/noise.h"
+#include "trust/noise/noise_state.h"
 
 /* The vector for Noise_IK_25519_ChaChaPoly_BLAKE2b that noise-c publishes (tests/vector). */
 static const char prologue_hex[] = "50726f6c6f677565313233";

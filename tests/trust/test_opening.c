@@ -6,9 +6,9 @@
 #include "gm_test.h"
 #include "golden_file.h"
 #include "token_samples.h"
-#include "trust/blake3.h"
-#include "trust/opening.h"
-#include "trust/root.h"
+#include "trust/blake3/blake3.h"
+#include "trust/merkle/opening.h"
+#include "trust/merkle/root.h"
 
 enum { CHUNKS_MAX = 700, RUNS_MAX = 64 };
 

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "gm_test.h"
-#include "trust/record.h"
+#include "trust/cbor/record.h"
 
 static struct gm_record record_of(uint64_t iteration, uint64_t op, uint64_t output, uint8_t root)
 {

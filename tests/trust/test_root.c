@@ -3,9 +3,9 @@
 
 #include "base/mem.h"
 #include "gm_test.h"
-#include "trust/blake3.h"
-#include "trust/blob_tree.h"
-#include "trust/root.h"
+#include "trust/blake3/blake3.h"
+#include "trust/merkle/blob_tree.h"
+#include "trust/merkle/root.h"
 
 struct vector {
     uint32_t element_bytes, rank;

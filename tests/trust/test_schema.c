@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "trust/cbor/schema.h"
 #include "trust/hash.h"
-#include "trust/schema.h"
 
 struct point {
     uint32_t x;

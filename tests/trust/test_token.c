@@ -6,7 +6,7 @@
 #include "golden_file.h"
 #include "token_samples.h"
 #include "trust/audit_seed.h"
-#include "trust/cose.h"
+#include "trust/cbor/cose.h"
 
 static void sign_sample(enum sample index, struct gm_buf *token)
 {

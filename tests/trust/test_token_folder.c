@@ -7,8 +7,8 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "gm_folder.h"
-#include "trust/cbor.h"
-#include "trust/token_folder.h"
+#include "trust/cbor/cbor.h"
+#include "trust/token/token_folder.h"
 
 enum { TOKENS = 300, BYTES = 700 };
 

@@ -5,9 +5,9 @@
 
 #include "gm_test.h"
 #include "trust/audit_seed.h"
-#include "trust/blake3.h"
-#include "trust/record.h"
-#include "trust/root.h"
+#include "trust/blake3/blake3.h"
+#include "trust/cbor/record.h"
+#include "trust/merkle/root.h"
 
 enum { NOW_S = 1767225600, DTYPE_F32 = 1 };
 

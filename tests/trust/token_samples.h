@@ -3,15 +3,15 @@
 #ifndef GM_TESTS_TRUST_TOKEN_SAMPLES_H
 #define GM_TESTS_TRUST_TOKEN_SAMPLES_H
 
-#include "trust/attestation.h"
-#include "trust/opening.h"
-#include "trust/token_answer.h"
-#include "trust/token_challenge.h"
-#include "trust/token_lease.h"
-#include "trust/token_posting.h"
-#include "trust/token_receipt.h"
-#include "trust/token_terms.h"
-#include "trust/token_verdict.h"
+#include "trust/merkle/opening.h"
+#include "trust/token/attestation.h"
+#include "trust/token/token_answer.h"
+#include "trust/token/token_challenge.h"
+#include "trust/token/token_lease.h"
+#include "trust/token/token_posting.h"
+#include "trust/token/token_receipt.h"
+#include "trust/token/token_terms.h"
+#include "trust/token/token_verdict.h"
 
 enum sample {
     SAMPLE_ATTESTATION,

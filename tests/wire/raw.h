@@ -4,7 +4,7 @@
 #define GM_TEST_WIRE_RAW_H
 
 #include "net.h"
-#include "trust/noise.h"
+#include "trust/noise/noise.h"
 
 enum { RAW_WAIT_MS = 20000 };
 

@@ -9,7 +9,7 @@
 #include "base/draw.h"
 #include "base/mem.h"
 #include "message/fields.h"
-#include "trust/cbor.h"
+#include "trust/cbor/cbor.h"
 #include "wire/address.h"
 #include "wire/frame.h"
 

@@ -4,8 +4,8 @@
 
 #include "base/mem.h"
 #include "gm_test.h"
-#include "trust/blake3.h"
-#include "trust/tile.h"
+#include "trust/blake3/blake3.h"
+#include "trust/merkle/tile.h"
 
 enum { BLOB_BYTES_MAX = 64 << 20 };
 

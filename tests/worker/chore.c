@@ -6,9 +6,9 @@
 #include "base/mem.h"
 #include "gm_test.h"
 #include "trust/audit_seed.h"
-#include "trust/blake3.h"
-#include "trust/token_lease.h"
-#include "trust/token_receipt.h"
+#include "trust/blake3/blake3.h"
+#include "trust/token/token_lease.h"
+#include "trust/token/token_receipt.h"
 
 static struct gm_hash program_make(struct blobs *blobs, uint32_t side)
 {

@@ -4,8 +4,8 @@
 #define GM_TEST_WORKER_CHORE_H
 
 #include "depot.h"
-#include "trust/attestation.h"
-#include "trust/token_challenge.h"
+#include "trust/token/attestation.h"
+#include "trust/token/token_challenge.h"
 
 /* y = x + x over (side, side), and its sum. */
 struct chore {

@@ -6,7 +6,7 @@
 #include "../wire/relay.h"
 #include "base/mem.h"
 #include "gm_test.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 struct gm_hash depot_blob(struct blobs *blobs, size_t size_bytes, uint8_t seed)
 {

@@ -6,7 +6,7 @@
 #include <stdatomic.h>
 
 #include "blobs.h"
-#include "trust/blob_tree.h"
+#include "trust/merkle/blob_tree.h"
 #include "wire/client.h"
 
 struct relay;

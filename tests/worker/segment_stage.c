@@ -4,7 +4,7 @@
 
 #include "gm_test.h"
 #include "trust/audit_seed.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 enum { TASKS = 3 }; /* two gradients and the update */
 

@@ -4,8 +4,8 @@
 
 #include "gm_test.h"
 #include "trust/audit_seed.h"
-#include "trust/blake3.h"
-#include "trust/token_receipt.h"
+#include "trust/blake3/blake3.h"
+#include "trust/token/token_receipt.h"
 
 /* ---- the stage ---- */
 

@@ -3,10 +3,10 @@
 #ifndef GM_TEST_WORKER_STAGE_H
 #define GM_TEST_WORKER_STAGE_H
 
-#include "trust/attestation.h"
-#include "trust/token_answer.h"
-#include "trust/token_challenge.h"
-#include "trust/token_lease.h"
+#include "trust/token/attestation.h"
+#include "trust/token/token_answer.h"
+#include "trust/token/token_challenge.h"
+#include "trust/token/token_lease.h"
 #include "worker/worker.h"
 
 enum { WAIT_MS = 7000, HEARTBEAT_MS = 1500, TASK_BYTES = 128 };

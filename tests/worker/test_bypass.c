@@ -14,7 +14,7 @@
 #include "shelf.h"
 #include "transfer/address_guard.h"
 #include "transfer/transfer.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 enum { PIECES = 6, BLOB_BYTES = (PIECES - 1) * GM_BLOB_PIECE_BYTES + 12345 };
 

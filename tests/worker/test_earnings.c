@@ -3,8 +3,8 @@
 
 #include "gm_test.h"
 #include "job/cost.h"
-#include "trust/attestation.h"
-#include "trust/token_verdict.h"
+#include "trust/token/attestation.h"
+#include "trust/token/token_verdict.h"
 #include "worker/server/earnings.h"
 
 static struct gm_earnings earnings;

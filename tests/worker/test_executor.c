@@ -11,8 +11,8 @@
 #include "blobs.h"
 #include "drill/lie.h"
 #include "frail.h"
-#include "trust/record.h"
-#include "trust/root.h"
+#include "trust/cbor/record.h"
+#include "trust/merkle/root.h"
 
 enum { ROWS = 24, INNER = 20, COLS = 33 };
 

@@ -11,9 +11,9 @@
 #include "blobs.h"
 #include "core/plan.h"
 #include "drill/lie.h"
-#include "proof/audit.h"
+#include "proof/audit/audit.h"
 #include "trust/audit_seed.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 enum { SIDE = 64, LAYERS = 6, SAMPLES = 8 };
 

@@ -9,8 +9,8 @@
 #include "core/plan.h"
 #include "drill/lie.h"
 #include "executor/state.h"
-#include "trust/record.h"
-#include "trust/root.h"
+#include "trust/cbor/record.h"
+#include "trust/merkle/root.h"
 
 enum { SIDE = 48, LAYERS = 10, ITERATIONS = 3, VALUE_BYTES = SIDE * SIDE * 4 };
 

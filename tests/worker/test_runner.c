@@ -8,7 +8,7 @@
 #include "base/scratch.h"
 #include "chore.h"
 #include "gm_folder.h"
-#include "trust/token_folder.h"
+#include "trust/token/token_folder.h"
 #include "worker/server/runner.h"
 
 enum { SIDE = 300 }; /* a result of 360 kB goes piece by piece, the small one in company */

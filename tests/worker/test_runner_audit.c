@@ -8,8 +8,8 @@
 #include "backend/registry.h"
 #include "chore.h"
 #include "gm_folder.h"
-#include "proof/audit.h"
-#include "trust/token_answer.h"
+#include "proof/audit/audit.h"
+#include "trust/token/token_answer.h"
 #include "worker/server/runner.h"
 
 enum { SIDE = 64, HEARTBEAT_MS = 100, LEASES_MAX = 8 };

@@ -12,7 +12,7 @@
 #include "source/market_source.h"
 #include "transfer/transfer.h"
 #include "transfer/ways.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 enum { PATIENCE_MS = 60000, LARGE_BYTES = 5 * GM_BLOB_PIECE_BYTES + 12345 };
 

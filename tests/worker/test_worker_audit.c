@@ -7,7 +7,7 @@
 
 #include "stage.h"
 #include "trust/audit_seed.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 static void open_and_compute(struct stage *stage)
 {

@@ -14,7 +14,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/mem.h"
-#include "hw/bench.h"
+#include "hw/bench/bench.h"
 #include "hw/busy.h"
 #include "hw/place.h"
 #include "hw/plot.h"

@@ -4,7 +4,7 @@
 
 #include "api/context.h"
 #include "api/market/settings.h"
-#include "hw/bench.h"
+#include "hw/bench/bench.h"
 
 /* Opens a client for the broker of the options; `out` points into `settings`. Trouble with the
    connection is logged. On failure nothing is held. */

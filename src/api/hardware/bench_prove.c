@@ -9,7 +9,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "hw/price.h"
-#include "proof/capacity_proof.h"
+#include "proof/capacity/capacity_proof.h"
 #include "worker/server/runner.h"
 
 enum { SECONDS = 10, SECONDS_QUICK = 2 };

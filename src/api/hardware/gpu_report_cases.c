@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "api/hardware/gpu_report_state.h"
-#include "backend/selftest.h"
+#include "backend/selftest/selftest.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "conformance/kernel_verdicts.h"

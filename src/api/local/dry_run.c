@@ -12,10 +12,10 @@
 #include "base/text.h"
 #include "base/utf8.h"
 #include "base/warnings.h"
-#include "data/text_spans.h"
-#include "train/compose_data.h"
-#include "train/compose_words.h"
-#include "train/refusal.h"
+#include "data/text/text_spans.h"
+#include "train/compose/compose_data.h"
+#include "train/compose/compose_words.h"
+#include "train/local/refusal.h"
 
 enum { LINE_SIZE = 1024, SAMPLES = 3, PAIRS = 2 };
 

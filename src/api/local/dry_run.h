@@ -3,7 +3,7 @@
 #define GM_API_LOCAL_DRY_RUN_H
 
 #include "api/context.h"
-#include "train/placement.h"
+#include "train/local/placement.h"
 
 /* "log" events about the data, the model, the device and the memory. Their field "line" is the
    sentence as the command line shows it. */

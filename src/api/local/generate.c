@@ -10,7 +10,7 @@
 #include "base/json_decode.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "data/text_record_messages.h"
+#include "data/text/text_record_messages.h"
 #include "text/chat_json.h"
 
 enum { TOKENS_MAX = 1 << 24, PROMPT_MAX = 1 << 20 };

@@ -11,7 +11,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "data/files.h"
-#include "model/job_profile.h"
+#include "model/job/job_profile.h"
 
 enum { ANSWERS_MAX = 1 << 16 };
 

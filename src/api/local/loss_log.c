@@ -11,7 +11,7 @@
 #include "base/mem.h"
 #include "hw/plot_panel.h"
 #include "rollout/grpo.h"
-#include "train/local_job.h"
+#include "train/local/local_job.h"
 
 enum { LINE_SIZE = 512, WIDTH = 800, HEIGHT = 420, LEFT = 64, RIGHT = 16, TOP = 48, BOTTOM = 48 };
 enum { TICKS = 5, POINTS_MAX = 2000 };

@@ -2,7 +2,7 @@
 #include "api/local/options.h"
 #include "api/local/outdir.h"
 #include "api/local/value.h"
-#include "train/result_finish.h"
+#include "train/result/result_finish.h"
 
 static enum gm_status merge_run(struct gm_call *call, void *ctx, struct gm_error *err)
 {

@@ -5,7 +5,7 @@
 #include "api/context.h"
 #include "text/chat_template.h"
 #include "text/token_io.h"
-#include "train/token_writer.h"
+#include "train/generate/token_writer.h"
 
 struct gradmill_model {
     atomic_bool busy;

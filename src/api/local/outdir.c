@@ -12,7 +12,7 @@
 #include "base/mem.h"
 #include "base/scratch.h"
 #include "model/adapter.h"
-#include "train/model_card.h"
+#include "train/result/model_card.h"
 
 static bool file_exists(const char *path)
 {

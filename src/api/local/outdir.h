@@ -1,5 +1,5 @@
-/* The folder that `train` writes into. train/saver.h writes the result and the checkpoints that
-   load as models; state/ has what --resume needs, and goes when the job is done. */
+/* The folder that `train` writes into. train/local/saver.h writes the result and the checkpoints
+   that load as models; state/ has what --resume needs, and goes when the job is done. */
 #ifndef GM_API_LOCAL_OUTDIR_H
 #define GM_API_LOCAL_OUTDIR_H
 

@@ -5,7 +5,7 @@
 
 #include "api/context.h"
 #include "api/local/outdir.h"
-#include "train/saver.h"
+#include "train/local/saver.h"
 
 /* Whether the folder has a checkpoint without that file, as earlier releases left it. */
 bool gm_resume_is_of_earlier_release(const struct gm_outdir *dir);

@@ -10,7 +10,7 @@
 #include "api/context.h"
 #include "api/local/json_lines.h"
 #include "rollout/grpo.h"
-#include "train/compose_prompts.h"
+#include "train/compose/compose_prompts.h"
 
 struct gm_reward_source {
     struct gm_call *call;

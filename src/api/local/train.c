@@ -19,10 +19,10 @@
 #include "base/mem.h"
 #include "job/diloco.h"
 #include "model/adapter.h"
-#include "train/local_job.h"
-#include "train/local_rollouts.h"
-#include "train/refusal.h"
-#include "train/saver.h"
+#include "train/local/local_job.h"
+#include "train/local/local_rollouts.h"
+#include "train/local/refusal.h"
+#include "train/local/saver.h"
 
 enum { CHECKPOINT_S = 20 };
 

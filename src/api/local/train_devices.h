@@ -3,7 +3,7 @@
 #define GM_API_LOCAL_TRAIN_DEVICES_H
 
 #include "api/device.h"
-#include "train/placement.h"
+#include "train/local/placement.h"
 
 struct gm_train_devices {
     struct gm_devices opened; /* gm_devices_close, also after a failure */

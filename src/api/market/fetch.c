@@ -12,8 +12,8 @@
 #include "client/recheck.h"
 #include "job/best.h"
 #include "job/diloco.h"
-#include "train/result_files.h"
-#include "train/result_finish.h"
+#include "train/result/result_files.h"
+#include "train/result/result_finish.h"
 
 const struct gm_option gm_fetch_options[] = {GM_FETCH_OPTIONS, {NULL, NULL, NULL, NULL}};
 

@@ -6,7 +6,7 @@
 #include "api/market/job_json.h"
 #include "api/market/options.h"
 #include "api/market/quote.h"
-#include "train/compose.h"
+#include "train/compose/compose.h"
 
 const struct gm_option gm_submit_options[] = {GM_SUBMIT_OPTIONS, {NULL, NULL, NULL, NULL}};
 

@@ -7,7 +7,7 @@
 
 #include "api/json.h"
 #include "trust/key.h"
-#include "trust/token.h"
+#include "trust/token/token.h"
 
 enum { GM_TOKEN_FACTS_MAX = 40, GM_TOKEN_FACT_SIZE = 224 };
 

@@ -5,12 +5,12 @@
 #include "api/verify/token_text_facts.h"
 #include "base/text.h"
 #include "trust/audit_seed.h"
-#include "trust/token_challenge.h"
-#include "trust/token_lease.h"
-#include "trust/token_posting.h"
-#include "trust/token_receipt.h"
-#include "trust/token_terms.h"
-#include "trust/token_verdict.h"
+#include "trust/token/token_challenge.h"
+#include "trust/token/token_lease.h"
+#include "trust/token/token_posting.h"
+#include "trust/token/token_receipt.h"
+#include "trust/token/token_terms.h"
+#include "trust/token/token_verdict.h"
 
 enum gm_status gm_token_text_lease(struct gm_token_text *out, struct gm_bytes token,
                                    struct gm_error *err)

@@ -3,9 +3,9 @@
 #include <stdio.h>
 
 #include "api/verify/token_text_facts.h"
-#include "trust/attestation.h"
-#include "trust/token_answer.h"
-#include "trust/token_payout.h"
+#include "trust/token/attestation.h"
+#include "trust/token/token_answer.h"
+#include "trust/token/token_payout.h"
 
 static void result_add(struct gm_token_text *out, const struct gm_work *work)
 {

@@ -7,8 +7,8 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "hw/report.h"
-#include "proof/fraud.h"
-#include "trust/cose.h"
+#include "proof/fraud/fraud.h"
+#include "trust/cbor/cose.h"
 
 enum { PROVES_CHARS = 512 };
 

@@ -5,7 +5,7 @@
 
 #include "api/verify/verify.h"
 #include "base/mem.h"
-#include "proof/fraud.h"
+#include "proof/fraud/fraud.h"
 
 static const char proves[] =
     "The worker signed a result that is wrong: recomputing the place that the proof names, from "

@@ -6,7 +6,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "client/lease_papers.h"
-#include "trust/token_folder.h"
+#include "trust/token/token_folder.h"
 
 struct folder {
     const struct gm_verify *verify;

@@ -2,7 +2,7 @@
 #include "api/hardware/bench.h"
 #include "api/verify/verify.h"
 #include "pricing/quote.h"
-#include "trust/token_lease.h"
+#include "trust/token/token_lease.h"
 
 struct checked {
     const struct gm_report *report;

@@ -5,7 +5,7 @@
 
 #include <string.h>
 
-#include "backends/cpu/gemm_level.h"
+#include "backends/cpu/gemm/gemm_level.h"
 #include "base/size.h"
 
 enum {

@@ -5,7 +5,7 @@
 
 #include <stdint.h>
 
-#include "backends/cpu/gemm.h"
+#include "backends/cpu/gemm/gemm.h"
 #include "kernels/num/int8.h"
 
 enum { GM_INT8_LINES = 32 };

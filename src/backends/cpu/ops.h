@@ -5,8 +5,8 @@
 #define GM_CPU_OPS_H
 
 #include "backend/cpu_kernel.h"
-#include "backend/lower.h"
-#include "backends/cpu/gemm.h"
+#include "backend/lower/lower.h"
+#include "backends/cpu/gemm/gemm.h"
 #include "backends/cpu/pool.h"
 #include "kernels/num/tc.h"
 

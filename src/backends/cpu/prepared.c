@@ -6,7 +6,7 @@
 
 #include "backends/cpu/device.h"
 #include "backends/cpu/fuse.h"
-#include "backends/cpu/gemm_level.h"
+#include "backends/cpu/gemm/gemm_level.h"
 #include "backends/cpu/pool_halt.h"
 #include "backends/cpu/trace.h"
 #include "base/clock.h"

@@ -3,9 +3,9 @@
 #include <assert.h>
 #include <stdatomic.h>
 
-#include "trust/blob_tree.h"
-#include "trust/opening.h"
-#include "trust/root.h"
+#include "trust/merkle/blob_tree.h"
+#include "trust/merkle/opening.h"
+#include "trust/merkle/root.h"
 
 enum {
     PART_TILES_MIN = 64, /* about ten microseconds: less is not worth waking a thread */

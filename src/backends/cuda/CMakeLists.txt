@@ -20,9 +20,10 @@ if(GM_CUDA STREQUAL "ON" AND NOT GM_CUDA_CODE)
 endif()
 
 gm_library(NAME gm_cuda FOLDER backends/cuda
-  SOURCES api.c aside.c attention.c buffer.c cuda.c device.c fast.c fault.c fuse.c fuse_chain.c fuse_place.c fuse_roots.c graph.c halves.c inventory.c
-    launch.c library.c memory.c offload.c operands.c parameters.c prepared.c products.c run.c timeline.c
-    transfer.c values.c ways.c
+  SOURCES aside.c attention.c buffer.c cuda.c device.c fast.c fault.c graph.c halves.c inventory.c launch.c library.c
+    memory.c offload.c operands.c parameters.c prepared.c products.c run.c timeline.c transfer.c values.c ways.c
+    api/api.c
+    fuse/fuse.c fuse/fuse_chain.c fuse/fuse_place.c fuse/fuse_roots.c
   DEPENDS gm_backend gm_kernels
   PRIVATE ${CMAKE_DL_LIBS})
 
@@ -41,8 +42,8 @@ file(GLOB kernel_headers CONFIGURE_DEPENDS ${PROJECT_SOURCE_DIR}/kernels/*.h
   ${PROJECT_SOURCE_DIR}/kernels/*.def ${PROJECT_SOURCE_DIR}/kernels/num/*.h
   ${PROJECT_SOURCE_DIR}/kernels/groups/*.h)
 file(GLOB specials CONFIGURE_DEPENDS RELATIVE ${CMAKE_CURRENT_SOURCE_DIR}
-  ${CMAKE_CURRENT_SOURCE_DIR}/*.cu ${CMAKE_CURRENT_SOURCE_DIR}/*.cl)
-file(GLOB special_headers CONFIGURE_DEPENDS *mma.h bf16.h attention_tile.h tensor_*.h)
+  ${CMAKE_CURRENT_SOURCE_DIR}/kernels/*.cu ${CMAKE_CURRENT_SOURCE_DIR}/kernels/*.cl)
+file(GLOB special_headers CONFIGURE_DEPENDS kernels/*.h)
 list(APPEND kernel_headers ${special_headers})
 list(TRANSFORM specials PREPEND "backends/cuda/")
 set(GM_CUDA_INCLUDES)

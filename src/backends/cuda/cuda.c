@@ -3,7 +3,7 @@
 
 #include <string.h>
 
-#include "backends/cuda/api_nvml.h"
+#include "backends/cuda/api/api_nvml.h"
 #include "backends/cuda/device.h"
 #include "backends/cuda/image.h"
 #include "backends/cuda/inventory.h"

@@ -6,12 +6,12 @@
 #include <string.h>
 
 #include "backend/share.h"
-#include "backends/cuda/api_nvml.h"
+#include "backends/cuda/api/api_nvml.h"
 #include "backends/cuda/fast.h"
 #include "backends/cuda/image.h"
 #include "backends/cuda/inventory.h"
+#include "backends/cuda/kernels/tensor_attention.h"
 #include "backends/cuda/launch.h"
-#include "backends/cuda/tensor_attention.h"
 #include "base/mem.h"
 
 enum { VERSION_CHARS = 80 };

@@ -14,7 +14,7 @@
 #include "backend/host_memory.h"
 #include "backend/kernel.h"
 #include "backend/tuning.h"
-#include "backends/cuda/api_driver.h"
+#include "backends/cuda/api/api_driver.h"
 
 enum {
     GM_CUDA_EVENTS = 64, /* more than there are pieces: each is then waited for by itself */

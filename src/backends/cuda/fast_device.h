@@ -2,7 +2,7 @@
 #ifndef GM_CUDA_FAST_DEVICE_H
 #define GM_CUDA_FAST_DEVICE_H
 
-#include "backends/cuda/api_lt.h"
+#include "backends/cuda/api/api_lt.h"
 
 struct gm_cuda_fast {
     struct gm_cuda_lt lt;

@@ -3,7 +3,7 @@
 #define GM_CUDA_INVENTORY_H
 
 #include "backend/backend.h"
-#include "backends/cuda/api_driver.h"
+#include "backends/cuda/api/api_driver.h"
 
 enum gm_status gm_cuda_device_count(const struct gm_cuda_driver *driver, int *out,
                                     struct gm_error *err) GM_MUST_USE;

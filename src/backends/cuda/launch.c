@@ -2,8 +2,8 @@
 
 #include <assert.h>
 
-#include "backends/cuda/tensor_attention.h"
-#include "backends/cuda/tensor_warpgroups.h"
+#include "backends/cuda/kernels/tensor_attention.h"
+#include "backends/cuda/kernels/tensor_warpgroups.h"
 #include "base/clock.h"
 #include "base/mem.h"
 

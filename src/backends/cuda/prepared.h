@@ -4,7 +4,7 @@
 
 #include "backend/steps.h"
 #include "backends/cuda/fast.h"
-#include "backends/cuda/fuse.h"
+#include "backends/cuda/fuse/fuse.h"
 #include "backends/cuda/launch.h"
 
 /* Two places for the weights, which an update does not write where it reads them, times the eight

@@ -2,7 +2,7 @@
 #include <assert.h>
 #include <string.h>
 
-#include "backend/lower_hash.h"
+#include "backend/lower/lower_hash.h"
 #include "backends/cuda/prepared.h"
 #include "base/clock.h"
 

@@ -8,7 +8,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 /* magic, key, hash of the program, program */
 static const char MAGIC[8] = {'G', 'M', 'C', 'L', 0, 0, 0, 1};

@@ -12,12 +12,12 @@
 #include "broker/billing/credits.h"
 #include "broker/billing/ledger.h"
 #include "broker/billing/request.h"
-#include "broker/state/codec.h"
 #include "broker/state/list.h"
+#include "broker/state/records/codec.h"
+#include "broker/state/records/schemas.h"
 #include "broker/state/reply.h"
-#include "broker/state/schemas.h"
 #include "broker/state/table.h"
-#include "trust/token_terms.h"
+#include "trust/token/token_terms.h"
 
 enum { NOTICE_DAYS = 14, DEBT_DAYS = 7 };
 

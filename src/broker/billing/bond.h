@@ -5,7 +5,7 @@
 #define GM_BROKER_BILLING_BOND_H
 
 #include "broker/state/state.h"
-#include "trust/cbor.h"
+#include "trust/cbor/cbor.h"
 
 /* Serves BOND. */
 enum gm_status gm_broker_bond_ask(struct gm_broker *broker,

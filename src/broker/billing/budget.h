@@ -5,7 +5,7 @@
 #define GM_BROKER_BILLING_BUDGET_H
 
 #include "broker/state/state.h"
-#include "trust/token_posting.h"
+#include "trust/token/token_posting.h"
 
 /* The note of a cancelled job's refund. It is stable: a restore reads it from the ledger. */
 #define GM_BROKER_NOTE_CANCELLED "the job was cancelled"

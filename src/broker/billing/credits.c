@@ -15,7 +15,7 @@
 #include "broker/billing/terms.h"
 #include "broker/state/escrow.h"
 #include "broker/state/mail.h"
-#include "broker/state/record.h"
+#include "broker/state/records/record.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 

@@ -8,7 +8,7 @@
 #include "broker/billing/pay.h"
 #include "broker/state/list.h"
 #include "broker/state/table.h"
-#include "trust/token_folder.h"
+#include "trust/token/token_folder.h"
 
 enum { PAGE_BYTES = 256 << 10 };
 

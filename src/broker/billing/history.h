@@ -4,7 +4,7 @@
 
 #include "broker/billing/pay.h"
 #include "broker/state/state.h"
-#include "trust/token_posting.h"
+#include "trust/token/token_posting.h"
 
 /* Notes of postings. They are stable: a later restore reads them back. */
 #define GM_BROKER_NOTE_LOST  "for work that was lost in a restore"

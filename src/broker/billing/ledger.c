@@ -4,14 +4,14 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "broker/state/codec.h"
 #include "broker/state/list.h"
 #include "broker/state/query.h"
-#include "broker/state/schemas.h"
+#include "broker/state/records/codec.h"
+#include "broker/state/records/schemas.h"
 #include "broker/state/table.h"
 #include "log/leaf.h"
-#include "trust/cbor.h"
-#include "trust/schema.h"
+#include "trust/cbor/cbor.h"
+#include "trust/cbor/schema.h"
 #include "trust/sha256.h"
 
 enum { ORDERS_MAX = 1024, DAY_S = 24 * 60 * 60 };

@@ -6,7 +6,7 @@
 #define GM_BROKER_BILLING_LEDGER_H
 
 #include "broker/state/state.h"
-#include "trust/token_posting.h"
+#include "trust/token/token_posting.h"
 
 /* All credits together fit so many. */
 #define GM_BROKER_CREDITS_MAX_NANO (INT64_MAX / 2)

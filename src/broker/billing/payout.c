@@ -13,7 +13,7 @@
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 #include "log/leaf.h"
-#include "trust/token_payout.h"
+#include "trust/token/token_payout.h"
 
 enum { WAIT_DAYS = 7 };
 

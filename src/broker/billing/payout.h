@@ -5,7 +5,7 @@
 #define GM_BROKER_BILLING_PAYOUT_H
 
 #include "broker/state/state.h"
-#include "trust/cbor.h"
+#include "trust/cbor/cbor.h"
 
 /* Serves PAYOUT and SETTLE. */
 enum gm_status gm_broker_payout_ask(struct gm_broker *broker,

@@ -4,9 +4,9 @@
 
 #include "base/clock.h"
 #include "broker/billing/ledger.h"
-#include "broker/state/record.h"
+#include "broker/state/records/record.h"
 #include "broker/state/reply.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 #include "trust/request_id.h"
 
 enum { CLAIM_MINUTES = 30 };

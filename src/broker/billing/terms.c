@@ -11,7 +11,7 @@
 #include "job/cost.h"
 #include "log/assent.h"
 #include "log/leaf.h"
-#include "trust/token_terms.h"
+#include "trust/token/token_terms.h"
 
 /* What the broker was started with. */
 static struct gm_terms terms_wanted(const struct gm_broker *broker)

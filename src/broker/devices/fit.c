@@ -10,8 +10,8 @@
 #include "broker/devices/choice.h"
 #include "broker/devices/sites.h"
 #include "broker/devices/uplink.h"
+#include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
-#include "broker/state/unit.h"
 #include "rules/fit.h"
 
 _Static_assert(GM_PROFILES_ALL == (1 << GM_PROFILE_COUNT) - 1, "messages know every profile");

@@ -7,10 +7,10 @@
 #include "broker/devices/fit.h"
 #include "broker/state/members.h"
 #include "broker/state/query.h"
-#include "broker/state/second_runs.h"
+#include "broker/state/segment/second_runs.h"
+#include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
-#include "broker/state/unit.h"
 #include "rules/draw.h"
 #include "trust/audit_seed.h"
 

@@ -1,12 +1,12 @@
 #include "broker/jobs/access.h"
 
 #include "broker/jobs/job.h"
-#include "broker/state/doubt.h"
-#include "broker/state/feeds.h"
 #include "broker/state/query.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/feeds.h"
 #include "broker/state/table.h"
 #include "core/tensor.h"
-#include "trust/tile.h"
+#include "trust/merkle/tile.h"
 
 /* Looks for one root among those visited. */
 struct search {

@@ -21,11 +21,11 @@
 #include "broker/jobs/recheck.h"
 #include "broker/jobs/segment_end.h"
 #include "broker/jobs/unanswered.h"
+#include "broker/state/checks/invariant.h"
 #include "broker/state/escrow.h"
-#include "broker/state/invariant.h"
 #include "broker/state/mail.h"
-#include "broker/state/provenance.h"
 #include "broker/state/query.h"
+#include "broker/state/segment/provenance.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
 

@@ -3,9 +3,9 @@
 #include "broker/jobs/job.h"
 #include "broker/jobs/kept_results.h"
 #include "broker/jobs/loss_curve.h"
-#include "broker/state/doubt.h"
-#include "broker/state/provenance.h"
 #include "broker/state/query.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/provenance.h"
 #include "broker/state/table.h"
 #include "job/best.h"
 

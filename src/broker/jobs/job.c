@@ -9,12 +9,12 @@
 #include "broker/jobs/lease.h"
 #include "broker/jobs/loss_curve.h"
 #include "broker/jobs/recheck.h"
-#include "broker/state/alarm.h"
-#include "broker/state/doubt.h"
-#include "broker/state/provenance.h"
+#include "broker/state/checks/alarm.h"
 #include "broker/state/query.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/provenance.h"
+#include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
-#include "broker/state/unit.h"
 #include "job/best.h"
 
 static enum gm_status task_ensure(struct gm_broker_job *job, struct gm_task_id id)

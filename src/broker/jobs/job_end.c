@@ -11,11 +11,11 @@
 #include "broker/jobs/job.h"
 #include "broker/jobs/segment_end.h"
 #include "broker/jobs/unanswered.h"
-#include "broker/state/doubt.h"
-#include "broker/state/provenance.h"
 #include "broker/state/query.h"
-#include "broker/state/record.h"
-#include "broker/state/second_runs.h"
+#include "broker/state/records/record.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/provenance.h"
+#include "broker/state/segment/second_runs.h"
 #include "broker/state/table.h"
 
 const struct gm_broker_task *gm_broker_job_diverged(const struct gm_broker_job *job)

@@ -4,11 +4,11 @@
 
 #include "base/mem.h"
 #include "broker/devices/sites.h"
+#include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
-#include "broker/state/unit.h"
 #include "job/cost.h"
 #include "rules/fit.h"
-#include "trust/token.h"
+#include "trust/token/token.h"
 
 static enum gm_status blob_check(const struct gm_broker *broker, const struct gm_hash *root,
                                  const char *what, struct gm_error *err)

@@ -4,12 +4,12 @@
 
 #include "broker/jobs/loss_curve.h"
 #include "broker/jobs/recheck.h"
-#include "broker/state/doubt.h"
-#include "broker/state/provenance.h"
 #include "broker/state/reply.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/provenance.h"
+#include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
-#include "broker/state/unit.h"
-#include "trust/token.h"
+#include "trust/token/token.h"
 
 static uint32_t past_count(const struct gm_broker_job *job, uint32_t step)
 {

@@ -10,12 +10,12 @@
 #include "broker/jobs/job.h"
 #include "broker/jobs/segment_end.h"
 #include "broker/jobs/unanswered.h"
-#include "broker/state/doubt.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
-#include "broker/state/unit.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 /* The rest of a lease's id is random. A broker that has lost a lease in a restore may grant a late
    copy of its request, and must not take the first lease's results for those of the second. */

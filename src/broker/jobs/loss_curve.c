@@ -2,9 +2,9 @@
 
 #include <string.h>
 
-#include "broker/state/doubt.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
+#include "broker/state/segment/doubt.h"
 #include "job/best.h"
 
 enum { ANSWER_BYTES = 48 << 10 };

@@ -10,15 +10,15 @@
 #include "broker/jobs/lease.h"
 #include "broker/jobs/loss_curve.h"
 #include "broker/jobs/share.h"
-#include "broker/state/disputes.h"
-#include "broker/state/doubt.h"
-#include "broker/state/feeds.h"
-#include "broker/state/provenance.h"
 #include "broker/state/query.h"
-#include "broker/state/second_runs.h"
+#include "broker/state/segment/disputes.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/feeds.h"
+#include "broker/state/segment/provenance.h"
+#include "broker/state/segment/second_runs.h"
+#include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
-#include "broker/state/unit.h"
 
 void gm_broker_segment_unplan(const struct gm_broker *broker, struct gm_broker_job *job,
                               const struct gm_broker_segment *segment)

@@ -1,7 +1,7 @@
 #include "broker/jobs/upload_cap.h"
 
 #include "broker/jobs/lease.h"
-#include "broker/state/segments.h"
+#include "broker/state/segment/segments.h"
 #include "broker/state/table.h"
 
 enum {

@@ -7,7 +7,7 @@
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
-#include "trust/cbor.h"
+#include "trust/cbor/cbor.h"
 
 static enum gm_status word_resolve(const struct gm_broker *broker, struct gm_bytes word,
                                    struct gm_buf *out, struct gm_error *err)

@@ -4,7 +4,7 @@
 #include "broker/jobs/lease.h"
 #include "broker/members/rules.h"
 #include "broker/state/query.h"
-#include "broker/state/record.h"
+#include "broker/state/records/record.h"
 #include "broker/state/table.h"
 
 static enum gm_status parked_refuse(struct gm_broker *broker)

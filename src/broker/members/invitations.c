@@ -7,7 +7,7 @@
 #include "broker/members/records.h"
 #include "broker/members/requests.h"
 #include "broker/state/list.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 /* So long an expired one is still told apart from one that never was. */
 #define EXPIRED_KEPT_MS (UINT64_C(30) * 24 * 3600 * 1000)

@@ -6,8 +6,8 @@
 #include "broker/members/expel.h"
 #include "broker/state/list.h"
 #include "broker/state/mail.h"
-#include "broker/state/record.h"
-#include "trust/schema.h"
+#include "broker/state/records/record.h"
+#include "trust/cbor/schema.h"
 
 /* All three kinds are stored as {0: version, 1: name, 2: groups, 3: [numbers]}. The version comes
    first, so that two stores can be merged without knowing the rest. */

@@ -14,12 +14,12 @@
 #include "broker/report/segments.h"
 #include "broker/report/standing.h"
 #include "broker/schedule/share_requests.h"
-#include "broker/state/doubt.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
-#include "broker/state/second_runs.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/second_runs.h"
+#include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
-#include "broker/state/unit.h"
 #include "broker/verify/straggler.h"
 
 enum { STORY_BYTES_MAX = 8 << 10, SLOW_LINES_MAX = 8, REPLICA_LINES_MAX = 20 };

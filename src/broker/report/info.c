@@ -11,13 +11,13 @@
 #include "broker/jobs/recheck.h"
 #include "broker/report/operator.h"
 #include "broker/report/standing.h"
-#include "broker/state/disputes.h"
-#include "broker/state/doubt.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
-#include "broker/state/second_runs.h"
+#include "broker/state/segment/disputes.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/second_runs.h"
+#include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
-#include "broker/state/unit.h"
 #include "message/reasons.h"
 
 enum { BANNED_SHOWN_MAX = 256 };

@@ -8,9 +8,9 @@
 #include "broker/billing/terms.h"
 #include "broker/report/overview.h"
 #include "broker/report/tables.h"
-#include "broker/state/alarm.h"
+#include "broker/state/checks/alarm.h"
 #include "broker/state/devices.h"
-#include "broker/state/doubt.h"
+#include "broker/state/segment/doubt.h"
 #include "broker/state/table.h"
 
 static void family(struct gm_buf *out, const char *name, const char *type, const char *help)

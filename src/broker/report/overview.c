@@ -9,7 +9,7 @@
 #include "broker/report/listing.h"
 #include "broker/report/standing.h"
 #include "broker/report/tables.h"
-#include "broker/state/alarm.h"
+#include "broker/state/checks/alarm.h"
 #include "broker/state/devices.h"
 #include "broker/state/table.h"
 

@@ -6,10 +6,10 @@
 
 #include "base/text.h"
 #include "broker/billing/budget.h"
-#include "broker/state/doubt.h"
 #include "broker/state/query.h"
-#include "broker/state/second_runs.h"
-#include "broker/state/unit.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/second_runs.h"
+#include "broker/state/segment/unit.h"
 #include "rules/fit.h"
 
 const char *gm_broker_round_task_text(const struct gm_broker_job *job, struct gm_task_id task,

@@ -3,8 +3,8 @@
 #ifndef GM_BROKER_REPORT_ROUNDS_H
 #define GM_BROKER_REPORT_ROUNDS_H
 
+#include "broker/state/segment/unit.h"
 #include "broker/state/state.h"
-#include "broker/state/unit.h"
 
 /* How far the running round is, or what it waits for. Returns whether that is a worker. */
 bool gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker_job *job,

@@ -7,11 +7,11 @@
 #include "broker/devices/choice.h"
 #include "broker/devices/second_key.h"
 #include "broker/jobs/job.h"
-#include "broker/state/disputes.h"
-#include "broker/state/doubt.h"
-#include "broker/state/second_runs.h"
+#include "broker/state/segment/disputes.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/second_runs.h"
+#include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
-#include "broker/state/unit.h"
 #include "job/best.h"
 
 static const char *stage_of(const struct gm_broker *broker, const struct gm_broker_job *job,

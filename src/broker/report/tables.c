@@ -10,11 +10,11 @@
 #include "broker/jobs/loss_curve.h"
 #include "broker/report/listing.h"
 #include "broker/state/devices.h"
-#include "broker/state/disputes.h"
-#include "broker/state/doubt.h"
 #include "broker/state/escrow.h"
 #include "broker/state/query.h"
-#include "broker/state/second_runs.h"
+#include "broker/state/segment/disputes.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/second_runs.h"
 #include "broker/state/table.h"
 
 enum {

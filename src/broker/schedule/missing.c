@@ -14,10 +14,10 @@
 #include "broker/jobs/kept_results.h"
 #include "broker/jobs/lease.h"
 #include "broker/jobs/unanswered.h"
-#include "broker/state/doubt.h"
-#include "broker/state/feeds.h"
-#include "broker/state/provenance.h"
 #include "broker/state/query.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/feeds.h"
+#include "broker/state/segment/provenance.h"
 #include "broker/state/table.h"
 #include "message/reasons.h"
 

@@ -10,9 +10,9 @@
 #include "broker/jobs/loss_curve.h"
 #include "broker/jobs/recheck.h"
 #include "broker/segment/settle.h"
-#include "broker/state/disputes.h"
-#include "broker/state/doubt.h"
 #include "broker/state/query.h"
+#include "broker/state/segment/disputes.h"
+#include "broker/state/segment/doubt.h"
 
 static const uint64_t STOPPED_MAX_MS = (uint64_t)30 * 24 * 3600 * 1000;
 

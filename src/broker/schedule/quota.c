@@ -9,8 +9,8 @@
 #include "broker/billing/ledger.h"
 #include "broker/billing/terms.h"
 #include "broker/jobs/share.h"
-#include "broker/state/doubt.h"
 #include "broker/state/members.h"
+#include "broker/state/segment/doubt.h"
 #include "broker/state/table.h"
 #include "message/reasons.h"
 

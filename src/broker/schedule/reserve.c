@@ -5,7 +5,7 @@
 #include "broker/devices/rate.h"
 #include "broker/jobs/share.h"
 #include "broker/schedule/pick.h"
-#include "broker/state/invariant.h"
+#include "broker/state/checks/invariant.h"
 #include "broker/state/table.h"
 
 enum {

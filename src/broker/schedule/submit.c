@@ -22,14 +22,14 @@
 #include "broker/schedule/missing.h"
 #include "broker/schedule/quota.h"
 #include "broker/schedule/requester.h"
-#include "broker/state/provenance.h"
 #include "broker/state/query.h"
-#include "broker/state/record.h"
+#include "broker/state/records/record.h"
 #include "broker/state/reply.h"
+#include "broker/state/segment/provenance.h"
+#include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
-#include "broker/state/unit.h"
 #include "job/move.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 /* A function of who submits and the request's id: repeated, it names the same job. */
 static struct gm_broker_id job_id(const struct gm_key_public *key,

@@ -16,13 +16,13 @@
 #include "broker/segment/feed.h"
 #include "broker/segment/query.h"
 #include "broker/segment/settle.h"
-#include "broker/state/disputes.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
-#include "broker/state/second_runs.h"
+#include "broker/state/segment/disputes.h"
+#include "broker/state/segment/second_runs.h"
+#include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "broker/state/tokens.h"
-#include "broker/state/unit.h"
 
 enum { BUSY_MS = 1000, PACE_MS = 500 };
 

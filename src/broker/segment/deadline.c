@@ -9,8 +9,8 @@
 #include "broker/jobs/upload_cap.h"
 #include "broker/segment/diloco_plan.h"
 #include "broker/state/query.h"
+#include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
-#include "broker/state/unit.h"
 #include "rules/length.h"
 
 enum {

@@ -7,12 +7,12 @@
 #include "broker/devices/second_key.h"
 #include "broker/jobs/segment_end.h"
 #include "broker/segment/query.h"
-#include "broker/state/disputes.h"
 #include "broker/state/query.h"
-#include "broker/state/second_runs.h"
+#include "broker/state/segment/disputes.h"
+#include "broker/state/segment/second_runs.h"
+#include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
-#include "broker/state/unit.h"
 #include "rules/length.h"
 
 static uint32_t step_of(const struct gm_broker_job *job, const struct gm_broker_segment *segment,

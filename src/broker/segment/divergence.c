@@ -5,11 +5,11 @@
 #include "broker/devices/choice.h"
 #include "broker/jobs/job_end.h"
 #include "broker/jobs/segment_end.h"
-#include "broker/state/disputes.h"
-#include "broker/state/doubt.h"
-#include "broker/state/second_runs.h"
+#include "broker/state/segment/disputes.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/second_runs.h"
+#include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
-#include "broker/state/unit.h"
 
 /* Of claims about several replicas the lowest one stands, since that is given out first. */
 void gm_broker_claim_note(const struct gm_broker *broker, struct gm_broker_job *job,

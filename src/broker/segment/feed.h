@@ -3,7 +3,7 @@
 #ifndef GM_BROKER_SEGMENT_FEED_H
 #define GM_BROKER_SEGMENT_FEED_H
 
-#include "broker/state/feeds.h"
+#include "broker/state/segment/feeds.h"
 
 enum gm_status gm_broker_feed(struct gm_broker *broker, const struct gm_msg_feed *feed) GM_MUST_USE;
 enum gm_status gm_broker_feeds_ask(struct gm_broker *broker,

@@ -18,17 +18,17 @@
 #include "broker/segment/dispute.h"
 #include "broker/segment/feed.h"
 #include "broker/segment/second_plan.h"
-#include "broker/state/disputes.h"
-#include "broker/state/doubt.h"
-#include "broker/state/provenance.h"
 #include "broker/state/query.h"
-#include "broker/state/second_runs.h"
+#include "broker/state/segment/disputes.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/provenance.h"
+#include "broker/state/segment/second_runs.h"
+#include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "broker/state/tokens.h"
-#include "broker/state/unit.h"
 #include "rules/fit.h"
 #include "rules/length.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 enum {
     UNPAID_MAX = 16, /* segments of a job, which may wait for their replays for long */

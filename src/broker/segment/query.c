@@ -9,10 +9,10 @@
 #include "broker/segment/deadline.h"
 #include "broker/segment/dispute.h"
 #include "broker/segment/feed.h"
-#include "broker/state/disputes.h"
 #include "broker/state/reply.h"
+#include "broker/state/segment/disputes.h"
+#include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
-#include "broker/state/unit.h"
 #include "rules/audit.h"
 #include "trust/audit_seed.h"
 

@@ -9,12 +9,12 @@
 #include "broker/jobs/job.h"
 #include "broker/jobs/segment_end.h"
 #include "broker/segment/dispute.h"
-#include "broker/state/disputes.h"
-#include "broker/state/doubt.h"
-#include "broker/state/provenance.h"
-#include "broker/state/second_runs.h"
+#include "broker/state/segment/disputes.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/provenance.h"
+#include "broker/state/segment/second_runs.h"
+#include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
-#include "broker/state/unit.h"
 
 /* ---- zeros ---- */
 

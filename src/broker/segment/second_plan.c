@@ -3,11 +3,11 @@
 #include "broker/devices/choice.h"
 #include "broker/devices/second_key.h"
 #include "broker/segment/diloco_plan.h"
-#include "broker/state/disputes.h"
-#include "broker/state/provenance.h"
-#include "broker/state/second_runs.h"
+#include "broker/state/segment/disputes.h"
+#include "broker/state/segment/provenance.h"
+#include "broker/state/segment/second_runs.h"
+#include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
-#include "broker/state/unit.h"
 #include "rules/fit.h"
 
 bool gm_broker_knows_twins(const struct gm_broker *broker, const struct gm_broker_parked *request)

@@ -17,14 +17,14 @@
 #include "broker/segment/feed.h"
 #include "broker/segment/plan.h"
 #include "broker/segment/replay.h"
-#include "broker/state/doubt.h"
-#include "broker/state/provenance.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
-#include "broker/state/second_runs.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/provenance.h"
+#include "broker/state/segment/second_runs.h"
+#include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
-#include "broker/state/unit.h"
 #include "rules/length.h"
 
 /* ---- adoption ---- */

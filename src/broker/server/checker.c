@@ -5,9 +5,9 @@
 #include <unistd.h>
 
 #include "base/mem.h"
-#include "proof/capacity_memory.h"
-#include "proof/fraud.h"
-#include "trust/token_challenge.h"
+#include "proof/capacity/capacity_memory.h"
+#include "proof/fraud/fraud.h"
+#include "trust/token/token_challenge.h"
 
 /* A check with copies of all its bytes behind it. */
 struct gm_broker_audit_job {

@@ -5,7 +5,7 @@
 #include <pthread.h>
 
 #include "broker/broker.h"
-#include "data/blob_store.h"
+#include "data/blob/blob_store.h"
 
 /* What became of a check; owned by whoever holds it. */
 struct gm_broker_finding {

@@ -6,8 +6,8 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "broker/server/state.h"
-#include "broker/state/codec.h"
 #include "broker/state/list.h"
+#include "broker/state/records/codec.h"
 #include "trust/random.h"
 
 enum {

@@ -17,7 +17,7 @@
 #include "broker/server/store/ledger_replica.h"
 #include "broker/server/store/partition_mail.h"
 #include "broker/server/store/store.h"
-#include "data/blob_store.h"
+#include "data/blob/blob_store.h"
 #include "wire/server.h"
 
 enum {

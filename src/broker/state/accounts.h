@@ -4,11 +4,11 @@
 #define GM_BROKER_STATE_ACCOUNTS_H
 
 #include "broker/state/id.h"
-#include "broker/state/mark.h"
+#include "broker/state/records/mark.h"
 #include "log/leaf.h"
 #include "message/earnings.h"
 #include "trust/account.h"
-#include "trust/token_terms.h"
+#include "trust/token/token_terms.h"
 
 /* What a job may cost, in nano-credits; what is left of it is an account's (ledger.h). */
 struct gm_broker_budget {

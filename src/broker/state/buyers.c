@@ -7,8 +7,8 @@
 #include "base/mem.h"
 #include "broker/state/list.h"
 #include "broker/state/state.h"
-#include "trust/cbor.h"
-#include "trust/schema.h"
+#include "trust/cbor/cbor.h"
+#include "trust/cbor/schema.h"
 
 static int compare_key(const void *key, const void *element)
 {

@@ -4,9 +4,9 @@
 #define GM_BROKER_STATE_DECISIONS_H
 
 #include "base/log.h"
-#include "broker/state/entry.h"
+#include "broker/state/records/entry.h"
 #include "message/message.h"
-#include "proof/capacity.h"
+#include "proof/capacity/capacity.h"
 #include "trust/hash.h"
 
 struct gm_broker_reply {

@@ -6,7 +6,7 @@
 #include "broker/state/list.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
-#include "trust/schema.h"
+#include "trust/cbor/schema.h"
 
 enum { AWAITED_HEARTBEATS = 120 }; /* after a restart; as long as a silent peer is remembered */
 

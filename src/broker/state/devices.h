@@ -5,7 +5,7 @@
 #define GM_BROKER_STATE_DEVICES_H
 
 #include "broker/state/state.h"
-#include "trust/cbor.h"
+#include "trust/cbor/cbor.h"
 
 struct gm_broker_description {
     uint8_t device[GM_ID_BYTES];

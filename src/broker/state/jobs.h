@@ -4,8 +4,8 @@
 #define GM_BROKER_STATE_JOBS_H
 
 #include "broker/state/accounts.h"
-#include "broker/state/drift.h"
-#include "broker/state/segments.h"
+#include "broker/state/checks/drift.h"
+#include "broker/state/segment/segments.h"
 #include "rules/sizes.h"
 
 /* READY -> LEASED -> COMMITTED -> UPLOADED -> ACCEPTED. A result that nothing is due to passes

@@ -4,9 +4,9 @@
 #define GM_BROKER_STATE_LEASES_H
 
 #include "broker/state/id.h"
-#include "broker/state/mark.h"
+#include "broker/state/records/mark.h"
 #include "job/graph.h"
-#include "proof/capacity.h"
+#include "proof/capacity/capacity.h"
 
 /* Numbers are stable. */
 enum gm_broker_lease_state {

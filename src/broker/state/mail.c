@@ -2,10 +2,10 @@
 
 #include <string.h>
 
-#include "broker/state/codec.h"
-#include "broker/state/record.h"
+#include "broker/state/records/codec.h"
+#include "broker/state/records/record.h"
 #include "broker/state/table.h"
-#include "trust/schema.h"
+#include "trust/cbor/schema.h"
 
 enum {
     GATHER_MS = 5000,                      /* that the other partitions have to answer */

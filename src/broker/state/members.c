@@ -4,7 +4,7 @@
 #include <strings.h>
 
 #include "broker/state/list.h"
-#include "broker/state/second_runs.h"
+#include "broker/state/segment/second_runs.h"
 #include "broker/state/table.h"
 
 static int compare_member(const void *key, const void *element)

@@ -3,9 +3,9 @@
 #include <assert.h>
 #include <string.h>
 
-#include "broker/state/disputes.h"
+#include "broker/state/segment/disputes.h"
 #include "broker/state/table.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 uint64_t gm_broker_task_flops(const struct gm_broker_job *job, struct gm_task_id id)
 {

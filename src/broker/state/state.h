@@ -8,8 +8,8 @@
 
 #include "broker/broker.h"
 #include "broker/state/accounts.h"
-#include "broker/state/alarms.h"
 #include "broker/state/buyers.h"
+#include "broker/state/checks/alarms.h"
 #include "broker/state/job_index.h"
 #include "broker/state/jobs.h"
 #include "broker/state/leases.h"

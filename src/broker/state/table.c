@@ -3,8 +3,8 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "broker/state/codec.h"
 #include "broker/state/list.h"
+#include "broker/state/records/codec.h"
 
 bool gm_broker_id_equal(const struct gm_broker_id *a, const struct gm_broker_id *b)
 {

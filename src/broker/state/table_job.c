@@ -1,13 +1,13 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "broker/state/codec.h"
-#include "broker/state/feeds.h"
-#include "broker/state/invariant.h"
+#include "broker/state/checks/invariant.h"
 #include "broker/state/list.h"
-#include "broker/state/provenance.h"
 #include "broker/state/query.h"
-#include "broker/state/schemas.h"
+#include "broker/state/records/codec.h"
+#include "broker/state/records/schemas.h"
+#include "broker/state/segment/feeds.h"
+#include "broker/state/segment/provenance.h"
 #include "broker/state/table.h"
 
 uint32_t gm_broker_jobs_running(const struct gm_broker *broker)

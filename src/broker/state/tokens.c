@@ -6,13 +6,13 @@
 
 #include "base/mem.h"
 #include "broker/state/table.h"
-#include "trust/attestation.h"
 #include "trust/audit_seed.h"
-#include "trust/record.h"
-#include "trust/token_answer.h"
-#include "trust/token_lease.h"
-#include "trust/token_receipt.h"
-#include "trust/token_verdict.h"
+#include "trust/cbor/record.h"
+#include "trust/token/attestation.h"
+#include "trust/token/token_answer.h"
+#include "trust/token/token_lease.h"
+#include "trust/token/token_receipt.h"
+#include "trust/token/token_verdict.h"
 
 static struct gm_bytes view(const struct gm_broker_text *text)
 {

@@ -3,7 +3,7 @@
 #define GM_BROKER_STATE_TOKENS_H
 
 #include "broker/state/state.h"
-#include "trust/token_challenge.h"
+#include "trust/token/token_challenge.h"
 
 /* What a lease's task runs. Nothing is owned. */
 struct gm_broker_work {

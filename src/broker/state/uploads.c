@@ -4,7 +4,7 @@
 #include <stdio.h>
 
 #include "broker/state/table.h"
-#include "trust/token_challenge.h"
+#include "trust/token/token_challenge.h"
 
 void gm_broker_uploads_note(struct gm_broker *broker, const struct gm_broker_lease *lease,
                             uint64_t result_bytes)

@@ -17,7 +17,7 @@
 #include "broker/state/trust.h"
 #include "broker/verify/prove.h"
 #include "broker/verify/result.h"
-#include "proof/audit.h"
+#include "proof/audit/audit.h"
 #include "rules/audit.h"
 #include "trust/audit_seed.h"
 

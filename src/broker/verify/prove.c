@@ -7,7 +7,7 @@
 #include "broker/jobs/ban.h"
 #include "broker/jobs/capacity_task.h"
 #include "broker/jobs/lease.h"
-#include "broker/state/alarm.h"
+#include "broker/state/checks/alarm.h"
 #include "broker/state/proven.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
@@ -15,7 +15,7 @@
 #include "broker/state/tokens.h"
 #include "broker/state/uploads.h"
 #include "broker/verify/audit.h"
-#include "proof/capacity_proof.h"
+#include "proof/capacity/capacity_proof.h"
 #include "trust/audit_seed.h"
 
 enum {

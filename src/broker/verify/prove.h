@@ -1,9 +1,9 @@
 /* Proofs of capacity: a lease of its own, outside any job, of a chain of products whose numbers
-   neither side chose (proof/capacity.h). It goes on as every lease does: attestation, receipt,
-   challenge, answer, verdict. What is found right says how fast the slot is; what is not answered
-   says nothing and costs nothing; a lie that is proven costs the key. Where memory is to be proven
-   the worker names at once what it held (proof/capacity_memory.h). What the broker notes is what
-   the tokens prove to anybody else. */
+   neither side chose (proof/capacity/capacity.h). It goes on as every lease does: attestation,
+   receipt, challenge, answer, verdict. What is found right says how fast the slot is; what is not
+   answered says nothing and costs nothing; a lie that is proven costs the key. Where memory is to
+   be proven the worker names at once what it held (proof/capacity/capacity_memory.h). What the
+   broker notes is what the tokens prove to anybody else. */
 #ifndef GM_BROKER_VERIFY_PROVE_H
 #define GM_BROKER_VERIFY_PROVE_H
 

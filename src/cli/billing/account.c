@@ -13,8 +13,8 @@
 #include "cli/verb.h"
 #include "client/members.h"
 #include "client/terms.h"
-#include "trust/token_folder.h"
-#include "trust/token_posting.h"
+#include "trust/token/token_folder.h"
+#include "trust/token/token_posting.h"
 
 struct account {
     struct gm_key_public key;

@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "cli/market_options.h"
 #include "cli/verb.h"
-#include "trust/token_payout.h"
+#include "trust/token/token_payout.h"
 
 static enum gm_status payout_ask(const struct gm_args *args, struct gm_market *market,
                                  struct gm_error *err)

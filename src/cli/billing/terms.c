@@ -7,7 +7,7 @@
 #include "cli/verb.h"
 #include "cli/verify/verify_print.h"
 #include "client/terms.h"
-#include "trust/token_terms.h"
+#include "trust/token/token_terms.h"
 
 static double per_cent(uint64_t ppm)
 {

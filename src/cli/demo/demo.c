@@ -19,8 +19,8 @@
 #include "cli/stop.h"
 #include "cli/verb.h"
 #include "client/terms.h"
-#include "train/file_hash.h"
-#include "trust/token_folder.h"
+#include "train/result/file_hash.h"
+#include "trust/token/token_folder.h"
 #include "worker/server/earnings.h"
 
 enum { POLL_MS = 50, NAME_COLUMNS = 10, TEXT_BYTES_MAX = 1 << 16 };

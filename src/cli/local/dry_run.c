@@ -10,7 +10,7 @@
 #include "base/utf8.h"
 #include "cli/progress.h"
 #include "text/chat_json.h"
-#include "train/refusal.h"
+#include "train/local/refusal.h"
 
 enum { SPANS_SHOWN = 12, HEAD_CHARS = 240, TAIL_CHARS = 120, BAR_CHARS = 30 };
 enum { INDENT = 11, ESCAPE_CHARS = 16 };

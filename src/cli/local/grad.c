@@ -12,8 +12,8 @@
 #include "cli/progress.h"
 #include "cli/stop.h"
 #include "cli/verb.h"
-#include "train/compose_words.h"
-#include "train/file_hash.h"
+#include "train/compose/compose_words.h"
+#include "train/result/file_hash.h"
 
 struct grad {
     const struct gm_args *args;

@@ -2,7 +2,7 @@
 #ifndef GM_CLI_LOCAL_GRAD_WRITE_H
 #define GM_CLI_LOCAL_GRAD_WRITE_H
 
-#include "train/local_job.h"
+#include "train/local/local_job.h"
 
 struct gm_grad_figures {
     float loss;     /* mean */

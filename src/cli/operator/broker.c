@@ -16,7 +16,7 @@
 #include "cli/verb.h"
 #include "hub/hub.h"
 #include "lend/traffic.h"
-#include "trust/token_terms.h"
+#include "trust/token/token_terms.h"
 #include "wire/address.h"
 
 enum { CURRENCY_MAX = 32 };

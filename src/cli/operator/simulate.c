@@ -14,7 +14,7 @@
 #include "client/advice.h"
 #include "client/market.h"
 #include "simulate/simulate.h"
-#include "train/compose.h"
+#include "train/compose/compose.h"
 
 enum { JOBS_MAX = 16, COPIES_MAX = 1024, GIGA = 1000000000 };
 

@@ -17,7 +17,7 @@
 #include "client/own_replays.h"
 #include "client/recheck.h"
 #include "proof/confidence.h"
-#include "train/compose.h"
+#include "train/compose/compose.h"
 
 enum { REDO_MAX = 1 << 20 };
 

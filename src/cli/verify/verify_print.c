@@ -7,7 +7,7 @@
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "cli/hardware/bench_print.h"
-#include "proof/fraud.h"
+#include "proof/fraud/fraud.h"
 
 void gm_token_text_print(const struct gm_token_text *token, bool trusted, bool asked)
 {

@@ -1,7 +1,7 @@
 /* Sampling tokens, and the rows in which a model reads prompts with their answers. */
 #include "core/ops/rules.h"
 #include "kernels/num/prompt_row.h"
-#include "trust/tile.h"
+#include "trust/merkle/tile.h"
 
 static enum gm_status infer_answer_rows(const struct gm_op_call *call,
                                         struct gm_tensor_desc *outputs, struct gm_error *err)

@@ -12,7 +12,7 @@
 #include "federated/dataset/texts.h"
 #include "federated/privacy/secagg_rules.h"
 #include "model/json.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 #include "trust/random.h"
 
 static enum gm_status no_memory(const char *name, struct gm_error *err)

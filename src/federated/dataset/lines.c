@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "data/text_file.h"
+#include "data/text/text_file.h"
 
 enum gm_status gm_lines_read(const char *path, struct gm_buf *out, uint64_t *size_bytes,
                              struct gm_error *err)

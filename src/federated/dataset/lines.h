@@ -4,7 +4,7 @@
 
 #include "base/bytes.h"
 
-/* All of the file's text, as people save it (data/text_file.h); how long it was. */
+/* All of the file's text, as people save it (data/text/text_file.h); how long it was. */
 enum gm_status gm_lines_read(const char *path, struct gm_buf *out, uint64_t *size_bytes,
                              struct gm_error *err) GM_MUST_USE;
 /* Takes the first line off, without its end. */

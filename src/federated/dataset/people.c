@@ -5,7 +5,7 @@
 
 #include "base/mem.h"
 #include "federated/dataset/lines.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 bool gm_people_name(struct gm_bytes text, struct gm_hash *out)
 {

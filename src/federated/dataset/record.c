@@ -2,7 +2,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
-#include "trust/cbor.h"
+#include "trust/cbor/cbor.h"
 
 /* Version 2 differs only in that its card ends in ":v2". A release that would not enforce this
    refuses the record by its version. */

@@ -8,12 +8,12 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "data/json_records.h"
-#include "data/text_record.h"
+#include "data/text/text_record.h"
 #include "federated/dataset/lines.h"
 #include "federated/dataset/people.h"
 #include "model/json.h"
 #include "text/model_files.h"
-#include "train/result_files.h"
+#include "train/result/result_files.h"
 
 static enum gm_status no_memory(const char *name, struct gm_error *err)
 {

@@ -13,7 +13,7 @@ struct gm_site_texts {
     uint32_t *first, *order; /* rows by person (gm_people_order) */
 };
 
-/* `files`: a result's files with the tokenizer inside (train/result_files.h). */
+/* `files`: a result's files with the tokenizer inside (train/result/result_files.h). */
 enum gm_status gm_site_texts_make(const struct gm_site_dataset *set, struct gm_bytes files,
                                   uint64_t seq, const struct gm_log *log, struct gm_site_texts *out,
                                   struct gm_error *err) GM_MUST_USE;

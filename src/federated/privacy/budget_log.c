@@ -6,7 +6,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "log/scan.h"
-#include "trust/cbor.h"
+#include "trust/cbor/cbor.h"
 
 /* Keys of an entry's map. Stable. */
 enum { KEY_VERSION, KEY_STEP, KEY_SET, KEY_RATE, KEY_NOISE, KEY_LOST, KEY_TIME, KEY_COUNT };

@@ -6,7 +6,7 @@
 #include "federated/privacy/secagg_keys.h"
 #include "federated/privacy/secagg_view.h"
 #include "job/secagg.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 #include "trust/shamir.h"
 
 static const uint8_t nothing[GM_HASH_SIZE];

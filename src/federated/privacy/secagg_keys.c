@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 /* The task without what differs between sites or between their two tasks: the site's position, its
    dataset, and the shares that a HELP task reads first. */

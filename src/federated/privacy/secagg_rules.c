@@ -2,7 +2,7 @@
 
 #include "base/clock.h"
 #include "federated/privacy/secagg.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 /* ---- which sites ---- */
 

@@ -5,7 +5,7 @@
 #include "federated/privacy/secagg.h"
 #include "federated/privacy/secagg_keys.h"
 #include "job/secagg.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 #include "trust/shamir.h"
 
 enum { SECRET = GM_SECAGG_SECRET_BYTES };

@@ -4,11 +4,11 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "proof/answer_open.h"
+#include "proof/answer/answer_open.h"
 #include "segment/engine/state.h"
 #include "segment/reply.h"
-#include "trust/blake3.h"
-#include "trust/token_answer.h"
+#include "trust/blake3/blake3.h"
+#include "trust/token/token_answer.h"
 
 struct rerun {
     struct gm_engine *engine;

@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "rollout/prompt_rows.h"
 #include "segment/engine/state.h"
-#include "train/executor_decode.h"
+#include "train/generate/executor_decode.h"
 
 static enum gm_status no_memory(struct gm_error *err)
 {

@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "segment/engine/state.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 /* ---- a pass over the tasks ---- */
 

@@ -4,8 +4,8 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "proof/capacity_memory.h"
-#include "trust/blake3.h"
+#include "proof/capacity/capacity_memory.h"
+#include "trust/blake3/blake3.h"
 #include "worker/server/state.h"
 
 enum { NAP_MS = 20, RECALL_WAIT_MS = 10000 };

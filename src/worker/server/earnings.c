@@ -2,8 +2,8 @@
 
 #include <string.h>
 
-#include "trust/attestation.h"
-#include "trust/token_verdict.h"
+#include "trust/token/attestation.h"
+#include "trust/token/token_verdict.h"
 
 static struct gm_earnings_lease *lease_find(struct gm_earnings *earnings, const uint8_t *lease)
 {

@@ -5,7 +5,7 @@
 
 #include <pthread.h>
 
-#include "trust/token.h"
+#include "trust/token/token.h"
 
 enum { GM_EARNINGS_OPEN_MAX = 1024 };
 

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 #include "worker/server/state.h"
 
 struct gm_evidence_blob {

@@ -9,7 +9,7 @@
 
 #include "base/bytes.h"
 #include "message/message.h"
-#include "proof/capacity.h"
+#include "proof/capacity/capacity.h"
 #include "worker/worker.h"
 
 enum gm_lane_job_kind {

@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "model/description.h"
 #include "rules/fit.h"
-#include "trust/token_lease.h"
+#include "trust/token/token_lease.h"
 #include "worker/server/state.h"
 
 /* ---- memory ---- */

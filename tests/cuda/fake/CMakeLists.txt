@@ -11,16 +11,16 @@ set(GM_FAKE_INCLUDES "")
 foreach(text ${texts})
   string(APPEND GM_FAKE_INCLUDES "#include \"${text}\"\n")
 endforeach()
-foreach(text backends/cuda/bf16.cl backends/cuda/attention.cu backends/cuda/halves.cu
-    backends/cuda/tensor.cu backends/cuda/tensor_conv.cu backends/cuda/tensor_attention.cu
-    backends/cuda/tensor_attention_grad.cu backends/cuda/tensor_map.cu backends/cuda/tensor_norm.cu
-    backends/cuda/tensor_weights.cu backends/cuda/tensor_int8.cu backends/cuda/tensor_thin.cu
-    backends/cuda/tensor_experts.cu backends/cuda/tensor_warpgroups.cu)
+foreach(text backends/cuda/kernels/bf16.cl backends/cuda/kernels/attention.cu backends/cuda/kernels/halves.cu
+    backends/cuda/kernels/tensor.cu backends/cuda/kernels/tensor_conv.cu backends/cuda/kernels/tensor_attention.cu
+    backends/cuda/kernels/tensor_attention_grad.cu backends/cuda/kernels/tensor_map.cu backends/cuda/kernels/tensor_norm.cu
+    backends/cuda/kernels/tensor_weights.cu backends/cuda/kernels/tensor_int8.cu backends/cuda/kernels/tensor_thin.cu
+    backends/cuda/kernels/tensor_experts.cu backends/cuda/kernels/tensor_warpgroups.cu)
   string(APPEND GM_FAKE_INCLUDES "#include \"${text}\"\n")
 endforeach()
 configure_file(kernels.cpp.in ${CMAKE_CURRENT_BINARY_DIR}/kernels.cpp @ONLY)
 
-# The folder of the fakes comes first: backends/cuda/mma.h and wgmma.h are its own.
+# The folder of the fakes comes first: backends/cuda/kernels/mma.h and wgmma.h are its own.
 function(fake_options target)
   target_compile_options(${target} PRIVATE ${warnings} -ffp-contract=off)
   target_compile_definitions(${target} PRIVATE _GNU_SOURCE)

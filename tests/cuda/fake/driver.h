@@ -4,11 +4,11 @@
 
 #include <pthread.h>
 
-#include "backends/cuda/api_driver.h"
+#include "backends/cuda/api/api_driver.h"
 #include "fake.h"
 
 #define GM_CU(name, parameters) FAKE_EXPORT unsigned name parameters;
-#include "backends/cuda/driver.def"
+#include "backends/cuda/api/driver.def"
 #undef GM_CU
 
 enum { FAKE_INVALID_VALUE = 1 }; /* CUDA_ERROR_INVALID_VALUE */

@@ -6,11 +6,11 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "backends/cuda/api_lt.h"
+#include "backends/cuda/api/api_lt.h"
 #include "fake.h"
 
 #define GM_LT(name, parameters) FAKE_EXPORT unsigned name parameters;
-#include "backends/cuda/lt.def"
+#include "backends/cuda/api/lt.def"
 #undef GM_LT
 
 enum {

@@ -1,11 +1,11 @@
 /* The calls of libnvidia-ml.so.1. */
 #include <stdio.h>
 
-#include "backends/cuda/api_nvml.h"
+#include "backends/cuda/api/api_nvml.h"
 #include "fake.h"
 
 #define GM_NVML(name, parameters) FAKE_EXPORT unsigned name parameters;
-#include "backends/cuda/nvml.def"
+#include "backends/cuda/api/nvml.def"
 #undef GM_NVML
 
 unsigned nvmlInit_v2(void)

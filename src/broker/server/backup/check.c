@@ -10,9 +10,9 @@
 #include "broker/server/backup/dry_run.h"
 #include "broker/server/backup/snapshot.h"
 #include "broker/server/state.h"
-#include "broker/state/codec.h"
 #include "broker/state/list.h"
-#include "trust/blake3.h"
+#include "broker/state/records/codec.h"
+#include "trust/blake3/blake3.h"
 
 enum { TOLD_MAX = 20, READ_BYTES = 1 << 20 };
 

@@ -6,7 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "trust/blake3.h"
+#include "trust/blake3/blake3.h"
 
 enum { RETRY_MS = 500, MINUTE_MS = 60000 };
 

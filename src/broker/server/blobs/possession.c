@@ -4,8 +4,8 @@
 
 #include "base/mem.h"
 #include "broker/server/blobs/blob_port.h"
-#include "trust/blake3.h"
-#include "trust/blob_tree.h"
+#include "trust/blake3/blake3.h"
+#include "trust/merkle/blob_tree.h"
 
 /* The peer has brought all of a blob. */
 static enum gm_status brought_note(struct gm_broker_runner *runner, struct gm_request *request,

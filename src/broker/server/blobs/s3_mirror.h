@@ -3,7 +3,7 @@
 #ifndef GM_BROKER_SERVER_BLOBS_S3_MIRROR_H
 #define GM_BROKER_SERVER_BLOBS_S3_MIRROR_H
 
-#include "data/blob_store.h"
+#include "data/blob/blob_store.h"
 
 struct gm_s3_mirror;
 

@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "trust/blob_tree.h"
+#include "trust/merkle/blob_tree.h"
 #include "trust/random.h"
 
 static void bearer_drop(struct gm_uploaders *bearers, struct gm_uploader *bearer)

@@ -13,11 +13,11 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "broker/server/state.h"
-#include "broker/state/codec.h"
-#include "trust/cbor.h"
+#include "broker/state/records/codec.h"
+#include "trust/cbor/cbor.h"
 #include "trust/random.h"
 #include "trust/sha256.h"
-#include "trust/token_posting.h"
+#include "trust/token/token_posting.h"
 
 /* ---- where the histories part ---- */
 

@@ -4,7 +4,7 @@
 #ifndef GM_BROKER_SERVER_STORE_JOURNAL_H
 #define GM_BROKER_SERVER_STORE_JOURNAL_H
 
-#include "broker/state/entry.h"
+#include "broker/state/records/entry.h"
 
 enum { GM_JOURNAL_BYTES_MAX = 64 << 20 };
 

@@ -4,11 +4,11 @@
 #include "base/mem.h"
 #include "broker/server/store/ledger_replica.h"
 #include "broker/server/store/requests.h"
-#include "broker/state/codec.h"
+#include "broker/state/records/codec.h"
 #include "broker/state/table.h"
-#include "trust/cbor.h"
+#include "trust/cbor/cbor.h"
 #include "trust/sha256.h"
-#include "trust/token_posting.h"
+#include "trust/token/token_posting.h"
 
 enum { CHUNK_ENTRIES = 512 };
 

@@ -4,9 +4,9 @@
    new ones. */
 #include "base/mem.h"
 #include "broker/server/store/ledger_replica.h"
-#include "broker/state/codec.h"
 #include "broker/state/mail.h"
-#include "broker/state/schemas.h"
+#include "broker/state/records/codec.h"
+#include "broker/state/records/schemas.h"
 
 struct merge {
     struct gm_broker_out *out;

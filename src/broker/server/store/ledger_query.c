@@ -4,8 +4,8 @@
 
 #include "broker/billing/history.h"
 #include "broker/server/store/ledger_replica.h"
-#include "broker/state/codec.h"
-#include "trust/token_posting.h"
+#include "broker/state/records/codec.h"
+#include "trust/token/token_posting.h"
 
 enum { MENTIONS_MAX = 256 };
 

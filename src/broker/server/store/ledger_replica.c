@@ -9,7 +9,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/mem.h"
-#include "broker/state/codec.h"
+#include "broker/state/records/codec.h"
 #include "log/merkle.h"
 
 enum {

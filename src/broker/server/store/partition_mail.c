@@ -5,7 +5,7 @@
 
 #include "base/mem.h"
 #include "broker/server/store/pq.h"
-#include "broker/state/codec.h"
+#include "broker/state/records/codec.h"
 
 enum {
     OWN_NUMBERS = 4,

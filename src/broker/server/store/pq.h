@@ -3,7 +3,7 @@
 #ifndef GM_BROKER_SERVER_STORE_PQ_H
 #define GM_BROKER_SERVER_STORE_PQ_H
 
-#include "broker/state/entry.h"
+#include "broker/state/records/entry.h"
 
 struct gm_pq {
 #define GM_PQ(result, name, parameters) result(*name) parameters;

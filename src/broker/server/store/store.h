@@ -8,7 +8,7 @@
 
 #include <stdatomic.h>
 
-#include "broker/state/entry.h"
+#include "broker/state/records/entry.h"
 
 struct gm_store;
 

@@ -1,0 +1,74 @@
+/* Operations on single elements on GPUs: four neighbours per item (kernels/groups/map.cl). */
+#include "backend/lower/lower_gpu.h"
+
+enum { GROUP_ELEMENTS = 1024 };
+
+/* Inputs 0 .. input_count - 1, the output, the number of elements. */
+static void lower_map(struct gm_lowering *l, enum gm_kernel kernel, uint32_t input_count)
+{
+    uint64_t count = gm_tensor_count(&l->outputs[0]);
+    gm_lower_launch(l, kernel, (count + GROUP_ELEMENTS - 1) / GROUP_ELEMENTS, 1);
+    for (uint32_t i = 0; i < input_count; i++)
+        gm_lower_in(l, i);
+    gm_lower_out(l, 0);
+    gm_lower_u64(l, count);
+}
+
+bool gm_lower_gpu_map(const struct gm_tuning *tuning, struct gm_lowering *l)
+{
+    static const struct {
+        enum gm_op op;
+        enum gm_kernel kernel;
+        uint32_t input_count;
+    } maps[] = {
+        {GM_OP_COPY, GM_KERNEL_copy_fours, 1},
+        {GM_OP_RESHAPE, GM_KERNEL_copy_fours, 1},
+        {GM_OP_ADD, GM_KERNEL_add_fours, 2},
+        {GM_OP_SUB, GM_KERNEL_sub_fours, 2},
+        {GM_OP_MUL, GM_KERNEL_mul_fours, 2},
+        {GM_OP_RELU, GM_KERNEL_relu_fours, 1},
+        {GM_OP_RELU_GRAD, GM_KERNEL_relu_grad_fours, 2},
+        {GM_OP_GELU, GM_KERNEL_gelu_fours, 1},
+        {GM_OP_GELU_GRAD, GM_KERNEL_gelu_grad_fours, 2},
+        {GM_OP_GELU_TANH, GM_KERNEL_gelu_tanh_fours, 1},
+        {GM_OP_GELU_TANH_GRAD, GM_KERNEL_gelu_tanh_grad_fours, 2},
+        {GM_OP_SILU, GM_KERNEL_silu_fours, 1},
+        {GM_OP_SILU_GRAD, GM_KERNEL_silu_grad_fours, 2},
+        {GM_OP_SCALE_BY, GM_KERNEL_scale_by_fours, 2},
+    };
+    (void)tuning;
+    if (l->outputs[0].dtype != GM_DTYPE_F32)
+        return false;
+    for (uint32_t i = 0; i < sizeof maps / sizeof *maps; i++) {
+        if (maps[i].op == l->node->op) {
+            lower_map(l, maps[i].kernel, maps[i].input_count);
+            return true;
+        }
+    }
+    return false;
+}
+
+bool gm_lower_gpu_scale(const struct gm_tuning *tuning, struct gm_lowering *l)
+{
+    (void)tuning;
+    lower_map(l, GM_KERNEL_scale_fours, 1);
+    gm_lower_attr_f32(l, 0);
+    return true;
+}
+
+bool gm_lower_gpu_adamw(const struct gm_tuning *tuning, struct gm_lowering *l)
+{
+    (void)tuning;
+    uint64_t count = gm_tensor_count(&l->outputs[0]);
+    uint64_t constants = gm_lower_adamw_constants(l);
+    gm_lower_launch(l, GM_KERNEL_adamw_fours, (count + GROUP_ELEMENTS - 1) / GROUP_ELEMENTS, 1);
+    for (uint32_t i = 0; i < 4; i++)
+        gm_lower_in(l, i);
+    gm_lower_scratch(l, constants);
+    for (uint32_t j = 0; j < 3; j++)
+        gm_lower_out(l, j);
+    gm_lower_u64(l, count);
+    for (uint32_t attr = 0; attr < 4; attr++)
+        gm_lower_attr_f32(l, attr);
+    return true;
+}

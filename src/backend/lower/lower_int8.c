@@ -1,0 +1,122 @@
+/* Matmuls of int8/1 on every kind of device: a is quantized once, and the weights in slices of
+   columns that fit the scratch memory, each followed by its product. */
+#include "backend/lower/lower_int8.h"
+
+#include "backend/lower/lower_gpu.h"
+#include "base/mem.h"
+#include "kernels/num/int8.h"
+
+enum { SLICE_COLUMNS = 128, SLICES_MAX = (GM_LAUNCHES_MAX - 1) / 2, CODES_LINES = 32 };
+
+struct tile {
+    enum gm_kernel kernel;
+    uint64_t side; /* 0: a plain kernel */
+};
+
+static uint64_t ceil_div(uint64_t a, uint64_t b)
+{
+    return (a + b - 1) / b;
+}
+
+uint64_t gm_lower_int8_words(uint64_t lines, uint64_t terms)
+{
+    const uint64_t blocks = ceil_div(terms, GM_INT8_BLOCK);
+    return gm_int8_scales_at(lines, blocks, blocks);
+}
+
+static double cost_of(const struct gm_tuning *tuning, uint64_t m, uint64_t n, uint64_t side,
+                      double rate)
+{
+    return gm_lower_gpu_tiles_cost(side * side, rate, ceil_div(m, side) * ceil_div(n, side), 1,
+                                   gm_u64_max(tuning->compute_units, 1));
+}
+
+static struct tile tile_choose(const struct gm_tuning *tuning, uint64_t m, uint64_t n)
+{
+    if (tuning->kind == GM_TUNING_PLAIN)
+        return (struct tile){GM_KERNEL_int8_matmul, 0};
+    if (tuning->kind == GM_TUNING_VECTOR)
+        return (struct tile){GM_KERNEL_vector_int8_matmul, 32};
+    if (tuning->int8 != GM_INT8_MMA)
+        return (struct tile){tuning->int8 == GM_INT8_DOTS ? GM_KERNEL_int8_matmul_dots
+                                                          : GM_KERNEL_int8_matmul_floats,
+                             64};
+    return cost_of(tuning, m, n, 128, 1.0) <= cost_of(tuning, m, n, 64, 0.6)
+               ? (struct tile){GM_KERNEL_tensor_int8_128, 128}
+               : (struct tile){GM_KERNEL_tensor_int8_64, 64};
+}
+
+/* Lines [first, + count) of an input. */
+static void codes_lower(const struct gm_tuning *tuning, struct gm_lowering *l, uint32_t input,
+                        uint64_t first, uint64_t count, uint64_t at)
+{
+    const uint64_t terms = gm_tensor_cols(l->inputs[0]), blocks = ceil_div(terms, GM_INT8_BLOCK);
+    if (tuning->kind == GM_TUNING_GPU)
+        gm_lower_launch(l, GM_KERNEL_int8_codes_tile, ceil_div(count, CODES_LINES) * blocks, 1);
+    else
+        gm_lower_launch(l, GM_KERNEL_int8_codes, count, blocks);
+    gm_lower_in(l, input);
+    gm_lower_scratch(l, at);
+    gm_lower_u64(l, count);
+    gm_lower_u64(l, terms);
+    gm_lower_u64(l, first);
+    gm_lower_u64(l, gm_tensor_cols(l->inputs[input]));
+    gm_lower_u32(l, input == 1 && l->node->attrs[1] == 0);
+    gm_lower_u32(l, gm_lower_weights_format(l->inputs[input]->dtype));
+}
+
+uint64_t gm_lower_int8_left(const struct gm_tuning *tuning, struct gm_lowering *l)
+{
+    const uint64_t rows = gm_tensor_rows(l->inputs[0]);
+    const uint64_t at =
+        gm_lower_scratch_new(l, gm_lower_int8_words(rows, gm_tensor_cols(l->inputs[0])));
+    codes_lower(tuning, l, 0, 0, rows, at);
+    return at;
+}
+
+/* Matrix units take the arguments of the tensor profiles' products, and so are fused like them. */
+static void product_lower(const struct gm_tuning *tuning, struct gm_lowering *l,
+                          const uint64_t codes[2], uint64_t first, uint64_t count)
+{
+    const struct gm_lower_product p = gm_lower_product(l);
+    const struct tile tile = tile_choose(tuning, p.m, count);
+    const bool mma = tuning->kind == GM_TUNING_GPU && tuning->int8 == GM_INT8_MMA;
+    if (tile.side == 0)
+        gm_lower_launch(l, tile.kernel, count, p.m);
+    else
+        gm_lower_launch(l, tile.kernel, ceil_div(p.m, tile.side) * ceil_div(count, tile.side), 1);
+    gm_lower_scratch(l, codes[0]);
+    gm_lower_scratch(l, codes[1]);
+    if (p.has_bias)
+        gm_lower_in(l, 2);
+    else
+        gm_lower_scratch(l, codes[1]); /* not read */
+    if (mma)
+        gm_lower_u64(l, 0); /* no addend */
+    gm_lower_out(l, 0);
+    for (int i = 0; mma && i < 2; i++)
+        gm_lower_u64(l, 0); /* no copy, no hashes */
+    const uint64_t numbers[] = {p.m,        p.n,   ceil_div(p.k, GM_INT8_BLOCK) * GM_INT8_WORDS,
+                                p.has_bias, count, first};
+    for (size_t i = 0; i < sizeof numbers / sizeof *numbers; i++)
+        gm_lower_u32(l, (uint32_t)numbers[i]);
+}
+
+bool gm_lower_int8(const struct gm_tuning *tuning, struct gm_lowering *l)
+{
+    const struct gm_lower_product p = gm_lower_product(l);
+    const uint64_t panels = ceil_div(p.n, SLICE_COLUMNS);
+    const uint64_t slices =
+        ceil_div(panels, gm_lower_gpu_at_once(tuning, panels,
+                                              gm_lower_int8_words(SLICE_COLUMNS, p.k), SLICES_MAX));
+    const uint64_t width = gm_u64_min(ceil_div(panels, slices) * SLICE_COLUMNS, p.n);
+    uint64_t codes[2];
+    codes[0] = gm_lower_int8_left(tuning, l);
+    codes[1] = gm_lower_scratch_new(l, gm_lower_int8_words(width, p.k));
+    for (uint64_t first = 0; first < p.n; first += width) {
+        const uint64_t count = gm_u64_min(width, p.n - first);
+        codes_lower(tuning, l, 1, first, count, codes[1]);
+        product_lower(tuning, l, codes, first, count);
+    }
+    return true;
+}

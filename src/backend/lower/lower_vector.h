@@ -1,0 +1,22 @@
+/* Rules for CPUs behind OpenCL: kernels of kernels/vector. */
+#ifndef GM_BACKEND_LOWER_VECTOR_H
+#define GM_BACKEND_LOWER_VECTOR_H
+
+#include "backend/lower/lower_rules.h"
+
+/* False: the plain kernels are to run. */
+bool gm_lower_vector_matmul(const struct gm_tuning *tuning, struct gm_lowering *l);
+bool gm_lower_vector_attention(const struct gm_tuning *tuning, struct gm_lowering *l);
+bool gm_lower_vector_attention_grad(const struct gm_tuning *tuning, struct gm_lowering *l);
+bool gm_lower_vector_conv2d(const struct gm_tuning *tuning, struct gm_lowering *l);
+bool gm_lower_vector_conv2d_grad_x(const struct gm_tuning *tuning, struct gm_lowering *l);
+bool gm_lower_vector_conv2d_grad_w(const struct gm_tuning *tuning, struct gm_lowering *l);
+bool gm_lower_vector_max_pool2d(const struct gm_tuning *tuning, struct gm_lowering *l);
+bool gm_lower_vector_max_pool2d_grad(const struct gm_tuning *tuning, struct gm_lowering *l);
+bool gm_lower_vector_sum_rows(const struct gm_tuning *tuning, struct gm_lowering *l);
+bool gm_lower_vector_layernorm_grad_w(const struct gm_tuning *tuning, struct gm_lowering *l);
+/* Any elementwise operation. */
+bool gm_lower_vector_map(const struct gm_tuning *tuning, struct gm_lowering *l);
+bool gm_lower_vector_adamw(const struct gm_tuning *tuning, struct gm_lowering *l);
+
+#endif

@@ -1,0 +1,204 @@
+/* The choice of how a GPU multiplies the codes of int8/1: the best way that gives the bits of f32,
+   which a known answer then holds to the rule. */
+#include <string.h>
+
+#include "backend/exec.h"
+#include "backend/selftest/selftest_trial.h"
+#include "base/mem.h"
+#include "trust/random.h"
+
+enum { CASE_RAGGED, CASE_EXPERTS, CASE_NEIGHBOURS, CASE_NORMS, CASE_LARGE_TILES, CASE_COUNT };
+enum { TRACED_NODES = 8 };
+
+static gm_value matrix(struct gm_trial *t, enum gm_dtype dtype, uint64_t rows, uint64_t cols)
+{
+    return gm_trial_typed(t, gm_tensor_desc_make(dtype, 2, (uint64_t[]){rows, cols}), 0,
+                          GM_TRIAL_MODERATE);
+}
+
+static gm_value times(struct gm_trial *t, gm_value x, gm_value w)
+{
+    return gm_trial_pair(t, GM_OP_MATMUL, x, w);
+}
+
+/* With a bias, and a few blocks whose scale is NaN. */
+static void ragged_add(struct gm_trial *t)
+{
+    const uint64_t turned[3] = {0, 1, 0}, n = 67;
+    gm_value in[3];
+    in[0] = gm_trial_input(t, 2, (uint64_t[]){37, 130}, 40, GM_TRIAL_ORDINARY);
+    in[1] = matrix(t, GM_DTYPE_BF16, n, 130);
+    in[2] = gm_trial_input(t, 1, &n, 0, GM_TRIAL_ORDINARY);
+    gm_trial_outputs(t, gm_builder_node(t->builder, GM_OP_MATMUL, 3, in, turned, 0, NULL), 1);
+}
+
+/* A product that adds, a gate that writes codes for two products, a chain that writes none, and a
+ * bias's gradient. */
+static void neighbours_add(struct gm_trial *t)
+{
+    const gm_value x = matrix(t, GM_DTYPE_F32, 9, 20), addend = matrix(t, GM_DTYPE_F32, 9, 128);
+    const gm_value up = times(t, x, matrix(t, GM_DTYPE_NF4, 20, 128));
+    const gm_value sum = gm_trial_pair(t, GM_OP_ADD, up, addend);
+    const gm_value gate = gm_builder_node(t->builder, GM_OP_SILU, 1, &sum, NULL, 0, NULL);
+    const gm_value gated = gm_trial_pair(t, GM_OP_MUL, gate, sum);
+    gm_trial_outputs(t, times(t, gated, matrix(t, GM_DTYPE_F16, 128, 8)), 1);
+    gm_trial_outputs(t, times(t, gated, matrix(t, GM_DTYPE_Q8, 128, 32)), 1);
+    const gm_value cube = gm_trial_pair(t, GM_OP_MUL, gm_trial_pair(t, GM_OP_MUL, sum, sum), sum);
+    gm_trial_outputs(t, gm_trial_pair(t, GM_OP_SUB, cube, addend), 1);
+    const gm_value square = gm_trial_pair(t, GM_OP_MUL, sum, sum);
+    gm_trial_outputs(t, gm_builder_node(t->builder, GM_OP_SUM_ROWS, 1, &square, NULL, 0, NULL), 1);
+}
+
+/* Norms and their gradients, of which one of each writes codes, with padding. */
+static void norms_add(struct gm_trial *t)
+{
+    const uint64_t n = 140, eps = gm_attr_from_f32(1e-5f);
+    const gm_value w = gm_trial_input(t, 1, &n, 0, GM_TRIAL_MODERATE);
+    gm_value x = matrix(t, GM_DTYPE_F32, 9, n), y = GM_VALUE_NONE;
+    for (int i = 0; i < 2; i++) {
+        y = gm_builder_node(t->builder, GM_OP_RMSNORM, 2, (gm_value[]){x, w}, &eps, 0, NULL);
+        x = gm_builder_node(t->builder, GM_OP_RMSNORM_GRAD_X, 4, (gm_value[]){x, w, y + 1, y}, NULL,
+                            0, NULL);
+    }
+    const gm_value weights = matrix(t, GM_DTYPE_F32, n, 8);
+    gm_trial_outputs(t, gm_trial_pair(t, GM_OP_SUB, times(t, x, weights), times(t, y, weights)), 1);
+}
+
+/* All its nodes are hashed: by a product, by a kernel on single elements, and at the run's end.
+   Two products are in f32, as an adapter's are, because their weights are computed. */
+static void large_tiles_add(struct gm_trial *t, uint64_t units)
+{
+    const gm_value tall = matrix(t, GM_DTYPE_F32, 100 * units, 8);
+    const gm_value wide = matrix(t, GM_DTYPE_F32, 8, 128), high = matrix(t, GM_DTYPE_F32, 128, 8);
+    const gm_value across = gm_trial_pair(t, GM_OP_ADD, wide, wide);
+    const gm_value down[2] = {tall, gm_trial_pair(t, GM_OP_ADD, high, high)};
+    const gm_value base = times(t, tall, matrix(t, GM_DTYPE_BF16, 8, 128));
+    const gm_value y = gm_trial_pair(t, GM_OP_ADD, base, times(t, tall, across));
+    const gm_value z =
+        gm_builder_node(t->builder, GM_OP_MATMUL, 2, down, (uint64_t[]){0, 1, 0}, 0, NULL);
+    const gm_value square = gm_trial_pair(t, GM_OP_MUL, y, z);
+    const gm_value sum = gm_trial_pair(t, GM_OP_ADD, square, y);
+    const gm_value narrow = times(t, sum, matrix(t, GM_DTYPE_BF16, 128, 8));
+    gm_trial_outputs(t, gm_trial_pair(t, GM_OP_ADD, narrow, tall), 1);
+}
+
+static void case_add(struct gm_trial *t, uint32_t index, uint64_t units)
+{
+    if (index == CASE_RAGGED)
+        ragged_add(t);
+    else if (index == CASE_EXPERTS)
+        gm_trial_experts_add(t);
+    else if (index == CASE_NEIGHBOURS)
+        neighbours_add(t);
+    else if (index == CASE_NORMS)
+        norms_add(t);
+    else
+        large_tiles_add(t, units);
+}
+
+const struct gm_trial_cases gm_trial_int8_cases = {CASE_COUNT, TRACED_NODES, case_add, NULL};
+
+/* ---- whether dot products are faster ---- */
+
+enum { TIMED_TILE = 64, TIMED_SIDE_MAX = 512, TIMED_TERMS = 512, TIMED_RUNS = 6 };
+
+static void launch_note(void *ctx, const char *name, uint64_t start_ns, uint64_t end_ns)
+{
+    uint64_t *least_ns = ctx;
+    if (strstr(name, "matmul") != NULL)
+        *least_ns = gm_u64_min(*least_ns, end_ns - start_ns);
+}
+
+/* The matmul's shortest time in some runs. Its operands are what buffers begin with. */
+static enum gm_status way_time(struct gm_device *device, const struct gm_program *program,
+                               struct gm_buffer *const buffers[2], uint64_t *out_ns,
+                               struct gm_error *err)
+{
+    const struct gm_device_watch watch = {.ctx = out_ns, .kernel = launch_note};
+    struct gm_exec *exec = NULL;
+    *out_ns = UINT64_MAX;
+    device->watch = &watch;
+    enum gm_status status =
+        gm_exec_new(device, program, GM_PROFILE_EXACT, GM_TRACE_NONE, &exec, err);
+    for (int i = 0; status == GM_OK && i < TIMED_RUNS; i++)
+        status = gm_exec_run(exec, &(struct gm_exec_args){.iterations = 1}, buffers, buffers + 1,
+                             NULL, err);
+    gm_exec_free(exec);
+    device->watch = NULL;
+    return status;
+}
+
+static enum gm_status square_build(uint64_t side, struct gm_program **out, struct gm_error *err)
+{
+    struct gm_trial t = {.builder = gm_builder_new()};
+    if (t.builder == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    const gm_value x = matrix(&t, GM_DTYPE_F32, side, TIMED_TERMS);
+    gm_trial_outputs(&t,
+                     gm_builder_node(t.builder, GM_OP_MATMUL, 2, (gm_value[]){x, x},
+                                     (uint64_t[]){0, 1, 0}, 0, NULL),
+                     1);
+    GM_TRY(gm_builder_finish(t.builder, out, err));
+    gm_program_profile_set(*out, GM_PROFILE_INT8);
+    return GM_OK;
+}
+
+/* Some drivers offer the dot product on devices that emulate it. In doubt it is kept. */
+static bool dots_are_slower(struct gm_device *device)
+{
+    struct gm_device_info info;
+    struct gm_program *program = NULL;
+    struct gm_buffer *buffers[2] = {NULL, NULL};
+    uint64_t ns[2] = {0, 0}, side = TIMED_TILE;
+    device->ops->info(device, &info);
+    while (side < TIMED_SIDE_MAX &&
+           side * side < (uint64_t)info.thread_count * TIMED_TILE * TIMED_TILE)
+        side += TIMED_TILE;
+    enum gm_status status = square_build(side, &program, NULL);
+    for (int i = 0; status == GM_OK && i < 2; i++)
+        status = device->ops->buffer_new(device, 4 * side * (i == 0 ? TIMED_TERMS : side),
+                                         &buffers[i], NULL);
+    for (int way = GM_INT8_FLOATS; status == GM_OK && way <= GM_INT8_DOTS; way++) {
+        device->int8 = (enum gm_int8_way)way;
+        status = way_time(device, program, buffers, &ns[way], NULL);
+    }
+    device->ops->buffer_free(buffers[0]);
+    device->ops->buffer_free(buffers[1]);
+    gm_program_free(program);
+    return status == GM_OK && ns[GM_INT8_DOTS] - ns[GM_INT8_DOTS] / 8 > ns[GM_INT8_FLOATS];
+}
+
+/* ---- the choice ---- */
+
+static enum gm_status way_try(struct gm_device *device, struct gm_error *err)
+{
+    /* Only tensor cores have large tiles and fused neighbours. */
+    struct gm_trial t = {.device = device,
+                         .profile = GM_PROFILE_INT8,
+                         .end = device->int8 == GM_INT8_MMA ? CASE_COUNT : CASE_NEIGHBOURS};
+    gm_random_fill(&t.seed, sizeof t.seed);
+    enum gm_status status = gm_trial_begin(&t, err);
+    if (status == GM_OK)
+        status = gm_trial_check(&t, err);
+    gm_trial_fini(&t);
+    return status;
+}
+
+enum gm_status gm_selftest_int8_apply(struct gm_device *device, struct gm_error *err)
+{
+    for (; device->int8 != GM_INT8_FLOATS; device->int8--) {
+        struct gm_error fault = {0};
+        const enum gm_status status = way_try(device, &fault);
+        if (status == GM_UNAVAILABLE)
+            return gm_error_set(err, status, "the start-up test cannot be run: %s", fault.text);
+        if (status == GM_OK)
+            break;
+        gm_device_reason_add(device, "%s: without its %s, which failed the start-up test: %s%s",
+                             gm_profile_name(GM_PROFILE_INT8),
+                             device->int8 == GM_INT8_MMA ? "tensor cores" : "dot products",
+                             status == GM_UNTRUSTED ? "different bits in " : "", fault.text);
+    }
+    if (device->int8 == GM_INT8_DOTS)
+        device->int8 = dots_are_slower(device) ? GM_INT8_FLOATS : GM_INT8_DOTS;
+    return GM_OK;
+}

@@ -1,0 +1,199 @@
+/* Products of which one side is short, as an adapter's are. They do little with each number that
+   they move, so they are cut to go through their one large matrix in the order of its memory. */
+#include <math.h>
+#include <stdatomic.h>
+#include <stdint.h>
+
+#include "backends/cpu/gemm/gemm_job.h"
+#include "base/size.h"
+
+enum {
+    LINE = 16,      /* floats of a cache line, and of the widest vector */
+    TERMS_MAX = 64, /* as the short side */
+    THIN_MAX = 32,  /* rows or columns as the short side */
+    LONG_MIN = 128, /* the other sides */
+};
+
+static const union {
+    uint32_t bits;
+    float number;
+} NAN_CANONICAL = {0x7fc00000};
+
+/* ---- few terms: the result is the large matrix ---- */
+
+/* Enough for all lanes of a hash that is told of them. */
+enum { ITEM_ROWS = 4 * GM_GEMM_BLOCK_SIDE };
+
+/* The rows of one tile against all panels. */
+static void run_across(const struct gm_gemm_job *job, size_t row, size_t rows)
+{
+    const struct gm_gemm *gemm = job->gemm;
+    const struct gm_gemm_level *level = job->level;
+    const size_t at = row * gemm->c_row_stride + job->column_first;
+    struct gm_gemm_tile tile = {.a = gemm->a.data + row * gemm->a.row_stride,
+                                .a_row_stride = gemm->a.row_stride,
+                                .a_k_stride = 1,
+                                .b_k_stride = job->tile_width,
+                                .c_row_stride = gemm->c_row_stride,
+                                .not_finite = gemm->not_finite,
+                                .k_count = gemm->k,
+                                .first = true,
+                                .last = true,
+                                .a_masked = gemm->a.masked,
+                                .b_masked = gemm->b.masked};
+    for (size_t column = 0; column < job->column_count; column += job->tile_width) {
+        const size_t left = job->column_count - column;
+        const size_t vectors = left < job->tile_width ? left / level->vector_width : level->vectors;
+        tile.b = job->b_area + column * gemm->k;
+        tile.c = gemm->c + at + column;
+        tile.addend = gemm->addend != NULL ? gemm->addend + at + column : NULL;
+        level->kernels[vectors - 1][rows - 1](&tile);
+    }
+}
+
+static void run_rows_item(void *ctx, size_t index, size_t thread_index)
+{
+    const struct gm_gemm_job *job = ctx;
+    const struct gm_gemm *gemm = job->gemm;
+    const size_t first = index * ITEM_ROWS, end = gm_size_min(first + ITEM_ROWS, gemm->m);
+    /* Rows of the result, too, may crowd in one set of the first cache. */
+    const size_t rows = job->level->rows_crowded;
+    (void)thread_index;
+    for (size_t row = first; row < end; row += rows)
+        run_across(job, row, gm_size_min(end - row, rows));
+    if (gemm->finished != NULL)
+        gemm->finished(gemm->finished_ctx, first, end - first, job->column_first,
+                       job->column_count);
+}
+
+static bool has_few_terms(const struct gm_gemm *gemm, size_t thread_count)
+{
+    return gemm->k <= TERMS_MAX && gemm->n >= LONG_MIN && gemm->n % LINE == 0 &&
+           gemm->m >= 2 * thread_count * ITEM_ROWS && gm_gemm_is_row_major(&gemm->a);
+}
+
+static void run_few_terms(struct gm_gemm_job *job, struct gm_pool *pool)
+{
+    const struct gm_gemm *gemm = job->gemm;
+    const size_t blocks = gm_size_divide_up(gemm->n, job->level->column_block / LINE * LINE);
+    const size_t columns = gm_size_round_up(gm_size_divide_up(gemm->n, blocks), LINE);
+    job->b_direct = false;
+    job->k_count = gemm->k;
+    for (; job->column_first < gemm->n; job->column_first += columns) {
+        job->column_count = gm_size_min(gemm->n - job->column_first, columns);
+        gm_gemm_pack_columns(job);
+        gm_pool_run(pool, gm_size_divide_up(gemm->m, ITEM_ROWS), run_rows_item, job);
+    }
+}
+
+/* ---- a thin result of two operands whose terms lie one below the other ---- */
+
+/* An item takes so few terms at a time that the processor foresees each of their rows, and lets its
+   chains go on from one such piece to the next. */
+enum { PIECE_TERMS = 32, PIECE_WIDTH = 256, CHAINS_PITCH = PIECE_WIDTH + LINE };
+
+/* The product, or its transpose, as (rows, k) . (k, columns) with few rows. */
+struct thin {
+    const struct gm_gemm *gemm;
+    const struct gm_gemm_level *level;
+    bool turned;
+    size_t rows, columns;
+    const float *small, *large;
+    size_t small_stride, large_stride; /* from term to term */
+    size_t item_columns;
+};
+
+/* Adds a segment's chains to the totals in c, and completes them after the last one. */
+static void add_segment(const struct thin *thin, size_t column, size_t width, const float *chains,
+                        bool first, bool last)
+{
+    const struct gm_gemm *gemm = thin->gemm;
+    const float *addend = last ? gemm->addend : NULL;
+    const size_t row_step = thin->turned ? 1 : gemm->c_row_stride;
+    const size_t column_step = thin->turned ? gemm->c_row_stride : 1;
+    bool finite = true;
+    for (size_t i = 0; i < thin->rows; i++) {
+        for (size_t j = 0; j < width; j++) {
+            const size_t at = i * row_step + (column + j) * column_step;
+            float total = (first ? 0.0f : gemm->c[at]) + chains[i * CHAINS_PITCH + j];
+            if (addend != NULL)
+                total += addend[at];
+            finite &= isfinite(total) != 0;
+            gemm->c[at] = isnan(total) ? NAN_CANONICAL.number : total;
+        }
+    }
+    if (!finite && gemm->not_finite != NULL)
+        atomic_store_explicit(gemm->not_finite, true, memory_order_relaxed);
+}
+
+static void run_columns_item(void *ctx, size_t index, size_t thread_index)
+{
+    const struct thin *thin = ctx;
+    const struct gm_gemm *gemm = thin->gemm;
+    const size_t column = index * thin->item_columns;
+    const size_t width = gm_size_min(thin->columns - column, thin->item_columns);
+    _Alignas(GM_GEMM_ALIGN_BYTES) float chains[THIN_MAX * CHAINS_PITCH];
+    (void)thread_index;
+    for (size_t k = 0; k < gemm->k; k += PIECE_TERMS) {
+        const size_t end = gm_size_min(k + PIECE_TERMS, gemm->k);
+        const struct gm_gemm_tile all = {.a = thin->small + k * thin->small_stride,
+                                         .a_row_stride = 1,
+                                         .a_k_stride = thin->small_stride,
+                                         .b = thin->large + k * thin->large_stride + column,
+                                         .b_k_stride = thin->large_stride,
+                                         .c = chains,
+                                         .c_row_stride = CHAINS_PITCH,
+                                         .k_count = end - k,
+                                         .first = true,
+                                         .resumes = k % GM_GEMM_SEGMENT != 0};
+        gm_gemm_run_tiles(thin->level, &all, thin->rows, width);
+        if (end % GM_GEMM_SEGMENT == 0 || end == gemm->k)
+            add_segment(thin, column, width, chains, end <= GM_GEMM_SEGMENT, end == gemm->k);
+    }
+    if (gemm->finished != NULL && thin->turned)
+        gemm->finished(gemm->finished_ctx, column, width, 0, gemm->n);
+    else if (gemm->finished != NULL)
+        gemm->finished(gemm->finished_ctx, 0, gemm->m, column, width);
+}
+
+static bool has_thin_result(const struct gm_gemm *gemm)
+{
+    const size_t longer = gm_size_max(gemm->m, gemm->n);
+    return gm_size_min(gemm->m, gemm->n) <= THIN_MAX && longer >= LONG_MIN && longer % LINE == 0 &&
+           gemm->k >= LONG_MIN && gemm->a.gather == NULL && gemm->a.row_stride == 1 &&
+           gm_gemm_is_row_major(&gemm->b) && !gemm->a.masked && !gemm->b.masked;
+}
+
+static void run_thin_result(const struct gm_gemm_job *job, struct gm_pool *pool)
+{
+    const struct gm_gemm *gemm = job->gemm;
+    const bool turned = gemm->n < gemm->m;
+    struct thin thin = {
+        .gemm = gemm,
+        .level = gm_gemm_level_for(job->level, LINE),
+        .turned = turned,
+        .rows = turned ? gemm->n : gemm->m,
+        .columns = turned ? gemm->m : gemm->n,
+        .small = turned ? gemm->b.data : gemm->a.data,
+        .large = turned ? gemm->a.data : gemm->b.data,
+        .small_stride = turned ? gemm->b.row_stride : gemm->a.col_stride,
+        .large_stride = turned ? gemm->a.col_stride : gemm->b.row_stride,
+    };
+    const size_t threads = gm_pool_thread_count(pool);
+    const size_t items = gm_size_round_up(gm_size_divide_up(thin.columns, PIECE_WIDTH), threads);
+    thin.item_columns = gm_size_round_up(gm_size_divide_up(thin.columns, items), LINE);
+    gm_pool_run(pool, gm_size_divide_up(thin.columns, thin.item_columns), run_columns_item, &thin);
+}
+
+bool gm_gemm_run_thin(struct gm_gemm_job *job, struct gm_pool *pool)
+{
+    if (job->gemm->bias != NULL)
+        return false;
+    if (has_few_terms(job->gemm, gm_pool_thread_count(pool)))
+        run_few_terms(job, pool);
+    else if (has_thin_result(job->gemm))
+        run_thin_result(job, pool);
+    else
+        return false;
+    return true;
+}

@@ -1,0 +1,385 @@
+/* The dot rule makes each row of weights one chain, so the lanes of a vector are rows. A tile of
+   the matrix is transposed into the first cache as words of 32 bits, each an f32 or two bf16, and
+   multiplied from there. Other types are first decoded to one of these two. */
+#include "backends/cpu/level/level_matvec.h"
+
+#include "backends/cpu/level/level_matvec_decode.h"
+#include "base/size.h"
+#include "kernels/num/dot.h"
+
+enum {
+    ROWS = GM_TILE_ROWS,
+    WORDS = GM_TILE_WORDS,
+    LINE_BYTES = 64,
+    STREAMS = 4,
+    SECOND_LEVEL = 2,       /* of the caches, as prefetches name it */
+    ROW_BYTES_SHORT = 3072, /* two bands of longer rows would crowd the second cache */
+    LATER_NODES_MAX = 32,   /* how far to look for the next weights */
+    VECTORS_MAX = GM_MATVEC_VECTORS_MAX,
+    ITEM_WEIGHTS = 16384, /* less is not worth an item of the pool */
+    STRIP = 512,          /* columns */
+};
+
+/* Up to ROWS rows from `first` on. */
+struct band {
+    struct gm_matrix matrix;
+    size_t first;
+};
+
+struct tile {
+    _Alignas(LINE_BYTES) uint32_t words[WORDS][ROWS];
+};
+
+/* Rows on their way into a tile. */
+union rows {
+    _Alignas(LINE_BYTES) float singles[ROWS][WORDS];
+    uint16_t halves[ROWS][2 * WORDS];
+};
+
+static GM_INLINE bool has_pairs(enum gm_dtype dtype)
+{
+    return dtype != GM_DTYPE_F32 && dtype != GM_DTYPE_F16;
+}
+
+static GM_INLINE size_t tile_cols(enum gm_dtype dtype)
+{
+    return has_pairs(dtype) ? 2 * WORDS : WORDS;
+}
+
+static GM_INLINE size_t bytes_of(enum gm_dtype dtype, size_t count)
+{
+    if (dtype == GM_DTYPE_NF4)
+        return count / GM_NF4_BLOCK * GM_NF4_BLOCK_BYTES;
+    if (dtype == GM_DTYPE_Q8)
+        return count / GM_Q8_BLOCK * GM_Q8_BLOCK_BYTES;
+    return count * (dtype == GM_DTYPE_F32 ? 4 : 2);
+}
+
+/* ---- filling a tile ---- */
+
+static GM_INLINE void row_decode(enum gm_dtype dtype, const uint8_t *from, size_t cols,
+                                 union rows *rows, size_t row)
+{
+    if (dtype == GM_DTYPE_NF4) {
+        gm_nf4_halves(from, rows->halves[row]);
+    } else if (dtype == GM_DTYPE_Q8) {
+        for (size_t k = 0; k < cols; k += GM_Q8_BLOCK)
+            gm_q8_halves(from + bytes_of(dtype, k), rows->halves[row] + k);
+    } else if (dtype == GM_DTYPE_F16 && cols == WORDS) {
+        gm_f16_widen(from, rows->singles[row]);
+    } else if (dtype == GM_DTYPE_F16) {
+        for (size_t k = 0; k < cols; k++)
+            rows->singles[row][k] = gm_f32_from_half(from[2 * k] | (gm_u32)from[2 * k + 1] << 8, 1);
+    } else {
+        memcpy(rows->halves[row], from, bytes_of(dtype, cols));
+    }
+}
+
+/* The processor does not foresee so many short streams. While a tile is filled and multiplied, as
+   many bytes of the next block are therefore fetched, in 2 * WORDS even steps. A block is a band of
+   short rows, or one segment of a band of long ones. Memory is fastest when a few distant places
+   take turns. The addresses may lie beyond a matrix. */
+struct ahead {
+    uintptr_t at;
+    size_t gap_bytes; /* between streams */
+};
+
+static GM_INLINE void ahead_fetch(enum gm_dtype dtype, struct ahead ahead, size_t step)
+{
+    const size_t step_bytes = bytes_of(dtype, tile_cols(dtype)) * ROWS / (2 * WORDS);
+    __builtin_prefetch(
+        (const void *)(ahead.at + step % STREAMS * ahead.gap_bytes + step / STREAMS * step_bytes),
+        0, SECOND_LEVEL);
+}
+
+static GM_INLINE size_t block_cols(const struct gm_matrix *matrix)
+{
+    return matrix->row_bytes <= ROW_BYTES_SHORT ? matrix->cols : GM_DOT_SEGMENT;
+}
+
+/* For the tile at column `k`. Where there is nothing to fetch, the tile itself will do. */
+static GM_INLINE struct ahead ahead_of(enum gm_dtype dtype, const struct band *band,
+                                       const struct band *next, size_t k, const struct tile *tile)
+{
+    k += block_cols(&band->matrix);
+    if (k >= band->matrix.cols) {
+        k -= band->matrix.cols;
+        band = next;
+    }
+    if (band == NULL || k >= band->matrix.cols)
+        return (struct ahead){(uintptr_t)tile, 0};
+    const struct gm_matrix *matrix = &band->matrix;
+    size_t row = band->first, column = ROWS / STREAMS * k;
+    if (matrix->row_bytes > ROW_BYTES_SHORT) {
+        const size_t start = k - k % GM_DOT_SEGMENT, done = ROWS / STREAMS * (k - start);
+        const size_t width = gm_size_min(matrix->cols - start, GM_DOT_SEGMENT);
+        row += done / width;
+        column = start + done % width;
+    }
+    return (struct ahead){(uintptr_t)matrix->data + row * matrix->row_bytes +
+                              bytes_of(dtype, column),
+                          ROWS / STREAMS * matrix->row_bytes};
+}
+
+static GM_INLINE void tile_fill(enum gm_dtype dtype, const uint8_t *from, size_t row_bytes,
+                                size_t row_count, size_t cols, struct ahead ahead,
+                                struct tile *tile)
+{
+    const bool whole = row_count == ROWS && cols == tile_cols(dtype);
+    union rows rows;
+    if (!whole)
+        memset(&rows, 0, sizeof rows);
+    if (!whole || (dtype != GM_DTYPE_F32 && dtype != GM_DTYPE_BF16)) {
+        for (size_t row = 0; row < row_count; row++)
+            row_decode(dtype, from + row * row_bytes, cols, &rows, row);
+        from = (const uint8_t *)&rows;
+        row_bytes = sizeof rows.halves[0];
+    }
+    for (size_t row = 0; row < ROWS; row += GM_TURN_ROWS) {
+#pragma GCC unroll 8
+        for (size_t word = 0; word < WORDS; word += 4) {
+            ahead_fetch(dtype, ahead, row + word * GM_TURN_ROWS / WORDS);
+            gm_words_turn(from + row * row_bytes + 4 * word, row_bytes, &tile->words[word][row]);
+        }
+    }
+}
+
+/* ---- multiplying ---- */
+
+/* Continues the chains of one or two vectors, `stride` apart, by `cols` terms. */
+static GM_INLINE void tile_multiply(enum gm_dtype dtype, const struct tile *tile, size_t cols,
+                                    const float *x, size_t stride, size_t count, struct ahead ahead,
+                                    float (*chains)[ROWS])
+{
+    enum { PARTS = ROWS / GM_TURN_ROWS };
+    const bool pairs = has_pairs(dtype);
+    gm_lanes sums[2 * PARTS];
+#pragma GCC unroll 16
+    for (size_t i = 0; i < count * PARTS; i++)
+        memcpy(&sums[i], &chains[i / PARTS][i % PARTS * GM_TURN_ROWS], sizeof *sums);
+    for (size_t word = 0; word < (pairs ? cols / 2 : cols); word++, x += pairs ? 2 : 1) {
+        ahead_fetch(dtype, ahead, WORDS + word);
+#pragma GCC unroll 16
+        for (size_t i = 0; i < count * PARTS; i++) {
+            const float *terms = x + i % count * stride;
+            gm_lanes *sum = &sums[i % count * PARTS + i / count];
+            gm_words bits;
+            memcpy(&bits, &tile->words[word][i / count * GM_TURN_ROWS], sizeof bits);
+            *sum = gm_lanes_fma(terms[0], (gm_lanes)(pairs ? bits << 16 : bits), *sum);
+            if (pairs)
+                *sum = gm_lanes_fma(terms[1], (gm_lanes)(bits & 0xffff0000U), *sum);
+        }
+    }
+#pragma GCC unroll 16
+    for (size_t i = 0; i < count * PARTS; i++)
+        memcpy(&chains[i / PARTS][i % PARTS * GM_TURN_ROWS], &sums[i], sizeof *sums);
+    for (size_t v = 0; v < count && pairs && cols % 2 != 0; v++)
+        for (size_t i = 0; i < ROWS; i++)
+            chains[v][i] =
+                GM_FMA(x[v * stride], gm_bits_f32(tile->words[cols / 2][i] << 16), chains[v][i]);
+}
+
+/* A band by `count` vectors. `next` is the one that this thread will probably read after it, or
+   NULL. */
+static GM_INLINE void band_multiply_as(enum gm_dtype dtype, const struct band *band,
+                                       const struct band *next, const float *x, size_t count,
+                                       float (*totals)[ROWS])
+{
+    const struct gm_matrix *matrix = &band->matrix;
+    const size_t step = tile_cols(dtype), all = matrix->cols;
+    const size_t row_count = gm_size_min(matrix->rows - band->first, ROWS);
+    const uint8_t *from = matrix->data + band->first * matrix->row_bytes;
+    float chains[VECTORS_MAX][ROWS];
+    struct tile tile;
+    memset(totals, 0, count * sizeof *totals);
+    for (size_t segment = 0; segment < all; segment += GM_DOT_SEGMENT) {
+        memset(chains, 0, count * sizeof *chains);
+        for (size_t k = segment; k < gm_size_min(all, segment + GM_DOT_SEGMENT); k += step) {
+            const size_t cols = gm_size_min(all - k, step);
+            const struct ahead ahead = ahead_of(dtype, band, next, k, &tile);
+            tile_fill(dtype, from + bytes_of(dtype, k), matrix->row_bytes, row_count, cols, ahead,
+                      &tile);
+            for (size_t v = 0; v + 1 < count; v += 2)
+                tile_multiply(dtype, &tile, cols, x + v * all + k, all, 2, ahead, chains + v);
+            if (count % 2 != 0)
+                tile_multiply(dtype, &tile, cols, x + (count - 1) * all + k, all, 1, ahead,
+                              chains + count - 1);
+        }
+        for (size_t v = 0; v < count; v++)
+            for (size_t i = 0; i < ROWS; i++)
+                totals[v][i] += chains[v][i];
+    }
+}
+
+static void band_multiply(const struct band *band, const struct band *next, const float *x,
+                          size_t count, float (*totals)[ROWS])
+{
+    if (band->matrix.dtype == GM_DTYPE_BF16)
+        band_multiply_as(GM_DTYPE_BF16, band, next, x, count, totals);
+    else if (band->matrix.dtype == GM_DTYPE_F16)
+        band_multiply_as(GM_DTYPE_F16, band, next, x, count, totals);
+    else if (band->matrix.dtype == GM_DTYPE_NF4)
+        band_multiply_as(GM_DTYPE_NF4, band, next, x, count, totals);
+    else if (band->matrix.dtype == GM_DTYPE_Q8)
+        band_multiply_as(GM_DTYPE_Q8, band, next, x, count, totals);
+    else
+        band_multiply_as(GM_DTYPE_F32, band, next, x, count, totals);
+}
+
+void GM_LEVEL(gm_matvec_rows)(const struct gm_matrix *matrix, const float *x, size_t count,
+                              float *y, size_t y_stride)
+{
+    for (size_t first = 0; first < matrix->rows; first += ROWS) {
+        float totals[VECTORS_MAX][ROWS];
+        /* The rows of a KV cache lie apart, which ahead_of does not expect. */
+        for (size_t row = first + ROWS; row < gm_size_min(matrix->rows, first + 2 * ROWS); row++)
+            for (size_t at = 0; at < bytes_of(matrix->dtype, matrix->cols); at += LINE_BYTES)
+                __builtin_prefetch(matrix->data + row * matrix->row_bytes + at);
+        band_multiply(&(struct band){*matrix, first}, NULL, x, count, totals);
+        for (size_t v = 0; v < count; v++)
+            memcpy(y + v * y_stride + first, totals[v],
+                   gm_size_min(matrix->rows - first, ROWS) * sizeof *y);
+    }
+}
+
+/* ---- the operation ---- */
+
+struct job {
+    const struct gm_pool *pool;
+    struct gm_matrix matrix;
+    struct gm_matrix later; /* the weights that are read next; no rows if there are none */
+    const float *x, *bias, *addend;
+    float *y;
+    size_t vector_count;
+    size_t item_size; /* elements of each result */
+};
+
+/* Elements from `first` on of the result that begins at `start`. */
+static void results_store(const struct job *job, float *totals, size_t start, size_t first,
+                          size_t count)
+{
+    if (job->bias != NULL)
+        for (size_t i = 0; i < count; i++)
+            totals[i] += job->bias[first + i];
+    if (job->addend != NULL)
+        for (size_t i = 0; i < count; i++)
+            totals[i] += job->addend[start + first + i];
+    float *y = job->y + start + first;
+    for (size_t i = 0; i < count; i++)
+        y[i] = gm_f32_canonical(totals[i]);
+}
+
+static size_t item_rows(const struct gm_matrix *matrix, size_t vector_count)
+{
+    return ROWS * gm_size_divide_up(ITEM_WEIGHTS / ROWS, vector_count * matrix->cols);
+}
+
+/* The first row of a thread's share. */
+static size_t share_row(const struct job *job, const struct gm_matrix *matrix, size_t thread_index)
+{
+    const size_t rows = item_rows(matrix, job->vector_count);
+    return rows *
+           gm_pool_share_first(job->pool, gm_size_divide_up(matrix->rows, rows), thread_index);
+}
+
+/* A small model has few bands to a matrix, so memory must not rest between two matrices: the last
+   band of a thread's share fetches the first of its next share. */
+static void rows_item(void *ctx, size_t item_index, size_t thread_index)
+{
+    const struct job *job = ctx;
+    const size_t rows = job->matrix.rows,
+                 end = gm_size_min(rows, (item_index + 1) * job->item_size);
+    const size_t share_end = share_row(job, &job->matrix, thread_index + 1);
+    for (size_t first = item_index * job->item_size; first < end; first += ROWS) {
+        const struct band band = {job->matrix, first};
+        struct band next = {job->matrix, first + ROWS};
+        if ((next.first == share_end || next.first >= rows) && job->later.rows > 0)
+            next = (struct band){job->later, share_row(job, &job->later, thread_index)};
+        float totals[VECTORS_MAX][ROWS];
+        band_multiply(&band, next.first < next.matrix.rows ? &next : NULL, job->x,
+                      job->vector_count, totals);
+        for (size_t v = 0; v < job->vector_count; v++)
+            results_store(job, totals[v], v * rows, first, gm_size_min(end - first, ROWS));
+    }
+}
+
+/* One vector by a matrix of 16 bits that is stored (in, out): the lanes lie side by side. */
+static void columns_item(void *ctx, size_t item_index, size_t thread_index)
+{
+    const struct job *job = ctx;
+    const struct gm_matrix *matrix = &job->matrix;
+    const size_t first = item_index * job->item_size;
+    const size_t count = gm_size_min(matrix->cols - first, job->item_size);
+    const gm_u32 is_f16 = matrix->dtype == GM_DTYPE_F16;
+    float totals[STRIP] = {0};
+    (void)thread_index;
+    for (size_t segment = 0; segment < matrix->rows; segment += GM_DOT_SEGMENT) {
+        float chains[STRIP] = {0};
+        for (size_t k = segment; k < gm_size_min(matrix->rows, segment + GM_DOT_SEGMENT); k++) {
+            const uint16_t *row =
+                (const uint16_t *)(const void *)matrix->data + k * matrix->cols + first;
+            for (size_t i = 0; i < count && k + 8 < matrix->rows; i += LINE_BYTES / sizeof *row)
+                __builtin_prefetch(row + 8 * matrix->cols + i);
+            if (is_f16)
+                for (size_t i = 0; i < count; i++)
+                    chains[i] = GM_FMA(job->x[k], gm_f32_from_half(row[i], 1), chains[i]);
+            else
+                for (size_t i = 0; i < count; i++)
+                    chains[i] = GM_FMA(job->x[k], gm_f32_from_half(row[i], 0), chains[i]);
+        }
+        for (size_t i = 0; i < count; i++)
+            totals[i] += chains[i];
+    }
+    results_store(job, totals, 0, first, count);
+}
+
+static struct gm_matrix matrix_of(const struct gm_tensor_desc *desc, const void *data)
+{
+    const size_t cols = (size_t)gm_tensor_cols(desc);
+    return (struct gm_matrix){data, desc->dtype, (size_t)gm_tensor_rows(desc), cols,
+                              bytes_of(desc->dtype, cols)};
+}
+
+/* Weights of another type are an adapter's, which are small. */
+static struct gm_matrix later_of(const struct gm_cpu_call *call)
+{
+    for (uint32_t i = 1; i <= call->later_count && i <= LATER_NODES_MAX; i++) {
+        const struct gm_node *node = call->node + i;
+        if (node->op != GM_OP_MATMUL)
+            continue;
+        const struct gm_tensor_desc *desc = &call->values[node->inputs[1]];
+        if (desc->dtype == call->inputs[1]->dtype && gm_tensor_cols(desc) > 0)
+            return matrix_of(desc, call->pointers[node->inputs[1]]);
+    }
+    return (struct gm_matrix){0};
+}
+
+bool GM_LEVEL(gm_cpu_matvec_try)(const struct gm_cpu_call *call)
+{
+    const struct gm_node *node = call->node;
+    const struct gm_tensor_desc *b = call->inputs[1];
+    const size_t count = (size_t)gm_tensor_rows(call->inputs[0]);
+    const size_t rows = (size_t)gm_tensor_rows(b), cols = (size_t)gm_tensor_cols(b);
+    const bool by_rows = node->attrs[1] != 0;
+    if (node->tc != 0 || node->attrs[0] != 0 || node->attrs[2] != 0 ||
+        count > (by_rows && b->dtype != GM_DTYPE_F32 ? VECTORS_MAX : 1) ||
+        count * rows * cols == 0 || (!by_rows && !gm_dtype_is_half(b->dtype)))
+        return false;
+    struct job job = {.pool = call->pool,
+                      .matrix = matrix_of(b, call->in[1]),
+                      .later = later_of(call),
+                      .x = call->in[0],
+                      .bias = node->input_count == 3 ? call->in[2] : NULL,
+                      .addend = call->addend,
+                      .y = call->out[0],
+                      .vector_count = count};
+    if (by_rows) {
+        job.item_size = item_rows(&job.matrix, count);
+        gm_pool_run(call->pool, gm_size_divide_up(rows, job.item_size), rows_item, &job);
+    } else {
+        const size_t share = gm_size_divide_up(cols, ROWS * gm_pool_thread_count(call->pool));
+        job.item_size = gm_size_min(ROWS * share, STRIP);
+        gm_pool_run(call->pool, gm_size_divide_up(cols, job.item_size), columns_item, &job);
+    }
+    return true;
+}

@@ -1,0 +1,191 @@
+/* Attention behind a KV cache. A head's scores are a product of the keys with a vector, and its
+   output one of a vector with the values. An item is one query in several heads that share their
+   keys, which are then read and transposed once. */
+#include <string.h>
+
+#include "backends/cpu/level/level_matvec.h"
+#include "backends/cpu/level/level_rows.h"
+#include "base/size.h"
+#include "kernels/num/dot.h"
+#include "kernels/num/exp.h"
+#include "kernels/num/span.h"
+
+enum { Q, K, V, PAST_K, PAST_V, POSITIONS, FIRST };
+enum { CACHE = 1, SPANS };      /* of attention_cached */
+enum { CHUNK = 64, LINE = 16 }; /* floats: that are summed in registers, and in a line of cache */
+
+struct job {
+    const struct gm_cpu_call *call;
+    size_t t_count, heads, kv_heads, head_dim;
+    size_t item_heads;
+    size_t width; /* scores of one head, at most */
+    size_t step;  /* floats from one key or value to the next */
+};
+
+/* One head's keys or values, in two runs of rows. */
+struct sequence {
+    const float *cached, *new;
+    size_t past; /* rows of the first */
+};
+
+static GM_INLINE const float *row_at(const struct job *job, struct sequence rows, size_t j)
+{
+    return j < rows.past ? rows.cached + j * job->step : rows.new + (j - rows.past) * job->step;
+}
+
+/* Of keys [from, end), which lie in one run. */
+static void scores_make(const struct job *job, const float *q, struct sequence keys, size_t from,
+                        size_t end, float *scores)
+{
+    if (from >= end)
+        return;
+    const struct gm_matrix matrix = {(const uint8_t *)row_at(job, keys, from), GM_DTYPE_F32,
+                                     end - from, job->head_dim, job->step * sizeof(float)};
+    GM_LEVEL(gm_matvec_rows)(&matrix, q, job->item_heads, scores + from, job->width);
+}
+
+/* Turns scores into weights, and returns their sum. */
+static float weights_make(float *scores, size_t from, size_t end, float scale)
+{
+    for (size_t j = from; j < end; j++)
+        scores[j] *= scale;
+    const float best = gm_row_max(scores + from, end - from);
+    memset(scores, 0, from * sizeof *scores); /* hidden keys keep their places in the sum */
+    for (size_t j = from; j < end; j++)
+        scores[j] = gm_f32_exp(scores[j] - best);
+    return gm_sum_f32(scores, end);
+}
+
+/* `count` dimensions of the output, from `first` on. */
+static GM_INLINE void values_mix(const struct job *job, struct sequence values,
+                                 const float *weights, size_t from, size_t end, size_t first,
+                                 size_t count, float sum, float *o)
+{
+    float totals[CHUNK] = {0};
+    for (size_t j = from; j < end;) {
+        const size_t stop = gm_size_min(end, (j / GM_DOT_SEGMENT + 1) * GM_DOT_SEGMENT);
+        float chains[CHUNK] = {0};
+        for (; j < stop; j++) {
+            const float *row = row_at(job, values, j) + first;
+            for (size_t d = 0; d < count && j + 16 < values.past; d += LINE)
+                __builtin_prefetch(row + 16 * job->step + d);
+            for (size_t d = 0; d < count; d++)
+                chains[d] = GM_FMA(weights[j], row[d], chains[d]);
+        }
+        for (size_t d = 0; d < count; d++)
+            totals[d] += chains[d];
+    }
+    for (size_t d = 0; d < count; d++)
+        o[first + d] = gm_f32_canonical(GM_DIV(totals[d], sum));
+}
+
+static void head_finish(const struct job *job, struct sequence values, float *scores, size_t from,
+                        size_t end, float *o)
+{
+    const float sum = weights_make(scores, from, end, gm_attr_to_f32(job->call->node->attrs[2]));
+    size_t first = 0;
+    for (; first + CHUNK <= job->head_dim; first += CHUNK)
+        values_mix(job, values, scores, from, end, first, CHUNK, sum, o);
+    if (first < job->head_dim)
+        values_mix(job, values, scores, from, end, first, job->head_dim - first, sum, o);
+}
+
+/* The item's heads begin at element `at` of the queries and of the output. */
+static void heads_attend(const struct job *job, size_t at, struct sequence keys,
+                         struct sequence values, size_t from, size_t end, size_t thread_index)
+{
+    const float *q = (const float *)job->call->in[Q] + at;
+    float *scores =
+        (float *)(void *)job->call->scratch + thread_index * job->item_heads * job->width;
+    float *o = (float *)job->call->out[0] + at;
+    scores_make(job, q, keys, from, gm_size_min(keys.past, end), scores);
+    scores_make(job, q, keys, gm_size_max(from, keys.past), end, scores);
+    for (size_t i = 0; i < job->item_heads; i++)
+        head_finish(job, values, scores + i * job->width, from, end, o + i * job->head_dim);
+}
+
+static size_t kv_column(const struct job *job, size_t head)
+{
+    return head / (job->heads / job->kv_heads) * job->head_dim;
+}
+
+static void next_item(void *ctx, size_t item_index, size_t thread_index)
+{
+    const struct job *job = ctx;
+    const struct gm_cpu_call *call = job->call;
+    const size_t query = item_index % job->t_count,
+                 plane = item_index / job->t_count * job->item_heads;
+    const size_t batch = plane / job->heads, head = plane % job->heads;
+    const size_t room = job->width - job->t_count;
+    const size_t past = gm_size_min(*(const uint32_t *)call->in[POSITIONS], room);
+    const size_t end = past + query + 1;
+    const uint32_t *firsts = call->node->input_count > FIRST ? call->in[FIRST] : NULL;
+    const size_t from =
+        firsts != NULL ? gm_size_min(firsts[batch * job->width + end - 1], end - 1) : 0;
+    const size_t cached = batch * room * job->step + kv_column(job, head);
+    const size_t new = batch * job->t_count * job->step + kv_column(job, head);
+    const struct sequence keys = {(const float *)call->in[PAST_K] + cached,
+                                  (const float *)call->in[K] + new, past};
+    const struct sequence values = {(const float *)call->in[PAST_V] + cached,
+                                    (const float *)call->in[V] + new, past};
+    heads_attend(job, ((batch * job->t_count + query) * job->heads + head) * job->head_dim, keys,
+                 values, from, end, thread_index);
+}
+
+static void cached_item(void *ctx, size_t item_index, size_t thread_index)
+{
+    const struct job *job = ctx;
+    const struct gm_cpu_call *call = job->call;
+    const size_t plane = item_index * job->item_heads, cols = job->step / 2;
+    const struct gm_span span = gm_span_of(call->in[SPANS], plane / job->heads,
+                                           (uint32_t)call->node->attrs[GM_CACHED_WINDOW]);
+    if (span.end == 0) {
+        memset((float *)call->out[0] + plane * job->head_dim, 0,
+               job->item_heads * job->head_dim * sizeof(float));
+        return;
+    }
+    const float *first = (const float *)call->in[CACHE] + kv_column(job, plane % job->heads);
+    const struct sequence keys = {first + span.shared_row * job->step,
+                                  first + span.own_row * job->step, span.shared};
+    const struct sequence values = {keys.cached + cols, keys.new + cols, keys.past};
+    heads_attend(job, plane * job->head_dim, keys, values, span.first, span.end, thread_index);
+}
+
+/* As many as leave every thread an item. */
+static size_t item_heads(const struct gm_cpu_call *call)
+{
+    const size_t heads = (size_t)call->node->attrs[0], group = heads / (size_t)call->node->attrs[1];
+    const size_t all = heads * (size_t)gm_tensor_rows(call->inputs[Q]);
+    size_t count = gm_size_min(group, GM_MATVEC_VECTORS_MAX);
+    while (count > 1 && (group % count != 0 || all / count < gm_pool_thread_count(call->pool)))
+        count--;
+    return gm_size_max(count, 1);
+}
+
+static struct job job_of(const struct gm_cpu_call *call)
+{
+    const struct gm_tensor_desc *q = call->inputs[Q];
+    const bool cached = call->node->op == GM_OP_ATTENTION_CACHED;
+    return (struct job){.call = call,
+                        .t_count = (size_t)q->dims[1],
+                        .heads = (size_t)call->node->attrs[0],
+                        .kv_heads = (size_t)call->node->attrs[1],
+                        .head_dim = (size_t)(q->dims[2] / call->node->attrs[0]),
+                        .item_heads = item_heads(call),
+                        .width = (size_t)(cached ? call->node->attrs[GM_CACHED_KEYS]
+                                                 : call->inputs[PAST_K]->dims[1] + q->dims[1]),
+                        .step = (size_t)gm_tensor_cols(call->inputs[cached ? CACHE : K])};
+}
+
+size_t GM_LEVEL(gm_cpu_attention_next_scratch)(const struct gm_cpu_call *call)
+{
+    const struct job job = job_of(call);
+    return gm_pool_thread_count(call->pool) * job.item_heads * job.width * sizeof(float);
+}
+
+void GM_LEVEL(gm_cpu_attention_next_run)(const struct gm_cpu_call *call)
+{
+    struct job job = job_of(call);
+    gm_pool_run(call->pool, (size_t)gm_tensor_rows(call->inputs[Q]) * job.heads / job.item_heads,
+                call->node->op == GM_OP_ATTENTION_CACHED ? cached_item : next_item, &job);
+}

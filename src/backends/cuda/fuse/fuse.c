@@ -1,0 +1,411 @@
+#include "backends/cuda/fuse/fuse.h"
+
+#include <string.h>
+
+#include "backends/cuda/fuse/fuse_work.h"
+#include "base/mem.h"
+#include "kernels/num/int8.h"
+
+/* Places among the arguments of kernels. */
+enum {
+    OPERAND_X,
+    OPERAND_Y,
+    OPERAND_ROWS,
+    OPERAND_TERMS,
+    OPERAND_RUN,
+    OPERAND_FIRST,
+    OPERAND_COUNT
+};
+
+/* Kernels that can do more with their result, which is argument `y`. The next one takes its copy,
+   and the one before it an addend if the kernel `adds`. */
+static const struct producer {
+    enum gm_kernel kernel;
+    uint32_t y;
+    bool adds, pads; /* the rows of a copy */
+} PRODUCERS[] = {
+    {GM_KERNEL_tensor_matmul_128, PRODUCT_Y, true, false},
+    {GM_KERNEL_tensor_matmul_64, PRODUCT_Y, true, false},
+    {GM_KERNEL_tensor_matmul_warpgroups, PRODUCT_Y, true, false},
+    {GM_KERNEL_tensor_int8_128, PRODUCT_Y, true, false},
+    {GM_KERNEL_tensor_int8_64, PRODUCT_Y, true, false},
+    {GM_KERNEL_tensor_thin, PRODUCT_Y, true, false},
+    {GM_KERNEL_tensor_attention, 5, false, false},
+    {GM_KERNEL_tensor_attention_128, 5, false, false},
+    {GM_KERNEL_tensor_attention_256, 5, false, false},
+    {GM_KERNEL_tensor_attention_512, 5, false, false},
+    {GM_KERNEL_tensor_norm, 5, false, true},
+    {GM_KERNEL_tensor_norm_grad, 6, true, true},
+    {GM_KERNEL_tensor_norm_codes, 5, false, true},
+    {GM_KERNEL_tensor_norm_grad_codes, 6, true, true},
+};
+
+/* The kernels of tensor_norm.cu in the place of those that all GPUs have: which of the old
+   arguments each new one is, or none. */
+enum { NORM_ARGS = 10, NONE = -1 };
+static const struct {
+    enum gm_kernel old, kernel;
+    int args[NORM_ARGS];
+} NORMS[] = {
+    {GM_KERNEL_layernorm_lanes, GM_KERNEL_tensor_norm, {0, 1, 2, 3, 4, 5, NONE, 6, 7, 8}},
+    {GM_KERNEL_rmsnorm_lanes, GM_KERNEL_tensor_norm, {0, 1, NONE, NONE, 2, 3, NONE, 4, 5, 6}},
+    {GM_KERNEL_layernorm_grad_x_lanes,
+     GM_KERNEL_tensor_norm_grad,
+     {0, 1, 2, 3, 4, NONE, 5, NONE, 6, 7}},
+    {GM_KERNEL_rmsnorm_grad_x_lanes,
+     GM_KERNEL_tensor_norm_grad,
+     {0, 1, NONE, 2, 3, NONE, 4, NONE, 5, 6}},
+};
+
+/* A tap (backend/tap.h) may read it after the last step of the operation that writes it. */
+static bool is_tapped(const struct work *w, gm_value value)
+{
+    return w->tapped && w->list.plan->trace != GM_TRACE_NONE &&
+           w->list.plan->values[value].origin != GM_VALUE_NONE;
+}
+
+/* ---- what there is ---- */
+
+static void norm_replace(struct work *w, uint32_t s)
+{
+    for (size_t n = 0; n < sizeof NORMS / sizeof *NORMS; n++) {
+        struct gm_step_arg args[NORM_ARGS];
+        if (w->list.steps[s].kernel != NORMS[n].old)
+            continue;
+        for (uint32_t i = 0; i < NORM_ARGS; i++)
+            args[i] = NORMS[n].args[i] == NONE ? null_arg() : args_of(w, s)[NORMS[n].args[i]];
+        step_replace(w, s, NORMS[n].kernel, args, NORM_ARGS);
+    }
+}
+
+/* Beside matmuls of int8/1, those in f32 that are wide and have few terms run as tensor_thin.cu. */
+static void thin_replace(struct work *w, uint32_t s)
+{
+    enum { A, B, BIAS, Y, M, N, K, SIDE = 128, HAS_BIAS = 1, TURNED_RIGHT = 8 };
+    static const enum gm_kernel OLD[] = {GM_KERNEL_matmul_128_nn, GM_KERNEL_matmul_128_nt,
+                                         GM_KERNEL_matmul_64_nn,  GM_KERNEL_matmul_64_nt,
+                                         GM_KERNEL_matmul_32_nn,  GM_KERNEL_matmul_32_nt};
+    struct gm_step *step = &w->list.steps[s];
+    const struct gm_node *node = &w->program->nodes[step->node];
+    const struct gm_step_arg *old = args_of(w, s);
+    bool known = false;
+    for (size_t i = 0; i < sizeof OLD / sizeof *OLD; i++)
+        known = known || step->kernel == OLD[i];
+    if (!is_int8(w) || !known || step->rows != 1 || old[Y].kind != GM_STEP_VALUE ||
+        old[K].number > SIDE || old[N].number < SIDE)
+        return;
+    const uint32_t flags =
+        (node->input_count == 3 ? HAS_BIAS : 0) | (node->attrs[1] == 0 ? TURNED_RIGHT : 0);
+    const struct gm_step_arg args[] = {old[A],         old[B],     old[BIAS], null_arg(), old[Y],
+                                       null_arg(),     null_arg(), old[M],    old[N],     old[K],
+                                       u32_arg(flags), u32_arg(0), u32_arg(0)};
+    step->count = (old[M].number + SIDE - 1) / SIDE * ((old[N].number + SIDE - 1) / SIDE);
+    step_replace(w, s, GM_KERNEL_tensor_thin, args, sizeof args / sizeof *args);
+}
+
+static void survey(struct work *w)
+{
+    for (gm_value v = 0; v < w->program->value_count; v++)
+        w->values[v].reads = is_tapped(w, v);
+    for (uint32_t s = 0; s < w->list.count; s++) {
+        norm_replace(w, s);
+        thin_replace(w, s);
+        const struct gm_step *step = &w->list.steps[s];
+        const struct gm_step_arg *args = args_of(w, s);
+        w->steps[s].chain = gm_cuda_chain_of(w, s);
+        for (uint32_t i = 0; i < step->arg_count; i++) {
+            if (args[i].kind != GM_STEP_VALUE)
+                continue;
+            struct value *v = &w->values[args[i].number];
+            if (!step->root && args[i].number >= w->program->nodes[step->node].output_first)
+                v->writes++, v->writer = s;
+            else
+                v->reads++, v->last_node = step->node;
+        }
+    }
+}
+
+/* The products of a convolution see their result in another shape. */
+const struct producer *gm_cuda_producer_of(const struct work *w, uint64_t value)
+{
+    const struct value *v = &w->values[value];
+    const struct gm_step *step = &w->list.steps[v->writer];
+    const enum gm_op op = w->program->nodes[step->node].op;
+    if (v->writes != 1 || !in_arena(w, value) || op == GM_OP_CONV2D || op == GM_OP_CONV2D_GRAD_X ||
+        op == GM_OP_CONV2D_GRAD_W)
+        return NULL;
+    for (const struct producer *p = PRODUCERS; p < PRODUCERS + sizeof PRODUCERS / sizeof *p; p++) {
+        if (p->kernel == step->kernel)
+            return args_of(w, v->writer)[p->y].number == value ? p : NULL;
+    }
+    return NULL;
+}
+
+static bool is_product(const struct producer *p)
+{
+    return p != NULL && p->y == PRODUCT_Y;
+}
+
+/* How many steps write the value if all of them have chains, as those of a join may; else 0. They
+   end with its `writer`. */
+static uint32_t chains_of(const struct work *w, uint64_t value)
+{
+    const struct value *v = &w->values[value];
+    for (uint32_t i = 0; i < v->writes; i++) {
+        const struct chain *c = &w->steps[v->writer - i].chain;
+        if (c->count == 0 || c->y != value)
+            return 0;
+    }
+    return v->writes;
+}
+
+/* ---- additions ---- */
+
+/* Whether the step that writes `term` now writes y = term + addend instead. */
+static bool addition_move(struct work *w, gm_value term, gm_value addend, gm_value y)
+{
+    const struct value *t = &w->values[term], *a = &w->values[addend];
+    const struct producer *p = gm_cuda_producer_of(w, term);
+    struct gm_step_arg *args = args_of(w, t->writer);
+    if (p == NULL || !p->adds || t->reads != 1 || args[p->y - 1].kind == GM_STEP_VALUE ||
+        (a->writes > 0 && a->writer >= t->writer))
+        return false;
+    args[p->y - 1] = value_arg(addend);
+    args[p->y] = value_arg(y);
+    w->values[y].writer = t->writer;
+    return true;
+}
+
+/* A tap learns of an operation from its last step, so one must be left: that of its root. */
+static void additions_move(struct work *w)
+{
+    for (uint32_t s = 0; s < w->list.count; s++) {
+        const struct chain *c = &w->steps[s].chain;
+        const bool has_root = s + 1 < w->list.count && w->list.steps[s + 1].root;
+        if (c->stages[0] != GM_TM_ADD || (is_tapped(w, c->y) && !has_root))
+            continue;
+        const gm_value other = (gm_value)c->with[0].number;
+        w->steps[s].gone =
+            addition_move(w, c->x, other, c->y) || addition_move(w, other, c->x, c->y);
+    }
+}
+
+/* ---- sums of columns ---- */
+
+/* The step after that of the segments adds them up, and takes them as its first argument. */
+static void sums_move(struct work *w)
+{
+    for (uint32_t s = 0; s < w->list.count; s++) {
+        if (w->list.steps[s].kernel != GM_KERNEL_sum_rows_columns)
+            continue;
+        const uint64_t x = args_of(w, s)[0].number;
+        const uint32_t count = chains_of(w, x);
+        if (count == 0)
+            continue;
+        for (uint32_t i = 0; i < count; i++)
+            w->steps[w->values[x].writer - i].sums = true;
+        w->values[x].reads--;
+        w->steps[s].gone = true;
+        args_of(w, s + 1)[0] = form_arg(w, GM_CUDA_FORM_SUMS, x);
+    }
+}
+
+/* ---- copies in bf16, or in codes ---- */
+
+/* Whether the step lays a whole value of the arena down as it lies. */
+static bool is_plain_copy(const struct work *w, uint32_t s)
+{
+    const struct gm_step *step = &w->list.steps[s];
+    const struct gm_step_arg *args = args_of(w, s);
+    const enum gm_op op = w->program->nodes[step->node].op;
+    if (step->kernel == GM_KERNEL_int8_codes_tile) /* weights are inputs of the program */
+        return in_arena(w, args[OPERAND_X].number);
+    if (step->kernel != GM_KERNEL_tensor_operand || args[OPERAND_X].kind != GM_STEP_VALUE ||
+        (op != GM_OP_MATMUL && op != GM_OP_ATTENTION && op != GM_OP_ATTENTION_GRAD))
+        return false;
+    const uint64_t x = args[OPERAND_X].number, cols = cols_of(w, x);
+    return in_arena(w, x) && args[OPERAND_TERMS].number == cols &&
+           args[OPERAND_RUN].number == cols && args[OPERAND_COUNT].number == cols;
+}
+
+/* The steps of an operation read `copy` for what step s wrote, and their scratch memory closes up.
+ */
+static void copy_use(struct work *w, uint32_t first, uint32_t end, uint32_t s, uint64_t copy)
+{
+    const uint64_t at = args_of(w, s)[OPERAND_Y].number, align = GM_PLAN_ALIGN_BYTES;
+    const uint64_t size_bytes =
+        (gm_cuda_fused_size_bytes(w->program, copy) + align - 1) / align * align;
+    for (uint32_t t = first; t < end; t++) {
+        struct gm_step_arg *args = args_of(w, t);
+        w->list.steps[t].scratch_bytes -= size_bytes;
+        for (uint32_t i = 0; i < w->list.steps[t].arg_count; i++) {
+            if (args[i].kind == GM_STEP_SCRATCH && args[i].number == at)
+                args[i] = value_arg(copy);
+            else if (args[i].kind == GM_STEP_SCRATCH && args[i].number > at)
+                args[i].number -= size_bytes;
+        }
+    }
+}
+
+/* Whether the step that writes x writes its codes too from now on. That takes whole rows, or whole
+   blocks of them, in one warp. */
+static bool codes_move(struct work *w, uint64_t x)
+{
+    const uint32_t writer = w->values[x].writer;
+    const struct producer *p = gm_cuda_producer_of(w, x);
+    struct gm_step *step = &w->list.steps[writer];
+    if (p == NULL || !p->pads)
+        return w->steps[writer].copies = chains_of(w, x) == 1 && !w->steps[writer].sums &&
+                                         cols_of(w, x) % GM_INT8_BLOCK == 0;
+    args_of(w, writer)[p->y + 1] = form_arg(w, GM_CUDA_FORM_COPY, x);
+    step->kernel = p->adds ? GM_KERNEL_tensor_norm_grad_codes : GM_KERNEL_tensor_norm_codes;
+    return true;
+}
+
+/* Whether those who write x write its copy too from now on. */
+static bool copy_move(struct work *w, uint64_t x)
+{
+    const uint32_t writer = w->values[x].writer, count = chains_of(w, x);
+    const struct producer *p = gm_cuda_producer_of(w, x);
+    for (uint32_t i = 0; i < count; i++)
+        w->steps[writer - i].copies = true;
+    if (p == NULL || (!p->pads && !is_whole_blocks(cols_of(w, x))) ||
+        (is_product(p) && w->list.steps[writer].rows != 1))
+        return count > 0;
+    args_of(w, writer)[p->y + 1] = form_arg(w, GM_CUDA_FORM_COPY, x);
+    return true;
+}
+
+static void copy_share(struct work *w, uint32_t first, uint32_t end, uint32_t s)
+{
+    const uint64_t x = args_of(w, s)[OPERAND_X].number;
+    const uint32_t node = w->list.steps[s].node;
+    struct value *v = &w->values[x];
+    const bool near =
+        w->far || node - (v->copied ? v->copy_node : w->list.steps[v->writer].node) <= NEAR_NODES;
+    if (v->copied && !near)
+        return;
+    copy_use(w, first, end, s, form_arg(w, GM_CUDA_FORM_COPY, x).number);
+    w->steps[s].gone = v->copied || (near && (is_int8(w) ? codes_move : copy_move)(w, x));
+    v->reads -= w->steps[s].gone;
+    v->copied = true;
+    v->copy_node = node;
+}
+
+/* A product in slices (backend/lower/lower_slices.h) uses its scratch memory several times over. */
+static void copies_share(struct work *w)
+{
+    const struct gm_step *steps = w->list.steps;
+    for (uint32_t first = 0, end = 0; first<w->list.count; first = end> first ? end : first + 1) {
+        bool sliced = false;
+        for (end = first;
+             end < w->list.count && steps[end].node == steps[first].node && !steps[end].root; end++)
+            sliced = sliced || steps[end].kernel == GM_KERNEL_copy_cols;
+        for (uint32_t s = first; s < end && !sliced; s++) {
+            if (is_plain_copy(w, s))
+                copy_share(w, first, end, s);
+        }
+    }
+}
+
+/* ---- the new list ---- */
+
+/* Of a value that is only read as a copy. A product keeps the totals of its segments in f32. */
+static void result_drop(struct work *w, gm_value value)
+{
+    const struct value *v = &w->values[value];
+    const struct producer *p = v->copied && v->reads == 0 ? gm_cuda_producer_of(w, value) : NULL;
+    struct gm_step_arg *args = args_of(w, v->writer);
+    if (p != NULL && (!is_product(p) || 2 * args[PRODUCT_WORDS].number <= GM_DOT_SEGMENT))
+        args[p->y] = null_arg();
+}
+
+static void steps_compact(struct work *w)
+{
+    uint32_t count = 0;
+    w->list.scratch_bytes = 0;
+    for (uint32_t s = 0; s < w->list.count; s++) {
+        if (w->steps[s].gone)
+            continue;
+        if (w->list.scratch_bytes < w->list.steps[s].scratch_bytes)
+            w->list.scratch_bytes = w->list.steps[s].scratch_bytes;
+        w->list.steps[count++] = w->list.steps[s];
+    }
+    w->list.count = count;
+}
+
+static void rewrite(struct work *w)
+{
+    survey(w);
+    gm_cuda_roots_to_products(w);
+    additions_move(w);
+    sums_move(w);
+    copies_share(w);
+    gm_cuda_roots_products_write(w);
+    gm_cuda_roots_to_chains(w);
+    gm_cuda_chains_fuse(w);
+    for (gm_value v = 0; v < w->program->value_count; v++)
+        result_drop(w, v);
+}
+
+/* Where the result takes no more memory it becomes `steps`, and `w` is left with the old arrays. */
+static enum gm_status work_try(struct work *w, struct gm_steps *steps, struct gm_cuda_fused *out)
+{
+    if (w->list.steps == NULL || w->list.args == NULL || w->steps == NULL || w->values == NULL)
+        return GM_NO_MEMORY;
+    memcpy(w->list.steps, steps->steps, steps->count * sizeof *steps->steps);
+    memcpy(w->list.args, steps->args, steps->arg_total * sizeof *steps->args);
+    rewrite(w);
+    if (!w->tapped)
+        GM_TRY(gm_cuda_roots_defer(w, out));
+    steps_compact(w);
+    GM_TRY(gm_cuda_fused_place(w, out));
+    if (out->arena_bytes + w->list.scratch_bytes + out->late_bytes >
+        steps->plan->arena_bytes + steps->scratch_bytes + GM_CUDA_FUSE_SLACK_BYTES +
+            steps->plan->spare_bytes) {
+        gm_cuda_fused_fini(out);
+        return GM_OK;
+    }
+    const struct gm_steps old = *steps;
+    *steps = w->list;
+    w->list = old;
+    return GM_OK;
+}
+
+static enum gm_status fuse(struct gm_steps *steps, bool tapped, bool far, struct gm_cuda_fused *out)
+{
+    const size_t most = steps->count + (size_t)steps->plan->record_count;
+    struct work w = {.list = *steps, .program = steps->program, .tapped = tapped, .far = far};
+    w.list.steps = gm_mem_new(most, sizeof *w.list.steps);
+    w.list.args =
+        gm_mem_new(steps->arg_total + (size_t)ARGS_MAX * steps->count, sizeof *w.list.args);
+    w.steps = gm_mem_new(most, sizeof *w.steps);
+    w.values = gm_mem_new(steps->program->value_count, sizeof *w.values);
+    const enum gm_status status = work_try(&w, steps, out);
+    gm_mem_free(w.list.steps);
+    gm_mem_free(w.list.args);
+    gm_mem_free(w.steps);
+    gm_mem_free(w.values);
+    return status;
+}
+
+/* Each further attempt needs less memory. The steps for a tap serve any run. */
+enum gm_status gm_cuda_fuse(struct gm_steps *steps, bool tapped, struct gm_cuda_fused *out,
+                            struct gm_error *err)
+{
+    bool on_cores = false;
+    *out = (struct gm_cuda_fused){0};
+    for (uint32_t s = 0; s < steps->count; s++)
+        on_cores = on_cores || steps->steps[s].kernel == GM_KERNEL_tensor_operand ||
+                   steps->steps[s].kernel == GM_KERNEL_tensor_int8_128 ||
+                   steps->steps[s].kernel == GM_KERNEL_tensor_int8_64;
+    if (!on_cores || steps->transfer_count > 0 || steps->plan->trace == GM_TRACE_KEPT)
+        return GM_OK;
+    for (int attempt = tapped || steps->plan->record_count == 0 ? 2 : 0;
+         attempt < 4 && out->offsets == NULL; attempt++) {
+        if (fuse(steps, attempt >= 2, attempt % 2 == 0, out) != GM_OK)
+            return gm_error_set(err, GM_NO_MEMORY,
+                                "cuda: no memory to fuse the launches of a program");
+    }
+    return GM_OK;
+}

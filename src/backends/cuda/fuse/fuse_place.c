@@ -1,0 +1,91 @@
+/* Where the values of fused steps lie, in all their forms. */
+#include "backend/lower/lower_int8.h"
+#include "backends/cuda/fuse/fuse_work.h"
+#include "base/mem.h"
+#include "core/plan_fit.h"
+
+uint64_t gm_cuda_fused_size_bytes(const struct gm_program *program, uint64_t value)
+{
+    const struct gm_tensor_desc *desc = &program->values[value % program->value_count];
+    const uint64_t rows = gm_tensor_rows(desc), cols = gm_tensor_cols(desc);
+    switch (value / program->value_count) {
+    case GM_CUDA_FORM_COPY:
+        return sizeof(uint32_t) * (program->profile == GM_PROFILE_INT8
+                                       ? gm_lower_int8_words(rows, cols)
+                                       : rows * gm_lower_gpu_words(cols));
+    case GM_CUDA_FORM_SUMS:
+        return gm_lower_segments(rows) * cols * sizeof(float);
+    default:
+        return gm_tensor_size_bytes(desc);
+    }
+}
+
+uint64_t gm_cuda_fused_aligned(uint64_t size_bytes)
+{
+    return (size_bytes + GM_PLAN_ALIGN_BYTES - 1) / GM_PLAN_ALIGN_BYTES * GM_PLAN_ALIGN_BYTES;
+}
+
+static uint64_t late_at(const struct work *w, uint64_t value)
+{
+    return value < w->program->value_count ? w->values[value].late_at : 0;
+}
+
+/* In the order of their first use. `numbers`: of each value's block, from 1. Returns how many. */
+static uint32_t blocks_find(const struct work *w, struct gm_plan_block *blocks, uint64_t *numbers)
+{
+    const struct gm_steps *steps = &w->list;
+    uint32_t count = 0;
+    for (uint32_t s = 0; s < steps->count; s++) {
+        for (uint32_t i = 0; i < steps->steps[s].arg_count; i++) {
+            const struct gm_step_arg *arg = &steps->args[steps->steps[s].arg_first + i];
+            if (arg->kind != GM_STEP_VALUE || !gm_cuda_in_arena(steps->plan, arg->number) ||
+                late_at(w, arg->number) != 0)
+                continue;
+            if (numbers[arg->number] == 0) {
+                const uint64_t size_bytes = gm_cuda_fused_size_bytes(steps->program, arg->number);
+                blocks[count] = (struct gm_plan_block){
+                    .size_bytes = gm_cuda_fused_aligned(size_bytes + (size_bytes == 0)),
+                    .first = s};
+                numbers[arg->number] = ++count;
+            }
+            blocks[numbers[arg->number] - 1].last = s;
+        }
+    }
+    return count;
+}
+
+static enum gm_status place(const struct work *w, struct gm_plan_block *blocks,
+                            struct gm_cuda_fused *out)
+{
+    const struct gm_steps *steps = &w->list;
+    const uint32_t count = blocks_find(w, blocks, out->offsets);
+    GM_TRY(count <= GM_PLAN_BY_SIZE_MAX
+               ? gm_plan_fit_by_size(blocks, count, &out->arena_bytes)
+               : gm_plan_fit_by_time(blocks, count, steps->count, &out->arena_bytes));
+    for (uint64_t v = 0; v < GM_CUDA_FORM_COUNT * (uint64_t)steps->program->value_count; v++)
+        out->offsets[v] = out->offsets[v] == 0 ? 0 : blocks[out->offsets[v] - 1].offset_bytes;
+    for (gm_value v = 0; v < w->program->value_count; v++) {
+        if (late_at(w, v) != 0)
+            out->offsets[v] = out->arena_bytes + late_at(w, v) - 1;
+    }
+    out->arena_bytes += w->late_values_bytes;
+    return GM_OK;
+}
+
+enum gm_status gm_cuda_fused_place(const struct work *w, struct gm_cuda_fused *out)
+{
+    const size_t most = GM_CUDA_FORM_COUNT * (size_t)w->program->value_count;
+    struct gm_plan_block *blocks = gm_mem_new(most, sizeof *blocks);
+    out->offsets = gm_mem_new(most, sizeof *out->offsets);
+    const enum gm_status status =
+        blocks == NULL || out->offsets == NULL ? GM_NO_MEMORY : place(w, blocks, out);
+    gm_mem_free(blocks);
+    return status;
+}
+
+void gm_cuda_fused_fini(struct gm_cuda_fused *fused)
+{
+    gm_mem_free(fused->offsets);
+    gm_mem_free(fused->late_roots);
+    *fused = (struct gm_cuda_fused){0};
+}

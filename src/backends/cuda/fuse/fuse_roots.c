@@ -1,0 +1,166 @@
+/* The roots of the trace in fused steps: who hashes a value, and when its tree is finished. */
+#include <stdlib.h>
+
+#include "backends/cuda/fuse/fuse_work.h"
+#include "base/mem.h"
+
+enum { PARENTS_NODES, PARENTS_ROOTS, PARENTS_FIRST, PARENTS_COUNT };
+_Static_assert(GM_PLAN_ALIGN_BYTES == 512, "as gm_k_hash_chunks_tree takes its rows");
+static const uint64_t LATE_VALUES_BYTES_MAX = 128 << 20;
+
+static bool takes_chunks(const struct work *w, uint32_t s)
+{
+    const struct gm_step *step = &w->list.steps[s];
+    return step->root && step->kernel == GM_KERNEL_hash_chunks_tree &&
+           args_of(w, s)[HASH_CHUNKS].number > 1;
+}
+
+/* ---- by the kernel that computes the value ---- */
+
+/* Only tiles of 128 gain. Smaller ones have too few chunks for a warp, and with warpgroups no other
+   group would keep the tensor cores busy meanwhile. */
+static bool can_hash(const struct gm_step *step)
+{
+    return step->kernel == GM_KERNEL_tensor_matmul_128 ||
+           step->kernel == GM_KERNEL_tensor_int8_128 || step->kernel == GM_KERNEL_tensor_thin;
+}
+
+void gm_cuda_roots_to_products(struct work *w)
+{
+    for (uint32_t s = 0; s < w->list.count; s++) {
+        if (!takes_chunks(w, s))
+            continue;
+        const struct gm_step_arg *hash = args_of(w, s);
+        struct value *v = &w->values[hash[HASH_X].number];
+        const struct gm_step *writer = &w->list.steps[v->writer];
+        if (gm_cuda_producer_of(w, hash[HASH_X].number) == NULL || !can_hash(writer) ||
+            writer->rows != 1 ||
+            hash[HASH_COLUMNS].number != args_of(w, v->writer)[PRODUCT_N].number)
+            continue;
+        w->steps[v->writer].root = s;
+        v->reads--;
+    }
+}
+
+void gm_cuda_roots_to_chains(struct work *w)
+{
+    for (uint32_t s = 1; s < w->list.count && !w->tapped; s++) {
+        struct step *before = &w->steps[s - 1];
+        const struct gm_step_arg *hash = args_of(w, s);
+        if (!takes_chunks(w, s) || before->chain.count == 0 || before->gone || before->sums ||
+            before->chain.y != hash[HASH_X].number || w->values[before->chain.y].writes != 1 ||
+            hash[HASH_COLUMNS].number != before->chain.cols || !is_whole_blocks(before->chain.cols))
+            continue;
+        before->root = s;
+        w->values[before->chain.y].reads--;
+    }
+}
+
+/* The chunks' hashes lie behind the scratch memory of both steps. */
+void gm_cuda_roots_products_write(struct work *w)
+{
+    for (uint32_t s = 0; s < w->list.count; s++) {
+        const uint32_t r = w->steps[s].root;
+        struct gm_step *writer = &w->list.steps[s], *root = &w->list.steps[r];
+        if (r == 0 || !can_hash(writer))
+            continue;
+        const struct gm_step_arg *hash = args_of(w, r);
+        const uint64_t at = gm_u64_max(writer->scratch_bytes, root->scratch_bytes);
+        const struct gm_step_arg args[] = {{.kind = GM_STEP_SCRATCH, .number = at},
+                                           hash[HASH_NODES],
+                                           hash[HASH_FIRST],
+                                           hash[HASH_CHUNKS],
+                                           hash[HASH_FLAGS]};
+        writer->scratch_bytes = root->scratch_bytes =
+            at + hash[HASH_CHUNKS].number * sizeof(struct gm_hash);
+        args_of(w, s)[PRODUCT_HASHES] = args[0];
+        step_replace(w, r, GM_KERNEL_tensor_chunks_tree, args, sizeof args / sizeof *args);
+    }
+}
+
+/* ---- at the end of the run ---- */
+
+/* The last launch of a root is one group, which leaves the device idle. Those of the same shape
+   become the rows of one launch. */
+struct late {
+    uint64_t shape[2]; /* a count of nodes, and 0; or a small value's bytes and columns */
+    uint32_t step;
+};
+
+static int late_order(const void *a, const void *b)
+{
+    const struct late *x = a, *y = b;
+    for (int i = 0; i < 2; i++) {
+        if (x->shape[i] != y->shape[i])
+            return x->shape[i] < y->shape[i] ? -1 : 1;
+    }
+    return x->step < y->step ? -1 : 1;
+}
+
+static uint32_t lates_find(const struct work *w, struct late *out)
+{
+    uint64_t values_bytes = 0;
+    uint32_t count = 0;
+    for (uint32_t s = 1; s < w->list.count; s++) {
+        const struct gm_step *step = &w->list.steps[s];
+        const struct gm_step_arg *args = args_of(w, s);
+        if (!step->root || step->count != 1)
+            continue;
+        if (step->kernel == GM_KERNEL_hash_parents_tree && step[-1].kernel != step->kernel)
+            out[count++] = (struct late){{args[PARENTS_COUNT].number, 0}, s};
+        if (step->kernel != GM_KERNEL_hash_chunks_tree || !in_arena(w, args[HASH_X].number) ||
+            !w->far || (values_bytes += args[HASH_SIZE_BYTES].number) > LATE_VALUES_BYTES_MAX)
+            continue;
+        out[count++] = (struct late){{args[HASH_SIZE_BYTES].number, args[HASH_COLUMNS].number}, s};
+    }
+    qsort(out, count, sizeof *out, late_order);
+    return count;
+}
+
+/* The step's input now stays until the end, behind that of the one before it. */
+static void input_keep(struct work *w, const struct late *late, struct gm_cuda_fused *out)
+{
+    struct gm_step_arg *args = args_of(w, late->step);
+    if (late->shape[1] != 0) {
+        w->values[args[HASH_X].number].late_at = 1 + w->late_values_bytes;
+        w->late_values_bytes += gm_cuda_fused_aligned(late->shape[0]);
+        return;
+    }
+    args[PARENTS_NODES] = (struct gm_step_arg){.kind = GM_STEP_ROOTS,
+                                               .number = w->list.roots_bytes + out->late_bytes};
+    args_of(w, late->step - 1)[HASH_NODES] = args[PARENTS_NODES];
+    out->late_bytes += late->shape[0] * sizeof(struct gm_hash);
+}
+
+/* The new steps go aside, so they follow all others, also those that hash the program's outputs. */
+enum gm_status gm_cuda_roots_defer(struct work *w, struct gm_cuda_fused *out)
+{
+    struct late *lates = gm_mem_new(w->list.count, sizeof *lates);
+    out->late_roots = gm_mem_new(w->list.plan->record_count, sizeof *out->late_roots);
+    if (lates == NULL || out->late_roots == NULL) {
+        gm_mem_free(lates);
+        return GM_NO_MEMORY;
+    }
+    out->late_count = lates_find(w, lates);
+    out->late_bytes = out->late_count * sizeof(struct gm_hash);
+    for (uint32_t i = 0; i < out->late_count; i++) {
+        const uint32_t s = lates[i].step;
+        struct gm_step_arg *first = &args_of(w, s)[HASH_FIRST];
+        _Static_assert((int)HASH_FIRST == (int)PARENTS_FIRST, "both kernels name the root there");
+        out->late_roots[i] = (uint32_t)first->number;
+        first->number = w->list.plan->record_count + i;
+        input_keep(w, &lates[i], out);
+        w->steps[s].gone = true;
+        if (i > 0 && lates[i].shape[0] == lates[i - 1].shape[0] &&
+            lates[i].shape[1] == lates[i - 1].shape[1]) {
+            w->list.steps[w->list.count - 1].rows++;
+            continue;
+        }
+        struct gm_step *batch = &w->list.steps[w->list.count++];
+        *batch = w->list.steps[s];
+        batch->node = w->program->node_count - 1;
+        batch->aside = true;
+    }
+    gm_mem_free(lates);
+    return GM_OK;
+}

@@ -1,0 +1,148 @@
+#include "broker/state/segment/disputes.h"
+
+#include "broker/state/query.h"
+#include "broker/state/segment/provenance.h"
+#include "broker/state/segment/second_runs.h"
+#include "broker/state/segment/unit.h"
+#include "broker/state/table.h"
+
+/* A broker that was down gives the sides this part of a round's time to find it again. */
+enum { RESTART_PART = 168 };
+
+struct gm_broker_segment *gm_broker_dispute_of(const struct gm_broker_job *job,
+                                               const struct gm_broker_segment *segment)
+{
+    struct gm_broker_segment *second;
+    for (size_t at = 0; (second = gm_broker_segment_next(job, segment, GM_SEGMENT_REPLAY, &at));) {
+        if (second->dispute != 0)
+            return second;
+    }
+    return NULL;
+}
+
+struct gm_broker_segment *gm_broker_rerun_dispute(const struct gm_broker_job *job,
+                                                  const struct gm_broker_segment *rerun)
+{
+    for (size_t i = 0; rerun->plan.purpose == GM_SEGMENT_DISPUTE && i < job->segments.count; i++) {
+        struct gm_broker_segment *second = job->segments.at[i];
+        if (second->contest.round != 0 && gm_broker_id_equal(&second->lease->id, &rerun->other))
+            return second;
+    }
+    return NULL;
+}
+
+struct gm_broker_segment *gm_broker_dispute_run(const struct gm_broker *broker,
+                                                struct gm_broker_segment *dispute, uint64_t side)
+{
+    return side == 1 ? dispute : gm_broker_segment_find(broker, &dispute->other);
+}
+
+struct gm_broker_segment *gm_broker_dispute_rerun(const struct gm_broker_job *job,
+                                                  const struct gm_broker_segment *dispute,
+                                                  uint64_t side)
+{
+    struct gm_broker_segment *rerun;
+    for (size_t at = 0; (rerun = gm_broker_segment_next(job, dispute, GM_SEGMENT_DISPUTE, &at));) {
+        if (rerun->side == side && gm_broker_lease_open(rerun->lease))
+            return rerun;
+    }
+    return NULL;
+}
+
+/* The queries of earlier rounds are removed. */
+struct gm_broker_segment *gm_broker_dispute_answer(const struct gm_broker_job *job,
+                                                   const struct gm_broker_segment *dispute,
+                                                   uint64_t side)
+{
+    struct gm_broker_segment *rerun;
+    for (size_t at = 0; (rerun = gm_broker_segment_next(job, dispute, GM_SEGMENT_DISPUTE, &at));) {
+        if (rerun->side == side && rerun->query_count > gm_broker_segment_owed(rerun))
+            return rerun;
+    }
+    return NULL;
+}
+
+bool gm_broker_dispute_expired(const struct gm_broker *broker,
+                               const struct gm_broker_segment *dispute)
+{
+    const struct gm_broker_time now = broker->event->now;
+    return now.unix_ms > dispute->contest.round_unix_ms + broker->config.dispute_ms &&
+           now.mono_ms - broker->loaded_mono_ms > broker->config.dispute_ms / RESTART_PART;
+}
+
+/* Or new keys could have it run steps again at no cost of their own. */
+bool gm_broker_dispute_summons(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               struct gm_broker_segment *dispute, uint64_t side)
+{
+    return side == 1 || dispute->contest.round != GM_QUERY_TRACE ||
+           gm_broker_dispute_run(broker, dispute, 0)->contest.doubted ||
+           gm_broker_dispute_answer(job, dispute, 1) != NULL;
+}
+
+int gm_broker_dispute_side_due(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               struct gm_broker_segment *run, const struct gm_key_public *key)
+{
+    if (run->contest.round == 0 || gm_broker_dispute_expired(broker, run))
+        return -1;
+    for (uint32_t side = 0; side < 2; side++) {
+        if (gm_key_public_equal(&gm_broker_dispute_run(broker, run, side)->lease->key, key) &&
+            gm_broker_dispute_summons(broker, job, run, side) &&
+            gm_broker_dispute_rerun(job, run, side) == NULL &&
+            gm_broker_dispute_answer(job, run, side) == NULL)
+            return (int)side;
+    }
+    return -1;
+}
+
+bool gm_broker_outlives_job(const struct gm_broker_job *job, const struct gm_broker_segment *run)
+{
+    return run->plan.purpose == GM_SEGMENT_DISPUTE || run->dispute != 0 ||
+           (run->adopted && gm_broker_dispute_of(job, run) != NULL);
+}
+
+/* A DiLoCo job moves only once the replays of its rounds have ended. */
+bool gm_broker_survives_move(const struct gm_broker_job *job, const struct gm_broker_segment *run)
+{
+    return gm_broker_outlives_job(job, run) ||
+           (gm_broker_unit(job)->chained &&
+            (run->adopted || run->plan.purpose != GM_SEGMENT_TRAIN));
+}
+
+bool gm_broker_runs_awaited(const struct gm_broker_job *job)
+{
+    for (size_t i = 0; i < job->segments.count; i++) {
+        const struct gm_broker_segment *run = job->segments.at[i];
+        if (!gm_broker_outlives_job(job, run) ||
+            (run->adopted && run->second != GM_BROKER_SECOND_NONE))
+            return true;
+    }
+    return false;
+}
+
+static uint32_t steps_disputed(const struct gm_broker_job *job,
+                               const struct gm_broker_segment *segment)
+{
+    if (!gm_broker_segment_on_record(job, segment))
+        return 0;
+    return gm_broker_unit(job)->chained
+               ? gm_broker_provenance_count(job, GM_BROKER_STEPS_SINGLE, segment->plan.first,
+                                            gm_broker_segment_end(segment))
+               : segment->lease->task.kind == GM_TASK_GRADIENT;
+}
+
+struct gm_broker_disputed gm_broker_disputed(const struct gm_broker *broker,
+                                             const struct gm_broker_job *job)
+{
+    struct gm_broker_disputed found = {0, 0, 0};
+    for (size_t i = 0; job->loaded && i < job->segments.count; i++) {
+        struct gm_broker_segment *second = job->segments.at[i];
+        const struct gm_broker_segment *segment = gm_broker_dispute_run(broker, second, 0);
+        if (second->dispute == 0 || segment == NULL)
+            continue;
+        if (found.disputes++ == 0)
+            found.first_step = gm_diloco_job_step(gm_broker_segment_recipe(job),
+                                                  gm_broker_overlap(segment, second).end);
+        found.steps += steps_disputed(job, segment);
+    }
+    return found;
+}

@@ -1,0 +1,458 @@
+#include "broker/state/segment/provenance.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+#include "broker/state/list.h"
+#include "broker/state/records/codec.h"
+#include "broker/state/table.h"
+#include "trust/cbor/cbor.h"
+#include "trust/cbor/schema.h"
+
+enum { STEPS = GM_BROKER_PROVENANCE_STEPS };
+
+static uint64_t bit_of(uint32_t step)
+{
+    return (uint64_t)1 << step % STEPS;
+}
+
+static uint32_t bits_count(uint64_t bits)
+{
+    uint32_t count = 0;
+    for (; bits != 0; bits &= bits - 1)
+        count++;
+    return count;
+}
+
+/* ---- blocks ---- */
+
+static int compare_block(const void *key, const void *element)
+{
+    const uint32_t *number = key;
+    const struct gm_broker_provenance *block = element;
+    return *number < block->number ? -1 : *number > block->number;
+}
+
+static size_t block_place(const struct gm_broker_job *job, uint32_t step, int *found)
+{
+    const uint32_t number = step / STEPS;
+    return gm_list_find((void *const *)job->provenance, job->provenance_count, &number,
+                        compare_block, found);
+}
+
+/* Finds or adds the step's block, for a change. */
+static enum gm_status block_get(struct gm_broker_job *job, uint32_t step,
+                                struct gm_broker_provenance **out)
+{
+    int found;
+    const size_t at = block_place(job, step, &found);
+    if (found) {
+        *out = job->provenance[at];
+        gm_broker_mark_set(&(*out)->mark);
+        return GM_OK;
+    }
+    *out = gm_mem_new(1, sizeof **out);
+    if (*out == NULL)
+        return GM_NO_MEMORY;
+    (*out)->number = step / STEPS;
+    gm_broker_mark_init(&(*out)->mark, job->marks, GM_ENTRY_PROVENANCE, *out, job);
+    return gm_list_insert((void ***)&job->provenance, &job->provenance_count,
+                          &job->provenance_capacity, at, *out);
+}
+
+static enum gm_status author_get(struct gm_broker_provenance *block,
+                                 const struct gm_key_public *key, struct gm_broker_author **out)
+{
+    for (size_t i = 0; i < block->author_count; i++) {
+        *out = &block->authors[i];
+        if (gm_key_public_equal(&(*out)->key, key))
+            return GM_OK;
+    }
+    GM_TRY(GM_LIST_ROOM(block->authors, block->author_count, block->author_capacity));
+    *out = &block->authors[block->author_count++];
+    **out = (struct gm_broker_author){.key = *key};
+    return GM_OK;
+}
+
+static void doubtful_set(struct gm_broker_job *job, struct gm_broker_provenance *block,
+                         uint64_t steps)
+{
+    job->doubtful_steps += bits_count(steps) - bits_count(block->doubtful);
+    block->doubtful = steps;
+}
+
+/* ---- changes ---- */
+
+enum gm_status gm_broker_provenance_record(struct gm_broker_job *job, uint32_t step,
+                                           const struct gm_hash *root)
+{
+    struct gm_broker_provenance *block;
+    const uint64_t others = ~bit_of(step);
+    GM_TRY(block_get(job, step, &block));
+    block->roots[step % STEPS] = *root;
+    doubtful_set(job, block, block->doubtful & others);
+    block->stale &= others;
+    block->single &= others;
+    for (size_t i = 0; i < block->author_count; i++) {
+        block->authors[i].computed &= others;
+        block->authors[i].unverified &= others;
+    }
+    return GM_OK;
+}
+
+/* Returns the key's part in the step's block. */
+static enum gm_status credit(const struct gm_broker *broker, struct gm_broker_job *job,
+                             uint32_t step, const struct gm_key_public *key, bool verified,
+                             struct gm_broker_author **author)
+{
+    struct gm_broker_provenance *block;
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
+    GM_TRY(block_get(job, step, &block));
+    GM_TRY(author_get(block, key, author));
+    (*author)->computed |= bit_of(step);
+    if (verified || gm_broker_is_house(broker, key))
+        return GM_OK;
+    if (worker != NULL && worker->banned)
+        return gm_broker_provenance_doubt(job, step, false);
+    (*author)->unverified |= bit_of(step);
+    (*author)->faults = worker == NULL ? 0 : worker->faults;
+    return GM_OK;
+}
+
+enum gm_status gm_broker_provenance_credit(const struct gm_broker *broker,
+                                           struct gm_broker_job *job,
+                                           const struct gm_broker_task *task)
+{
+    struct gm_broker_author *author;
+    const bool verified = task->replay == GM_BROKER_CONFIRMED;
+    /* Such a replica's segment waits for its replay, and is counted or marked by itself. */
+    const bool awaited = gm_broker_is_diloco(job) && job->recipe.replicate_ppm == GM_PPM;
+    if (!verified && !awaited && task->replica != GM_BROKER_REPLICA_AGREED &&
+        !gm_broker_is_house(broker, &task->key))
+        GM_TRY(gm_broker_provenance_single(job, task->id.step, true));
+    return credit(broker, job, task->id.step, &task->key, verified, &author);
+}
+
+enum gm_status gm_broker_provenance_single(struct gm_broker_job *job, uint32_t step, bool single)
+{
+    struct gm_broker_provenance *block;
+    GM_TRY(block_get(job, step, &block));
+    block->single = single ? block->single | bit_of(step) : block->single & ~bit_of(step);
+    return GM_OK;
+}
+
+enum gm_status gm_broker_provenance_author(const struct gm_broker *broker,
+                                           struct gm_broker_job *job, uint32_t step,
+                                           const struct gm_key_public *key, bool verified)
+{
+    struct gm_broker_author *author;
+    GM_TRY(credit(broker, job, step, key, verified, &author));
+    author->unverified &= verified ? ~bit_of(step) : UINT64_MAX;
+    return GM_OK;
+}
+
+enum gm_status gm_broker_provenance_doubt(struct gm_broker_job *job, uint32_t step, bool stale)
+{
+    struct gm_broker_provenance *block;
+    GM_TRY(block_get(job, step, &block));
+    doubtful_set(job, block, block->doubtful | bit_of(step));
+    block->stale |= stale ? bit_of(step) : 0;
+    return GM_OK;
+}
+
+enum gm_status gm_broker_provenance_undoubt(struct gm_broker_job *job, uint32_t step)
+{
+    struct gm_broker_provenance *block;
+    GM_TRY(block_get(job, step, &block));
+    doubtful_set(job, block, block->doubtful & (~bit_of(step) | block->stale));
+    return GM_OK;
+}
+
+enum gm_status gm_broker_provenance_copy(struct gm_broker_job *job,
+                                         const struct gm_broker_job *from)
+{
+    for (size_t i = 0; i < from->provenance_count; i++) {
+        const struct gm_broker_provenance *source = from->provenance[i];
+        struct gm_broker_provenance *block;
+        GM_TRY(block_get(job, source->number * STEPS, &block));
+        memcpy(block->roots, source->roots, sizeof block->roots);
+        doubtful_set(job, block, source->doubtful);
+        block->stale = source->stale;
+        block->single = source->single;
+        for (size_t j = 0; j < source->author_count; j++) {
+            struct gm_broker_author *author;
+            GM_TRY(author_get(block, &source->authors[j].key, &author));
+            *author = source->authors[j];
+        }
+    }
+    return GM_OK;
+}
+
+static bool is_distrusted(const struct gm_broker *broker, const struct gm_broker_author *author)
+{
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &author->key);
+    return worker != NULL && (worker->banned || worker->faults > author->faults);
+}
+
+struct gm_broker_doubted gm_broker_provenance_distrust(const struct gm_broker *broker,
+                                                       struct gm_broker_job *job,
+                                                       const struct gm_key_public *key)
+{
+    struct gm_broker_doubted doubted = {0, 0};
+    for (size_t i = 0; i < job->provenance_count; i++) {
+        struct gm_broker_provenance *block = job->provenance[i];
+        for (size_t j = 0; j < block->author_count; j++) {
+            struct gm_broker_author *author = &block->authors[j];
+            if ((key != NULL && !gm_key_public_equal(&author->key, key)) ||
+                !is_distrusted(broker, author))
+                continue;
+            doubted.computed += bits_count(author->computed);
+            doubted.unverified += bits_count(author->unverified);
+            if (author->unverified == 0)
+                continue;
+            doubtful_set(job, block, block->doubtful | author->unverified);
+            author->unverified = 0;
+            gm_broker_mark_set(&block->mark);
+        }
+    }
+    return doubted;
+}
+
+/* ---- questions ---- */
+
+/* Earlier releases recorded no roots, but their checkpoints tell some. */
+bool gm_broker_provenance_gave(const struct gm_broker_job *job, uint32_t step,
+                               const struct gm_hash *root)
+{
+    int found;
+    const size_t at = block_place(job, step, &found);
+    const struct gm_broker_kept *kept = gm_broker_kept_find(job, step + 1);
+    if (kept == NULL)
+        return found && gm_hash_equal(&job->provenance[at]->roots[step % STEPS], root);
+    const struct gm_hash known = gm_state_root(kept->roots, kept->root_count);
+    return gm_hash_equal(&known, root);
+}
+
+static uint64_t steps_of(const struct gm_broker_provenance *block, enum gm_broker_steps which)
+{
+    if (which == GM_BROKER_STEPS_SINGLE)
+        return block->single;
+    uint64_t steps = which == GM_BROKER_STEPS_STALE ? block->stale : block->doubtful;
+    for (size_t i = 0; which == GM_BROKER_STEPS_UNVERIFIED && i < block->author_count; i++)
+        steps |= block->authors[i].unverified;
+    return steps;
+}
+
+uint32_t gm_broker_provenance_find(const struct gm_broker_job *job, enum gm_broker_steps which,
+                                   uint32_t from, uint32_t end)
+{
+    int found;
+    if (which <= GM_BROKER_STEPS_DOUBTFUL && job->doubtful_steps == 0)
+        return end;
+    for (size_t i = block_place(job, from, &found); i < job->provenance_count; i++) {
+        const uint32_t first = job->provenance[i]->number * STEPS;
+        if (first >= end)
+            break;
+        const uint64_t before = first < from ? bit_of(from) - 1 : 0;
+        const uint64_t steps = steps_of(job->provenance[i], which) & ~before;
+        if (steps != 0) {
+            const uint32_t step = first + (uint32_t)__builtin_ctzll(steps);
+            return step < end ? step : end;
+        }
+    }
+    return end;
+}
+
+uint32_t gm_broker_provenance_count(const struct gm_broker_job *job, enum gm_broker_steps which,
+                                    uint32_t from, uint32_t end)
+{
+    int found;
+    uint32_t count = 0;
+    for (size_t i = block_place(job, from, &found);
+         i < job->provenance_count && job->provenance[i]->number * STEPS < end; i++) {
+        const struct gm_broker_provenance *block = job->provenance[i];
+        const uint64_t before = block->number == from / STEPS ? bit_of(from) - 1 : 0;
+        const uint64_t within = block->number == end / STEPS ? bit_of(end) - 1 : UINT64_MAX;
+        count += bits_count(steps_of(block, which) & within & ~before);
+    }
+    return count;
+}
+
+uint32_t gm_broker_provenance_doubt_end(const struct gm_broker_job *job, uint32_t from,
+                                        uint32_t end)
+{
+    int found;
+    if (job->doubtful_steps == 0)
+        return from;
+    size_t i = block_place(job, end, &found);
+    for (i += found != 0; i-- > 0 && job->provenance[i]->number >= from / STEPS;) {
+        const struct gm_broker_provenance *block = job->provenance[i];
+        const uint64_t before = block->number == end / STEPS ? bit_of(end) - 1 : UINT64_MAX;
+        const uint64_t steps = block->doubtful & before;
+        if (steps != 0) {
+            const uint32_t after = (block->number + 1) * STEPS - (uint32_t)__builtin_clzll(steps);
+            return after > from ? after : from;
+        }
+    }
+    return from;
+}
+
+bool gm_broker_provenance_is(const struct gm_broker_job *job, enum gm_broker_steps which,
+                             uint32_t step)
+{
+    int found;
+    const size_t at = block_place(job, step, &found);
+    return found && (steps_of(job->provenance[at], which) & bit_of(step)) != 0;
+}
+
+/* ---- storage ---- */
+
+struct gm_entry_key gm_broker_provenance_key(const struct gm_broker_job *job,
+                                             const struct gm_broker_provenance *block)
+{
+    struct gm_entry_key key = gm_broker_kept_key(&job->id, block->number);
+    key.kind = GM_ENTRY_PROVENANCE;
+    return key;
+}
+
+static const struct gm_schema_field author_fields[] = {
+    GM_SCHEMA_FIELD(struct gm_broker_author, 0, key, &gm_schema_bytes),
+    GM_SCHEMA_FIELD(struct gm_broker_author, 1, computed, &gm_schema_uint),
+    GM_SCHEMA_FIELD(struct gm_broker_author, 2, unverified, &gm_schema_uint),
+    GM_SCHEMA_FIELD(struct gm_broker_author, 3, faults, &gm_schema_uint),
+    GM_SCHEMA_END,
+};
+
+void gm_broker_provenance_encode(const struct gm_broker_provenance *block, struct gm_buf *out)
+{
+    static const struct gm_hash unknown;
+    size_t count = STEPS;
+    while (count > 0 && gm_hash_equal(&block->roots[count - 1], &unknown))
+        count--;
+    const bool single = block->single != steps_of(block, GM_BROKER_STEPS_UNVERIFIED);
+    gm_cbor_put_map(out, 4 + single);
+    gm_cbor_put_u64(out, 0);
+    gm_cbor_put_bytes(out, block->roots, count * sizeof *block->roots);
+    gm_cbor_put_u64(out, 1);
+    gm_cbor_put_u64(out, block->doubtful);
+    gm_cbor_put_u64(out, 2);
+    gm_cbor_put_u64(out, block->stale);
+    gm_cbor_put_u64(out, 3);
+    gm_cbor_put_array(out, block->author_count * gm_schema_items_count(author_fields));
+    for (size_t i = 0; i < block->author_count; i++)
+        gm_schema_items_put(author_fields, &block->authors[i], out);
+    if (single) {
+        gm_cbor_put_u64(out, 4);
+        gm_cbor_put_u64(out, block->single);
+    }
+}
+
+static enum gm_status job_of(struct gm_broker *broker, const struct gm_entry_key *key,
+                             size_t rest_bytes, struct gm_broker_job **out, struct gm_error *err)
+{
+    const struct gm_broker_id id = gm_broker_id_of(key->bytes);
+    *out = key->size_bytes == GM_ID_BYTES + rest_bytes ? gm_broker_job_find(broker, &id) : NULL;
+    if (*out != NULL)
+        return GM_OK;
+    (void)gm_error_set(err, GM_INVALID, "entry of kind %d: its job is not stored", (int)key->kind);
+    return GM_INVALID;
+}
+
+static enum gm_status authors_read(struct gm_broker_provenance *block, struct gm_cbor_reader *r)
+{
+    GM_TRY(gm_cbor_map_key(r, 3, "authors"));
+    GM_TRY(gm_cbor_array_begin(r, "authors", NULL));
+    while (gm_cbor_items_left(r) > 0) {
+        struct gm_broker_author stored, *author;
+        GM_TRY(gm_schema_items_read(author_fields, &stored, r));
+        GM_TRY(author_get(block, &stored.key, &author));
+        *author = stored;
+    }
+    return gm_cbor_end(r);
+}
+
+enum gm_status gm_broker_provenance_load(struct gm_broker *broker, const struct gm_entry_key *key,
+                                         struct gm_cbor_reader *r)
+{
+    struct gm_broker_job *job;
+    struct gm_broker_provenance *block;
+    struct gm_bytes roots;
+    uint64_t doubtful;
+    GM_TRY(job_of(broker, key, sizeof(uint32_t), &job, r->err));
+    const uint64_t number = gm_broker_key_number(key, GM_ID_BYTES);
+    GM_TRY(gm_cbor_map_key(r, 0, "state roots"));
+    GM_TRY(gm_cbor_read_bytes(r, "state roots", &roots));
+    if (number > UINT32_MAX / STEPS || roots.size_bytes > sizeof block->roots ||
+        roots.size_bytes % sizeof *block->roots != 0)
+        return gm_error_set(r->err, GM_INVALID, "provenance block %llu with %zu bytes of roots",
+                            (unsigned long long)number, roots.size_bytes);
+    GM_TRY(block_get(job, (uint32_t)number * STEPS, &block));
+    if (roots.size_bytes != 0)
+        memcpy(block->roots, roots.data, roots.size_bytes);
+    GM_TRY(gm_cbor_map_key(r, 1, "doubtful steps"));
+    GM_TRY(gm_cbor_read_u64(r, "doubtful steps", &doubtful));
+    doubtful_set(job, block, doubtful);
+    GM_TRY(gm_cbor_map_key(r, 2, "stale steps"));
+    GM_TRY(gm_cbor_read_u64(r, "stale steps", &block->stale));
+    GM_TRY(authors_read(block, r));
+    block->single = steps_of(block, GM_BROKER_STEPS_UNVERIFIED); /* unless it says otherwise */
+    return gm_cbor_map_try_key(r, 4) ? gm_cbor_read_u64(r, "single steps", &block->single) : GM_OK;
+}
+
+/* It names only the key's first unverified step, so all later ones count as such. */
+enum gm_status gm_broker_trusted_load(struct gm_broker *broker, const struct gm_entry_key *key,
+                                      struct gm_cbor_reader *r)
+{
+    struct gm_broker_job *job;
+    struct gm_key_public worker;
+    uint64_t first;
+    GM_TRY(job_of(broker, key, GM_KEY_SIZE, &job, r->err));
+    memcpy(worker.bytes, key->bytes + GM_ID_BYTES, GM_KEY_SIZE);
+    GM_TRY(gm_cbor_map_key(r, 0, "step"));
+    GM_TRY(gm_cbor_read_u64_max(r, "step", job->step, &first));
+    job->migrating = true;
+    for (uint32_t step = (uint32_t)first; step <= job->step; step++) {
+        struct gm_broker_provenance *block;
+        struct gm_broker_author *author;
+        GM_TRY(block_get(job, step, &block));
+        GM_TRY(author_get(block, &worker, &author));
+        if (step == job->step) /* its results are still among the tasks */
+            break;
+        author->computed |= bit_of(step);
+        author->unverified |= bit_of(step);
+        block->single |= bit_of(step);
+    }
+    return GM_OK;
+}
+
+enum gm_status gm_broker_provenance_migrate(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    if (!job->migrating)
+        return GM_OK;
+    job->migrating = false;
+    for (size_t i = 0; i < job->provenance_count; i++)
+        gm_broker_mark_set(&job->provenance[i]->mark);
+    const struct gm_broker_provenance *last = job->provenance[job->provenance_count - 1];
+    for (size_t i = 0; i < last->author_count; i++)
+        GM_TRY(gm_broker_out_drop(broker->out,
+                                  gm_broker_trusted_key(&job->id, &last->authors[i].key)));
+    return GM_OK;
+}
+
+enum gm_status gm_broker_provenance_drop(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    for (size_t i = 0; i < job->provenance_count; i++) {
+        GM_TRY(gm_broker_out_drop(broker->out, gm_broker_provenance_key(job, job->provenance[i])));
+        gm_broker_mark_clear(&job->provenance[i]->mark);
+    }
+    return GM_OK;
+}
+
+void gm_broker_provenance_fini(struct gm_broker_job *job)
+{
+    for (size_t i = 0; i < job->provenance_count; i++) {
+        gm_mem_free(job->provenance[i]->authors);
+        gm_mem_free(job->provenance[i]);
+    }
+    gm_mem_free(job->provenance);
+}

@@ -1,0 +1,229 @@
+#include "broker/state/segment/second_runs.h"
+
+#include "base/mem.h"
+#include "broker/state/query.h"
+#include "broker/state/segment/disputes.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/feeds.h"
+#include "broker/state/segment/provenance.h"
+#include "broker/state/segment/unit.h"
+#include "broker/state/table.h"
+
+bool gm_broker_is_twin(const struct gm_broker_job *job, const struct gm_broker_segment *run)
+{
+    return run->plan.purpose == GM_SEGMENT_REPLAY && run->plan.untraced &&
+           gm_broker_unit(job)->chained;
+}
+
+bool gm_broker_is_named_second(const struct gm_broker_job *job, const struct gm_key_public *key)
+{
+    return job->segments.second.choice == GM_SECOND_NAMED &&
+           gm_key_public_equal(key, &job->segments.second.key);
+}
+
+uint32_t gm_broker_run_reach(const struct gm_broker_segment *run)
+{
+    return run->lease->state == GM_BROKER_LEASE_LIVE ? run->plan.first + run->plan.count
+                                                     : gm_broker_segment_end(run);
+}
+
+/* Runs of a fed step can be compared only if they had the same feed and answers. A second run that
+   has claimed NaN has not committed the step, but still has what it was given for it. */
+static bool had_same_input(const struct gm_broker_segment *segment,
+                           const struct gm_broker_segment *second, uint32_t step)
+{
+    const struct gm_broker_fed_step own = gm_broker_segment_fed(segment, step);
+    const struct gm_broker_fed_step other =
+        step < gm_broker_segment_end(second) ? gm_broker_segment_fed(second, step) : second->next;
+    return gm_broker_fed_same_input(&own, &other);
+}
+
+struct gm_broker_overlap gm_broker_overlap(const struct gm_broker_segment *segment,
+                                           const struct gm_broker_segment *second)
+{
+    const uint32_t first = (uint32_t)gm_u64_max(segment->plan.first, second->plan.first);
+    const uint32_t end =
+        (uint32_t)gm_u64_min(gm_broker_segment_end(segment), gm_broker_segment_end(second));
+    if (segment->plan.purpose != GM_SEGMENT_TRAIN || second->plan.purpose != GM_SEGMENT_REPLAY ||
+        first >= gm_broker_run_reach(segment) ||
+        first >= gm_broker_run_reach(second) + second->diverged ||
+        gm_key_public_equal(&segment->lease->key, &second->lease->key) ||
+        (first <= end && !gm_hash_equal(gm_broker_segment_state(segment, first),
+                                        gm_broker_segment_state(second, first))))
+        return (struct gm_broker_overlap){.exists = false};
+    uint32_t step = first;
+    while (step < end && had_same_input(segment, second, step) &&
+           gm_broker_step_agrees(segment, second, step))
+        step++;
+    const bool claimed = second->diverged && step == gm_broker_segment_end(second) &&
+                         step < gm_broker_segment_end(segment);
+    const bool differs = step < end || claimed;
+    if (differs && !had_same_input(segment, second, step))
+        return (struct gm_broker_overlap){.exists = false};
+    return (struct gm_broker_overlap){true, differs, step};
+}
+
+/* Nobody has drawn the run of a replica that came second. Any key may confirm the second key. */
+bool gm_broker_second_counts(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             const struct gm_broker_segment *segment,
+                             const struct gm_broker_segment *second)
+{
+    const struct gm_key_public *key = &second->lease->key, *drawn = &job->segments.second.key;
+    return second->side == 0 &&
+           (gm_broker_id_equal(&second->other, &segment->lease->id) ||
+            gm_broker_is_house(broker, key) || gm_key_public_equal(key, drawn) ||
+            gm_key_public_equal(&segment->lease->key, drawn));
+}
+
+bool gm_broker_may_confirm(const struct gm_broker *broker, const struct gm_broker_job *job,
+                           const struct gm_broker_segment *segment,
+                           const struct gm_broker_segment *second)
+{
+    return second->plan.first <= segment->plan.first &&
+           gm_broker_run_reach(second) >= gm_broker_run_reach(segment) &&
+           gm_broker_second_counts(broker, job, segment, second);
+}
+
+bool gm_broker_run_contested(const struct gm_broker_job *job, const struct gm_broker_segment *run)
+{
+    const bool first = run->plan.purpose == GM_SEGMENT_TRAIN;
+    for (size_t i = 0; i < job->segments.count; i++) {
+        const struct gm_broker_segment *segment = first ? run : job->segments.at[i];
+        const struct gm_broker_segment *second = first ? job->segments.at[i] : run;
+        if (second->dispute == 0 && gm_broker_overlap(segment, second).differs &&
+            gm_broker_dispute_of(job, segment) == NULL)
+            return true;
+    }
+    return false;
+}
+
+/* The run will confirm the segment or dispute it. One that has ended early may yet do either, as
+   long as the segment is being computed. */
+static bool serves(const struct gm_broker *broker, const struct gm_broker_job *job,
+                   const struct gm_broker_segment *segment, const struct gm_broker_segment *second)
+{
+    const struct gm_broker_overlap overlap = gm_broker_overlap(segment, second);
+    if (overlap.differs)
+        return second->dispute == 0 && second->side == 0 &&
+               gm_broker_dispute_of(job, segment) == NULL;
+    return overlap.exists && (gm_broker_may_confirm(broker, job, segment, second) ||
+                              (!segment->adopted && second->dispute == 0));
+}
+
+/* A twin can begin as soon as the first state is stored. That of a fed job needs the answers, and
+   begins after the segment so that it never waits for them. Steps that follow from a doubtful state
+   wait for its recheck, which may replace them. */
+bool gm_broker_second_wanted(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             const struct gm_broker_segment *segment)
+{
+    const bool chained = gm_broker_unit(job)->chained;
+    const bool early =
+        chained && !job->recipe.fed && segment->second == GM_BROKER_SECOND_REQUIRED &&
+        segment->plan.first == job->step && gm_broker_run_reach(segment) > segment->plan.first;
+    if (segment->plan.purpose != GM_SEGMENT_TRAIN || segment->second == GM_BROKER_SECOND_NONE ||
+        segment->second == GM_BROKER_SECOND_ZEROS || !(segment->adopted || early) ||
+        (chained && gm_broker_job_rechecking(job) &&
+         gm_broker_state_doubtful(job, segment->plan.first)))
+        return false;
+    for (size_t i = 0; i < job->segments.count; i++) {
+        if (serves(broker, job, segment, job->segments.at[i]))
+            return false;
+    }
+    return true;
+}
+
+const struct gm_broker_segment *gm_broker_twin_at(const struct gm_broker_job *job, uint32_t step)
+{
+    for (size_t i = 0; i < job->segments.count; i++) {
+        const struct gm_broker_segment *run = job->segments.at[i];
+        if (gm_broker_is_twin(job, run) && run->plan.first + run->contest.matched <= step &&
+            step < gm_broker_run_reach(run))
+            return run;
+    }
+    return NULL;
+}
+
+bool gm_broker_has_twin_at(const struct gm_broker_job *job, const struct gm_broker_parked *request,
+                           uint32_t step)
+{
+    const struct gm_broker_segment *twin = gm_broker_twin_at(job, step);
+    return twin != NULL && !request->house && gm_key_public_equal(&twin->lease->key, &request->key);
+}
+
+bool gm_broker_segment_on_record(const struct gm_broker_job *job,
+                                 const struct gm_broker_segment *segment)
+{
+    const uint32_t end = gm_broker_segment_end(segment);
+    if (!gm_broker_unit(job)->chained)
+        return !segment->contest.doubted;
+    for (uint32_t step = segment->plan.first; job->recipe.fed && step < end; step++) {
+        if (!gm_broker_fed_on_record(job, segment, step))
+            return false;
+    }
+    return end > segment->plan.first &&
+           gm_broker_provenance_gave(job, end - 1, gm_broker_segment_state(segment, end));
+}
+
+static bool awaits_replay(const struct gm_broker_segment *segment, uint32_t round)
+{
+    return segment->adopted && segment->second == GM_BROKER_SECOND_REQUIRED &&
+           segment->lease->task.kind == GM_TASK_GRADIENT && segment->lease->task.step == round;
+}
+
+uint32_t gm_broker_single_steps(const struct gm_broker_job *job)
+{
+    const struct gm_broker_segmenting *all = &job->segments;
+    const uint32_t head = gm_broker_job_head(job);
+    uint32_t count =
+        (uint32_t)all->moved_steps +
+        gm_broker_provenance_count(job, GM_BROKER_STEPS_SINGLE, (uint32_t)all->moved_steps, head);
+    for (size_t i = 0; gm_broker_is_diloco(job) && i < all->count; i++) {
+        const uint32_t round = gm_broker_segment_step(all->at[i]);
+        size_t first = 0;
+        while (first <= i && !awaits_replay(all->at[first], round))
+            first++;
+        count += first == i && round < head &&
+                 !gm_broker_provenance_is(job, GM_BROKER_STEPS_SINGLE, round);
+    }
+    for (size_t i = 0, last = SIZE_MAX; i < job->task_count; i++) {
+        const uint32_t step = job->tasks[i]->id.step;
+        if (step >= head || step == last || !gm_broker_task_unconfirmed(job->tasks[i]))
+            continue; /* all but shards whose second run is still to come */
+        count += !gm_broker_provenance_is(job, GM_BROKER_STEPS_SINGLE, step);
+        last = step;
+    }
+    return count;
+}
+
+uint64_t gm_broker_second_flops(const struct gm_broker_job *job,
+                                const struct gm_broker_segment *segment)
+{
+    const uint32_t first = segment->plan.first;
+    return job->recipe.fed ? gm_broker_segment_done_flops(job, segment)
+                           : gm_segment_flops(gm_broker_segment_recipe(job), job->sizes.cost, first,
+                                              gm_broker_run_reach(segment) - first);
+}
+
+bool gm_broker_second_reserved(const struct gm_broker_job *job,
+                               const struct gm_broker_segment *segment)
+{
+    bool reserved = segment->second == GM_BROKER_SECOND_REQUIRED;
+    for (size_t i = 0; reserved && i < job->segments.count; i++) {
+        const struct gm_broker_segment *second = job->segments.at[i];
+        const struct gm_broker_overlap overlap = gm_broker_overlap(segment, second);
+        reserved =
+            !overlap.exists || second->side != 0 || (overlap.differs && second->dispute != 0);
+    }
+    return reserved;
+}
+
+/* The winner of a dispute is paid for its rerun from what was set aside for the loser. */
+uint64_t gm_broker_segment_reserve_flops(const struct gm_broker_job *job,
+                                         const struct gm_broker_segment *segment)
+{
+    if (gm_broker_rerun_dispute(job, segment) != NULL)
+        return 0;
+    const uint64_t flops = gm_broker_segment_flops(job, segment);
+    const uint64_t own = segment->lease->verdict == GM_VERDICT_ACCEPTED ? 0 : flops;
+    return gm_broker_second_reserved(job, segment) && flops <= UINT64_MAX / 2 ? own + flops : own;
+}

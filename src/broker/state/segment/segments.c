@@ -1,0 +1,563 @@
+#include "broker/state/segment/segments.h"
+
+#include <assert.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "broker/state/list.h"
+#include "broker/state/records/codec.h"
+#include "broker/state/records/schemas.h"
+#include "broker/state/reply.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/feeds.h"
+#include "broker/state/segment/unit.h"
+#include "broker/state/table.h"
+
+enum {
+    BLOCK_STEPS = 128,
+    BLOCK_BYTES = BLOCK_STEPS * sizeof(struct gm_broker_link),
+    LOSSES_BYTES = 12, /* of a step, as its commit has them */
+};
+
+/* ---- life ---- */
+
+enum gm_status gm_broker_segment_add(struct gm_broker_job *job, struct gm_broker_lease *lease,
+                                     struct gm_broker_segment **out)
+{
+    struct gm_broker_segmenting *all = &job->segments;
+    *out = lease->segment = gm_mem_new(1, sizeof **out);
+    if (*out == NULL)
+        return GM_NO_MEMORY;
+    (*out)->lease = lease;
+    gm_buf_init(&(*out)->links, GM_SEGMENT_STEPS_MAX * sizeof(struct gm_broker_link));
+    gm_buf_init(&(*out)->losses, (size_t)GM_SEGMENT_STEPS_MAX * LOSSES_BYTES);
+    gm_buf_init(&(*out)->fed, (size_t)GM_SEGMENT_STEPS_MAX * GM_BROKER_FED_STEP_BYTES);
+    return gm_list_insert((void ***)&all->at, &all->count, &all->capacity, all->count, *out);
+}
+
+enum gm_status gm_broker_segment_plan_set(struct gm_broker_segment *segment,
+                                          struct gm_bytes encoding, struct gm_error *err)
+{
+    GM_TRY(gm_broker_text_set(&segment->encoding, encoding));
+    GM_TRY(gm_segment_decode(gm_broker_text_view(&segment->encoding), &segment->plan, err));
+    if (segment->plan.purpose == GM_SEGMENT_TRAIN && segment->side != 0)
+        segment->plan.purpose = GM_SEGMENT_REPLAY;
+    return GM_OK;
+}
+
+void gm_broker_segment_free(struct gm_broker_segment *segment)
+{
+    if (segment == NULL)
+        return;
+    while (segment->query_count > 0)
+        gm_broker_query_remove(segment, segment->queries);
+    gm_mem_free(segment->queries);
+    gm_broker_text_fini(&segment->encoding);
+    gm_broker_text_fini(&segment->roots);
+    gm_broker_text_fini(&segment->results);
+    gm_buf_fini(&segment->links);
+    gm_buf_fini(&segment->losses);
+    gm_buf_fini(&segment->fed);
+    gm_mem_free(segment);
+}
+
+/* Block 0 is the encoding, and the links follow. */
+static uint32_t block_count(const struct gm_broker_segment *segment)
+{
+    return 1 + (uint32_t)((segment->links.size_bytes + BLOCK_BYTES - 1) / BLOCK_BYTES);
+}
+
+enum gm_status gm_broker_segment_remove(struct gm_broker *broker, struct gm_broker_job *job,
+                                        struct gm_broker_segment *segment)
+{
+    for (uint32_t i = 0; i < block_count(segment); i++)
+        GM_TRY(gm_broker_out_drop(broker->out, gm_broker_segment_key(&segment->lease->id, i)));
+    for (size_t i = job->segments.count; i-- > 0;) {
+        if (job->segments.at[i] == segment)
+            gm_list_remove((void **)job->segments.at, &job->segments.count, i);
+    }
+    gm_broker_segment_touch(job, segment);
+    segment->lease->segment = NULL;
+    gm_broker_segment_free(segment);
+    broker->out->sweep = true;
+    return GM_OK;
+}
+
+struct gm_broker_segment *gm_broker_segment_find(const struct gm_broker *broker,
+                                                 const struct gm_broker_id *lease)
+{
+    const struct gm_broker_lease *found = gm_broker_lease_find(broker, lease);
+    return found == NULL ? NULL : found->segment;
+}
+
+void gm_broker_segment_touch(struct gm_broker_job *job, struct gm_broker_segment *segment)
+{
+    gm_broker_mark_set(&segment->lease->mark);
+    job->touched = job->dirty = job->news = true;
+}
+
+void gm_broker_segments_discount(struct gm_broker_job *job, uint32_t steps)
+{
+    struct gm_broker_segmenting *all = &job->segments;
+    steps = gm_broker_unit(job)->segment_steps(job, steps);
+    all->steps -= steps < all->steps ? steps : all->steps;
+    all->audits -= steps < all->audits ? steps : all->audits;
+    all->replayed -= steps < all->replayed ? steps : all->replayed;
+    if (all->unreplayed > all->steps)
+        all->unreplayed = all->steps;
+    job->dirty = true;
+}
+
+enum gm_status gm_broker_query_add(struct gm_broker_segment *segment, struct gm_broker_query **out)
+{
+    GM_TRY(GM_LIST_ROOM(segment->queries, segment->query_count, segment->query_capacity));
+    *out = &segment->queries[segment->query_count++];
+    **out = (struct gm_broker_query){.state = GM_BROKER_QUERY_ASKED};
+    return GM_OK;
+}
+
+void gm_broker_query_remove(struct gm_broker_segment *segment, struct gm_broker_query *query)
+{
+    gm_broker_text_fini(&query->query);
+    gm_broker_text_fini(&query->commit);
+    const size_t later = --segment->query_count - (size_t)(query - segment->queries);
+    memmove(query, query + 1, later * sizeof *query);
+}
+
+struct gm_query gm_broker_query_read(const struct gm_broker_query *query)
+{
+    struct gm_bytes bytes = gm_broker_text_view(&query->query);
+    struct gm_query decoded;
+    return gm_query_take(&bytes, &decoded, NULL) == GM_OK
+               ? decoded
+               : (struct gm_query){.kind = GM_QUERY_AUDIT};
+}
+
+struct gm_broker_query *gm_broker_query_find(const struct gm_broker_segment *segment,
+                                             uint64_t number)
+{
+    for (size_t i = 0; i < segment->query_count; i++) {
+        if (segment->queries[i].number == number)
+            return &segment->queries[i];
+    }
+    return NULL;
+}
+
+/* ---- questions ---- */
+
+bool gm_broker_is_diloco(const struct gm_broker_job *job)
+{
+    return gm_diloco_is_outer(&job->recipe);
+}
+
+uint32_t gm_broker_segment_step(const struct gm_broker_segment *segment)
+{
+    return segment->lease->task.step;
+}
+
+bool gm_broker_segment_was_train(const struct gm_broker_segment *segment)
+{
+    return segment->plan.purpose == GM_SEGMENT_TRAIN ||
+           (segment->plan.purpose == GM_SEGMENT_REPLAY && segment->side != 0);
+}
+
+const struct gm_program *gm_broker_segment_uploads(const struct gm_broker_job *job,
+                                                   const struct gm_broker_segment *segment)
+{
+    if (!gm_broker_segment_was_train(segment) ||
+        !gm_segment_uploads(&segment->plan, gm_broker_segment_recipe(job),
+                            gm_broker_segment_done(segment)))
+        return NULL;
+    return gm_broker_unit(job)->segment_result(job);
+}
+
+bool gm_broker_divergence_claimed(const struct gm_broker_job *job)
+{
+    const uint64_t diverges = job->segments.diverges;
+    if (diverges == 0 || gm_broker_unit(job)->chained)
+        return diverges == (uint64_t)job->step + 1;
+    const struct gm_broker_task *task =
+        gm_broker_task_find(job, gm_broker_unit(job)->segment_task(job, (uint32_t)diverges - 1));
+    return task != NULL && task->state == GM_BROKER_READY;
+}
+
+uint32_t gm_broker_segment_done(const struct gm_broker_segment *segment)
+{
+    return (uint32_t)(segment->links.size_bytes / sizeof(struct gm_broker_link));
+}
+
+uint32_t gm_broker_segment_end(const struct gm_broker_segment *segment)
+{
+    return segment->plan.first + gm_broker_segment_done(segment);
+}
+
+struct gm_segment_head gm_broker_segment_head(const struct gm_broker_segment *segment,
+                                              uint32_t count)
+{
+    const struct gm_segment *plan = &segment->plan;
+    if (count == 0)
+        return (struct gm_segment_head){0, gm_segment_chain_begin(plan),
+                                        gm_state_root(plan->state, plan->state_count), 0};
+    const struct gm_broker_link *link = (const struct gm_broker_link *)segment->links.data;
+    return (struct gm_segment_head){count, link[count - 1].chain, link[count - 1].state,
+                                    gm_broker_segment_fed(segment, plan->first + count - 1).flops};
+}
+
+uint64_t gm_broker_segment_done_flops(const struct gm_broker_job *job,
+                                      const struct gm_broker_segment *segment)
+{
+    const uint32_t count = gm_broker_segment_done(segment);
+    const struct gm_segment_head head =
+        count == 0 ? (struct gm_segment_head){.count = 0} : gm_broker_segment_head(segment, count);
+    return gm_segment_head_flops(&segment->plan, gm_broker_segment_recipe(job), job->sizes.cost,
+                                 &head);
+}
+
+uint64_t gm_broker_segment_flops(const struct gm_broker_job *job,
+                                 const struct gm_broker_segment *segment)
+{
+    return segment->lease->state == GM_BROKER_LEASE_LIVE
+               ? gm_segment_flops(gm_broker_segment_recipe(job), job->sizes.cost,
+                                  segment->plan.first, segment->plan.count)
+               : gm_broker_segment_done_flops(job, segment);
+}
+
+static bool has_losses(const struct gm_broker_segment *segment)
+{
+    return segment->losses.size_bytes == (size_t)gm_broker_segment_done(segment) * LOSSES_BYTES;
+}
+
+static enum gm_status fed_append(struct gm_broker_segment *segment, const struct gm_step_fed *fed,
+                                 uint64_t flops)
+{
+    uint8_t bytes[GM_BROKER_FED_STEP_BYTES];
+    gm_broker_fed_store(&(struct gm_broker_fed_step){*fed, segment->next.blob, flops}, bytes);
+    gm_buf_append(&segment->fed, bytes, sizeof bytes);
+    segment->next = (struct gm_broker_fed_step){.flops = 0};
+    return segment->fed.status;
+}
+
+enum gm_status gm_broker_segment_append(const struct gm_broker_job *job,
+                                        struct gm_broker_segment *segment,
+                                        const struct gm_step_commit *commit)
+{
+    const struct gm_segment_head before =
+        gm_broker_segment_head(segment, gm_broker_segment_done(segment));
+    const struct gm_segment_head head =
+        gm_segment_head_add(&segment->plan, &job->sizes.cost, &before, commit);
+    const struct gm_broker_link link = {head.chain, head.state};
+    uint8_t losses[LOSSES_BYTES];
+    if (job->recipe.fed)
+        GM_TRY(fed_append(segment, &commit->fed, head.fed_flops));
+    gm_store_u32(losses, commit->loss);
+    gm_store_u32(losses + 4, commit->validation[0]);
+    gm_store_u32(losses + 8, commit->validation[1]);
+    if (has_losses(segment))
+        gm_buf_append(&segment->losses, losses, sizeof losses);
+    GM_TRY(segment->losses.status);
+    gm_buf_append(&segment->links, &link, sizeof link);
+    return segment->links.status;
+}
+
+static const struct gm_broker_link *link_of(const struct gm_broker_segment *segment, uint32_t step)
+{
+    assert(step >= segment->plan.first && step < gm_broker_segment_end(segment));
+    return (const struct gm_broker_link *)segment->links.data + (step - segment->plan.first);
+}
+
+const struct gm_hash *gm_broker_segment_state(const struct gm_broker_segment *segment,
+                                              uint32_t step)
+{
+    return step == segment->plan.first ? &segment->lease->inputs_root
+                                       : &link_of(segment, step - 1)->state;
+}
+
+static const uint8_t *losses_of(const struct gm_broker_segment *segment, uint32_t step)
+{
+    return segment->losses.data + (size_t)(step - segment->plan.first) * LOSSES_BYTES;
+}
+
+/* Chains cover the traces too, but only those of traced runs with one beginning are equal. */
+bool gm_broker_step_agrees(const struct gm_broker_segment *a, const struct gm_broker_segment *b,
+                           uint32_t step)
+{
+    if (!a->plan.untraced && !b->plan.untraced && a->plan.first == b->plan.first)
+        return gm_hash_equal(&link_of(a, step)->chain, &link_of(b, step)->chain);
+    const struct gm_broker_fed_step fed[] = {gm_broker_segment_fed(a, step),
+                                             gm_broker_segment_fed(b, step)};
+    return gm_hash_equal(&link_of(a, step)->state, &link_of(b, step)->state) &&
+           gm_hash_equal(&fed[0].fed.results, &fed[1].fed.results) &&
+           (!has_losses(a) || !has_losses(b) ||
+            memcmp(losses_of(a, step), losses_of(b, step), LOSSES_BYTES) == 0);
+}
+
+uint32_t gm_broker_segment_owed(const struct gm_broker_segment *segment)
+{
+    uint32_t count = 0;
+    for (size_t i = 0; i < segment->query_count; i++)
+        count += segment->queries[i].state < GM_BROKER_QUERY_ARRIVED;
+    return count;
+}
+
+bool gm_broker_segment_owes_proof(const struct gm_broker_segment *segment)
+{
+    for (size_t i = 0; i < segment->query_count; i++) {
+        if (segment->queries[i].state < GM_BROKER_QUERY_ARRIVED &&
+            gm_broker_query_read(&segment->queries[i]).kind != GM_QUERY_ANSWERS)
+            return true;
+    }
+    return false;
+}
+
+uint64_t gm_broker_segment_audits_asked(const struct gm_broker_segment *segment)
+{
+    uint64_t count = segment->asked;
+    for (uint32_t step = segment->plan.first;
+         segment->fed.size_bytes > 0 && step < gm_broker_segment_end(segment); step++)
+        count -= gm_broker_segment_fed(segment, step).fed.feed.rollout_count > 0;
+    return count;
+}
+
+struct gm_broker_segment *gm_broker_segment_next(const struct gm_broker_job *job,
+                                                 const struct gm_broker_segment *about,
+                                                 enum gm_segment_purpose purpose, size_t *at)
+{
+    while (*at < job->segments.count) {
+        struct gm_broker_segment *segment = job->segments.at[(*at)++];
+        if (segment->plan.purpose == purpose &&
+            gm_broker_id_equal(&segment->other, &about->lease->id))
+            return segment;
+    }
+    return NULL;
+}
+
+struct gm_broker_segment *gm_broker_segment_tip(const struct gm_broker_job *job)
+{
+    struct gm_broker_segment *tip = NULL;
+    for (size_t i = 0; i < job->segments.count; i++) {
+        struct gm_broker_segment *segment = job->segments.at[i];
+        if (segment->plan.purpose == GM_SEGMENT_TRAIN && !segment->adopted &&
+            (tip == NULL || segment->plan.first > tip->plan.first))
+            tip = segment;
+    }
+    return tip;
+}
+
+uint32_t gm_broker_job_progress(const struct gm_broker_job *job)
+{
+    const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
+    const uint32_t head = gm_broker_job_head(job);
+    return tip != NULL && gm_broker_unit(job)->chained && gm_broker_segment_end(tip) > head
+               ? gm_broker_segment_end(tip)
+               : head;
+}
+
+void gm_broker_setback_note(struct gm_broker_job *job, const char *format, ...)
+{
+    struct gm_broker_setback *setback = &job->setback;
+    if (setback->step < gm_broker_job_progress(job))
+        setback->step = gm_broker_job_progress(job);
+    if (setback->step == 0)
+        return;
+    const size_t at =
+        (size_t)snprintf(setback->why, sizeof setback->why, "it went back from %s %u, because ",
+                         gm_broker_unit(job)->word, setback->step);
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(setback->why + at, sizeof setback->why - at, format, arguments);
+    va_end(arguments);
+}
+
+const char *gm_broker_setback_why(const struct gm_broker_job *job)
+{
+    const uint32_t until = job->setback.step != 0 ? job->setback.step : job->recipe.step_count;
+    return gm_broker_job_progress(job) < until ? job->setback.why : "";
+}
+
+/* ---- storage ---- */
+
+#define SEGMENT(...) GM_SCHEMA_FIELD(struct gm_broker_segment, __VA_ARGS__)
+static const struct gm_schema_field segment_fields[] = {
+    SEGMENT(0, finish, &gm_schema_uint),
+    SEGMENT(1, diverged, &gm_schema_uint),
+    SEGMENT(2, adopted, &gm_schema_uint),
+    SEGMENT(3, asked, &gm_schema_uint),
+    SEGMENT(4, audits, &gm_schema_uint),
+    SEGMENT(5, second, &gm_schema_uint),
+    SEGMENT(6, dispute, &gm_schema_uint),
+    SEGMENT(7, sides_leased, &gm_schema_uint),
+    SEGMENT(8, side, &gm_schema_uint),
+    SEGMENT(9, other, &gm_schema_bytes),
+    SEGMENT(10, roots, &gm_broker_blob_type),
+    SEGMENT(11, results, &gm_broker_blob_type),
+    GM_SCHEMA_END,
+};
+
+/* These follow in the same array, for each query. */
+#define QUERY(...) GM_SCHEMA_FIELD(struct gm_broker_query, __VA_ARGS__)
+static const struct gm_schema_field query_fields[] = {
+    QUERY(0, number, &gm_schema_uint),      QUERY(1, state, &gm_schema_uint),
+    QUERY(2, size_bytes, &gm_schema_uint),  QUERY(3, before, &gm_schema_bytes),
+    QUERY(4, evidence, &gm_schema_bytes),   QUERY(5, query, &gm_broker_blob_type),
+    QUERY(6, commit, &gm_broker_blob_type), GM_SCHEMA_END,
+};
+
+static const struct gm_schema_field contest_items[] = {
+    SEGMENT(0, contest.matched, &gm_schema_uint, .max = GM_SEGMENT_STEPS_MAX),
+    SEGMENT(1, contest.doubted, &gm_schema_uint),
+    SEGMENT(2, contest.round, &gm_schema_uint, .max = GM_QUERY_TILE),
+    SEGMENT(3, contest.place.task, &gm_schema_uint),
+    SEGMENT(4, contest.place.node, &gm_schema_uint),
+    SEGMENT(5, contest.place.output, &gm_schema_uint),
+    SEGMENT(6, contest.place.chunk, &gm_schema_uint),
+    SEGMENT(7, contest.round_unix_ms, &gm_schema_uint),
+    SEGMENT(8, contest.trace, &gm_schema_bytes),
+    GM_SCHEMA_END,
+};
+
+static bool has_next(const void *record)
+{
+    return gm_feed_exists(&((const struct gm_broker_segment *)record)->next.fed.feed);
+}
+
+static const struct gm_schema_field contest_fields[] = {
+    GM_SCHEMA_GROUP(GM_BROKER_LEASE_SEGMENT_KEY + 1, "contest", contest_items, .optional = true),
+    SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 2, contested, &gm_schema_uint, .optional = true),
+    SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 3, part_paid, &gm_schema_uint, .optional = true),
+    SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 4, next, &gm_broker_fed_type, .optional = true,
+            .kept = has_next),
+    GM_SCHEMA_END,
+};
+
+size_t gm_broker_segment_pairs(const struct gm_broker_segment *segment)
+{
+    return 1 + gm_schema_pairs_count(contest_fields, segment);
+}
+
+void gm_broker_segment_encode(const struct gm_broker_segment *segment, struct gm_buf *out)
+{
+    gm_cbor_put_u64(out, GM_BROKER_LEASE_SEGMENT_KEY);
+    gm_cbor_put_array(out, gm_schema_items_count(segment_fields) +
+                               gm_schema_items_count(query_fields) * segment->query_count);
+    gm_schema_items_put(segment_fields, segment, out);
+    for (size_t i = 0; i < segment->query_count; i++)
+        gm_schema_items_put(query_fields, &segment->queries[i], out);
+    gm_schema_pairs_put(contest_fields, segment, out);
+}
+
+enum gm_status gm_broker_segment_read(struct gm_broker *broker, struct gm_broker_lease *lease,
+                                      struct gm_cbor_reader *r)
+{
+    struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
+    struct gm_broker_segment *segment;
+    if (job == NULL)
+        return gm_error_set(r->err, GM_INVALID, "a segment: its job is not stored");
+    GM_TRY(gm_broker_segment_add(job, lease, &segment));
+    GM_TRY(gm_cbor_array_begin(r, "segment", NULL));
+    GM_TRY(gm_schema_items_read(segment_fields, segment, r));
+    while (gm_cbor_items_left(r) > 0) {
+        struct gm_broker_query *query;
+        GM_TRY(gm_broker_query_add(segment, &query));
+        GM_TRY(gm_schema_items_read(query_fields, query, r));
+    }
+    GM_TRY(gm_cbor_end(r));
+    return gm_schema_pairs_read(contest_fields, segment, r);
+}
+
+struct block {
+    struct gm_bytes bytes, losses, fed;
+};
+
+#define BLOCK(...) GM_SCHEMA_FIELD(struct block, __VA_ARGS__)
+static const struct gm_schema_field block_fields[] = {
+    BLOCK(0, bytes, &gm_schema_view),
+    BLOCK(1, losses, &gm_schema_view, .optional = true,
+          .count = GM_SCHEMA_MEMBER(struct block, losses.size_bytes)),
+    BLOCK(2, fed, &gm_schema_view, .optional = true,
+          .count = GM_SCHEMA_MEMBER(struct block, fed.size_bytes)),
+    GM_SCHEMA_END,
+};
+
+/* The part of an array with so many bytes for each step that belongs to a block. */
+static struct gm_bytes block_part(const struct gm_buf *all, uint32_t block, size_t step_bytes)
+{
+    const size_t most = BLOCK_STEPS * step_bytes, at = (block - 1) * most;
+    return at < all->size_bytes
+               ? (struct gm_bytes){all->data + at, gm_u64_min(all->size_bytes - at, most)}
+               : (struct gm_bytes){NULL, 0};
+}
+
+static enum gm_status block_put(const struct gm_broker_segment *segment, uint32_t block,
+                                struct gm_broker_out *out)
+{
+    struct block stored = {.bytes = gm_broker_text_view(&segment->encoding)};
+    struct gm_buf value;
+    if (block > 0)
+        stored = (struct block){block_part(&segment->links, block, sizeof(struct gm_broker_link)),
+                                block_part(&segment->losses, block, LOSSES_BYTES),
+                                block_part(&segment->fed, block, GM_BROKER_FED_STEP_BYTES)};
+    gm_buf_init(&value, GM_ENTRY_VALUE_MAX);
+    gm_schema_put(block_fields, &stored, &value);
+    const enum gm_status status =
+        value.status != GM_OK
+            ? value.status
+            : gm_broker_out_put(out, gm_broker_segment_key(&segment->lease->id, block),
+                                gm_buf_view(&value));
+    gm_buf_fini(&value);
+    return status;
+}
+
+enum gm_status gm_broker_segment_blocks_put(struct gm_broker_segment *segment, bool all,
+                                            struct gm_broker_out *out)
+{
+    const size_t stored_bytes = all ? 0 : segment->stored_count * sizeof(struct gm_broker_link);
+    if (all || !segment->stored)
+        GM_TRY(block_put(segment, 0, out));
+    for (uint32_t i = 1 + (uint32_t)(stored_bytes / BLOCK_BYTES);
+         stored_bytes < segment->links.size_bytes && i < block_count(segment); i++)
+        GM_TRY(block_put(segment, i, out));
+    if (!all) {
+        segment->stored = true;
+        segment->stored_count = gm_broker_segment_done(segment);
+    }
+    return GM_OK;
+}
+
+enum gm_status gm_broker_segment_block_load(struct gm_broker *broker,
+                                            const struct gm_entry_key *key,
+                                            struct gm_cbor_reader *r)
+{
+    const struct gm_broker_id id = gm_broker_id_of(key->bytes);
+    struct gm_broker_segment *segment =
+        key->size_bytes == GM_ID_BYTES + 4 ? gm_broker_segment_find(broker, &id) : NULL;
+    struct block stored = {.bytes = {NULL, 0}};
+    if (segment == NULL)
+        return gm_error_set(r->err, GM_INVALID, "a segment's steps: its lease is not stored");
+    GM_TRY(gm_schema_pairs_read(block_fields, &stored, r));
+    const struct gm_bytes bytes = stored.bytes;
+    const uint64_t block = gm_broker_key_number(key, GM_ID_BYTES);
+    if (block == 0) {
+        segment->stored = true;
+        return gm_broker_segment_plan_set(segment, bytes, r->err);
+    }
+    if ((block - 1) * BLOCK_BYTES != segment->links.size_bytes ||
+        bytes.size_bytes % sizeof(struct gm_broker_link) != 0)
+        return gm_error_set(r->err, GM_INVALID, "a segment's steps have a gap");
+    gm_buf_append(&segment->links, bytes.data, bytes.size_bytes);
+    gm_buf_append(&segment->losses, stored.losses.data, stored.losses.size_bytes);
+    gm_buf_append(&segment->fed, stored.fed.data, stored.fed.size_bytes);
+    segment->stored_count = gm_broker_segment_done(segment);
+    GM_TRY(segment->losses.status);
+    GM_TRY(segment->fed.status);
+    if ((segment->losses.size_bytes != 0 && !has_losses(segment)) ||
+        (segment->fed.size_bytes != 0 &&
+         segment->fed.size_bytes != (size_t)segment->stored_count * GM_BROKER_FED_STEP_BYTES))
+        return gm_error_set(r->err, GM_INVALID, "a segment's losses or feeds have a gap");
+    return segment->links.status;
+}
+
+bool gm_broker_segment_delivered(const struct gm_broker_segment *segment)
+{
+    return segment->lease->state == GM_BROKER_LEASE_DONE && segment->query_count == 0;
+}

@@ -1,0 +1,130 @@
+#include "broker/state/segment/unit.h"
+
+#include <stdio.h>
+
+#include "job/diloco.h"
+
+/* ---- steps ---- */
+
+static const struct gm_recipe *steps_recipe(const struct gm_broker_job *job)
+{
+    return &job->recipe;
+}
+
+static uint32_t steps_roots(const struct gm_broker_job *job)
+{
+    return job->recipe.state_count;
+}
+
+static const struct gm_program *steps_result(const struct gm_broker_job *job)
+{
+    return job->programs.update;
+}
+
+static struct gm_task_id steps_task(const struct gm_broker_job *job, uint32_t first)
+{
+    (void)job;
+    return (struct gm_task_id){GM_TASK_GRADIENT, first, 0, 0};
+}
+
+static uint32_t steps_steps(const struct gm_broker_job *job, uint32_t count)
+{
+    (void)job;
+    return count;
+}
+
+static const char *steps_name(struct gm_task_id task, char out[static GM_BROKER_SEGMENT_NAME_SIZE])
+{
+    (void)snprintf(out, GM_BROKER_SEGMENT_NAME_SIZE, "the segment from step %u", task.step);
+    return out;
+}
+
+static const struct gm_broker_unit steps = {
+    .word = "step",
+    .part_word = "shard",
+    .preposition = "at",
+    .chained = true,
+    .divisible = true,
+    .early_weights = true,
+    .segment_recipe = steps_recipe,
+    .segment_roots = steps_roots,
+    .segment_result = steps_result,
+    .segment_task = steps_task,
+    .segment_steps = steps_steps,
+    .segment_name = steps_name,
+};
+
+static const struct gm_broker_unit fed_steps = {
+    .word = "step",
+    .part_word = "shard",
+    .preposition = "at",
+    .features = GM_FEATURE_FEEDS,
+    .chained = true,
+    .segment_kinds = 1u << GM_TASK_GRADIENT,
+    .divisible = true,
+    .segment_recipe = steps_recipe,
+    .segment_roots = steps_roots,
+    .segment_result = steps_result,
+    .segment_task = steps_task,
+    .segment_steps = steps_steps,
+    .segment_name = steps_name,
+};
+
+/* ---- rounds ---- */
+
+static const struct gm_recipe *rounds_recipe(const struct gm_broker_job *job)
+{
+    return &job->segments.inner;
+}
+
+static uint32_t rounds_roots(const struct gm_broker_job *job)
+{
+    (void)job;
+    return GM_REPLICA_OUTPUTS;
+}
+
+static const struct gm_program *rounds_result(const struct gm_broker_job *job)
+{
+    return job->programs.diloco[GM_DILOCO_PACK];
+}
+
+static struct gm_task_id rounds_task(const struct gm_broker_job *job, uint32_t first)
+{
+    return gm_diloco_run_at(&job->recipe.diloco, first).task;
+}
+
+static uint32_t rounds_steps(const struct gm_broker_job *job, uint32_t count)
+{
+    return job->recipe.diloco.replicas * gm_diloco_steps_after(&job->recipe.diloco, count);
+}
+
+static const char *rounds_name(struct gm_task_id task, char out[static GM_BROKER_SEGMENT_NAME_SIZE])
+{
+    const size_t size = GM_BROKER_SEGMENT_NAME_SIZE;
+    if (task.kind == GM_TASK_EVALUATE)
+        (void)snprintf(out, size, "the evaluation after round %u", task.step);
+    else
+        (void)snprintf(out, size, "replica %u of round %u", task.index + 1, task.step + 1);
+    return out;
+}
+
+static const struct gm_broker_unit rounds = {
+    .word = "round",
+    .part_word = "replica",
+    .preposition = "in",
+    .first_number = 1,
+    .features = GM_FEATURE_DILOCO,
+    .segment_kinds = 1u << GM_TASK_GRADIENT | 1u << GM_TASK_EVALUATE,
+    .awaits_evaluations = true,
+    .segment_recipe = rounds_recipe,
+    .segment_roots = rounds_roots,
+    .segment_result = rounds_result,
+    .segment_task = rounds_task,
+    .segment_steps = rounds_steps,
+    .segment_name = rounds_name,
+};
+
+const struct gm_broker_unit *gm_broker_unit(const struct gm_broker_job *job)
+{
+    return gm_diloco_is_outer(&job->recipe) ? &rounds : job->recipe.fed ? &fed_steps : &steps;
+}

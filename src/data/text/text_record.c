@@ -1,0 +1,532 @@
+#include "data/text/text_record.h"
+
+#include <stdio.h>
+
+#include "data/text/text_record_arrow.h"
+#include "data/text/text_record_format.h"
+#include "data/text/text_record_ids.h"
+#include "data/text/text_record_messages.h"
+#include "data/text/text_record_site.h"
+#include "text/chat_json.h"
+
+enum { ID_BYTES = 4 };
+
+struct gm_record_reader {
+    struct gm_record_options options;
+    struct gm_record_messages messages;
+    struct gm_chat_template *template; /* opened for the first conversation */
+    struct gm_text_sample sample;
+    struct gm_buf prompt_ids;
+    struct gm_record record;
+    struct gm_record_notes notes;
+    /* Of the record at hand: */
+    bool noted[GM_NOTE_COUNT];
+    json_t *unread;
+};
+
+static enum gm_status no_memory(struct gm_error *err)
+{
+    return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+}
+
+static size_t id_count(const struct gm_buf *ids)
+{
+    return ids->size_bytes / ID_BYTES;
+}
+
+static uint32_t id_at(const struct gm_buf *ids, size_t index)
+{
+    return gm_load_u32(ids->data + ID_BYTES * index);
+}
+
+/* ---- texts ---- */
+
+static bool is_blank(struct gm_bytes text)
+{
+    for (size_t i = 0; i < text.size_bytes; i++) {
+        if (text.data[i] > ' ')
+            return false;
+    }
+    return true;
+}
+
+static bool begins_with(const struct gm_tokenizer *tokenizer, struct gm_bytes text, uint32_t id)
+{
+    const struct gm_bytes name = gm_tokenizer_text(tokenizer, id);
+    return name.size_bytes > 0 && text.size_bytes >= name.size_bytes &&
+           memcmp(text.data, name.data, name.size_bytes) == 0;
+}
+
+/* Templates write a line feed after their end token, so white space may follow it. */
+static bool ends_with(const struct gm_tokenizer *tokenizer, const struct gm_buf *ids, uint32_t id,
+                      bool before_blanks)
+{
+    size_t count = id_count(ids);
+    while (before_blanks && count > 0 && id_at(ids, count - 1) != id &&
+           is_blank(gm_tokenizer_text(tokenizer, id_at(ids, count - 1))))
+        count--;
+    return count > 0 && id_at(ids, count - 1) == id;
+}
+
+/* Encodes reader->sample with BOS and, if it `ends`, EOS, unless the text has them already. */
+static enum gm_status text_encode(struct gm_record_reader *reader, bool ends,
+                                  struct gm_sample_tokens *out, struct gm_error *err)
+{
+    const struct gm_model_files *model = reader->options.model;
+    const uint32_t first = gm_tokenizer_first(model->tokenizer);
+    const bool site = reader->options.site; /* where stored datasets keep their rows */
+    if (first != GM_TOKEN_NONE &&
+        (site || !begins_with(model->tokenizer, gm_buf_view(&reader->sample.text), first)))
+        gm_sample_tokens_add(out, first, false);
+    GM_TRY(gm_text_sample_encode(&reader->sample, model->tokenizer, out, err));
+    if (first != GM_TOKEN_NONE && out->learned.size_bytes > 0)
+        out->learned.data[0] = 0;
+    if (ends && model->end != GM_TOKEN_NONE &&
+        !ends_with(model->tokenizer, &out->ids, model->end, !site))
+        gm_sample_tokens_add(out, model->end, true);
+    return GM_OK;
+}
+
+static void sample_set(struct gm_record_reader *reader, const json_t *prompt, const json_t *answer)
+{
+    gm_text_sample_clear(&reader->sample);
+    gm_text_sample_add(&reader->sample, gm_json_bytes(prompt), false);
+    gm_text_sample_add(&reader->sample, gm_json_bytes(answer), true);
+}
+
+static enum gm_status site_encode(struct gm_record_reader *reader, const json_t *record,
+                                  struct gm_error *err)
+{
+    const struct gm_model_files *model = reader->options.model;
+    struct gm_record *out = &reader->record;
+    if (!reader->options.stored)
+        GM_TRY(gm_text_record_site_check(record, err));
+    gm_text_sample_clear(&reader->sample);
+    GM_TRY(gm_text_record_site_read(record, model->chat, &out->kind, &reader->sample, err));
+    if (reader->sample.text.size_bytes == 0)
+        return reader->sample.text.status == GM_OK ? GM_OK : no_memory(err);
+    return out->kind == GM_RECORD_CHAT
+               ? gm_text_sample_encode(&reader->sample, model->tokenizer, &out->tokens, err)
+               : text_encode(reader, true, &out->tokens, err);
+}
+
+/* ---- prompts ---- */
+
+/* As in TRL, an answer begins where its tokens and those of the prompt alone part. */
+static size_t prompt_shared(struct gm_record_reader *reader, const struct gm_sample_tokens *tokens)
+{
+    const struct gm_buf *prompt = &reader->prompt_ids;
+    size_t count = 0;
+    while (count < id_count(prompt) && count < id_count(&tokens->ids) &&
+           id_at(prompt, count) == id_at(&tokens->ids, count))
+        count++;
+    reader->noted[GM_NOTE_PROMPT] |= count < id_count(prompt);
+    return count;
+}
+
+static void learned_from(struct gm_sample_tokens *tokens, size_t first)
+{
+    for (size_t i = 0; i < tokens->learned.size_bytes; i++)
+        tokens->learned.data[i] = i >= first;
+}
+
+static void pair_mask(struct gm_record_reader *reader)
+{
+    const size_t chosen = prompt_shared(reader, &reader->record.tokens);
+    const size_t rejected = prompt_shared(reader, &reader->record.rejected);
+    learned_from(&reader->record.tokens, chosen < rejected ? chosen : rejected);
+    learned_from(&reader->record.rejected, chosen < rejected ? chosen : rejected);
+}
+
+static enum gm_status text_pair_encode(struct gm_record_reader *reader,
+                                       const struct gm_record_format *format, struct gm_error *err)
+{
+    struct gm_record *out = &reader->record;
+    sample_set(reader, format->prompt, NULL);
+    GM_TRY(text_encode(reader, false, &out->tokens, err));
+    gm_buf_append(&reader->prompt_ids, out->tokens.ids.data, out->tokens.ids.size_bytes);
+    gm_sample_tokens_clear(&out->tokens);
+    for (int i = 0; i < 2; i++) {
+        sample_set(reader, format->prompt, format->answers[i]);
+        GM_TRY(text_encode(reader, true, i == 0 ? &out->tokens : &out->rejected, err));
+    }
+    pair_mask(reader);
+    return GM_OK;
+}
+
+/* ---- conversations ---- */
+
+static enum gm_status template_need(struct gm_record_reader *reader, struct gm_error *err)
+{
+    const struct gm_model_files *model = reader->options.model;
+    if (reader->template != NULL)
+        return GM_OK;
+    const enum gm_status status = gm_chat_template_open(model, &reader->template, err);
+    if (status == GM_NOT_FOUND)
+        return gm_error_set(err, GM_UNSUPPORTED,
+                            "a conversation, but the model has no chat template: set "
+                            "\"chat_template\" in the job to a template file");
+    GM_TRY(status);
+    const uint32_t end = gm_chat_template_turn_end(reader->template);
+    reader->messages.template = reader->template;
+    if (end != GM_TOKEN_NONE)
+        reader->messages.turn_end = gm_tokenizer_text(model->tokenizer, end);
+    return GM_OK;
+}
+
+static enum gm_status system_insert(struct gm_record_messages *messages, json_t *system,
+                                    struct gm_error *err)
+{
+    const json_t *first = json_array_get(messages->list, 0);
+    if (gm_json_has_role(first, "system"))
+        return json_equal(json_object_get(first, "content"), system)
+                   ? GM_OK
+                   : gm_error_set(err, GM_INVALID,
+                                  "there is a field \"system\" and a different system message; "
+                                  "remove one");
+    json_t *message = json_pack("{s:s,s:O}", "role", "system", "content", system);
+    if (json_array_insert_new(messages->list, 0, message) != 0 ||
+        gm_buf_extend(&messages->learned, 1) == NULL)
+        return no_memory(err);
+    memmove(messages->learned.data + 1, messages->learned.data, messages->learned.size_bytes - 1);
+    messages->learned.data[0] = 0;
+    return GM_OK;
+}
+
+/* Sets reader->messages to the prompt and `answer`; *answer_count of them are the answer's. */
+static enum gm_status messages_set(struct gm_record_reader *reader,
+                                   const struct gm_record_format *format, json_t *answer,
+                                   size_t *answer_count, struct gm_error *err)
+{
+    struct gm_record_messages *messages = &reader->messages;
+    (void)json_array_clear(messages->list);
+    messages->learned.size_bytes = 0;
+    messages->turn_end_removed = false;
+    if (format->prompt != NULL)
+        GM_TRY(gm_record_messages_add(messages, format->prompt, "user", false, err));
+    const size_t before = json_array_size(messages->list);
+    GM_TRY(gm_record_messages_add(messages, answer, "assistant", true, err));
+    *answer_count = json_array_size(messages->list) - before;
+    reader->noted[GM_NOTE_TURN_END] |= messages->turn_end_removed;
+    if (format->reasoning != NULL)
+        GM_TRY(gm_record_reasoning_add(messages, format->reasoning, err));
+    return format->system != NULL ? system_insert(messages, format->system, err) : GM_OK;
+}
+
+static enum gm_status pair_answer_check(struct gm_record_reader *reader, size_t count,
+                                        struct gm_error *err)
+{
+    const struct gm_record_messages *messages = &reader->messages;
+    const size_t size = json_array_size(messages->list);
+    if (count == 0 || count == size)
+        return gm_error_set(err, GM_INVALID,
+                            "a pair needs a prompt and two answers, but %s is empty",
+                            count == 0 ? "an answer" : "the prompt");
+    for (size_t i = size - count; i < size; i++) {
+        const bool answers = gm_json_has_role(json_array_get(messages->list, i), "assistant");
+        reader->noted[GM_NOTE_PAIR_TURNS] |= !answers;
+        if (answers && messages->learned.data[i] == 0)
+            return gm_error_set(err, GM_UNSUPPORTED,
+                                "message %zu: an answer of a pair cannot have \"weight\" 0", i + 1);
+    }
+    return GM_OK;
+}
+
+static bool has_blank_answer(const struct gm_record_messages *messages)
+{
+    const json_t *message, *part;
+    size_t i, k;
+    json_array_foreach(messages->list, i, message)
+    {
+        const json_t *content = json_object_get(message, "content");
+        bool blank = messages->learned.data[i] != 0 && is_blank(gm_json_bytes(content)) &&
+                     json_object_get(message, "tool_calls") == NULL;
+        json_array_foreach(content, k, part)
+        {
+            blank = blank && is_blank(gm_json_bytes(json_object_get(part, "text")));
+        }
+        if (blank && is_blank(gm_json_bytes(json_object_get(message, "reasoning_content"))))
+            return true;
+    }
+    return false;
+}
+
+/* A template that writes reasoning would teach an empty one in place of the record's. */
+static enum gm_status reasoning_refuse(const struct gm_record_reader *reader, const json_t *record,
+                                       struct gm_error *err)
+{
+    static const char *const keys[] = {"reasoning", "reasoning_content", "thinking", "thought"};
+    const json_t *list = reader->messages.list;
+    const json_t *last = json_array_get(list, json_array_size(list) - 1);
+    const char *answer = json_string_value(json_object_get(last, "content"));
+    if (last == NULL || gm_json_is_filled(json_object_get(last, "reasoning_content")) ||
+        (answer != NULL && strstr(answer, "</think>") != NULL))
+        return GM_OK;
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        if (json_string_length(json_object_get(record, keys[i])) > 0 &&
+            (gm_chat_template_mentions(reader->template, "reasoning_content") ||
+             gm_chat_template_mentions(reader->template, "thinking")))
+            return gm_error_set(err, GM_UNSUPPORTED,
+                                "\"%s\" is not read, so the model would learn not to reason; move "
+                                "it into the assistant's message as \"reasoning_content\", or set "
+                                "it to null in \"columns\". Outside of pairs, \"columns\": "
+                                "{\"reasoning\": \"%s\"} in \"data\" moves it",
+                                keys[i], keys[i]);
+    }
+    return GM_OK;
+}
+
+/* `index` says which of the answers. */
+static enum gm_status conversation_encode(struct gm_record_reader *reader,
+                                          const struct gm_record_format *format, json_t *variables,
+                                          int index, struct gm_error *err)
+{
+    struct gm_sample_tokens *out = index == 0 ? &reader->record.tokens : &reader->record.rejected;
+    const struct gm_record_messages *messages = &reader->messages;
+    const bool pair = format->kind == GM_RECORD_PAIR;
+    size_t count;
+    GM_TRY(messages_set(reader, format, format->answers[index], &count, err));
+    const size_t size = json_array_size(messages->list);
+    if (pair)
+        GM_TRY(pair_answer_check(reader, count, err));
+    if (size == 0)
+        return GM_OK;
+    GM_TRY(gm_record_arrow_undo(variables, messages->list, !reader->options.as_released,
+                                reader->noted, err));
+    GM_TRY(reasoning_refuse(reader, format->source, err));
+    reader->noted[GM_NOTE_BLANK] |= index == 0 && has_blank_answer(messages);
+    /* A completion of one answer is all that follows the prompt; a longer one may hold the turns
+       of users and tools, which are not learned. */
+    const bool follows = pair || (format->prompt != NULL && count == 1 && size > 1 &&
+                                  messages->learned.data[size - 1] != 0);
+    struct gm_conversation conversation = {.messages = messages->list,
+                                           .variables = variables,
+                                           .learned = pair ? NULL : messages->learned.data,
+                                           .only_built_in_mask = follows,
+                                           .unread = reader->unread};
+    GM_TRY(gm_chat_template_write(reader->template, &conversation, &reader->sample, err));
+    reader->noted[GM_NOTE_REASONING] |= conversation.losses.reasoning;
+    reader->noted[GM_NOTE_ANSWER_CUT] |= conversation.losses.answer;
+    reader->noted[GM_NOTE_OPENING] |= conversation.losses.opening;
+    reader->noted[GM_NOTE_NO_STOP] = messages->turn_end.size_bytes == 0;
+    GM_TRY(gm_text_sample_encode(&reader->sample, reader->options.model->tokenizer, out, err));
+    if (!follows || index > 0 || reader->sample.ends.size_bytes > 0)
+        return GM_OK;
+    GM_TRY(gm_chat_template_prompt(reader->template, &conversation, size - count,
+                                   &reader->prompt_ids, err));
+    if (!pair)
+        learned_from(out, prompt_shared(reader, out));
+    return GM_OK;
+}
+
+static enum gm_status variables_note(struct gm_record_reader *reader, json_t *variables,
+                                     struct gm_error *err)
+{
+    const char *key;
+    json_t *value;
+    json_object_foreach(variables, key, value)
+    {
+        char name[96];
+        if (gm_chat_template_mentions(reader->template, key))
+            continue;
+        (void)snprintf(name, sizeof name, "chat_template_kwargs.%.60s", key);
+        GM_TRY(gm_json_count(reader->unread, name, err));
+    }
+    return GM_OK;
+}
+
+/* For retrieval-augmented chats. To a template without them it is a field like any other. */
+static enum gm_status documents_add(struct gm_record_reader *reader, const json_t *record,
+                                    json_t *variables, struct gm_error *err)
+{
+    json_t *list;
+    if (!gm_json_is_filled(json_object_get(record, "documents")))
+        return GM_OK;
+    if (!gm_chat_template_mentions(reader->template, "documents"))
+        return gm_json_count(reader->unread, "documents", err);
+    GM_TRY(gm_record_json_get(record, "documents", JSON_ARRAY, &list, err));
+    return json_object_set_new(variables, "documents", list) == 0 ? GM_OK : no_memory(err);
+}
+
+static enum gm_status chat_encode(struct gm_record_reader *reader,
+                                  const struct gm_record_format *format, struct gm_error *err)
+{
+    GM_TRY(template_need(reader, err));
+    json_t *variables = json_object();
+    enum gm_status status = variables == NULL
+                                ? no_memory(err)
+                                : gm_record_variables_get(format->source, variables, err);
+    if (status == GM_OK)
+        status = documents_add(reader, format->source, variables, err);
+    for (int i = 0; i < 2 && status == GM_OK && format->answers[i] != NULL; i++)
+        status = conversation_encode(reader, format, variables, i, err);
+    if (status == GM_OK)
+        status = variables_note(reader, variables, err);
+    json_decref(variables);
+    if (status == GM_OK && format->kind == GM_RECORD_PAIR)
+        pair_mask(reader);
+    return status;
+}
+
+/* ---- notes ---- */
+
+static bool is_nan(const json_t *value)
+{
+    return json_string_length(value) == 3 && (strcmp(json_string_value(value), "NaN") == 0 ||
+                                              strcmp(json_string_value(value), "nan") == 0);
+}
+
+static bool has_answer(const json_t *record)
+{
+    return gm_json_is_filled(json_object_get(record, "conversations")) ||
+           (gm_json_is_filled(json_object_get(record, "instruction")) &&
+            (gm_json_field(record, "output") != NULL || gm_json_field(record, "response") != NULL));
+}
+
+/* Llama 2 and Mistral 7B have no token for their marks. */
+static bool bypasses_template(const struct gm_record_reader *reader,
+                              const struct gm_record_format *format)
+{
+    const struct gm_model_files *model = reader->options.model;
+    const struct gm_sample_tokens *tokens = &reader->record.tokens;
+    if (format->chat || !gm_record_format_reads(format, "prompt") ||
+        json_object_size(model->templates) == 0 ||
+        strstr(json_string_value(format->prompt), "[INST]") != NULL)
+        return false;
+    for (size_t i = 0; i < id_count(&tokens->ids) && tokens->learned.data[i] == 0; i++) {
+        const uint32_t id = id_at(&tokens->ids, i);
+        if (gm_tokenizer_added(model->tokenizer, id) &&
+            id != gm_tokenizer_first(model->tokenizer) &&
+            !is_blank(gm_tokenizer_text(model->tokenizer, id)))
+            return false;
+    }
+    return true;
+}
+
+static enum gm_status notes_count(struct gm_record_reader *reader, const json_t *record,
+                                  const struct gm_record_format *format, struct gm_error *err)
+{
+    const char *key;
+    json_t *value;
+    reader->noted[GM_NOTE_BYPASS] = bypasses_template(reader, format);
+    reader->noted[GM_NOTE_RAW_TEXT] = format->kind == GM_RECORD_TEXT && has_answer(format->source);
+    reader->noted[GM_NOTE_BLANK] |= !format->chat && format->prompt != NULL &&
+                                    reader->record.tokens.ids.size_bytes > 0 &&
+                                    is_blank(gm_json_bytes(format->answers[0]));
+    json_object_foreach((json_t *)record, key, value)
+    {
+        if (gm_record_format_reads(format, key))
+            reader->noted[GM_NOTE_NAN] |= is_nan(value);
+        else if (gm_json_is_filled(value))
+            GM_TRY(gm_json_count(reader->unread,
+                                 gm_record_column_name(reader->options.columns, key), err));
+    }
+    return gm_record_notes_add(&reader->notes, reader->noted, reader->unread, err);
+}
+
+void gm_record_reader_notes(const struct gm_record_reader *reader, struct gm_buf *lines)
+{
+    gm_record_notes_write(&reader->notes, &reader->options, lines);
+}
+
+/* ---- the reader ---- */
+
+enum gm_status gm_record_reader_new(const struct gm_record_options *options,
+                                    struct gm_record_reader **out, struct gm_error *err)
+{
+    struct gm_record_reader *reader = gm_mem_new(1, sizeof *reader);
+    *out = NULL;
+    if (reader == NULL)
+        return no_memory(err);
+    *reader = (struct gm_record_reader){
+        .options = *options,
+        .messages = {.list = json_array(), .as_released = options->as_released},
+        .unread = json_object(),
+        .notes.unread = json_object()};
+    if (options->vocab == 0)
+        reader->options.vocab = gm_tokenizer_vocab(options->model->tokenizer);
+    gm_buf_init(&reader->messages.learned, SIZE_MAX);
+    gm_buf_init(&reader->prompt_ids, SIZE_MAX);
+    gm_text_sample_init(&reader->sample);
+    gm_sample_tokens_init(&reader->record.tokens);
+    gm_sample_tokens_init(&reader->record.rejected);
+    if (reader->messages.list == NULL || reader->unread == NULL || reader->notes.unread == NULL) {
+        gm_record_reader_free(reader);
+        return no_memory(err);
+    }
+    *out = reader;
+    return GM_OK;
+}
+
+void gm_record_reader_free(struct gm_record_reader *reader)
+{
+    if (reader == NULL)
+        return;
+    gm_chat_template_free(reader->template);
+    json_decref(reader->messages.list);
+    json_decref(reader->unread);
+    json_decref(reader->notes.unread);
+    gm_buf_fini(&reader->messages.learned);
+    gm_buf_fini(&reader->prompt_ids);
+    gm_text_sample_fini(&reader->sample);
+    gm_sample_tokens_fini(&reader->record.tokens);
+    gm_sample_tokens_fini(&reader->record.rejected);
+    gm_mem_free(reader);
+}
+
+static enum gm_status format_encode(struct gm_record_reader *reader,
+                                    const struct gm_record_format *format, struct gm_error *err)
+{
+    reader->record.kind = format->kind;
+    if (format->chat)
+        return chat_encode(reader, format, err);
+    if (format->kind == GM_RECORD_TOKENS)
+        return gm_record_ids_read(format->answers[0], reader->options.vocab, &reader->record.tokens,
+                                  err);
+    if (format->kind == GM_RECORD_PAIR)
+        return text_pair_encode(reader, format, err);
+    sample_set(reader, format->prompt, format->answers[0]);
+    if (reader->sample.text.size_bytes == 0 && reader->sample.text.status == GM_OK)
+        return GM_OK;
+    return text_encode(reader, true, &reader->record.tokens, err);
+}
+
+static enum gm_status record_encode(struct gm_record_reader *reader, const json_t *record,
+                                    struct gm_error *err)
+{
+    struct gm_record_format format;
+    memset(reader->noted, 0, sizeof reader->noted);
+    (void)json_object_clear(reader->unread);
+    reader->prompt_ids.size_bytes = 0;
+    enum gm_status status =
+        gm_record_format_find(record, &reader->options, reader->noted, &format, err);
+    if (status == GM_OK)
+        status = format_encode(reader, &format, err);
+    if (status == GM_OK)
+        status = notes_count(reader, record, &format, err);
+    gm_record_format_fini(&format);
+    reader->record.label_zero = reader->noted[GM_NOTE_LABEL_ZERO];
+    reader->record.label_class = reader->noted[GM_NOTE_LABEL_CLASS];
+    return status;
+}
+
+enum gm_status gm_record_reader_encode(struct gm_record_reader *reader, const json_t *record,
+                                       const struct gm_record **out, struct gm_error *err)
+{
+    struct gm_record *result = &reader->record;
+    *out = result;
+    gm_sample_tokens_clear(&result->tokens);
+    gm_sample_tokens_clear(&result->rejected);
+    GM_TRY(reader->options.site ? site_encode(reader, record, err)
+                                : record_encode(reader, record, err));
+    const bool whole =
+        result->tokens.ids.status == GM_OK && result->tokens.learned.status == GM_OK &&
+        result->rejected.ids.status == GM_OK && result->rejected.learned.status == GM_OK &&
+        reader->prompt_ids.status == GM_OK;
+    return whole ? GM_OK : no_memory(err);
+}
+
+uint32_t gm_record_reader_turn_end(const struct gm_record_reader *reader)
+{
+    return reader->template != NULL ? gm_chat_template_turn_end(reader->template) : GM_TOKEN_NONE;
+}

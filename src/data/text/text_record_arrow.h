@@ -1,0 +1,15 @@
+/* Arrow and pandas give all objects of a column the same members and types. So datasets that went
+   through them have nulls in each tool and call for the parameters of all other tools, and 2.0
+   for 2 where another call lacks that argument or has a fraction. */
+#ifndef GM_DATA_TEXT_RECORD_ARROW_H
+#define GM_DATA_TEXT_RECORD_ARROW_H
+
+#include "data/text/text_record_notes.h"
+
+/* Replaces the "tools" of `variables` and the arguments of the calls in `messages`, which are as
+   gm_record_messages_add makes them, by copies without the nulls that the schemas do not allow,
+   and if `narrows`, with integers where they ask for those. */
+enum gm_status gm_record_arrow_undo(json_t *variables, json_t *messages, bool narrows,
+                                    bool noted[GM_NOTE_COUNT], struct gm_error *err) GM_MUST_USE;
+
+#endif

@@ -1,0 +1,159 @@
+#include "data/text/text_record_fields.h"
+
+#include <stdio.h>
+
+#include "data/dataset.h"
+#include "data/text/text_record.h"
+#include "text/chat_json.h"
+
+static bool has(const json_t *record, const char *key)
+{
+    return gm_json_field(record, key) != NULL;
+}
+
+/* The formats that compete for a record. */
+enum family { ANY, TEXT, MESSAGES, SHAREGPT, COMPLETION, ALPACA, IDS, FAMILY_COUNT };
+
+static const struct field {
+    const char *name;
+    enum family family;
+    bool leads; /* an object that has it is a record */
+    bool list;
+} fields[] = {{"text", TEXT, true, false},
+              {"messages", MESSAGES, true, true},
+              {"conversations", SHAREGPT, true, true},
+              {"prompt", COMPLETION, true, false},
+              {"completion", COMPLETION, false, false},
+              {"instruction", ALPACA, true, false},
+              {"output", ALPACA, false, false},
+              {"response", ALPACA, false, false},
+              {"input", ANY, false, false},
+              {"context", ANY, false, false},
+              {"history", ANY, false, true},
+              {"input_ids", IDS, true, true},
+              {"labels", ANY, false, true},
+              {"attention_mask", ANY, false, true},
+              {"completion_mask", ANY, false, true},
+              {"assistant_masks", ANY, false, true},
+              {"loss_mask", ANY, false, true},
+              {"chosen", ANY, true, false},
+              {"rejected", ANY, false, false},
+              {"preferred_output", ANY, true, true},
+              {"non_preferred_output", ANY, false, true},
+              {"system", ANY, false, false},
+              {"reasoning", ANY, false, false},
+              {"tools", ANY, false, true},
+              {"functions", ANY, false, true},
+              {"documents", ANY, false, false},
+              {"chat_template_kwargs", ANY, false, false}};
+enum { FIELD_COUNT = sizeof fields / sizeof *fields };
+
+static const struct field *field_find(const char *name)
+{
+    for (size_t i = 0; i < FIELD_COUNT; i++) {
+        if (strcmp(name, fields[i].name) == 0)
+            return &fields[i];
+    }
+    return NULL;
+}
+
+bool gm_dataset_field_known(const char *name)
+{
+    return field_find(name) != NULL;
+}
+
+bool gm_text_record_field_is_list(const char *name)
+{
+    const struct field *field = field_find(name);
+    return field != NULL && field->list;
+}
+
+bool gm_text_record_known(const json_t *record)
+{
+    for (size_t i = 0; i < FIELD_COUNT; i++) {
+        if (fields[i].leads && json_object_get(record, fields[i].name) != NULL)
+            return true;
+    }
+    return false;
+}
+
+const char *gm_record_column_name(const json_t *columns, const char *field)
+{
+    const char *column = json_string_value(json_object_get(columns, field));
+    return column != NULL ? column : field;
+}
+
+enum gm_status gm_record_fields_choose(const json_t *record, const json_t *columns, json_t **out,
+                                       struct gm_error *err)
+{
+    enum { FILLED = 1, MAPPED = 2 };
+    int ranks[FAMILY_COUNT] = {0}, best = 0;
+    for (size_t i = 0; i < FIELD_COUNT; i++) {
+        const json_t *value = json_object_get(record, fields[i].name);
+        int *rank = &ranks[fields[i].family];
+        if (value == NULL || fields[i].family == ANY)
+            continue;
+        *rank |= has(columns, fields[i].name) ? MAPPED : 0;
+        *rank |= gm_json_is_filled(value) || json_is_array(value) ? FILLED : 0;
+        best = *rank > best ? *rank : best;
+    }
+    for (size_t i = 0; i < FIELD_COUNT; i++) {
+        const char *name = fields[i].name;
+        const bool aliased = (strcmp(name, "output") == 0 && has(columns, "response")) ||
+                             (strcmp(name, "input") == 0 && has(columns, "context"));
+        const bool loses = (fields[i].family != ANY && ranks[fields[i].family] < best) ||
+                           (aliased && !has(columns, name));
+        if (!loses || !has(record, name))
+            continue;
+        if (*out == NULL && (*out = json_copy((json_t *)record)) == NULL)
+            return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+        (void)json_object_del(*out, name);
+    }
+    return GM_OK;
+}
+
+/* The first of `keys` that is a string in the record, or NULL. */
+static const char *string_among(const json_t *record, const char *const *keys)
+{
+    while (*keys != NULL && !json_is_string(json_object_get(record, *keys)))
+        keys++;
+    return *keys;
+}
+
+void gm_record_columns_guess(const json_t *record, char *out, size_t size)
+{
+    static const char *const questions[] = {"instruction", "prompt", "question", "query",
+                                            "problem",     "input",  NULL};
+    static const char *const answers[] = {"output", "response", "completion",
+                                          "answer", "solution", NULL};
+    const char *question = string_among(record, questions), *name;
+    const char *answer = string_among(record, answers);
+    json_t *value;
+    (void)snprintf(out, size, "{\"instruction\": \"%s\", \"output\": \"%s\"%s}",
+                   question != NULL ? question : "question", answer != NULL ? answer : "answer",
+                   has(record, "system_prompt") ? ", \"system\": \"system_prompt\"" : "");
+    json_object_foreach((json_t *)record, name, value)
+    {
+        if (has(json_array_get(value, 0), "role") || has(json_array_get(value, 0), "from"))
+            (void)snprintf(out, size, "{\"messages\": \"%.40s\"}", name);
+    }
+}
+
+enum gm_status gm_record_fields_refuse(const json_t *record, const char *expected,
+                                       const char *columns, struct gm_error *err)
+{
+    char names[160] = "";
+    size_t at = 0;
+    const char *name;
+    json_t *value;
+    json_object_foreach((json_t *)record, name, value)
+    {
+        if (at < sizeof names - 60)
+            at += (size_t)snprintf(names + at, sizeof names - at, "%s\"%.40s\"%s",
+                                   at > 0 ? ", " : "", name, json_is_null(value) ? " (null)" : "");
+    }
+    return gm_error_set(
+        err, GM_INVALID,
+        "expected %s, found %s; \"columns\" in \"data\" can rename fields, as in %s", expected,
+        at > 0 ? names : "an empty object", columns);
+}

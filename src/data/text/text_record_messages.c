@@ -1,0 +1,391 @@
+#include "data/text/text_record_messages.h"
+
+#include <stdio.h>
+
+#include "base/json_decode.h"
+#include "text/chat_json.h"
+
+/* For Jansson's results, and several of them joined by `|`. */
+static enum gm_status stored(int failed, struct gm_error *err)
+{
+    return failed == 0 ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+}
+
+const char *gm_record_type_name(const json_t *value)
+{
+    return value == NULL           ? "missing"
+           : json_is_null(value)   ? "null"
+           : json_is_string(value) ? "a string"
+           : json_is_number(value) ? "a number"
+           : json_is_array(value)  ? "a list"
+           : json_is_object(value) ? "an object"
+                                   : "true or false";
+}
+
+static enum gm_status string_parse(const json_t *string, const char *key, json_t **out,
+                                   struct gm_error *err)
+{
+    int line;
+    const enum gm_status status =
+        gm_json_decode(gm_json_bytes(string), JSON_DECODE_ANY | JSON_ALLOW_NUL,
+                       GM_JSON_MEMORY_SMALL, out, &line, err);
+    return status == GM_OK ? GM_OK : gm_error_at(err, status, "the string \"%s\"", key);
+}
+
+enum gm_status gm_record_json_get(const json_t *record, const char *key, json_type type,
+                                  json_t **out, struct gm_error *err)
+{
+    json_t *value = json_object_get(record, key);
+    *out = NULL;
+    if (json_string_length(value) > 0)
+        GM_TRY(string_parse(value, key, &value, err));
+    else
+        json_incref(value);
+    enum gm_status status = GM_OK;
+    if (gm_json_is_filled(value) && json_typeof(value) == type)
+        *out = json_incref(value);
+    else if (gm_json_is_filled(value))
+        status =
+            gm_error_set(err, GM_INVALID, "\"%s\" is %s, expected %s", key,
+                         gm_record_type_name(value), type == JSON_ARRAY ? "a list" : "an object");
+    json_decref(value);
+    return status;
+}
+
+/* ---- tools ---- */
+
+static json_t *function_wrap(json_t *function)
+{
+    return json_pack("{s:s,s:O}", "type", "function", "function", function);
+}
+
+static enum gm_status tools_add(const json_t *record, const char *key, json_t *tools,
+                                struct gm_error *err)
+{
+    json_t *list, *tool;
+    size_t i;
+    GM_TRY(gm_record_json_get(record, key, JSON_ARRAY, &list, err));
+    enum gm_status status = GM_OK;
+    for (i = 0; status == GM_OK && (tool = json_array_get(list, i)) != NULL; i++) {
+        if (!json_is_object(tool))
+            status = gm_error_set(err, GM_INVALID, "item %zu of \"%s\" is %s, expected an object",
+                                  i + 1, key, gm_record_type_name(tool));
+        else if (strcmp(key, "functions") == 0)
+            status = stored(json_array_append_new(tools, function_wrap(tool)), err);
+        else
+            status = stored(json_array_append(tools, tool), err);
+    }
+    json_decref(list);
+    return status;
+}
+
+enum gm_status gm_record_variables_get(const json_t *record, json_t *variables,
+                                       struct gm_error *err)
+{
+    json_t *tools = json_array(), *more = NULL;
+    enum gm_status status = tools_add(record, "tools", tools, err);
+    if (status == GM_OK)
+        status = tools_add(record, "functions", tools, err);
+    if (status == GM_OK && json_array_size(tools) > 0)
+        status = stored(json_object_set(variables, "tools", tools), err);
+    if (status == GM_OK)
+        status = gm_record_json_get(record, "chat_template_kwargs", JSON_OBJECT, &more, err);
+    if (status == GM_OK && more != NULL)
+        status = stored(json_object_update(variables, more), err);
+    json_decref(tools);
+    json_decref(more);
+    return status;
+}
+
+/* OpenAI's files have the arguments as a string of JSON, which most templates would quote again. */
+static enum gm_status call_add(json_t *calls, json_t *given, struct gm_error *err)
+{
+    json_t *inner = json_object_get(given, "function"), *arguments;
+    json_t *function = json_is_object(inner) ? inner : given;
+    if (!json_is_string(json_object_get(function, "name")))
+        return gm_error_set(err, GM_INVALID, "a tool call has no \"name\"");
+    const bool flat = function == given;
+    const char *key =
+        flat && json_object_get(given, "arguments") == NULL ? "parameters" : "arguments";
+    GM_TRY(gm_record_json_get(function, key, JSON_OBJECT, &arguments, err));
+    json_t *call = json_copy(given);
+    function = json_copy(function);
+    int failed =
+        json_object_set_new(function, "arguments", arguments != NULL ? arguments : json_object());
+    failed |= json_object_set_new(call, "function", function);
+    if (flat) {
+        (void)json_object_del(call, "name");
+        (void)json_object_del(call, key);
+    }
+    if (gm_json_field(call, "type") == NULL)
+        failed |= json_object_set_new(call, "type", json_string("function"));
+    return stored(failed | json_array_append_new(calls, call), err);
+}
+
+/* `given` is a call or a list of calls. */
+static enum gm_status calls_add(json_t *calls, json_t *given, struct gm_error *err)
+{
+    json_t *call;
+    size_t i;
+    if (!json_is_array(given))
+        return gm_json_is_filled(given) ? call_add(calls, given, err) : GM_OK;
+    json_array_foreach(given, i, call) GM_TRY(call_add(calls, call, err));
+    return GM_OK;
+}
+
+static enum gm_status calls_read(json_t *message, struct gm_error *err)
+{
+    static const char *const keys[] = {"tool_calls", "function_call"};
+    json_t *calls = json_array();
+    enum gm_status status = GM_OK;
+    for (size_t i = 0; i < 2 && status == GM_OK; i++) {
+        json_t *given = json_object_get(message, keys[i]), *parsed = NULL;
+        if (json_string_length(given) > 0)
+            status = string_parse(given, keys[i], &parsed, err);
+        if (status == GM_OK)
+            status = calls_add(calls, parsed != NULL ? parsed : given, err);
+        json_decref(parsed);
+        (void)json_object_del(message, keys[i]);
+    }
+    if (status == GM_OK && json_array_size(calls) > 0)
+        status = stored(json_object_set(message, "tool_calls", calls), err);
+    json_decref(calls);
+    return status;
+}
+
+/* ---- the parts of a message ---- */
+
+static enum gm_status key_rename(json_t *message, const char *from, const char *to,
+                                 struct gm_error *err)
+{
+    json_t *value = json_object_get(message, from);
+    if (value == NULL || json_object_get(message, to) != NULL)
+        return GM_OK;
+    return stored(json_object_set(message, to, value) != 0 || json_object_del(message, from) != 0,
+                  err);
+}
+
+static bool role_is_mentioned(const struct gm_chat_template *template, const char *role)
+{
+    char single[48], twice[48];
+    (void)snprintf(single, sizeof single, "'%s'", role);
+    (void)snprintf(twice, sizeof twice, "\"%s\"", role);
+    return gm_chat_template_mentions(template, single) ||
+           gm_chat_template_mentions(template, twice);
+}
+
+static enum gm_status role_read(const struct gm_chat_template *template, json_t *message,
+                                struct gm_error *err)
+{
+    static const char *const roles[][2] = {
+        {"user", "user"},         {"assistant", "assistant"}, {"system", "system"},
+        {"tool", "tool"},         {"human", "user"},          {"gpt", "assistant"},
+        {"chatgpt", "assistant"}, {"model", "assistant"},     {"function_call", "assistant"},
+        {"function", "tool"},     {"observation", "tool"},    {"function_response", "tool"}};
+    const char *role = json_string_value(json_object_get(message, "role")), *name = NULL;
+    if (role == NULL)
+        return gm_error_set(err, GM_INVALID, "has no \"role\"");
+    if (strcmp(role, "function_call") == 0) /* ShareGPT: the text is the call */
+        GM_TRY(key_rename(message, "content", "function_call", err));
+    for (size_t i = 0; i < sizeof roles / sizeof *roles && name == NULL; i++)
+        name = strcmp(role, roles[i][0]) == 0 ? roles[i][1] : NULL;
+    if (name == NULL && role_is_mentioned(template, role))
+        return GM_OK;
+    if (name == NULL && strcmp(role, "developer") == 0)
+        name = "system";
+    if (name == NULL)
+        return gm_error_set(err, GM_UNSUPPORTED,
+                            "the role \"%.40s\" is not supported (expected system, user, "
+                            "assistant, tool, or one that the chat template names)",
+                            role);
+    return strcmp(name, role) == 0
+               ? GM_OK
+               : stored(json_object_set_new(message, "role", json_string(name)), err);
+}
+
+static enum gm_status parts_read(json_t *message, const json_t *given, struct gm_error *err)
+{
+    json_t *parts = json_array(), *part;
+    size_t i;
+    enum gm_status status = stored(parts == NULL, err);
+    for (i = 0; status == GM_OK && (part = json_array_get(given, i)) != NULL; i++) {
+        const char *type = json_string_value(json_object_get(part, "type"));
+        json_t *text = json_is_string(part) ? part : json_object_get(part, "text");
+        if (json_is_string(text))
+            status = stored(
+                json_array_append_new(parts, json_pack("{s:s,s:O}", "type", "text", "text", text)),
+                err);
+        else
+            status = gm_error_set(err, GM_UNSUPPORTED,
+                                  "part %zu of \"content\" (%.40s) has no \"text\"; only text can "
+                                  "be trained on",
+                                  i + 1, type != NULL ? type : gm_record_type_name(part));
+    }
+    if (status == GM_OK)
+        status = stored(json_object_set(message, "content", parts), err);
+    json_decref(parts);
+    return status;
+}
+
+static enum gm_status content_read(json_t *message, struct gm_error *err)
+{
+    const json_t *content = json_object_get(message, "content");
+    const json_t *first = json_array_get(content, 0);
+    const bool has_parts = json_is_array(content) && (!gm_json_has_role(message, "tool") ||
+                                                      json_object_get(first, "type") != NULL);
+    if (json_is_string(content))
+        return GM_OK;
+    if (has_parts)
+        return parts_read(message, content, err);
+    if (content != NULL && gm_json_has_role(message, "tool"))
+        return stored(json_object_set_new(message, "content", gm_json_to_string(content)), err);
+    if (content == NULL && (json_object_get(message, "tool_calls") != NULL ||
+                            json_object_get(message, "reasoning_content") != NULL))
+        return stored(json_object_set_new(message, "content", json_string("")), err);
+    return gm_error_set(err, GM_INVALID, "\"content\" is %s, expected a string",
+                        content == NULL ? "missing or null" : gm_record_type_name(content));
+}
+
+/* As in transformers, templates find the reasoning under both of its usual names. */
+static enum gm_status reasoning_read(json_t *message, struct gm_error *err)
+{
+    static const char *const keys[] = {"reasoning_content", "thinking", "reasoning"};
+    json_t *reasoning = NULL;
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        json_t *value = json_object_get(message, keys[i]);
+        if (value != NULL && !json_is_string(value))
+            return gm_error_set(err, GM_INVALID, "\"%s\" is %s, expected a string", keys[i],
+                                gm_record_type_name(value));
+        if (gm_json_is_filled(value) && gm_json_is_filled(reasoning) &&
+            !json_equal(value, reasoning))
+            return gm_error_set(err, GM_INVALID, "has two different reasonings; remove \"%s\"",
+                                keys[i]);
+        reasoning = value == NULL || gm_json_is_filled(reasoning) ? reasoning : value;
+    }
+    return reasoning == NULL ? GM_OK
+                             : stored(json_object_set(message, keys[0], reasoning) |
+                                          json_object_set(message, keys[1], reasoning),
+                                      err);
+}
+
+/* 1 or 0 for these numbers and for true and false; otherwise -1. */
+static int flag_of(const json_t *value)
+{
+    const double number = json_is_number(value) ? json_number_value(value) : -1;
+    return json_is_true(value) || number == 1 ? 1 : json_is_false(value) || number == 0 ? 0 : -1;
+}
+
+static enum gm_status weight_read(json_t *message, bool as_released, uint8_t *learned,
+                                  struct gm_error *err)
+{
+    static const char *const others[] = {"train", "training", "loss", "loss_mask", "train_detail"};
+    const json_t *weight = json_object_get(message, "weight");
+    const int flag = weight == NULL ? 1 : flag_of(weight);
+    const bool answers = gm_json_has_role(message, "assistant");
+    if (flag < 0 && answers)
+        return gm_error_set(err, GM_UNSUPPORTED, "\"weight\" must be 0, 1, false or true");
+    *learned = *learned != 0 && answers && flag == 1;
+    if (answers || flag == 0) /* otherwise it is named as unread */
+        (void)json_object_del(message, "weight");
+    if (*learned != 0 && !as_released && flag_of(json_object_get(message, "label")) == 0)
+        return gm_error_set(
+            err, GM_UNSUPPORTED,
+            "\"label\": false is not read; \"weight\": 0 leaves a message out of the loss");
+    for (size_t i = 0; i < sizeof others / sizeof *others; i++) {
+        const json_t *value = json_object_get(message, others[i]);
+        if (gm_json_is_filled(value) && flag_of(value) != *learned)
+            return gm_error_set(err, GM_UNSUPPORTED,
+                                "\"%s\" is not read: only the assistant's messages are learned, "
+                                "and \"weight\": 0 leaves one out",
+                                others[i]);
+    }
+    return GM_OK;
+}
+
+static enum gm_status media_refuse(const json_t *message, struct gm_error *err)
+{
+    static const char *const keys[] = {"images", "image", "audio", "videos", "refusal"};
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        if (gm_json_is_filled(json_object_get(message, keys[i])))
+            return gm_error_set(
+                err, GM_UNSUPPORTED,
+                "\"%s\" is not read; only the text in \"content\" can be trained on", keys[i]);
+    }
+    return GM_OK;
+}
+
+/* The template closes the turn, so an answer that ends with the same token would have it twice. */
+static enum gm_status turn_end_remove(struct gm_record_messages *messages, json_t *message,
+                                      struct gm_error *err)
+{
+    const struct gm_bytes end = messages->turn_end;
+    struct gm_bytes text = gm_json_bytes(json_object_get(message, "content"));
+    while (text.size_bytes > 0 && text.data[text.size_bytes - 1] <= ' ')
+        text.size_bytes--;
+    if (end.size_bytes == 0 || text.size_bytes < end.size_bytes ||
+        !gm_json_has_role(message, "assistant") ||
+        memcmp(text.data + text.size_bytes - end.size_bytes, end.data, end.size_bytes) != 0)
+        return GM_OK;
+    text.size_bytes -= end.size_bytes;
+    messages->turn_end_removed = true;
+    return stored(json_object_set_new(message, "content", gm_json_from_bytes(text)), err);
+}
+
+/* ---- messages ---- */
+
+static enum gm_status message_add(struct gm_record_messages *messages, json_t *given, bool learns,
+                                  struct gm_error *err)
+{
+    if (!json_is_object(given))
+        return gm_error_set(err, GM_INVALID, "is %s, expected an object with a \"role\"",
+                            gm_record_type_name(given));
+    json_t *message = json_object(), *value;
+    const char *key;
+    uint8_t learned = learns;
+    GM_TRY(stored(json_array_append_new(messages->list, message), err));
+    json_object_foreach(given, key, value)
+    {
+        if (!json_is_null(value))
+            GM_TRY(stored(json_object_set_nocheck(message, key, value), err));
+    }
+    GM_TRY(key_rename(message, "from", "role", err));
+    GM_TRY(key_rename(message, "value", "content", err));
+    GM_TRY(role_read(messages->template, message, err));
+    GM_TRY(media_refuse(message, err));
+    GM_TRY(calls_read(message, err));
+    GM_TRY(reasoning_read(message, err));
+    GM_TRY(content_read(message, err));
+    GM_TRY(turn_end_remove(messages, message, err));
+    GM_TRY(weight_read(message, messages->as_released, &learned, err));
+    gm_buf_append(&messages->learned, &learned, 1);
+    return stored(messages->learned.status != GM_OK, err);
+}
+
+enum gm_status gm_record_messages_add(struct gm_record_messages *messages, json_t *value,
+                                      const char *role, bool learns, struct gm_error *err)
+{
+    json_t *list = json_is_array(value) ? json_incref(value)
+                   : json_is_string(value)
+                       ? json_pack("[{s:s,s:O}]", "role", role, "content", value)
+                       : json_pack("[O]", value);
+    enum gm_status status = stored(list == NULL, err);
+    for (size_t i = 0; i < json_array_size(list) && status == GM_OK; i++) {
+        const size_t number = json_array_size(messages->list) + 1;
+        status = message_add(messages, json_array_get(list, i), learns, err);
+        if (status != GM_OK)
+            (void)gm_error_at(err, status, "message %zu", number);
+    }
+    json_decref(list);
+    return status;
+}
+
+enum gm_status gm_record_reasoning_add(struct gm_record_messages *messages, json_t *reasoning,
+                                       struct gm_error *err)
+{
+    json_t *last = json_array_get(messages->list, json_array_size(messages->list) - 1);
+    if (!gm_json_has_role(last, "assistant"))
+        return gm_error_set(err, GM_INVALID,
+                            "there is a reasoning, but the last message is no answer");
+    GM_TRY(stored(json_object_set(last, "reasoning", reasoning), err));
+    return reasoning_read(last, err);
+}

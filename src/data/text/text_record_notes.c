@@ -1,0 +1,142 @@
+#include "data/text/text_record_notes.h"
+
+#include <ctype.h>
+#include <inttypes.h>
+#include <stdio.h>
+
+#include "base/plain_text.h"
+#include "data/dataset.h"
+#include "data/text/text_record_fields.h"
+#include "text/chat_json.h"
+
+enum { UNREAD_NAMES_MAX = 32 };
+
+static const char *const sentences[GM_NOTE_COUNT] = {
+    [GM_NOTE_REASONING] = "the chat template leaves out the reasoning of earlier turns, so it is "
+                          "not learned. To learn it, make each turn the last one of a record",
+    [GM_NOTE_ANSWER_CUT] =
+        "the chat template leaves out a part of the last answer, so it is not learned. Templates "
+        "for reasoning keep only one <think> block, and what follows the last",
+    [GM_NOTE_OPENING] =
+        "the chat template ends a prompt with text that it does not write before a finished "
+        "answer, such as an empty reasoning, so the model will be prompted otherwise than it was "
+        "trained. Set \"chat_template\" to a template without that ending",
+    [GM_NOTE_PROMPT] = "the prompt alone has other tokens than it has before its answer. The "
+                       "answer is taken to begin where they differ",
+    [GM_NOTE_TURN_END] = "an answer ended with the token that the chat template adds. It is "
+                         "written once",
+    [GM_NOTE_NO_STOP] = "the chat template ends the answer with no special token of this "
+                        "tokenizer, so the model may not learn to stop",
+    [GM_NOTE_ALPACA] = "the instruction is put into Stanford Alpaca's prompt, because the model "
+                       "has no chat template",
+    [GM_NOTE_BYPASS] = "the prompt is a string without the marks of the model's chat template, and "
+                       "bypasses it. To use the template, set \"columns\": ",
+    [GM_NOTE_PAIR_TURNS] =
+        "an answer of the pair has turns of the user or of a tool, which are in the loss too, as "
+        "in TRL. To keep them out, end each answer before them, or move them into the prompt",
+    [GM_NOTE_BLANK] = "an answer is blank, which teaches the model to stop at once. Remove such "
+                      "records unless you want that",
+    [GM_NOTE_NAN] = "a field is just \"NaN\", which is read as text. If it stands for a missing "
+                    "value, empty the cell or remove the record",
+    [GM_NOTE_NUMBER] = "a field is a number or a boolean, which is read as the text that Python "
+                       "prints for it: 4, 4.0 or True",
+    [GM_NOTE_MESSAGES_AS_TEXT] =
+        "a string looks like messages, but is learned as text, with its brackets. If they are "
+        "messages, give them as a list, in \"messages\", \"prompt\" or \"completion\"",
+    [GM_NOTE_RAW_TEXT] =
+        "\"text\" is learned whole, with its prompt and without the chat template, although "
+        "the record also has an instruction or a conversation. To learn only the answers, set "
+        "\"columns\": {\"text\": null} in \"data\"",
+    [GM_NOTE_NULLS_REMOVED] = "tools or tool calls had nulls that their schema does not allow, as "
+                              "exports from Arrow and Parquet do. These were removed",
+    [GM_NOTE_NULLS_KEPT] =
+        "a tool call has a null argument, which is learned because \"tools\" does not describe "
+        "the function. If an export added it, remove it or add \"tools\"",
+    [GM_NOTE_INTEGERS] = "tools or tool calls had numbers such as 2.0 where their schema asks for "
+                         "integers, as exports from Arrow and pandas do. These are written as 2",
+    [GM_NOTE_REALS_KEPT] =
+        "a tool call has an argument such as 2.0, which is learned so because \"tools\" does not "
+        "describe the function. If an export made it of an integer, add \"tools\"",
+    [GM_NOTE_LABEL_DOUBTFUL] =
+        "a field such as \"label\" is 0, false or the like, and the record is learned like the "
+        "others. If that marks it as bad, remove such records"};
+
+enum gm_status gm_record_notes_add(struct gm_record_notes *notes, const bool noted[GM_NOTE_COUNT],
+                                   json_t *unread, struct gm_error *err)
+{
+    const char *key;
+    json_t *value;
+    for (int i = 0; i < GM_NOTE_COUNT; i++)
+        notes->counts[i] += noted[i];
+    json_object_foreach(unread, key, value)
+    {
+        if (json_object_size(notes->unread) < UNREAD_NAMES_MAX ||
+            json_object_get(notes->unread, key) != NULL)
+            GM_TRY(gm_json_count(notes->unread, key, err));
+        else
+            notes->unread_more = true;
+    }
+    return GM_OK;
+}
+
+static void GM_PRINTF(2, 3) say(struct gm_buf *lines, const char *format, ...)
+{
+    char text[400];
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(text, sizeof text, format, arguments);
+    va_end(arguments);
+    gm_plain_text(text);
+    gm_buf_append(lines, text, strlen(text));
+}
+
+/* Only the header of a table matches in any case. */
+static void spelling_advise(const char *key, struct gm_buf *lines)
+{
+    char lower[32] = "";
+    for (size_t i = 0; i + 1 < sizeof lower && key[i] != '\0'; i++)
+        lower[i] = (char)tolower((unsigned char)key[i]);
+    if (strcmp(lower, key) != 0 && gm_dataset_field_known(lower))
+        say(lines, " To read \"%s\", set \"columns\": {\"%s\": \"%s\"} in \"data\".", key, lower,
+            key);
+}
+
+static void unread_write(const struct gm_record_notes *notes, struct gm_buf *lines)
+{
+    const char *key, *joint = "These fields are not read: ";
+    const json_t *value;
+    json_object_foreach(notes->unread, key, value)
+    {
+        const long long count = json_integer_value(value);
+        say(lines, "%s\"%.80s\" (%lld record%s)", joint, key, count, count == 1 ? "" : "s");
+        joint = ", ";
+    }
+    say(lines, "%s.", notes->unread_more ? " and others" : "");
+    json_object_foreach(notes->unread, key, value) spelling_advise(key, lines);
+    gm_buf_append(lines, "\n", 1);
+}
+
+static void bypass_advise(const struct gm_record_options *options, struct gm_buf *lines)
+{
+    say(lines, "{\"instruction\": \"%.40s\"", gm_record_column_name(options->columns, "prompt"));
+    if (!options->preference)
+        say(lines, ", \"output\": \"%.40s\"",
+            gm_record_column_name(options->columns, "completion"));
+    say(lines, "} in \"data\"");
+}
+
+void gm_record_notes_write(const struct gm_record_notes *notes,
+                           const struct gm_record_options *options, struct gm_buf *lines)
+{
+    if (json_object_size(notes->unread) > 0)
+        unread_write(notes, lines);
+    for (int i = 0; i < GM_NOTE_COUNT; i++) {
+        const uint64_t count = notes->counts[i];
+        if (count == 0 || sentences[i] == NULL)
+            continue;
+        say(lines, "In %" PRIu64 " record%s, %s", count, count == 1 ? "" : "s", sentences[i]);
+        if (i == GM_NOTE_BYPASS)
+            bypass_advise(options, lines);
+        gm_buf_append(lines, ".\n", 2);
+    }
+}

@@ -1,0 +1,26 @@
+/* A table has only text in its cells, and a data frame guesses their types. These rules make a
+   value mean the same whichever way it came. */
+#ifndef GM_DATA_TEXT_RECORD_VALUES_H
+#define GM_DATA_TEXT_RECORD_VALUES_H
+
+#include "data/text/text_record_notes.h"
+
+/* Whether this text stands for a list in this field of a record: of messages, tools or ids. */
+bool gm_record_holds_list(const char *field, const char *text);
+/* `column` names the text in the message. */
+enum gm_status gm_record_list_parse(const char *column, struct gm_bytes text, json_t **out,
+                                    struct gm_error *err) GM_MUST_USE;
+/* Whether the text is one or more messages in any known format, as JSON or as Python prints it. */
+bool gm_record_is_like_messages(const char *text);
+
+/* A number or a boolean as pandas writes it into a table; NULL: no memory. */
+json_t *gm_record_scalar_text(const json_t *value) GM_MUST_USE;
+
+/* GM_UNSUPPORTED: the record is marked as bad, or has a weight. A mark that may also mean something
+   else is only noted. */
+enum gm_status gm_record_marks_check(const json_t *record, enum gm_record_kind kind,
+                                     bool noted[GM_NOTE_COUNT], struct gm_error *err) GM_MUST_USE;
+/* The refusal of a record whose `field` has this `value`. */
+enum gm_status gm_record_mark_refuse(const char *field, const char *value, struct gm_error *err);
+
+#endif

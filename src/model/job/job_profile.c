@@ -1,0 +1,111 @@
+#include "model/job/job_profile.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+static struct gm_field share_field(enum gm_profile profile, size_t offset)
+{
+    return (struct gm_field){.name = gm_profile_name(profile),
+                             .kind = GM_FIELD_U64,
+                             .offset = offset,
+                             .required = true,
+                             .min = 1,
+                             .max = GM_JOB_SHARDS_MAX - 1};
+}
+
+/* "profile": { "tensor25/2": 6, "tensor24/2": 2 }: how many shards of each step are whose. Both are
+   of one version. */
+static enum gm_status shares_parse(struct gm_job *job, const json_t *shares, const json_t *train,
+                                   struct gm_error *err)
+{
+    struct {
+        uint64_t first, second;
+    } count = {0, 0};
+    const bool old = json_object_get(shares, gm_profile_name(GM_PROFILE_TENSOR25_1)) != NULL;
+    job->profile = old ? GM_PROFILE_TENSOR25_1 : GM_PROFILE_TENSOR25;
+    job->second_profile = old ? GM_PROFILE_TENSOR24_1 : GM_PROFILE_TENSOR24;
+    const struct gm_field fields[] = {share_field(job->profile, 0),
+                                      share_field(job->second_profile, sizeof count.first)};
+    if (json_object_size(shares) != 2 || json_object_get(shares, fields[0].name) == NULL ||
+        json_object_get(shares, fields[1].name) == NULL)
+        return gm_json_fail(job->doc, "profile", GM_INVALID, err,
+                            "shards can be divided only between \"%s\" and \"%s\"", fields[0].name,
+                            fields[1].name);
+    GM_TRY(gm_json_read(job->doc, shares, "profile", fields, 2, &count, err));
+    const json_t *shards = json_object_get(train, "shards");
+    if (shards != NULL && (uint64_t)json_integer_value(shards) != count.first + count.second)
+        return gm_json_fail(job->doc, "train.shards", GM_INVALID, err,
+                            "the profiles divide %" PRIu64 " shards", count.first + count.second);
+    job->train.shards = count.first + count.second;
+    job->second_first = count.first;
+    return GM_OK;
+}
+
+/* A precision names one profile for good, whatever device is at hand: a job's hash depends on its
+   file alone. */
+static const struct {
+    const char *name;
+    enum gm_profile profile;
+} precisions[GM_JOB_PRECISION_ABSENT] = {
+    {"f32", GM_PROFILE_EXACT}, {"bf16", GM_PROFILE_TENSOR24}, {"int8", GM_PROFILE_INT8}};
+
+bool gm_precision_find(const char *name, enum gm_profile *out)
+{
+    for (int i = 0; i < GM_JOB_PRECISION_ABSENT; i++) {
+        if (strcmp(name, precisions[i].name) == 0) {
+            *out = precisions[i].profile;
+            return true;
+        }
+    }
+    return false;
+}
+
+enum gm_status gm_job_profile_parse(struct gm_job *job, const struct gm_job_profile *given,
+                                    const json_t *train, struct gm_error *err)
+{
+    if (given->precision != GM_JOB_PRECISION_ABSENT &&
+        json_object_get(job->doc->root, "profile") != NULL)
+        return gm_json_fail(job->doc, "precision", GM_INVALID, err,
+                            "a job has either \"precision\" or \"profile\"");
+    job->profile = given->precision == GM_JOB_PRECISION_ABSENT
+                       ? given->profile
+                       : precisions[given->precision].profile;
+    return given->shares == NULL ? GM_OK : shares_parse(job, given->shares, train, err);
+}
+
+enum gm_status gm_job_int8_check(const struct gm_job *job, struct gm_error *err)
+{
+    if (job->profile != GM_PROFILE_INT8 || job->adapter.wanted)
+        return GM_OK;
+    return gm_json_fail(
+        job->doc, json_object_get(job->doc->root, "precision") != NULL ? "precision" : "profile",
+        GM_INVALID, err,
+        "int8 is for the matmuls with a frozen base, and this job trains all weights: %s",
+        job->model.base != NULL ? "add \"adapter\": {} to train LoRA, or leave this out"
+                                : "leave this out");
+}
+
+static bool is_text(const json_t *value, const char *text)
+{
+    return json_is_string(value) && strcmp(json_string_value(value), text) == 0;
+}
+
+enum gm_status gm_job_precision_check(const struct gm_json *doc, struct gm_error *err)
+{
+    const json_t *train = json_object_get(doc->root, "train");
+    const json_t *profile = json_object_get(doc->root, "profile");
+    const json_t *given = json_object_get(train, "precision");
+    const bool named = is_text(profile, "bf16") || is_text(profile, "int8");
+    const char *path = named                                        ? "profile"
+                       : json_object_get(doc->root, "bf16") != NULL ? "bf16"
+                       : json_object_get(train, "bf16") != NULL     ? "train.bf16"
+                       : given != NULL                              ? "train.precision"
+                                                                    : NULL;
+    if (path == NULL)
+        return GM_OK;
+    if (named)
+        given = profile;
+    return gm_json_fail(
+        doc, path, GM_INVALID, err, "write \"precision\": \"%s\" at the top level of the job",
+        is_text(given, "int8") || is_text(given, "f32") ? json_string_value(given) : "bf16");
+}

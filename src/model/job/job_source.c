@@ -1,0 +1,77 @@
+#include "model/job/job_source.h"
+
+#include <string.h>
+
+static bool is_key(const char *setting, const char *key)
+{
+    return strncmp(setting, key, strlen(key)) == 0 && setting[strlen(key)] == '=';
+}
+
+static json_t *value_of(const char *setting, const char *text)
+{
+    /* A run that is named by a number is still named. */
+    json_t *value = is_key(setting, "name")
+                        ? NULL
+                        : json_loads(text, JSON_DECODE_ANY | JSON_REJECT_DUPLICATES, NULL);
+    return value != NULL ? value : json_string(text);
+}
+
+/* The object in which the setting's last name stands, made if need be; NULL if something else is
+   in the way. `*name` moves on to that name. */
+static json_t *parent_of(json_t *object, const char **name)
+{
+    for (size_t size; (*name)[size = strcspn(*name, ".=")] == '.'; *name += size + 1) {
+        json_t *child = json_object_getn(object, *name, size);
+        /* "objective": "dpo" is short for an object with this name. */
+        const bool named = json_is_string(child) && strncmp(*name, "objective.", size + 1) == 0;
+        if (child == NULL || named) {
+            child = named ? json_pack("{s:O}", "name", child) : json_object();
+            if (json_object_setn_new(object, *name, size, child) != 0)
+                return NULL;
+        }
+        object = child;
+    }
+    return json_is_object(object) ? object : NULL;
+}
+
+static enum gm_status setting_apply(struct gm_json *doc, const char *setting, struct gm_error *err)
+{
+    const char *name = setting, *equals = strchr(setting, '=');
+    if (equals == NULL || equals == setting)
+        return gm_error_set(err, GM_USAGE,
+                            "--set %.200s: expected FIELD=VALUE, such as train.epochs=2", setting);
+    json_t *parent = parent_of(doc->root, &name);
+    if (parent == NULL)
+        return gm_error_set(err, GM_USAGE, "--set %.200s: the job has no such object", setting);
+    json_t *value = value_of(setting, equals + 1);
+    const size_t size = (size_t)(equals - name);
+    /* In an override, null stays, and removes the field from the base's config. */
+    if (json_is_null(value) && strstr(setting, "model.config.") != setting) {
+        if (json_object_deln(parent, name, size) != 0)
+            return gm_error_set(err, GM_USAGE, "--set %.200s: the job has no such field", setting);
+        return GM_OK;
+    }
+    if (json_object_setn_new(parent, name, size, value) != 0 ||
+        (doc->set == NULL && (doc->set = json_object()) == NULL) ||
+        json_object_setn(doc->set, setting, (size_t)(equals - setting), json_true()) != 0)
+        return gm_error_set(err, GM_USAGE, "--set %.200s: is not UTF-8", setting);
+    /* Each of the two says how long the job is. */
+    if (is_key(setting, "train.epochs") || is_key(setting, "train.steps"))
+        (void)json_object_del(parent, is_key(setting, "train.epochs") ? "steps" : "epochs");
+    return GM_OK;
+}
+
+enum gm_status gm_job_source_load(const struct gm_job_source *source, struct gm_json **out,
+                                  struct gm_error *err)
+{
+    GM_TRY(gm_json_load(source->path, out, err));
+    for (size_t i = 0; i < source->setting_count; i++) {
+        const enum gm_status status = setting_apply(*out, source->settings[i], err);
+        if (status != GM_OK) {
+            gm_json_free(*out);
+            *out = NULL;
+            return status;
+        }
+    }
+    return GM_OK;
+}

@@ -1,0 +1,105 @@
+#include "model/programs/dpo.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mem.h"
+
+/* The least weight of a pair in the gradient. The sigmoid of a large margin is exactly 0, so
+   without it one forged activation, which an audit would rarely draw, could excuse a worker from
+   the whole backward pass. It is far below the rounding of any pair that counts. */
+static const float WEIGHT_MIN = 0x1p-40F;
+
+static gm_value node(struct gm_builder *builder, enum gm_op op, gm_value a, gm_value b)
+{
+    return gm_builder_node(builder, op, b == GM_VALUE_NONE ? 1 : 2, (gm_value[]){a, b}, NULL, 0,
+                           NULL);
+}
+
+static gm_value scaled(struct gm_builder *builder, gm_value x, float factor)
+{
+    return gm_builder_node(builder, GM_OP_SCALE, 1, &x, (uint64_t[]){gm_attr_from_f32(factor)}, 0,
+                           NULL);
+}
+
+static gm_value reshaped(struct gm_builder *builder, gm_value x, uint32_t rank,
+                         const uint64_t *dims)
+{
+    return gm_builder_node(builder, GM_OP_RESHAPE, 1, &x, NULL, rank, dims);
+}
+
+static gm_value column(struct gm_builder *builder, gm_value x, uint64_t index)
+{
+    return gm_builder_node(builder, GM_OP_SLICE_COLS, 1, &x, (uint64_t[]){index, 1}, 0, NULL);
+}
+
+/* The model's values with a frozen copy in place of those that are trained. The caller frees it. */
+static gm_value *copy_input(const struct gm_dpo *dpo, const struct gm_model *model,
+                            struct gm_builder *builder, const gm_value *params)
+{
+    gm_value *copy = gm_mem_new(gm_model_value_count(model), sizeof *copy);
+    if (copy == NULL) {
+        gm_builder_fail(builder, GM_NO_MEMORY, "not enough memory to build a program");
+        return NULL;
+    }
+    memcpy(copy, params, gm_model_value_count(model) * sizeof *copy);
+    for (uint32_t i = 0; i < model->param_count; i++) {
+        char name[GM_PROGRAM_NAME_MAX + 1];
+        (void)snprintf(name, sizeof name, "ref.%s", model->params[i].name);
+        copy[i] = gm_builder_input(builder, GM_SOURCE_FROZEN, name, model->params[i].desc);
+    }
+    for (uint32_t i = 0; dpo->copy_in_f32 && i < model->param_count; i++)
+        copy[i] = gm_builder_node(builder, GM_OP_COPY, 1, &copy[i], NULL, 0, NULL);
+    return copy;
+}
+
+static gm_value sequences_input(struct gm_builder *builder, const char *name, uint64_t pairs,
+                                uint64_t seq)
+{
+    const struct gm_tensor_desc desc =
+        gm_tensor_desc_make(GM_DTYPE_U32, 2, (uint64_t[]){pairs, 2 * seq});
+    return reshaped(builder, gm_builder_input(builder, GM_SOURCE_DATA, name, desc), 2,
+                    (uint64_t[]){2 * pairs, seq});
+}
+
+/* Token by token, because the difference of two long sums would lose digits. */
+static gm_value rewards_build(const struct gm_dpo *dpo, const struct gm_model *model,
+                              struct gm_builder *builder, const gm_value *params, uint64_t pairs,
+                              uint64_t seq)
+{
+    gm_value *copy = dpo->reference_copy ? copy_input(dpo, model, builder, params) : NULL;
+    const gm_value x = sequences_input(builder, "x", pairs, seq);
+    const gm_value y = sequences_input(builder, "y", pairs, seq);
+    if (x == GM_VALUE_NONE)
+        return GM_VALUE_NONE;
+    /* The reference runs first, so that its activations are gone before the others are kept. */
+    gm_value logits = copy != NULL
+                          ? gm_model_forward(model, builder, copy, x)
+                          : gm_model_forward(model->base, builder, params + model->param_count, x);
+    gm_mem_free(copy);
+    const gm_value reference = node(builder, GM_OP_TOKEN_LOSSES, logits, y);
+    logits = gm_model_forward(model, builder, params, x);
+    const gm_value policy = node(builder, GM_OP_TOKEN_LOSSES, logits, y);
+    gm_value gain = node(builder, GM_OP_SUB, reference, policy);
+    gain = reshaped(builder, gain, 3, (uint64_t[]){1, 2 * pairs, seq});
+    gain = node(builder, GM_OP_SUM_CHANNELS, gain, GM_VALUE_NONE);
+    return reshaped(builder, scaled(builder, gain, (float)dpo->beta), 2, (uint64_t[]){pairs, 2});
+}
+
+/* log(1 + exp(z)) is the cross-entropy of the logits (0, z) with target 0. */
+struct gm_dpo_loss gm_dpo_loss(const struct gm_dpo *dpo, const struct gm_model *model,
+                               struct gm_builder *builder, const gm_value *params, uint64_t pairs,
+                               uint64_t seq)
+{
+    const gm_value rewards = rewards_build(dpo, model, builder, params, pairs, seq);
+    const gm_value chosen = column(builder, rewards, 0);
+    const gm_value z = node(builder, GM_OP_SUB, column(builder, rewards, 1), chosen);
+    const gm_value zero = gm_builder_node(
+        builder, GM_OP_FILL, 0, NULL, (uint64_t[]){gm_attr_from_f32(0)}, 2, (uint64_t[]){pairs, 1});
+    const gm_value target =
+        gm_builder_node(builder, GM_OP_IOTA, 0, NULL, (uint64_t[]){1}, 1, &pairs);
+    const gm_value loss =
+        node(builder, GM_OP_CROSS_ENTROPY, node(builder, GM_OP_CONCAT_COLS, zero, z), target);
+    const gm_value least = scaled(builder, node(builder, GM_OP_SUM, z, GM_VALUE_NONE), WEIGHT_MIN);
+    return (struct gm_dpo_loss){loss, node(builder, GM_OP_ADD, loss, least), rewards};
+}

@@ -1,0 +1,17 @@
+/* What the answer to a challenge in a segment would cost, without computing it. */
+#ifndef GM_PROOF_ANSWER_COST_H
+#define GM_PROOF_ANSWER_COST_H
+
+#include "proof/answer/answer.h"
+
+struct gm_evidence_cost {
+    uint64_t size_bytes;
+    uint64_t hashed_bytes; /* a value is hashed whole to open any of it */
+};
+
+/* Takes about 0.1 s for the gradient of a model of 8B parameters. */
+enum gm_status gm_answer_cost(const struct gm_program *program,
+                              const struct gm_challenge_token *challenge,
+                              struct gm_evidence_cost *out, struct gm_error *err) GM_MUST_USE;
+
+#endif

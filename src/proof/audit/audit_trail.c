@@ -1,0 +1,205 @@
+#include "proof/audit/audit_trail.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/mem.h"
+
+enum { CROSS_ENTROPY_COUNT = 1, CROSS_ENTROPY_M }; /* outputs; l follows */
+
+struct trail {
+    const struct gm_audit_view *view;
+    bool wide; /* of outputs: no operand is left out */
+    uint32_t count_max;
+    bool *own;    /* by value: data of this task alone have a part in it */
+    bool *wanted; /* by value of the iteration that is looked at */
+    uint64_t iteration;
+    uint32_t count;
+    struct gm_audit_value *list;
+};
+
+static uint32_t output_count(const struct gm_node *node)
+{
+    return gm_op_find(node->op)->output_count;
+}
+
+bool gm_audit_is_of_logits(const struct gm_audit_view *view, gm_value value)
+{
+    const uint32_t node = view->producers[value];
+    if (node == GM_AUDIT_NOTHING)
+        return false;
+    const struct gm_node *loss = &view->program->nodes[node];
+    const uint32_t output = value - loss->output_first;
+    return loss->op == GM_OP_TOKEN_LOSSES
+               ? output != CROSS_ENTROPY_COUNT
+               : loss->op == GM_OP_CROSS_ENTROPY && output >= CROSS_ENTROPY_M;
+}
+
+/* Tensors that the task names serve other tasks, too; what is carried is made in this one. */
+static void find_own(struct trail *t)
+{
+    const struct gm_program *program = t->view->program;
+    for (uint32_t i = 0; i < program->input_count; i++)
+        t->own[i] = program->inputs[i].source != GM_SOURCE_TENSOR ||
+                    t->view->carries[i] != GM_AUDIT_NOTHING;
+    for (uint32_t n = 0; n < program->node_count; n++) {
+        const struct gm_node *node = &program->nodes[n];
+        bool own = false;
+        for (uint32_t i = 0; i < node->input_count; i++)
+            own = own || t->own[node->inputs[i]];
+        for (uint32_t j = 0; j < output_count(node); j++)
+            t->own[node->output_first + j] = own;
+    }
+}
+
+static enum gm_status list_add(struct trail *t, uint64_t iteration, gm_value value,
+                               struct gm_error *err)
+{
+    for (uint32_t i = 0; i < t->count; i++) {
+        if (t->list[i].iteration == iteration && t->list[i].value == value)
+            return GM_OK;
+    }
+    if (t->count == t->count_max)
+        return gm_error_set(err, GM_LIMIT, "audit: a trail of more than %" PRIu32 " values",
+                            t->count_max);
+    t->list[t->count++] = (struct gm_audit_value){iteration, value};
+    return GM_OK;
+}
+
+/* A value that is read: of this iteration, or carried from one before, or as the task names it. */
+static enum gm_status want(struct trail *t, gm_value value, struct gm_error *err)
+{
+    const struct gm_audit_origin origin = gm_audit_origin_of(t->view, t->iteration, value);
+    if (!origin.is_record)
+        return GM_OK;
+    if (origin.iteration != t->iteration)
+        return list_add(t, origin.iteration, origin.value, err);
+    t->wanted[origin.value] = true;
+    return GM_OK;
+}
+
+/* A sum is trivial only if both terms are, so one of them will do: the older, from which the other
+   was mostly computed. */
+static gm_value term_of(const struct trail *t, const struct gm_node *sum)
+{
+    gm_value a = sum->inputs[0], b = sum->inputs[1];
+    if (t->own[a] != t->own[b])
+        return t->own[a] ? a : b;
+    return a < b ? a : b;
+}
+
+static enum gm_status follow(struct trail *t, const struct gm_node *node, struct gm_error *err)
+{
+    if (!t->wide && (node->op == GM_OP_ADD || node->op == GM_OP_SUB))
+        return want(t, term_of(t, node), err);
+    for (uint32_t i = 0; i < node->input_count; i++) {
+        if (t->wide || !gm_audit_is_of_logits(t->view, node->inputs[i]))
+            GM_TRY(want(t, node->inputs[i], err));
+    }
+    return GM_OK;
+}
+
+/* All of the trail in this iteration, given where it begins; what is found of iterations before
+   waits in the list. */
+static enum gm_status walk_back(struct trail *t, struct gm_error *err)
+{
+    const struct gm_program *program = t->view->program;
+    for (uint32_t n = program->node_count; n-- > 0;) {
+        const struct gm_node *node = &program->nodes[n];
+        bool *wanted = &t->wanted[node->output_first];
+        bool any = false;
+        for (uint32_t j = 0; j < output_count(node); j++)
+            any = any || wanted[j];
+        if (!any)
+            continue;
+        for (uint32_t j = 0; j < output_count(node); j++) {
+            /* The loss would open all logits, and no gradient depends on it. */
+            const bool unread_loss =
+                t->wide && node->op == GM_OP_CROSS_ENTROPY && j < CROSS_ENTROPY_M && !wanted[j];
+            if (gm_audit_committed(program, n, j) && !unread_loss)
+                GM_TRY(list_add(t, t->iteration, node->output_first + j, err));
+        }
+        GM_TRY(follow(t, node, err));
+    }
+    return GM_OK;
+}
+
+/* The latest iteration before this one of which something is in the list. */
+static bool go_back(struct trail *t)
+{
+    uint64_t next = UINT64_MAX;
+    for (uint32_t i = 0; i < t->count; i++) {
+        uint64_t at = t->list[i].iteration;
+        if (at < t->iteration && (next == UINT64_MAX || at > next))
+            next = at;
+    }
+    memset(t->wanted, 0, t->view->program->value_count * sizeof *t->wanted);
+    t->iteration = next;
+    for (uint32_t i = 0; i < t->count; i++) {
+        if (t->list[i].iteration == next)
+            t->wanted[t->list[i].value] = true;
+    }
+    return next != UINT64_MAX;
+}
+
+/* `t` has its view, width and limit. */
+static enum gm_status trail_find(struct trail t, const struct gm_audit_tile *from,
+                                 uint32_t from_count, struct gm_audit_value **out, uint32_t *count,
+                                 struct gm_error *err)
+{
+    const struct gm_program *program = t.view->program;
+    enum gm_status status = GM_OK;
+    t.own = gm_mem_new(program->value_count, sizeof *t.own);
+    t.wanted = gm_mem_new(program->value_count, sizeof *t.wanted);
+    t.list = gm_mem_new(t.count_max, sizeof *t.list);
+    if (t.own == NULL || t.wanted == NULL || t.list == NULL) {
+        status = gm_error_set(err, GM_NO_MEMORY, "audit: not enough memory");
+    } else {
+        find_own(&t);
+        for (uint32_t i = 0; i < from_count; i++) {
+            t.iteration = from[i].iteration;
+            t.wanted[program->nodes[from[i].node].output_first + from[i].output] = true;
+        }
+        do
+            status = walk_back(&t, err);
+        while (status == GM_OK && go_back(&t));
+    }
+    gm_mem_free(t.own);
+    gm_mem_free(t.wanted);
+    if (status != GM_OK) {
+        gm_mem_free(t.list);
+        return status;
+    }
+    *out = t.list;
+    *count = t.count;
+    return GM_OK;
+}
+
+enum gm_status gm_audit_trail(const struct gm_audit_view *view, uint64_t iteration, uint32_t node,
+                              struct gm_audit_value **out, uint32_t *count, struct gm_error *err)
+{
+    const struct gm_audit_tile from = {.iteration = iteration, .node = node};
+    return trail_find((struct trail){.view = view, .count_max = GM_AUDIT_TRAIL_MAX}, &from, 1, out,
+                      count, err);
+}
+
+static int compare(const void *one, const void *other)
+{
+    const struct gm_audit_value *a = one;
+    const struct gm_audit_value *b = other;
+    if (a->iteration != b->iteration)
+        return a->iteration < b->iteration ? -1 : 1;
+    return a->value < b->value ? -1 : a->value > b->value;
+}
+
+enum gm_status gm_audit_outputs_trail(const struct gm_audit_view *view,
+                                      const struct gm_audit_tile *tiles, uint32_t tile_count,
+                                      struct gm_audit_value **out, uint32_t *count,
+                                      struct gm_error *err)
+{
+    const struct trail t = {.view = view, .wide = true, .count_max = GM_AUDIT_OUTPUTS_TRAIL_MAX};
+    GM_TRY(trail_find(t, tiles, tile_count, out, count, err));
+    qsort(*out, *count, sizeof **out, compare);
+    return GM_OK;
+}

@@ -1,0 +1,129 @@
+/* Which regions of which values are wanted: lists per value in which regions are joined where that
+   costs nothing, so that two readers of the same rows are served by one. */
+#include "proof/cone/cone_impl.h"
+
+#include <inttypes.h>
+
+#include "base/mem.h"
+
+#define NONE UINT32_MAX
+
+/* Takes want `at` out of its value's list. */
+static void drop(struct gm_cone_builder *b, gm_value value, uint32_t at)
+{
+    uint32_t *link = &b->first[value];
+    while (*link != at)
+        link = &b->wants[*link].next;
+    *link = b->wants[at].next;
+    b->wants[at].next = b->want_free;
+    b->want_free = at;
+}
+
+static enum gm_status push(struct gm_cone_builder *b, gm_value value,
+                           const struct gm_region *region, bool sparse, struct gm_error *err)
+{
+    uint32_t at = b->want_free;
+    if (at != NONE) {
+        b->want_free = b->wants[at].next;
+    } else {
+        if (b->want_count == b->want_capacity) {
+            uint32_t capacity = b->want_capacity == 0 ? 64 : b->want_capacity * 2;
+            void *wants = NULL;
+            if (capacity <= 4 * GM_CONE_LEAVES_MAX)
+                wants = gm_mem_resize(b->wants, capacity, sizeof *b->wants);
+            if (wants == NULL)
+                return gm_error_set(err,
+                                    capacity <= 4 * GM_CONE_LEAVES_MAX ? GM_NO_MEMORY : GM_LIMIT,
+                                    "cone: no room for %" PRIu32 " regions", capacity);
+            b->wants = wants;
+            b->want_capacity = capacity;
+        }
+        at = b->want_count++;
+    }
+    b->wants[at] = (struct gm_cone_want){*region, sparse, b->first[value]};
+    b->first[value] = at;
+    return GM_OK;
+}
+
+/* A want that the region can be joined with at no cost; counts the list. */
+static uint32_t partner(const struct gm_cone_builder *b, gm_value value,
+                        const struct gm_region *region, bool sparse, uint32_t *count)
+{
+    *count = 0;
+    for (uint32_t at = b->first[value]; at != NONE; at = b->wants[at].next) {
+        const struct gm_cone_want *want = &b->wants[at];
+        if (want->sparse != sparse)
+            continue;
+        struct gm_region joined = gm_region_join(&want->region, region);
+        if (gm_region_count(&joined) <= gm_region_count(&want->region) + gm_region_count(region))
+            return at;
+        *count += 1;
+    }
+    return NONE;
+}
+
+/* All wants of one kind become one. */
+static void collapse(struct gm_cone_builder *b, gm_value value, struct gm_region *region,
+                     bool sparse)
+{
+    uint32_t at = b->first[value];
+    while (at != NONE) {
+        uint32_t next = b->wants[at].next;
+        if (b->wants[at].sparse == sparse) {
+            *region = gm_region_join(region, &b->wants[at].region);
+            drop(b, value, at);
+        }
+        at = next;
+    }
+}
+
+enum gm_status gm_cone_want_add(struct gm_cone_builder *b, gm_value value,
+                                const struct gm_region *region, bool sparse, struct gm_error *err)
+{
+    struct gm_region r = *region;
+    if (b->known[value])
+        r = gm_region_widen(&b->program->values[value], &r);
+    uint32_t count, at;
+    while ((at = partner(b, value, &r, sparse, &count)) != NONE) {
+        r = gm_region_join(&r, &b->wants[at].region);
+        drop(b, value, at);
+    }
+    if (count >= GM_CONE_WANTS_PER_VALUE)
+        collapse(b, value, &r, sparse);
+    return push(b, value, &r, sparse, err);
+}
+
+/* Elements [first, first + count) of a value, row-major: up to three regions. */
+static enum gm_status want_flat(struct gm_cone_builder *b, gm_value value, uint64_t first,
+                                uint64_t count, struct gm_error *err)
+{
+    uint64_t cols = gm_tensor_cols(&b->program->values[value]);
+    uint64_t end = first + count;
+    while (first < end) {
+        uint64_t row = first / cols, col = first % cols;
+        uint64_t rows = col == 0 ? (end - first) / cols : 0;
+        uint64_t part = cols - col < end - first ? cols - col : end - first;
+        struct gm_region r = rows > 0 ? (struct gm_region){row, rows, 0, cols}
+                                      : (struct gm_region){row, 1, col, part};
+        GM_TRY(gm_cone_want_add(b, value, &r, false, err));
+        first += gm_region_count(&r);
+    }
+    return GM_OK;
+}
+
+enum gm_status gm_cone_want_operand(struct gm_cone_builder *b,
+                                    const struct gm_part_operand *operand, gm_value value,
+                                    struct gm_error *err)
+{
+    const struct gm_region *r = &operand->region;
+    uint64_t cols = operand->view_cols;
+    if (cols == gm_tensor_cols(&b->program->values[value]))
+        return gm_cone_want_add(b, value, r, operand->entry.rows > 0, err);
+    uint64_t first = r->row_first * cols + r->col_first;
+    uint64_t end = (r->row_first + r->row_count - 1) * cols + r->col_first + r->col_count;
+    if (r->row_count > GM_CONE_WANTS_PER_VALUE || r->col_count == cols)
+        return want_flat(b, value, first, end - first, err);
+    for (uint64_t i = 0; i < r->row_count; i++)
+        GM_TRY(want_flat(b, value, first + i * cols, r->col_count, err));
+    return GM_OK;
+}

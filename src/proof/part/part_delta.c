@@ -1,0 +1,478 @@
+/* The delta rule: a tile is computed from the checkpoints of its own chunk and heads. A checkpoint
+   is computed from the one before it, in the same value.
+
+   The rules run the kernels' own functions on tensors that hold only the rows of these chunks, at
+   their full width; what is not opened is zero, and nothing wanted depends on it. */
+#include <string.h>
+
+#include "backend/lower/lower_delta.h"
+#include "kernels/delta.cl"
+#include "proof/part/part.h"
+
+enum { Q, K, V, GATES, OFFSETS, INITIAL };  /* inputs of delta_rule; grad_v has the first four */
+enum { DO = 4, DV, STATES, DSTATES, GRAD }; /* further slots of grad_qk and grad_gates */
+enum { O_OUTPUT, LAST_OUTPUT, STATES_OUTPUT, E_OUTPUT };
+enum { CHUNKS_APART_MAX = 8 }; /* whose checkpoints get an operand each */
+
+struct range {
+    uint64_t first, end;
+};
+
+/* What is computed: these lines (columns of the state, or rows) of these heads in these chunks. */
+struct box {
+    struct gm_delta z;
+    struct range chunks, heads, lines;
+    struct range rows; /* the chunks' tokens */
+};
+
+static uint64_t size(struct range range)
+{
+    return range.end - range.first;
+}
+
+static struct range range_of(uint64_t first, uint64_t count, uint64_t unit)
+{
+    return (struct range){first / unit, (first + count - 1) / unit + 1};
+}
+
+static uint64_t chunk_of(struct gm_delta z, uint64_t row)
+{
+    return row / z.t_count * gm_delta_chunks(z) + row % z.t_count / GM_DELTA_CHUNK;
+}
+
+static void set_chunks(struct box *box, uint64_t first, uint64_t last)
+{
+    box->chunks = (struct range){first, last + 1};
+    box->rows = (struct range){gm_delta_span_of(box->z, first, 0).first,
+                               gm_delta_span_of(box->z, last, 0).end};
+}
+
+/* For an output whose rows are tokens, with heads of `dim` columns. */
+static struct box box_of_tokens(const struct gm_part *part, const struct gm_region *w, uint64_t dim)
+{
+    struct box box = {.z = gm_delta_of(part->node, part->inputs),
+                      .heads = range_of(w->col_first, w->col_count, dim),
+                      .lines = {0, dim}};
+    set_chunks(&box, chunk_of(box.z, w->row_first),
+               chunk_of(box.z, w->row_first + w->row_count - 1));
+    if (size(box.heads) == 1)
+        box.lines = (struct range){w->col_first % dim, w->col_first % dim + w->col_count};
+    return box;
+}
+
+static struct range key_heads_of(const struct box *box)
+{
+    return range_of(box->heads.first, size(box->heads), box->z.heads / box->z.key_heads);
+}
+
+/* ---- operands ---- */
+
+static const struct gm_tensor_desc *slot_desc(const struct gm_part *part, uint32_t slot)
+{
+    const uint32_t inputs = part->node->input_count;
+    return slot < inputs ? part->inputs[slot] : &part->outputs[slot - inputs];
+}
+
+/* Every slot gets the box's tokens; those of states are shaped again where they are taken. */
+static void begin(struct gm_part *part, const struct box *box, gm_part_compute *compute)
+{
+    part->compute = compute;
+    part->small.input_count = part->node->input_count + part->desc->output_count;
+    for (uint32_t slot = 0; slot < part->small.input_count; slot++) {
+        const struct gm_tensor_desc *desc = slot_desc(part, slot);
+        gm_part_shape(part, slot, 2,
+                      (uint64_t[]){size(box->rows), desc->rank > 2 ? gm_tensor_cols(desc) : 1});
+    }
+}
+
+/* The columns from line lines.first of the first head to line lines.end of the last. */
+static void take(struct gm_part *part, const struct box *box, uint32_t slot, struct range heads,
+                 uint64_t dim, struct range lines)
+{
+    const uint64_t first = heads.first * dim + lines.first, end = (heads.end - 1) * dim + lines.end;
+    gm_part_operand(part, slot,
+                    (struct gm_region){box->rows.first, size(box->rows), first, end - first}, 0,
+                    first);
+}
+
+static void take_heads(struct gm_part *part, const struct box *box, uint32_t slot,
+                       struct range heads, uint64_t dim)
+{
+    take(part, box, slot, heads, dim, (struct range){0, dim});
+}
+
+static void take_gates(struct gm_part *part, const struct box *box)
+{
+    const struct range betas = {box->z.heads + box->heads.first, box->z.heads + box->heads.end};
+    take_heads(part, box, GATES, box->heads, 1);
+    take_heads(part, box, GATES, betas, 1);
+}
+
+static void shape_states(struct gm_part *part, const struct box *box, uint32_t slot, uint64_t count)
+{
+    gm_part_shape(part, slot, 2,
+                  (uint64_t[]){count * box->z.heads * box->z.key_dim, box->z.value_dim});
+}
+
+/* Of the box's heads in the states `numbers`, which the small tensor holds from its start. */
+static void take_states(struct gm_part *part, const struct box *box, uint32_t slot,
+                        struct range numbers, struct range rows, struct range cols)
+{
+    const uint64_t dim = box->z.key_dim, all = box->z.heads * dim;
+    const uint64_t step = size(numbers) > CHUNKS_APART_MAX ? size(numbers) : 1;
+    shape_states(part, box, slot, size(numbers));
+    for (uint64_t n = numbers.first; n < numbers.end; n += step) {
+        const uint64_t first = n * all + box->heads.first * dim + rows.first;
+        const uint64_t end = (n + step - 1) * all + (box->heads.end - 1) * dim + rows.end;
+        gm_part_operand(part, slot, (struct gm_region){first, end - first, cols.first, size(cols)},
+                        first - numbers.first * all, cols.first);
+    }
+}
+
+/* The numbers of the gradient's checkpoints for the box's chunks, and any between them. */
+static struct range mirrored(const struct box *box)
+{
+    struct range numbers = {UINT64_MAX, 0};
+    for (uint64_t c = box->chunks.first; c < box->chunks.end; c++) {
+        const uint64_t n = gm_delta_mirror(box->z, c);
+        numbers.first = n < numbers.first ? n : numbers.first;
+        numbers.end = n < numbers.end ? numbers.end : n + 1;
+    }
+    return numbers;
+}
+
+static struct gm_delta_span small_span(const struct box *box, uint64_t chunk, uint64_t head)
+{
+    const struct gm_delta_span span = gm_delta_span_of(box->z, chunk, head);
+    return (struct gm_delta_span){span.first - box->rows.first, span.end - box->rows.first, head};
+}
+
+static float *state_of(const struct box *box, void *states, uint64_t number, uint64_t head)
+{
+    return (float *)states + gm_delta_state_at(box->z, number, head);
+}
+
+/* The wanted region, from a small output that begins with row `row_first`. */
+static void give(const struct gm_part *part, void *const *slots, uint64_t row_first, float *out)
+{
+    const struct gm_region *w = &part->wanted;
+    const uint64_t cols = gm_tensor_cols(&part->outputs[part->output]);
+    const float *from = slots[part->node->input_count + part->output];
+    for (uint64_t r = 0; r < w->row_count; r++)
+        memcpy(out + r * w->col_count, from + (w->row_first - row_first + r) * cols + w->col_first,
+               w->col_count * sizeof *out);
+}
+
+/* ---- the scans over columns: delta_rule and grad_v ---- */
+
+static bool is_forward(const struct gm_part *part)
+{
+    return part->node->op == GM_OP_DELTA_RULE;
+}
+
+static uint32_t checkpoint_output(const struct gm_part *part)
+{
+    return is_forward(part) ? STATES_OUTPUT : 1;
+}
+
+static bool wants_tokens(const struct gm_part *part)
+{
+    return part->output == O_OUTPUT || part->output == E_OUTPUT;
+}
+
+/* A checkpoint's number from a chunk's, and the reverse. */
+static uint64_t in_order(const struct gm_part *part, struct gm_delta z, uint64_t number)
+{
+    return is_forward(part) ? number : gm_delta_mirror(z, number);
+}
+
+/* A scan takes checkpoints `from` through their chunks. */
+struct scan {
+    struct box box;
+    struct range from;
+    struct range wanted; /* states, if the output has such */
+};
+
+static struct scan scan_of(const struct gm_part *part)
+{
+    const struct gm_region *w = &part->wanted;
+    const struct gm_delta z = gm_delta_of(part->node, part->inputs);
+    const uint64_t all = z.heads * z.key_dim, chunks = gm_delta_chunks(z);
+    if (wants_tokens(part)) {
+        const struct box box = box_of_tokens(part, w, z.value_dim);
+        return (struct scan){box, is_forward(part) ? box.chunks : mirrored(&box), {0, 0}};
+    }
+    struct scan s = {.box = {.z = z, .heads = {0, z.heads}},
+                     .wanted = range_of(w->row_first, w->row_count, all)};
+    s.box.lines = (struct range){w->col_first, w->col_first + w->col_count};
+    if (size(s.wanted) == 1)
+        s.box.heads = range_of(w->row_first % all, w->row_count, z.key_dim);
+    if (part->output != checkpoint_output(part))
+        s.from = (struct range){(s.wanted.first + 1) * chunks - 1, s.wanted.end * chunks};
+    else if (s.wanted.first % chunks != 0)
+        s.from = (struct range){s.wanted.first - 1, s.wanted.end - 1};
+    else
+        s.from = s.wanted;
+    s.box.chunks = s.from;
+    const struct range of = is_forward(part) ? s.from : mirrored(&s.box);
+    set_chunks(&s.box, of.first, of.end - 1);
+    return s;
+}
+
+static void scan_chunk(const struct gm_part *part, void *const *slots, const struct box *box,
+                       struct gm_delta_span span, uint64_t j, float *line)
+{
+    void *const *out = slots + part->node->input_count;
+    if (is_forward(part))
+        gm_delta_column(box->z, span, j, line, slots[Q], slots[K], slots[V], slots[GATES],
+                        slots[OFFSETS], out[O_OUTPUT], out[E_OUTPUT]);
+    else
+        gm_delta_column_back(box->z, span, j, line, slots[Q], slots[K], slots[V], slots[GATES],
+                             out[0]);
+}
+
+/* Column j of the wanted checkpoints. A sequence's first is the initial state, or stays zero. */
+static void checkpoints_column(const struct gm_part *part, void *const *slots, const struct scan *s,
+                               uint64_t head, uint64_t j)
+{
+    const struct gm_delta z = s->box.z;
+    const uint64_t chunks = gm_delta_chunks(z);
+    void *states = slots[part->node->input_count + part->output];
+    float line[GM_DELTA_DIM_MAX];
+    for (uint64_t n = s->wanted.first; n < s->wanted.end; n++) {
+        if (n % chunks != 0) {
+            gm_line_load(line, z.key_dim,
+                         state_of(&s->box, states, n - 1 - s->from.first, head) + j, z.value_dim);
+            scan_chunk(part, slots, &s->box, small_span(&s->box, in_order(part, z, n - 1), head), j,
+                       line);
+        } else if (part->node->input_count > INITIAL) {
+            const uint64_t batch = n / chunks - s->wanted.first / chunks;
+            gm_line_load(line, z.key_dim, state_of(&s->box, slots[INITIAL], batch, head) + j,
+                         z.value_dim);
+        } else {
+            continue;
+        }
+        gm_line_store(line, z.key_dim, state_of(&s->box, states, n - s->from.first, head) + j,
+                      z.value_dim);
+    }
+}
+
+/* Column j of the other outputs. */
+static void chunks_column(const struct gm_part *part, void *const *slots, const struct scan *s,
+                          uint64_t head, uint64_t j)
+{
+    const struct gm_delta z = s->box.z;
+    void *const *out = slots + part->node->input_count;
+    float line[GM_DELTA_DIM_MAX];
+    for (uint64_t c = s->box.chunks.first; c < s->box.chunks.end; c++) {
+        const uint64_t n = in_order(part, z, c) - s->from.first;
+        gm_line_load(line, z.key_dim, state_of(&s->box, out[checkpoint_output(part)], n, head) + j,
+                     z.value_dim);
+        scan_chunk(part, slots, &s->box, small_span(&s->box, c, head), j, line);
+        if (wants_tokens(part))
+            continue;
+        const uint64_t batch = c / gm_delta_chunks(z) - s->wanted.first;
+        gm_line_store(line, z.key_dim, state_of(&s->box, out[LAST_OUTPUT], batch, head) + j,
+                      z.value_dim);
+    }
+}
+
+static void scan_compute(const struct gm_part *part, void *const *slots, void *out)
+{
+    const struct scan s = scan_of(part);
+    const bool own = part->output == checkpoint_output(part);
+    for (uint64_t head = s.box.heads.first; head < s.box.heads.end; head++) {
+        for (uint64_t j = s.box.lines.first; j < s.box.lines.end; j++)
+            (own ? checkpoints_column : chunks_column)(part, slots, &s, head, j);
+    }
+    const uint64_t first = (own ? s.from : s.wanted).first * s.box.z.heads * s.box.z.key_dim;
+    give(part, slots, wants_tokens(part) ? s.box.rows.first : first, out);
+}
+
+static void scan_take_states(struct gm_part *part, const struct scan *s)
+{
+    const uint32_t inputs = part->node->input_count, slot = inputs + checkpoint_output(part);
+    const struct range rows = {0, s->box.z.key_dim};
+    if (part->output != checkpoint_output(part)) {
+        take_states(part, &s->box, slot, s->from, rows, s->box.lines);
+        if (!wants_tokens(part))
+            shape_states(part, &s->box, inputs + LAST_OUTPUT, size(s->wanted));
+        return;
+    }
+    if (s->from.first < s->wanted.first)
+        take_states(part, &s->box, slot, (struct range){s->from.first, s->wanted.first}, rows,
+                    s->box.lines);
+    shape_states(part, &s->box, slot, s->wanted.end - s->from.first);
+    if (inputs > INITIAL)
+        take_states(part, &s->box, INITIAL,
+                    range_of(s->wanted.first, size(s->wanted), gm_delta_chunks(s->box.z)), rows,
+                    s->box.lines);
+}
+
+static void scan_part(struct gm_part *part)
+{
+    if ((part->node->commit >> checkpoint_output(part) & 1) == 0) {
+        gm_part_whole(part);
+        return;
+    }
+    const struct scan s = scan_of(part);
+    const struct box *box = &s.box;
+    begin(part, box, scan_compute);
+    if (!is_forward(part) || part->output == O_OUTPUT)
+        take_heads(part, box, Q, key_heads_of(box), box->z.key_dim);
+    take_heads(part, box, K, key_heads_of(box), box->z.key_dim);
+    take(part, box, V, box->heads, box->z.value_dim, box->lines);
+    take_gates(part, box);
+    if (is_forward(part))
+        gm_part_take_flat(part, OFFSETS, box->rows.first, size(box->rows));
+    scan_take_states(part, &s);
+    part->flops = 7 * size(box->rows) * size(box->heads) * size(box->lines) * box->z.key_dim;
+}
+
+void gm_part_delta_rule(struct gm_part *part)
+{
+    scan_part(part);
+}
+
+void gm_part_delta_rule_grad_v(struct gm_part *part)
+{
+    scan_part(part);
+}
+
+/* ---- the gradients of q and k: rows of the state, in all heads of a key head ---- */
+
+static struct box qk_box(const struct gm_part *part)
+{
+    const struct gm_delta z = gm_delta_of(part->node, part->inputs);
+    struct box box = box_of_tokens(part, &part->wanted, z.key_dim);
+    box.heads.first *= z.heads / z.key_heads;
+    box.heads.end *= z.heads / z.key_heads;
+    return box;
+}
+
+static void qk_compute(const struct gm_part *part, void *const *slots, void *out)
+{
+    const struct box box = qk_box(part);
+    const uint64_t back = mirrored(&box).first;
+    for (uint64_t c = box.chunks.first; c < box.chunks.end; c++) {
+        for (uint64_t h = box.heads.first; h < box.heads.end; h++) {
+            for (uint64_t i = box.lines.first; i < box.lines.end; i++)
+                gm_delta_row(box.z, small_span(&box, c, h), i, slots[Q], slots[K], slots[V],
+                             slots[GATES], slots[DO], slots[DV],
+                             state_of(&box, slots[STATES], c - box.chunks.first, h),
+                             state_of(&box, slots[DSTATES], gm_delta_mirror(box.z, c) - back, h),
+                             slots[GRAD], slots[GRAD + 1]);
+        }
+    }
+    give(part, slots, box.rows.first, out);
+}
+
+void gm_part_delta_rule_grad_qk(struct gm_part *part)
+{
+    const struct box box = qk_box(part);
+    const struct range cols = {0, box.z.value_dim};
+    begin(part, &box, qk_compute);
+    take(part, &box, K, key_heads_of(&box), box.z.key_dim, box.lines);
+    take_heads(part, &box, V, box.heads, box.z.value_dim);
+    take_heads(part, &box, DO, box.heads, box.z.value_dim);
+    take_gates(part, &box);
+    take_states(part, &box, STATES, box.chunks, box.lines, cols);
+    shape_states(part, &box, DSTATES, size(mirrored(&box)));
+    part->flops = 14 * size(box.rows) * size(box.heads) * size(box.lines) * box.z.value_dim;
+    if (part->output == 0)
+        return;
+    take(part, &box, Q, key_heads_of(&box), box.z.key_dim, box.lines);
+    take_heads(part, &box, DV, box.heads, box.z.value_dim);
+    take_states(part, &box, DSTATES, mirrored(&box), box.lines, cols);
+}
+
+/* ---- the gradient of the gates ---- */
+
+/* The output is one column. This is the region of the gates that holds what is wanted of it. */
+static struct gm_region gates_wanted(const struct gm_part *part)
+{
+    const struct gm_region *w = &part->wanted;
+    const uint64_t cols = gm_tensor_cols(part->inputs[GATES]);
+    const struct range rows = range_of(w->row_first, w->row_count, cols);
+    return size(rows) == 1 ? (struct gm_region){rows.first, 1, w->row_first % cols, w->row_count}
+                           : gm_part_rows(rows.first, size(rows), cols);
+}
+
+static struct box gates_box(const struct gm_part *part)
+{
+    const struct gm_region wanted = gates_wanted(part);
+    struct box box = box_of_tokens(part, &wanted, 1);
+    const uint64_t heads = box.z.heads;
+    if (box.heads.first >= heads)
+        box.heads = (struct range){box.heads.first - heads, box.heads.end - heads};
+    else if (box.heads.end > heads)
+        box.heads = (struct range){0, heads};
+    return box;
+}
+
+static bool wants_decays(const struct gm_part *part)
+{
+    return gates_wanted(part).col_first < part->node->attrs[0];
+}
+
+static void decays_compute(void *const *slots, const struct box *box, uint64_t chunk, uint64_t head)
+{
+    const struct gm_delta_span span = small_span(box, chunk, head);
+    const float *state = state_of(box, slots[STATES], chunk - box->chunks.first, head);
+    const float *dstate =
+        state_of(box, slots[DSTATES], gm_delta_mirror(box->z, chunk) - mirrored(box).first, head);
+    float terms[GM_DELTA_CHUNK * GM_DELTA_TERMS] = {0};
+    for (uint64_t row = span.first; row < span.end; row++)
+        gm_delta_terms(box->z, span, row, slots[Q], slots[K], slots[V], slots[GATES], slots[DO],
+                       slots[DV], state, dstate, terms + (row - span.first) * GM_DELTA_TERMS);
+    gm_delta_decays(box->z, span, slots[GATES], state, dstate, terms, slots[GRAD]);
+}
+
+static void gates_compute(const struct gm_part *part, void *const *slots, void *out)
+{
+    const struct box box = gates_box(part);
+    for (uint64_t c = box.chunks.first; c < box.chunks.end; c++) {
+        for (uint64_t h = box.heads.first; h < box.heads.end; h++) {
+            if (wants_decays(part))
+                decays_compute(slots, &box, c, h);
+            gm_delta_betas(box.z, small_span(&box, c, h), slots[V], slots[DV], slots[GRAD]);
+        }
+    }
+    give(part, slots, box.rows.first * 2 * box.z.heads, out);
+}
+
+/* Opens the tokens `rows` only. */
+static void gates_take(struct gm_part *part, const struct box *box, uint32_t slot,
+                       struct range rows)
+{
+    const uint64_t dim = box->z.value_dim;
+    const struct gm_region region = {rows.first, size(rows), box->heads.first * dim,
+                                     size(box->heads) * dim};
+    gm_part_operand(part, slot, region, rows.first - box->rows.first, region.col_first);
+}
+
+/* A beta needs its own token. A decay needs the writes before it and the reads from it on. */
+void gm_part_delta_rule_grad_gates(struct gm_part *part)
+{
+    const struct box box = gates_box(part);
+    const struct range rows = {0, box.z.key_dim}, cols = {0, box.z.value_dim};
+    const struct gm_region w = gates_wanted(part);
+    const struct range own = {w.row_first, w.row_first + w.row_count};
+    const struct range writes = {box.rows.first, own.end}, reads = {own.first, box.rows.end};
+    const bool decays = wants_decays(part);
+    begin(part, &box, gates_compute);
+    part->shapes[GRAD] = part->shapes[GATES];
+    gates_take(part, &box, V, decays ? writes : own);
+    gates_take(part, &box, DV, decays ? reads : own);
+    part->flops = 2 * size(box.rows) * size(box.heads) * cols.end;
+    if (!decays)
+        return;
+    gates_take(part, &box, DO, reads);
+    take_heads(part, &box, Q, key_heads_of(&box), rows.end);
+    take_heads(part, &box, K, key_heads_of(&box), rows.end);
+    take_gates(part, &box);
+    take_states(part, &box, STATES, box.chunks, rows, cols);
+    take_states(part, &box, DSTATES, mirrored(&box), rows, cols);
+    part->flops += size(box.rows) * size(box.heads) *
+                   (6 * rows.end * cols.end + 2 * (rows.end + cols.end) * GM_DELTA_CHUNK);
+}

@@ -1,0 +1,73 @@
+/* From a job file to a job: builds the model and its programs, brings data and weights into blobs,
+   and writes the recipe. What `train` runs alone and `submit` sends are the same thing, made here.
+ */
+#ifndef GM_TRAIN_COMPOSE_H
+#define GM_TRAIN_COMPOSE_H
+
+#include "data/dataset.h"
+#include "job/graph.h"
+#include "model/base_manifest.h"
+#include "model/job/job_file.h"
+#include "model/weights.h"
+
+struct gm_composed {
+    struct gm_job *job;
+    struct gm_model *model;
+    struct gm_dataset dataset;
+    struct gm_text_facts text;      /* of a data set of text */
+    struct gm_job_prompts *prompts; /* in place of those two, for GRPO; else NULL */
+    struct gm_recipe recipe;
+    struct gm_recipe_programs programs;
+    struct gm_hash recipe_name;
+    /* Every blob the job needs, in `store`, each held once: recipe, programs, data, weights. */
+    struct gm_hash *blobs;
+    size_t blob_count;
+    struct gm_blob_store *store;  /* not owned */
+    struct gm_base_manifest base; /* those of them that follow from a pulled model; may be none */
+};
+
+enum gm_compose_aim {
+    GM_COMPOSE_TRAINING,
+    GM_COMPOSE_GRADIENTS, /* a step's gradients are one result, for who wants to see them */
+    /* As for training, but no weight is read, and the job cannot run: the recipe's frozen and given
+       roots are placeholders. Element types come from the files' headers, or, where the files are
+       missing, from the config. */
+    GM_COMPOSE_OUTLINE,
+};
+
+/* On success gm_composed_fini; on failure nothing is held. */
+enum gm_status gm_compose(const char *job_path, enum gm_compose_aim aim,
+                          struct gm_blob_store *store, struct gm_composed *out,
+                          struct gm_error *err) GM_MUST_USE;
+/* The same with --set. The source's texts must outlive the result. */
+enum gm_status gm_compose_source(const struct gm_job_source *source, enum gm_compose_aim aim,
+                                 struct gm_blob_store *store, struct gm_composed *out,
+                                 struct gm_error *err) GM_MUST_USE;
+void gm_composed_fini(struct gm_composed *composed);
+
+/* Makes the outline of the job in `job_path` ready for training, without reading its data again.
+   On failure it stays an outline. */
+enum gm_status gm_composed_complete(const char *job_path, struct gm_composed *composed,
+                                    struct gm_error *err) GM_MUST_USE;
+
+/* What takes the place of the job file's own values; 0 or NULL: nothing. */
+struct gm_compose_changes {
+    uint64_t seq, shards, eval_batches;
+    const char *quantize;
+};
+/* An outline of the job as it would be with these changes, for planning its memory. It shares the
+   data of `like`, the job as it is. */
+enum gm_status gm_compose_variant(const char *job_path, const struct gm_composed *like,
+                                  const struct gm_compose_changes *changes, struct gm_composed *out,
+                                  struct gm_error *err) GM_MUST_USE;
+
+/* A program for the job's objective over so many samples. */
+enum gm_status gm_composed_loss_program(const struct gm_composed *composed,
+                                        enum gm_loss_outputs outputs, uint64_t samples,
+                                        enum gm_profile profile, struct gm_program **out,
+                                        struct gm_error *err) GM_MUST_USE;
+
+/* Bytes of all parameters, and of parameters and optimizer state. */
+uint64_t gm_composed_state_bytes(const struct gm_composed *composed);
+
+#endif

@@ -1,0 +1,413 @@
+#include "train/compose/compose_data.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#include "base/file.h"
+#include "base/mem.h"
+#include "data/held_out.h"
+#include "data/packing.h"
+#include "text/model_files.h"
+#include "train/compose/compose_weights.h"
+
+/* The job's folder is a name, whatever characters it has. */
+char *gm_compose_pattern(const struct gm_job *job, const char *pattern)
+{
+    char *folder = pattern[0] == '/' ? NULL : gm_pattern_escape(job->folder);
+    char *path = folder == NULL ? gm_mem_copy_text(pattern) : gm_path_join(folder, pattern);
+    gm_mem_free(folder);
+    return path;
+}
+
+/* ---- the tokenizer and the template ---- */
+
+enum gm_status gm_compose_files_open(const struct gm_job *job, struct gm_model_files *out,
+                                     struct gm_error *err)
+{
+    char *template = job->chat_template != NULL ? gm_job_path(job, job->chat_template) : NULL;
+    if (job->chat_template != NULL && template == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    const enum gm_status status = gm_model_files_open_with(
+        job->base, job->tokenizer_from ? job->from : NULL, template, out, err);
+    gm_mem_free(template);
+    return status;
+}
+
+static enum gm_status template_inherit(struct gm_job *job, struct gm_error *err)
+{
+    bool own = false;
+    GM_TRY(gm_model_files_has_own_template(job->from, job->base, &own, err));
+    if (!own)
+        return GM_OK;
+    json_t *path = json_sprintf("%s/chat_template.jinja", job->adapter.from);
+    if (json_object_set_new(job->doc->root, "chat_template", path) != 0)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    job->chat_template = json_string_value(path);
+    return GM_OK;
+}
+
+/* Most adapters have their base's tokenizer, though not always in the same bytes. Such a job keeps
+   the base's files, and so its hash. */
+static void tokenizer_inherit(struct gm_job *job, uint32_t vocab)
+{
+    struct gm_model_files base = {0}, own = {0};
+    struct gm_error why;
+    const bool of_base = gm_compose_files_open(job, &base, NULL) == GM_OK;
+    job->tokenizer_from = true;
+    enum gm_status status = gm_compose_files_open(job, &own, &why);
+    if (status == GM_OK && gm_tokenizer_vocab(own.tokenizer) > vocab)
+        status = gm_error_set(&why, GM_INVALID, "it has %u tokens, the model only %u",
+                              gm_tokenizer_vocab(own.tokenizer), vocab);
+    job->tokenizer_from = status == GM_OK && (!of_base || gm_model_files_differ(&own, &base));
+    if (job->tokenizer_from && of_base)
+        gm_warn(&job->warnings, "the tokenizer of %s is used, which differs from the base's",
+                job->adapter.from);
+    if (status != GM_OK && of_base)
+        gm_warn(&job->warnings, "the base's tokenizer is used, and not that of %s: %s",
+                job->adapter.from, why.text);
+    gm_model_files_close(&base);
+    gm_model_files_close(&own);
+}
+
+/* A template that the job names is its own choice, but perhaps not a deliberate one. */
+static void template_compare(struct gm_job *job)
+{
+    struct gm_model_files given = {0}, before = {0};
+    if (gm_compose_files_open(job, &given, NULL) == GM_OK &&
+        gm_model_files_open_with(job->base, job->from, NULL, &before, NULL) == GM_OK &&
+        json_object_size(before.templates) > 0 &&
+        !json_equal(json_object_get(given.templates, "default"),
+                    json_object_get(before.templates, "default")))
+        gm_warn(&job->warnings, "%s was trained with another chat template than %s",
+                job->adapter.from, job->chat_template);
+    gm_model_files_close(&given);
+    gm_model_files_close(&before);
+}
+
+enum gm_status gm_compose_files_inherit(struct gm_composed *out, struct gm_error *err)
+{
+    struct gm_job *job = out->job;
+    if (job->from == NULL)
+        return GM_OK;
+    if (job->chat_template == NULL)
+        GM_TRY(template_inherit(job, err));
+    else
+        template_compare(job);
+    if (!job->source.as_released)
+        tokenizer_inherit(job, out->model->vocab);
+    return GM_OK;
+}
+
+/* ---- importing ---- */
+
+static enum gm_status columns_check(const struct gm_job *job, struct gm_error *err)
+{
+    const char *field;
+    json_t *column;
+    json_object_foreach((json_t *)job->data.columns, field, column)
+    {
+        char path[GM_JSON_PATH_CHARS];
+        if (!json_is_null(column) && !gm_dataset_field_known(field))
+            return gm_json_fail(job->doc, gm_json_path(path, "data.columns", field), GM_INVALID,
+                                err,
+                                "is no field of a record; the field comes first and its column "
+                                "second, as in {\"instruction\": \"question\"}");
+    }
+    return GM_OK;
+}
+
+static enum gm_status text_import(struct gm_composed *out, const char *path, bool validation,
+                                  struct gm_buf *ends, struct gm_dataset *dataset,
+                                  struct gm_error *err)
+{
+    const struct gm_job *job = out->job;
+    struct gm_model_files voice = {0};
+    GM_TRY(columns_check(job, err));
+    GM_TRY(gm_compose_files_open(job, &voice, err));
+    if (voice.spaced)
+        gm_warn(&out->job->warnings,
+                "tokenizer.json puts a space after every special token, and Gradmill follows it. "
+                "AutoTokenizer of transformers 5 does not, so load the result's tokenizer with "
+                "PreTrainedTokenizerFast, or it is prompted with other tokens than it has learned");
+    const struct gm_text_rules rules = {.model = &voice,
+                                        .vocab = out->model->vocab,
+                                        .seq = job->train.seq,
+                                        .pairs = job->objective == GM_OBJECTIVE_DPO,
+                                        .site = job->data.kind == GM_DATA_PRIVATE,
+                                        .join = (enum gm_text_join)job->data.join,
+                                        .columns = job->data.columns,
+                                        .ends = ends,
+                                        .validation = validation,
+                                        .as_released = job->source.as_released};
+    enum gm_status status = GM_OK;
+    if (gm_tokenizer_vocab(voice.tokenizer) > out->model->vocab)
+        status = gm_error_set(
+            err, GM_INVALID,
+            "%s: the tokenizer has %u tokens, the model only %u: if tokens were added, resize the "
+            "model in transformers (resize_token_embeddings(len(tokenizer)), then save_pretrained) "
+            "and train the new rows; an adapter does that with \"modules_to_save\": "
+            "[\"embed_tokens\", \"lm_head\"]",
+            job->base, gm_tokenizer_vocab(voice.tokenizer), out->model->vocab);
+    else
+        status = gm_dataset_import_text(out->store, path, &rules, &out->text, dataset, err);
+    gm_model_files_close(&voice);
+    return status;
+}
+
+/* The job's files, with their paths as they can be opened; NULL where it names none. */
+struct paths {
+    char *training, *y, *validation;
+};
+
+static enum gm_status files_import(struct gm_composed *out, const struct paths *paths,
+                                   bool validation, struct gm_dataset *dataset,
+                                   struct gm_error *err)
+{
+    const struct gm_job *job = out->job;
+    const char *path = validation ? paths->validation : paths->training;
+    const struct gm_dataset_needs needs = {
+        .vocab = out->model->vocab,
+        .x = gm_model_x_desc(out->model, job->train.batch, job->train.seq),
+        .y = gm_model_y_desc(out->model, job->train.batch, job->train.seq),
+    };
+    if (job->data.x != NULL)
+        return gm_dataset_import_arrays(out->store, path, paths->y, &needs, dataset, err);
+    if (job->data.kind == GM_DATA_BYTES)
+        return gm_dataset_import_bytes(out->store, path, dataset, err);
+    if (job->data.kind == GM_DATA_TOKENS)
+        return gm_dataset_import_tokens(out->store, path, &needs, dataset, err);
+    return text_import(out, path, validation, NULL, dataset, err);
+}
+
+/* The list of the job's blobs holds those of the validation files. It names each blob once. */
+static enum gm_status validation_hold(struct gm_composed *out, struct gm_error *err)
+{
+    const struct gm_dataset *dataset = &out->dataset;
+    for (uint32_t i = 0; i < dataset->field_count && dataset->validation[i].desc.rank > 0; i++) {
+        const struct gm_hash *root = &dataset->validation[i].root;
+        bool listed = false;
+        for (size_t j = 0; j < out->blob_count; j++)
+            listed = listed || gm_hash_equal(&out->blobs[j], root);
+        if (listed)
+            continue;
+        GM_TRY(gm_composed_blob_add(out, root, err));
+        (void)gm_blob_store_hold(out->store, root);
+    }
+    return GM_OK;
+}
+
+static enum gm_status blobs_list(struct gm_composed *out, struct gm_error *err)
+{
+    for (uint32_t i = 0; i < out->dataset.field_count; i++)
+        GM_TRY(gm_composed_blob_add(out, &out->dataset.fields[i].root, err));
+    return validation_hold(out, err);
+}
+
+static enum gm_status tail_compare(struct gm_composed *out, const struct gm_samples *samples,
+                                   uint64_t count, struct gm_error *err)
+{
+    bool differs;
+    GM_TRY(gm_held_out_differs(samples, count, &differs, err));
+    out->text.unlike_tail = differs ? count : 0;
+    return GM_OK;
+}
+
+static enum gm_status share_hold_out(struct gm_composed *out, struct gm_error *err)
+{
+    const struct gm_job *job = out->job;
+    const uint64_t samples = gm_dataset_sample_count(&out->dataset, job->train.seq);
+    const uint64_t count = gm_split_held_out(samples, job->data.validation);
+    if (count == 0 || count == samples)
+        return GM_OK;
+    if (job->data.held_out == GM_HELD_OUT_SHUFFLED)
+        return gm_held_out_draw(&out->dataset, count, job->train.seed, err);
+    if (job->data.held_out == GM_HELD_OUT_TAIL && job->data.kind == GM_DATA_TEXT)
+        return tail_compare(out, &(struct gm_samples){.data = out->dataset}, count, err);
+    return GM_OK;
+}
+
+/* Samples are held out before they are packed, so they are the same ones as without packing. */
+static enum gm_status samples_pack(struct gm_composed *out, const struct gm_samples *samples,
+                                   bool *held, struct gm_dataset *packed,
+                                   struct gm_dataset *validation, struct gm_error *err)
+{
+    const struct gm_job *job = out->job;
+    const uint64_t count = gm_samples_count(samples);
+    const uint64_t held_count = gm_split_held_out(count, job->data.validation);
+    if (held_count == count)
+        return gm_split_make(count, job->data.validation, 1, &(struct gm_split){0}, err);
+    if (job->data.held_out == GM_HELD_OUT_SHUFFLED)
+        gm_held_out_mark(held, count, held_count, job->train.seed);
+    else
+        memset(held + count - held_count, true, held_count);
+    if (held_count > 0 && job->data.held_out == GM_HELD_OUT_TAIL)
+        GM_TRY(tail_compare(out, samples, held_count, err));
+    for (uint64_t i = 0, first; packed == &out->dataset && i < count; i++) {
+        out->text.packed += !held[i];
+        out->text.packed_tokens += held[i] ? 0 : gm_samples_place(samples, i, &first);
+    }
+    GM_TRY(gm_packing_write(samples, held, false, (uint32_t)job->train.seq, packed, err));
+    return held_count > 0
+               ? gm_packing_write(samples, held, true, (uint32_t)job->train.seq, validation, err)
+               : GM_OK;
+}
+
+/* Fills `validation` too, if a share is held out. */
+static enum gm_status packed_import(struct gm_composed *out, const char *path,
+                                    struct gm_dataset *packed, struct gm_dataset *validation,
+                                    struct gm_error *err)
+{
+    struct gm_samples samples = {0};
+    gm_buf_init(&samples.ends, SIZE_MAX);
+    enum gm_status status =
+        text_import(out, path, packed == validation, &samples.ends, &samples.data, err);
+    bool *held = status == GM_OK ? gm_mem_new(gm_samples_count(&samples), sizeof *held) : NULL;
+    if (status == GM_OK)
+        status = held != NULL ? samples_pack(out, &samples, held, packed, validation, err)
+                              : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    gm_mem_free(held);
+    gm_buf_fini(&samples.ends);
+    gm_dataset_fini(&samples.data);
+    return status;
+}
+
+/* Fills `validation` unless its samples are the last ones of the dataset. */
+static enum gm_status parts_import(struct gm_composed *out, const struct paths *paths,
+                                   struct gm_dataset *validation, struct gm_error *err)
+{
+    if (out->job->data.packing) {
+        GM_TRY(packed_import(out, paths->training, &out->dataset, validation, err));
+        return paths->validation != NULL
+                   ? packed_import(out, paths->validation, validation, validation, err)
+                   : GM_OK;
+    }
+    GM_TRY(files_import(out, paths, false, &out->dataset, err));
+    return paths->validation != NULL ? files_import(out, paths, true, validation, err)
+                                     : share_hold_out(out, err);
+}
+
+static enum gm_status data_import(struct gm_composed *out, const struct paths *paths,
+                                  struct gm_error *err)
+{
+    struct gm_dataset validation = {0};
+    if (paths->validation != NULL)
+        GM_TRY(gm_dataset_files_apart(paths->training, paths->validation, err));
+    enum gm_status status = parts_import(out, paths, &validation, err);
+    for (uint32_t i = 0; i < validation.field_count; i++)
+        out->dataset.validation[i] = validation.fields[i];
+    if (status == GM_OK)
+        status = blobs_list(out, err);
+    gm_dataset_fini(&validation);
+    return status;
+}
+
+enum gm_status gm_compose_data_import(struct gm_composed *out, struct gm_error *err)
+{
+    const struct gm_job *job = out->job;
+    const struct gm_job_data *data = &job->data;
+    if (out->dataset.field_count > 0) /* it is shared with an outline */
+        return blobs_list(out, err);
+    const struct paths paths = {.training = data->x != NULL ? gm_job_path(job, data->x)
+                                                            : gm_compose_pattern(job, data->path),
+                                .y = data->y != NULL ? gm_job_path(job, data->y) : NULL,
+                                .validation = data->validation_path != NULL
+                                                  ? gm_compose_pattern(job, data->validation_path)
+                                                  : NULL};
+    const bool made = paths.training != NULL && (data->y == NULL || paths.y != NULL) &&
+                      (data->validation_path == NULL || paths.validation != NULL);
+    const enum gm_status status =
+        made ? data_import(out, &paths, err) : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    gm_mem_free(paths.training);
+    gm_mem_free(paths.y);
+    gm_mem_free(paths.validation);
+    return status;
+}
+
+static enum gm_status files_split(const struct gm_composed *out, struct gm_split *split,
+                                  struct gm_error *err)
+{
+    const struct gm_job *job = out->job;
+    const struct gm_dataset validation = {.field_count = out->dataset.field_count,
+                                          .fields = {out->dataset.validation[0]}};
+    split->validation_first = 0;
+    split->validation_count = gm_dataset_sample_count(&validation, job->train.seq);
+    if (split->validation_count > 0)
+        return GM_OK;
+    return gm_json_fail(job->doc, "data.validation", GM_INVALID, err,
+                        "%s is too short for one sample of %" PRIu64 " tokens",
+                        job->data.validation_path, job->train.seq + 1);
+}
+
+/* Too few samples may be what is left after the others were dropped. */
+static enum gm_status fewness_explain(const struct gm_composed *out, struct gm_error *err)
+{
+    if (out->job->data.packing)
+        return gm_json_fail(out->job->doc, "train.batch", GM_INVALID, err,
+                            "with packing it counts rows, and the %" PRIu64
+                            " training samples fill only %" PRIu64 "; lower it, or \"seq\"",
+                            out->text.packed, out->dataset.fields[0].desc.dims[0]);
+    if (out->text.dropped == 0 && err != NULL) {
+        const struct gm_error why = *err;
+        return gm_error_set(err, GM_INVALID, "%s; add data%s%s", why.text,
+                            out->job->train.batch > 1 ? ", or lower \"batch\" in \"train\"" : "",
+                            out->job->data.validation > 0 ? ", or set \"validation\": 0 in \"data\""
+                                                          : "");
+    }
+    return gm_error_at(err, GM_INVALID,
+                       "%" PRIu64 " of %" PRIu64 " documents are dropped because the prompt alone "
+                       "fills \"seq\": %" PRIu64,
+                       out->text.dropped, out->text.documents, out->job->train.seq);
+}
+
+/* One sample is spared for validation even if there is none, because hashes depend on that. */
+static void batch_shrink(struct gm_job *job, uint64_t samples, bool apart)
+{
+    job->train.batch = apart || samples == 1 ? samples : samples - 1;
+    if (job->train.batch < samples && job->data.validation == 0)
+        gm_warn(&job->warnings,
+                "a batch has %" PRIu64 " of the %" PRIu64 " samples; \"batch\": %" PRIu64
+                " in \"train\" puts all of them into each step",
+                job->train.batch, samples, samples);
+}
+
+enum gm_status gm_compose_split(struct gm_composed *out, struct gm_split *split,
+                                struct gm_error *err)
+{
+    struct gm_job *job = out->job;
+    const bool apart = out->dataset.validation[0].desc.rank > 0;
+    const uint64_t samples = gm_dataset_sample_count(&out->dataset, job->train.seq);
+    if (job->train.batch_open && job->train.shards == 1 && samples > 0 &&
+        samples <= job->train.batch)
+        batch_shrink(job, samples, apart || job->data.packing);
+    if (gm_split_make(samples, apart ? 0 : job->data.validation, job->train.batch, split, err) !=
+        GM_OK)
+        return fewness_explain(out, err);
+    if (apart)
+        GM_TRY(files_split(out, split, err));
+    gm_job_complete(job, split->train_count);
+    return GM_OK;
+}
+
+void gm_compose_slices(struct gm_composed *out, const struct gm_split *split)
+{
+    const struct gm_job_train *train = &out->job->train;
+    struct gm_recipe *recipe = &out->recipe;
+    /* Rows are whole samples, whatever they hold. */
+    const uint64_t seq = out->dataset.field_count == 1 ? train->seq : 0;
+    uint64_t rows = train->batch / train->shards * train->eval_batches;
+    if (rows > split->validation_count)
+        rows = split->validation_count;
+    for (uint32_t field = 0; field < GM_RECIPE_DATA_FIELDS; field++) {
+        recipe->train[field] =
+            gm_dataset_slice(&out->dataset, split, seq, false, field, train->seed);
+        recipe->evaluate[field] =
+            gm_dataset_slice(&out->dataset, split, seq, rows > 0, field, train->seed);
+        recipe->evaluate[field].count = rows > 0 ? rows : 1;
+        /* Validation files may be sorted, too: their first samples do not stand for all. */
+        if (out->dataset.validation[0].desc.rank > 0 && rows < split->validation_count) {
+            recipe->evaluate[field].shuffle = true;
+            recipe->evaluate[field].order_seed = train->seed;
+        }
+    }
+    recipe->evaluate_every = rows > 0 ? (uint32_t)train->eval_every : 0;
+}

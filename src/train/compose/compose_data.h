@@ -1,0 +1,24 @@
+/* The part of composing a job that reads its dataset and divides it into training and validation.
+ */
+#ifndef GM_TRAIN_COMPOSE_DATA_H
+#define GM_TRAIN_COMPOSE_DATA_H
+
+#include "train/compose/compose.h"
+
+/* A pattern of the job file as it can be searched, on the heap; NULL without memory. */
+char *gm_compose_pattern(const struct gm_job *job, const char *pattern) GM_MUST_USE;
+/* A job that continues an adapter takes its tokenizer, and its chat template unless it names one.
+ */
+enum gm_status gm_compose_files_inherit(struct gm_composed *out, struct gm_error *err) GM_MUST_USE;
+/* The tokenizer and the template that the job's texts are read with. */
+enum gm_status gm_compose_files_open(const struct gm_job *job, struct gm_model_files *out,
+                                     struct gm_error *err) GM_MUST_USE;
+/* Fills the dataset, unless it is shared with an outline. */
+enum gm_status gm_compose_data_import(struct gm_composed *out, struct gm_error *err) GM_MUST_USE;
+/* Also completes the job's numbers that depend on the count of samples. */
+enum gm_status gm_compose_split(struct gm_composed *out, struct gm_split *split,
+                                struct gm_error *err) GM_MUST_USE;
+/* Fills the recipe's slices. */
+void gm_compose_slices(struct gm_composed *out, const struct gm_split *split);
+
+#endif

@@ -1,0 +1,197 @@
+#include "train/compose/compose_sites.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "job/card.h"
+#include "text/model_files.h"
+#include "train/compose/compose_data.h"
+#include "train/compose/compose_weights.h"
+
+/* All are about the same: what a model reads, and what it is to say. */
+static enum gm_status site_fit(const struct gm_composed *out, const struct gm_card *card,
+                               struct gm_error *err)
+{
+    if (card->text || out->model->tokens)
+        return card->text && out->model->tokens
+                   ? GM_OK
+                   : gm_error_set(err, GM_INVALID, "dataset \"%s\" has %s, the model reads %s",
+                                  card->name, card->text ? "texts" : "numbers",
+                                  card->text ? "numbers" : "texts");
+    const struct gm_tensor_desc x = gm_model_x_desc(out->model, 1, 0);
+    const struct gm_tensor_desc y = gm_model_y_desc(out->model, 1, 0);
+    struct gm_slice slice = {.kind = GM_SLICE_ROWS, .samples_total = 1, .count = 1};
+    char have[GM_TENSOR_TEXT_CHARS], want[GM_TENSOR_TEXT_CHARS];
+    const struct gm_tensor_desc *said[] = {&card->x, &card->y}, *needed[] = {&x, &y};
+    for (int i = 0; i < 2; i++) {
+        slice.desc = *said[i];
+        const struct gm_input input = {.source = GM_SOURCE_DATA, .desc = *needed[i]};
+        if (gm_task_slice_fits(&slice, &input))
+            continue;
+        return gm_error_set(err, GM_INVALID, "dataset \"%s\" has %.80s, the model needs %.80s",
+                            card->name, gm_tensor_desc_text(have, said[i]),
+                            gm_tensor_desc_text(want, needed[i]));
+    }
+    if (card->classes > out->model->vocab)
+        return gm_error_set(err, GM_INVALID,
+                            "dataset \"%s\" has %llu classes, the model has %u outputs", card->name,
+                            (unsigned long long)card->classes, out->model->vocab);
+    return GM_OK;
+}
+
+/* Of texts: as they will be there, with the job's tokenizer. */
+static void site_slice(const struct gm_card *card, uint64_t seq,
+                       struct gm_slice out[GM_RECIPE_DATA_FIELDS])
+{
+    struct gm_card read = *card;
+    const uint64_t tokens[2] = {gm_card_people(card), seq};
+    if (card->text)
+        read.x = read.y = gm_tensor_desc_make(GM_DTYPE_U32, 2, tokens);
+    for (int i = 0; i < GM_RECIPE_DATA_FIELDS; i++)
+        out[i] = (struct gm_slice){.kind = GM_SLICE_ROWS,
+                                   .root = gm_card_root(card),
+                                   .desc = i == 0 ? read.x : read.y,
+                                   .samples_total = gm_card_people(card),
+                                   .count = 1};
+}
+
+/* Who hides results does so always. */
+static enum gm_status site_key_take(struct gm_recipe *recipe, const struct gm_card *card,
+                                    struct gm_error *err)
+{
+    if (card->hides != (recipe->keys != NULL))
+        return gm_error_set(err, GM_INVALID,
+                            "dataset \"%s\": its policy %s, and \"combine\" in \"rounds\" is %s",
+                            card->name, card->hides ? "names peers" : "names no peers",
+                            card->hides ? "not \"secure\"" : "\"secure\"");
+    if (card->hides)
+        recipe->keys[recipe->site_count] = card->key;
+    if (card->sum_version > recipe->sum_version)
+        recipe->sum_version = card->sum_version;
+    return GM_OK;
+}
+
+/* Named twice it would spend twice, and have two votes in a median. */
+static enum gm_status site_take(struct gm_recipe *recipe, const struct gm_card *card,
+                                struct gm_error *err)
+{
+    const struct gm_hash root = gm_card_root(card);
+    for (uint32_t i = 0; i < recipe->site_count; i++) {
+        if (gm_hash_equal(&recipe->sites[i], &root))
+            return gm_error_set(err, GM_INVALID, "dataset \"%s\" is number %u already", card->name,
+                                i + 1);
+    }
+    recipe->sites[recipe->site_count] = root;
+    return site_key_take(recipe, card, err);
+}
+
+static enum gm_status sites_take(struct gm_composed *out, struct gm_error *err)
+{
+    struct gm_recipe *recipe = &out->recipe;
+    const json_t *sets = out->job->data.sets;
+    const bool hide = out->job->train.rounds.combine == GM_JOB_SECURE;
+    recipe->sites = gm_mem_new(recipe->shard_count, sizeof *recipe->sites);
+    recipe->keys = hide ? gm_mem_new(recipe->shard_count, sizeof *recipe->keys) : NULL;
+    if (recipe->sites == NULL || (hide && recipe->keys == NULL))
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    for (; recipe->site_count < recipe->shard_count; recipe->site_count++) {
+        const char *text = json_string_value(json_array_get(sets, recipe->site_count));
+        struct gm_card card;
+        enum gm_status status = gm_card_parse(&card, text == NULL ? "" : text, err);
+        if (status == GM_OK)
+            status = site_fit(out, &card, err);
+        if (status == GM_OK)
+            status = site_take(recipe, &card, err);
+        if (status != GM_OK)
+            return gm_error_at(err, status, "data.sets: number %u", recipe->site_count + 1);
+        if (recipe->site_count == 0)
+            site_slice(&card, out->job->train.seq, recipe->train);
+        recipe->texts = card.text;
+    }
+    /* One person's gradient is cut, and their sum is not. */
+    recipe->clip =
+        out->job->train.update.clip_norm > 0 ? (float)out->job->train.update.clip_norm : 1;
+    out->job->train.update.clip_norm = 0;
+    return GM_OK;
+}
+
+/* Of plain results the mean; else the update sees all at once. */
+void gm_compose_rounds(struct gm_composed *out)
+{
+    const struct gm_job_train *train = &out->job->train;
+    const struct gm_job_rounds *rounds = &train->rounds;
+    struct gm_recipe *recipe = &out->recipe;
+    recipe->local = (struct gm_local_steps){(uint32_t)rounds->local_steps, (float)rounds->lr,
+                                            (float)rounds->mu};
+    if (rounds->combine == GM_JOB_SECURE)
+        recipe->update_fanin = 1; /* the sum */
+    if (rounds->combine == GM_JOB_MEAN || rounds->combine == GM_JOB_SECURE)
+        return;
+    /* Models of texts would take the house too long. */
+    recipe->judges = recipe->evaluate_every > 0 && !out->model->tokens;
+    recipe->update_fanin = recipe->shard_count;
+    recipe->state_count += recipe->judges;
+    out->job->train.update.combine = (struct gm_aggregate){
+        .percent = rounds->combine == GM_JOB_MEDIAN ? 50 : (uint32_t)(rounds->trim * 100 + 0.5),
+        .people = train->batch / train->shards,
+        .judge_count = recipe->judges ? recipe->evaluate[0].count : 0};
+}
+
+/* Sites skip the conversations that they cannot write, and tell the requester nothing. Whether
+   they have any is private too, so the base's own template is only a reason to warn. */
+static enum gm_status template_check(struct gm_composed *out, struct gm_error *err)
+{
+    const struct gm_job *job = out->job;
+    struct gm_model_files files;
+    struct gm_error why;
+    char *path = job->chat_template != NULL ? gm_job_path(job, job->chat_template) : NULL;
+    if (job->chat_template != NULL && path == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    const enum gm_status status = gm_model_files_open_with(job->base, NULL, path, &files, &why);
+    const bool built_in = files.chat != NULL;
+    gm_mem_free(path);
+    gm_model_files_close(&files);
+    if (status == GM_NOT_FOUND && job->chat_template == NULL) /* an outline has only the config */
+        return GM_OK;
+    if (status != GM_OK)
+        return gm_error_set(err, status, "%s", why.text);
+    if (!built_in && job->chat_template != NULL)
+        return gm_error_set(err, GM_UNSUPPORTED,
+                            "chat_template: federated sites use only the built-in chat templates, "
+                            "and %s is not one of them",
+                            job->chat_template);
+    if (!built_in)
+        (void)snprintf(out->text.notes, sizeof out->text.notes, "%s",
+                       "The model has none of the built-in chat templates, so the sites will skip "
+                       "all conversations and train only on texts and completions.\n");
+    return GM_OK;
+}
+
+/* What the requester has is for evaluations, all of it up to a few batches. */
+static enum gm_status evaluation_take(struct gm_composed *out, struct gm_error *err)
+{
+    struct gm_recipe *recipe = &out->recipe;
+    const struct gm_job_train *train = &out->job->train;
+    if (out->job->data.x == NULL && out->job->data.path == NULL) {
+        memcpy(recipe->evaluate, recipe->train, sizeof recipe->evaluate);
+        return GM_OK;
+    }
+    GM_TRY(gm_compose_data_import(out, err));
+    const uint64_t rows = gm_dataset_sample_count(&out->dataset, 0);
+    const uint64_t most = train->batch * train->eval_batches;
+    const struct gm_split split = {.validation_count = rows};
+    for (uint32_t field = 0; field < GM_RECIPE_DATA_FIELDS; field++) {
+        recipe->evaluate[field] = gm_dataset_slice(&out->dataset, &split, 0, true, field, 0);
+        recipe->evaluate[field].count = rows < most ? rows : most;
+    }
+    recipe->evaluate_every = (uint32_t)train->eval_every;
+    return GM_OK;
+}
+
+enum gm_status gm_compose_sites(struct gm_composed *out, struct gm_error *err)
+{
+    GM_TRY(sites_take(out, err));
+    GM_TRY(evaluation_take(out, err));
+    return out->recipe.texts && out->job->base != NULL ? template_check(out, err) : GM_OK;
+}

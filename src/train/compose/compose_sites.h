@@ -1,0 +1,12 @@
+/* The part of composing a federated job: its datasets stay at their sites. */
+#ifndef GM_TRAIN_COMPOSE_SITES_H
+#define GM_TRAIN_COMPOSE_SITES_H
+
+#include "train/compose/compose.h"
+
+/* Puts the sites into the recipe, and imports the buyer's own validation data. */
+enum gm_status gm_compose_sites(struct gm_composed *out, struct gm_error *err) GM_MUST_USE;
+/* Sets the local steps, and how the sites' results are combined. */
+void gm_compose_rounds(struct gm_composed *out);
+
+#endif

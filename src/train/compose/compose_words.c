@@ -1,0 +1,289 @@
+#include "train/compose/compose_words.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/plain_text.h"
+#include "base/text.h"
+#include "base/warnings.h"
+#include "model/adapter.h"
+#include "train/compose/compose_prompts.h"
+
+enum { LINE_SIZE = 1024, ROUND = 64 };
+
+struct telling {
+    void (*say)(void *ctx, const char *line);
+    void *ctx;
+};
+
+static void GM_PRINTF(2, 3) say(const struct telling *to, const char *format, ...)
+{
+    char line[LINE_SIZE];
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(line, sizeof line, format, args);
+    va_end(args);
+    gm_plain_text(line);
+    to->say(to->ctx, line);
+}
+
+static const char *unit_of(const struct gm_job *job)
+{
+    return job->data.packing ? "rows" : "samples";
+}
+
+static void lengths_warn(const struct gm_text_facts *text, uint64_t seq, const struct telling *to)
+{
+    if (text->cut > 0)
+        say(to,
+            "%" PRIu64 " document%s truncated at %" PRIu64 " tokens; the longest has %" PRIu64
+            " (\"seq\" in \"train\")",
+            text->cut, text->cut == 1 ? " is" : "s are", seq, text->longest);
+    if (text->unfinished > 0)
+        say(to,
+            GM_WARNING "truncation cuts the end mark off %" PRIu64
+                       " document%s; the model does not learn to stop from such samples",
+            text->unfinished, gm_text_s(text->unfinished));
+    if (text->dropped > 0)
+        say(to,
+            GM_WARNING "%" PRIu64
+                       " document%s dropped because the prompt alone fills \"seq\": %" PRIu64
+                       "; the longest prompt has %" PRIu64 " tokens",
+            text->dropped, text->dropped == 1 ? " is" : "s are", seq, text->prompt_most);
+    if (text->empty > 0)
+        say(to, GM_WARNING "%" PRIu64 " record%s dropped for having nothing to learn", text->empty,
+            text->empty == 1 ? " is" : "s are");
+}
+
+static void validation_warn(const struct gm_composed *composed, const struct telling *to)
+{
+    const struct gm_slice *train = composed->recipe.train, *held = composed->recipe.evaluate;
+    if (composed->text.unlike_tail > 0)
+        say(to,
+            GM_WARNING
+            "the last %" PRIu64 " samples, which are held out for validation, are unlike "
+            "the rest; if the data is sorted, draw them from all of it with \"validation\": "
+            "{\"share\": %g, \"shuffle\": true} in \"data\"",
+            composed->text.unlike_tail, composed->job->data.validation);
+    if (composed->job->data.held_out == GM_HELD_OUT_FILES &&
+        gm_hash_equal(&train[0].root, &held[0].root) &&
+        gm_hash_equal(&train[1].root, &held[1].root))
+        say(to, GM_WARNING "the validation data is a copy of the training data");
+}
+
+static void evaluation_tell(const struct gm_composed *composed, const struct telling *to)
+{
+    const struct gm_job_train *train = &composed->job->train;
+    const struct gm_slice *held = &composed->recipe.evaluate[0];
+    const uint64_t batch = train->batch / train->shards;
+    if (composed->recipe.evaluate_every > 0 && held->count < held->samples_total &&
+        composed->job->data.kind != GM_DATA_PRIVATE)
+        say(to,
+            "every evaluation reads the same %" PRIu64 " of the %" PRIu64 " validation %s; "
+            "\"eval_batches\": %" PRIu64 " in \"train\" reads all",
+            held->count, held->samples_total, unit_of(composed->job),
+            (held->samples_total + batch - 1) / batch);
+}
+
+static void rope_warn(const struct gm_composed *composed, const struct telling *to)
+{
+    const struct gm_model *model = composed->model;
+    const uint32_t most = (model->base != NULL ? model->base : model)->kept_positions;
+    if (composed->job->train.seq > most && composed->text.longest > 0)
+        say(to,
+            GM_WARNING
+            "with \"seq\" above %u, LongRoPE takes its long factors for all samples, "
+            "but inference takes the short ones up to that length; the longest sample has %" PRIu64
+            " tokens",
+            most, composed->text.longest);
+}
+
+void gm_composed_warn(const struct gm_composed *composed, void (*tell)(void *ctx, const char *line),
+                      void *ctx)
+{
+    const struct telling to = {tell, ctx};
+    gm_warnings_tell(&composed->job->warnings, tell, ctx);
+    lengths_warn(&composed->text, composed->job->train.seq, &to);
+    validation_warn(composed, &to);
+    rope_warn(composed, &to);
+    if (composed->job->data.join == GM_JOIN_ALL)
+        say(&to,
+            GM_WARNING "with \"join\": \"all\", samples attend to each other and are cut "
+                       "anywhere; use \"packing\": true instead, which keeps them whole and apart");
+    for (const char *line = composed->text.notes; *line != '\0';) {
+        const size_t size = strcspn(line, "\n");
+        say(&to, "%.*s", (int)size, line);
+        line += size + (line[size] == '\n');
+    }
+}
+
+static void prompts_tell(const struct gm_composed *composed, const struct telling *to)
+{
+    const struct gm_prompts *prompts = &composed->prompts->read;
+    const struct gm_job_grpo *grpo = &composed->job->grpo;
+    const uint64_t count = gm_prompts_count(prompts),
+                   groups = composed->job->train.batch / grpo->answers;
+    say(to,
+        "GRPO: %" PRIu64 " prompt%s of up to %u tokens; each step samples %" PRIu64
+        " answers of up to %" PRIu64 " tokens to %" PRIu64 " of them",
+        count, gm_text_s(count), prompts->longest, grpo->answers, grpo->tokens, groups);
+    if (prompts->longest + grpo->tokens > prompts->positions)
+        say(to, GM_WARNING "%u positions leave the longest prompt only %u tokens for its answers",
+            prompts->positions, prompts->positions - prompts->longest);
+}
+
+static void text_tell(const struct gm_composed *composed, const struct telling *to)
+{
+    const struct gm_text_facts *text = &composed->text;
+    const uint64_t seq = composed->job->train.seq;
+    const uint64_t samples = composed->dataset.fields[0].desc.dims[0];
+    const uint64_t trained = composed->recipe.train[0].samples_total;
+    const uint64_t enough = (text->longest + ROUND - 1) / ROUND * ROUND;
+    say(to,
+        "text: %" PRIu64 " document%s in %" PRIu64 " file%s, %" PRIu64 " tokens, %" PRIu64
+        " of them in the loss",
+        text->documents, gm_text_s(text->documents), text->files, gm_text_s(text->files),
+        text->tokens, text->targets);
+    if (composed->job->data.packing) {
+        say(to,
+            "packing: %" PRIu64 " samples in %" PRIu64 " row%s of %" PRIu64
+            " tokens, %.1f %% full, and %" PRIu64 " more for validation",
+            text->packed, samples, gm_text_s(samples), seq,
+            100.0 * (double)text->packed_tokens / (double)(samples * seq),
+            composed->dataset.validation[0].desc.dims[0]);
+        return;
+    }
+    if (composed->job->data.held_out == GM_HELD_OUT_FILES)
+        say(to, "samples: %" PRIu64 " of %" PRIu64 " tokens, and %" PRIu64 " more for validation",
+            samples, seq, composed->recipe.evaluate[0].samples_total);
+    else
+        say(to, "samples: %" PRIu64 " of %" PRIu64 " tokens, %" PRIu64 " held out for validation",
+            samples, seq, samples - trained);
+    if (text->longest > 0 && 2 * enough <= seq)
+        say(to,
+            "no document is longer than %" PRIu64 " tokens: \"seq\": %" PRIu64
+            " in \"train\" gives the same and is %.1f times as fast",
+            text->longest, enough, (double)seq / (double)enough);
+    const uint64_t all = samples + composed->dataset.validation[0].desc.dims[0];
+    if (composed->job->objective != GM_OBJECTIVE_DPO && 2 * text->tokens < all * seq)
+        say(to, "more than half of the tokens are padding: \"packing\": true in \"data\" puts "
+                "several samples into each row");
+}
+
+static void adapter_tell(const struct gm_composed *composed, const struct telling *to)
+{
+    const struct gm_job_adapter *adapter = &composed->job->adapter;
+    const struct gm_model *model = composed->model;
+    uint32_t factors = 0; /* two for each layer; the other tensors are trained in full */
+    char whole[48] = "";
+    for (uint32_t i = 0; i < model->param_count; i++)
+        factors += strstr(model->params[i].name, ".lora_") != NULL;
+    if (model->param_count > factors)
+        (void)snprintf(whole, sizeof whole, ", and %u tensor%s in full",
+                       model->param_count - factors, gm_text_s(model->param_count - factors));
+    say(to,
+        "LoRA adapter: rank %" PRIu64 ", alpha %g%s, on %u linear layer%s%s: %" PRIu64
+        " trainable parameters, %" PRIu64 " frozen",
+        adapter->rank, adapter->alpha, adapter->rslora ? " (rslora)" : "", factors / 2,
+        gm_text_s(factors / 2), whole, gm_model_element_count(model),
+        gm_model_element_count(model->base));
+}
+
+static void quant_tell(const struct gm_composed *composed, const struct telling *to)
+{
+    const struct gm_model *base = composed->model->base;
+    const char *name = gm_dtype_name(base->bnb ? GM_DTYPE_NF4 : base->quantize);
+    uint32_t stored = 0, linear = 0;
+    uint64_t size_bytes = 0;
+    for (uint32_t i = 0; i < base->param_count; i++) {
+        const bool quantized = gm_dtype_is_quant(base->params[i].desc.dtype);
+        stored += quantized;
+        linear +=
+            quantized || base->params[i].experts > 0 || gm_adapter_fits(base, &base->params[i]);
+        size_bytes += gm_tensor_size_bytes(&base->params[i].desc);
+    }
+    if (gm_profile_is_exact(composed->recipe.profile))
+        say(to, "quantized base: %u of %u linear layers stored as %s, %.1f MB in all", stored,
+            linear, name, (double)size_bytes / 1e6);
+    else
+        say(to, "quantized base: %s decodes %s to f32, so it saves no memory",
+            gm_profile_name(composed->recipe.profile), name);
+}
+
+static void version_tell(const struct gm_recipe *recipe, const struct telling *to)
+{
+    const enum gm_profile latest = gm_profile_latest(recipe->profile);
+    if (latest == recipe->profile)
+        return;
+    if (recipe->second_first != 0)
+        say(to, "%s and %s are emulated on every GPU, which is slow: use %s and %s instead",
+            gm_profile_name(recipe->profile), gm_profile_name(recipe->second_profile),
+            gm_profile_name(latest), gm_profile_name(gm_profile_latest(recipe->second_profile)));
+    else
+        say(to, "%s is emulated on every GPU, which is slow: use \"profile\": \"%s\" instead",
+            gm_profile_name(recipe->profile), gm_profile_name(latest));
+}
+
+#define EMULATION "which takes a GPU 25 to 60 times as long as f32, and a CPU 5 to 9 times"
+
+void gm_composed_tell_native(const struct gm_recipe *recipe, bool adapter, enum gm_profile native,
+                             const char *devices, void (*tell)(void *ctx, const char *line),
+                             void *ctx)
+{
+    const struct telling to = {tell, ctx};
+    const enum gm_profile latest = gm_profile_latest(recipe->profile);
+    if (!gm_profile_is_tensor(latest) || native == latest || gm_profile_latest(native) != native ||
+        recipe->second_first != 0)
+        return;
+    const char *int8 =
+        adapter && !recipe->fed
+            ? "; the experimental \"precision\": \"int8\" needs no emulation on any device"
+            : "";
+    if (gm_profile_is_tensor(native))
+        say(&to, "%.100s would emulate %s, " EMULATION ": \"profile\": \"%s\" is native there%s",
+            devices, gm_profile_name(latest), gm_profile_name(native), int8);
+    else
+        say(&to, "%.100s would emulate %s, " EMULATION ": \"precision\": \"f32\" is fast there%s",
+            devices, gm_profile_name(latest), int8);
+}
+
+void gm_composed_tell(const struct gm_composed *composed, void (*tell)(void *ctx, const char *line),
+                      void *ctx)
+{
+    static const char *const schedules[] = {"constant", "linear decay", "cosine decay"};
+    const struct telling to = {tell, ctx};
+    const struct gm_job_train *train = &composed->job->train;
+    const struct gm_update_config *update = &train->update;
+    const struct gm_recipe *recipe = &composed->recipe;
+    if (recipe->diloco.replicas != 0)
+        say(&to, "DiLoCo: %u replicas, %u round%s of %u inner step%s", recipe->diloco.replicas,
+            recipe->step_count, gm_text_s(recipe->step_count), recipe->diloco.inner_steps,
+            gm_text_s(recipe->diloco.inner_steps));
+    if (recipe->second_first != 0)
+        say(&to, "%s: %u under %s, then %u under %s",
+            recipe->diloco.replicas != 0 ? "replicas" : "shards", recipe->second_first,
+            gm_profile_name(recipe->profile), recipe->shard_count - recipe->second_first,
+            gm_profile_name(recipe->second_profile));
+    version_tell(recipe, &to);
+    if (composed->prompts != NULL)
+        prompts_tell(composed, &to);
+    else if (composed->job->data.kind == GM_DATA_TEXT)
+        text_tell(composed, &to);
+    gm_composed_warn(composed, tell, ctx);
+    evaluation_tell(composed, &to);
+    if (composed->job->base == NULL)
+        return;
+    const struct gm_model *base = composed->model->base;
+    if (base != NULL)
+        adapter_tell(composed, &to);
+    if (base != NULL && gm_model_is_quantized(base))
+        quant_tell(composed, &to);
+    say(&to, "training: %" PRIu64 " step%s of %" PRIu64 " %s%s, %s, learning rate %g, %s",
+        train->steps, gm_text_s(train->steps), train->batch,
+        composed->prompts != NULL     ? "answer"
+        : composed->job->data.packing ? "row"
+                                      : "sample",
+        gm_text_s(train->batch), update->optimizer.kind == GM_OPTIMIZER_ADAMW ? "adamw" : "sgd",
+        update->optimizer.lr, schedules[update->schedule.kind]);
+}

@@ -1,0 +1,115 @@
+#include "train/compose/untrained_rows.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "model/adapter.h"
+
+enum { SAMPLES = 512 };
+
+/* Trained rows are about as far from each other as from their mean. This is the square of the share
+   of that distance within which two rows count as the same. */
+static const double NEAR = 0.15 * 0.15;
+
+struct head {
+    const struct gm_weight *weight;
+    uint64_t rows, cols;
+    float *mean, *row, *other; /* `cols` each */
+    double spread;             /* the mean squared distance of a row from `mean` */
+};
+
+static enum gm_status row_read(const struct head *head, uint64_t row, float *out,
+                               struct gm_error *err)
+{
+    return gm_weight_read(head->weight, GM_DTYPE_F32, row * head->cols, head->cols, out, err);
+}
+
+/* Squared; `b` NULL is the origin. */
+static double distance(const struct head *head, const float *a, const float *b)
+{
+    double sum = 0;
+    for (uint64_t i = 0; i < head->cols; i++) {
+        const double difference = (double)a[i] - (b != NULL ? (double)b[i] : 0);
+        sum += difference * difference;
+    }
+    return sum;
+}
+
+static enum gm_status head_sample(struct head *head, struct gm_error *err)
+{
+    for (uint64_t i = 0; i < SAMPLES; i++) {
+        GM_TRY(row_read(head, i * head->rows / SAMPLES, head->row, err));
+        head->spread += distance(head, head->row, NULL) / SAMPLES;
+        for (uint64_t k = 0; k < head->cols; k++)
+            head->mean[k] += head->row[k] / SAMPLES;
+    }
+    head->spread -= distance(head, head->mean, NULL);
+    return GM_OK;
+}
+
+/* Unused rows start near zero or, after resizing, at the mean. Pretraining then pushes them all the
+   same way, and they lie side by side at the vocabulary's end. */
+static enum gm_status row_judge(const struct head *head, uint64_t id, bool *untrained,
+                                struct gm_error *err)
+{
+    const uint64_t others[] = {id - 2, id - 1, id + 1, id + 2, head->rows - 1};
+    const double near = NEAR * head->spread;
+    GM_TRY(row_read(head, id, head->row, err));
+    *untrained =
+        distance(head, head->row, NULL) < near || distance(head, head->row, head->mean) < near;
+    for (size_t i = 0; i < sizeof others / sizeof *others && !*untrained; i++) {
+        if (others[i] == id || others[i] >= head->rows)
+            continue;
+        GM_TRY(row_read(head, others[i], head->other, err));
+        *untrained = distance(head, head->row, head->other) < near;
+    }
+    return GM_OK;
+}
+
+static enum gm_status marks_judge(const struct gm_composed *composed, struct head *head,
+                                  struct gm_error *err)
+{
+    char kinds[256] = "", kind[GM_PARAM_NAME_MAX + 1];
+    for (uint32_t i = 0; gm_adapter_kind(composed->model->base, i, kind); i++)
+        (void)snprintf(kinds + strlen(kinds), sizeof kinds - strlen(kinds), "\"%.20s\", ", kind);
+    GM_TRY(head_sample(head, err));
+    for (uint32_t i = 0; i < composed->text.mark_count; i++) {
+        const struct gm_text_mark *mark = &composed->text.marks[i];
+        bool untrained;
+        GM_TRY(row_judge(head, mark->id, &untrained, err));
+        if (untrained)
+            gm_warn(
+                &composed->job->warnings,
+                "this adapter cannot learn to write %s%s, because the base has an untrained row "
+                "for that token; take an instruction-tuned base, or in a new adapter set "
+                "\"adapter.modules\" to [%s\"lm_head\"] or \"adapter.modules_to_save\" to "
+                "[\"lm_head\"]",
+                mark->name, mark->id == composed->text.turn_end ? ", and so to stop" : "", kinds);
+    }
+    return GM_OK;
+}
+
+enum gm_status gm_untrained_rows_warn(const struct gm_composed *composed,
+                                      const struct gm_weights *base, struct gm_error *err)
+{
+    const struct gm_model *model = base->model;
+    if (composed->text.mark_count == 0)
+        return GM_OK;
+    const struct gm_param *param =
+        model->tied ? &model->head : &model->params[gm_model_param_find(model, gm_model_head_name)];
+    if (gm_adapter_find(composed->model, param) != UINT32_MAX ||
+        gm_adapter_find_copy(composed->model, param) != UINT32_MAX)
+        return GM_OK;
+    struct head head = {.weight = &base->params[gm_adapter_origin(model, param)],
+                        .rows = param->desc.dims[0],
+                        .cols = param->desc.dims[1]};
+    head.mean = gm_mem_new(3 * head.cols, sizeof *head.mean);
+    if (head.mean == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    head.row = head.mean + head.cols;
+    head.other = head.row + head.cols;
+    const enum gm_status status = marks_judge(composed, &head, err);
+    gm_mem_free(head.mean);
+    return status;
+}

@@ -1,0 +1,46 @@
+#include "train/generate/executor_decode.h"
+
+#include "base/mem.h"
+
+static bool room_make(void *executor)
+{
+    return gm_executor_shed(executor);
+}
+
+static const struct gm_hash *weight_root(const struct gm_step *step, uint32_t index)
+{
+    const uint32_t params = step->recipe->param_count;
+    return index < params ? &step->state[index] : &step->recipe->frozen[index - params];
+}
+
+enum gm_status gm_step_decode(const struct gm_step *step, struct gm_decoding decoding,
+                              const struct gm_decode_request *requests, size_t count,
+                              struct gm_error *err)
+{
+    const struct gm_input *inputs = step->programs->gradient->inputs;
+    const uint32_t value_count = gm_model_value_count(decoding.model);
+    struct gm_buffer **weights = gm_mem_new(value_count, sizeof(struct gm_buffer *));
+    enum gm_status status =
+        weights != NULL ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    uint32_t lent = 0;
+    while (status == GM_OK && lent < value_count) {
+        status = gm_executor_lend(step->executor, weight_root(step, lent), &inputs[lent],
+                                  &weights[lent], err);
+        lent += status == GM_OK;
+    }
+    decoding.device = gm_executor_device(step->executor);
+    decoding.weights = weights;
+    decoding.profile = step->recipe->profile;
+    decoding.make_room = room_make;
+    decoding.room_ctx = step->executor;
+    if (status == GM_OK)
+        status = gm_decode(&decoding, requests, count, err);
+    for (uint32_t i = 0; i < lent; i++)
+        gm_executor_release(step->executor, weight_root(step, i), &inputs[i].desc);
+    gm_mem_free(weights);
+    return status == GM_LIMIT
+               ? gm_error_at(err, status,
+                             "sampling needs all weights and one answer's KV cache on the device; "
+                             "raise --memory, or lower objective.tokens")
+               : status;
+}

@@ -1,0 +1,15 @@
+/* An executor for a job that runs in this process: it reads from the job's own blob store. */
+#ifndef GM_TRAIN_LOCAL_EXECUTOR_H
+#define GM_TRAIN_LOCAL_EXECUTOR_H
+
+#include "executor/executor.h"
+#include "train/compose/compose.h"
+
+enum gm_status gm_local_executor_new(const struct gm_composed *composed, struct gm_device *device,
+                                     struct gm_executor **out, struct gm_error *err) GM_MUST_USE;
+/* Loads the weights that no step changes, and holds them as long as the executor lives. */
+enum gm_status gm_local_executor_frozen_load(struct gm_executor *executor,
+                                             const struct gm_composed *composed,
+                                             struct gm_error *err) GM_MUST_USE;
+
+#endif

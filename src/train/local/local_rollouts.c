@@ -1,0 +1,116 @@
+#include "train/local/local_rollouts.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+#include "train/compose/compose_prompts.h"
+#include "train/generate/executor_decode.h"
+
+/* ---- sampling ---- */
+
+static enum gm_status answer_keep(void *ctx, const struct gm_answer *answer, struct gm_error *err)
+{
+    const struct gm_rollouts *rollouts = ctx;
+    uint32_t *tokens = gm_mem_new(answer->count, sizeof *tokens);
+    if (tokens == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    memcpy(tokens, answer->tokens, answer->count * sizeof *tokens);
+    rollouts->list[answer->number % rollouts->count].answer =
+        (struct gm_answer){.number = answer->number,
+                           .count = answer->count,
+                           .tokens = tokens,
+                           .stopped = answer->stopped};
+    return GM_OK;
+}
+
+static enum gm_status answers_make(const struct gm_local *local, struct gm_decode_request *requests,
+                                   struct gm_rollouts *out, struct gm_error *err)
+{
+    const struct gm_composed *composed = local->composed;
+    for (uint32_t i = 0; i < out->count; i++) {
+        uint64_t index;
+        const struct gm_decode_request request =
+            gm_composed_request(composed, local->step * out->count + i, &index);
+        if (i % out->group == 0)
+            requests[i / out->group] = request;
+        out->list[i] = (struct gm_rollout){
+            .index = index, .prompt = request.tokens, .prompt_count = request.count};
+    }
+    const struct gm_step step = {.recipe = &composed->recipe,
+                                 .programs = &composed->programs,
+                                 .executor = local->executor,
+                                 .state = local->state};
+    const struct gm_decoding decoding = {.model = composed->model,
+                                         .temperature = (float)composed->job->grpo.temperature,
+                                         .seed = composed->job->train.seed,
+                                         .stop = local->watch.cancelled,
+                                         .answered = answer_keep,
+                                         .ctx = out};
+    return gm_step_decode(&step, decoding, requests, out->count / out->group, err);
+}
+
+enum gm_status gm_local_rollouts_sample(struct gm_local *local, struct gm_rollouts *out,
+                                        struct gm_error *err)
+{
+    const struct gm_job *job = local->composed->job;
+    *out = (struct gm_rollouts){(uint32_t)job->train.batch, (uint32_t)job->grpo.answers,
+                                gm_mem_new(job->train.batch, sizeof *out->list)};
+    struct gm_decode_request *requests = gm_mem_new(out->count / out->group, sizeof *requests);
+    const enum gm_status status = out->list != NULL && requests != NULL
+                                      ? answers_make(local, requests, out, err)
+                                      : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    gm_mem_free(requests);
+    return status;
+}
+
+void gm_local_rollouts_fini(struct gm_rollouts *rollouts)
+{
+    for (uint32_t i = 0; rollouts->list != NULL && i < rollouts->count; i++)
+        gm_mem_free((void *)rollouts->list[i].answer.tokens);
+    gm_mem_free(rollouts->list);
+    rollouts->list = NULL;
+}
+
+/* ---- the update ---- */
+
+static enum gm_status rows_train(struct gm_local *local, const struct gm_grpo_rows *rows,
+                                 uint32_t shard_rows, struct gm_error *err)
+{
+    struct gm_recipe recipe = local->composed->recipe;
+    struct gm_slice *const slices[] = {&recipe.train[0], &recipe.train[1], &recipe.token_weights};
+    const void *const fields[] = {rows->x, rows->y, rows->weights};
+    const uint64_t dims[] = {rows->count, local->composed->job->train.seq};
+    enum gm_status status = GM_OK;
+    size_t stored = 0;
+    recipe.samples_per_step = rows->count;
+    recipe.shard_count = rows->count / shard_rows;
+    while (status == GM_OK && stored < sizeof fields / sizeof *fields) {
+        const enum gm_dtype dtype = fields[stored] == rows->weights ? GM_DTYPE_F32 : GM_DTYPE_U32;
+        struct gm_slice *slice = slices[stored];
+        *slice = (struct gm_slice){.kind = GM_SLICE_ROWS,
+                                   .desc = gm_tensor_desc_make(dtype, 2, dims),
+                                   .samples_total = rows->count};
+        const struct gm_bytes bytes = {fields[stored], gm_tensor_size_bytes(&slice->desc)};
+        status = gm_blob_store_put(local->store, bytes, &slice->root, err);
+        stored += status == GM_OK;
+    }
+    if (status == GM_OK)
+        status = gm_local_step_of(local, &recipe, err);
+    while (stored > 0)
+        gm_blob_store_release(local->store, &slices[--stored]->root);
+    return status;
+}
+
+enum gm_status gm_local_rollouts_step(struct gm_local *local, const struct gm_rollouts *rollouts,
+                                      struct gm_error *err)
+{
+    const struct gm_job_train *train = &local->composed->job->train;
+    const uint32_t shard_rows = (uint32_t)(train->batch / train->shards);
+    struct gm_grpo_rows rows;
+    enum gm_status status =
+        gm_grpo_rows_make(rollouts, (uint32_t)train->seq, shard_rows, &rows, err);
+    if (status == GM_OK)
+        status = rows_train(local, &rows, shard_rows, err);
+    gm_grpo_rows_fini(&rows);
+    return status;
+}

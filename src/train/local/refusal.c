@@ -1,0 +1,222 @@
+#include "train/local/refusal.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/text.h"
+
+/* Sequence lengths and amounts of host memory are tried in so many equal steps. */
+enum { STEPS = 16 };
+
+enum remedy { SHARDS, EVALUATION, SEQ, QUANTIZE, HOST, REMEDY_COUNT };
+
+struct change {
+    struct gm_compose_changes job;
+    uint64_t host_bytes;
+};
+
+struct adviser {
+    const char *job_path;
+    const struct gm_composed *composed;
+    const struct gm_device *device;
+    struct gm_device_info info;
+    uint64_t host_step_bytes;
+};
+
+uint64_t gm_size_option(char out[static GM_SIZE_OPTION_CHARS], uint64_t size_bytes)
+{
+    const bool small = size_bytes < UINT64_C(16) << 20;
+    const uint64_t unit = small ? 1 << 10 : 1 << 20, count = (size_bytes + unit - 1) / unit;
+    (void)snprintf(out, GM_SIZE_OPTION_CHARS, "%" PRIu64 "%s", count, small ? "KiB" : "MiB");
+    return count * unit;
+}
+
+/* A change that cannot be composed or planned is no remedy. */
+static struct gm_local_memory least_of(const struct adviser *a, const struct change *change)
+{
+    struct gm_local_memory memory = {.fits = false};
+    struct gm_composed variant;
+    if (gm_compose_variant(a->job_path, a->composed, &change->job, &variant, NULL) != GM_OK)
+        return memory;
+    if (gm_local_memory_least(&variant, a->device, change->host_bytes, &memory, NULL) != GM_OK)
+        memory.fits = false;
+    gm_composed_fini(&variant);
+    return memory;
+}
+
+static bool shards_suit(const struct gm_job_train *train, uint64_t shards)
+{
+    const uint64_t replicas = train->diloco.outer.replicas;
+    return train->batch % shards == 0 && (replicas == 0 || shards % replicas == 0);
+}
+
+/* The next number of shards that the job can have; its batch at most. */
+static uint64_t shards_after(uint64_t shards, const struct gm_job_train *train)
+{
+    while (shards < train->batch && !shards_suit(train, ++shards))
+        continue;
+    return shards;
+}
+
+/* How many doses of a remedy there are, from the mildest, 1, to the strongest. */
+static uint32_t dose_count(const struct adviser *a, enum remedy remedy)
+{
+    const struct gm_job *job = a->composed->job;
+    const struct gm_model *base = a->composed->model->base;
+    uint32_t count = 0;
+    switch (remedy) {
+    case SHARDS:
+        for (uint64_t shards = job->train.shards + 1; shards <= GM_RECIPE_SHARDS_MAX; shards++)
+            count += shards_suit(&job->train, shards);
+        return count;
+    case EVALUATION:
+        return a->composed->programs.evaluate != NULL && job->train.eval_batches > 1;
+    case SEQ:
+        return job->train.seq >= STEPS ? STEPS - 1 : 0;
+    case QUANTIZE:
+        return base != NULL && !base->bnb && gm_profile_is_exact(job->profile);
+    default:
+        return a->host_step_bytes > 0 ? STEPS : 0;
+    }
+}
+
+static void dose_apply(const struct adviser *a, enum remedy remedy, uint32_t dose,
+                       struct change *change)
+{
+    const struct gm_job_train *train = &a->composed->job->train;
+    char text[GM_SIZE_OPTION_CHARS];
+    for (uint32_t i = 0; remedy == SHARDS && i < dose; i++)
+        change->job.shards = shards_after(i == 0 ? train->shards : change->job.shards, train);
+    if (remedy == EVALUATION)
+        change->job.eval_batches = 1;
+    if (remedy == SEQ)
+        change->job.seq = train->seq * (STEPS - dose) / STEPS;
+    if (remedy == QUANTIZE)
+        change->job.quantize = "nf4";
+    if (remedy == HOST)
+        change->host_bytes = gm_size_option(text, a->host_step_bytes * dose);
+}
+
+static bool dose_fits(const struct adviser *a, enum remedy remedy, uint32_t dose,
+                      struct change change)
+{
+    dose_apply(a, remedy, dose, &change);
+    return least_of(a, &change).fits;
+}
+
+/* Adds the mildest dose that makes the job fit; false: none does. More shards also leave more
+   gradients waiting, so their doses are tried in order. */
+static bool remedy_find(const struct adviser *a, enum remedy remedy, struct change *change)
+{
+    const uint32_t count = dose_count(a, remedy);
+    uint32_t low = 1, high = remedy == SHARDS ? 1 : count;
+    while (high > 0 && high <= count && !dose_fits(a, remedy, high, *change))
+        low = ++high;
+    if (high == 0 || high > count)
+        return false;
+    while (low < high) {
+        const uint32_t middle = low + (high - low) / 2;
+        if (dose_fits(a, remedy, middle, *change))
+            high = middle;
+        else
+            low = middle + 1;
+    }
+    dose_apply(a, remedy, high, change);
+    return true;
+}
+
+/* For when no remedy does by itself: the strongest doses of all, of which those are taken back
+   that are not needed, beginning with the ones that change what is learned. */
+static bool combination_find(const struct adviser *a, const struct change *none, struct change *out)
+{
+    static const enum remedy order[] = {SEQ, QUANTIZE, HOST, EVALUATION, SHARDS};
+    *out = *none;
+    for (size_t i = 0; i < REMEDY_COUNT; i++) {
+        struct change rest = *out;
+        for (size_t k = i + 1; k < REMEDY_COUNT; k++) {
+            if (dose_count(a, order[k]) > 0)
+                dose_apply(a, order[k], dose_count(a, order[k]), &rest);
+        }
+        if (least_of(a, &rest).fits)
+            continue;
+        if (!remedy_find(a, order[i], &rest))
+            return false;
+        out->job.seq = order[i] == SEQ ? rest.job.seq : out->job.seq;
+        out->job.shards = order[i] == SHARDS ? rest.job.shards : out->job.shards;
+        out->host_bytes = order[i] == HOST ? rest.host_bytes : out->host_bytes;
+        if (order[i] == QUANTIZE || order[i] == EVALUATION)
+            dose_apply(a, order[i], 1, out);
+    }
+    return true;
+}
+
+/* QLoRA on smaller shards is the usual way onto a small card, so it is named even where a shorter
+   sequence or host memory would do. False also where one of the two is enough. */
+static bool qlora_find(const struct adviser *a, const struct change *none, struct change *out)
+{
+    *out = *none;
+    if (dose_count(a, QUANTIZE) == 0 || remedy_find(a, SHARDS, out))
+        return false;
+    dose_apply(a, QUANTIZE, 1, out);
+    return !least_of(a, out).fits && remedy_find(a, SHARDS, out);
+}
+
+static void GM_PRINTF(2, 3) append(char text[static GM_ERROR_TEXT_SIZE], const char *format, ...)
+{
+    const size_t length = strlen(text);
+    va_list args;
+    va_start(args, format);
+    (void)vsnprintf(text + length, GM_ERROR_TEXT_SIZE - length, format, args);
+    va_end(args);
+}
+
+static void change_append(const struct adviser *a, const struct change *change,
+                          char text[static GM_ERROR_TEXT_SIZE])
+{
+    const struct gm_compose_changes *job = &change->job;
+    char parts[GM_ERROR_TEXT_SIZE] = "", size[GM_SIZE_OPTION_CHARS];
+    if (job->shards != 0)
+        append(parts, " and \"shards\": %" PRIu64, job->shards);
+    if (job->eval_batches != 0)
+        append(parts, " and \"eval_batches\": %" PRIu64, job->eval_batches);
+    if (job->seq != 0)
+        append(parts, " and \"seq\": %" PRIu64, job->seq);
+    if (job->quantize != NULL)
+        append(parts, " and \"quantize\": \"%s\"", job->quantize);
+    (void)gm_size_option(size, change->host_bytes);
+    if (change->host_bytes != a->info.host_memory_bytes)
+        append(parts, " and --host-memory %s%s", size, a->info.discrete ? "" : " on a GPU");
+    if (parts[0] != '\0')
+        append(text, "; or with%s", parts + strlen(" and"));
+}
+
+enum gm_status gm_local_refuse(const char *job_path, const struct gm_composed *composed,
+                               const struct gm_device *device, const struct gm_local_memory *memory,
+                               struct gm_error *err)
+{
+    struct adviser a = {.job_path = job_path, .composed = composed, .device = device};
+    char text[GM_ERROR_TEXT_SIZE] = "", least[GM_SIZE_OPTION_CHARS], limit[GM_TEXT_SIZE_CHARS];
+    device->ops->info(device, &a.info);
+    const struct change none = {.host_bytes = a.info.host_memory_bytes};
+    const uint64_t host_bytes = least_of(&a, &(struct change){.host_bytes = UINT64_MAX}).host_bytes;
+    if (host_bytes > none.host_bytes)
+        a.host_step_bytes = (host_bytes + STEPS - 1) / STEPS;
+    struct change combination;
+    if (qlora_find(&a, &none, &combination))
+        change_append(&a, &combination, text);
+    for (enum remedy remedy = SHARDS; remedy < REMEDY_COUNT; remedy++) {
+        struct change change = none;
+        if (remedy_find(&a, remedy, &change))
+            change_append(&a, &change, text);
+    }
+    if (text[0] == '\0' && combination_find(&a, &none, &combination))
+        change_append(&a, &combination, text);
+    if (composed->job->base != NULL && !composed->job->adapter.wanted)
+        append(text, "; LoRA (\"adapter\": {}) needs far less than training all weights");
+    (void)gm_size_option(least, memory->peak_bytes);
+    return gm_error_set(err, GM_LIMIT,
+                        "the job does not fit %s of memory. It fits with --memory %s, on a device "
+                        "that has as much%s",
+                        gm_text_from_size(limit, memory->limit_bytes), least, text);
+}

@@ -1,0 +1,377 @@
+#include "train/local/replicas.h"
+
+#include <pthread.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "train/local/dealer.h"
+#include "train/local/local_executor.h"
+
+/* Tensors in host memory, one after the other, with the names that they have on every device. */
+struct parcel {
+    uint32_t count;
+    struct gm_task_output *tensors;
+    uint8_t *bytes;
+};
+
+struct replica {
+    struct gm_replicas *all;
+    const struct gm_placed *placed;
+    struct gm_executor *executor; /* not owned by replica 0, which is the main device */
+    pthread_t thread;
+    bool started;
+    struct gm_task_result params; /* the copy that it holds */
+    uint32_t params_step;
+
+    /* The outcome of its last shard. It belongs to the replica's thread until `full` is set under
+       the lock, and then to the main thread until that clears it. */
+    bool full;
+    enum gm_status status;
+    struct gm_error error;
+    struct parcel gradients;
+};
+
+struct gm_replicas {
+    const struct gm_composed *composed;
+    uint64_t (*now_ns)(void);
+    /* These two change only while no thread computes. */
+    struct gm_step step;
+    struct parcel params;
+    /* A result that the main device computed before its turn stays there if there is room. */
+    bool keeps_early;
+    struct gm_task_result early;
+
+    pthread_mutex_t lock; /* for what follows */
+    pthread_cond_t changed;
+    bool stepping, closing;
+    uint32_t busy_count;
+    struct gm_dealer dealer;
+    struct replica replicas[GM_DEVICES_MAX];
+};
+
+/* ---- between devices ---- */
+
+static bool parcel_init(struct parcel *parcel, uint32_t count, uint64_t size_bytes)
+{
+    *parcel = (struct parcel){count, gm_mem_new(count, sizeof *parcel->tensors),
+                              gm_mem_new(size_bytes, 1)};
+    return parcel->tensors != NULL && parcel->bytes != NULL;
+}
+
+static void parcel_fini(struct parcel *parcel)
+{
+    gm_mem_free(parcel->tensors);
+    gm_mem_free(parcel->bytes);
+}
+
+/* Reads the tensors that the parcel names. */
+static enum gm_status parcel_pack(struct parcel *parcel, struct gm_executor *from,
+                                  struct gm_error *err)
+{
+    uint8_t *at = parcel->bytes;
+    for (uint32_t i = 0; i < parcel->count; i++) {
+        const struct gm_task_output *tensor = &parcel->tensors[i];
+        GM_TRY(gm_executor_get(from, &tensor->root, &tensor->desc, at, err));
+        at += gm_tensor_size_bytes(&tensor->desc);
+    }
+    return GM_OK;
+}
+
+/* The tensors are held until gm_task_result_drop. */
+static enum gm_status parcel_unpack(const struct parcel *parcel, struct gm_executor *to,
+                                    struct gm_task_result *out, struct gm_error *err)
+{
+    *out = (struct gm_task_result){.outputs = gm_mem_new(parcel->count, sizeof *out->outputs)};
+    if (out->outputs == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    for (const uint8_t *at = parcel->bytes; out->output_count < parcel->count;) {
+        const struct gm_task_output *tensor = &parcel->tensors[out->output_count];
+        const enum gm_status status = gm_executor_adopt(to, &tensor->root, &tensor->desc, at, err);
+        if (status != GM_OK) {
+            gm_task_result_drop(to, out);
+            return status;
+        }
+        out->outputs[out->output_count++] = *tensor;
+        at += gm_tensor_size_bytes(&tensor->desc);
+    }
+    return GM_OK;
+}
+
+/* ---- a shard on one device ---- */
+
+static uint32_t index_of(const struct replica *replica)
+{
+    return (uint32_t)(replica - replica->all->replicas);
+}
+
+/* A device that gets no shard of a step gets no parameters either. */
+static enum gm_status weights_load(struct replica *replica, struct gm_error *err)
+{
+    const struct gm_replicas *all = replica->all;
+    const bool first = replica->params.outputs == NULL;
+    if (index_of(replica) == 0 || (!first && replica->params_step == all->step.number))
+        return GM_OK;
+    if (first && replica->placed->memory.frozen_stay)
+        GM_TRY(gm_local_executor_frozen_load(replica->executor, all->composed, err));
+    gm_task_result_drop(replica->executor, &replica->params);
+    replica->params_step = all->step.number;
+    return parcel_unpack(&all->params, replica->executor, &replica->params, err);
+}
+
+static enum gm_status shard_compute(struct replica *replica, uint32_t shard,
+                                    struct gm_task_result *out, struct gm_error *err)
+{
+    struct gm_step step = replica->all->step;
+    step.executor = replica->executor;
+    GM_TRY(weights_load(replica, err));
+    return gm_step_gradient(&step, shard, out, err);
+}
+
+static enum gm_status result_export(struct replica *replica, struct gm_task_result *result,
+                                    struct gm_error *err)
+{
+    struct parcel *parcel = &replica->gradients;
+    memcpy(parcel->tensors, result->outputs, parcel->count * sizeof *parcel->tensors);
+    const enum gm_status status = parcel_pack(parcel, replica->executor, err);
+    gm_task_result_drop(replica->executor, result);
+    return status;
+}
+
+/* Computes a shard and makes it the replica's outcome, once the one before has been taken. The
+   result goes to `kept` and stays on the device, or to the host if that is NULL. Called with the
+   lock, which is released meanwhile. */
+static void shard_deliver(struct replica *replica, uint32_t shard, struct gm_task_result *kept)
+{
+    struct gm_replicas *all = replica->all;
+    struct gm_task_result result = {0};
+    struct gm_error error = {.status = GM_OK};
+    (void)pthread_mutex_unlock(&all->lock);
+    uint64_t start_ns = all->now_ns();
+    enum gm_status status = shard_compute(replica, shard, &result, &error);
+    uint64_t took_ns = all->now_ns() - start_ns;
+
+    (void)pthread_mutex_lock(&all->lock);
+    while (replica->full)
+        (void)pthread_cond_wait(&all->changed, &all->lock);
+    (void)pthread_mutex_unlock(&all->lock);
+    start_ns = all->now_ns();
+    if (status == GM_OK && kept != NULL)
+        *kept = result;
+    else if (status == GM_OK)
+        status = result_export(replica, &result, &error);
+    took_ns += all->now_ns() - start_ns;
+
+    (void)pthread_mutex_lock(&all->lock);
+    replica->status = status;
+    replica->error = error;
+    replica->full = true;
+    gm_dealer_finish(&all->dealer, shard, took_ns, all->now_ns());
+}
+
+static void *replica_main(void *arg)
+{
+    struct replica *replica = arg;
+    struct gm_replicas *all = replica->all;
+    (void)pthread_mutex_lock(&all->lock);
+    while (!all->closing) {
+        uint32_t shard;
+        if (all->stepping &&
+            gm_dealer_take(&all->dealer, index_of(replica), all->now_ns(), &shard)) {
+            all->busy_count++;
+            shard_deliver(replica, shard, NULL);
+            all->busy_count--;
+            (void)pthread_cond_broadcast(&all->changed);
+        } else {
+            (void)pthread_cond_wait(&all->changed, &all->lock);
+        }
+    }
+    (void)pthread_mutex_unlock(&all->lock);
+    return NULL;
+}
+
+/* ---- a step, in the main thread ---- */
+
+/* Returns the replica whose outcome is the shard's. Rather than wait, the main device computes a
+   shard of its own, which may be this one. */
+static struct replica *shard_await(struct gm_replicas *all, uint32_t shard)
+{
+    (void)pthread_mutex_lock(&all->lock);
+    struct replica *owner = &all->replicas[gm_dealer_owner(&all->dealer, shard, all->now_ns())];
+    while (!owner->full) {
+        uint32_t own;
+        if (!all->replicas[0].full && gm_dealer_take(&all->dealer, 0, all->now_ns(), &own))
+            shard_deliver(all->replicas, own,
+                          own == shard || all->keeps_early ? &all->early : NULL);
+        else
+            (void)pthread_cond_wait(&all->changed, &all->lock);
+    }
+    (void)pthread_mutex_unlock(&all->lock);
+    return owner;
+}
+
+static enum gm_status outcome_take(struct replica *owner, struct gm_task_result *out,
+                                   struct gm_error *err)
+{
+    struct gm_replicas *all = owner->all;
+    if (owner->status == GM_DIVERGED) /* which is the job's doing, not the device's */
+        return gm_error_set(err, GM_DIVERGED, "%s", owner->error.text);
+    if (owner->status != GM_OK)
+        return gm_error_set(err, owner->status, "%s: %s", owner->placed->name, owner->error.text);
+    if (index_of(owner) != 0 || all->early.outputs == NULL)
+        return parcel_unpack(&owner->gradients, all->step.executor, out, err);
+    *out = all->early;
+    all->early = (struct gm_task_result){0};
+    return GM_OK;
+}
+
+static enum gm_status shard_fetch(void *ctx, uint32_t shard, struct gm_task_result *out,
+                                  struct gm_error *err)
+{
+    struct gm_replicas *all = ctx;
+    struct replica *owner = shard_await(all, shard);
+    const enum gm_status status = outcome_take(owner, out, err);
+    (void)pthread_mutex_lock(&all->lock);
+    owner->full = false;
+    (void)pthread_cond_broadcast(&all->changed);
+    (void)pthread_mutex_unlock(&all->lock);
+    return status;
+}
+
+static enum gm_status step_begin(struct gm_replicas *all, const struct gm_step *step,
+                                 struct gm_error *err)
+{
+    all->step = *step;
+    all->replicas[0].executor = step->executor;
+    for (uint32_t i = 0; i < all->params.count; i++)
+        all->params.tensors[i] = (struct gm_task_output){
+            .desc = step->programs->gradient->inputs[i].desc, .root = step->state[i]};
+    GM_TRY(parcel_pack(&all->params, step->executor, err));
+    (void)pthread_mutex_lock(&all->lock);
+    all->dealer.shard_count = step->recipe->shard_count;
+    gm_dealer_begin(&all->dealer, all->now_ns());
+    all->stepping = true;
+    (void)pthread_cond_broadcast(&all->changed);
+    (void)pthread_mutex_unlock(&all->lock);
+    return GM_OK;
+}
+
+/* After a failure shards may still be running. Their outcomes are discarded. */
+static void step_end(struct gm_replicas *all)
+{
+    (void)pthread_mutex_lock(&all->lock);
+    all->stepping = false;
+    for (;;) {
+        for (uint32_t i = 0; i < all->dealer.device_count; i++)
+            all->replicas[i].full = false;
+        if (all->busy_count == 0)
+            break;
+        (void)pthread_cond_broadcast(&all->changed);
+        (void)pthread_cond_wait(&all->changed, &all->lock);
+    }
+    (void)pthread_mutex_unlock(&all->lock);
+    gm_task_result_drop(all->step.executor, &all->early);
+}
+
+enum gm_status gm_replicas_reduce(struct gm_replicas *replicas, const struct gm_step *step,
+                                  struct gm_step_results *out, struct gm_error *err)
+{
+    GM_TRY(step_begin(replicas, step, err));
+    const enum gm_status status = gm_step_reduce(step, shard_fetch, replicas, out, err);
+    step_end(replicas);
+    return status;
+}
+
+uint64_t gm_replicas_shard_count(struct gm_replicas *replicas, uint32_t device)
+{
+    (void)pthread_mutex_lock(&replicas->lock);
+    const uint64_t count = replicas->dealer.devices[device].finished;
+    (void)pthread_mutex_unlock(&replicas->lock);
+    return count;
+}
+
+/* ---- life ---- */
+
+static enum gm_status replica_start(struct replica *replica, struct gm_error *err)
+{
+    GM_TRY(gm_local_executor_new(replica->all->composed, replica->placed->device,
+                                 &replica->executor, err));
+    replica->started = pthread_create(&replica->thread, NULL, replica_main, replica) == 0;
+    return replica->started
+               ? GM_OK
+               : gm_error_set(err, GM_NO_MEMORY, "no thread for %s", replica->placed->name);
+}
+
+static enum gm_status replicas_init(struct gm_replicas *all, const struct gm_placement *placement,
+                                    struct gm_error *err)
+{
+    const struct gm_recipe *recipe = &all->composed->recipe;
+    const struct gm_local_memory *memory = &placement->devices[0].memory;
+    const struct gm_program *gradient = gm_graph_program(
+        recipe, &all->composed->programs, (struct gm_task_id){.kind = GM_TASK_GRADIENT});
+    all->keeps_early = memory->peak_bytes + memory->result_bytes <= memory->limit_bytes;
+    all->dealer = (struct gm_dealer){.device_count = placement->used_count,
+                                     .shard_count = recipe->shard_count,
+                                     .second_first = recipe->second_first,
+                                     .owners = gm_mem_new(recipe->shard_count, 1)};
+    bool room =
+        all->dealer.owners != NULL &&
+        parcel_init(&all->params, recipe->param_count, gm_model_size_bytes(all->composed->model));
+    for (uint32_t i = 0; room && i < placement->used_count; i++) {
+        all->replicas[i] = (struct replica){.all = all, .placed = &placement->devices[i]};
+        if (i > 0 || !all->keeps_early)
+            room = parcel_init(&all->replicas[i].gradients, gradient->output_count,
+                               memory->result_bytes);
+    }
+    if (!room)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory for the gradients of %u devices",
+                            placement->used_count);
+    for (uint32_t i = 1; i < placement->used_count; i++)
+        GM_TRY(replica_start(&all->replicas[i], err));
+    return GM_OK;
+}
+
+enum gm_status gm_replicas_new(const struct gm_composed *composed,
+                               const struct gm_placement *placement, uint64_t (*now_ns)(void),
+                               struct gm_replicas **out, struct gm_error *err)
+{
+    struct gm_replicas *all = gm_mem_new(1, sizeof *all);
+    if (all == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    all->composed = composed;
+    all->now_ns = now_ns;
+    (void)pthread_mutex_init(&all->lock, NULL);
+    (void)pthread_cond_init(&all->changed, NULL);
+    const enum gm_status status = replicas_init(all, placement, err);
+    if (status == GM_OK)
+        *out = all;
+    else
+        gm_replicas_free(all);
+    return status;
+}
+
+static void replica_fini(struct replica *replica)
+{
+    if (replica->started)
+        (void)pthread_join(replica->thread, NULL);
+    gm_task_result_drop(replica->executor, &replica->params);
+    gm_executor_free(replica->executor);
+    parcel_fini(&replica->gradients);
+}
+
+void gm_replicas_free(struct gm_replicas *replicas)
+{
+    if (replicas == NULL)
+        return;
+    (void)pthread_mutex_lock(&replicas->lock);
+    replicas->closing = true;
+    (void)pthread_cond_broadcast(&replicas->changed);
+    (void)pthread_mutex_unlock(&replicas->lock);
+    replicas->replicas[0].executor = NULL;
+    for (uint32_t i = 0; i < replicas->dealer.device_count; i++)
+        replica_fini(&replicas->replicas[i]);
+    parcel_fini(&replicas->params);
+    gm_mem_free(replicas->dealer.owners);
+    (void)pthread_cond_destroy(&replicas->changed);
+    (void)pthread_mutex_destroy(&replicas->lock);
+    gm_mem_free(replicas);
+}

@@ -1,0 +1,338 @@
+#include "train/local/saver.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <limits.h>
+#include <math.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/mem.h"
+#include "base/scratch.h"
+#include "model/adapter.h"
+#include "model/json.h"
+#include "model/wrapper.h"
+#include "train/result/result_files.h"
+
+enum { NAME_CHARS = 32 };
+
+static const char prefix[] = "checkpoint-";
+static const char note_file[] = "checkpoint.json";
+
+/* A path that is too long becomes "", which no call accepts. */
+static const char *path_make(char out[static PATH_MAX], const char *folder, const char *name)
+{
+    if (snprintf(out, PATH_MAX, "%s/%s", folder, name) >= PATH_MAX)
+        out[0] = '\0';
+    return out;
+}
+
+static const char *checkpoint_name(char out[static NAME_CHARS], uint32_t step)
+{
+    (void)snprintf(out, NAME_CHARS, "%s%u", prefix, step);
+    return out;
+}
+
+/* The N of checkpoint-N; 0: it is another name. */
+static uint32_t step_of(const char *name)
+{
+    char again[NAME_CHARS];
+    if (strncmp(name, prefix, strlen(prefix)) != 0)
+        return 0;
+    const uint32_t step = (uint32_t)strtoul(name + strlen(prefix), NULL, 10);
+    return strcmp(name, checkpoint_name(again, step)) == 0 ? step : 0;
+}
+
+/* ---- whose folder it is ---- */
+
+enum owner { NOBODY, STRANGER, OTHER_JOB, THIS_JOB };
+
+static enum owner owner_of(const struct gm_saver *saver, const char *name)
+{
+    char folder[PATH_MAX], path[PATH_MAX], hex[GM_HASH_HEX_SIZE];
+    struct gm_json *note;
+    if (access(path_make(folder, saver->out, name), F_OK) != 0)
+        return NOBODY;
+    if (gm_json_load(path_make(path, folder, note_file), &note, NULL) != GM_OK)
+        return STRANGER;
+    const char *job = json_string_value(json_object_get(note->root, "gradmill_job"));
+    (void)gm_hash_hex(hex, &saver->local->composed->recipe_name);
+    const enum owner owner = job == NULL ? STRANGER : strcmp(job, hex) == 0 ? THIS_JOB : OTHER_JOB;
+    gm_json_free(note);
+    return owner;
+}
+
+static enum gm_status name_check(const struct gm_saver *saver, const char *name,
+                                 struct gm_error *err)
+{
+    if (owner_of(saver, name) != STRANGER)
+        return GM_OK;
+    return gm_error_set(err, GM_EXISTS,
+                        "%s/%s: exists, and is not a checkpoint of gradmill; move it away, or "
+                        "choose another --out",
+                        saver->out, name);
+}
+
+static enum gm_status note_write(const struct gm_local *local, const char *folder, float loss,
+                                 struct gm_error *err)
+{
+    char text[256], number[32] = "null", path[PATH_MAX], hex[GM_HASH_HEX_SIZE];
+    if (isfinite(loss))
+        (void)snprintf(number, sizeof number, "%.9g", (double)loss);
+    const int length = snprintf(
+        text, sizeof text, "{\"gradmill_job\":\"%s\",\"step\":%u,\"loss_validation\":%s}\n",
+        gm_hash_hex(hex, &local->composed->recipe_name), local->step, number);
+    return gm_file_write(path_make(path, folder, note_file), 0644,
+                         (struct gm_bytes){(const uint8_t *)text, (size_t)length}, err);
+}
+
+/* ---- a model ---- */
+
+static bool is_adapter(const struct gm_saver *saver)
+{
+    return saver->local->composed->model->base != NULL;
+}
+
+static const char *weights_name(const struct gm_saver *saver)
+{
+    return is_adapter(saver) ? gm_adapter_weights_file : "model.safetensors";
+}
+
+static float validation_loss(const struct gm_local *local)
+{
+    return gm_graph_evaluates(&local->composed->recipe, local->step) ? local->loss_validation : NAN;
+}
+
+/* False: the step has no weights yet, or the file system has no links. */
+static bool weights_link(const struct gm_saver *saver, const char *path)
+{
+    char temporary[PATH_MAX];
+    if (saver->weights == NULL || saver->step != saver->local->step)
+        return false;
+    (void)unlink(path_make(temporary, saver->scratch, "link"));
+    return link(saver->weights, temporary) == 0 && rename(temporary, path) == 0 &&
+           gm_file_name_sync(path, NULL) == GM_OK;
+}
+
+/* Weights that are changed after they were written are only replaced by a link afterwards. */
+static enum gm_status model_write(struct gm_saver *saver, const char *folder, bool last,
+                                  struct gm_error *err)
+{
+    char path[PATH_MAX];
+    const bool merge = last && saver->merge;
+    const struct gm_local *local = saver->local;
+    const struct gm_composed *composed = local->composed;
+    const bool changed = saver->half || is_adapter(saver) || gm_wrapper_is(composed->model);
+    (void)path_make(path, folder, weights_name(saver));
+    GM_TRY(gm_result_files_write(gm_buf_view(&saver->files), folder, err));
+    if (changed || !weights_link(saver, path))
+        GM_TRY(gm_local_write_model(saver->local, path, &saver->params, err));
+    /* GRPO's loss says nothing of how good the model is. */
+    const bool has_loss = composed->prompts == NULL;
+    const struct gm_run_facts facts = {.job = composed->job,
+                                       .name = composed->recipe.name,
+                                       .profile = composed->recipe.profile,
+                                       .job_hash = composed->recipe_name,
+                                       .params = saver->params,
+                                       .step = local->step,
+                                       .step_count = composed->recipe.step_count,
+                                       .diloco = composed->recipe.diloco,
+                                       .loss_first = has_loss ? local->loss_first : NAN,
+                                       .loss_last = has_loss ? local->loss_last : NAN,
+                                       .loss_validation = validation_loss(local),
+                                       .loss_start = saver->loss_start,
+                                       .best = local->best,
+                                       .merge = merge,
+                                       .half = saver->half};
+    GM_TRY(gm_result_finish(folder, &facts, last ? &saver->notes : NULL, err));
+    if (changed && !merge)
+        (void)weights_link(saver, path);
+    return GM_OK;
+}
+
+/* ---- folders ---- */
+
+/* It is moved first, so that a crash leaves no part of it under its name. */
+static enum gm_status folder_remove(const struct gm_saver *saver, const char *name,
+                                    const char *replacement, struct gm_error *err)
+{
+    char path[PATH_MAX], old[PATH_MAX];
+    gm_tree_remove(path_make(old, saver->scratch, "old"));
+    if (rename(path_make(path, saver->out, name), old) != 0 && errno != ENOENT)
+        return gm_error_errno(err, errno, path, "cannot remove");
+    if (replacement != NULL && rename(replacement, path) != 0)
+        return gm_error_errno(err, errno, path, "cannot create");
+    GM_TRY(gm_file_name_sync(path, err));
+    gm_tree_remove(old);
+    return GM_OK;
+}
+
+static enum gm_status folder_write(struct gm_saver *saver, const char *name, struct gm_error *err)
+{
+    char fresh[PATH_MAX], folder[PATH_MAX];
+    GM_TRY(name_check(saver, name, err));
+    gm_tree_remove(path_make(fresh, saver->scratch, "new"));
+    GM_TRY(gm_dir_make(fresh, 0755, err));
+    GM_TRY(model_write(saver, fresh, false, err));
+    GM_TRY(note_write(saver->local, fresh, validation_loss(saver->local), err));
+    GM_TRY(folder_remove(saver, name, fresh, err));
+    gm_mem_free(saver->weights);
+    saver->weights = gm_path_join(path_make(folder, saver->out, name), weights_name(saver));
+    saver->step = saver->local->step;
+    return GM_OK;
+}
+
+/* This job's checkpoints up to the present step: how many they are, and the oldest. */
+static uint32_t checkpoints_count(const struct gm_saver *saver, uint32_t *oldest)
+{
+    uint32_t count = 0;
+    DIR *dir = opendir(saver->out);
+    *oldest = UINT32_MAX;
+    for (const struct dirent *entry; dir != NULL && (entry = readdir(dir)) != NULL;) {
+        const uint32_t step = step_of(entry->d_name);
+        if (step == 0 || step > saver->local->step || owner_of(saver, entry->d_name) != THIS_JOB)
+            continue;
+        count++;
+        *oldest = step < *oldest ? step : *oldest;
+    }
+    if (dir != NULL)
+        (void)closedir(dir);
+    return count;
+}
+
+enum gm_status gm_saver_checkpoint(struct gm_saver *saver, struct gm_error *err)
+{
+    char name[NAME_CHARS];
+    if (saver->keep == 0)
+        return GM_OK;
+    GM_TRY(folder_write(saver, checkpoint_name(name, saver->local->step), err));
+    for (uint32_t oldest; checkpoints_count(saver, &oldest) > saver->keep;)
+        GM_TRY(folder_remove(saver, checkpoint_name(name, oldest), NULL, err));
+    return GM_OK;
+}
+
+enum gm_status gm_saver_best(struct gm_saver *saver, struct gm_error *err)
+{
+    return saver->keep == 0 ? GM_OK : folder_write(saver, "best", err);
+}
+
+enum gm_status gm_saver_result(struct gm_saver *saver, struct gm_hash *params, struct gm_error *err)
+{
+    GM_TRY(model_write(saver, saver->out, true, err));
+    *params = saver->params;
+    return GM_OK;
+}
+
+/* ---- what earlier runs have left ---- */
+
+/* The highest N up to `most` of a checkpoint-N, or 0. */
+static uint32_t newest_find(const struct gm_saver *saver, uint32_t most)
+{
+    uint32_t newest = 0;
+    DIR *dir = opendir(saver->out);
+    for (const struct dirent *entry; dir != NULL && (entry = readdir(dir)) != NULL;) {
+        const uint32_t step = step_of(entry->d_name);
+        newest = step > newest && step <= most ? step : newest;
+    }
+    if (dir != NULL)
+        (void)closedir(dir);
+    return newest;
+}
+
+uint32_t gm_saver_newest(const struct gm_saver *saver)
+{
+    return newest_find(saver, UINT32_MAX);
+}
+
+/* Whether clearing removes the file `name`, or without one the model, of this folder, which may be
+ * NULL. */
+static bool is_cleared(const struct gm_saver *saver, const char *folder, const char *name)
+{
+    char parent[PATH_MAX];
+    return folder != NULL && ((gm_result_is_folder(saver->out, folder) &&
+                               (name == NULL || gm_result_file_is_replaced(folder, name))) ||
+                              (gm_pretrained_has(folder, note_file) &&
+                               gm_result_is_folder(saver->out, path_make(parent, folder, ".."))));
+}
+
+/* What the job reads and clearing would remove, as the job names it, or NULL. */
+static const char *cleared_input(const struct gm_saver *saver)
+{
+    const struct gm_job *job = saver->local->composed->job;
+    const char *const files[] = {job->model.config, job->model.weights, job->chat_template};
+    const char *found = is_cleared(saver, job->base, NULL)   ? job->model.base
+                        : is_cleared(saver, job->from, NULL) ? job->adapter.from
+                                                             : NULL;
+    for (size_t i = 0; i < sizeof files / sizeof *files && found == NULL; i++) {
+        char *path = files[i] != NULL ? gm_job_path(job, files[i]) : NULL;
+        char *folder = path != NULL ? gm_path_folder(path) : NULL;
+        const char *slash = path != NULL ? strrchr(path, '/') : NULL;
+        found = is_cleared(saver, folder, slash != NULL ? slash + 1 : path) ? files[i] : NULL;
+        gm_mem_free(folder);
+        gm_mem_free(path);
+    }
+    return found;
+}
+
+static enum gm_status own_folder_remove(const struct gm_saver *saver, const char *name,
+                                        struct gm_error *err)
+{
+    return owner_of(saver, name) >= OTHER_JOB ? folder_remove(saver, name, NULL, err) : GM_OK;
+}
+
+enum gm_status gm_saver_clear(const struct gm_saver *saver, struct gm_warnings *kept,
+                              struct gm_error *err)
+{
+    char name[NAME_CHARS];
+    const char *input = cleared_input(saver);
+    if (input != NULL)
+        return gm_error_set(err, GM_USAGE,
+                            "%s: the job starts from %s, which --overwrite would remove; choose "
+                            "another --out",
+                            saver->out, input);
+    for (uint32_t step = gm_saver_newest(saver); step != 0; step = newest_find(saver, step - 1))
+        GM_TRY(own_folder_remove(saver, checkpoint_name(name, step), err));
+    GM_TRY(own_folder_remove(saver, "best", err));
+    return gm_result_files_remove(saver->out, saver->local->composed->job->base, kept, err);
+}
+
+/* ---- life ---- */
+
+/* Before the work, not in the middle of it. */
+static enum gm_status names_check(const struct gm_saver *saver, struct gm_error *err)
+{
+    const struct gm_recipe *recipe = &saver->local->composed->recipe;
+    enum gm_status status = recipe->evaluate_every != 0 ? name_check(saver, "best", err) : GM_OK;
+    DIR *dir = recipe->save_every != 0 ? opendir(saver->out) : NULL;
+    if (dir == NULL)
+        return status;
+    for (const struct dirent *entry; status == GM_OK && (entry = readdir(dir)) != NULL;) {
+        if (step_of(entry->d_name) != 0)
+            status = name_check(saver, entry->d_name, err);
+    }
+    (void)closedir(dir);
+    return status;
+}
+
+enum gm_status gm_saver_begin(struct gm_saver *saver, struct gm_error *err)
+{
+    const struct gm_composed *composed = saver->local->composed;
+    const struct gm_job *job = composed->job;
+    if (saver->keep != 0)
+        GM_TRY(names_check(saver, err));
+    /* An adapter is to find a folder wherever it is used from. */
+    char *base = job->base == NULL || job->base_pulled ? NULL : realpath(job->base, NULL);
+    gm_buf_init(&saver->files, SIZE_MAX);
+    const enum gm_status status = gm_result_files_pack_job(composed, base, &saver->files, err);
+    free(base); /* realpath's */
+    return status;
+}
+
+void gm_saver_fini(struct gm_saver *saver)
+{
+    gm_buf_fini(&saver->files);
+    gm_mem_free(saver->weights);
+}

@@ -1,0 +1,279 @@
+#include "train/result/result_finish.h"
+
+#include <math.h>
+
+#include "base/file.h"
+#include "base/mem.h"
+#include "model/adapter_ends.h"
+#include "model/fingerprint.h"
+#include "train/result/result_files.h"
+#include "train/result/result_sentencepiece.h"
+#include "train/result/result_weights.h"
+
+static enum gm_status no_memory(struct gm_error *err)
+{
+    return gm_error_set(err, GM_NO_MEMORY, "not enough memory for a model's files");
+}
+
+/* ---- rounding ---- */
+
+static void rounding_note(const struct gm_rounding *rounding, struct gm_result_notes *notes)
+{
+    notes->update_kept =
+        rounding->whole > 0 ? fmin(fmax(rounding->kept / rounding->whole, 0), 1) : 1;
+    if (notes->update_kept < 0.95)
+        gm_warn(&notes->warnings,
+                "rounding to bfloat16 has left %.0f %% of what training changed in the weights; "
+                "without --half, all of it is kept",
+                floor(100 * notes->update_kept));
+}
+
+/* The pairs of a new adapter start at zero or at random, and lose nothing but their last digits. */
+static enum gm_status rounding_measure(const char *folder, const struct gm_job *job,
+                                       struct gm_result_notes *notes, struct gm_error *err)
+{
+    struct gm_pretrained result = {0};
+    struct gm_weights *given = NULL;
+    struct gm_rounding rounding = {0};
+    const bool opened = gm_pretrained_open(folder, NULL, &result, NULL) == GM_OK;
+    const struct gm_weights *trained = result.adapted != NULL ? result.adapter : result.weights;
+    char *path = opened && job != NULL ? gm_job_start_path(job) : NULL;
+    enum gm_status status = GM_OK;
+    if (path != NULL ? gm_weights_open(trained->model, path, &given, NULL) == GM_OK
+                     : result.adapted != NULL) {
+        status =
+            gm_rounding_measure(&rounding, given != NULL ? given : result.weights, trained, err);
+        rounding_note(&rounding, notes);
+    } else if (job == NULL && !gm_pretrained_has(folder, gm_adapter_config_file)) {
+        gm_warn(
+            &notes->warnings,
+            "rounding to bfloat16 can undo most of a short fine-tuning, and the weights that it "
+            "started from are not here to measure that; without --half, all of it is kept");
+    }
+    gm_mem_free(path);
+    gm_weights_close(given);
+    gm_pretrained_close(&result);
+    return status;
+}
+
+/* ---- the tower ---- */
+
+/* The weights of `base`, or if that is NULL, of the base that the folder's note names. They must
+   fit the result's `model`. */
+static enum gm_status tower_open(const char *folder, const struct gm_model *model, const char *base,
+                                 struct gm_pretrained *out, struct gm_error *err)
+{
+    struct gm_json *note = gm_json_find(folder, gm_result_tower_file);
+    if (note != NULL && base == NULL)
+        base = json_string_value(json_object_get(note->root, "base"));
+    const enum gm_status status =
+        gm_pretrained_tower_open(model, base == NULL ? "" : base, out, err);
+    gm_json_free(note);
+    return status;
+}
+
+/* Adds the tower if the base is at hand. With `half`, rounds to bfloat16, as most models are
+   published, and a model's config says so. */
+static enum gm_status folder_rewrite(const char *folder, bool half, struct gm_error *err)
+{
+    struct gm_pretrained result = {0}, base = {0};
+    const bool joins = gm_result_files_lack_tower(folder) &&
+                       gm_pretrained_open(folder, NULL, &result, NULL) == GM_OK &&
+                       tower_open(folder, result.model, NULL, &base, NULL) == GM_OK;
+    char *path = gm_result_files_weights(folder);
+    enum gm_status status = path == NULL ? no_memory(err) : GM_OK;
+    if (status == GM_OK && (half || joins))
+        status = gm_result_weights_rewrite(path, base.weights, half, err);
+    gm_mem_free(path);
+    gm_pretrained_close(&base);
+    gm_pretrained_close(&result);
+    if (status == GM_OK && joins)
+        status = gm_result_file_remove(folder, gm_result_tower_file, err);
+    return status == GM_OK && half && !gm_pretrained_has(folder, gm_adapter_weights_file)
+               ? gm_result_files_halve(folder, err)
+               : status;
+}
+
+/* ---- an adapter and its base as one ---- */
+
+/* The model that merging gives: its ends are not tied if the adapter made them differ. */
+static enum gm_status whole_make(const struct gm_pretrained *model, struct gm_model **out,
+                                 struct gm_error *err)
+{
+    json_t *config = json_loads(model->model->config_text, 0, NULL);
+    json_t *inner = json_object_get(config, "text_config");
+    const bool done = model->adapted == NULL || !gm_adapter_unties(model->adapted) ||
+                      (json_object_set(config, "tie_word_embeddings", json_false()) == 0 &&
+                       (!json_is_object(inner) ||
+                        json_object_set(inner, "tie_word_embeddings", json_false()) == 0));
+    const struct gm_json doc = {
+        .name = model->folder, .text = done ? json_dumps(config, 0) : NULL, .root = config};
+    const enum gm_status status =
+        doc.text == NULL ? no_memory(err) : gm_model_new(&doc, true, out, err);
+    gm_mem_free(doc.text);
+    json_decref(config);
+    return status;
+}
+
+/* The weights come first, so that a merge that is interrupted leaves nothing in the way. `tower` is
+   `model`, or the base of a whole model that lacks its tower. */
+static enum gm_status merged_write(const struct gm_pretrained *model,
+                                   const struct gm_pretrained *tower,
+                                   const struct gm_merge_order *order,
+                                   struct gm_result_notes *notes, struct gm_error *err)
+{
+    struct gm_model *whole = NULL;
+    struct gm_rounding rounding = {0};
+    char *path = gm_path_join(order->out, "model.safetensors");
+    enum gm_status status = path == NULL ? no_memory(err) : whole_make(model, &whole, err);
+    if (status == GM_OK)
+        status = gm_result_weights_merge(model, whole, path, tower->weights,
+                                         order->half ? &rounding : NULL, err);
+    if (status == GM_OK)
+        status = gm_result_files_merge(whole, model->folder, order->adapter, order->out, err);
+    if (status == GM_OK)
+        status = gm_sentencepiece_copy(order->out, order->adapter, tower->folder, NULL, err);
+    if (status == GM_OK && order->half)
+        status = gm_result_files_halve(order->out, err);
+    if (status == GM_OK && order->half && tower != model &&
+        gm_model_element_count(tower->model) == gm_model_element_count(model->model)) {
+        /* They have the same parameters, so the base's are in the model's order. */
+        const struct gm_weights start = {model->model, tower->weights->file,
+                                         tower->weights->params};
+        status = gm_rounding_measure(&rounding, &start, model->weights, err);
+    }
+    if (order->half)
+        rounding_note(&rounding, notes);
+    gm_model_free(whole);
+    gm_mem_free(path);
+    return status;
+}
+
+static enum gm_status out_make(const struct gm_merge_order *order, const char *base,
+                               struct gm_result_notes *notes, struct gm_error *err)
+{
+    const char *const taken[] = {gm_adapter_config_file, "model.safetensors", "config.json"};
+    const char *out = order->out;
+    const bool read = gm_result_is_folder(out, base) || gm_result_is_folder(out, order->adapter);
+    const bool replaceable = !read && gm_model_card_says(out, GM_CARD_MERGED);
+    if (replaceable && order->overwrite)
+        return gm_result_files_remove(out, base, &notes->warnings, err);
+    for (size_t i = 0; i < sizeof taken / sizeof *taken; i++) {
+        if (gm_pretrained_has(out, taken[i]))
+            return gm_error_set(
+                err, GM_EXISTS, "%s/%s: exists already; choose another --out%s", out, taken[i],
+                replaceable ? ", or replace it with --overwrite"
+                : read      ? ", since the merge reads this folder"
+                : order->overwrite
+                    ? ", since only a merged model with an unedited card is overwritten"
+                    : "");
+    }
+    return gm_dir_make(out, 0755, err);
+}
+
+static enum gm_status model_merge(const struct gm_pretrained *model,
+                                  const struct gm_merge_order *order, struct gm_result_notes *notes,
+                                  struct gm_error *err)
+{
+    struct gm_pretrained tower;
+    if (model->adapted != NULL) {
+        GM_TRY(out_make(order, model->folder, notes, err));
+        return merged_write(model, model, order, notes, err);
+    }
+    if (!gm_result_files_lack_tower(order->adapter))
+        return gm_error_set(err, GM_USAGE, "%s holds no adapter, but a whole model",
+                            order->adapter);
+    GM_TRY(tower_open(order->adapter, model->model, order->base, &tower, err));
+    enum gm_status status = out_make(order, tower.folder, notes, err);
+    if (status == GM_OK)
+        status = merged_write(model, &tower, order, notes, err);
+    gm_pretrained_close(&tower);
+    return status == GM_OK ? gm_result_file_remove(order->out, gm_result_tower_file, err) : status;
+}
+
+enum gm_status gm_result_merge(const struct gm_merge_order *order, struct gm_result_notes *notes,
+                               struct gm_error *err)
+{
+    struct gm_pretrained model;
+    *notes = (struct gm_result_notes){.update_kept = NAN};
+    if (gm_pretrained_has(order->adapter, ".") &&
+        !gm_pretrained_has(order->adapter, "config.json") &&
+        !gm_pretrained_has(order->adapter, gm_adapter_config_file))
+        return gm_error_set(
+            err, GM_NOT_FOUND,
+            "%s has no %s; name the adapter's own folder, such as a checkpoint-N in it",
+            order->adapter, gm_adapter_config_file);
+    const char *base = gm_result_files_lack_tower(order->adapter) ? NULL : order->base;
+    GM_TRY(gm_pretrained_open(order->adapter, base, &model, err));
+    notes->warnings = model.warnings;
+    const enum gm_status status = model_merge(&model, order, notes, err);
+    gm_pretrained_close(&model);
+    return status == GM_OK ? gm_model_card_derive(order->out, order->adapter, order->base, err)
+                           : status;
+}
+
+static enum gm_status adapter_merge(const char *folder, bool half, struct gm_result_notes *notes,
+                                    struct gm_error *err)
+{
+    struct gm_pretrained model;
+    const struct gm_merge_order order = {.adapter = folder, .out = folder, .half = half};
+    GM_TRY(gm_pretrained_open(folder, NULL, &model, err));
+    const enum gm_status status =
+        model.adapted == NULL
+            ? gm_error_set(err, GM_USAGE, "--merge: %s holds no adapter, but a whole model", folder)
+            : merged_write(&model, &model, &order, notes, err);
+    gm_pretrained_close(&model);
+    return status;
+}
+
+/* ---- the last touches ---- */
+
+static enum gm_status adapter_complete(const char *folder, struct gm_error *err)
+{
+    struct gm_json *doc = gm_json_find(folder, gm_adapter_config_file);
+    char *weights = gm_path_join(folder, gm_adapter_weights_file);
+    enum gm_status status = doc == NULL || weights == NULL ? no_memory(err) : GM_OK;
+    if (doc != NULL && weights != NULL &&
+        json_is_true(json_object_get(doc->root, "ensure_weight_tying")))
+        status = gm_adapter_head_write(weights, err);
+    gm_json_free(doc);
+    gm_mem_free(weights);
+    return status == GM_OK ? gm_result_file_remove(folder, gm_fingerprint_file, err) : status;
+}
+
+/* The files that come from the base on this machine, where it is at hand, and not from the job. */
+static enum gm_status base_files_add(const char *folder, const struct gm_job *job,
+                                     struct gm_warnings *warnings, struct gm_error *err)
+{
+    struct gm_pretrained model = {0};
+    enum gm_status status = GM_OK;
+    if (gm_pretrained_has(folder, gm_adapter_config_file)) {
+        GM_TRY(adapter_complete(folder, err));
+        if (gm_pretrained_open(folder, NULL, &model, NULL) == GM_OK)
+            status = gm_fingerprint_write(model.weights, folder, err);
+    }
+    if (status == GM_OK && (job == NULL || job->base != NULL))
+        status = gm_sentencepiece_copy(folder, job != NULL ? job->from : NULL,
+                                       job != NULL ? job->base : model.folder, warnings, err);
+    gm_pretrained_close(&model);
+    return status;
+}
+
+enum gm_status gm_result_finish(const char *folder, const struct gm_run_facts *run,
+                                struct gm_result_notes *notes, struct gm_error *err)
+{
+    char decline[GM_RUN_DECLINE_CHARS];
+    struct gm_result_notes unheard;
+    const bool heard = notes != NULL;
+    notes = heard ? notes : &unheard;
+    *notes = (struct gm_result_notes){.update_kept = NAN};
+    if (gm_run_decline(run, decline))
+        gm_warn(&notes->warnings, "%s", decline);
+    GM_TRY(base_files_add(folder, run->job, &notes->warnings, err));
+    if (heard && run->half && !run->merge)
+        GM_TRY(rounding_measure(folder, run->job, notes, err));
+    GM_TRY(run->merge ? adapter_merge(folder, run->half, notes, err)
+                      : folder_rewrite(folder, run->half, err));
+    GM_TRY(gm_model_card_write(folder, run, err));
+    return run->merge ? gm_result_files_adapter_remove(folder, err) : GM_OK;
+}

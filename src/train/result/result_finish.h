@@ -1,0 +1,29 @@
+/* Turns trained weights into what the user asked for: merged, rounded, with a vision tower and a
+   model card. Says what that loses, and what the run has lost. */
+#ifndef GM_TRAIN_RESULT_FINISH_H
+#define GM_TRAIN_RESULT_FINISH_H
+
+#include "train/result/model_card.h"
+
+struct gm_result_notes {
+    struct gm_warnings warnings;
+    double update_kept; /* the share that rounding has left of the training; NAN: not measured */
+};
+
+/* Completes a folder whose files and weights are written: gives an adapter what PEFT needs to load
+   it, merges and halves as `run` says, adds the vision tower if the base is at hand, and writes the
+   model card. Sets `notes`, unless that is NULL. */
+enum gm_status gm_result_finish(const char *folder, const struct gm_run_facts *run,
+                                struct gm_result_notes *notes, struct gm_error *err) GM_MUST_USE;
+
+struct gm_merge_order {
+    const char *adapter; /* or a whole model that lacks its vision tower */
+    const char *base;    /* a folder or a pulled model; NULL: the one that `adapter` names */
+    const char *out;
+    bool half;
+    bool overwrite; /* an earlier merged model in `out` */
+};
+enum gm_status gm_result_merge(const struct gm_merge_order *order, struct gm_result_notes *notes,
+                               struct gm_error *err) GM_MUST_USE;
+
+#endif
