@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Writes datasets for bench/results/datasets.md from this repository's own text.
+"""Writes datasets for bench/results/cpu.md from this repository's own text.
 
 make.py chats MEGABYTES [TURNS]    conversations of sentences drawn from docs/, as JSON Lines
 make.py lines COUNT PATTERN        COUNT long lines drawn from the files that match, as texts

@@ -1,7 +1,7 @@
 """Compare DiLoCo's validation loss with that of ordinary training at equal tokens.
 
 Each run prints its settings, the validation loss before and after training, and the seconds of
-processor time that it took. bench/results/diloco-loss.md has the method and the results.
+processor time that it took. bench/results/diloco.md has the method and the results.
 """
 
 import argparse

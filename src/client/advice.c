@@ -6,7 +6,7 @@
 #include "message/features.h"
 
 /* The loss has been measured within these limits, on very small models
-   (bench/results/diloco-loss.md). */
+   (bench/results/diloco.md). */
 enum { REPLICAS_MAX = 8, ROUNDS_MIN = 50, INNER_STEPS_FEW = 30, INNER_STEPS_MANY = 100 };
 /* Replicas cost loss. So they must gain this much, and more of them or longer rounds that much. */
 static const double GAIN_TIMES = 1.5, GAIN_S = 600, MORE_TIMES = 1.15;

@@ -1,6 +1,6 @@
 /* What a job will cost at a broker, and how long it will take there. Pure: the caller brings the
    job's sizes, the broker's terms and its devices. It decides by the rules that the broker uses
-   (rules/); bench/results/quotes.md compares it with real runs. */
+   (rules/); bench/results/market.md compares it with real runs. */
 #ifndef GM_CLIENT_ESTIMATE_H
 #define GM_CLIENT_ESTIMATE_H
 

@@ -110,7 +110,7 @@ uint64_t gm_fit_held_bytes(uint64_t state_bytes, uint64_t weights_bytes)
 
 uint64_t gm_fit_device_bytes(const struct gm_job_sizes *sizes)
 {
-    uint64_t most = 0;
+    uint64_t most = sizes->cost.fed.decode_flops != 0 ? decoding_bytes(sizes) : 0;
     for (enum gm_task_kind kind = 0; kind <= GM_TASK_PACK; kind++) {
         if (gm_fit_segment_runs(sizes, kind))
             most = gm_u64_max(most, sizes->memory[kind].least_bytes +

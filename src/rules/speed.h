@@ -1,5 +1,5 @@
 /* How long a worker is expected to take, for the quote and the simulator.
-   bench/results/segments-simulated.md says where the constants come from. */
+   bench/results/segments.md says where the constants come from. */
 #ifndef GM_RULES_SPEED_H
 #define GM_RULES_SPEED_H
 

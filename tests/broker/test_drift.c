@@ -2,7 +2,7 @@
 
 #include <math.h>
 
-#include "broker/state/checks/drift.h"
+#include "broker/state/drift.h"
 
 static const struct gm_drift_rule rule = {
     .warm = 8, .in_row = 2, .apart = 6, .least = 0.1, .side = 1};

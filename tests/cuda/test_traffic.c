@@ -1,6 +1,6 @@
 /* Bytes, launches and memory of whole gradient steps under tensor24/2 or int8/1 on 128
    multiprocessors. Nothing runs. The lines that it prints are those of
-   bench/results/gpu-traffic.md. */
+   bench/results/gpu.md. */
 #include <stdio.h>
 
 #include "../backend/shapes.h"

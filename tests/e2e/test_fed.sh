@@ -34,6 +34,17 @@ broker_start --segments auto --price 1000000
 refused 'needs --out' submit "$dir/job.json" --set objective.record=rollouts.jsonl --budget 100
 refused 'GRPO needs rewards' submit "$dir/job.json" --out "$dir/unrewarded" --budget 100
 worker_start house --no-segments # for the first weights
+
+# Without a device for it, the job says what it needs. It outlasts Ctrl-C, which says so.
+start unfed submit "$dir/job.json" --set objective.record=rollouts.jsonl --out "$dir/fed" --budget 100 \
+    --broker "$address" --broker-key "$dir/broker.key.pub" --key "$dir/requester.key"
+until_true grep -q 'runs for as long as it is fed' "$dir/unfed.log"
+job=$(sed -n 's/.*job \([0-9a-f]*\) runs for.*/\1/p' "$dir/unfed.log")
+until_true job_says 'with at least [0-9]* MiB on a GPU.*1 connected device offers no segments'
+finish INT unfed
+[ "$code" = 9 ] || fail "Ctrl-C ended submit with $code"
+grep -q 'the same submit goes on with it, and gradmill cancel' "$dir/unfed.log" || fail "Ctrl-C says nothing"
+
 worker_start a --json
 until_true worker_ready a
 

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Quotes against the simulated market, as a table: quotes.sh QUOTED [all]. With "all" there are more seeds, and longer
-# and larger jobs: the table of bench/results/quotes.md.
+# and larger jobs: the table of bench/results/market.md.
 set -eu
 quoted=$1 all=${2:-}
 seeds=1

@@ -1,5 +1,5 @@
 /* The size of evidence for large models, from the shapes of their programs. Nothing is run.
-   bench/results/segment-audits.md has what this prints. */
+   bench/results/audits.md has what this prints. */
 #include "base/mem.h"
 #include "gm_test.h"
 #include "gm_trials.h"

@@ -176,7 +176,7 @@ static enum gm_status offloads_make(struct gm_opencl_prepared *p, struct gm_erro
 
 /* Without CLBlast the exact kernels serve fast/1, too, and on processors in any case: CLBlast is
    made for GPUs, and was measured at a fifteenth of the vector kernels' rate on PoCL
-   (bench/results/opencl.md). */
+   (bench/results/cpu.md). */
 static bool takes_library(const struct gm_opencl_device *device, enum gm_profile profile)
 {
     return profile == GM_PROFILE_FAST && device->blast.gemm != NULL &&

@@ -23,8 +23,7 @@ const char *gm_broker_round_task_text(const struct gm_broker_job *job, struct gm
     return out;
 }
 
-static void append(char out[static GM_WIRE_TEXT_MAX], const char *format, ...) GM_PRINTF(2, 3);
-static void append(char out[static GM_WIRE_TEXT_MAX], const char *format, ...)
+void gm_broker_text_append(char out[static GM_WIRE_TEXT_MAX], const char *format, ...)
 {
     const size_t length = strlen(out);
     va_list arguments;
@@ -94,24 +93,25 @@ static void replicas_tell(const struct gm_broker *broker, const struct gm_broker
                           const struct round *round, char out[static GM_WIRE_TEXT_MAX])
 {
     const uint32_t replicas = job->recipe.diloco.replicas;
-    append(out, "%sround %u of %u: %u of %u replicas delivered",
-           gm_broker_job_repeats(job) ? "rechecking " : "", job->step + 1, job->recipe.step_count,
-           replicas - round->open, replicas);
+    gm_broker_text_append(out, "%sround %u of %u: %u of %u replicas delivered",
+                          gm_broker_job_repeats(job) ? "rechecking " : "", job->step + 1,
+                          job->recipe.step_count, replicas - round->open, replicas);
     if (round->at[RUNNING] > 0)
-        append(out, ", %u running (%s%u of %u inner steps)", round->at[RUNNING],
-               round->at[RUNNING] > 1 ? "the slowest has " : "", round->slowest, round->length);
+        gm_broker_text_append(out, ", %u running (%s%u of %u inner steps)", round->at[RUNNING],
+                              round->at[RUNNING] > 1 ? "the slowest has " : "", round->slowest,
+                              round->length);
     if (round->at[UPLOADING] > 0)
-        append(out, ", %u uploading", round->at[UPLOADING]);
+        gm_broker_text_append(out, ", %u uploading", round->at[UPLOADING]);
     if (round->at[IN_AUDIT] > 0)
-        append(out, ", %u in audit", round->at[IN_AUDIT]);
+        gm_broker_text_append(out, ", %u in audit", round->at[IN_AUDIT]);
     if (round->at[WAITING] > 0)
-        append(out, ", %u waiting for %s", round->at[WAITING],
-               gm_broker_spare_nano(broker, job) <
-                       gm_broker_need_nano(broker, job, GM_TASK_GRADIENT)
-                   ? "room in the budget"
-                   : "a worker");
+        gm_broker_text_append(out, ", %u waiting for %s", round->at[WAITING],
+                              gm_broker_spare_nano(broker, job) <
+                                      gm_broker_need_nano(broker, job, GM_TASK_GRADIENT)
+                                  ? "room in the budget"
+                                  : "a worker");
     if (round->twice > 0)
-        append(out, "; %u late and leased again", round->twice);
+        gm_broker_text_append(out, "; %u late and leased again", round->twice);
 }
 
 /* What trusted workers have to do; NULL: nothing. */
@@ -132,7 +132,8 @@ struct devices {
     unsigned all, old, unwilling;
 };
 
-static struct devices devices_of(const struct gm_broker *broker, uint64_t mono_ms)
+static struct devices devices_of(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                 uint64_t mono_ms)
 {
     struct devices devices = {.all = 0};
     for (size_t i = 0; i < broker->peer_count; i++) {
@@ -140,7 +141,7 @@ static struct devices devices_of(const struct gm_broker *broker, uint64_t mono_m
             const struct gm_broker_slot *slot = &broker->peers[i]->slots[number];
             if (!gm_broker_slot_heard(broker, broker->peers[i], number, mono_ms) || !slot->asked)
                 continue;
-            const bool old = (slot->features & GM_FEATURE_DILOCO) == 0;
+            const bool old = gm_broker_is_diloco(job) && (slot->features & GM_FEATURE_DILOCO) == 0;
             devices.all++;
             devices.old += old;
             devices.unwilling += !old && slot->segment_bytes == 0;
@@ -152,8 +153,8 @@ static struct devices devices_of(const struct gm_broker *broker, uint64_t mono_m
 static void old_tell(struct devices devices, char out[static GM_WIRE_TEXT_MAX])
 {
     if (devices.old > 0)
-        append(out, "; %u connected device%s a gradmill that is too old for DiLoCo", devices.old,
-               devices.old == 1 ? " has" : "s have");
+        gm_broker_text_append(out, "; %u connected device%s a gradmill that is too old for DiLoCo",
+                              devices.old, devices.old == 1 ? " has" : "s have");
 }
 
 static unsigned long long mib(uint64_t bytes)
@@ -161,26 +162,27 @@ static unsigned long long mib(uint64_t bytes)
     return (unsigned long long)(bytes >> 20) + 1;
 }
 
-static void no_device_tell(const struct gm_broker_job *job, struct devices devices,
-                           char out[static GM_WIRE_TEXT_MAX])
+void gm_broker_no_device_append(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX])
 {
+    const struct devices devices = devices_of(broker, job, mono_ms);
     const unsigned others = devices.all - devices.old - devices.unwilling;
     const uint64_t device_bytes = gm_fit_device_bytes(&job->sizes),
                    held_bytes = gm_fit_held_bytes(job->sizes.state_bytes, job->sizes.weights_bytes);
     const uint64_t shared_bytes = GM_FIT_SHARED_PART * held_bytes;
-    append(out,
-           "waits for a worker that can run a replica, with at least %llu MiB on a GPU "
-           "and %llu MiB on its host, or with --memory %lluMiB on a CPU",
-           mib(device_bytes), mib(held_bytes),
-           mib(shared_bytes > device_bytes ? shared_bytes : device_bytes));
+    gm_broker_text_append(out,
+                          ", with at least %llu MiB on a GPU and %llu MiB on its host, or with "
+                          "--memory %lluMiB on a CPU",
+                          mib(device_bytes), mib(held_bytes),
+                          mib(shared_bytes > device_bytes ? shared_bytes : device_bytes));
     old_tell(devices, out);
     if (devices.unwilling > 0)
-        append(out, "; %u connected device%s no segments", devices.unwilling,
-               devices.unwilling == 1 ? " offers" : "s offer");
+        gm_broker_text_append(out, "; %u connected device%s no segments", devices.unwilling,
+                              devices.unwilling == 1 ? " offers" : "s offer");
     if (others > 0)
-        append(out, "; %u connected device%s too small, too slow, too expensive or not admitted",
-               others, others == 1 ? " is" : "s are");
-    append(out, "; ");
+        gm_broker_text_append(
+            out, "; %u connected device%s too small, too slow, too expensive or not admitted",
+            others, others == 1 ? " is" : "s are");
 }
 
 static void replays_tell(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -193,9 +195,9 @@ static void replays_tell(const struct gm_broker *broker, const struct gm_broker_
             job->segments.at[i]->adopted && job->segments.at[i]->second != GM_BROKER_SECOND_NONE;
     }
     if (checked > waiting)
-        append(out, "; %u being replayed", checked - waiting);
+        gm_broker_text_append(out, "; %u being replayed", checked - waiting);
     if (waiting > 0)
-        append(out, "; %u waiting for a replay by another key", waiting);
+        gm_broker_text_append(out, "; %u waiting for a replay by another key", waiting);
 }
 
 bool gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -203,26 +205,31 @@ bool gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker
 {
     const struct round round = round_of(job);
     const struct gm_broker_task *trusted = trusted_task(job);
-    const struct devices devices = devices_of(broker, mono_ms);
     const bool wants = round.at[WAITING] + round.evaluations_waiting > 0;
     const bool no_device = wants && job->segments.supply.capacity.segment_devices == 0;
     char name[GM_BROKER_SEGMENT_NAME_SIZE];
     out[0] = '\0';
-    if (no_device)
-        no_device_tell(job, devices, out);
+    if (no_device) {
+        gm_broker_text_append(out, "waits for a worker that can run a replica");
+        gm_broker_no_device_append(broker, job, mono_ms, out);
+        gm_broker_text_append(out, "; ");
+    }
     if (round.open > 0)
         replicas_tell(broker, job, &round, out);
     else if (trusted != NULL)
-        append(out, "%s is %s a trusted worker", gm_broker_round_task_text(job, trusted->id, name),
-               trusted->state == GM_BROKER_READY ? "ready for" : "running on");
+        gm_broker_text_append(out, "%s is %s a trusted worker",
+                              gm_broker_round_task_text(job, trusted->id, name),
+                              trusted->state == GM_BROKER_READY ? "ready for" : "running on");
     else
-        append(out, "%u of %u rounds are computed", job->step, job->recipe.step_count);
+        gm_broker_text_append(out, "%u of %u rounds are computed", job->step,
+                              job->recipe.step_count);
     if (round.evaluations > 0)
-        append(out, "; %u evaluation%s to come", round.evaluations, gm_text_s(round.evaluations));
+        gm_broker_text_append(out, "; %u evaluation%s to come", round.evaluations,
+                              gm_text_s(round.evaluations));
     replays_tell(broker, job, out);
     if (wants && !no_device)
-        old_tell(devices, out);
+        old_tell(devices_of(broker, job, mono_ms), out);
     if (wants && job->failure[0] != '\0')
-        append(out, "; last failure: %.200s", job->failure);
+        gm_broker_text_append(out, "; last failure: %.200s", job->failure);
     return no_device;
 }

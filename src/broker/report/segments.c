@@ -7,6 +7,7 @@
 #include "broker/devices/choice.h"
 #include "broker/devices/second_key.h"
 #include "broker/jobs/job.h"
+#include "broker/report/rounds.h"
 #include "broker/state/segment/disputes.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/second_runs.h"
@@ -78,7 +79,7 @@ void gm_broker_segment_text(const struct gm_broker *broker, const struct gm_brok
 }
 
 bool gm_broker_segments_text(const struct gm_broker *broker, const struct gm_broker_job *job,
-                             char out[static GM_WIRE_TEXT_MAX])
+                             uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX])
 {
     const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
     const size_t count = job->segments.count;
@@ -94,7 +95,10 @@ bool gm_broker_segments_text(const struct gm_broker *broker, const struct gm_bro
         checked +=
             job->segments.at[i]->adopted && job->segments.at[i]->second != GM_BROKER_SECOND_NONE;
     }
-    if (tip != NULL)
+    if (tip != NULL && job->recipe.fed == GM_FED_PROMPTS)
+        (void)snprintf(state, sizeof state, "%s; the answers of %u step%s are stored",
+                       stage_of(broker, job, tip), job->step, gm_text_s(job->step));
+    else if (tip != NULL)
         (void)snprintf(state, sizeof state, "%s; the %sweights of step %u are stored",
                        stage_of(broker, job, tip), gm_broker_job_repeats(job) ? "recheck's " : "",
                        job->step);
@@ -102,17 +106,17 @@ bool gm_broker_segments_text(const struct gm_broker *broker, const struct gm_bro
         (void)snprintf(state, sizeof state, "waits for a worker%s to go on from step %u",
                        gm_broker_twin_at(job, job->step) != NULL ? " other than the twin" : "",
                        job->step);
-    int length = snprintf(out, GM_WIRE_TEXT_MAX, "in segments: %s", state);
+    (void)snprintf(out, GM_WIRE_TEXT_MAX, "in segments: %s", state);
+    if (tip == NULL && !gm_broker_job_stops(job) &&
+        job->segments.supply.capacity.segment_devices == 0)
+        gm_broker_no_device_append(broker, job, mono_ms, out);
     if (checked > 0)
-        length += snprintf(out + length, GM_WIRE_TEXT_MAX - (size_t)length,
-                           "; %u segment%s being replayed, %u waiting for another key",
-                           checked - waiting, gm_text_s(checked - waiting), waiting);
+        gm_broker_text_append(out, "; %u segment%s being replayed, %u waiting for another key",
+                              checked - waiting, gm_text_s(checked - waiting), waiting);
     if (gm_recipe_saves(&job->recipe) && (tip == NULL || waiting > 0))
-        length += snprintf(out + length, GM_WIRE_TEXT_MAX - (size_t)length,
-                           "; workers that predate checkpoints cannot run its segments");
+        gm_broker_text_append(out, "; workers that predate checkpoints cannot run its segments");
     if (job->failure[0] != '\0' && tip == NULL)
-        (void)snprintf(out + length, GM_WIRE_TEXT_MAX - (size_t)length, "; last failure: %.250s",
-                       job->failure);
+        gm_broker_text_append(out, "; last failure: %.250s", job->failure);
     return true;
 }
 

@@ -6,7 +6,7 @@
 
 /* What a job waits for that has segments, or is to have one; false: its tasks say that. */
 bool gm_broker_segments_text(const struct gm_broker *broker, const struct gm_broker_job *job,
-                             char out[static GM_WIRE_TEXT_MAX]);
+                             uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX]);
 /* Says why the job lacks its second key, if it does. True: it waits for nothing else. */
 bool gm_broker_second_append(const struct gm_broker *broker, const struct gm_broker_job *job,
                              char out[static GM_WIRE_TEXT_MAX]);

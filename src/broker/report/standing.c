@@ -295,7 +295,7 @@ static bool work_tell(const struct gm_broker *broker, const struct gm_broker_job
     const uint64_t silent_s = mono_ms > since_ms ? (mono_ms - since_ms) / 1000 : 0;
     if (gm_broker_is_diloco(job))
         return diloco_text(broker, job, mono_ms, silent_s, out);
-    if (gm_broker_segments_text(broker, job, out))
+    if (gm_broker_segments_text(broker, job, mono_ms, out))
         return gm_broker_segment_tip(job) == NULL && !gm_broker_job_stops(job);
     if (gm_broker_sites_awaited(job, mono_ms, out) ||
         shortage_tell(broker, job, tally, mono_ms, silent_s, out))

@@ -4,7 +4,7 @@
 #define GM_BROKER_STATE_ACCOUNTS_H
 
 #include "broker/state/id.h"
-#include "broker/state/records/mark.h"
+#include "broker/state/mark.h"
 #include "log/leaf.h"
 #include "message/earnings.h"
 #include "trust/account.h"

@@ -3,7 +3,7 @@
 #ifndef GM_BROKER_STATE_BUYERS_H
 #define GM_BROKER_STATE_BUYERS_H
 
-#include "broker/state/records/mark.h"
+#include "broker/state/mark.h"
 #include "trust/key.h"
 
 struct gm_broker;

@@ -4,7 +4,7 @@
 #define GM_BROKER_STATE_JOBS_H
 
 #include "broker/state/accounts.h"
-#include "broker/state/checks/drift.h"
+#include "broker/state/drift.h"
 #include "broker/state/segment/segments.h"
 #include "rules/sizes.h"
 

@@ -4,7 +4,7 @@
 #define GM_BROKER_STATE_LEASES_H
 
 #include "broker/state/id.h"
-#include "broker/state/records/mark.h"
+#include "broker/state/mark.h"
 #include "job/graph.h"
 #include "proof/capacity/capacity.h"
 

@@ -3,7 +3,7 @@
 #define GM_BROKER_STATE_WORKERS_H
 
 #include "broker/state/accounts.h"
-#include "broker/state/checks/drift.h"
+#include "broker/state/drift.h"
 #include "core/op.h"
 #include "core/profile.h"
 

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "cli/buyer/watch.h"
 #include "cli/json_print.h"
+#include "cli/local/stoppable.h"
 #include "cli/verb.h"
 
 static json_t *text_or_none(const gradmill_record *sent, const char *name)
@@ -54,12 +55,26 @@ static enum gm_status quote_print(const gradmill_record *quote, bool json, struc
     return gm_json_print(figures, err);
 }
 
+/* Ctrl-C cancels the feeding of a job, so that the library says what becomes of it. */
+static enum gm_status job_send(struct gm_broker_call *buyer)
+{
+    struct gm_cli_call *call = &buyer->call;
+    const bool feeds = gm_args_has(call->args, "--out");
+    struct gm_stop stop;
+    if (feeds)
+        GM_TRY(gm_cli_stop_start(call, &stop));
+    buyer->transfer = "sending";
+    const gradmill_status status =
+        gradmill_broker_submit(call->context, buyer->broker, buyer->operand, call->options);
+    if (feeds)
+        gm_stop_end(&stop);
+    return gm_broker_call_status(buyer, status);
+}
+
 static enum gm_status submit(struct gm_broker_call *buyer)
 {
     struct gm_cli_call *call = &buyer->call;
-    buyer->transfer = "sending";
-    GM_TRY(gm_broker_call_status(buyer, gradmill_broker_submit(call->context, buyer->broker,
-                                                               buyer->operand, call->options)));
+    GM_TRY(job_send(buyer));
     const gradmill_record *sent = gradmill_context_result(call->context);
     const char *warning = gradmill_record_text(sent, "warning");
     const char *waiting = gradmill_record_text(sent, "waiting");

@@ -4,8 +4,8 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "train/local/dealer.h"
 #include "train/local/local_executor.h"
+#include "train/local/shard_scheduler.h"
 
 /* Tensors in host memory, one after the other, with the names that they have on every device. */
 struct parcel {
@@ -45,7 +45,7 @@ struct gm_replicas {
     pthread_cond_t changed;
     bool stepping, closing;
     uint32_t busy_count;
-    struct gm_dealer dealer;
+    struct gm_shard_scheduler scheduler;
     struct replica replicas[GM_DEVICES_MAX];
 };
 
@@ -165,7 +165,7 @@ static void shard_deliver(struct replica *replica, uint32_t shard, struct gm_tas
     replica->status = status;
     replica->error = error;
     replica->full = true;
-    gm_dealer_finish(&all->dealer, shard, took_ns, all->now_ns());
+    gm_shard_scheduler_finish(&all->scheduler, shard, took_ns, all->now_ns());
 }
 
 static void *replica_main(void *arg)
@@ -176,7 +176,7 @@ static void *replica_main(void *arg)
     while (!all->closing) {
         uint32_t shard;
         if (all->stepping &&
-            gm_dealer_take(&all->dealer, index_of(replica), all->now_ns(), &shard)) {
+            gm_shard_scheduler_take(&all->scheduler, index_of(replica), all->now_ns(), &shard)) {
             all->busy_count++;
             shard_deliver(replica, shard, NULL);
             all->busy_count--;
@@ -196,10 +196,12 @@ static void *replica_main(void *arg)
 static struct replica *shard_await(struct gm_replicas *all, uint32_t shard)
 {
     (void)pthread_mutex_lock(&all->lock);
-    struct replica *owner = &all->replicas[gm_dealer_owner(&all->dealer, shard, all->now_ns())];
+    struct replica *owner =
+        &all->replicas[gm_shard_scheduler_owner(&all->scheduler, shard, all->now_ns())];
     while (!owner->full) {
         uint32_t own;
-        if (!all->replicas[0].full && gm_dealer_take(&all->dealer, 0, all->now_ns(), &own))
+        if (!all->replicas[0].full &&
+            gm_shard_scheduler_take(&all->scheduler, 0, all->now_ns(), &own))
             shard_deliver(all->replicas, own,
                           own == shard || all->keeps_early ? &all->early : NULL);
         else
@@ -247,8 +249,8 @@ static enum gm_status step_begin(struct gm_replicas *all, const struct gm_step *
             .desc = step->programs->gradient->inputs[i].desc, .root = step->state[i]};
     GM_TRY(parcel_pack(&all->params, step->executor, err));
     (void)pthread_mutex_lock(&all->lock);
-    all->dealer.shard_count = step->recipe->shard_count;
-    gm_dealer_begin(&all->dealer, all->now_ns());
+    all->scheduler.shard_count = step->recipe->shard_count;
+    gm_shard_scheduler_begin(&all->scheduler, all->now_ns());
     all->stepping = true;
     (void)pthread_cond_broadcast(&all->changed);
     (void)pthread_mutex_unlock(&all->lock);
@@ -261,7 +263,7 @@ static void step_end(struct gm_replicas *all)
     (void)pthread_mutex_lock(&all->lock);
     all->stepping = false;
     for (;;) {
-        for (uint32_t i = 0; i < all->dealer.device_count; i++)
+        for (uint32_t i = 0; i < all->scheduler.device_count; i++)
             all->replicas[i].full = false;
         if (all->busy_count == 0)
             break;
@@ -284,7 +286,7 @@ enum gm_status gm_replicas_reduce(struct gm_replicas *replicas, const struct gm_
 uint64_t gm_replicas_shard_count(struct gm_replicas *replicas, uint32_t device)
 {
     (void)pthread_mutex_lock(&replicas->lock);
-    const uint64_t count = replicas->dealer.devices[device].finished;
+    const uint64_t count = replicas->scheduler.devices[device].finished;
     (void)pthread_mutex_unlock(&replicas->lock);
     return count;
 }
@@ -309,12 +311,12 @@ static enum gm_status replicas_init(struct gm_replicas *all, const struct gm_pla
     const struct gm_program *gradient = gm_graph_program(
         recipe, &all->composed->programs, (struct gm_task_id){.kind = GM_TASK_GRADIENT});
     all->keeps_early = memory->peak_bytes + memory->result_bytes <= memory->limit_bytes;
-    all->dealer = (struct gm_dealer){.device_count = placement->used_count,
-                                     .shard_count = recipe->shard_count,
-                                     .second_first = recipe->second_first,
-                                     .owners = gm_mem_new(recipe->shard_count, 1)};
+    all->scheduler = (struct gm_shard_scheduler){.device_count = placement->used_count,
+                                                 .shard_count = recipe->shard_count,
+                                                 .second_first = recipe->second_first,
+                                                 .owners = gm_mem_new(recipe->shard_count, 1)};
     bool room =
-        all->dealer.owners != NULL &&
+        all->scheduler.owners != NULL &&
         parcel_init(&all->params, recipe->param_count, gm_model_size_bytes(all->composed->model));
     for (uint32_t i = 0; room && i < placement->used_count; i++) {
         all->replicas[i] = (struct replica){.all = all, .placed = &placement->devices[i]};
@@ -367,10 +369,10 @@ void gm_replicas_free(struct gm_replicas *replicas)
     (void)pthread_cond_broadcast(&replicas->changed);
     (void)pthread_mutex_unlock(&replicas->lock);
     replicas->replicas[0].executor = NULL;
-    for (uint32_t i = 0; i < replicas->dealer.device_count; i++)
+    for (uint32_t i = 0; i < replicas->scheduler.device_count; i++)
         replica_fini(&replicas->replicas[i]);
     parcel_fini(&replicas->params);
-    gm_mem_free(replicas->dealer.owners);
+    gm_mem_free(replicas->scheduler.owners);
     (void)pthread_cond_destroy(&replicas->changed);
     (void)pthread_mutex_destroy(&replicas->lock);
     gm_mem_free(replicas);

@@ -1,13 +1,13 @@
-/* The dealer on a simulated clock. Every device takes a fixed time for a shard, and takes its next
-   one as soon as it is free. */
+/* The scheduler on a simulated clock. Every device takes a fixed time for a shard, and takes its
+   next one as soon as it is free. */
 #include "gm_test.h"
 
-#include "train/local/dealer.h"
+#include "train/local/shard_scheduler.h"
 
 enum { SHARDS_MAX = 64, DEVICES_MAX = 4, WARM_STEPS = 4 };
 
 struct table {
-    struct gm_dealer dealer;
+    struct gm_shard_scheduler scheduler;
     uint8_t owners[SHARDS_MAX];
     uint64_t shard_ns[DEVICES_MAX][2];
     uint64_t now_ns;
@@ -17,18 +17,18 @@ struct table {
 /* Returns how long the step took. */
 static uint64_t step_run(struct table *t)
 {
-    struct gm_dealer *dealer = &t->dealer;
+    struct gm_shard_scheduler *scheduler = &t->scheduler;
     const uint64_t start_ns = t->now_ns;
     uint64_t end_ns[DEVICES_MAX] = {0}, took_ns[DEVICES_MAX] = {0}, done = 0;
     uint32_t shard[DEVICES_MAX] = {0};
     memset(t->taken, 0, sizeof t->taken);
-    gm_dealer_begin(dealer, t->now_ns);
-    for (uint32_t left = dealer->shard_count; left > 0; left--) {
+    gm_shard_scheduler_begin(scheduler, t->now_ns);
+    for (uint32_t left = scheduler->shard_count; left > 0; left--) {
         uint32_t first = DEVICES_MAX;
-        for (uint32_t i = 0; i < dealer->device_count; i++) {
-            if (end_ns[i] == 0 && gm_dealer_take(dealer, i, t->now_ns, &shard[i])) {
-                took_ns[i] =
-                    t->shard_ns[i][dealer->second_first > 0 && shard[i] >= dealer->second_first];
+        for (uint32_t i = 0; i < scheduler->device_count; i++) {
+            if (end_ns[i] == 0 && gm_shard_scheduler_take(scheduler, i, t->now_ns, &shard[i])) {
+                took_ns[i] = t->shard_ns[i][scheduler->second_first > 0 &&
+                                            shard[i] >= scheduler->second_first];
                 end_ns[i] = t->now_ns + took_ns[i];
                 t->taken[i]++;
             }
@@ -36,11 +36,11 @@ static uint64_t step_run(struct table *t)
                 first = i;
         }
         cr_assert_lt(first, DEVICES_MAX, "%u shards are left, and nobody computes", left);
-        cr_assert_eq(done >> shard[first] & 1, 0, "shard %u was dealt twice", shard[first]);
+        cr_assert_eq(done >> shard[first] & 1, 0, "shard %u was assigned twice", shard[first]);
         done |= (uint64_t)1 << shard[first];
         t->now_ns = end_ns[first];
         end_ns[first] = 0;
-        gm_dealer_finish(dealer, shard[first], took_ns[first], t->now_ns);
+        gm_shard_scheduler_finish(scheduler, shard[first], took_ns[first], t->now_ns);
     }
     return t->now_ns - start_ns;
 }
@@ -48,14 +48,14 @@ static uint64_t step_run(struct table *t)
 /* Runs the steps in which the devices' paces are still being measured. */
 static void table_warm(struct table *t, uint32_t device_count, uint32_t shard_count)
 {
-    t->dealer.device_count = device_count;
-    t->dealer.shard_count = shard_count;
-    t->dealer.owners = t->owners;
+    t->scheduler.device_count = device_count;
+    t->scheduler.shard_count = shard_count;
+    t->scheduler.owners = t->owners;
     for (int i = 0; i < WARM_STEPS; i++)
         (void)step_run(t);
 }
 
-Test(dealer, equal_devices_get_equal_parts)
+Test(scheduler, equal_devices_get_equal_parts)
 {
     for (uint32_t shards = 4; shards <= SHARDS_MAX; shards *= 2) {
         struct table t = {.shard_ns = {{100}, {103}, {98}, {101}}};
@@ -64,7 +64,7 @@ Test(dealer, equal_devices_get_equal_parts)
     }
 }
 
-Test(dealer, a_device_three_times_as_fast_gets_three_times_as_many)
+Test(scheduler, a_device_three_times_as_fast_gets_three_times_as_many)
 {
     struct table t = {.shard_ns = {{100}, {300}}};
     table_warm(&t, 2, 16);
@@ -72,7 +72,7 @@ Test(dealer, a_device_three_times_as_fast_gets_three_times_as_many)
     cr_assert_eq(t.taken[0], 12);
 }
 
-Test(dealer, a_device_that_would_delay_the_step_costs_little_and_returns_when_it_is_fast)
+Test(scheduler, a_device_that_would_delay_the_step_costs_little_and_returns_when_it_is_fast)
 {
     enum { STEPS = 4000 };
     struct table t = {.shard_ns = {{100}, {10000}}};
@@ -87,7 +87,7 @@ Test(dealer, a_device_that_would_delay_the_step_costs_little_and_returns_when_it
     cr_assert_eq(step_run(&t), 400);
 }
 
-Test(dealer, a_pause_does_not_give_shards_to_a_slow_device)
+Test(scheduler, a_pause_does_not_give_shards_to_a_slow_device)
 {
     struct table t = {.shard_ns = {{100}, {10000}}};
     table_warm(&t, 2, 8);
@@ -95,7 +95,7 @@ Test(dealer, a_pause_does_not_give_shards_to_a_slow_device)
     cr_assert_eq(step_run(&t), 800);
 }
 
-Test(dealer, a_slow_main_device_only_adds)
+Test(scheduler, a_slow_main_device_only_adds)
 {
     struct table t = {.shard_ns = {{500}, {100}}};
     table_warm(&t, 2, 16);
@@ -103,9 +103,9 @@ Test(dealer, a_slow_main_device_only_adds)
     cr_assert_eq(t.taken[0], 0);
 }
 
-Test(dealer, shards_of_two_profiles_go_to_the_devices_that_are_native_to_them)
+Test(scheduler, shards_of_two_profiles_go_to_the_devices_that_are_native_to_them)
 {
-    struct table t = {.dealer.second_first = 4, .shard_ns = {{100, 3000}, {3000, 100}}};
+    struct table t = {.scheduler.second_first = 4, .shard_ns = {{100, 3000}, {3000, 100}}};
     table_warm(&t, 2, 8);
     cr_assert_eq(step_run(&t), 400);
     for (uint32_t i = 0; i < 8; i++)

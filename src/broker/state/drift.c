@@ -1,4 +1,4 @@
-#include "broker/state/checks/drift.h"
+#include "broker/state/drift.h"
 
 #include <math.h>
 

@@ -1,4 +1,4 @@
-#include "broker/state/records/mark.h"
+#include "broker/state/mark.h"
 
 static bool is_set(const struct gm_broker_mark *mark)
 {

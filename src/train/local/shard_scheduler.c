@@ -1,0 +1,120 @@
+#include "train/local/shard_scheduler.h"
+
+#include <assert.h>
+
+enum {
+    /* A device that got no shard for so many times its own pace is tried again, as it may have been
+       slow for a passing reason. If it still is, that costs a 64th of the time. */
+    RETRY_PACES = 64,
+    /* Nothing is added while device 0 computes, and another device stalls after two results. */
+    ADDER_SLOWER_MAX = 2,
+};
+
+static uint32_t kind_of(const struct gm_shard_scheduler *scheduler, uint32_t shard)
+{
+    return scheduler->second_first != 0 && shard >= scheduler->second_first;
+}
+
+static bool is_due(const struct gm_shard_scheduler_pace *pace, uint64_t now_ns)
+{
+    return (now_ns - pace->measured_ns) / RETRY_PACES >= pace->shard_ns;
+}
+
+static bool adder_would_stall(const struct gm_shard_scheduler *scheduler, uint32_t kind)
+{
+    for (uint32_t i = 1; i < scheduler->device_count; i++) {
+        const uint64_t shard_ns = scheduler->devices[i].paces[kind].shard_ns;
+        if (shard_ns != 0 &&
+            scheduler->devices[0].paces[kind].shard_ns > ADDER_SLOWER_MAX * shard_ns)
+            return true;
+    }
+    return false;
+}
+
+static uint64_t end_ns_of(const struct gm_shard_scheduler_device *device, uint32_t kind,
+                          uint64_t now_ns)
+{
+    return (device->free_ns > now_ns ? device->free_ns : now_ns) + device->paces[kind].shard_ns;
+}
+
+/* The lowest bid gets the shard; UINT64_MAX never does. */
+static uint64_t bid_of(const struct gm_shard_scheduler *scheduler, uint32_t index, uint32_t kind,
+                       uint64_t now_ns)
+{
+    const struct gm_shard_scheduler_device *device = &scheduler->devices[index];
+    if (device->pending == 0 && is_due(&device->paces[kind], now_ns))
+        return 0;
+    if (device->paces[kind].shard_ns == 0 || (index == 0 && adder_would_stall(scheduler, kind)))
+        return UINT64_MAX;
+    return end_ns_of(device, kind, now_ns);
+}
+
+/* Some device must be free. */
+static void assign(struct gm_shard_scheduler *scheduler, uint64_t now_ns)
+{
+    const uint32_t kind = kind_of(scheduler, scheduler->assigned);
+    uint32_t best = 0;
+    uint64_t lowest = UINT64_MAX;
+    for (uint32_t i = 0; i < scheduler->device_count; i++) {
+        const uint64_t bid = bid_of(scheduler, i, kind, now_ns);
+        best = bid < lowest ? i : best;
+        lowest = bid < lowest ? bid : lowest;
+    }
+    assert(lowest != UINT64_MAX);
+    struct gm_shard_scheduler_device *device = &scheduler->devices[best];
+    device->free_ns = end_ns_of(device, kind, now_ns);
+    device->pending++;
+    scheduler->owners[scheduler->assigned++] = (uint8_t)best;
+}
+
+void gm_shard_scheduler_begin(struct gm_shard_scheduler *scheduler, uint64_t now_ns)
+{
+    for (uint32_t i = 0; i < scheduler->device_count; i++) {
+        struct gm_shard_scheduler_device *device = &scheduler->devices[i];
+        device->next = device->pending = 0;
+        device->free_ns = now_ns;
+    }
+    /* The first round does not depend on whose thread wakes first. */
+    scheduler->assigned = 0;
+    while (scheduler->assigned < scheduler->device_count &&
+           scheduler->assigned < scheduler->shard_count)
+        assign(scheduler, now_ns);
+}
+
+bool gm_shard_scheduler_take(struct gm_shard_scheduler *scheduler, uint32_t device, uint64_t now_ns,
+                             uint32_t *shard)
+{
+    uint32_t *next = &scheduler->devices[device].next;
+    while (*next < scheduler->shard_count) {
+        if (*next == scheduler->assigned)
+            assign(scheduler, now_ns);
+        *shard = (*next)++;
+        if (scheduler->owners[*shard] == device)
+            return true;
+    }
+    return false;
+}
+
+uint32_t gm_shard_scheduler_owner(struct gm_shard_scheduler *scheduler, uint32_t shard,
+                                  uint64_t now_ns)
+{
+    assert(shard <= scheduler->assigned && shard < scheduler->shard_count);
+    if (shard == scheduler->assigned)
+        assign(scheduler, now_ns);
+    return scheduler->owners[shard];
+}
+
+void gm_shard_scheduler_finish(struct gm_shard_scheduler *scheduler, uint32_t shard,
+                               uint64_t took_ns, uint64_t now_ns)
+{
+    struct gm_shard_scheduler_device *device = &scheduler->devices[scheduler->owners[shard]];
+    struct gm_shard_scheduler_pace *pace = &device->paces[kind_of(scheduler, shard)];
+    assert(device->pending > 0);
+    if (pace->warm)
+        pace->shard_ns = is_due(pace, now_ns) ? took_ns : (pace->shard_ns + took_ns) / 2;
+    pace->warm = true;
+    pace->measured_ns = now_ns;
+    device->pending--;
+    device->free_ns = now_ns + device->pending * pace->shard_ns;
+    device->finished++;
+}
