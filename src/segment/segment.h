@@ -1,6 +1,6 @@
 /* A segment: consecutive steps of a job that one worker runs and commits to one by one. This is
    what broker and worker must agree on: the tasks of a step, the hash chain, the nonces and the
-   draw. docs/adr/0011-segments.md has the reasons. Pure.
+   draw. docs/internals/segments.md has the reasons. Pure.
 
    Of a DiLoCo job, everything in this folder takes the inner recipe and its programs. A segment
    then begins with the first step of a replica or of an evaluation (job/diloco.h). Of a fed job,

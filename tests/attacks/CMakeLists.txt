@@ -1,5 +1,4 @@
-# Ways to cheat, with the real code on the other side. docs/internals/audits.md lists them all, with those of the
-# market (tests/market, tests/e2e).
+# Ways to cheat, with the real code on the other side. Those of the market are in tests/market and tests/e2e.
 add_library(gm_cheats STATIC cheats.c idle.c page.c segment_game.c shown.c)
 target_link_libraries(gm_cheats PUBLIC gm_proof_scene gm_segment)
 target_compile_definitions(gm_cheats PRIVATE GM_PAGE="${PROJECT_SOURCE_DIR}/docs/internals/audits.md")

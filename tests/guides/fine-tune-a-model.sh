@@ -27,7 +27,7 @@ HF_ENDPOINT=http://127.0.0.1:$(cat "$dir/hub.txt")
 export HF_ENDPOINT HF_HOME="$dir/cache" no_proxy=127.0.0.1 GRADMILL_THREADS=1
 ln -s "$sources/examples" examples
 
-provider_offered() { gradmill offers --key me.key --json | grep -q .; }
+provider_offered() { gradmill offers --json | grep -q .; }
 
 # shellcheck disable=SC2016 # the reader's shell expands it
 # The tiny model needs more tokens for a conversation, and a higher price for a task's pay to show.

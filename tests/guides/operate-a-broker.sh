@@ -26,13 +26,13 @@ start server1 broker --key broker.key --house trusted.key.pub --dir broker --lis
     --price 0.02 --fee 1.5%
 ln -sf "$dir/server1.log" broker.log
 until_true listens
-gradmill fetch "$(sed -n 's/^job  *//p' submit.txt)" --out again --key buyer.key >/dev/null ||
+gradmill fetch first --out again --key buyer.key >/dev/null ||
     fail "the restored broker has lost the job"
 cmp again/model.safetensors model/model.safetensors || fail "the restored broker has other weights"
 
 balance() { gradmill account --key "$1" --json | sed -n 1p | text_field "$2"; }
 free=$(balance buyer.key free)
-held=$(balance provider/worker.key held)
+held=$(balance provider.key held)
 awk -v free="$free" -v held="$held" 'BEGIN { exit !(free > 9 && held > 0 && free + held <= 10) }' ||
     fail "of 10 credits the buyer has $free, and the provider $held in escrow"
 finish TERM server1

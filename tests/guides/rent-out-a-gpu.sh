@@ -8,9 +8,9 @@ job_write job 100000 2 0 # outlasts the guide
 broker_start --price 1000
 worker_start house
 paid_job_submit
-cp "$dir/broker.key.pub" .
+export XDG_CONFIG_HOME="$dir/config"
 
-reader_follow rent-out-a-gpu.md -e "s,tcp://HOST:7700,$address," \
+reader_follow rent-out-a-gpu.md -e "s,KEY at tcp://HOST:7700,$(key_hex broker) at $address," \
     -e '/^gradmill top/i until_true has_earned worker.key.pub'
 
 reader_saw '^state .*paused'

@@ -269,7 +269,7 @@ void gm_faults_weights_check(struct gm_faults *faults);
 int64_t gm_faults_ledger_check(struct gm_faults *faults);
 void gm_faults_pay_check(struct gm_faults *faults);
 void gm_faults_cost_check(struct gm_faults *faults);
-/* The four of docs/adr/0011-segments.md, as far as the checks above have not covered them. */
+/* The four of docs/internals/segments.md, as far as the checks above have not covered them. */
 void gm_faults_invariants_check(struct gm_faults *faults);
 /* After every event: no honest key has lost trust or weight through another one. */
 void gm_faults_trust_check(struct gm_faults *faults);

@@ -1,4 +1,4 @@
-/* The four invariants of docs/adr/0011-segments.md. That honest work is paid is the matter of
+/* The four invariants of docs/internals/segments.md. That honest work is paid is the matter of
    faults_oracle.c, that honest escrow stays that of check.c, and test_adversary.c measures delays
    and gains. */
 #include <string.h>

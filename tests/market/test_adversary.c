@@ -1,4 +1,4 @@
-/* What an adversary with many keys can delay, corrupt and earn (docs/adr/0011-segments.md). */
+/* What an adversary with many keys can delay, corrupt and earn (docs/internals/segments.md). */
 #include "gm_test.h"
 
 #include <stdio.h>

@@ -1,4 +1,4 @@
-/* Who checks another key's work (docs/adr/0011-segments.md#the-second-key). */
+/* Who checks another key's work (docs/internals/segments.md#the-second-key). */
 #ifndef GM_BROKER_DEVICES_SECOND_KEY_H
 #define GM_BROKER_DEVICES_SECOND_KEY_H
 

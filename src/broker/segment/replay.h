@@ -1,5 +1,5 @@
 /* What follows when a segment's twin or replay is delivered, or none comes
-   (docs/adr/0011-segments.md). Internal to this folder. */
+   (docs/internals/segments.md). Internal to this folder. */
 #ifndef GM_BROKER_SEGMENT_REPLAY_H
 #define GM_BROKER_SEGMENT_REPLAY_H
 
