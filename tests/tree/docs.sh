@@ -1,10 +1,11 @@
 #!/bin/sh
-# What the documents point at exists: files and folders named `like/this.c`, and links to pages.
+# What the documents point at exists: files and folders named `like/this.c`, pages and their headings. The
+# manual also keeps to a length that one person can read.
 #
 #   docs.sh [ROOT]
 set -eu
 cd "${1:-.}"
-pages=$(find . -maxdepth 1 -name '*.md'; find docs docker -name '*.md' 2>/dev/null || true)
+pages=$(find . -maxdepth 1 -name '*.md'; find docs docker examples bench/results -name '*.md' 2>/dev/null || true)
 
 named() {
     # shellcheck disable=SC2086,SC2016
@@ -13,7 +14,7 @@ named() {
 
 linked() {
     # shellcheck disable=SC2086,SC2016
-    grep -HnoE '\]\([A-Za-z0-9_./-]+\)' $pages | sed 's/\](\(.*\))$/\1/'
+    grep -HnoE '\]\([A-Za-z0-9_./#-]+\)' $pages | sed 's/\](\(.*\))$/\1/'
 }
 
 # A star, or a word such as NAME, stands for what it matches.
@@ -24,12 +25,37 @@ exists() {
     [ -e "$1" ]
 }
 
+# As GitHub makes them of a page's headings.
+anchors() { # PAGE
+    sed -n 's/^##* //p' "$1" | tr 'A-Z ' 'a-z-' | tr -cd 'a-z0-9_\n-'
+}
+
+link_check() { # PAGE LINE LINK
+    file=${3%%#*}
+    target=$(dirname "$1")/${file:-$(basename "$1")}
+    if ! exists "$target"; then
+        echo "$1:$2: there is no $file beside it"
+    elif [ "$file" != "$3" ] && ! anchors "$target" | grep -qxF "${3#*#}"; then
+        echo "$1:$2: there is no heading for $3"
+    fi
+}
+
+length_check() { # MOST PAGE...
+    most=$1
+    shift
+    words=$(cat "$@" | wc -w)
+    [ "$words" -le "$most" ] || echo "$1 and $(($# - 1)) other pages have $words words, and may have $most"
+}
+
 missing=$(
+    length_check 900 README.md
+    # shellcheck disable=SC2086
+    length_check 85000 $pages
     { named || true; } | while IFS=: read -r page line path; do
         exists "$path" || echo "$page:$line: there is no $path"
     done
     { linked || true; } | while IFS=: read -r page line path; do
-        exists "$(dirname "$page")/$path" || echo "$page:$line: there is no $path beside it"
+        link_check "$page" "$line" "$path"
     done
 )
 [ -z "$missing" ] && exit 0

@@ -37,10 +37,10 @@ echo "self-test: every fault was found"
 
 docs=$(dirname "$style")/docs.sh
 # shellcheck disable=SC2016 # backquotes as text
-printf 'See `src/good.h`, `src/*.c` and [this](src/good.c).\n' >"$root/README.md"
+printf '# A `b`, c\nSee `src/good.h`, `src/*.c`, [this](src/good.c) and [above](#a-b-c).\n' >"$root/README.md"
 sh "$docs" "$root"
 # shellcheck disable=SC2016
-for text in '`src/gone.h`' '[that](src/gone.h)'; do
+for text in '`src/gone.h`' '[that](src/gone.h)' '[there](#gone)' "$(seq 901)"; do
     echo "$text" >"$root/README.md"
     if sh "$docs" "$root" >/dev/null; then
         echo "self-test: not found: $text"
