@@ -89,8 +89,11 @@ static bool header_is(const char *line, size_t length, const char *name, char ou
     if (length <= at || line[at] != ':' || strncasecmp(line, name, at) != 0)
         return false;
     at++;
-    while (at < length && strchr(" \tW/\"", line[at]) != NULL)
+    while (at < length && (line[at] == ' ' || line[at] == '\t'))
         at++;
+    if (length - at >= 2 && memcmp(line + at, "W/", 2) == 0)
+        at += 2;
+    at += at < length && line[at] == '"';
     while (length > at && strchr(" \t\r\n\"", line[length - 1]) != NULL)
         length--;
     if (length - at >= GM_HUB_WORD_SIZE)

@@ -77,7 +77,8 @@ def overload(org: str, request: str) -> tuple[int, dict[str, str]] | None:
         headers = {
             "limited": {"RateLimit": f'"resolvers";r=0;t={left - 1}', **POLICY},
             "later": {"Retry-After": str(left)},
-            "dated": {"Retry-After": email.utils.formatdate(until, usegmt=True)},
+            # Readers ignore the day's name. This one begins like a weak ETag.
+            "dated": {"Retry-After": "Wed" + email.utils.formatdate(until, usegmt=True)[3:]},
         }
         return (429, headers[org]) if left > 0 else None
     return None
