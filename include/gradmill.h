@@ -174,6 +174,10 @@ gradmill_status gradmill_job_budget(gradmill_context *context, gradmill_broker *
 /* From "0" to "1000": among the key's own jobs, the highest goes first. */
 gradmill_status gradmill_job_priority(gradmill_context *context, gradmill_broker *broker,
                                       const char *job, const char *priority);
+/* Reports how the job was checked. With "replay=N" it recomputes results here, which takes as long
+   as their tasks do. GRADMILL_UNTRUSTED still has the result. */
+gradmill_status gradmill_job_verify(gradmill_context *context, gradmill_broker *broker,
+                                    const char *job, gradmill_options options);
 /* Recomputes the steps that are in doubt. With "wait", GRADMILL_UNTRUSTED if some still are. */
 gradmill_status gradmill_job_recheck(gradmill_context *context, gradmill_broker *broker,
                                      const char *job, gradmill_options options);

@@ -175,6 +175,13 @@ class Job:
         """
         return call("job_recheck", *self._job, options(settings), cancel=cancel)
 
+    def verify(self, **settings: Any) -> Record:
+        """How the job was checked, as figures and as "text". Raises if its weights are in doubt.
+
+        `replay=N` recomputes so many results here, and `job=` names the file that it must have.
+        """
+        return call("job_verify", *self._job, options(settings))
+
     def explain(self) -> str:
         """Why the job waits."""
         return str(call("broker_explain", *self._job)["text"])

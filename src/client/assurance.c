@@ -81,3 +81,10 @@ const char *gm_assurance_second_name(const struct gm_job_view *view)
         [GM_SECOND_WEIGHTED] = "weighted", [GM_SECOND_EVEN] = "even", [GM_SECOND_NAMED] = "named"};
     return names[view->second];
 }
+
+void gm_assurance_print(FILE *stream, const char *label, const char *lines)
+{
+    for (const char *at = lines; *at != '\0'; at += strcspn(at, "\n") + 1)
+        (void)fprintf(stream, "%-*s%.*s\n", (int)strlen(label), at == lines ? label : "",
+                      (int)strcspn(at, "\n"), at);
+}

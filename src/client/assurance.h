@@ -3,6 +3,8 @@
 #ifndef GM_CLIENT_ASSURANCE_H
 #define GM_CLIENT_ASSURANCE_H
 
+#include <stdio.h>
+
 #include "client/market.h"
 
 enum { GM_ASSURANCE_CHARS = 1024 };
@@ -12,5 +14,7 @@ enum { GM_ASSURANCE_CHARS = 1024 };
 const char *gm_assurance_text(const struct gm_job_view *view, char out[static GM_ASSURANCE_CHARS]);
 /* "weighted", "even" or "named"; NULL: the job has no second key. */
 const char *gm_assurance_second_name(const struct gm_job_view *view);
+/* The lines of gm_assurance_text, in a column beside the label. */
+void gm_assurance_print(FILE *stream, const char *label, const char *lines);
 
 #endif

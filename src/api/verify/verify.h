@@ -15,9 +15,13 @@
      "For a job: your secret key", NULL}
 #define GM_VERIFY_UNPACK_OPTION                                                                    \
     {"--unpack", "DIR", "for a folder: write each of its tokens into DIR as a separate file", NULL}
+#define GM_VERIFY_JOB_OPTIONS                                                                      \
+    {"--replay", "N", "for a job: recompute N stored results, sampled on this machine", "0"},      \
+    {"--job", "FILE", "for a job: the job file that it must have come from", NULL}
 /* clang-format on */
 
-extern const struct gm_option gm_verify_options[];
+/* Of gradmill_verify, and of gradmill_job_verify. */
+extern const struct gm_option gm_verify_options[], gm_verify_job_options[];
 
 /* What the tokens of a folder prove, in lines. */
 extern const char gm_verify_papers_prove[];

@@ -7,6 +7,7 @@
 #include "cli/buyer/watch.h"
 #include "cli/figure.h"
 #include "cli/verb.h"
+#include "client/assurance.h"
 
 static void state_print(const struct gm_args *args, const gradmill_record *taken, bool json)
 {
@@ -36,7 +37,7 @@ static void weights_print(const gradmill_record *fetched, bool json)
         (void)printf("}\n");
         return;
     }
-    gm_assurance_print("keys    ", gradmill_record_text(fetched, "assurance"));
+    gm_assurance_print(stdout, "keys    ", gradmill_record_text(fetched, "assurance"));
     (void)printf("model   %s (after %s %.0f%s)\nparams  %s\n",
                  gradmill_record_text(fetched, "model"), gm_job_unit(fetched), step,
                  gradmill_record_number(fetched, "doubtful_steps") > 0 ? ", DOUBTFUL" : "",

@@ -100,13 +100,6 @@ enum gm_status gm_watch(struct gm_broker_call *buyer, const char *job, bool cost
 
 /* ---- status ---- */
 
-void gm_assurance_print(const char *label, const char *lines)
-{
-    for (const char *at = lines; *at != '\0'; at += strcspn(at, "\n") + 1)
-        (void)printf("%-*s%.*s\n", (int)strlen(label), at == lines ? label : "",
-                     (int)strcspn(at, "\n"), at);
-}
-
 /* A job that has ended keeps credits only for tasks that are under way, or for a recheck. */
 static bool is_open(const gradmill_record *job)
 {

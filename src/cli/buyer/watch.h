@@ -19,7 +19,5 @@ void gm_job_cost_print_fields(const gradmill_record *job);
 void gm_job_print(const gradmill_record *job, bool json);
 /* What the record's steps are: "step", or "round" under DiLoCo. */
 const char *gm_job_unit(const gradmill_record *job);
-/* The lines of gm_assurance_text, in a column beside the label. */
-void gm_assurance_print(const char *label, const char *lines);
 
 #endif

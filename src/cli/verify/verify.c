@@ -5,11 +5,9 @@
 #include "api/device.h"
 #include "api/job_options.h"
 #include "api/verify/verify.h"
-#include "cli/call.h"
+#include "cli/buyer/broker_call.h"
 #include "cli/json_print.h"
-#include "cli/market_options.h"
 #include "cli/verb.h"
-#include "cli/verify/verify_job.h"
 #include "cli/verify/verify_print.h"
 
 /* A job, unless there is a file of that name or it looks like the name of one. */
@@ -54,10 +52,27 @@ static enum gm_status path_verify(struct gm_cli_call *call)
     return gm_cli_status(call, status);
 }
 
+/* So is a job whose check has failed. */
+static enum gm_status job_verify(struct gm_broker_call *buyer)
+{
+    struct gm_cli_call *call = &buyer->call;
+    const gradmill_status status =
+        gradmill_job_verify(call->context, buyer->broker, buyer->operand, call->options);
+    const gradmill_record *result = gradmill_context_result(call->context);
+    if (result->object != NULL && buyer->json) {
+        json_t *figures = json_copy(result->object);
+        (void)json_object_del(figures, "text");
+        GM_TRY(gm_json_print(figures, call->err));
+    } else {
+        (void)fputs(gradmill_record_text(result, "text"), stdout);
+    }
+    return gm_cli_status(call, status);
+}
+
 static enum gm_status verify_run(const struct gm_args *args, struct gm_error *err)
 {
     if (names_job(args))
-        return gm_verify_job(args, err);
+        return gm_broker_call_run(args, gm_verify_job_options, job_verify, err);
     return gm_cli_call_run(&(struct gm_cli_call){.args = args}, gm_verify_options, path_verify,
                            err);
 }
@@ -67,8 +82,7 @@ static const struct gm_option verify_options[] = {
     {"--broker", "ADDRESS", "for a job: the broker's address, such as tcp://host:7700", NULL},
     {"--broker-key", "KEY", "for a job: the broker's public key, pinned", NULL},
     {"--proxy", "URL", "connect to the broker through this HTTP proxy, or none", NULL},
-    {"--replay", "N", "for a job: recompute N stored results, sampled on this machine", "0"},
-    {"--job", "FILE", "for a job: the job file that it must have come from", NULL},
+    GM_VERIFY_JOB_OPTIONS,
     GM_SET_OPTION,
     GM_VERIFY_UNPACK_OPTION,
     GM_DEVICE_OPTIONS,

@@ -46,6 +46,10 @@ def test_a_broker_gives_the_local_hash(market, broker, job):
         whole.wait()
     assert [m["step"] for m in seen if "loss" in m] == [1, 2, 3, 4, 5, 6]
     assert bought.fetch("fetched").params == run.params
+    checks = bought.verify(job=run.job_file)
+    assert checks["single_steps"] == 0 and "trusted workers ran all" in checks["text"]
+    with pytest.raises(gradmill.Error, match="another recipe"):
+        bought.verify(job=run.job_file, set="train.seed=9")
     assert whole.fetch("bot").result["model"] == str(run.out / "model.safetensors")
     assert [path.suffix for path in run.out.glob("adapter_*")] == [".old", ".old"]
     assert bought.id in [status["job"] for status in broker.jobs()]
