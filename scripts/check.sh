@@ -99,9 +99,10 @@ check_sanitized() { # TARGET CHOICE
     suite "address and undefined behaviour sanitizers" build-asan "$1" "$2" $asan
 }
 
-# Builds in the time that tests leave idle. Its suite builds again, and so reports what fails here.
+# Builds in the time that tests leave idle. Workers run at idle priority, so even the lowest nice level would starve
+# them. The suite builds again, and so reports what fails here.
 build_ahead() { # FOLDER TARGET CMAKE-OPTION
-    { nice -n 19 cmake -S . -B "$1" -G Ninja "$3" && nice -n 19 cmake --build "$1" --target "$2" -j "$(nproc)"; } \
+    { chrt --idle 0 cmake -S . -B "$1" -G Ninja "$3" && chrt --idle 0 cmake --build "$1" --target "$2" -j "$(nproc)"; } \
         >/dev/null 2>&1 || true
 }
 

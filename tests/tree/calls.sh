@@ -8,7 +8,7 @@ set -eu
 # One line for each symbol that one folder takes from another: "caller callee symbol".
 calls() {
     echo "$1" | tr ':' '\n' | xargs nm -A -g | awk '
-        { folder = $1; sub(/\/[^\/]*$/, "", folder); sub(/.*\.dir/, ".", folder) }
+        { folder = $1; sub(/\/[^\/]*$/, "", folder); sub(/.*\.dir(\/\.)?/, ".", folder) }
         { split(folder, levels, "/"); folder = "./" levels[2] }
         $(NF - 1) == "U" { wanted[folder, $NF]; next }
         { home[$NF] = folder }
