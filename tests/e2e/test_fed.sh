@@ -36,7 +36,7 @@ refused 'GRPO needs rewards' submit "$dir/job.json" --out "$dir/unrewarded" --bu
 worker_start house --no-segments # for the first weights
 
 # Without a device for it, the job says what it needs. It outlasts Ctrl-C, which says so.
-start unfed submit "$dir/job.json" --set objective.record=rollouts.jsonl --out "$dir/fed" --budget 100 \
+start unfed submit "$dir/job.json" --set objective.record=rollouts.jsonl --out "$dir/single" --budget 100 \
     --broker "$address" --broker-key "$dir/broker.key.pub" --key "$dir/requester.key"
 until_true grep -q 'runs for as long as it is fed' "$dir/unfed.log"
 job=$(sed -n 's/.*job \([0-9a-f]*\) runs for.*/\1/p' "$dir/unfed.log")
@@ -49,7 +49,7 @@ worker_start a --json
 until_true worker_ready a
 
 grpo fed
-[ "$(ask status --json | grep -c '"job"')" = 1 ] || fail "the stored job was not continued"
+[ "$(ask status --json | grep -c '"job"')" = 2 ] || fail "the stored job was not continued"
 grpo single
 ask verify "$job" 2>&1 | grep -q 'tokens of those steps were not checked' || fail "one key's tokens pass as checked"
 cost=$(job_text cost) first=$job
