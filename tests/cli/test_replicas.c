@@ -78,6 +78,14 @@ static void rig_place(struct rig *rig, const struct gm_composed *composed, uint3
     cr_assert_eq(gm_placement_choose(&rig->placement, composed, &err), GM_OK, "%s", err.text);
 }
 
+static uint64_t (*clock_ns)(void) = gm_clock_monotonic_ns;
+
+/* No device then seems slower than another, so each gets a shard in every step. */
+static uint64_t stopped_ns(void)
+{
+    return 1;
+}
+
 static void rig_open(struct rig *rig, const struct gm_composed *composed, uint32_t count,
                      const uint64_t *limits)
 {
@@ -85,8 +93,8 @@ static void rig_open(struct rig *rig, const struct gm_composed *composed, uint32
     rig_place(rig, composed, count, limits);
     cr_assert_eq(gm_local_new(composed, rig->placement.devices[0].device, &rig->local, &err), GM_OK,
                  "%s", err.text);
-    cr_assert_eq(gm_local_spread(rig->local, &rig->placement, gm_clock_monotonic_ns, &err), GM_OK,
-                 "%s", err.text);
+    cr_assert_eq(gm_local_spread(rig->local, &rig->placement, clock_ns, &err), GM_OK, "%s",
+                 err.text);
     cr_assert_eq(gm_local_start(rig->local, &err), GM_OK, "%s", err.text);
 }
 
@@ -195,6 +203,7 @@ Test(replicas, a_failed_shard_ends_the_step_and_leaves_the_state)
     struct gm_error err = {.status = GM_OK};
     bench_job_open(&job, 11);
     const struct gm_hash expected = hash_alone(&job, &job.composed);
+    clock_ns = stopped_ns;
     for (int i = 0; i < DEVICES_MAX; i++) {
         struct rig rig;
         char text[64];
@@ -210,6 +219,7 @@ Test(replicas, a_failed_shard_ends_the_step_and_leaves_the_state)
         rig.spies[i].diverges = false;
         finish_as(&rig, &job, &expected);
     }
+    clock_ns = gm_clock_monotonic_ns;
     bench_job_close(&job);
 }
 
