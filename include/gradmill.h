@@ -140,6 +140,11 @@ void gradmill_model_close(gradmill_model *model);
    environment or `gradmill join` name the broker. */
 gradmill_status gradmill_broker_open(gradmill_context *context, const char *line,
                                      gradmill_options options, gradmill_broker **broker);
+/* Redeems `line`, and remembers the broker and the key in the config file. */
+gradmill_status gradmill_join(gradmill_context *context, const char *line,
+                              gradmill_options options);
+gradmill_status gradmill_broker_terms(gradmill_context *context, gradmill_broker *broker,
+                                      gradmill_options options);
 gradmill_status gradmill_broker_account(gradmill_context *context, gradmill_broker *broker);
 gradmill_status gradmill_broker_jobs(gradmill_context *context, gradmill_broker *broker);
 /* The result is a list of the same name. Only the broker's own key is shown workers. */
@@ -182,8 +187,41 @@ gradmill_status gradmill_job_verify(gradmill_context *context, gradmill_broker *
 gradmill_status gradmill_job_recheck(gradmill_context *context, gradmill_broker *broker,
                                      const char *job, gradmill_options options);
 
+/* ---- credits and members ---- */
+
+/* The result is the balance of `key`, or with NULL your own. Each ledger entry is an event "entry".
+ */
+gradmill_status gradmill_broker_ledger(gradmill_context *context, gradmill_broker *broker,
+                                       const char *key, gradmill_options options);
+/* Stakes credits, such as "2.5", or with the option "back" asks for them back. */
+gradmill_status gradmill_broker_bond(gradmill_context *context, gradmill_broker *broker,
+                                     const char *credits, gradmill_options options);
+/* Names the blockchain address that receives the key's pay. */
+gradmill_status gradmill_broker_payout(gradmill_context *context, gradmill_broker *broker,
+                                       const char *address, gradmill_options options);
+
+/* The rest of this part needs the broker's own key. */
+gradmill_status gradmill_broker_credit(gradmill_context *context, gradmill_broker *broker,
+                                       const char *key, const char *credits,
+                                       gradmill_options options);
+gradmill_status gradmill_broker_debit(gradmill_context *context, gradmill_broker *broker,
+                                      const char *key, const char *credits,
+                                      gradmill_options options);
+gradmill_status gradmill_broker_settle(gradmill_context *context, gradmill_broker *broker,
+                                       gradmill_options options);
+/* The result's "rows.0.line" is the invitation. */
+gradmill_status gradmill_broker_invite(gradmill_context *context, gradmill_broker *broker,
+                                       gradmill_options options);
+/* `action` is a word of `gradmill members`, such as "ban". "list" and "invitations" take NULL for
+ * `who`. The result's "rows" are the members or invitations. */
+gradmill_status gradmill_broker_members(gradmill_context *context, gradmill_broker *broker,
+                                        const char *action, const char *who,
+                                        gradmill_options options);
+
 /* ---- selling: while a worker runs, other threads may pause it and ask for its status ---- */
 
+/* Measures the devices, and estimates what they would earn at a broker. No key is needed. */
+gradmill_status gradmill_price(gradmill_context *context, gradmill_options options);
 /* `line` is as for gradmill_broker_open. */
 gradmill_status gradmill_worker_open(gradmill_context *context, const char *line,
                                      gradmill_options options, gradmill_worker **worker);

@@ -37,7 +37,7 @@ GM_FN void gm_line_add(float *line, gm_u64 n, GM_GLOBAL const float *x, float fa
         line[i] = GM_FMA(x[i], factor, line[i]);
 }
 
-/* Term i goes to chain i % 4, so that no processor waits for its own last multiply-add. */
+/* Term i goes to chain i % 4, so that no CPU waits for its own last multiply-add. */
 #define GM_DELTA_DOT(name, space)                                                                  \
     GM_FN float name(space const float *a, gm_u64 n, GM_GLOBAL const float *b)                     \
     {                                                                                              \

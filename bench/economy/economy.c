@@ -1,5 +1,5 @@
 /* A year of a market under the broker's own rules: price (broker/billing/terms.h), pay that is held
-   back (broker/state/escrow.h), shares of the fee (broker/billing/bond.h). Among honest providers
+   back (broker/state/escrow.h), shares of the fee (broker/billing/stake.h). Among honest providers
    there is one of each strategy below, all with the same device and the same cost.
 
      bench_economy SEEDS     a line for each strategy and seed, and one for each day of the first:
@@ -16,7 +16,7 @@
 #include <stdlib.h>
 
 #include "base/draw.h"
-#include "broker/billing/bond.h"
+#include "broker/billing/stake.h"
 #include "broker/billing/terms.h"
 #include "broker/state/escrow.h"
 
@@ -175,7 +175,7 @@ static void market_open(struct market *market, uint64_t seed)
     market->terms.price = START_PRICE;
     market->terms.fee_ppm = 50000;
     market->terms.burn_ppm = 500000;
-    market->terms.bond_ppm = 300000;
+    market->terms.stake_ppm = 300000;
     market->terms.demand_ppm = 300000;
     for (int i = 0; i < PROVIDERS; i++) {
         struct provider *one = &market->providers[i];

@@ -3,7 +3,7 @@
 from . import _library
 from ._errors import CancelledError, Error, InputError, NotFoundError, RefusedError
 from ._local import Model, Run, bench, devices, dry_run, generate, merge, pull, train, verify
-from ._market import Broker, Job, Worker
+from ._market import Broker, Job, Worker, join
 
 __all__ = [
     "Broker",
@@ -20,6 +20,7 @@ __all__ = [
     "devices",
     "dry_run",
     "generate",
+    "join",
     "merge",
     "pull",
     "train",

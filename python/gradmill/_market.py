@@ -23,6 +23,11 @@ def _order(job: StrPath | None, settings: Record, progress: Progress) -> JobFile
     return JobFile(job, settings, SUBMIT_OPTIONS, progress)
 
 
+def join(line: str, **settings: Any) -> Record:
+    """Joins a broker, and remembers it and your key, as `gradmill join` does."""
+    return call("join", text(line), options(settings))
+
+
 class Broker(Closing):
     """A broker, named by an invitation or its line, or else the one that `gradmill join` chose."""
 
@@ -85,6 +90,16 @@ class Broker(Closing):
     def account(self) -> Record:
         """Your key and balance, and the broker's price."""
         return call("broker_account", self._handle)
+
+    def terms(self) -> Record:
+        """The broker's price, fee and rules, and the changes that it has announced."""
+        return call("broker_terms", self._handle, None)
+
+    def ledger(self, **settings: Any) -> list[Record]:
+        """Your ledger entries. `keep` names a folder for them as the broker signed them."""
+        events: list[Record] = []
+        call("broker_ledger", self._handle, None, options(settings), listener=events.append)
+        return [event for event in events if event["event"] == "entry"]
 
     def offers(self) -> list[Record]:
         """The devices that can be rented, as `gradmill offers --json` lists them."""

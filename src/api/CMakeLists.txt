@@ -12,6 +12,7 @@ gm_library(NAME gm_api FOLDER api
           local/dry_run.c local/profile.c local/pull.c local/train.c local/train_devices.c
           market/budget.c market/buyer.c market/feed.c market/fetch.c market/job.c market/job_json.c market/quote.c
           market/listings.c market/offers.c market/settings.c market/steer.c market/submit.c
+          market/billing.c market/join.c market/ledger.c market/members.c market/prospect.c market/terms.c
           hardware/bench.c hardware/bench_json.c hardware/bench_network.c hardware/bench_prove.c
           hardware/bench_report.c hardware/devices.c hardware/fine_tuning.c
           hardware/gpu_report.c hardware/gpu_report_cases.c hardware/gpu_report_times.c
@@ -22,7 +23,7 @@ gm_library(NAME gm_api FOLDER api
           worker/earnings_feed.c worker/earnings_view.c worker/events.c worker/folder.c
           worker/job_policy.c worker/join.c worker/lending.c worker/owner.c worker/pages.c
           worker/run.c worker/worker.c
-  DEPENDS gm_base gm_trust gm_hub gm_core gm_hw gm_pricing gm_model gm_conformance gm_data gm_job gm_proof gm_wire
+  DEPENDS gm_settlement gm_base gm_trust gm_hub gm_core gm_hw gm_pricing gm_model gm_conformance gm_data gm_job gm_proof gm_wire
           gm_client gm_worker_server gm_lend_server gm_web PkgConfig::JANSSON)
 target_include_directories(gm_api PUBLIC ${PROJECT_SOURCE_DIR}/include)
 target_link_libraries(gm_api PUBLIC gm_registry)

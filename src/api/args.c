@@ -144,6 +144,38 @@ const char *gm_args_value(const struct gm_args *args, const char *name)
     return args->values[option_known(args, name)];
 }
 
+const char *gm_args_next(const struct gm_args *args, const char *name, size_t *at)
+{
+    while (*at < args->repeat_count) {
+        if (strcmp(args->repeats[(*at)++].name, name) == 0)
+            return args->repeats[*at - 1].value;
+    }
+    return NULL;
+}
+
+const char *gm_args_given(const struct gm_args *args, const char *name)
+{
+    size_t at = 0;
+    return gm_args_next(args, name, &at) != NULL ? gm_args_value(args, name) : NULL;
+}
+
+enum gm_status gm_args_keys(const struct gm_args *args, const char *name,
+                            struct gm_key_public *keys, size_t *count, struct gm_error *err)
+{
+    const char *value;
+    for (size_t at = 0; (value = gm_args_next(args, name, &at)) != NULL;)
+        GM_TRY(gm_key_public_load(&keys[(*count)++], value, err));
+    return GM_OK;
+}
+
+enum gm_status gm_args_default(struct gm_args *args, const char *name, const char *value,
+                               struct gm_error *err)
+{
+    return gm_args_given(args, name) != NULL
+               ? GM_OK
+               : value_take(args, option_known(args, name), value, err);
+}
+
 bool gm_args_has(const struct gm_args *args, const char *name)
 {
     return gm_args_value(args, name) != NULL;

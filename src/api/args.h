@@ -8,7 +8,7 @@
 #include <stdint.h>
 #include <stdio.h>
 
-#include "base/status.h"
+#include "trust/key.h"
 
 enum { GM_ARGS_OPTIONS_MAX = 56, GM_ARGS_VALUES_MAX = 64 };
 
@@ -57,6 +57,16 @@ const struct gm_option *gm_option_find(const struct gm_option *table, const char
 /* The option must be in the table. */
 const char *gm_args_value(const struct gm_args *args, const char *name);
 bool gm_args_has(const struct gm_args *args, const char *name);
+/* Only from the command line: each value in turn, from *at = 0 until NULL; or the last, or NULL. */
+const char *gm_args_next(const struct gm_args *args, const char *name, size_t *at);
+const char *gm_args_given(const struct gm_args *args, const char *name);
+/* Appends every such value as a public key; `keys` has room for GM_ARGS_VALUES_MAX. */
+enum gm_status gm_args_keys(const struct gm_args *args, const char *name,
+                            struct gm_key_public *keys, size_t *count,
+                            struct gm_error *err) GM_MUST_USE;
+/* As if the command line ended with it, unless it has that option already. */
+enum gm_status gm_args_default(struct gm_args *args, const char *name, const char *value,
+                               struct gm_error *err) GM_MUST_USE;
 /* As the value says, within bounds; the option must have a value or a default. */
 enum gm_status gm_args_u64(const struct gm_args *args, const char *name, uint64_t min, uint64_t max,
                            uint64_t *out, struct gm_error *err) GM_MUST_USE;

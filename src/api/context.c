@@ -8,13 +8,13 @@
 #include <signal.h>
 #include <string.h>
 
+#include "api/environment.h"
 #include "api/version.h"
 #include "base/fpmode.h"
 #include "base/mem.h"
 
 #define GM_STATUS(code, number, exit_code, sentence)                                               \
     _Static_assert(GRADMILL_##code == (number), "the header has the numbers of status.def");
-#include "api/environment.h"
 #include "base/status.def"
 #undef GM_STATUS
 
@@ -223,13 +223,6 @@ enum gm_status gm_call_result(struct gm_call *call, json_t *result, struct gm_er
     gm_record_fini(&call->context->result);
     call->context->result.object = result;
     return result != NULL ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-}
-
-void gm_call_attach(struct gm_call *call, void *data, void (*data_free)(void *data))
-{
-    assert(call->context->result.attachment == NULL);
-    call->context->result.attachment = data;
-    call->context->result.attachment_free = data_free;
 }
 
 void gm_call_log(struct gm_call *call, enum gm_log_level level, const char *format, ...)

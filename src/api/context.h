@@ -30,8 +30,6 @@ gradmill_status gm_call_run(gradmill_context *context, const char *verb,
 void gm_call_event(struct gm_call *call, json_t *event);
 enum gm_status gm_call_result(struct gm_call *call, json_t *result,
                               struct gm_error *err) GM_MUST_USE;
-/* After gm_call_result, also one that failed: the result takes `data` as its attachment. */
-void gm_call_attach(struct gm_call *call, void *data, void (*data_free)(void *data));
 /* An event "log" with a sentence for people. Any thread. */
 void gm_call_log(struct gm_call *call, enum gm_log_level level, const char *format, ...)
     GM_PRINTF(3, 4);

@@ -19,7 +19,7 @@ struct choice {
     const struct gm_device_info *infos[GM_DEVICES_MAX];
     bool
         by_backend[GM_DEVICES_MAX]; /* that backend's is meant, and no other of the same hardware */
-    bool training; /* "all" leaves out the processor, and what is not offered for `profile` */
+    bool training; /* "all" leaves out the CPU, and what is not offered for `profile` */
     enum gm_profile profile;
     bool optional[GM_DEVICES_MAX]; /* a GPU that was not named, and is left out if it fails */
     bool fallback;                 /* "all" found no GPU to train on; a name takes its place */

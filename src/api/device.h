@@ -63,7 +63,7 @@ struct gm_devices {
 };
 
 /* All devices of GM_DEVICES_OPTIONS, opened, each with a part of --memory in proportion to what it
-   has, and no more than it has. Beside other devices the processor computes with one thread less
+   has, and no more than it has. Beside other devices the CPU computes with one thread less
    for each of these, which feeds it, unless --threads says how many. Each leaves --reserve-memory
    free. Nothing is left open after a failure. */
 enum gm_status gm_devices_from_args(const struct gm_args *args, struct gm_device_notes notes,

@@ -8,8 +8,6 @@ void gm_record_fini(struct gradmill_record *record)
 {
     json_decref(record->object);
     free(record->json);
-    if (record->attachment != NULL)
-        record->attachment_free(record->attachment);
     *record = (struct gradmill_record){.object = NULL};
 }
 

@@ -8,9 +8,6 @@
 struct gradmill_record {
     json_t *object; /* NULL: it has no fields */
     char *json;     /* written when it is first asked for */
-    /* What the object was made from, for the command line's tables; NULL: nothing. */
-    void *attachment;
-    void (*attachment_free)(void *attachment);
 };
 
 void gm_record_fini(struct gradmill_record *record);

@@ -36,7 +36,7 @@ bool gm_fusion_is_observed(const struct gm_plan *plan, const struct gm_node *nod
             plan->values[node->output_first + output].origin != GM_VALUE_NONE);
 }
 
-/* ---- a product and a sum ---- */
+/* ---- a matmul and a sum ---- */
 
 gm_value gm_fusion_addend(const struct gm_node *product)
 {

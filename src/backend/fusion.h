@@ -10,7 +10,7 @@ enum { GM_FUSION_NODES_MAX = 8 };
 
 enum gm_fusion_kind {
     GM_FUSION_NONE,
-    /* An unbatched matmul and the addition that alone reads its product, which need not be stored.
+    /* An unbatched matmul and the addition that alone reads its result, which need not be stored.
        The sum lies apart from the factors, and apart from the addend or exactly in its place. */
     GM_FUSION_PRODUCT_SUM,
     /* An activation or its gradient, and the f32 sums and products of elements around it. Any

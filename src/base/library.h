@@ -15,5 +15,7 @@ struct gm_library_entry {
    It stays loaded to the end of the process. False: it is not here, or too old. */
 bool gm_library_load(const char *const *names, const struct gm_library_entry *entries,
                      size_t count);
+/* Sets `function`, a pointer to a pointer to a function, from a library that dlopen has loaded. */
+bool gm_library_entry_find(void *library, const char *name, void *function);
 
 #endif

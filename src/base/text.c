@@ -1,5 +1,6 @@
 #include "base/text.h"
 
+#include <stdarg.h>
 #include <stdbool.h>
 #include <stdio.h>
 #include <string.h>
@@ -220,4 +221,13 @@ const char *gm_text_word_find(const char *list, const char *word)
             return list;
     }
     return NULL;
+}
+
+void gm_text_append(char *out, size_t size_bytes, const char *format, ...)
+{
+    const size_t length = strlen(out);
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(out + length, size_bytes - length, format, arguments);
+    va_end(arguments);
 }

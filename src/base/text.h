@@ -4,6 +4,7 @@
 #ifndef GM_BASE_TEXT_H
 #define GM_BASE_TEXT_H
 
+#include <stddef.h>
 #include <stdint.h>
 
 #include "base/status.h"
@@ -45,5 +46,8 @@ const char *gm_text_s(uint64_t count);
 
 /* Where `word` stands in a list of words with blanks between them; NULL: it does not. */
 const char *gm_text_word_find(const char *list, const char *word);
+
+/* Appends to the string in `out`, as far as its room goes. */
+void gm_text_append(char *out, size_t size_bytes, const char *format, ...) GM_PRINTF(3, 4);
 
 #endif

@@ -5,7 +5,6 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "broker/billing/bond.h"
 #include "broker/billing/credits.h"
 #include "broker/billing/income.h"
 #include "broker/billing/ledger.h"
@@ -13,6 +12,7 @@
 #include "broker/billing/payout.h"
 #include "broker/billing/request.h"
 #include "broker/billing/settle.h"
+#include "broker/billing/stake.h"
 #include "broker/billing/terms.h"
 #include "broker/devices/choice.h"
 #include "broker/devices/sites.h"
@@ -200,7 +200,7 @@ enum gm_status gm_broker_load_finish(struct gm_broker *broker, struct gm_broker_
     }
     broker->house_mono_ms = broker->loaded_mono_ms = now.mono_ms;
     broker->checks_wanted = true;
-    return gm_broker_buyers_survey(broker, now.unix_ms);
+    return gm_broker_buyers_refresh(broker, now.unix_ms);
 }
 
 /* ---- requests ---- */
@@ -273,7 +273,7 @@ static enum gm_status money_request(struct gm_broker *broker, const struct gm_me
     case GM_MESSAGE_REQUEST_ASK:
         return gm_broker_request_ask(broker, &message->request_ask);
     case GM_MESSAGE_BOND:
-        return gm_broker_bond_ask(broker, &message->bond);
+        return gm_broker_stake_ask(broker, &message->bond);
     default:
         return worker_request(broker, message, peer);
     }
@@ -413,8 +413,8 @@ static enum gm_status tick(struct gm_broker *broker)
     GM_TRY(gm_broker_ledger_tick(broker));
     GM_TRY(gm_broker_terms_tick(broker));
     gm_broker_price_tick(broker);
-    GM_TRY(gm_broker_purses_tick(broker));
-    GM_TRY(gm_broker_bonds_tick(broker));
+    GM_TRY(gm_broker_pay_tick(broker));
+    GM_TRY(gm_broker_stakes_tick(broker));
     GM_TRY(gm_broker_restore_refund(broker));
     GM_TRY(gm_broker_budgets_tick(broker));
     peers_trim(broker);
@@ -448,8 +448,8 @@ static enum gm_status event_take(struct gm_broker *broker)
         return tick(broker);
     case GM_BROKER_NOTICES:
         return gm_broker_notices_take(broker);
-    case GM_BROKER_LETTER:
-        return gm_broker_letter_take(broker);
+    case GM_BROKER_MAIL:
+        return gm_broker_mail_take(broker);
     }
     return GM_OK;
 }

@@ -89,9 +89,10 @@ struct gm_broker_config {
     uint32_t operators_needed;
     const struct gm_key_public *operators;
     size_t operator_count; /* GM_TERMS_OPERATORS_MAX at most */
-    size_t purse_count;
-    struct gm_chain_purse purses[GM_TERMS_PURSES_MAX]; /* what is paid out with on chains */
-    uint32_t burn_ppm, bond_ppm, demand_ppm; /* shares of a fee (trust/token/token_terms.h) */
+    size_t contract_count;
+    struct gm_chain_contract
+        contracts[GM_TERMS_CONTRACTS_MAX];    /* what is paid out with on chains */
+    uint32_t burn_ppm, stake_ppm, demand_ppm; /* shares of a fee (trust/token/token_terms.h) */
     uint32_t keep_checkpoints;
     uint32_t recheck_checkpoints; /* of a job at most, before its unverified results; at least 1 */
     /* A result is taken unseen only once its key has verified work for this many of its size. */
@@ -120,21 +121,22 @@ struct gm_broker_config {
     uint64_t stage_bytes_total_max;
     struct gm_broker_quotas quotas;
     uint64_t job_kept_ms; /* how long an ended job's weights are kept; 0: for good */
-    /* Of brokers that share one market: this one's desk, from 1, of so many; 0 of 0: it is alone.
+    /* Of brokers that share one market: this one's partition, from 1, of so many; 0 of 0: it is
+     * alone.
      */
-    uint32_t desk, desks;
+    uint32_t partition, partition_count;
 };
 
 enum { GM_BROKER_PARTITIONS_MAX = 16, GM_BROKER_LOG_TEXT_SIZE = 256 };
 
 /* What brokers that share a market tell each other once a second. */
 struct gm_broker_notice {
-    bool there;              /* somebody is at this desk */
+    bool there;              /* a broker serves this partition */
     uint64_t jobs;           /* that run */
     uint64_t waiting, house; /* tasks for workers, and for house workers, without any */
     uint64_t sites;          /* tasks that only a site can do */
     uint64_t houses;         /* house workers that are here */
-    uint64_t seen[GM_BROKER_PARTITIONS_MAX]; /* letters of each desk that have arrived */
+    uint64_t seen[GM_BROKER_PARTITIONS_MAX]; /* messages of each partition that have arrived */
     char log[GM_BROKER_LOG_TEXT_SIZE];       /* the text of its log's checkpoint; "": it has none */
 };
 
@@ -155,8 +157,8 @@ enum gm_broker_event_kind {
     GM_BROKER_PAUSE,   /* `reason` why no lease can be given now; NULL: goes on */
     GM_BROKER_CHECKED, /* what came of a check that an earlier step asked for */
     GM_BROKER_TICK,    /* time passed; about once a second */
-    GM_BROKER_NOTICES, /* of all desks */
-    GM_BROKER_LETTER,  /* the next one, or an earlier one, of another desk's for this one */
+    GM_BROKER_NOTICES, /* of all partitions */
+    GM_BROKER_MAIL,    /* the next one, or an earlier one, from another partition */
 };
 
 enum { GM_BROKER_RANDOM_BYTES = 32 };
@@ -194,10 +196,10 @@ struct gm_broker_event {
     bool held;                               /* STAGE: the peer has brought all of it */
     const char *reason;                      /* PAUSE; one short line */
     const struct gm_broker_checked *checked; /* CHECKED; lives for the call */
-    const struct gm_broker_notice *notices;  /* NOTICES; by desk */
-    uint32_t desk;                           /* LETTER: whose it is... */
+    const struct gm_broker_notice *notices;  /* NOTICES; by partition */
+    uint32_t partition;                      /* MAIL: whose it is... */
     uint64_t number;                         /* ...and its number */
-    struct gm_bytes letter;
+    struct gm_bytes mail;
 };
 
 struct gm_broker;
@@ -254,8 +256,8 @@ bool gm_broker_awaits(struct gm_broker *broker, const struct gm_key_public *key,
                       const struct gm_hash *root);
 /* It has brought all of it. True: a STAGE with `held` is to say so of a submission's, too. Of
    results it is not stored: after a restart those that are there count. */
-bool gm_broker_brought(struct gm_broker *broker, const struct gm_key_public *key,
-                       const struct gm_hash *root);
+bool gm_broker_blob_uploaded(struct gm_broker *broker, const struct gm_key_public *key,
+                             const struct gm_hash *root);
 /* So many bytes of a blob are to be sent to the key, or fetched from the Hub for it. GM_LIMIT: they
    are a base's, and the allowance for new keys does not cover them. */
 enum gm_status gm_broker_base_send(struct gm_broker *broker, const struct gm_key_public *key,

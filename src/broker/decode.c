@@ -1,8 +1,8 @@
 #include <string.h>
 
-#include "broker/billing/bond.h"
 #include "broker/billing/ledger.h"
 #include "broker/billing/pay.h"
+#include "broker/billing/stake.h"
 #include "broker/jobs/loss_curve.h"
 #include "broker/members/records.h"
 #include "broker/restore.h"
@@ -229,7 +229,7 @@ enum gm_status gm_broker_load(struct gm_broker *broker, const struct gm_entry *e
         [GM_ENTRY_BOOK] = book_load,
         [GM_ENTRY_CURVE] = curve_load,
         [GM_ENTRY_DEBT] = gm_broker_debt_load,
-        [GM_ENTRY_DESK] = partition_load,
+        [GM_ENTRY_PARTITION] = partition_load,
         [GM_ENTRY_PROVENANCE] = gm_broker_provenance_load,
         [GM_ENTRY_SEGMENT] = gm_broker_segment_block_load,
         [GM_ENTRY_MEMBER] = gm_broker_members_load,
@@ -242,7 +242,7 @@ enum gm_status gm_broker_load(struct gm_broker *broker, const struct gm_entry *e
         [GM_ENTRY_BAN_DUE] = gm_broker_ban_due_load,
     };
     size_t kind = (size_t)entry->key.kind;
-    if (kind == GM_ENTRY_LETTER) /* its desk reads it */
+    if (kind == GM_ENTRY_MAIL) /* its own partition reads it */
         return GM_OK;
     if (kind >= sizeof loads / sizeof *loads || loads[kind] == NULL)
         return gm_error_set(err, GM_INVALID, "entry of unknown kind %zu", kind);

@@ -134,11 +134,11 @@ static enum gm_status few_put(struct flush *f, bool all)
 {
     const struct gm_broker *broker = f->broker;
     GM_TRY(jobs_put(f, all));
-    for (uint32_t i = 0; i < broker->config.desks; i++) {
-        const struct gm_broker_partition *desk = &broker->partitions.at[i];
-        if (!desk->dirty && (!all || desk->sent + desk->seen == 0))
+    for (uint32_t i = 0; i < broker->config.partition_count; i++) {
+        const struct gm_broker_partition *partition = &broker->partitions.at[i];
+        if (!partition->dirty && (!all || partition->sent + partition->seen == 0))
             continue;
-        gm_schema_put(gm_broker_partition_fields, desk, &f->value);
+        gm_schema_put(gm_broker_partition_fields, partition, &f->value);
         GM_TRY(put(f, gm_broker_partition_key(i + 1), NULL));
     }
     if (!broker->ledger.book.dirty && (!all || broker->ledger.book.next == 0))
@@ -150,7 +150,7 @@ static enum gm_status few_put(struct flush *f, bool all)
 static void few_clean(struct gm_broker *broker)
 {
     gm_broker_index_settle(&broker->index);
-    for (uint32_t i = 0; i < broker->config.desks; i++)
+    for (uint32_t i = 0; i < broker->config.partition_count; i++)
         broker->partitions.at[i].dirty = false;
     broker->ledger.book.dirty = false;
 }

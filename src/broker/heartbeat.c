@@ -58,7 +58,7 @@ static void job_rest(const struct gm_broker *broker, const struct gm_msg_release
     job->failure[size] = '\0';
 }
 
-/* Who owes an answer has none, whatever the reason. */
+/* A lease that is returned after its challenge counts as unanswered. */
 enum gm_status gm_broker_release(struct gm_broker *broker, const struct gm_msg_release *release,
                                  struct gm_broker_peer *peer)
 {
@@ -78,7 +78,7 @@ enum gm_status gm_broker_release(struct gm_broker *broker, const struct gm_msg_r
         GM_TRY(gm_broker_decline(broker, lease));
     else if (lease->segment != NULL)
         GM_TRY(gm_broker_segment_lose(broker, lease->segment, why));
-    else if (gm_broker_answer_owed(lease))
+    else if (gm_broker_challenge_is_open(lease))
         GM_TRY(gm_broker_silence(broker, lease, why));
     else
         GM_TRY(gm_broker_lease_end(broker, lease, why));

@@ -19,7 +19,7 @@ enum { ANSWERED_MS = 3000 }; /* within which a key that lacked credits asks agai
 
 /* For the transparency log credits go out here, and come in there. */
 static enum gm_status credits_post(struct gm_broker *broker, const struct gm_key_public *key,
-                                   uint64_t nano, bool out, uint32_t desk)
+                                   uint64_t nano, bool out, uint32_t partition)
 {
     const struct gm_account outside = gm_account_make(GM_ACCOUNT_OUTSIDE, NULL);
     const struct gm_account account = gm_broker_account_free(broker, key);
@@ -29,26 +29,26 @@ static enum gm_status credits_post(struct gm_broker *broker, const struct gm_key
         .moves = {{.from = out ? account : outside, .to = out ? outside : account, .nano = nano}},
     };
     (void)snprintf(posting.note, sizeof posting.note, "%s the broker at desk %u",
-                   out ? "to" : "from", (unsigned)desk);
+                   out ? "to" : "from", (unsigned)partition);
     return nano == 0 ? GM_OK : gm_broker_post(broker, &posting);
 }
 
 static enum gm_status transfer_send(struct gm_broker *broker, const struct gm_key_public *key,
-                                    uint64_t nano, uint32_t desk)
+                                    uint64_t nano, uint32_t partition)
 {
-    struct gm_broker_letter give = {.kind = GM_LETTER_GIVE, .key = *key, .nano = nano};
+    struct gm_broker_mail give = {.kind = GM_MAIL_GIVE, .key = *key, .nano = nano};
     if (nano > 0)
         gm_broker_draw(broker, give.transfer.bytes, GM_ID_BYTES);
-    return gm_broker_letter_send(broker, desk, &give);
+    return gm_broker_mail_send(broker, partition, &give);
 }
 
-static enum gm_status wanted_give(struct gm_broker *broker, const struct gm_broker_letter *want,
-                                  uint32_t desk)
+static enum gm_status wanted_give(struct gm_broker *broker, const struct gm_broker_mail *want,
+                                  uint32_t partition)
 {
     const uint64_t there = gm_broker_balance(broker, gm_broker_account_free(broker, &want->key));
     const uint64_t nano = gm_u64_min(there, want->nano);
-    GM_TRY(credits_post(broker, &want->key, nano, true, desk));
-    return transfer_send(broker, &want->key, nano, desk);
+    GM_TRY(credits_post(broker, &want->key, nano, true, partition));
+    return transfer_send(broker, &want->key, nano, partition);
 }
 
 /* Only a gathering that fell short is remembered: after another, the others may still have more for
@@ -62,53 +62,53 @@ static void answer_count(const struct gm_broker *broker, struct gm_broker_gather
             gathering->lacking_nano == 0 ? 0 : broker->event->now.mono_ms + ANSWERED_MS;
 }
 
-static enum gm_status transfer_credit(struct gm_broker *broker,
-                                      const struct gm_broker_letter *given, uint32_t desk)
+static enum gm_status transfer_credit(struct gm_broker *broker, const struct gm_broker_mail *given,
+                                      uint32_t partition)
 {
     const uint64_t nano = given->nano + given->repeated_nano;
     /* One ledger holds no more: they stay where they were. */
     if (nano > GM_BROKER_CREDITS_MAX_NANO - gm_broker_issued_nano(broker))
-        return transfer_send(broker, &given->key, nano, desk);
-    return credits_post(broker, &given->key, nano, false, desk);
+        return transfer_send(broker, &given->key, nano, partition);
+    return credits_post(broker, &given->key, nano, false, partition);
 }
 
-static enum gm_status given_take(struct gm_broker *broker, const struct gm_broker_letter *given,
-                                 uint32_t desk)
+static enum gm_status given_take(struct gm_broker *broker, const struct gm_broker_mail *given,
+                                 uint32_t partition)
 {
     struct gm_broker_gathering *gathering = gm_broker_gathering_find(broker, &given->key);
     if (gathering != NULL && gathering->open > 0 && given->repeated_nano == 0)
         answer_count(broker, gathering, given->nano);
-    if (!gm_broker_letter_has_id(given))
-        return transfer_credit(broker, given, desk);
+    if (!gm_broker_mail_has_id(given))
+        return transfer_credit(broker, given, partition);
     struct gm_entry_key key = {.kind = GM_ENTRY_REQUEST, .size_bytes = GM_ID_BYTES + 1};
     struct gm_broker_record taken;
     memcpy(key.bytes, given->transfer.bytes, GM_ID_BYTES);
-    key.bytes[GM_ID_BYTES] = (uint8_t)desk;
+    key.bytes[GM_ID_BYTES] = (uint8_t)partition;
     GM_TRY(gm_broker_record_find(broker, key, &taken));
     if (taken.found)
         return GM_OK;
-    GM_TRY(transfer_credit(broker, given, desk));
+    GM_TRY(transfer_credit(broker, given, partition));
     return gm_broker_record_put(broker, key, taken.bytes);
 }
 
 /* ---- bans ---- */
 
-static enum gm_status banned_take(struct gm_broker *broker, const struct gm_broker_letter *letter)
+static enum gm_status banned_take(struct gm_broker *broker, const struct gm_broker_mail *mail)
 {
-    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &letter->key);
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &mail->key);
     char why[GM_WIRE_TEXT_MAX];
-    (void)snprintf(why, sizeof why, "%.*s", (int)letter->why.size_bytes,
-                   (const char *)letter->why.data);
-    return worker != NULL && worker->banned ? GM_OK : gm_broker_ban(broker, &letter->key, why);
+    (void)snprintf(why, sizeof why, "%.*s", (int)mail->why.size_bytes,
+                   (const char *)mail->why.data);
+    return worker != NULL && worker->banned ? GM_OK : gm_broker_ban(broker, &mail->key, why);
 }
 
 /* ---- members ---- */
 
-static enum gm_status member_take(struct gm_broker *broker, const struct gm_broker_letter *letter)
+static enum gm_status member_take(struct gm_broker *broker, const struct gm_broker_mail *mail)
 {
-    struct gm_entry entry = {.key.kind = GM_ENTRY_ACCESS, .value = letter->why};
-    if (letter->nano == GM_ENTRY_MEMBER) {
-        entry.key = gm_broker_worker_key(&letter->key);
+    struct gm_entry entry = {.key.kind = GM_ENTRY_ACCESS, .value = mail->why};
+    if (mail->nano == GM_ENTRY_MEMBER) {
+        entry.key = gm_broker_worker_key(&mail->key);
         entry.key.kind = GM_ENTRY_MEMBER;
     }
     return gm_broker_members_take(broker, &entry);
@@ -116,32 +116,32 @@ static enum gm_status member_take(struct gm_broker *broker, const struct gm_brok
 
 /* ---- what others tell ---- */
 
-enum gm_status gm_broker_letter_take(struct gm_broker *broker)
+enum gm_status gm_broker_mail_take(struct gm_broker *broker)
 {
     const struct gm_broker_event *event = broker->event;
-    struct gm_broker_partition *from = &broker->partitions.at[event->desk - 1];
-    struct gm_broker_letter letter;
+    struct gm_broker_partition *from = &broker->partitions.at[event->partition - 1];
+    struct gm_broker_mail mail;
     if (event->number != from->seen + 1)
         return GM_OK; /* it was taken already */
-    if (gm_broker_letter_read(event->letter, &letter) != GM_OK)
+    if (gm_broker_mail_read(event->mail, &mail) != GM_OK)
         return gm_error_set(&broker->out->err, GM_INTERNAL,
                             "a malformed message from another partition");
-    if (letter.kind > GM_LETTER_MEMBER) /* it waits, and so do those behind it */
+    if (mail.kind > GM_MAIL_MEMBER) /* it waits, and so do those behind it */
         return gm_broker_out_line(broker->out, GM_LOG_WARN,
                                   "partition %u runs a newer gradmill: upgrade this broker too",
-                                  (unsigned)event->desk);
+                                  (unsigned)event->partition);
     from->seen++;
     from->dirty = true;
     GM_TRY(gm_broker_ledger_revise(broker));
-    switch (letter.kind) {
-    case GM_LETTER_WANT:
-        return wanted_give(broker, &letter, event->desk);
-    case GM_LETTER_GIVE:
-        return given_take(broker, &letter, event->desk);
-    case GM_LETTER_BAN:
-        return banned_take(broker, &letter);
-    case GM_LETTER_MEMBER:
-        return member_take(broker, &letter);
+    switch (mail.kind) {
+    case GM_MAIL_WANT:
+        return wanted_give(broker, &mail, event->partition);
+    case GM_MAIL_GIVE:
+        return given_take(broker, &mail, event->partition);
+    case GM_MAIL_BAN:
+        return banned_take(broker, &mail);
+    case GM_MAIL_MEMBER:
+        return member_take(broker, &mail);
     }
     return GM_INTERNAL;
 }
@@ -151,37 +151,36 @@ enum gm_status gm_broker_letter_take(struct gm_broker *broker)
    messages that the receiver forgot are deleted by now, so empty transfers take their numbers. */
 static enum gm_status numbers_agree(struct gm_broker *broker, uint32_t number, uint64_t seen)
 {
-    struct gm_broker_partition *desk = &broker->partitions.at[number - 1];
-    const uint64_t sent = desk->sent, gone = desk->gone;
+    struct gm_broker_partition *partition = &broker->partitions.at[number - 1];
+    const uint64_t sent = partition->sent, gone = partition->gone;
     if (gone <= seen && seen <= sent)
         return GM_OK;
-    for (desk->sent = seen; desk->sent < gone;)
-        GM_TRY(gm_broker_letter_send(broker, number,
-                                     &(struct gm_broker_letter){.kind = GM_LETTER_GIVE}));
-    desk->sent = gm_u64_max(sent, seen);
-    desk->gone = seen;
-    desk->dirty = true;
+    for (partition->sent = seen; partition->sent < gone;)
+        GM_TRY(gm_broker_mail_send(broker, number, &(struct gm_broker_mail){.kind = GM_MAIL_GIVE}));
+    partition->sent = gm_u64_max(sent, seen);
+    partition->gone = seen;
+    partition->dirty = true;
     GM_TRY(gm_broker_ledger_revise(broker));
     return gm_broker_out_line(broker->out, GM_LOG_WARN,
                               "messages to partition %u were lost in a failover; newer ones arrive",
                               (unsigned)number);
 }
 
-/* Letters that have arrived are thrown away. */
+/* Messages that have arrived are thrown away. */
 enum gm_status gm_broker_notices_take(struct gm_broker *broker)
 {
-    for (uint32_t i = 0; i < broker->config.desks; i++) {
-        struct gm_broker_partition *desk = &broker->partitions.at[i];
-        const bool was_there = desk->notice.there;
-        desk->notice = broker->event->notices[i];
-        if (desk->notice.there != was_there && i + 1 != broker->config.desk)
+    for (uint32_t i = 0; i < broker->config.partition_count; i++) {
+        struct gm_broker_partition *partition = &broker->partitions.at[i];
+        const bool was_there = partition->notice.there;
+        partition->notice = broker->event->notices[i];
+        if (partition->notice.there != was_there && i + 1 != broker->config.partition)
             GM_TRY(gm_broker_out_line(broker->out, was_there ? GM_LOG_WARN : GM_LOG_INFO,
                                       "%s serves partition %u",
                                       was_there ? "no broker" : "a broker", (unsigned)i + 1));
-        const uint64_t seen = desk->notice.seen[broker->config.desk - 1];
-        while (desk->gone < seen && desk->gone < desk->sent) {
-            GM_TRY(gm_broker_out_drop(broker->out, gm_broker_letter_key(i + 1, ++desk->gone)));
-            desk->dirty = true;
+        const uint64_t seen = partition->notice.seen[broker->config.partition - 1];
+        while (partition->gone < seen && partition->gone < partition->sent) {
+            GM_TRY(gm_broker_out_drop(broker->out, gm_broker_mail_key(i + 1, ++partition->gone)));
+            partition->dirty = true;
         }
         if (gm_broker_partition_served(broker, i + 1))
             GM_TRY(numbers_agree(broker, i + 1, seen));

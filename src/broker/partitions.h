@@ -7,8 +7,8 @@
 
 #include "broker/state/state.h"
 
-/* The event's letter and notices. */
-enum gm_status gm_broker_letter_take(struct gm_broker *broker) GM_MUST_USE;
+/* The event's message and notices. */
+enum gm_status gm_broker_mail_take(struct gm_broker *broker) GM_MUST_USE;
 enum gm_status gm_broker_notices_take(struct gm_broker *broker) GM_MUST_USE;
 
 #endif

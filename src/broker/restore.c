@@ -5,10 +5,10 @@
 
 #include "base/mem.h"
 #include "base/money.h"
-#include "broker/billing/bond.h"
 #include "broker/billing/budget.h"
 #include "broker/billing/history.h"
 #include "broker/billing/ledger.h"
+#include "broker/billing/stake.h"
 #include "broker/jobs/ban.h"
 #include "broker/jobs/job.h"
 #include "broker/jobs/job_end.h"
@@ -37,9 +37,9 @@ static struct gm_account account_of(const struct gm_broker_id *job)
     return gm_account_make(GM_ACCOUNT_JOB, job->bytes);
 }
 
-static struct gm_account house_account(void)
+static struct gm_account operator_account(void)
 {
-    return gm_account_make(GM_ACCOUNT_HOUSE, NULL);
+    return gm_account_make(GM_ACCOUNT_OPERATOR, NULL);
 }
 
 /* ---- the operator's debts ---- */
@@ -64,8 +64,8 @@ static enum gm_status debt_set(struct gm_broker *broker, const struct gm_broker_
 static enum gm_status debt_pay(struct gm_broker *broker, struct gm_broker_debt *debt)
 {
     const struct gm_posting_move move = {
-        house_account(), account_of(&debt->job),
-        gm_u64_min(debt->nano, gm_broker_balance(broker, house_account()))};
+        operator_account(), account_of(&debt->job),
+        gm_u64_min(debt->nano, gm_broker_balance(broker, operator_account()))};
     struct gm_broker_job *job = gm_broker_job_find(broker, &debt->job);
     debt->nano -= move.nano;
     if (job != NULL && job->restore.owed_nano != debt->nano) {
@@ -88,7 +88,8 @@ static enum gm_status debts_gather(struct gm_broker *broker, uint64_t nano)
 {
     const uint64_t now_ms = broker->event->now.mono_ms;
     bool coming = false;
-    if (nano == 0 || broker->config.desks <= 1 || now_ms < broker->ledger.debts_gather_mono_ms)
+    if (nano == 0 || broker->config.partition_count <= 1 ||
+        now_ms < broker->ledger.debts_gather_mono_ms)
         return GM_OK;
     GM_TRY(gm_broker_credits_gather(broker, &broker->config.key->public_key, nano, &coming));
     if (coming)
@@ -162,9 +163,10 @@ static enum gm_status refund_take_back(struct gm_broker *broker, const struct gm
 {
     const struct gm_account account = account_of(&job->id);
     GM_TRY(budget_renew(broker, job, excess(nano, gm_broker_balance(broker, account))));
-    const struct gm_posting_move move = {account, house_account(),
+    const struct gm_posting_move move = {account, operator_account(),
                                          gm_u64_min(nano, gm_broker_balance(broker, account))};
-    return gm_broker_budget_post(broker, GM_POSTING_HOUSE, move, &job->id, GM_BROKER_NOTE_BACK);
+    return gm_broker_budget_post(broker, GM_POSTING_TRUSTED_PAY, move, &job->id,
+                                 GM_BROKER_NOTE_BACK);
 }
 
 /* Leases were given against the budget of that time. Those that it no longer covers were settled or
@@ -225,7 +227,7 @@ static enum gm_status job_balance(struct gm_broker *broker, struct gm_broker_job
     return job->state == GM_JOB_RUNNING ? GM_OK : gm_broker_budget_end(broker, job);
 }
 
-/* A cancel pays for such results unless they are contested. So it came after the restore of an
+/* A cancel pays for such results unless they are contradicted. So it came after the restore of an
    older backup, which lacked them. */
 static bool has_unpaid_results(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
@@ -258,7 +260,7 @@ static enum gm_status decisions_apply(struct gm_broker *broker, struct gm_broker
     }
     if (!cancelled && !record.cancelled)
         return GM_OK;
-    const bool unpaid = !record.contested && has_unpaid_results(broker, job);
+    const bool unpaid = !record.contradicted && has_unpaid_results(broker, job);
     if (unpaid)
         GM_TRY(budget_renew(broker, job, gm_broker_budget_lack_nano(broker, job)));
     /* A job that was closing still holds the pay of the results that it waits for. Nothing is paid

@@ -1,5 +1,5 @@
 gm_program(NAME gradmill
-  SOURCES call.c help.c fields.c figure.c json_print.c key.c main.c market_options.c progress.c
+  SOURCES call.c help.c fields.c figure.c json_print.c key.c main.c progress.c
           join.c stop.c
           billing/account.c billing/bond.c billing/claim.c billing/credit.c billing/payout.c
           billing/settle.c billing/terms.c
@@ -8,7 +8,7 @@ gm_program(NAME gradmill
           buyer/priority.c buyer/share.c operator/quota_options.c
           demo/children.c demo/demo.c demo/demo_stage.c
           hardware/bench.c hardware/bench_print.c
-          hardware/device_notes.c hardware/devices.c hardware/price.c
+          hardware/devices.c hardware/price.c
           hardware/selftest.c hardware/selftest_bench.c
           hardware/selftest_report.c
           local/generate.c local/generate_file.c local/grad.c local/grad_write.c local/dry_run.c

@@ -19,6 +19,23 @@ uint64_t gm_field_nano(const gradmill_record *record, const char *name)
                                                                                            : 0;
 }
 
+bool gm_field_is_true(const gradmill_record *record, const char *name)
+{
+    return json_is_true(json_object_get(record->object, name));
+}
+
+gradmill_record gm_field_record(const gradmill_record *record, const char *name)
+{
+    json_t *object = json_object_get(record->object, name);
+    return (gradmill_record){.object = json_is_object(object) ? object : NULL};
+}
+
+gradmill_record gm_field_item(const gradmill_record *record, const char *name, size_t index)
+{
+    return (gradmill_record){.object =
+                                 json_array_get(json_object_get(record->object, name), index)};
+}
+
 static void field_print(const char *name, const json_t *value)
 {
     if (json_is_string(value))
@@ -53,4 +70,12 @@ void gm_record_print(const gradmill_record *record)
 {
     (void)json_dumpf(record->object, stdout, JSON_COMPACT | JSON_ENSURE_ASCII);
     (void)putchar('\n');
+}
+
+void gm_record_print_without(const gradmill_record *record, const char *name)
+{
+    const gradmill_record rest = {.object = json_copy(record->object)};
+    (void)json_object_del(rest.object, name);
+    gm_record_print(&rest);
+    json_decref(rest.object);
 }

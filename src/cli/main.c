@@ -6,6 +6,7 @@
 #include "api/environment.h"
 #include "api/version.h"
 #include "base/plain_text.h"
+#include "cli/buyer/broker_call.h"
 #include "cli/help.h"
 #include "cli/progress.h"
 #include "cli/verb.h"
@@ -77,7 +78,8 @@ static int verb_run(const struct gm_verb *verb, int argc, char **argv)
     if (status == GM_OK)
         gm_environment_tell(&args, warning_print, &args);
     if (status == GM_OK)
-        status = verb->run(&args, &err);
+        status = verb->run != NULL ? verb->run(&args, &err)
+                                   : gm_broker_call_run(&args, verb->passed, verb->at_broker, &err);
     if (status != GM_OK)
         gm_plain_print(stderr, "gradmill %s: %s\n", verb->text.name,
                        err.text[0] != '\0' ? err.text : gm_status_sentence(status));

@@ -5,10 +5,15 @@
 
 #include "api/args.h"
 
+struct gm_broker_call;
+
 struct gm_verb {
     struct gm_verb_text text;
     /* The process's exit code is that of the status; `err` is printed by main. */
     enum gm_status (*run)(const struct gm_args *args, struct gm_error *err);
+    /* Instead of `run`: the arguments of gm_broker_call_run (cli/buyer/broker_call.h). */
+    const struct gm_option *passed;
+    enum gm_status (*at_broker)(struct gm_broker_call *buyer);
 };
 
 #define GM_VERB_GROUP(heading)

@@ -87,12 +87,12 @@ static enum gm_advice_verdict numbers_choose(const struct gm_estimate_job *job,
     const struct gm_estimate paired = gm_estimate_make(&pair, market, 0);
     const struct gm_estimate plain = gm_estimate_make(job, market, 0);
     advice->plain_seconds = plain.seconds_high;
-    advice->house_bytes =
+    advice->trusted_bytes =
         gm_estimate_job_divide(job, REPLICAS_MAX, 1).sizes.memory[GM_TASK_UPDATE].plain_bytes;
     if (able_count(&paired) < 2)
         return GM_ADVICE_FEW_WORKERS;
-    if (paired.lacks_house)
-        return GM_ADVICE_NO_HOUSE;
+    if (paired.lacks_trusted)
+        return GM_ADVICE_NO_TRUSTED;
     if (job->recipe.step_count < ROUNDS_MIN * INNER_STEPS_FEW)
         return GM_ADVICE_SHORT_JOB;
     if (plain.seconds == 0 || paired.seconds == 0)
@@ -131,8 +131,8 @@ static const struct {
     [GM_ADVICE_UNKNOWN_SPEED] = {"unknown_speed", "the job's time is not known"},
     [GM_ADVICE_FEW_WORKERS] = {"few_workers",
                                "fewer than two connected devices could run a replica of this job"},
-    [GM_ADVICE_NO_HOUSE] = {"no_trusted_worker",
-                            "the outer step needs a trusted worker that knows DiLoCo and has "},
+    [GM_ADVICE_NO_TRUSTED] = {"no_trusted_worker",
+                              "the outer step needs a trusted worker that knows DiLoCo and has "},
     [GM_ADVICE_BATCH] = {"batch", "train.batch cannot be divided among the connected devices"},
     [GM_ADVICE_SHORT_JOB] =
         {"short_job", "the job has fewer than 1,500 steps, too few for DiLoCo's loss to be known"},
@@ -187,8 +187,8 @@ const char *gm_advice_text(const struct gm_advice *advice, char out[static GM_AD
     else if (advice->verdict != GM_ADVICE_FASTER)
         (void)snprintf(
             out, GM_ADVICE_TEXT_SIZE, "replicas no: %s%s\n", reasons[advice->verdict].text,
-            advice->verdict == GM_ADVICE_NO_HOUSE ? gm_text_from_size(with, advice->house_bytes)
-                                                  : "");
+            advice->verdict == GM_ADVICE_NO_TRUSTED ? gm_text_from_size(with, advice->trusted_bytes)
+                                                    : "");
     else
         (void)snprintf(
             out, GM_ADVICE_TEXT_SIZE,

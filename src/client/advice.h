@@ -12,7 +12,7 @@ enum gm_advice_verdict {
     GM_ADVICE_OLD_BROKER,
     GM_ADVICE_UNKNOWN_SPEED,
     GM_ADVICE_FEW_WORKERS,
-    GM_ADVICE_NO_HOUSE,
+    GM_ADVICE_NO_TRUSTED,
     GM_ADVICE_BATCH,
     GM_ADVICE_SHORT_JOB,
     GM_ADVICE_FAST_LINKS,
@@ -27,7 +27,7 @@ struct gm_advice {
     uint32_t device_count;          /* that would get replicas */
     double seconds, plain_seconds;  /* with replicas, and without */
     bool assumes_links;             /* that are not measured yet, to be home connections */
-    uint64_t house_bytes;           /* of NO_HOUSE: the memory for the outer step */
+    uint64_t trusted_bytes;         /* of NO_HOUSE: the memory for the outer step */
 };
 
 struct gm_advice gm_advice_make(const struct gm_estimate_job *job,

@@ -47,8 +47,8 @@ enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
         .gradient_flops = fmax(1, (double)sizes.flops[GM_TASK_GRADIENT]),
         .traced_bytes_per_flop =
             traced_bytes_per_flop(recipe, programs, (double)sizes.cost.step_flops),
-        .house_init_flops = initialises ? (double)sizes.trusted_flops[GM_TASK_INIT] : 0,
-        .house_sums_flops = gm_cost_sums_flops(recipe, programs)};
+        .trusted_init_flops = initialises ? (double)sizes.trusted_flops[GM_TASK_INIT] : 0,
+        .trusted_sums_flops = gm_cost_sums_flops(recipe, programs)};
     for (uint32_t i = 0; i < recipe->param_count; i++) {
         const struct gm_tensor_desc *desc = &programs->gradient->inputs[i].desc;
         out->weights_bytes += gm_tensor_size_bytes(desc);
@@ -72,20 +72,21 @@ static bool computes(const struct view *view, const struct gm_estimate_device *d
     const struct gm_estimate_job *job = view->job;
     return job->recipe.site_count == 0 && holds(view, device, GM_TASK_GRADIENT) &&
            (device->profiles >> gm_profile_offer(job->recipe.profile) & 1) != 0 &&
-           knows(job, device) && (device->house || device->price_min <= view->market->price);
+           knows(job, device) && (device->trusted || device->price_min <= view->market->price);
 }
 
 bool gm_estimate_takes_shards(const struct view *view, const struct gm_estimate_device *device)
 {
     const double up_s = upload_s(view, device, view->job->sizes.upload_bytes[GM_TASK_GRADIENT]);
     return computes(view, device) &&
-           (device->house || !gm_fit_upload_is_too_long(
-                                 1000 * up_s, 1000 * compute_s(device, view->job->gradient_flops)));
+           (device->trusted ||
+            !gm_fit_upload_is_too_long(1000 * up_s,
+                                       1000 * compute_s(device, view->job->gradient_flops)));
 }
 
 bool gm_estimate_takes_the_rest(const struct view *view, const struct gm_estimate_device *device)
 {
-    return device->house && computes(view, device) && holds(view, device, GM_TASK_REDUCE) &&
+    return device->trusted && computes(view, device) && holds(view, device, GM_TASK_REDUCE) &&
            holds(view, device, GM_TASK_UPDATE) && holds(view, device, GM_TASK_EVALUATE);
 }
 
@@ -144,7 +145,7 @@ double gm_estimate_segment_s(const struct view *view, const struct gm_estimate_d
 {
     const struct gm_estimate_job *job = view->job;
     const double flops = (double)job->sizes.cost.step_flops;
-    const double step_s = device->house && knows_twins(view, device)
+    const double step_s = device->trusted && knows_twins(view, device)
                               ? compute_s(device, flops)
                               : traced_s(view, device, flops) +
                                     holding_s(view, traced_s(view, device, flops), audits / steps);
@@ -161,7 +162,7 @@ static const struct gm_estimate_device *trainer_find(const struct view *view)
     double best_rate = -1;
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
-        const double rate = (double)device->flops_per_s / (device->house ? 2 : 1);
+        const double rate = (double)device->flops_per_s / (device->trusted ? 2 : 1);
         if (rate > best_rate && gm_estimate_takes_segments(view, device)) {
             best = device;
             best_rate = rate;
@@ -181,7 +182,7 @@ const struct gm_estimate_device *gm_estimate_replayer_find(const struct view *vi
         if (device->owner != trainer->owner && gm_estimate_takes_segments(view, device) &&
             gm_fit_replay((double)device->flops_per_s, (double)trainer->flops_per_s, flops,
                           view->market->segment_ms) &&
-            (found == NULL || (device->house && !found->house)))
+            (found == NULL || (device->trusted && !found->trusted)))
             found = device;
     }
     return found;
@@ -209,9 +210,9 @@ static struct segments segments_cut(const struct view *view,
             .upload_ms = 1000 * up_s,
             .first = first,
             .end_max = gm_length_end_max(&job->recipe, first, job->recipe.step_count, checked),
-            .steps_max = trainer->house ? UINT64_MAX
-                                        : gm_audit_steps_max((uint64_t)fmin(trust, UINT32_MAX))});
-        const double audits = trainer->house               ? 0
+            .steps_max = trainer->trusted ? UINT64_MAX
+                                          : gm_audit_steps_max((uint64_t)fmin(trust, UINT32_MAX))});
+        const double audits = trainer->trusted             ? 0
                               : trust < GM_AUDIT_PROBATION ? steps
                                                            : gm_audit_expected(steps, rate_ppm);
         const double own_s = gm_estimate_segment_s(view, trainer, steps, audits);
@@ -234,7 +235,7 @@ static struct plan segments_plan(const struct view *view, const struct gm_estima
     const double flops = steps_of(job) * (double)job->sizes.cost.step_flops +
                          evaluations_of(job) * (double)job->sizes.cost.evaluate_flops;
     const bool twins = recipe->replicate_ppm == GM_PPM;
-    const bool checked = !trainer->house && !twins &&
+    const bool checked = !trainer->trusted && !twins &&
                          (view->market->features & GM_FEATURE_TWINS) != 0 &&
                          gm_estimate_replayer_find(view, trainer, 0) != NULL;
     const struct segments all = segments_cut(view, trainer, checked);
@@ -248,7 +249,7 @@ static struct plan segments_plan(const struct view *view, const struct gm_estima
     const struct gm_estimate_device *second =
         gm_estimate_replayer_find(view, trainer, flops / count);
     const double chance =
-        trainer->house || (second == NULL && !twins)
+        trainer->trusted || (second == NULL && !twins)
             ? 0
             : fmin(1, (double)(recipe->replay_ppm + recipe->replicate_ppm) / GM_PPM);
     const double replays = floor(count * chance + MEDIAN_OFFSET);
@@ -259,13 +260,13 @@ static struct plan segments_plan(const struct view *view, const struct gm_estima
                         .reserve_flops = (double)job->sizes.cost.step_flops,
                         .seconds = fetch_s(view, trainer) + work_s,
                         .in_segments = true,
-                        .lacks_second = twins && !trainer->house && second == NULL};
+                        .lacks_second = twins && !trainer->trusted && second == NULL};
     if (second != NULL && replays > 0 && twins && knows_twins(view, second))
         plan.seconds = fmax(plan.seconds, fetch_s(view, second) + compute_s(second, flops));
     else if (second != NULL && replays > 0)
         plan.seconds =
             fmax(plan.seconds, work_s / count + traced_s(view, second, plan.checks_flops));
-    plan.flops = flops + plan.checks_flops + job->house_init_flops;
+    plan.flops = flops + plan.checks_flops + job->trusted_init_flops;
     for (size_t i = 0; i < view->market->device_count; i++)
         plan.device_count += gm_estimate_takes_segments(view, &view->market->devices[i]);
     return plan;
@@ -279,7 +280,7 @@ static struct plan plan_choose(const struct view *view)
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
         const struct gm_mode_device described = {
-            .trusted = device->house,
+            .trusted = device->trusted,
             .fits_shards = computes(view, device),
             .fits_the_rest = gm_estimate_takes_the_rest(view, device),
             .uploads_slowly = !gm_estimate_takes_shards(view, device),
@@ -318,7 +319,7 @@ static struct plan plan_assume(const struct gm_estimate_job *job,
     struct plan plan = gm_estimate_shards_plan(&(struct view){job, &assumed, false, HUGE_VAL});
     /* The budget must also last if only a trusted worker comes. */
     assumed.device_count = 1;
-    assumed.devices[0].house = true;
+    assumed.devices[0].trusted = true;
     const struct plan alone =
         gm_estimate_shards_plan(&(struct view){job, &assumed, false, HUGE_VAL});
     plan.spread_flops = fmax(plan.spread_flops, alone.flops - plan.flops);
@@ -335,7 +336,7 @@ static struct plan fed_plan(const struct view *view)
         trainer != NULL ? segments_plan(view, trainer) : (struct plan){.in_segments = true};
     plan.checks_flops = steps_of(job) * gm_feed_checks_flops(&job->recipe, &job->sizes.cost.fed);
     plan.flops = steps_of(job) * (double)job->sizes.cost.step_flops + plan.checks_flops +
-                 job->house_init_flops;
+                 job->trusted_init_flops;
     plan.reserve_flops = (double)job->sizes.cost.step_flops;
     return plan;
 }
@@ -372,7 +373,7 @@ static void rounds_describe(const struct gm_estimate_job *job, const struct plan
         .audits = plan->audits,
         .slow_count = plan->slow_count,
         .host_bytes = gm_fit_held_bytes(job->sizes.state_bytes, job->sizes.weights_bytes),
-        .house_bytes = job->sizes.memory[GM_TASK_UPDATE].plain_bytes};
+        .trusted_bytes = job->sizes.memory[GM_TASK_UPDATE].plain_bytes};
     quote->memory_bytes = quote->alone_bytes = gm_fit_device_bytes(&job->sizes);
 }
 
@@ -401,7 +402,7 @@ struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
         market->price == 0 ? HUGE_VAL : budget / GM_AUDIT_NEWCOMERS_PART / nano_per_flop});
     bool rated = true;
     for (size_t i = 0; i < market->device_count; i++) {
-        quote.has_house |= market->devices[i].house;
+        quote.has_trusted |= market->devices[i].trusted;
         quote.old_count += !knows(job, &market->devices[i]);
         rated &= market->devices[i].flops_per_s != 0;
     }
@@ -410,9 +411,9 @@ struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
     quote.device_count = plan.device_count;
     quote.in_segments = plan.in_segments;
     quote.lacks_second = plan.lacks_second;
-    quote.lacks_house =
-        plan.lacks_house || (plan.device_count > 0 && !plan.in_segments && plan.seconds == 0);
-    quote.seconds = quote.has_house && rated ? plan.seconds : 0;
+    quote.lacks_trusted =
+        plan.lacks_trusted || (plan.device_count > 0 && !plan.in_segments && plan.seconds == 0);
+    quote.seconds = quote.has_trusted && rated ? plan.seconds : 0;
     quote.seconds_high = quote.seconds > 0 ? fmax(quote.seconds, slow.seconds) : 0;
     if (gm_diloco_is_outer(&job->recipe))
         rounds_describe(job, &plan, &quote);

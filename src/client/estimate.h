@@ -18,7 +18,7 @@ struct gm_estimate_job {
     double traced_bytes_per_flop; /* that a worker hashes during a step */
     /* What a trusted worker is paid for (job/cost.h): the initial state, unless the job has it, and
        a step's reductions and update, which for DiLoCo are the outer step. */
-    double house_init_flops, house_sums_flops;
+    double trusted_init_flops, trusted_sums_flops;
     struct gm_estimate_audit {
         double bytes, ms; /* of a segment's step: its evidence, and for opening that */
         double shard_bytes;
@@ -41,7 +41,7 @@ struct gm_estimate_job gm_estimate_job_divide(const struct gm_estimate_job *job,
 /* As enum gm_supply_column has them. */
 struct gm_estimate_device {
     uint64_t owner;
-    bool house;
+    bool trusted;
     uint64_t features, profiles, memory_bytes, host_bytes, segment_bytes, price_min;
     uint64_t flops_per_s, up_bytes_per_s, verified_flops;
     struct gm_op_set operations;
@@ -72,8 +72,8 @@ struct gm_estimate {
     uint64_t host_bytes, alone_bytes;
     uint32_t device_count; /* that can compute the job; 0: the cost assumes established ones */
     uint32_t old_count;    /* whose workers are too old for it */
-    bool has_house;        /* a trusted worker is there, without which no job starts */
-    bool lacks_house;      /* the job would run in shards, and no trusted worker is able to */
+    bool has_trusted;      /* a trusted worker is there, without which no job starts */
+    bool lacks_trusted;    /* the job would run in shards, and no trusted worker is able to */
     bool lacks_second;     /* it needs two keys, and only one can run it */
     bool in_segments;
     uint64_t held_bytes; /* of a fed job: the host memory that a worker must offer to segments */
@@ -87,7 +87,7 @@ struct gm_estimate {
         uint64_t base_bytes; /* of the frozen weights, which it fetches too unless it has them */
         double audits;       /* of a provider's replica, on average */
         uint32_t slow_count; /* devices that could run a replica, but are too slow to get one */
-        uint64_t host_bytes, house_bytes; /* of memory: a worker's, and the trusted worker's */
+        uint64_t host_bytes, trusted_bytes; /* of memory: a worker's, and the trusted worker's */
     } rounds;
 };
 

@@ -44,8 +44,8 @@ struct gm_estimate_job gm_estimate_job_divide(const struct gm_estimate_job *job,
     const struct gm_recipe inner = gm_diloco_inner(recipe);
     out.sizes.cost.step_flops -= (uint64_t)(gradients_flops - gradients_flops / replicas);
     out.gradient_flops = gradients_flops / shards;
-    out.house_sums_flops = (double)outer_bytes * GM_COST_FLOPS_A_BYTE;
-    out.house_init_flops = (double)outer_state_bytes(job) * GM_COST_FLOPS_A_BYTE;
+    out.trusted_sums_flops = (double)outer_bytes * GM_COST_FLOPS_A_BYTE;
+    out.trusted_init_flops = (double)outer_state_bytes(job) * GM_COST_FLOPS_A_BYTE;
     out.sizes.weights_bytes = job->weights_bytes;
     out.sizes.delivery_bytes = job->update_bytes;
     out.sizes.waiting = gm_results_waiting(&inner);
@@ -69,7 +69,7 @@ static double replica_s(const struct view *view, const struct gm_estimate_device
                         double steps)
 {
     return gm_estimate_segment_s(view, device, steps,
-                                 device->house ? 0 : audits_of(view, device, steps));
+                                 device->trusted ? 0 : audits_of(view, device, steps));
 }
 
 static uint32_t able_count(const struct view *view)
@@ -96,7 +96,7 @@ static size_t takers_find(const struct view *view,
         const struct gm_estimate_device *device = &market->devices[i];
         const double rate = (double)device->flops_per_s;
         if (gm_estimate_takes_segments(view, device) &&
-            (device->house
+            (device->trusted
                  ? gm_fit_keeps_up(rate, (double)best_rate)
                  : gm_fit_replica(rate, (double)best_rate, view->job->recipe.shard_count)))
             trainers[count++] = device;
@@ -105,10 +105,10 @@ static size_t takers_find(const struct view *view,
 }
 
 struct round {
-    double seconds;    /* until the last update has arrived */
-    double start_s;    /* more in the first round, for the base model and the weights */
-    double replica_s;  /* of one replica, on average */
-    uint32_t by_house; /* replicas, which are not replayed */
+    double seconds;      /* until the last update has arrived */
+    double start_s;      /* more in the first round, for the base model and the weights */
+    double replica_s;    /* of one replica, on average */
+    uint32_t by_trusted; /* replicas, which are not replayed */
     const struct gm_estimate_device *provider; /* one that has a replica; NULL: none */
 };
 
@@ -135,7 +135,7 @@ static struct round round_deal(const struct view *view,
         for (size_t i = 0; i < count; i++) {
             const double up_s = upload_s(view, trainers[i], job->update_bytes);
             const double own_s = busy_s[i] + replica_s(view, trainers[i], steps) + up_s +
-                                 up_s / DOWN_TIMES + (trainers[i]->house ? ROUND_S : 0);
+                                 up_s / DOWN_TIMES + (trainers[i]->trusted ? ROUND_S : 0);
             next = own_s < end_s ? i : next;
             end_s = fmin(end_s, own_s);
         }
@@ -147,12 +147,12 @@ static struct round round_deal(const struct view *view,
             fmax(round.start_s,
                  fetch_s(view, device) + upload_s(view, device, job->weights_bytes) / DOWN_TIMES);
         round.replica_s += own_s / job->recipe.shard_count;
-        round.by_house += device->house;
-        round.provider = device->house ? round.provider : device;
+        round.by_trusted += device->trusted;
+        round.provider = device->trusted ? round.provider : device;
     }
     /* The round waits for the replica that drew the most audits. Their number is a Poisson count.
      */
-    const size_t providers = gm_u64_min(count, job->recipe.shard_count - round.by_house);
+    const size_t providers = gm_u64_min(count, job->recipe.shard_count - round.by_trusted);
     if (round.provider != NULL)
         round.seconds += deviations_of_largest(providers) *
                          sqrt(audits_of(view, round.provider, steps)) *
@@ -161,12 +161,12 @@ static struct round round_deal(const struct view *view,
 }
 
 /* The fastest trusted device that holds the outer step; NULL: none. */
-static const struct gm_estimate_device *house_find(const struct view *view)
+static const struct gm_estimate_device *outer_find(const struct view *view)
 {
     const struct gm_estimate_device *best = NULL;
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
-        if (device->house && (device->features & GM_FEATURE_DILOCO) != 0 &&
+        if (device->trusted && (device->features & GM_FEATURE_DILOCO) != 0 &&
             holds(view, device, GM_TASK_UPDATE) &&
             (best == NULL || device->flops_per_s > best->flops_per_s))
             best = device;
@@ -174,11 +174,11 @@ static const struct gm_estimate_device *house_find(const struct view *view)
     return best;
 }
 
-static double outer_s(const struct gm_estimate_job *job, const struct gm_estimate_device *house)
+static double outer_s(const struct gm_estimate_job *job, const struct gm_estimate_device *trusted)
 {
     const uint64_t moved_bytes =
         3 * job->weights_bytes + (job->recipe.shard_count + 1) * job->update_bytes;
-    return compute_s(house, job->house_sums_flops) + gm_speed_store_ms(moved_bytes) / 1000;
+    return compute_s(trusted, job->trusted_sums_flops) + gm_speed_store_ms(moved_bytes) / 1000;
 }
 
 /* ---- all rounds ---- */
@@ -195,7 +195,7 @@ struct plan gm_estimate_rounds_plan(const struct view *view)
 {
     const struct gm_estimate_job *job = view->job;
     const struct gm_recipe *recipe = &job->recipe;
-    const struct gm_estimate_device *trainers[GM_SUPPLY_ROWS], *house = house_find(view);
+    const struct gm_estimate_device *trainers[GM_SUPPLY_ROWS], *trusted = outer_find(view);
     const size_t count = takers_find(view, trainers);
     const double rounds = recipe->step_count - job->first_step, replicas = recipe->shard_count;
     const double steps =
@@ -209,24 +209,24 @@ struct plan gm_estimate_rounds_plan(const struct view *view)
                             gm_estimate_replayer_find(view, round.provider, replica_flops) == NULL);
     const double chance =
         unchecked ? 0 : fmin(1, (double)(recipe->replay_ppm + recipe->replicate_ppm) / GM_PPM);
-    const double runs = rounds * (replicas - round.by_house);
+    const double runs = rounds * (replicas - round.by_trusted);
     const double replays = floor(runs * chance + MEDIAN_OFFSET);
     /* A late replica is run twice, and both runs are paid. */
     const double more = 3 * sqrt(runs * chance * (1 - chance)) + rounds;
     struct plan plan = {.checks_flops = replays * replica_flops + chance * evaluations_flops,
                         .spread_flops = more * replica_flops,
-                        .reserve_flops = replicas * replica_flops + job->house_sums_flops,
+                        .reserve_flops = replicas * replica_flops + job->trusted_sums_flops,
                         .device_count = (uint32_t)count,
                         .slow_count = able_count(view) - (uint32_t)count,
                         .audits = audits_of(view, round.provider, steps / fmax(1, rounds)),
                         .in_segments = true,
-                        .lacks_house = house == NULL};
-    plan.flops = rounds * (replicas * replica_flops + job->house_sums_flops) + evaluations_flops +
-                 plan.checks_flops + job->house_init_flops;
-    if (count == 0 || house == NULL)
+                        .lacks_trusted = trusted == NULL};
+    plan.flops = rounds * (replicas * replica_flops + job->trusted_sums_flops) + evaluations_flops +
+                 plan.checks_flops + job->trusted_init_flops;
+    if (count == 0 || trusted == NULL)
         return plan;
     /* Replays and evaluations fill the devices' idle time first, and the job waits for the last. */
-    const double round_s = ROUND_S + round.seconds + outer_s(job, house);
+    const double round_s = ROUND_S + round.seconds + outer_s(job, trusted);
     const double beside_s =
         (plan.checks_flops + evaluations_flops) / replica_flops * round.replica_s;
     const double spare_s = rounds * round_s * fmax(0, (double)count - replicas);

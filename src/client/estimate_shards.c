@@ -26,7 +26,7 @@ static double shard_s(const struct view *view, const struct gm_estimate_device *
 /* A provider sends the answer to a challenge with every gradient. */
 static double result_s(const struct view *view, const struct gm_estimate_device *device)
 {
-    const uint64_t answer_bytes = device->house ? 0 : (uint64_t)view->job->audit.shard_bytes;
+    const uint64_t answer_bytes = device->trusted ? 0 : (uint64_t)view->job->audit.shard_bytes;
     return upload_s(view, device, view->job->sizes.upload_bytes[GM_TASK_GRADIENT] + answer_bytes);
 }
 
@@ -58,8 +58,8 @@ static struct team team_make(const struct view *view, bool with_providers)
         const struct gm_estimate_device *device = &view->market->devices[i];
         team.has[i] =
             gm_estimate_takes_shards(view, device) &&
-            (device->house || shard_s(view, device) + uploads * result_s(view, device) < late_s);
-        team.providers += team.has[i] && !device->house;
+            (device->trusted || shard_s(view, device) + uploads * result_s(view, device) < late_s);
+        team.providers += team.has[i] && !device->trusted;
     }
     return team;
 }
@@ -77,7 +77,7 @@ static double shards_deal(const struct view *view, const struct team *team, doub
     double free_s[GM_SUPPLY_ROWS], sent_s[GM_SUPPLY_ROWS] = {0}, end_s = 0;
     for (size_t i = 0; i < count; i++) {
         const double start_s =
-            devices[i].house ? TASK_S / 2 + compute_s(&devices[i], chores_flops) : 0;
+            devices[i].trusted ? TASK_S / 2 + compute_s(&devices[i], chores_flops) : 0;
         free_s[i] = team->has[i] ? start_s : HUGE_VAL;
     }
     /* With more providers than shards, they take turns. */
@@ -172,9 +172,9 @@ static struct checks checks_count(const struct view *view, const double shards[]
             const bool same = devices[j].owner == devices[i].owner;
             own += same ? shards[j] : 0;
             first = first && !(same && j < i);
-            has_peer = has_peer || (!same && !devices[j].house && shards[j] > 0);
+            has_peer = has_peer || (!same && !devices[j].trusted && shards[j] > 0);
         }
-        if (first && !devices[i].house)
+        if (first && !devices[i].trusted)
             checks_add(view, (double)devices[i].verified_flops / view->job->gradient_flops, own,
                        has_peer, &checks);
     }
@@ -194,14 +194,14 @@ struct plan gm_estimate_shards_plan(const struct view *view)
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
         plan.device_count += gm_estimate_takes_shards(view, device);
-        trusted_devices += device->house && gm_estimate_takes_shards(view, device);
-        by_trusted += device->house ? shards[i] : 0;
+        trusted_devices += device->trusted && gm_estimate_takes_shards(view, device);
+        by_trusted += device->trusted ? shards[i] : 0;
     }
     const struct checks checks = gm_profile_is_exact(job->recipe.profile)
                                      ? checks_count(view, shards)
                                      : (struct checks){0, 0, 0};
     const double halved = fmax(0, checks.forced - ceil(view->newcomers_flops / replay));
-    const double sums = steps * job->house_sums_flops + job->house_init_flops;
+    const double sums = steps * job->trusted_sums_flops + job->trusted_init_flops;
     const double evaluations =
         evaluations_of(job) * (double)job->sizes.trusted_flops[GM_TASK_EVALUATE];
     const double paid = job->recipe.site_count > 0 || job->unpaid ? 0 : own;

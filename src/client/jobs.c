@@ -109,9 +109,6 @@ enum gm_status gm_market_job_cancel(struct gm_market *market, const uint8_t id[s
                                     struct gm_error *err)
 {
     struct gm_message request = {.type = GM_MESSAGE_CANCEL};
-    struct gm_reply reply;
     memcpy(request.cancel.job, id, GM_ID_BYTES);
-    GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_OK, &reply, err));
-    gm_reply_fini(&reply);
-    return GM_OK;
+    return gm_market_send_ok(market, &request, err);
 }

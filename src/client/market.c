@@ -9,7 +9,7 @@
 #include "client/terms.h"
 #include "message/reasons.h"
 
-enum { PATIENCE_MS = 30000, TOUR_DESKS_MAX = 32 };
+enum { PATIENCE_MS = 30000, TOUR_PARTITIONS_MAX = 32 };
 
 /* Once, however many requests are waiting. */
 static void delay_tell(void *ctx, const char *why)
@@ -94,29 +94,39 @@ enum gm_status gm_market_ask(struct gm_market *market, const struct gm_message *
 }
 
 /* Where nobody serves a partition, the client stays with any broker that answers. */
-static bool partition_reach(struct gm_market *market, uint32_t desk)
+static bool partition_reach(struct gm_market *market, uint32_t partition)
 {
     const struct gm_message request = {.type = GM_MESSAGE_TERMS_ASK};
     struct gm_reply reply;
-    uint32_t desks;
-    gm_client_go(market->client, desk);
+    uint32_t partition_count;
+    gm_client_go(market->client, partition);
     if (gm_transfer_ask(&market->transfer, GM_PORT_CONTROL, &request, GM_MESSAGE_TERMS, &reply,
                         NULL) != GM_OK)
         return false;
     gm_reply_fini(&reply);
-    return gm_client_partition(market->client, &desks) == desk;
+    return gm_client_partition(market->client, &partition_count) == partition;
+}
+
+enum gm_status gm_market_send_ok(struct gm_market *market, const struct gm_message *request,
+                                 struct gm_error *err)
+{
+    struct gm_reply reply;
+    GM_TRY(gm_market_ask(market, request, GM_MESSAGE_OK, &reply, err));
+    gm_reply_fini(&reply);
+    return GM_OK;
 }
 
 bool gm_market_tour_next(struct gm_market *market, struct gm_market_tour *tour)
 {
-    uint32_t desks;
-    const uint32_t desk = gm_client_partition(market->client, &desks);
+    uint32_t partition_count;
+    const uint32_t partition = gm_client_partition(market->client, &partition_count);
     if (!tour->begun) {
         tour->begun = true;
         return true;
     }
-    tour->first = tour->first == 0 ? desk : tour->first;
-    while (desks > 1 && ++tour->last <= desks && tour->last < TOUR_DESKS_MAX) {
+    tour->first = tour->first == 0 ? partition : tour->first;
+    while (partition_count > 1 && ++tour->last <= partition_count &&
+           tour->last < TOUR_PARTITIONS_MAX) {
         if (tour->last == tour->first)
             continue;
         if (partition_reach(market, tour->last))
@@ -128,12 +138,12 @@ bool gm_market_tour_next(struct gm_market *market, struct gm_market_tour *tour)
 
 enum gm_status gm_market_tour_end(const struct gm_market_tour *tour, struct gm_error *err)
 {
-    char list[4 * TOUR_DESKS_MAX] = "";
+    char list[4 * TOUR_PARTITIONS_MAX] = "";
     int length = 0;
-    for (uint32_t desk = 1; desk < TOUR_DESKS_MAX; desk++) {
-        if ((tour->missing >> desk & 1) != 0)
+    for (uint32_t partition = 1; partition < TOUR_PARTITIONS_MAX; partition++) {
+        if ((tour->missing >> partition & 1) != 0)
             length += snprintf(list + length, sizeof list - (size_t)length, "%s%u",
-                               length > 0 ? ", " : "", desk);
+                               length > 0 ? ", " : "", partition);
     }
     if (length == 0)
         return GM_OK;
@@ -266,7 +276,8 @@ const char *gm_job_state_name(uint64_t state)
     return state < sizeof names / sizeof *names ? names[state] : names[0];
 }
 
-enum gm_status gm_job_state_status(uint64_t state)
+/* The status that a waiting caller ends with: GM_OK for done, GM_BUSY while it runs. */
+static enum gm_status job_state_status(uint64_t state)
 {
     switch (state) {
     case GM_JOB_RUNNING:
@@ -284,7 +295,7 @@ enum gm_status gm_job_state_status(uint64_t state)
 
 enum gm_status gm_job_view_outcome(const struct gm_job_view *view, struct gm_error *err)
 {
-    enum gm_status status = gm_job_state_status(view->state);
+    enum gm_status status = job_state_status(view->state);
     if (status == GM_OK)
         return GM_OK;
     if (gm_job_view_has(view, GM_REASON_NAN_CLAIMED))

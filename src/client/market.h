@@ -46,10 +46,13 @@ enum { GM_JOB_HEX_SIZE = 2 * GM_ID_BYTES + 1 };
 enum gm_status gm_market_ask(struct gm_market *market, const struct gm_message *request,
                              enum gm_message_type expected, struct gm_reply *reply,
                              struct gm_error *err) GM_MUST_USE;
+/* The same for a request that is only acknowledged. */
+enum gm_status gm_market_send_ok(struct gm_market *market, const struct gm_message *request,
+                                 struct gm_error *err) GM_MUST_USE;
 
 /* Every partition that has a broker once, from the one that is asked already. */
 struct gm_market_tour {
-    uint32_t first, last; /* desks */
+    uint32_t first, last; /* partitions */
     uint32_t missing;     /* a set of those that had none, each at its number */
     bool begun;
 };
@@ -156,8 +159,6 @@ bool gm_job_view_has(const struct gm_job_view *view, enum gm_reason reason);
 bool gm_job_view_unfunded(const struct gm_job_view *view);
 /* "running", "done", ... */
 const char *gm_job_state_name(uint64_t state);
-/* The status that a waiting caller ends with: GM_OK for done, GM_BUSY while it runs. */
-enum gm_status gm_job_state_status(uint64_t state);
 /* GM_OK for a job that is done, else why it ended. */
 enum gm_status gm_job_view_outcome(const struct gm_job_view *view,
                                    struct gm_error *err) GM_MUST_USE;

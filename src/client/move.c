@@ -1,6 +1,5 @@
 /* A job from one broker to another, by way of a folder: no broker holds anybody. */
 #include <stdlib.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "base/file.h"

@@ -52,7 +52,7 @@ static void trusted_count(struct gm_market *market, struct gm_market_natives *na
         const uint8_t *row = rows.data + at;
         const uint64_t native =
             (gm_load_u64(row + 8 * GM_SUPPLY_PROFILES) >> GM_SUPPLY_NATIVE_SHIFT) - 1;
-        if (gm_load_u64(row + 8 * GM_SUPPLY_HOUSE) != 0 && native < GM_PROFILE_END)
+        if (gm_load_u64(row + 8 * GM_SUPPLY_TRUSTED) != 0 && native < GM_PROFILE_END)
             natives->of[native]++;
     }
     gm_reply_fini(&reply);

@@ -197,3 +197,15 @@ enum gm_status gm_order_send(struct gm_market *market, const struct gm_order *or
                                     "repeat the command with %s%s",
                        order->name != NULL ? "the same --id" : "--id ", order->drawn);
 }
+
+enum gm_status gm_order_book(struct gm_market *market, struct gm_order *order,
+                             struct gm_message *request, uint8_t id[static GM_ID_BYTES],
+                             struct gm_error *err)
+{
+    struct gm_reply reply;
+    GM_TRY(gm_order_begin(market, order, err));
+    memcpy(id, order->id.bytes, GM_ID_BYTES);
+    GM_TRY(gm_order_send(market, order, request, GM_MESSAGE_OK, &reply, err));
+    gm_reply_fini(&reply);
+    return GM_OK;
+}

@@ -35,4 +35,9 @@ enum gm_status gm_order_send(struct gm_market *market, const struct gm_order *or
                              const struct gm_message *request, enum gm_message_type expected,
                              struct gm_reply *reply, struct gm_error *err) GM_MUST_USE;
 
+/* Both steps for a request that is only acknowledged. `id` is the request's field for it. */
+enum gm_status gm_order_book(struct gm_market *market, struct gm_order *order,
+                             struct gm_message *request, uint8_t id[static GM_ID_BYTES],
+                             struct gm_error *err) GM_MUST_USE;
+
 #endif

@@ -11,25 +11,20 @@ enum gm_status gm_market_recheck(struct gm_market *market, const uint8_t id[stat
     struct gm_message request = {.type = GM_MESSAGE_BUDGET};
     struct gm_order order = {.name = choice->name, .job = id};
     struct gm_job_view view;
-    struct gm_reply reply;
     GM_TRY(gm_job_view_get(market, id, &view, err));
     if ((gm_client_features(market->client) & GM_FEATURE_RECHECK) == 0)
         return gm_error_set(err, GM_UNSUPPORTED, "this broker is too old to recheck jobs");
     *needed = view.doubtful_steps > 0;
     if (!*needed)
         return GM_OK;
-    GM_TRY(gm_order_begin(market, &order, err));
     request.budget = (struct gm_msg_budget){
         .nano = choice->budget_nano,
         .price_max = GM_AS_IT_IS,
         .redo_ppm = GM_AS_IT_IS,
         .recheck = choice->keep ? GM_RECHECK_KEEP : GM_RECHECK_PAY,
     };
-    memcpy(request.budget.request, order.id.bytes, GM_ID_BYTES);
     memcpy(request.budget.job, id, GM_ID_BYTES);
-    GM_TRY(gm_order_send(market, &order, &request, GM_MESSAGE_OK, &reply, err));
-    gm_reply_fini(&reply);
-    return GM_OK;
+    return gm_order_book(market, &order, &request, request.budget.request, err);
 }
 
 enum gm_status gm_job_view_clean(const struct gm_job_view *view, struct gm_error *err)

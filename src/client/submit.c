@@ -113,8 +113,8 @@ static enum gm_status terms_heed(struct gm_market *market, const struct gm_marke
     const enum gm_status status = gm_market_terms_get(market, &out->terms, err);
     if (status != GM_OK)
         return status == GM_UNSUPPORTED && budget->nano == 0 ? GM_OK : status;
-    if (out->terms.desk != 0 && budget->id == NULL)
-        gm_client_go(market->client, out->terms.desk);
+    if (out->terms.partition != 0 && budget->id == NULL)
+        gm_client_go(market->client, out->terms.partition);
     return GM_OK;
 }
 
@@ -338,7 +338,6 @@ static enum gm_status job_try(struct gm_market *market, const struct gm_composed
     struct gm_message request = {
         .type = GM_MESSAGE_SUBMIT,
         .submit = {.budget_nano = budget->nano, .trial_bytes = stored_bytes(composed)}};
-    struct gm_reply reply;
     struct gm_buf recipe;
     if ((gm_client_features(market->client) & GM_FEATURE_FLEET) == 0)
         return GM_OK;
@@ -347,9 +346,7 @@ static enum gm_status job_try(struct gm_market *market, const struct gm_composed
         memcpy(request.submit.recipe, gm_blake3(recipe.data, recipe.size_bytes).bytes,
                GM_ROOT_BYTES);
     gm_buf_fini(&recipe);
-    GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_OK, &reply, err));
-    gm_reply_fini(&reply);
-    return GM_OK;
+    return gm_market_send_ok(market, &request, err);
 }
 
 /* A broker that has taken over meanwhile may lack the base that the last one derived. */

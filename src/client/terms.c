@@ -49,7 +49,7 @@ enum gm_status gm_market_terms_get(struct gm_market *market, struct gm_market_te
     const struct gm_msg_terms *said = &reply.message.terms;
     out->price = said->price;
     out->fee_ppm = said->fee_ppm;
-    out->desk = (uint32_t)said->desk;
+    out->partition = (uint32_t)said->partition;
     out->has_held = token_open(market, said->token, &out->held);
     out->has_next =
         token_open(market, said->next, &out->next) &&
@@ -97,7 +97,7 @@ static struct gm_estimate_device device_read(const uint8_t row[static GM_SUPPLY_
     for (size_t i = 0; i < GM_SUPPLY_COLUMNS; i++, row += 8)
         at[i] = gm_load_u64(row);
     struct gm_estimate_device device = {.owner = at[GM_SUPPLY_OWNER],
-                                        .house = at[GM_SUPPLY_HOUSE] != 0,
+                                        .trusted = at[GM_SUPPLY_TRUSTED] != 0,
                                         .features = at[GM_SUPPLY_FEATURES],
                                         .profiles = at[GM_SUPPLY_PROFILES],
                                         .memory_bytes = at[GM_SUPPLY_MEMORY_BYTES],

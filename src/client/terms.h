@@ -13,7 +13,7 @@ const char *gm_market_currency(struct gm_market *market);
 
 struct gm_market_terms {
     uint64_t price, fee_ppm;
-    uint32_t desk;               /* the partition with most room for a job; 0: this one */
+    uint32_t partition;          /* the partition with most room for a job; 0: this one */
     char help[GM_WIRE_TEXT_MAX]; /* how this key gets credits, as a sentence; safe to show */
     /* The signed terms, and those that are announced. Older brokers send neither. */
     bool has_held, has_next;

@@ -34,7 +34,7 @@ static struct gm_edge_matmul matmul_shape(struct gm_case *c)
 
 /* Small, wide, tall, deep across segments; batched or not, transposed either way, bias or none.
    The rows of b hold whole blocks of `block` elements. */
-static void make_product(struct gm_case *c, bool may_batch, uint64_t block)
+static void make_matmul(struct gm_case *c, bool may_batch, uint64_t block)
 {
     bool edge = gm_case_is_edge(c);
     struct gm_edge_matmul s = edge ? gm_edge_matmul(c->seed) : matmul_shape(c);
@@ -51,30 +51,30 @@ static void make_product(struct gm_case *c, bool may_batch, uint64_t block)
 
 void gm_case_make_matmul(struct gm_case *c)
 {
-    make_product(c, true, 1);
+    make_matmul(c, true, 1);
 }
 
 void gm_case_make_matmul_bf16(struct gm_case *c)
 {
-    make_product(c, false, 1);
+    make_matmul(c, false, 1);
     gm_case_halve(c, 1, GM_DTYPE_BF16);
 }
 
 void gm_case_make_matmul_f16(struct gm_case *c)
 {
-    make_product(c, false, 1);
+    make_matmul(c, false, 1);
     gm_case_halve(c, 1, GM_DTYPE_F16);
 }
 
 void gm_case_make_matmul_nf4(struct gm_case *c)
 {
-    make_product(c, false, gm_quant_block(GM_DTYPE_NF4));
+    make_matmul(c, false, gm_quant_block(GM_DTYPE_NF4));
     gm_case_quantize(c, 1, GM_DTYPE_NF4);
 }
 
 void gm_case_make_matmul_q8(struct gm_case *c)
 {
-    make_product(c, false, gm_quant_block(GM_DTYPE_Q8));
+    make_matmul(c, false, gm_quant_block(GM_DTYPE_Q8));
     gm_case_quantize(c, 1, GM_DTYPE_Q8);
 }
 

@@ -16,15 +16,16 @@ uint64_t gm_draw_range(struct gm_draw *draw, uint64_t low, uint64_t high)
     return low + gm_draw_u32(draw) % (high - low + 1);
 }
 
-float gm_draw_unit(struct gm_draw *draw)
+/* In [0, 1). */
+static float draw_unit(struct gm_draw *draw)
 {
     return (float)(gm_draw_u32(draw) >> 8) * 0x1p-24f;
 }
 
 static float triangular(struct gm_draw *draw)
 {
-    float first = gm_draw_unit(draw); /* in two steps: C leaves open which operand is drawn first */
-    return 3.0f * (first + gm_draw_unit(draw) - 1.0f);
+    float first = draw_unit(draw); /* in two steps: C leaves open which operand is drawn first */
+    return 3.0f * (first + draw_unit(draw) - 1.0f);
 }
 
 static void shuffle(struct gm_draw *draw, float *x, uint64_t count)
@@ -43,7 +44,7 @@ static void fill_f32(struct gm_draw *draw, struct gm_tensor *tensor, enum gm_fil
     uint64_t count = gm_tensor_count(&tensor->desc);
     for (uint64_t i = 0; i < count; i++) {
         if (fill == GM_FILL_POSITIVE)
-            x[i] = 0.25f + 3.75f * gm_draw_unit(draw);
+            x[i] = 0.25f + 3.75f * draw_unit(draw);
         else if (fill == GM_FILL_DISTINCT)
             x[i] = (float)i * 0.25f - (float)count / 8.0f;
         else

@@ -13,8 +13,6 @@ struct gm_draw {
 uint32_t gm_draw_u32(struct gm_draw *draw);
 /* In [low, high], both included. */
 uint64_t gm_draw_range(struct gm_draw *draw, uint64_t low, uint64_t high);
-/* In [0, 1). */
-float gm_draw_unit(struct gm_draw *draw);
 
 /* How a tensor's elements are drawn. */
 enum gm_fill {

@@ -53,16 +53,10 @@ void gm_suite_report_broken(struct gm_suite *suite, uint32_t subject, const char
     gm_suite_report(suite, subject, &result);
 }
 
-static uint32_t bits_set(uint32_t word)
-{
-    uint32_t count = 0;
-    for (; word != 0; word &= word - 1)
-        count++;
-    return count;
-}
-
-void gm_suite_compare(struct gm_conformance_result *result, const char *output,
-                      const struct gm_tensor *want, const struct gm_tensor *got)
+/* Adds the values of one output to the result: 4-byte elements, compared as bits; other types byte
+   by byte are not made by any program. */
+static void suite_compare(struct gm_conformance_result *result, const char *output,
+                          const struct gm_tensor *want, const struct gm_tensor *got)
 {
     const uint32_t *expected = want->data;
     const uint32_t *words = got->data;
@@ -80,7 +74,7 @@ void gm_suite_compare(struct gm_conformance_result *result, const char *output,
             result->want = expected[i];
         }
         result->values_differing++;
-        result->bits_differing += bits_set(words[i] ^ expected[i]);
+        result->bits_differing += (uint32_t)__builtin_popcountll(words[i] ^ expected[i]);
     }
 }
 
@@ -88,5 +82,5 @@ void gm_suite_compare_all(struct gm_conformance_result *result, const struct gm_
                           const struct gm_tensor *want, const struct gm_tensor *got)
 {
     for (uint32_t j = 0; j < program->output_count; j++)
-        gm_suite_compare(result, program->outputs[j].name, &want[j], &got[j]);
+        suite_compare(result, program->outputs[j].name, &want[j], &got[j]);
 }

@@ -30,10 +30,6 @@ void gm_suite_report(struct gm_suite *suite, uint32_t subject,
 void gm_suite_report_broken(struct gm_suite *suite, uint32_t subject, const char *name,
                             const char *text, const struct gm_error *err);
 
-/* Adds the values of one output to the result: 4-byte elements, compared as bits; other types byte
-   by byte are not made by any program. */
-void gm_suite_compare(struct gm_conformance_result *result, const char *output,
-                      const struct gm_tensor *want, const struct gm_tensor *got);
 /* All outputs of a program. */
 void gm_suite_compare_all(struct gm_conformance_result *result, const struct gm_program *program,
                           const struct gm_tensor *want, const struct gm_tensor *got);

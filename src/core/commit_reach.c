@@ -422,15 +422,6 @@ struct gm_reach_need gm_reach_need(const struct gm_program *program, const struc
 
 /* ---- sizes ---- */
 
-static struct gm_tile_layout layout_of(const struct gm_tensor_desc *desc)
-{
-    struct gm_tile_layout layout;
-    enum gm_status status = gm_tensor_layout(desc, &layout, NULL);
-    assert(status == GM_OK); /* values of a program are below 2^48 bytes */
-    (void)status;
-    return layout;
-}
-
 static uint64_t depth(uint64_t count)
 {
     uint64_t levels = 0;
@@ -443,7 +434,7 @@ static uint64_t depth(uint64_t count)
 
 uint64_t gm_reach_bytes(const struct gm_tensor_desc *desc, enum gm_reach reach)
 {
-    struct gm_tile_layout layout = layout_of(desc);
+    struct gm_tile_layout layout = gm_tensor_layout_of(desc);
     const uint64_t path_bytes = depth(layout.tile_count) * SIBLING_BYTES;
     uint64_t strip_bytes = gm_tensor_cols(desc) * GM_TILE_SIDE * gm_dtype_size_bytes(desc->dtype);
     if (reach == GM_REACH_NONE)

@@ -7,7 +7,6 @@
    are bounded, and what stays between two of them is a checkpoint. The bound that gives the lowest
    peak is found by trying; in a transformer it leaves each layer's input. */
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/mem.h"
 #include "core/plan_derive.h"

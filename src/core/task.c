@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "core/format.h"
 #include "trust/blake3/blake3.h"
+#include "trust/cbor/record.h"
 
 /* Keys of a task's map. Stable. */
 enum {
@@ -324,5 +325,23 @@ enum gm_status gm_task_hash(const struct gm_task *task, struct gm_hash *hash)
     if (status == GM_OK)
         *hash = gm_blake3(bytes.data, bytes.size_bytes);
     gm_buf_fini(&bytes);
+    return status;
+}
+
+enum gm_status gm_program_outputs_root(const struct gm_program *program,
+                                       const struct gm_hash *roots, struct gm_hash *out,
+                                       struct gm_error *err)
+{
+    struct gm_record *records = gm_mem_new(program->output_count, sizeof *records);
+    if (records == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    for (uint32_t i = 0; i < program->output_count; i++) {
+        const struct gm_tensor_desc *desc = &program->values[program->outputs[i].value];
+        records[i] = (struct gm_record){
+            .output = i, .dtype = desc->dtype, .rank = desc->rank, .root = roots[i]};
+        memcpy(records[i].dims, desc->dims, sizeof records[i].dims);
+    }
+    const enum gm_status status = gm_tensor_list_root(records, program->output_count, out, err);
+    gm_mem_free(records);
     return status;
 }

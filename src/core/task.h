@@ -113,4 +113,9 @@ bool gm_task_slice_fits(const struct gm_slice *slice, const struct gm_input *inp
 enum gm_status gm_task_inputs_root(const struct gm_task *task, const struct gm_program *program,
                                    struct gm_hash *root) GM_MUST_USE;
 
+/* The list root that a worker attests, from the root of each of the program's outputs. */
+enum gm_status gm_program_outputs_root(const struct gm_program *program,
+                                       const struct gm_hash *roots, struct gm_hash *out,
+                                       struct gm_error *err) GM_MUST_USE;
+
 #endif

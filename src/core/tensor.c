@@ -156,3 +156,12 @@ char *gm_tensor_desc_text(char out[GM_TENSOR_TEXT_CHARS], const struct gm_tensor
     snprintf(out + at, (size_t)(GM_TENSOR_TEXT_CHARS - at), ")");
     return out;
 }
+
+struct gm_tile_layout gm_tensor_layout_of(const struct gm_tensor_desc *desc)
+{
+    struct gm_tile_layout layout;
+    enum gm_status status = gm_tensor_layout(desc, &layout, NULL);
+    assert(status == GM_OK); /* valid descriptions have sizes that fit */
+    (void)status;
+    return layout;
+}

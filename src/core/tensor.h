@@ -68,6 +68,8 @@ uint64_t gm_tensor_cols(const struct gm_tensor_desc *desc);
  */
 enum gm_status gm_tensor_layout(const struct gm_tensor_desc *desc, struct gm_tile_layout *layout,
                                 struct gm_error *err) GM_MUST_USE;
+/* The same for a valid description, whose size fits. */
+struct gm_tile_layout gm_tensor_layout_of(const struct gm_tensor_desc *desc);
 
 /* "f32 (4, 128, 768)" into the caller's buffer; returns `out`. */
 enum { GM_TENSOR_TEXT_CHARS = 224 };

@@ -21,7 +21,7 @@ struct gm_site_policy {
         min_sites; /* that a job must name; 0: the default (federated/privacy/secagg_rules.c) */
     bool allow_secagg_v1;   /* decides the card's `sum_version` when the dataset is added */
     const char *witness;    /* verifier key of who countersigns the budget's log; NULL: nobody */
-    const char *checkpoint; /* the file in which he does */
+    const char *checkpoint; /* the file in which the witness signs */
     struct gm_site_columns columns; /* of a table; `classes` of every dataset */
     struct gm_json *doc;            /* holds the texts */
 };

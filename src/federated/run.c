@@ -38,7 +38,7 @@ static uint32_t joined_count(const struct run *run, uint32_t person)
     return first == NULL ? 0 : first[person + 1] - first[person];
 }
 
-/* One of the person's. Who has none, as his texts teach nothing, counts as nobody. */
+/* One of the person's. A person whose texts teach nothing has none, and is not counted. */
 static struct gm_site_record_at record_pick(struct run *run, uint32_t person)
 {
     const uint32_t first = run->first[person], count = run->first[person + 1] - first;
@@ -53,7 +53,7 @@ static struct gm_site_record_at record_pick(struct run *run, uint32_t person)
     return (struct gm_site_record_at){.there = true, .joined = gm_site_appended_row(joined, row)};
 }
 
-/* Each person by a lot of his own, and one of his records. */
+/* Poisson sampling of people, and one record of each. */
 static enum gm_status people_run(struct run *run, struct gm_error *err)
 {
     const struct gm_site_dataset *set = run->set;

@@ -82,7 +82,7 @@ static enum gm_status found_read(struct gm_hub_part *part, struct gm_error *err)
     }
 }
 
-/* Who had it before may have given it its name meanwhile. */
+/* The previous holder may have renamed it meanwhile. */
 static enum gm_status part_take_over(struct gm_hub_part *part, const char *blob,
                                      struct gm_error *err)
 {

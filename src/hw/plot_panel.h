@@ -31,8 +31,6 @@ double gm_plot_y(const struct gm_plot_scale *scale, double value);
 void gm_plot_room_take(struct gm_plot_room *room, struct gm_plot_box box);
 /* Along a line, so that no label lies across it. */
 void gm_plot_room_take_line(struct gm_plot_room *room, double x0, double y0, double x1, double y1);
-/* Takes the box, if it is free. */
-bool gm_plot_room_try(struct gm_plot_room *room, struct gm_plot_box box);
 /* The free place for a text of this size that is nearest to a point, with a free way between the
  * two; takes it. False: none. */
 bool gm_plot_room_find(struct gm_plot_room *room, double x, double y, double width, double height,

@@ -55,7 +55,8 @@ static bool is_free(const struct gm_plot_room *room, const struct gm_plot_box *b
     return true;
 }
 
-bool gm_plot_room_try(struct gm_plot_room *room, struct gm_plot_box box)
+/* Takes the box, if it is free. */
+static bool plot_room_try(struct gm_plot_room *room, struct gm_plot_box box)
 {
     if (!is_free(room, &box))
         return false;
@@ -98,8 +99,7 @@ static bool ring_find(struct gm_plot_room *room, const double at[2], const doubl
             double left = dx > 0.3 ? cx : dx < -0.3 ? cx - size[0] : cx - size[0] / 2;
             struct gm_plot_box box = {left, cy - size[1] / 2, left + size[0], cy + size[1] / 2,
                                       false};
-            if ((!any_way && !is_way_free(room, at[0], at[1], &box)) ||
-                !gm_plot_room_try(room, box))
+            if ((!any_way && !is_way_free(room, at[0], at[1], &box)) || !plot_room_try(room, box))
                 continue;
             *out = box;
             return true;

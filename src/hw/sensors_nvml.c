@@ -5,6 +5,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "base/library.h"
 #include "base/mem.h"
 #include "hw/memory.h"
 #include "hw/sensors.h"
@@ -63,26 +64,21 @@ static void *library_open(void)
     return NULL;
 }
 
-/* ISO C has no cast from dlsym's pointer to a function's; POSIX says that the bytes are the same.
- */
-static bool entry_find(void *library, const char *name, void *entry)
-{
-    void *found = dlsym(library, name);
-    memcpy(entry, &found, sizeof found);
-    return found != NULL;
-}
-
 static bool nvml_load(struct nvml *nvml)
 {
     void *library = library_open();
     bool all = library != NULL;
-#define GM_NVML(name, parameters) all = all && entry_find(library, #name, &nvml->name);
+#define GM_NVML(name, parameters) all = all && gm_library_entry_find(library, #name, &nvml->name);
 #include "hw/nvml.def"
 #undef GM_NVML
-    if (all && !entry_find(library, "nvmlDeviceGetCurrentClocksEventReasons", &nvml->reasons))
-        (void)entry_find(library, "nvmlDeviceGetCurrentClocksThrottleReasons", &nvml->reasons);
-    if (all && !entry_find(library, "nvmlDeviceGetComputeRunningProcesses_v3", &nvml->processes))
-        (void)entry_find(library, "nvmlDeviceGetComputeRunningProcesses_v2", &nvml->processes);
+    if (all &&
+        !gm_library_entry_find(library, "nvmlDeviceGetCurrentClocksEventReasons", &nvml->reasons))
+        (void)gm_library_entry_find(library, "nvmlDeviceGetCurrentClocksThrottleReasons",
+                                    &nvml->reasons);
+    if (all && !gm_library_entry_find(library, "nvmlDeviceGetComputeRunningProcesses_v3",
+                                      &nvml->processes))
+        (void)gm_library_entry_find(library, "nvmlDeviceGetComputeRunningProcesses_v2",
+                                    &nvml->processes);
     return all;
 }
 

@@ -1,9 +1,9 @@
 #include "job/best.h"
 
 #include <math.h>
-#include <string.h>
 
 #include "job/move.h"
+#include "kernels/dialect.h"
 
 bool gm_best_loss_diverged(uint32_t bits)
 {
@@ -34,10 +34,7 @@ uint32_t gm_best_loss_bits(struct gm_bytes curve, uint32_t step)
 
 float gm_best_loss(struct gm_bytes curve, uint32_t step)
 {
-    const uint32_t bits = gm_best_loss_bits(curve, step);
-    float loss;
-    memcpy(&loss, &bits, sizeof loss);
-    return loss;
+    return gm_bits_f32(gm_best_loss_bits(curve, step));
 }
 
 struct gm_best gm_best_find(const struct gm_recipe *recipe, struct gm_bytes curve, uint32_t until)

@@ -10,7 +10,7 @@ static uint64_t add(uint64_t a, uint64_t b)
     return a > UINT64_MAX - b ? UINT64_MAX : a + b;
 }
 
-uint64_t gm_cost_house_flops(const struct gm_program *program)
+uint64_t gm_cost_trusted_flops(const struct gm_program *program)
 {
     uint64_t bytes = 0;
     for (uint32_t i = 0; i < program->input_count; i++) {
@@ -25,11 +25,11 @@ uint64_t gm_cost_house_flops(const struct gm_program *program)
     return moved > flops ? moved : flops;
 }
 
-static double house(const struct gm_recipe *recipe, const struct gm_recipe_programs *programs,
-                    struct gm_task_id id)
+static double trusted_flops(const struct gm_recipe *recipe,
+                            const struct gm_recipe_programs *programs, struct gm_task_id id)
 {
     const struct gm_program *program = gm_graph_program(recipe, programs, id);
-    return program == NULL ? 0 : (double)gm_cost_house_flops(program);
+    return program == NULL ? 0 : (double)gm_cost_trusted_flops(program);
 }
 
 static double reductions(const struct gm_recipe *recipe, const struct gm_recipe_programs *programs)
@@ -39,7 +39,7 @@ static double reductions(const struct gm_recipe *recipe, const struct gm_recipe_
         for (uint32_t i = 0; i < gm_graph_width(recipe, level); i++) {
             const struct gm_task_id id = {GM_TASK_REDUCE, 0, level, i};
             if (gm_graph_operands(recipe, id).count > 1)
-                sum += house(recipe, programs, id);
+                sum += trusted_flops(recipe, programs, id);
         }
     }
     return sum;
@@ -48,7 +48,7 @@ static double reductions(const struct gm_recipe *recipe, const struct gm_recipe_
 double gm_cost_sums_flops(const struct gm_recipe *recipe, const struct gm_recipe_programs *programs)
 {
     return reductions(recipe, programs) +
-           house(recipe, programs, (struct gm_task_id){GM_TASK_UPDATE, 0, 0, 0});
+           trusted_flops(recipe, programs, (struct gm_task_id){GM_TASK_UPDATE, 0, 0, 0});
 }
 
 /* Replicas and evaluations run in segments. */
@@ -65,7 +65,7 @@ static double rounds_flops(const struct gm_recipe *recipe,
         leased += (double)gm_program_flops(programs->evaluate) * evaluations;
     }
     return runs * leased + gm_cost_sums_flops(recipe, programs) * recipe->step_count +
-           house(recipe, programs, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});
+           trusted_flops(recipe, programs, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});
 }
 
 /* At most: every feed is as large as it may be. */
@@ -75,7 +75,7 @@ static double fed_flops(const struct gm_recipe *recipe, const struct gm_recipe_p
     const struct gm_feed largest = gm_feed_largest(recipe);
     return ((double)gm_feed_flops(&cost, &largest, true) + gm_feed_checks_flops(recipe, &cost)) *
                recipe->step_count +
-           house(recipe, programs, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});
+           trusted_flops(recipe, programs, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});
 }
 
 double gm_cost_job_flops(const struct gm_recipe *recipe, const struct gm_recipe_programs *programs)
@@ -88,16 +88,16 @@ double gm_cost_job_flops(const struct gm_recipe *recipe, const struct gm_recipe_
     const double replays = (double)recipe->replay_ppm / GM_PPM;
     const double replicas = (double)recipe->replicate_ppm / GM_PPM;
     const double task = (double)gm_program_flops(programs->gradient) * (1 + replicas) +
-                        house(recipe, programs, gradient) * replays;
+                        trusted_flops(recipe, programs, gradient) * replays;
     const double step = task * recipe->shard_count + gm_cost_sums_flops(recipe, programs);
     double sum = step * recipe->step_count;
     if (recipe->given_count < recipe->state_count)
-        sum += house(recipe, programs, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});
+        sum += trusted_flops(recipe, programs, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});
     const uint32_t evaluations =
         recipe->evaluate_every == 0 ? 0 : recipe->step_count / recipe->evaluate_every + 1;
     if (evaluations > 0)
-        sum +=
-            house(recipe, programs, (struct gm_task_id){GM_TASK_EVALUATE, 0, 0, 0}) * evaluations;
+        sum += trusted_flops(recipe, programs, (struct gm_task_id){GM_TASK_EVALUATE, 0, 0, 0}) *
+               evaluations;
     return sum;
 }
 

@@ -19,7 +19,7 @@ uint64_t gm_cost_nano(uint64_t flops, uint64_t price, uint64_t *rest);
 enum { GM_COST_FLOPS_A_BYTE = 100 };
 
 /* Operations, or the bytes of all tensors in and out, whichever counts for more; saturates. */
-uint64_t gm_cost_house_flops(const struct gm_program *program);
+uint64_t gm_cost_trusted_flops(const struct gm_program *program);
 
 /* The same of a step's reductions and its update. */
 double gm_cost_sums_flops(const struct gm_recipe *recipe,

@@ -11,7 +11,7 @@
 
 enum {
     GM_MOVE_ENCODED_MAX = 16 << 20,
-    GM_MOVE_POINT_BYTES = 8, /* the loss of a step, and that on the data held back, as f32 */
+    GM_MOVE_POINT_BYTES = 8, /* the loss of a step, and the validation loss, as f32 */
 };
 
 struct gm_move {

@@ -10,7 +10,7 @@ struct gm_tensor_desc gm_secagg_shares_desc(uint32_t sites)
     return gm_tensor_desc_make(GM_DTYPE_F32, 2, dims);
 }
 
-struct gm_tensor_desc gm_secagg_help_desc(uint32_t sites, enum gm_secagg_version version)
+static struct gm_tensor_desc secagg_help_desc(uint32_t sites, enum gm_secagg_version version)
 {
     const uint64_t dims[2] = {gm_secagg_help_rows(sites, version),
                               gm_secagg_help_bytes(sites) / sizeof(float)};
@@ -53,7 +53,7 @@ static void inputs_make(struct gm_builder *builder, const struct gm_program *gra
     const uint32_t sites = sum->count;
     const enum gm_secagg_part part = sum->part;
     const struct gm_tensor_desc shares = gm_secagg_shares_desc(sites);
-    const struct gm_tensor_desc help = gm_secagg_help_desc(sites, sum->version);
+    const struct gm_tensor_desc help = secagg_help_desc(sites, sum->version);
     for (uint32_t i = 0; i < sites && part != GM_SECAGG_MASK; i++) {
         tensor_input(builder, i, "shares", &shares);
         for (uint32_t j = GM_OUTPUT_COUNT; j < gradient->output_count && part == GM_SECAGG_TAKE;
@@ -76,7 +76,7 @@ static void outputs_make(struct gm_builder *builder, const struct gm_program *gr
     const uint64_t one[2] = {1, 1};
     const struct gm_tensor_desc single = gm_tensor_desc_make(GM_DTYPE_F32, 2, one);
     const struct gm_tensor_desc shares = gm_secagg_shares_desc(sites);
-    const struct gm_tensor_desc help = gm_secagg_help_desc(sites, sum->version);
+    const struct gm_tensor_desc help = secagg_help_desc(sites, sum->version);
     if (part == GM_SECAGG_HELP) {
         gm_builder_output(builder, "help", filled(builder, &help));
         return;

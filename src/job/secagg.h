@@ -20,7 +20,6 @@ static inline uint32_t gm_secagg_threshold(uint32_t sites)
 
 /* Of tensors that hold bytes, one row for each site. */
 struct gm_tensor_desc gm_secagg_shares_desc(uint32_t sites);
-struct gm_tensor_desc gm_secagg_help_desc(uint32_t sites, enum gm_secagg_version version);
 /* Version 2 has two more rows, for the consistency check (federated/privacy/secagg_view.h). */
 static inline uint32_t gm_secagg_help_rows(uint32_t sites, enum gm_secagg_version version)
 {

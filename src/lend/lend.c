@@ -62,7 +62,7 @@ static void heard(struct gm_lend *lend, const struct gm_lend_event *event, uint6
         lend->paused = false;
 }
 
-/* ---- what he allows ---- */
+/* ---- what the owner allows ---- */
 
 static bool idle_holds(const struct gm_lend *lend, const struct gm_lend_sight *sight, char *why)
 {
@@ -183,7 +183,7 @@ static bool has_time(const struct gm_lend_sight *sight, uint64_t left_ms)
     return left_ms > sight->lease_ms + sight->lease_ms / 2;
 }
 
-/* The one that runs: who has run longer than any before may end at any moment. */
+/* A running task that has outlasted all earlier ones may end at any moment. */
 static bool ends_in_time(const struct gm_lend_sight *sight, uint64_t left_ms)
 {
     const uint64_t rest_ms =

@@ -49,7 +49,7 @@ struct gm_lend_sight {
 
 enum gm_lend_event_kind {
     GM_LEND_LOOK,      /* time passed */
-    GM_LEND_PAUSE,     /* the owner wants the machine: for_ms, 0 until he says otherwise */
+    GM_LEND_PAUSE,     /* the owner wants the machine: for_ms, 0 until further notice */
     GM_LEND_GIVE_BACK, /* and its memory, now */
     GM_LEND_CONTINUE,  /* ends GIVE_BACK, but no pause: systemd says it whenever it stops a service
                         */

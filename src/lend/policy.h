@@ -43,8 +43,9 @@ struct gm_policy_deal {
     uint64_t price;
     uint64_t minutes; /* until the task's deadline, which leaves eight times what it should take */
     char profile[GM_POLICY_PROFILE_SIZE];
-    char job[GM_POLICY_JOB_SIZE];     /* hex digits */
-    char owner[GM_POLICY_OWNER_SIZE]; /* likewise, of his key; "": the broker does not say */
+    char job[GM_POLICY_JOB_SIZE]; /* hex digits */
+    char
+        owner[GM_POLICY_OWNER_SIZE]; /* likewise, of the buyer's key; "": the broker does not say */
 };
 
 /* `what` names the text in messages: the file's name. */

@@ -15,7 +15,7 @@ struct gm_msg_terms {
     uint64_t price;              /* 0: nothing is paid here */
     uint64_t fee_ppm;            /* of what workers earn */
     struct gm_bytes currency;    /* text: what the operator calls a credit */
-    uint64_t desk;               /* where there is most room for a job; 0: here */
+    uint64_t partition;          /* where there is most room for a job; 0: here */
     struct gm_bytes help;        /* text: how to get credits; empty: the operator has not said */
     struct gm_bytes token, next; /* signed terms that hold, and that are announced; or empty */
 };
@@ -29,7 +29,7 @@ struct gm_msg_supply_ask {
 /* A row of SUPPLY: these numbers, little endian, then a set of operations as in LEASE_ASK. */
 enum gm_supply_column {
     GM_SUPPLY_OWNER, /* the same for the devices of one key */
-    GM_SUPPLY_HOUSE,
+    GM_SUPPLY_TRUSTED,
     GM_SUPPLY_FEATURES,
     GM_SUPPLY_PROFILES, /* from GM_SUPPLY_NATIVE_SHIFT on, 1 + `native` as in HELLO; 0: not said */
     GM_SUPPLY_MEMORY_BYTES,

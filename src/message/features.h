@@ -4,8 +4,8 @@
 
 #include <stdint.h>
 
-/* What was added since the first release. Whoever speaks first in a session says which of it he
-   knows and is told the same; to who knows less, fields and choices that need it are never sent. */
+/* What was added since the first release. Peers negotiate these when a session begins. A field or
+ * choice is sent only to peers that negotiated its feature. */
 enum gm_feature {
     GM_FEATURE_OPERATIONS = 1 << 0, /* LEASE_ASK says which operations the slot computes */
     GM_FEATURE_HOLDING = 1 << 1,    /* PUT_HAVE may ask for PUT_SHOW */
@@ -17,7 +17,7 @@ enum gm_feature {
     GM_FEATURE_TENSOR = 1 << 7,     /* programs may be for tensor25/1 and tensor24/1 */
     GM_FEATURE_PRIVATE = 1 << 8,    /* tasks about data that stays where it is */
     GM_FEATURE_OWNERS = 1 << 9,   /* LEASE says whose job it is, LEASE_ASK whose slots are one's */
-    GM_FEATURE_PAYOUT = 1 << 10,  /* credits may go to chains, and into bonds */
+    GM_FEATURE_PAYOUT = 1 << 10,  /* credits may go to chains, and into stakes */
     GM_FEATURE_BROKERS = 1 << 11, /* FEATURES names the brokers that stand in for this one */
     GM_FEATURE_SITES = 1 << 12,   /* HELLO and OFFER say what data stays; sites take local steps */
     GM_FEATURE_NATIVE = 1 << 13,  /* HELLO and OFFER say what a device's tensor cores compute */

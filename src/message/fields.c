@@ -36,8 +36,8 @@ static const struct gm_field error_fields[] = {U64(error, status), TEXT(error, t
 static const struct gm_field ok_fields[] = {END};
 static const struct gm_field features_fields[] = {
     U64(features, known), FIELD(TEXT, features, brokers, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_BROKERS),
-    NEWER(features, desk, GM_FEATURE_PARTITIONS), NEWER(features, desks, GM_FEATURE_PARTITIONS),
-    END};
+    NEWER(features, partition, GM_FEATURE_PARTITIONS),
+    NEWER(features, partition_count, GM_FEATURE_PARTITIONS), END};
 
 static const struct gm_field hello_fields[] = {
     TEXT(hello, software),
@@ -98,7 +98,7 @@ static const struct gm_field lease_fields[] = {
     END};
 static const struct gm_field lease_none_fields[] = {
     U64(lease_none, retry_ms), TEXT(lease_none, reason),
-    NEWER(lease_none, desk, GM_FEATURE_PARTITIONS),
+    NEWER(lease_none, partition, GM_FEATURE_PARTITIONS),
     NEWER(lease_none, hello, GM_FEATURE_HELLO_AGAIN), END};
 static const struct gm_field heartbeat_fields[] = {ID(heartbeat, lease), END};
 static const struct gm_field heartbeat_ok_fields[] = {U64(heartbeat_ok, live),
@@ -258,7 +258,7 @@ static const struct gm_field terms_fields[] = {
     U64(terms, price),
     U64(terms, fee_ppm),
     TEXT(terms, currency),
-    NEWER(terms, desk, GM_FEATURE_PARTITIONS),
+    NEWER(terms, partition, GM_FEATURE_PARTITIONS),
     FIELD(TEXT, terms, help, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_QUOTES),
     FIELD(BYTES, terms, token, TOKEN_MAX, 1, GM_FEATURE_QUOTES),
     FIELD(BYTES, terms, next, TOKEN_MAX, 1, GM_FEATURE_QUOTES),

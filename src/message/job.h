@@ -122,10 +122,11 @@ struct gm_msg_worker_info {
     uint64_t slots; /* devices that are here now; memory and claims are theirs */
     uint64_t memory_bytes, flops_per_s;
     uint64_t proven_memory_bytes, proven_flops_per_s; /* of all its devices */
-    uint64_t verified, held, released, voided; /* pay held back, free, and lost by a ban or a lie */
-    uint64_t banned_unix_ms;                   /* 0: it is not */
-    struct gm_bytes why;                       /* text */
-    struct gm_bytes version, trouble;          /* texts, of a worker that is here */
+    uint64_t verified, held, released,
+        voided;                       /* pay in escrow, released, and lost by a ban or a lie */
+    uint64_t banned_unix_ms;          /* 0: it is not */
+    struct gm_bytes why;              /* text */
+    struct gm_bytes version, trouble; /* texts, of a worker that is here */
 };
 
 struct gm_msg_curve_ask {
@@ -133,8 +134,8 @@ struct gm_msg_curve_ask {
     uint64_t first; /* step */
 };
 struct gm_msg_curve {
-    /* Of each step from there on, as many as fit: its mean loss, and that on the data that is held
-       back before it; bits of f32, little endian, NaN where there is none. */
+    /* Of each step from there on, as many as fit: its mean loss, and the validation loss before it;
+     * bits of f32, little endian, NaN where there is none. */
     struct gm_bytes points;
 };
 struct gm_msg_explain_ask {
@@ -180,7 +181,7 @@ struct gm_msg_job_audit {
     /* What chance looked at, of results that counted without a replay: docs/internals/audits.md. */
     uint64_t drawn, drawn_wrong;     /* whole replays: the same; not */
     uint64_t sampled, sampled_wrong; /* tiles of audits: right; of audits that were not */
-    /* Of the steps that others than house workers ran in segments; the counts above leave them out,
+    /* Of the steps that providers ran in segments; the counts above leave them out,
        except `wrong` and `silent`. */
     uint64_t segment_steps;
     uint64_t segment_audits;     /* steps that passed one */

@@ -32,8 +32,8 @@ struct gm_msg_ok {
 };
 struct gm_msg_features {
     uint64_t known; /* a set of enum gm_feature; those that we do not know count for nothing */
-    struct gm_bytes brokers; /* addresses with commas between them, from a broker */
-    uint64_t desk, desks;    /* of a broker: which is its own, of how many */
+    struct gm_bytes brokers;             /* addresses with commas between them, from a broker */
+    uint64_t partition, partition_count; /* of a broker: which is its own, of how many */
 };
 
 struct gm_message {

@@ -71,8 +71,8 @@ struct gm_msg_lease {
     /* Of a proof of capacity: its program is this chain (proof/capacity/capacity.h), which is no
        blob, and of its outputs only the answer is wanted. 0: the task is a job's. */
     uint64_t chain_size, chain_steps;
-    /* 1: the machine's processor is to compute it in the place of the slot's device, which may be
-       wrong. Said to house workers alone. */
+    /* 1: the machine's CPU is to compute it in the place of the slot's device, which may be
+       wrong. Sent only to trusted workers. */
     uint64_t by_processor;
     /* Outputs `late_first` and so many from there on are read by nobody yet: they are uploaded
        last, after EARLY was said of the others. */
@@ -88,7 +88,7 @@ struct gm_msg_lease {
 struct gm_msg_lease_none {
     uint64_t retry_ms;
     struct gm_bytes reason; /* text */
-    uint64_t desk;          /* where there is work; 0: nothing is known */
+    uint64_t partition;     /* where there is work; 0: nothing is known */
     uint64_t hello;         /* as in LEASE */
 };
 struct gm_msg_heartbeat {
@@ -167,7 +167,7 @@ struct gm_msg_prove_ask {
     uint8_t request[GM_ID_BYTES]; /* idempotency, as for LEASE_ASK */
     uint8_t device[GM_ID_BYTES];  /* as in HELLO: what is proven is its, whichever slot it is */
     uint64_t memory_bytes;
-    uint64_t flops_per_s; /* claimed, in products of the profile */
+    uint64_t flops_per_s; /* claimed, in matmuls of the profile */
     uint64_t seconds;     /* GM_PROVE_SECONDS_MIN to GM_PROVE_SECONDS_MAX */
     uint64_t kind;        /* enum gm_capacity_kind */
     uint64_t profile;     /* the exact one, or for a rate a tensor profile, by number */

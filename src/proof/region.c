@@ -45,18 +45,9 @@ struct gm_region gm_region_whole(const struct gm_tensor_desc *desc)
     return (struct gm_region){0, gm_tensor_rows(desc), 0, gm_tensor_cols(desc)};
 }
 
-static struct gm_tile_layout layout_of(const struct gm_tensor_desc *desc)
-{
-    struct gm_tile_layout layout;
-    enum gm_status status = gm_tensor_layout(desc, &layout, NULL);
-    assert(status == GM_OK); /* valid descriptions have sizes that fit */
-    (void)status;
-    return layout;
-}
-
 uint64_t gm_region_chunk_count(const struct gm_tensor_desc *desc)
 {
-    return layout_of(desc).tile_count;
+    return gm_tensor_layout_of(desc).tile_count;
 }
 
 /* Elements [first, last) of a tensor that is not tiled: the smallest region that holds them. */
@@ -71,7 +62,7 @@ static struct gm_region region_of_flat(uint64_t cols, uint64_t first, uint64_t l
 
 struct gm_region gm_region_of_chunk(const struct gm_tensor_desc *desc, uint64_t chunk)
 {
-    struct gm_tile_layout layout = layout_of(desc);
+    struct gm_tile_layout layout = gm_tensor_layout_of(desc);
     assert(chunk < layout.tile_count && !gm_dtype_is_quant(desc->dtype));
     if (!layout.tiled) {
         uint64_t per_chunk = GM_TILE_BYTES / gm_dtype_size_bytes(desc->dtype);
@@ -97,7 +88,7 @@ struct gm_region gm_region_widen(const struct gm_tensor_desc *desc, const struct
     struct gm_region r = *region;
     /* A tile of the decoded tensor lies within one column of blocks. */
     const struct gm_tensor_desc decoded = gm_quant_decoded(desc);
-    struct gm_tile_layout layout = layout_of(&decoded);
+    struct gm_tile_layout layout = gm_tensor_layout_of(&decoded);
     if (layout.tiled) {
         grow(&r.row_first, &r.row_count, GM_TILE_SIDE, layout.rows);
         grow(&r.col_first, &r.col_count, layout.tile_width, layout.columns);
@@ -129,7 +120,7 @@ static const uint8_t *element(const struct gm_region *region, const void *data, 
 void gm_region_pack(const struct gm_tensor_desc *desc, const struct gm_region *region,
                     const void *data, uint64_t chunk, uint8_t out[static GM_TILE_BYTES])
 {
-    struct gm_tile_layout layout = layout_of(desc);
+    struct gm_tile_layout layout = gm_tensor_layout_of(desc);
     size_t size_bytes = gm_dtype_size_bytes(desc->dtype);
     memset(out, 0, GM_TILE_BYTES);
     if (layout.tiled) {

@@ -33,7 +33,7 @@ double gm_grpo_advantage(const struct gm_rollouts *rollouts, uint32_t number)
     return isnan(reward) ? 0 : (reward - group.mean) / (group.deviation + 1e-4);
 }
 
-struct gm_rollout_figures gm_rollouts_figures(const struct gm_rollouts *rollouts)
+struct gm_rollout_metrics gm_rollouts_metrics(const struct gm_rollouts *rollouts)
 {
     double deviations = 0, tokens = 0, truncated = 0;
     for (uint32_t i = 0; i < rollouts->count; i++) {
@@ -44,7 +44,7 @@ struct gm_rollout_figures gm_rollouts_figures(const struct gm_rollouts *rollouts
                 moments_of(rollouts->list + i, rollouts->group).deviation * rollouts->group;
     }
     const double count = rollouts->count;
-    return (struct gm_rollout_figures){(float)moments_of(rollouts->list, rollouts->count).mean,
+    return (struct gm_rollout_metrics){(float)moments_of(rollouts->list, rollouts->count).mean,
                                        (float)(deviations / count), (float)(tokens / count),
                                        (float)(truncated / count)};
 }

@@ -24,7 +24,7 @@ struct gm_rollouts {
     struct gm_rollout *list;
 };
 
-struct gm_rollout_figures {
+struct gm_rollout_metrics {
     float reward;        /* the mean; NaN: no answer has one */
     float reward_std;    /* the mean of the groups' standard deviations */
     float answer_tokens; /* the mean length */
@@ -40,7 +40,7 @@ struct gm_grpo_rows {
 };
 
 double gm_grpo_advantage(const struct gm_rollouts *rollouts, uint32_t number);
-struct gm_rollout_figures gm_rollouts_figures(const struct gm_rollouts *rollouts);
+struct gm_rollout_metrics gm_rollouts_metrics(const struct gm_rollouts *rollouts);
 
 /* The count is a multiple of `multiple`, and at least that. Every prompt and its answer, without
    the last token, must fit `seq`. gm_grpo_rows_fini follows in any case. */

@@ -82,7 +82,7 @@ static enum gm_status program_add(void *ctx, enum gm_task_kind kind,
     sizes->upload_bytes[kind] = gm_u64_max(sizes->upload_bytes[kind], upload_bytes(program));
     sizes->flops[kind] = gm_u64_max(sizes->flops[kind], gm_program_flops(program));
     sizes->trusted_flops[kind] =
-        gm_u64_max(sizes->trusted_flops[kind], gm_cost_house_flops(program));
+        gm_u64_max(sizes->trusted_flops[kind], gm_cost_trusted_flops(program));
     return GM_OK;
 }
 

@@ -10,83 +10,83 @@
 #include "s3/multipart.h"
 
 /* A file on its way. */
-struct parcel {
+struct transfer {
     struct gm_bucket_request request;
     FILE *file;
     char *path, *fresh; /* GET: its name once it is whole, and until then */
     bool gone;          /* PUT: there is no such file any more */
 };
 
-static enum gm_status paths_make(struct parcel *parcel, const char *folder, const char *name)
+static enum gm_status paths_make(struct transfer *transfer, const char *folder, const char *name)
 {
     char beside[GM_BUCKET_NAME_MAX + 8];
-    struct gm_error *err = &parcel->request.err;
+    struct gm_error *err = &transfer->request.err;
     if (!gm_s3_is_plain(name, GM_BUCKET_NAME_MAX))
         return gm_error_set(err, GM_INVALID, "\"%s\": no name for an object", name);
     (void)snprintf(beside, sizeof beside, ".new-%s", name);
-    parcel->path = gm_path_join(folder, name);
-    parcel->fresh = gm_path_join(folder, beside);
-    return parcel->path != NULL && parcel->fresh != NULL
+    transfer->path = gm_path_join(folder, name);
+    transfer->fresh = gm_path_join(folder, beside);
+    return transfer->path != NULL && transfer->fresh != NULL
                ? GM_OK
                : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 
-static enum gm_status parcel_read(struct parcel *parcel)
+static enum gm_status transfer_read(struct transfer *transfer)
 {
-    struct gm_error *err = &parcel->request.err;
+    struct gm_error *err = &transfer->request.err;
     struct stat info;
-    parcel->file = fopen(parcel->path, "rb");
-    parcel->gone = parcel->file == NULL && errno == ENOENT;
-    if (parcel->file == NULL)
-        return gm_error_errno(err, errno, parcel->path, "cannot open");
-    if (fstat(fileno(parcel->file), &info) != 0)
-        return gm_error_errno(err, errno, parcel->path, "cannot stat");
-    parcel->request.from = parcel->file;
-    parcel->request.from_bytes = (uint64_t)info.st_size;
+    transfer->file = fopen(transfer->path, "rb");
+    transfer->gone = transfer->file == NULL && errno == ENOENT;
+    if (transfer->file == NULL)
+        return gm_error_errno(err, errno, transfer->path, "cannot open");
+    if (fstat(fileno(transfer->file), &info) != 0)
+        return gm_error_errno(err, errno, transfer->path, "cannot stat");
+    transfer->request.from = transfer->file;
+    transfer->request.from_bytes = (uint64_t)info.st_size;
     return GM_OK;
 }
 
-static enum gm_status parcel_begin(struct parcel *parcel, enum gm_bucket_act act,
-                                   const char *folder)
+static enum gm_status transfer_begin(struct transfer *transfer, enum gm_bucket_act act,
+                                     const char *folder)
 {
     if (act != GM_BUCKET_DROP)
-        GM_TRY(paths_make(parcel, folder, parcel->request.object));
+        GM_TRY(paths_make(transfer, folder, transfer->request.object));
     if (act == GM_BUCKET_PUT)
-        GM_TRY(parcel_read(parcel));
+        GM_TRY(transfer_read(transfer));
     if (act == GM_BUCKET_GET) {
-        parcel->file = parcel->request.to = fopen(parcel->fresh, "wb");
-        if (parcel->file == NULL)
-            return gm_error_errno(&parcel->request.err, errno, parcel->fresh, "cannot open");
+        transfer->file = transfer->request.to = fopen(transfer->fresh, "wb");
+        if (transfer->file == NULL)
+            return gm_error_errno(&transfer->request.err, errno, transfer->fresh, "cannot open");
     }
-    return gm_bucket_request_begin(&parcel->request);
+    return gm_bucket_request_begin(&transfer->request);
 }
 
 /* A file that came gets its name. */
-static void parcel_end(struct parcel *parcel)
+static void transfer_end(struct transfer *transfer)
 {
-    struct gm_error *err = &parcel->request.err;
-    if (parcel->request.to != NULL && err->status == GM_OK &&
-        (fflush(parcel->file) != 0 || gm_file_sync(fileno(parcel->file)) != 0 ||
-         rename(parcel->fresh, parcel->path) != 0))
-        (void)gm_error_errno(err, errno, parcel->path, "cannot be written");
-    if (parcel->file != NULL)
-        (void)fclose(parcel->file);
-    if (parcel->request.to != NULL && err->status != GM_OK)
-        (void)unlink(parcel->fresh);
-    gm_bucket_request_fini(&parcel->request);
-    gm_mem_free(parcel->path);
-    gm_mem_free(parcel->fresh);
+    struct gm_error *err = &transfer->request.err;
+    if (transfer->request.to != NULL && err->status == GM_OK &&
+        (fflush(transfer->file) != 0 || gm_file_sync(fileno(transfer->file)) != 0 ||
+         rename(transfer->fresh, transfer->path) != 0))
+        (void)gm_error_errno(err, errno, transfer->path, "cannot be written");
+    if (transfer->file != NULL)
+        (void)fclose(transfer->file);
+    if (transfer->request.to != NULL && err->status != GM_OK)
+        (void)unlink(transfer->fresh);
+    gm_bucket_request_fini(&transfer->request);
+    gm_mem_free(transfer->path);
+    gm_mem_free(transfer->fresh);
 }
 
 /* What is gone need neither come nor go. A 404 for the bucket, or from a proxy, says nothing about
    the object; only a DELETE may get one without an explanation. */
-static bool is_done(const struct parcel *parcel, enum gm_bucket_act act)
+static bool is_done(const struct transfer *transfer, enum gm_bucket_act act)
 {
-    const struct gm_bucket_request *request = &parcel->request;
+    const struct gm_bucket_request *request = &transfer->request;
     const bool absent = request->err.status == GM_NOT_FOUND &&
                         (strcmp(request->error_code, "NoSuchKey") == 0 ||
                          (act == GM_BUCKET_DROP && request->error_code[0] == '\0'));
-    return request->err.status == GM_OK || parcel->gone || (absent && act != GM_BUCKET_PUT);
+    return request->err.status == GM_OK || transfer->gone || (absent && act != GM_BUCKET_PUT);
 }
 
 /* All of them; the first failure counts. Those that failed stay in `names` and *left. */
@@ -96,22 +96,22 @@ static enum gm_status some_files(struct gm_bucket *bucket, enum gm_bucket_act ac
 {
     static const char *const methods[] = {
         [GM_BUCKET_PUT] = "PUT", [GM_BUCKET_GET] = "GET", [GM_BUCKET_DROP] = "DELETE"};
-    struct parcel parcels[GM_BUCKET_AT_ONCE];
+    struct transfer transfers[GM_BUCKET_AT_ONCE];
     const size_t count = *left;
     struct gm_error failure = {.status = GM_OK};
     for (size_t i = 0; i < count; i++) {
-        parcels[i] = (struct parcel){
+        transfers[i] = (struct transfer){
             .request = {.bucket = bucket, .method = methods[act], .object = names[i]}};
-        (void)!parcel_begin(&parcels[i], act, folder); /* its error says it, too */
+        (void)!transfer_begin(&transfers[i], act, folder); /* its error says it, too */
     }
     gm_bucket_requests_run(bucket);
     *left = 0;
     for (size_t i = 0; i < count; i++) {
-        parcel_end(&parcels[i]);
-        if (is_done(&parcels[i], act))
+        transfer_end(&transfers[i]);
+        if (is_done(&transfers[i], act))
             continue;
         if (failure.status == GM_OK)
-            failure = parcels[i].request.err;
+            failure = transfers[i].request.err;
         names[(*left)++] = names[i];
     }
     if (failure.status != GM_OK && err != NULL)

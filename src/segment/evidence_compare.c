@@ -1,6 +1,5 @@
 /* The first two rounds of a dispute: from two versions of a step to one chunk that differs, while
    all that it is computed from agrees. */
-#include <string.h>
 
 #include "base/mem.h"
 #include "proof/answer/answer.h"

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "core/task.h"
 #include "trust/blake3/blake3.h"
 #include "trust/merkle/tile.h"
 
@@ -56,14 +57,14 @@ const struct gm_hash *gm_manifest_trace(const struct gm_manifest *manifest, uint
     return manifest->roots + gm_manifest_at(manifest->recipe, manifest->step, task);
 }
 
-const struct gm_hash *gm_manifest_outputs(const struct gm_manifest *manifest, uint32_t task)
+static const struct gm_hash *manifest_outputs(const struct gm_manifest *manifest, uint32_t task)
 {
     return gm_manifest_trace(manifest, task) + 1;
 }
 
 const struct gm_hash *gm_manifest_state_after(const struct gm_manifest *manifest)
 {
-    return gm_manifest_outputs(manifest, update_index(manifest->recipe, manifest->step));
+    return manifest_outputs(manifest, update_index(manifest->recipe, manifest->step));
 }
 
 /* Two ranges of the manifest's roots, of which the second may be empty. */
@@ -80,8 +81,7 @@ static struct after after_find(const struct gm_manifest *manifest)
     if (!gm_segment_trains(recipe, manifest->step))
         return (struct after){{roots, roots}, {gm_manifest_input_count(recipe, manifest->step), 0}};
     if (gm_segment_packs(recipe, manifest->step))
-        return (struct after){{gm_manifest_outputs(manifest, last), roots},
-                              {GM_REPLICA_OUTPUTS, 0}};
+        return (struct after){{manifest_outputs(manifest, last), roots}, {GM_REPLICA_OUTPUTS, 0}};
     return (struct after){{gm_manifest_state_after(manifest), roots + recipe->state_count},
                           {recipe->state_count, weight_count(recipe)}};
 }
@@ -127,7 +127,7 @@ static enum gm_status sum_task(const struct gm_manifest *manifest, struct gm_tas
         const struct gm_task_id operand =
             gm_graph_result(recipe, id.step, span.level, span.first + k);
         memcpy(tensors + first + k * each,
-               gm_manifest_outputs(manifest, gm_segment_task_index(recipe, id.step, operand)),
+               manifest_outputs(manifest, gm_segment_task_index(recipe, id.step, operand)),
                each * sizeof *tensors);
     }
     const enum gm_status status =
@@ -158,7 +158,7 @@ static enum gm_status rollout_task(const struct gm_manifest *manifest, uint32_t 
     struct gm_hash *tensors = gm_mem_new(1 + recipe->param_count, sizeof *tensors);
     if (tensors == NULL)
         return GM_NO_MEMORY;
-    tensors[0] = gm_manifest_outputs(manifest, task)[GM_ROLLOUT_OUTPUTS];
+    tensors[0] = manifest_outputs(manifest, task)[GM_ROLLOUT_OUTPUTS];
     memcpy(tensors + 1, state, recipe->param_count * sizeof *tensors);
     const enum gm_status status =
         gm_graph_task(recipe, manifest->programs, gm_segment_task(recipe, manifest->step, task),
@@ -189,20 +189,8 @@ enum gm_status gm_manifest_task(const struct gm_manifest *manifest, uint32_t tas
 enum gm_status gm_manifest_outputs_root(const struct gm_manifest *manifest, uint32_t task,
                                         struct gm_hash *out, struct gm_error *err)
 {
-    const struct gm_program *program = gm_manifest_program(manifest, task);
-    const struct gm_hash *roots = gm_manifest_outputs(manifest, task);
-    struct gm_record *records = gm_mem_new(program->output_count, sizeof *records);
-    if (records == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "evidence: not enough memory");
-    for (uint32_t j = 0; j < program->output_count; j++) {
-        const struct gm_tensor_desc *desc = &program->values[program->outputs[j].value];
-        records[j] = (struct gm_record){
-            .output = j, .dtype = desc->dtype, .rank = desc->rank, .root = roots[j]};
-        memcpy(records[j].dims, desc->dims, sizeof records[j].dims);
-    }
-    const enum gm_status status = gm_tensor_list_root(records, program->output_count, out, err);
-    gm_mem_free(records);
-    return status;
+    return gm_program_outputs_root(gm_manifest_program(manifest, task),
+                                   manifest_outputs(manifest, task), out, err);
 }
 
 /* ---- the commit ---- */
@@ -216,7 +204,7 @@ static bool evaluation_find(const struct gm_manifest *manifest, uint32_t which, 
            !manifest->recipe->fed;
 }
 
-/* Processors differ in the NaN that a division gives, and the chain must not. */
+/* CPUs differ in the NaN that a division gives, and the chain must not. */
 static uint32_t mean_bits(const uint32_t figures[static GM_OUTPUT_GRADIENTS])
 {
     float sum;
@@ -237,7 +225,7 @@ static struct gm_hash rollouts_hash(const struct gm_manifest *manifest, uint32_t
     struct gm_blake3 hasher;
     gm_blake3_init_derive(&hasher, ANSWERS_CONTEXT);
     for (uint32_t task = end - manifest->recipe->feed.rollout_count; task < end; task++)
-        gm_blake3_update(&hasher, gm_manifest_outputs(manifest, task) + first,
+        gm_blake3_update(&hasher, manifest_outputs(manifest, task) + first,
                          count * sizeof(struct gm_hash));
     return gm_blake3_final(&hasher);
 }
@@ -306,7 +294,7 @@ static bool names_number(const struct gm_hash *root, uint32_t bits)
     return gm_hash_equal(&hash, root);
 }
 
-static bool figures_fit(const struct gm_manifest *manifest)
+static bool metrics_fit(const struct gm_manifest *manifest)
 {
     const uint32_t loss = manifest->recipe->state_count + GM_UPDATE_MEAN_LOSS;
     bool fit = gm_segment_trains(manifest->recipe, manifest->step)
@@ -317,7 +305,7 @@ static bool figures_fit(const struct gm_manifest *manifest)
         for (uint32_t j = 0; j < GM_OUTPUT_GRADIENTS; j++) {
             const uint32_t bits = manifest->evaluations[i][j];
             fit = fit &&
-                  (there ? names_number(&gm_manifest_outputs(manifest, task)[j], bits) : bits == 0);
+                  (there ? names_number(&manifest_outputs(manifest, task)[j], bits) : bits == 0);
         }
     }
     return fit;
@@ -386,7 +374,7 @@ static enum gm_status manifest_check(const struct gm_manifest *manifest,
         !gm_hash_equal(&commit.fed.results, &evidence->commit.fed.results))
         return gm_error_set(err, GM_UNTRUSTED,
                             "the committed answers are not those of the rollouts");
-    if (!figures_fit(manifest) ||
+    if (!metrics_fit(manifest) ||
         memcmp(commit.validation, evidence->commit.validation, sizeof commit.validation) != 0)
         return gm_error_set(err, GM_UNTRUSTED, "a committed loss is not the one that was computed");
     return GM_OK;

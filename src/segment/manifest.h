@@ -29,7 +29,6 @@ uint32_t gm_manifest_input_count(const struct gm_recipe *recipe, uint32_t step);
 /* Where a task's roots begin; for the count of tasks, the count of all roots. */
 size_t gm_manifest_at(const struct gm_recipe *recipe, uint32_t step, uint32_t task);
 const struct gm_hash *gm_manifest_trace(const struct gm_manifest *manifest, uint32_t task);
-const struct gm_hash *gm_manifest_outputs(const struct gm_manifest *manifest, uint32_t task);
 /* The update's outputs, of a step that has one. */
 const struct gm_hash *gm_manifest_state_after(const struct gm_manifest *manifest);
 

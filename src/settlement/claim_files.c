@@ -51,12 +51,12 @@ static json_t *bytes_json(const uint8_t *bytes, size_t size_bytes)
 
 static json_t *evm_value(const struct gm_payout_tree *tree, const struct gm_payout_leaf *leaf)
 {
-    char chain[GM_CHAIN_CHARS], contract[GM_CHAIN_ADDRESS_CHARS], address[GM_CHAIN_ADDRESS_CHARS];
+    char chain[GM_CHAIN_CHARS], payer[GM_CHAIN_ADDRESS_CHARS], address[GM_CHAIN_ADDRESS_CHARS];
     char amount[GM_PAYOUT_AMOUNT_CHARS];
-    const struct gm_chain_purse *purse = &tree->purse;
-    return json_pack("{s:[s, s, s, s], s:I}", "value", gm_chain_text(chain, purse->chain),
-                     gm_chain_address_text(contract, purse->chain, purse->contract),
-                     gm_chain_address_text(address, purse->chain, leaf->address),
+    const struct gm_chain_contract *contract = &tree->contract;
+    return json_pack("{s:[s, s, s, s], s:I}", "value", gm_chain_text(chain, contract->chain),
+                     gm_chain_address_text(payer, contract->chain, contract->address),
+                     gm_chain_address_text(address, contract->chain, leaf->address),
                      gm_payout_amount_text(amount, leaf->amount, 0), "treeIndex",
                      (json_int_t)leaf->node);
 }
@@ -104,21 +104,21 @@ static enum gm_status claim_write(const char *folder, const char *day,
                                   const struct gm_payout_tree *tree,
                                   const struct gm_payout_leaf *leaf, struct gm_error *err)
 {
-    const struct gm_chain_purse *purse = &tree->purse;
-    char chain[GM_CHAIN_CHARS], contract[GM_CHAIN_ADDRESS_CHARS], address[GM_CHAIN_ADDRESS_CHARS];
+    const struct gm_chain_contract *contract = &tree->contract;
+    char chain[GM_CHAIN_CHARS], payer[GM_CHAIN_ADDRESS_CHARS], address[GM_CHAIN_ADDRESS_CHARS];
     char amount[GM_PAYOUT_AMOUNT_CHARS], name[NAME_SIZE];
     struct gm_hash hashes[GM_PAYOUT_PROOF_MAX];
     const size_t count = gm_payout_tree_proof(tree, leaf, hashes);
     json_t *proof = json_array();
     for (size_t i = 0; i < count; i++)
         (void)json_array_append_new(proof, hash_json(&hashes[i]));
-    (void)gm_chain_address_text(address, purse->chain, leaf->address);
+    (void)gm_chain_address_text(address, contract->chain, leaf->address);
     (void)snprintf(name, sizeof name, "%s.json", address);
     return file_write(folder, name,
                       json_pack("{s:s, s:s, s:I, s:s, s:s, s:s, s:o, s:o}", "chain",
-                                gm_chain_text(chain, purse->chain), "contract",
-                                gm_chain_address_text(contract, purse->chain, purse->contract),
-                                "decimals", (json_int_t)purse->decimals, "address", address,
+                                gm_chain_text(chain, contract->chain), "contract",
+                                gm_chain_address_text(payer, contract->chain, contract->address),
+                                "decimals", (json_int_t)contract->decimals, "address", address,
                                 "amount", gm_payout_amount_text(amount, leaf->amount, 0), "day",
                                 day, "root", hash_json(&tree->root), "proof", proof),
                       err);
@@ -127,12 +127,12 @@ static enum gm_status claim_write(const char *folder, const char *day,
 enum gm_status gm_settlement_write(const char *dir, uint64_t day, const struct gm_payout_tree *tree,
                                    char **folder, struct gm_error *err)
 {
-    const struct gm_chain_purse *purse = &tree->purse;
-    char chain[GM_CHAIN_CHARS], contract[GM_CHAIN_ADDRESS_CHARS], name[NAME_SIZE];
+    const struct gm_chain_contract *contract = &tree->contract;
+    char chain[GM_CHAIN_CHARS], payer[GM_CHAIN_ADDRESS_CHARS], name[NAME_SIZE];
     char date[GM_TEXT_SIZE_CHARS];
     (void)gm_text_from_day(date, day);
-    (void)snprintf(name, sizeof name, "%s/%s-%s", date, gm_chain_text(chain, purse->chain),
-                   gm_chain_address_text(contract, purse->chain, purse->contract));
+    (void)snprintf(name, sizeof name, "%s/%s-%s", date, gm_chain_text(chain, contract->chain),
+                   gm_chain_address_text(payer, contract->chain, contract->address));
     *folder = gm_path_join(dir, name);
     if (*folder == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", dir);
@@ -140,9 +140,9 @@ enum gm_status gm_settlement_write(const char *dir, uint64_t day, const struct g
     for (size_t i = 0; i < tree->leaf_count && status == GM_OK; i++)
         status = claim_write(*folder, date, tree, &tree->leaves[i], err);
     if (status == GM_OK)
-        status =
-            file_write(*folder, "tree.json",
-                       purse->chain == GM_CHAIN_SOLANA ? solana_tree(tree) : evm_tree(tree), err);
+        status = file_write(*folder, "tree.json",
+                            contract->chain == GM_CHAIN_SOLANA ? solana_tree(tree) : evm_tree(tree),
+                            err);
     if (status != GM_OK) {
         gm_mem_free(*folder);
         *folder = NULL;
@@ -172,15 +172,15 @@ static enum gm_status claim_read(const json_t *file, struct gm_settlement_claim 
                  json_array_size(proof) <= GM_PAYOUT_PROOF_MAX;
     if (!whole)
         return gm_error_set(err, GM_INVALID, "no claim of a settlement");
-    out->purse.decimals = (uint64_t)json_integer_value(json_object_get(file, "decimals"));
-    GM_TRY(gm_chain_parse(chain, &out->purse.chain, err));
-    GM_TRY(gm_chain_address_parse(out->purse.chain, contract, out->purse.contract, err));
-    GM_TRY(gm_chain_address_parse(out->purse.chain, address, out->address, err));
+    out->contract.decimals = (uint64_t)json_integer_value(json_object_get(file, "decimals"));
+    GM_TRY(gm_chain_parse(chain, &out->contract.chain, err));
+    GM_TRY(gm_chain_address_parse(out->contract.chain, contract, out->contract.address, err));
+    GM_TRY(gm_chain_address_parse(out->contract.chain, address, out->address, err));
     out->proof_count = json_array_size(proof);
     for (size_t i = 0; i < out->proof_count; i++)
         whole = whole && hash_read(json_array_get(proof, i), &out->proof[i]);
-    const struct gm_hash root =
-        gm_payout_proof_root(&out->purse, out->address, out->amount, out->proof, out->proof_count);
+    const struct gm_hash root = gm_payout_proof_root(&out->contract, out->address, out->amount,
+                                                     out->proof, out->proof_count);
     return whole && gm_hash_equal(&root, &out->root)
                ? GM_OK
                : gm_error_set(err, GM_INVALID, "its proof does not lead to its root");

@@ -13,7 +13,7 @@ enum gm_status gm_settlement_write(const char *dir, uint64_t day, const struct g
 
 /* ADDRESS.json */
 struct gm_settlement_claim {
-    struct gm_chain_purse purse;
+    struct gm_chain_contract contract;
     uint8_t address[GM_CHAIN_ADDRESS_MAX];
     struct gm_payout_amount amount; /* all that it ever got, in the token's smallest unit */
     struct gm_hash root;

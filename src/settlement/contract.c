@@ -17,7 +17,7 @@ static enum gm_status word_ask(const struct claim *claim, const char *view, stru
     gm_buf_init(&call, 256);
     gm_evm_put_function(&call, view);
     enum gm_status status =
-        gm_evm_ask(claim->url, claim->file->purse.contract, gm_buf_view(&call), out, err);
+        gm_evm_ask(claim->url, claim->file->contract.address, gm_buf_view(&call), out, err);
     gm_buf_fini(&call);
     return status;
 }
@@ -30,7 +30,7 @@ static enum gm_status claimed_ask(struct claim *claim, struct gm_error *err)
     gm_evm_put_function(&call, "claimed(address)");
     gm_evm_put_address(&call, claim->file->address);
     enum gm_status status =
-        gm_evm_ask(claim->url, claim->file->purse.contract, gm_buf_view(&call), &word, err);
+        gm_evm_ask(claim->url, claim->file->contract.address, gm_buf_view(&call), &word, err);
     gm_buf_fini(&call);
     GM_TRY(status);
     return gm_evm_number(&word, &claim->claimed)
@@ -82,7 +82,7 @@ char *gm_contract_claim_data(const struct gm_settlement_claim *file)
 char *gm_contract_propose_data(const struct gm_payout_tree *tree, uint64_t day)
 {
     struct gm_buf call;
-    if (tree->purse.chain == GM_CHAIN_SOLANA)
+    if (tree->contract.chain == GM_CHAIN_SOLANA)
         return NULL;
     gm_buf_init(&call, 256);
     gm_evm_put_function(&call, "propose(bytes32,uint256)");
@@ -101,10 +101,10 @@ enum gm_status gm_contract_claim_ask(const char *url, const struct gm_settlement
     uint64_t chain;
     *data = NULL;
     GM_TRY(gm_evm_chain_ask(url, &chain, err));
-    if (chain != file->purse.chain)
+    if (chain != file->contract.chain)
         return gm_error_set(err, GM_USAGE,
                             "--rpc: a server of chain %llu, but the claim is on %llu",
-                            (unsigned long long)chain, (unsigned long long)file->purse.chain);
+                            (unsigned long long)chain, (unsigned long long)file->contract.chain);
     GM_TRY(claimed_ask(&claim, err));
     *claimed = claim.claimed;
     const struct gm_payout_amount due = gm_payout_amount_less(file->amount, claim.claimed);

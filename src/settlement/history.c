@@ -18,7 +18,7 @@ static enum gm_status root_add(struct gm_payout_history *history, uint64_t day,
         history->capacity = capacity;
     }
     history->list[history->count++] = (struct gm_payout_root){.day = day,
-                                                              .purse = tree->purse,
+                                                              .contract = tree->contract,
                                                               .addresses = tree->leaf_count,
                                                               .sum = tree->sum,
                                                               .root = tree->root};

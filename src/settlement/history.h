@@ -8,7 +8,7 @@
 /* A contract's, at the end of a day that had a settlement. */
 struct gm_payout_root {
     uint64_t day;
-    struct gm_chain_purse purse;
+    struct gm_chain_contract contract;
     size_t addresses;
     struct gm_payout_amount sum;
     struct gm_hash root;

@@ -74,9 +74,9 @@ struct gm_payout_amount gm_payout_amount_less(struct gm_payout_amount amount,
 
 /* ---- hashes ---- */
 
-static bool is_solana(const struct gm_chain_purse *purse)
+static bool is_solana(const struct gm_chain_contract *contract)
 {
-    return purse->chain == GM_CHAIN_SOLANA;
+    return contract->chain == GM_CHAIN_SOLANA;
 }
 
 /* An ABI word: the bytes at its end. */
@@ -91,13 +91,13 @@ static void word_put_number(uint8_t *word, wide number)
         word[--i] = (uint8_t)number;
 }
 
-static struct gm_hash evm_leaf(const struct gm_chain_purse *purse,
+static struct gm_hash evm_leaf(const struct gm_chain_contract *contract,
                                const struct gm_payout_leaf *leaf)
 {
-    const size_t address_bytes = gm_chain_address_bytes(purse->chain);
+    const size_t address_bytes = gm_chain_address_bytes(contract->chain);
     uint8_t words[4 * WORD_BYTES] = {0};
-    word_put_number(words, purse->chain);
-    word_put(words + WORD_BYTES, purse->contract, address_bytes);
+    word_put_number(words, contract->chain);
+    word_put(words + WORD_BYTES, contract->address, address_bytes);
     word_put(words + 2 * WORD_BYTES, leaf->address, address_bytes);
     word_put_number(words + 3 * WORD_BYTES, joined(leaf->amount));
     const struct gm_hash once = gm_keccak256(&(struct gm_bytes){words, sizeof words}, 1);
@@ -116,20 +116,21 @@ static struct gm_hash solana_leaf(const struct gm_payout_leaf *leaf)
         (const struct gm_bytes[]){{(const uint8_t[]){0}, 1}, {claim.bytes, GM_HASH_SIZE}}, 2);
 }
 
-static struct gm_hash leaf_of(const struct gm_chain_purse *purse, const struct gm_payout_leaf *leaf)
+static struct gm_hash leaf_of(const struct gm_chain_contract *contract,
+                              const struct gm_payout_leaf *leaf)
 {
-    return is_solana(purse) ? solana_leaf(leaf) : evm_leaf(purse, leaf);
+    return is_solana(contract) ? solana_leaf(leaf) : evm_leaf(contract, leaf);
 }
 
 /* The smaller one first, so that a proof need not say which side it stands on. */
-static struct gm_hash node_of(const struct gm_chain_purse *purse, const struct gm_hash *a,
+static struct gm_hash node_of(const struct gm_chain_contract *contract, const struct gm_hash *a,
                               const struct gm_hash *b)
 {
     const bool sorted = gm_hash_compare(a, b) <= 0;
     const struct gm_bytes parts[] = {{(const uint8_t[]){1}, 1},
                                      {(sorted ? a : b)->bytes, GM_HASH_SIZE},
                                      {(sorted ? b : a)->bytes, GM_HASH_SIZE}};
-    return is_solana(purse) ? gm_sha256(parts, 3) : gm_keccak256(parts + 1, 2);
+    return is_solana(contract) ? gm_sha256(parts, 3) : gm_keccak256(parts + 1, 2);
 }
 
 /* ---- the two trees ---- */
@@ -151,7 +152,7 @@ static void evm_grow(struct gm_payout_tree *tree)
         tree->nodes[tree->leaves[i].node] = tree->leaves[i].hash;
     }
     for (size_t i = tree->leaf_count - 1; i-- > 0;)
-        tree->nodes[i] = node_of(&tree->purse, &tree->nodes[2 * i + 1], &tree->nodes[2 * i + 2]);
+        tree->nodes[i] = node_of(&tree->contract, &tree->nodes[2 * i + 1], &tree->nodes[2 * i + 2]);
     tree->root = tree->nodes[0];
 }
 
@@ -166,7 +167,7 @@ static void solana_grow(struct gm_payout_tree *tree)
     while (end - first > 1) {
         const size_t level_end = end;
         for (; first < level_end; first += 2)
-            tree->nodes[end++] = node_of(&tree->purse, &tree->nodes[first],
+            tree->nodes[end++] = node_of(&tree->contract, &tree->nodes[first],
                                          &tree->nodes[first + 1 < level_end ? first + 1 : first]);
         first = level_end;
     }
@@ -197,19 +198,19 @@ static size_t solana_proof(const struct gm_payout_tree *tree, size_t at, struct 
 size_t gm_payout_tree_proof(const struct gm_payout_tree *tree, const struct gm_payout_leaf *leaf,
                             struct gm_hash out[GM_PAYOUT_PROOF_MAX])
 {
-    return is_solana(&tree->purse) ? solana_proof(tree, leaf->node, out)
-                                   : evm_proof(tree, leaf->node, out);
+    return is_solana(&tree->contract) ? solana_proof(tree, leaf->node, out)
+                                      : evm_proof(tree, leaf->node, out);
 }
 
-struct gm_hash gm_payout_proof_root(const struct gm_chain_purse *purse, const uint8_t *address,
-                                    struct gm_payout_amount amount, const struct gm_hash *proof,
-                                    size_t count)
+struct gm_hash gm_payout_proof_root(const struct gm_chain_contract *contract,
+                                    const uint8_t *address, struct gm_payout_amount amount,
+                                    const struct gm_hash *proof, size_t count)
 {
     struct gm_payout_leaf leaf = {.amount = amount};
-    memcpy(leaf.address, address, gm_chain_address_bytes(purse->chain));
-    struct gm_hash node = leaf_of(purse, &leaf);
+    memcpy(leaf.address, address, gm_chain_address_bytes(contract->chain));
+    struct gm_hash node = leaf_of(contract, &leaf);
     for (size_t i = 0; i < count; i++)
-        node = node_of(purse, &node, &proof[i]);
+        node = node_of(contract, &node, &proof[i]);
     return node;
 }
 
@@ -217,9 +218,9 @@ struct gm_hash gm_payout_proof_root(const struct gm_chain_purse *purse, const ui
 
 size_t gm_payouts_of_one(const struct gm_payout *payouts, size_t count)
 {
-    struct gm_chain_purse purse;
+    struct gm_chain_contract contract;
     size_t same = 0;
-    const uint8_t *address = gm_account_chain(&payouts[0].account, &purse);
+    const uint8_t *address = gm_account_chain(&payouts[0].account, &contract);
     const size_t before_bytes = (size_t)(address - payouts[0].account.bytes);
     while (same < count &&
            memcmp(payouts[same].account.bytes, payouts[0].account.bytes, before_bytes) == 0)
@@ -229,17 +230,17 @@ size_t gm_payouts_of_one(const struct gm_payout *payouts, size_t count)
 
 static void leaf_add(struct gm_payout_tree *tree, const struct gm_payout *payout)
 {
-    const uint64_t decimals = tree->purse.decimals;
+    const uint64_t decimals = tree->contract.decimals;
     struct gm_payout_leaf leaf = {.node = 0};
     wide amount = units(payout->total_nano, decimals);
-    if (is_solana(&tree->purse))
+    if (is_solana(&tree->contract))
         amount -= units(payout->before_nano, decimals);
     if (amount == 0)
         return;
     leaf.amount = halved(amount);
-    memcpy(leaf.address, gm_account_chain(&payout->account, &tree->purse),
-           gm_chain_address_bytes(tree->purse.chain));
-    leaf.hash = leaf_of(&tree->purse, &leaf);
+    memcpy(leaf.address, gm_account_chain(&payout->account, &tree->contract),
+           gm_chain_address_bytes(tree->contract.chain));
+    leaf.hash = leaf_of(&tree->contract, &leaf);
     tree->sum = halved(joined(tree->sum) + amount);
     tree->leaves[tree->leaf_count++] = leaf;
 }
@@ -248,7 +249,7 @@ enum gm_status gm_payout_tree_make(struct gm_payout_tree *tree, const struct gm_
                                    size_t count)
 {
     *tree = (struct gm_payout_tree){.leaf_count = 0};
-    (void)gm_account_chain(&payouts[0].account, &tree->purse);
+    (void)gm_account_chain(&payouts[0].account, &tree->contract);
     tree->leaves = gm_mem_new(count, sizeof *tree->leaves);
     /* Twice as many, and on each level one that is its own neighbour. */
     tree->nodes = gm_mem_new(2 * count + GM_PAYOUT_PROOF_MAX, sizeof *tree->nodes);
@@ -258,7 +259,7 @@ enum gm_status gm_payout_tree_make(struct gm_payout_tree *tree, const struct gm_
     }
     for (size_t i = 0; i < count; i++)
         leaf_add(tree, &payouts[i]);
-    if (tree->leaf_count > 0 && is_solana(&tree->purse))
+    if (tree->leaf_count > 0 && is_solana(&tree->contract))
         solana_grow(tree);
     else if (tree->leaf_count > 0)
         evm_grow(tree);

@@ -39,7 +39,7 @@ struct gm_payout_leaf {
 };
 
 struct gm_payout_tree {
-    struct gm_chain_purse purse;
+    struct gm_chain_contract contract;
     struct gm_hash root;
     struct gm_payout_amount sum; /* of the leaves */
     struct gm_payout_leaf *leaves;
@@ -60,8 +60,8 @@ enum { GM_PAYOUT_PROOF_MAX = 64 };
 size_t gm_payout_tree_proof(const struct gm_payout_tree *tree, const struct gm_payout_leaf *leaf,
                             struct gm_hash out[GM_PAYOUT_PROOF_MAX]);
 /* The root that they lead to from the leaf of this address. */
-struct gm_hash gm_payout_proof_root(const struct gm_chain_purse *purse, const uint8_t *address,
-                                    struct gm_payout_amount amount, const struct gm_hash *proof,
-                                    size_t count);
+struct gm_hash gm_payout_proof_root(const struct gm_chain_contract *contract,
+                                    const uint8_t *address, struct gm_payout_amount amount,
+                                    const struct gm_hash *proof, size_t count);
 
 #endif

@@ -109,7 +109,7 @@ enum gm_status gm_simulate_blob_take(const struct gm_machine *machine,
     struct gm_sim_broker *at = machine->at;
     const enum gm_status status =
         gm_broker_may_write(at->broker, &machine->key.public_key, root, size_bytes, hand->lease);
-    (void)gm_broker_brought(at->broker, &machine->key.public_key, root);
+    (void)gm_broker_blob_uploaded(at->broker, &machine->key.public_key, root);
     if (status != GM_OK)
         return status == GM_EXISTS ? GM_OK : status;
     return gm_simulate_blob_add(&at->blobs, root);

@@ -2,7 +2,7 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "broker/server/store/ledger_replica.h"
+#include "broker/server/store/ledger_mirror.h"
 #include "broker/server/store/requests.h"
 #include "broker/state/records/codec.h"
 #include "broker/state/table.h"
@@ -30,7 +30,7 @@ void gm_simulate_broker_init(struct gm_sim_broker *at, struct gm_market_sim *sim
     gm_broker_out_init(&at->decided);
     gm_broker_config_init(config);
     config->key = &sim->key;
-    config->house = sim->house;
+    config->house = sim->trusted;
     config->house_count = sim->options.house_count;
     config->price = sim->options.price;
     config->segments = sim->options.segments;
@@ -40,8 +40,8 @@ void gm_simulate_broker_init(struct gm_sim_broker *at, struct gm_market_sim *sim
     config->prove_every_ms = 0; /* every claim is true */
     config->blobs = gm_simulate_blobs(at);
     config->requests = gm_store_requests(&at->store);
-    config->desks = sim->options.partition_count;
-    config->desk = config->desks == 0 ? 0 : (uint32_t)(at - sim->brokers) + 1;
+    config->partition_count = sim->options.partition_count;
+    config->partition = config->partition_count == 0 ? 0 : (uint32_t)(at - sim->brokers) + 1;
 }
 
 void gm_simulate_broker_fini(struct gm_sim_broker *at)
@@ -74,7 +74,7 @@ enum gm_status gm_simulate_broker_start(struct gm_sim_broker *at, struct gm_erro
     sim->out->crashes += at->life > 0;
     if (at->life++ > 0 && sim->options.tell != NULL)
         sim->options.tell(sim->now_ms, 0, "crashed, and starts again");
-    /* Whoever waited for an answer has lost the connection. */
+    /* A peer that waited for an answer has lost the connection. */
     for (size_t i = 0; i < sim->waiter_count; i++)
         sim->waiters[i].at = sim->waiters[i].at == at ? NULL : sim->waiters[i].at;
     sim->waiter_next = 0;
@@ -320,24 +320,24 @@ struct delivery {
 static enum gm_status message_deliver(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
     const struct delivery *delivery = ctx;
-    struct gm_broker_event event = {.kind = GM_BROKER_LETTER,
-                                    .desk = delivery->from,
-                                    .number = gm_broker_letter_number(&entry->key),
-                                    .letter = entry->value};
+    struct gm_broker_event event = {.kind = GM_BROKER_MAIL,
+                                    .partition = delivery->from,
+                                    .number = gm_broker_mail_number(&entry->key),
+                                    .mail = entry->value};
     return gm_simulate_broker_event(delivery->to, &event, err);
 }
 
 enum gm_status gm_simulate_broker_exchange(struct gm_sim_broker *at, struct gm_error *err)
 {
     struct gm_market_sim *sim = at->sim;
-    const uint32_t own = at->config.desk;
+    const uint32_t own = at->config.partition;
     struct gm_broker_event event = {.kind = GM_BROKER_NOTICES, .notices = sim->notices};
     gm_broker_notice_make(at->broker, gm_simulate_broker_now(at).mono_ms, &sim->notices[own - 1]);
     GM_TRY(gm_simulate_broker_event(at, &event, err));
     for (uint32_t from = 1; from <= sim->broker_count; from++) {
-        const struct gm_entry_key first = gm_broker_letter_key(
+        const struct gm_entry_key first = gm_broker_mail_key(
                                       own, sim->notices[own - 1].seen[from - 1] + 1),
-                                  end = gm_broker_letter_key(own + 1, 0);
+                                  end = gm_broker_mail_key(own + 1, 0);
         if (from != own)
             GM_TRY(gm_store_range(sim->brokers[from - 1].store, &first, &end, message_deliver,
                                   &(struct delivery){at, from}, err));

@@ -3,7 +3,6 @@
 #include <string.h>
 
 #include "base/draw.h"
-#include "base/mem.h"
 #include "segment/segment.h"
 #include "trust/blake3/blake3.h"
 #include "trust/cbor/record.h"
@@ -66,7 +65,7 @@ struct gm_hash gm_fake_state_seed(const struct gm_hash *origin, uint32_t step)
     return gm_fake_output(origin, step, 0);
 }
 
-struct gm_hash gm_fake_evaluation_seed(const struct gm_hash *origin, uint32_t step)
+static struct gm_hash fake_evaluation_seed(const struct gm_hash *origin, uint32_t step)
 {
     return gm_fake_output(origin, step, 1);
 }
@@ -81,28 +80,11 @@ void gm_fake_results(const struct gm_recipe *recipe, const struct gm_hash *origi
     if (alike && updates)
         own = gm_fake_state_seed(origin, task->step);
     else if (alike && gm_hash_equal(&task->program, &recipe->evaluate_program))
-        own = gm_fake_evaluation_seed(origin, task->step);
+        own = fake_evaluation_seed(origin, task->step);
     gm_fake_roots(&own, gm_fake_task_taint(task) + lie, roots, count);
     /* Of an outer step's outputs, the older updates are those of its input. */
     for (uint32_t i = 1; outer && updates && i < GM_DILOCO_UPDATES_KEPT; i++)
         roots[recipe->state_count - i] = task->inputs[recipe->state_count - i - 1].root;
-}
-
-enum gm_status gm_fake_outputs_root(const struct gm_program *program, const struct gm_hash *roots,
-                                    struct gm_hash *out)
-{
-    struct gm_record *records = gm_mem_new(program->output_count, sizeof *records);
-    if (records == NULL)
-        return GM_NO_MEMORY;
-    for (uint32_t i = 0; i < program->output_count; i++) {
-        const struct gm_tensor_desc *desc = &program->values[program->outputs[i].value];
-        records[i] = (struct gm_record){
-            .output = i, .dtype = desc->dtype, .rank = desc->rank, .root = roots[i]};
-        memcpy(records[i].dims, desc->dims, sizeof records[i].dims);
-    }
-    const enum gm_status status = gm_tensor_list_root(records, program->output_count, out, NULL);
-    gm_mem_free(records);
-    return status;
 }
 
 /* As an f32 it lies between 128 and 256. */
@@ -113,7 +95,7 @@ uint32_t gm_fake_word(const struct gm_hash *root)
 
 float gm_fake_loss(const struct gm_hash *origin, uint32_t step, uint64_t taint)
 {
-    const struct gm_hash seed = gm_fake_evaluation_seed(origin, step);
+    const struct gm_hash seed = fake_evaluation_seed(origin, step);
     struct gm_hash roots[2];
     float sum;
     gm_fake_roots(&seed, taint, roots, 2);

@@ -19,15 +19,11 @@ uint64_t gm_fake_taint(const struct gm_hash *root);      /* 0 of any other hash 
 uint64_t gm_fake_task_taint(const struct gm_task *task); /* the greatest of its inputs' */
 /* The seed of the state that a step leaves, and that of the evaluation of the state before it. */
 struct gm_hash gm_fake_state_seed(const struct gm_hash *origin, uint32_t step);
-struct gm_hash gm_fake_evaluation_seed(const struct gm_hash *origin, uint32_t step);
 /* The outputs of a task of the job whose recipe has the hash `origin`. `seed` is the task's hash,
    if equal tasks give equal results. */
 void gm_fake_results(const struct gm_recipe *recipe, const struct gm_hash *origin,
                      const struct gm_task *task, const struct gm_hash *seed, uint64_t lie,
                      struct gm_hash *roots, size_t count);
-/* What a worker attests of them: the root over all of the program's outputs. */
-enum gm_status gm_fake_outputs_root(const struct gm_program *program, const struct gm_hash *roots,
-                                    struct gm_hash *out) GM_MUST_USE;
 
 /* The first word of a result, and the validation loss that such words give. */
 uint32_t gm_fake_word(const struct gm_hash *root);

@@ -90,7 +90,7 @@ const struct gm_broker_lease *gm_simulate_lease_find(const struct gm_sim_broker 
 void gm_simulate_job_join(struct gm_market_sim *sim, struct gm_machine *machine,
                           struct gm_sim_job *job)
 {
-    if (machine->job != NULL && !machine->house) {
+    if (machine->job != NULL && !machine->trusted) {
         const uint64_t ended_ms = sim->out->jobs[machine->job - sim->jobs].ended_ms;
         const uint64_t until_ms = ended_ms != 0 ? ended_ms : sim->now_ms;
         if (until_ms > machine->job_since_ms)
@@ -104,7 +104,7 @@ void gm_simulate_job_join(struct gm_market_sim *sim, struct gm_machine *machine,
 void gm_simulate_job_result(const struct gm_machine *machine, const struct gm_simulate_worker *hand)
 {
     const struct gm_broker_lease *found = gm_simulate_lease_find(machine->at, hand->lease);
-    const double compute_ms = machine->house ? 0 : hand->conduct.compute_ms;
+    const double compute_ms = machine->trusted ? 0 : hand->conduct.compute_ms;
     struct gm_sim_job *job = hand->job;
     if (found == NULL || job == NULL || found->role != GM_BROKER_RESULT ||
         found->task.kind != GM_TASK_GRADIENT || found->task.level != 0)

@@ -1,5 +1,4 @@
 /* When a machine's device and links are free, at the speeds of rules/speed.h. */
-#include <math.h>
 
 #include "job/cost.h"
 #include "simulate/state.h"
@@ -13,7 +12,7 @@ double gm_machine_task_ms(const struct gm_machine *machine, const struct gm_prog
 
 double gm_machine_outer_ms(const struct gm_machine *machine, const struct gm_program *program)
 {
-    return gm_machine_task_ms(machine, program, gm_cost_house_flops(program), false);
+    return gm_machine_task_ms(machine, program, gm_cost_trusted_flops(program), false);
 }
 
 /* Returns when it is free again. */
@@ -56,7 +55,7 @@ uint64_t gm_machine_compute(struct gm_market_sim *sim, struct gm_machine *machin
 static uint64_t transfer(struct gm_market_sim *sim, struct gm_machine *machine,
                          struct gm_line *shared, uint64_t bytes)
 {
-    if (machine->house || bytes == 0)
+    if (machine->trusted || bytes == 0)
         return 1;
     const bool up = shared == &sim->line_in;
     struct gm_line *own = up ? &machine->up : &machine->down;

@@ -40,7 +40,7 @@ uint64_t gm_simulate_round_open(struct gm_market_sim *sim, struct gm_machine *ma
         ms += lacked * program_ms(machine, programs[GM_DILOCO_APPLY]) +
               gm_speed_copy_ms(bytes + job->weights_bytes);
     machine->round = round;
-    sim->out->jobs[job - sim->jobs].down_bytes += machine->house ? 0 : bytes;
+    sim->out->jobs[job - sim->jobs].down_bytes += machine->trusted ? 0 : bytes;
     return (uint64_t)ms + (whole ? gm_machine_download_bulk(sim, machine, bytes)
                                  : gm_machine_download(sim, machine, bytes));
 }

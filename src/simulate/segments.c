@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "kernels/dialect.h"
 #include "rules/audit.h"
 #include "simulate/fake_results.h"
 #include "simulate/state.h"
@@ -23,7 +24,7 @@ static struct gm_simulate_worker *hand_of(struct gm_market_sim *sim, uint32_t in
     return &machine_of(sim, index)->hands[index % 2];
 }
 
-static struct gm_simulated_job *figures_of(const struct gm_market_sim *sim,
+static struct gm_simulated_job *metrics_of(const struct gm_market_sim *sim,
                                            const struct gm_sim_segment *segment)
 {
     return &sim->out->jobs[segment->job - sim->jobs];
@@ -206,7 +207,7 @@ static enum gm_status segment_open(struct gm_market_sim *sim, uint32_t index,
     } else {
         const uint64_t bytes =
             gm_hash_equal(&start, &machine->state) ? 0 : segment->job->state_bytes;
-        figures_of(sim, segment)->down_bytes += machine->house ? 0 : bytes;
+        metrics_of(sim, segment)->down_bytes += machine->trusted ? 0 : bytes;
         ready_ms = gm_machine_download(sim, machine, bytes);
     }
     gm_simulate_job_join(sim, machine, segment->job);
@@ -246,7 +247,7 @@ static enum gm_status step_begin(struct gm_market_sim *sim, uint32_t index,
         gm_speed_hold_ms(job->state_bytes, segment->times[true].step_ms, job->inner.shard_count);
     const double ms = step_ms(sim, segment, segment->step) +
                       (held ? hold_ms / copy_every(segment, segment->step) : 0);
-    figures_of(sim, segment)->device_s += ms / 1000;
+    metrics_of(sim, segment)->device_s += ms / 1000;
     return outcome_put(sim, index, GM_SIMULATE_EVENT_STEPPED,
                        gm_machine_compute(sim, machine, fetch_ms, ms));
 }
@@ -290,9 +291,7 @@ static uint32_t validation_of(const struct gm_market_sim *sim, const struct gm_s
 {
     const float loss =
         sim->losses_vary ? gm_fake_loss(&segment->origin, step, step == 0 ? 0 : segment->taint) : 1;
-    uint32_t bits;
-    memcpy(&bits, &loss, sizeof bits);
-    return gm_graph_evaluates(&segment->job->inner, step) ? bits : GM_STEP_NO_LOSS;
+    return gm_graph_evaluates(&segment->job->inner, step) ? gm_f32_bits(loss) : GM_STEP_NO_LOSS;
 }
 
 /* A second run reads the first one's answers, and commits those that it would have chosen. */
@@ -386,8 +385,8 @@ static enum gm_status evidence_keep(struct gm_market_sim *sim, uint32_t index,
     gm_buf_append(&segment->evidence, &blob, sizeof blob);
     GM_TRY(segment->evidence.status);
     segment->made = blob;
-    figures_of(sim, segment)->device_s += ms / 1000;
-    figures_of(sim, segment)->evidence_bytes += blob.size_bytes;
+    metrics_of(sim, segment)->device_s += ms / 1000;
+    metrics_of(sim, segment)->evidence_bytes += blob.size_bytes;
     return outcome_put(sim, index, GM_SIMULATE_EVENT_EVIDENCE_MADE,
                        gm_machine_compute(sim, machine_of(sim, index), 0, ms));
 }
@@ -485,9 +484,9 @@ static enum gm_status state_arrive(struct gm_market_sim *sim, uint32_t index)
                                            : job->inner_programs.update;
     for (uint32_t i = 0; i < segment->root_count; i++)
         GM_TRY(gm_simulate_output_take(machine, hand, program, segment->state, i));
-    figures_of(sim, segment)->up_bytes += machine->house ? 0 : result_bytes(job);
+    metrics_of(sim, segment)->up_bytes += machine->trusted ? 0 : result_bytes(job);
     for (uint32_t step = segment->first; step < segment->step; step++)
-        job->step_ms[step] = machine->house ? 0 : (float)step_ms(sim, segment, step);
+        job->step_ms[step] = machine->trusted ? 0 : (float)step_ms(sim, segment, step);
     sim->out->segments++;
     return GM_OK;
 }

@@ -28,21 +28,21 @@ static void machine_make(struct gm_market_sim *sim, struct gm_machine *machine, 
 {
     const struct gm_simulate_options *options = &sim->options;
     key_make(sim, &machine->key);
-    machine->house = key < options->house_count;
-    machine->liar = !machine->house && gm_simulate_random_chance(sim, options->liar_ppm);
+    machine->trusted = key < options->house_count;
+    machine->liar = !machine->trusted && gm_simulate_random_chance(sim, options->liar_ppm);
     machine->forged_ppm = options->forged_ppm;
     machine->features = GM_FEATURES_ALL;
     machine->profiles = GM_PROFILES_ALL;
     machine->segment_bytes = options->segment_bytes;
     machine->flops_per_s = machine->claimed_flops_per_s =
-        machine->house ? options->house_flops_per_s : rate_draw(sim, options->flops_per_s);
+        machine->trusted ? options->trusted_flops_per_s : rate_draw(sim, options->flops_per_s);
     machine->up_bytes_per_s = rate_draw(sim, options->up_bytes_per_s);
     machine->down_bytes_per_s =
         (uint64_t)((double)machine->up_bytes_per_s / (double)options->up_bytes_per_s *
                    (double)options->down_bytes_per_s);
     machine->at = &sim->brokers[key % sim->broker_count];
-    if (machine->house)
-        sim->house[key] = machine->key.public_key;
+    if (machine->trusted)
+        sim->trusted[key] = machine->key.public_key;
 }
 
 static enum gm_status market_make(struct gm_market_sim *sim, struct gm_error *err)
@@ -55,8 +55,8 @@ static enum gm_status market_make(struct gm_market_sim *sim, struct gm_error *er
     key_make(sim, &sim->requester);
     sim->brokers = gm_mem_new(brokers, sizeof *sim->brokers);
     sim->machines = gm_mem_new(machines, sizeof *sim->machines);
-    sim->house = gm_mem_new(options->house_count, sizeof *sim->house);
-    if (sim->brokers == NULL || sim->machines == NULL || sim->house == NULL)
+    sim->trusted = gm_mem_new(options->house_count, sizeof *sim->trusted);
+    if (sim->brokers == NULL || sim->machines == NULL || sim->trusted == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "no memory for so many workers");
     sim->broker_count = brokers;
     sim->machine_count = machines;
@@ -111,7 +111,7 @@ void gm_simulate_fini(struct gm_market_sim *sim)
     gm_event_queue_fini(&sim->agenda);
     gm_mem_free(sim->brokers);
     gm_mem_free(sim->machines);
-    gm_mem_free(sim->house);
+    gm_mem_free(sim->trusted);
     gm_simulate_jobs_fini(sim);
     gm_mem_free(sim->waiters);
 }
@@ -179,7 +179,7 @@ static enum gm_status second_pass(struct gm_market_sim *sim, const struct gm_sim
         GM_TRY(broker_trouble(at, err));
         GM_TRY(
             gm_simulate_broker_event(at, &(struct gm_broker_event){.kind = GM_BROKER_TICK}, err));
-        if (at->config.desks != 0)
+        if (at->config.partition_count != 0)
             GM_TRY(gm_simulate_broker_exchange(at, err));
     }
     return workers_change(sim, err);
@@ -338,14 +338,14 @@ static struct gm_estimate_device device_describe(const struct gm_market_sim *sim
     const struct gm_machine *machine = &sim->machines[index];
     struct gm_estimate_device device = {
         .owner = index,
-        .house = machine->house,
+        .trusted = machine->trusted,
         .features = machine->features,
         .profiles = GM_PROFILES_ALL,
         .memory_bytes =
-            machine->house ? sim->options.house_memory_bytes : sim->options.memory_bytes,
+            machine->trusted ? sim->options.trusted_memory_bytes : sim->options.memory_bytes,
         .segment_bytes = machine->segment_bytes,
         .flops_per_s = machine->flops_per_s,
-        .up_bytes_per_s = machine->house ? UINT64_MAX : machine->up_bytes_per_s};
+        .up_bytes_per_s = machine->trusted ? UINT64_MAX : machine->up_bytes_per_s};
     gm_op_set_add_known(&device.operations);
     return device;
 }

@@ -33,7 +33,7 @@ struct gm_simulate_options {
     bool identical;         /* every worker has exactly the average */
     uint64_t memory_bytes;  /* of a worker's device */
     uint64_t segment_bytes; /* of its host memory, for states and evidence */
-    uint64_t house_flops_per_s, house_memory_bytes;
+    uint64_t trusted_flops_per_s, trusted_memory_bytes;
     uint32_t copy_count; /* of each job, with other seeds; at least 1 */
     enum gm_segments_policy segments;
     uint64_t segment_ms;
@@ -102,7 +102,7 @@ struct gm_simulated_job {
 struct gm_simulated {
     uint64_t now_ms;
     uint64_t decisions; /* of the broker */
-    uint64_t tasks;     /* that workers and house did */
+    uint64_t tasks;     /* that providers and trusted workers did */
     uint64_t crashes, left, liars, banned, banned_honest;
     uint64_t segments, audits, disputes; /* delivered; of their steps; begun */
     double at_work;                      /* share of the workers' time in which they had a task */

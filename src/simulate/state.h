@@ -172,7 +172,7 @@ struct gm_machine {
     struct gm_sim_broker *at; /* to which it is connected */
     uint64_t moved_ms;        /* when it went there */
     uint64_t wakes_ms;        /* it sleeps until then */
-    bool house, liar, free, lost;
+    bool trusted, liar, free, lost;
     enum gm_misconduct misconduct;
     uint32_t forged_ppm;
     bool colludes;       /* it forges the same steps in the same way as all others that do */
@@ -253,7 +253,7 @@ struct gm_market_sim {
     struct gm_event_queue agenda;
 
     struct gm_key key, requester;
-    struct gm_key_public *house;
+    struct gm_key_public *trusted;
     struct gm_sim_broker *brokers;
     size_t broker_count;
     struct gm_broker_notice notices[GM_BROKER_PARTITIONS_MAX];

@@ -140,7 +140,7 @@ static enum gm_status result_make(struct gm_simulate_worker *hand, uint32_t inde
         hand->done.record_count = gm_fake_records(program);
     }
     GM_TRY(gm_task_inputs_root(task, program, &hand->done.inputs_root));
-    return gm_fake_outputs_root(program, roots, &hand->done.outputs_root);
+    return gm_program_outputs_root(program, roots, &hand->done.outputs_root, NULL);
 }
 
 static enum gm_status task_compute(struct gm_market_sim *sim, uint32_t index,

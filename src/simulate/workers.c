@@ -1,7 +1,6 @@
 /* Simulated workers: their production decisions, and their messages on a lossy network. */
 #include <string.h>
 
-#include "base/mem.h"
 #include "simulate/state.h"
 
 enum {
@@ -41,7 +40,7 @@ static enum gm_status tick_put(struct gm_market_sim *sim, uint32_t hand, uint64_
 static struct gm_bytes sites_of(const struct gm_market_sim *sim, size_t machine)
 {
     size_t number = machine / sim->options.slot_count - sim->options.house_count;
-    for (size_t i = 0; i < sim->job_count && !sim->machines[machine].house; i++) {
+    for (size_t i = 0; i < sim->job_count && !sim->machines[machine].trusted; i++) {
         const struct gm_recipe *recipe = &sim->jobs[i].recipe;
         if (number < recipe->site_count)
             return (struct gm_bytes){recipe->sites[number].bytes, GM_HASH_SIZE};
@@ -59,7 +58,7 @@ static struct gm_worker_offer offer_of(const struct gm_market_sim *sim, size_t i
         .device = {(uint8_t)index, (uint8_t)(index >> 8), (uint8_t)(index >> 16), 1},
         .thread_count = 1,
         .memory_bytes =
-            machine->house ? sim->options.house_memory_bytes : sim->options.memory_bytes,
+            machine->trusted ? sim->options.trusted_memory_bytes : sim->options.memory_bytes,
         .segment_bytes = machine->segment_bytes,
         .flops_per_s = machine->claimed_flops_per_s,
         .native = gm_profile_is_tensor(profile) ? profile : 0,
@@ -96,7 +95,7 @@ enum gm_status gm_simulate_workers_start(struct gm_market_sim *sim, size_t index
 
 void gm_simulate_work_end(struct gm_market_sim *sim, struct gm_machine *machine)
 {
-    if (machine->busy_since_ms != 0 && !machine->house)
+    if (machine->busy_since_ms != 0 && !machine->trusted)
         sim->busy_ms += sim->now_ms - machine->busy_since_ms;
     machine->busy_since_ms = 0;
 }
@@ -264,7 +263,7 @@ static enum gm_status actions_take(struct gm_market_sim *sim, uint32_t index,
     sim->honest_ends += actions->end && !machine->liar;
     if (actions->end)
         gm_simulate_workers_stop(sim, index / 2);
-    return actions->desk != 0 ? key_move(sim, index / 2, actions->desk, err) : GM_OK;
+    return actions->partition != 0 ? key_move(sim, index / 2, actions->partition, err) : GM_OK;
 }
 
 static enum gm_status hand_step(struct gm_market_sim *sim, uint32_t index,
@@ -340,7 +339,7 @@ static void lease_note(struct gm_market_sim *sim, const struct gm_simulate_event
 {
     struct gm_simulate_worker *hand = hand_of(sim, moment->hand);
     hand->job = moment->job;
-    if (sim->machines[moment->hand / 2].house)
+    if (sim->machines[moment->hand / 2].trusted)
         return;
     sim->waits++;
     sim->waited_ms += sim->now_ms - hand->asked_ms;

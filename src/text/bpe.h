@@ -30,7 +30,7 @@ void gm_bpe_fini(struct gm_bpe *bpe);
 struct gm_bpe_room {
     struct gm_symbol *symbols;
     struct gm_candidate *heap;
-    size_t symbol_capacity, heap_capacity, heap_count;
+    size_t symbol_capacity, heap_count;
 };
 void gm_bpe_room_fini(struct gm_bpe_room *room);
 

@@ -156,7 +156,8 @@ static enum gm_status chat_find(const char *folder, const char *template_path, j
 
 /* ---- the end ---- */
 
-void gm_model_files_stop_add(struct gm_model_files *voice, uint32_t id)
+/* Adds a token to `stops`, unless it is GM_TOKEN_NONE or there already. */
+static void model_files_stop_add(struct gm_model_files *voice, uint32_t id)
 {
     for (uint32_t i = 0; i < voice->stop_count; i++) {
         if (voice->stops[i] == id)
@@ -172,9 +173,9 @@ static void stops_add(struct gm_model_files *voice, const json_t *config)
     const json_t *each;
     size_t i;
     if (json_is_integer(ids) && json_integer_value(ids) >= 0)
-        gm_model_files_stop_add(voice, (uint32_t)json_integer_value(ids));
+        model_files_stop_add(voice, (uint32_t)json_integer_value(ids));
     json_array_foreach(ids, i, each)
-        gm_model_files_stop_add(voice, (uint32_t)json_integer_value(each));
+        model_files_stop_add(voice, (uint32_t)json_integer_value(each));
 }
 
 /* The tokenizer's config names it, as a text or as an object; older models have only its id. */
@@ -186,7 +187,7 @@ static void end_find(struct gm_model_files *voice, const json_t *config, const j
         name = json_object_get(name, "content");
     voice->end = json_is_string(name) ? gm_tokenizer_find(voice->tokenizer, json_string_value(name))
                                       : GM_TOKEN_NONE;
-    gm_model_files_stop_add(voice, voice->end);
+    model_files_stop_add(voice, voice->end);
     stops_add(voice, model);
     stops_add(voice, json_object_get(model, "text_config"));
     stops_add(voice, use);

@@ -31,9 +31,6 @@ enum gm_status gm_model_files_open_with(const char *folder, const char *adapter,
                                         struct gm_error *err) GM_MUST_USE;
 void gm_model_files_close(struct gm_model_files *voice);
 
-/* Adds a token to `stops`, unless it is GM_TOKEN_NONE or there already. */
-void gm_model_files_stop_add(struct gm_model_files *voice, uint32_t id);
-
 /* False: the adapter lacks the chat template that the base has. So it was trained over a pretrained
    sibling, whose end token does not go with that template, and the base's config is used. */
 bool gm_model_files_config_fits(const char *adapter, const char *base);

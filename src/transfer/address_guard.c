@@ -5,7 +5,6 @@
 
 #include <netinet/in.h>
 
-#include "base/bytes.h"
 #include "wire/lookup.h"
 
 enum { LINK_ONLY = 2, LOOKUP_WAIT_MS = 6000 };

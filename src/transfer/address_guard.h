@@ -1,6 +1,5 @@
 /* A guard against server-side request forgery: which addresses a worker contacts because its broker
-   names them. A provider rents out a machine, and no way into its network. Whoever lends a machine
-   lends no way into the network that it stands in. */
+   names them. A provider rents out a machine, and no way into its network. */
 #ifndef GM_TRANSFER_ADDRESS_GUARD_H
 #define GM_TRANSFER_ADDRESS_GUARD_H
 

@@ -21,7 +21,7 @@ static size_t party_bytes(const uint8_t *name)
         [GM_ACCOUNT_FREE] = GM_KEY_SIZE,
         [GM_ACCOUNT_HELD] = GM_KEY_SIZE,
         [GM_ACCOUNT_JOB] = GM_ACCOUNT_JOB_BYTES,
-        [GM_ACCOUNT_BOND] = GM_KEY_SIZE,
+        [GM_ACCOUNT_STAKE] = GM_KEY_SIZE,
     };
     return name[0] == GM_ACCOUNT_CHAIN
                ? CONTRACT_AT - 1 + 2 * gm_chain_address_bytes(chain_of(name))
@@ -38,24 +38,26 @@ struct gm_account gm_account_make(enum gm_account_kind kind, const uint8_t *id)
     return account;
 }
 
-struct gm_account gm_account_of_chain(const struct gm_chain_purse *purse, const uint8_t *address)
+struct gm_account gm_account_of_chain(const struct gm_chain_contract *contract,
+                                      const uint8_t *address)
 {
-    struct gm_account account = {{GM_ACCOUNT_CHAIN, (uint8_t)purse->decimals}};
-    const size_t address_bytes = gm_chain_address_bytes(purse->chain);
+    struct gm_account account = {{GM_ACCOUNT_CHAIN, (uint8_t)contract->decimals}};
+    const size_t address_bytes = gm_chain_address_bytes(contract->chain);
     for (size_t i = 0; i < 8; i++)
-        account.bytes[CHAIN_AT + i] = (uint8_t)(purse->chain >> (56 - 8 * i));
-    memcpy(account.bytes + CONTRACT_AT, purse->contract, address_bytes);
+        account.bytes[CHAIN_AT + i] = (uint8_t)(contract->chain >> (56 - 8 * i));
+    memcpy(account.bytes + CONTRACT_AT, contract->address, address_bytes);
     memcpy(account.bytes + CONTRACT_AT + address_bytes, address, address_bytes);
     return account;
 }
 
-const uint8_t *gm_account_chain(const struct gm_account *account, struct gm_chain_purse *purse)
+const uint8_t *gm_account_chain(const struct gm_account *account,
+                                struct gm_chain_contract *contract)
 {
     assert(account->bytes[0] == GM_ACCOUNT_CHAIN);
-    *purse =
-        (struct gm_chain_purse){.chain = chain_of(account->bytes), .decimals = account->bytes[1]};
-    const size_t address_bytes = gm_chain_address_bytes(purse->chain);
-    memcpy(purse->contract, account->bytes + CONTRACT_AT, address_bytes);
+    *contract = (struct gm_chain_contract){.chain = chain_of(account->bytes),
+                                           .decimals = account->bytes[1]};
+    const size_t address_bytes = gm_chain_address_bytes(contract->chain);
+    memcpy(contract->address, account->bytes + CONTRACT_AT, address_bytes);
     return account->bytes + CONTRACT_AT + address_bytes;
 }
 
@@ -101,12 +103,12 @@ enum gm_status gm_account_read(struct gm_cbor_reader *reader, const char *field,
 /* "chain 8453:0x...:0x...": of a chain's contract, an address. */
 static void chain_text(char out[GM_ACCOUNT_CHARS], const struct gm_account *account)
 {
-    char chain[GM_CHAIN_CHARS], contract[GM_CHAIN_ADDRESS_CHARS], address[GM_CHAIN_ADDRESS_CHARS];
-    struct gm_chain_purse purse;
-    const uint8_t *bytes = gm_account_chain(account, &purse);
-    (void)snprintf(out, GM_ACCOUNT_CHARS, "chain %s:%s:%s", gm_chain_text(chain, purse.chain),
-                   gm_chain_address_text(contract, purse.chain, purse.contract),
-                   gm_chain_address_text(address, purse.chain, bytes));
+    char chain[GM_CHAIN_CHARS], payer[GM_CHAIN_ADDRESS_CHARS], address[GM_CHAIN_ADDRESS_CHARS];
+    struct gm_chain_contract contract;
+    const uint8_t *bytes = gm_account_chain(account, &contract);
+    (void)snprintf(out, GM_ACCOUNT_CHARS, "chain %s:%s:%s", gm_chain_text(chain, contract.chain),
+                   gm_chain_address_text(payer, contract.chain, contract.address),
+                   gm_chain_address_text(address, contract.chain, bytes));
 }
 
 char *gm_account_text(char out[GM_ACCOUNT_CHARS], const struct gm_account *account)

@@ -13,14 +13,14 @@
 enum { GM_ACCOUNT_SIZE = 1 + 1 + 8 + 2 * GM_CHAIN_ADDRESS_MAX, GM_ACCOUNT_JOB_BYTES = 16 };
 
 enum gm_account_kind {
-    GM_ACCOUNT_OUTSIDE, /* where credits come from and go to: below zero by all there are */
-    GM_ACCOUNT_FREE,    /* a key's */
-    GM_ACCOUNT_HELD,    /* a key's pay that is held back */
-    GM_ACCOUNT_JOB,     /* what is left of a job's budget */
-    GM_ACCOUNT_HOUSE,   /* the operator's */
-    GM_ACCOUNT_CHAIN,   /* all that an address may ever claim of a contract: it only grows */
-    GM_ACCOUNT_BOND,    /* what a key has put up for its word */
-    GM_ACCOUNT_BURNT,   /* nobody's any more: it only grows, too */
+    GM_ACCOUNT_OUTSIDE,  /* where credits come from and go to: below zero by all there are */
+    GM_ACCOUNT_FREE,     /* a key's */
+    GM_ACCOUNT_HELD,     /* a key's pay in escrow */
+    GM_ACCOUNT_JOB,      /* what is left of a job's budget */
+    GM_ACCOUNT_OPERATOR, /* the operator's */
+    GM_ACCOUNT_CHAIN,    /* all that an address may ever claim of a contract: it only grows */
+    GM_ACCOUNT_STAKE,    /* what a key has put up for its word */
+    GM_ACCOUNT_BURNT,    /* nobody's any more: it only grows, too */
     GM_ACCOUNT_KINDS
 };
 
@@ -31,10 +31,12 @@ struct gm_account {
 
 /* `id`: a public key's bytes, a job's id, or NULL, as the kind has it. */
 struct gm_account gm_account_make(enum gm_account_kind kind, const uint8_t *id);
-/* An address that the purse pays. */
-struct gm_account gm_account_of_chain(const struct gm_chain_purse *purse, const uint8_t *address);
+/* An address that the contract pays. */
+struct gm_account gm_account_of_chain(const struct gm_chain_contract *contract,
+                                      const uint8_t *address);
 /* The same back; returns the address, which lies in `account`. */
-const uint8_t *gm_account_chain(const struct gm_account *account, struct gm_chain_purse *purse);
+const uint8_t *gm_account_chain(const struct gm_account *account,
+                                struct gm_chain_contract *contract);
 /* The name without the zeros, as it is written down; whose it is: a key, a job, or nobody. */
 struct gm_bytes gm_account_name(const struct gm_account *account);
 struct gm_bytes gm_account_party(const struct gm_account *account);

@@ -165,21 +165,21 @@ char *gm_chain_address_text(char out[GM_CHAIN_ADDRESS_CHARS], uint64_t chain,
     return out;
 }
 
-enum gm_status gm_chain_purse_parse(const char *text, struct gm_chain_purse *out,
-                                    struct gm_error *err)
+enum gm_status gm_chain_contract_parse(const char *text, struct gm_chain_contract *out,
+                                       struct gm_error *err)
 {
     char chain[GM_CHAIN_CHARS] = "", contract[GM_CHAIN_ADDRESS_CHARS] = "";
     const size_t chain_chars = strcspn(text, ":");
     const char *second = text + chain_chars + (text[chain_chars] == ':');
     const size_t contract_chars = strcspn(second, ":");
-    *out = (struct gm_chain_purse){0};
+    *out = (struct gm_chain_contract){0};
     if (second[contract_chars] != ':' || chain_chars >= sizeof chain ||
         contract_chars >= sizeof contract)
         return gm_error_set(err, GM_USAGE, "\"%.128s\": expected CHAIN:CONTRACT:DECIMALS", text);
     memcpy(chain, text, chain_chars);
     memcpy(contract, second, contract_chars);
     GM_TRY(gm_chain_parse(chain, &out->chain, err));
-    GM_TRY(gm_chain_address_parse(out->chain, contract, out->contract, err));
+    GM_TRY(gm_chain_address_parse(out->chain, contract, out->address, err));
     return gm_text_u64("decimals", second + contract_chars + 1, 0,
                        gm_chain_decimals_max(out->chain), &out->decimals, err);
 }

@@ -12,11 +12,11 @@ enum {
     GM_CHAIN_CHARS = 21,
 };
 
-/* What a broker pays out with. */
-struct gm_chain_purse {
+/* A smart contract through which a broker pays out. */
+struct gm_chain_contract {
     uint64_t chain;
-    uint64_t decimals;                      /* of the token, of which one is a credit's worth */
-    uint8_t contract[GM_CHAIN_ADDRESS_MAX]; /* that pays; on Solana the token's mint */
+    uint64_t decimals;                     /* of the token, of which one is a credit's worth */
+    uint8_t address[GM_CHAIN_ADDRESS_MAX]; /* on Solana the token's mint */
 };
 
 /* "8453", "solana" */
@@ -37,7 +37,7 @@ char *gm_chain_address_text(char out[GM_CHAIN_ADDRESS_CHARS], uint64_t chain,
                             const uint8_t *address);
 
 /* "8453:0x...:6": chain, contract, and the token's decimals. */
-enum gm_status gm_chain_purse_parse(const char *text, struct gm_chain_purse *out,
-                                    struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_chain_contract_parse(const char *text, struct gm_chain_contract *out,
+                                       struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -40,6 +40,16 @@ bool gm_key_public_equal(const struct gm_key_public *a, const struct gm_key_publ
     return memcmp(a->bytes, b->bytes, GM_KEY_SIZE) == 0;
 }
 
+bool gm_key_public_among(const struct gm_key_public *key, const struct gm_key_public *keys,
+                         size_t count)
+{
+    for (size_t i = 0; i < count; i++) {
+        if (gm_key_public_equal(&keys[i], key))
+            return true;
+    }
+    return false;
+}
+
 bool gm_key_public_valid(const struct gm_key_public *key)
 {
     uint8_t x25519[GM_KEY_SIZE];

@@ -41,6 +41,8 @@ enum gm_status gm_key_public_load(struct gm_key_public *key, const char *hex_or_
                                   struct gm_error *err) GM_MUST_USE;
 char *gm_key_public_hex(char out[GM_KEY_HEX_SIZE], const struct gm_key_public *key);
 bool gm_key_public_equal(const struct gm_key_public *a, const struct gm_key_public *b);
+bool gm_key_public_among(const struct gm_key_public *key, const struct gm_key_public *keys,
+                         size_t count);
 /* A point of the main subgroup: small-order and malformed keys are not. */
 bool gm_key_public_valid(const struct gm_key_public *key);
 

@@ -1,6 +1,6 @@
 /* A small read-only HTTP server for the status page and metrics, through libmicrohttpd, which is
-   loaded at run time. Who is not on this machine needs a token, and what a page of somebody else's
-   makes a browser ask for on the loopback is refused. */
+   loaded at run time. Remote clients need a token, and cross-site requests to the loopback are
+   refused. */
 #ifndef GM_WEB_HTTP_H
 #define GM_WEB_HTTP_H
 

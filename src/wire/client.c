@@ -16,7 +16,12 @@
 #include "wire/handshake.h"
 #include "wire/standbys.h"
 
-enum { HANDSHAKE_WAIT_MS = 5000, DESK_WAIT_MS = 15000, DESK_LOOK_MS = 100, SILENT_MS = 4000 };
+enum {
+    HANDSHAKE_WAIT_MS = 5000,
+    PARTITION_WAIT_MS = 15000,
+    PARTITION_LOOK_MS = 100,
+    SILENT_MS = 4000
+};
 
 /* The connections. Uploads under a rate limit have one of their own, or else requests for downloads
    would wait behind them. */
@@ -45,8 +50,8 @@ struct gm_client {
     /* A paced upload may be overtaken by more requests than the broker's replay window holds, so
        those have a session of their own. */
     struct session main, paced;
-    uint32_t desk, desks; /* where we want to be, and of how many; 0: anywhere */
-    bool pinned;          /* no other partition will do */
+    uint32_t partition, partition_count; /* where we want to be, and of how many; 0: anywhere */
+    bool pinned;                         /* no other partition will do */
 };
 
 /* What one request needs of the session, copied so that it may be replaced meanwhile. */
@@ -198,7 +203,7 @@ static enum gm_status answer_open(struct gm_client *client, const struct ticket 
 struct made {
     uint64_t session;
     uint64_t features;
-    uint32_t desk, desks;
+    uint32_t partition, partition_count;
     struct gm_noise_session noise;
     struct gm_noise_window window;
 };
@@ -250,8 +255,8 @@ static enum gm_status features_ask(struct gm_client *client, enum lane lane, uin
                       theirs.type == GM_MESSAGE_FEATURES;
     if (told) {
         made->features = theirs.features.known & known;
-        made->desk = (uint32_t)theirs.features.desk;
-        made->desks = (uint32_t)theirs.features.desks;
+        made->partition = (uint32_t)theirs.features.partition;
+        made->partition_count = (uint32_t)theirs.features.partition_count;
     }
     if (status == GM_OK && lane == LANE_CONTROL)
         broker_follow(client, made->features);
@@ -273,9 +278,8 @@ static enum gm_status made_try(struct gm_client *client, enum lane lane, uint32_
     return features_ask(client, lane, wait_ms, made, err);
 }
 
-/* One broker after the other, until one is at the desk. It may take some seconds until another
-   broker has the desk of one that died. */
-static enum gm_status made_find(struct gm_client *client, uint32_t desk, uint32_t wait_ms,
+/* Tries each broker until one serves the partition. A failover can take some seconds. */
+static enum gm_status made_find(struct gm_client *client, uint32_t partition, uint32_t wait_ms,
                                 struct made *made, struct gm_error *err)
 {
     struct gm_dialer *control = client->dialers[LANE_CONTROL];
@@ -283,10 +287,11 @@ static enum gm_status made_find(struct gm_client *client, uint32_t desk, uint32_
     enum gm_status status = made_try(client, LANE_CONTROL, wait_ms, made, err);
     if (status == GM_TIMEOUT && gm_dialer_next(control, SILENT_MS))
         status = made_try(client, LANE_CONTROL, wait_ms, made, err);
-    while (status == GM_OK && desk != 0 && made->desk != desk && made->desk != 0 &&
-           gm_clock_monotonic_ns() - begun_ns < (uint64_t)DESK_WAIT_MS * 1000000) {
+    while (status == GM_OK && partition != 0 && made->partition != partition &&
+           made->partition != 0 &&
+           gm_clock_monotonic_ns() - begun_ns < (uint64_t)PARTITION_WAIT_MS * 1000000) {
         gm_noise_session_wipe(&made->noise);
-        gm_clock_wait_ms(DESK_LOOK_MS);
+        gm_clock_wait_ms(PARTITION_LOOK_MS);
         (void)gm_dialer_next(control, 0);
         status = made_try(client, LANE_CONTROL, wait_ms, made, err);
     }
@@ -295,17 +300,17 @@ static enum gm_status made_find(struct gm_client *client, uint32_t desk, uint32_
 
 /* With the lock held. The main session decides where we are, and the paced one has to be there too.
  */
-static enum gm_status desk_settle(struct gm_client *client, const struct session *session,
-                                  const struct made *made, struct gm_error *err)
+static enum gm_status partition_settle(struct gm_client *client, const struct session *session,
+                                       const struct made *made, struct gm_error *err)
 {
     const bool paced = session == &client->paced;
-    if (made->desk != client->desk && (client->pinned || paced)) {
+    if (made->partition != client->partition && (client->pinned || paced)) {
         client->main.number = 0;
         return gm_error_set(err, GM_PEER, "%s: no broker serves partition %u", client->address,
-                            (unsigned)client->desk);
+                            (unsigned)client->partition);
     }
-    client->desk = made->desk;
-    client->desks = made->desks;
+    client->partition = made->partition;
+    client->partition_count = made->partition_count;
     return GM_OK;
 }
 
@@ -315,15 +320,15 @@ static enum gm_status session_make(struct gm_client *client, struct session *ses
 {
     struct made made;
     struct gm_error why = {.status = GM_OK};
-    const uint32_t desk = client->desk;
+    const uint32_t partition = client->partition;
     session->making = true;
     (void)pthread_mutex_unlock(&client->lock);
     enum gm_status status = session == &client->paced
                                 ? made_try(client, LANE_PACED, wait_ms, &made, &why)
-                                : made_find(client, desk, wait_ms, &made, &why);
+                                : made_find(client, partition, wait_ms, &made, &why);
     (void)pthread_mutex_lock(&client->lock);
     if (status == GM_OK)
-        status = desk_settle(client, session, &made, &why);
+        status = partition_settle(client, session, &made, &why);
     session->making = false;
     session->handshakes++;
     session->failure = why;
@@ -513,10 +518,10 @@ const struct gm_proxy *gm_client_proxy(const struct gm_client *client)
 uint32_t gm_client_partition(struct gm_client *client, uint32_t *count)
 {
     (void)pthread_mutex_lock(&client->lock);
-    const uint32_t desk = client->desk;
-    *count = client->desks;
+    const uint32_t partition = client->partition;
+    *count = client->partition_count;
     (void)pthread_mutex_unlock(&client->lock);
-    return desk;
+    return partition;
 }
 
 uint64_t gm_client_features(struct gm_client *client)
@@ -527,12 +532,12 @@ uint64_t gm_client_features(struct gm_client *client)
     return features;
 }
 
-void gm_client_go(struct gm_client *client, uint32_t desk)
+void gm_client_go(struct gm_client *client, uint32_t partition)
 {
     (void)pthread_mutex_lock(&client->lock);
-    if (client->desk != desk)
+    if (client->partition != partition)
         client->main.number = 0;
-    client->desk = desk;
+    client->partition = partition;
     (void)pthread_mutex_unlock(&client->lock);
 }
 

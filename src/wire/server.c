@@ -143,8 +143,8 @@ static void features_answer(struct gm_request *request)
     char only_tcp[GM_ADDRESSES_CHARS];
     const char *brokers = request->server->config.brokers;
     struct gm_message ours = {.type = GM_MESSAGE_FEATURES, .features = {.known = GM_FEATURES_ALL}};
-    ours.features.desk = request->server->config.desk;
-    ours.features.desks = request->server->config.desks;
+    ours.features.partition = request->server->config.partition;
+    ours.features.partition_count = request->server->config.partition_count;
     request->features = request->message.features.known & GM_FEATURES_ALL;
     /* An older client would ignore the whole list for one address that it cannot read. */
     if (brokers != NULL && (request->features & GM_FEATURE_WEB) == 0) {

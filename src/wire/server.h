@@ -19,9 +19,10 @@ struct gm_server_config {
     /* "tcp://host:port", for control messages and blobs. Old clients send blobs to the next port.
        Port 0 takes two free ones. */
     const char *address;
-    bool one_port;        /* the next port is not opened, and old clients are refused */
-    const char *brokers;  /* that stand in for this one, as clients reach them; NULL: none */
-    uint32_t desk, desks; /* of brokers that share their work, from 1; 0: there is but this one */
+    bool one_port;       /* the next port is not opened, and old clients are refused */
+    const char *brokers; /* that stand in for this one, as clients reach them; NULL: none */
+    uint32_t partition,
+        partition_count; /* of brokers that share their work, from 1; 0: there is but this one */
     gm_server_fn *handler;
     void *ctx;
     /* Both limits hold for each kind of connection, so that blobs cannot crowd out the rest. */

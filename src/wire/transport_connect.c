@@ -136,8 +136,8 @@ void gm_dialer_drop(struct gm_dialer *dialer)
 
 /* ---- one way to one broker ---- */
 
-/* One round over all addresses. */
-struct round {
+/* One sweep over all addresses. */
+struct sweep {
     struct gm_dialer *dialer;
     char host[GM_ADDRESS_CHARS], port[GM_ADDRESS_CHARS]; /* of the broker that is being tried */
     enum gm_link_side side;
@@ -150,25 +150,25 @@ struct round {
     int attempt_counts[2]; /* direct, and through the proxy */
 };
 
-static uint32_t wait_limit_ms(const struct round *round, uint32_t wait_ms)
+static uint32_t wait_limit_ms(const struct sweep *sweep, uint32_t wait_ms)
 {
     const uint64_t now_ns = gm_clock_monotonic_ns();
-    const uint64_t left_ms = round->until_ns > now_ns ? (round->until_ns - now_ns) / 1000000 : 0;
-    return round->until_ns == 0 || left_ms >= wait_ms ? wait_ms : (uint32_t)left_ms + 1;
+    const uint64_t left_ms = sweep->until_ns > now_ns ? (sweep->until_ns - now_ns) / 1000000 : 0;
+    return sweep->until_ns == 0 || left_ms >= wait_ms ? wait_ms : (uint32_t)left_ms + 1;
 }
 
-static void why_add(struct round *round, const char *host, const char *why)
+static void why_add(struct sweep *sweep, const char *host, const char *why)
 {
-    const size_t length = strlen(round->why);
+    const size_t length = strlen(sweep->why);
     const char *comma = length > 0 ? ", " : "";
     const bool brackets = strchr(host, ':') != NULL;
-    char *end = round->why + length;
-    if (round->proxied)
-        (void)snprintf(end, sizeof round->why - length, "%sproxy %s: %s", comma,
-                       round->dialer->config.proxy->name, why);
+    char *end = sweep->why + length;
+    if (sweep->proxied)
+        (void)snprintf(end, sizeof sweep->why - length, "%sproxy %s: %s", comma,
+                       sweep->dialer->config.proxy->name, why);
     else
-        (void)snprintf(end, sizeof round->why - length, "%s%s%s%s:%s: %s", comma,
-                       brackets ? "[" : "", host, brackets ? "]" : "", round->port, why);
+        (void)snprintf(end, sizeof sweep->why - length, "%s%s%s%s:%s: %s", comma,
+                       brackets ? "[" : "", host, brackets ? "]" : "", sweep->port, why);
 }
 
 /* Waits for what was begun with the lock held, so that gm_dialer_stop comes before it or ends it.
@@ -183,15 +183,15 @@ static int aio_await(struct gm_dialer *dialer)
 }
 
 /* Sends or receives exactly these bytes. */
-static int bytes_move(struct round *round, nng_stream *stream, bool sending, nng_iov rest)
+static int bytes_move(struct sweep *sweep, nng_stream *stream, bool sending, nng_iov rest)
 {
-    struct gm_dialer *dialer = round->dialer;
+    struct gm_dialer *dialer = sweep->dialer;
     while (rest.iov_len > 0) {
         if (dialer->stopped)
             return NNG_ECLOSED;
-        if (gm_clock_monotonic_ns() > round->until_ns)
+        if (gm_clock_monotonic_ns() > sweep->until_ns)
             return NNG_ETIMEDOUT;
-        nng_aio_set_timeout(dialer->connecting, (nng_duration)wait_limit_ms(round, TUNNEL_WAIT_MS));
+        nng_aio_set_timeout(dialer->connecting, (nng_duration)wait_limit_ms(sweep, TUNNEL_WAIT_MS));
         (void)nng_aio_set_iov(dialer->connecting, 1, &rest);
         (sending ? nng_stream_send : nng_stream_recv)(stream, dialer->connecting);
         const int rv = aio_await(dialer);
@@ -214,40 +214,40 @@ static bool response_is_whole(const char *response, size_t length)
 }
 
 /* The response is read byte by byte, because an old broker's greeting may follow it at once. */
-static enum gm_status tunnel_open(struct round *round, nng_stream *stream, struct gm_error *err)
+static enum gm_status tunnel_open(struct sweep *sweep, nng_stream *stream, struct gm_error *err)
 {
-    const struct gm_proxy *proxy = round->dialer->config.proxy;
+    const struct gm_proxy *proxy = sweep->dialer->config.proxy;
     char request[GM_PROXY_REQUEST_CHARS], response[RESPONSE_CHARS] = "";
-    if (!gm_proxy_request(proxy, round->host, round->port, request))
+    if (!gm_proxy_request(proxy, sweep->host, sweep->port, request))
         return gm_error_set(err, GM_USAGE, "the broker's host name is not valid");
-    round->until_ns = gm_clock_monotonic_ns() + (uint64_t)TUNNEL_WAIT_MS * 1000000;
-    int rv = bytes_move(round, stream, true, (nng_iov){request, strlen(request)});
+    sweep->until_ns = gm_clock_monotonic_ns() + (uint64_t)TUNNEL_WAIT_MS * 1000000;
+    int rv = bytes_move(sweep, stream, true, (nng_iov){request, strlen(request)});
     for (size_t length = 0; rv == 0 && !response_is_whole(response, length); length++)
         rv = length + 1 < sizeof response
-                 ? bytes_move(round, stream, false, (nng_iov){response + length, 1})
+                 ? bytes_move(sweep, stream, false, (nng_iov){response + length, 1})
                  : NNG_EMSGSIZE;
-    round->until_ns = 0;
+    sweep->until_ns = 0;
     if (rv != 0)
         return gm_error_set(err, GM_PEER, "no response to CONNECT: %s", nng_strerror(rv));
-    return gm_proxy_response(proxy, response, round->port, err);
+    return gm_proxy_response(proxy, response, sweep->port, err);
 }
 
-static enum gm_status stream_open(struct round *round, nng_stream_dialer *attempt, nng_stream **out,
+static enum gm_status stream_open(struct sweep *sweep, nng_stream_dialer *attempt, nng_stream **out,
                                   struct gm_error *err)
 {
-    struct gm_dialer *dialer = round->dialer;
+    struct gm_dialer *dialer = sweep->dialer;
     if (nng_aio_alloc(&dialer->connecting, NULL, NULL) != 0)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     /* The more often it failed, the longer the line may be. */
-    const uint32_t wait_ms = wait_limit_ms(round, CONNECT_WAIT_MS + 2 * dialer->retry_ms);
+    const uint32_t wait_ms = wait_limit_ms(sweep, CONNECT_WAIT_MS + 2 * dialer->retry_ms);
     (void)nng_stream_dialer_set_bool(attempt, NNG_OPT_TCP_NODELAY, true);
     nng_aio_set_timeout(dialer->connecting, (nng_duration)wait_ms);
     nng_stream_dialer_dial(attempt, dialer->connecting);
     const int rv = aio_await(dialer);
     *out = rv == 0 ? nng_aio_get_output(dialer->connecting, 0) : NULL;
     enum gm_status status = rv == 0 ? GM_OK : gm_error_set(err, GM_PEER, "%s", nng_strerror(rv));
-    if (status == GM_OK && round->proxied)
-        status = tunnel_open(round, *out, err);
+    if (status == GM_OK && sweep->proxied)
+        status = tunnel_open(sweep, *out, err);
     if (status == GM_OK && dialer->stopped)
         status = gm_error_set(err, GM_CANCELLED, "stopped");
     nng_aio_free(dialer->connecting);
@@ -258,27 +258,27 @@ static enum gm_status stream_open(struct round *round, nng_stream_dialer *attemp
 }
 
 /* Many TLS servers hang up without a word, as a broker without room does. */
-static enum gm_status stranger_explain(const struct round *round, struct gm_error *err)
+static enum gm_status stranger_explain(const struct sweep *sweep, struct gm_error *err)
 {
-    const struct gm_dialer *dialer = round->dialer;
+    const struct gm_dialer *dialer = sweep->dialer;
     const char *stranger = gm_link_stranger(dialer->link);
-    const bool web_port = !gm_address_is_websocket(dialer->at) && strcmp(round->port, "443") == 0;
+    const bool web_port = !gm_address_is_websocket(dialer->at) && strcmp(sweep->port, "443") == 0;
     if (stranger != NULL)
         return gm_error_set(err, GM_PEER, "%s", stranger);
     return gm_error_set(err, GM_PEER, "no broker answers there, or it has too many connections%s",
                         web_port ? "; if TLS is expected there, the address begins wss://" : "");
 }
 
-/* Takes the stream over. Who does not greet is no broker, or has no room. */
-static enum gm_status link_open(struct round *round, struct gm_stream *stream, struct gm_error *err)
+/* Takes the stream over. A peer that does not greet is no broker, or has no room. */
+static enum gm_status link_open(struct sweep *sweep, struct gm_stream *stream, struct gm_error *err)
 {
-    struct gm_dialer *dialer = round->dialer;
+    struct gm_dialer *dialer = sweep->dialer;
     struct timespec until;
     dialer->stream = stream;
     dialer->socket = -1;
     dialer->asked_ns = 0;
-    dialer->proxied = round->proxied;
-    if (gm_link_new(stream, round->side, dialer->config.frame_bytes_max, &link_events, dialer,
+    dialer->proxied = sweep->proxied;
+    if (gm_link_new(stream, sweep->side, dialer->config.frame_bytes_max, &link_events, dialer,
                     &dialer->link) != GM_OK)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     if (gm_link_ask(dialer->link, dialer->at) != GM_OK) {
@@ -288,27 +288,27 @@ static enum gm_status link_open(struct round *round, struct gm_stream *stream, s
     dialer->greeted = dialer->ended = dialer->died = dialer->answered = false;
     gm_link_meter(dialer->link, dialer->config.meter, dialer->config.paced);
     gm_link_start(dialer->link);
-    gm_clock_deadline(&until, wait_limit_ms(round, GREET_WAIT_MS));
+    gm_clock_deadline(&until, wait_limit_ms(sweep, GREET_WAIT_MS));
     while (!dialer->greeted && !dialer->ended) {
         if (pthread_cond_timedwait(&dialer->changed, &dialer->lock, &until) == ETIMEDOUT)
             gm_link_close(dialer->link);
     }
     if (dialer->greeted)
         return GM_OK;
-    const enum gm_status status = stranger_explain(round, err);
+    const enum gm_status status = stranger_explain(sweep, err);
     link_free(dialer);
     return status;
 }
 
-static void address_try(struct round *round, const struct addrinfo *at, const char *port)
+static void address_try(struct sweep *sweep, const struct addrinfo *at, const char *port)
 {
     char host[GM_ADDRESS_CHARS], address[2 * GM_ADDRESS_CHARS + 16];
     nng_stream_dialer **attempt =
-        &round->attempts[round->attempt_counts[false] + round->attempt_counts[true]];
+        &sweep->attempts[sweep->attempt_counts[false] + sweep->attempt_counts[true]];
     nng_stream *stream = NULL;
     struct gm_error err;
     const bool brackets = at->ai_family == AF_INET6;
-    round->attempt_counts[round->proxied]++;
+    sweep->attempt_counts[sweep->proxied]++;
     if (getnameinfo(at->ai_addr, at->ai_addrlen, host, sizeof host, NULL, 0, NI_NUMERICHOST) != 0)
         return;
     (void)snprintf(address, sizeof address, "tcp://%s%s%s:%s", brackets ? "[" : "", host,
@@ -316,100 +316,100 @@ static void address_try(struct round *round, const struct addrinfo *at, const ch
     gm_nng_init();
     const int rv = nng_stream_dialer_alloc(attempt, address);
     if (rv != 0)
-        why_add(round, host, nng_strerror(rv));
-    else if (stream_open(round, *attempt, &stream, &err) != GM_OK ||
-             link_open(round, gm_stream_of_tcp(stream), &err) != GM_OK)
-        why_add(round, host, err.text);
+        why_add(sweep, host, nng_strerror(rv));
+    else if (stream_open(sweep, *attempt, &stream, &err) != GM_OK ||
+             link_open(sweep, gm_stream_of_tcp(stream), &err) != GM_OK)
+        why_add(sweep, host, err.text);
 }
 
-static bool round_goes_on(const struct round *round)
+static bool sweep_goes_on(const struct sweep *sweep)
 {
-    return round->dialer->link == NULL && !round->dialer->stopped &&
-           round->attempt_counts[round->proxied] < ATTEMPTS_MAX &&
-           (round->until_ns == 0 || gm_clock_monotonic_ns() < round->until_ns);
+    return sweep->dialer->link == NULL && !sweep->dialer->stopped &&
+           sweep->attempt_counts[sweep->proxied] < ATTEMPTS_MAX &&
+           (sweep->until_ns == 0 || gm_clock_monotonic_ns() < sweep->until_ns);
 }
 
 /* libcurl looks the name up, and tries its addresses. */
-static void web_try(struct round *round)
+static void web_try(struct sweep *sweep)
 {
-    struct gm_dialer *dialer = round->dialer;
+    struct gm_dialer *dialer = sweep->dialer;
     struct gm_stream *stream = NULL;
     struct gm_error err;
     const uint32_t wait_ms =
-        wait_limit_ms(round, CONNECT_WAIT_MS + TLS_WAIT_MS + 4 * dialer->retry_ms);
+        wait_limit_ms(sweep, CONNECT_WAIT_MS + TLS_WAIT_MS + 4 * dialer->retry_ms);
     (void)pthread_mutex_unlock(&dialer->lock); /* only this thread writes `at` */
     const enum gm_status status =
-        gm_stream_dial_web(dialer->at, round->proxied ? dialer->config.proxy : NULL, wait_ms,
+        gm_stream_dial_web(dialer->at, sweep->proxied ? dialer->config.proxy : NULL, wait_ms,
                            &dialer->stopped, &stream, &err);
     (void)pthread_mutex_lock(&dialer->lock);
     if (status == GM_OK && dialer->stopped)
         stream->free(stream);
-    else if (status != GM_OK || link_open(round, stream, &err) != GM_OK)
-        why_add(round, round->host, err.text);
+    else if (status != GM_OK || link_open(sweep, stream, &err) != GM_OK)
+        why_add(sweep, sweep->host, err.text);
 }
 
 /* All that the name of the broker or the proxy stands for now, unless there is a link already. */
-static void way_try(struct round *round, bool proxied, uint32_t limit_ms)
+static void way_try(struct sweep *sweep, bool proxied, uint32_t limit_ms)
 {
-    struct gm_dialer *dialer = round->dialer;
-    const char *host = proxied ? dialer->config.proxy->host : round->host;
-    const char *port = proxied ? dialer->config.proxy->port : round->port;
+    struct gm_dialer *dialer = sweep->dialer;
+    const char *host = proxied ? dialer->config.proxy->host : sweep->host;
+    const char *port = proxied ? dialer->config.proxy->port : sweep->port;
     struct addrinfo *found;
-    round->proxied = proxied;
-    round->until_ns = limit_ms == 0 ? 0 : gm_clock_monotonic_ns() + (uint64_t)limit_ms * 1000000;
-    if (!round_goes_on(round))
+    sweep->proxied = proxied;
+    sweep->until_ns = limit_ms == 0 ? 0 : gm_clock_monotonic_ns() + (uint64_t)limit_ms * 1000000;
+    if (!sweep_goes_on(sweep))
         return;
     if (gm_address_is_websocket(dialer->at)) {
-        web_try(round);
+        web_try(sweep);
         return;
     }
     (void)pthread_mutex_unlock(&dialer->lock);
     const int rv =
-        gm_lookup(host, port, wait_limit_ms(round, LOOKUP_WAIT_MS), &dialer->stopped, &found);
+        gm_lookup(host, port, wait_limit_ms(sweep, LOOKUP_WAIT_MS), &dialer->stopped, &found);
     (void)pthread_mutex_lock(&dialer->lock);
     if (rv != 0) {
-        why_add(round, host, gai_strerror(rv));
+        why_add(sweep, host, gai_strerror(rv));
         return;
     }
-    for (const struct addrinfo *at = found; at != NULL && round_goes_on(round); at = at->ai_next)
-        address_try(round, at, port);
+    for (const struct addrinfo *at = found; at != NULL && sweep_goes_on(sweep); at = at->ai_next)
+        address_try(sweep, at, port);
     freeaddrinfo(found);
 }
 
 /* ---- all ways to all brokers ---- */
 
 /* The way that worked last comes first. */
-static void broker_try(struct round *round)
+static void broker_try(struct sweep *sweep)
 {
-    struct gm_dialer *dialer = round->dialer;
+    struct gm_dialer *dialer = sweep->dialer;
     struct gm_proxy *proxy = dialer->config.proxy;
-    if (!gm_proxy_serves(proxy, round->host)) {
-        way_try(round, false, 0);
+    if (!gm_proxy_serves(proxy, sweep->host)) {
+        way_try(sweep, false, 0);
         return;
     }
     const bool proxy_first = proxy->always || atomic_load(&proxy->preferred);
     if (proxy_first)
-        way_try(round, true, 0);
+        way_try(sweep, true, 0);
     if (!proxy->always)
-        way_try(round, false, DIRECT_WAIT_MS + 2 * dialer->retry_ms);
+        way_try(sweep, false, DIRECT_WAIT_MS + 2 * dialer->retry_ms);
     if (!proxy_first)
-        way_try(round, true, 0);
+        way_try(sweep, true, 0);
 }
 
 /* The host, port and greeting for the dialer's present address. */
-static bool round_aim(struct round *round)
+static bool sweep_aim(struct sweep *sweep)
 {
-    const struct gm_dialer *dialer = round->dialer;
+    const struct gm_dialer *dialer = sweep->dialer;
     char address[GM_ADDRESS_CHARS];
     uint32_t port;
     const bool next_port = dialer->next_port && !gm_address_is_websocket(dialer->at);
     const bool shares_port = dialer->config.kind == GM_PORT_BLOBS && !next_port;
-    round->side = shares_port ? GM_LINK_ASKS_BLOBS : GM_LINK_ASKS;
+    sweep->side = shares_port ? GM_LINK_ASKS_BLOBS : GM_LINK_ASKS;
     if (!next_port)
-        return gm_address_split(dialer->at, round->host, round->port, NULL) == GM_OK;
+        return gm_address_split(dialer->at, sweep->host, sweep->port, NULL) == GM_OK;
     return gm_address_port(dialer->at, &port, NULL) == GM_OK &&
            gm_address_with_port(dialer->at, port + 1, address, NULL) == GM_OK &&
-           gm_address_split(address, round->host, round->port, NULL) == GM_OK;
+           gm_address_split(address, sweep->host, sweep->port, NULL) == GM_OK;
 }
 
 void gm_dialer_address_after(const struct gm_dialer *dialer, const char *address,
@@ -423,15 +423,15 @@ void gm_dialer_address_after(const struct gm_dialer *dialer, const char *address
 }
 
 /* All of them in turn, until there is a link. We may be sent elsewhere meanwhile. */
-static void addresses_try(struct round *round)
+static void addresses_try(struct sweep *sweep)
 {
-    struct gm_dialer *dialer = round->dialer;
+    struct gm_dialer *dialer = sweep->dialer;
     char first[GM_ADDRESS_CHARS];
     memcpy(first, dialer->first, sizeof first);
     memcpy(dialer->at, first, sizeof first);
     do {
-        if (round_aim(round))
-            broker_try(round);
+        if (sweep_aim(sweep))
+            broker_try(sweep);
         if (dialer->link != NULL)
             break;
         gm_dialer_address_after(dialer, dialer->at, dialer->at);
@@ -445,17 +445,17 @@ static void addresses_try(struct round *round)
    the last to hold one is hidden from the thread sanitizer. */
 void gm_dialer_connect(struct gm_dialer *dialer)
 {
-    struct round round = {.dialer = dialer};
+    struct sweep sweep = {.dialer = dialer};
     const struct gm_proxy *proxy = dialer->config.proxy;
     const bool told = dialer->why[0] != '\0';
-    addresses_try(&round);
-    const size_t length = strlen(round.why);
+    addresses_try(&sweep);
+    const size_t length = strlen(sweep.why);
     if (proxy->unusable.status != GM_OK)
-        (void)snprintf(round.why + length, sizeof round.why - length, ", %.200s",
+        (void)snprintf(sweep.why + length, sizeof sweep.why - length, ", %.200s",
                        proxy->unusable.text);
     if (dialer->link != NULL)
-        round.why[0] = '\0';
-    memcpy(dialer->why, round.why, sizeof dialer->why);
+        sweep.why[0] = '\0';
+    memcpy(dialer->why, sweep.why, sizeof dialer->why);
     if (dialer->link != NULL && told)
         say(dialer, dialer->at, dialer->proxied ? "connected through the proxy " : "connected",
             dialer->proxied ? proxy->name : "");
@@ -464,7 +464,7 @@ void gm_dialer_connect(struct gm_dialer *dialer)
     if (dialer->link == NULL)
         retry_wait(dialer);
     for (int i = 0; i < 2 * ATTEMPTS_MAX; i++) {
-        if (round.attempts[i] != NULL)
-            nng_stream_dialer_free(round.attempts[i]);
+        if (sweep.attempts[i] != NULL)
+            nng_stream_dialer_free(sweep.attempts[i]);
     }
 }

@@ -9,7 +9,7 @@
 #include "wire/transport_link.h"
 
 enum {
-    GM_DIALER_SILENCE_S = 12, /* who works is to be back within half a minute */
+    GM_DIALER_SILENCE_S = 12, /* a worker should reconnect within half a minute */
     GM_DIALER_RETRY_MS_MIN = 50,
     GM_DIALER_KNOWN_CHARS = 2 * GM_ADDRESSES_CHARS + GM_ADDRESS_CHARS,
 };
@@ -42,7 +42,7 @@ struct gm_dialer {
     struct gm_stream *stream;     /* the link's */
     int socket;                   /* its; -1: not known yet */
     bool greeted, ended;          /* the link's peer has; the link has */
-    bool died;                    /* the link has ended because it brought nothing */
+    bool died;                    /* the link has ended because nothing arrived */
     bool answered;                /* the link's peer has, once at least */
     bool proxied;                 /* the link is a tunnel through the proxy */
     bool next_port;               /* see gm_dialer_use_next_port */

@@ -221,7 +221,8 @@ struct gm_worker_actions {
     bool reopen; /* the device is lost: give up what is left of it and open it again */
     const struct gm_worker_turn *pass; /* the device is free: this is for the one who is WAITING, or
                                           will be; NULL: it is not */
-    uint32_t desk; /* where there is work, if nothing of the worker's is with this broker; or 0 */
+    uint32_t
+        partition; /* where there is work, if nothing of the worker's is with this broker; or 0 */
     bool end;      /* close; `status` and `text` say why */
     uint8_t lease[GM_ID_BYTES];
     struct gm_bytes keep[GM_WORKER_KEEP_MAX]; /* tokens worth keeping; empty: none */

@@ -60,7 +60,7 @@ void gm_worker_deal_judge(struct gm_worker *worker, const struct gm_worker_event
     char why[64];
     worker->command = NULL;
     deal_read(worker, &event->message->lease);
-    /* Nobody's owner judges what his own house needs, or a proof. */
+    /* An owner's policy applies neither to a trusted worker's tasks nor to proofs of capacity. */
     const bool judged = policy != NULL && worker->chain.size == 0 && !worker->turn.house;
     if (judged)
         line = gm_policy_find(policy, &worker->deal);

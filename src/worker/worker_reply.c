@@ -69,7 +69,7 @@ static void lease_declined(struct gm_worker *worker, const struct gm_worker_even
     worker->asking = false;
     if (none->hello != 0)
         worker->turn.greeted = false;
-    out->desk = (uint32_t)none->desk;
+    out->partition = (uint32_t)none->partition;
     (void)snprintf(reason, sizeof reason, "%.*s", (int)none->reason.size_bytes,
                    (const char *)none->reason.data);
     hindrance_note(worker, reason);

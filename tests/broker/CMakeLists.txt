@@ -27,7 +27,7 @@ gm_test(NAME broker_recheck_faults SOURCES test_recheck_faults.c recheck_story.c
 gm_test(NAME broker_best SOURCES test_best.c recheck_story.c DEPENDS gm_broker_kit)
 gm_test(NAME broker_operations SOURCES test_operations.c DEPENDS gm_broker gm_client)
 gm_test(NAME broker_fair_pay SOURCES test_fair_pay.c DEPENDS gm_broker_kit)
-gm_test(NAME broker_ledger_replica SOURCES test_ledger_replica.c DEPENDS gm_broker_kit LABELS tsan)
+gm_test(NAME broker_ledger_mirror SOURCES test_ledger_mirror.c DEPENDS gm_broker_kit LABELS tsan)
 gm_test(NAME broker_runner SOURCES test_runner.c DEPENDS gm_broker_kit LABELS tsan)
 gm_test(NAME broker_outage SOURCES test_outage.c DEPENDS gm_broker_kit LABELS tsan)
 gm_test(NAME broker_audited SOURCES test_audited.c DEPENDS gm_broker_kit gm_registry LABELS tsan)

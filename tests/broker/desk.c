@@ -239,7 +239,7 @@ const struct gm_message *gm_desk_answer(struct gm_desk *desk, int who,
 void gm_desk_bring(struct gm_desk *desk, int who, const struct gm_hash *root)
 {
     gm_blob_set_add(&desk->blobs, root);
-    (void)gm_broker_brought(desk->broker, &desk->keys[who].public_key, root);
+    (void)gm_broker_blob_uploaded(desk->broker, &desk->keys[who].public_key, root);
 }
 
 static void blob_put(struct gm_desk *desk, int who, const struct gm_handwork *work,

@@ -14,7 +14,8 @@ static const uint64_t DAY_MS = 24 * 60 * 60 * 1000;
 
 void payday_purse(struct gm_broker_config *terms, const char *purse)
 {
-    cr_assert_eq(gm_chain_purse_parse(purse, &terms->purses[terms->purse_count++], NULL), GM_OK);
+    cr_assert_eq(gm_chain_contract_parse(purse, &terms->contracts[terms->contract_count++], NULL),
+                 GM_OK);
 }
 
 void payday_open(struct payday *payday, const struct gm_broker_config *terms, uint32_t shard_count)
@@ -30,10 +31,10 @@ void payday_open(struct payday *payday, const struct gm_broker_config *terms, ui
     desk->config.price = 7 * GM_COST_UNIT / 3 + 1;
     desk->config.fee_ppm = terms->fee_ppm;
     desk->config.burn_ppm = terms->burn_ppm;
-    desk->config.bond_ppm = terms->bond_ppm;
+    desk->config.stake_ppm = terms->stake_ppm;
     desk->config.demand_ppm = terms->demand_ppm;
-    desk->config.purse_count = terms->purse_count;
-    memcpy(desk->config.purses, terms->purses, sizeof terms->purses);
+    desk->config.contract_count = terms->contract_count;
+    memcpy(desk->config.contracts, terms->contracts, sizeof terms->contracts);
     gm_desk_restart(desk);
     payday_credit(payday, GM_DESK_REQUESTER, ALL_NANO, false);
     desk->budget_nano = ALL_NANO / 2;

@@ -6,14 +6,14 @@
 
 #include "base/clock.h"
 #include "base/draw.h"
-#include "broker/billing/bond.h"
 #include "broker/billing/ledger.h"
+#include "broker/billing/stake.h"
 #include "broker/state/table.h"
 #include "payday.h"
 #include "trust/token/token_terms.h"
 
 static const struct gm_broker_config shared = {
-    .fee_ppm = 100000, .burn_ppm = 400000, .bond_ppm = 300000, .demand_ppm = 300000};
+    .fee_ppm = 100000, .burn_ppm = 400000, .stake_ppm = 300000, .demand_ppm = 300000};
 
 static struct payday payday;
 
@@ -47,7 +47,7 @@ Test(bond, nobody_gains_by_paying_himself)
     for (int i = 0; i < 100000; i++) {
         const struct gm_broker_config terms = {
             .burn_ppm = (uint32_t)(gm_draw_next(&state) % 1000001),
-            .bond_ppm = (uint32_t)(gm_draw_next(&state) % 1000001),
+            .stake_ppm = (uint32_t)(gm_draw_next(&state) % 1000001),
             .demand_ppm = (uint32_t)(gm_draw_next(&state) % 1000001)};
         const uint64_t freed =
             1 + gm_draw_next(&state) % (UINT64_C(1) << (1 + gm_draw_next(&state) % 60));
@@ -64,21 +64,21 @@ Test(bond, nobody_gains_by_paying_himself)
 Test(bond, the_rebate_that_terms_promise_is_the_one_that_is_paid)
 {
     for (uint32_t burn_ppm = 0; burn_ppm <= GM_PPM; burn_ppm += 100000) {
-        for (uint32_t bond_ppm = 0; bond_ppm <= GM_PPM; bond_ppm += 125000) {
-            const struct gm_broker_config terms = {.burn_ppm = burn_ppm, .bond_ppm = bond_ppm};
+        for (uint32_t stake_ppm = 0; stake_ppm <= GM_PPM; stake_ppm += 125000) {
+            const struct gm_broker_config terms = {.burn_ppm = burn_ppm, .stake_ppm = stake_ppm};
             cr_assert_eq(gm_broker_fee_split(&terms, GM_PPM, 1, 1, 1, 0).back,
-                         gm_terms_rebate_ppm(bond_ppm, burn_ppm));
+                         gm_terms_rebate_ppm(stake_ppm, burn_ppm));
         }
     }
 }
 
 Test(bond, is_refused_where_nothing_is_burnt_and_so_nothing_comes_back)
 {
-    payday_open(&payday, &(struct gm_broker_config){.fee_ppm = 100000, .bond_ppm = 300000}, 64);
+    payday_open(&payday, &(struct gm_broker_config){.fee_ppm = 100000, .stake_ppm = 300000}, 64);
     payday_work(&payday, GM_DESK_WORKER, 8);
     payday_credit(&payday, GM_DESK_WORKER, 1000, false);
     cr_assert_eq(bond(GM_DESK_WORKER, 1000, false), GM_MESSAGE_ERROR);
-    cr_assert_eq(has(GM_ACCOUNT_BOND, GM_DESK_WORKER), 0);
+    cr_assert_eq(has(GM_ACCOUNT_STAKE, GM_DESK_WORKER), 0);
     payday_close(&payday);
 }
 
@@ -96,7 +96,7 @@ Test(bond, brings_back_a_part_of_the_fee_and_returns_after_notice)
     cr_assert_eq(bond(GM_DESK_WORKER, earned + 1, false), GM_MESSAGE_ERROR);
     cr_assert_eq(bond(GM_DESK_WORKER, earned, false), GM_MESSAGE_OK);
     gm_desk_restart(&payday.story.desk);
-    cr_assert_eq(has(GM_ACCOUNT_BOND, GM_DESK_WORKER), earned);
+    cr_assert_eq(has(GM_ACCOUNT_STAKE, GM_DESK_WORKER), earned);
 
     payday_work(&payday, GM_DESK_WORKER, 8);
     payday_work(&payday, GM_DESK_OTHER, 8);
@@ -114,7 +114,7 @@ Test(bond, brings_back_a_part_of_the_fee_and_returns_after_notice)
     cr_assert_eq(payday_free(&payday, GM_DESK_WORKER), before);
     payday_wait(&payday, 1);
     cr_assert_eq(payday_free(&payday, GM_DESK_WORKER), before + earned);
-    cr_assert_eq(has(GM_ACCOUNT_BOND, GM_DESK_WORKER), 0);
+    cr_assert_eq(has(GM_ACCOUNT_STAKE, GM_DESK_WORKER), 0);
     sum_expect();
     payday_close(&payday);
 }
@@ -153,7 +153,7 @@ static void lie_after(uint64_t bond_nano, uint64_t *harm, uint64_t *left)
     lie(GM_DESK_WORKER);
     const struct gm_broker *broker = payday.story.desk.broker;
     char told[256] = "";
-    gm_broker_bond_tell(
+    gm_broker_stake_tell(
         broker, gm_broker_worker_find(broker, &payday.story.desk.keys[GM_DESK_WORKER].public_key),
         told, sizeof told);
     cr_assert_not_null(strstr(told, "which is slashed on 2"), "%s", told);
@@ -172,9 +172,9 @@ static void lie_after(uint64_t bond_nano, uint64_t *harm, uint64_t *left)
     *left = broker->jobs[0]->budget.returned_nano;
     payday_wait(&payday, 6);
     gm_desk_restart(&payday.story.desk);
-    cr_assert_eq(has(GM_ACCOUNT_BOND, GM_DESK_WORKER), bond_nano);
+    cr_assert_eq(has(GM_ACCOUNT_STAKE, GM_DESK_WORKER), bond_nano);
     payday_wait(&payday, 1);
-    cr_assert_eq(has(GM_ACCOUNT_BOND, GM_DESK_WORKER), 0);
+    cr_assert_eq(has(GM_ACCOUNT_STAKE, GM_DESK_WORKER), 0);
     cr_assert_eq(payday.story.desk.broker->ledger.debt_count, 0);
     *left = payday.story.desk.broker->jobs[0]->budget.returned_nano - *left;
     sum_expect();
@@ -226,12 +226,12 @@ static void tick_expect_fault(const char *text)
 
 Test(bond, a_damaged_fee_remainder_is_an_error)
 {
-    paid_worker()->purse.fee_rest = UINT64_MAX;
+    paid_worker()->pay.fee_rest = UINT64_MAX;
     tick_expect_fault("a fee is larger than the pay that it is taken from");
 }
 
 Test(bond, a_damaged_escrow_is_an_error)
 {
-    paid_worker()->purse.escrow.held[0] = UINT64_MAX - (UINT64_C(1) << 40);
+    paid_worker()->pay.escrow.held[0] = UINT64_MAX - (UINT64_C(1) << 40);
     tick_expect_fault("a posting moves more than an account can hold");
 }

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "broker/billing/ledger.h"
-#include "broker/server/store/ledger_replica.h"
+#include "broker/server/store/ledger_mirror.h"
 #include "broker/state/trust.h"
 #include "job/cost.h"
 #include "story.h"
@@ -87,7 +87,7 @@ static uint64_t worth(uint64_t flops)
 /* What the house gets for a gradient. */
 static uint64_t replay_worth(const struct story *story)
 {
-    return worth(gm_cost_house_flops(story->lab.programs.gradient));
+    return worth(gm_cost_trusted_flops(story->lab.programs.gradient));
 }
 
 Test(credits, come_in_and_go_out_by_the_operators_word_alone_and_once)

@@ -4,7 +4,7 @@
 #include "broker/billing/income.h"
 #include "broker/devices/uplink.h"
 #include "broker/jobs/upload_cap.h"
-#include "broker/server/store/ledger_replica.h"
+#include "broker/server/store/ledger_mirror.h"
 #include "broker/state/table.h"
 #include "gm_test.h"
 #include "payday.h"

@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/server/store/ledger_replica.h"
+#include "broker/server/store/ledger_mirror.h"
 #include "broker/state/records/codec.h"
 #include "broker/state/table.h"
 #include "segment_story.h"
@@ -350,10 +350,10 @@ Test(members, two_stores_that_have_diverged_both_keep_every_removal)
 
 static enum gm_status letter_carry(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
-    struct gm_broker_event event = {.kind = GM_BROKER_LETTER,
-                                    .desk = 1,
-                                    .number = gm_broker_letter_number(&entry->key),
-                                    .letter = entry->value};
+    struct gm_broker_event event = {.kind = GM_BROKER_MAIL,
+                                    .partition = 1,
+                                    .number = gm_broker_mail_number(&entry->key),
+                                    .mail = entry->value};
     (void)err;
     gm_desk_event(ctx, &event);
     return GM_OK;
@@ -361,7 +361,7 @@ static enum gm_status letter_carry(void *ctx, const struct gm_entry *entry, stru
 
 static void all_carry(struct gm_desk *first, struct gm_desk *second)
 {
-    const struct gm_entry_key from = gm_broker_letter_key(2, 0), to = gm_broker_letter_key(3, 0);
+    const struct gm_entry_key from = gm_broker_mail_key(2, 0), to = gm_broker_mail_key(3, 0);
     struct gm_broker_notice notices[GM_BROKER_PARTITIONS_MAX] = {{0}};
     cr_assert_eq(gm_store_range(first->store, &from, &to, letter_carry, second, NULL), GM_OK);
     gm_broker_notice_make(second->broker, second->now_ms, &notices[1]);
@@ -374,8 +374,8 @@ Test(members, a_new_partition_learns_the_members_and_changes_are_confirmed_when_
     closed_init(&first);
     cr_assert_eq(change(&first, GM_MEMBER_ADD, FIRST, "desk", "lab"), GM_OK);
     gm_desk_init(&second);
-    first.config.desks = second.config.desks = second.config.desk = 2;
-    first.config.desk = 1;
+    first.config.partition_count = second.config.partition_count = second.config.partition = 2;
+    first.config.partition = 1;
     access_set(&first, GM_ACCESS_KEEP);
     access_set(&second, GM_ACCESS_KEEP);
     all_carry(&first, &second);

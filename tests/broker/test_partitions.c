@@ -7,9 +7,9 @@
 
 #include "base/draw.h"
 #include "base/mem.h"
-#include "broker/billing/bond.h"
 #include "broker/billing/ledger.h"
-#include "broker/server/store/ledger_replica.h"
+#include "broker/billing/stake.h"
+#include "broker/server/store/ledger_mirror.h"
 #include "broker/state/records/codec.h"
 #include "job/cost.h"
 #include "log/leaf.h"
@@ -25,8 +25,8 @@ static void seat(struct market *market, uint32_t number, struct gm_desk *desk)
 {
     desk->config.price = GM_COST_UNIT;
     desk->config.notice_ms = 0;
-    desk->config.desk = number;
-    desk->config.desks = DESKS;
+    desk->config.partition = number;
+    desk->config.partition_count = DESKS;
     gm_desk_restart(desk);
     market->at[number - 1] = desk;
 }
@@ -58,7 +58,7 @@ static enum gm_status letter_copy(void *ctx, const struct gm_entry *entry, struc
     struct bag *bag = ctx;
     (void)err;
     cr_assert_lt(bag->count, 64);
-    bag->letters[bag->count].number = gm_broker_letter_number(&entry->key);
+    bag->letters[bag->count].number = gm_broker_mail_number(&entry->key);
     bag->letters[bag->count].size_bytes = entry->value.size_bytes;
     memcpy(bag->letters[bag->count++].bytes, entry->value.data, entry->value.size_bytes);
     return GM_OK;
@@ -68,17 +68,17 @@ static enum gm_status letter_copy(void *ctx, const struct gm_entry *entry, struc
 static size_t letters_carry(struct market *market, uint32_t from, uint32_t to)
 {
     static struct bag bag;
-    const struct gm_entry_key first = gm_broker_letter_key(to, 0);
-    const struct gm_entry_key last = gm_broker_letter_key(to + 1, 0);
+    const struct gm_entry_key first = gm_broker_mail_key(to, 0);
+    const struct gm_entry_key last = gm_broker_mail_key(to + 1, 0);
     bag.count = 0;
     cr_assert_eq(
         gm_store_range(market->at[from - 1]->store, &first, &last, letter_copy, &bag, NULL), GM_OK);
     for (size_t i = 0; i < bag.count; i++) {
         struct gm_broker_event event = {
-            .kind = GM_BROKER_LETTER,
-            .desk = from,
+            .kind = GM_BROKER_MAIL,
+            .partition = from,
             .number = bag.letters[i].number,
-            .letter = {bag.letters[i].bytes, bag.letters[i].size_bytes},
+            .mail = {bag.letters[i].bytes, bag.letters[i].size_bytes},
         };
         gm_desk_event(market->at[to - 1], &event);
     }
@@ -338,11 +338,11 @@ Test(desks, workers_go_where_work_is_and_liars_nowhere)
     cr_assert_eq(others[0].out.reply_count, 0); /* somebody may be about to take them there */
     notices_carry(&market);
     cr_assert_eq(others[0].out.reply_count, 1);
-    cr_assert_eq(others[0].out.replies[0].message.lease_none.desk, 1);
+    cr_assert_eq(others[0].out.replies[0].message.lease_none.partition, 1);
 
     const struct gm_message terms = {.type = GM_MESSAGE_TERMS_ASK};
-    cr_assert_neq(gm_desk_ask(&story.desk, GM_DESK_REQUESTER, &terms)->terms.desk, 0);
-    cr_assert_eq(gm_desk_ask(&others[0], GM_DESK_REQUESTER, &terms)->terms.desk, 0);
+    cr_assert_neq(gm_desk_ask(&story.desk, GM_DESK_REQUESTER, &terms)->terms.partition, 0);
+    cr_assert_eq(gm_desk_ask(&others[0], GM_DESK_REQUESTER, &terms)->terms.partition, 0);
 
     story.desk.outcome = GM_BROKER_OUTCOME_WRONG;
     cr_assert_eq(story_deliver(&story, GM_DESK_WORKER, 1), GM_VERDICT_REJECTED);

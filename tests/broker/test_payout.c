@@ -4,7 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "broker/server/store/ledger_replica.h"
+#include "broker/server/store/ledger_mirror.h"
 #include "broker/state/state.h"
 #include "job/cost.h"
 #include "log/books.h"
@@ -38,7 +38,7 @@ static void expect_refusal(const struct gm_message *reply, const char *why)
 static uint64_t has(uint64_t chain, const char *home)
 {
     for (size_t i = 0; i < payday.count; i++) {
-        struct gm_chain_purse purse;
+        struct gm_chain_contract purse;
         char text[GM_CHAIN_ADDRESS_CHARS];
         const uint8_t *address = gm_account_chain(&payday.list[i].account, &purse);
         if (purse.chain == chain && strcmp(gm_chain_address_text(text, chain, address), home) == 0)

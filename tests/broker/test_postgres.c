@@ -173,12 +173,12 @@ Test(postgres, a_lost_connection_comes_back_to_the_same_broker)
     gm_store_close(second);
 }
 
-static enum gm_status letter_visit(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+static enum gm_status mail_visit(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
     (void)err;
-    cr_assert_eq(entry->key.kind, GM_ENTRY_LETTER);
+    cr_assert_eq(entry->key.kind, GM_ENTRY_MAIL);
     cr_assert_eq(entry->value.size_bytes, 5);
-    *(uint64_t *)ctx = *(uint64_t *)ctx * 100 + gm_broker_letter_number(&entry->key);
+    *(uint64_t *)ctx = *(uint64_t *)ctx * 100 + gm_broker_mail_number(&entry->key);
     return GM_OK;
 }
 
@@ -208,7 +208,7 @@ Test(postgres, each_desk_has_a_state_of_its_own)
     store_expect(stores[1], "1:a=two ");
 
     for (uint64_t i = 1; i <= 4; i++) { /* the last one is for somebody else */
-        const struct gm_entry letter = {.key = gm_broker_letter_key(i < 4 ? 2 : 3, i),
+        const struct gm_entry letter = {.key = gm_broker_mail_key(i < 4 ? 2 : 3, i),
                                         .value = {(const uint8_t *)"words", 5}};
         cr_assert_eq(gm_store_apply(stores[0], &letter, 1, NULL), GM_OK);
     }
@@ -219,8 +219,8 @@ Test(postgres, each_desk_has_a_state_of_its_own)
     cr_assert(notices[0].there);
     cr_assert_eq(notices[0].jobs, 7);
     cr_assert_str_eq(notices[0].log, "one\n");
-    cr_assert_eq(gm_partition_mail_letters(desks[1], 1, 1, letter_visit, &numbers, &err), GM_OK,
-                 "%s", err.text);
+    cr_assert_eq(gm_partition_mail_fetch(desks[1], 1, 1, mail_visit, &numbers, &err), GM_OK, "%s",
+                 err.text);
     cr_assert_eq(numbers, 203);
     for (int i = 0; i < 2; i++) {
         gm_partition_mail_close(desks[i]);

@@ -326,11 +326,11 @@ Test(profile, a_restarted_broker_learns_of_old_tensor_cores_before_it_gives_vers
         gm_desk_restart(&desk);
         const struct gm_message *reply = gm_desk_lease(&desk, GM_DESK_WORKER, 1);
         cr_assert_eq(reply->type, GM_MESSAGE_LEASE_NONE);
-        cr_assert_eq(reply->lease_none.desk, 1);
+        cr_assert_eq(reply->lease_none.partition, 1);
         hello_say(&desk, natives[i]);
         reply = gm_desk_lease(&desk, GM_DESK_WORKER, 2);
         cr_assert_eq(reply->type == GM_MESSAGE_LEASE, natives[i] == GM_PROFILE_EXACT);
-        cr_assert(reply->type == GM_MESSAGE_LEASE || reply->lease_none.desk == 0);
+        cr_assert(reply->type == GM_MESSAGE_LEASE || reply->lease_none.partition == 0);
         gm_desk_fini(&desk);
         gm_lab_fini(&lab);
     }

@@ -5,7 +5,7 @@
 
 #include "broker/billing/ledger.h"
 #include "broker/billing/request.h"
-#include "broker/server/store/ledger_replica.h"
+#include "broker/server/store/ledger_mirror.h"
 #include "payday.h"
 #include "trust/token/token_folder.h"
 
@@ -69,7 +69,7 @@ Test(request, two_in_one_transaction_book_once)
 
 Test(request, an_id_belongs_to_its_key)
 {
-    payday_open(&payday, &(struct gm_broker_config){.burn_ppm = 1, .bond_ppm = 1}, 4);
+    payday_open(&payday, &(struct gm_broker_config){.burn_ppm = 1, .stake_ppm = 1}, 4);
     payday_work(&payday, GM_DESK_WORKER, 1);
     const uint64_t before = payday_free(&payday, GM_DESK_WORKER);
     cr_assert_eq(credit(GM_DESK_WORKER, 100, false, 1), GM_OK);
@@ -148,7 +148,7 @@ Test(request, an_id_is_claimed_for_one_partition_at_a_time)
 
 Test(request, a_key_has_a_daily_quota_of_ids)
 {
-    payday_open(&payday, &(struct gm_broker_config){.burn_ppm = 1, .bond_ppm = 1}, 4);
+    payday_open(&payday, &(struct gm_broker_config){.burn_ppm = 1, .stake_ppm = 1}, 4);
     payday_work(&payday, GM_DESK_WORKER, 1);
     for (uint64_t id = 1; id <= GM_BROKER_REQUESTS_PER_DAY; id++)
         cr_assert_eq(bond(0, true, id), GM_OK);

@@ -58,7 +58,7 @@ gm_script_test(NAME cli_dry_run_all SCRIPT dry_run.sh ARGS $<TARGET_FILE:gradmil
 gm_test(NAME test_cli_memory SOURCES test_memory.c DEPENDS gm_registry gm_train LABELS ci)
 gm_test(NAME test_cli_sampler SOURCES test_sampler.c DEPENDS gm_train)
 gm_test(NAME test_cli_shard_scheduler SOURCES test_shard_scheduler.c DEPENDS gm_train)
-gm_test(NAME test_cli_replicas SOURCES test_replicas.c bench_job.c
+gm_test(NAME test_cli_data_parallel SOURCES test_data_parallel.c bench_job.c
   DEPENDS gm_registry gm_train LABELS tsan)
 gm_test(NAME test_cli_diloco SOURCES test_diloco.c DEPENDS gm_registry gm_train LABELS tsan)
 gm_script_test(NAME cli_diloco SCRIPT diloco.sh ARGS $<TARGET_FILE:gradmill>)

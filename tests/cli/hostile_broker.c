@@ -117,7 +117,7 @@ static enum gm_status serve(char **argv, struct gm_buf *token, struct gm_error *
         .kind = GM_POSTING_CREDIT,
         .move_count = 1,
         .moves = {{.from = gm_account_make(GM_ACCOUNT_OUTSIDE, NULL),
-                   .to = gm_account_make(GM_ACCOUNT_HOUSE, NULL),
+                   .to = gm_account_make(GM_ACCOUNT_OPERATOR, NULL),
                    .nano = 1}},
         .note = HOSTILE};
     GM_TRY(gm_posting_token_sign(&posting, &key, token, err));

@@ -142,7 +142,7 @@ static void task_run(struct market *market, struct gm_executor *executor, struct
 }
 
 /* From the gradients of all shards, which the update adds up itself, to the next state. */
-static void house_work(struct market *market, uint32_t step, const struct gm_hash *gradients)
+static void trusted_work(struct market *market, uint32_t step, const struct gm_hash *gradients)
 {
     const struct gm_recipe *recipe = &market->job.composed.recipe;
     const size_t gradient_count =
@@ -197,7 +197,7 @@ Test(steps, workers_ask_for_no_memory_once_they_run_and_fetch_what_they_did_not_
                      market.state, recipe->param_count, gradients + (size_t)i * outputs);
         cr_assert_le(market.fetched, recipe->param_count, "weights travel once a step");
         market.fetched = 0;
-        house_work(&market, step, gradients);
+        trusted_work(&market, step, gradients);
         if (step < SETTLED)
             continue;
         cr_assert_le(market.fetched, SHARDS * outputs, "gradients, and not the state");

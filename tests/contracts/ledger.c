@@ -12,7 +12,7 @@
 #include <stdlib.h>
 
 #include "../broker/payday.h"
-#include "broker/server/store/ledger_replica.h"
+#include "broker/server/store/ledger_mirror.h"
 #include "gm_test.h"
 
 static FILE *told;
@@ -21,12 +21,13 @@ static void tree_tell(const struct gm_payout_tree *tree)
 {
     char hex[GM_HASH_HEX_SIZE], address[GM_CHAIN_ADDRESS_CHARS], amount[GM_PAYOUT_AMOUNT_CHARS];
     struct gm_hash proof[GM_PAYOUT_PROOF_MAX];
-    (void)fprintf(told, "tree %" PRIu64 " %s\n", tree->purse.chain, gm_hash_hex(hex, &tree->root));
+    (void)fprintf(told, "tree %" PRIu64 " %s\n", tree->contract.chain,
+                  gm_hash_hex(hex, &tree->root));
     for (const struct gm_payout_leaf *leaf = tree->leaves; leaf < tree->leaves + tree->leaf_count;
          leaf++) {
         const size_t count = gm_payout_tree_proof(tree, leaf, proof);
         (void)fprintf(told, "claim %s %s",
-                      gm_chain_address_text(address, tree->purse.chain, leaf->address),
+                      gm_chain_address_text(address, tree->contract.chain, leaf->address),
                       gm_payout_amount_text(amount, leaf->amount, 0));
         for (size_t i = 0; i < count; i++)
             (void)fprintf(told, " %s", gm_hash_hex(hex, &proof[i]));

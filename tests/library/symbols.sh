@@ -30,6 +30,10 @@ users=$(find "$2/.." -name 'libgm_*.a' -exec nm -A --undefined-only {} + | grep 
 find "$2" -name '*.o' -exec nm --undefined-only {} + | sed 's/.* //' | sort -u >"$work/called"
 for name in devices bench pull train verify model_open model_generate model_chat broker_open broker_submit \
     job_status job_watch job_fetch job_cancel job_budget job_priority job_recheck broker_cancel broker_explain \
-    job_verify broker_offers broker_shares broker_workers worker_open worker_run; do
+    job_verify broker_offers broker_shares broker_workers worker_open worker_run join price broker_terms \
+    broker_ledger broker_bond broker_payout broker_credit broker_debit broker_settle broker_invite broker_members; do
     grep -qx "gradmill_$name" "$work/called" || fail "no verb calls gradmill_$name"
 done
+# Only the demo, which plays every part of a market, has connections of its own.
+dialling=$(find "$2" -name '*.o' ! -path '*/demo/*' -exec nm -A --undefined-only {} + | grep -E ' gm_market_(dial|ask)$') || true
+[ -z "$dialling" ] || fail "a verb goes past the library: $dialling"

@@ -28,7 +28,7 @@ Test(leaf, has_the_bytes_of_the_format)
     char hex[512];
     struct gm_buf out;
     const struct gm_log_row rows[] = {row(GM_ACCOUNT_OUTSIDE, 1, -500),
-                                      row(GM_ACCOUNT_HOUSE, 1, 500)};
+                                      row(GM_ACCOUNT_OPERATOR, 1, 500)};
     gm_buf_init(&out, GM_LEAF_BYTES_MAX);
     gm_leaf_put_day(&out, 20810, rows, 2, 0);
     gm_hex_encode(hex, out.data, out.size_bytes);
@@ -116,7 +116,8 @@ Test(leaf, a_day_of_settlements_fits_its_parts)
     static struct gm_log_row rows[ROWS];
     struct gm_buf out;
     size_t seen = 0;
-    const struct gm_chain_purse purse = {.chain = GM_CHAIN_SOLANA, .decimals = 9, .contract = {1}};
+    const struct gm_chain_contract purse = {
+        .chain = GM_CHAIN_SOLANA, .decimals = 9, .contract = {1}};
     for (size_t i = 0; i < ROWS; i++) {
         const uint8_t address[GM_CHAIN_ADDRESS_MAX] = {(uint8_t)(i >> 8), (uint8_t)i};
         rows[i] = row(GM_ACCOUNT_OUTSIDE, 0, INT64_MIN);

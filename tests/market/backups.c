@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "broker/billing/ledger.h"
-#include "broker/server/store/ledger_replica.h"
+#include "broker/server/store/ledger_mirror.h"
 
 struct losses losses;
 
@@ -72,7 +72,7 @@ void operator_fund(struct gm_sim *sim, uint64_t nano)
 uint64_t operator_withdraw(struct gm_sim *sim)
 {
     const uint64_t nano =
-        gm_broker_balance(sim->at->broker, gm_account_make(GM_ACCOUNT_HOUSE, NULL));
+        gm_broker_balance(sim->at->broker, gm_account_make(GM_ACCOUNT_OPERATOR, NULL));
     struct gm_message message = {.type = GM_MESSAGE_CREDIT,
                                  .credit = {.request = {3}, .nano = nano, .out = 1}};
     memcpy(message.credit.key, sim->market.key.public_key.bytes, GM_KEY_BYTES);

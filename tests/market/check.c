@@ -46,7 +46,7 @@ static enum gm_status walk_visit(void *ctx, const struct gm_entry *entry, struct
 {
     struct walk *walk = ctx;
     (void)err;
-    if (entry->key.kind == GM_ENTRY_LETTER) /* only the other partition reads it */
+    if (entry->key.kind == GM_ENTRY_MAIL) /* only the other partition reads it */
         return GM_OK;
     const size_t place = walk->place++;
     return place < walk->held.entry_count &&
@@ -116,11 +116,12 @@ static void lease_check(struct gm_sim *sim, const struct gm_broker_lease *lease,
     GM_SIM_CHECK(sim, agent != NULL, "a lease of no slot");
     GM_SIM_CHECK(sim, profile == GM_PROFILE_PRIVATE || (agent->profiles >> profile & 1),
                  "a lease of a profile that its slot does not offer");
-    GM_SIM_CHECK(sim,
-                 agent->house || (lease->role != GM_BROKER_REPLAY && lease->role != GM_BROKER_REDO),
-                 "a replay by anybody");
-    GM_SIM_CHECK(sim, !agent->house || lease->role != GM_BROKER_REPLICA, "a replica by the house");
-    GM_SIM_CHECK(sim, !agent->house || !proof, "a proof by the house");
+    GM_SIM_CHECK(
+        sim, agent->trusted || (lease->role != GM_BROKER_REPLAY && lease->role != GM_BROKER_REDO),
+        "a replay by anybody");
+    GM_SIM_CHECK(sim, !agent->trusted || lease->role != GM_BROKER_REPLICA,
+                 "a replica by the house");
+    GM_SIM_CHECK(sim, !agent->trusted || !proof, "a proof by the house");
     for (size_t i = 0; i < sim->at->broker->lease_count; i++) {
         const struct gm_broker_lease *other = sim->at->broker->leases[i];
         if (other->slot != lease->slot || !gm_key_public_equal(&other->key, &lease->key))
@@ -138,7 +139,7 @@ static void hidden_check(struct gm_sim *sim, const struct gm_broker_task *task)
 {
     for (size_t i = 0; i < sim->market.machine_count; i++) {
         const struct gm_machine *agent = &sim->market.machines[i];
-        for (uint32_t j = 0; !agent->house && agent->slot == 0 && j < task->root_count; j++)
+        for (uint32_t j = 0; !agent->trusted && agent->slot == 0 && j < task->root_count; j++)
             GM_SIM_CHECK(
                 sim, !gm_broker_may_read(sim->at->broker, &agent->key.public_key, &task->roots[j]),
                 "a result is served while others work on it");
@@ -293,7 +294,7 @@ bool gm_sim_help_note(struct gm_sim *sim, uint32_t hand, const struct gm_task *t
                             *site = machine - machine->slot;
     struct gm_sim_help *help = sim->helps;
     struct gm_hash name;
-    if (task->sum.part != GM_SECAGG_HELP || machine->house)
+    if (task->sum.part != GM_SECAGG_HELP || machine->trusted)
         return true;
     cr_assert_eq(gm_task_hash(task, &name), GM_OK);
     while (help->site != NULL &&

@@ -8,7 +8,7 @@ enum { SLEEP_MS = 30000, SLOW_TIMES = 8, SICK_TAINT = 2000, RESTART_PPM = 200000
 static uint64_t profiles_of(const struct gm_sim *sim, const struct gm_machine *machine)
 {
     static const uint64_t sets[] = {1 << GM_PROFILE_EXACT, 1 << GM_PROFILE_FAST, GM_PROFILES_ALL};
-    if (!sim->options.mixed || (machine->house && machine->slot == 1))
+    if (!sim->options.mixed || (machine->trusted && machine->slot == 1))
         return GM_PROFILES_ALL;
     return sets[machine->slot % 3];
 }
@@ -23,7 +23,7 @@ void gm_sim_machines_cast(struct gm_sim *sim)
         gm_machine_task_ms(&(struct gm_machine){.flops_per_s = 1}, gradient, flops, true);
     for (size_t i = 0; i < sim->market.machine_count; i++) {
         struct gm_machine *machine = &sim->market.machines[i];
-        const uint64_t work_ms = options->work_ms * (machine->house ? options->house_slow : 1);
+        const uint64_t work_ms = options->work_ms * (machine->trusted ? options->house_slow : 1);
         machine->liar = gm_sim_key_of(sim, machine) + options->liar_count >=
                         options->house_count + options->worker_count;
         machine->misconduct = options->misconduct;
@@ -96,7 +96,7 @@ static uint64_t work_ms(struct gm_sim *sim, const struct gm_machine *machine,
     const uint64_t now_ms = sim->market.now_ms;
     const bool slow = now_ms < options->busy_ms ||
                       (options->slow_from_ms != 0 && now_ms >= options->slow_from_ms);
-    const uint64_t times = machine->house ? options->house_slow : slow ? SLOW_TIMES : 1;
+    const uint64_t times = machine->trusted ? options->house_slow : slow ? SLOW_TIMES : 1;
     const uint64_t about_ms =
         options->work_ms * times / (lies && options->lie_times != 0 ? options->lie_times : 1);
     if (hand->chain != NULL)
@@ -166,7 +166,7 @@ void gm_sim_workers_disturb(struct gm_sim *sim)
     for (size_t i = 0; i < sim->market.machine_count; i++) {
         struct gm_machine *machine = &sim->market.machines[i];
         machine->forged_ppm = machine->honest_flops >= honest_flops ? options->forged_ppm : 0;
-        if (!machine->house && !machine->liar && is_challenged(sim, machine) &&
+        if (!machine->trusted && !machine->liar && is_challenged(sim, machine) &&
             gm_sim_chance(sim, options->lid_ppm)) {
             process_strike(sim, i, options->lid);
             sim->lid_count++;

@@ -46,7 +46,7 @@ static void kill_broker(struct gm_faults *faults)
     gm_journal_clear(&faults->disk.journal);
     if (runner == NULL)
         return;
-    gm_broker_ledger_replica_close(&runner->second);
+    gm_broker_ledger_mirror_close(&runner->second);
     gm_broker_checker_fini(&runner->checker);
     gm_broker_free(runner->broker);
     gm_broker_out_fini(&runner->out);
@@ -144,7 +144,7 @@ void gm_faults_ledger_write(struct gm_faults *faults)
     struct gm_faults_disk *disk = &faults->disk;
     for (const struct gm_journal_transaction *at = disk->unwritten.oldest; at != NULL;
          at = at->next)
-        gm_broker_ledger_replica_put(&disk->runner->second, at->entries, at->count);
+        gm_broker_ledger_mirror_put(&disk->runner->second, at->entries, at->count);
     gm_journal_clear(&disk->unwritten);
 }
 

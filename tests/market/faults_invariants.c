@@ -45,7 +45,7 @@ static bool is_step_paid(const struct gm_faults *faults, size_t job, uint32_t st
                  ? lease->step != step
                  : lease->purpose != GM_SEGMENT_TRAIN || step - lease->step >= lease->step_count))
             continue;
-        if (lease->pay_count > 0 || lease->holder->house || lease->holder->liar ||
+        if (lease->pay_count > 0 || lease->holder->trusted || lease->holder->liar ||
             gm_faults_forked(faults, accepted))
             return true;
     }

@@ -134,7 +134,7 @@ static int64_t commands_check(struct reading *reading)
         } else if (message->type == GM_MESSAGE_BUDGET && message->budget.nano != 0) {
             count = bookings_count(reading, GM_POSTING_BUDGET, message->budget.nano);
         } else if (message->type == GM_MESSAGE_BOND) {
-            count = bookings_count(reading, GM_POSTING_BOND, message->bond.nano);
+            count = bookings_count(reading, GM_POSTING_STAKE, message->bond.nano);
         }
         GM_FAULTS_CHECK(faults,
                         count == wanted ||
@@ -162,7 +162,7 @@ static void told_check(struct reading *reading, const struct gm_key *key,
 {
     const uint8_t *id = key->public_key.bytes;
     const struct gm_account free_account = key == &reading->faults->sim->market.key
-                                               ? gm_account_make(GM_ACCOUNT_HOUSE, NULL)
+                                               ? gm_account_make(GM_ACCOUNT_OPERATOR, NULL)
                                                : gm_account_make(GM_ACCOUNT_FREE, id);
     GM_FAULTS_CHECK(
         reading->faults,

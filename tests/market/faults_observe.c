@@ -82,7 +82,8 @@ static void task_observe(const struct gm_faults *faults, struct gm_bytes encodin
         gm_simulate_program_of(gm_faults_job_of(faults, lease)->given, &task);
     lease->step = task.step;
     lease->taint = gm_fake_task_taint(&task);
-    lease->flops = lease->holder->house ? gm_cost_house_flops(program) : gm_program_flops(program);
+    lease->flops =
+        lease->holder->trusted ? gm_cost_trusted_flops(program) : gm_program_flops(program);
     for (uint32_t i = 0; i < task.input_count; i++) {
         if (task.inputs[i].kind == GM_TASK_INPUT_SLICE)
             lease->position = task.inputs[i].slice.position;

@@ -239,7 +239,7 @@ void gm_faults_pay_check(struct gm_faults *faults)
     for (size_t i = 0; i < faults->lease_count; i++) {
         const struct gm_faults_lease *lease = &faults->leases[i];
         /* Sites train for their own sake, and a rerun in a dispute is paid only to its winner. */
-        if (lease->holder->house || lease->holder->liar ||
+        if (lease->holder->trusted || lease->holder->liar ||
             gm_faults_job_of(faults, lease)->recipe.site_count != 0 ||
             lease->purpose == GM_SEGMENT_DISPUTE)
             continue;
@@ -272,7 +272,7 @@ static uint64_t once_nano(const struct gm_faults *faults, const bool *counts,
         const struct gm_faults_lease *lease = &faults->leases[i];
         if (!counts[i] || lease->job != task->job || !gm_hash_equal(&lease->task, &task->task))
             continue;
-        if (lease->holder->house)
+        if (lease->holder->trusted)
             house = lease;
         else if (first == NULL)
             first = lease;
@@ -296,10 +296,10 @@ static uint64_t steps_once_nano(const struct gm_faults *faults, const bool *coun
             const struct gm_faults_lease *lease = &faults->leases[i];
             if (!counts[i] || lease->purpose == 0 || step - lease->step >= lease->step_count)
                 continue;
-            house |= lease->holder->house;
+            house |= lease->holder->trusted;
             twin |= lease->purpose == GM_SEGMENT_REPLAY && lease->untraced;
-            first = first == SIZE_MAX && !lease->holder->house ? lease->key : first;
-            second |= !lease->holder->house && lease->key != first;
+            first = first == SIZE_MAX && !lease->holder->trusted ? lease->key : first;
+            second |= !lease->holder->trusted && lease->key != first;
         }
         /* A trusted twin whose first worker is lost may take that one's place, too. */
         const int runs = house + (first != SIZE_MAX) + second;

@@ -46,7 +46,7 @@ static void bond_try(struct gm_sim *sim, const struct gm_key *key)
 {
     struct gm_message message = {.type = GM_MESSAGE_BOND, .bond = {.out = gm_sim_random(sim) % 2}};
     const struct gm_account account = gm_account_make(
-        message.bond.out != 0 ? GM_ACCOUNT_BOND : GM_ACCOUNT_FREE, key->public_key.bytes);
+        message.bond.out != 0 ? GM_ACCOUNT_STAKE : GM_ACCOUNT_FREE, key->public_key.bytes);
     message.bond.nano = gm_sim_random(sim) % (gm_broker_balance(sim->at->broker, account) + 2);
     gm_sim_random_bytes(sim, message.bond.request, GM_ID_BYTES);
     (void)gm_sim_ask(sim, key, &message);
@@ -125,8 +125,7 @@ static void purse_check(struct gm_sim *sim, const struct gm_broker_worker *worke
         lots += gm_key_public_equal(&lot->key, &worker->key) ? lot->nano : 0;
     }
     const struct gm_account held = gm_account_make(GM_ACCOUNT_HELD, worker->key.bytes);
-    GM_SIM_CHECK(sim, lots == gm_broker_escrow_held(&worker->purse.escrow),
-                 "lots that no purse has");
+    GM_SIM_CHECK(sim, lots == gm_broker_escrow_held(&worker->pay.escrow), "lots that no purse has");
     GM_SIM_CHECK(sim, lots == gm_broker_balance(sim->at->broker, held), "lots that no account has");
     GM_SIM_CHECK(sim, !worker->banned || lots == 0, "a liar has pay to come");
 }

@@ -31,8 +31,8 @@ static struct gm_simulate_options options_read(char **argv)
                                         .identical = true,
                                         .memory_bytes = UINT64_C(24) << 30,
                                         .segment_bytes = UINT64_C(16) << 30,
-                                        .house_flops_per_s = number(argv[5]) * GIGA,
-                                        .house_memory_bytes = number(argv[6]) << 30,
+                                        .trusted_flops_per_s = number(argv[5]) * GIGA,
+                                        .trusted_memory_bytes = number(argv[6]) << 30,
                                         .copy_count = 1,
                                         .segments =
                                             strcmp(argv[7], "always") == 0  ? GM_SEGMENTS_ALWAYS

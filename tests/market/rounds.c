@@ -7,7 +7,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "broker/server/store/ledger_replica.h"
+#include "broker/server/store/ledger_mirror.h"
 #include "broker/state/table.h"
 #include "job/best.h"
 #include "job/cost.h"
@@ -195,9 +195,9 @@ static void end_note(struct telling *telling, const struct gm_market_sim *sim,
         if (worker == NULL)
             continue;
         end->workers[i].banned = worker->banned;
-        end->workers[i].earned_flops = worker->purse.escrow.released;
+        end->workers[i].earned_flops = worker->pay.escrow.released;
         for (size_t day = 0; day < GM_BROKER_HELD_DAYS; day++)
-            end->workers[i].earned_flops += worker->purse.escrow.held[day];
+            end->workers[i].earned_flops += worker->pay.escrow.held[day];
     }
     if (job->state == GM_JOB_RUNNING || job->kept_count == 0)
         return;
@@ -269,13 +269,13 @@ static struct gm_simulate_options options_make(struct telling *telling, const st
         .worker_count = story->worker_count,
         .house_count = 1,
         .flops_per_s = rate,
-        .house_flops_per_s = story->able_house ? rate : 10 * rate,
+        .trusted_flops_per_s = story->able_house ? rate : 10 * rate,
         .up_bytes_per_s = 1 << 20,
         .down_bytes_per_s = 1 << 22,
         .broker_bytes_per_s = 1 << 27,
         .identical = true,
         .memory_bytes = 1 << 30,
-        .house_memory_bytes = 1 << 30,
+        .trusted_memory_bytes = 1 << 30,
         .segment_bytes = 1 << 30,
         .copy_count = 1,
         .segments = story->neighbour != 0 ? GM_SEGMENTS_ALWAYS : GM_SEGMENTS_AUTO,

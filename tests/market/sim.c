@@ -125,10 +125,10 @@ static void config_set(const struct gm_sim_options *options, struct gm_broker_co
     if (!options->economy)
         return;
     config->burn_ppm = 400000;
-    config->bond_ppm = config->demand_ppm = 300000;
-    config->purse_count = 2;
-    config->purses[0] = (struct gm_chain_purse){.chain = 10, .decimals = 6, .contract = {1}};
-    config->purses[1] = (struct gm_chain_purse){.chain = 20, .decimals = 18, .contract = {2}};
+    config->stake_ppm = config->demand_ppm = 300000;
+    config->contract_count = 2;
+    config->contracts[0] = (struct gm_chain_contract){.chain = 10, .decimals = 6, .address = {1}};
+    config->contracts[1] = (struct gm_chain_contract){.chain = 20, .decimals = 18, .address = {2}};
 }
 
 /* Links are so fast that only latency counts. */
@@ -146,7 +146,7 @@ static struct gm_simulate_options market_options(const struct gm_sim_options *op
         .broker_bytes_per_s = plenty,
         .identical = true,
         .memory_bytes = plenty,
-        .house_memory_bytes = plenty,
+        .trusted_memory_bytes = plenty,
         .segment_bytes = options->segments ? plenty : 0,
         .copy_count = 1,
         .segments = options->segments ? GM_SEGMENTS_ALWAYS : GM_SEGMENTS_AUTO,

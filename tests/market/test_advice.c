@@ -25,13 +25,13 @@ static struct gm_simulate_options options = {.seed = 1,
                                              .worker_count = 4,
                                              .house_count = 1,
                                              .flops_per_s = 200000000000,
-                                             .house_flops_per_s = 10000000000,
+                                             .trusted_flops_per_s = 10000000000,
                                              .up_bytes_per_s = 2500000,
                                              .down_bytes_per_s = 12500000,
                                              .broker_bytes_per_s = 125000000,
                                              .identical = true,
                                              .memory_bytes = UINT64_C(8) << 30,
-                                             .house_memory_bytes = UINT64_C(8) << 30,
+                                             .trusted_memory_bytes = UINT64_C(8) << 30,
                                              .segment_bytes = UINT64_C(8) << 30,
                                              .copy_count = 1,
                                              .segment_ms = 600000,
@@ -156,13 +156,13 @@ Test(advice, the_suggested_line_makes_the_job_faster_and_its_quote_is_right)
 Test(advice, the_quoted_memory_is_what_the_broker_asks_for)
 {
     uint64_t *const sizes[] = {&options.memory_bytes, &options.segment_bytes,
-                               &options.house_memory_bytes};
+                               &options.trusted_memory_bytes};
     job_make("\"steps\": 2, \"batch\": 8, \"shards\": 4, "
              "\"diloco\": {\"replicas\": 2, \"inner_steps\": 2}");
     const struct gm_estimate quote = gm_estimate_make(&job, &market, 0);
     options.memory_bytes = quote.memory_bytes;
     options.segment_bytes = quote.rounds.host_bytes;
-    options.house_memory_bytes = quote.rounds.house_bytes;
+    options.trusted_memory_bytes = quote.rounds.trusted_bytes;
     options.limit_ms = 300000;
     cr_assert_eq(job_run().state, GM_JOB_DONE);
     for (size_t i = 0; i < 3; i++) {
@@ -234,7 +234,7 @@ Test(advice, a_no_has_its_reason)
     market.devices[1].flops_per_s = 0;
     cr_assert_eq(verdict(), GM_ADVICE_UNKNOWN_SPEED);
     market.devices[0].memory_bytes = 1 << 20;
-    cr_assert_eq(verdict(), GM_ADVICE_NO_HOUSE);
+    cr_assert_eq(verdict(), GM_ADVICE_NO_TRUSTED);
     for (size_t i = 2; i < market.device_count; i++)
         market.devices[i].features &= ~GM_FEATURE_DILOCO;
     cr_assert_eq(verdict(), GM_ADVICE_FEW_WORKERS);

@@ -37,7 +37,7 @@ Test(market_economy, credits_are_always_somewhere)
         gm_sim_free(sim);
     }
     gm_sim_expect_more(reached[GM_ACCOUNT_CHAIN], 5, "addresses on chains were paid");
-    gm_sim_expect_more(reached[GM_ACCOUNT_BOND], 3, "bonds were put up");
+    gm_sim_expect_more(reached[GM_ACCOUNT_STAKE], 3, "bonds were put up");
     gm_sim_expect_more(reached[GM_ACCOUNT_BURNT], 5, "markets burnt a part of the fee");
     gm_lab_fini(&lab);
 }

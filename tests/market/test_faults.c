@@ -84,7 +84,7 @@ static void start(struct gm_sim *sim)
         faults->at = sim->at;
         sim->at->config.price_moves = false;
         sim->at->config.replay_first = 2; /* trust within a short job */
-        sim->at->config.burn_ppm = sim->at->config.bond_ppm = 300000;
+        sim->at->config.burn_ppm = sim->at->config.stake_ppm = 300000;
         sim->market.unix_shift_ms = MIDNIGHT_MS - (int64_t)(sim->options.seed * 7919 % 40000);
     }
     gm_faults_open(faults);
@@ -170,7 +170,7 @@ static const char *busy_with(const struct part *part)
         return "a restore or failover";
     if (!gm_faults_clients_content(&part->faults))
         return "a buyer's job or command";
-    for (uint32_t i = 0; i < broker->config.desks; i++) {
+    for (uint32_t i = 0; i < broker->config.partition_count; i++) {
         if (broker->partitions.at[i].gone != broker->partitions.at[i].sent)
             return "a message to another partition";
     }

@@ -8,7 +8,7 @@
 #include "backups.h"
 #include "broker/billing/budget.h"
 #include "broker/billing/ledger.h"
-#include "broker/server/store/ledger_replica.h"
+#include "broker/server/store/ledger_mirror.h"
 #include "broker/state/query.h"
 #include "broker/state/records/codec.h"
 #include "broker/state/table.h"
@@ -100,7 +100,7 @@ static enum gm_status tally_add(void *ctx, const struct gm_entry *entry, struct 
         memcmp(posting.job, tally->job->bytes, GM_ID_BYTES) != 0)
         return GM_OK;
     if (posting.kind == GM_POSTING_PAY ||
-        (posting.kind == GM_POSTING_HOUSE && posting.note[0] == '\0'))
+        (posting.kind == GM_POSTING_TRUSTED_PAY && posting.note[0] == '\0'))
         work_add(tally, &posting);
     else if (posting.kind == GM_POSTING_FORFEIT)
         forfeit_add(tally, &posting);

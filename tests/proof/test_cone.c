@@ -167,7 +167,7 @@ static const struct product PRODUCTS[] = {
     {false, false, true, false, 3, 5, 20, 1100},  {true, false, true, true, 2, 7, 18, 2049},
     {false, true, true, true, 4, 6, 3, 1500},     {true, true, true, false, 20, 1, 2, 1030},
 };
-enum { PRODUCT_COUNT = sizeof PRODUCTS / sizeof *PRODUCTS };
+enum { MATMUL_COUNT = sizeof PRODUCTS / sizeof *PRODUCTS };
 
 static gm_value matrix_input(struct gm_builder *b, const char *name, const struct product *p,
                              bool transposed, uint64_t rows, uint64_t cols)
@@ -216,7 +216,7 @@ static void expect_stage(const struct gm_program *program, gm_value y, const str
 Test(cone, of_a_long_product_is_what_its_stages_come_to)
 {
     struct gm_device *device = test_cpu_open(NULL, 1);
-    for (int i = 0; i < PRODUCT_COUNT; i++) {
+    for (int i = 0; i < MATMUL_COUNT; i++) {
         struct gm_program *program = product_program(&PRODUCTS[i]);
         struct gm_error err = {0};
         gm_value y = program->outputs[0].value;

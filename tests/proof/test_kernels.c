@@ -22,7 +22,7 @@ static const struct product PRODUCTS[] = {
     {31, 4, 2300, 1, true, true},   {3, 20, 1024, 7, false, false}, {1, 1, 1, 40, false, false},
     {40, 15, 255, 2, true, true},
 };
-enum { PRODUCT_COUNT = sizeof PRODUCTS / sizeof *PRODUCTS };
+enum { MATMUL_COUNT = sizeof PRODUCTS / sizeof *PRODUCTS };
 
 static float *drawn(struct gm_draw *draw, uint64_t count)
 {
@@ -83,7 +83,7 @@ static void run_product(gm_proof_kernel *kernel, const struct product *p, struct
 Test(proof_kernels, multiply_by_the_dot_rule_at_every_level)
 {
     struct gm_draw draw = {.seed = 41};
-    for (int i = 0; i < PRODUCT_COUNT; i++) {
+    for (int i = 0; i < MATMUL_COUNT; i++) {
         for (int n = 0; n < 6; n++) {
             run_product(gm_proof_kernel_run, &PRODUCTS[i], &draw);
             run_product(gm_proof_kernel_scalar, &PRODUCTS[i], &draw);

@@ -52,7 +52,7 @@ Test(grpo, rows_hold_only_answers_with_a_gradient_and_weigh_them_by_all)
     for (int i = 0; i < 7; i++)
         cr_assert(rows.x[i] == x[i] && rows.y[i] == y[i] && rows.weights[i] == weights[i], "%d", i);
     gm_grpo_rows_fini(&rows);
-    const struct gm_rollout_figures figures = gm_rollouts_figures(&rollouts);
+    const struct gm_rollout_metrics figures = gm_rollouts_metrics(&rollouts);
     cr_assert(figures.reward == 2.75F && figures.answer_tokens == 2.5F &&
               figures.truncated == 0.25F);
 }

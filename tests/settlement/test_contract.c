@@ -25,7 +25,7 @@ static const char CLAIM_DATA[] =
 static struct gm_settlement_claim claim_make(void)
 {
     struct gm_settlement_claim claim = {.amount = {1, 12500000}, .proof_count = 2};
-    cr_assert(gm_chain_purse_parse("8453:0x" CONTRACT ":6", &claim.purse, NULL) == GM_OK &&
+    cr_assert(gm_chain_contract_parse("8453:0x" CONTRACT ":6", &claim.contract, NULL) == GM_OK &&
               gm_chain_address_parse(8453, "0x" HOME, claim.address, NULL) == GM_OK &&
               gm_hash_from_hex(&claim.root, ONES) && gm_hash_from_hex(&claim.proof[0], ONES) &&
               gm_hash_from_hex(&claim.proof[1], TWOS));
@@ -66,12 +66,12 @@ Test(evm, reads_numbers_of_up_to_128_bits)
 Test(contract, calldata_is_that_of_eth_abi)
 {
     const struct gm_settlement_claim claim = claim_make();
-    struct gm_payout_tree tree = {.purse = claim.purse, .root = claim.root};
+    struct gm_payout_tree tree = {.contract = claim.contract, .root = claim.root};
     expect_data(gm_contract_claim_data(&claim), CLAIM_DATA);
     expect_data(gm_contract_propose_data(&tree, 20811),
                 "0x7824e7d1" ONES
                 "000000000000000000000000000000000000000000000000000000000000514b");
-    tree.purse.chain = GM_CHAIN_SOLANA;
+    tree.contract.chain = GM_CHAIN_SOLANA;
     cr_assert_null(gm_contract_propose_data(&tree, 20811));
 }
 

@@ -7,7 +7,7 @@
 
 enum { MANY = 70 };
 
-static struct gm_payout payout(const struct gm_chain_purse *purse, const uint8_t *address,
+static struct gm_payout payout(const struct gm_chain_contract *purse, const uint8_t *address,
                                uint64_t total_nano, uint64_t before_nano)
 {
     return (struct gm_payout){gm_account_of_chain(purse, address), total_nano, before_nano};
@@ -20,7 +20,7 @@ static void expect_root(const struct gm_payout *payouts, size_t count, const cha
     char text[GM_HASH_HEX_SIZE], amount[GM_PAYOUT_AMOUNT_CHARS];
     cr_assert_eq(gm_payout_tree_make(&tree, payouts, count), GM_OK);
     cr_assert_str_eq(gm_hash_hex(text, &tree.root), hex);
-    cr_assert_str_eq(gm_payout_amount_text(amount, tree.sum, tree.purse.decimals), sum);
+    cr_assert_str_eq(gm_payout_amount_text(amount, tree.sum, tree.contract.decimals), sum);
     gm_payout_tree_fini(&tree);
 }
 
@@ -32,10 +32,10 @@ Test(payout_tree, of_an_evm_chain_is_openzeppelins)
                                         "0xfB6916095ca1df60bB79Ce92cE3Ea74c37c5d359"};
     /* 6 decimals: the last digits wait. */
     static const uint64_t nano[] = {12500000999, UINT64_C(1000000000000000999), 1999};
-    struct gm_chain_purse purse;
+    struct gm_chain_contract purse;
     struct gm_payout payouts[3];
     cr_assert_eq(
-        gm_chain_purse_parse("8453:0xD1220A0cf47c7B9Be7A2E6BA89F429762e7b9aDb:6", &purse, NULL),
+        gm_chain_contract_parse("8453:0xD1220A0cf47c7B9Be7A2E6BA89F429762e7b9aDb:6", &purse, NULL),
         GM_OK);
     for (size_t i = 0; i < 3; i++) {
         uint8_t address[GM_CHAIN_ADDRESS_MAX];
@@ -49,7 +49,8 @@ Test(payout_tree, of_an_evm_chain_is_openzeppelins)
 /* Made with hashlib, by the rules of Jito's merkle-distributor. Each day pays what came since. */
 Test(payout_tree, of_solana_is_jitos)
 {
-    const struct gm_chain_purse purse = {.chain = GM_CHAIN_SOLANA, .decimals = 9, .contract = {9}};
+    const struct gm_chain_contract purse = {
+        .chain = GM_CHAIN_SOLANA, .decimals = 9, .address = {9}};
     static const uint64_t days[] = {5, 7, UINT64_C(1000000000000)};
     struct gm_payout payouts[4];
     for (uint8_t i = 0; i < 4; i++) {
@@ -68,10 +69,10 @@ static void check_proofs(const struct gm_payout_tree *tree)
         struct gm_hash proof[GM_PAYOUT_PROOF_MAX];
         const size_t count = gm_payout_tree_proof(tree, leaf, proof);
         struct gm_hash root =
-            gm_payout_proof_root(&tree->purse, leaf->address, leaf->amount, proof, count);
+            gm_payout_proof_root(&tree->contract, leaf->address, leaf->amount, proof, count);
         cr_assert(gm_hash_equal(&root, &tree->root), "leaf %zu of %zu", i, tree->leaf_count);
         const struct gm_payout_amount more = {leaf->amount.high, leaf->amount.low + 1};
-        root = gm_payout_proof_root(&tree->purse, leaf->address, more, proof, count);
+        root = gm_payout_proof_root(&tree->contract, leaf->address, more, proof, count);
         cr_assert_not(gm_hash_equal(&root, &tree->root));
     }
 }
@@ -80,7 +81,7 @@ Test(payout_tree, every_proof_leads_to_the_root)
 {
     for (uint64_t chain = 0; chain < 2; chain++) {
         struct gm_payout payouts[MANY];
-        const struct gm_chain_purse purse = {.chain = chain, .decimals = 9, .contract = {7}};
+        const struct gm_chain_contract purse = {.chain = chain, .decimals = 9, .address = {7}};
         for (size_t i = 0; i < MANY; i++) {
             const uint8_t address[GM_CHAIN_ADDRESS_MAX] = {(uint8_t)(i + 1)};
             payouts[i] = payout(&purse, address, 3 * i + 1, 0);
@@ -98,10 +99,10 @@ Test(payout_tree, every_proof_leads_to_the_root)
 
 Test(payout_tree, contracts_do_not_mix)
 {
-    const struct gm_chain_purse one = {.chain = 1, .decimals = 9, .contract = {7}};
-    const struct gm_chain_purse others[] = {{.chain = 2, .decimals = 9, .contract = {7}},
-                                            {.chain = 1, .decimals = 8, .contract = {7}},
-                                            {.chain = 1, .decimals = 9, .contract = {8}}};
+    const struct gm_chain_contract one = {.chain = 1, .decimals = 9, .address = {7}};
+    const struct gm_chain_contract others[] = {{.chain = 2, .decimals = 9, .address = {7}},
+                                               {.chain = 1, .decimals = 8, .address = {7}},
+                                               {.chain = 1, .decimals = 9, .address = {8}}};
     const uint8_t address[GM_CHAIN_ADDRESS_MAX] = {1};
     for (size_t i = 0; i < 3; i++) {
         const struct gm_payout payouts[] = {payout(&one, address, 1, 0),

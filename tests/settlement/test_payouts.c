@@ -14,7 +14,7 @@ enum { DAY = 20811 };
 
 static struct gm_account account(uint8_t contract, uint8_t address)
 {
-    const struct gm_chain_purse purse = {.chain = 8453, .decimals = 6, .contract = {contract}};
+    const struct gm_chain_contract purse = {.chain = 8453, .decimals = 6, .address = {contract}};
     return gm_account_of_chain(&purse, (const uint8_t[GM_CHAIN_ADDRESS_MAX]){address});
 }
 
@@ -31,7 +31,7 @@ static enum gm_status page_add(struct gm_payout_list *list, uint64_t day, struct
 Test(payout_list, is_read_page_by_page_and_anew_when_the_day_changes)
 {
     const struct gm_payout one = {account(1, 1), 9, 4},
-                           house = {gm_account_make(GM_ACCOUNT_HOUSE, NULL), 1, 0};
+                           house = {gm_account_make(GM_ACCOUNT_OPERATOR, NULL), 1, 0};
     struct gm_payout_list list = {.count = 0};
     bool more;
     cr_assert(page_add(&list, DAY, one, &more) == GM_OK && more && list.count == 1);
@@ -50,14 +50,14 @@ static enum gm_status root_keep(void *ctx, const struct gm_payout_tree *tree, st
 {
     struct gm_hash *roots = ctx;
     (void)err;
-    roots[tree->purse.contract[0]] = tree->root;
+    roots[tree->contract.address[0]] = tree->root;
     return GM_OK;
 }
 
 /* The day added to contract 1 and not to 2; 3 owes less than the token's smallest unit. */
 Test(history, has_the_operators_roots_of_the_contracts_that_a_day_changed)
 {
-    struct gm_log_balance balances[] = {{gm_account_make(GM_ACCOUNT_HOUSE, NULL), 7000, DAY, 0},
+    struct gm_log_balance balances[] = {{gm_account_make(GM_ACCOUNT_OPERATOR, NULL), 7000, DAY, 0},
                                         {account(1, 1), 5000, DAY, 2000},
                                         {account(1, 2), 3000, DAY - 1, 0},
                                         {account(2, 1), 8000, DAY - 1, 0},
@@ -84,7 +84,7 @@ Test(history, has_the_operators_roots_of_the_contracts_that_a_day_changed)
     cr_assert_eq(gm_payout_history_add(&history, &books, NULL), GM_OK);
     cr_assert(history.written && gm_folder_files(folder.path, 0) == 3);
     cr_assert_eq(gm_settlement_read(gm_folder_path(&folder, CLAIM), &claim, NULL), GM_OK);
-    cr_assert(claim.amount.low == 5 && claim.purse.decimals == 6 && claim.proof_count == 1 &&
+    cr_assert(claim.amount.low == 5 && claim.contract.decimals == 6 && claim.proof_count == 1 &&
               gm_hash_equal(&claim.root, &roots[1]));
     gm_payout_history_fini(&history);
     gm_folder_free(&folder);

@@ -121,10 +121,10 @@ Test(chain, an_account_names_contract_and_address_and_has_one_name)
                                         "FVen3X669xLzsi6N2V91DoiyzHzg1uAgqiT8jZ9nS96Z"};
     char text[GM_ACCOUNT_CHARS];
     for (int i = 0; i < 2; i++) {
-        struct gm_chain_purse purse, again;
+        struct gm_chain_contract purse, again;
         struct gm_account account, read;
         uint8_t address[GM_CHAIN_ADDRESS_MAX];
-        cr_assert_eq(gm_chain_purse_parse(purses[i], &purse, NULL), GM_OK);
+        cr_assert_eq(gm_chain_contract_parse(purses[i], &purse, NULL), GM_OK);
         cr_assert_eq(parse(purse.chain, strrchr(texts[i], ':') + 1, address), GM_OK);
         account = gm_account_of_chain(&purse, address);
         cr_assert_str_eq(gm_account_text(text, &account), texts[i]);
@@ -145,9 +145,9 @@ Test(chain, an_account_names_contract_and_address_and_has_one_name)
                                         "8453:0xD1220A0cf47c7B9Be7A2E6BA89F429762e7b9aDb:19",
                                         "solana:EPjFWdd5AufqSSqeM2qN1xzybapC8G4wEGGkZwyTDt1v:10",
                                         "8453:0xD1220A0cf47c7B9Be7A2E6BA89F429762e7b9aDb:6:1"};
-    struct gm_chain_purse purse;
+    struct gm_chain_contract purse;
     for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
-        cr_assert_neq(gm_chain_purse_parse(wrong[i], &purse, NULL), GM_OK, "%s", wrong[i]);
+        cr_assert_neq(gm_chain_contract_parse(wrong[i], &purse, NULL), GM_OK, "%s", wrong[i]);
 }
 
 Test(chain, a_payout_is_signed_and_names_a_wallet)

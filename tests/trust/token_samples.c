@@ -242,7 +242,7 @@ static struct gm_posting_token posting_of_sample(void)
         .moves = {{gm_account_make(GM_ACCOUNT_HELD, worker.public_key.bytes),
                    gm_account_make(GM_ACCOUNT_FREE, worker.public_key.bytes), 9850000000},
                   {gm_account_make(GM_ACCOUNT_HELD, worker.public_key.bytes),
-                   gm_account_make(GM_ACCOUNT_HOUSE, NULL), 150000000}},
+                   gm_account_make(GM_ACCOUNT_OPERATOR, NULL), 150000000}},
         .verdict = hash_of(0x51),
         .flops = 6000000000001,
         .price = 20000000,

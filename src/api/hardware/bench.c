@@ -25,7 +25,7 @@
 enum { SUSTAIN_MS = 10000, SUSTAIN_QUICK_MS = 2000, SUSTAIN_MS_MAX = 3600000 };
 
 struct bench {
-    struct gm_bench_reports reports; /* first: the whole becomes the result's attachment */
+    struct gm_report *report, *old; /* `old` is that of --compare, or NULL */
     struct gm_call *call;
     const struct gm_args *args; /* the call's */
     const char *out, *svg, *compare;
@@ -34,7 +34,7 @@ struct bench {
     bool has_key;
     struct gm_devices devices;
     char measuring[GM_REPORT_LABEL_SIZE]; /* the device at hand */
-    double others;                        /* what they had of the processors meanwhile */
+    double others;                        /* what they had of the CPUs meanwhile */
 };
 
 /* ---- what is asked ---- */
@@ -109,7 +109,7 @@ static enum gm_status options_read(struct bench *bench, struct gm_error *err)
     bench->has_key = bench->out != NULL;
     GM_TRY(place_check(bench->out, err));
     GM_TRY(place_check(bench->svg, err));
-    return bench->compare != NULL ? gm_bench_load(bench->compare, &bench->reports.old, err) : GM_OK;
+    return bench->compare != NULL ? gm_bench_load(bench->compare, &bench->old, err) : GM_OK;
 }
 
 /* ---- measuring ---- */
@@ -143,14 +143,14 @@ static enum gm_status device_measure(struct bench *bench, const struct gm_bench_
                                      struct gm_error *err)
 {
     struct gm_device *device = bench->devices.devices[index];
-    struct gm_report_device *out = &bench->reports.report->devices[index];
+    struct gm_report_device *out = &bench->report->devices[index];
     struct gm_device_info info;
     char label[GM_DEVICE_LABEL_CHARS];
     device->ops->info(device, &info);
     label_find(label, list, &bench->devices.infos[index]);
     gm_report_device_set(out, label, &info, device->profiles, device->reason);
     (void)snprintf(bench->measuring, sizeof bench->measuring, "%s", out->label);
-    bench->reports.report->device_count = index + 1;
+    bench->report->device_count = index + 1;
     enum gm_status status = gm_bench_device(device, &bench->options, calls, out, err);
     return status == GM_OK || status == GM_CANCELLED ? status
                                                      : gm_error_at(err, status, "%s", label);
@@ -178,21 +178,21 @@ static enum gm_status machine_measure(struct bench *bench, const struct gm_bench
     GM_TRY(gm_hw_machine_new(&machine, err));
     enum gm_status status = gm_hw_machine_xml(machine, &xml, err);
     if (status == GM_OK)
-        status = gm_report_topology_set(bench->reports.report, gm_buf_view(&xml), err);
+        status = gm_report_topology_set(bench->report, gm_buf_view(&xml), err);
     gm_buf_fini(&xml);
     gm_hw_machine_free(machine);
     GM_TRY(status);
     (void)snprintf(bench->measuring, sizeof bench->measuring, "this machine");
     GM_TRY(gm_bench_disk(gm_args_value(bench->args, "--dir"), &bench->options, calls,
-                         &bench->reports.report->figures, err));
-    return gm_bench_network(bench->call, calls, &bench->reports.report->figures, err);
+                         &bench->report->figures, err));
+    return gm_bench_network(bench->call, calls, &bench->report->figures, err);
 }
 
 static enum gm_status devices_prove(struct bench *bench, struct gm_error *err)
 {
     (void)snprintf(bench->measuring, sizeof bench->measuring, "every device");
     on_next(bench, "a broker's challenge");
-    return gm_bench_prove(bench->call, &bench->devices, bench->reports.report, err);
+    return gm_bench_prove(bench->call, &bench->devices, bench->report, err);
 }
 
 static enum gm_status all_measure(struct bench *bench, const struct gm_bench_calls *calls,
@@ -211,22 +211,20 @@ static enum gm_status measure(struct bench *bench, struct gm_error *err)
 {
     const struct gm_bench_calls calls = {on_stop, on_next, bench};
     uint64_t start_ns = gm_clock_monotonic_ns();
-    bench->reports.report = gm_report_new();
-    if (bench->reports.report == NULL)
+    bench->report = gm_report_new();
+    if (bench->report == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "no memory for a report");
-    bench->reports.report->quick = bench->options.quick;
-    (void)snprintf(bench->reports.report->software, sizeof bench->reports.report->software,
-                   "gradmill");
-    (void)snprintf(bench->reports.report->version, sizeof bench->reports.report->version, "%s",
-                   GM_VERSION);
-    gm_report_system(bench->reports.report->system);
+    bench->report->quick = bench->options.quick;
+    (void)snprintf(bench->report->software, sizeof bench->report->software, "gradmill");
+    (void)snprintf(bench->report->version, sizeof bench->report->version, "%s", GM_VERSION);
+    gm_report_system(bench->report->system);
     GM_TRY(all_measure(bench, &calls, err));
     if (gm_args_has(bench->args, "--prove"))
         GM_TRY(devices_prove(bench, err));
-    bench->reports.report->issued_s = gm_clock_unix_s();
-    bench->reports.report->duration_ms = (gm_clock_monotonic_ns() - start_ns) / 1000000;
+    bench->report->issued_s = gm_clock_unix_s();
+    bench->report->duration_ms = (gm_clock_monotonic_ns() - start_ns) / 1000000;
     if (bench->has_key)
-        bench->reports.report->worker = bench->key.public_key;
+        bench->report->worker = bench->key.public_key;
     return GM_OK;
 }
 
@@ -245,7 +243,7 @@ static enum gm_status report_write(const struct bench *bench, struct gm_error *e
 {
     struct gm_buf bytes;
     gm_buf_init(&bytes, GM_REPORT_BYTES_MAX);
-    enum gm_status status = gm_report_sign(bench->reports.report, &bench->key, &bytes, err);
+    enum gm_status status = gm_report_sign(bench->report, &bench->key, &bytes, err);
     if (status == GM_OK)
         status = gm_file_write(bench->out, 0644, gm_buf_view(&bytes), err);
     gm_buf_fini(&bytes);
@@ -256,7 +254,7 @@ static enum gm_status plot_write(const struct bench *bench, struct gm_error *err
 {
     struct gm_buf bytes;
     gm_buf_init(&bytes, GM_PLOT_BYTES_MAX);
-    enum gm_status status = gm_plot_roofline(bench->reports.report, &bytes, err);
+    enum gm_status status = gm_plot_roofline(bench->report, &bytes, err);
     if (status == GM_OK)
         status = gm_file_write(bench->svg, 0644, gm_buf_view(&bytes), err);
     gm_buf_fini(&bytes);
@@ -282,7 +280,7 @@ static json_t *warnings_json(const struct bench *bench)
 {
     json_t *list = json_array();
     uint32_t all = 0;
-    const uint32_t scattered = scattered_count(bench->reports.report, &all);
+    const uint32_t scattered = scattered_count(bench->report, &all);
     if (bench->others > BUSY_SHARE)
         (void)json_array_append_new(list, json_sprintf("other programs used %.0f %% of the CPUs "
                                                        "during the run, so the results are too low",
@@ -300,9 +298,8 @@ static enum gm_status bench_do(struct bench *bench, struct gm_error *err)
 {
     const char *show = gm_args_value(bench->args, "--show");
     GM_TRY(options_read(bench, err));
-    GM_TRY(show != NULL ? gm_bench_load(show, &bench->reports.report, err)
-                        : opened_measure(bench, err));
-    json_t *result = gm_bench_json(bench->reports.report, bench->reports.old);
+    GM_TRY(show != NULL ? gm_bench_load(show, &bench->report, err) : opened_measure(bench, err));
+    json_t *result = gm_bench_json(bench->report, bench->old);
     (void)json_object_set_new(result, "warnings", warnings_json(bench));
     GM_TRY(gm_call_result(bench->call, result, err));
     if (bench->out != NULL)
@@ -310,25 +307,14 @@ static enum gm_status bench_do(struct bench *bench, struct gm_error *err)
     return bench->svg != NULL ? plot_write(bench, err) : GM_OK;
 }
 
-static void bench_free(void *attachment)
-{
-    struct bench *bench = attachment;
-    gm_report_free(bench->reports.old);
-    gm_report_free(bench->reports.report);
-    gm_mem_free(bench);
-}
-
 static enum gm_status bench_run(struct gm_call *call, void *ctx, struct gm_error *err)
 {
     (void)ctx;
-    struct bench *bench = gm_mem_new(1, sizeof *bench);
-    if (bench == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    bench->call = call;
-    bench->args = &call->args;
-    enum gm_status status = bench_do(bench, err);
-    gm_key_wipe(&bench->key);
-    gm_call_attach(call, bench, bench_free);
+    struct bench bench = {.call = call, .args = &call->args};
+    const enum gm_status status = bench_do(&bench, err);
+    gm_key_wipe(&bench.key);
+    gm_report_free(bench.old);
+    gm_report_free(bench.report);
     return status;
 }
 

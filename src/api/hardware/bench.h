@@ -1,4 +1,4 @@
-/* gradmill_bench: its options, and reports from files, compared and as JSON. */
+/* gradmill_bench: its options, and reports from files and as JSON. */
 #ifndef GM_API_HARDWARE_BENCH_H
 #define GM_API_HARDWARE_BENCH_H
 
@@ -27,7 +27,7 @@
     {"--proxy", "URL", "connect to the broker through this HTTP proxy, or none", NULL},            \
     {"--prove", NULL,                                                                              \
      "have the broker challenge each device's throughput and memory, and put the proofs in the "   \
-     "report; needs --broker, --broker-key and --key",                                             \
+     "report; needs a broker and a key, from the options or from gradmill join",                   \
      NULL},                                                                                        \
     {"--device", "ID,...",                                                                         \
      "the devices to measure: ids, PCI addresses or backends as gradmill devices shows them, "     \
@@ -38,22 +38,9 @@
 
 extern const struct gm_option gm_bench_options[];
 
-/* The attachment of the result. */
-struct gm_bench_reports {
-    struct gm_report *report;
-    struct gm_report *old; /* of --compare; NULL: none */
-};
-
 /* Opens a report from a file: GM_INVALID and GM_UNTRUSTED name it. */
 enum gm_status gm_bench_load(const char *path, struct gm_report **out,
                              struct gm_error *err) GM_MUST_USE;
-
-/* The device of an older report that a device is compared with: the one of the same id, else of the
-   same name, else of the same label; NULL: there is none. */
-const struct gm_report_device *gm_bench_match(const struct gm_report *old,
-                                              const struct gm_report_device *device);
-const struct gm_figure *gm_bench_match_figure(const struct gm_report_figures *old,
-                                              const struct gm_figure *figure);
 
 /* One object of all that the report says, with medians; NULL without memory. */
 json_t *gm_bench_json(const struct gm_report *report, const struct gm_report *old);

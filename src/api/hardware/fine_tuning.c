@@ -1,8 +1,5 @@
 #include "api/hardware/fine_tuning.h"
 
-#include <stdio.h>
-#include <stdlib.h>
-
 struct gm_fine_tuning gm_fine_tuning_reported(const struct gm_report_device *device)
 {
     struct gm_fine_tuning tuning = {.memory_bytes = device->info.memory_bytes};
@@ -45,38 +42,4 @@ json_t *gm_fine_tuning_json(const struct gm_fine_tuning *tuning)
     for (enum gm_lora_kind kind = 0; kind < GM_LORA_KIND_COUNT; kind++)
         (void)json_object_set_new(json, gm_lora_jobs[kind].key, method_json(tuning, kind));
     return json;
-}
-
-enum { PART_SIZE = 64 };
-
-static char *fit_text(char out[PART_SIZE], const struct gm_fit *fit)
-{
-    if (fit->largest == GM_SHAPE_COUNT)
-        (void)snprintf(out, PART_SIZE, "none of the reference models");
-    else
-        (void)snprintf(out, PART_SIZE, "%s at %u tokens", gm_shapes[fit->largest].name,
-                       fit->contexts[fit->largest]);
-    return out;
-}
-
-char *gm_fine_tuning_text(char out[GM_FINE_TUNING_TEXT_SIZE], const struct gm_fine_tuning *tuning,
-                          enum gm_lora_kind kind)
-{
-    const struct gm_lora_job *job = &gm_lora_jobs[kind];
-    const struct gm_fit alone = gm_fit_find(kind, tuning->memory_bytes, 0);
-    const struct gm_fit most = gm_fit_find(kind, tuning->memory_bytes, tuning->host_bytes);
-    const bool more = most.largest != GM_SHAPE_COUNT &&
-                      most.contexts[most.largest] > alone.contexts[most.largest];
-    char rate[PART_SIZE], speed[2 * PART_SIZE], first[PART_SIZE], second[PART_SIZE];
-    (void)snprintf(rate, sizeof rate, "%.2g", tuning->tokens_per_s[kind]);
-    if (tuning->tokens_per_s[kind] > 0)
-        (void)snprintf(speed, sizeof speed, "about %g tokens/s, estimated from a short sample",
-                       strtod(rate, NULL));
-    else
-        (void)snprintf(speed, sizeof speed,
-                       "not measured (too slow, too little memory, or an older version)");
-    (void)snprintf(out, GM_FINE_TUNING_TEXT_SIZE, "fits %.40s%s%.40s. Speed on %.20s: %.70s.",
-                   fit_text(first, &alone), more ? "; with host memory " : "",
-                   more ? fit_text(second, &most) : "", gm_shapes[job->shape].name, speed);
-    return out;
 }

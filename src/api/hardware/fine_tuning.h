@@ -18,9 +18,4 @@ struct gm_fine_tuning gm_fine_tuning_reported(const struct gm_report_device *dev
 
 json_t *gm_fine_tuning_json(const struct gm_fine_tuning *tuning);
 
-enum { GM_FINE_TUNING_TEXT_SIZE = 256 };
-/* "fits Llama 3.2 3B at 8192 tokens. Speed on SmolLM2-135M: about ..."; returns `out`. */
-char *gm_fine_tuning_text(char out[GM_FINE_TUNING_TEXT_SIZE], const struct gm_fine_tuning *tuning,
-                          enum gm_lora_kind kind);
-
 #endif

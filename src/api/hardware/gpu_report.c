@@ -56,7 +56,8 @@ void gm_gpu_report_fail(struct gm_gpu_report *report, const char *format, ...)
 
 /* ---- one device ---- */
 
-void gm_gpu_report_insist(struct gm_device *device)
+/* Undoes what the start-up test has withdrawn, so that the kernels behind that can be named. */
+static void gpu_report_insist(struct gm_device *device)
 {
     device->profiles[GM_PROFILE_EXACT] = true;
     device->profiles[GM_PROFILE_FAST] |= device->fast_apart;
@@ -79,7 +80,7 @@ static enum gm_status opened_report(struct gm_gpu_report *report, struct gm_devi
         json_pack("{s:o, s:s?, s:s?}", "notes", text_json(device->reason), "tensor_cores",
                   gm_profile_is_tensor(device->cores) ? gm_profile_name(device->cores) : NULL,
                   "compiler", device->compiler));
-    gm_gpu_report_insist(device);
+    gpu_report_insist(device);
     GM_TRY(gm_gpu_report_cases(report, device, err));
     return report->options->suite.only == NULL ? gm_gpu_report_times(report, device, err) : GM_OK;
 }

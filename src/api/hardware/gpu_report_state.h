@@ -19,8 +19,6 @@ struct gm_gpu_report {
 enum gm_status gm_gpu_report_stage(struct gm_gpu_report *report, const char *stage,
                                    struct gm_error *err) GM_MUST_USE;
 void gm_gpu_report_fail(struct gm_gpu_report *report, const char *format, ...) GM_PRINTF(2, 3);
-/* Undoes what the start-up test has withdrawn, so that the kernels behind that can be named. */
-void gm_gpu_report_insist(struct gm_device *device);
 
 /* These add to the device's entry. What is wrong with the device is a failure, and no error. */
 enum gm_status gm_gpu_report_cases(struct gm_gpu_report *report, struct gm_device *device,

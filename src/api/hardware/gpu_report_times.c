@@ -1,12 +1,11 @@
 /* The report's times: layers of 8B under each profile, with and without a trace. Under fast/1 the
-   products are those of cuBLASLt or CLBlast, where that is installed. */
-#include <stdio.h>
+ * matmuls are those of cuBLASLt or CLBlast, where that is installed. */
 
 #include "api/hardware/gpu_report_state.h"
 #include "hw/kernel_times.h"
 #include "hw/rate.h"
 
-static const double STEP_S = 1.0; /* of the products of a step in f32 */
+static const double STEP_S = 1.0; /* of a step's matmuls in f32 */
 
 static json_t *times_json(const struct gm_kernel_times *times, enum gm_profile profile,
                           enum gm_trace trace)

@@ -2,12 +2,10 @@
 
 #include <inttypes.h>
 #include <stdarg.h>
-#include <string.h>
 
 #include "api/job_options.h"
 #include "api/local/train_devices.h"
 #include "api/local/value.h"
-#include "backend/share.h"
 #include "base/scratch.h"
 #include "base/text.h"
 #include "base/utf8.h"

@@ -1,5 +1,4 @@
 /* gradmill_generate: answers to a file of prompts, as JSON lines in the order of the prompts. */
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>

@@ -91,7 +91,7 @@ struct figure {
     float value;
 };
 
-/* The first figure is a loss, without which there is no line. */
+/* The first metric is a loss, without which there is no line. */
 static void line_write(const struct gm_loss_log *log, uint32_t step, const struct figure *figures,
                        size_t count)
 {
@@ -109,11 +109,11 @@ static void line_write(const struct gm_loss_log *log, uint32_t step, const struc
         (void)fflush(log->events);
 }
 
-void gm_loss_log_step(const struct gm_loss_log *log, uint32_t step, struct gm_step_figures figures)
+void gm_loss_log_step(const struct gm_loss_log *log, uint32_t step, struct gm_step_metrics figures)
 {
-    const struct gm_rollout_figures r = figures.rollouts != NULL
+    const struct gm_rollout_metrics r = figures.rollouts != NULL
                                             ? *figures.rollouts
-                                            : (struct gm_rollout_figures){NAN, NAN, NAN, NAN};
+                                            : (struct gm_rollout_metrics){NAN, NAN, NAN, NAN};
     const struct figure all[] = {
         {"loss", "train/loss", figures.loss},
         {"learning_rate", "train/learning_rate", figures.learning_rate},

@@ -1,4 +1,4 @@
-/* The figures of a training run, written beside its model: log.jsonl has a line for every step and
+/* The metrics of a training run, written beside its model: log.jsonl has a line for every step and
    every evaluation, runs/ has the same for TensorBoard, and loss.svg plots the losses, or GRPO's
    rewards. A failure to write them does not fail the run. */
 #ifndef GM_API_LOCAL_LOSS_LOG_H
@@ -9,7 +9,7 @@
 #include <stdio.h>
 
 struct gm_rewards;
-struct gm_rollout_figures;
+struct gm_rollout_metrics;
 
 struct gm_loss_log {
     char *path; /* of log.jsonl */
@@ -20,9 +20,9 @@ struct gm_loss_log {
 };
 
 /* Of one step. NaN: it is not known, and left out. */
-struct gm_step_figures {
+struct gm_step_metrics {
     float loss, learning_rate, grad_norm, tokens_per_s;
-    const struct gm_rollout_figures *rollouts; /* of GRPO; else NULL */
+    const struct gm_rollout_metrics *rollouts; /* of GRPO; else NULL */
 };
 
 /* Whether the folder's log.jsonl begins as ours do. */
@@ -30,7 +30,7 @@ bool gm_loss_log_is_in(const char *folder);
 /* Keeps what is there of the first `step` steps, when a run goes on. */
 void gm_loss_log_open(struct gm_loss_log *log, const char *folder, uint32_t step);
 /* Steps count from 1; an evaluation is of the weights after so many steps. */
-void gm_loss_log_step(const struct gm_loss_log *log, uint32_t step, struct gm_step_figures figures);
+void gm_loss_log_step(const struct gm_loss_log *log, uint32_t step, struct gm_step_metrics figures);
 /* `rewards` may be NULL. */
 void gm_loss_log_evaluation(const struct gm_loss_log *log, uint32_t step, float loss,
                             const struct gm_rewards *rewards);

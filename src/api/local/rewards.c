@@ -248,7 +248,7 @@ static void gap_note(struct gm_reward_source *source, uint64_t answer_count)
 static void flatness_note(struct gm_reward_source *source, uint32_t step,
                           const struct gm_rollouts *rollouts)
 {
-    source->flat_steps = gm_rollouts_figures(rollouts).reward_std == 0 ? source->flat_steps + 1 : 0;
+    source->flat_steps = gm_rollouts_metrics(rollouts).reward_std == 0 ? source->flat_steps + 1 : 0;
     if (source->flat_steps != gm_u64_min(FLAT_STEPS, source->composed->job->train.steps) ||
         source->warned)
         return;

@@ -38,7 +38,7 @@ struct train {
     struct gm_saver saver;
     struct gm_loss_log log;
     struct gm_reward_source rewards;              /* these three: of GRPO */
-    struct gm_rollout_figures rollouts;           /* of the newest step */
+    struct gm_rollout_metrics rollouts;           /* of the newest step */
     double answer_tokens;                         /* of this run's steps */
     struct gm_profiler profilers[GM_DEVICES_MAX]; /* in the order of the placement */
     uint64_t start_ns;
@@ -94,7 +94,7 @@ static bool has_rollouts(const struct train *train)
 
 static json_t *with_rollouts(const struct train *train, json_t *object)
 {
-    const struct gm_rollout_figures *last = &train->rollouts;
+    const struct gm_rollout_metrics *last = &train->rollouts;
     if (has_rollouts(train) && train->local->step > train->start_step)
         (void)json_object_update_new(
             object, json_pack("{s:o, s:o, s:o, s:o}", "reward", gm_value_number(last->reward),
@@ -117,11 +117,12 @@ static json_t *folder_json(const struct train *train, const char *name)
 static json_t *shards_json(const struct train *train)
 {
     const struct gm_placement *placement = &train->devices.placement;
-    struct gm_replicas *replicas = train->local->replicas;
-    json_t *shards = replicas != NULL ? json_object() : NULL;
+    struct gm_data_parallel *parallel = train->local->parallel;
+    json_t *shards = parallel != NULL ? json_object() : NULL;
     for (uint32_t i = 0; shards != NULL && i < placement->used_count; i++)
-        (void)json_object_set_new(shards, placement->devices[i].name,
-                                  json_integer((json_int_t)gm_replicas_shard_count(replicas, i)));
+        (void)json_object_set_new(
+            shards, placement->devices[i].name,
+            json_integer((json_int_t)gm_data_parallel_shard_count(parallel, i)));
     return shards;
 }
 
@@ -160,7 +161,7 @@ static void inner_step_tell(void *ctx, uint32_t replica, uint32_t job_step, floa
     gm_call_event(train->call, with_rounds(train, event));
 }
 
-static void step_tell(struct train *train, const struct gm_step_figures *figures)
+static void step_tell(struct train *train, const struct gm_step_metrics *figures)
 {
     const struct gm_recipe *recipe = &train->composed.recipe;
     const uint32_t step = train->local->step;
@@ -258,7 +259,7 @@ static enum gm_status rollouts_step(struct train *train, struct gm_error *err)
     if (status == GM_OK)
         status = gm_reward_source_get(&train->rewards, train->local->step, &rollouts, err);
     if (status == GM_OK) {
-        train->rollouts = gm_rollouts_figures(&rollouts);
+        train->rollouts = gm_rollouts_metrics(&rollouts);
         train->answer_tokens += (double)train->rollouts.answer_tokens * rollouts.count;
         status = gm_local_rollouts_step(train->local, &rollouts, err);
     }
@@ -274,7 +275,7 @@ static enum gm_status step_run(struct train *train, struct gm_error *err)
     const double tokens_before = tokens_taken(train);
     const struct gm_program *update = gm_diloco_inner_programs(&train->composed.programs).update;
     GM_TRY(has_rollouts(train) ? rollouts_step(train, err) : gm_local_step(local, err));
-    const struct gm_step_figures figures = {
+    const struct gm_step_metrics figures = {
         .loss = local->loss_last,
         .learning_rate = gm_graph_learning_rate(update, end - 1),
         .grad_norm = local->grad_norm,

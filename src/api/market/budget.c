@@ -37,16 +37,6 @@ enum gm_status gm_budget_redo(const struct gm_args *args, uint64_t usual, uint64
     return GM_OK;
 }
 
-const char *gm_market_id(const struct gm_args *args)
-{
-    const char *id = NULL;
-    for (size_t i = 0; i < args->repeat_count; i++) {
-        if (strcmp(args->repeats[i].name, "--id") == 0)
-            id = args->repeats[i].value;
-    }
-    return id;
-}
-
 /* An empty word is refused: an unset shell variable must not lift the restriction. */
 static enum gm_status words_add(struct gm_buf *list, const char *text, struct gm_error *err)
 {
@@ -103,31 +93,24 @@ static enum gm_status payees_read(const struct gm_args *args,
     return GM_OK;
 }
 
-/* From the command line only. */
 static enum gm_status second_read(const struct gm_args *args, struct gm_key_public *room,
                                   struct gm_bytes *out, struct gm_error *err)
 {
-    for (size_t i = 0; i < args->repeat_count; i++) {
-        if (strcmp(args->repeats[i].name, "--second") != 0)
-            continue;
-        if (gm_key_public_load(room, args->repeats[i].value, NULL) != GM_OK)
-            return gm_error_set(err, GM_USAGE,
-                                "--second: %s is neither a public key's file, such as "
-                                "worker.key.pub, nor its 64 hex digits",
-                                args->repeats[i].value);
-        *out = (struct gm_bytes){room->bytes, sizeof room->bytes};
-    }
+    const char *key = gm_args_given(args, "--second");
+    if (key != NULL && gm_key_public_load(room, key, NULL) != GM_OK)
+        return gm_error_set(err, GM_USAGE,
+                            "--second: %s is neither a public key's file, such as "
+                            "worker.key.pub, nor its 64 hex digits",
+                            key);
+    *out = (struct gm_bytes){room->bytes, key != NULL ? sizeof room->bytes : 0};
     return GM_OK;
 }
 
 /* From the command line only: GRADMILL_PRIORITY is a worker's scheduling class. */
 static enum gm_status priority_read(const struct gm_args *args, uint64_t *out, struct gm_error *err)
 {
-    for (size_t i = 0; i < args->repeat_count; i++) {
-        if (strcmp(args->repeats[i].name, "--priority") == 0)
-            GM_TRY(gm_text_u64("--priority", args->repeats[i].value, 0, GM_PRIORITY_MAX, out, err));
-    }
-    return GM_OK;
+    const char *text = gm_args_given(args, "--priority");
+    return text == NULL ? GM_OK : gm_text_u64("--priority", text, 0, GM_PRIORITY_MAX, out, err);
 }
 
 enum gm_status gm_budget_read(const struct gm_args *args, struct gm_budget_options *out,
@@ -135,7 +118,7 @@ enum gm_status gm_budget_read(const struct gm_args *args, struct gm_budget_optio
 {
     struct gm_market_budget *budget = &out->budget;
     const char *amount = gm_args_value(args, "--budget");
-    *budget = (struct gm_market_budget){.id = gm_market_id(args)};
+    *budget = (struct gm_market_budget){.id = gm_args_given(args, "--id")};
     if (amount != NULL)
         GM_TRY(gm_text_credits("--budget", amount, &budget->nano, err));
     GM_TRY(gm_budget_price(args, 0, &budget->price_max, err));

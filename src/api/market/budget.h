@@ -21,15 +21,12 @@
      "send the job's data only to these workers: names, groups and keys, separated by commas. "    \
      "The broker and its operator's trusted workers always get it",                                \
      NULL}
+/* Read with gm_args_given: an id in the environment would be shared by unrelated commands. */
 #define GM_ID_OPTION                                                                               \
     {"--id", "TEXT",                                                                               \
      "a name for this request: repeated with the same id, it is booked only once",                 \
      NULL}
 /* clang-format on */
-
-/* The value of --id, or NULL. An id in the environment would be shared by unrelated commands, so
-   only the command line counts. */
-const char *gm_market_id(const struct gm_args *args);
 
 /* `usual` where the option is not given. */
 enum gm_status gm_budget_price(const struct gm_args *args, uint64_t usual, uint64_t *out,

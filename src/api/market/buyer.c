@@ -1,16 +1,14 @@
 #include "api/market/buyer.h"
 
-#include <string.h>
-
 #include "api/market/job_json.h"
 #include "api/market/options.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/warnings.h"
-#include "client/order.h"
 #include "client/recheck.h"
 #include "client/terms.h"
 #include "job/best.h"
+#include "kernels/dialect.h"
 
 enum { TRANSFER_EVERY_NS = 100 * 1000 * 1000 };
 
@@ -37,9 +35,7 @@ void gm_buyer_doubt_tell(struct gm_buyer *buyer, const struct gm_job_view *view)
 
 void gm_buyer_loss_tell(struct gm_buyer *buyer, float loss_validation)
 {
-    uint32_t bits;
-    memcpy(&bits, &loss_validation, sizeof bits);
-    if (gm_best_loss_diverged(bits))
+    if (gm_best_loss_diverged(gm_f32_bits(loss_validation)))
         gm_call_log(buyer->call, GM_LOG_WARN,
                     "the validation loss is NaN or infinite, so the weights may be unusable; a "
                     "lower learning rate may help");
@@ -97,37 +93,36 @@ static void client_stop(void *client)
     gm_client_stop(client);
 }
 
-static enum gm_status dial(struct gm_buyer *buyer, struct gm_call *call,
-                           const gradmill_broker *broker, struct gm_error *err)
-{
-    struct gm_market *market = &buyer->market;
-    *buyer = (struct gm_buyer){.call = call, .market = gm_market_of(&broker->settings)};
-    market->tell = tell;
-    market->expect = transfer_expect;
-    market->tell_ctx = market->expect_ctx = buyer;
-    GM_TRY(gm_market_dial(market, err));
-    market->transfer.stop = call->cancelled;
-    market->transfer.moved = transfer_moved;
-    market->transfer.moved_ctx = buyer;
-    const enum gm_status status = gm_call_wake_begin(call, client_stop, market->client, err);
-    if (status == GM_OK)
-        (void)pthread_mutex_init(&buyer->transfer.mutex, NULL);
-    else
-        gm_market_close(market);
-    return status;
-}
-
 /* A search that is cut short can look like another failure, such as a job that is not found. */
-static enum gm_status hang_up(struct gm_buyer *buyer, enum gm_status status, struct gm_error *err)
+static enum gm_status work_run(struct gm_buyer *buyer, gm_buyer_fn *work, struct gm_error *err)
 {
+    GM_TRY(gm_call_wake_begin(buyer->call, client_stop, buyer->market.client, err));
+    const enum gm_status status = work(buyer, err);
     gm_call_wake_end(buyer->call);
-    gm_market_close(&buyer->market);
-    (void)pthread_mutex_destroy(&buyer->transfer.mutex);
     if (status == GM_OK || !atomic_load(buyer->call->cancelled))
         return status;
     if (err->reason == GM_REASON_OUTCOME_UNKNOWN)
         return gm_error_at(err, GM_CANCELLED, "stopped");
     return gm_error_set(err, GM_CANCELLED, "stopped");
+}
+
+enum gm_status gm_buyer_serve(struct gm_buyer *buyer, const struct gm_market_settings *settings,
+                              gm_buyer_fn *work, struct gm_error *err)
+{
+    struct gm_market *market = &buyer->market;
+    *market = gm_market_of(settings);
+    market->tell = tell;
+    market->expect = transfer_expect;
+    market->tell_ctx = market->expect_ctx = buyer;
+    GM_TRY(gm_market_dial(market, err));
+    market->transfer.stop = buyer->call->cancelled;
+    market->transfer.moved = transfer_moved;
+    market->transfer.moved_ctx = buyer;
+    (void)pthread_mutex_init(&buyer->transfer.mutex, NULL);
+    const enum gm_status status = work_run(buyer, work, err);
+    gm_market_close(market);
+    (void)pthread_mutex_destroy(&buyer->transfer.mutex);
+    return status;
 }
 
 struct request {
@@ -139,15 +134,12 @@ struct request {
 static enum gm_status request_serve(struct gm_call *call, void *ctx, struct gm_error *err)
 {
     const struct request *request = ctx;
-    struct gm_buyer buyer;
+    struct gm_buyer buyer = {.call = call, .operand = request->operand, .value = request->value};
     if (request->broker == NULL)
         return gm_error_set(err, GM_USAGE, "the broker is NULL");
     if (request->value == NULL)
         return gm_error_set(err, GM_USAGE, "an argument is NULL");
-    GM_TRY(dial(&buyer, call, request->broker, err));
-    buyer.operand = request->operand;
-    buyer.value = request->value;
-    return hang_up(&buyer, request->work(&buyer, err), err);
+    return gm_buyer_serve(&buyer, &request->broker->settings, request->work, err);
 }
 
 gradmill_status gm_buyer_run(gradmill_context *context, const gradmill_broker *broker,
@@ -164,6 +156,18 @@ gradmill_status gm_buyer_run_with(gradmill_context *context, const gradmill_brok
 {
     struct request request = {broker, operand, value, work};
     return gm_call_run(context, verb, table, options, request_serve, &request);
+}
+
+enum gm_status gm_buyer_list(struct gm_buyer *buyer, const char *name,
+                             enum gm_status (*add)(struct gm_market *, json_t *, struct gm_error *),
+                             struct gm_error *err)
+{
+    json_t *list = json_array();
+    struct gm_market_tour tour = {0};
+    GM_TRY(gm_call_result(buyer->call, json_pack("{s:o}", name, list), err));
+    while (gm_market_tour_next(&buyer->market, &tour))
+        GM_TRY(add(&buyer->market, list, err));
+    return gm_market_tour_end(&tour, err);
 }
 
 enum gm_status gm_buyer_job_find(struct gm_buyer *buyer, enum gm_job_choice choice,
@@ -183,18 +187,15 @@ struct opening {
     gradmill_broker **out;
 };
 
+/* Without a line there is nothing to redeem, and nobody is dialled. */
 static enum gm_status broker_set_up(struct gm_call *call, const char *line, gradmill_broker *broker,
                                     struct gm_error *err)
 {
     const struct gm_market_settings *settings = &broker->settings;
     struct gm_joined joined = {.refusal = ""};
-    struct gm_buyer buyer;
     GM_TRY(gm_market_settings_read(&call->args, line, &broker->settings, err));
-    if (line != NULL) {
-        GM_TRY(dial(&buyer, call, broker, err));
-        GM_TRY(hang_up(&buyer, gm_market_join(&buyer.market, &settings->line, NULL, &joined, err),
-                       err));
-    }
+    if (line != NULL)
+        GM_TRY(gm_buyer_join(call, settings, NULL, &joined, err));
     return gm_call_result(
         call,
         json_pack("{s:o, s:o, s:o, s:o}", "broker", gm_text_json(settings->line.address),

@@ -13,6 +13,7 @@ struct gm_buyer {
     struct gm_market market;
     const char *operand; /* the job, or the job file; may be NULL */
     const char *value;   /* what the job is given: credits, or a priority */
+    void *ctx;
     struct {
         pthread_mutex_t mutex;
         const char *what; /* "sending"; NULL: there are no "transfer" events */
@@ -22,6 +23,9 @@ struct gm_buyer {
 
 typedef enum gm_status gm_buyer_fn(struct gm_buyer *buyer, struct gm_error *err);
 
+/* Dials, works and hangs up. `buyer` has its call, and whatever else `work` reads. */
+enum gm_status gm_buyer_serve(struct gm_buyer *buyer, const struct gm_market_settings *settings,
+                              gm_buyer_fn *work, struct gm_error *err) GM_MUST_USE;
 /* As gm_call_run, with a market that is dialled. */
 gradmill_status gm_buyer_run(gradmill_context *context, const gradmill_broker *broker,
                              const char *verb, const struct gm_option *table,
@@ -32,9 +36,17 @@ gradmill_status gm_buyer_run_with(gradmill_context *context, const gradmill_brok
                                   gradmill_options options, const char *operand, const char *value,
                                   gm_buyer_fn *work);
 
+/* Makes the result a list of this name, to which `add` appends at each partition. */
+enum gm_status gm_buyer_list(struct gm_buyer *buyer, const char *name,
+                             enum gm_status (*add)(struct gm_market *, json_t *, struct gm_error *),
+                             struct gm_error *err) GM_MUST_USE;
 /* The job that the operand names. */
 enum gm_status gm_buyer_job_find(struct gm_buyer *buyer, enum gm_job_choice choice,
                                  uint8_t id[static GM_ID_BYTES], struct gm_error *err) GM_MUST_USE;
+/* Redeems the invitation of the settings' line, if it has one. `name` may be NULL. */
+enum gm_status gm_buyer_join(struct gm_call *call, const struct gm_market_settings *settings,
+                             const char *name, struct gm_joined *out,
+                             struct gm_error *err) GM_MUST_USE;
 /* The key's balance and the broker's price; *out is NULL without memory. */
 enum gm_status gm_buyer_account_get(struct gm_buyer *buyer, json_t **out,
                                     struct gm_error *err) GM_MUST_USE;

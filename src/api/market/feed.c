@@ -163,7 +163,7 @@ static enum gm_status folder_open(struct feeding *f, const char *given_id, struc
 
 static void step_tell(struct feeding *f, uint32_t step, const struct gm_rollouts *rollouts)
 {
-    const struct gm_rollout_figures figures = gm_rollouts_figures(rollouts);
+    const struct gm_rollout_metrics figures = gm_rollouts_metrics(rollouts);
     const uint64_t steps = f->feeder.composed->job->train.steps;
     gm_call_event(f->buyer->call,
                   json_pack("{s:s, s:I, s:I, s:n, s:o, s:o, s:o, s:o}", "event", "step", "step",

@@ -1,6 +1,5 @@
 /* Downloading a job's weights or its state. */
 #include <math.h>
-#include <string.h>
 
 #include "api/local/loss_log.h"
 #include "api/local/outdir.h"
@@ -52,7 +51,7 @@ static void log_write(const struct gm_fetched *fetched, const char *dir)
     log.rounds = gm_diloco_is_outer(&fetched->recipe);
     const uint32_t lead = lead_of(fetched);
     for (uint32_t step = lead; step < fetched->curve.size_bytes / GM_POINT_BYTES; step++) {
-        const struct gm_step_figures figures = {.loss = loss_of(fetched, step + 1),
+        const struct gm_step_metrics figures = {.loss = loss_of(fetched, step + 1),
                                                 .learning_rate =
                                                     learning_rate_of(fetched, step - lead),
                                                 .grad_norm = NAN,

@@ -96,12 +96,7 @@ static enum gm_status partition_workers_list(struct gm_market *market, json_t *l
 
 static enum gm_status workers_list(struct gm_buyer *buyer, struct gm_error *err)
 {
-    json_t *list = json_array();
-    struct gm_market_tour tour = {0};
-    GM_TRY(gm_call_result(buyer->call, json_pack("{s:o}", "workers", list), err));
-    while (gm_market_tour_next(&buyer->market, &tour))
-        GM_TRY(partition_workers_list(&buyer->market, list, err));
-    return gm_market_tour_end(&tour, err);
+    return gm_buyer_list(buyer, "workers", partition_workers_list, err);
 }
 
 gradmill_status gradmill_broker_workers(gradmill_context *context, gradmill_broker *broker)

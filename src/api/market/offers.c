@@ -128,12 +128,7 @@ static enum gm_status partition_offers_list(struct gm_market *market, json_t *li
 
 static enum gm_status offers_list(struct gm_buyer *buyer, struct gm_error *err)
 {
-    json_t *list = json_array();
-    struct gm_market_tour tour = {0};
-    GM_TRY(gm_call_result(buyer->call, json_pack("{s:o}", "offers", list), err));
-    while (gm_market_tour_next(&buyer->market, &tour))
-        GM_TRY(partition_offers_list(&buyer->market, list, err));
-    return gm_market_tour_end(&tour, err);
+    return gm_buyer_list(buyer, "offers", partition_offers_list, err);
 }
 
 gradmill_status gradmill_broker_offers(gradmill_context *context, gradmill_broker *broker)

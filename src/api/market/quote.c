@@ -49,9 +49,9 @@ static void devices_note(const struct gm_market_quote *quoted, struct notes *not
              "established providers.",
              (unsigned long long)quoted->device_count,
              gm_text_from_size(sizes[2], quote->alone_bytes), beside);
-    else if (!quote->has_house || quote->lacks_house)
+    else if (!quote->has_trusted || quote->lacks_trusted)
         NOTE(notes, "No trusted worker %s, so the job would wait for the operator to start one.",
-             quote->has_house ? "has the memory for this job" : "is connected");
+             quote->has_trusted ? "has the memory for this job" : "is connected");
     else if (quote->lacks_second)
         NOTE(notes, "Only one connected key can run this job, so it would wait for a second one.");
     else if (quote->seconds == 0)
@@ -137,7 +137,7 @@ static void rounds_write(FILE *out, const struct gm_market_quote *quoted)
                   rounds->base_bytes != 0 ? ", with the base model" : "",
                   gm_text_from_size(sizes[2], quote->memory_bytes),
                   gm_text_from_size(sizes[3], rounds->host_bytes),
-                  gm_text_from_size(sizes[4], rounds->house_bytes));
+                  gm_text_from_size(sizes[4], rounds->trusted_bytes));
 }
 
 static const char *mode_name(const struct gm_estimate *quote)
@@ -222,7 +222,7 @@ static json_t *rounds_json(const struct gm_market_quote *quoted)
         (json_int_t)rounds->base_bytes, "evidence_bytes", (json_int_t)evidence_bytes(quoted),
         "slow_devices", (json_int_t)rounds->slow_count, "device_memory_bytes",
         (json_int_t)quote->memory_bytes, "host_memory_bytes", (json_int_t)rounds->host_bytes,
-        "trusted_memory_bytes", (json_int_t)rounds->house_bytes);
+        "trusted_memory_bytes", (json_int_t)rounds->trusted_bytes);
 }
 
 static json_t *quote_json(const struct gm_market_quote *quoted, const char *currency,

@@ -55,42 +55,44 @@ static enum gm_status options_read(const struct gm_args *args, struct gm_market_
                                    struct gm_error *err)
 {
     struct gm_config config = {.broker = ""};
-    const char *address, *broker, *key;
+    const char *address, *broker;
     GM_TRY(setting(args, "--broker", &config, config.broker, &address, err));
     GM_TRY(setting(args, "--broker-key", &config, config.broker_key, &broker, err));
-    GM_TRY(setting(args, "--key", &config, config.key, &key, err));
     if (snprintf(out->line.address, sizeof out->line.address, "%s", address) >= GM_ADDRESSES_CHARS)
         return gm_error_set(err, GM_USAGE, "--broker is too long");
     GM_TRY(proxy_choose(args, &config, address == config.broker, out, err));
-    GM_TRY(gm_key_public_load(&out->line.broker, broker, err));
-    return gm_key_load(&out->key, key, err);
+    return gm_key_public_load(&out->line.broker, broker, err);
 }
 
-static enum gm_status line_read(const struct gm_args *args, const char *line,
-                                struct gm_market_settings *out, struct gm_error *err)
+enum gm_status gm_market_broker_read(const struct gm_args *args, const char *line,
+                                     struct gm_market_settings *out, struct gm_error *err)
 {
     struct gm_config config = {.broker = ""};
-    const char *key = gm_args_value(args, "--key");
-    for (size_t i = 0; i < args->repeat_count; i++) {
-        const char *name = args->repeats[i].name;
-        if (strcmp(name, "--broker") == 0 || strcmp(name, "--broker-key") == 0)
-            return gm_error_set(err, GM_USAGE, "give either the broker's line or %s", name);
-    }
+    *out = (struct gm_market_settings){.has_proxy = false};
+    if (line == NULL)
+        return options_read(args, out, err);
+    if (gm_args_given(args, "--broker") != NULL || gm_args_given(args, "--broker-key") != NULL)
+        return gm_error_set(err, GM_USAGE,
+                            "the line already names the broker: omit --broker and --broker-key");
     GM_TRY(gm_join_line_parse(line, &out->line, err));
-    if (key == NULL)
-        GM_TRY(gm_config_load(&config, err));
-    GM_TRY(proxy_choose(args, &config, strcmp(config.broker, out->line.address) == 0, out, err));
-    if (key != NULL || config.key[0] != '\0')
-        return gm_key_load(&out->key, key != NULL ? key : config.key, err);
-    GM_TRY(gm_config_path("user.key", config.key, err));
-    return gm_join_key_ensure(config.key, &out->key, err);
+    const bool remembered = !gm_args_has(args, "--key") && gm_config_load(&config, NULL) == GM_OK &&
+                            strcmp(config.broker, out->line.address) == 0;
+    return proxy_choose(args, &config, remembered, out, err);
 }
 
 enum gm_status gm_market_settings_read(const struct gm_args *args, const char *line,
                                        struct gm_market_settings *out, struct gm_error *err)
 {
-    *out = (struct gm_market_settings){.has_proxy = false};
-    return line != NULL ? line_read(args, line, out, err) : options_read(args, out, err);
+    struct gm_config config = {.broker = ""};
+    const char *key;
+    GM_TRY(gm_market_broker_read(args, line, out, err));
+    const enum gm_status status = setting(args, "--key", &config, config.key, &key, err);
+    if (status == GM_OK)
+        return gm_key_load(&out->key, key, err);
+    if (status != GM_USAGE || line == NULL)
+        return status;
+    GM_TRY(gm_config_path("user.key", config.key, err));
+    return gm_join_key_ensure(config.key, &out->key, err);
 }
 
 struct gm_market gm_market_of(const struct gm_market_settings *settings)

@@ -40,6 +40,10 @@ enum gm_status gm_market_settings_check(const struct gm_args *args,
 enum gm_status gm_market_settings_read(const struct gm_args *args, const char *line,
                                        struct gm_market_settings *out,
                                        struct gm_error *err) GM_MUST_USE;
+/* The same without a key. */
+enum gm_status gm_market_broker_read(const struct gm_args *args, const char *line,
+                                     struct gm_market_settings *out,
+                                     struct gm_error *err) GM_MUST_USE;
 /* Ready for gm_market_dial. It points into the settings. */
 struct gm_market gm_market_of(const struct gm_market_settings *settings);
 

@@ -1,5 +1,4 @@
 /* Changing what a job may spend, when it runs, and what becomes of steps that are in doubt. */
-#include <string.h>
 
 #include "api/market/buyer.h"
 #include "api/market/job_json.h"
@@ -22,17 +21,13 @@ static enum gm_status budget_add(struct gm_buyer *buyer, struct gm_error *err)
     const struct gm_args *args = &buyer->call->args;
     struct gm_market *market = &buyer->market;
     struct gm_message request = {.type = GM_MESSAGE_BUDGET};
-    struct gm_order order = {.name = gm_market_id(args), .job = request.budget.job};
-    struct gm_reply reply;
+    struct gm_order order = {.name = gm_args_given(args, "--id"), .job = request.budget.job};
     struct gm_job_view view;
     GM_TRY(gm_buyer_job_find(buyer, GM_JOB_ONLY_RUNNING, request.budget.job, err));
     GM_TRY(gm_text_credits("AMOUNT", buyer->value, &request.budget.nano, err));
     GM_TRY(gm_budget_price(args, GM_AS_IT_IS, &request.budget.price_max, err));
     GM_TRY(gm_budget_redo(args, GM_AS_IT_IS, &request.budget.redo_ppm, err));
-    GM_TRY(gm_order_begin(market, &order, err));
-    memcpy(request.budget.request, order.id.bytes, GM_ID_BYTES);
-    GM_TRY(gm_order_send(market, &order, &request, GM_MESSAGE_OK, &reply, err));
-    gm_reply_fini(&reply);
+    GM_TRY(gm_order_book(market, &order, &request, request.budget.request, err));
     const enum gm_status status = gm_job_view_get(market, request.budget.job, &view, err);
     if (status != GM_OK)
         return gm_error_at(err, status, "the budget is booked, but the job cannot be shown");
@@ -75,8 +70,8 @@ static enum gm_status choice_read(const struct gm_args *args, struct gm_recheck_
                                   struct gm_error *err)
 {
     const char *budget = gm_args_value(args, "--budget");
-    *out =
-        (struct gm_recheck_order){.name = gm_market_id(args), .keep = gm_args_has(args, "--keep")};
+    *out = (struct gm_recheck_order){.name = gm_args_given(args, "--id"),
+                                     .keep = gm_args_has(args, "--keep")};
     if (out->keep && (budget != NULL || gm_args_has(args, "--wait")))
         return gm_error_set(err, GM_USAGE, "--keep takes neither --budget nor --wait");
     if (budget == NULL)

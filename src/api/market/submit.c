@@ -1,5 +1,4 @@
 /* Sending a job to a broker, or asking what it would cost. */
-#include <string.h>
 
 #include "api/market/buyer.h"
 #include "api/market/feed.h"

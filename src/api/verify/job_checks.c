@@ -150,7 +150,7 @@ static void shards_print(FILE *out, const struct gm_msg_job_audit *audit)
                   (unsigned long long)audit->tiles, gm_text_s(audit->tiles));
     (void)fprintf(out, "replays     %llu result%s recomputed by trusted workers\n",
                   (unsigned long long)audit->replays, gm_text_s(audit->replays));
-    (void)fprintf(out, "replicas    %llu result%s recomputed by another operator's worker\n",
+    (void)fprintf(out, "second runs %llu result%s recomputed by another operator's worker\n",
                   (unsigned long long)audit->replicas, gm_text_s(audit->replicas));
 }
 

@@ -3,52 +3,52 @@
 #include "api/verify/token_text_facts.h"
 
 static const char attestation_proves[] =
-    "The holder of the signer's key states that this task gave these outputs. Together\n"
-    "with the broker's receipt it is proven that the outputs were committed to between\n"
-    "the nonce and the receipt. It does not prove by itself that they are right (replays\n"
+    "The holder of the signer's key states that this task gave these outputs. Together "
+    "with the broker's receipt it is proven that the outputs were committed to between "
+    "the nonce and the receipt. It does not prove by itself that they are right (replays "
     "and audits do), nor which device computed them; its clock is the worker's own.";
 
 static const char lease_proves[] =
-    "The broker promised this task to the worker's key alone until the\n"
-    "deadline, and fixed the nonce of its challenge before it saw any result:\n"
-    "\"audit\" must be the \"audit\" of the challenge. It proves nothing about any\n"
+    "The broker promised this task to the worker's key alone until the "
+    "deadline, and fixed the nonce of its challenge before it saw any result: "
+    "\"audit\" must be the \"audit\" of the challenge. It proves nothing about any "
     "work.";
 
 static const char receipt_proves[] =
-    "The broker had the attestation of this name by then, or the answer of this\n"
-    "name with all of its bytes. The elapsed time is by the broker's one clock,\n"
-    "from the nonce to the arrival; where none is stated, none is claimed. It\n"
+    "The broker had the attestation of this name by then, or the answer of this "
+    "name with all of its bytes. The elapsed time is by the broker's one clock, "
+    "from the nonce to the arrival; where none is stated, none is claimed. It "
     "says nothing about whether the work is right.";
 
 static const char verdict_proves[] =
-    "What the broker made of the attestation of this name: accepted (unchecked),\n"
-    "audited (an audit found nothing wrong), replayed (a replay gave the same\n"
-    "outputs), rejected (a replay gave others), fraud (an audit proved a piece\n"
-    "wrong), silent (no valid answer in time) or void (not used). It is the\n"
+    "What the broker made of the attestation of this name: accepted (unchecked), "
+    "audited (an audit found nothing wrong), replayed (a replay gave the same "
+    "outputs), rejected (a replay gave others), fraud (an audit proved a piece "
+    "wrong), silent (no valid answer in time) or void (not used). It is the "
     "broker's word; of fraud there is a proof that stands alone.";
 
 static const char challenge_proves[] =
-    "The broker asked the worker to open pieces of the attestation of this\n"
-    "name until the deadline. Which pieces follows from \"seed\" alone. The\n"
-    "choice was free of what the worker had done only if \"audit\" stands in\n"
+    "The broker asked the worker to open pieces of the attestation of this "
+    "name until the deadline. Which pieces follows from \"seed\" alone. The "
+    "choice was free of what the worker had done only if \"audit\" stands in "
     "the lease, too.";
 
 static const char answer_proves[] =
-    "The holder of the signer's key answered this challenge with these bytes\n"
-    "and no others. An audit decides whether they are right, and any error\n"
+    "The holder of the signer's key answered this challenge with these bytes "
+    "and no others. An audit decides whether they are right, and any error "
     "that they reveal counts against this key.";
 
 static const char posting_proves[] =
-    "The broker moved these credits between accounts of its ledger. Its\n"
-    "transparency log has the SHA-256 of this token, so that everybody sees\n"
+    "The broker moved these credits between accounts of its ledger. Its "
+    "transparency log has the SHA-256 of this token, so that everybody sees "
     "the same ledger; gradmill log verify checks that.";
 
 static const char terms_proves[] =
-    "The broker announced these terms. A lease that names this token was given\n"
+    "The broker announced these terms. A lease that names this token was given "
     "on them; the transparency log shows since when they were known.";
 
 static const char payout_proves[] =
-    "The holder of the signer's key wants its pay there. From when on it does,\n"
+    "The holder of the signer's key wants its pay there. From when on it does, "
     "and what has gone there, the broker's transparency log says.";
 
 const char *gm_token_text_proves(enum gm_token_kind kind)

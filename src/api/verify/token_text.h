@@ -31,7 +31,7 @@ struct gm_token_text {
 enum gm_status gm_token_text_open(struct gm_token_text *out, struct gm_bytes token,
                                   struct gm_error *err) GM_MUST_USE;
 
-/* A paragraph, in lines. */
+/* A paragraph. */
 const char *gm_token_text_proves(enum gm_token_kind kind);
 /* `trusted`: the signer's key was named. NULL without memory. */
 json_t *gm_token_text_json(const struct gm_token_text *token, bool trusted);

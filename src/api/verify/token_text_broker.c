@@ -135,9 +135,9 @@ enum gm_status gm_token_text_terms(struct gm_token_text *out, struct gm_bytes to
     static const char *const operators[GM_TERMS_OPERATORS_MAX] = {
         "operator_1", "operator_2", "operator_3", "operator_4",
         "operator_5", "operator_6", "operator_7"};
-    static const char *const purses[GM_TERMS_PURSES_MAX] = {"pays_on_1", "pays_on_2", "pays_on_3",
-                                                            "pays_on_4", "pays_on_5", "pays_on_6",
-                                                            "pays_on_7", "pays_on_8"};
+    static const char *const contracts[GM_TERMS_CONTRACTS_MAX] = {
+        "pays_on_1", "pays_on_2", "pays_on_3", "pays_on_4",
+        "pays_on_5", "pays_on_6", "pays_on_7", "pays_on_8"};
     struct gm_terms_token said;
     char amount[GM_TEXT_CREDITS_CHARS];
     GM_TRY(gm_terms_token_open(&said, token, err));
@@ -157,18 +157,18 @@ enum gm_status gm_token_text_terms(struct gm_token_text *out, struct gm_bytes to
         gm_fact_number(out, "operators_needed", said.terms.needed);
     for (size_t i = 0; i < said.terms.operator_count; i++)
         gm_fact_bytes(out, operators[i], said.terms.operators[i].bytes, GM_KEY_SIZE);
-    if (said.terms.burn_ppm + said.terms.bond_ppm + said.terms.demand_ppm > 0) {
+    if (said.terms.burn_ppm + said.terms.stake_ppm + said.terms.demand_ppm > 0) {
         gm_fact_number(out, "burn_ppm", said.terms.burn_ppm);
-        gm_fact_number(out, "bond_ppm", said.terms.bond_ppm);
+        gm_fact_number(out, "bond_ppm", said.terms.stake_ppm);
         gm_fact_number(out, "demand_ppm", said.terms.demand_ppm);
     }
-    for (size_t i = 0; i < said.terms.purse_count; i++) {
-        const struct gm_chain_purse *purse = &said.terms.purses[i];
-        char chain[GM_CHAIN_CHARS], contract[GM_CHAIN_ADDRESS_CHARS], text[GM_TOKEN_FACT_SIZE];
-        (void)snprintf(text, sizeof text, "%s:%s:%" PRIu64, gm_chain_text(chain, purse->chain),
-                       gm_chain_address_text(contract, purse->chain, purse->contract),
-                       purse->decimals);
-        gm_fact_text(out, purses[i], text);
+    for (size_t i = 0; i < said.terms.contract_count; i++) {
+        const struct gm_chain_contract *contract = &said.terms.contracts[i];
+        char chain[GM_CHAIN_CHARS], payer[GM_CHAIN_ADDRESS_CHARS], text[GM_TOKEN_FACT_SIZE];
+        (void)snprintf(text, sizeof text, "%s:%s:%" PRIu64, gm_chain_text(chain, contract->chain),
+                       gm_chain_address_text(payer, contract->chain, contract->address),
+                       contract->decimals);
+        gm_fact_text(out, contracts[i], text);
     }
     gm_fact_time(out, "issued", said.issued_s);
     if (said.from_s == 0)

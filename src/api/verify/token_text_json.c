@@ -22,10 +22,10 @@ json_t *gm_token_text_json(const struct gm_token_text *token, bool trusted)
         return NULL;
     }
     /* pack takes what it is given also when it fails. */
-    return json_pack("{s:s, s:b, s:b, s:o, s:o, s:o, s:o}", "kind", gm_token_kind_name(token->kind),
-                     "valid", 1, "trusted", trusted ? 1 : 0, "token",
-                     gm_json_hex(token->name.bytes, sizeof token->name.bytes), "signer",
+    return json_pack("{s:s, s:b, s:b, s:o, s:o, s:o, s:o, s:s}", "kind",
+                     gm_token_kind_name(token->kind), "valid", 1, "trusted", trusted ? 1 : 0,
+                     "token", gm_json_hex(token->name.bytes, sizeof token->name.bytes), "signer",
                      gm_json_hex(token->signer.bytes, sizeof token->signer.bytes),
                      "signer_thumbprint", gm_json_hex(print.bytes, sizeof print.bytes), "says",
-                     says);
+                     says, "proves", gm_token_text_proves(token->kind));
 }

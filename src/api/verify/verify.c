@@ -1,37 +1,16 @@
 #include "api/verify/verify.h"
 
-#include <string.h>
 #include <sys/stat.h>
 
 #include "api/verify/token_text.h"
 #include "base/file.h"
-#include "base/mem.h"
 #include "hw/report.h"
 #include "proof/fraud/fraud.h"
 #include "trust/cbor/cose.h"
 
-enum { PROVES_CHARS = 512 };
-
-/* Never from the environment: for other verbs GRADMILL_KEY is a secret key, which is not who a
-   person trusts. */
-static enum gm_status keys_read(const struct gm_args *args, struct gm_verify *verify,
-                                struct gm_error *err)
-{
-    for (size_t i = 0; i < args->repeat_count; i++) {
-        if (strcmp(args->repeats[i].name, "--key") != 0)
-            continue;
-        GM_TRY(gm_key_public_load(&verify->keys[verify->key_count++], args->repeats[i].value, err));
-    }
-    return GM_OK;
-}
-
 bool gm_verify_names(const struct gm_verify *verify, const struct gm_key_public *key)
 {
-    for (size_t i = 0; i < verify->key_count; i++) {
-        if (gm_key_public_equal(&verify->keys[i], key))
-            return true;
-    }
-    return false;
+    return gm_key_public_among(key, verify->keys, verify->key_count);
 }
 
 /* Says why bytes are no token at all. */
@@ -49,23 +28,19 @@ static enum gm_status not_a_token(const char *path, struct gm_bytes bytes, struc
 enum gm_status gm_verify_result(const struct gm_verify *verify, json_t *result, const char *proves,
                                 struct gm_error *err)
 {
-    char line[PROVES_CHARS];
-    (void)snprintf(line, sizeof line, "%s", proves);
-    for (char *at = line; (at = strchr(at, '\n')) != NULL;)
-        *at = ' ';
-    (void)json_object_set_new(result, "proves", json_string(line));
+    (void)json_object_set_new(result, "proves", json_string(proves));
     return gm_call_result(verify->call, result, err);
 }
 
 static enum gm_status token_check(const struct gm_verify *verify, struct gm_bytes bytes,
-                                  struct gm_token_text *token, struct gm_error *err)
+                                  struct gm_error *err)
 {
-    enum gm_status status = gm_token_text_open(token, bytes, err);
+    struct gm_token_text token;
+    enum gm_status status = gm_token_text_open(&token, bytes, err);
     if (status != GM_OK)
         return gm_error_at(err, status, "%s: not valid", verify->path);
-    const bool trusted = gm_verify_names(verify, &token->signer);
-    GM_TRY(gm_verify_result(verify, gm_token_text_json(token, trusted),
-                            gm_token_text_proves(token->kind), err));
+    const bool trusted = gm_verify_names(verify, &token.signer);
+    GM_TRY(gm_call_result(verify->call, gm_token_text_json(&token, trusted), err));
     if (verify->key_count > 0 && !trusted)
         return gm_error_set(err, GM_UNTRUSTED,
                             "%s: valid, but signed by a key that --key does not name",
@@ -90,12 +65,7 @@ static enum gm_status bytes_check(const struct gm_verify *verify, struct gm_byte
         return too_long(verify->path, err);
     if (gm_token_kind_of(bytes) == GM_TOKEN_UNKNOWN)
         return not_a_token(verify->path, bytes, err);
-    struct gm_token_text *token = gm_mem_new(1, sizeof *token);
-    if (token == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    enum gm_status status = token_check(verify, bytes, token, err);
-    gm_call_attach(verify->call, token, gm_mem_free);
-    return status;
+    return token_check(verify, bytes, err);
 }
 
 static bool is_folder(const char *path)
@@ -110,7 +80,8 @@ static enum gm_status verify_run(struct gm_call *call, void *path, struct gm_err
     struct gm_buf bytes;
     if (path == NULL)
         return gm_error_set(err, GM_USAGE, "verify needs the path of a file or folder");
-    GM_TRY(keys_read(&call->args, &verify, err));
+    /* Never from the environment, where GRADMILL_KEY is a secret key. */
+    GM_TRY(gm_args_keys(&call->args, "--key", verify.keys, &verify.key_count, err));
     if (is_folder(path))
         return gm_verify_papers(&verify, err);
     gm_buf_init(&bytes, GM_FRAUD_BYTES_MAX);

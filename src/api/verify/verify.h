@@ -1,6 +1,5 @@
 /* gradmill_verify: its options, and the checks of each kind of file. A file that is valid has a
-   result, also when it is not trusted. The result's attachment depends on its "kind": a struct
-   gm_fraud_report, gm_report or gm_token_text, and none for receipts. */
+   result, also when it is not trusted. */
 #ifndef GM_API_VERIFY_VERIFY_H
 #define GM_API_VERIFY_VERIFY_H
 
@@ -23,9 +22,6 @@
 /* Of gradmill_verify, and of gradmill_job_verify. */
 extern const struct gm_option gm_verify_options[], gm_verify_job_options[];
 
-/* What the tokens of a folder prove, in lines. */
-extern const char gm_verify_papers_prove[];
-
 struct gm_verify {
     struct gm_call *call;
     const char *path;
@@ -34,7 +30,7 @@ struct gm_verify {
 };
 
 bool gm_verify_names(const struct gm_verify *verify, const struct gm_key_public *key);
-/* Takes the result, and adds "proves" to it, as one line. */
+/* Takes the result, and adds "proves" to it. */
 enum gm_status gm_verify_result(const struct gm_verify *verify, json_t *result, const char *proves,
                                 struct gm_error *err) GM_MUST_USE;
 

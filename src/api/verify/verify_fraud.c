@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "api/verify/verify.h"
-#include "base/mem.h"
 #include "proof/fraud/fraud.h"
 
 static const char proves[] =
@@ -58,26 +57,16 @@ static json_t *report_json(const struct gm_fraud_report *r, size_t size_bytes)
                      gm_json_text(r->text, strlen(r->text)));
 }
 
-static enum gm_status proof_check(const struct gm_verify *verify, struct gm_bytes proof,
-                                  struct gm_fraud_report *report, struct gm_error *err)
-{
-    enum gm_status status = gm_fraud_verify(proof, report, err);
-    if (status != GM_OK)
-        return gm_error_at(err, status, "%s: not proven", verify->path);
-    GM_TRY(gm_verify_result(verify, report_json(report, proof.size_bytes), proves, err));
-    if (verify->key_count > 0 && !gm_verify_names(verify, &report->worker))
-        return gm_error_set(err, GM_UNTRUSTED,
-                            "%s: proven, but of a worker that --key does not name", verify->path);
-    return GM_OK;
-}
-
 enum gm_status gm_verify_fraud(const struct gm_verify *verify, struct gm_bytes proof,
                                struct gm_error *err)
 {
-    struct gm_fraud_report *report = gm_mem_new(1, sizeof *report);
-    if (report == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    enum gm_status status = proof_check(verify, proof, report, err);
-    gm_call_attach(verify->call, report, gm_mem_free);
-    return status;
+    struct gm_fraud_report report;
+    enum gm_status status = gm_fraud_verify(proof, &report, err);
+    if (status != GM_OK)
+        return gm_error_at(err, status, "%s: not proven", verify->path);
+    GM_TRY(gm_verify_result(verify, report_json(&report, proof.size_bytes), proves, err));
+    if (verify->key_count > 0 && !gm_verify_names(verify, &report.worker))
+        return gm_error_set(err, GM_UNTRUSTED,
+                            "%s: proven, but of a worker that --key does not name", verify->path);
+    return GM_OK;
 }

@@ -77,9 +77,9 @@ static json_t *say_json(const char *lease, const char *broker, const struct gm_p
                      say->broken == NULL ? "" : say->broken);
 }
 
-const char gm_verify_papers_prove[] =
-    "Together these prove that the broker leased each task, and that it had every result\n"
-    "and audit answer that is marked \"received\": it can neither deny them nor call such a\n"
+static const char proves[] =
+    "Together these prove that the broker leased each task, and that it had every result "
+    "and audit answer that is marked \"received\": it can neither deny them nor call such a "
     "worker silent. They do not prove that its verdicts are right.";
 
 static bool named(const struct gm_verify *verify, const struct gm_hash *broker)
@@ -122,9 +122,8 @@ static enum gm_status folder_judge(const struct folder *folder, struct gm_error 
 {
     json_t *list = json_array();
     const struct sums sums = leases_judge(folder, list);
-    GM_TRY(gm_verify_result(folder->verify,
-                            json_pack("{s:s, s:o}", "kind", "receipts", "leases", list),
-                            gm_verify_papers_prove, err));
+    GM_TRY(gm_verify_result(
+        folder->verify, json_pack("{s:s, s:o}", "kind", "receipts", "leases", list), proves, err));
     if (sums.strangers > 0)
         return gm_error_set(err, GM_UNTRUSTED,
                             "%s: %zu leases are of a broker that --key does not name",

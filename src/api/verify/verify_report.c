@@ -84,11 +84,6 @@ static enum gm_status report_check(struct checked *checked, struct gm_error *err
     return GM_OK;
 }
 
-static void report_free(void *report)
-{
-    gm_report_free(report);
-}
-
 enum gm_status gm_verify_report(const struct gm_verify *verify, struct gm_bytes bytes,
                                 struct gm_error *err)
 {
@@ -97,6 +92,6 @@ enum gm_status gm_verify_report(const struct gm_verify *verify, struct gm_bytes 
     if (status != GM_OK)
         return gm_error_at(err, status, "%s: not valid", verify->path);
     status = report_check(&(struct checked){.verify = verify, .report = report}, err);
-    gm_call_attach(verify->call, report, report_free);
+    gm_report_free(report);
     return status;
 }

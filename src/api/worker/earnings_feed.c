@@ -1,7 +1,6 @@
 #include "api/worker/earnings_feed.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include "base/clock.h"
 

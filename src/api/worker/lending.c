@@ -118,7 +118,7 @@ static void leases_look(void *ctx, struct gm_lend_sight *sight)
     struct gm_runner_look look;
     const bool runs = gm_lending_look(lending, &look);
     const uint64_t now_ns = gm_clock_monotonic_ns();
-    /* Who decides has looked at its slots lately. */
+    /* The deciding thread has looked at its slots lately. */
     if (look.now_ns == 0 || now_ns - look.now_ns < ALIVE_NS)
         atomic_store(&lending->alive_ns, now_ns);
     if (!runs) {

@@ -153,7 +153,7 @@ static enum gm_status device_reopen(void *ctx, uint32_t number, struct gm_runner
     return GM_OK;
 }
 
-/* A processor that is the slot's device does without its vectors. */
+/* A CPU that is the slot's device does without its vectors. */
 static enum gm_status processor_open(void *ctx, uint32_t number, struct gm_device **out,
                                      struct gm_error *err)
 {

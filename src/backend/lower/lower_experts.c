@@ -55,11 +55,11 @@ void gm_lower_weighted_sum_grad_w(struct gm_lowering *l)
     sum_append(l, gm_tensor_cols(l->inputs[0]), l->outputs);
 }
 
-/* ---- products ---- */
+/* ---- matmuls ---- */
 
 /* Opens the launch with a and w. Under int8/1, a is quantized first. */
-static void product_begin(const struct gm_tuning *tuning, struct gm_lowering *l,
-                          enum gm_kernel kernel, uint64_t count, uint64_t rows)
+static void matmul_begin(const struct gm_tuning *tuning, struct gm_lowering *l,
+                         enum gm_kernel kernel, uint64_t count, uint64_t rows)
 {
     const uint64_t codes = l->node->int8 ? gm_lower_int8_left(tuning, l) : 0;
     gm_lower_launch(l, kernel, count, rows);
@@ -83,9 +83,9 @@ static void shape_append(struct gm_lowering *l)
 
 void gm_lower_expert_matmul(struct gm_lowering *l)
 {
-    product_begin(&(struct gm_tuning){.kind = GM_TUNING_PLAIN}, l,
-                  l->node->int8 ? GM_KERNEL_expert_matmul_int8 : GM_KERNEL_expert_matmul,
-                  gm_tensor_cols(l->outputs), gm_tensor_rows(l->outputs));
+    matmul_begin(&(struct gm_tuning){.kind = GM_TUNING_PLAIN}, l,
+                 l->node->int8 ? GM_KERNEL_expert_matmul_int8 : GM_KERNEL_expert_matmul,
+                 gm_tensor_cols(l->outputs), gm_tensor_rows(l->outputs));
     gm_lower_in(l, 2);
     gm_lower_out(l, 0);
     shape_append(l);
@@ -111,8 +111,8 @@ bool gm_lower_gpu_experts(const struct gm_tuning *tuning, struct gm_lowering *l)
     gm_lower_scratch(l, sorted);
     gm_lower_u32(l, (uint32_t)m);
     gm_lower_attr_u32(l, 0);
-    product_begin(tuning, l, tiles_kernel(tuning, l->node),
-                  (gm_tensor_cols(l->outputs) + width - 1) / width, experts + m / TILE_ROWS);
+    matmul_begin(tuning, l, tiles_kernel(tuning, l->node),
+                 (gm_tensor_cols(l->outputs) + width - 1) / width, experts + m / TILE_ROWS);
     gm_lower_scratch(l, sorted);
     gm_lower_out(l, 0);
     shape_append(l);
@@ -144,8 +144,8 @@ bool gm_lower_few_rows(const struct gm_tuning *tuning, struct gm_lowering *l)
                                                .n = p.n,
                                                .terms = p.k,
                                                .bias = p.has_bias};
-    product_begin(tuning, l, GM_KERNEL_tensor_experts, (p.n + TILE_COLUMNS - 1) / TILE_COLUMNS,
-                  segments);
+    matmul_begin(tuning, l, GM_KERNEL_tensor_experts, (p.n + TILE_COLUMNS - 1) / TILE_COLUMNS,
+                 segments);
     gm_lower_scratch(l, totals.part); /* not read */
     gm_lower_scratch(l, totals.part);
     shape_append(l);

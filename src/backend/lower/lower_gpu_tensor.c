@@ -1,4 +1,4 @@
-/* Products on tensor cores that give the bits of a tensor profile: both operands are laid down in
+/* Matmuls on tensor cores that give the bits of a tensor profile: both operands are laid down in
    bf16, then multiplied tile by tile (src/backends/cuda/kernels/tensor.cu). */
 #include "backend/lower/lower_gpu.h"
 

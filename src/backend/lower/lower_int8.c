@@ -1,5 +1,5 @@
 /* Matmuls of int8/1 on every kind of device: a is quantized once, and the weights in slices of
-   columns that fit the scratch memory, each followed by its product. */
+   columns that fit the scratch memory, each followed by its matmul. */
 #include "backend/lower/lower_int8.h"
 
 #include "backend/lower/lower_gpu.h"
@@ -74,9 +74,9 @@ uint64_t gm_lower_int8_left(const struct gm_tuning *tuning, struct gm_lowering *
     return at;
 }
 
-/* Matrix units take the arguments of the tensor profiles' products, and so are fused like them. */
-static void product_lower(const struct gm_tuning *tuning, struct gm_lowering *l,
-                          const uint64_t codes[2], uint64_t first, uint64_t count)
+/* Matrix units take the arguments of the tensor profiles' matmuls, and so are fused like them. */
+static void matmul_lower(const struct gm_tuning *tuning, struct gm_lowering *l,
+                         const uint64_t codes[2], uint64_t first, uint64_t count)
 {
     const struct gm_lower_product p = gm_lower_product(l);
     const struct tile tile = tile_choose(tuning, p.m, count);
@@ -116,7 +116,7 @@ bool gm_lower_int8(const struct gm_tuning *tuning, struct gm_lowering *l)
     for (uint64_t first = 0; first < p.n; first += width) {
         const uint64_t count = gm_u64_min(width, p.n - first);
         codes_lower(tuning, l, 1, first, count, codes[1]);
-        product_lower(tuning, l, codes, first, count);
+        matmul_lower(tuning, l, codes, first, count);
     }
     return true;
 }

@@ -69,7 +69,7 @@ static gm_value attention(struct draft *d, const gm_value qkv[3])
     return node(d, GM_OP_ATTENTION, 3, qkv, attrs);
 }
 
-/* Of columns of one product, as gpt2 has it. */
+/* Of columns of one matmul, as gpt2 has it. */
 static gm_value attention_of_columns(struct draft *d, gm_value x)
 {
     gm_value all = linear(d, GM_OP_LAYERNORM, x, 3 * WIDTH);

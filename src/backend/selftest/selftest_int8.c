@@ -32,7 +32,7 @@ static void ragged_add(struct gm_trial *t)
     gm_trial_outputs(t, gm_builder_node(t->builder, GM_OP_MATMUL, 3, in, turned, 0, NULL), 1);
 }
 
-/* A product that adds, a gate that writes codes for two products, a chain that writes none, and a
+/* A matmul that adds, a gate that writes codes for two matmuls, a chain that writes none, and a
  * bias's gradient. */
 static void neighbours_add(struct gm_trial *t)
 {
@@ -64,8 +64,8 @@ static void norms_add(struct gm_trial *t)
     gm_trial_outputs(t, gm_trial_pair(t, GM_OP_SUB, times(t, x, weights), times(t, y, weights)), 1);
 }
 
-/* All its nodes are hashed: by a product, by a kernel on single elements, and at the run's end.
-   Two products are in f32, as an adapter's are, because their weights are computed. */
+/* All its nodes are hashed: by a matmul, by a kernel on single elements, and at the run's end.
+   Two matmuls are in f32, as an adapter's are, because their weights are computed. */
 static void large_tiles_add(struct gm_trial *t, uint64_t units)
 {
     const gm_value tall = matrix(t, GM_DTYPE_F32, 100 * units, 8);

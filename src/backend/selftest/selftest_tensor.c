@@ -9,14 +9,14 @@
 #include "trust/random.h"
 
 /* Sizes for which lower_gpu_tensor.c chooses another kernel, or the same in another way. */
-struct product {
+struct matmul {
     uint64_t batch; /* 0: as many as the device has compute units */
     uint64_t m, n, k;
     bool trans_a, trans_b, bias;
     uint32_t odd; /* as in gm_trial_input */
 };
 
-static const struct product PRODUCTS[] = {
+static const struct matmul MATMULS[] = {
     {.batch = 0, .m = 100, .n = 121, .k = 40, .odd = 12},                     /* large tiles */
     {.batch = 2, .m = 60, .n = 70, .k = 1100, .trans_b = true},               /* segments in turn */
     {.batch = 1, .m = 60, .n = 63, .k = 2090, .trans_a = true, .bias = true}, /* side by side */
@@ -25,11 +25,11 @@ static const struct product PRODUCTS[] = {
 };
 
 /* The first of the program: each known answer's left row by every right one. */
-static const struct product VECTORS = {.batch = 1,
-                                       .m = GM_TC_VECTOR_COUNT,
-                                       .n = GM_TC_VECTOR_COUNT,
-                                       .k = GM_TC_VECTOR_TERMS,
-                                       .trans_b = true};
+static const struct matmul VECTORS = {.batch = 1,
+                                      .m = GM_TC_VECTOR_COUNT,
+                                      .n = GM_TC_VECTOR_COUNT,
+                                      .k = GM_TC_VECTOR_TERMS,
+                                      .trans_b = true};
 
 struct attention {
     uint64_t t_count, heads, kv_heads, head_dim;
@@ -38,7 +38,7 @@ struct attention {
 };
 
 /* Causal all: a mask cuts through a step, which an infinity makes a case of its own. What
-   goes beyond a segment is added up in f32 there as anywhere, and tried by products. */
+   goes beyond a segment is added up in f32 there as anywhere, and tried by matmuls. */
 static const struct attention ATTENTIONS[] = {
     {.t_count = 150, .heads = 2, .kv_heads = 1, .head_dim = 64},
     {.t_count = 70, .heads = 1, .kv_heads = 1, .head_dim = 64, .infinite = true},
@@ -60,15 +60,15 @@ static const struct convolution CONVOLUTIONS[] = {
 };
 
 enum {
-    PRODUCT_COUNT = sizeof PRODUCTS / sizeof *PRODUCTS,
+    MATMUL_COUNT = sizeof MATMULS / sizeof *MATMULS,
     ATTENTION_COUNT = sizeof ATTENTIONS / sizeof *ATTENTIONS,
     CONVOLUTION_COUNT = sizeof CONVOLUTIONS / sizeof *CONVOLUTIONS,
     VECTOR_INPUTS = 2,
     TRACED_NODES = 7,
     COPY_COUNT = 4, /* of attention */
     /* The first case of each kind. */
-    CASE_PRODUCTS = 1,
-    CASE_ATTENTIONS = CASE_PRODUCTS + PRODUCT_COUNT,
+    CASE_MATMULS = 1,
+    CASE_ATTENTIONS = CASE_MATMULS + MATMUL_COUNT,
     CASE_CONVOLUTIONS = CASE_ATTENTIONS + ATTENTION_COUNT,
     CASE_NEIGHBOURS = CASE_CONVOLUTIONS + CONVOLUTION_COUNT,
     CASE_NORMS,
@@ -80,7 +80,7 @@ enum {
     CASE_COUNT,
 };
 
-static void product_add(struct gm_trial *t, const struct product *p, uint64_t units)
+static void matmul_add(struct gm_trial *t, const struct matmul *p, uint64_t units)
 {
     const uint64_t batch = p->batch == 0 ? units : p->batch;
     const uint64_t a[3] = {batch, p->trans_a ? p->k : p->m, p->trans_a ? p->m : p->k};
@@ -96,8 +96,8 @@ static void product_add(struct gm_trial *t, const struct product *p, uint64_t un
                      1);
 }
 
-/* What a device may fuse with products: weights of 16 bits, a sum, an activation with a gate, and
-   the copy in bf16 that the next product reads. */
+/* What a device may fuse with matmuls: weights of 16 bits, a sum, an activation with a gate, and
+   the copy in bf16 that the next matmul reads. */
 static void neighbours_add(struct gm_trial *t)
 {
     const uint64_t wide[2] = {38, 64}, narrow[2] = {64, 38}, square[2] = {38, 38};
@@ -159,7 +159,7 @@ static void nf4_add(struct gm_trial *t)
         t, gm_builder_node(t->builder, GM_OP_MATMUL, 2, (gm_value[]){y, w}, turned, 0, NULL), 1);
 }
 
-/* And the copy that attention writes for a product. */
+/* And the copy that attention writes for a matmul. */
 static void attention_copy_add(struct gm_trial *t, uint64_t head_dim)
 {
     const uint64_t attrs[4] = {1, 1, 1, gm_attr_from_f32(0.125f)}, turned[3] = {0, 1, 0};
@@ -170,7 +170,7 @@ static void attention_copy_add(struct gm_trial *t, uint64_t head_dim)
         t, gm_builder_node(t->builder, GM_OP_MATMUL, 2, (gm_value[]){o, o}, turned, 0, NULL), 1);
 }
 
-/* And the copy of one product of large tiles. The TRACED_NODES after that are hashed: by a product,
+/* And the copy of one matmul of large tiles. The TRACED_NODES after that are hashed: by a matmul,
    by one that adds something afterwards, by a kernel on single elements, and at the run's end. */
 static void large_tiles_add(struct gm_trial *t, uint64_t units)
 {
@@ -243,7 +243,7 @@ static void convolution_add(struct gm_trial *t, const struct convolution *c)
 static void case_add(struct gm_trial *t, uint32_t index, uint64_t units)
 {
     if (index < CASE_ATTENTIONS)
-        product_add(t, index == 0 ? &VECTORS : &PRODUCTS[index - CASE_PRODUCTS], units);
+        matmul_add(t, index == 0 ? &VECTORS : &MATMULS[index - CASE_MATMULS], units);
     else if (index < CASE_CONVOLUTIONS)
         attention_add(t, &ATTENTIONS[index - CASE_ATTENTIONS]);
     else if (index < CASE_NEIGHBOURS)

@@ -63,14 +63,15 @@ void gm_trial_experts_add(struct gm_trial *t)
         1);
 }
 
-const struct gm_trial_cases *gm_trial_cases_of(enum gm_profile profile)
+static const struct gm_trial_cases *trial_cases_of(enum gm_profile profile)
 {
     return profile == GM_PROFILE_INT8 ? &gm_trial_int8_cases : &gm_trial_tensor_cases;
 }
 
-enum gm_status gm_trial_build(struct gm_trial *t, uint64_t units, struct gm_error *err)
+/* Only the program. */
+static enum gm_status trial_build(struct gm_trial *t, uint64_t units, struct gm_error *err)
 {
-    const struct gm_trial_cases *cases = gm_trial_cases_of(t->profile);
+    const struct gm_trial_cases *cases = trial_cases_of(t->profile);
     t->builder = gm_builder_new();
     if (t->builder == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
@@ -106,7 +107,7 @@ static uint32_t drawn(uint64_t seed, uint64_t stream, uint64_t index, uint32_t o
 
 static void input_fill(const struct gm_trial *t, uint32_t index, uint32_t *words, uint64_t count)
 {
-    const struct gm_trial_cases *cases = gm_trial_cases_of(t->profile);
+    const struct gm_trial_cases *cases = trial_cases_of(t->profile);
     if (cases->fill != NULL && cases->fill(t, index, words))
         return;
     if (t->program->inputs[index].desc.dtype == GM_DTYPE_U32) {
@@ -146,7 +147,7 @@ static enum gm_status trial_make(struct gm_trial *t, struct gm_error *err)
 {
     struct gm_device_info info;
     t->device->ops->info(t->device, &info);
-    GM_TRY(gm_trial_build(t, info.thread_count, err));
+    GM_TRY(trial_build(t, info.thread_count, err));
     assert(t->program != NULL);
     t->inputs = gm_mem_new(t->program->input_count, sizeof(struct gm_buffer *));
     t->outputs = gm_mem_new(t->program->output_count, sizeof(struct gm_buffer *));
@@ -280,7 +281,7 @@ enum gm_status gm_trial_check(struct gm_trial *t, struct gm_error *err)
 
 uint32_t gm_selftest_case_count(enum gm_profile profile)
 {
-    return gm_trial_cases_of(profile)->count;
+    return trial_cases_of(profile)->count;
 }
 
 enum gm_status gm_selftest_case(struct gm_device *device, enum gm_profile profile, uint32_t index,
@@ -300,7 +301,7 @@ enum gm_status gm_selftest_program(enum gm_profile profile, uint32_t compute_uni
                                    struct gm_program **out, struct gm_error *err)
 {
     struct gm_trial t = {.profile = profile, .end = gm_selftest_case_count(profile)};
-    GM_TRY(gm_trial_build(&t, compute_units, err));
+    GM_TRY(trial_build(&t, compute_units, err));
     *out = t.program;
     return GM_OK;
 }

@@ -7,7 +7,7 @@
 
 enum {
     GM_TRIAL_INPUTS_MAX = 96,
-    GM_TRIAL_ORDINARY = 131, /* `top` of products */
+    GM_TRIAL_ORDINARY = 131, /* `top` of matmuls */
     GM_TRIAL_MODERATE = 129, /* of the others, where the softmax is to have more than one term */
 };
 
@@ -37,7 +37,6 @@ struct gm_trial_cases {
     bool (*fill)(const struct gm_trial *t, uint32_t input, uint32_t *words);
 };
 extern const struct gm_trial_cases gm_trial_tensor_cases, gm_trial_int8_cases;
-const struct gm_trial_cases *gm_trial_cases_of(enum gm_profile profile);
 
 /* A frozen input. About one element in `odd` is out of the ordinary: any bits, zero, subnormal or
    tiny, or a significand that leaves no room. 0: none. The others are below 2^(top - 127), the
@@ -49,12 +48,9 @@ gm_value gm_trial_input(struct gm_trial *t, uint32_t rank, const uint64_t *dims,
 gm_value gm_trial_pair(struct gm_trial *t, enum gm_op op, gm_value a, gm_value b);
 void gm_trial_outputs(struct gm_trial *t, gm_value first, uint32_t count);
 
-/* A product with three experts in NF4, and one with their transposes. */
+/* A matmul with three experts in NF4, and one with their transposes. */
 void gm_trial_experts_add(struct gm_trial *t);
 
-/* Only the program. */
-enum gm_status gm_trial_build(struct gm_trial *t, uint64_t compute_units,
-                              struct gm_error *err) GM_MUST_USE;
 /* The program and the first run. End with gm_trial_fini, after failure too. */
 enum gm_status gm_trial_begin(struct gm_trial *t, struct gm_error *err) GM_MUST_USE;
 /* Another run, as the device is set now. GM_UNTRUSTED: it gave other bits. */

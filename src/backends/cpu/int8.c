@@ -1,6 +1,6 @@
-/* Blocking and threads. k is cut into rounds. In each, all threads quantize a together, and then an
+/* Blocking and threads. k is cut into passes. In each, all threads quantize a together, and then an
    item quantizes some columns of b, straight from the stored weights, and takes them through its
-   rows. Chains wait in c between rounds. */
+   rows. Chains wait in c between passes. */
 #include "backends/cpu/int8.h"
 
 #include <string.h>
@@ -10,14 +10,14 @@
 
 enum {
     LINES = GM_INT8_LINES,
-    ROUND_BLOCKS = 16,    /* so that an item's columns stay in its core's cache */
+    PASS_BLOCKS = 16,     /* so that an item's columns stay in its core's cache */
     PANELS_MAX = 2,       /* of an item */
     ROWS_MIN = 4 * LINES, /* of an item: quantizing its columns takes as long as 16 rows */
     ITEMS_PER_THREAD = 4,
     SERIAL_WORK_MAX = 1 << 20,
 };
-_Static_assert(GM_DOT_SEGMENT % ROUND_BLOCKS == 0, "segments end where rounds do");
-_Static_assert(ROUND_BLOCKS *GM_INT8_BLOCK >= GM_GEMM_SEGMENT, "c may be the addend up to there");
+_Static_assert(GM_DOT_SEGMENT % PASS_BLOCKS == 0, "segments end where rounds do");
+_Static_assert(PASS_BLOCKS *GM_INT8_BLOCK >= GM_GEMM_SEGMENT, "c may be the addend up to there");
 _Static_assert((int)LINES <= (int)GM_GEMM_PANEL_MAX, "operands gather that many lines");
 
 struct job {
@@ -71,7 +71,7 @@ static bool is_half(const struct job *job, size_t block)
     return job->gemm->k - (job->block_first + block) * GM_INT8_BLOCK <= GM_INT8_BLOCK / 2;
 }
 
-/* One block of the round, of the lines from `first` on. */
+/* One block of the pass, of the lines from `first` on. */
 static void quantize(const struct job *job, bool left, size_t first, size_t block,
                      struct gm_int8_panel *out)
 {
@@ -101,7 +101,7 @@ static void rows_quantize(void *ctx, size_t index, size_t thread_index)
     quantize(job, true, panel * LINES, block, panel_at(job, job->a_area, panel, block));
 }
 
-static bool is_last_round(const struct job *job)
+static bool is_last_pass(const struct job *job)
 {
     return job->block_first + job->block_count == job->blocks;
 }
@@ -113,7 +113,7 @@ static void segment_end(const struct job *job, float *chains, size_t row, size_t
     const struct gm_gemm *gemm = job->gemm;
     const size_t at = row * gemm->n + col;
     job->kernels->add(chains, job->block_first < GM_DOT_SEGMENT ? zeros : job->totals + at, count);
-    if (!is_last_round(job)) {
+    if (!is_last_pass(job)) {
         memcpy(job->totals + at, chains, count * sizeof *chains);
         return;
     }
@@ -137,7 +137,7 @@ static void tile_run(const struct job *job, size_t row, size_t col, uint8_t *b_a
     const struct gm_gemm *gemm = job->gemm;
     const size_t rows = gm_size_min(gemm->m - row, LINES), cols = gm_size_min(gemm->n - col, LINES);
     const bool ends =
-        is_last_round(job) || (job->block_first + job->block_count) % GM_DOT_SEGMENT == 0;
+        is_last_pass(job) || (job->block_first + job->block_count) % GM_DOT_SEGMENT == 0;
     float *c = gemm->c + row * gemm->c_row_stride + col;
     _Alignas(64) float chains[LINES][LINES] = {{0}};
     for (size_t i = 0; i < rows; i++) {
@@ -158,7 +158,7 @@ static void tile_run(const struct job *job, size_t row, size_t col, uint8_t *b_a
 
 static size_t b_area_bytes(const struct gm_int8_kernels *kernels, size_t blocks)
 {
-    return PANELS_MAX * gm_size_min(blocks, ROUND_BLOCKS) * kernels->panel_bytes;
+    return PANELS_MAX * gm_size_min(blocks, PASS_BLOCKS) * kernels->panel_bytes;
 }
 
 static void item_run(void *ctx, size_t index, size_t thread_index)
@@ -178,7 +178,7 @@ static void item_run(void *ctx, size_t index, size_t thread_index)
         for (size_t j = 0; j < cols; j += LINES)
             tile_run(job, row + i, col + j, b_area, j / LINES);
     }
-    if (gemm->finished != NULL && is_last_round(job))
+    if (gemm->finished != NULL && is_last_pass(job))
         gemm->finished(gemm->finished_ctx, row, rows, col, cols);
 }
 
@@ -195,7 +195,7 @@ static void items_choose(struct job *job, size_t thread_count)
 
 static size_t a_area_bytes(const struct gm_int8_kernels *kernels, size_t m, size_t blocks)
 {
-    return gm_size_divide_up(m, LINES) * gm_size_min(blocks, ROUND_BLOCKS) * kernels->panel_bytes;
+    return gm_size_divide_up(m, LINES) * gm_size_min(blocks, PASS_BLOCKS) * kernels->panel_bytes;
 }
 
 size_t gm_int8_workspace_bytes(const struct gm_int8_kernels *kernels, size_t thread_count,
@@ -222,8 +222,8 @@ void gm_int8_run(const struct gm_int8_kernels *kernels, const struct gm_gemm_lev
     items_choose(&job, threads);
     const size_t items =
         gm_size_divide_up(gemm->m, job.item_rows) * gm_size_divide_up(gemm->n, job.item_columns);
-    for (; job.block_first < job.blocks; job.block_first += ROUND_BLOCKS) {
-        job.block_count = gm_size_min(job.blocks - job.block_first, ROUND_BLOCKS);
+    for (; job.block_first < job.blocks; job.block_first += PASS_BLOCKS) {
+        job.block_count = gm_size_min(job.blocks - job.block_first, PASS_BLOCKS);
         gm_pool_run(pool, gm_size_divide_up(gemm->m, LINES) * job.block_count, rows_quantize, &job);
         gm_pool_run(pool, items, item_run, &job);
     }

@@ -32,7 +32,7 @@ struct gm_int8_kernels {
     void (*add)(float *y, const float *x, size_t count);
 };
 
-/* The fastest of this level that the processor has. */
+/* The fastest of this level that the CPU has. */
 const struct gm_int8_kernels *gm_int8_kernels_get(enum gm_cpu_level level);
 
 size_t gm_int8_workspace_bytes(const struct gm_int8_kernels *kernels, size_t thread_count,

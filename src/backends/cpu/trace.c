@@ -29,20 +29,12 @@ static uint64_t part_count(const struct gm_tile_layout *layout, size_t thread_co
     return (layout->tile_count + tiles - 1) / tiles;
 }
 
-static struct gm_tile_layout layout_of(const struct gm_tensor_desc *desc)
-{
-    struct gm_tile_layout layout;
-    enum gm_status status = gm_tensor_layout(desc, &layout, NULL);
-    assert(status == GM_OK); /* a program's values are below 2^48 bytes */
-    (void)status;
-    return layout;
-}
-
 static uint64_t part_count_max(const struct gm_cpu_device *device, const struct gm_plan *plan)
 {
     uint64_t most = 0;
     for (uint32_t r = 0; r < plan->record_count; r++) {
-        struct gm_tile_layout layout = layout_of(&plan->program->values[plan->records[r].value]);
+        struct gm_tile_layout layout =
+            gm_tensor_layout_of(&plan->program->values[plan->records[r].value]);
         uint64_t count = part_count(&layout, gm_pool_thread_count(device->pool));
         most = count > most ? count : most;
     }
@@ -55,7 +47,7 @@ static uint64_t chunk_count_max(const struct gm_cpu_device *device, const struct
     uint64_t most = 0;
     for (uint32_t r = 0; r < plan->record_count && gm_pool_thread_count(device->pool) > 1; r++) {
         const struct gm_plan_record *record = &plan->records[r];
-        struct gm_tile_layout layout = layout_of(&plan->program->values[record->value]);
+        struct gm_tile_layout layout = gm_tensor_layout_of(&plan->program->values[record->value]);
         if (plan->program->nodes[record->node].op == GM_OP_MATMUL && layout.tile_count > most)
             most = layout.tile_count;
     }
@@ -67,7 +59,7 @@ static uint64_t sum_chunk_count(const struct gm_cpu_device *device, const struct
     const struct gm_cpu_sum sum = gm_cpu_sum_find(plan, device->ops);
     if (!sum.exists || plan->record_count == 0 || gm_pool_thread_count(device->pool) == 1)
         return 0;
-    return layout_of(&plan->program->values[sum.total]).tile_count;
+    return gm_tensor_layout_of(&plan->program->values[sum.total]).tile_count;
 }
 
 uint64_t gm_cpu_trace_bytes(const struct gm_cpu_device *device, const struct gm_plan *plan)
@@ -94,7 +86,7 @@ enum gm_status gm_cpu_trace_init(struct gm_cpu_trace *trace, struct gm_cpu_devic
         trace->sum_chunks = trace->chunks + chunk_count_max(device, plan);
     }
     for (uint32_t r = 0; r < plan->record_count; r++)
-        trace->layouts[r] = layout_of(&plan->program->values[plan->records[r].value]);
+        trace->layouts[r] = gm_tensor_layout_of(&plan->program->values[plan->records[r].value]);
     return GM_OK;
 }
 

@@ -35,12 +35,3 @@ void gm_cuda_library_close(void *library)
 {
     (void)dlclose(library);
 }
-
-/* ISO C has no cast from dlsym's pointer to a function's; POSIX says that the bytes are the same.
- */
-bool gm_cuda_library_entry(void *library, const char *name, void *entry)
-{
-    void *found = dlsym(library, name);
-    memcpy(entry, &found, sizeof found);
-    return found != NULL;
-}

@@ -10,7 +10,5 @@
  */
 void *gm_cuda_library_open(const char *const *names);
 void gm_cuda_library_close(void *library);
-/* Writes the address of `name` to `entry`, a pointer to a pointer to a function. */
-bool gm_cuda_library_entry(void *library, const char *name, void *entry);
 
 #endif

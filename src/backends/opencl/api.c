@@ -1,5 +1,6 @@
 #include "backends/opencl/api.h"
 
+#include "base/library.h"
 #include <dlfcn.h>
 #include <string.h>
 
@@ -23,15 +24,6 @@ static void *library_open(const char *const *paths)
     return library;
 }
 
-/* ISO C has no cast from dlsym's pointer to a function's; POSIX says that the bytes are the same.
- */
-static bool entry_find(void *library, const char *name, void *entry)
-{
-    void *found = dlsym(library, name);
-    memcpy(entry, &found, sizeof found);
-    return found != NULL;
-}
-
 enum gm_status gm_opencl_api_load(const char *const *paths, struct gm_opencl_api *api,
                                   struct gm_error *err)
 {
@@ -40,7 +32,7 @@ enum gm_status gm_opencl_api_load(const char *const *paths, struct gm_opencl_api
         return gm_error_set(err, GM_NOT_FOUND, "no libOpenCL.so.1 was found");
     const char *missing = NULL;
 #define GM_CL(result, name, parameters)                                                            \
-    if (!entry_find(library, #name, &api->name))                                                   \
+    if (!gm_library_entry_find(library, #name, &api->name))                                        \
         missing = #name;
 #include "backends/opencl/api.def"
 #undef GM_CL

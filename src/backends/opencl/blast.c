@@ -1,4 +1,5 @@
 #include "backends/opencl/blast.h"
+#include "base/library.h"
 
 #include <dlfcn.h>
 #include <inttypes.h>
@@ -6,22 +7,15 @@
 
 enum { ROW_MAJOR = 101, AS_IT_IS = 111, TRANSPOSED = 112 };
 
-static bool entry_find(void *library, const char *name, void *entry)
-{
-    void *found = dlsym(library, name);
-    memcpy(entry, &found, sizeof found);
-    return found != NULL;
-}
-
 void gm_opencl_blast_load(struct gm_opencl_blast *blast)
 {
     *blast = (struct gm_opencl_blast){0};
     void *library = dlopen("libclblast.so.1", RTLD_NOW | RTLD_LOCAL | RTLD_NODELETE);
     if (library == NULL)
         return;
-    if (!entry_find(library, "CLBlastSgemm", &blast->gemm) ||
-        !entry_find(library, "CLBlastSgemmStridedBatched", &blast->gemm_batched) ||
-        !entry_find(library, "CLBlastClearCache", &blast->clear_cache))
+    if (!gm_library_entry_find(library, "CLBlastSgemm", &blast->gemm) ||
+        !gm_library_entry_find(library, "CLBlastSgemmStridedBatched", &blast->gemm_batched) ||
+        !gm_library_entry_find(library, "CLBlastClearCache", &blast->clear_cache))
         *blast = (struct gm_opencl_blast){0};
     (void)dlclose(library);
 }

@@ -7,9 +7,9 @@
 
 #include "base/mem.h"
 #include "base/money.h"
-#include "broker/billing/bond.h"
 #include "broker/billing/credits.h"
 #include "broker/billing/ledger.h"
+#include "broker/billing/stake.h"
 #include "broker/billing/terms.h"
 #include "broker/state/query.h"
 #include "broker/state/segment/disputes.h"
@@ -36,8 +36,8 @@ static uint64_t value(uint64_t flops, uint64_t price)
    is done once. */
 static uint64_t cost_most(const struct gm_broker_job *job, enum gm_task_kind kind, uint64_t price)
 {
-    const uint64_t house = value(job->sizes.trusted_flops[kind], price);
-    return kind == GM_TASK_GRADIENT ? 2 * value(job->sizes.flops[kind], price) + house : house;
+    const uint64_t trusted = value(job->sizes.trusted_flops[kind], price);
+    return kind == GM_TASK_GRADIENT ? 2 * value(job->sizes.flops[kind], price) + trusted : trusted;
 }
 
 /* What a task that is under way, or whose result waits for others, may still cost. */
@@ -183,8 +183,8 @@ static enum gm_status redone_add(struct gm_broker *broker, struct gm_broker_job 
     job->dirty = true;
     budget->redone_nano += nano;
     job->recheck.approved_nano += is_approved(job) ? nano : 0;
-    return gm_broker_bond_owe(broker, job,
-                              excess(budget->redone_nano, budget->returned_nano) - lost);
+    return gm_broker_stake_owe(broker, job,
+                               excess(budget->redone_nano, budget->returned_nano) - lost);
 }
 
 enum gm_status gm_broker_budget_spend(struct gm_broker *broker, struct gm_broker_job *job,
@@ -405,15 +405,15 @@ static uint64_t promised(const struct gm_broker *broker, const struct gm_broker_
     return sum;
 }
 
-enum gm_status gm_broker_house_charge(struct gm_broker *broker, struct gm_broker_job *job,
-                                      const struct gm_broker_lease *lease)
+enum gm_status gm_broker_trusted_charge(struct gm_broker *broker, struct gm_broker_job *job,
+                                        const struct gm_broker_lease *lease)
 {
     struct gm_broker_budget *budget = &job->budget;
     if (lease->price == 0)
         return GM_OK;
     const struct gm_program *program = gm_graph_program(&job->recipe, &job->programs, lease->task);
     uint64_t nano = gm_cost_nano(lease->segment != NULL ? gm_broker_lease_flops(job, lease)
-                                                        : gm_cost_house_flops(program),
+                                                        : gm_cost_trusted_flops(program),
                                  lease->price, &budget->rest);
     const uint64_t spare = excess(usable(broker, job), promised(broker, job));
     nano = nano < spare ? nano : spare;
@@ -422,8 +422,9 @@ enum gm_status gm_broker_house_charge(struct gm_broker *broker, struct gm_broker
         const struct gm_broker_task *task = gm_broker_task_find(job, lease->task);
         budget->newcomers_nano += task != NULL && task->replay == GM_BROKER_FORCED ? nano : 0;
     }
-    return gm_broker_move(broker, GM_POSTING_HOUSE, gm_account_make(GM_ACCOUNT_JOB, job->id.bytes),
-                          gm_account_make(GM_ACCOUNT_HOUSE, NULL), nano, &job->id);
+    return gm_broker_move(broker, GM_POSTING_TRUSTED_PAY,
+                          gm_account_make(GM_ACCOUNT_JOB, job->id.bytes),
+                          gm_account_make(GM_ACCOUNT_OPERATOR, NULL), nano, &job->id);
 }
 
 uint64_t gm_broker_budget_lack_nano(const struct gm_broker *broker, const struct gm_broker_job *job)

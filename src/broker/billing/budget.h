@@ -41,8 +41,8 @@ enum gm_status gm_broker_budget_add(struct gm_broker *broker, struct gm_broker_j
                                     uint64_t nano) GM_MUST_USE;
 /* A trusted worker has done a task of the job's: it is paid as far as the budget goes beside what
    workers are sure of. */
-enum gm_status gm_broker_house_charge(struct gm_broker *broker, struct gm_broker_job *job,
-                                      const struct gm_broker_lease *lease) GM_MUST_USE;
+enum gm_status gm_broker_trusted_charge(struct gm_broker *broker, struct gm_broker_job *job,
+                                        const struct gm_broker_lease *lease) GM_MUST_USE;
 /* What is left of the budget pays for so much. */
 bool gm_broker_budget_has(const struct gm_broker *broker, const struct gm_broker_job *job,
                           uint64_t flops, uint64_t price);

@@ -6,12 +6,12 @@
 #include "base/money.h"
 #include "base/text.h"
 #include "base/utf8.h"
-#include "broker/billing/bond.h"
 #include "broker/billing/budget.h"
 #include "broker/billing/ledger.h"
 #include "broker/billing/pay.h"
 #include "broker/billing/payout.h"
 #include "broker/billing/request.h"
+#include "broker/billing/stake.h"
 #include "broker/billing/terms.h"
 #include "broker/state/escrow.h"
 #include "broker/state/mail.h"
@@ -36,7 +36,7 @@ enum gm_status gm_broker_terms_ask(struct gm_broker *broker)
     reply.terms = (struct gm_msg_terms){.price = gm_broker_price(broker),
                                         .fee_ppm = broker->config.fee_ppm,
                                         .currency = {(const uint8_t *)currency, strlen(currency)},
-                                        .desk = gm_broker_partition_with_room(broker)};
+                                        .partition = gm_broker_partition_with_room(broker)};
     if (broker->config.credits_help != NULL)
         reply.terms.help = gm_message_text(broker->config.credits_help);
     GM_TRY(gm_broker_out_copy(broker->out, gm_broker_text_view(&broker->ledger.book.terms),
@@ -52,7 +52,7 @@ enum gm_status gm_broker_credits_lack(struct gm_broker *broker, const struct gm_
                                       uint64_t there_nano, uint64_t wanted_nano)
 {
     bool coming = false;
-    if (key != NULL && broker->config.desks > 1)
+    if (key != NULL && broker->config.partition_count > 1)
         GM_TRY(gm_broker_credits_gather(broker, key, wanted_nano - there_nano, &coming));
     if (coming)
         return gm_broker_out_error(broker->out, broker->event->handle, GM_BUSY, GATHER_LOOK_MS,
@@ -156,13 +156,13 @@ static void account_text(const struct gm_broker *broker, const struct gm_broker_
             out, GM_WIRE_TEXT_MAX,
             "not paid, because this key is banned: %.400s; its escrow was refunded to the buyers",
             worker->why);
-    else if (accepted > worker->purse.paid_flops)
+    else if (accepted > worker->pay.paid_flops)
         (void)snprintf(out, GM_WIRE_TEXT_MAX,
                        "not paid: %s operations, because their leases stated no price",
-                       gm_text_from_count(count, accepted - worker->purse.paid_flops));
+                       gm_text_from_count(count, accepted - worker->pay.paid_flops));
     if (!worker->banned)
         gm_broker_payout_tell(worker, broker->config.currency, out, GM_WIRE_TEXT_MAX);
-    gm_broker_bond_tell(broker, worker, out, GM_WIRE_TEXT_MAX);
+    gm_broker_stake_tell(broker, worker, out, GM_WIRE_TEXT_MAX);
 }
 
 static enum gm_status postings_read(struct gm_broker *broker, const struct gm_account *account,
@@ -200,10 +200,10 @@ enum gm_status gm_broker_account_ask(struct gm_broker *broker, const struct gm_m
         return gm_broker_refuse(broker, GM_REFUSED, "this account belongs to another key");
     struct gm_broker_worker *worker = gm_broker_worker_find(broker, &key);
     if (worker != NULL) {
-        GM_TRY(gm_broker_purse_release(broker, worker));
+        GM_TRY(gm_broker_pay_release(broker, worker));
         account_text(broker, worker, text);
         reply.account.earned_nano =
-            gm_broker_escrow_held(&worker->purse.escrow) + worker->purse.escrow.released;
+            gm_broker_escrow_held(&worker->pay.escrow) + worker->pay.escrow.released;
     }
     const struct gm_account account = gm_broker_account_free(broker, &key);
     reply.account.free_nano = gm_broker_balance(broker, account);

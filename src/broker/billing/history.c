@@ -81,7 +81,7 @@ static enum gm_status forfeit_add(struct gm_broker_history *history,
     const size_t count = history->forfeit_count;
     memcpy(forfeit.key.bytes, move->from.bytes + 1, GM_KEY_SIZE);
     history->forfeited += move->nano;
-    history->to_operator += move->to.bytes[0] == GM_ACCOUNT_HOUSE ? move->nano : 0;
+    history->to_operator += move->to.bytes[0] == GM_ACCOUNT_OPERATOR ? move->nano : 0;
     if (history->forfeiting &&
         gm_key_public_equal(&history->forfeits[count - 1].key, &forfeit.key)) {
         history->forfeits[count - 1].nano += move->nano;
@@ -218,7 +218,7 @@ static enum gm_status job_forfeit(struct gm_broker *broker, const struct gm_brok
         return GM_OK;
     GM_TRY(gm_broker_forfeit_lost(broker, job, &forfeit, &lost));
     const struct gm_posting_move move = {gm_account_make(GM_ACCOUNT_HELD, key->bytes),
-                                         gm_account_make(GM_ACCOUNT_HOUSE, NULL), lost};
+                                         gm_account_make(GM_ACCOUNT_OPERATOR, NULL), lost};
     for (size_t i = 0; i < broker->ledger.lot_count; i++) {
         struct gm_broker_lot *lot = broker->ledger.lots[i];
         if (!is_lot_of(lot, key, job))

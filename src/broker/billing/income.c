@@ -58,10 +58,10 @@ void gm_broker_income_forfeit(struct gm_broker_income *income, uint64_t nano)
 }
 
 /* Earlier versions did not add up fees: what they released counts at today's rate. */
-static uint64_t fee_taken(const struct gm_broker *broker, const struct gm_broker_purse *purse)
+static uint64_t fee_taken(const struct gm_broker *broker, const struct gm_broker_pay *pay)
 {
-    const uint64_t uncounted = purse->escrow.released - purse->income.released_nano;
-    return purse->income.fee_nano + (uint64_t)((wide)uncounted * broker->config.fee_ppm / GM_PPM);
+    const uint64_t uncounted = pay->escrow.released - pay->income.released_nano;
+    return pay->income.fee_nano + (uint64_t)((wide)uncounted * broker->config.fee_ppm / GM_PPM);
 }
 
 enum gm_status gm_broker_earnings_ask(struct gm_broker *broker,
@@ -72,20 +72,20 @@ enum gm_status gm_broker_earnings_ask(struct gm_broker *broker,
         return gm_broker_refuse(broker, GM_REFUSED, "this account belongs to another key");
     struct gm_broker_worker *worker = gm_broker_worker_find(broker, &key);
     if (worker != NULL)
-        GM_TRY(gm_broker_purse_release(broker, worker));
-    struct gm_broker_purse purse = worker != NULL ? worker->purse : (struct gm_broker_purse){0};
-    uint8_t periods[sizeof purse.income.nano];
-    income_advance(&purse.income, broker->event->now.unix_ms / 1000);
+        GM_TRY(gm_broker_pay_release(broker, worker));
+    struct gm_broker_pay pay = worker != NULL ? worker->pay : (struct gm_broker_pay){0};
+    uint8_t periods[sizeof pay.income.nano];
+    income_advance(&pay.income, broker->event->now.unix_ms / 1000);
     for (size_t i = 0; i < GM_INCOME_PERIODS; i++)
-        gm_store_u64(periods + i * sizeof(uint64_t), purse.income.nano[i]);
+        gm_store_u64(periods + i * sizeof(uint64_t), pay.income.nano[i]);
     struct gm_message reply = {.type = GM_MESSAGE_EARNINGS};
     reply.earnings = (struct gm_msg_earnings){
-        .earned_nano = gm_broker_escrow_held(&purse.escrow) + purse.escrow.released,
+        .earned_nano = gm_broker_escrow_held(&pay.escrow) + pay.escrow.released,
         .held_nano = gm_broker_balance(broker, gm_account_make(GM_ACCOUNT_HELD, key.bytes)),
-        .fee_nano = fee_taken(broker, &purse),
+        .fee_nano = fee_taken(broker, &pay),
         .fee_ppm = broker->config.fee_ppm,
         .currency = gm_message_text(broker->config.currency),
-        .unix_s = purse.income.unix_s,
+        .unix_s = pay.income.unix_s,
     };
     GM_TRY(gm_broker_out_copy(broker->out, (struct gm_bytes){periods, sizeof periods},
                               &reply.earnings.periods));

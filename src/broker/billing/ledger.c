@@ -67,7 +67,7 @@ struct gm_account gm_broker_account_free(const struct gm_broker *broker,
                                          const struct gm_key_public *key)
 {
     return gm_key_public_equal(key, &broker->config.key->public_key)
-               ? gm_account_make(GM_ACCOUNT_HOUSE, NULL)
+               ? gm_account_make(GM_ACCOUNT_OPERATOR, NULL)
                : gm_account_make(GM_ACCOUNT_FREE, key->bytes);
 }
 
@@ -241,16 +241,17 @@ static enum gm_status day_end(struct gm_broker *broker)
     return accounts_renew(broker);
 }
 
-/* Into the log at a day's end: how far the others' logs are. Whoever has one of them sees whether
+/* Into the log at a day's end: how far the others' logs are. A reader of one of them sees whether
    another was rewritten. */
 static enum gm_status other_logs_note(struct gm_broker *broker)
 {
     struct gm_buf leaf;
     enum gm_status status = GM_OK;
     gm_buf_init(&leaf, GM_LEAF_BYTES_MAX);
-    for (uint32_t desk = 1; desk <= broker->config.desks && status == GM_OK; desk++) {
-        const char *text = broker->partitions.at[desk - 1].notice.log;
-        if (desk == broker->config.desk || text[0] == '\0')
+    for (uint32_t partition = 1; partition <= broker->config.partition_count && status == GM_OK;
+         partition++) {
+        const char *text = broker->partitions.at[partition - 1].notice.log;
+        if (partition == broker->config.partition || text[0] == '\0')
             continue;
         leaf.size_bytes = 0;
         gm_leaf_put_other(&leaf, (struct gm_bytes){(const uint8_t *)text, strlen(text)});

@@ -5,13 +5,13 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
-#include "broker/billing/bond.h"
 #include "broker/billing/budget.h"
 #include "broker/billing/credits.h"
 #include "broker/billing/history.h"
 #include "broker/billing/income.h"
 #include "broker/billing/ledger.h"
 #include "broker/billing/payout.h"
+#include "broker/billing/stake.h"
 #include "broker/billing/terms.h"
 #include "broker/state/escrow.h"
 #include "broker/state/list.h"
@@ -44,7 +44,7 @@ uint64_t gm_broker_price_for(const struct gm_broker *broker, const struct gm_bro
 {
     const struct gm_broker_budget *budget = &job->budget;
     const uint64_t price = budget->priced ? gm_broker_price(broker) : 0;
-    /* Whoever does it again is paid alike, and a trusted worker for a replay as much as the first:
+    /* A second run is paid alike, and a trusted worker for a replay as much as the first:
        where that is half, both together cost what one task does. */
     if (role == GM_BROKER_REPLICA || role == GM_BROKER_REPLAY) {
         const struct gm_broker_lease *first = gm_broker_lease_find(broker, &task->lease);
@@ -163,8 +163,8 @@ enum gm_status gm_broker_earn(struct gm_broker *broker, struct gm_broker_job *jo
         .flops = gm_broker_lease_flops(job, lease),
         .price = lease->price,
     };
-    const uint64_t nano = gm_cost_nano(posting.flops, posting.price, &worker->purse.pay_rest);
-    worker->purse.paid_flops += posting.flops;
+    const uint64_t nano = gm_cost_nano(posting.flops, posting.price, &worker->pay.pay_rest);
+    worker->pay.paid_flops += posting.flops;
     broker->ledger.market.epoch.delivered += posting.flops;
     broker->ledger.market.load.paid_flops += (double)posting.flops;
     gm_broker_mark_set(&worker->mark);
@@ -175,12 +175,12 @@ enum gm_status gm_broker_earn(struct gm_broker *broker, struct gm_broker_job *jo
     posting.moves[0] =
         (struct gm_posting_move){gm_account_make(GM_ACCOUNT_JOB, job->id.bytes),
                                  gm_account_make(GM_ACCOUNT_HELD, lease->key.bytes), nano};
-    gm_broker_bond_wanted(broker, worker, nano, lease->price);
+    gm_broker_stake_wanted(broker, worker, nano, lease->price);
     /* What is old enough is freed by a posting, and what may not be freed yet stays. */
-    GM_TRY(gm_broker_purse_release(broker, worker));
-    gm_broker_escrow_wait(&worker->purse.escrow, broker->event->now.unix_ms);
-    gm_broker_escrow_hold(&worker->purse.escrow, nano, broker->event->now.unix_ms);
-    gm_broker_income_add(&worker->purse.income, nano, broker->event->now.unix_ms / 1000);
+    GM_TRY(gm_broker_pay_release(broker, worker));
+    gm_broker_escrow_wait(&worker->pay.escrow, broker->event->now.unix_ms);
+    gm_broker_escrow_hold(&worker->pay.escrow, nano, broker->event->now.unix_ms);
+    gm_broker_income_add(&worker->pay.income, nano, broker->event->now.unix_ms / 1000);
     GM_TRY(lot_fill(broker, job, &lease->key, nano));
     GM_TRY(gm_broker_budget_spend(broker, job, nano));
     return gm_broker_post(broker, &posting);
@@ -234,12 +234,12 @@ static enum gm_status lots_take(struct gm_broker *broker, struct gm_broker_worke
 
 /* The worker's first, then the operator's, then nobody's; 0 is no move. */
 static enum gm_status release_post(struct gm_broker *broker, const struct gm_broker_worker *worker,
-                                   uint64_t own, uint64_t house, uint64_t burnt)
+                                   uint64_t own, uint64_t to_operator, uint64_t burnt)
 {
     const struct gm_account held = gm_account_make(GM_ACCOUNT_HELD, worker->key.bytes);
     const struct gm_posting_move moves[] = {
         {held, gm_account_make(GM_ACCOUNT_FREE, worker->key.bytes), own},
-        {held, gm_account_make(GM_ACCOUNT_HOUSE, NULL), house},
+        {held, gm_account_make(GM_ACCOUNT_OPERATOR, NULL), to_operator},
         {held, gm_account_make(GM_ACCOUNT_BURNT, NULL), burnt}};
     struct gm_posting_token posting = {.kind = GM_POSTING_RELEASE};
     for (size_t i = 0; i < GM_POSTING_MOVES_MAX; i++) {
@@ -249,36 +249,36 @@ static enum gm_status release_post(struct gm_broker *broker, const struct gm_bro
     return gm_broker_post(broker, &posting);
 }
 
-enum gm_status gm_broker_purse_release(struct gm_broker *broker, struct gm_broker_worker *worker)
+enum gm_status gm_broker_pay_release(struct gm_broker *broker, struct gm_broker_worker *worker)
 {
-    struct gm_broker_purse *purse = &worker->purse;
-    const uint64_t held = gm_broker_escrow_held(&purse->escrow);
+    struct gm_broker_pay *pay = &worker->pay;
+    const uint64_t held = gm_broker_escrow_held(&pay->escrow);
     if (held == 0 || gm_broker_unanswered_key(broker, &worker->key))
         return GM_OK;
-    const uint64_t before = purse->escrow.released;
-    gm_broker_escrow_release(&purse->escrow, broker->event->now.unix_ms);
+    const uint64_t before = pay->escrow.released;
+    gm_broker_escrow_release(&pay->escrow, broker->event->now.unix_ms);
     gm_broker_mark_set(&worker->mark);
-    const uint64_t due = purse->escrow.released - before;
+    const uint64_t due = pay->escrow.released - before;
     if (due == 0)
         return GM_OK;
-    const wide fees = (wide)due * broker->config.fee_ppm + purse->fee_rest;
+    const wide fees = (wide)due * broker->config.fee_ppm + pay->fee_rest;
     if (fees / GM_PPM > due) /* only from a damaged store */
         return gm_error_set(&broker->out->err, GM_INTERNAL,
                             "a fee is larger than the pay that it is taken from");
     const uint64_t fee = (uint64_t)(fees / GM_PPM);
-    purse->fee_rest = (uint64_t)(fees % GM_PPM);
+    pay->fee_rest = (uint64_t)(fees % GM_PPM);
     const struct gm_broker_fee shared = gm_broker_fee_take(broker, worker, fee, due, held);
     assert(shared.back + shared.burnt <= fee && due <= held);
     const uint64_t kept = fee - shared.back;
-    if (purse->income.unix_s != 0) {
-        purse->income.released_nano += due;
-        purse->income.fee_nano += kept;
+    if (pay->income.unix_s != 0) {
+        pay->income.released_nano += due;
+        pay->income.fee_nano += kept;
     }
     GM_TRY(lots_take(broker, worker, due, kept));
     return release_post(broker, worker, due - kept, kept - shared.burnt, shared.burnt);
 }
 
-enum gm_status gm_broker_purses_tick(struct gm_broker *broker)
+enum gm_status gm_broker_pay_tick(struct gm_broker *broker)
 {
     const uint64_t now = broker->event->now.mono_ms;
     gm_broker_load_tick(broker);
@@ -286,7 +286,7 @@ enum gm_status gm_broker_purses_tick(struct gm_broker *broker)
         return GM_OK;
     broker->ledger.paid_mono_ms = now;
     for (size_t i = 0; i < broker->worker_count; i++)
-        GM_TRY(gm_broker_purse_release(broker, broker->workers[i]));
+        GM_TRY(gm_broker_pay_release(broker, broker->workers[i]));
     return GM_OK;
 }
 
@@ -306,8 +306,8 @@ enum gm_status gm_broker_forfeit(struct gm_broker *broker, struct gm_broker_work
 {
     size_t at;
     GM_TRY(gm_broker_forfeit_share(broker, &worker->key));
-    gm_broker_income_forfeit(&worker->purse.income, gm_broker_escrow_held(&worker->purse.escrow));
-    gm_broker_escrow_void(&worker->purse.escrow);
+    gm_broker_income_forfeit(&worker->pay.income, gm_broker_escrow_held(&worker->pay.escrow));
+    gm_broker_escrow_void(&worker->pay.escrow);
     gm_broker_mark_set(&worker->mark);
     while (lot_first(broker, &worker->key, &at)) {
         GM_TRY(lot_return(broker, broker->ledger.lots[at]));

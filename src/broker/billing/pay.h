@@ -1,6 +1,6 @@
 /* How a worker's pay is computed. Accepted work is paid at its lease's price, to the nano-credit
-   over all tasks together. The pay is held back as work is (escrow.h), in lots that know who paid:
-   what a proven liar still has in them goes back there. docs/reference/billing.md. */
+   over all tasks together. The pay is held in escrow as work is (escrow.h), in lots that know who
+   paid: what a proven liar still has in them goes back there. docs/reference/billing.md. */
 #ifndef GM_BROKER_BILLING_PAY_H
 #define GM_BROKER_BILLING_PAY_H
 
@@ -23,10 +23,10 @@ enum gm_status gm_broker_earn(struct gm_broker *broker, struct gm_broker_job *jo
                               const struct gm_broker_lease *lease,
                               struct gm_broker_worker *worker) GM_MUST_USE;
 /* Frees what has been held for long enough, less the fee. */
-enum gm_status gm_broker_purse_release(struct gm_broker *broker,
-                                       struct gm_broker_worker *worker) GM_MUST_USE;
+enum gm_status gm_broker_pay_release(struct gm_broker *broker,
+                                     struct gm_broker_worker *worker) GM_MUST_USE;
 /* The same of all, once an hour. */
-enum gm_status gm_broker_purses_tick(struct gm_broker *broker) GM_MUST_USE;
+enum gm_status gm_broker_pay_tick(struct gm_broker *broker) GM_MUST_USE;
 /* The day of the oldest work whose pay is held; today, if none is. */
 uint64_t gm_broker_held_since(const struct gm_broker *broker, const struct gm_key_public *key);
 /* What is held of the pay that the key got from this job. */

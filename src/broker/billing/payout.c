@@ -25,12 +25,12 @@ static uint64_t today(const struct gm_broker *broker)
 }
 
 /* What the terms pay with on that chain; NULL: nothing. */
-static const struct gm_chain_purse *purse_find(const struct gm_broker *broker, uint64_t chain)
+static const struct gm_chain_contract *contract_find(const struct gm_broker *broker, uint64_t chain)
 {
     const struct gm_broker_config *config = &broker->config;
-    for (size_t i = 0; i < config->purse_count; i++) {
-        if (config->purses[i].chain == chain)
-            return &config->purses[i];
+    for (size_t i = 0; i < config->contract_count; i++) {
+        if (config->contracts[i].chain == chain)
+            return &config->contracts[i];
     }
     return NULL;
 }
@@ -64,7 +64,7 @@ static bool is_same(const struct gm_broker_payout *payout, const struct gm_payou
 /* The first address also gets what was earned before it, as far as it is there still. */
 static uint64_t earned_before(const struct gm_broker *broker, const struct gm_broker_worker *worker)
 {
-    const uint64_t earned = worker->purse.escrow.released;
+    const uint64_t earned = worker->pay.escrow.released;
     const uint64_t there = gm_broker_balance(broker, gm_broker_account_free(broker, &worker->key));
     return earned < there ? earned : there;
 }
@@ -100,10 +100,10 @@ static const char *refusal(const struct gm_broker *broker, struct gm_broker_work
     if (!gm_key_public_equal(&said->worker, &broker->event->peer) ||
         !gm_hash_equal(&said->audience, &broker->audience))
         return "this payout request belongs to another key, or is meant for another broker";
-    if (purse_find(broker, said->chain) == NULL)
+    if (contract_find(broker, said->chain) == NULL)
         return "this broker does not pay out on that chain";
     if (worker == NULL ||
-        gm_broker_escrow_held(&worker->purse.escrow) + worker->purse.escrow.released == 0)
+        gm_broker_escrow_held(&worker->pay.escrow) + worker->pay.escrow.released == 0)
         return "this key has earned nothing yet: name an address once it has";
     if (worker->payout_count > 0 && newest_of(worker)->from_day == today(broker) + WAIT_DAYS)
         return "the payout address was already changed today: try again tomorrow";
@@ -169,15 +169,15 @@ static enum gm_status worker_settle(struct gm_broker *broker, struct gm_broker_w
 {
     static const struct gm_broker_id none;
     const struct gm_account there = gm_broker_account_free(broker, &worker->key);
-    GM_TRY(gm_broker_purse_release(broker, worker));
+    GM_TRY(gm_broker_pay_release(broker, worker));
     for (size_t i = 0; i < worker->payout_count; i++) {
         struct gm_broker_payout *payout = &worker->payouts[i];
-        const struct gm_chain_purse *purse = purse_find(broker, payout->chain);
+        const struct gm_chain_contract *contract = contract_find(broker, payout->chain);
         const uint64_t left = gm_broker_balance(broker, there); /* some may be spent */
-        if (purse == NULL || payout->due_nano == 0)
+        if (contract == NULL || payout->due_nano == 0)
             continue;
         GM_TRY(gm_broker_move(broker, GM_POSTING_SETTLE, there,
-                              gm_account_of_chain(purse, payout->address),
+                              gm_account_of_chain(contract, payout->address),
                               payout->due_nano < left ? payout->due_nano : left, &none));
         payout->due_nano = 0;
         gm_broker_mark_set(&worker->mark);

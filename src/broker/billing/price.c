@@ -1,4 +1,4 @@
-/* The price that moves, and the figures that move it. */
+/* The price that moves, and the metrics that move it. */
 #include "broker/billing/budget.h"
 #include "broker/billing/terms.h"
 #include "broker/state/query.h"
@@ -37,7 +37,7 @@ uint64_t gm_broker_price_next(uint64_t price, uint64_t day_price,
     return clamp(rises ? price + step : price - step, least, day_price * 2);
 }
 
-/* ---- an epoch's figures ---- */
+/* ---- an epoch's metrics ---- */
 
 /* What the job would pay for now, and nobody does. */
 static uint64_t waiting_flops(const struct gm_broker *broker, const struct gm_broker_job *job)
@@ -61,7 +61,7 @@ static uint64_t paid_rate(const struct gm_broker *broker, const struct gm_key_pu
                           uint32_t slot)
 {
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
-    return worker == NULL || worker->purse.paid_flops == 0
+    return worker == NULL || worker->pay.paid_flops == 0
                ? 0
                : worker->flops_per_s[slot][GM_PROFILE_EXACT];
 }

@@ -158,6 +158,6 @@ enum gm_status gm_broker_lease_settle(struct gm_broker *broker, struct gm_broker
     }
     if (!(rule.effects & PAY))
         return GM_OK;
-    return gm_broker_is_house(broker, &lease->key) ? gm_broker_house_charge(broker, job, lease)
+    return gm_broker_is_house(broker, &lease->key) ? gm_broker_trusted_charge(broker, job, lease)
                                                    : worker_pay(broker, job, lease, rule.effects);
 }

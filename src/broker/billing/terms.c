@@ -35,10 +35,10 @@ static struct gm_terms terms_wanted(const struct gm_broker *broker)
     if (config->operator_count > 0)
         memcpy(terms.operators, config->operators,
                config->operator_count * sizeof *config->operators);
-    terms.purse_count = config->purse_count;
-    memcpy(terms.purses, config->purses, sizeof terms.purses);
+    terms.contract_count = config->contract_count;
+    memcpy(terms.contracts, config->contracts, sizeof terms.contracts);
     terms.burn_ppm = config->burn_ppm;
-    terms.bond_ppm = config->bond_ppm;
+    terms.stake_ppm = config->stake_ppm;
     terms.demand_ppm = config->demand_ppm;
     return terms;
 }
@@ -56,10 +56,10 @@ static void terms_take(struct gm_broker *broker, const struct gm_terms *terms)
     config->audit_samples = (uint32_t)terms->audit_samples;
     config->audit_full_every = (uint32_t)terms->audit_full_every;
     config->replica_ppm_min = (uint32_t)terms->replica_ppm;
-    config->purse_count = terms->purse_count;
-    memcpy(config->purses, terms->purses, sizeof config->purses);
+    config->contract_count = terms->contract_count;
+    memcpy(config->contracts, terms->contracts, sizeof config->contracts);
     config->burn_ppm = (uint32_t)terms->burn_ppm;
-    config->bond_ppm = (uint32_t)terms->bond_ppm;
+    config->stake_ppm = (uint32_t)terms->stake_ppm;
     config->demand_ppm = (uint32_t)terms->demand_ppm;
 }
 
@@ -250,11 +250,7 @@ enum gm_status gm_broker_proposed_ask(struct gm_broker *broker)
 
 static bool is_operator(const struct gm_terms *terms, const struct gm_key_public *key)
 {
-    for (size_t i = 0; i < terms->operator_count; i++) {
-        if (gm_key_public_equal(&terms->operators[i], key))
-            return true;
-    }
-    return false;
+    return gm_key_public_among(key, terms->operators, terms->operator_count);
 }
 
 enum gm_status gm_broker_assent(struct gm_broker *broker, const struct gm_msg_assent *assent)

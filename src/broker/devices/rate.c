@@ -1,7 +1,5 @@
 #include "broker/devices/rate.h"
 
-#include <assert.h>
-
 #include "broker/state/proven.h"
 #include "broker/state/table.h"
 

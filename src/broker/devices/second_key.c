@@ -242,11 +242,7 @@ static struct gm_key_public checker_draw(const struct gm_broker *broker,
 
 static bool has_repeated_claim(const struct gm_broker_job *job, const struct gm_key_public *key)
 {
-    for (uint32_t i = 0; i < job->segments.claimer_count; i++) {
-        if (gm_key_public_equal(&job->segments.claimers[i], key))
-            return true;
-    }
-    return false;
+    return gm_key_public_among(key, job->segments.claimers, job->segments.claimer_count);
 }
 
 /* The last place among the claimers is kept for the key that is drawn. */

@@ -287,7 +287,7 @@ static bool knows_v2(const struct gm_broker_peer *peer)
     return peer != NULL && (peer->features & GM_FEATURE_SECAGG_V2) != 0;
 }
 
-static bool house_outdated(const struct gm_broker *broker)
+static bool trusted_outdated(const struct gm_broker *broker)
 {
     bool any = false;
     for (size_t i = 0; i < broker->peer_count; i++) {
@@ -305,7 +305,7 @@ bool gm_broker_sites_left_out(const struct gm_broker *broker, const struct gm_br
     if (!job->loaded || job->recipe.site_count == 0)
         return false;
     const bool v2 = job->recipe.sum_version == GM_SECAGG_V2;
-    if (v2 && house_outdated(broker)) {
+    if (v2 && trusted_outdated(broker)) {
         (void)snprintf(out, GM_WIRE_TEXT_MAX, "waits for the trusted worker, which %s", lacks);
         return true;
     }

@@ -12,10 +12,10 @@
 #include <assert.h>
 #include <stdio.h>
 
-#include "broker/billing/bond.h"
 #include "broker/billing/history.h"
 #include "broker/billing/pay.h"
 #include "broker/billing/settle.h"
+#include "broker/billing/stake.h"
 #include "broker/jobs/job.h"
 #include "broker/jobs/lease.h"
 #include "broker/jobs/recheck.h"
@@ -146,8 +146,8 @@ enum gm_status gm_broker_ban(struct gm_broker *broker, const struct gm_key_publi
     GM_TRY(results_drop(broker, &key));
     GM_TRY(gm_broker_recheck_begin(broker, &key));
     GM_TRY(gm_broker_forfeit(broker, worker));
-    gm_broker_bond_freeze(broker, worker);
-    if (broker->event->kind != GM_BROKER_LETTER)
+    gm_broker_stake_freeze(broker, worker);
+    if (broker->event->kind != GM_BROKER_MAIL)
         GM_TRY(gm_broker_ban_tell(broker, &key, worker->why));
     return leases_cleanse(broker, &key);
 }

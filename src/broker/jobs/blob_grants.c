@@ -1,11 +1,12 @@
-/* A blob's name opens it: to whoever may name it in a job, or as a result that a job goes on with.
-   So a key names only what it has brought. */
+/* A blob's hash grants access, once a job or a result names it. So a key may name only blobs that
+ * it has uploaded. */
 #include "broker/jobs/blob_grants.h"
 
 #include "broker/jobs/access.h"
 #include "broker/state/table.h"
 
-bool gm_broker_output_brought(const struct gm_broker_lease *lease, uint32_t output)
+/* Its worker has uploaded this output. */
+static bool output_uploaded(const struct gm_broker_lease *lease, uint32_t output)
 {
     return lease->brought == NULL || (lease->brought[output / 8] >> (output % 8) & 1) != 0;
 }
@@ -18,7 +19,7 @@ enum gm_status gm_broker_outputs_missing(struct gm_broker *broker, const struct 
     const struct gm_broker_blobs *blobs = &broker->config.blobs;
     *missing = true;
     for (uint32_t i = first; i < end; i++) {
-        if (!blobs->has(blobs->ctx, &roots[i]) || !gm_broker_output_brought(lease, i))
+        if (!blobs->has(blobs->ctx, &roots[i]) || !output_uploaded(lease, i))
             return gm_broker_out_error(broker->out, broker->event->handle, GM_NOT_FOUND, 0,
                                        "output %u, %s, is not stored here", i,
                                        gm_hash_hex(hex, &roots[i]));
@@ -56,7 +57,7 @@ static bool results_note(struct gm_broker *broker, const struct gm_key_public *k
         if (lease->state != GM_BROKER_LEASE_COMMITTED || lease->brought == NULL)
             continue;
         for (; has_output(broker, lease, root, output, &output); output++) {
-            news = news || !gm_broker_output_brought(lease, output);
+            news = news || !output_uploaded(lease, output);
             if (note)
                 lease->brought[output / 8] |= (uint8_t)(1u << (output % 8));
         }
@@ -78,8 +79,8 @@ bool gm_broker_awaits(struct gm_broker *broker, const struct gm_key_public *key,
            results_note(broker, key, root, false);
 }
 
-bool gm_broker_brought(struct gm_broker *broker, const struct gm_key_public *key,
-                       const struct gm_hash *root)
+bool gm_broker_blob_uploaded(struct gm_broker *broker, const struct gm_key_public *key,
+                             const struct gm_hash *root)
 {
     (void)results_note(broker, key, root, true);
     return stage_awaits(broker, key, root);
@@ -105,7 +106,7 @@ static void look(void *ctx, const struct gm_hash *root)
     look->missing = look->missing || !gm_broker_may_name(look->broker, root);
 }
 
-bool gm_broker_recipe_brought(const struct gm_broker *broker, const struct gm_recipe *recipe)
+bool gm_broker_recipe_uploaded(const struct gm_broker *broker, const struct gm_recipe *recipe)
 {
     struct look all = {broker, false};
     gm_recipe_blobs(recipe, look, &all);

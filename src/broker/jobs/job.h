@@ -59,8 +59,6 @@ enum gm_status gm_broker_task_void(struct gm_broker *broker, struct gm_broker_jo
 
 /* Every tensor that a task consumes, in the order of gm_graph_task. */
 typedef void (*gm_broker_visit)(void *ctx, const struct gm_hash *root);
-void gm_broker_task_tensors(const struct gm_broker_job *job, struct gm_task_id id,
-                            gm_broker_visit visit, void *ctx);
 /* The program, data sets and frozen tensors that it needs besides. */
 void gm_broker_task_files(const struct gm_broker_job *job, struct gm_task_id id,
                           gm_broker_visit visit, void *ctx);

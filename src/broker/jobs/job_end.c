@@ -29,7 +29,7 @@ const struct gm_broker_task *gm_broker_job_diverged(const struct gm_broker_job *
 }
 
 /* A replay or a replica has differed from the result, and nobody has decided yet. */
-static bool is_contested(const struct gm_broker_task *task)
+static bool is_contradicted(const struct gm_broker_task *task)
 {
     return task->doubted || task->replica == GM_BROKER_REPLICA_DISPUTED;
 }
@@ -68,7 +68,7 @@ static enum gm_status replica_close(struct gm_broker *broker, struct gm_broker_j
 }
 
 /* Dropping a task neither takes the pay for checked work away nor closes a dispute: a trusted
-   worker still recomputes a contested result, as it does after an unanswered challenge. */
+   worker still recomputes a contradicted result, as it does after an unanswered challenge. */
 static enum gm_status result_close(struct gm_broker *broker, struct gm_broker_job *job,
                                    const struct gm_broker_task *task)
 {
@@ -79,8 +79,8 @@ static enum gm_status result_close(struct gm_broker *broker, struct gm_broker_jo
         return GM_OK;
     if (task->replica == GM_BROKER_REPLICA_DISPUTED)
         GM_TRY(replica_close(broker, job, task));
-    if (is_contested(task)) {
-        job->dropped_contested = true;
+    if (is_contradicted(task)) {
+        job->dropped_contradicted = true;
         if (gm_broker_job_shown_state(job) == GM_JOB_CANCELLED)
             GM_TRY(gm_broker_job_record(broker, job));
         return gm_broker_unanswered_begin(broker, job, lease);
@@ -118,7 +118,7 @@ bool gm_broker_job_pay_awaited(const struct gm_broker *broker, const struct gm_b
 {
     for (size_t i = 0; !job->broken && i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = job->segments.at[i];
-        if ((segment->lease->price != 0 || gm_broker_run_contested(job, segment)) &&
+        if ((segment->lease->price != 0 || gm_broker_run_contradicted(job, segment)) &&
             segment->plan.purpose != GM_SEGMENT_DISPUTE &&
             (gm_broker_lease_open(segment->lease) || segment->query_count > 0))
             return true;

@@ -121,7 +121,7 @@ enum gm_status gm_broker_lease_reply(struct gm_broker *broker, const struct gm_b
 }
 
 /* Only the house may do this; the key was the house's when it got the lease, and may be no more. */
-static bool house_work(const struct gm_broker_lease *lease)
+static bool trusted_work(const struct gm_broker_lease *lease)
 {
     return lease->role == GM_BROKER_REPLAY || lease->role == GM_BROKER_REDO ||
            (lease->role == GM_BROKER_RESULT && lease->task.kind != GM_TASK_GRADIENT);
@@ -131,7 +131,7 @@ static bool house_work(const struct gm_broker_lease *lease)
 static uint64_t left_with(const struct gm_broker *broker, const struct gm_broker_lease *lease,
                           uint64_t mono_ms, uint64_t late_ms)
 {
-    if (house_work(lease) && !gm_broker_is_house(broker, &lease->key))
+    if (trusted_work(lease) && !gm_broker_is_house(broker, &lease->key))
         return 0;
     /* Nobody waits for a proof, so its worker need not say that it lives. */
     if (lease->role != GM_BROKER_PROOF && mono_ms > lease->heard_mono_ms &&
@@ -236,11 +236,11 @@ enum gm_status gm_broker_lease_void(struct gm_broker *broker, const struct gm_br
 }
 
 enum gm_status gm_broker_none_send(struct gm_broker *broker, uint64_t handle, uint64_t retry_ms,
-                                   const char *reason, uint32_t desk, bool hello)
+                                   const char *reason, uint32_t partition, bool hello)
 {
     struct gm_message reply = {.type = GM_MESSAGE_LEASE_NONE};
     reply.lease_none.retry_ms = retry_ms;
-    reply.lease_none.desk = desk;
+    reply.lease_none.partition = partition;
     reply.lease_none.hello = hello;
     struct gm_bytes text = {(const uint8_t *)reason, strlen(reason)};
     GM_TRY(gm_broker_out_copy(broker->out, text, &reply.lease_none.reason));

@@ -44,7 +44,7 @@ enum gm_status gm_broker_lease_void(struct gm_broker *broker,
                                     const struct gm_broker_id *id) GM_MUST_USE;
 /* LEASE_NONE that may also send the worker to another partition, or ask for its HELLO. */
 enum gm_status gm_broker_none_send(struct gm_broker *broker, uint64_t handle, uint64_t retry_ms,
-                                   const char *reason, uint32_t desk, bool hello) GM_MUST_USE;
+                                   const char *reason, uint32_t partition, bool hello) GM_MUST_USE;
 
 /* A result, as it was attested. */
 struct gm_broker_given {

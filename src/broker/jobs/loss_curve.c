@@ -90,8 +90,8 @@ enum gm_status gm_broker_loss_curve_load(struct gm_broker_job *job, uint32_t blo
     return GM_OK;
 }
 
-enum gm_status gm_broker_loss_curve_bring(struct gm_broker_job *job, uint32_t step,
-                                          struct gm_bytes points)
+enum gm_status gm_broker_loss_curve_import(struct gm_broker_job *job, uint32_t step,
+                                           struct gm_bytes points)
 {
     const size_t count = points.size_bytes / GM_POINT_BYTES;
     for (size_t i = 0; i < count && i <= step; i++) {

@@ -8,7 +8,7 @@
    so the mark is stored, undone and moved with the curve, and every client reads it as no loss. */
 #define GM_BROKER_LOSS_EMPTY_ROUND (UINT32_MAX - 1)
 
-/* The loss of this step; on the data that is held back, of the state before it. What was noted of
+/* The loss of this step, and the validation loss of the state before it. What was noted of
    the step before, and then undone, is replaced. */
 enum gm_status gm_broker_loss_curve_note(struct gm_broker_job *job, uint32_t step, bool validation,
                                          uint32_t loss) GM_MUST_USE;
@@ -16,8 +16,8 @@ enum gm_status gm_broker_loss_curve_note(struct gm_broker_job *job, uint32_t ste
 enum gm_status gm_broker_loss_curve_load(struct gm_broker_job *job, uint32_t block,
                                          struct gm_bytes bytes) GM_MUST_USE;
 /* What was noted for an earlier job, up to the state of `step`. */
-enum gm_status gm_broker_loss_curve_bring(struct gm_broker_job *job, uint32_t step,
-                                          struct gm_bytes points) GM_MUST_USE;
+enum gm_status gm_broker_loss_curve_import(struct gm_broker_job *job, uint32_t step,
+                                           struct gm_bytes points) GM_MUST_USE;
 /* A view of a block's bytes: GM_POINT_BYTES a point (message/message.h). */
 struct gm_bytes gm_broker_loss_curve_block(const struct gm_broker_job *job, uint32_t block);
 /* How many steps so far have that mark; *last is the latest of them. */

@@ -44,7 +44,7 @@ void gm_broker_dispute_end(struct gm_broker *broker, struct gm_broker_job *job,
         rerun->other = (struct gm_broker_id){{0}};
         gm_broker_segment_touch(job, rerun);
     }
-    dispute->dispute = dispute->contest.round = 0;
+    dispute->dispute = dispute->comparison.asked = 0;
     gm_broker_segment_touch(job, dispute);
     broker->out->sweep = true;
 }
@@ -54,11 +54,11 @@ static enum gm_status winner_clear(const struct gm_broker *broker, struct gm_bro
                                    const struct gm_broker_segment *loser)
 {
     struct gm_broker_segment *segment = gm_broker_segment_find(broker, &loser->other);
-    if (!gm_broker_job_over(job) || !gm_broker_unit(job)->chained || !segment->contest.doubted ||
+    if (!gm_broker_job_over(job) || !gm_broker_unit(job)->chained || !segment->comparison.doubted ||
         !gm_broker_segment_on_record(job, segment) || job->segments.zeros_step != 0 ||
         gm_broker_worker_find(broker, &segment->lease->key)->faults > 0)
         return GM_OK;
-    segment->contest.doubted = 0;
+    segment->comparison.doubted = 0;
     gm_broker_segment_touch(job, segment);
     for (uint32_t step = segment->plan.first; step < gm_broker_segment_end(segment); step++)
         GM_TRY(gm_broker_provenance_undoubt(job, step));
@@ -99,7 +99,7 @@ static enum gm_status evaluation_confirm(struct gm_broker *broker, struct gm_bro
                                          const struct gm_broker_segment *segment)
 {
     struct gm_broker_task *task = gm_broker_task_find(job, segment->lease->task);
-    if (!segment->adopted || segment->contest.doubted || task == NULL ||
+    if (!segment->adopted || segment->comparison.doubted || task == NULL ||
         task->id.kind != GM_TASK_EVALUATE)
         return GM_OK;
     job->losses.validation = gm_load_u32(segment->results.data);
@@ -216,13 +216,13 @@ enum gm_status gm_broker_segment_doubt(struct gm_broker *broker, struct gm_broke
                                        struct gm_broker_segment *segment)
 {
     char name[GM_BROKER_SEGMENT_NAME_SIZE];
-    const bool due = !segment->contest.doubted && gm_broker_segment_on_record(job, segment);
+    const bool due = !segment->comparison.doubted && gm_broker_segment_on_record(job, segment);
     struct gm_broker_segment *dispute = gm_broker_dispute_of(job, segment);
-    if (!segment->contest.doubted && dispute != NULL) { /* its worker may be asked only now */
-        dispute->contest.round_unix_ms = broker->event->now.unix_ms;
+    if (!segment->comparison.doubted && dispute != NULL) { /* its worker may be asked only now */
+        dispute->comparison.asked_unix_ms = broker->event->now.unix_ms;
         gm_broker_segment_touch(job, dispute);
     }
-    segment->contest.doubted = 1;
+    segment->comparison.doubted = 1;
     segment->second = GM_BROKER_SECOND_NONE;
     gm_broker_segment_touch(job, segment);
     if (!due)
@@ -259,7 +259,7 @@ static bool is_refuted(const struct gm_broker_job *job, const struct gm_broker_s
     if (gm_broker_divergence_claimed(job) && job->segments.claims >= 2 && clean == head &&
         gm_broker_segment_end(twin) > head)
         return true; /* it has gone through a step that gives NaN */
-    for (uint32_t step = twin->plan.first + (uint32_t)twin->contest.matched;
+    for (uint32_t step = twin->plan.first + (uint32_t)twin->comparison.matched;
          step < gm_broker_segment_end(twin) && step < clean && had_same_feed(job, twin, step);
          step++) {
         if (!gm_broker_provenance_gave(job, step, gm_broker_segment_state(twin, step + 1)))
@@ -323,7 +323,7 @@ static bool stays(const struct gm_broker_job *job, const struct gm_broker_segmen
                : gm_broker_segment_step(run) < step || gm_broker_survives_move(job, run);
 }
 
-/* Segments first, so that the runs that contest them are still there. */
+/* Segments first, so that the runs that dispute them are still there. */
 static struct gm_broker_segment *next_to_close(const struct gm_broker_job *job, uint32_t step)
 {
     struct gm_broker_segment *found = NULL;

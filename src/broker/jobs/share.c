@@ -163,7 +163,7 @@ static double factor_of(const struct gm_broker_buyers *all, const struct gm_brok
                 halved((buyer->usage.flops / flops) / ((double)buyer->weight / weight)));
 }
 
-void gm_broker_shares_survey(struct gm_broker *broker, uint64_t unix_ms)
+void gm_broker_shares_refresh(struct gm_broker *broker, uint64_t unix_ms)
 {
     struct gm_broker_buyers *all = &broker->buyers;
     all->unix_ms = unix_ms;

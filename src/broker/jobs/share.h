@@ -27,7 +27,7 @@ void gm_broker_priority_set(const struct gm_broker *broker, struct gm_broker_job
                             uint64_t priority);
 
 /* Lets usage decay, and computes weights and factors. */
-void gm_broker_shares_survey(struct gm_broker *broker, uint64_t unix_ms);
+void gm_broker_shares_refresh(struct gm_broker *broker, uint64_t unix_ms);
 /* Whether the buyer's usage has decayed so far that it may be forgotten. */
 bool gm_broker_usage_spent(const struct gm_broker *broker, const struct gm_broker_buyer *buyer);
 

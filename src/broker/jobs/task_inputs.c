@@ -37,8 +37,8 @@ static void sites_visit(const struct gm_broker_job *job, uint32_t step, uint32_t
     }
 }
 
-void gm_broker_task_tensors(const struct gm_broker_job *job, struct gm_task_id id,
-                            gm_broker_visit visit, void *ctx)
+static void task_tensors(const struct gm_broker_job *job, struct gm_task_id id,
+                         gm_broker_visit visit, void *ctx)
 {
     const struct gm_recipe *recipe = &job->recipe;
     const struct gm_broker_kept *state = gm_broker_kept_find(job, id.step);
@@ -100,12 +100,12 @@ enum gm_status gm_broker_task_inputs(const struct gm_broker_job *job, struct gm_
                                      struct gm_broker_text *out)
 {
     struct collector collector = {NULL, 0};
-    gm_broker_task_tensors(job, id, collect, &collector);
+    task_tensors(job, id, collect, &collector);
     collector.roots = gm_mem_new(collector.count, sizeof *collector.roots);
     if (collector.roots == NULL)
         return GM_NO_MEMORY;
     collector.count = 0;
-    gm_broker_task_tensors(job, id, collect, &collector);
+    task_tensors(job, id, collect, &collector);
     *out = (struct gm_broker_text){(uint8_t *)collector.roots,
                                    collector.count * sizeof *collector.roots};
     return GM_OK;
@@ -115,7 +115,7 @@ void gm_broker_lease_tensors(const struct gm_broker_job *job, const struct gm_br
                              gm_broker_visit visit, void *ctx)
 {
     if (lease->inputs.size_bytes == 0)
-        gm_broker_task_tensors(job, lease->task, visit, ctx);
+        task_tensors(job, lease->task, visit, ctx);
     else
         roots_visit((const struct gm_hash *)lease->inputs.data,
                     lease->inputs.size_bytes / sizeof(struct gm_hash), visit, ctx);

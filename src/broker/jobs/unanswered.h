@@ -1,8 +1,8 @@
-/* Unanswered audit challenges. Whoever ends a task after it saw what it would be asked may be a
-   liar or have closed a lid. The broker cannot tell, so a trusted worker does the task, too: what
-   it gives shows whether there was anything to hide. Such a lease keeps the roots of all that its
-   task is computed from; neither the job nor its step waits for the comparison, or is needed for
-   it. */
+/* Unanswered audit challenges. A worker that ends a task after it saw the challenge may be a liar,
+   or a laptop that went to sleep. The broker cannot tell, so a trusted worker does the task, too:
+   what it gives shows whether there was anything to hide. Such a lease keeps the roots of all that
+   its task is computed from; neither the job nor its step waits for the comparison, or is needed
+   for it. */
 #ifndef GM_BROKER_JOBS_UNANSWERED_H
 #define GM_BROKER_JOBS_UNANSWERED_H
 

@@ -54,7 +54,8 @@ static struct record invitation_record(const struct gm_broker_invitation *i)
 
 static struct record access_record(const struct gm_broker_stored_access *a)
 {
-    return (struct record){GM_ENTRY_ACCESS, NULL, a->version, .numbers = {a->closed, a->desks}};
+    return (struct record){GM_ENTRY_ACCESS, NULL, a->version,
+                           .numbers = {a->closed, a->partition_count}};
 }
 
 static enum gm_status record_put(struct gm_broker_out *out, struct record record)
@@ -63,7 +64,7 @@ static enum gm_status record_put(struct gm_broker_out *out, struct record record
     struct gm_buf value;
     if (record.key != NULL)
         memcpy(key.bytes, record.key, key.size_bytes = GM_KEY_SIZE);
-    gm_buf_init(&value, GM_WIRE_TEXT_MAX - 1); /* what a letter holds */
+    gm_buf_init(&value, GM_WIRE_TEXT_MAX - 1); /* what a message holds */
     gm_schema_put(record_fields, &record, &value);
     const enum gm_status status =
         value.status != GM_OK ? value.status : gm_broker_out_put(out, key, gm_buf_view(&value));
@@ -71,12 +72,12 @@ static enum gm_status record_put(struct gm_broker_out *out, struct record record
     return status;
 }
 
-/* Also for the ledger's replica and the other partitions. */
+/* Also for the ledger's mirror and the other partitions. */
 static enum gm_status record_publish(struct gm_broker *broker, struct record record)
 {
     GM_TRY(record_put(broker->out, record));
     const struct gm_entry entry = broker->out->entries[broker->out->entry_count - 1];
-    if (record.kind != GM_ENTRY_INVITATION && broker->config.desk == 1)
+    if (record.kind != GM_ENTRY_INVITATION && broker->config.partition == 1)
         GM_TRY(gm_broker_members_tell(broker, &entry));
     return gm_broker_ledger_revise(broker);
 }
@@ -166,15 +167,16 @@ enum gm_status gm_broker_invitation_store(struct gm_broker *broker,
 enum gm_status gm_broker_members_begin(struct gm_broker *broker)
 {
     struct gm_broker_stored_access *access = &broker->roster.access;
-    const uint32_t desks = broker->config.desk == 1 ? broker->config.desks : 0;
-    const bool grown =
-        desks > access->desks && (broker->roster.member_count > 0 || broker->roster.closed);
+    const uint32_t partition_count =
+        broker->config.partition == 1 ? broker->config.partition_count : 0;
+    const bool grown = partition_count > access->partition_count &&
+                       (broker->roster.member_count > 0 || broker->roster.closed);
     if (!grown && access->closed == broker->roster.closed)
         return GM_OK;
     for (size_t i = 0; grown && i < broker->roster.member_count; i++)
         GM_TRY(record_publish(broker, member_record(broker->roster.members[i])));
     *access = (struct gm_broker_stored_access){gm_broker_members_version(broker),
-                                               broker->roster.closed, desks};
+                                               broker->roster.closed, partition_count};
     return record_publish(broker, access_record(access));
 }
 

@@ -114,7 +114,7 @@ enum gm_status gm_broker_members_request(struct gm_broker *broker)
     struct gm_error err = {.status = GM_OK};
     struct gm_key_public key = {{0}};
     struct gm_hash id = {{0}};
-    if (broker->config.desk > 1)
+    if (broker->config.partition > 1)
         return gm_broker_out_error(broker->out, handle, GM_STALE, 0,
                                    "partition 1 keeps the members, and it cannot be reached");
     if (message->type == GM_MESSAGE_MEMBERS_ASK)

@@ -94,11 +94,7 @@ static const struct rule rules[] = {
 
 static bool signs_terms(const struct gm_broker_config *config, const struct gm_key_public *key)
 {
-    for (size_t i = 0; i < config->operator_count; i++) {
-        if (gm_key_public_equal(&config->operators[i], key))
-            return true;
-    }
-    return false;
+    return gm_key_public_among(key, config->operators, config->operator_count);
 }
 
 static bool may_have_money(const struct gm_broker *broker, const struct gm_key_public *key)

@@ -1,8 +1,6 @@
-/* The broker's figures for Prometheus, in its text format 0.0.4. No label per key or lease: their
+/* The broker's metrics for Prometheus, in its text format 0.0.4. No label per key or lease: their
    number has no bound. */
 #include <inttypes.h>
-#include <stdio.h>
-#include <string.h>
 
 #include "base/buf_print.h"
 #include "broker/billing/terms.h"
@@ -69,7 +67,7 @@ struct gm_broker_census gm_broker_census_take(const struct gm_broker *broker, ui
             census.devices++;
             census.memory_bytes += said.figures.memory_bytes;
         }
-        *(peer->house ? &census.house_workers : &census.workers) += census.devices > before;
+        *(peer->house ? &census.trusted_workers : &census.workers) += census.devices > before;
     }
     keys_count(broker, &census);
     return census;
@@ -179,7 +177,7 @@ static void census_put(const struct gm_broker_census *census, struct gm_buf *out
            (double)census->workers);
     figure(out, "gradmill_house_workers", "gauge",
            "Trusted workers with a device that was heard in the last minute.",
-           (double)census->house_workers);
+           (double)census->trusted_workers);
     figure(out, "gradmill_devices", "gauge", "Devices of both kinds of worker.",
            (double)census->devices);
     figure(out, "gradmill_keys_banned", "gauge",

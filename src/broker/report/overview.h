@@ -9,7 +9,7 @@
 enum { GM_OVERVIEW_BYTES_MAX = 16 << 20 };
 
 /* Jobs with their curves, workers, offers, the ledger in sum. An object that is left open: the
-   caller adds what he knows, and closes it. */
+   caller adds what it knows, and closes it. */
 void gm_broker_overview(const struct gm_broker *broker, struct gm_broker_time now,
                         struct gm_buf *out);
 /* The anomalies alone; left open in the same way. */
@@ -28,7 +28,7 @@ bool gm_broker_story(struct gm_broker *broker, struct gm_broker_time now, struct
 
 /* Workers and devices are those that are online. */
 struct gm_broker_census {
-    uint64_t jobs_running, workers, house_workers, devices, memory_bytes;
+    uint64_t jobs_running, workers, trusted_workers, devices, memory_bytes;
     uint64_t members, worker_members, buyer_members, banned;
 };
 struct gm_broker_census gm_broker_census_take(const struct gm_broker *broker, uint64_t mono_ms);

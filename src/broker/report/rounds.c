@@ -1,8 +1,6 @@
 #include "broker/report/rounds.h"
 
-#include <stdarg.h>
 #include <stdio.h>
-#include <string.h>
 
 #include "base/text.h"
 #include "broker/billing/budget.h"
@@ -21,15 +19,6 @@ const char *gm_broker_round_task_text(const struct gm_broker_job *job, struct gm
         return gm_broker_unit(job)->segment_name(task, out);
     (void)snprintf(out, GM_BROKER_SEGMENT_NAME_SIZE, "the outer step of round %u", task.step + 1);
     return out;
-}
-
-void gm_broker_text_append(char out[static GM_WIRE_TEXT_MAX], const char *format, ...)
-{
-    const size_t length = strlen(out);
-    va_list arguments;
-    va_start(arguments, format);
-    (void)vsnprintf(out + length, GM_WIRE_TEXT_MAX - length, format, arguments);
-    va_end(arguments);
 }
 
 /* ---- the replicas ---- */
@@ -93,25 +82,25 @@ static void replicas_tell(const struct gm_broker *broker, const struct gm_broker
                           const struct round *round, char out[static GM_WIRE_TEXT_MAX])
 {
     const uint32_t replicas = job->recipe.diloco.replicas;
-    gm_broker_text_append(out, "%sround %u of %u: %u of %u replicas delivered",
-                          gm_broker_job_repeats(job) ? "rechecking " : "", job->step + 1,
-                          job->recipe.step_count, replicas - round->open, replicas);
+    gm_text_append(out, GM_WIRE_TEXT_MAX, "%sround %u of %u: %u of %u replicas delivered",
+                   gm_broker_job_repeats(job) ? "rechecking " : "", job->step + 1,
+                   job->recipe.step_count, replicas - round->open, replicas);
     if (round->at[RUNNING] > 0)
-        gm_broker_text_append(out, ", %u running (%s%u of %u inner steps)", round->at[RUNNING],
-                              round->at[RUNNING] > 1 ? "the slowest has " : "", round->slowest,
-                              round->length);
+        gm_text_append(out, GM_WIRE_TEXT_MAX, ", %u running (%s%u of %u inner steps)",
+                       round->at[RUNNING], round->at[RUNNING] > 1 ? "the slowest has " : "",
+                       round->slowest, round->length);
     if (round->at[UPLOADING] > 0)
-        gm_broker_text_append(out, ", %u uploading", round->at[UPLOADING]);
+        gm_text_append(out, GM_WIRE_TEXT_MAX, ", %u uploading", round->at[UPLOADING]);
     if (round->at[IN_AUDIT] > 0)
-        gm_broker_text_append(out, ", %u in audit", round->at[IN_AUDIT]);
+        gm_text_append(out, GM_WIRE_TEXT_MAX, ", %u in audit", round->at[IN_AUDIT]);
     if (round->at[WAITING] > 0)
-        gm_broker_text_append(out, ", %u waiting for %s", round->at[WAITING],
-                              gm_broker_spare_nano(broker, job) <
-                                      gm_broker_need_nano(broker, job, GM_TASK_GRADIENT)
-                                  ? "room in the budget"
-                                  : "a worker");
+        gm_text_append(out, GM_WIRE_TEXT_MAX, ", %u waiting for %s", round->at[WAITING],
+                       gm_broker_spare_nano(broker, job) <
+                               gm_broker_need_nano(broker, job, GM_TASK_GRADIENT)
+                           ? "room in the budget"
+                           : "a worker");
     if (round->twice > 0)
-        gm_broker_text_append(out, "; %u late and leased again", round->twice);
+        gm_text_append(out, GM_WIRE_TEXT_MAX, "; %u late and leased again", round->twice);
 }
 
 /* What trusted workers have to do; NULL: nothing. */
@@ -153,8 +142,9 @@ static struct devices devices_of(const struct gm_broker *broker, const struct gm
 static void old_tell(struct devices devices, char out[static GM_WIRE_TEXT_MAX])
 {
     if (devices.old > 0)
-        gm_broker_text_append(out, "; %u connected device%s a gradmill that is too old for DiLoCo",
-                              devices.old, devices.old == 1 ? " has" : "s have");
+        gm_text_append(out, GM_WIRE_TEXT_MAX,
+                       "; %u connected device%s a gradmill that is too old for DiLoCo", devices.old,
+                       devices.old == 1 ? " has" : "s have");
 }
 
 static unsigned long long mib(uint64_t bytes)
@@ -170,19 +160,19 @@ void gm_broker_no_device_append(const struct gm_broker *broker, const struct gm_
     const uint64_t device_bytes = gm_fit_device_bytes(&job->sizes),
                    held_bytes = gm_fit_held_bytes(job->sizes.state_bytes, job->sizes.weights_bytes);
     const uint64_t shared_bytes = GM_FIT_SHARED_PART * held_bytes;
-    gm_broker_text_append(out,
-                          ", with at least %llu MiB on a GPU and %llu MiB on its host, or with "
-                          "--memory %lluMiB on a CPU",
-                          mib(device_bytes), mib(held_bytes),
-                          mib(shared_bytes > device_bytes ? shared_bytes : device_bytes));
+    gm_text_append(out, GM_WIRE_TEXT_MAX,
+                   ", with at least %llu MiB on a GPU and %llu MiB on its host, or with "
+                   "--memory %lluMiB on a CPU",
+                   mib(device_bytes), mib(held_bytes),
+                   mib(shared_bytes > device_bytes ? shared_bytes : device_bytes));
     old_tell(devices, out);
     if (devices.unwilling > 0)
-        gm_broker_text_append(out, "; %u connected device%s no segments", devices.unwilling,
-                              devices.unwilling == 1 ? " offers" : "s offer");
+        gm_text_append(out, GM_WIRE_TEXT_MAX, "; %u connected device%s no segments",
+                       devices.unwilling, devices.unwilling == 1 ? " offers" : "s offer");
     if (others > 0)
-        gm_broker_text_append(
-            out, "; %u connected device%s too small, too slow, too expensive or not admitted",
-            others, others == 1 ? " is" : "s are");
+        gm_text_append(out, GM_WIRE_TEXT_MAX,
+                       "; %u connected device%s too small, too slow, too expensive or not admitted",
+                       others, others == 1 ? " is" : "s are");
 }
 
 static void replays_tell(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -195,9 +185,9 @@ static void replays_tell(const struct gm_broker *broker, const struct gm_broker_
             job->segments.at[i]->adopted && job->segments.at[i]->second != GM_BROKER_SECOND_NONE;
     }
     if (checked > waiting)
-        gm_broker_text_append(out, "; %u being replayed", checked - waiting);
+        gm_text_append(out, GM_WIRE_TEXT_MAX, "; %u being replayed", checked - waiting);
     if (waiting > 0)
-        gm_broker_text_append(out, "; %u waiting for a replay by another key", waiting);
+        gm_text_append(out, GM_WIRE_TEXT_MAX, "; %u waiting for a replay by another key", waiting);
 }
 
 bool gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -210,26 +200,26 @@ bool gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker
     char name[GM_BROKER_SEGMENT_NAME_SIZE];
     out[0] = '\0';
     if (no_device) {
-        gm_broker_text_append(out, "waits for a worker that can run a replica");
+        gm_text_append(out, GM_WIRE_TEXT_MAX, "waits for a worker that can run a replica");
         gm_broker_no_device_append(broker, job, mono_ms, out);
-        gm_broker_text_append(out, "; ");
+        gm_text_append(out, GM_WIRE_TEXT_MAX, "; ");
     }
     if (round.open > 0)
         replicas_tell(broker, job, &round, out);
     else if (trusted != NULL)
-        gm_broker_text_append(out, "%s is %s a trusted worker",
-                              gm_broker_round_task_text(job, trusted->id, name),
-                              trusted->state == GM_BROKER_READY ? "ready for" : "running on");
+        gm_text_append(out, GM_WIRE_TEXT_MAX, "%s is %s a trusted worker",
+                       gm_broker_round_task_text(job, trusted->id, name),
+                       trusted->state == GM_BROKER_READY ? "ready for" : "running on");
     else
-        gm_broker_text_append(out, "%u of %u rounds are computed", job->step,
-                              job->recipe.step_count);
+        gm_text_append(out, GM_WIRE_TEXT_MAX, "%u of %u rounds are computed", job->step,
+                       job->recipe.step_count);
     if (round.evaluations > 0)
-        gm_broker_text_append(out, "; %u evaluation%s to come", round.evaluations,
-                              gm_text_s(round.evaluations));
+        gm_text_append(out, GM_WIRE_TEXT_MAX, "; %u evaluation%s to come", round.evaluations,
+                       gm_text_s(round.evaluations));
     replays_tell(broker, job, out);
     if (wants && !no_device)
         old_tell(devices_of(broker, job, mono_ms), out);
     if (wants && job->failure[0] != '\0')
-        gm_broker_text_append(out, "; last failure: %.200s", job->failure);
+        gm_text_append(out, GM_WIRE_TEXT_MAX, "; last failure: %.200s", job->failure);
     return no_device;
 }

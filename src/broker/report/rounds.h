@@ -6,10 +6,6 @@
 #include "broker/state/segment/unit.h"
 #include "broker/state/state.h"
 
-/* What does not fit is cut off. */
-void gm_broker_text_append(char out[static GM_WIRE_TEXT_MAX], const char *format, ...)
-    GM_PRINTF(2, 3);
-
 /* How far the running round is, or what it waits for. Returns whether that is a worker. */
 bool gm_broker_round_text(const struct gm_broker *broker, const struct gm_broker_job *job,
                           uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX]);

@@ -111,12 +111,14 @@ bool gm_broker_segments_text(const struct gm_broker *broker, const struct gm_bro
         job->segments.supply.capacity.segment_devices == 0)
         gm_broker_no_device_append(broker, job, mono_ms, out);
     if (checked > 0)
-        gm_broker_text_append(out, "; %u segment%s being replayed, %u waiting for another key",
-                              checked - waiting, gm_text_s(checked - waiting), waiting);
+        gm_text_append(out, GM_WIRE_TEXT_MAX,
+                       "; %u segment%s being replayed, %u waiting for another key",
+                       checked - waiting, gm_text_s(checked - waiting), waiting);
     if (gm_recipe_saves(&job->recipe) && (tip == NULL || waiting > 0))
-        gm_broker_text_append(out, "; workers that predate checkpoints cannot run its segments");
+        gm_text_append(out, GM_WIRE_TEXT_MAX,
+                       "; workers that predate checkpoints cannot run its segments");
     if (job->failure[0] != '\0' && tip == NULL)
-        gm_broker_text_append(out, "; last failure: %.250s", job->failure);
+        gm_text_append(out, GM_WIRE_TEXT_MAX, "; last failure: %.250s", job->failure);
     return true;
 }
 

@@ -16,6 +16,7 @@
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/table.h"
+#include "kernels/dialect.h"
 
 enum {
     ONLINE_MS = 60000,
@@ -37,13 +38,6 @@ const char *gm_broker_key_name(const struct gm_broker *broker, const struct gm_k
 }
 
 /* ---- jobs ---- */
-
-static double loss_from(uint32_t bits)
-{
-    float value;
-    memcpy(&value, &bits, sizeof value);
-    return value;
-}
 
 static uint64_t seconds_left(const struct gm_broker_job *job)
 {
@@ -78,8 +72,8 @@ void gm_broker_job_row(const struct gm_broker *broker, const struct gm_broker_jo
     gm_row_count(row, "replicas", job->recipe.diloco.replicas);
     gm_row_count(row, "inner_steps", job->recipe.diloco.inner_steps);
     gm_row_real(row, "progress", steps > 0 ? (double)step / steps : 0);
-    gm_row_real(row, "loss", loss_from(gm_broker_loss_newest(job)));
-    gm_row_real(row, "loss_validation", loss_from(gm_broker_loss_curve_validation(job)));
+    gm_row_real(row, "loss", gm_bits_f32(gm_broker_loss_newest(job)));
+    gm_row_real(row, "loss_validation", gm_bits_f32(gm_broker_loss_curve_validation(job)));
     gm_row_count(row, "tokens_per_s", gm_broker_job_over(job) ? 0 : job->timing.tokens_per_s);
     gm_row_count(row, "seconds_left", seconds_left(job));
     gm_row_count(row, "reissued", job->reissued);
@@ -114,8 +108,8 @@ bool gm_broker_device_online(const struct gm_broker *broker, const struct gm_bro
            gm_broker_device_describe(broker, peer, slot, out);
 }
 
-uint32_t gm_broker_devices_online(const struct gm_broker *broker, const struct gm_broker_peer *peer,
-                                  uint64_t mono_ms)
+static uint32_t devices_online(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                               uint64_t mono_ms)
 {
     struct gm_broker_description said;
     uint32_t count = 0;
@@ -156,7 +150,7 @@ const struct gm_key_public *gm_broker_worker_at(const struct gm_broker *broker, 
         return &broker->workers[at]->key;
     const struct gm_broker_peer *peer = broker->peers[at - broker->worker_count];
     const bool listed = gm_broker_worker_find(broker, &peer->key) == NULL &&
-                        (gm_broker_devices_online(broker, peer, mono_ms) > 0 ||
+                        (devices_online(broker, peer, mono_ms) > 0 ||
                          gm_broker_worker_trouble(peer, mono_ms)[0] != '\0');
     return listed ? &peer->key : NULL;
 }
@@ -190,7 +184,7 @@ static void devices_add(const struct gm_broker *broker, const struct gm_key_publ
     for (uint32_t i = 0; i < GM_SLOTS_MAX; i++) {
         if (!gm_broker_device_online(broker, peer, i, mono_ms, &devices[count]))
             continue;
-        const struct gm_broker_figures *said = &devices[count++].figures;
+        const struct gm_broker_device_metrics *said = &devices[count++].figures;
         const double pace = peer->slots[i].pace.flops_per_s; /* of its last shards or segment */
         const uint64_t rate = pace >= 1 && pace < 1e17
                                   ? (uint64_t)pace
@@ -215,7 +209,7 @@ static void devices_add(const struct gm_broker *broker, const struct gm_key_publ
 
 static void record_add(const struct gm_broker_worker *worker, struct gm_row *row)
 {
-    const struct gm_broker_escrow *pay = &worker->purse.escrow;
+    const struct gm_broker_escrow *pay = &worker->pay.escrow;
     uint64_t proven = 0;
     for (uint32_t i = 0; i < worker->proven_count; i++)
         proven += worker->proven[i].flops_per_s;
@@ -250,7 +244,7 @@ void gm_broker_worker_row(const struct gm_broker *broker, const struct gm_key_pu
     /* Busy and idle workers rank alike, so that rows do not change places with every task. */
     if (banned != NULL)
         gm_row_begin(row, "banned", 1);
-    else if (gm_broker_devices_online(broker, gm_broker_peer_find(broker, key), mono_ms) == 0)
+    else if (devices_online(broker, gm_broker_peer_find(broker, key), mono_ms) == 0)
         gm_row_begin(row, "offline", 2);
     else
         gm_row_begin(row, is_busy(broker, key) ? "busy" : "idle", 0);

@@ -27,8 +27,6 @@ const struct gm_key_public *gm_broker_worker_at(const struct gm_broker *broker, 
 /* Whether the device was heard in the last minute. `peer` may be NULL. */
 bool gm_broker_device_online(const struct gm_broker *broker, const struct gm_broker_peer *peer,
                              uint32_t slot, uint64_t mono_ms, struct gm_broker_description *out);
-uint32_t gm_broker_devices_online(const struct gm_broker *broker, const struct gm_broker_peer *peer,
-                                  uint64_t mono_ms);
 /* What a worker has reported lately; "": nothing. `peer` may be NULL, here and below. */
 const char *gm_broker_worker_trouble(const struct gm_broker_peer *peer, uint64_t mono_ms);
 /* The versions of its devices that are online, each once. */

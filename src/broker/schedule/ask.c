@@ -57,9 +57,9 @@ static enum gm_status idle_reply(struct gm_broker *broker, const struct gm_broke
                                  uint64_t retry_ms)
 {
     char text[GM_WIRE_TEXT_MAX];
-    /* A worker says HELLO wherever it is sent, even to the desk that it is at. A market without
-       desks answers for any. */
-    const uint32_t here = broker->config.desk > 0 ? broker->config.desk : 1;
+    /* A worker says HELLO wherever it is sent, even to its current partition. A market without
+       partitions answers for any. */
+    const uint32_t here = broker->config.partition > 0 ? broker->config.partition : 1;
     gm_broker_idle_text(broker, request, text);
     return gm_broker_none_send(broker, request->handle, retry_ms, text,
                                gm_broker_needs_hello(broker, request) ? here : 0,
@@ -327,9 +327,9 @@ static enum gm_status parked_try(struct gm_broker *broker, struct gm_broker_park
     }
     if (why != NULL)
         return gm_broker_none_reply(broker, request->handle, RETRY_MS, why);
-    const uint32_t desk = gm_broker_partition_with_work(broker, request);
-    if (desk != 0)
-        return gm_broker_none_send(broker, request->handle, 0, "", desk, false);
+    const uint32_t partition = gm_broker_partition_with_work(broker, request);
+    if (partition != 0)
+        return gm_broker_none_send(broker, request->handle, 0, "", partition, false);
     if (broker->event->now.mono_ms >= request->until_mono_ms)
         return idle_reply(broker, request, 0);
     *served = false;

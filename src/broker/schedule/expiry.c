@@ -1,6 +1,5 @@
 #include "broker/schedule/expiry.h"
 
-#include <assert.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -26,8 +25,8 @@ enum gm_status gm_broker_lease_expire(struct gm_broker *broker, struct gm_broker
                               gm_broker_job_find(broker, &lease->job)->sizes.delivery_bytes, false);
     if (lease->segment != NULL)
         return gm_broker_segment_lose(broker, lease->segment, why);
-    return gm_broker_answer_owed(lease) ? gm_broker_silence(broker, lease, why)
-                                        : gm_broker_lease_end(broker, lease, why);
+    return gm_broker_challenge_is_open(lease) ? gm_broker_silence(broker, lease, why)
+                                              : gm_broker_lease_end(broker, lease, why);
 }
 
 /* Nobody will ask about it in earnest any more. */

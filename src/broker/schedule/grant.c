@@ -1,7 +1,5 @@
 #include "broker/schedule/grant.h"
 
-#include <assert.h>
-
 #include "base/mem.h"
 #include "broker/billing/pay.h"
 #include "broker/devices/fit.h"
@@ -19,8 +17,8 @@
 
 enum { PROCESSOR_FLOPS_PER_S = 1000000000 }; /* at least, for a deadline */
 
-/* The house's device may be wrong: it never accuses anybody alone, and where it was found out the
-   processor does all that is left to do. */
+/* A trusted worker's device may be faulty. It never convicts anybody alone, and once it was found
+ * faulty, the CPU does the rest. */
 static bool processor_due(const struct gm_broker *broker, const struct gm_broker_offer *offer,
                           const struct gm_broker_parked *request)
 {
@@ -107,7 +105,7 @@ enum gm_status gm_broker_grant(struct gm_broker *broker, const struct gm_broker_
     const bool by_processor = processor_due(broker, offer, request);
     const uint64_t price = gm_broker_price_for(
         broker, job, offer->task, backup ? GM_BROKER_RESULT : offer->role, &request->key);
-    /* Who is late with the answer for the task's result has lost it now. */
+    /* A worker whose answer for the task's result is late has now lost the task. */
     if (offer->role == GM_BROKER_RESULT && offer->task->state != GM_BROKER_READY)
         GM_TRY(gm_broker_lease_expire(broker, gm_broker_lease_find(broker, &offer->task->lease)));
     GM_TRY(gm_broker_lease_begin(broker, job, request, &lease));

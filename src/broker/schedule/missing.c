@@ -3,9 +3,9 @@
 #include <stdio.h>
 
 #include "base/text.h"
-#include "broker/billing/bond.h"
 #include "broker/billing/budget.h"
 #include "broker/billing/settle.h"
+#include "broker/billing/stake.h"
 #include "broker/jobs/access.h"
 #include "broker/jobs/ban.h"
 #include "broker/jobs/job.h"

@@ -57,7 +57,7 @@ void gm_broker_notice_make(struct gm_broker *broker, uint64_t mono_ms, struct gm
     out->waiting = gm_u64_min(wants.workers, broker->partitions.wants.workers);
     out->house = gm_u64_min(wants.house, broker->partitions.wants.house);
     broker->partitions.wants = wants;
-    for (uint32_t i = 0; i < broker->config.desks; i++)
+    for (uint32_t i = 0; i < broker->config.partition_count; i++)
         out->seen[i] = broker->partitions.at[i].seen;
 }
 
@@ -74,17 +74,17 @@ static bool is_needed_site(const struct gm_broker *broker, const struct gm_broke
 /* A site that a job needs here leaves only for another federated job: ordinary tasks could keep it
    away for good. A trusted worker leaves those alone who have more of them, unless there is nothing
    to do here. */
-static bool has_work(const struct gm_broker *broker, const struct gm_broker_partition *desk,
+static bool has_work(const struct gm_broker *broker, const struct gm_broker_partition *partition,
                      const struct gm_broker_parked *request, uint64_t now_ms)
 {
-    const uint64_t guests = now_ms < desk->guests_mono_ms + TRAVEL_MS ? desk->guests : 0;
-    if (request->site_count > 0 && desk->notice.sites > 0)
+    const uint64_t guests = now_ms < partition->guests_mono_ms + TRAVEL_MS ? partition->guests : 0;
+    if (request->site_count > 0 && partition->notice.sites > 0)
         return true;
     if (!request->house)
-        return desk->notice.waiting > guests && !is_needed_site(broker, request);
-    return desk->notice.house > 0 && guests == 0 &&
+        return partition->notice.waiting > guests && !is_needed_site(broker, request);
+    return partition->notice.house > 0 && guests == 0 &&
            (gm_broker_jobs_running(broker) == 0 ||
-            houses_count(broker, now_ms) > desk->notice.houses);
+            houses_count(broker, now_ms) > partition->notice.houses);
 }
 
 uint32_t gm_broker_partition_with_work(struct gm_broker *broker,
@@ -95,12 +95,14 @@ uint32_t gm_broker_partition_with_work(struct gm_broker *broker,
     if (peer == NULL || (peer->features & GM_FEATURE_PARTITIONS) == 0 ||
         now_ms < request->since_mono_ms + IDLE_MS)
         return 0;
-    for (uint32_t number = 1; number <= broker->config.desks; number++) {
-        struct gm_broker_partition *desk = &broker->partitions.at[number - 1];
-        if (!gm_broker_partition_served(broker, number) || !has_work(broker, desk, request, now_ms))
+    for (uint32_t number = 1; number <= broker->config.partition_count; number++) {
+        struct gm_broker_partition *partition = &broker->partitions.at[number - 1];
+        if (!gm_broker_partition_served(broker, number) ||
+            !has_work(broker, partition, request, now_ms))
             continue;
-        desk->guests = now_ms < desk->guests_mono_ms + TRAVEL_MS ? desk->guests + 1 : 1;
-        desk->guests_mono_ms = now_ms;
+        partition->guests =
+            now_ms < partition->guests_mono_ms + TRAVEL_MS ? partition->guests + 1 : 1;
+        partition->guests_mono_ms = now_ms;
         peer->sent = true;
         return number;
     }

@@ -17,10 +17,10 @@ bool gm_broker_made_state(const struct gm_broker_job *job, const struct gm_key_p
 /* Whether the slot would get the job's next tasks, and has its model. */
 bool gm_broker_could_serve(const struct gm_broker *broker, const struct gm_broker_job *job,
                            const struct gm_broker_parked *request);
-/* House workers: initial states, reductions and updates first, then replays of other keys' results,
-   then evaluations, what answers are owed for, and gradients; others: replicas of others' results,
-   then gradients. All of it within the memory and the profiles that the slot offers, and what its
-   line carries. Among jobs: the one with the least work done. False: nothing. */
+/* Trusted workers get initial states, reductions and updates first, then replays of other keys'
+ * results, then evaluations, tasks with unanswered challenges, and gradients. Others get second
+ * runs, then gradients. A task must fit the slot's memory, profiles and bandwidth. The job with the
+ * least work done goes first. Returns false if there is no task. */
 bool gm_broker_pick(const struct gm_broker *broker, const struct gm_broker_parked *request,
                     struct gm_broker_offer *out);
 

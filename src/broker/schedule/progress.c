@@ -1,6 +1,5 @@
 #include "broker/schedule/progress.h"
 
-#include <assert.h>
 #include <stdio.h>
 
 #include "broker/billing/budget.h"
@@ -16,8 +15,8 @@
 
 static const uint64_t STOPPED_MAX_MS = (uint64_t)30 * 24 * 3600 * 1000;
 
-/* The replay is for the sake of who left the task before; the house can compare that without the
-   job, too. */
+/* The replay only checks the worker that left the task earlier, and a trusted worker can do that
+ * without the job. */
 static bool may_be_dropped(const struct gm_broker_task *task)
 {
     return task->state == GM_BROKER_ACCEPTED && task->replay == GM_BROKER_FORCED &&

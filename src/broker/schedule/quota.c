@@ -84,7 +84,7 @@ struct gm_broker_quota gm_broker_quota(const struct gm_broker *broker,
 
 /* ---- what keys hold ---- */
 
-enum gm_status gm_broker_buyers_survey(struct gm_broker *broker, uint64_t unix_ms)
+enum gm_status gm_broker_buyers_refresh(struct gm_broker *broker, uint64_t unix_ms)
 {
     struct gm_broker_buyer *buyer = NULL;
     for (size_t i = 0; i < broker->buyers.count; i++) {
@@ -110,14 +110,14 @@ enum gm_status gm_broker_buyers_survey(struct gm_broker *broker, uint64_t unix_m
     }
     for (size_t i = 0; i < broker->buyers.count; i++)
         broker->buyers.at[i]->unfunded = gm_broker_quota(broker, broker->buyers.at[i]).unfunded;
-    gm_broker_shares_survey(broker, unix_ms);
+    gm_broker_shares_refresh(broker, unix_ms);
     return GM_OK;
 }
 
 enum gm_status gm_broker_buyers_tick(struct gm_broker *broker)
 {
     struct gm_broker_buyers *all = &broker->buyers;
-    enum gm_status status = gm_broker_buyers_survey(broker, broker->event->now.unix_ms);
+    enum gm_status status = gm_broker_buyers_refresh(broker, broker->event->now.unix_ms);
     size_t kept = 0;
     for (size_t i = 0; i < all->count; i++) {
         struct gm_broker_buyer *buyer = all->at[i];

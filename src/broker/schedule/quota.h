@@ -16,7 +16,7 @@ struct gm_broker_quota gm_broker_quota(const struct gm_broker *broker,
 
 /* Counts what each key holds, and brings the shares up to date: after loading, and with each tick.
  */
-enum gm_status gm_broker_buyers_survey(struct gm_broker *broker, uint64_t unix_ms) GM_MUST_USE;
+enum gm_status gm_broker_buyers_refresh(struct gm_broker *broker, uint64_t unix_ms) GM_MUST_USE;
 /* The same, and forgets keys that hold nothing. */
 enum gm_status gm_broker_buyers_tick(struct gm_broker *broker) GM_MUST_USE;
 

@@ -102,7 +102,7 @@ enum gm_status gm_broker_share_ask(struct gm_broker *broker, const struct gm_msg
     memcpy(after.bytes, ask->after, GM_KEY_BYTES);
     if (gm_key_public_equal(&after, &first)) {
         GM_TRY(gm_broker_buyer_get(broker, &event->peer, &own));
-        GM_TRY(gm_broker_buyers_survey(broker, event->now.unix_ms));
+        GM_TRY(gm_broker_buyers_refresh(broker, event->now.unix_ms));
     }
     const struct gm_broker_buyer *buyer = all ? buyer_after(broker, &after) : own;
     return buyer != NULL ? share_reply(broker, buyer)

@@ -92,7 +92,7 @@ static enum gm_status spares_drop(struct gm_broker *broker, const struct gm_brok
         if (broker->staged[i]->spare)
             GM_TRY(gm_broker_staged_remove(broker, i));
     }
-    return gm_broker_buyers_survey(broker, broker->event->now.unix_ms);
+    return gm_broker_buyers_refresh(broker, broker->event->now.unix_ms);
 }
 
 enum gm_status gm_broker_stage(struct gm_broker *broker)

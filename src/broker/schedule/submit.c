@@ -121,7 +121,7 @@ static enum gm_status job_inherit(struct gm_broker *broker, struct gm_broker_job
         if (state_is_there(broker, kept))
             GM_TRY(gm_broker_kept_add(job, kept->step, kept->roots, kept->root_count));
     }
-    GM_TRY(gm_broker_loss_curve_bring(job, failed->step, gm_buf_view(&failed->losses.curve)));
+    GM_TRY(gm_broker_loss_curve_import(job, failed->step, gm_buf_view(&failed->losses.curve)));
     return gm_broker_job_go_on(broker, job, gm_broker_kept_find(failed, failed->step));
 }
 
@@ -170,7 +170,7 @@ static enum gm_status job_take_over(struct gm_broker *broker, struct gm_broker_j
         GM_TRY(gm_broker_kept_add(job, move->best_step, (const struct gm_hash *)move->best.data,
                                   kept.root_count));
     job->segments.moved_steps = kept.step;
-    GM_TRY(gm_broker_loss_curve_bring(job, kept.step, move->losses));
+    GM_TRY(gm_broker_loss_curve_import(job, kept.step, move->losses));
     return gm_broker_job_go_on(broker, job, &kept);
 }
 
@@ -304,7 +304,7 @@ static enum gm_status recipe_look(const struct gm_broker *broker, const struct g
         status = gm_recipe_decode(bytes, &recipe, NULL);
     if (status != GM_OK)
         return gm_broker_passes(status) ? status : GM_OK;
-    *brought = gm_broker_recipe_brought(broker, &recipe);
+    *brought = gm_broker_recipe_uploaded(broker, &recipe);
     gm_recipe_fini(&recipe);
     return GM_OK;
 }
@@ -430,7 +430,7 @@ enum gm_status gm_broker_cancel(struct gm_broker *broker, const struct gm_msg_ca
         GM_TRY(gm_broker_job_record(broker, job));
         gm_broker_stages_release(broker);
         /* The budget is back in the account, and must not count twice. */
-        GM_TRY(gm_broker_buyers_survey(broker, broker->event->now.unix_ms));
+        GM_TRY(gm_broker_buyers_refresh(broker, broker->event->now.unix_ms));
     }
     return gm_broker_ok(broker);
 }

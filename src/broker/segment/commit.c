@@ -276,8 +276,8 @@ static enum gm_status commit_take(struct gm_broker *broker, struct gm_broker_job
         GM_TRY(gm_broker_text_set(&segment->results, commit->results));
     pace_note(broker, job, segment);
     /* Two runs that differ are told at once. */
-    segment->contested |= gm_broker_run_contested(job, segment);
-    segment->finish |= segment->contested;
+    segment->contradicted |= gm_broker_run_contradicted(job, segment);
+    segment->finish |= segment->contradicted;
     if (!finished)
         gm_broker_segment_extend(broker, job, segment);
     gm_broker_mark_set(&segment->lease->mark);

@@ -67,7 +67,7 @@ static bool is_run_of(const struct gm_broker_segment *segment, struct gm_task_id
 {
     return segment->plan.purpose == GM_SEGMENT_TRAIN &&
            gm_task_id_equal(segment->lease->task, task) &&
-           (!segment->adopted || (task.kind == GM_TASK_EVALUATE && !segment->contest.doubted));
+           (!segment->adopted || (task.kind == GM_TASK_EVALUATE && !segment->comparison.doubted));
 }
 
 static uint32_t run_count(const struct gm_broker_job *job, struct gm_task_id task)
@@ -181,8 +181,8 @@ static bool is_too_slow(const struct gm_broker *broker, const struct gm_broker_j
 
 /* A trusted worker must be free for outer steps and other jobs, and leaves the pay to idle
  * providers. */
-static bool house_may_run(const struct gm_broker *broker, const struct gm_broker_job *job,
-                          const struct gm_broker_parked *request)
+static bool trusted_may_run(const struct gm_broker *broker, const struct gm_broker_job *job,
+                            const struct gm_broker_parked *request)
 {
     const struct gm_broker_job_supply *supply = &job->segments.supply;
     const uint64_t waited_ms = broker->event->now.mono_ms - job->step_mono_ms;
@@ -213,13 +213,13 @@ static bool key_may_run(const struct gm_broker *broker, const struct gm_broker_j
         if (!gm_broker_may_test_claim(broker, job, &request->key))
             return false;
         const struct gm_diloco_run run = gm_diloco_run_of(&job->recipe.diloco, task);
-        const double house_ms = all->supply.trusted_step_ms * run.count;
-        if (all->diverges == run.first + 1u && early && house_ms > 0 &&
-            house_ms <= (double)broker->config.segment_ms)
+        const double trusted_ms = all->supply.trusted_step_ms * run.count;
+        if (all->diverges == run.first + 1u && early && trusted_ms > 0 &&
+            trusted_ms <= (double)broker->config.segment_ms)
             return request->house;
     }
     if (request->house)
-        return house_may_run(broker, job, request);
+        return trusted_may_run(broker, job, request);
     return !(suspect && gm_broker_job_repeats(job) && all->supply.others > 0 && early);
 }
 

@@ -7,7 +7,6 @@
 #include "broker/devices/second_key.h"
 #include "broker/jobs/segment_end.h"
 #include "broker/segment/query.h"
-#include "broker/state/query.h"
 #include "broker/state/segment/disputes.h"
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
@@ -48,14 +47,14 @@ static bool is_credible(const struct gm_broker *broker, const struct gm_broker_j
               (!claims_nan(segment, second) || gm_broker_dispute_answer(job, second, 1) != NULL))));
 }
 
-static enum gm_status round_begin(struct gm_broker *broker, struct gm_broker_job *job,
-                                  struct gm_broker_segment *dispute, enum gm_query_kind round,
-                                  struct gm_query_place place)
+static enum gm_status both_ask(struct gm_broker *broker, struct gm_broker_job *job,
+                               struct gm_broker_segment *dispute, enum gm_query_kind kind,
+                               struct gm_query_place place)
 {
     struct gm_broker_segment *rerun;
-    dispute->contest.round = round;
-    dispute->contest.place = place;
-    dispute->contest.round_unix_ms = broker->event->now.unix_ms;
+    dispute->comparison.asked = kind;
+    dispute->comparison.place = place;
+    dispute->comparison.asked_unix_ms = broker->event->now.unix_ms;
     gm_broker_segment_touch(job, dispute);
     broker->out->sweep = true;
     for (size_t at = 0; (rerun = gm_broker_segment_next(job, dispute, GM_SEGMENT_DISPUTE, &at));) {
@@ -63,7 +62,7 @@ static enum gm_status round_begin(struct gm_broker *broker, struct gm_broker_job
             continue;
         gm_broker_segment_touch(job, rerun);
         if (rerun->lease->state == GM_BROKER_LEASE_LIVE && !rerun->finish)
-            GM_TRY(gm_broker_round_query(broker, job, rerun, dispute));
+            GM_TRY(gm_broker_dispute_query(broker, job, rerun, dispute));
         else
             gm_broker_query_remove(rerun, rerun->queries);
     }
@@ -74,7 +73,8 @@ enum gm_status gm_broker_difference_note(struct gm_broker *broker, struct gm_bro
                                          struct gm_broker_segment *segment,
                                          struct gm_broker_segment *second, bool *changed)
 {
-    if (second->dispute != 0 && second->contest.round == 0) /* of store 10 or older: begins anew */
+    if (second->dispute != 0 &&
+        second->comparison.asked == 0) /* of store 10 or older: begins anew */
         gm_broker_dispute_end(broker, job, second, -1);
     if (second->dispute == 0 && gm_broker_dispute_of(job, segment) == NULL) {
         *changed = true;
@@ -82,15 +82,15 @@ enum gm_status gm_broker_difference_note(struct gm_broker *broker, struct gm_bro
         second->other = segment->lease->id;
         if (segment->second == GM_BROKER_SECOND_DRAWN) /* the job's end does not wait for it */
             segment->second = GM_BROKER_SECOND_NONE;
-        second->contest.trace = segment->contest.trace = (struct gm_hash){{0}};
+        second->comparison.trace = segment->comparison.trace = (struct gm_hash){{0}};
         gm_broker_segment_touch(job, segment);
         job->segments.disputes++;
-        GM_TRY(round_begin(broker, job, second, GM_QUERY_TRACE, (struct gm_query_place){0}));
+        GM_TRY(both_ask(broker, job, second, GM_QUERY_TRACE, (struct gm_query_place){0}));
         return gm_broker_out_line(broker->out, GM_LOG_WARN,
                                   "job %s: a replay differs in step %u; both workers run it again",
                                   job->recipe.name, step_of(job, segment, second));
     }
-    if (segment->contest.doubted || !is_credible(broker, job, segment, second))
+    if (segment->comparison.doubted || !is_credible(broker, job, segment, second))
         return GM_OK;
     *changed = true;
     return gm_broker_segment_doubt(broker, job, segment);
@@ -148,7 +148,7 @@ enum gm_status gm_broker_dispute_settle(struct gm_broker *broker, struct gm_brok
         answers[side] = gm_broker_dispute_answer(job, dispute, side);
         absent[side] = answers[side] == NULL && gm_broker_dispute_expired(broker, dispute) &&
                        gm_broker_dispute_rerun(job, dispute, side) == NULL &&
-                       gm_broker_dispute_summons(broker, job, dispute, side);
+                       gm_broker_dispute_calls_for(broker, job, dispute, side);
     }
     const bool passed = has_passed(answers[0]) && has_passed(answers[1]);
     *changed = passed || absent[0] || absent[1];
@@ -174,8 +174,8 @@ static bool stands_by(const struct gm_broker *broker, struct gm_broker_segment *
             : gm_broker_step_agrees(gm_broker_dispute_run(broker, dispute, 0), rerun, step))
         return false;
     return !gm_segment_disputes(&rerun->plan, step) ||
-           gm_hash_equal(&run->contest.trace, &unknown) ||
-           gm_hash_equal(&run->contest.trace, &commit->trace);
+           gm_hash_equal(&run->comparison.trace, &unknown) ||
+           gm_hash_equal(&run->comparison.trace, &commit->trace);
 }
 
 enum gm_status gm_broker_rerun_step(struct gm_broker *broker, struct gm_broker_job *job,
@@ -190,10 +190,10 @@ enum gm_status gm_broker_rerun_step(struct gm_broker *broker, struct gm_broker_j
     if (!gm_segment_disputes(&rerun->plan, gm_broker_segment_end(rerun) - 1))
         return GM_OK;
     struct gm_broker_segment *run = gm_broker_dispute_run(broker, dispute, rerun->side);
-    run->contest.trace = commit->trace;
+    run->comparison.trace = commit->trace;
     gm_broker_segment_touch(job, run);
     GM_TRY(gm_broker_step_query_add(rerun, commit));
-    return gm_broker_round_query(broker, job, rerun, dispute);
+    return gm_broker_dispute_query(broker, job, rerun, dispute);
 }
 
 void gm_broker_rerun_answered(struct gm_broker *broker, struct gm_broker_job *job,
@@ -204,14 +204,14 @@ void gm_broker_rerun_answered(struct gm_broker *broker, struct gm_broker_job *jo
     gm_broker_segment_touch(job, rerun);
     if (dispute == NULL) {
         gm_broker_query_remove(rerun, rerun->queries);
-    } else if (rerun->side == 1 && dispute->contest.round == GM_QUERY_TRACE) {
-        dispute->contest.round_unix_ms = broker->event->now.unix_ms; /* for the first worker */
+    } else if (rerun->side == 1 && dispute->comparison.asked == GM_QUERY_TRACE) {
+        dispute->comparison.asked_unix_ms = broker->event->now.unix_ms; /* for the first worker */
         gm_broker_segment_touch(job, dispute);
         job->news = true;
     }
 }
 
-/* A side that has answered keeps its state for the next round, unless the other one is away. */
+/* A side that has answered keeps its state for the next stage, unless the other one is away. */
 bool gm_broker_rerun_yields(const struct gm_broker *broker, const struct gm_broker_job *job,
                             const struct gm_broker_segment *rerun)
 {
@@ -274,9 +274,9 @@ enum gm_status gm_broker_rerun_settle(struct gm_broker *broker, struct gm_broker
                : gm_broker_segment_void(broker, job, rerun, "its part in the dispute is over");
 }
 
-enum gm_status gm_broker_round_checked(struct gm_broker *broker, struct gm_broker_job *job,
-                                       struct gm_broker_segment *rerun,
-                                       const struct gm_broker_checked *checked)
+enum gm_status gm_broker_dispute_checked(struct gm_broker *broker, struct gm_broker_job *job,
+                                         struct gm_broker_segment *rerun,
+                                         const struct gm_broker_checked *checked)
 {
     static const char unfit[] = "its worker's evidence in a dispute does not fit its commit";
     const struct gm_evidence_difference *difference = &checked->difference;
@@ -285,7 +285,7 @@ enum gm_status gm_broker_round_checked(struct gm_broker *broker, struct gm_broke
         return GM_OK;
     if (checked->outcome == GM_BROKER_OUTCOME_UNANSWERED)
         return side_loses(broker, job, rerun, unfit);
-    if (dispute->contest.round == GM_QUERY_TILE) {
+    if (dispute->comparison.asked == GM_QUERY_TILE) {
         rerun->queries->state = GM_BROKER_QUERY_PASSED;
         return GM_OK;
     }
@@ -300,7 +300,7 @@ enum gm_status gm_broker_round_checked(struct gm_broker *broker, struct gm_broke
         return side_loses(broker, job, difference->valid[1] ? rerun : other, unfit);
     if (!compared || !difference->found)
         return undecided(broker, job, dispute);
-    return round_begin(broker, job, dispute,
-                       dispute->contest.round == GM_QUERY_TRACE ? GM_QUERY_CHUNKS : GM_QUERY_TILE,
-                       difference->place);
+    return both_ask(broker, job, dispute,
+                    dispute->comparison.asked == GM_QUERY_TRACE ? GM_QUERY_CHUNKS : GM_QUERY_TILE,
+                    difference->place);
 }

@@ -27,9 +27,9 @@ enum gm_status gm_broker_rerun_step(struct gm_broker *broker, struct gm_broker_j
 bool gm_broker_rerun_yields(const struct gm_broker *broker, const struct gm_broker_job *job,
                             const struct gm_broker_segment *rerun);
 /* What a check found of a rerun's answer; not a proof. */
-enum gm_status gm_broker_round_checked(struct gm_broker *broker, struct gm_broker_job *job,
-                                       struct gm_broker_segment *rerun,
-                                       const struct gm_broker_checked *checked) GM_MUST_USE;
+enum gm_status gm_broker_dispute_checked(struct gm_broker *broker, struct gm_broker_job *job,
+                                         struct gm_broker_segment *rerun,
+                                         const struct gm_broker_checked *checked) GM_MUST_USE;
 
 /* The evidence for its query has arrived. */
 void gm_broker_rerun_answered(struct gm_broker *broker, struct gm_broker_job *job,

@@ -8,7 +8,6 @@
 #include "broker/jobs/job.h"
 #include "broker/jobs/lease.h"
 #include "broker/segment/deadline.h"
-#include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/segment/disputes.h"
 #include "broker/state/segment/doubt.h"
@@ -107,7 +106,7 @@ enum gm_status gm_broker_feed(struct gm_broker *broker, const struct gm_msg_feed
     status = append_check(broker, job, message, &feed, &err);
     if (status != GM_OK)
         return gm_broker_refuse(broker, status, err.text);
-    if (gm_broker_feed_awaited(job)) /* who stands back for whom is counted from here */
+    if (gm_broker_feed_awaited(job)) /* the time that slots wait for better ones counts from here */
         job->step_mono_ms = job->segments.progress_mono_ms = broker->event->now.mono_ms;
     GM_TRY(gm_broker_feed_append(job, &feed));
     gm_broker_feed_touch(job, job->feeds[message->step]);

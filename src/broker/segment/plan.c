@@ -154,16 +154,16 @@ static bool goes_on(const struct gm_broker *broker, const struct gm_broker_job *
 static bool leaves_last_step(const struct gm_broker *broker, const struct gm_broker_job *job,
                              const struct gm_broker_parked *request, uint32_t first)
 {
-    const double house_ms = job->segments.supply.trusted_step_ms;
-    return is_last_step(job, first) && !request->house && house_ms > 0 &&
-           house_ms <
+    const double trusted_ms = job->segments.supply.trusted_step_ms;
+    return is_last_step(job, first) && !request->house && trusted_ms > 0 &&
+           trusted_ms <
                gm_broker_upload_ms(broker, &request->key, request->slot, job->sizes.state_bytes) &&
            (first > job->step ||
             broker->event->now.mono_ms - job->step_mono_ms < broker->config.heartbeat_ms);
 }
 
 /* A provider that waits for work leaves the running step to a trusted worker. */
-static bool is_left_to_house(const struct gm_broker *broker, const struct gm_broker_job *job)
+static bool is_left_to_trusted(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     bool left = false;
     const bool last = is_last_step(job, job->step);
@@ -185,7 +185,7 @@ static bool may_take(const struct gm_broker *broker, const struct gm_broker_job 
         (claimed && !gm_broker_may_test_claim(broker, job, &request->key)))
         return false;
     if (request->house)
-        return is_left_to_house(broker, job) || claimed || all->stalls >= GM_BROKER_STALLS_MAX ||
+        return is_left_to_trusted(broker, job) || claimed || all->stalls >= GM_BROKER_STALLS_MAX ||
                gm_fit_keeps_up(gm_broker_pace(broker, job, &request->key, request->slot),
                                all->supply.capacity.segment_flops_per_s) ||
                broker->event->now.mono_ms - job->step_mono_ms > broker->config.segment_ms;
@@ -247,7 +247,7 @@ static bool stands_back(const struct gm_broker *broker, const struct gm_broker_j
     const struct gm_broker_job_supply *supply = &job->segments.supply;
     const uint64_t waited_ms = broker->event->now.mono_ms - job->step_mono_ms;
     const bool established = gm_broker_is_established(broker, job, &request->key);
-    if (request->house && is_left_to_house(broker, job))
+    if (request->house && is_left_to_trusted(broker, job))
         return false;
     if (is_wanted_by_provider(broker, job, request) && waited_ms < 3 * broker->config.heartbeat_ms)
         return true;
@@ -479,7 +479,7 @@ static bool trails_twin(const struct gm_broker_job *job, const struct gm_broker_
 }
 
 /* Some job has waited for what only a trusted worker does. */
-static bool house_is_needed(const struct gm_broker *broker)
+static bool trusted_is_needed(const struct gm_broker *broker)
 {
     for (size_t i = 0; i < broker->index.active_count; i++) {
         const struct gm_broker_job *job = broker->index.active[i];
@@ -510,8 +510,8 @@ bool gm_broker_segment_yields(const struct gm_broker *broker, const struct gm_br
         segment->paced_mono_ms == 0 ? 0 : broker->event->now.mono_ms - segment->paced_mono_ms;
     if (segment->plan.purpose == GM_SEGMENT_DISPUTE)
         return gm_broker_rerun_yields(broker, job, segment);
-    if (gm_broker_run_contested(job, segment) ||
-        (gm_broker_is_house(broker, &lease->key) && house_is_needed(broker)))
+    if (gm_broker_run_contradicted(job, segment) ||
+        (gm_broker_is_house(broker, &lease->key) && trusted_is_needed(broker)))
         return true;
     if (job->recheck.closing)
         return !trails_twin(job, segment);

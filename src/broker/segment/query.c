@@ -140,12 +140,12 @@ enum gm_status gm_broker_answers_query(struct gm_broker_segment *segment,
                      &segment->queries[segment->query_count - 1]);
 }
 
-enum gm_status gm_broker_round_query(struct gm_broker *broker, struct gm_broker_job *job,
-                                     struct gm_broker_segment *side,
-                                     const struct gm_broker_segment *dispute)
+enum gm_status gm_broker_dispute_query(struct gm_broker *broker, struct gm_broker_job *job,
+                                       struct gm_broker_segment *side,
+                                       const struct gm_broker_segment *dispute)
 {
-    const enum gm_query_kind kind = (enum gm_query_kind)dispute->contest.round;
-    const struct gm_query_place place = dispute->contest.place;
+    const enum gm_query_kind kind = (enum gm_query_kind)dispute->comparison.asked;
+    const struct gm_query_place place = dispute->comparison.place;
     struct gm_query query = {.kind = kind, .place = place};
     struct gm_challenge_token token = {.kind = GM_CHALLENGE_CHUNK,
                                        .samples = 1,
@@ -179,7 +179,7 @@ static enum gm_status side_add(struct gm_broker *broker, const struct gm_broker_
     return gm_broker_out_copy(broker->out, gm_broker_text_view(&query->query), &side->query);
 }
 
-/* The first two rounds of a dispute compare both sides, and are asked for under the first one's
+/* The first two stages of a dispute compare both sides, and are asked for under the first one's
    lease. */
 static enum gm_status check_issue(struct gm_broker *broker, const struct gm_broker_job *job,
                                   struct gm_broker_segment *segment, struct gm_broker_query *query)
@@ -301,6 +301,6 @@ enum gm_status gm_broker_evidence_checked(struct gm_broker *broker, struct gm_br
     if (gm_broker_query_read(query).kind == GM_QUERY_ANSWERS)
         return answers_checked(broker, job, segment, query, checked);
     return segment->plan.purpose == GM_SEGMENT_DISPUTE
-               ? gm_broker_round_checked(broker, job, segment, checked)
+               ? gm_broker_dispute_checked(broker, job, segment, checked)
                : audit_checked(broker, job, segment, query, checked);
 }

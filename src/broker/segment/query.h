@@ -20,10 +20,10 @@ enum gm_status gm_broker_step_audit(struct gm_broker *broker, const struct gm_br
 /* Adds a query about that step, which does not ask anything yet. */
 enum gm_status gm_broker_step_query_add(struct gm_broker_segment *segment,
                                         const struct gm_step_commit *commit) GM_MUST_USE;
-/* Makes the one query of a rerun ask what the dispute's round does. */
-enum gm_status gm_broker_round_query(struct gm_broker *broker, struct gm_broker_job *job,
-                                     struct gm_broker_segment *side,
-                                     const struct gm_broker_segment *dispute) GM_MUST_USE;
+/* Makes the one query of a rerun ask what the dispute's stage does. */
+enum gm_status gm_broker_dispute_query(struct gm_broker *broker, struct gm_broker_job *job,
+                                       struct gm_broker_segment *side,
+                                       const struct gm_broker_segment *dispute) GM_MUST_USE;
 
 /* Asks for checks of evidence that has arrived, as many as may be under way beside `under_way`. */
 enum gm_status gm_broker_evidence_checks_issue(struct gm_broker *broker,

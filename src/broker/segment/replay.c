@@ -102,9 +102,9 @@ static enum gm_status compare(struct gm_broker *broker, struct gm_broker_job *jo
 {
     if (overlap.differs)
         return gm_broker_difference_note(broker, job, segment, second, changed);
-    const uint32_t unmatched = second->plan.first + (uint32_t)second->contest.matched;
+    const uint32_t unmatched = second->plan.first + (uint32_t)second->comparison.matched;
     if (segment->plan.first <= unmatched && unmatched < overlap.end) {
-        second->contest.matched = overlap.end - second->plan.first;
+        second->comparison.matched = overlap.end - second->plan.first;
         gm_broker_segment_touch(job, second);
         *changed = true;
     }
@@ -123,22 +123,23 @@ static enum gm_status compare(struct gm_broker *broker, struct gm_broker_job *jo
 static bool awaits_match(const struct gm_broker_job *job, const struct gm_broker_segment *second)
 {
     if (!gm_broker_is_twin(job, second) || job->recheck.closing ||
-        second->contest.matched == gm_broker_segment_done(second))
+        second->comparison.matched == gm_broker_segment_done(second))
         return false;
     return gm_broker_job_repeats(job) || gm_broker_job_wanted_step(job) != job->step ||
            (gm_broker_segment_end(second) > job->step && !gm_broker_job_stops(job) &&
             !(job->recheck.outcome != 0 && gm_broker_job_at_end(job)));
 }
 
-/* Whoever is paid for a part of a segment does not get the whole of it too, as it would compute
-   only the rest. A job's second key cannot be passed over like that, so its part is not paid. */
+/* A worker that is paid for a part of a segment does not get the whole of it too, as it would
+   compute only the rest. A job's second key cannot be passed over like that, so its part is not
+   paid. */
 static enum gm_status short_run_close(struct gm_broker *broker, struct gm_broker_job *job,
                                       struct gm_broker_segment *second,
                                       struct gm_broker_segment *segment)
 {
     const bool unpaid = segment->second == GM_BROKER_SECOND_REQUIRED && !second->finish;
     /* Otherwise first workers that differ and vanish could unseat the second key. */
-    const bool blameless = segment->second == GM_BROKER_SECOND_REQUIRED && second->contested;
+    const bool blameless = segment->second == GM_BROKER_SECOND_REQUIRED && second->contradicted;
     if (!gm_broker_is_house(broker, &second->lease->key) && !blameless)
         gm_broker_strike(job, &second->lease->key, unpaid ? 1 : GM_BROKER_STRIKES_MAX);
     if (segment->second != GM_BROKER_SECOND_REQUIRED)
@@ -178,8 +179,8 @@ enum gm_status gm_broker_second_settle(struct gm_broker *broker, struct gm_broke
 
 /* ---- an adopted segment ---- */
 
-static bool may_be_contested(const struct gm_broker_job *job,
-                             const struct gm_broker_segment *segment)
+static bool may_be_contradicted(const struct gm_broker_job *job,
+                                const struct gm_broker_segment *segment)
 {
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *second = job->segments.at[i];
@@ -214,7 +215,8 @@ static bool is_paid_early(const struct gm_broker_job *job, const struct gm_broke
 {
     return segment->second == GM_BROKER_SECOND_REQUIRED &&
            job->segments.second.choice == GM_SECOND_NAMED &&
-           segment->lease->verdict == GM_VERDICT_PENDING && !gm_broker_run_contested(job, segment);
+           segment->lease->verdict == GM_VERDICT_PENDING &&
+           !gm_broker_run_contradicted(job, segment);
 }
 
 enum gm_status gm_broker_adopted_settle(struct gm_broker *broker, struct gm_broker_job *job,
@@ -224,7 +226,7 @@ enum gm_status gm_broker_adopted_settle(struct gm_broker *broker, struct gm_brok
         return GM_OK;
     if (is_paid_early(job, segment))
         GM_TRY(gm_broker_lease_settle(broker, segment->lease, GM_SETTLE_SEGMENT));
-    if (may_be_contested(job, segment))
+    if (may_be_contradicted(job, segment))
         return GM_OK;
     if (segment->second == GM_BROKER_SECOND_ZEROS)
         return zeros_settle(broker, job, segment, changed);

@@ -19,9 +19,9 @@ bool gm_broker_knows_twins(const struct gm_broker *broker, const struct gm_broke
 /* ---- second runs ---- */
 
 /* Every outer step would cut short a replay that takes longer than a round. */
-static bool house_keeps_up(const struct gm_broker *broker, const struct gm_broker_job *job,
-                           const struct gm_broker_segment *segment,
-                           const struct gm_broker_parked *request)
+static bool trusted_keeps_up(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             const struct gm_broker_segment *segment,
+                             const struct gm_broker_parked *request)
 {
     const double rate = gm_broker_pace(broker, job, &request->key, request->slot);
     const double first_rate =
@@ -47,7 +47,7 @@ static bool may_check(const struct gm_broker *broker, const struct gm_broker_job
         !gm_broker_is_named_second(job, &request->key) &&
         !gm_broker_is_named_second(job, &segment->lease->key))
         return false;
-    return house_keeps_up(broker, job, segment, request) ||
+    return trusted_keeps_up(broker, job, segment, request) ||
            ((waited || gm_broker_is_nobody(&segment->checker)) &&
             gm_broker_replay_fits(broker, job, segment,
                                   gm_broker_pace(broker, job, &request->key, request->slot)));

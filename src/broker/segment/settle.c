@@ -264,7 +264,7 @@ static enum gm_status job_tick(struct gm_broker *broker, struct gm_broker_job *j
               gm_broker_segment_yields(broker, job, segment)))
             continue;
         segment->finish = 1;
-        segment->contested |= gm_broker_run_contested(job, segment);
+        segment->contradicted |= gm_broker_run_contradicted(job, segment);
         gm_broker_segment_extend(broker, job, segment);
     }
     return GM_OK;

@@ -70,23 +70,25 @@ static enum gm_status anything_visit(void *ctx, const struct gm_entry *entry, st
     return GM_CANCELLED; /* one is enough */
 }
 
-/* The first desk's are where a broker's are that is alone. */
-static char *desk_path(const char *path, uint32_t desk)
+/* The first partition has the paths of a broker without partitions. */
+static char *partition_path(const char *path, uint32_t partition)
 {
     char name[16];
-    (void)snprintf(name, sizeof name, "desk-%u", (unsigned)desk);
-    return desk <= 1 ? gm_mem_copy_text(path) : gm_path_join(path, name);
+    (void)snprintf(name, sizeof name, "desk-%u", (unsigned)partition);
+    return partition <= 1 ? gm_mem_copy_text(path) : gm_path_join(path, name);
 }
 
 /* Who stands by has the newest blobs of whomever it may follow. */
-static enum gm_status desks_pull(const struct gm_broker_runner_config *config, struct gm_error *err)
+static enum gm_status partitions_pull(const struct gm_broker_runner_config *config,
+                                      struct gm_error *err)
 {
     enum gm_status status = GM_OK;
-    for (uint32_t desk = 1; desk <= config->rules.desks && status == GM_OK; desk++) {
+    for (uint32_t partition = 1; partition <= config->rules.partition_count && status == GM_OK;
+         partition++) {
         struct gm_s3_mirror *mirror = NULL;
-        char *folder = desk_path(config->folder, desk);
+        char *folder = partition_path(config->folder, partition);
         char *blobs = folder == NULL ? NULL : gm_path_join(folder, "blobs");
-        char *url = desk_path(config->blobs_url, desk);
+        char *url = partition_path(config->blobs_url, partition);
         status = blobs == NULL || url == NULL ? GM_NO_MEMORY : gm_dir_make(folder, 0700, err);
         const struct gm_s3_mirror_config both = {.url = url, .blobs = blobs};
         if (status == GM_OK)
@@ -105,19 +107,20 @@ static enum gm_status standby_pull(const struct gm_broker_runner *runner, struct
 {
     if (runner->mirror != NULL)
         return gm_s3_mirror_pull(runner->mirror, err);
-    return runner->config.blobs_url == NULL ? GM_OK : desks_pull(&runner->config, err);
+    return runner->config.blobs_url == NULL ? GM_OK : partitions_pull(&runner->config, err);
 }
 
-/* Any desk that is free. */
-static enum gm_status desk_take(struct gm_broker_runner *runner, struct gm_error *err)
+/* Any partition that is free. */
+static enum gm_status partition_take(struct gm_broker_runner *runner, struct gm_error *err)
 {
     const struct gm_broker_runner_config *config = &runner->config;
-    const uint32_t desks = config->rules.desks;
+    const uint32_t partition_count = config->rules.partition_count;
     enum gm_status status = GM_BUSY;
-    for (uint32_t desk = desks > 0; desk <= desks && status == GM_BUSY; desk++) {
-        runner->config.rules.desk = desk;
-        status =
-            gm_store_postgres_open(config->store_url, desk, config->standby, &runner->store, err);
+    for (uint32_t partition = partition_count > 0;
+         partition <= partition_count && status == GM_BUSY; partition++) {
+        runner->config.rules.partition = partition;
+        status = gm_store_postgres_open(config->store_url, partition, config->standby,
+                                        &runner->store, err);
     }
     return status;
 }
@@ -129,7 +132,7 @@ static enum gm_status turn_await(struct gm_broker_runner *runner, struct gm_erro
     char told[GM_ERROR_TEXT_SIZE] = "";
     unsigned looks = 0;
     for (;;) {
-        const enum gm_status status = desk_take(runner, err);
+        const enum gm_status status = partition_take(runner, err);
         const bool away = status == GM_UNAVAILABLE || status == GM_IO;
         const bool waits = status == GM_BUSY || (away && told[0] != '\0');
         if (status == GM_OK && told[0] != '\0')
@@ -160,31 +163,31 @@ static enum gm_status database_open(struct gm_broker_runner *runner, const char 
                : status;
 }
 
-/* One of several: from here on all that it has is at its desk. */
-static enum gm_status desk_open(struct gm_broker_runner *runner, struct gm_error *err)
+/* From here on, a partitioned broker's paths are those of its partition. */
+static enum gm_status partition_open(struct gm_broker_runner *runner, struct gm_error *err)
 {
     struct gm_broker_runner_config *config = &runner->config;
-    if (config->rules.desks == 0)
+    if (config->rules.partition_count == 0)
         return GM_OK;
     GM_TRY(turn_await(runner, err));
-    const uint32_t desk = config->rules.desk;
-    gm_log(config->log, GM_LOG_INFO, "serving partition %u of %u", (unsigned)desk,
-           (unsigned)config->rules.desks);
-    config->folder = runner->folder = desk_path(config->folder, desk);
+    const uint32_t partition = config->rules.partition;
+    gm_log(config->log, GM_LOG_INFO, "serving partition %u of %u", (unsigned)partition,
+           (unsigned)config->rules.partition_count);
+    config->folder = runner->folder = partition_path(config->folder, partition);
     if (config->blobs_url != NULL)
-        config->blobs_url = runner->blobs_url = desk_path(config->blobs_url, desk);
+        config->blobs_url = runner->blobs_url = partition_path(config->blobs_url, partition);
     if (config->log_folder != NULL)
-        config->log_folder = runner->given_log = desk_path(config->log_folder, desk);
+        config->log_folder = runner->given_log = partition_path(config->log_folder, partition);
     if (runner->folder == NULL || (runner->blobs_url == NULL) != (config->blobs_url == NULL) ||
         (runner->given_log == NULL) != (config->log_folder == NULL))
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    return gm_partition_mail_open(config->store_url, desk, &runner->desks, err);
+    return gm_partition_mail_open(config->store_url, partition, &runner->mailbox, err);
 }
 
 static enum gm_status folder_open(struct gm_broker_runner *runner, struct gm_error *err)
 {
     GM_TRY(gm_dir_make(runner->config.folder, 0700, err));
-    GM_TRY(desk_open(runner, err));
+    GM_TRY(partition_open(runner, err));
     const char *folder = runner->config.folder;
     char *blobs = gm_path_join(folder, "blobs");
     char *fraud = gm_path_join(folder, GM_BROKER_FRAUD_FOLDER);
@@ -335,8 +338,8 @@ enum gm_status gm_broker_runner_new(const struct gm_broker_runner_config *config
         .address = config->address,
         .one_port = config->one_port,
         .brokers = config->brokers,
-        .desk = runner->config.rules.desk,
-        .desks = runner->config.rules.desks,
+        .partition = runner->config.rules.partition,
+        .partition_count = runner->config.rules.partition_count,
         .handler = gm_broker_runner_receive,
         .ctx = runner,
         .open_bytes_max = GM_BROKER_OPEN_BYTES_MAX,
@@ -377,9 +380,9 @@ void gm_broker_runner_free(struct gm_broker_runner *runner)
     gm_mem_free(runner->gone.roots);
     gm_blob_store_close(runner->blobs);
     gm_s3_mirror_close(runner->mirror);
-    gm_broker_ledger_replica_close(&runner->second);
+    gm_broker_ledger_mirror_close(&runner->second);
     gm_mem_free(runner->log_folder);
-    gm_partition_mail_close(runner->desks);
+    gm_partition_mail_close(runner->mailbox);
     gm_store_close(runner->store);
     gm_mem_free(runner->folder);
     gm_mem_free(runner->blobs_url);

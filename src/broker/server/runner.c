@@ -267,12 +267,12 @@ static enum gm_status batch_store(struct gm_broker_runner *runner, struct gm_err
     if (runner->out.entry_count == 0)
         return GM_OK;
     GM_TRY(gm_store_apply(runner->store, runner->out.entries, runner->out.entry_count, err));
-    gm_broker_ledger_replica_put(&runner->second, runner->out.entries, runner->out.entry_count);
+    gm_broker_ledger_mirror_put(&runner->second, runner->out.entries, runner->out.entry_count);
     (void)pthread_mutex_lock(&runner->core);
     runner->ahead = false;
     (void)pthread_mutex_unlock(&runner->core);
     if (needs_both_copies(&runner->out))
-        gm_broker_ledger_replica_sync(&runner->second);
+        gm_broker_ledger_mirror_sync(&runner->second);
     return GM_OK;
 }
 
@@ -386,7 +386,7 @@ static enum gm_status batch_run(struct gm_broker_runner *runner, struct gm_broke
     return status;
 }
 
-/* ---- other desks ---- */
+/* ---- other partitions ---- */
 
 static enum gm_status event_run(struct gm_broker_runner *runner, struct gm_broker_event *event,
                                 struct gm_error *err)
@@ -399,23 +399,23 @@ static enum gm_status event_run(struct gm_broker_runner *runner, struct gm_broke
     return batch_end(runner, status, err);
 }
 
-struct letters {
+struct mails {
     struct gm_broker_runner *runner;
     uint32_t from;
     enum gm_status status; /* of what was decided */
     struct gm_error *err;
 };
 
-static enum gm_status letter_visit(void *ctx, const struct gm_entry *entry, struct gm_error *err)
+static enum gm_status mail_visit(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
-    struct letters *letters = ctx;
-    struct gm_broker_event event = {.kind = GM_BROKER_LETTER,
-                                    .desk = letters->from,
-                                    .number = gm_broker_letter_number(&entry->key),
-                                    .letter = entry->value};
+    struct mails *mails = ctx;
+    struct gm_broker_event event = {.kind = GM_BROKER_MAIL,
+                                    .partition = mails->from,
+                                    .number = gm_broker_mail_number(&entry->key),
+                                    .mail = entry->value};
     (void)err;
-    letters->status = event_run(letters->runner, &event, letters->err);
-    return letters->status;
+    mails->status = event_run(mails->runner, &event, mails->err);
+    return mails->status;
 }
 
 /* Of the checkpoint that was published last: what is signed, without the signatures. */
@@ -438,28 +438,29 @@ static void log_text_read(const struct gm_broker_runner *runner,
 }
 
 /* Whoever does not hear of the others goes on alone. */
-static enum gm_status desks_look(struct gm_broker_runner *runner, struct gm_error *err)
+static enum gm_status partitions_look(struct gm_broker_runner *runner, struct gm_error *err)
 {
     struct gm_broker_notice notices[GM_BROKER_PARTITIONS_MAX] = {{0}};
     struct gm_broker_event event = {.kind = GM_BROKER_NOTICES, .notices = notices};
-    const uint32_t own = runner->config.rules.desk;
+    const uint32_t own = runner->config.rules.partition;
     struct gm_error why;
-    if (runner->desks == NULL)
+    if (runner->mailbox == NULL)
         return GM_OK;
     (void)pthread_mutex_lock(&runner->core);
     gm_broker_notice_make(runner->broker, gm_broker_now_ms(), &notices[own - 1]);
     (void)pthread_mutex_unlock(&runner->core);
     log_text_read(runner, notices[own - 1].log);
     const struct gm_broker_notice told = notices[own - 1];
-    enum gm_status status = gm_partition_mail_look(runner->desks, notices, &why);
+    enum gm_status status = gm_partition_mail_look(runner->mailbox, notices, &why);
     GM_TRY(event_run(runner, &event, err));
-    for (uint32_t from = 1; from <= runner->config.rules.desks && status == GM_OK; from++) {
-        struct letters letters = {runner, from, GM_OK, err};
+    for (uint32_t from = 1; from <= runner->config.rules.partition_count && status == GM_OK;
+         from++) {
+        struct mails mails = {runner, from, GM_OK, err};
         if (from == own || !notices[from - 1].there)
             continue;
-        status = gm_partition_mail_letters(runner->desks, from, told.seen[from - 1], letter_visit,
-                                           &letters, &why);
-        GM_TRY(letters.status);
+        status = gm_partition_mail_fetch(runner->mailbox, from, told.seen[from - 1], mail_visit,
+                                         &mails, &why);
+        GM_TRY(mails.status);
     }
     if (status != GM_OK)
         gm_broker_outage_tell(runner, "the other partitions cannot be reached", &why);
@@ -512,7 +513,7 @@ enum gm_status gm_broker_runner_run(struct gm_broker_runner *runner, struct gm_e
         if (status == GM_OK)
             status = place_keep(runner, now_ms, err);
         if (status == GM_OK)
-            status = desks_look(runner, err);
+            status = partitions_look(runner, err);
     }
     gm_broker_runner_stop(runner);
     struct gm_broker_call *left = gm_broker_queue_take(&runner->control, SIZE_MAX, 0);

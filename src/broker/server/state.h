@@ -14,7 +14,7 @@
 #include "broker/server/blobs/uploaders.h"
 #include "broker/server/checker.h"
 #include "broker/server/runner.h"
-#include "broker/server/store/ledger_replica.h"
+#include "broker/server/store/ledger_mirror.h"
 #include "broker/server/store/partition_mail.h"
 #include "broker/server/store/store.h"
 #include "data/blob/blob_store.h"
@@ -131,8 +131,8 @@ struct gm_broker_runner {
     struct gm_blob_store *blobs;
     struct gm_s3_mirror *mirror; /* NULL: there is none */
     struct gm_store *store;
-    struct gm_partition_mail *desks;      /* NULL: there is no other broker */
-    char *folder, *blobs_url, *given_log; /* of the desk; NULL: as they were given */
+    struct gm_partition_mail *mailbox;    /* NULL: there is no other broker */
+    char *folder, *blobs_url, *given_log; /* of the partition; NULL: as they were given */
     _Atomic uint64_t kept_ms;             /* when the store was known to be ours last */
     struct gm_server *server;
     struct gm_broker_queue control; /* to be decided */
@@ -145,7 +145,7 @@ struct gm_broker_runner {
     size_t thread_count;
     struct gm_broker_checker checker;
     struct gm_broker_bases bases;
-    struct gm_broker_ledger_replica second;
+    struct gm_broker_ledger_mirror second;
     struct gm_broker_pages pages;
     _Atomic uint64_t alive_ms;                      /* when it decided last */
     _Atomic uint64_t blob_in_bytes, blob_out_bytes; /* that came and went since the start */
@@ -224,7 +224,6 @@ void *gm_broker_blob_thread(void *runner);
 void *gm_broker_sync_thread(void *runner);
 void *gm_broker_status_thread(void *runner);
 void *gm_broker_rescan_thread(void *runner);
-void gm_broker_blob_serve(struct gm_broker_runner *runner, struct gm_request *request);
 /* Closes uploads that nobody went on with. Their pieces stay. */
 void gm_broker_arrivals_close(struct gm_broker_runner *runner, uint64_t unused_since_ms);
 uint64_t gm_broker_now_ms(void);

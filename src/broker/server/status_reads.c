@@ -1,5 +1,4 @@
-/* Who only asks how jobs stand is answered here, beside the thread that decides: that one may be
-   waiting for the disk. */
+/* Status requests are answered here, because the deciding thread may be waiting for the disk. */
 #include "base/mem.h"
 #include "broker/server/state.h"
 

@@ -25,8 +25,8 @@ struct gm_broker_budget {
     uint64_t repaid_nano;     /* by liars to the owner, after the job's end */
 };
 
-/* What is held back, by the day on which its work was accepted: [0] is the newest. Of a worker's
-   work in operations, and of its pay in nano-credits. */
+/* Escrow by the day on which its work was accepted: [0] is the newest. It counts a worker's work in
+ * operations, or its pay in nano-credits. */
 enum { GM_BROKER_HELD_DAYS = 8, GM_BROKER_HELD_TASKS = 20 };
 struct gm_broker_escrow {
     uint64_t day; /* of the Unix clock; 0: not known yet */
@@ -43,7 +43,7 @@ struct gm_broker_income {
 };
 
 /* A worker's pay. The lots (below) are what is held of it. */
-struct gm_broker_purse {
+struct gm_broker_pay {
     struct gm_broker_escrow escrow;
     uint64_t pay_rest;   /* less than a nano-credit, in parts of GM_COST_UNIT */
     uint64_t fee_rest;   /* the same of the fee, in parts of a million */
@@ -51,7 +51,7 @@ struct gm_broker_purse {
     struct gm_broker_income income;
 };
 
-/* Pay that is held back: of one key, for work of one day on one job. */
+/* Pay in escrow: of one key, for one day's work on one job. */
 struct gm_broker_lot {
     struct gm_key_public key;
     uint64_t day; /* of the Unix clock */
@@ -88,7 +88,7 @@ struct gm_broker_book {
     size_t assent_count;
 };
 
-/* Figures for the next price, since the last one; of this process. */
+/* Metrics for the next price, since the last one; of this process. */
 struct gm_broker_epoch {
     uint64_t waiting, idle, able, delivered; /* operations (terms.h) */
 };
@@ -113,14 +113,14 @@ struct gm_broker_payout {
     uint64_t due_nano; /* free, and not settled yet */
 };
 
-/* What stands behind a key's word (bond.h); the credits are an account's. */
-struct gm_broker_bond {
+/* A key's stake (stake.h). Its credits are in an account. */
+struct gm_broker_stake {
     uint64_t notice_nano,
         notice_day;       /* that are to come back, and since when; of a liar: of its lie */
     uint64_t wanted_nano; /* of the pay that is held: for work that was wanted */
 };
 
-/* What a lie cost a job, until its bond has paid; or a restore, until the operator has. */
+/* What a lie cost a job, until the liar's stake has paid; or a restore, until the operator has. */
 struct gm_broker_debt {
     struct gm_key_public key; /* the liar's, or the broker's own */
     struct gm_broker_id job;
@@ -137,7 +137,7 @@ struct gm_broker_ledger {
     size_t lot_count, lot_capacity;
     struct gm_broker_debt **debts; /* sorted by key, job */
     size_t debt_count, debt_capacity;
-    uint64_t bonds_day;              /* when it was last looked what becomes of bonds */
+    uint64_t stakes_day;             /* the day on which stakes were last returned or slashed */
     struct gm_broker_order **orders; /* sorted by number */
     size_t order_count, order_capacity;
     struct gm_broker_book book;

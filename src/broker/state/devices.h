@@ -10,7 +10,7 @@
 struct gm_broker_description {
     uint8_t device[GM_ID_BYTES];
     char name[GM_BROKER_DEVICE_NAME_SIZE];
-    struct gm_broker_figures {
+    struct gm_broker_device_metrics {
         uint64_t flops_claimed, native;
         uint64_t profiles, memory_bytes, host_memory_bytes, recomputes, price_min;
     } figures;

@@ -2,7 +2,7 @@
 
 #include <math.h>
 
-/* How much a new figure counts, and the most spreads that it moves anything by: one alone, however
+/* How much a new sample counts, and the most spreads that it moves anything by: one alone, however
    far off, changes little. */
 static const double weight = 1.0 / 16, pull = 3;
 

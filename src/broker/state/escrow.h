@@ -1,4 +1,4 @@
-/* Escrow: the pay of accepted work is held back, so that a lie found later costs more than it
+/* The pay of accepted work is held in escrow, so that a lie found later costs more than it
    spared. It is free 7 days later, or earlier, oldest first, while 20 times the largest task of
    those days stays held: small tasks must not free the pay of a large one. */
 #ifndef GM_BROKER_STATE_ESCROW_H

@@ -245,7 +245,7 @@ struct gm_broker_job {
     size_t past_count, past_capacity;
     struct gm_broker_feed **feeds; /* by step, without a gap (feeds.h) */
     size_t feed_count, feed_capacity;
-    bool dropped_contested; /* a result that a second run had contested; of this process */
+    bool dropped_contradicted; /* a result that a second run had contradicted; of this process */
 
     /* Whose slot made the running state, and so has it on its device; of this process. */
     struct gm_broker_seat {

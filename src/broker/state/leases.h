@@ -72,7 +72,7 @@ struct gm_broker_lease {
     struct gm_hash recall;
     uint64_t recall_ms;
     bool checking; /* this process has asked for the check */
-    /* Bit i of byte i / 8: its worker has brought output i. NULL: attested to an earlier process.
+    /* Bit i of byte i / 8: its worker has uploaded output i. NULL: attested to an earlier process.
      */
     uint8_t *brought;
 

@@ -8,69 +8,70 @@
 #include "trust/cbor/schema.h"
 
 enum {
-    GATHER_MS = 5000,                      /* that the other partitions have to answer */
-    LETTER_BYTES = GM_WIRE_TEXT_MAX + 128, /* at most */
+    GATHER_MS = 5000,                    /* that the other partitions have to answer */
+    MAIL_BYTES = GM_WIRE_TEXT_MAX + 128, /* at most */
 };
 
-static const struct gm_schema_field letter_fields[] = {
-    GM_SCHEMA_FIELD(struct gm_broker_letter, 0, kind, &gm_schema_uint),
-    GM_SCHEMA_FIELD(struct gm_broker_letter, 1, key, &gm_schema_bytes),
-    GM_SCHEMA_FIELD(struct gm_broker_letter, 2, nano, &gm_schema_uint),
-    GM_SCHEMA_FIELD(struct gm_broker_letter, 3, why, &gm_schema_view),
-    GM_SCHEMA_FIELD(struct gm_broker_letter, 4, transfer, &gm_schema_bytes, .optional = true),
-    GM_SCHEMA_FIELD(struct gm_broker_letter, 5, repeated_nano, &gm_schema_uint, .optional = true),
+static const struct gm_schema_field mail_fields[] = {
+    GM_SCHEMA_FIELD(struct gm_broker_mail, 0, kind, &gm_schema_uint),
+    GM_SCHEMA_FIELD(struct gm_broker_mail, 1, key, &gm_schema_bytes),
+    GM_SCHEMA_FIELD(struct gm_broker_mail, 2, nano, &gm_schema_uint),
+    GM_SCHEMA_FIELD(struct gm_broker_mail, 3, why, &gm_schema_view),
+    GM_SCHEMA_FIELD(struct gm_broker_mail, 4, transfer, &gm_schema_bytes, .optional = true),
+    GM_SCHEMA_FIELD(struct gm_broker_mail, 5, repeated_nano, &gm_schema_uint, .optional = true),
     GM_SCHEMA_END,
 };
 
-bool gm_broker_partition_served(const struct gm_broker *broker, uint32_t desk)
+bool gm_broker_partition_served(const struct gm_broker *broker, uint32_t partition)
 {
-    return desk != broker->config.desk && broker->partitions.at[desk - 1].notice.there;
+    return partition != broker->config.partition &&
+           broker->partitions.at[partition - 1].notice.there;
 }
 
-enum gm_status gm_broker_letter_put(struct gm_broker_out *out, uint32_t desk, uint64_t number,
-                                    const struct gm_broker_letter *letter)
+enum gm_status gm_broker_mail_put(struct gm_broker_out *out, uint32_t partition, uint64_t number,
+                                  const struct gm_broker_mail *mail)
 {
     struct gm_buf value;
-    gm_buf_init(&value, LETTER_BYTES);
-    gm_schema_put(letter_fields, letter, &value);
+    gm_buf_init(&value, MAIL_BYTES);
+    gm_schema_put(mail_fields, mail, &value);
     enum gm_status status = value.status;
     if (status == GM_OK)
-        status = gm_broker_out_put(out, gm_broker_letter_key(desk, number), gm_buf_view(&value));
+        status = gm_broker_out_put(out, gm_broker_mail_key(partition, number), gm_buf_view(&value));
     gm_buf_fini(&value);
     return status;
 }
 
-enum gm_status gm_broker_letter_send(struct gm_broker *broker, uint32_t desk,
-                                     const struct gm_broker_letter *letter)
+enum gm_status gm_broker_mail_send(struct gm_broker *broker, uint32_t partition,
+                                   const struct gm_broker_mail *mail)
 {
-    struct gm_broker_partition *to = &broker->partitions.at[desk - 1];
+    struct gm_broker_partition *to = &broker->partitions.at[partition - 1];
     to->dirty = true;
-    GM_TRY(gm_broker_letter_put(broker->out, desk, ++to->sent, letter));
+    GM_TRY(gm_broker_mail_put(broker->out, partition, ++to->sent, mail));
     return gm_broker_ledger_revise(broker);
 }
 
-bool gm_broker_letter_has_id(const struct gm_broker_letter *letter)
+bool gm_broker_mail_has_id(const struct gm_broker_mail *mail)
 {
-    return !gm_broker_id_equal(&letter->transfer, &(struct gm_broker_id){{0}});
+    return !gm_broker_id_equal(&mail->transfer, &(struct gm_broker_id){{0}});
 }
 
 /* Bans and members can be told twice, and whoever wanted credits has asked again. */
-bool gm_broker_letter_repeat(struct gm_broker_letter *letter)
+bool gm_broker_mail_repeat(struct gm_broker_mail *mail)
 {
-    if (letter->kind != GM_LETTER_GIVE)
-        return letter->kind != GM_LETTER_WANT;
-    letter->repeated_nano += letter->nano;
-    letter->nano = 0;
-    return gm_broker_letter_has_id(letter);
+    if (mail->kind != GM_MAIL_GIVE)
+        return mail->kind != GM_MAIL_WANT;
+    mail->repeated_nano += mail->nano;
+    mail->nano = 0;
+    return gm_broker_mail_has_id(mail);
 }
 
-enum gm_status gm_broker_letter_read(struct gm_bytes bytes, struct gm_broker_letter *out)
+enum gm_status gm_broker_mail_read(struct gm_bytes bytes, struct gm_broker_mail *out)
 {
     struct gm_cbor_reader r;
-    *out = (struct gm_broker_letter){.nano = 0};
+    *out = (struct gm_broker_mail){.nano = 0};
     gm_cbor_reader_init(&r, bytes, NULL);
     GM_TRY(gm_cbor_map_begin(&r, "letter", NULL));
-    GM_TRY(gm_schema_pairs_read(letter_fields, out, &r));
+    GM_TRY(gm_schema_pairs_read(mail_fields, out, &r));
     return out->why.size_bytes < GM_WIRE_TEXT_MAX ? GM_OK : GM_INVALID;
 }
 
@@ -90,12 +91,12 @@ static enum gm_status gathering_begin(struct gm_broker *broker, const struct gm_
                                       uint64_t nano, bool *begun)
 {
     struct gm_broker_gathering *oldest = broker->partitions.gatherings;
-    const struct gm_broker_letter letter = {.kind = GM_LETTER_WANT, .key = *key, .nano = nano};
+    const struct gm_broker_mail mail = {.kind = GM_MAIL_WANT, .key = *key, .nano = nano};
     uint32_t open = 0;
-    for (uint32_t desk = 1; desk <= broker->config.desks; desk++) {
-        if (!gm_broker_partition_served(broker, desk))
+    for (uint32_t partition = 1; partition <= broker->config.partition_count; partition++) {
+        if (!gm_broker_partition_served(broker, partition))
             continue;
-        GM_TRY(gm_broker_letter_send(broker, desk, &letter));
+        GM_TRY(gm_broker_mail_send(broker, partition, &mail));
         open++;
     }
     *begun = open > 0;
@@ -110,7 +111,7 @@ static enum gm_status gathering_begin(struct gm_broker *broker, const struct gm_
     return GM_OK;
 }
 
-/* Who asks again when all have answered, or do not, gets to know what there is. */
+/* A request that is repeated after all have answered or timed out learns what there is. */
 enum gm_status gm_broker_credits_gather(struct gm_broker *broker, const struct gm_key_public *key,
                                         uint64_t nano, bool *coming)
 {
@@ -128,32 +129,33 @@ enum gm_status gm_broker_credits_gather(struct gm_broker *broker, const struct g
 enum gm_status gm_broker_ban_tell(struct gm_broker *broker, const struct gm_key_public *key,
                                   const char *why)
 {
-    const struct gm_broker_letter letter = {
-        .kind = GM_LETTER_BAN, .key = *key, .why = gm_names_view(why)};
-    for (uint32_t desk = 1; desk <= broker->config.desks; desk++) {
-        if (desk != broker->config.desk)
-            GM_TRY(gm_broker_letter_send(broker, desk, &letter));
+    const struct gm_broker_mail mail = {
+        .kind = GM_MAIL_BAN, .key = *key, .why = gm_names_view(why)};
+    for (uint32_t partition = 1; partition <= broker->config.partition_count; partition++) {
+        if (partition != broker->config.partition)
+            GM_TRY(gm_broker_mail_send(broker, partition, &mail));
     }
     return gm_broker_ledger_revise(broker);
 }
 
 enum gm_status gm_broker_members_tell(struct gm_broker *broker, const struct gm_entry *entry)
 {
-    struct gm_broker_letter letter = {
-        .kind = GM_LETTER_MEMBER, .nano = entry->key.kind, .why = entry->value};
-    memcpy(letter.key.bytes, entry->key.bytes, entry->key.size_bytes);
-    for (uint32_t desk = 2; desk <= broker->config.desks; desk++) {
-        GM_TRY(gm_broker_letter_send(broker, desk, &letter));
-        broker->partitions.at[desk - 1].members_sent = broker->partitions.at[desk - 1].sent;
+    struct gm_broker_mail mail = {
+        .kind = GM_MAIL_MEMBER, .nano = entry->key.kind, .why = entry->value};
+    memcpy(mail.key.bytes, entry->key.bytes, entry->key.size_bytes);
+    for (uint32_t partition = 2; partition <= broker->config.partition_count; partition++) {
+        GM_TRY(gm_broker_mail_send(broker, partition, &mail));
+        broker->partitions.at[partition - 1].members_sent =
+            broker->partitions.at[partition - 1].sent;
     }
     return GM_OK;
 }
 
 bool gm_broker_members_told(const struct gm_broker *broker)
 {
-    for (uint32_t desk = 2; desk <= broker->config.desks; desk++) {
-        const struct gm_broker_partition *to = &broker->partitions.at[desk - 1];
-        if (gm_broker_partition_served(broker, desk) && to->gone < to->members_sent)
+    for (uint32_t partition = 2; partition <= broker->config.partition_count; partition++) {
+        const struct gm_broker_partition *to = &broker->partitions.at[partition - 1];
+        if (gm_broker_partition_served(broker, partition) && to->gone < to->members_sent)
             return false;
     }
     return true;
@@ -163,12 +165,12 @@ uint32_t gm_broker_partition_with_room(const struct gm_broker *broker)
 {
     uint32_t best = 0;
     uint64_t least = gm_broker_jobs_running(broker);
-    for (uint32_t desk = 1; desk <= broker->config.desks; desk++) {
-        const struct gm_broker_notice *notice = &broker->partitions.at[desk - 1].notice;
-        if (!gm_broker_partition_served(broker, desk) || notice->jobs >= least)
+    for (uint32_t partition = 1; partition <= broker->config.partition_count; partition++) {
+        const struct gm_broker_notice *notice = &broker->partitions.at[partition - 1].notice;
+        if (!gm_broker_partition_served(broker, partition) || notice->jobs >= least)
             continue;
         least = notice->jobs;
-        best = desk;
+        best = partition;
     }
     return best;
 }

@@ -68,9 +68,9 @@ struct gm_broker_roster {
     bool closed; /* only members are served */
     struct gm_broker_stored_access {
         uint64_t version, closed;
-        uint64_t desks;       /* partitions that have been sent all records */
-    } access;                 /* GM_ENTRY_ACCESS */
-    uint64_t members_version; /* the greatest of any record */
+        uint64_t partition_count; /* partitions that have been sent all records */
+    } access;                     /* GM_ENTRY_ACCESS */
+    uint64_t members_version;     /* the greatest of any record */
 };
 
 #endif

@@ -6,12 +6,12 @@
 
 /* Another broker's of this market (broker/partitions.h). */
 struct gm_broker_partition {
-    uint64_t sent, gone; /* letters to it, and how many of these need not be kept any more */
-    uint64_t seen;       /* letters from it */
+    uint64_t sent, gone; /* messages to it, and how many of these need not be kept any more */
+    uint64_t seen;       /* messages from it */
     bool dirty;
     /* Of this process: its last notice, and who was sent there since. */
     struct gm_broker_notice notice;
-    uint64_t members_sent; /* the number of the last letter about members */
+    uint64_t members_sent; /* the number of the last message about members */
     uint64_t guests, guests_mono_ms;
 };
 

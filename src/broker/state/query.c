@@ -155,7 +155,7 @@ bool gm_broker_answer_due(const struct gm_broker_lease *lease)
     return lease->state == GM_BROKER_LEASE_COMMITTED && lease->audit == GM_BROKER_AUDIT_ASKED;
 }
 
-bool gm_broker_answer_owed(const struct gm_broker_lease *lease)
+bool gm_broker_challenge_is_open(const struct gm_broker_lease *lease)
 {
     return lease->state == GM_BROKER_LEASE_COMMITTED && lease->audit != GM_BROKER_AUDIT_NONE;
 }

@@ -47,13 +47,13 @@ bool gm_broker_slot_heard(const struct gm_broker *broker, const struct gm_broker
 
 /* Fresh bytes from the event's randomness. */
 void gm_broker_draw(struct gm_broker *broker, uint8_t *out, size_t size_bytes);
-/* A job of this key; everybody's, for a house key and the broker's own. */
+/* A job of this key; everybody's, for a trusted worker's key and the broker's own. */
 bool gm_broker_job_visible(const struct gm_broker *broker, const struct gm_broker_job *job,
                            const struct gm_key_public *key);
 /* An open lease that was challenged and has not uploaded its answer. */
 bool gm_broker_answer_due(const struct gm_broker_lease *lease);
 /* Something was asked for, or will be replayed as too much would have to be asked for, and has not
    come: if the lease ends now, an answer is owed. */
-bool gm_broker_answer_owed(const struct gm_broker_lease *lease);
+bool gm_broker_challenge_is_open(const struct gm_broker_lease *lease);
 
 #endif

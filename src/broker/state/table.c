@@ -20,11 +20,7 @@ struct gm_broker_id gm_broker_id_of(const uint8_t bytes[static GM_ID_BYTES])
 
 bool gm_broker_is_house(const struct gm_broker *broker, const struct gm_key_public *key)
 {
-    for (size_t i = 0; i < broker->config.house_count; i++) {
-        if (gm_key_public_equal(&broker->config.house[i], key))
-            return true;
-    }
-    return false;
+    return gm_key_public_among(key, broker->config.house, broker->config.house_count);
 }
 
 enum gm_status gm_broker_text_set(struct gm_broker_text *text, struct gm_bytes bytes)

@@ -1,5 +1,6 @@
 #include "broker/state/tokens.h"
 
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -71,24 +72,6 @@ enum gm_status gm_broker_sign_lease(struct gm_broker *broker, const struct gm_br
     return keep(status, &bytes, &lease->token);
 }
 
-/* The attested list root over the program's outputs. */
-static enum gm_status outputs_root(const struct gm_program *program, const struct gm_hash *roots,
-                                   uint32_t root_count, struct gm_hash *out)
-{
-    struct gm_record *records = gm_mem_new(root_count, sizeof *records);
-    if (records == NULL)
-        return GM_NO_MEMORY;
-    for (uint32_t i = 0; i < root_count; i++) {
-        const struct gm_tensor_desc *desc = &program->values[program->outputs[i].value];
-        records[i] = (struct gm_record){
-            .output = i, .dtype = desc->dtype, .rank = desc->rank, .root = roots[i]};
-        memcpy(records[i].dims, desc->dims, sizeof records[i].dims);
-    }
-    enum gm_status status = gm_tensor_list_root(records, root_count, out, NULL);
-    gm_mem_free(records);
-    return status;
-}
-
 static enum gm_status hash_check(const char *field, const struct gm_hash *said,
                                  const struct gm_hash *expected, struct gm_error *err)
 {
@@ -158,7 +141,8 @@ enum gm_status gm_broker_check_attestation(const struct gm_broker *broker,
     GM_TRY(hash_check("task", &said.work.task, &lease->task_name, err));
     GM_TRY(hash_check("program", &said.work.program, work->name, err));
     GM_TRY(hash_check("inputs root", &said.work.inputs_root, &lease->inputs_root, err));
-    GM_TRY(outputs_root(work->program, roots, root_count, &outputs));
+    assert(root_count == work->program->output_count);
+    GM_TRY(gm_program_outputs_root(work->program, roots, &outputs, err));
     GM_TRY(hash_check("outputs root", &said.work.outputs_root, &outputs, err));
     if (work->flops != 0 && said.work.flops != work->flops)
         return gm_error_set(err, GM_UNTRUSTED,

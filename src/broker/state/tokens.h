@@ -1,4 +1,4 @@
-/* The broker's signed words, and the check of a worker's. */
+/* Signs the broker's tokens and verifies attestations. */
 #ifndef GM_BROKER_STATE_TOKENS_H
 #define GM_BROKER_STATE_TOKENS_H
 

@@ -30,8 +30,8 @@ struct gm_broker_worker {
     uint64_t weight_day;
     uint64_t faults; /* answers owed for what a trusted worker found wrong */
     struct gm_broker_escrow escrow;
-    struct gm_broker_purse purse;
-    struct gm_broker_bond bond;
+    struct gm_broker_pay pay;
+    struct gm_broker_stake stake;
     size_t payout_count;
     struct gm_broker_payout payouts[GM_BROKER_PAYOUTS_MAX]; /* by day */
     /* Measured on attested tasks; 0: unknown. */

@@ -29,36 +29,37 @@ static enum gm_status settle(struct gm_broker *broker, struct gm_broker_job *job
 /* As of replays, a device's word alone accuses nobody: where it differs, a trusted worker's CPU
    does the task, too, and must give the same as somebody else. */
 static enum gm_status judge(struct gm_broker *broker, struct gm_broker_job *job,
-                            struct gm_broker_lease *lease, const struct gm_broker_lease *house)
+                            struct gm_broker_lease *lease, const struct gm_broker_lease *trusted)
 {
     const struct gm_broker_lease *before =
         lease->doubted ? gm_broker_lease_find(broker, &lease->doubt) : NULL;
     bool agrees;
     bool repeated;
-    GM_TRY(gm_broker_leases_agree(lease, house, &agrees));
-    GM_TRY(gm_broker_leases_agree(house, before, &repeated));
-    if (house->by_processor && before != NULL && !repeated)
+    GM_TRY(gm_broker_leases_agree(lease, trusted, &agrees));
+    GM_TRY(gm_broker_leases_agree(trusted, before, &repeated));
+    if (trusted->by_processor && before != NULL && !repeated)
         GM_TRY(gm_broker_sick_note(broker, job, before));
-    if (agrees || (house->by_processor && repeated))
+    if (agrees || (trusted->by_processor && repeated))
         return settle(broker, job, lease, agrees);
     lease->doubted = true;
-    lease->doubt = house->id;
+    lease->doubt = trusted->id;
     gm_broker_mark_set(&lease->mark);
     return GM_OK;
 }
 
-enum gm_status gm_broker_unanswered_compare(struct gm_broker *broker, struct gm_broker_lease *house)
+enum gm_status gm_broker_unanswered_compare(struct gm_broker *broker,
+                                            struct gm_broker_lease *trusted)
 {
-    struct gm_broker_job *job = gm_broker_job_find(broker, &house->job);
-    if (house->role == GM_BROKER_REDO) {
-        house->state = GM_BROKER_LEASE_DONE;
-        gm_broker_unanswered_end(broker, house);
-        GM_TRY(gm_broker_lease_settle(broker, house, GM_SETTLE_VOID));
+    struct gm_broker_job *job = gm_broker_job_find(broker, &trusted->job);
+    if (trusted->role == GM_BROKER_REDO) {
+        trusted->state = GM_BROKER_LEASE_DONE;
+        gm_broker_unanswered_end(broker, trusted);
+        GM_TRY(gm_broker_lease_settle(broker, trusted, GM_SETTLE_VOID));
     }
     for (size_t i = 0; i < broker->lease_count; i++) {
         struct gm_broker_lease *lease = broker->leases[i];
-        if (gm_broker_unanswered(lease) && gm_hash_equal(&lease->task_name, &house->task_name))
-            GM_TRY(judge(broker, job, lease, house));
+        if (gm_broker_unanswered(lease) && gm_hash_equal(&lease->task_name, &trusted->task_name))
+            GM_TRY(judge(broker, job, lease, trusted));
     }
     return GM_OK;
 }

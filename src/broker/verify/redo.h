@@ -8,6 +8,6 @@
 /* A trusted worker has attested a task, for whatever reason: compares it with all that is owed an
    answer for about the same one. */
 enum gm_status gm_broker_unanswered_compare(struct gm_broker *broker,
-                                            struct gm_broker_lease *house) GM_MUST_USE;
+                                            struct gm_broker_lease *trusted) GM_MUST_USE;
 
 #endif

@@ -184,7 +184,7 @@ static enum gm_status attested_overtake(struct gm_broker *broker, struct gm_brok
         gm_broker_slot_rest(&peer->slots[slow->slot], &job->id,
                             broker->event->now.mono_ms + REST_MS);
     GM_TRY(gm_broker_leases_agree(slow, backup, &agree));
-    if (!agree && gm_broker_answer_owed(slow))
+    if (!agree && gm_broker_challenge_is_open(slow))
         return gm_broker_silence(broker, slow, "a trusted worker got another result meanwhile");
     if (agree) {
         slow->state = GM_BROKER_LEASE_DONE;
@@ -261,7 +261,7 @@ enum gm_status gm_broker_overtaken_attested(struct gm_broker *broker, struct gm_
     GM_TRY(gm_broker_leases_agree(lease, first, &agree));
     lease->state = GM_BROKER_LEASE_DONE;
     gm_broker_unanswered_end(broker, lease);
-    /* A replica of a banned key's result: the job would have paid for it anyway. */
+    /* A second run of a banned key's result: the job would have paid for it anyway. */
     if (worker != NULL && worker->banned && budget_covers(broker, job, lease))
         return gm_broker_lease_settle(broker, lease, GM_SETTLE_UNUSED);
     return agree && budget_covers(broker, job, lease)

@@ -1,49 +1,29 @@
 /* gradmill bond: puts up or withdraws a worker's stake. */
 #include <stdio.h>
-#include <string.h>
 
-#include "base/text.h"
-#include "cli/market_options.h"
+#include "api/market/options.h"
+#include "cli/buyer/broker_call.h"
+#include "cli/fields.h"
 #include "cli/verb.h"
-#include "client/order.h"
-#include "client/terms.h"
 
-static enum gm_status bond_ask(const struct gm_args *args, struct gm_market *market,
-                               struct gm_error *err)
+static enum gm_status stake_change(struct gm_broker_call *buyer)
 {
-    struct gm_message request = {.type = GM_MESSAGE_BOND};
-    struct gm_order order = {.name = gm_market_id(args), .here = true};
-    struct gm_reply reply;
-    char amount[GM_TEXT_CREDITS_CHARS];
-    GM_TRY(gm_text_credits("AMOUNT", args->operands[0], &request.bond.nano, err));
-    request.bond.out = gm_args_has(args, "--back");
-    GM_TRY(gm_order_begin(market, &order, err));
-    memcpy(request.bond.request, order.id.bytes, GM_ID_BYTES);
-    GM_TRY(gm_order_send(market, &order, &request, GM_MESSAGE_OK, &reply, err));
-    gm_reply_fini(&reply);
-    (void)gm_text_from_credits(amount, request.bond.nano);
-    if (gm_args_has(args, "--json"))
-        (void)printf("{\"event\":\"%s\",\"credits\":\"%s\"}\n",
-                     request.bond.out != 0 ? "notice" : "bond", amount);
+    struct gm_cli_call *call = &buyer->call;
+    const bool back = gm_args_has(call->args, "--back");
+    GM_TRY(gm_cli_status(
+        call, gradmill_broker_bond(call->context, buyer->broker, buyer->operand, call->options)));
+    const gradmill_record *stake = gradmill_context_result(call->context);
+    if (buyer->json)
+        gm_event_print(back ? "notice" : "bond", stake, "credits");
     else
-        (void)printf("%s %s\n", GM_MONEY(request.bond.nano, gm_market_currency(market)),
-                     request.bond.out != 0 ? "will be returned in 14 days" : "are staked");
+        (void)printf("%s %s\n", GM_FIELD_MONEY(stake, "credits"),
+                     back ? "will be returned in 14 days" : "are staked");
     return GM_OK;
-}
-
-static enum gm_status bond_run(const struct gm_args *args, struct gm_error *err)
-{
-    struct gm_market market;
-    GM_TRY(gm_market_open(args, &market, err));
-    enum gm_status status = bond_ask(args, &market, err);
-    gm_market_close(&market);
-    return status;
 }
 
 static const struct gm_option bond_options[] = {
     GM_MARKET_OPTIONS,
-    {"--back", NULL, "unstake: AMOUNT is returned after 14 days; 0 cancels the request", NULL},
-    GM_ID_OPTION,
+    GM_BOND_OPTIONS,
     {"--json", NULL, "print a JSON object", NULL},
     {NULL, NULL, NULL, NULL},
 };
@@ -58,5 +38,6 @@ const struct gm_verb gm_verb_bond = {
              .options = bond_options,
              .operands_min = 1,
              .operands_max = 1},
-    .run = bond_run,
+    .passed = gm_bond_options,
+    .at_broker = stake_change,
 };

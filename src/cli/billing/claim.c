@@ -12,13 +12,13 @@ static enum gm_status claim_print(const struct gm_args *args,
                                   struct gm_payout_amount paid, const char *data,
                                   struct gm_error *err)
 {
-    const uint64_t decimals = file->purse.decimals;
+    const uint64_t decimals = file->contract.decimals;
     const struct gm_payout_amount due = gm_payout_amount_less(file->amount, paid);
     char address[GM_CHAIN_ADDRESS_CHARS], contract[GM_CHAIN_ADDRESS_CHARS], chain[GM_CHAIN_CHARS];
     char all[GM_PAYOUT_AMOUNT_CHARS], claimed[GM_PAYOUT_AMOUNT_CHARS], left[GM_PAYOUT_AMOUNT_CHARS];
-    (void)gm_chain_text(chain, file->purse.chain);
-    (void)gm_chain_address_text(address, file->purse.chain, file->address);
-    (void)gm_chain_address_text(contract, file->purse.chain, file->purse.contract);
+    (void)gm_chain_text(chain, file->contract.chain);
+    (void)gm_chain_address_text(address, file->contract.chain, file->address);
+    (void)gm_chain_address_text(contract, file->contract.chain, file->contract.address);
     (void)gm_payout_amount_text(all, file->amount, decimals);
     (void)gm_payout_amount_text(claimed, paid, decimals);
     (void)gm_payout_amount_text(left, due, decimals);
@@ -43,7 +43,7 @@ static enum gm_status claim_run(const struct gm_args *args, struct gm_error *err
     char *data;
     GM_TRY(gm_settlement_read(args->operands[0], &file, err));
     GM_TRY(gm_args_required(args, "--rpc", &url, err));
-    if (file.purse.chain == GM_CHAIN_SOLANA)
+    if (file.contract.chain == GM_CHAIN_SOLANA)
         return gm_error_set(err, GM_UNSUPPORTED,
                             "%s is a Solana claim: claim it with Jito's merkle-distributor program "
                             "and the tree.json beside it",

@@ -1,59 +1,29 @@
 /* gradmill payout: sets the blockchain address that receives a key's pay. */
 #include <stdio.h>
-#include <string.h>
 
-#include "base/clock.h"
-#include "cli/market_options.h"
+#include "api/market/options.h"
+#include "cli/buyer/broker_call.h"
+#include "cli/fields.h"
 #include "cli/verb.h"
-#include "trust/token/token_payout.h"
 
-static enum gm_status payout_ask(const struct gm_args *args, struct gm_market *market,
-                                 struct gm_error *err)
+static enum gm_status payout_set(struct gm_broker_call *buyer)
 {
-    struct gm_message request = {.type = GM_MESSAGE_PAYOUT};
-    struct gm_payout_token payout = {.audience = gm_key_thumbprint(&market->broker),
-                                     .issued_s = gm_clock_unix_s()};
-    const char *chain;
-    struct gm_reply reply;
-    struct gm_buf token;
-    char address[GM_CHAIN_ADDRESS_CHARS];
-    GM_TRY(gm_args_required(args, "--chain", &chain, err));
-    GM_TRY(gm_chain_parse(chain, &payout.chain, err));
-    GM_TRY(gm_chain_address_parse(payout.chain, args->operands[0], payout.address, err));
-    if (!gm_chain_address_is_wallet(payout.chain, payout.address))
-        return gm_error_set(err, GM_INVALID,
-                            "%s: not a wallet's address, so nobody could claim the pay",
-                            args->operands[0]);
-    gm_buf_init(&token, GM_TOKEN_BYTES_MAX);
-    enum gm_status status = gm_payout_token_sign(&payout, &market->key, &token, err);
-    request.payout.token = gm_buf_view(&token);
-    if (status == GM_OK)
-        status = gm_market_ask(market, &request, GM_MESSAGE_OK, &reply, err);
-    gm_buf_fini(&token);
-    GM_TRY(status);
-    gm_reply_fini(&reply);
-    (void)gm_chain_address_text(address, payout.chain, payout.address);
-    if (gm_args_has(args, "--json"))
-        (void)printf("{\"event\":\"payout\",\"chain\":\"%s\",\"address\":\"%s\"}\n", chain,
-                     address);
+    struct gm_cli_call *call = &buyer->call;
+    GM_TRY(gm_cli_status(
+        call, gradmill_broker_payout(call->context, buyer->broker, buyer->operand, call->options)));
+    const gradmill_record *payout = gradmill_context_result(call->context);
+    if (buyer->json)
+        gm_event_print("payout", payout, "chain address");
     else
-        (void)printf("pay goes to %s on chain %s: gradmill account shows from which day\n", address,
-                     chain);
+        (void)printf("pay goes to %s on chain %s: gradmill account shows from which day\n",
+                     gradmill_record_text(payout, "address"),
+                     gradmill_record_text(payout, "chain"));
     return GM_OK;
-}
-
-static enum gm_status payout_run(const struct gm_args *args, struct gm_error *err)
-{
-    struct gm_market market;
-    GM_TRY(gm_market_open(args, &market, err));
-    enum gm_status status = payout_ask(args, &market, err);
-    gm_market_close(&market);
-    return status;
 }
 
 static const struct gm_option payout_options[] = {
     GM_MARKET_OPTIONS,
-    {"--chain", "CHAIN", "the chain id of an EVM chain (8453 is Base), or solana", NULL},
+    GM_PAYOUT_OPTIONS,
     {"--json", NULL, "print a JSON object", NULL},
     {NULL, NULL, NULL, NULL},
 };
@@ -68,5 +38,6 @@ const struct gm_verb gm_verb_payout = {
              .options = payout_options,
              .operands_min = 1,
              .operands_max = 1},
-    .run = payout_run,
+    .passed = gm_payout_options,
+    .at_broker = payout_set,
 };

@@ -1,152 +1,96 @@
 /* gradmill terms: shows a broker's terms, and signs a proposed change as an operator. */
 #include <stdio.h>
 
+#include "api/market/options.h"
+#include "base/plain_text.h"
 #include "base/text.h"
-#include "cli/json_print.h"
-#include "cli/market_options.h"
+#include "cli/buyer/broker_call.h"
+#include "cli/fields.h"
 #include "cli/verb.h"
 #include "cli/verify/verify_print.h"
-#include "client/terms.h"
-#include "trust/token/token_terms.h"
 
-static double per_cent(uint64_t ppm)
+static double per_cent(const gradmill_record *record, const char *ppm)
 {
-    return (double)ppm / 10000;
+    return gradmill_record_number(record, ppm) / 10000;
 }
 
-static void rules_print(const struct gm_terms *terms)
+static void rules_print(const gradmill_record *rules)
 {
+    const json_t *chains = json_object_get(rules->object, "chains");
     (void)printf("escrow   pay is held for up to %llu days, and a proven lie forfeits it\n"
                  "checks   jobs pay for recomputing a new provider's first %llu results, and then "
                  "at least %g %%\n",
-                 (unsigned long long)terms->held_days, (unsigned long long)terms->replay_first,
-                 per_cent(terms->replica_ppm));
-    const uint64_t rebate_ppm = gm_terms_rebate_ppm(terms->bond_ppm, terms->burn_ppm);
-    if (rebate_ppm > 0)
+                 gm_field_count(rules, "escrow_days"), gm_field_count(rules, "replay_first"),
+                 per_cent(rules, "second_run_ppm"));
+    if (gm_field_count(rules, "rebate_ppm") > 0)
         (void)printf("stake    brings back up to %g %% of the fee, and a proven lie slashes it "
                      "(gradmill bond)\n",
-                     per_cent(rebate_ppm));
-    for (size_t i = 0; i < terms->purse_count; i++)
+                     per_cent(rules, "rebate_ppm"));
+    for (size_t i = 0; i < json_array_size(chains); i++)
         (void)printf("payouts  on chain %s (gradmill payout)\n",
-                     gm_chain_text((char[GM_CHAIN_CHARS]){0}, terms->purses[i].chain));
-    if (terms->needed > 0)
-        (void)printf("changes  need the signatures of %llu of %zu operators\n",
-                     (unsigned long long)terms->needed, terms->operator_count);
+                     json_string_value(json_array_get(chains, i)));
+    if (gm_field_count(rules, "operators_needed") > 0)
+        (void)printf("changes  need the signatures of %llu of %llu operators\n",
+                     gm_field_count(rules, "operators_needed"), gm_field_count(rules, "operators"));
 }
 
-static void terms_print(const struct gm_market_terms *terms, const char *currency)
+static void terms_print(const gradmill_record *terms)
 {
     enum { EXAMPLE_TFLOPS = 50 };
+    const gradmill_record rules = gm_field_record(terms, "rules"),
+                          next = gm_field_record(terms, "next");
+    const uint64_t price = gm_field_nano(terms, "price");
     char when[GM_TEXT_TIME_CHARS];
-    if (terms->price == 0) {
+    if (price == 0) {
         (void)printf("price    none: jobs cost nothing here, and providers are not paid\n");
     } else {
         (void)printf("price    %s per TFLOPS-hour%s\n"
                      "         an hour of a GPU that sustains %d TFLOPS costs %s\n"
                      "fee      %g %% of what providers earn; buyers pay nothing on top\n",
-                     GM_MONEY(terms->price, currency),
-                     terms->has_held && terms->held.terms.moves ? " now; it follows demand" : "",
+                     GM_FIELD_MONEY(terms, "price"),
+                     gm_field_is_true(terms, "price_moves") ? " now; it follows demand" : "",
                      EXAMPLE_TFLOPS,
-                     GM_MONEY_ROUNDED((double)terms->price * EXAMPLE_TFLOPS, currency),
-                     per_cent(terms->fee_ppm));
-        if (terms->has_held)
-            rules_print(&terms->held.terms);
-        (void)printf("credits  %s\n", terms->help);
+                     GM_MONEY_ROUNDED((double)price * EXAMPLE_TFLOPS,
+                                      gradmill_record_text(terms, "currency")),
+                     per_cent(terms, "fee_ppm"));
+        if (rules.object != NULL)
+            rules_print(&rules);
+        gm_plain_print(stdout, "credits  %s\n", gradmill_record_text(terms, "credits_help"));
     }
-    if (terms->has_next)
+    if (next.object != NULL)
         (void)printf("next     new terms apply from %s: %s per TFLOPS-hour, and a fee of %g %%\n",
-                     gm_text_from_time(when, terms->next.from_s),
-                     GM_MONEY(terms->next.terms.price, terms->next.terms.currency),
-                     per_cent(terms->next.terms.fee_ppm));
+                     gm_text_from_time(when, gm_field_count(&next, "from_unix_s")),
+                     GM_FIELD_MONEY(&next, "price"), per_cent(&next, "fee_ppm"));
 }
 
-static json_t *terms_json(const struct gm_market_terms *terms, const char *currency,
-                          uint64_t lacking)
+static enum gm_status terms_show(struct gm_broker_call *buyer)
 {
-    char price[GM_TEXT_CREDITS_CHARS];
-    json_t *next = !terms->has_next
-                       ? json_null()
-                       : json_pack("{s:I, s:s, s:I}", "from_unix_s", (json_int_t)terms->next.from_s,
-                                   "price", gm_text_from_credits(price, terms->next.terms.price),
-                                   "fee_ppm", (json_int_t)terms->next.terms.fee_ppm);
-    return json_pack(
-        "{s:s, s:s, s:I, s:o, s:s, s:o, s:I}", "price", gm_text_from_credits(price, terms->price),
-        "currency", currency, "fee_ppm", (json_int_t)terms->fee_ppm, "price_moves",
-        terms->has_held ? json_boolean(terms->held.terms.moves) : json_null(), "credits_help",
-        terms->help, "next", next, "signatures_lacking", (json_int_t)lacking);
-}
-
-/* The same terms, by this key. */
-static enum gm_status terms_sign(struct gm_market *market, struct gm_bytes proposed,
-                                 struct gm_error *err)
-{
-    struct gm_message request = {.type = GM_MESSAGE_ASSENT};
-    struct gm_terms_token terms;
-    struct gm_reply reply;
-    struct gm_buf token;
-    GM_TRY(gm_terms_token_open(&terms, proposed, err));
-    gm_buf_init(&token, GM_TOKEN_BYTES_MAX);
-    enum gm_status status = gm_terms_token_sign(&terms, &market->key, &token, err);
-    request.assent.token = gm_buf_view(&token);
-    if (status == GM_OK)
-        status = gm_market_ask(market, &request, GM_MESSAGE_OK, &reply, err);
-    gm_buf_fini(&token);
-    GM_TRY(status);
-    gm_reply_fini(&reply);
-    (void)printf("signed\n");
-    return GM_OK;
-}
-
-static enum gm_status proposed_show(const struct gm_args *args, struct gm_market *market,
-                                    const struct gm_msg_proposed *proposed, struct gm_error *err)
-{
-    struct gm_token_text text;
-    struct gm_market_terms terms;
-    const bool signs = gm_args_has(args, "--sign");
-    if (!signs) {
-        GM_TRY(gm_market_terms_get(market, &terms, err));
-        if (gm_args_has(args, "--json"))
-            return gm_json_print(terms_json(&terms, gm_market_currency(market), proposed->lacking),
-                                 err);
-        terms_print(&terms, gm_market_currency(market));
-    }
-    if (proposed->token.size_bytes == 0) {
-        if (signs || (terms.has_held && terms.held.terms.needed > 0))
-            (void)printf("no terms wait for a signature\n");
+    struct gm_cli_call *call = &buyer->call;
+    const bool signs = gm_args_has(call->args, "--sign");
+    GM_TRY(gm_cli_status(call, gradmill_broker_terms(call->context, buyer->broker, call->options)));
+    const gradmill_record *terms = gradmill_context_result(call->context);
+    const gradmill_record proposed = gm_field_record(terms, "proposed");
+    const unsigned long long lacking = gm_field_count(terms, "signatures_lacking");
+    if (buyer->json) {
+        gm_record_print(terms);
         return GM_OK;
     }
-    GM_TRY(gm_token_text_open(&text, proposed->token, err));
-    if (!gm_key_public_equal(&text.signer, &market->broker))
-        return gm_error_set(err, GM_UNTRUSTED, "the broker did not sign what it proposes");
     if (!signs)
-        (void)printf("\nThese terms are proposed:\n");
-    gm_token_text_print(&text, true, true);
-    (void)printf("%llu more operator%s must sign them\n", (unsigned long long)proposed->lacking,
-                 gm_text_s(proposed->lacking));
-    return signs ? terms_sign(market, proposed->token, err) : GM_OK;
-}
-
-static enum gm_status terms_run(const struct gm_args *args, struct gm_error *err)
-{
-    struct gm_message request = {.type = GM_MESSAGE_PROPOSED_ASK};
-    struct gm_market market;
-    struct gm_reply reply;
-    GM_TRY(gm_market_open(args, &market, err));
-    enum gm_status status = gm_market_ask(&market, &request, GM_MESSAGE_PROPOSED, &reply, err);
-    if (status == GM_OK) {
-        status = proposed_show(args, &market, &reply.message.proposed, err);
-        gm_reply_fini(&reply);
-    } else if (status == GM_REFUSED && !gm_args_has(args, "--sign")) {
-        /* A closed broker tells strangers its price, but not what its operators propose. */
-        status = proposed_show(args, &market, &(struct gm_msg_proposed){.lacking = 0}, err);
+        terms_print(terms);
+    if (proposed.object != NULL) {
+        (void)fputs(signs ? "" : "\nThese terms are proposed:\n", stdout);
+        gm_verify_print(&proposed, true);
+        (void)printf("%llu more operator%s must sign them\n%s", lacking, gm_text_s(lacking),
+                     signs ? "signed\n" : "");
+    } else if (signs || gradmill_record_number(terms, "rules.operators_needed") > 0) {
+        (void)printf("no terms wait for a signature\n");
     }
-    gm_market_close(&market);
-    return status;
+    return GM_OK;
 }
 
 static const struct gm_option terms_options[] = {
     GM_MARKET_OPTIONS,
-    {"--sign", NULL, "sign the proposed terms, as one of the broker's operators", NULL},
+    GM_TERMS_OPTIONS,
     {"--json", NULL, "print the terms as a JSON object", NULL},
     {NULL, NULL, NULL, NULL},
 };
@@ -160,5 +104,6 @@ const struct gm_verb gm_verb_terms = {
              "A broker with several operators (--operator) changes its price, fee or verification "
              "settings only after enough of them have signed (--operators-needed).",
          .options = terms_options},
-    .run = terms_run,
+    .passed = gm_terms_options,
+    .at_broker = terms_show,
 };

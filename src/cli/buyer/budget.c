@@ -2,7 +2,6 @@
 #include <stdio.h>
 
 #include "api/market/options.h"
-#include "base/money.h"
 #include "cli/buyer/broker_call.h"
 #include "cli/fields.h"
 #include "cli/verb.h"
@@ -17,14 +16,8 @@ static enum gm_status budget_add(struct gm_broker_call *buyer)
         gm_event_print("budget", job, "job budget left");
     else
         (void)printf("%s of %s are left for %s\n", gradmill_record_text(job, "left"),
-                     GM_MONEY(gm_field_nano(job, "budget"), gradmill_record_text(job, "currency")),
-                     gradmill_record_text(job, "job"));
+                     GM_FIELD_MONEY(job, "budget"), gradmill_record_text(job, "job"));
     return GM_OK;
-}
-
-static enum gm_status budget_run(const struct gm_args *args, struct gm_error *err)
-{
-    return gm_broker_call_run(args, gm_budget_options, budget_add, err);
 }
 
 static const struct gm_option budget_options[] = {
@@ -45,5 +38,6 @@ const struct gm_verb gm_verb_budget = {
              .options = budget_options,
              .operands_min = 2,
              .operands_max = 2},
-    .run = budget_run,
+    .passed = gm_budget_options,
+    .at_broker = budget_add,
 };

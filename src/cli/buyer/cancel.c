@@ -2,7 +2,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/money.h"
 #include "cli/buyer/broker_call.h"
 #include "cli/fields.h"
 #include "cli/verb.h"
@@ -14,7 +13,7 @@ static bool cancelled_show(struct gm_cli_call *call, const gradmill_record *even
     if (!gm_event_is(event, "cancelled"))
         return false;
     if (gm_args_has(call->args, "--json"))
-        (void)printf("{\"event\":\"cancelled\",\"job\":\"%s\"}\n", job);
+        gm_event_print("cancelled", event, "job");
     else if (strcmp(was, "running") == 0)
         (void)printf("cancelled %s; %s\n", job,
                      gradmill_record_number(event, "generates") == 1
@@ -34,10 +33,9 @@ static enum gm_status one_cancel(struct gm_broker_call *buyer)
     call->show = cancelled_show;
     GM_TRY(gm_cli_status(call, gradmill_job_cancel(call->context, buyer->broker, buyer->operand)));
     const gradmill_record *job = gradmill_context_result(call->context);
-    const uint64_t held_nano = gm_field_nano(job, "left");
-    if (held_nano != 0 && !buyer->json)
+    if (gm_field_nano(job, "left") != 0 && !buyer->json)
         (void)printf("%s stay with the job until the tasks that are under way have ended\n",
-                     GM_MONEY(held_nano, gradmill_record_text(job, "currency")));
+                     GM_FIELD_MONEY(job, "left"));
     return GM_OK;
 }
 

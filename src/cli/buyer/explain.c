@@ -20,11 +20,6 @@ static enum gm_status explanation_show(struct gm_broker_call *buyer)
     return GM_OK;
 }
 
-static enum gm_status explain_run(const struct gm_args *args, struct gm_error *err)
-{
-    return gm_broker_call_run(args, NULL, explanation_show, err);
-}
-
 static const struct gm_option explain_options[] = {
     GM_MARKET_OPTIONS,
     {"--json", NULL, "print a JSON object", NULL},
@@ -42,5 +37,5 @@ const struct gm_verb gm_verb_explain = {
          .options = explain_options,
          .operands_min = 1,
          .operands_max = 1},
-    .run = explain_run,
+    .at_broker = explanation_show,
 };

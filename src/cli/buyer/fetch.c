@@ -11,14 +11,11 @@
 
 static void state_print(const struct gm_args *args, const gradmill_record *taken, bool json)
 {
-    if (!json) {
+    if (json)
+        gm_event_print("taken", taken, "step replicas inner_steps before_doubt");
+    else
         (void)printf("job     %s (after %s %.0f)\n", gm_args_value(args, "--out"),
                      gm_job_unit(taken), gradmill_record_number(taken, "step"));
-        return;
-    }
-    (void)printf("{\"event\":\"taken\"");
-    gm_fields_print(taken, "step replicas inner_steps before_doubt");
-    (void)printf("}\n");
 }
 
 static void weights_print(const gradmill_record *fetched, bool json)
@@ -68,11 +65,6 @@ static enum gm_status fetch(struct gm_broker_call *buyer)
     return GM_OK;
 }
 
-static enum gm_status fetch_run(const struct gm_args *args, struct gm_error *err)
-{
-    return gm_broker_call_run(args, gm_fetch_options, fetch, err);
-}
-
 static const struct gm_option fetch_options[] = {
     GM_MARKET_OPTIONS,
     GM_FETCH_OPTIONS,
@@ -89,5 +81,6 @@ const struct gm_verb gm_verb_fetch = {
              .options = fetch_options,
              .operands_min = 1,
              .operands_max = 1},
-    .run = fetch_run,
+    .passed = gm_fetch_options,
+    .at_broker = fetch,
 };

@@ -1,7 +1,6 @@
 /* gradmill offers: lists the devices that buyers can rent at a broker. */
 #include <stdio.h>
 
-#include "base/money.h"
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "cli/buyer/broker_call.h"
@@ -9,18 +8,6 @@
 #include "cli/hardware/bench_print.h"
 #include "cli/verb.h"
 #include "hw/figure.h"
-
-static void tuning_print(const gradmill_record *offer)
-{
-    struct gm_fine_tuning tuning = {.memory_bytes = gm_field_count(offer, "memory_bytes"),
-                                    .host_bytes = gm_field_count(offer, "host_memory_bytes")};
-    const json_t *methods = json_object_get(offer->object, "fine_tuning");
-    for (enum gm_lora_kind kind = 0; kind < GM_LORA_KIND_COUNT; kind++)
-        tuning.tokens_per_s[kind] = json_number_value(
-            json_object_get(json_object_get(methods, gm_lora_jobs[kind].key), "tokens_per_s"));
-    if (methods != NULL)
-        gm_fine_tuning_print(&tuning, "claimed for ");
-}
 
 static void sites_print(const json_t *sites)
 {
@@ -65,7 +52,7 @@ static void offer_print(const gradmill_record *offer, bool json)
         (void)printf("; completed %.1f %% of %llu tasks", 100.0 * (double)done / (double)leases,
                      leases);
     (void)putchar('\n');
-    tuning_print(offer);
+    gm_fine_tuning_print(offer, "claimed for ");
     sites_print(json_object_get(offer->object, "data_sets"));
 }
 
@@ -73,11 +60,6 @@ static enum gm_status offers_show(struct gm_broker_call *buyer)
 {
     const gradmill_status status = gradmill_broker_offers(buyer->call.context, buyer->broker);
     return gm_list_show(buyer, status, "offers", "no devices", offer_print);
-}
-
-static enum gm_status offers_run(const struct gm_args *args, struct gm_error *err)
-{
-    return gm_broker_call_run(args, NULL, offers_show, err);
 }
 
 static const struct gm_option offers_options[] = {
@@ -96,5 +78,5 @@ const struct gm_verb gm_verb_offers = {
              "are reported by the worker, including its tokens per second and the memory by which "
              "models fit (docs/reference/bench.md). The operator's trusted workers are not listed.",
          .options = offers_options},
-    .run = offers_run,
+    .at_broker = offers_show,
 };

@@ -19,11 +19,6 @@ static enum gm_status priority_set(struct gm_broker_call *buyer)
     return GM_OK;
 }
 
-static enum gm_status priority_run(const struct gm_args *args, struct gm_error *err)
-{
-    return gm_broker_call_run(args, NULL, priority_set, err);
-}
-
 static const struct gm_option priority_options[] = {
     GM_MARKET_OPTIONS,
     {"--json", NULL, "print a JSON object", NULL},
@@ -40,5 +35,5 @@ const struct gm_verb gm_verb_priority = {
              .options = priority_options,
              .operands_min = 2,
              .operands_max = 2},
-    .run = priority_run,
+    .at_broker = priority_set,
 };

@@ -15,11 +15,6 @@ static enum gm_status recheck_order(struct gm_broker_call *buyer)
     return gm_cli_status(call, status);
 }
 
-static enum gm_status recheck_run(const struct gm_args *args, struct gm_error *err)
-{
-    return gm_broker_call_run(args, gm_recheck_options, recheck_order, err);
-}
-
 static const struct gm_option recheck_options[] = {
     GM_MARKET_OPTIONS,
     GM_RECHECK_OPTIONS,
@@ -38,5 +33,6 @@ const struct gm_verb gm_verb_recheck = {
              .options = recheck_options,
              .operands_min = 1,
              .operands_max = 1},
-    .run = recheck_run,
+    .passed = gm_recheck_options,
+    .at_broker = recheck_order,
 };

@@ -75,11 +75,6 @@ static enum gm_status shares_show(struct gm_broker_call *buyer)
     return gm_cli_status(call, status);
 }
 
-static enum gm_status share_run(const struct gm_args *args, struct gm_error *err)
-{
-    return gm_broker_call_run(args, NULL, shares_show, err);
-}
-
 static const struct gm_option share_options[] = {
     GM_MARKET_OPTIONS,
     {"--json", NULL, "print one JSON object per buyer", NULL},
@@ -93,5 +88,5 @@ const struct gm_verb gm_verb_share = {
              .details = "With the broker's own key, it lists every buyer. "
                         "docs/reference/quotas.md explains the columns.",
              .options = share_options},
-    .run = share_run,
+    .at_broker = shares_show,
 };

@@ -44,17 +44,6 @@ static void submitted_print(const gradmill_record *sent)
                      json_number_value(json_object_get(native, second)), second);
 }
 
-static enum gm_status quote_print(const gradmill_record *quote, bool json, struct gm_error *err)
-{
-    if (!json) {
-        (void)printf("%sNothing was submitted.\n", gradmill_record_text(quote, "text"));
-        return GM_OK;
-    }
-    json_t *figures = json_copy(quote->object);
-    (void)json_object_del(figures, "text");
-    return gm_json_print(figures, err);
-}
-
 /* Ctrl-C cancels the feeding of a job, so that the library says what becomes of it. */
 static enum gm_status job_send(struct gm_broker_call *buyer)
 {
@@ -78,8 +67,13 @@ static enum gm_status submit(struct gm_broker_call *buyer)
     const gradmill_record *sent = gradmill_context_result(call->context);
     const char *warning = gradmill_record_text(sent, "warning");
     const char *waiting = gradmill_record_text(sent, "waiting");
-    if (gm_args_has(call->args, "--dry-run"))
-        return quote_print(sent, buyer->json, call->err);
+    if (gm_args_has(call->args, "--dry-run")) {
+        if (buyer->json)
+            gm_record_print_without(sent, "text");
+        else
+            (void)printf("%sNothing was submitted.\n", gradmill_record_text(sent, "text"));
+        return GM_OK;
+    }
     if (buyer->json)
         GM_TRY(submitted_json(sent, call->err));
     else
@@ -94,11 +88,6 @@ static enum gm_status submit(struct gm_broker_call *buyer)
     if (!gm_args_has(call->args, "--wait"))
         return GM_OK;
     return gm_watch(buyer, gradmill_record_text(sent, "job"), true);
-}
-
-static enum gm_status submit_run(const struct gm_args *args, struct gm_error *err)
-{
-    return gm_broker_call_run(args, gm_submit_options, submit, err);
 }
 
 static const struct gm_option submit_options[] = {
@@ -119,5 +108,6 @@ const struct gm_verb gm_verb_submit = {
              .options = submit_options,
              .operands_min = 0,
              .operands_max = 1},
-    .run = submit_run,
+    .passed = gm_submit_options,
+    .at_broker = submit,
 };

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/money.h"
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "cli/progress.h"
@@ -106,8 +105,6 @@ static bool is_open(const gradmill_record *job)
     return is_running(job) || gm_field_nano(job, "left") != 0;
 }
 
-#define MONEY(job, name) GM_MONEY(gm_field_nano(job, name), gradmill_record_text(job, "currency"))
-
 void gm_job_cost_print_fields(const gradmill_record *job)
 {
     if (has_cost(job))
@@ -117,16 +114,16 @@ void gm_job_cost_print_fields(const gradmill_record *job)
 void gm_job_cost_print(const gradmill_record *job)
 {
     if (has_cost(job))
-        (void)printf("cost    %s%s\n", MONEY(job, "cost"), is_open(job) ? " so far" : "");
+        (void)printf("cost    %s%s\n", GM_FIELD_MONEY(job, "cost"), is_open(job) ? " so far" : "");
 }
 
 static void budget_print(const gradmill_record *job)
 {
     if (has_cost(job))
-        (void)printf("  cost %s%s", MONEY(job, "cost"), is_open(job) ? " so far," : "");
+        (void)printf("  cost %s%s", GM_FIELD_MONEY(job, "cost"), is_open(job) ? " so far," : "");
     if (gm_field_nano(job, "budget") != 0 && (is_open(job) || !has_cost(job)))
         (void)printf("%s%s of %s left", has_cost(job) ? " " : "  ",
-                     gradmill_record_text(job, "left"), MONEY(job, "budget"));
+                     gradmill_record_text(job, "left"), GM_FIELD_MONEY(job, "budget"));
 }
 
 static void job_print_json(const gradmill_record *job)

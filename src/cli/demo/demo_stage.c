@@ -293,13 +293,10 @@ static enum gm_status credit_give(struct gm_demo *demo, const struct gm_key_publ
                                   struct gm_error *err)
 {
     struct gm_message request = {.type = GM_MESSAGE_CREDIT};
-    struct gm_reply reply;
     gm_random_fill(request.credit.request, GM_ID_BYTES);
     memcpy(request.credit.key, requester->bytes, GM_KEY_BYTES);
     request.credit.nano = GM_DEMO_BUDGET_NANO;
-    GM_TRY(gm_market_ask(&demo->operator, & request, GM_MESSAGE_OK, &reply, err));
-    gm_reply_fini(&reply);
-    return GM_OK;
+    return gm_market_send_ok(&demo->operator, & request, err);
 }
 
 enum gm_status gm_demo_budget_add(struct gm_demo *demo, const uint8_t job[static GM_ID_BYTES],
@@ -308,12 +305,9 @@ enum gm_status gm_demo_budget_add(struct gm_demo *demo, const uint8_t job[static
     struct gm_message request = {
         .type = GM_MESSAGE_BUDGET,
         .budget = {.nano = nano, .price_max = GM_AS_IT_IS, .redo_ppm = GM_AS_IT_IS}};
-    struct gm_reply reply;
     gm_random_fill(request.budget.request, GM_ID_BYTES);
     memcpy(request.budget.job, job, GM_ID_BYTES);
-    GM_TRY(gm_market_ask(&demo->market, &request, GM_MESSAGE_OK, &reply, err));
-    gm_reply_fini(&reply);
-    return GM_OK;
+    return gm_market_send_ok(&demo->market, &request, err);
 }
 
 uint64_t gm_demo_earned_nano(struct gm_demo *demo, const struct gm_demo_worker *worker)

@@ -3,11 +3,11 @@
 #include <string.h>
 #include <unistd.h>
 
-#include "cli/call.h"
+#include "api/hardware/bench.h"
+#include "cli/fields.h"
 #include "cli/hardware/bench_print.h"
-#include "cli/json_print.h"
+#include "cli/local/stoppable.h"
 #include "cli/progress.h"
-#include "cli/stop.h"
 #include "cli/verb.h"
 
 static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
@@ -21,17 +21,11 @@ static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
     return true;
 }
 
-static void cancel(void *context)
-{
-    gradmill_context_cancel(context);
-}
-
 /* Signals are blocked before a device starts threads, which inherit that. */
 static enum gm_status measure(struct gm_cli_call *call)
 {
     struct gm_stop stop;
-    GM_TRY(gm_stop_start(&stop, (struct gm_stop_calls){.heard = cancel, .ctx = call->context},
-                         call->err));
+    GM_TRY(gm_cli_stop_start(call, &stop));
     const gradmill_status status = gradmill_bench(call->context, call->options);
     gm_stop_end(&stop);
     if (isatty(STDERR_FILENO) != 0 && !gm_args_has(call->args, "--show"))
@@ -39,22 +33,15 @@ static enum gm_status measure(struct gm_cli_call *call)
     return gm_cli_status(call, status);
 }
 
-static enum gm_status result_print(struct gm_cli_call *call, const gradmill_record *result)
-{
-    const struct gm_bench_reports *reports = result->attachment;
-    if (gm_args_has(call->args, "--json"))
-        return gm_json_print(gm_bench_json(reports->report, reports->old), call->err);
-    gm_bench_print(reports->report, reports->old, gm_args_value(call->args, "--compare"));
-    return GM_OK;
-}
-
 static enum gm_status bench_show(struct gm_cli_call *call)
 {
     const char *out = gm_args_value(call->args, "--out"), *svg = gm_args_value(call->args, "--svg");
     const enum gm_status status = measure(call);
     const gradmill_record *result = gradmill_context_result(call->context);
-    if (result->object != NULL)
-        GM_TRY(result_print(call, result));
+    if (result->object != NULL && gm_args_has(call->args, "--json"))
+        gm_record_print_without(result, "warnings");
+    else if (result->object != NULL)
+        gm_bench_print(result, gm_args_value(call->args, "--compare"));
     GM_TRY(status);
     const json_t *warnings = json_object_get(result->object, "warnings");
     for (size_t i = 0; i < json_array_size(warnings); i++)

@@ -1,12 +1,16 @@
 #include "cli/hardware/bench_print.h"
 
-#include <inttypes.h>
+#include <assert.h>
+#include <math.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
-#include <time.h>
 
 #include "base/text.h"
+#include "cli/fields.h"
 #include "cli/progress.h"
+#include "hw/lora.h"
+#include "hw/sensors.h"
 
 enum {
     LABEL_COLUMNS = 51,
@@ -14,7 +18,8 @@ enum {
     NUMBER_COLUMNS = 7,
     TABLE_COLUMNS = VALUE_COLUMNS + 2 * NUMBER_COLUMNS + 3, /* with a blank before each */
     COMPARED_COLUMNS = TABLE_COLUMNS + (int)sizeof " faster" - 1,
-    FIRST_S = 1
+    FIRST_S = 1,
+    FIT_SIZE = 64
 };
 
 /* ---- at the width of the terminal ---- */
@@ -34,214 +39,236 @@ static void label_print(const char *label, size_t figures_columns)
 
 /* ---- figures ---- */
 
-static void figures_print(const struct gm_report_figures *figures)
+/* Two kinds can share a name, and then differ in their unit. */
+static enum gm_figure_kind kind_of(const gradmill_record *figure)
 {
-    if (figures->count > 0) {
-        label_print("", TABLE_COLUMNS);
-        (void)printf(" %*s %*s %*s\n", VALUE_COLUMNS, "median", NUMBER_COLUMNS, "lowest",
-                     NUMBER_COLUMNS, "highest");
+    for (enum gm_figure_kind kind = 0; kind < GM_FIGURE_KIND_LIMIT; kind++) {
+        if (gm_figure_kind_valid(kind) &&
+            strcmp(gm_figure_kind_name(kind), gradmill_record_text(figure, "kind")) == 0 &&
+            strcmp(gm_figure_unit(kind), gradmill_record_text(figure, "unit")) == 0)
+            return kind;
     }
-    for (uint32_t i = 0; i < figures->count; i++) {
-        const struct gm_figure *figure = &figures->list[i];
-        struct gm_figure_spread spread = gm_figure_spread(figure);
-        char label[GM_FIGURE_LABEL_SIZE], texts[3][GM_FIGURE_TEXT_SIZE];
-        label_print(gm_figure_label(label, figure), TABLE_COLUMNS);
-        (void)printf(
-            " %*s %*s %*s\n", VALUE_COLUMNS, gm_figure_text(texts[0], figure->kind, spread.median),
-            NUMBER_COLUMNS, gm_figure_number(texts[1], figure->kind, spread.low, spread.median),
-            NUMBER_COLUMNS, gm_figure_number(texts[2], figure->kind, spread.high, spread.median));
-    }
+    assert(false); /* the library opens no report with another kind */
+    return GM_FIGURE_MATMUL;
 }
 
-static void figures_compare(const struct gm_report_figures *figures,
-                            const struct gm_report_figures *old)
+static void figure_print(const gradmill_record *figure)
 {
-    if (figures->count > 0) {
-        label_print("", COMPARED_COLUMNS);
+    const enum gm_figure_kind kind = kind_of(figure);
+    const double median = gradmill_record_number(figure, "median");
+    char texts[3][GM_FIGURE_TEXT_SIZE];
+    (void)printf(" %*s %*s %*s\n", VALUE_COLUMNS, gm_figure_text(texts[0], kind, median),
+                 NUMBER_COLUMNS,
+                 gm_figure_number(texts[1], kind, gradmill_record_number(figure, "low"), median),
+                 NUMBER_COLUMNS,
+                 gm_figure_number(texts[2], kind, gradmill_record_number(figure, "high"), median));
+}
+
+static void figure_compare(const gradmill_record *figure)
+{
+    const enum gm_figure_kind kind = kind_of(figure);
+    const double now = gradmill_record_number(figure, "median");
+    const double change = gradmill_record_number(figure, "times_as_fast");
+    char texts[2][GM_FIGURE_TEXT_SIZE] = {"-", ""}, factor[24] = "";
+    if (!isnan(change)) {
+        (void)gm_figure_number(texts[0], kind, gradmill_record_number(figure, "before"), now);
+        (void)snprintf(factor, sizeof factor, "%.2f x", change);
+    }
+    (void)printf(" %*s %*s %*s%s\n", NUMBER_COLUMNS, texts[0], VALUE_COLUMNS,
+                 gm_figure_text(texts[1], kind, now), NUMBER_COLUMNS, factor,
+                 !gm_field_is_true(figure, "beyond_spread") ? ""
+                 : change > 1.0                             ? " faster"
+                                                            : " slower");
+}
+
+static void figures_print(const gradmill_record *owner, bool compared)
+{
+    const size_t columns = compared ? COMPARED_COLUMNS : TABLE_COLUMNS;
+    const size_t count = gradmill_record_count(owner, "figures");
+    if (count == 0)
+        return;
+    label_print("", columns);
+    if (compared)
         (void)printf(" %*s %*s %*s\n", NUMBER_COLUMNS, "before", VALUE_COLUMNS, "now",
                      NUMBER_COLUMNS, "as fast");
-    }
-    for (uint32_t i = 0; i < figures->count; i++) {
-        const struct gm_figure *figure = &figures->list[i];
-        const struct gm_figure *before = old != NULL ? gm_bench_match_figure(old, figure) : NULL;
-        const double now = gm_figure_spread(figure).median;
-        char label[GM_FIGURE_LABEL_SIZE], texts[2][GM_FIGURE_TEXT_SIZE] = {"-", ""},
-                                          factor[24] = "";
-        struct gm_figure_change change = {.factor = 1};
-        if (before != NULL) {
-            change = gm_figure_compare(before, figure);
-            (void)gm_figure_number(texts[0], figure->kind, gm_figure_spread(before).median, now);
-            (void)snprintf(factor, sizeof factor, "%.2f x", change.factor);
-        }
-        label_print(gm_figure_label(label, figure), COMPARED_COLUMNS);
-        (void)printf(" %*s %*s %*s%s\n", NUMBER_COLUMNS, texts[0], VALUE_COLUMNS,
-                     gm_figure_text(texts[1], figure->kind, now), NUMBER_COLUMNS, factor,
-                     !change.beyond        ? ""
-                     : change.factor > 1.0 ? " faster"
-                                           : " slower");
+    else
+        (void)printf(" %*s %*s %*s\n", VALUE_COLUMNS, "median", NUMBER_COLUMNS, "lowest",
+                     NUMBER_COLUMNS, "highest");
+    for (size_t i = 0; i < count; i++) {
+        const gradmill_record figure = gm_field_item(owner, "figures", i);
+        label_print(gradmill_record_text(&figure, "label"), columns);
+        (compared ? figure_compare : figure_print)(&figure);
     }
 }
 
 /* ---- the sustained run ---- */
 
-/* Mean operations per second of the runs of one second at the beginning, or at the end. */
-static double sustained_rate(const struct gm_report_sustained *run, bool end)
+/* The seconds that the runs at the beginning, or at the end, take to reach `limit_s`. */
+static double runs_s(const gradmill_record *run, bool end, double limit_s, size_t *count)
 {
-    uint64_t ns = 0, count = 0;
-    for (uint32_t i = 0; i < run->run_count && ns < FIRST_S * UINT64_C(1000000000); i++) {
-        ns += run->runs_ns[end ? run->run_count - 1 - i : i];
-        count++;
-    }
-    return (double)run->flops * (double)count * 1e9 / (double)ns;
+    const json_t *runs = json_object_get(run->object, "runs_ns");
+    double seconds = 0;
+    for (*count = 0; *count < json_array_size(runs) && seconds < limit_s; ++*count)
+        seconds += 1e-9 * json_number_value(json_array_get(
+                              runs, end ? json_array_size(runs) - 1 - *count : *count));
+    return seconds;
 }
 
-struct range {
-    bool any;
-    double low, high;
-};
-
-static void range_add(struct range *range, bool has, double value)
+static const char *rate_text(char out[GM_FIGURE_TEXT_SIZE], const gradmill_record *run, bool end)
 {
-    if (!has)
-        return;
-    range->low = !range->any || value < range->low ? value : range->low;
-    range->high = !range->any || value > range->high ? value : range->high;
-    range->any = true;
+    size_t count;
+    const double seconds = runs_s(run, end, FIRST_S, &count);
+    return gm_figure_text(out, GM_FIGURE_MATMUL,
+                          gradmill_record_number(run, "flops") * (double)count / seconds);
 }
 
-static void readings_print(const struct gm_report_sustained *run)
+static void range_print(const gradmill_record *run, const char *field, double scale, int digits,
+                        const char *name, const char *unit)
 {
-    struct range clock = {0}, heat = {0}, power = {0};
-    uint32_t held = 0, known = 0;
-    uint64_t reasons = 0;
-    char text[GM_THROTTLE_TEXT_SIZE];
-    for (uint32_t i = 0; i < run->reading_count; i++) {
-        const struct gm_sensors_reading *at = &run->readings[i];
-        range_add(&clock, at->has_clock, (double)at->clock_khz * 1e-6);
-        range_add(&heat, at->has_temperature, (double)at->temperature_mc * 1e-3);
-        range_add(&power, at->has_power, (double)at->power_mw * 1e-3);
-        reasons |= at->has_throttle ? at->throttle : 0;
-        held += at->has_throttle && at->throttle != 0;
-        known += at->has_throttle;
+    double low = NAN, high = NAN; /* fmin and fmax pass over readings that lack the field */
+    for (size_t i = 0; i < gradmill_record_count(run, "readings"); i++) {
+        const gradmill_record reading = gm_field_item(run, "readings", i);
+        low = fmin(low, scale * gradmill_record_number(&reading, field));
+        high = fmax(high, scale * gradmill_record_number(&reading, field));
     }
-    if (run->source[0] == '\0') {
-        gm_screen_say(stdout, 4, "clock, temperature and power: this machine shows none of them");
-        return;
+    if (!isnan(low))
+        gm_screen_say(stdout, 4, "%s %.*f to %.*f %s", name, digits, low, digits, high, unit);
+}
+
+static void readings_print(const gradmill_record *run)
+{
+    const size_t count = gradmill_record_count(run, "readings");
+    char none[GM_THROTTLE_TEXT_SIZE];
+    size_t held = 0, known = 0;
+    for (size_t i = 0; i < count; i++) {
+        const gradmill_record reading = gm_field_item(run, "readings", i);
+        const char *reasons = json_string_value(json_object_get(reading.object, "held_back_by"));
+        held += reasons != NULL && strcmp(reasons, gm_throttle_text(none, 0)) != 0;
+        known += reasons != NULL;
     }
-    if (clock.any)
-        gm_screen_say(stdout, 4, "clock %.2f to %.2f GHz", clock.low, clock.high);
-    if (heat.any)
-        gm_screen_say(stdout, 4, "temperature %.0f to %.0f degrees Celsius", heat.low, heat.high);
-    if (power.any)
-        gm_screen_say(stdout, 4, "power %.1f to %.1f W", power.low, power.high);
+    range_print(run, "clock_hz", 1e-9, 2, "clock", "GHz");
+    range_print(run, "temperature_c", 1, 0, "temperature", "degrees Celsius");
+    range_print(run, "power_w", 1, 1, "power", "W");
     if (known > 0 && held == 0)
         gm_screen_say(stdout, 4, "never throttled");
     else if (known > 0)
-        gm_screen_say(stdout, 4, "throttled in %" PRIu32 " of %" PRIu32 " reading%s: %s", held,
-                      known, gm_text_s(known), gm_throttle_text(text, reasons));
-    gm_screen_say(stdout, 4, "read %" PRIu32 " time%s (%s)", run->reading_count,
-                  gm_text_s(run->reading_count), run->source);
+        gm_screen_say(stdout, 4, "throttled in %zu of %zu reading%s: %s", held, known,
+                      gm_text_s(known), gradmill_record_text(run, "held_back_by"));
+    gm_screen_say(stdout, 4, "read %zu time%s (%s)", count, gm_text_s(count),
+                  gradmill_record_text(run, "source"));
 }
 
-static void sustained_print(const struct gm_report_sustained *run)
+static void sustained_print(const gradmill_record *run)
 {
     char label[GM_FIGURE_LABEL_SIZE], text[GM_FIGURE_TEXT_SIZE];
-    double seconds = 0;
-    if (run->run_count == 0)
-        return;
-    for (uint32_t i = 0; i < run->run_count; i++)
-        seconds += (double)run->runs_ns[i] * 1e-9;
-    (void)snprintf(label, sizeof label, "%s sustained %s", gm_profile_name(run->profile),
-                   run->name);
+    size_t count;
+    (void)snprintf(label, sizeof label, "%s sustained %s", gradmill_record_text(run, "profile"),
+                   gradmill_record_text(run, "matmul"));
     label_print(label, TABLE_COLUMNS);
-    (void)printf(" %*s\n", VALUE_COLUMNS,
-                 gm_figure_text(text, GM_FIGURE_MATMUL, sustained_rate(run, false)));
+    (void)printf(" %*s\n", VALUE_COLUMNS, rate_text(text, run, false));
     gm_screen_say(stdout, 4, "in the first second; %s in the last of %.1f s",
-                  gm_figure_text(text, GM_FIGURE_MATMUL, sustained_rate(run, true)), seconds);
-    readings_print(run);
+                  rate_text(text, run, true), runs_s(run, false, INFINITY, &count));
+    if (gradmill_record_text(run, "source")[0] != '\0')
+        readings_print(run);
+    else
+        gm_screen_say(stdout, 4, "clock, temperature and power: this machine shows none of them");
 }
 
-/* ---- all ---- */
+/* ---- fine-tuning ---- */
 
-static void device_head_print(const struct gm_report_device *device)
+/* "Llama 3.2 3B at 8192 tokens", of the list's largest model. */
+static const char *fit_text(char out[FIT_SIZE], const gradmill_record *method, const char *list)
 {
-    char size[GM_TEXT_SIZE_CHARS];
-    const uint32_t count = device->info.thread_count;
-    (void)putchar('\n');
-    gm_screen_say(stdout, 0, "%s: %s, %s, %" PRIu32 " %s%s", device->label, device->info.name,
-                  gm_text_from_size(size, device->info.memory_bytes), count,
-                  strcmp(device->info.backend, "cpu") == 0 ? "thread" : "compute unit",
-                  gm_text_s(count));
-    if (device->reason[0] != '\0')
-        gm_screen_say(stdout, 2, "lacks %s", device->reason);
+    const gradmill_record fit = gm_field_item(method, list, 0);
+    if (fit.object == NULL)
+        return "none of the reference models";
+    (void)snprintf(out, FIT_SIZE, "%s at %llu tokens", gradmill_record_text(&fit, "model"),
+                   gm_field_count(&fit, "context"));
+    return out;
 }
 
-void gm_fine_tuning_print(const struct gm_fine_tuning *tuning, const char *prefix)
+void gm_fine_tuning_print(const gradmill_record *device, const char *prefix)
 {
-    char text[GM_FINE_TUNING_TEXT_SIZE];
-    for (enum gm_lora_kind kind = 0; kind < GM_LORA_KIND_COUNT; kind++) {
+    const gradmill_record tuning = gm_field_record(device, "fine_tuning");
+    for (enum gm_lora_kind kind = 0; kind < GM_LORA_KIND_COUNT && tuning.object != NULL; kind++) {
+        const gradmill_record method = gm_field_record(&tuning, gm_lora_jobs[kind].key);
+        const double tokens_per_s = gradmill_record_number(&method, "tokens_per_s");
+        char room[2][FIT_SIZE], rate[FIT_SIZE], text[5 * FIT_SIZE] = "";
+        const char *alone = fit_text(room[0], &method, "fits");
+        const char *most = fit_text(room[1], &method, "fits_with_host_memory");
+        const bool more = most == room[1] && strcmp(most, alone) != 0;
+        gm_text_append(text, sizeof text, "fits %s%s%s. Speed on %s: ", alone,
+                       more ? "; with host memory " : "", more ? most : "",
+                       gradmill_record_text(&method, "reference"));
+        (void)snprintf(rate, sizeof rate, "%.2g", tokens_per_s);
+        if (tokens_per_s > 0)
+            gm_text_append(text, sizeof text, "about %g tokens/s, estimated from a short sample.",
+                           strtod(rate, NULL));
+        else
+            gm_text_append(text, sizeof text,
+                           "not measured (too slow, too little memory, or an older version).");
         const int width = printf("  %s%s: ", prefix, gm_lora_jobs[kind].method);
-        gm_screen_words(stdout, width > 0 ? (size_t)width : 0,
-                        gm_fine_tuning_text(text, tuning, kind));
+        gm_screen_words(stdout, width > 0 ? (size_t)width : 0, text);
         (void)putchar('\n');
     }
 }
 
-static void time_text(char *out, size_t size, uint64_t unix_s)
+/* ---- all ---- */
+
+static void device_print(const gradmill_record *device, bool compared)
 {
-    time_t when = (time_t)unix_s;
-    struct tm parts;
-    if (unix_s > UINT64_C(253402300799) || gmtime_r(&when, &parts) == NULL ||
-        strftime(out, size, "%Y-%m-%d %H:%M:%S UTC", &parts) == 0)
-        (void)snprintf(out, size, "%" PRIu64 " s", unix_s);
+    const char *name = gradmill_record_text(device, "name"),
+               *reason = gradmill_record_text(device, "reason");
+    const char *before = gradmill_record_text(device, "name_before");
+    const gradmill_record sustained = gm_field_record(device, "sustained");
+    const unsigned long long units = gm_field_count(device, "units");
+    char size[GM_TEXT_SIZE_CHARS];
+    (void)putchar('\n');
+    gm_screen_say(stdout, 0, "%s: %s, %s, %llu %s%s", gradmill_record_text(device, "device"), name,
+                  gm_text_from_size(size, gm_field_count(device, "memory_bytes")), units,
+                  strcmp(gradmill_record_text(device, "backend"), "cpu") == 0 ? "thread"
+                                                                              : "compute unit",
+                  gm_text_s(units));
+    if (reason[0] != '\0')
+        gm_screen_say(stdout, 2, "lacks %s", reason);
+    if (before[0] != '\0' && strcmp(before, name) != 0)
+        gm_screen_say(stdout, 2, "before: another device, %s", before);
+    figures_print(device, compared);
+    if (sustained.object != NULL)
+        sustained_print(&sustained);
+    gm_fine_tuning_print(device, "");
 }
 
-static void head_print(const struct gm_report *report)
-{
-    char when[40];
-    time_text(when, sizeof when, report->issued_s);
-    gm_screen_say(stdout, 0, "measured %s, %s %s on %s%s", when, report->software, report->version,
-                  report->system, report->quick ? ", --quick" : "");
-}
-
-static void old_print(const struct gm_report *report, const struct gm_report *old,
+static void old_print(const gradmill_record *report, const gradmill_record *old,
                       const char *old_name)
 {
-    char when[40];
-    time_text(when, sizeof when, old->issued_s);
-    gm_screen_say(stdout, 0, "compared with %s, measured %s", old_name, when);
-    if (strcmp(old->system, report->system) != 0 ||
-        !gm_bytes_equal(old->topology, report->topology))
-        gm_screen_say(stdout, 2, "of another machine, or of this one changed: %s", old->system);
-    if (old->quick != report->quick)
+    char when[GM_TEXT_TIME_CHARS];
+    gm_screen_say(stdout, 0, "compared with %s, measured %s", old_name,
+                  gm_text_from_time(when, gm_field_count(old, "issued_s")));
+    if (!gm_field_is_true(old, "same_machine"))
+        gm_screen_say(stdout, 2, "of another machine, or of this one changed: %s",
+                      gradmill_record_text(old, "system"));
+    if (gm_field_is_true(old, "quick") != gm_field_is_true(report, "quick"))
         gm_screen_say(stdout, 2, "one of the two is --quick: sizes and times differ");
     gm_screen_say(stdout, 2, "faster, slower: by more than the samples of the two spread");
 }
 
-void gm_bench_print(const struct gm_report *report, const struct gm_report *old,
-                    const char *old_name)
+void gm_bench_print(const gradmill_record *report, const char *old_name)
 {
-    head_print(report);
-    if (old != NULL)
-        old_print(report, old, old_name);
-    for (uint32_t i = 0; i < report->device_count; i++) {
-        const struct gm_report_device *device = &report->devices[i];
-        const struct gm_report_device *before = old != NULL ? gm_bench_match(old, device) : NULL;
-        device_head_print(device);
-        if (before != NULL && strcmp(before->info.name, device->info.name) != 0)
-            gm_screen_say(stdout, 2, "before: another device, %s", before->info.name);
-        if (old != NULL)
-            figures_compare(&device->figures, before != NULL ? &before->figures : NULL);
-        else
-            figures_print(&device->figures);
-        sustained_print(&device->sustained);
-        const struct gm_fine_tuning tuning = gm_fine_tuning_reported(device);
-        gm_fine_tuning_print(&tuning, "");
+    const gradmill_record old = gm_field_record(report, "compared");
+    char when[GM_TEXT_TIME_CHARS];
+    gm_screen_say(stdout, 0, "measured %s, %s %s on %s%s",
+                  gm_text_from_time(when, gm_field_count(report, "issued_s")),
+                  gradmill_record_text(report, "software"), gradmill_record_text(report, "version"),
+                  gradmill_record_text(report, "system"),
+                  gm_field_is_true(report, "quick") ? ", --quick" : "");
+    if (old.object != NULL)
+        old_print(report, &old, old_name);
+    for (size_t i = 0; i < gradmill_record_count(report, "devices"); i++) {
+        const gradmill_record device = gm_field_item(report, "devices", i);
+        device_print(&device, old.object != NULL);
     }
-    if (report->figures.count > 0)
+    if (gradmill_record_count(report, "figures") > 0)
         (void)printf("\nthis machine\n");
-    if (old != NULL)
-        figures_compare(&report->figures, &old->figures);
-    else
-        figures_print(&report->figures);
+    figures_print(report, old.object != NULL);
 }

@@ -2,14 +2,13 @@
 #ifndef GM_CLI_HARDWARE_BENCH_PRINT_H
 #define GM_CLI_HARDWARE_BENCH_PRINT_H
 
-#include "api/hardware/bench.h"
-#include "api/hardware/fine_tuning.h"
+#include "api/record.h"
+#include "hw/figure.h"
 
-/* The table, 100 columns at most, on standard output; `old` may be NULL. `old_name` is its file. */
-void gm_bench_print(const struct gm_report *report, const struct gm_report *old,
-                    const char *old_name);
+/* The table, 100 columns at most, on standard output. `old_name` is the file of --compare. */
+void gm_bench_print(const gradmill_record *report, const char *old_name);
 
-/* An indented line for each method. */
-void gm_fine_tuning_print(const struct gm_fine_tuning *tuning, const char *prefix);
+/* An indented line for each method of the device's "fine_tuning", if it has that. */
+void gm_fine_tuning_print(const gradmill_record *device, const char *prefix);
 
 #endif

@@ -4,9 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-#include "api/device.h"
 #include "api/hardware/bench.h"
 #include "api/hardware/fine_tuning.h"
+#include "api/market/options.h"
 #include "api/price_hook.h"
 #include "base/clock.h"
 #include "base/mem.h"
@@ -14,7 +14,6 @@
 #include "cli/hardware/bench_print.h"
 #include "cli/hardware/price_broker.h"
 #include "cli/json_print.h"
-#include "cli/market_options.h"
 #include "cli/verb.h"
 #include "job/cost.h"
 #include "pricing/quote.h"
@@ -182,7 +181,10 @@ static void device_print(const struct pricing *pricing, uint32_t index)
     if (pricing->file.command[0] == NULL)
         (void)printf("  %-16s %16.6f  credits per hour\n", "price", priced->price.per_hour);
     const struct gm_fine_tuning tuning = gm_fine_tuning_reported(device);
-    gm_fine_tuning_print(&tuning, "claimed for ");
+    const gradmill_record claims = {
+        .object = json_pack("{s:o}", "fine_tuning", gm_fine_tuning_json(&tuning))};
+    gm_fine_tuning_print(&claims, "claimed for ");
+    json_decref(claims.object);
     if (priced->outside[0] != '\0')
         (void)printf("  its claims do not count: %s is outside its own roofline\n",
                      priced->outside);
@@ -227,11 +229,7 @@ static enum gm_status pricing_do(const struct gm_args *args, struct pricing *pri
     pricing->json = gm_args_has(args, "--json");
     pricing->basis = (struct gm_price_basis){
         .file = &pricing->file, .trusted = pricing->trusted, .now_s = gm_clock_unix_s()};
-    for (size_t i = 0; i < args->repeat_count; i++) {
-        if (strcmp(args->repeats[i].name, "--trust") == 0)
-            GM_TRY(gm_key_public_load(&pricing->trusted[pricing->basis.trusted_count++],
-                                      args->repeats[i].value, err));
-    }
+    GM_TRY(gm_args_keys(args, "--trust", pricing->trusted, &pricing->basis.trusted_count, err));
     GM_TRY(gm_price_file_read(&pricing->file, gm_args_value(args, "--policy"), err));
     GM_TRY(gm_bench_load(args->operands[0], &pricing->report, err));
     gm_quote_make(&pricing->quote, pricing->report, &pricing->basis);
@@ -266,12 +264,7 @@ static const struct gm_option price_options[] = {
      "a pricing policy: prices in JSON, or a command that computes them (default: those of "
      "docs/reference/bench.md)",
      NULL},
-    {"--join", "LINE",
-     "instead of --broker and --broker-key: an invitation, which is not used up, or the broker's "
-     "line",
-     NULL},
-    GM_MARKET_OPTIONS,
-    GM_DEVICES_OPTIONS,
+    GM_PRICE_OPTIONS,
     {"--json", NULL, "print one JSON object", NULL},
     {NULL, NULL, NULL, NULL},
 };

@@ -4,7 +4,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/mem.h"
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "base/utf8.h"

@@ -4,9 +4,10 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include "api/device.h"
 #include "api/job_options.h"
+#include "base/plain_text.h"
 #include "base/scratch.h"
-#include "cli/hardware/device_notes.h"
 #include "cli/json_print.h"
 #include "cli/local/grad_write.h"
 #include "cli/progress.h"
@@ -113,6 +114,12 @@ static void line_say(void *ctx, const char *line)
     gm_screen_say(stderr, 0, "%s", line);
 }
 
+static void note_print(void *ctx, const char *text)
+{
+    (void)ctx;
+    gm_plain_print(stderr, "gradmill grad: %s\n", text);
+}
+
 static enum gm_status grad_do(struct grad *grad, const char *scratch, struct gm_error *err)
 {
     uint64_t step;
@@ -121,7 +128,8 @@ static enum gm_status grad_do(struct grad *grad, const char *scratch, struct gm_
     GM_TRY(gm_compose_source(&source, GM_COMPOSE_GRADIENTS, grad->store, &grad->composed, err));
     gm_composed_warn(&grad->composed, line_say, NULL);
     GM_TRY(gm_args_u64(grad->args, "--step", 0, grad->composed.recipe.step_count - 1, &step, err));
-    GM_TRY(gm_device_from_args(grad->args, gm_cli_device_notes(grad->args), &grad->device, err));
+    GM_TRY(gm_device_from_args(grad->args, (struct gm_device_notes){note_print, NULL},
+                               &grad->device, err));
     GM_TRY(gm_local_new(&grad->composed, grad->device, &grad->local, err));
     GM_TRY(gm_local_start(grad->local, err));
     grad->local->step = (uint32_t)step;

@@ -5,7 +5,7 @@
 #include "api/local/options.h"
 #include "base/plain_text.h"
 #include "cli/buyer/amount.h"
-#include "cli/figure.h"
+#include "cli/fields.h"
 #include "cli/local/stoppable.h"
 #include "cli/verb.h"
 
@@ -40,17 +40,13 @@ static void result_print(const gradmill_record *result, bool json)
     const char *model = gradmill_record_text(result, "model"),
                *folder = gradmill_record_text(result, "folder");
     const char *base = gradmill_record_text(result, "base");
-    if (!json) {
-        (void)printf("model   %s\n", folder);
-        if (strcmp(base, model) != 0)
-            (void)printf("base    \"%s\" in a job; the name alone means main\n", base);
+    if (json) {
+        gm_event_print("pulled", result, "model folder base");
         return;
     }
-    (void)printf("{\"event\":\"pulled\"");
-    gm_figure_print_text("model", model);
-    gm_figure_print_text("folder", folder);
-    gm_figure_print_text("base", base);
-    (void)printf("}\n");
+    (void)printf("model   %s\n", folder);
+    if (strcmp(base, model) != 0)
+        (void)printf("base    \"%s\" in a job; the name alone means main\n", base);
 }
 
 static enum gm_status pull_work(struct gm_cli_call *call)

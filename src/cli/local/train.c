@@ -6,6 +6,7 @@
 #include "api/local/options.h"
 #include "base/file.h"
 #include "base/mem.h"
+#include "cli/fields.h"
 #include "cli/figure.h"
 #include "cli/local/dry_run.h"
 #include "cli/local/stoppable.h"
@@ -26,12 +27,7 @@ static float figure_of(const gradmill_record *record, const char *name)
 
 static uint32_t count_of(const gradmill_record *record, const char *name)
 {
-    return (uint32_t)json_integer_value(json_object_get(record->object, name));
-}
-
-static bool is_set(const gradmill_record *record, const char *name)
-{
-    return json_is_true(json_object_get(record->object, name));
+    return (uint32_t)gm_field_count(record, name);
 }
 
 /* ---- events ---- */
@@ -74,9 +70,9 @@ static void step_show(struct train *train, const gradmill_record *event)
         .reward = figure_of(event, "reward"),
         .answer_tokens = figure_of(event, "answer_tokens"),
     };
-    train->held = is_set(event, "last") && is_set(event, "evaluates");
+    train->held = gm_field_is_true(event, "last") && gm_field_is_true(event, "evaluates");
     if (!train->held)
-        gm_progress_show(&train->progress, &train->figures, is_set(event, "last"));
+        gm_progress_show(&train->progress, &train->figures, gm_field_is_true(event, "last"));
 }
 
 static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
@@ -90,7 +86,7 @@ static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
         inner_step_show(train, event);
     } else if (strcmp(kind, "evaluation") == 0 && train->held) {
         train->figures.loss_validation = figure_of(event, "loss_validation");
-        gm_progress_show(&train->progress, &train->figures, is_set(event, "last"));
+        gm_progress_show(&train->progress, &train->figures, gm_field_is_true(event, "last"));
     } else if (strcmp(kind, "profile") == 0) {
         gm_progress_break(&train->progress);
         (void)fputs(gradmill_record_text(event, "text"), stderr);
@@ -151,7 +147,7 @@ static void result_print(const gradmill_record *result, const char *out)
         (void)printf(", reward accuracy %.2f and margin %.4f",
                      gradmill_record_number(result, "rewards.accuracy"),
                      gradmill_record_number(result, "rewards.margin"));
-    if (is_set(result, "stopped_early"))
+    if (gm_field_is_true(result, "stopped_early"))
         (void)printf("; stopped early, after %s %u of %u", unit, step, count_of(result, "steps"));
     if (best != 0 && best != step) {
         (void)printf("\nbest    %s %u was better, with a validation loss of %.4f", unit, best,
@@ -178,7 +174,8 @@ static void result_print_json(const gradmill_record *result)
     gm_figure_print_best(count_of(result, "best_step"), figure_of(result, "best_loss_validation"));
     gm_figure_print("loss_validation_first", figure_of(result, "loss_validation_first"));
     gm_figure_print("update_kept", figure_of(result, "update_kept"));
-    (void)printf(",\"stopped_early\":%s", is_set(result, "stopped_early") ? "true" : "false");
+    (void)printf(",\"stopped_early\":%s",
+                 gm_field_is_true(result, "stopped_early") ? "true" : "false");
     shards_print(result, true);
     (void)printf("}\n");
 }

@@ -44,19 +44,9 @@ static void stop_heard(void *ctx)
         gm_broker_runner_stop(runner);
 }
 
-static enum gm_status keys_read(const struct gm_args *args, const char *option,
-                                struct gm_key_public *keys, size_t *count, struct gm_error *err)
-{
-    for (size_t i = 0; i < args->repeat_count; i++) {
-        if (strcmp(args->repeats[i].name, option) == 0)
-            GM_TRY(gm_key_public_load(&keys[(*count)++], args->repeats[i].value, err));
-    }
-    return GM_OK;
-}
-
 static enum gm_status house_read(struct broker *broker, struct gm_error *err)
 {
-    GM_TRY(keys_read(broker->args, "--house", broker->house, &broker->house_count, err));
+    GM_TRY(gm_args_keys(broker->args, "--house", broker->house, &broker->house_count, err));
     if (broker->house_count == 0)
         return gm_error_set(
             err, GM_USAGE,
@@ -89,7 +79,8 @@ static enum gm_status operators_read(struct broker *broker, struct gm_broker_con
                                      struct gm_error *err)
 {
     uint64_t needed = 0;
-    GM_TRY(keys_read(broker->args, "--operator", broker->operators, &broker->operator_count, err));
+    GM_TRY(
+        gm_args_keys(broker->args, "--operator", broker->operators, &broker->operator_count, err));
     if (broker->operator_count > GM_TERMS_OPERATORS_MAX)
         return gm_error_set(err, GM_USAGE, "--operator: at most %d", GM_TERMS_OPERATORS_MAX);
     if (broker->operator_count > 0 && gm_args_value(broker->args, "--operators-needed") != NULL)
@@ -101,21 +92,21 @@ static enum gm_status operators_read(struct broker *broker, struct gm_broker_con
     return GM_OK;
 }
 
-static enum gm_status purses_read(const struct gm_args *args, struct gm_broker_config *rules,
-                                  struct gm_error *err)
+static enum gm_status contracts_read(const struct gm_args *args, struct gm_broker_config *rules,
+                                     struct gm_error *err)
 {
     for (size_t i = 0; i < args->repeat_count; i++) {
-        struct gm_chain_purse *purse = &rules->purses[rules->purse_count];
+        struct gm_chain_contract *contract = &rules->contracts[rules->contract_count];
         if (strcmp(args->repeats[i].name, "--pays-on") != 0)
             continue;
-        if (rules->purse_count == GM_TERMS_PURSES_MAX)
-            return gm_error_set(err, GM_USAGE, "--pays-on: at most %d", GM_TERMS_PURSES_MAX);
-        GM_TRY(gm_chain_purse_parse(args->repeats[i].value, purse, err));
-        for (size_t j = 0; j < rules->purse_count; j++) {
-            if (rules->purses[j].chain == purse->chain)
+        if (rules->contract_count == GM_TERMS_CONTRACTS_MAX)
+            return gm_error_set(err, GM_USAGE, "--pays-on: at most %d", GM_TERMS_CONTRACTS_MAX);
+        GM_TRY(gm_chain_contract_parse(args->repeats[i].value, contract, err));
+        for (size_t j = 0; j < rules->contract_count; j++) {
+            if (rules->contracts[j].chain == contract->chain)
                 return gm_error_set(err, GM_USAGE, "--pays-on: one contract for each chain");
         }
-        rules->purse_count++;
+        rules->contract_count++;
     }
     return GM_OK;
 }
@@ -136,7 +127,7 @@ static enum gm_status prices_read(struct broker *broker, struct gm_broker_config
 {
     GM_TRY(gm_text_credits("--price", gm_args_value(broker->args, "--price"), &rules->price, err));
     GM_TRY(operators_read(broker, rules, err));
-    GM_TRY(purses_read(broker->args, rules, err));
+    GM_TRY(contracts_read(broker->args, rules, err));
     rules->price_moves = gm_args_has(broker->args, "--price-moves");
     rules->currency = gm_args_value(broker->args, "--currency");
     GM_TRY(gm_args_duration(broker->args, "--notice", &rules->notice_ms, err));
@@ -149,9 +140,9 @@ static enum gm_status prices_read(struct broker *broker, struct gm_broker_config
         return gm_error_set(err, GM_USAGE, "--credits-help: at most %d bytes of UTF-8",
                             GM_CREDITS_HELP_MAX);
     GM_TRY(share_read(broker->args, "--burn", &rules->burn_ppm, err));
-    GM_TRY(share_read(broker->args, "--fee-to-bonds", &rules->bond_ppm, err));
+    GM_TRY(share_read(broker->args, "--fee-to-bonds", &rules->stake_ppm, err));
     GM_TRY(share_read(broker->args, "--fee-to-demand", &rules->demand_ppm, err));
-    rebate_warn(broker, "--fee-to-bonds", rules->bond_ppm, rules->burn_ppm);
+    rebate_warn(broker, "--fee-to-bonds", rules->stake_ppm, rules->burn_ppm);
     rebate_warn(broker, "--fee-to-demand", rules->demand_ppm, rules->burn_ppm);
     return share_read(broker->args, "--fee", &rules->fee_ppm, err);
 }
@@ -241,22 +232,22 @@ static enum gm_status store_check(const struct gm_broker_runner_config *config,
     return config->brokers == NULL ? GM_OK : gm_address_list_check(config->brokers, err);
 }
 
-static enum gm_status desks_read(const struct gm_args *args, struct gm_broker_runner_config *config,
-                                 struct gm_error *err)
+static enum gm_status partitions_read(const struct gm_args *args,
+                                      struct gm_broker_runner_config *config, struct gm_error *err)
 {
-    uint64_t desks;
+    uint64_t partition_count;
     if (gm_args_value(args, "--desks") == NULL)
         return GM_OK;
-    GM_TRY(gm_args_u64(args, "--desks", 1, GM_BROKER_PARTITIONS_MAX, &desks, err));
-    if (config->store_url == NULL || (config->brokers == NULL && desks > 1))
+    GM_TRY(gm_args_u64(args, "--desks", 1, GM_BROKER_PARTITIONS_MAX, &partition_count, err));
+    if (config->store_url == NULL || (config->brokers == NULL && partition_count > 1))
         return gm_error_set(err, GM_USAGE,
                             "--desks needs --store, the database that the partitions share, and "
                             "--others, their addresses");
-    if (config->rules.purse_count > 0)
+    if (config->rules.contract_count > 0)
         return gm_error_set(
             err, GM_USAGE,
             "--desks: a partitioned broker cannot settle on a blockchain (--pays-on)");
-    config->rules.desks = (uint32_t)desks;
+    config->rules.partition_count = (uint32_t)partition_count;
     return GM_OK;
 }
 
@@ -292,7 +283,7 @@ static enum gm_status broker_do(struct broker *broker, struct gm_error *err)
     config.public_log = gm_args_has(broker->args, "--public-log");
     config.http_token = broker->token[0] != '\0' ? broker->token : NULL;
     GM_TRY(rules_make(broker, &config.rules, err));
-    GM_TRY(desks_read(broker->args, &config, err));
+    GM_TRY(partitions_read(broker->args, &config, err));
     GM_TRY(gm_stop_start(&broker->stop, (struct gm_stop_calls){.heard = stop_heard, .ctx = broker},
                          err));
     broker->stopping = true;

@@ -4,7 +4,6 @@
 #include <string.h>
 
 #include "api/job_options.h"
-#include "base/mem.h"
 #include "base/scratch.h"
 #include "base/text.h"
 #include "cli/json_print.h"
@@ -47,14 +46,14 @@ static enum gm_status bandwidth_read(const struct gm_args *args, const char *nam
 static enum gm_status options_read(const struct gm_args *args, struct gm_simulate_options *out,
                                    struct gm_error *err)
 {
-    uint64_t workers, houses, liars, loss, gflops, house_gflops, copies, forged;
+    uint64_t workers, houses, liars, loss, gflops, trusted_gflops, copies, forged;
     GM_TRY(gm_args_u64(args, "--workers", 1, 100000, &workers, err));
     GM_TRY(gm_args_u64(args, "--house", 1, 100, &houses, err));
     GM_TRY(gm_args_u64(args, "--liars", 0, workers, &liars, err));
     GM_TRY(gm_args_u64(args, "--forged", 0, 1000, &forged, err));
     GM_TRY(gm_args_u64(args, "--loss", 0, 500, &loss, err));
     GM_TRY(gm_args_u64(args, "--gflops", 1, 1000000000, &gflops, err));
-    GM_TRY(gm_args_u64(args, "--house-gflops", 1, 1000000000, &house_gflops, err));
+    GM_TRY(gm_args_u64(args, "--house-gflops", 1, 1000000000, &trusted_gflops, err));
     GM_TRY(gm_args_u64(args, "--seed", 0, UINT64_MAX, &out->seed, err));
     GM_TRY(gm_args_u64(args, "--copies", 1, COPIES_MAX, &copies, err));
     GM_TRY(bandwidth_read(args, "--up", &out->up_bytes_per_s, err));
@@ -62,7 +61,7 @@ static enum gm_status options_read(const struct gm_args *args, struct gm_simulat
     GM_TRY(bandwidth_read(args, "--broker-line", &out->broker_bytes_per_s, err));
     GM_TRY(gm_args_size(args, "--memory", &out->memory_bytes, err));
     GM_TRY(gm_args_size(args, "--segment-memory", &out->segment_bytes, err));
-    GM_TRY(gm_args_size(args, "--house-memory", &out->house_memory_bytes, err));
+    GM_TRY(gm_args_size(args, "--house-memory", &out->trusted_memory_bytes, err));
     GM_TRY(gm_segment_options_read(args, &out->segments, &out->segment_ms, err));
     GM_TRY(gm_args_duration(args, "--stay", &out->stay_ms, err));
     if (gm_args_has(args, "--away"))
@@ -79,7 +78,7 @@ static enum gm_status options_read(const struct gm_args *args, struct gm_simulat
     out->forged_ppm = (uint32_t)forged * 1000;
     out->loss_ppm = (uint32_t)loss * 1000;
     out->flops_per_s = gflops * GIGA;
-    out->house_flops_per_s = house_gflops * GIGA;
+    out->trusted_flops_per_s = trusted_gflops * GIGA;
     return GM_OK;
 }
 

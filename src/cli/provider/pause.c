@@ -1,24 +1,13 @@
 /* gradmill pause, resume and finish: control the worker on this machine. */
 #include <stdio.h>
-#include <string.h>
 
 #include "cli/json_print.h"
 #include "cli/provider/control_client.h"
 #include "cli/verb.h"
 
-/* GRADMILL_DEVICE is meant for the worker, and must not make a pause partial. */
-static const char *device_of(const struct gm_args *args)
-{
-    for (size_t i = args->repeat_count; i-- > 0;) {
-        if (strcmp(args->repeats[i].name, "--device") == 0)
-            return args->repeats[i].value;
-    }
-    return NULL;
-}
-
 static enum gm_status tell(const struct gm_args *args, const char *word, struct gm_error *err)
 {
-    const char *device = device_of(args);
+    const char *device = gm_args_given(args, "--device");
     char command[128];
     json_t *view;
     (void)snprintf(command, sizeof command, "%s%s%s", word, device != NULL ? " " : "",

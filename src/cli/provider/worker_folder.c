@@ -1,24 +1,12 @@
 #include "cli/provider/worker_folder.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #include <jansson.h>
 
 #include "base/file.h"
-#include "cli/market_options.h"
 
 enum { PATH_SIZE = 4096 };
-
-/* The environment may name a buyer's key or a broker's folder, so it does not count here. */
-static const char *typed(const struct gm_args *args, const char *name, const char *otherwise)
-{
-    for (size_t i = args->repeat_count; i-- > 0;) {
-        if (strcmp(args->repeats[i].name, name) == 0)
-            return args->repeats[i].value;
-    }
-    return otherwise;
-}
 
 static enum gm_status note_read(const char *dir, struct gm_config *out, struct gm_error *err)
 {
@@ -51,16 +39,15 @@ static enum gm_status note_read(const char *dir, struct gm_config *out, struct g
     return status;
 }
 
-enum gm_status gm_worker_folder_keys(const struct gm_args *args, struct gm_config *texts,
-                                     struct gm_market *out, struct gm_error *err)
+enum gm_status gm_worker_folder_use(struct gm_args *args, struct gm_config *texts,
+                                    struct gm_error *err)
 {
-    const char *dir = typed(args, "--dir", NULL);
+    const char *dir = gm_args_given(args, "--dir");
     if (dir == NULL)
-        return gm_market_keys(args, out, err);
+        return GM_OK;
     GM_TRY(note_read(dir, texts, err));
-    *out = (struct gm_market){
-        .address = typed(args, "--broker", texts->broker),
-        .proxy = typed(args, "--proxy", texts->proxy[0] != '\0' ? texts->proxy : NULL)};
-    GM_TRY(gm_key_public_load(&out->broker, typed(args, "--broker-key", texts->broker_key), err));
-    return gm_key_load(&out->key, typed(args, "--key", texts->key), err);
+    GM_TRY(gm_args_default(args, "--broker", texts->broker, err));
+    GM_TRY(gm_args_default(args, "--broker-key", texts->broker_key, err));
+    GM_TRY(gm_args_default(args, "--key", texts->key, err));
+    return texts->proxy[0] == '\0' ? GM_OK : gm_args_default(args, "--proxy", texts->proxy, err);
 }

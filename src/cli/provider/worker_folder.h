@@ -4,11 +4,10 @@
 
 #include "api/args.h"
 #include "client/config.h"
-#include "client/market.h"
 
-/* As gm_market_keys; with --dir on the command line, they are that worker's, and only the command
-   line overrides them. `texts` must outlive the market. */
-enum gm_status gm_worker_folder_keys(const struct gm_args *args, struct gm_config *texts,
-                                     struct gm_market *out, struct gm_error *err) GM_MUST_USE;
+/* With --dir on the command line, that worker's broker and key become the options' defaults. They
+   override the environment, which may name a buyer's key. `texts` must outlive `args`. */
+enum gm_status gm_worker_folder_use(struct gm_args *args, struct gm_config *texts,
+                                    struct gm_error *err) GM_MUST_USE;
 
 #endif

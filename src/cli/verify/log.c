@@ -9,14 +9,9 @@
 enum gm_status gm_log_vkey_choose(const struct gm_args *args, struct gm_vkey *out, bool *vouched,
                                   struct gm_error *err)
 {
-    *vouched = false;
-    for (size_t i = 0; i < args->repeat_count; i++) {
-        if (strcmp(args->repeats[i].name, "--vkey") != 0)
-            continue;
-        *vouched = true;
-        GM_TRY(gm_vkey_parse(out, args->repeats[i].value, err));
-    }
-    return *vouched ? GM_OK : gm_log_vkey_read(args->operands[1], out, err);
+    const char *vkey = gm_args_given(args, "--vkey");
+    *vouched = vkey != NULL;
+    return *vouched ? gm_vkey_parse(out, vkey, err) : gm_log_vkey_read(args->operands[1], out, err);
 }
 
 static enum gm_status log_run(const struct gm_args *args, struct gm_error *err)

@@ -14,11 +14,11 @@ void gm_log_payouts_print(const struct gm_payout_history *payouts)
          one++) {
         char day[GM_TEXT_SIZE_CHARS], chain[GM_CHAIN_CHARS], contract[GM_CHAIN_ADDRESS_CHARS];
         char sum[GM_PAYOUT_AMOUNT_CHARS], root[GM_HASH_HEX_SIZE];
-        (void)printf("%-10s %-10s %14s %9zu  0x%s %s\n", gm_chain_text(chain, one->purse.chain),
+        (void)printf("%-10s %-10s %14s %9zu  0x%s %s\n", gm_chain_text(chain, one->contract.chain),
                      gm_text_from_day(day, one->day),
-                     gm_payout_amount_text(sum, one->sum, one->purse.decimals), one->addresses,
+                     gm_payout_amount_text(sum, one->sum, one->contract.decimals), one->addresses,
                      gm_hash_hex(root, &one->root),
-                     gm_chain_address_text(contract, one->purse.chain, one->purse.contract));
+                     gm_chain_address_text(contract, one->contract.chain, one->contract.address));
     }
 }
 
@@ -32,10 +32,10 @@ json_t *gm_log_payouts_json(const struct gm_payout_history *payouts)
         (void)json_array_append_new(
             list,
             json_pack("{s:s, s:s, s:s, s:I, s:s, s:o}", "day", gm_text_from_day(day, one->day),
-                      "chain", gm_chain_text(chain, one->purse.chain), "contract",
-                      gm_chain_address_text(contract, one->purse.chain, one->purse.contract),
+                      "chain", gm_chain_text(chain, one->contract.chain), "contract",
+                      gm_chain_address_text(contract, one->contract.chain, one->contract.address),
                       "addresses", (json_int_t)one->addresses, "sum",
-                      gm_payout_amount_text(sum, one->sum, one->purse.decimals), "root",
+                      gm_payout_amount_text(sum, one->sum, one->contract.decimals), "root",
                       gm_json_hex(one->root.bytes, GM_HASH_SIZE)));
     }
     return list;

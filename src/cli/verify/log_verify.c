@@ -112,7 +112,7 @@ static void summary_print(const struct verify *verify)
         const char *name;
         enum gm_account_kind kind;
     } rare[] = {
-        {"on chains", GM_ACCOUNT_CHAIN}, {"staked", GM_ACCOUNT_BOND}, {"burnt", GM_ACCOUNT_BURNT}};
+        {"on chains", GM_ACCOUNT_CHAIN}, {"staked", GM_ACCOUNT_STAKE}, {"burnt", GM_ACCOUNT_BURNT}};
     char text[GM_VKEY_TEXT_SIZE], when[GM_TEXT_TIME_CHARS];
     const struct gm_checkpoint *checkpoint = &replay->checkpoint;
     if (!replay->has_account && replay->day_count > 1) {
@@ -123,7 +123,7 @@ static void summary_print(const struct verify *verify)
                                     totals[GM_ACCOUNT_HELD], totals[GM_ACCOUNT_JOB]},
                   4);
         (void)printf(" %8zu\n", last->accounts);
-        row_print("operator", &totals[GM_ACCOUNT_HOUSE], 1);
+        row_print("operator", &totals[GM_ACCOUNT_OPERATOR], 1);
         (void)putchar('\n');
         for (size_t i = 0; i < sizeof rare / sizeof *rare; i++) {
             if (totals[rare[i].kind] == 0)
@@ -167,9 +167,9 @@ static json_t *day_json(const struct gm_log_replay *replay, const struct gm_log_
                         (json_int_t)totals[GM_ACCOUNT_FREE], "held_nano",
                         (json_int_t)totals[GM_ACCOUNT_HELD], "jobs_nano",
                         (json_int_t)totals[GM_ACCOUNT_JOB], "house_nano",
-                        (json_int_t)totals[GM_ACCOUNT_HOUSE], "chains_nano",
+                        (json_int_t)totals[GM_ACCOUNT_OPERATOR], "chains_nano",
                         (json_int_t)totals[GM_ACCOUNT_CHAIN], "bonds_nano",
-                        (json_int_t)totals[GM_ACCOUNT_BOND], "burnt_nano",
+                        (json_int_t)totals[GM_ACCOUNT_STAKE], "burnt_nano",
                         (json_int_t)totals[GM_ACCOUNT_BURNT], "accounts",
                         (json_int_t)day->accounts);
     if (replay->entries.count > 0 && object != NULL)

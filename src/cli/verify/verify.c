@@ -6,7 +6,7 @@
 #include "api/job_options.h"
 #include "api/verify/verify.h"
 #include "cli/buyer/broker_call.h"
-#include "cli/json_print.h"
+#include "cli/fields.h"
 #include "cli/verb.h"
 #include "cli/verify/verify_print.h"
 
@@ -20,25 +20,6 @@ static bool names_job(const struct gm_args *args)
             (strpbrk(operand, "./") == NULL && gm_market_named(args)));
 }
 
-static bool keys_named(const struct gm_args *args)
-{
-    for (size_t i = 0; i < args->repeat_count; i++) {
-        if (strcmp(args->repeats[i].name, "--key") == 0)
-            return true;
-    }
-    return false;
-}
-
-/* Without the fields that only the library has. */
-static json_t *result_json(const gradmill_record *result)
-{
-    json_t *object = json_copy(result->object);
-    (void)json_object_del(object, "proves");
-    if (strcmp(gradmill_record_text(result, "kind"), "receipts") == 0)
-        (void)json_object_del(object, "kind");
-    return object;
-}
-
 /* What is valid but not trusted is printed too. */
 static enum gm_status path_verify(struct gm_cli_call *call)
 {
@@ -46,9 +27,9 @@ static enum gm_status path_verify(struct gm_cli_call *call)
         gradmill_verify(call->context, call->args->operands[0], call->options);
     const gradmill_record *result = gradmill_context_result(call->context);
     if (result->object != NULL && gm_args_has(call->args, "--json"))
-        GM_TRY(gm_json_print(result_json(result), call->err));
+        gm_record_print_without(result, "proves");
     else if (result->object != NULL)
-        gm_verify_print(result, keys_named(call->args));
+        gm_verify_print(result, gm_args_given(call->args, "--key") != NULL);
     return gm_cli_status(call, status);
 }
 
@@ -59,13 +40,10 @@ static enum gm_status job_verify(struct gm_broker_call *buyer)
     const gradmill_status status =
         gradmill_job_verify(call->context, buyer->broker, buyer->operand, call->options);
     const gradmill_record *result = gradmill_context_result(call->context);
-    if (result->object != NULL && buyer->json) {
-        json_t *figures = json_copy(result->object);
-        (void)json_object_del(figures, "text");
-        GM_TRY(gm_json_print(figures, call->err));
-    } else {
+    if (result->object != NULL && buyer->json)
+        gm_record_print_without(result, "text");
+    else
         (void)fputs(gradmill_record_text(result, "text"), stdout);
-    }
     return gm_cli_status(call, status);
 }
 

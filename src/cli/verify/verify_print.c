@@ -3,37 +3,32 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "api/verify/verify.h"
 #include "base/plain_text.h"
 #include "base/text.h"
+#include "cli/fields.h"
 #include "cli/hardware/bench_print.h"
-#include "proof/fraud/fraud.h"
+#include "cli/progress.h"
 
-void gm_token_text_print(const struct gm_token_text *token, bool trusted, bool asked)
+static void token_print(const gradmill_record *token, bool asked)
 {
-    char hex[GM_HASH_HEX_SIZE];
-    struct gm_hash print = gm_key_thumbprint(&token->signer);
-    const char *trust = trusted ? "trusted: you named its signer"
-                        : asked ? "NOT trusted: --key names another key"
-                                : "not trusted: no key was named with --key";
-    (void)printf("%s: valid, %s\n\n", gm_token_kind_name(token->kind), trust);
-    (void)printf("  %-22s %s\n", "token", gm_hash_hex(hex, &token->name));
-    (void)printf("  %-22s %s\n", "signer", gm_key_public_hex(hex, &token->signer));
-    (void)printf("  %-22s %s\n\nsays\n", "signer_thumbprint", gm_hash_hex(hex, &print));
-    for (size_t i = 0; i < token->fact_count; i++)
-        gm_plain_print(stdout, "  %-22s %s\n", token->facts[i].name, token->facts[i].text);
-    (void)printf("\nproves\n  ");
-    for (const char *c = gm_token_text_proves(token->kind); *c != '\0'; c++)
-        (void)printf("%c%s", *c, *c == '\n' ? "  " : "");
-    (void)printf("\n");
-}
-
-/* The text names a tensor of a program that anybody may have written. */
-static void fraud_print(const struct gm_fraud_report *report)
-{
-    (void)printf("fraud   proven\n");
-    gm_plain_print_lines(stdout,
-                         (struct gm_bytes){(const uint8_t *)report->text, strlen(report->text)});
+    static const char *const heads[] = {"token", "signer", "signer_thumbprint"};
+    const char *name, *trust = gm_field_is_true(token, "trusted") ? "trusted: you named its signer"
+                               : asked ? "NOT trusted: --key names another key"
+                                       : "not trusted: no key was named with --key";
+    json_t *says = json_object_get(token->object, "says"), *value;
+    (void)printf("%s: valid, %s\n\n", gradmill_record_text(token, "kind"), trust);
+    for (size_t i = 0; i < sizeof heads / sizeof *heads; i++)
+        (void)printf("  %-22s %s\n", heads[i], gradmill_record_text(token, heads[i]));
+    (void)printf("\nsays\n");
+    json_object_foreach(says, name, value)
+    {
+        if (json_is_string(value))
+            gm_plain_print(stdout, "  %-22s %s\n", name, json_string_value(value));
+        else
+            (void)printf("  %-22s %lld\n", name, json_integer_value(value));
+    }
+    (void)printf("\nproves\n");
+    gm_screen_say(stdout, 2, "%s", gradmill_record_text(token, "proves"));
 }
 
 static void each_print(const gradmill_record *result, const char *field,
@@ -60,8 +55,7 @@ static void lease_print(const gradmill_record *lease)
 static void proof_print(const gradmill_record *proof)
 {
     char rate[GM_FIGURE_TEXT_SIZE], memory[GM_TEXT_SIZE_CHARS];
-    const uint64_t memory_bytes =
-        (uint64_t)json_integer_value(json_object_get(proof->object, "memory_bytes"));
+    const uint64_t memory_bytes = gm_field_count(proof, "memory_bytes");
     (void)printf("proof    %s: ", gradmill_record_text(proof, "device"));
     if (gradmill_record_number(proof, "holds") != 1) {
         (void)printf("DOES NOT HOLD\n");
@@ -79,17 +73,20 @@ void gm_verify_print(const gradmill_record *result, bool asked)
 {
     const char *kind = gradmill_record_text(result, "kind");
     if (strcmp(kind, "fraud proof") == 0) {
-        fraud_print(result->attachment);
+        /* The text names a tensor of a program that anybody may have written. */
+        const char *says = gradmill_record_text(result, "says");
+        (void)printf("fraud   proven\n");
+        gm_plain_print_lines(stdout, (struct gm_bytes){(const uint8_t *)says, strlen(says)});
     } else if (strcmp(kind, "receipts") == 0) {
         each_print(result, "leases", lease_print);
-        (void)printf("\n%s\n", gm_verify_papers_prove);
+        (void)putchar('\n');
+        gm_screen_say(stdout, 0, "%s", gradmill_record_text(result, "proves"));
     } else if (strcmp(kind, "report") == 0) {
         (void)printf("report   valid, signed by %s\n", gradmill_record_text(result, "key"));
         each_print(result, "proven", proof_print);
         (void)printf("claims   all that follows\n\n");
-        gm_bench_print(result->attachment, NULL, NULL);
+        gm_bench_print(result, NULL);
     } else {
-        gm_token_text_print(result->attachment, gradmill_record_number(result, "trusted") == 1,
-                            asked);
+        token_print(result, asked);
     }
 }

@@ -106,8 +106,8 @@ static struct gm_tensor_desc row_for_each(const struct gm_tensor_desc *choices, 
     return out;
 }
 
-static enum gm_status infer_product(const struct gm_op_call *call, struct gm_tensor_desc *outputs,
-                                    struct gm_error *err)
+static enum gm_status infer_matmul(const struct gm_op_call *call, struct gm_tensor_desc *outputs,
+                                   struct gm_error *err)
 {
     const struct gm_op_desc *desc = &gm_op_desc_expert_matmul;
     const struct gm_tensor_desc *a = &call->inputs[A], *w = &call->inputs[W];
@@ -134,13 +134,13 @@ static enum gm_status infer_product(const struct gm_op_call *call, struct gm_ten
                         "a row for each row of the index, or for each of its elements");
 }
 
-static uint64_t flops_product(const struct gm_op_call *call, const struct gm_tensor_desc *outputs)
+static uint64_t flops_matmul(const struct gm_op_call *call, const struct gm_tensor_desc *outputs)
 {
     return gm_rule_cost(2, gm_tensor_count(&outputs[0]), gm_tensor_cols(&call->inputs[A]), 1);
 }
 
-/* The same product with the transposes, summed over the choices that share a row. */
-static enum gm_status grad_product(struct gm_grad *grad, struct gm_error *err)
+/* The same matmul with the transposes, summed over the choices that share a row. */
+static enum gm_status grad_matmul(struct gm_grad *grad, struct gm_error *err)
 {
     const struct gm_node *node = grad->node;
     const struct gm_tensor_desc a = gm_rule_input_desc(grad, A);
@@ -166,9 +166,9 @@ const struct gm_op_desc gm_op_desc_expert_matmul = {
     .attr_count = 2,
     .attrs = {{"experts", GM_ATTR_U64, GM_EXPERTS_MAX}, {"trans_w", GM_ATTR_U64, 1}},
     .heavy = true,
-    .infer = infer_product,
-    .flops = flops_product,
-    .grad = grad_product,
+    .infer = infer_matmul,
+    .flops = flops_matmul,
+    .grad = grad_matmul,
 };
 
 /* ---- the sum ---- */

@@ -130,7 +130,7 @@ bool gm_secagg_mask(const struct gm_task_secagg *sum, const struct gm_key *key,
 
 /* ---- helping ---- */
 
-/* What one who came has given this site; false: it is not what he gave. */
+/* The share that another participant has given this site; false: it was altered. */
 static bool shares_open(const struct gm_task_secagg *sum, const struct gm_key *key,
                         const uint8_t *shares, uint32_t from, uint8_t *out)
 {

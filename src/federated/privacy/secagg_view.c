@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "federated/privacy/secagg.h"
 #include "federated/privacy/secagg_keys.h"
 #include "job/secagg.h"
 #include "trust/blake3/blake3.h"

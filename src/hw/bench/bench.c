@@ -15,7 +15,7 @@ uint32_t gm_bench_sample_count(const struct gm_bench_state *state)
     return state->options->quick ? SAMPLES_QUICK : SAMPLES;
 }
 
-double gm_bench_sample_s(const struct gm_bench_state *state)
+static double bench_sample_s(const struct gm_bench_state *state)
 {
     return state->options->quick ? 0.04 : 0.2;
 }
@@ -27,7 +27,7 @@ double gm_bench_once_s_max(const struct gm_bench_state *state)
 
 uint32_t gm_bench_repeats(const struct gm_bench_state *state, double once_s)
 {
-    double wanted = gm_bench_sample_s(state);
+    double wanted = bench_sample_s(state);
     if (once_s * REPEATS_MAX < wanted)
         return REPEATS_MAX;
     return once_s > wanted ? 1 : (uint32_t)(wanted / once_s);

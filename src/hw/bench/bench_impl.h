@@ -18,7 +18,6 @@ struct gm_bench_state {
 
 /* Samples of one figure, how long each is to last, and what takes longer at once is left out. */
 uint32_t gm_bench_sample_count(const struct gm_bench_state *state);
-double gm_bench_sample_s(const struct gm_bench_state *state);
 double gm_bench_once_s_max(const struct gm_bench_state *state);
 /* How often to repeat what takes `once_s`, so that it lasts as long as a sample. */
 uint32_t gm_bench_repeats(const struct gm_bench_state *state, double once_s);

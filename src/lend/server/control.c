@@ -33,7 +33,7 @@ static struct sockaddr_un address_of(int folder)
     return address;
 }
 
-/* Who does not read or write keeps nobody else waiting for long. */
+/* A client that neither reads nor writes must not block the others for long. */
 static int patient(int fd)
 {
     const struct timeval patience = {.tv_sec = PATIENCE_S};

@@ -3,7 +3,6 @@
 #include "model/families/decoder.h"
 
 #include <math.h>
-#include <stdio.h>
 
 /* A layer's norms before and after attention, and before and after the MLP. */
 static const char *const norm_names[][4] = {

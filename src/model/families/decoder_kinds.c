@@ -27,7 +27,7 @@ static const struct gm_field llama_fields[] = {
     SHARED,
     FLAG(attention_bias),
     FLAG(mlp_bias),
-    GM_IGNORED("pretraining_tp"), /* the same products, cut for several devices */
+    GM_IGNORED("pretraining_tp"), /* the same matmuls, split for several devices */
     /* Of models that nanotron has trained. */
     GM_UNUSED("rope_interleaved", "false"),
     GM_IGNORED("is_llama_config"),

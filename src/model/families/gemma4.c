@@ -1,9 +1,7 @@
 /* Gemma 4's configs. Its 12B model has types of its own, without the second table and experts. */
 #include <inttypes.h>
 #include <math.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
 #include "model/families/decoder.h"
 

@@ -76,7 +76,7 @@ enum gm_status gm_job_base_defaults(struct gm_job *job, const json_t **data, con
     const char *kind = json_string_value(json_object_get(kept[0], "kind"));
     bool done = added[0] != NULL && added[1] != NULL;
     if (done && kind != NULL && strcmp(kind, "private") == 0)
-        (void)json_object_clear(added[0]); /* nothing can be held back of it here */
+        (void)json_object_clear(added[0]); /* no validation data can be split off here */
     if (job->objective == GM_OBJECTIVE_GRPO)
         (void)json_object_del(added[0], "validation");
     if (done && kept[1] == NULL) {

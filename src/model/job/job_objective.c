@@ -1,5 +1,4 @@
 /* The field "objective" of a job file, and what GRPO asks of the other fields. */
-#include <inttypes.h>
 #include <string.h>
 
 #include "model/job/job_sections.h"

@@ -229,8 +229,8 @@ static gm_value middle_take(struct draft *draft, const struct gm_site_results *r
 }
 
 /* Adds what each result is worth to what those before it were. */
-static gm_value brought_take(struct draft *draft, const struct gm_site_results *results,
-                             gm_value brought)
+static gm_value uploaded_take(struct draft *draft, const struct gm_site_results *results,
+                              gm_value brought)
 {
     const struct gm_aggregate *combine = &draft->config->combine;
     const struct gm_tensor_desc x_desc = gm_model_x_desc(draft->model, combine->judge_count, 0);
@@ -275,7 +275,7 @@ static void update_build(struct draft *draft)
                                             draft->model->param_count};
     gm_value step = scalar_input(draft, GM_SOURCE_STEP, "step", GM_DTYPE_U32);
     if (combine->judge_count > 0)
-        brought = brought_take(draft, &results, brought);
+        brought = uploaded_take(draft, &results, brought);
     const gm_value reciprocal = combine->percent > 0 ? middle_take(draft, &results, &loss)
                                                      : mean_take(draft, results.first, &loss);
     gm_value scale;

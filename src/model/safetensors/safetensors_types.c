@@ -1,4 +1,5 @@
 #include "model/safetensors/safetensors_types.h"
+#include "kernels/dialect.h"
 
 #include <assert.h>
 #include <string.h>
@@ -32,13 +33,6 @@ bool gm_safetensors_type_is_float(enum gm_safetensors_type type)
            type == GM_SAFETENSORS_BF16 || type == GM_SAFETENSORS_F64;
 }
 
-static float f32_from_bits(uint32_t bits)
-{
-    float value;
-    memcpy(&value, &bits, sizeof value);
-    return value;
-}
-
 /* IEEE binary16: 1 sign, 5 exponent, 10 fraction bits. Every value is an f32. */
 static float f32_from_f16(uint32_t half)
 {
@@ -46,9 +40,9 @@ static float f32_from_f16(uint32_t half)
     uint32_t exponent = half >> 10 & 0x1f;
     uint32_t fraction = half & 0x3ff;
     if (exponent == 0x1f)
-        return f32_from_bits(sign | 0x7f800000u | fraction << 13);
+        return gm_bits_f32(sign | 0x7f800000u | fraction << 13);
     if (exponent != 0)
-        return f32_from_bits(sign | (exponent + 112) << 23 | fraction << 13);
+        return gm_bits_f32(sign | (exponent + 112) << 23 | fraction << 13);
     float magnitude = (float)fraction * 0x1p-24f;
     return sign != 0 ? -magnitude : magnitude;
 }
@@ -66,12 +60,12 @@ void gm_safetensors_to_f32(enum gm_safetensors_type type, const uint8_t *bytes, 
     assert(gm_safetensors_type_is_float(type));
     for (size_t i = 0; i < count; i++) {
         if (type == GM_SAFETENSORS_F32)
-            out[i] = f32_from_bits(gm_load_u32(bytes + 4 * i));
+            out[i] = gm_bits_f32(gm_load_u32(bytes + 4 * i));
         else if (type == GM_SAFETENSORS_F64)
             out[i] = f32_from_f64(gm_load_u64(bytes + 8 * i));
         else {
             uint32_t half = bytes[2 * i] | (uint32_t)bytes[2 * i + 1] << 8;
-            out[i] = type == GM_SAFETENSORS_F16 ? f32_from_f16(half) : f32_from_bits(half << 16);
+            out[i] = type == GM_SAFETENSORS_F16 ? f32_from_f16(half) : gm_bits_f32(half << 16);
         }
     }
 }

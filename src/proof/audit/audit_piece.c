@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "kernels/dialect.h"
 
 enum { WORDS = GM_TILE_BYTES / 4 };
 
@@ -198,13 +199,6 @@ void gm_audit_element_place(const struct gm_program *program, const struct gm_au
     *column = at % columns;
 }
 
-static float real(uint32_t bits)
-{
-    float value;
-    memcpy(&value, &bits, sizeof value);
-    return value;
-}
-
 void gm_audit_finding_text(const struct gm_program *program, const struct gm_audit_tile *tile,
                            const struct gm_audit_finding *finding, char *out, size_t size_bytes)
 {
@@ -232,5 +226,6 @@ void gm_audit_finding_text(const struct gm_program *program, const struct gm_aud
     size_t used = strlen(out);
     if (desc->dtype == GM_DTYPE_F32 && used < size_bytes)
         snprintf(out + used, size_bytes - used, " (%.9g, not %.9g)",
-                 (double)real(finding->expected_bits), (double)real(finding->found_bits));
+                 (double)gm_bits_f32(finding->expected_bits),
+                 (double)gm_bits_f32(finding->found_bits));
 }

@@ -87,9 +87,6 @@ void gm_cone_strip_pack(const struct gm_cone *cone, const struct gm_region *regi
 
 enum { GM_CONE_WANTS_PER_VALUE = 512 }; /* beyond, they become one region that holds them all */
 
-enum gm_status gm_cone_want_add(struct gm_cone_builder *builder, gm_value value,
-                                const struct gm_region *region, bool sparse,
-                                struct gm_error *err) GM_MUST_USE;
 /* The operand's elements, in the value's own matrix, as wants. */
 enum gm_status gm_cone_want_operand(struct gm_cone_builder *builder,
                                     const struct gm_part_operand *operand, gm_value value,

@@ -77,8 +77,9 @@ static void collapse(struct gm_cone_builder *b, gm_value value, struct gm_region
     }
 }
 
-enum gm_status gm_cone_want_add(struct gm_cone_builder *b, gm_value value,
-                                const struct gm_region *region, bool sparse, struct gm_error *err)
+static enum gm_status cone_want_add(struct gm_cone_builder *b, gm_value value,
+                                    const struct gm_region *region, bool sparse,
+                                    struct gm_error *err)
 {
     struct gm_region r = *region;
     if (b->known[value])
@@ -105,7 +106,7 @@ static enum gm_status want_flat(struct gm_cone_builder *b, gm_value value, uint6
         uint64_t part = cols - col < end - first ? cols - col : end - first;
         struct gm_region r = rows > 0 ? (struct gm_region){row, rows, 0, cols}
                                       : (struct gm_region){row, 1, col, part};
-        GM_TRY(gm_cone_want_add(b, value, &r, false, err));
+        GM_TRY(cone_want_add(b, value, &r, false, err));
         first += gm_region_count(&r);
     }
     return GM_OK;
@@ -118,7 +119,7 @@ enum gm_status gm_cone_want_operand(struct gm_cone_builder *b,
     const struct gm_region *r = &operand->region;
     uint64_t cols = operand->view_cols;
     if (cols == gm_tensor_cols(&b->program->values[value]))
-        return gm_cone_want_add(b, value, r, operand->entry.rows > 0, err);
+        return cone_want_add(b, value, r, operand->entry.rows > 0, err);
     uint64_t first = r->row_first * cols + r->col_first;
     uint64_t end = (r->row_first + r->row_count - 1) * cols + r->col_first + r->col_count;
     if (r->row_count > GM_CONE_WANTS_PER_VALUE || r->col_count == cols)

@@ -104,8 +104,8 @@ struct gm_part_heads gm_part_heads_of_stats(const struct gm_part *part)
     return h;
 }
 
-struct gm_part_span gm_part_heads_span(const struct gm_part_heads *h,
-                                       enum gm_part_positions positions, uint64_t batch)
+static struct gm_part_span part_heads_span(const struct gm_part_heads *h,
+                                           enum gm_part_positions positions, uint64_t batch)
 {
     bool from = h->alike || batch == 0;
     bool to = h->alike || batch == h->batch_count - 1;
@@ -129,8 +129,8 @@ struct gm_part_span gm_part_heads_span(const struct gm_part_heads *h,
 static uint64_t pairs_of(const struct gm_part_heads *h, enum gm_part_positions others,
                          uint64_t batch)
 {
-    struct gm_part_span own = gm_part_heads_span(h, GM_PART_OWN, batch);
-    struct gm_part_span other = gm_part_heads_span(h, others, batch);
+    struct gm_part_span own = part_heads_span(h, GM_PART_OWN, batch);
+    struct gm_part_span other = part_heads_span(h, others, batch);
     uint64_t square = own.count * other.count;
     /* the pairs of the square that the mask cuts off */
     return h->causal ? square - own.count * (own.count - 1) / 2 : square;
@@ -151,11 +151,11 @@ uint64_t gm_part_heads_pairs(const struct gm_part_heads *h, enum gm_part_positio
 uint64_t gm_part_heads_count(const struct gm_part_heads *h, enum gm_part_positions positions)
 {
     uint64_t last = h->batch_count - 1;
-    uint64_t count = gm_part_heads_span(h, positions, 0).count;
+    uint64_t count = part_heads_span(h, positions, 0).count;
     if (last > 0)
-        count += gm_part_heads_span(h, positions, last).count;
+        count += part_heads_span(h, positions, last).count;
     if (last > 1)
-        count += (last - 1) * gm_part_heads_span(h, positions, 1).count;
+        count += (last - 1) * part_heads_span(h, positions, 1).count;
     return count;
 }
 
@@ -192,11 +192,11 @@ static void take(struct gm_part *part, const struct gm_part_heads *h, uint32_t s
     bool each = h->staged || (h->alike && !in_one_piece(h));
     uint64_t pieces = each ? h->batch_count : 1;
     for (uint64_t b = 0; b < pieces; b++) {
-        struct gm_part_span first = gm_part_heads_span(h, positions, b);
+        struct gm_part_span first = part_heads_span(h, positions, b);
         if (first.count == 0)
             continue; /* the stage has no terms of this batch */
         uint64_t end_batch = each ? b : h->batch_count - 1;
-        struct gm_part_span last = gm_part_heads_span(h, positions, end_batch);
+        struct gm_part_span last = part_heads_span(h, positions, end_batch);
         uint64_t row = (h->batch_first + b) * h->t_count + first.first;
         uint64_t end = (h->batch_first + end_batch) * h->t_count + last.first + last.count;
         struct gm_region region = {row, end - row, columns.first, columns.count};
@@ -242,7 +242,7 @@ void gm_part_heads_take_stats(struct gm_part *part, const struct gm_part_heads *
         return;
     }
     for (uint64_t b = 0; b < h->batch_count; b++) {
-        struct gm_part_span span = gm_part_heads_span(h, positions, b);
+        struct gm_part_span span = part_heads_span(h, positions, b);
         if (span.count == 0)
             continue;
         struct gm_region region = {(h->batch_first + b) * h->heads + h->head_first, h->head_count,
@@ -262,7 +262,7 @@ void gm_part_heads_take_first(struct gm_part *part, const struct gm_part_heads *
     const uint64_t rows = h->batch_count > 2 ? h->batch_count : 1;
     gm_part_shape(part, slot, 2, (uint64_t[]){h->batch_count, h->small_t_count});
     for (uint64_t b = 0; b < h->batch_count; b += rows) {
-        struct gm_part_span span = gm_part_heads_span(h, queries, rows > 1 ? 1 : b);
+        struct gm_part_span span = part_heads_span(h, queries, rows > 1 ? 1 : b);
         struct gm_region region = {h->batch_first + b, rows, span.first, span.count};
         if (span.count > 0)
             gm_part_operand(part, slot, region, b, span.first);
@@ -279,7 +279,7 @@ void gm_part_heads_run(struct gm_part *part, const struct gm_part_heads *h, uint
     }
     /* Chunks are adjacent within a head, so several heads run with all of theirs. */
     for (uint64_t b = 0; b < h->batch_count; b++) {
-        struct gm_part_span span = gm_part_heads_span(h, positions, b);
+        struct gm_part_span span = part_heads_span(h, positions, b);
         uint64_t first = (b * rows->all + rows->head) * rows->per_head + rows->chunks.first;
         uint64_t count = (rows->heads - 1) * rows->per_head + rows->chunks.count;
         gm_part_run(part, launch, span.first, span.count, first, count);

@@ -34,8 +34,6 @@ enum gm_part_positions { GM_PART_OWN, GM_PART_SEEN, GM_PART_SEEING };
 struct gm_part_span {
     uint64_t first, count;
 };
-struct gm_part_span gm_part_heads_span(const struct gm_part_heads *h,
-                                       enum gm_part_positions positions, uint64_t batch);
 /* Positions in all batches of the box; none may be left of a stage. */
 uint64_t gm_part_heads_count(const struct gm_part_heads *h, enum gm_part_positions positions);
 /* Pairs of a query and a key that it sees, of one head: of the box's queries, or of its keys. */

@@ -312,8 +312,8 @@ static bool can_be_queried(const struct gm_engine *engine)
            gm_segment_disputes(segment, segment->first + engine->head.count);
 }
 
-/* Drills would not repeat their steps. A replica's would need the round's weights, and a fed job's
-   their feeds. */
+/* Injected faults would not repeat their steps. A replica's would need the round's weights, and a
+   fed job's their feeds. */
 static bool copy_is_due(const struct gm_engine *engine)
 {
     const struct gm_engine_config *config = &engine->config;

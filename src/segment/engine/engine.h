@@ -74,7 +74,7 @@ void gm_held_step_free(struct gm_held_step *step);
    state on the host until the next step. `out` should allow GM_SEGMENT_EVIDENCE_MAX bytes. The
    caller has checked that the broker signed the challenges and was entitled to them. `*faulty` is
    set, with GM_UNTRUSTED, if the device gave other bits than before or the evidence proves it
-   wrong; never in a drill. GM_INVALID: the query does not fit the step. */
+   wrong; never under fault injection. GM_INVALID: the query does not fit the step. */
 enum gm_status gm_engine_evidence(struct gm_engine *engine, const struct gm_held_step *step,
                                   const struct gm_query *query, struct gm_buf *out, bool *faulty,
                                   struct gm_error *err) GM_MUST_USE;

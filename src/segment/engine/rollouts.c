@@ -97,7 +97,8 @@ static enum gm_status requests_make(struct decoding *d, struct gm_error *err)
     return GM_OK;
 }
 
-/* A drill: the first answer's last token becomes another one, which ends it just as well. */
+/* Fault injection: the first answer's last token becomes another one, which ends it just as well.
+ */
 static void token_alter(const struct decoding *d)
 {
     const struct gm_decode_request *request = d->requests;

@@ -14,10 +14,10 @@ static enum gm_status aside_run(struct gm_engine *engine, enum gm_task_kind kind
     const struct gm_step step = {
         .recipe = config->recipe, .programs = config->programs, .executor = config->executor};
     GM_TRY(gm_engine_stop_check(engine, err));
-    gm_engine_drill(engine, kind, true);
+    gm_engine_faults(engine, kind, true);
     const enum gm_status status = gm_step_task(
         &step, (struct gm_task_id){kind, config->segment->first, 0, 0}, tensors, count, out, err);
-    gm_engine_drill(engine, kind, false);
+    gm_engine_faults(engine, kind, false);
     gm_executor_last_drop(config->executor);
     return status;
 }

@@ -54,7 +54,7 @@ struct gm_held_step {
     struct gm_step_commit commit;
     struct gm_state_copy *input; /* NULL: the step cannot be queried */
     uint32_t input_age;          /* the steps that lead from that state to this step's input */
-    bool skipped;                /* by a drill */
+    bool skipped;                /* by fault injection */
     uint64_t size_bytes;         /* without the input */
     struct gm_hash *roots, *attestations;
     struct gm_buf tokens; /* in the order in which the tasks ran */
@@ -96,9 +96,9 @@ enum gm_status gm_engine_rollouts_run(const struct gm_engine_pass *pass, const s
 
 /* ---- step.c ---- */
 
-/* Before (`begins`) and after INIT, APPLY or PACK. Only drills that are meant for it touch
+/* Before (`begins`) and after INIT, APPLY or PACK. Only faults that are meant for it touch
    these. */
-void gm_engine_drill(const struct gm_engine *engine, enum gm_task_kind kind, bool begins);
+void gm_engine_faults(const struct gm_engine *engine, enum gm_task_kind kind, bool begins);
 
 /* One pass over the tasks of a step, whose input state is held. */
 struct gm_engine_pass {
@@ -121,7 +121,7 @@ bool gm_engine_is_asked(const struct gm_query *query, uint32_t task);
 /* On success the caller drops the result: the update's, PACK's, that of the only task, or none. */
 enum gm_status gm_engine_pass_run(const struct gm_engine_pass *pass, struct gm_task_result *update,
                                   struct gm_error *err) GM_MUST_USE;
-/* Fills in a new step by running it, or in a drill by making it up. */
+/* Fills in a new step by running it, or under fault injection by making it up. */
 enum gm_status gm_engine_step_fill(struct gm_engine *engine, struct gm_held_step *step,
                                    struct gm_task_result *update, struct gm_error *err) GM_MUST_USE;
 

@@ -23,9 +23,9 @@ static enum gm_status task_ran(void *ctx, struct gm_task_id id, const struct gm_
     return gm_engine_stop_check(pass->engine, err);
 }
 
-/* Under the drill `lie`, the executor lies about the tasks of the second step from now on; or about
+/* Under the fault `lie`, the executor lies about the tasks of the second step from now on; or about
    those of the first, if a replica has no other. */
-static void drill_set(const struct gm_engine_pass *pass, enum gm_lie lie, enum gm_lie told)
+static void faults_set(const struct gm_engine_pass *pass, enum gm_lie lie, enum gm_lie told)
 {
     const struct gm_engine_config *config = &pass->engine->config;
     const uint32_t first = config->segment->first;
@@ -33,7 +33,7 @@ static void drill_set(const struct gm_engine_pass *pass, enum gm_lie lie, enum g
         gm_lie_set(config->executor, told);
 }
 
-void gm_engine_drill(const struct gm_engine *engine, enum gm_task_kind kind, bool begins)
+void gm_engine_faults(const struct gm_engine *engine, enum gm_task_kind kind, bool begins)
 {
     struct gm_executor *executor = engine->config.executor;
     const enum gm_lie lie = engine->config.lie;
@@ -49,11 +49,11 @@ static enum gm_status shard_run(void *ctx, uint32_t shard, struct gm_task_result
                                 struct gm_error *err)
 {
     const struct gm_step *step = ctx;
-    drill_set(step->ctx, GM_LIE_GRADIENT, shard == 0 ? GM_LIE_ELEMENT : GM_LIE_NONE);
+    faults_set(step->ctx, GM_LIE_GRADIENT, shard == 0 ? GM_LIE_ELEMENT : GM_LIE_NONE);
     const enum gm_status status =
         gm_step_task(step, (struct gm_task_id){GM_TASK_GRADIENT, step->number, 0, shard},
                      step->state, step->recipe->param_count, out, err);
-    drill_set(step->ctx, GM_LIE_GRADIENT, GM_LIE_NONE);
+    faults_set(step->ctx, GM_LIE_GRADIENT, GM_LIE_NONE);
     return status;
 }
 
@@ -62,9 +62,9 @@ static enum gm_status update_run(struct gm_step *step, struct gm_task_result *ou
 {
     struct gm_step_results reduced;
     GM_TRY(gm_step_reduce(step, shard_run, step, &reduced, err));
-    drill_set(step->ctx, GM_LIE_UPDATE, GM_LIE_SCALED);
+    faults_set(step->ctx, GM_LIE_UPDATE, GM_LIE_SCALED);
     const enum gm_status status = gm_step_update(step, &reduced, out, err);
-    drill_set(step->ctx, GM_LIE_UPDATE, GM_LIE_NONE);
+    faults_set(step->ctx, GM_LIE_UPDATE, GM_LIE_NONE);
     gm_step_results_drop(&reduced, step->executor);
     return status;
 }
@@ -102,11 +102,11 @@ static enum gm_status pack_run(struct gm_engine *engine, const struct gm_step *s
     const struct gm_recipe *recipe = step->recipe;
     const struct gm_hash *weights = step->state + recipe->state_count;
     GM_TRY(gm_engine_hold(engine, weights, recipe->param_count, engine->weights, err));
-    gm_engine_drill(engine, GM_TASK_PACK, true);
+    gm_engine_faults(engine, GM_TASK_PACK, true);
     const enum gm_status status =
         gm_step_task(step, (struct gm_task_id){GM_TASK_PACK, step->number, 0, 0}, inputs,
                      gm_diloco_pack_count(recipe), out, err);
-    gm_engine_drill(engine, GM_TASK_PACK, false);
+    gm_engine_faults(engine, GM_TASK_PACK, false);
     gm_engine_release(engine, weights, recipe->param_count);
     return status;
 }
@@ -213,7 +213,7 @@ static enum gm_status number_read(const struct recording *r, const struct gm_tas
     return gm_executor_get(r->engine->config.executor, &output->root, &output->desc, out, err);
 }
 
-static enum gm_status figures_read(const struct recording *r, uint32_t index,
+static enum gm_status metrics_read(const struct recording *r, uint32_t index,
                                    const struct gm_task_output *outputs, struct gm_error *err)
 {
     struct gm_manifest *manifest = &r->step->manifest;
@@ -240,11 +240,11 @@ static enum gm_status task_record(void *ctx, uint32_t index, const struct gm_tas
     if (manifest->recipe->fed &&
         gm_segment_task(manifest->recipe, manifest->step, index).kind == GM_TASK_EVALUATE)
         roots[1 + GM_ROLLOUT_OUTPUTS] = task->inputs[0].root;
-    GM_TRY(figures_read(r, index, result->outputs, err));
+    GM_TRY(metrics_read(r, index, result->outputs, err));
     return attest(r, index, task, result, err);
 }
 
-/* A drill: the state stays as it is, and all other roots and the attestations are noise. */
+/* Fault injection: the state stays as it is, and all other roots and the attestations are noise. */
 static void step_make_up(const struct gm_engine *engine, struct gm_held_step *step)
 {
     struct gm_manifest *manifest = &step->manifest;

@@ -36,7 +36,7 @@ void gm_jj_put_char(struct machine *m, uint32_t code)
     gm_jj_put(m, bytes, gm_utf8_write(bytes, code));
 }
 
-bool gm_jj_is_space(uint32_t code)
+static bool is_space(uint32_t code)
 {
     return (code >= 0x1c && code <= 0x1f) || gm_char_class(code) == GM_CHAR_SPACE;
 }
@@ -113,7 +113,7 @@ struct value gm_jj_strip(struct machine *m, struct value string, struct value ch
         uint32_t code;
         struct value c = edge(string, side, &code);
         gm_jj_charge(m, 1);
-        if (gm_jj_given(chars) ? gm_jj_find(m, chars, c, LEFT) < 0 : !gm_jj_is_space(code))
+        if (gm_jj_given(chars) ? gm_jj_find(m, chars, c, LEFT) < 0 : !is_space(code))
             break;
         string = drop(string, side, c.size);
     }
@@ -212,7 +212,7 @@ struct value gm_jj_recase(struct machine *m, struct value string, enum casing ca
         gm_jj_charge(m, code < 0x80 ? 0 : 4);
         gm_jj_put_char(m, recase(m, code, upper));
         if (casing == TITLE_FILTER)
-            upper = gm_jj_is_space(code) || (code > 0 && code < 0x80 && strchr("-({[<", (int)code));
+            upper = is_space(code) || (code > 0 && code < 0x80 && strchr("-({[<", (int)code));
         else
             upper = casing == UPPER || (casing == TITLE_METHOD && !is_ascii_letter(code));
     }
@@ -321,7 +321,7 @@ static size_t field_size(struct machine *m, struct value s, struct value separat
     while (rest.size > 0) {
         uint32_t code;
         size_t width = edge(rest, side, &code).size;
-        if (gm_jj_is_space(code))
+        if (is_space(code))
             break;
         rest = drop(rest, side, width);
     }
@@ -396,7 +396,7 @@ static struct value consists_of(struct machine *m, const struct call *c)
         if (class == GM_CHAR_NUMBER && code >= 0x80 && (c->variant & DIGITS))
             gm_jj_refuse(m, "classifying the number U+%04X", code);
         int found = (class == GM_CHAR_NUMBER ? DIGITS : 0) |
-                    (class == GM_CHAR_LETTER ? LETTERS : 0) | (gm_jj_is_space(code) ? SPACES : 0);
+                    (class == GM_CHAR_LETTER ? LETTERS : 0) | (is_space(code) ? SPACES : 0);
         if (!(found & c->variant))
             return BOOL_OF(false);
     }

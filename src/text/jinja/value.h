@@ -252,7 +252,6 @@ enum casing { LOWER, UPPER, CAPITALIZE, TITLE_METHOD, TITLE_FILTER };
 
 size_t gm_jj_read(struct value string, size_t offset, uint32_t *code); /* returns its bytes */
 void gm_jj_put_char(struct machine *m, uint32_t code);
-bool gm_jj_is_space(uint32_t code);
 size_t gm_jj_char_count(struct machine *m, struct value string);
 struct value gm_jj_chars(struct machine *m, struct value string, size_t begin, size_t end);
 /* The byte offset of the first match from that side, or -1. */

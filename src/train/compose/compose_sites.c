@@ -7,7 +7,6 @@
 #include "job/card.h"
 #include "text/model_files.h"
 #include "train/compose/compose_data.h"
-#include "train/compose/compose_weights.h"
 
 /* All are about the same: what a model reads, and what it is to say. */
 static enum gm_status site_fit(const struct gm_composed *out, const struct gm_card *card,
@@ -56,7 +55,7 @@ static void site_slice(const struct gm_card *card, uint64_t seq,
                                    .count = 1};
 }
 
-/* Who hides results does so always. */
+/* A job with secure aggregation uses it in every round. */
 static enum gm_status site_key_take(struct gm_recipe *recipe, const struct gm_card *card,
                                     struct gm_error *err)
 {
@@ -128,7 +127,7 @@ void gm_compose_rounds(struct gm_composed *out)
         recipe->update_fanin = 1; /* the sum */
     if (rounds->combine == GM_JOB_MEAN || rounds->combine == GM_JOB_SECURE)
         return;
-    /* Models of texts would take the house too long. */
+    /* Models of texts would take a trusted worker too long. */
     recipe->judges = recipe->evaluate_every > 0 && !out->model->tokens;
     recipe->update_fanin = recipe->shard_count;
     recipe->state_count += recipe->judges;

@@ -4,6 +4,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "kernels/dialect.h"
 #include "train/local/local_job.h"
 #include "trust/cbor/cbor.h"
 #include "trust/merkle/tile.h"
@@ -26,20 +27,6 @@ struct checkpoint {
     uint32_t best_step, best_loss;
     struct gm_hash *state; /* state_count; owned */
 };
-
-static uint32_t float_bits(float value)
-{
-    uint32_t bits;
-    memcpy(&bits, &value, sizeof bits);
-    return bits;
-}
-
-static float bits_float(uint32_t bits)
-{
-    float value;
-    memcpy(&value, &bits, sizeof value);
-    return value;
-}
 
 /* ---- writing ---- */
 
@@ -94,17 +81,17 @@ static enum gm_status file_write(const struct gm_local *local, const char *path,
     gm_cbor_put_u64(&out, KEY_STEP);
     gm_cbor_put_u64(&out, local->step);
     gm_cbor_put_u64(&out, KEY_LOSS_FIRST);
-    gm_cbor_put_u64(&out, float_bits(local->loss_first));
+    gm_cbor_put_u64(&out, gm_f32_bits(local->loss_first));
     gm_cbor_put_u64(&out, KEY_LOSS_LAST);
-    gm_cbor_put_u64(&out, float_bits(local->loss_last));
+    gm_cbor_put_u64(&out, gm_f32_bits(local->loss_last));
     gm_cbor_put_u64(&out, KEY_STATE);
     gm_cbor_put_bytes(&out, state, local->composed->recipe.state_count * sizeof *state);
     gm_cbor_put_u64(&out, KEY_LOSS_VALIDATION);
-    gm_cbor_put_u64(&out, float_bits(local->loss_validation));
+    gm_cbor_put_u64(&out, gm_f32_bits(local->loss_validation));
     gm_cbor_put_u64(&out, KEY_BEST_STEP);
     gm_cbor_put_u64(&out, local->best.step);
     gm_cbor_put_u64(&out, KEY_BEST_LOSS);
-    gm_cbor_put_u64(&out, float_bits(local->best.loss));
+    gm_cbor_put_u64(&out, gm_f32_bits(local->best.loss));
     enum gm_status status = out.status;
     if (status != GM_OK)
         (void)gm_error_set(err, status, "%s: not enough memory", path);
@@ -140,7 +127,7 @@ static enum gm_status fields_read(struct gm_cbor_reader *reader, struct checkpoi
     GM_TRY(bits_read(reader, KEY_LOSS_LAST, "last loss", &out->loss_last));
     GM_TRY(gm_cbor_map_key(reader, KEY_STATE, "state"));
     GM_TRY(gm_cbor_read_exact(reader, "state", out->state, state_count * sizeof *out->state));
-    out->loss_validation = out->best_loss = float_bits(NAN);
+    out->loss_validation = out->best_loss = gm_f32_bits(NAN);
     if (version >= 2) {
         GM_TRY(bits_read(reader, KEY_LOSS_VALIDATION, "validation loss", &out->loss_validation));
         GM_TRY(bits_read(reader, KEY_BEST_STEP, "best step", &out->best_step));
@@ -244,9 +231,9 @@ enum gm_status gm_local_resume(struct gm_local *local, const char *path, struct 
         return status;
     local->state_held = true;
     local->step = checkpoint.step;
-    local->loss_first = bits_float(checkpoint.loss_first);
-    local->loss_last = bits_float(checkpoint.loss_last);
-    local->loss_validation = bits_float(checkpoint.loss_validation);
-    local->best = (struct gm_best){checkpoint.best_step, bits_float(checkpoint.best_loss)};
+    local->loss_first = gm_bits_f32(checkpoint.loss_first);
+    local->loss_last = gm_bits_f32(checkpoint.loss_last);
+    local->loss_validation = gm_bits_f32(checkpoint.loss_validation);
+    local->best = (struct gm_best){checkpoint.best_step, gm_bits_f32(checkpoint.best_loss)};
     return GM_OK;
 }

@@ -48,17 +48,17 @@ enum gm_status gm_local_new(const struct gm_composed *composed, struct gm_device
 enum gm_status gm_local_spread(struct gm_local *local, const struct gm_placement *placement,
                                uint64_t (*now_ns)(void), struct gm_error *err)
 {
-    assert(local->replicas == NULL);
+    assert(local->parallel == NULL);
     if (placement->used_count < 2)
         return GM_OK;
-    return gm_replicas_new(local->composed, placement, now_ns, &local->replicas, err);
+    return gm_data_parallel_new(local->composed, placement, now_ns, &local->parallel, err);
 }
 
 void gm_local_free(struct gm_local *local)
 {
     if (local == NULL)
         return;
-    gm_replicas_free(local->replicas);
+    gm_data_parallel_free(local->parallel);
     gm_executor_free(local->executor);
     if (local->rewards_program != NULL)
         gm_blob_store_release(local->store, &local->rewards_name);
@@ -216,7 +216,7 @@ static enum gm_status shards_reduce(struct gm_local *local, struct gm_step_resul
                                     struct gm_error *err)
 {
     const struct gm_step step = step_of(local);
-    return local->replicas != NULL ? gm_replicas_reduce(local->replicas, &step, out, err)
+    return local->parallel != NULL ? gm_data_parallel_reduce(local->parallel, &step, out, err)
                                    : gm_step_reduce(&step, shard_run, local, out, err);
 }
 

@@ -8,7 +8,7 @@
 
 #include "executor/executor.h"
 #include "job/best.h"
-#include "train/local/replicas.h"
+#include "train/local/data_parallel.h"
 
 /* Of DPO: means over the validation pairs, and the share of them whose chosen answer has the higher
    reward. NaN: not known. */
@@ -31,7 +31,7 @@ struct gm_local {
     struct gm_blob_store *store;        /* not owned: programs, data, given weights, checkpoints */
     struct gm_device *device;           /* not owned */
     struct gm_executor *executor;
-    struct gm_replicas *replicas; /* NULL: there is one device */
+    struct gm_data_parallel *parallel; /* NULL: there is one device */
     struct gm_local_memory memory;
     uint32_t step;         /* the state is the one before this step */
     struct gm_hash *state; /* state_count roots; every tensor is held in the executor */

@@ -26,7 +26,7 @@ struct gm_local_memory {
 enum gm_status gm_local_memory(const struct gm_composed *composed, const struct gm_device *device,
                                struct gm_local_memory *out, struct gm_error *err) GM_MUST_USE;
 
-/* The same for a device that only computes shards for another (replicas.h). */
+/* The same for a device that only computes shards for another (data_parallel.h). */
 enum gm_status gm_local_memory_shards(const struct gm_composed *composed,
                                       const struct gm_device *device, struct gm_local_memory *out,
                                       struct gm_error *err) GM_MUST_USE;

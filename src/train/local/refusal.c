@@ -162,33 +162,26 @@ static bool qlora_find(const struct adviser *a, const struct change *none, struc
     return !least_of(a, out).fits && remedy_find(a, SHARDS, out);
 }
 
-static void GM_PRINTF(2, 3) append(char text[static GM_ERROR_TEXT_SIZE], const char *format, ...)
-{
-    const size_t length = strlen(text);
-    va_list args;
-    va_start(args, format);
-    (void)vsnprintf(text + length, GM_ERROR_TEXT_SIZE - length, format, args);
-    va_end(args);
-}
-
 static void change_append(const struct adviser *a, const struct change *change,
                           char text[static GM_ERROR_TEXT_SIZE])
 {
     const struct gm_compose_changes *job = &change->job;
     char parts[GM_ERROR_TEXT_SIZE] = "", size[GM_SIZE_OPTION_CHARS];
     if (job->shards != 0)
-        append(parts, " and \"shards\": %" PRIu64, job->shards);
+        gm_text_append(parts, GM_ERROR_TEXT_SIZE, " and \"shards\": %" PRIu64, job->shards);
     if (job->eval_batches != 0)
-        append(parts, " and \"eval_batches\": %" PRIu64, job->eval_batches);
+        gm_text_append(parts, GM_ERROR_TEXT_SIZE, " and \"eval_batches\": %" PRIu64,
+                       job->eval_batches);
     if (job->seq != 0)
-        append(parts, " and \"seq\": %" PRIu64, job->seq);
+        gm_text_append(parts, GM_ERROR_TEXT_SIZE, " and \"seq\": %" PRIu64, job->seq);
     if (job->quantize != NULL)
-        append(parts, " and \"quantize\": \"%s\"", job->quantize);
+        gm_text_append(parts, GM_ERROR_TEXT_SIZE, " and \"quantize\": \"%s\"", job->quantize);
     (void)gm_size_option(size, change->host_bytes);
     if (change->host_bytes != a->info.host_memory_bytes)
-        append(parts, " and --host-memory %s%s", size, a->info.discrete ? "" : " on a GPU");
+        gm_text_append(parts, GM_ERROR_TEXT_SIZE, " and --host-memory %s%s", size,
+                       a->info.discrete ? "" : " on a GPU");
     if (parts[0] != '\0')
-        append(text, "; or with%s", parts + strlen(" and"));
+        gm_text_append(text, GM_ERROR_TEXT_SIZE, "; or with%s", parts + strlen(" and"));
 }
 
 enum gm_status gm_local_refuse(const char *job_path, const struct gm_composed *composed,
@@ -213,7 +206,8 @@ enum gm_status gm_local_refuse(const char *job_path, const struct gm_composed *c
     if (text[0] == '\0' && combination_find(&a, &none, &combination))
         change_append(&a, &combination, text);
     if (composed->job->base != NULL && !composed->job->adapter.wanted)
-        append(text, "; LoRA (\"adapter\": {}) needs far less than training all weights");
+        gm_text_append(text, GM_ERROR_TEXT_SIZE,
+                       "; LoRA (\"adapter\": {}) needs far less than training all weights");
     (void)gm_size_option(least, memory->peak_bytes);
     return gm_error_set(err, GM_LIMIT,
                         "the job does not fit %s of memory. It fits with --memory %s, on a device "

@@ -13,8 +13,8 @@
 enum gm_status gm_result_files_pack_job(const struct gm_composed *composed, const char *base_name,
                                         struct gm_buf *out, struct gm_error *err) GM_MUST_USE;
 
-/* Writes them into the folder, the config with the type that the weights have: who loads the model
-   would round them to the one that it names. */
+/* Writes them into the folder, the config with the type that the weights have: a loader would round
+ * them to the one that it names. */
 enum gm_status gm_result_files_write(struct gm_bytes packed, const char *folder,
                                      struct gm_error *err) GM_MUST_USE;
 

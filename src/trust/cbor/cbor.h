@@ -121,9 +121,6 @@ enum gm_status gm_cbor_map_key(struct gm_cbor_reader *reader, int64_t key,
                                const char *field) GM_MUST_USE;
 /* Takes the next key when it is `key`; otherwise nothing happens and it returns false. */
 bool gm_cbor_map_try_key(struct gm_cbor_reader *reader, int64_t key) GM_MUST_USE;
-/* Any integer key; `*more` is false at the end of the map. */
-enum gm_status gm_cbor_map_next_key(struct gm_cbor_reader *reader, int64_t *key,
-                                    bool *more) GM_MUST_USE;
 
 /* The whole of `input` is one strictly deterministic item. */
 enum gm_status gm_cbor_check(struct gm_bytes input, struct gm_error *err) GM_MUST_USE;

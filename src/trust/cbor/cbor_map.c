@@ -34,7 +34,8 @@ static void assert_at_key(const struct gm_cbor_reader *reader)
     assert(reader->levels[reader->depth - 1].items_left % 2 == 0);
 }
 
-enum gm_status gm_cbor_map_next_key(struct gm_cbor_reader *reader, int64_t *key, bool *more)
+/* Any integer key; `*more` is false at the end of the map. */
+static enum gm_status map_next_key(struct gm_cbor_reader *reader, int64_t *key, bool *more)
 {
     assert_at_key(reader);
     *more = reader->levels[reader->depth - 1].items_left > 0;
@@ -50,7 +51,7 @@ enum gm_status gm_cbor_map_key(struct gm_cbor_reader *reader, int64_t key, const
     int64_t found;
     bool more;
     const char *name = reader->levels[reader->depth - 1].name;
-    GM_TRY(gm_cbor_map_next_key(reader, &found, &more));
+    GM_TRY(map_next_key(reader, &found, &more));
     if (!more)
         return gm_error_set(reader->err, GM_INVALID, "%s: key %" PRId64 " (%s) is missing", name,
                             key, field);
@@ -67,7 +68,7 @@ bool gm_cbor_map_try_key(struct gm_cbor_reader *reader, int64_t key)
     int64_t found;
     bool more;
     ahead.err = NULL;
-    if (gm_cbor_map_next_key(&ahead, &found, &more) != GM_OK || !more || found != key)
+    if (map_next_key(&ahead, &found, &more) != GM_OK || !more || found != key)
         return false;
     ahead.err = reader->err;
     *reader = ahead;

@@ -18,8 +18,9 @@ enum gm_status gm_token_folder_read(const char *folder, gm_token_take *take, voi
 enum gm_status gm_token_sequence_read(const char *file, struct gm_bytes tokens, gm_token_take *take,
                                       void *ctx, struct gm_error *err) GM_MUST_USE;
 
-/* Writes one file, which begins with the first token: who starts anew takes another one, and so
-   never writes on what was torn. So it does if its file has left the folder. One thread at a time.
+/* Writes one file, which begins with the first token. A restarted writer takes a new file, and so
+ * never appends to a torn one; so does a writer whose file has left the folder. One thread at a
+ * time.
  */
 struct gm_token_writer {
     const char *folder; /* not owned */

@@ -10,18 +10,18 @@ enum { GM_POSTING_MOVES_MAX = 3, GM_POSTING_NOTE_SIZE = 64 };
 
 /* Numbers are stable. */
 enum gm_posting_kind {
-    GM_POSTING_CREDIT = 1,  /* credits came in */
-    GM_POSTING_DEBIT = 2,   /* went out */
-    GM_POSTING_BUDGET = 3,  /* were set aside for a job */
-    GM_POSTING_PAY = 4,     /* for an accepted task: held back for a while */
-    GM_POSTING_HOUSE = 5,   /* for the operator's own work on a job */
-    GM_POSTING_RELEASE = 6, /* held pay is free, less the fee */
-    GM_POSTING_FORFEIT = 7, /* held pay of a liar goes back to who paid it */
-    GM_POSTING_REFUND = 8,  /* what a job has left over */
-    GM_POSTING_SETTLE = 9,  /* went to an address on a chain */
-    GM_POSTING_BOND = 10,   /* were put up for a key's word, or came back */
-    GM_POSTING_AMENDS = 11, /* of a liar's bond, for those whom the lie harmed */
-    GM_POSTING_BURN = 12,   /* the same, for nobody */
+    GM_POSTING_CREDIT = 1,      /* credits came in */
+    GM_POSTING_DEBIT = 2,       /* went out */
+    GM_POSTING_BUDGET = 3,      /* were set aside for a job */
+    GM_POSTING_PAY = 4,         /* for an accepted task: held in escrow */
+    GM_POSTING_TRUSTED_PAY = 5, /* for the operator's own work on a job */
+    GM_POSTING_RELEASE = 6,     /* held pay is free, less the fee */
+    GM_POSTING_FORFEIT = 7,     /* held pay of a liar goes back to who paid it */
+    GM_POSTING_REFUND = 8,      /* what a job has left over */
+    GM_POSTING_SETTLE = 9,      /* went to an address on a chain */
+    GM_POSTING_STAKE = 10,      /* were put up for a key's word, or came back */
+    GM_POSTING_AMENDS = 11,     /* slashed from a liar's stake, for those whom the lie harmed */
+    GM_POSTING_BURN = 12,       /* the same, for nobody */
 };
 
 struct gm_posting_move {

@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "trust/token/token_claims.h"
 
-enum { NEEDED = GM_TERMS_NUMBERS + 3, OPERATORS, PURSES, SHARES };
+enum { NEEDED = GM_TERMS_NUMBERS + 3, OPERATORS, CONTRACTS, SHARES };
 enum { ALL_PPM = 1000000 };
 
 static_assert(sizeof(struct gm_key_public) == GM_KEY_SIZE, "keys are stored one after the other");
@@ -24,28 +24,28 @@ bool gm_terms_equal(const struct gm_terms *a, const struct gm_terms *b)
            strcmp(a->currency, b->currency) == 0 && a->needed == b->needed &&
            a->operator_count == b->operator_count &&
            memcmp(a->operators, b->operators, a->operator_count * sizeof *a->operators) == 0 &&
-           a->purse_count == b->purse_count &&
-           memcmp(a->purses, b->purses, a->purse_count * sizeof *a->purses) == 0 &&
-           a->burn_ppm == b->burn_ppm && a->bond_ppm == b->bond_ppm &&
+           a->contract_count == b->contract_count &&
+           memcmp(a->contracts, b->contracts, a->contract_count * sizeof *a->contracts) == 0 &&
+           a->burn_ppm == b->burn_ppm && a->stake_ppm == b->stake_ppm &&
            a->demand_ppm == b->demand_ppm;
 }
 
-static void purses_put(struct gm_buf *out, const struct gm_terms *terms)
+static void contracts_put(struct gm_buf *out, const struct gm_terms *terms)
 {
-    gm_cbor_put_i64(out, PURSES);
-    gm_cbor_put_array(out, terms->purse_count);
-    for (size_t i = 0; i < terms->purse_count; i++) {
-        const struct gm_chain_purse *purse = &terms->purses[i];
+    gm_cbor_put_i64(out, CONTRACTS);
+    gm_cbor_put_array(out, terms->contract_count);
+    for (size_t i = 0; i < terms->contract_count; i++) {
+        const struct gm_chain_contract *contract = &terms->contracts[i];
         gm_cbor_put_array(out, 3);
-        gm_cbor_put_u64(out, purse->chain);
-        gm_cbor_put_u64(out, purse->decimals);
-        gm_cbor_put_bytes(out, purse->contract, gm_chain_address_bytes(purse->chain));
+        gm_cbor_put_u64(out, contract->chain);
+        gm_cbor_put_u64(out, contract->decimals);
+        gm_cbor_put_bytes(out, contract->address, gm_chain_address_bytes(contract->chain));
     }
 }
 
 static bool shares_fee(const struct gm_terms *terms)
 {
-    return terms->burn_ppm != 0 || terms->bond_ppm != 0 || terms->demand_ppm != 0;
+    return terms->burn_ppm != 0 || terms->stake_ppm != 0 || terms->demand_ppm != 0;
 }
 
 static void shares_put(struct gm_buf *out, const struct gm_terms *terms)
@@ -53,7 +53,7 @@ static void shares_put(struct gm_buf *out, const struct gm_terms *terms)
     gm_cbor_put_i64(out, SHARES);
     gm_cbor_put_array(out, 3);
     gm_cbor_put_u64(out, terms->burn_ppm);
-    gm_cbor_put_u64(out, terms->bond_ppm);
+    gm_cbor_put_u64(out, terms->stake_ppm);
     gm_cbor_put_u64(out, terms->demand_ppm);
 }
 
@@ -70,7 +70,7 @@ enum gm_status gm_terms_token_sign(const struct gm_terms_token *terms, const str
     gm_claim_put_cose_key(&payload, &key->public_key);
     gm_cbor_put_i64(&payload, GM_CLAIM_TERMS);
     gm_cbor_put_map(&payload, 2 + GM_TERMS_NUMBERS + (terms->terms.operator_count > 0 ? 2 : 0) +
-                                  (terms->terms.purse_count > 0) + shares_fee(&terms->terms));
+                                  (terms->terms.contract_count > 0) + shares_fee(&terms->terms));
     gm_claim_put_u64(&payload, 1, terms->from_s);
     gm_claim_put_text(&payload, 2, terms->terms.currency);
     for (int i = 0; i < GM_TERMS_NUMBERS; i++)
@@ -81,8 +81,8 @@ enum gm_status gm_terms_token_sign(const struct gm_terms_token *terms, const str
         gm_cbor_put_bytes(&payload, terms->terms.operators[0].bytes,
                           terms->terms.operator_count * GM_KEY_SIZE);
     }
-    if (terms->terms.purse_count > 0)
-        purses_put(&payload, &terms->terms);
+    if (terms->terms.contract_count > 0)
+        contracts_put(&payload, &terms->terms);
     if (shares_fee(&terms->terms))
         shares_put(&payload, &terms->terms);
     return gm_token_sign(GM_TOKEN_TERMS, key, &payload, out, err);
@@ -105,29 +105,29 @@ static enum gm_status operators_read(struct gm_cbor_reader *r, struct gm_terms *
     return GM_OK;
 }
 
-static enum gm_status purse_read(struct gm_cbor_reader *r, struct gm_chain_purse *purse)
+static enum gm_status contract_read(struct gm_cbor_reader *r, struct gm_chain_contract *contract)
 {
     GM_TRY(gm_cbor_array_begin(r, "purse", NULL));
-    GM_TRY(gm_cbor_read_u64_max(r, "chain", INT64_MAX, &purse->chain));
-    GM_TRY(
-        gm_cbor_read_u64_max(r, "decimals", gm_chain_decimals_max(purse->chain), &purse->decimals));
-    GM_TRY(
-        gm_cbor_read_exact(r, "contract", purse->contract, gm_chain_address_bytes(purse->chain)));
+    GM_TRY(gm_cbor_read_u64_max(r, "chain", INT64_MAX, &contract->chain));
+    GM_TRY(gm_cbor_read_u64_max(r, "decimals", gm_chain_decimals_max(contract->chain),
+                                &contract->decimals));
+    GM_TRY(gm_cbor_read_exact(r, "contract", contract->address,
+                              gm_chain_address_bytes(contract->chain)));
     return gm_cbor_end(r);
 }
 
-static enum gm_status purses_read(struct gm_cbor_reader *r, struct gm_terms *terms)
+static enum gm_status contracts_read(struct gm_cbor_reader *r, struct gm_terms *terms)
 {
     uint64_t count;
-    if (!gm_cbor_map_try_key(r, PURSES))
+    if (!gm_cbor_map_try_key(r, CONTRACTS))
         return GM_OK;
     GM_TRY(gm_cbor_array_begin(r, "purses", &count));
-    if (count == 0 || count > GM_TERMS_PURSES_MAX)
+    if (count == 0 || count > GM_TERMS_CONTRACTS_MAX)
         return gm_error_set(r->err, GM_INVALID, "payout contracts: %llu",
                             (unsigned long long)count);
-    terms->purse_count = (size_t)count;
-    for (size_t i = 0; i < terms->purse_count; i++)
-        GM_TRY(purse_read(r, &terms->purses[i]));
+    terms->contract_count = (size_t)count;
+    for (size_t i = 0; i < terms->contract_count; i++)
+        GM_TRY(contract_read(r, &terms->contracts[i]));
     return gm_cbor_end(r);
 }
 
@@ -137,7 +137,7 @@ static enum gm_status shares_read(struct gm_cbor_reader *r, struct gm_terms *ter
         return GM_OK;
     GM_TRY(gm_cbor_array_begin(r, "shares", NULL));
     GM_TRY(gm_cbor_read_u64_max(r, "burnt", ALL_PPM, &terms->burn_ppm));
-    GM_TRY(gm_cbor_read_u64_max(r, "fee to stakes", ALL_PPM, &terms->bond_ppm));
+    GM_TRY(gm_cbor_read_u64_max(r, "fee to stakes", ALL_PPM, &terms->stake_ppm));
     GM_TRY(gm_cbor_read_u64_max(r, "fee to demand", ALL_PPM, &terms->demand_ppm));
     return gm_cbor_end(r);
 }
@@ -152,7 +152,7 @@ static enum gm_status read_body(struct gm_cbor_reader *r, struct gm_terms_token 
     for (int i = 0; i < GM_TERMS_NUMBERS; i++)
         GM_TRY(gm_claim_u64(r, i + 3, "number", &numbers[i]));
     GM_TRY(operators_read(r, &terms->terms));
-    GM_TRY(purses_read(r, &terms->terms));
+    GM_TRY(contracts_read(r, &terms->terms));
     GM_TRY(shares_read(r, &terms->terms));
     return gm_cbor_end(r);
 }

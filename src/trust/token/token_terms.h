@@ -7,7 +7,7 @@
 #include "trust/key.h"
 #include "trust/token/token.h"
 
-enum { GM_TERMS_CURRENCY_SIZE = 33, GM_TERMS_OPERATORS_MAX = 7, GM_TERMS_PURSES_MAX = 8 };
+enum { GM_TERMS_CURRENCY_SIZE = 33, GM_TERMS_OPERATORS_MAX = 7, GM_TERMS_CONTRACTS_MAX = 8 };
 
 /* Numbers but for the currency, and stored in this order. */
 struct gm_terms {
@@ -29,12 +29,11 @@ struct gm_terms {
     size_t operator_count;
     struct gm_key_public operators[GM_TERMS_OPERATORS_MAX];
     /* What credits are paid out with on chains, one for each. */
-    size_t purse_count;
-    struct gm_chain_purse purses[GM_TERMS_PURSES_MAX];
-    /* Shares of a fee: that are burnt, that a bond brings back, and that work does which was
-     * wanted.
+    size_t contract_count;
+    struct gm_chain_contract contracts[GM_TERMS_CONTRACTS_MAX];
+    /* Shares of a fee: burnt, rebated for a stake, and rebated for work that was in demand.
      */
-    uint64_t burn_ppm, bond_ppm, demand_ppm;
+    uint64_t burn_ppm, stake_ppm, demand_ppm;
 };
 enum { GM_TERMS_NUMBERS = 10 };
 

@@ -82,7 +82,7 @@ void gm_runner_health_note(struct gm_runner *runner)
         text_add(look->warning, "", "the monthly traffic cap does not leave what a task needs");
 }
 
-/* ---- the lane's ---- */
+/* ---- on the slot's thread ---- */
 
 static void cache_check(struct gm_runner *runner, uint64_t *room_bytes, struct gm_error *err)
 {

@@ -1,7 +1,6 @@
 /* What a worker keeps on the disk besides datasets: the tokens that prove what was promised and
    taken. None is ever deleted. When the owner's quota or the disk is full datasets go first, and
    then the worker rests, for it does nothing that it could not prove. */
-#include <string.h>
 
 #include "base/clock.h"
 #include "base/scratch.h"

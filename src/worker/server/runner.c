@@ -248,7 +248,7 @@ enum gm_status gm_runner_run(struct gm_runner *runner, struct gm_error *err)
         case HEARD_NOTHING:
             break;
         }
-        if (runner->desk != 0 && gm_runner_desk_change(runner))
+        if (runner->partition != 0 && gm_runner_partition_change(runner))
             GM_TRY(all_step(runner, GM_WORKER_MOVED, err));
         GM_TRY(time_tell(runner, err));
         for (uint32_t i = 0; i < runner->config.slot_count; i++)

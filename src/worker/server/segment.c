@@ -1,5 +1,5 @@
-/* What a slot's work lane does for a segment: fetches the job, runs steps, holds their inputs, and
-   makes evidence. */
+/* What a slot's work thread does for a segment: fetches the job, runs steps, holds their inputs,
+   and makes evidence. */
 #include <assert.h>
 #include <string.h>
 

@@ -244,8 +244,8 @@ static void actions_carry_out(struct gm_hand *hand, const struct gm_worker_actio
     struct gm_slot *slot = hand->slot;
     if (actions->text != NULL && !goes_without_saying(hand, actions))
         line_log(slot, actions);
-    if (actions->desk != 0)
-        slot->runner->desk = actions->desk;
+    if (actions->partition != 0)
+        slot->runner->partition = actions->partition;
     if (actions->run)
         slot->runner->vain_moves = 0;
     if (actions->stop)

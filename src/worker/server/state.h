@@ -196,8 +196,8 @@ struct gm_runner {
     uint64_t kept_bytes; /* all tokens that are kept, on the disk */
     bool full;           /* there is no room for more */
     uint64_t looked_ns;  /* when that was found */
-    uint32_t desk;       /* where there is work for a slot (desk.c); 0: nothing is known */
-    uint64_t moved_ns;   /* to this desk */
+    uint32_t partition;  /* where there is work for a slot (partition.c); 0: nothing is known */
+    uint64_t moved_ns;   /* to this partition */
     unsigned vain_moves; /* in a row: there was nothing for us */
     struct gm_runner_bases bases;
     struct gm_runner_health health;
@@ -254,9 +254,9 @@ void gm_hand_sent(struct gm_hand *hand, uint64_t result_bytes, uint64_t audit_by
 /* The deciding thread's, under the lock: brings look.demand up to date. */
 void gm_runner_demand_note(struct gm_runner *runner);
 
-/* Goes to the desk where work is, once nothing of ours is with this broker (desk.c). The deciding
-   thread's. True: all slots are to hear of it. */
-bool gm_runner_desk_change(struct gm_runner *runner);
+/* Moves to the partition that has work, once we hold no lease here. Only the deciding thread calls
+ * it. True: all slots must be told. */
+bool gm_runner_partition_change(struct gm_runner *runner);
 
 /* Tokens on the disk (keep.c). The deciding thread's. */
 void gm_keep_begin(struct gm_runner *runner);

@@ -1,4 +1,4 @@
-/* What a slot's work lane does: runs tasks, answers for them, uploads what came of them, opens a
+/* What a slot's work thread does: runs tasks, answers for them, uploads what came of them, opens a
    lost device again. */
 #include <signal.h>
 #include <stdio.h>

@@ -177,6 +177,19 @@ def test_a_buyer_steers_its_jobs(market, broker, job):
     assert {first.status()["state"], second.status()["state"]} == {"cancelled"}
 
 
+def test_a_buyer_joins_reads_the_terms_and_finds_a_deposit(market, monkeypatch, tmp_path):
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
+    joined = gradmill.join(market.line)
+    market.credit(joined["public"], 2.5)
+    with gradmill.Broker() as remembered:
+        terms = remembered.terms()
+        (entry,) = remembered.ledger(keep=tmp_path / "entries")
+    assert (terms["price"], terms["next"]) == ("1", None)
+    assert terms["rules"]["escrow_days"] > 0
+    assert (entry["kind"], entry["credits"]) == ("credit", "2.5")
+    assert gradmill.verify(tmp_path / "entries" / f"{entry['number']}.cose")["valid"]
+
+
 def test_offers_are_for_buyers_and_workers_for_the_operator(market, broker):
     stop = threading.Event()
     worker = gradmill.Worker(market.line, dir="provider", threads=1)

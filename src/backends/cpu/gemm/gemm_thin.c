@@ -1,4 +1,4 @@
-/* Products of which one side is short, as an adapter's are. They do little with each number that
+/* Matmuls of which one side is short, as an adapter's are. They do little with each number that
    they move, so they are cut to go through their one large matrix in the order of its memory. */
 #include <math.h>
 #include <stdatomic.h>
@@ -88,11 +88,11 @@ static void run_few_terms(struct gm_gemm_job *job, struct gm_pool *pool)
 
 /* ---- a thin result of two operands whose terms lie one below the other ---- */
 
-/* An item takes so few terms at a time that the processor foresees each of their rows, and lets its
+/* An item takes so few terms at a time that the CPU foresees each of their rows, and lets its
    chains go on from one such piece to the next. */
 enum { PIECE_TERMS = 32, PIECE_WIDTH = 256, CHAINS_PITCH = PIECE_WIDTH + LINE };
 
-/* The product, or its transpose, as (rows, k) . (k, columns) with few rows. */
+/* The matmul, or its transpose, as (rows, k) . (k, columns) with few rows. */
 struct thin {
     const struct gm_gemm *gemm;
     const struct gm_gemm_level *level;

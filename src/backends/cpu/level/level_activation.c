@@ -1,6 +1,6 @@
 /* Activations and their gradients, with the sums and products around them. A short span goes
    through all of those while it is in the first-level cache, and memory brings the next spans while
-   the processor is busy with the activation. */
+   the CPU is busy with the activation. */
 #include "backend/fusion.h"
 #include "backends/cpu/level/level_fast.h"
 #include "backends/cpu/level/level_span.h"

@@ -109,7 +109,7 @@ static void columns_store(const struct lines *s, float *to, size_t stride)
         store(s, s->at[i], to + i * stride);
 }
 
-/* One head's tokens lie too far apart for the processor to fetch them ahead by itself. */
+/* One head's tokens lie too far apart for the CPU to fetch them ahead by itself. */
 static void fetch(const float *x, size_t count)
 {
     for (size_t i = 0; i < count; i += CACHE_LINE_FLOATS)

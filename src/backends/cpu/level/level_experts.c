@@ -1,4 +1,4 @@
-/* Products with experts: the rows are sorted by expert, and each expert's are one matmul. */
+/* Matmuls with experts: the rows are sorted by expert, and each expert's are one matmul. */
 #include <string.h>
 
 #include "backends/cpu/level/level_fast.h"
@@ -33,7 +33,7 @@ static size_t aligned(size_t bytes)
     return gm_size_round_up(bytes, ALIGN_BYTES);
 }
 
-static void product_init(struct product *p, const struct job *job, size_t rows)
+static void matmul_init(struct product *p, const struct job *job, size_t rows)
 {
     const struct gm_cpu_call *call = job->call;
     p->node = *call->node;
@@ -68,7 +68,7 @@ static struct job job_of(const struct gm_cpu_call *call)
     job.y_bytes = aligned(job.tile_rows * job.n * sizeof(float));
     for (size_t rows = 1; rows <= job.tile_rows; rows++) { /* fewer rows may need more */
         struct product p;
-        product_init(&p, &job, rows);
+        matmul_init(&p, &job, rows);
         job.area_bytes = gm_size_max(job.area_bytes, GM_LEVEL(gm_cpu_matmul_scratch)(&p.call));
     }
     job.area_bytes = aligned(job.area_bytes) + job.a_bytes + job.y_bytes;
@@ -109,7 +109,7 @@ static void tile_run(void *ctx, size_t item_index, size_t thread_index)
     const size_t a_row_bytes = job->terms * sizeof(float), y_row_bytes = job->n * sizeof(float);
     unsigned char *a = job->areas + thread_index * job->area_bytes, *y = a + job->a_bytes;
     struct product p;
-    product_init(&p, job, tile.count);
+    matmul_init(&p, job, tile.count);
     p.call.in[0] = a;
     p.call.in[1] = (unsigned char *)call->in[1] + tile.expert * gm_tensor_size_bytes(&p.w);
     p.call.out[0] = y;

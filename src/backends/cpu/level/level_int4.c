@@ -1,5 +1,5 @@
 /* pack_int4 and unpack_int4 by whole groups, in loops of constant length that become vector code.
-   Codes are moved as bytes, which lie in the order of their words on a little-endian processor. */
+   Codes are moved as bytes, which lie in the order of their words on a little-endian CPU. */
 #include "backends/cpu/level/level_fast.h"
 #include "backends/cpu/level/level_stream.h"
 #include "kernels/num/int4.h"

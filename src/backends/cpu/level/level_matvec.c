@@ -75,7 +75,7 @@ static GM_INLINE void row_decode(enum gm_dtype dtype, const uint8_t *from, size_
     }
 }
 
-/* The processor does not foresee so many short streams. While a tile is filled and multiplied, as
+/* The CPU does not foresee so many short streams. While a tile is filled and multiplied, as
    many bytes of the next block are therefore fetched, in 2 * WORDS even steps. A block is a band of
    short rows, or one segment of a band of long ones. Memory is fastest when a few distant places
    take turns. The addresses may lie beyond a matrix. */

@@ -56,7 +56,7 @@ static GM_INLINE void gm_words_turn(const uint8_t *from, size_t row_bytes, uint3
         _mm256_storeu_si256((void *)(to + i * GM_TILE_ROWS), r[i]);
 }
 
-/* GM_TILE_WORDS weights. Every processor with AVX2 has F16C. */
+/* GM_TILE_WORDS weights. Every CPU with AVX2 has F16C. */
 static GM_INLINE void gm_f16_widen(const uint8_t *from, float *to)
 {
     for (size_t i = 0; i < GM_TILE_WORDS; i += 8)

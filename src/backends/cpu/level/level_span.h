@@ -1,5 +1,5 @@
 /* Loops over elements whose arithmetic is one long chain, such as exp. One vector at a time leaves
-   the processor waiting for each result; several side by side are a quarter faster. */
+   the CPU waiting for each result; several side by side are a quarter faster. */
 #ifndef GM_CPU_LEVEL_SPAN_H
 #define GM_CPU_LEVEL_SPAN_H
 
@@ -8,7 +8,7 @@
 
 #include "backend/cpu_level.h"
 
-enum { GM_SPAN = 64 }; /* processors drop prefetches that come in longer bursts */
+enum { GM_SPAN = 64 }; /* CPUs drop prefetches that come in longer bursts */
 
 /* `i` counts to GM_SPAN; no turn depends on another. GCC interleaves the vectors of a loop only if
    it is written out, which takes long to compile under a sanitizer. */
@@ -24,7 +24,7 @@ enum { GM_SPAN = 64 }; /* processors drop prefetches that come in longer bursts 
 /* clang-format on */
 
 /* Asks memory for a span that will be wanted later, and may not exist. It costs nothing while the
-   processor computes. */
+   CPU computes. */
 static inline void gm_span_ahead(const float *x, size_t distance)
 {
     enum { LINE = 16, SECOND_LEVEL = 2 };

@@ -1,5 +1,5 @@
 /* The multiplication as tensor cores add: micro-kernels for the engine of gemm.c, which cuts
-   products up as ever. Segments begin and end where the dot rule's do. */
+   matmuls up as ever. Segments begin and end where the dot rule's do. */
 #include <stdatomic.h>
 
 #include "backend/cpu_level.h"

@@ -5,6 +5,7 @@
 #include "backends/cuda/api/api_lt.h"
 #include "backends/cuda/api/api_nvml.h"
 #include "backends/cuda/library.h"
+#include "base/library.h"
 
 static const char *const DRIVER_NAMES[] = {"libcuda.so.1", NULL};
 static const char *const LT_NAMES[] = {"libcublasLt.so.13", "libcublasLt.so.12",
@@ -25,7 +26,7 @@ const char *gm_cuda_code_name(const struct gm_cuda_driver *driver, unsigned code
 static const char *driver_entries(void *library, struct gm_cuda_driver *driver)
 {
 #define GM_CU(name, parameters)                                                                    \
-    if (!gm_cuda_library_entry(library, #name, &driver->name))                                     \
+    if (!gm_library_entry_find(library, #name, &driver->name))                                     \
         return #name;
 #include "backends/cuda/api/driver.def"
 #undef GM_CU
@@ -37,7 +38,7 @@ static enum gm_status check_version(void *library, const char *missing, struct g
 {
     unsigned (*get_version)(int *);
     int version = 0;
-    if (!gm_cuda_library_entry(library, "cuDriverGetVersion", &get_version) ||
+    if (!gm_library_entry_find(library, "cuDriverGetVersion", &get_version) ||
         get_version(&version) != GM_CUDA_SUCCESS)
         return gm_error_set(err, GM_UNAVAILABLE, "cuda: libcuda.so.1 does not tell its version");
     if (version < GM_CUDA_VERSION_MIN)
@@ -76,7 +77,7 @@ static bool lt_start(const char *name, struct gm_cuda_lt *lt, struct cublasLtCon
 {
     void *library = gm_cuda_library_open((const char *const[]){name, NULL});
     bool whole = library != NULL;
-#define GM_LT(name, parameters) whole = whole && gm_cuda_library_entry(library, #name, &lt->name);
+#define GM_LT(name, parameters) whole = whole && gm_library_entry_find(library, #name, &lt->name);
 #include "backends/cuda/api/lt.def"
 #undef GM_LT
     if (library != NULL)
@@ -104,7 +105,7 @@ static bool nvml_load(struct gm_cuda_nvml *nvml)
         return false;
     bool whole = true;
 #define GM_NVML(name, parameters)                                                                  \
-    whole = whole && gm_cuda_library_entry(library, #name, &nvml->name);
+    whole = whole && gm_library_entry_find(library, #name, &nvml->name);
 #include "backends/cuda/api/nvml.def"
 #undef GM_NVML
     gm_cuda_library_close(library);

@@ -24,12 +24,12 @@ static const struct producer {
     uint32_t y;
     bool adds, pads; /* the rows of a copy */
 } PRODUCERS[] = {
-    {GM_KERNEL_tensor_matmul_128, PRODUCT_Y, true, false},
-    {GM_KERNEL_tensor_matmul_64, PRODUCT_Y, true, false},
-    {GM_KERNEL_tensor_matmul_warpgroups, PRODUCT_Y, true, false},
-    {GM_KERNEL_tensor_int8_128, PRODUCT_Y, true, false},
-    {GM_KERNEL_tensor_int8_64, PRODUCT_Y, true, false},
-    {GM_KERNEL_tensor_thin, PRODUCT_Y, true, false},
+    {GM_KERNEL_tensor_matmul_128, MATMUL_Y, true, false},
+    {GM_KERNEL_tensor_matmul_64, MATMUL_Y, true, false},
+    {GM_KERNEL_tensor_matmul_warpgroups, MATMUL_Y, true, false},
+    {GM_KERNEL_tensor_int8_128, MATMUL_Y, true, false},
+    {GM_KERNEL_tensor_int8_64, MATMUL_Y, true, false},
+    {GM_KERNEL_tensor_thin, MATMUL_Y, true, false},
     {GM_KERNEL_tensor_attention, 5, false, false},
     {GM_KERNEL_tensor_attention_128, 5, false, false},
     {GM_KERNEL_tensor_attention_256, 5, false, false},
@@ -125,7 +125,7 @@ static void survey(struct work *w)
     }
 }
 
-/* The products of a convolution see their result in another shape. */
+/* The matmuls of a convolution see their result in another shape. */
 const struct producer *gm_cuda_producer_of(const struct work *w, uint64_t value)
 {
     const struct value *v = &w->values[value];
@@ -143,7 +143,7 @@ const struct producer *gm_cuda_producer_of(const struct work *w, uint64_t value)
 
 static bool is_product(const struct producer *p)
 {
-    return p != NULL && p->y == PRODUCT_Y;
+    return p != NULL && p->y == MATMUL_Y;
 }
 
 /* How many steps write the value if all of them have chains, as those of a join may; else 0. They
@@ -292,7 +292,7 @@ static void copy_share(struct work *w, uint32_t first, uint32_t end, uint32_t s)
     v->copy_node = node;
 }
 
-/* A product in slices (backend/lower/lower_slices.h) uses its scratch memory several times over. */
+/* A matmul in slices (backend/lower/lower_slices.h) uses its scratch memory several times over. */
 static void copies_share(struct work *w)
 {
     const struct gm_step *steps = w->list.steps;
@@ -310,13 +310,13 @@ static void copies_share(struct work *w)
 
 /* ---- the new list ---- */
 
-/* Of a value that is only read as a copy. A product keeps the totals of its segments in f32. */
+/* Of a value that is only read as a copy. A matmul keeps the totals of its segments in f32. */
 static void result_drop(struct work *w, gm_value value)
 {
     const struct value *v = &w->values[value];
     const struct producer *p = v->copied && v->reads == 0 ? gm_cuda_producer_of(w, value) : NULL;
     struct gm_step_arg *args = args_of(w, v->writer);
-    if (p != NULL && (!is_product(p) || 2 * args[PRODUCT_WORDS].number <= GM_DOT_SEGMENT))
+    if (p != NULL && (!is_product(p) || 2 * args[MATMUL_WORDS].number <= GM_DOT_SEGMENT))
         args[p->y] = null_arg();
 }
 
@@ -337,11 +337,11 @@ static void steps_compact(struct work *w)
 static void rewrite(struct work *w)
 {
     survey(w);
-    gm_cuda_roots_to_products(w);
+    gm_cuda_roots_to_matmuls(w);
     additions_move(w);
     sums_move(w);
     copies_share(w);
-    gm_cuda_roots_products_write(w);
+    gm_cuda_roots_matmuls_write(w);
     gm_cuda_roots_to_chains(w);
     gm_cuda_chains_fuse(w);
     for (gm_value v = 0; v < w->program->value_count; v++)

@@ -1,15 +1,15 @@
 /* Fewer passes over memory for programs on tensor cores, with the same bits. The list of launches
    is rewritten:
 
-   - a product, or the gradient of a norm, that is only there to be added to something adds it
+   - a matmul, or the gradient of a norm, that is only there to be added to something adds it
      itself;
    - a value gets one copy in bf16 for all who read it so, from the kernel that computes it if that
-     is a product, a norm or its gradient, attention, or works on single elements;
+     is a matmul, a norm or its gradient, attention, or works on single elements;
    - under int8/1 that copy is the value's codes, which norms, their gradients and kernels on single
      elements write;
    - kernels on single elements run as one where they follow each other, and add up the columns of
      their result for the gradient of a bias;
-   - a large product hashes the chunks of its result for the trace, before it adds anything, and so
+   - a large matmul hashes the chunks of its result for the trace, before it adds anything, and so
      does a kernel on single elements;
    - the trees of all roots are finished together, at the end of the run;
    - what nobody reads in f32 any more is not written.

@@ -25,7 +25,7 @@ static bool can_hash(const struct gm_step *step)
            step->kernel == GM_KERNEL_tensor_int8_128 || step->kernel == GM_KERNEL_tensor_thin;
 }
 
-void gm_cuda_roots_to_products(struct work *w)
+void gm_cuda_roots_to_matmuls(struct work *w)
 {
     for (uint32_t s = 0; s < w->list.count; s++) {
         if (!takes_chunks(w, s))
@@ -35,7 +35,7 @@ void gm_cuda_roots_to_products(struct work *w)
         const struct gm_step *writer = &w->list.steps[v->writer];
         if (gm_cuda_producer_of(w, hash[HASH_X].number) == NULL || !can_hash(writer) ||
             writer->rows != 1 ||
-            hash[HASH_COLUMNS].number != args_of(w, v->writer)[PRODUCT_N].number)
+            hash[HASH_COLUMNS].number != args_of(w, v->writer)[MATMUL_N].number)
             continue;
         w->steps[v->writer].root = s;
         v->reads--;
@@ -57,7 +57,7 @@ void gm_cuda_roots_to_chains(struct work *w)
 }
 
 /* The chunks' hashes lie behind the scratch memory of both steps. */
-void gm_cuda_roots_products_write(struct work *w)
+void gm_cuda_roots_matmuls_write(struct work *w)
 {
     for (uint32_t s = 0; s < w->list.count; s++) {
         const uint32_t r = w->steps[s].root;
@@ -73,7 +73,7 @@ void gm_cuda_roots_products_write(struct work *w)
                                            hash[HASH_FLAGS]};
         writer->scratch_bytes = root->scratch_bytes =
             at + hash[HASH_CHUNKS].number * sizeof(struct gm_hash);
-        args_of(w, s)[PRODUCT_HASHES] = args[0];
+        args_of(w, s)[MATMUL_HASHES] = args[0];
         step_replace(w, r, GM_KERNEL_tensor_chunks_tree, args, sizeof args / sizeof *args);
     }
 }

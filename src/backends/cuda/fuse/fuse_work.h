@@ -10,7 +10,7 @@ enum { ARGS_MAX = 16 };   /* of a step that gets new ones */
 enum { NEAR_NODES = 24 }; /* so much longer a value may live to save a pass over memory */
 
 /* Places among the arguments of kernels. */
-enum { PRODUCT_Y = 4, PRODUCT_HASHES = 6, PRODUCT_M, PRODUCT_N, PRODUCT_WORDS };
+enum { MATMUL_Y = 4, MATMUL_HASHES = 6, MATMUL_M, MATMUL_N, MATMUL_WORDS };
 enum { HASH_X, HASH_NODES, HASH_FIRST, HASH_CHUNKS, HASH_SIZE_BYTES, HASH_COLUMNS, HASH_FLAGS };
 
 /* A step on single elements as gm_k_tensor_map would run it. */
@@ -126,10 +126,10 @@ enum gm_status gm_cuda_fused_place(const struct work *w, struct gm_cuda_fused *o
 /* ---- fuse_roots.c ---- */
 
 /* These set `root` of the steps that can hash their result, which is then read once less. */
-void gm_cuda_roots_to_products(struct work *w);
+void gm_cuda_roots_to_matmuls(struct work *w);
 void gm_cuda_roots_to_chains(struct work *w);
-/* Once the products' scratch memory is final. */
-void gm_cuda_roots_products_write(struct work *w);
+/* Once the matmuls' scratch memory is final. */
+void gm_cuda_roots_matmuls_write(struct work *w);
 /* Adds at most one step for each that it makes go. */
 enum gm_status gm_cuda_roots_defer(struct work *w, struct gm_cuda_fused *out) GM_MUST_USE;
 

@@ -1,9 +1,9 @@
 /* Tiles of attention on tensor cores, for heads of 64 dimensions: how they come into local memory,
-   and products of them.
+   and matmuls of them.
 
    A block has 8 warps of 16 rows: 128 queries, or 128 keys for dk and dv. It goes over the other
    side in tiles of 64 rows. Tiles lie as their tensors do; who needs columns of one for rows turns
-   them as it reads. What one product leaves in registers is the left operand of the next as it
+   them as it reads. What one matmul leaves in registers is the left operand of the next as it
    lies. Terms are added upwards. */
 #ifndef GM_CUDA_ATTENTION_TILE_H
 #define GM_CUDA_ATTENTION_TILE_H
@@ -97,7 +97,7 @@ static __device__ __forceinline__ void gm_at_arrived()
     __syncthreads();
 }
 
-/* ---- products ---- */
+/* ---- matmuls ---- */
 
 static __device__ __forceinline__ gm_u32 gm_at_group()
 {
@@ -188,7 +188,7 @@ static __device__ __forceinline__ void gm_at_zero(float c[GM_AT_COLUMNS][4])
         c[j][3] = 0.0f;
 }
 
-/* A result as the left operand of the next product. */
+/* A result as the left operand of the next matmul. */
 static __device__ __forceinline__ void gm_at_result_left(gm_u32 a[GM_AT_STEPS][4],
                                                          const float c[GM_AT_COLUMNS][4])
 {

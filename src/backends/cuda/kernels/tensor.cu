@@ -1,8 +1,8 @@
-/* Matrix products as tensor cores add them (kernels/num/tc.h), on tensor cores that do.
+/* Matmuls as tensor cores add them (kernels/num/tc.h), on tensor cores that do.
 
    Operands are in bf16, in rows of whole blocks of 32 elements, +0 behind the last. A block of
    steps that are all +0 leaves a chain as it is. An operand with k down its columns is turned on
-   its way out of local memory, so one copy of a value serves all products.
+   its way out of local memory, so one copy of a value serves all matmuls.
 
    A block of 4 warps makes a tile of 128 or 64 rows and columns, a warp a quarter of it. Three
    stages of 32 terms of both operands stand in local memory: one is computed with while two are on
@@ -102,7 +102,7 @@ static __device__ __forceinline__ void gm_te_sum(
     }
 }
 
-/* As gm_k_hash_chunks_tree, of two chunks or more that a product has hashed. */
+/* As gm_k_hash_chunks_tree, of two chunks or more that a matmul has hashed. */
 GM_GROUP_KERNEL(256)
 void gm_k_tensor_chunks_tree(const gm_u32 *hashes, gm_u32 *nodes, gm_u64 first, gm_u64 chunk_count,
                              gm_u32 flags GM_GROUP_PARAMS)

@@ -1,6 +1,6 @@
 /* Attention of the tensor profiles on tensor cores, for heads of up to 512 dimensions in whole
    eights: the rules of kernels/attention.cl, by the tiles of attention_tile.h. Operands come in
-   bf16, as tensor.cu lays them down; the rest is f32. Products go 16 terms at a time, upwards.
+   bf16, as tensor.cu lays them down; the rest is f32. Matmuls go 16 terms at a time, upwards.
 
    A head is one, two, four or eight panels of 64 dimensions, with zeros for those it lacks. Scores
    go over all of them. A group makes both panels of a result that has two, so that it computes each
@@ -11,7 +11,7 @@
    [i / 4][i % 4] of the scores has a term. A warp skips the tiles and steps in which it has none.
    A masked term is two zeros, of which tensor cores are given one: the weight. That is the same
    unless the other factor is infinite or NaN. Where a partly masked step has one of those, every
-   row has a product of its own. */
+   row has a matmul of its own. */
 #ifndef GM_CUDA_TENSOR_ATTENTION_TILE_H
 #define GM_CUDA_TENSOR_ATTENTION_TILE_H
 

@@ -1,4 +1,4 @@
-/* Convolutions of the tensor profiles: products (tensor.cu) whose right operand is an image seen
+/* Convolutions of the tensor profiles: matmuls (tensor.cu) whose right operand is an image seen
    through windows (kernels/groups/conv.h), which is laid down here.
 
    A term on padding is two zeros, of which tensor cores are given one. As with masks

@@ -1,5 +1,5 @@
-/* Products with experts on tensor cores (kernels/groups/experts.h), and those of few rows with one
-   matrix, for which a decoded copy of the weights would cost more than the product. */
+/* Matmuls with experts on tensor cores (kernels/groups/experts.h), and those of few rows with one
+   matrix, for which a decoded copy of the weights would cost more than the matmul. */
 #include "backends/cuda/kernels/tensor_stage.h"
 #include "kernels/groups/experts.h"
 

@@ -1,4 +1,4 @@
-/* gm_k_int8_matmul on tensor cores, with the arguments of tensor.cu's products: `words` are those
+/* gm_k_int8_matmul on tensor cores, with the arguments of tensor.cu's matmuls: `words` are those
    of codes, and the last two say how many columns of y are made, and from which on.
 
    A group of 4 warps makes a tile of 128 or 64 rows and columns, a warp a quarter of it. The sums

@@ -1,4 +1,4 @@
-/* An operand as the products of the tensor profiles take it (tensor.cu): rows of terms in bf16, two
+/* An operand as the matmuls of the tensor profiles take it (tensor.cu): rows of terms in bf16, two
    to a word, in whole blocks of 32, +0 behind the last. */
 #ifndef GM_CUDA_TENSOR_OPERAND_H
 #define GM_CUDA_TENSOR_OPERAND_H

@@ -1,4 +1,4 @@
-/* What the products of the tensor profiles share (tensor.cu, tensor_warpgroups.cu): which tile is a
+/* What the matmuls of the tensor profiles share (tensor.cu, tensor_warpgroups.cu): which tile is a
    group's, and how sums get from a warp's registers into the result. */
 #ifndef GM_CUDA_TENSOR_PRODUCT_TILE_H
 #define GM_CUDA_TENSOR_PRODUCT_TILE_H

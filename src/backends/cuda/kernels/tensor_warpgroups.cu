@@ -1,4 +1,4 @@
-/* The products of tensor.cu on Hopper, whose tensor cores reach their speed only when they read
+/* The matmuls of tensor.cu on Hopper, whose tensor cores reach their speed only when they read
    local memory by themselves (wgmma.h). The kernel exists in code for sm_90a alone.
 
    Two warpgroups make a tile of 128 by 192, each 64 rows of it: the widest whose chains and totals

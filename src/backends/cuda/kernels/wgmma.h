@@ -5,7 +5,7 @@
    memory and are named by descriptors. Warp w holds rows 16 w to 16 w + 15, columns 8 j to 8 j + 7
    in c[j] as the c of mma.h.
 
-   Products come in sets, which are opened and closed. They are under way, one after the other,
+   Matmuls come in sets, which are opened and closed. They are under way, one after the other,
    until they are awaited; so long c and the operands are the tensor cores'. */
 #ifndef GM_CUDA_WGMMA_H
 #define GM_CUDA_WGMMA_H

@@ -11,7 +11,7 @@
 #include "base/mem.h"
 #include "broker/server/backup/backup.h"
 #include "broker/server/backup/snapshot.h"
-#include "broker/server/store/ledger_replica.h"
+#include "broker/server/store/ledger_mirror.h"
 
 /* Notes: one path each, with a newline. */
 #define OF "backup-of"   /* in a backup: the broker's folder */

@@ -14,7 +14,7 @@ struct gm_backup {
     const char *log_folder;          /* of its transparency log; NULL: log/ in the folder */
     const char *backup;              /* the other folder */
     const atomic_bool *stop;         /* NULL: cannot be stopped */
-    uint64_t file_count, size_bytes; /* out: what was brought */
+    uint64_t file_count, size_bytes; /* out: what was copied */
 };
 
 /* Brings the backup up to date, or makes one in a folder that is empty or not there. Until it is,
@@ -28,7 +28,7 @@ enum gm_status gm_broker_restore(struct gm_backup *keep, struct gm_error *err) G
 struct gm_broker_health {
     void (*found)(void *ctx, const char *text); /* the first damages, a line each; NULL: nobody */
     void *ctx;
-    const char *log_folder; /* of the ledger's replica and transparency log; NULL: not looked at */
+    const char *log_folder; /* of the ledger's mirror and transparency log; NULL: not looked at */
     bool first_is_enough;   /* to know whether there are any */
     uint64_t damage_count;
     uint64_t missing_count;          /* of those, blobs that are not there */

@@ -237,29 +237,29 @@ static enum gm_status blobs_check(struct gm_blob_store *blobs, const struct gm_b
 
 /* ---- all ---- */
 
-static enum gm_status still_check(const struct gm_snapshot *still, struct gm_broker_runner *desk,
-                                  const atomic_bool *stop, struct gm_broker_health *health,
-                                  struct gm_error *err)
+static enum gm_status still_check(const struct gm_snapshot *still,
+                                  struct gm_broker_runner *partition, const atomic_bool *stop,
+                                  struct gm_broker_health *health, struct gm_error *err)
 {
     struct gm_key key; /* whose broker it is decides nothing here */
     char *folder = gm_path_join(still->folder, "blobs");
     enum gm_status status =
-        folder != NULL ? gm_blob_store_open(folder, 0, &desk->blobs, err)
+        folder != NULL ? gm_blob_store_open(folder, 0, &partition->blobs, err)
                        : gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", still->folder);
     gm_mem_free(folder);
     GM_TRY(status);
     GM_TRY(gm_key_generate(&key, err));
-    gm_broker_config_init(&desk->config.rules);
-    desk->config.rules.key = &key;
-    gm_broker_runner_blobs(desk, &desk->config.rules.blobs);
-    status = gm_broker_new(&desk->config.rules, &desk->broker, err);
+    gm_broker_config_init(&partition->config.rules);
+    partition->config.rules.key = &key;
+    gm_broker_runner_blobs(partition, &partition->config.rules.blobs);
+    status = gm_broker_new(&partition->config.rules, &partition->broker, err);
     if (status == GM_OK)
-        status = state_check(still->state, desk->broker, health, err);
+        status = state_check(still->state, partition->broker, health, err);
     if (status == GM_OK && health->damage_count == 0)
-        status = blobs_check(desk->blobs, desk->broker, stop, health, err);
+        status = blobs_check(partition->blobs, partition->broker, stop, health, err);
     if (status == GM_OK && health->damage_count == 0)
-        status = start_check(still->state, &desk->config.rules, health, err);
-    gm_broker_free(desk->broker);
+        status = start_check(still->state, &partition->config.rules, health, err);
+    gm_broker_free(partition->broker);
     gm_key_wipe(&key);
     return status;
 }
@@ -277,16 +277,16 @@ enum gm_status gm_broker_check(const char *folder, const atomic_bool *stop,
     if (status != GM_OK)
         return gm_error_set(err, status, "%s", fault.text);
     /* A runner that does not run: the broker looks into blobs through it. */
-    struct gm_broker_runner *desk = gm_mem_new(1, sizeof *desk);
-    if (desk != NULL) {
-        gm_buf_init(&desk->looked_up, 0);
-        status = still_check(&still, desk, stop, health, err);
-        gm_blob_store_close(desk->blobs);
-        gm_buf_fini(&desk->looked_up);
+    struct gm_broker_runner *partition = gm_mem_new(1, sizeof *partition);
+    if (partition != NULL) {
+        gm_buf_init(&partition->looked_up, 0);
+        status = still_check(&still, partition, stop, health, err);
+        gm_blob_store_close(partition->blobs);
+        gm_buf_fini(&partition->looked_up);
     } else {
         status = gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     }
-    gm_mem_free(desk);
+    gm_mem_free(partition);
     gm_snapshot_drop(&still);
     return status;
 }

@@ -3,7 +3,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/mem.h"
-#include "broker/server/store/ledger_replica.h"
+#include "broker/server/store/ledger_mirror.h"
 #include "log/files.h"
 
 /* How many entries the transparency log has signed; 0 if there is none. */
@@ -25,29 +25,29 @@ static enum gm_status log_size_read(const char *folder, uint64_t *size, struct g
     return status == GM_NOT_FOUND ? GM_OK : status;
 }
 
-static enum gm_status replica_merge(const char *folder, struct gm_store *copy, struct gm_error *err)
+static enum gm_status mirror_merge(const char *folder, struct gm_store *copy, struct gm_error *err)
 {
-    struct gm_store *replica = NULL;
+    struct gm_store *mirror = NULL;
     bool copied;
     char *path = gm_path_join(folder, "ledger.db");
     if (path == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    enum gm_status status = gm_store_sqlite_look(path, &replica, err);
+    enum gm_status status = gm_store_sqlite_look(path, &mirror, err);
     gm_mem_free(path);
     if (status != GM_OK)
         return status == GM_NOT_FOUND ? GM_OK : status;
-    status = gm_broker_ledger_copy(replica, copy, true, &copied, err);
-    gm_store_close(replica);
+    status = gm_broker_ledger_copy(mirror, copy, true, &copied, err);
+    gm_store_close(mirror);
     return status;
 }
 
-/* The log is read first, because a running broker signs only what the replica already has. */
+/* The log is read first, because a running broker signs only what the mirror already has. */
 static enum gm_status ledger_merge(const char *folder, struct gm_store *copy, struct gm_error *err)
 {
     uint64_t size = 0;
     uint64_t next = 0;
     GM_TRY(log_size_read(folder, &size, err));
-    GM_TRY(replica_merge(folder, copy, err));
+    GM_TRY(mirror_merge(folder, copy, err));
     GM_TRY(gm_broker_ledger_next(copy, &next, err));
     if (size <= next)
         return GM_OK;

@@ -5,7 +5,7 @@
 #include "broker/broker.h"
 #include "broker/server/store/store.h"
 
-/* Brings a copy of `state` up to date from the ledger's replica in `log_folder`, which may be NULL
+/* Brings a copy of `state` up to date from the ledger's mirror in `log_folder`, which may be NULL
    or missing, loads it, and takes the first step. Returns what would keep a broker from that. */
 enum gm_status gm_broker_dry_run(struct gm_store *state, const char *log_folder,
                                  const struct gm_broker_config *rules,

@@ -12,7 +12,7 @@
 struct gm_link_tree {
     const atomic_bool *stop;         /* NULL: cannot be stopped */
     bool replaces;                   /* also what is there already, which may be damaged */
-    uint64_t file_count, size_bytes; /* that were brought */
+    uint64_t file_count, size_bytes; /* that were copied */
     bool missed;                     /* something went while it was looked at */
 };
 

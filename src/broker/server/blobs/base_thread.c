@@ -107,8 +107,8 @@ static enum gm_status order_poll(const struct gm_broker_bases *bases,
     return err->status;
 }
 
-static bool has_brought(struct gm_broker_runner *runner, const struct gm_key_public *key,
-                        const struct gm_hash *root)
+static bool has_uploaded(struct gm_broker_runner *runner, const struct gm_key_public *key,
+                         const struct gm_hash *root)
 {
     static const uint8_t no_lease[GM_ID_BYTES];
     uint64_t size_bytes;
@@ -140,7 +140,7 @@ void gm_broker_base_serve(struct gm_broker_runner *runner, struct gm_request *re
     memcpy(manifest.bytes, gm_request_message(request)->base_ask.manifest, GM_HASH_SIZE);
     if (runner->config.hub == NULL) {
         status = gm_error_set(&err, GM_UNSUPPORTED, "its operator has not enabled --hub");
-    } else if (!has_brought(runner, key, &manifest)) {
+    } else if (!has_uploaded(runner, key, &manifest)) {
         status = gm_error_set(&err, GM_NOT_FOUND, "this key has not uploaded that manifest");
     } else {
         const uint64_t now_ms = gm_broker_now_ms();

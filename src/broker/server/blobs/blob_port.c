@@ -369,7 +369,7 @@ static enum gm_status company_sift(struct gm_broker_runner *runner, struct gm_re
     size_t wanted = 0;
     (void)pthread_mutex_lock(&runner->core);
     for (size_t i = 0; i < company->count; i++)
-        (void)gm_broker_brought(runner->broker, gm_request_peer(request), &company->roots[i]);
+        (void)gm_broker_blob_uploaded(runner->broker, gm_request_peer(request), &company->roots[i]);
     (void)pthread_mutex_unlock(&runner->core);
     for (size_t i = 0; i < company->count; i++) {
         enum gm_status status =
@@ -472,7 +472,7 @@ static bool is_allowed(struct gm_broker_runner *runner, struct gm_request *reque
     return status == GM_OK;
 }
 
-void gm_broker_blob_serve(struct gm_broker_runner *runner, struct gm_request *request)
+static void blob_serve(struct gm_broker_runner *runner, struct gm_request *request)
 {
     const struct gm_message *message = gm_request_message(request);
     if (!is_allowed(runner, request))
@@ -521,7 +521,7 @@ void *gm_broker_blob_thread(void *context)
             return NULL;
         if (call == NULL)
             continue;
-        gm_broker_blob_serve(runner, call->request);
+        blob_serve(runner, call->request);
         gm_mem_free(call);
     }
 }

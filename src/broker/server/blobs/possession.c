@@ -1,5 +1,5 @@
-/* Whoever announces a blob that is there already brings it all the same, or shows that he holds it:
-   its name alone would open it to anybody who has read it somewhere. */
+/* A peer that announces a stored blob uploads it all the same, or proves possession. Otherwise
+ * anybody who has seen its hash could read it. */
 #include <string.h>
 
 #include "base/mem.h"
@@ -7,14 +7,14 @@
 #include "trust/blake3/blake3.h"
 #include "trust/merkle/blob_tree.h"
 
-/* The peer has brought all of a blob. */
-static enum gm_status brought_note(struct gm_broker_runner *runner, struct gm_request *request,
-                                   const struct gm_hash *root, uint64_t size_bytes,
-                                   struct gm_error *err)
+/* The peer has uploaded all of a blob. */
+static enum gm_status uploaded_note(struct gm_broker_runner *runner, struct gm_request *request,
+                                    const struct gm_hash *root, uint64_t size_bytes,
+                                    struct gm_error *err)
 {
     struct gm_broker_wait wait;
     (void)pthread_mutex_lock(&runner->core);
-    bool staged = gm_broker_brought(runner->broker, gm_request_peer(request), root);
+    bool staged = gm_broker_blob_uploaded(runner->broker, gm_request_peer(request), root);
     (void)pthread_mutex_unlock(&runner->core);
     if (staged && gm_broker_blobs_stage(runner, gm_request_peer(request), root, &size_bytes, 1,
                                         true, &wait) != GM_OK)
@@ -22,8 +22,8 @@ static enum gm_status brought_note(struct gm_broker_runner *runner, struct gm_re
     return GM_OK;
 }
 
-/* Pieces that are there, and that this peer has not brought, are listed as missing; or, for who can
-   show that it holds them, there is a nonce. The lock `arriving` is held. */
+/* Stored pieces that this peer has not uploaded are listed as missing, unless it can prove
+ * possession, for which it gets a nonce. The lock `arriving` is held. */
 static enum gm_status pieces_ask(const struct gm_uploader *bearer, bool shows,
                                  struct gm_buf *missing, struct gm_buf *nonce)
 {
@@ -37,7 +37,7 @@ static enum gm_status pieces_ask(const struct gm_uploader *bearer, bool shows,
     for (uint64_t i = 0; i < count; i++) {
         uint8_t *bits = &missing->data[i / 8];
         const uint8_t bit = (uint8_t)(1u << (i % 8));
-        if ((*bits & bit) != 0 || gm_uploader_brought(bearer, i))
+        if ((*bits & bit) != 0 || gm_uploader_uploaded(bearer, i))
             continue;
         if (!shows)
             *bits |= bit;
@@ -74,7 +74,7 @@ enum gm_status gm_broker_possession_ask(struct gm_broker_runner *runner, struct 
         status = pieces_ask(bearer, shows, missing, nonce);
     (void)pthread_mutex_unlock(&runner->arriving);
     return status == GM_OK && left == 0
-               ? brought_note(runner, request, &root, begin->size_bytes, err)
+               ? uploaded_note(runner, request, &root, begin->size_bytes, err)
                : status;
 }
 
@@ -132,7 +132,7 @@ enum gm_status gm_broker_possession_piece(struct gm_broker_runner *runner,
         bearer->used_ms = gm_broker_now_ms();
     }
     (void)pthread_mutex_unlock(&runner->arriving);
-    return left == 0 ? brought_note(runner, request, &root, size_bytes, err) : GM_OK;
+    return left == 0 ? uploaded_note(runner, request, &root, size_bytes, err) : GM_OK;
 }
 
 /* ---- showing ---- */
@@ -189,5 +189,5 @@ enum gm_status gm_broker_possession_show(struct gm_broker_runner *runner,
         bearer->used_ms = gm_broker_now_ms();
     }
     (void)pthread_mutex_unlock(&runner->arriving);
-    return left == 0 ? brought_note(runner, request, &root, copy.size_bytes, err) : GM_OK;
+    return left == 0 ? uploaded_note(runner, request, &root, copy.size_bytes, err) : GM_OK;
 }

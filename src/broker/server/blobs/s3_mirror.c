@@ -1,7 +1,6 @@
 #include "broker/server/blobs/s3_mirror.h"
 
 #include <pthread.h>
-#include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>

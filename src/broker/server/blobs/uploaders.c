@@ -71,14 +71,14 @@ enum gm_status gm_uploader_begin(struct gm_uploaders *bearers, const struct gm_k
     return GM_OK;
 }
 
-bool gm_uploader_brought(const struct gm_uploader *bearer, uint64_t index)
+bool gm_uploader_uploaded(const struct gm_uploader *bearer, uint64_t index)
 {
     return (bearer->brought[index / 8] >> (index % 8) & 1) != 0;
 }
 
 void gm_uploader_note(struct gm_uploader *bearer, uint64_t index)
 {
-    if (gm_uploader_brought(bearer, index))
+    if (gm_uploader_uploaded(bearer, index))
         return;
     bearer->brought[index / 8] |= (uint8_t)(1u << (index % 8));
     bearer->left--;

@@ -41,6 +41,6 @@ struct gm_uploader *gm_uploader_find(struct gm_uploaders *bearers, const struct 
 
 /* The piece came, or is there and was shown to be held. */
 void gm_uploader_note(struct gm_uploader *bearer, uint64_t index);
-bool gm_uploader_brought(const struct gm_uploader *bearer, uint64_t index);
+bool gm_uploader_uploaded(const struct gm_uploader *bearer, uint64_t index);
 
 #endif

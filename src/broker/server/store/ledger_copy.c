@@ -1,8 +1,7 @@
 /* The ledger from one store to another. */
 #include <string.h>
 
-#include "base/mem.h"
-#include "broker/server/store/ledger_replica.h"
+#include "broker/server/store/ledger_mirror.h"
 #include "broker/server/store/requests.h"
 #include "broker/state/records/codec.h"
 #include "broker/state/table.h"
@@ -15,7 +14,7 @@ enum { CHUNK_ENTRIES = 512 };
 bool gm_broker_ledger_has(enum gm_entry_kind kind)
 {
     return kind == GM_ENTRY_KEY || kind >= GM_ENTRY_LOADED || gm_entry_is_membership(kind) ||
-           (kind >= GM_ENTRY_ACCOUNT && kind <= GM_ENTRY_LETTER && kind != GM_ENTRY_CURVE);
+           (kind >= GM_ENTRY_ACCOUNT && kind <= GM_ENTRY_MAIL && kind != GM_ENTRY_CURVE);
 }
 
 enum gm_status gm_broker_log_leaf(struct gm_bytes entry, struct gm_buf *out)

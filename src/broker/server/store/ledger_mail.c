@@ -3,7 +3,7 @@
    two arrived. So the standby's numbers stay used, and the recovered messages are sent again under
    new ones. */
 #include "base/mem.h"
-#include "broker/server/store/ledger_replica.h"
+#include "broker/server/store/ledger_mirror.h"
 #include "broker/state/mail.h"
 #include "broker/state/records/codec.h"
 #include "broker/state/records/schemas.h"
@@ -39,12 +39,12 @@ static enum gm_status message_keep(void *ctx, const struct gm_entry *entry, stru
 static enum gm_status message_repeat(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
     struct merge *merge = ctx;
-    struct gm_broker_letter letter;
-    if (gm_broker_letter_read(entry->value, &letter) != GM_OK)
+    struct gm_broker_mail mail;
+    if (gm_broker_mail_read(entry->value, &mail) != GM_OK)
         return gm_error_set(err, GM_INVALID, "a malformed message for another partition");
-    if (!gm_broker_letter_repeat(&letter))
+    if (!gm_broker_mail_repeat(&mail))
         return GM_OK;
-    return gm_broker_letter_put(merge->out, merge->partition, ++merge->counts.sent, &letter);
+    return gm_broker_mail_put(merge->out, merge->partition, ++merge->counts.sent, &mail);
 }
 
 /* Visits the messages with numbers in (after, last]. */
@@ -52,8 +52,8 @@ static enum gm_status messages_visit(struct gm_store *store, uint64_t after, uin
                                      gm_store_visit *visit, struct merge *merge,
                                      struct gm_error *err)
 {
-    const struct gm_entry_key first = gm_broker_letter_key(merge->partition, after + 1);
-    const struct gm_entry_key end = gm_broker_letter_key(merge->partition, last + 1);
+    const struct gm_entry_key first = gm_broker_mail_key(merge->partition, after + 1);
+    const struct gm_entry_key end = gm_broker_mail_key(merge->partition, last + 1);
     return after < last ? gm_store_range(store, &first, &end, visit, merge, err) : GM_OK;
 }
 

@@ -1,9 +1,8 @@
 /* The ledger's past, out of the store: postings are asked for in the thread that decides, which is
    the one that writes them. */
-#include <string.h>
 
 #include "broker/billing/history.h"
-#include "broker/server/store/ledger_replica.h"
+#include "broker/server/store/ledger_mirror.h"
 #include "broker/state/records/codec.h"
 #include "trust/token/token_posting.h"
 
@@ -43,8 +42,8 @@ static enum gm_status operator_visit(void *ctx, const struct gm_entry *entry, st
     struct gm_posting_token posting;
     GM_TRY(gm_posting_token_open(&posting, entry->value, err));
     for (uint32_t i = 0; i < posting.move_count; i++) {
-        if (posting.moves[i].from.bytes[0] == GM_ACCOUNT_HOUSE ||
-            posting.moves[i].to.bytes[0] == GM_ACCOUNT_HOUSE)
+        if (posting.moves[i].from.bytes[0] == GM_ACCOUNT_OPERATOR ||
+            posting.moves[i].to.bytes[0] == GM_ACCOUNT_OPERATOR)
             return posting_visit(ctx, entry, err);
     }
     return GM_OK;

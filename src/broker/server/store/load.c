@@ -108,7 +108,7 @@ static enum gm_status broker_load(struct gm_broker_runner *runner, struct gm_err
     return status;
 }
 
-/* Also without a price, the replica keeps bans and the ids of requests through a restore. But free
+/* Also without a price, the mirror keeps bans and the ids of requests through a restore. But free
    brokers on one database may share --dir, so they only have one if they are given --log. */
 enum gm_status gm_broker_ledger_open(struct gm_broker_runner *runner, bool *changed,
                                      struct gm_error *err)
@@ -127,11 +127,11 @@ enum gm_status gm_broker_ledger_open(struct gm_broker_runner *runner, bool *chan
                                                         : gm_path_join(config->folder, "log");
     if (runner->log_folder == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    gm_broker_ledger_replica_close(&runner->second);
+    gm_broker_ledger_mirror_close(&runner->second);
     if (database)
         GM_TRY(gm_broker_fork_resolve(runner, changed, err));
-    GM_TRY(gm_broker_ledger_replica_open(&runner->second, runner->log_folder, runner->store,
-                                         config->log, &restored, err));
+    GM_TRY(gm_broker_ledger_mirror_open(&runner->second, runner->log_folder, runner->store,
+                                        config->log, &restored, err));
     *changed = *changed || restored;
     if (restored)
         gm_log(config->log, GM_LOG_WARN,

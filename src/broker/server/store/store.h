@@ -37,7 +37,7 @@ struct gm_store_ops {
    absent (4), entries of new kinds (5), segments (7), members (9) and twins (11). */
 enum {
     GM_STORE_VERSION = 11,
-    GM_STORE_PARTITIONS_VERSION = 12, /* of a database that several brokers share: has letters */
+    GM_STORE_PARTITIONS_VERSION = 12, /* of a database that several brokers share: has messages */
     GM_STORE_PARTITIONS_OLDEST = 6,   /* from here on the even versions are of such databases */
 };
 
@@ -61,8 +61,9 @@ bool gm_store_is_url(const char *text);
 /* The tables are made when there are none. GM_BUSY: another broker is at work on it. One that died
    is followed at once; `standby`: only after it had time to connect again, and then so is one that
    is silent. GM_UNAVAILABLE: no server that takes writes, or no libpq. GM_IO: the connection
-   failed meanwhile. `desk` is that of one of several brokers, each with tables of its own, or 0. */
-enum gm_status gm_store_postgres_open(const char *url, uint32_t desk, bool standby,
+   failed meanwhile. `partition` is that of one of several brokers, each with tables of its own, or
+   0. */
+enum gm_status gm_store_postgres_open(const char *url, uint32_t partition, bool standby,
                                       struct gm_store **out, struct gm_error *err) GM_MUST_USE;
 /* All entries stay under another name, and the next one to open it finds none. */
 enum gm_status gm_store_postgres_leave(struct gm_store *store, struct gm_error *err) GM_MUST_USE;

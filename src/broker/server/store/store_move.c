@@ -51,7 +51,7 @@ static enum gm_status first_visit(void *ctx, const struct gm_entry *entry, struc
 
 /* ---- entries on their way ---- */
 
-struct parcel {
+struct batch {
     struct gm_store *to;
     struct gm_broker_out out; /* with bytes of their own */
     struct gm_entry_key last;
@@ -62,60 +62,59 @@ struct parcel {
 
 static enum gm_status entry_load(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
-    struct parcel *parcel = ctx;
-    const enum gm_status status = parcel->drops
-                                      ? gm_broker_out_drop(&parcel->out, entry->key)
-                                      : gm_broker_out_put(&parcel->out, entry->key, entry->value);
-    parcel->last = entry->key;
-    parcel->count += !parcel->drops;
+    struct batch *batch = ctx;
+    const enum gm_status status = batch->drops
+                                      ? gm_broker_out_drop(&batch->out, entry->key)
+                                      : gm_broker_out_put(&batch->out, entry->key, entry->value);
+    batch->last = entry->key;
+    batch->count += !batch->drops;
     return status == GM_OK ? GM_OK : gm_error_set(err, status, "no memory for the state");
 }
 
 /* A part is enough for one time. The last entry of the part before is met again. */
 static enum gm_status part_load(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
-    struct parcel *parcel = ctx;
-    if (parcel->out.entry_count == PART_ENTRIES)
+    struct batch *batch = ctx;
+    if (batch->out.entry_count == PART_ENTRIES)
         return GM_BUSY;
-    if (gm_entry_key_compare(&entry->key, &parcel->last) == 0)
+    if (gm_entry_key_compare(&entry->key, &batch->last) == 0)
         return GM_OK;
     return entry_load(ctx, entry, err);
 }
 
-static enum gm_status parcel_put(struct parcel *parcel, struct gm_error *err)
+static enum gm_status batch_put(struct batch *batch, struct gm_error *err)
 {
-    GM_TRY(gm_store_apply(parcel->to, parcel->out.entries, parcel->out.entry_count, err));
-    gm_broker_out_reset(&parcel->out);
-    return parcel->stop != NULL && atomic_load(parcel->stop)
+    GM_TRY(gm_store_apply(batch->to, batch->out.entries, batch->out.entry_count, err));
+    gm_broker_out_reset(&batch->out);
+    return batch->stop != NULL && atomic_load(batch->stop)
                ? gm_error_set(err, GM_CANCELLED, "stopped")
                : GM_OK;
 }
 
 /* What a broker is not loaded from, out of `from`. */
-static enum gm_status rest_move(struct gm_store *from, struct parcel *parcel, struct gm_error *err)
+static enum gm_status rest_move(struct gm_store *from, struct batch *batch, struct gm_error *err)
 {
     const struct gm_entry_key end = {.kind = (enum gm_entry_kind)KINDS_END};
     enum gm_status status = GM_BUSY;
-    parcel->last = (struct gm_entry_key){.kind = GM_ENTRY_LOADED};
+    batch->last = (struct gm_entry_key){.kind = GM_ENTRY_LOADED};
     while (status == GM_BUSY) {
-        const struct gm_entry_key begin = parcel->last;
-        status = gm_store_range(from, &begin, &end, part_load, parcel, err);
+        const struct gm_entry_key begin = batch->last;
+        status = gm_store_range(from, &begin, &end, part_load, batch, err);
         if (status == GM_OK || status == GM_BUSY)
-            GM_TRY(parcel_put(parcel, err));
+            GM_TRY(batch_put(batch, err));
     }
     return status;
 }
 
-static enum gm_status entries_move(struct gm_store *from, struct parcel *parcel,
-                                   struct gm_error *err)
+static enum gm_status entries_move(struct gm_store *from, struct batch *batch, struct gm_error *err)
 {
-    GM_TRY(gm_store_scan(parcel->to, first_visit, NULL, err));
-    parcel->drops = true; /* of a move that did not come to its end */
-    GM_TRY(rest_move(parcel->to, parcel, err));
-    parcel->drops = false;
-    GM_TRY(rest_move(from, parcel, err));
-    GM_TRY(gm_store_scan(from, entry_load, parcel, err));
-    return gm_store_apply(parcel->to, parcel->out.entries, parcel->out.entry_count, err);
+    GM_TRY(gm_store_scan(batch->to, first_visit, NULL, err));
+    batch->drops = true; /* of a move that did not come to its end */
+    GM_TRY(rest_move(batch->to, batch, err));
+    batch->drops = false;
+    GM_TRY(rest_move(from, batch, err));
+    GM_TRY(gm_store_scan(from, entry_load, batch, err));
+    return gm_store_apply(batch->to, batch->out.entries, batch->out.entry_count, err);
 }
 
 /* No broker is to go on from where it was. */
@@ -145,11 +144,11 @@ enum gm_status gm_broker_state_move(const char *from, const char *to, const atom
     if (status == GM_OK)
         status = place_open(to, false, &fresh, err);
     if (status == GM_OK) {
-        struct parcel parcel = {.to = fresh.store, .stop = stop};
-        gm_broker_out_init(&parcel.out);
-        status = entries_move(old.store, &parcel, err);
-        gm_broker_out_fini(&parcel.out);
-        *entry_count = parcel.count;
+        struct batch batch = {.to = fresh.store, .stop = stop};
+        gm_broker_out_init(&batch.out);
+        status = entries_move(old.store, &batch, err);
+        gm_broker_out_fini(&batch.out);
+        *entry_count = batch.count;
         if (status == GM_EXISTS)
             (void)gm_error_at(err, status, "%s", fresh.path != NULL ? to : "the database");
     }

@@ -1,7 +1,7 @@
 /* One table of entries, and a row that says whose they are.
 
    A broker takes the row by a number that only grows, and every transaction of its begins by
-   looking at the number: who was frozen or cut off while another one took over writes nothing. The
+   looking at the number: a broker that was frozen or cut off during a failover writes nothing. The
    lock that it holds beside it goes with its connection, so that who dies is followed at once.
 
    On every new connection the row's count of transactions tells whether the last one was done, and
@@ -36,7 +36,7 @@ struct store_postgres {
     struct gm_store store;
     struct gm_pq pq;
     char *url;
-    uint32_t desk;
+    uint32_t partition;
     int64_t fence;             /* our number */
     int64_t written;           /* transactions so far, our predecessors' included */
     bool over;                 /* another broker took our place */
@@ -79,7 +79,7 @@ static enum gm_status statements_prepare(struct gm_pq *pq, struct gm_error *err)
 #define ROWS "SELECT kind, key, value FROM gradmill_entry WHERE (kind, key) "
 #define MORE " ($1, $2) AND (kind, key) < ($3, $4) ORDER BY kind, key LIMIT 1000"
     static const char *const statements[][2] = {
-        /* Who is late divides by zero, which ends the transaction. */
+        /* A superseded broker divides by zero, which ends the transaction. */
         {"begin", "UPDATE gradmill_broker SET fence = fence / (fence = $1)::int,"
                   " written = written + $2, seen = clock_timestamp()"},
         {"put", "INSERT INTO gradmill_entry VALUES ($1, $2, $3)"
@@ -99,9 +99,9 @@ static enum gm_status statements_prepare(struct gm_pq *pq, struct gm_error *err)
 static enum gm_status schema_enter(struct store_postgres *postgres, struct gm_error *err)
 {
     char schema[GM_PARTITION_SCHEMA_SIZE], sql[3 * GM_PARTITION_SCHEMA_SIZE];
-    if (postgres->desk <= 1)
+    if (postgres->partition <= 1)
         return GM_OK;
-    GM_TRY(gm_partition_schema(&postgres->pq, postgres->desk, schema, err));
+    GM_TRY(gm_partition_schema(&postgres->pq, postgres->partition, schema, err));
     (void)snprintf(sql, sizeof sql,
                    "SELECT pg_advisory_xact_lock(1196245579);"
                    "CREATE SCHEMA IF NOT EXISTS %s; SET search_path TO %s",
@@ -158,7 +158,7 @@ static enum gm_status row_read(struct store_postgres *postgres, int64_t row[stat
         return gm_error_set(err, GM_UNSUPPORTED,
                             "postgres: version %d, written by a newer gradmill; this one knows %d",
                             (int)row[ROW_VERSION], GM_STORE_PARTITIONS_VERSION);
-    if (postgres->desk == 0 && row[ROW_VERSION] >= GM_STORE_PARTITIONS_OLDEST &&
+    if (postgres->partition == 0 && row[ROW_VERSION] >= GM_STORE_PARTITIONS_OLDEST &&
         row[ROW_VERSION] % 2 == 0)
         return gm_error_set(
             err, GM_UNSUPPORTED,
@@ -194,7 +194,7 @@ static enum gm_status row_claim(struct store_postgres *postgres,
                    "UPDATE gradmill_broker SET version = greatest(version, %d), fence = %" PRId64
                    ", seen = clock_timestamp(), holder = 'process %ld on %s'"
                    " WHERE xmin = '%" PRId64 "' RETURNING fence",
-                   postgres->desk == 0 ? GM_STORE_VERSION : GM_STORE_PARTITIONS_VERSION,
+                   postgres->partition == 0 ? GM_STORE_VERSION : GM_STORE_PARTITIONS_VERSION,
                    postgres->fence, (long)getpid(), host, row[ROW_XMIN]);
     const enum gm_status status = gm_pq_run(&postgres->pq, sql, &fence, 1, err);
     return status == GM_NOT_FOUND
@@ -484,7 +484,7 @@ static enum gm_status postgres_keep(struct gm_store *store, struct gm_error *err
 
 /* ---- life ---- */
 
-/* Who stands by need not wait for one that has said farewell. */
+/* A standby need not wait for a broker that has shut down cleanly. */
 static void postgres_close(struct gm_store *store)
 {
     struct store_postgres *postgres = (struct store_postgres *)store;
@@ -507,7 +507,7 @@ bool gm_store_is_url(const char *text)
     return strncmp(text, "postgres://", 11) == 0 || strncmp(text, "postgresql://", 13) == 0;
 }
 
-enum gm_status gm_store_postgres_open(const char *url, uint32_t desk, bool standby,
+enum gm_status gm_store_postgres_open(const char *url, uint32_t partition, bool standby,
                                       struct gm_store **out, struct gm_error *err)
 {
     static const struct gm_store_ops ops = {postgres_close, postgres_scan, postgres_apply,
@@ -518,7 +518,7 @@ enum gm_status gm_store_postgres_open(const char *url, uint32_t desk, bool stand
         return gm_error_set(err, GM_NO_MEMORY, "postgres: not enough memory");
     }
     postgres->store.ops = &ops;
-    postgres->desk = desk;
+    postgres->partition = partition;
     const enum gm_status status = store_take(postgres, standby, err);
     if (status != GM_OK) {
         gm_pq_close(&postgres->pq); /* with what it had begun */

@@ -6,10 +6,10 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "base/text.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
+#include "kernels/dialect.h"
 #include "trust/merkle/tile.h"
 
 const char *const gm_alarm_names[GM_ALARM_KINDS] = {
@@ -91,13 +91,6 @@ static enum gm_status raise(struct gm_broker *broker, enum gm_alarm_kind kind,
                               subject.job != NULL ? subject.job->recipe.name : "", alarm->text);
 }
 
-static double loss_of(uint32_t bits)
-{
-    float loss;
-    memcpy(&loss, &bits, sizeof loss);
-    return loss;
-}
-
 /* A loss has no unit: what it usually is says how far it may scatter. */
 static struct gm_drift_rule beside(struct gm_drift_rule rule, const struct gm_drift *drift,
                                    double share)
@@ -108,7 +101,7 @@ static struct gm_drift_rule beside(struct gm_drift_rule rule, const struct gm_dr
 
 enum gm_status gm_alarm_loss(struct gm_broker *broker, struct gm_broker_job *job)
 {
-    const double loss = loss_of(job->losses.last);
+    const double loss = gm_bits_f32(job->losses.last);
     const struct gm_drift_rule rule = beside(loss_rule, &job->watch.usual_loss, 0.02);
     double usual;
     if (!gm_drift_take(&job->watch.usual_loss, &rule, loss, &usual))

@@ -153,17 +153,17 @@ struct gm_entry_key gm_broker_order_key(uint64_t number)
     return key;
 }
 
-struct gm_entry_key gm_broker_partition_key(uint32_t desk)
+struct gm_entry_key gm_broker_partition_key(uint32_t partition)
 {
-    struct gm_entry_key key = {.kind = GM_ENTRY_DESK};
-    key_add_u32(&key, desk);
+    struct gm_entry_key key = {.kind = GM_ENTRY_PARTITION};
+    key_add_u32(&key, partition);
     return key;
 }
 
-struct gm_entry_key gm_broker_letter_key(uint32_t desk, uint64_t number)
+struct gm_entry_key gm_broker_mail_key(uint32_t partition, uint64_t number)
 {
-    struct gm_entry_key key = {.kind = GM_ENTRY_LETTER};
-    key_add_u32(&key, desk);
+    struct gm_entry_key key = {.kind = GM_ENTRY_MAIL};
+    key_add_u32(&key, partition);
     key_add_u64(&key, number);
     return key;
 }

@@ -20,13 +20,13 @@ struct gm_entry_key gm_broker_lot_key(const struct gm_broker_lot *lot);
 struct gm_entry_key gm_broker_debt_key(const struct gm_broker_debt *debt);
 struct gm_entry_key gm_broker_order_key(uint64_t number);
 struct gm_entry_key gm_broker_book_key(void);
-struct gm_entry_key gm_broker_partition_key(uint32_t desk);
-struct gm_entry_key gm_broker_letter_key(uint32_t desk, uint64_t number);
+struct gm_entry_key gm_broker_partition_key(uint32_t partition);
+struct gm_entry_key gm_broker_mail_key(uint32_t partition, uint64_t number);
 /* The number with which a key ends, from this byte on. */
 uint64_t gm_broker_key_number(const struct gm_entry_key *key, uint32_t at);
-static inline uint64_t gm_broker_letter_number(const struct gm_entry_key *key)
+static inline uint64_t gm_broker_mail_number(const struct gm_entry_key *key)
 {
-    return gm_broker_key_number(key, sizeof(uint32_t)); /* behind the desk's */
+    return gm_broker_key_number(key, sizeof(uint32_t)); /* behind the partition's */
 }
 /* Of what is not loaded: a posting or leaf, and that a posting moved an account. */
 struct gm_entry_key gm_broker_log_key(uint64_t number);

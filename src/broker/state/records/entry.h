@@ -21,9 +21,9 @@ enum gm_entry_kind {
     GM_ENTRY_ORDER = 11,      /* number: the request behind a recent credit or debit */
     GM_ENTRY_BOOK = 12,       /* the ledger, without a key */
     GM_ENTRY_CURVE = 13,      /* job, block: losses of steps */
-    GM_ENTRY_DEBT = 14,       /* key, job: what a lie cost, until its bond has paid */
-    GM_ENTRY_DESK = 15,       /* partition: what came from it and went to it (partitions.h) */
-    GM_ENTRY_LETTER = 16,     /* desk, number: for the broker there */
+    GM_ENTRY_DEBT = 14,       /* key, job: what a lie cost, until the liar's stake has paid */
+    GM_ENTRY_PARTITION = 15,  /* partition: what came from it and went to it (partitions.h) */
+    GM_ENTRY_MAIL = 16,       /* partition, number: for the broker there */
     GM_ENTRY_PROVENANCE = 17, /* job, block: the state roots of steps, and who computed them */
     GM_ENTRY_SEGMENT = 18,    /* lease, block: its encoding, and the roots of its steps */
     GM_ENTRY_MEMBER = 19,     /* key: the operator's record of it (members.h) */

@@ -6,7 +6,7 @@
 
 /* Offsets in a job's record. The owner is the start of its key. */
 enum { AT_PRICE = 0, AT_REDO = 8, AT_FLAGS = 16, AT_OWNER = 17, OWNER_BYTES = 15 };
-enum { CANCELLED = 1, NO_RECHECK = 2, CONTESTED = 4 };
+enum { CANCELLED = 1, NO_RECHECK = 2, CONTRADICTED = 4 };
 
 /* Earlier steps of the same batch are not in the store yet. */
 enum gm_status gm_broker_record_find(const struct gm_broker *broker, struct gm_entry_key key,
@@ -68,7 +68,7 @@ static uint8_t flags_of(const struct gm_broker_job *job)
 {
     const enum gm_job_state shown = gm_broker_job_shown_state(job);
     if (shown == GM_JOB_CANCELLED)
-        return CANCELLED | (job->dropped_contested ? CONTESTED : 0);
+        return CANCELLED | (job->dropped_contradicted ? CONTRADICTED : 0);
     const bool stopped = shown == GM_JOB_DONE && !gm_broker_job_rechecking(job);
     return stopped || job->recheck.choice == GM_RECHECK_KEEP ? NO_RECHECK : 0;
 }
@@ -94,7 +94,7 @@ enum gm_status gm_broker_job_record_find(const struct gm_broker *broker,
         .found = record.found,
         .owned = record.found && memcmp(record.bytes + AT_OWNER, owner->bytes, OWNER_BYTES) == 0,
         .cancelled = (record.bytes[AT_FLAGS] & CANCELLED) != 0,
-        .contested = (record.bytes[AT_FLAGS] & CONTESTED) != 0,
+        .contradicted = (record.bytes[AT_FLAGS] & CONTRADICTED) != 0,
         .no_recheck = (record.bytes[AT_FLAGS] & NO_RECHECK) != 0,
         .price_max = gm_load_u64(record.bytes + AT_PRICE),
         .redo_ppm = gm_load_u64(record.bytes + AT_REDO),

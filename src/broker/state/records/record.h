@@ -24,8 +24,8 @@ struct gm_broker_job_record {
     bool found;
     bool owned; /* by the key that was asked about */
     bool cancelled;
-    bool contested;  /* and a result was left unpaid, because a second run differed */
-    bool no_recheck; /* it keeps its doubtful weights */
+    bool contradicted; /* and a result was left unpaid, because a second run differed */
+    bool no_recheck;   /* it keeps its doubtful weights */
     uint64_t price_max, redo_ppm;
 };
 

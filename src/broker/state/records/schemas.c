@@ -282,28 +282,24 @@ static const struct gm_schema_field payout_fields[] = {
 #define WORKER(...) GM_SCHEMA_FIELD(struct gm_broker_worker, __VA_ARGS__)
 
 static const struct gm_schema_field pay_fields[] = {
-    WORKER(0, purse.escrow.day, UINT),
-    WORKER(1, purse.escrow.released, UINT),
-    WORKER(2, purse.escrow.voided, UINT),
-    WORKER(3, purse.pay_rest, UINT),
-    WORKER(4, purse.fee_rest, UINT),
-    WORKER(5, purse.paid_flops, UINT),
-    WORKER(6, accepted, UINT),
-    GM_SCHEMA_END,
+    WORKER(0, pay.escrow.day, UINT),    WORKER(1, pay.escrow.released, UINT),
+    WORKER(2, pay.escrow.voided, UINT), WORKER(3, pay.pay_rest, UINT),
+    WORKER(4, pay.fee_rest, UINT),      WORKER(5, pay.paid_flops, UINT),
+    WORKER(6, accepted, UINT),          GM_SCHEMA_END,
 };
 
 static const struct gm_schema_field stake_fields[] = {
-    WORKER(0, bond.notice_nano, UINT),
-    WORKER(1, bond.notice_day, UINT),
-    WORKER(2, bond.wanted_nano, UINT),
+    WORKER(0, stake.notice_nano, UINT),
+    WORKER(1, stake.notice_day, UINT),
+    WORKER(2, stake.wanted_nano, UINT),
     GM_SCHEMA_END,
 };
 
 static const struct gm_schema_field income_fields[] = {
-    WORKER(0, purse.income.unix_s, UINT),
-    WORKER(1, purse.income.released_nano, UINT),
-    WORKER(2, purse.income.fee_nano, UINT),
-    WORKER(3, purse.income.nano, UINTS, .spliced = true),
+    WORKER(0, pay.income.unix_s, UINT),
+    WORKER(1, pay.income.released_nano, UINT),
+    WORKER(2, pay.income.fee_nano, UINT),
+    WORKER(3, pay.income.nano, UINTS, .spliced = true),
     GM_SCHEMA_END,
 };
 
@@ -312,14 +308,14 @@ static bool worker_has_pay(const void *record)
 {
     static const uint64_t none[2][GM_SLOTS_MAX][2];
     const struct gm_broker_worker *worker = record;
-    return worker->purse.paid_flops != 0 || worker->accepted != 0 || worker->payout_count > 0 ||
-           worker->bond.notice_day != 0 ||
+    return worker->pay.paid_flops != 0 || worker->accepted != 0 || worker->payout_count > 0 ||
+           worker->stake.notice_day != 0 ||
            memcmp(worker->tensor_flops_per_s, none, sizeof none) != 0;
 }
 
 static bool worker_has_income(const void *record)
 {
-    return ((const struct gm_broker_worker *)record)->purse.income.unix_s != 0;
+    return ((const struct gm_broker_worker *)record)->pay.income.unix_s != 0;
 }
 
 static void held_put(const struct gm_schema_field *field, const void *record, struct gm_buf *out)
@@ -361,8 +357,8 @@ const struct gm_schema_field gm_broker_worker_fields[] = {
            GM_SCHEMA_LIST(struct gm_broker_worker, proven, proven_count)),
     WORKER(12, escrow.day, UINT, .optional = true, .kept = gm_schema_always),
     WORKER(13, escrow.largest, UINTS, .optional = true, .kept = gm_schema_always),
-    WORKER(14, purse.escrow.held, UINTS, .optional = true, .kept = worker_has_pay),
-    WORKER(15, purse.escrow.largest, UINTS, .optional = true, .kept = worker_has_pay),
+    WORKER(14, pay.escrow.held, UINTS, .optional = true, .kept = worker_has_pay),
+    WORKER(15, pay.escrow.largest, UINTS, .optional = true, .kept = worker_has_pay),
     GM_SCHEMA_GROUP(16, "pay", pay_fields, .optional = true, .kept = worker_has_pay),
     WORKER(17, tensor_flops_per_s[0], UINTS, .optional = true),
     WORKER(18, payouts, &gm_schema_list, .items = payout_fields, .optional = true,

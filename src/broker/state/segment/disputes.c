@@ -6,7 +6,7 @@
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 
-/* A broker that was down gives the sides this part of a round's time to find it again. */
+/* A broker that was down gives the sides this part of a stage's time to find it again. */
 enum { RESTART_PART = 168 };
 
 struct gm_broker_segment *gm_broker_dispute_of(const struct gm_broker_job *job,
@@ -25,7 +25,7 @@ struct gm_broker_segment *gm_broker_rerun_dispute(const struct gm_broker_job *jo
 {
     for (size_t i = 0; rerun->plan.purpose == GM_SEGMENT_DISPUTE && i < job->segments.count; i++) {
         struct gm_broker_segment *second = job->segments.at[i];
-        if (second->contest.round != 0 && gm_broker_id_equal(&second->lease->id, &rerun->other))
+        if (second->comparison.asked != 0 && gm_broker_id_equal(&second->lease->id, &rerun->other))
             return second;
     }
     return NULL;
@@ -49,7 +49,7 @@ struct gm_broker_segment *gm_broker_dispute_rerun(const struct gm_broker_job *jo
     return NULL;
 }
 
-/* The queries of earlier rounds are removed. */
+/* The queries of earlier stages are removed. */
 struct gm_broker_segment *gm_broker_dispute_answer(const struct gm_broker_job *job,
                                                    const struct gm_broker_segment *dispute,
                                                    uint64_t side)
@@ -66,27 +66,27 @@ bool gm_broker_dispute_expired(const struct gm_broker *broker,
                                const struct gm_broker_segment *dispute)
 {
     const struct gm_broker_time now = broker->event->now;
-    return now.unix_ms > dispute->contest.round_unix_ms + broker->config.dispute_ms &&
+    return now.unix_ms > dispute->comparison.asked_unix_ms + broker->config.dispute_ms &&
            now.mono_ms - broker->loaded_mono_ms > broker->config.dispute_ms / RESTART_PART;
 }
 
 /* Or new keys could have it run steps again at no cost of their own. */
-bool gm_broker_dispute_summons(const struct gm_broker *broker, const struct gm_broker_job *job,
-                               struct gm_broker_segment *dispute, uint64_t side)
+bool gm_broker_dispute_calls_for(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                 struct gm_broker_segment *dispute, uint64_t side)
 {
-    return side == 1 || dispute->contest.round != GM_QUERY_TRACE ||
-           gm_broker_dispute_run(broker, dispute, 0)->contest.doubted ||
+    return side == 1 || dispute->comparison.asked != GM_QUERY_TRACE ||
+           gm_broker_dispute_run(broker, dispute, 0)->comparison.doubted ||
            gm_broker_dispute_answer(job, dispute, 1) != NULL;
 }
 
 int gm_broker_dispute_side_due(const struct gm_broker *broker, const struct gm_broker_job *job,
                                struct gm_broker_segment *run, const struct gm_key_public *key)
 {
-    if (run->contest.round == 0 || gm_broker_dispute_expired(broker, run))
+    if (run->comparison.asked == 0 || gm_broker_dispute_expired(broker, run))
         return -1;
     for (uint32_t side = 0; side < 2; side++) {
         if (gm_key_public_equal(&gm_broker_dispute_run(broker, run, side)->lease->key, key) &&
-            gm_broker_dispute_summons(broker, job, run, side) &&
+            gm_broker_dispute_calls_for(broker, job, run, side) &&
             gm_broker_dispute_rerun(job, run, side) == NULL &&
             gm_broker_dispute_answer(job, run, side) == NULL)
             return (int)side;

@@ -17,19 +17,19 @@ struct gm_broker_segment *gm_broker_rerun_dispute(const struct gm_broker_job *jo
 /* The run that a side has to stand by. */
 struct gm_broker_segment *gm_broker_dispute_run(const struct gm_broker *broker,
                                                 struct gm_broker_segment *dispute, uint64_t side);
-/* The side's rerun whose lease is open, and the one that has answered this round; NULL: none. */
+/* The side's rerun whose lease is open, and the one that has answered this stage; NULL: none. */
 struct gm_broker_segment *gm_broker_dispute_rerun(const struct gm_broker_job *job,
                                                   const struct gm_broker_segment *dispute,
                                                   uint64_t side);
 struct gm_broker_segment *gm_broker_dispute_answer(const struct gm_broker_job *job,
                                                    const struct gm_broker_segment *dispute,
                                                    uint64_t side);
-/* The round's deadline has passed. */
+/* The stage's deadline has passed. */
 bool gm_broker_dispute_expired(const struct gm_broker *broker,
                                const struct gm_broker_segment *dispute);
 /* The first worker has to answer only once the challenger has, unless its segment is in doubt. */
-bool gm_broker_dispute_summons(const struct gm_broker *broker, const struct gm_broker_job *job,
-                               struct gm_broker_segment *dispute, uint64_t side);
+bool gm_broker_dispute_calls_for(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                 struct gm_broker_segment *dispute, uint64_t side);
 /* The side for which this key needs a rerun now, or -1; also if `run` is in no dispute. */
 int gm_broker_dispute_side_due(const struct gm_broker *broker, const struct gm_broker_job *job,
                                struct gm_broker_segment *run, const struct gm_key_public *key);

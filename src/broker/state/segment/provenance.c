@@ -16,14 +16,6 @@ static uint64_t bit_of(uint32_t step)
     return (uint64_t)1 << step % STEPS;
 }
 
-static uint32_t bits_count(uint64_t bits)
-{
-    uint32_t count = 0;
-    for (; bits != 0; bits &= bits - 1)
-        count++;
-    return count;
-}
-
 /* ---- blocks ---- */
 
 static int compare_block(const void *key, const void *element)
@@ -77,7 +69,8 @@ static enum gm_status author_get(struct gm_broker_provenance *block,
 static void doubtful_set(struct gm_broker_job *job, struct gm_broker_provenance *block,
                          uint64_t steps)
 {
-    job->doubtful_steps += bits_count(steps) - bits_count(block->doubtful);
+    job->doubtful_steps +=
+        (uint32_t)__builtin_popcountll(steps) - (uint32_t)__builtin_popcountll(block->doubtful);
     block->doubtful = steps;
 }
 
@@ -206,8 +199,8 @@ struct gm_broker_doubted gm_broker_provenance_distrust(const struct gm_broker *b
             if ((key != NULL && !gm_key_public_equal(&author->key, key)) ||
                 !is_distrusted(broker, author))
                 continue;
-            doubted.computed += bits_count(author->computed);
-            doubted.unverified += bits_count(author->unverified);
+            doubted.computed += (uint32_t)__builtin_popcountll(author->computed);
+            doubted.unverified += (uint32_t)__builtin_popcountll(author->unverified);
             if (author->unverified == 0)
                 continue;
             doubtful_set(job, block, block->doubtful | author->unverified);
@@ -273,7 +266,7 @@ uint32_t gm_broker_provenance_count(const struct gm_broker_job *job, enum gm_bro
         const struct gm_broker_provenance *block = job->provenance[i];
         const uint64_t before = block->number == from / STEPS ? bit_of(from) - 1 : 0;
         const uint64_t within = block->number == end / STEPS ? bit_of(end) - 1 : UINT64_MAX;
-        count += bits_count(steps_of(block, which) & within & ~before);
+        count += (uint32_t)__builtin_popcountll(steps_of(block, which) & within & ~before);
     }
     return count;
 }

@@ -26,7 +26,7 @@ enum gm_status gm_broker_provenance_single(struct gm_broker_job *job, uint32_t s
 /* `stale`: because the state before the step was replaced. */
 enum gm_status gm_broker_provenance_doubt(struct gm_broker_job *job, uint32_t step,
                                           bool stale) GM_MUST_USE;
-/* Whoever contradicted the step has lost. A stale one stays in doubt. */
+/* The run that contradicted the step has lost. A stale one stays in doubt. */
 enum gm_status gm_broker_provenance_undoubt(struct gm_broker_job *job, uint32_t step) GM_MUST_USE;
 /* For a new job that goes on from the weights of another. */
 enum gm_status gm_broker_provenance_copy(struct gm_broker_job *job,

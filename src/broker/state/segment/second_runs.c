@@ -84,7 +84,8 @@ bool gm_broker_may_confirm(const struct gm_broker *broker, const struct gm_broke
            gm_broker_second_counts(broker, job, segment, second);
 }
 
-bool gm_broker_run_contested(const struct gm_broker_job *job, const struct gm_broker_segment *run)
+bool gm_broker_run_contradicted(const struct gm_broker_job *job,
+                                const struct gm_broker_segment *run)
 {
     const bool first = run->plan.purpose == GM_SEGMENT_TRAIN;
     for (size_t i = 0; i < job->segments.count; i++) {
@@ -136,7 +137,7 @@ const struct gm_broker_segment *gm_broker_twin_at(const struct gm_broker_job *jo
 {
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *run = job->segments.at[i];
-        if (gm_broker_is_twin(job, run) && run->plan.first + run->contest.matched <= step &&
+        if (gm_broker_is_twin(job, run) && run->plan.first + run->comparison.matched <= step &&
             step < gm_broker_run_reach(run))
             return run;
     }
@@ -155,7 +156,7 @@ bool gm_broker_segment_on_record(const struct gm_broker_job *job,
 {
     const uint32_t end = gm_broker_segment_end(segment);
     if (!gm_broker_unit(job)->chained)
-        return !segment->contest.doubted;
+        return !segment->comparison.doubted;
     for (uint32_t step = segment->plan.first; job->recipe.fed && step < end; step++) {
         if (!gm_broker_fed_on_record(job, segment, step))
             return false;

@@ -28,7 +28,8 @@ bool gm_broker_may_confirm(const struct gm_broker *broker, const struct gm_broke
                            const struct gm_broker_segment *segment,
                            const struct gm_broker_segment *second);
 /* Whether some run on the other side differs from this one, and that has yet to be disputed. */
-bool gm_broker_run_contested(const struct gm_broker_job *job, const struct gm_broker_segment *run);
+bool gm_broker_run_contradicted(const struct gm_broker_job *job,
+                                const struct gm_broker_segment *run);
 /* Whether a second run of the segment should be leased now. */
 bool gm_broker_second_wanted(const struct gm_broker *broker, const struct gm_broker_job *job,
                              const struct gm_broker_segment *segment);

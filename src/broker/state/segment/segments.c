@@ -403,16 +403,16 @@ static const struct gm_schema_field query_fields[] = {
     QUERY(6, commit, &gm_broker_blob_type), GM_SCHEMA_END,
 };
 
-static const struct gm_schema_field contest_items[] = {
-    SEGMENT(0, contest.matched, &gm_schema_uint, .max = GM_SEGMENT_STEPS_MAX),
-    SEGMENT(1, contest.doubted, &gm_schema_uint),
-    SEGMENT(2, contest.round, &gm_schema_uint, .max = GM_QUERY_TILE),
-    SEGMENT(3, contest.place.task, &gm_schema_uint),
-    SEGMENT(4, contest.place.node, &gm_schema_uint),
-    SEGMENT(5, contest.place.output, &gm_schema_uint),
-    SEGMENT(6, contest.place.chunk, &gm_schema_uint),
-    SEGMENT(7, contest.round_unix_ms, &gm_schema_uint),
-    SEGMENT(8, contest.trace, &gm_schema_bytes),
+static const struct gm_schema_field comparison_items[] = {
+    SEGMENT(0, comparison.matched, &gm_schema_uint, .max = GM_SEGMENT_STEPS_MAX),
+    SEGMENT(1, comparison.doubted, &gm_schema_uint),
+    SEGMENT(2, comparison.asked, &gm_schema_uint, .max = GM_QUERY_TILE),
+    SEGMENT(3, comparison.place.task, &gm_schema_uint),
+    SEGMENT(4, comparison.place.node, &gm_schema_uint),
+    SEGMENT(5, comparison.place.output, &gm_schema_uint),
+    SEGMENT(6, comparison.place.chunk, &gm_schema_uint),
+    SEGMENT(7, comparison.asked_unix_ms, &gm_schema_uint),
+    SEGMENT(8, comparison.trace, &gm_schema_bytes),
     GM_SCHEMA_END,
 };
 
@@ -421,9 +421,9 @@ static bool has_next(const void *record)
     return gm_feed_exists(&((const struct gm_broker_segment *)record)->next.fed.feed);
 }
 
-static const struct gm_schema_field contest_fields[] = {
-    GM_SCHEMA_GROUP(GM_BROKER_LEASE_SEGMENT_KEY + 1, "contest", contest_items, .optional = true),
-    SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 2, contested, &gm_schema_uint, .optional = true),
+static const struct gm_schema_field comparison_fields[] = {
+    GM_SCHEMA_GROUP(GM_BROKER_LEASE_SEGMENT_KEY + 1, "contest", comparison_items, .optional = true),
+    SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 2, contradicted, &gm_schema_uint, .optional = true),
     SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 3, part_paid, &gm_schema_uint, .optional = true),
     SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 4, next, &gm_broker_fed_type, .optional = true,
             .kept = has_next),
@@ -432,7 +432,7 @@ static const struct gm_schema_field contest_fields[] = {
 
 size_t gm_broker_segment_pairs(const struct gm_broker_segment *segment)
 {
-    return 1 + gm_schema_pairs_count(contest_fields, segment);
+    return 1 + gm_schema_pairs_count(comparison_fields, segment);
 }
 
 void gm_broker_segment_encode(const struct gm_broker_segment *segment, struct gm_buf *out)
@@ -443,7 +443,7 @@ void gm_broker_segment_encode(const struct gm_broker_segment *segment, struct gm
     gm_schema_items_put(segment_fields, segment, out);
     for (size_t i = 0; i < segment->query_count; i++)
         gm_schema_items_put(query_fields, &segment->queries[i], out);
-    gm_schema_pairs_put(contest_fields, segment, out);
+    gm_schema_pairs_put(comparison_fields, segment, out);
 }
 
 enum gm_status gm_broker_segment_read(struct gm_broker *broker, struct gm_broker_lease *lease,
@@ -462,7 +462,7 @@ enum gm_status gm_broker_segment_read(struct gm_broker *broker, struct gm_broker
         GM_TRY(gm_schema_items_read(query_fields, query, r));
     }
     GM_TRY(gm_cbor_end(r));
-    return gm_schema_pairs_read(contest_fields, segment, r);
+    return gm_schema_pairs_read(comparison_fields, segment, r);
 }
 
 struct block {

@@ -36,13 +36,13 @@ enum gm_broker_second_run {
 };
 
 /* What comparing two runs has found so far. */
-struct gm_broker_contest {
+struct gm_broker_comparison {
     uint64_t matched; /* of a second run: its first steps that adopted segments agree with */
     uint64_t doubted; /* of a segment; 1: the job computes its steps again */
     /* Of a second run in dispute: what both sides are asked, and since when. */
-    uint64_t round; /* enum gm_query_kind */
+    uint64_t asked; /* enum gm_query_kind */
     struct gm_query_place place;
-    uint64_t round_unix_ms;
+    uint64_t asked_unix_ms;
     struct gm_hash trace; /* of either side: what its first rerun gave for the disputed step */
 };
 
@@ -74,7 +74,7 @@ struct gm_broker_segment {
     /* TRAIN: the segment whose state it began from, before that had arrived; REPLAY: the one that
        it was leased for, or that it disputes; DISPUTE: that second run, until the dispute ends. */
     struct gm_broker_id other;
-    struct gm_broker_contest contest;
+    struct gm_broker_comparison comparison;
     struct gm_broker_text encoding;
     struct gm_segment plan; /* points into the encoding */
     struct gm_buf links;    /* one for each committed step */
@@ -86,8 +86,8 @@ struct gm_broker_segment {
     struct gm_broker_query *queries;
     size_t query_count, query_capacity;
     struct gm_broker_lease *lease;
-    bool contested; /* it was told to finish because another run differed */
-    bool part_paid; /* a trusted worker has the pay for a replay of it that ended early */
+    bool contradicted; /* it was told to finish because another run differed */
+    bool part_paid;    /* a trusted worker has the pay for a replay of it that ended early */
 
     /* Of this process only. */
     uint32_t stored_count;        /* links in the store */

@@ -121,8 +121,8 @@ static struct gm_hash rig_finish(struct rig *rig, struct bench_job *job)
     cr_assert_eq(gm_local_write_model(rig->local, gm_folder_path(&job->folder, "model.safetensors"),
                                       &hash, &err),
                  GM_OK, "%s", err.text);
-    for (uint32_t i = 0; rig->local->replicas != NULL && i < rig->placement.used_count; i++)
-        cr_assert_gt(gm_replicas_shard_count(rig->local->replicas, i), 0);
+    for (uint32_t i = 0; rig->local->parallel != NULL && i < rig->placement.used_count; i++)
+        cr_assert_gt(gm_data_parallel_shard_count(rig->local->parallel, i), 0);
     rig_close(rig);
     return hash;
 }
@@ -131,7 +131,7 @@ static struct gm_hash hash_alone(struct bench_job *job, const struct gm_composed
 {
     struct rig rig;
     rig_open(&rig, composed, 1, NULL);
-    cr_assert_null(rig.local->replicas);
+    cr_assert_null(rig.local->parallel);
     return rig_finish(&rig, job);
 }
 

@@ -1,4 +1,4 @@
-#include "broker/server/store/ledger_replica.h"
+#include "broker/server/store/ledger_mirror.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -68,7 +68,7 @@ static enum gm_status place_add(void *ctx, const struct gm_entry *entry, struct 
 }
 
 /* From where it ends, out of the store that has all of it. */
-static enum gm_status log_go_on(struct gm_broker_ledger_replica *second, struct gm_error *err)
+static enum gm_status log_go_on(struct gm_broker_ledger_mirror *second, struct gm_error *err)
 {
     uint64_t end;
     GM_TRY(gm_broker_ledger_next(second->store, &end, err));
@@ -90,7 +90,7 @@ static enum gm_status hash_take(void *ctx, const struct gm_entry *entry, struct 
 }
 
 /* The newest leaf that is there is ours: so are all before it, which the next one signs with it. */
-static enum gm_status log_check(struct gm_broker_ledger_replica *second, struct gm_error *err)
+static enum gm_status log_check(struct gm_broker_ledger_mirror *second, struct gm_error *err)
 {
     const uint64_t size = gm_log_writer_size(second->writer);
     struct gm_hash theirs, ours = {{0}};
@@ -111,7 +111,7 @@ static enum gm_status log_check(struct gm_broker_ledger_replica *second, struct 
         second->folder, (unsigned long long)size, (unsigned long long)end);
 }
 
-static enum gm_status log_open(struct gm_broker_ledger_replica *second, struct gm_error *err)
+static enum gm_status log_open(struct gm_broker_ledger_mirror *second, struct gm_error *err)
 {
     GM_TRY(gm_log_writer_open(second->folder, &second->writer, err));
     enum gm_status status = log_check(second, err);
@@ -127,7 +127,7 @@ static enum gm_status log_open(struct gm_broker_ledger_replica *second, struct g
 /* ---- the thread ---- */
 
 /* In one transaction: a part of a step would leave accounts that do not add up. */
-static enum gm_status entries_store(struct gm_broker_ledger_replica *second,
+static enum gm_status entries_store(struct gm_broker_ledger_mirror *second,
                                     const struct gm_buf *buf, struct gm_error *err)
 {
     size_t count = 0;
@@ -147,7 +147,7 @@ static enum gm_status entries_store(struct gm_broker_ledger_replica *second,
 }
 
 /* All that came; it stays until it is stored, and storing it twice changes nothing. */
-static enum gm_status batch_write(struct gm_broker_ledger_replica *second, struct gm_buf *batch,
+static enum gm_status batch_write(struct gm_broker_ledger_mirror *second, struct gm_buf *batch,
                                   struct gm_error *err)
 {
     GM_TRY(entries_store(second, batch, err));
@@ -165,7 +165,7 @@ static enum gm_status batch_write(struct gm_broker_ledger_replica *second, struc
 
 /* True: nothing more will come. *syncs is the number of those that the last batch has served, and
    becomes that of this one. */
-static bool batch_take(struct gm_broker_ledger_replica *second, struct gm_buf *batch,
+static bool batch_take(struct gm_broker_ledger_mirror *second, struct gm_buf *batch,
                        uint64_t wait_ms, uint64_t *syncs)
 {
     struct timespec until;
@@ -189,7 +189,7 @@ static bool batch_take(struct gm_broker_ledger_replica *second, struct gm_buf *b
 
 static void *second_thread(void *context)
 {
-    struct gm_broker_ledger_replica *second = context;
+    struct gm_broker_ledger_mirror *second = context;
     struct gm_buf batch;
     uint64_t wait_ms = WAIT_MS, syncs = 0;
     gm_buf_init(&batch, SIZE_MAX);
@@ -224,7 +224,7 @@ static enum gm_status files_protect(const char *path, struct gm_error *err)
     return GM_OK;
 }
 
-static enum gm_status places_level(struct gm_broker_ledger_replica *second, struct gm_store *store,
+static enum gm_status places_level(struct gm_broker_ledger_mirror *second, struct gm_store *store,
                                    bool *restored, struct gm_error *err)
 {
     char *path = gm_path_join(second->folder, "ledger.db");
@@ -244,12 +244,12 @@ static enum gm_status places_level(struct gm_broker_ledger_replica *second, stru
     return gm_broker_ledger_copy(store, second->store, false, &copied, err);
 }
 
-enum gm_status gm_broker_ledger_replica_open(struct gm_broker_ledger_replica *second,
-                                             const char *folder, struct gm_store *store,
-                                             const struct gm_log *log, bool *restored,
-                                             struct gm_error *err)
+enum gm_status gm_broker_ledger_mirror_open(struct gm_broker_ledger_mirror *second,
+                                            const char *folder, struct gm_store *store,
+                                            const struct gm_log *log, bool *restored,
+                                            struct gm_error *err)
 {
-    *second = (struct gm_broker_ledger_replica){.folder = folder, .log = log};
+    *second = (struct gm_broker_ledger_mirror){.folder = folder, .log = log};
     *restored = false;
     GM_TRY(gm_dir_make(folder, 0755, err));
     GM_TRY(places_level(second, store, restored, err));
@@ -262,8 +262,8 @@ enum gm_status gm_broker_ledger_replica_open(struct gm_broker_ledger_replica *se
     return GM_OK;
 }
 
-void gm_broker_ledger_replica_put(struct gm_broker_ledger_replica *second,
-                                  const struct gm_entry *entries, size_t count)
+void gm_broker_ledger_mirror_put(struct gm_broker_ledger_mirror *second,
+                                 const struct gm_entry *entries, size_t count)
 {
     if (!second->started)
         return;
@@ -277,7 +277,7 @@ void gm_broker_ledger_replica_put(struct gm_broker_ledger_replica *second,
     (void)pthread_mutex_unlock(&second->lock);
 }
 
-void gm_broker_ledger_replica_sync(struct gm_broker_ledger_replica *second)
+void gm_broker_ledger_mirror_sync(struct gm_broker_ledger_mirror *second)
 {
     enum { SYNC_MS = 5000 };
     struct timespec until;
@@ -293,7 +293,7 @@ void gm_broker_ledger_replica_sync(struct gm_broker_ledger_replica *second)
     (void)pthread_mutex_unlock(&second->lock);
 }
 
-void gm_broker_ledger_replica_close(struct gm_broker_ledger_replica *second)
+void gm_broker_ledger_mirror_close(struct gm_broker_ledger_mirror *second)
 {
     if (second->started) {
         (void)pthread_mutex_lock(&second->lock);
@@ -307,5 +307,5 @@ void gm_broker_ledger_replica_close(struct gm_broker_ledger_replica *second)
     }
     gm_log_writer_close(second->writer);
     gm_store_close(second->store);
-    *second = (struct gm_broker_ledger_replica){0};
+    *second = (struct gm_broker_ledger_mirror){0};
 }

@@ -1,8 +1,8 @@
-/* The ledger's replica: a second store with all of the ledger's entries, and the transparency log
+/* The ledger's mirror: a second store with all of the ledger's entries, and the transparency log
    beside it (log/writer.h). Nothing is signed there before it is in both. A broker that was
    restored from an older copy gets from there what it lacks, before it pays anybody. */
-#ifndef GM_BROKER_SERVER_STORE_LEDGER_REPLICA_H
-#define GM_BROKER_SERVER_STORE_LEDGER_REPLICA_H
+#ifndef GM_BROKER_SERVER_STORE_LEDGER_MIRROR_H
+#define GM_BROKER_SERVER_STORE_LEDGER_MIRROR_H
 
 #include <pthread.h>
 #include <stdatomic.h>
@@ -12,7 +12,7 @@
 #include "broker/server/store/store.h"
 #include "log/writer.h"
 
-struct gm_broker_ledger_replica {
+struct gm_broker_ledger_mirror {
     const char *folder; /* not owned */
     const struct gm_log *log;
     struct gm_store *store;
@@ -29,17 +29,17 @@ struct gm_broker_ledger_replica {
 
 /* Opens the folder, and brings the two places level: `store` is the broker's, which may be read
    anew when *restored is true. GM_UNTRUSTED: the transparency log tells of another history. */
-enum gm_status gm_broker_ledger_replica_open(struct gm_broker_ledger_replica *second,
-                                             const char *folder, struct gm_store *store,
-                                             const struct gm_log *log, bool *restored,
-                                             struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_broker_ledger_mirror_open(struct gm_broker_ledger_mirror *second,
+                                            const char *folder, struct gm_store *store,
+                                            const struct gm_log *log, bool *restored,
+                                            struct gm_error *err) GM_MUST_USE;
 /* What the broker's store has just taken. Any thread. */
-void gm_broker_ledger_replica_put(struct gm_broker_ledger_replica *second,
-                                  const struct gm_entry *entries, size_t count);
+void gm_broker_ledger_mirror_put(struct gm_broker_ledger_mirror *second,
+                                 const struct gm_entry *entries, size_t count);
 /* Waits until all that was put is written, or has failed to be, but for at most five seconds. */
-void gm_broker_ledger_replica_sync(struct gm_broker_ledger_replica *second);
+void gm_broker_ledger_mirror_sync(struct gm_broker_ledger_mirror *second);
 /* Writes what is left, and ends. Zeroed is allowed. */
-void gm_broker_ledger_replica_close(struct gm_broker_ledger_replica *second);
+void gm_broker_ledger_mirror_close(struct gm_broker_ledger_mirror *second);
 
 /* Copies what `to` lacks of the ledger; *copied is false where it lacks nothing. `restores`: `to`
    is a broker's store, whose jobs are then older than its ledger. */

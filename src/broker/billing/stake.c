@@ -1,4 +1,4 @@
-#include "broker/billing/bond.h"
+#include "broker/billing/stake.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -28,9 +28,9 @@ static uint64_t today(const struct gm_broker *broker)
     return broker->event->now.unix_ms / GM_DAY_MS;
 }
 
-static struct gm_account bond_of(const struct gm_broker_worker *worker)
+static struct gm_account stake_of(const struct gm_broker_worker *worker)
 {
-    return gm_account_make(GM_ACCOUNT_BOND, worker->key.bytes);
+    return gm_account_make(GM_ACCOUNT_STAKE, worker->key.bytes);
 }
 
 /* ---- in and out ---- */
@@ -38,17 +38,17 @@ static struct gm_account bond_of(const struct gm_broker_worker *worker)
 static enum gm_status notice_give(struct gm_broker *broker, struct gm_broker_worker *worker,
                                   uint64_t nano)
 {
-    const uint64_t there = gm_broker_balance(broker, bond_of(worker));
+    const uint64_t there = gm_broker_balance(broker, stake_of(worker));
     if (there < nano)
         return gm_broker_credits_lack(broker, NULL, there, nano);
-    worker->bond.notice_nano = nano;
-    worker->bond.notice_day = today(broker);
+    worker->stake.notice_nano = nano;
+    worker->stake.notice_day = today(broker);
     gm_broker_mark_set(&worker->mark);
     GM_TRY(gm_broker_request_record(broker));
     return gm_broker_ok(broker);
 }
 
-enum gm_status gm_broker_bond_ask(struct gm_broker *broker, const struct gm_msg_bond *ask)
+enum gm_status gm_broker_stake_ask(struct gm_broker *broker, const struct gm_msg_bond *ask)
 {
     static const struct gm_broker_id none;
     struct gm_broker_worker *worker = gm_broker_worker_find(broker, &broker->event->peer);
@@ -61,7 +61,7 @@ enum gm_status gm_broker_bond_ask(struct gm_broker *broker, const struct gm_msg_
         return gm_broker_refuse(broker, GM_REFUSED,
                                 "this key is banned, so its stake cannot change; gradmill account "
                                 "says when it is slashed");
-    if (worker == NULL || worker->purse.paid_flops == 0)
+    if (worker == NULL || worker->pay.paid_flops == 0)
         return gm_broker_refuse(
             broker, GM_REFUSED,
             "only a key that has earned credits on this broker can put up a stake");
@@ -69,13 +69,13 @@ enum gm_status gm_broker_bond_ask(struct gm_broker *broker, const struct gm_msg_
         return notice_give(broker, worker, ask->nano);
     const struct gm_account free_account = gm_broker_account_free(broker, &worker->key);
     const uint64_t there = gm_broker_balance(broker, free_account);
-    if (gm_terms_rebate_ppm(broker->config.bond_ppm, broker->config.burn_ppm) == 0)
+    if (gm_terms_rebate_ppm(broker->config.stake_ppm, broker->config.burn_ppm) == 0)
         return gm_broker_refuse(broker, GM_REFUSED,
                                 "this broker's terms give no fee rebate for a stake");
     if (there < ask->nano)
         return gm_broker_credits_lack(broker, &worker->key, there, ask->nano);
     GM_TRY(
-        gm_broker_move(broker, GM_POSTING_BOND, free_account, bond_of(worker), ask->nano, &none));
+        gm_broker_move(broker, GM_POSTING_STAKE, free_account, stake_of(worker), ask->nano, &none));
     GM_TRY(gm_broker_request_record(broker));
     return gm_broker_ok(broker);
 }
@@ -84,21 +84,21 @@ enum gm_status gm_broker_bond_ask(struct gm_broker *broker, const struct gm_msg_
 static enum gm_status notice_end(struct gm_broker *broker, struct gm_broker_worker *worker)
 {
     static const struct gm_broker_id none;
-    const uint64_t there = gm_broker_balance(broker, bond_of(worker));
-    const uint64_t nano = worker->bond.notice_nano < there ? worker->bond.notice_nano : there;
-    if (worker->banned || worker->bond.notice_nano == 0 ||
-        today(broker) < worker->bond.notice_day + NOTICE_DAYS)
+    const uint64_t there = gm_broker_balance(broker, stake_of(worker));
+    const uint64_t nano = worker->stake.notice_nano < there ? worker->stake.notice_nano : there;
+    if (worker->banned || worker->stake.notice_nano == 0 ||
+        today(broker) < worker->stake.notice_day + NOTICE_DAYS)
         return GM_OK;
-    worker->bond.notice_nano = 0;
+    worker->stake.notice_nano = 0;
     gm_broker_mark_set(&worker->mark);
-    return gm_broker_move(broker, GM_POSTING_BOND, bond_of(worker),
+    return gm_broker_move(broker, GM_POSTING_STAKE, stake_of(worker),
                           gm_broker_account_free(broker, &worker->key), nano, &none);
 }
 
-void gm_broker_bond_tell(const struct gm_broker *broker, const struct gm_broker_worker *worker,
-                         char *text, size_t size_bytes)
+void gm_broker_stake_tell(const struct gm_broker *broker, const struct gm_broker_worker *worker,
+                          char *text, size_t size_bytes)
 {
-    const uint64_t there = gm_broker_balance(broker, bond_of(worker));
+    const uint64_t there = gm_broker_balance(broker, stake_of(worker));
     const size_t length = strlen(text);
     const char *currency = broker->config.currency;
     char day[GM_TEXT_SIZE_CHARS];
@@ -108,15 +108,15 @@ void gm_broker_bond_tell(const struct gm_broker *broker, const struct gm_broker_
         (void)snprintf(text + length, size_bytes - length,
                        "%sa stake of %s, which is slashed on %s", length > 0 ? "; " : "",
                        GM_MONEY(there, currency),
-                       gm_text_from_day(day, worker->bond.notice_day + DEBT_DAYS));
-    else if (worker->bond.notice_nano == 0)
+                       gm_text_from_day(day, worker->stake.notice_day + DEBT_DAYS));
+    else if (worker->stake.notice_nano == 0)
         (void)snprintf(text + length, size_bytes - length, "%sa stake of %s",
                        length > 0 ? "; " : "", GM_MONEY(there, currency));
     else
         (void)snprintf(text + length, size_bytes - length,
                        "%sa stake of %s, of which %s are returned on %s", length > 0 ? "; " : "",
-                       GM_MONEY(there, currency), GM_MONEY(worker->bond.notice_nano, currency),
-                       gm_text_from_day(day, worker->bond.notice_day + NOTICE_DAYS));
+                       GM_MONEY(there, currency), GM_MONEY(worker->stake.notice_nano, currency),
+                       gm_text_from_day(day, worker->stake.notice_day + NOTICE_DAYS));
 }
 
 /* ---- a share of the fee ---- */
@@ -126,14 +126,14 @@ static uint64_t part(uint64_t amount, uint64_t of, uint64_t whole)
     return whole == 0 ? 0 : of >= whole ? amount : (uint64_t)((wide)amount * of / whole);
 }
 
-/* Who trades with himself pays the fee on both sides of his pocket: what comes back must stay below
-   it, whatever he has put up. */
+/* A key that buys its own work must lose money, so the rebate stays below the fee, whatever its
+ * stake. */
 struct gm_broker_fee gm_broker_fee_split(const struct gm_broker_config *terms, uint64_t fee,
-                                         uint64_t freed, uint64_t held, uint64_t bond,
+                                         uint64_t freed, uint64_t held, uint64_t stake,
                                          uint64_t wanted)
 {
     const uint64_t burnt = part(fee, terms->burn_ppm, GM_PPM);
-    const uint64_t back = part(part(fee, terms->bond_ppm, GM_PPM), bond, held) +
+    const uint64_t back = part(part(fee, terms->stake_ppm, GM_PPM), stake, held) +
                           part(part(fee, terms->demand_ppm, GM_PPM), wanted, freed);
     return (struct gm_broker_fee){
         burnt, gm_u64_min(back, gm_u64_min(gm_u64_min(burnt, fee - burnt), fee / 2))};
@@ -142,20 +142,20 @@ struct gm_broker_fee gm_broker_fee_split(const struct gm_broker_config *terms, u
 struct gm_broker_fee gm_broker_fee_take(struct gm_broker *broker, struct gm_broker_worker *worker,
                                         uint64_t fee, uint64_t freed, uint64_t held)
 {
-    const uint64_t wanted = part(worker->bond.wanted_nano, freed, held);
-    const uint64_t there = gm_broker_balance(broker, bond_of(worker));
-    const uint64_t leaving = gm_u64_min(worker->bond.notice_nano, there);
-    worker->bond.wanted_nano -= wanted;
+    const uint64_t wanted = part(worker->stake.wanted_nano, freed, held);
+    const uint64_t there = gm_broker_balance(broker, stake_of(worker));
+    const uint64_t leaving = gm_u64_min(worker->stake.notice_nano, there);
+    worker->stake.wanted_nano -= wanted;
     return gm_broker_fee_split(&broker->config, fee, freed, held, there - leaving, wanted);
 }
 
 /* At twice the price all of it was. */
-void gm_broker_bond_wanted(const struct gm_broker *broker, struct gm_broker_worker *worker,
-                           uint64_t nano, uint64_t price)
+void gm_broker_stake_wanted(const struct gm_broker *broker, struct gm_broker_worker *worker,
+                            uint64_t nano, uint64_t price)
 {
     const uint64_t base = broker->config.price;
     if (broker->config.demand_ppm != 0 && price > base)
-        worker->bond.wanted_nano += part(nano, price - base, base);
+        worker->stake.wanted_nano += part(nano, price - base, base);
 }
 
 /* ---- a lie ---- */
@@ -201,20 +201,21 @@ enum gm_status gm_broker_debt_load(struct gm_broker *broker, const struct gm_ent
     return gm_schema_pairs_read(gm_broker_debt_fields, debt, r);
 }
 
-void gm_broker_bond_freeze(const struct gm_broker *broker, struct gm_broker_worker *worker)
+void gm_broker_stake_freeze(const struct gm_broker *broker, struct gm_broker_worker *worker)
 {
-    if (gm_broker_balance(broker, bond_of(worker)) == 0)
+    if (gm_broker_balance(broker, stake_of(worker)) == 0)
         return;
-    worker->bond.notice_day = today(broker); /* from here on, of its lie */
-    worker->bond.notice_nano = 0;
+    worker->stake.notice_day = today(broker); /* from here on, of its lie */
+    worker->stake.notice_nano = 0;
 }
 
-enum gm_status gm_broker_bond_owe(struct gm_broker *broker, const struct gm_broker_job *job,
-                                  uint64_t nano)
+enum gm_status gm_broker_stake_owe(struct gm_broker *broker, const struct gm_broker_job *job,
+                                   uint64_t nano)
 {
     struct gm_broker_debt *debt;
     const struct gm_broker_worker *liar = gm_broker_worker_find(broker, &job->recheck.liar);
-    if (nano == 0 || liar == NULL || !liar->banned || gm_broker_balance(broker, bond_of(liar)) == 0)
+    if (nano == 0 || liar == NULL || !liar->banned ||
+        gm_broker_balance(broker, stake_of(liar)) == 0)
         return GM_OK;
     const enum gm_status status = gm_broker_debt_add(broker, &liar->key, &job->id, &debt);
     if (status != GM_OK && status != GM_EXISTS)
@@ -232,7 +233,7 @@ static enum gm_status debt_pay(struct gm_broker *broker, const struct gm_broker_
     struct gm_broker_job *job = gm_broker_job_find(broker, &debt->job);
     const bool runs = job != NULL && job->state == GM_JOB_RUNNING;
     gm_broker_budget_repaid(job, nano);
-    return gm_broker_move(broker, GM_POSTING_AMENDS, bond_of(worker),
+    return gm_broker_move(broker, GM_POSTING_AMENDS, stake_of(worker),
                           runs ? gm_account_make(GM_ACCOUNT_JOB, debt->job.bytes)
                                : gm_broker_account_free(broker, &debt->owner),
                           nano, &debt->job);
@@ -253,15 +254,15 @@ static size_t debts_of(const struct gm_broker *broker, const struct gm_key_publi
     return count;
 }
 
-/* Who was harmed comes first, each in proportion where there is not enough. Half of what is left is
-   burnt, so that a lie costs its bond even where it did no harm; the other half stays the key's. */
-static enum gm_status bond_end(struct gm_broker *broker, struct gm_broker_worker *worker)
+/* The harmed buyers are paid first, in proportion if there is not enough. Half of what is left is
+   burnt, so that a lie costs stake even where it did no harm; the other half stays the key's. */
+static enum gm_status stake_end(struct gm_broker *broker, struct gm_broker_worker *worker)
 {
     static const struct gm_broker_id none;
-    const uint64_t there = gm_broker_balance(broker, bond_of(worker));
+    const uint64_t there = gm_broker_balance(broker, stake_of(worker));
     uint64_t owed = 0;
     size_t first;
-    if (!worker->banned || there == 0 || today(broker) < worker->bond.notice_day + DEBT_DAYS)
+    if (!worker->banned || there == 0 || today(broker) < worker->stake.notice_day + DEBT_DAYS)
         return GM_OK;
     const size_t count = debts_of(broker, &worker->key, &first);
     for (size_t i = 0; i < count; i++)
@@ -275,24 +276,24 @@ static enum gm_status bond_end(struct gm_broker *broker, struct gm_broker_worker
         gm_broker_mark_clear(&debt->mark);
         gm_mem_free(debt);
     }
-    const uint64_t left = gm_broker_balance(broker, bond_of(worker));
+    const uint64_t left = gm_broker_balance(broker, stake_of(worker));
     assert(there - left <= owed);
-    GM_TRY(gm_broker_move(broker, GM_POSTING_BURN, bond_of(worker),
+    GM_TRY(gm_broker_move(broker, GM_POSTING_BURN, stake_of(worker),
                           gm_account_make(GM_ACCOUNT_BURNT, NULL), left - left / 2, &none));
-    GM_TRY(gm_broker_move(broker, GM_POSTING_BOND, bond_of(worker),
+    GM_TRY(gm_broker_move(broker, GM_POSTING_STAKE, stake_of(worker),
                           gm_broker_account_free(broker, &worker->key), left / 2, &none));
-    assert(gm_broker_balance(broker, bond_of(worker)) == 0);
+    assert(gm_broker_balance(broker, stake_of(worker)) == 0);
     return GM_OK;
 }
 
-enum gm_status gm_broker_bonds_tick(struct gm_broker *broker)
+enum gm_status gm_broker_stakes_tick(struct gm_broker *broker)
 {
-    if (broker->ledger.bonds_day == today(broker))
+    if (broker->ledger.stakes_day == today(broker))
         return GM_OK;
-    broker->ledger.bonds_day = today(broker);
+    broker->ledger.stakes_day = today(broker);
     for (size_t i = 0; i < broker->worker_count; i++) {
         GM_TRY(notice_end(broker, broker->workers[i]));
-        GM_TRY(bond_end(broker, broker->workers[i]));
+        GM_TRY(stake_end(broker, broker->workers[i]));
     }
     return GM_OK;
 }

@@ -13,17 +13,17 @@ static bool is_engaged(const struct gm_runner *runner)
     return false;
 }
 
-/* Who finds nothing there either, as it may lack what the tasks need, stays longer each time. */
-bool gm_runner_desk_change(struct gm_runner *runner)
+/* A worker may lack what the tasks there need, so it stays longer after each move in vain. */
+bool gm_runner_partition_change(struct gm_runner *runner)
 {
-    const uint32_t desk = runner->desk;
+    const uint32_t partition = runner->partition;
     const uint64_t now_ns = gm_clock_monotonic_ns();
     const uint64_t stay_ns = ((uint64_t)STAY_MS * 1000000) << runner->vain_moves;
-    runner->desk = 0;
+    runner->partition = 0;
     if (now_ns - runner->moved_ns < stay_ns || is_engaged(runner))
         return false;
     runner->moved_ns = now_ns;
     runner->vain_moves += runner->vain_moves < VAIN_MAX;
-    gm_client_go(runner->config.client, desk);
+    gm_client_go(runner->config.client, partition);
     return true;
 }

@@ -7,7 +7,7 @@
 
 #include "broker/billing/ledger.h"
 #include "broker/server/backup/dry_run.h"
-#include "broker/server/store/ledger_replica.h"
+#include "broker/server/store/ledger_mirror.h"
 #include "broker/state/records/codec.h"
 #include "gm_folder.h"
 #include "log/books.h"
@@ -77,18 +77,18 @@ static struct count log_read(const char *folder)
     return count;
 }
 
-static void second_open(struct gm_broker_ledger_replica *second, const char *folder,
+static void second_open(struct gm_broker_ledger_mirror *second, const char *folder,
                         struct gm_desk *desk, bool *restored)
 {
     struct gm_error err = {.text = ""};
-    cr_assert_eq(gm_broker_ledger_replica_open(second, folder, desk->store, &quiet, restored, &err),
+    cr_assert_eq(gm_broker_ledger_mirror_open(second, folder, desk->store, &quiet, restored, &err),
                  GM_OK, "%s", err.text);
 }
 
 Test(second, an_older_copy_gets_back_what_it_lacks)
 {
     struct gm_desk desk;
-    struct gm_broker_ledger_replica second;
+    struct gm_broker_ledger_mirror second;
     const struct gm_folder folder = gm_folder_new();
     bool restored;
     gm_desk_init(&desk);
@@ -100,13 +100,13 @@ Test(second, an_older_copy_gets_back_what_it_lacks)
     struct gm_store *backup = copy_of(desk.store);
     for (uint8_t i = 2; i < 200; i++) {
         credit(&desk, i);
-        gm_broker_ledger_replica_put(&second, desk.out.entries, desk.out.entry_count);
+        gm_broker_ledger_mirror_put(&second, desk.out.entries, desk.out.entry_count);
         if (i % 60 == 0)
             gm_desk_tick(&desk, 24 * 3600 * 1000); /* and days end */
         if (i % 60 == 0)
-            gm_broker_ledger_replica_put(&second, desk.out.entries, desk.out.entry_count);
+            gm_broker_ledger_mirror_put(&second, desk.out.entries, desk.out.entry_count);
     }
-    gm_broker_ledger_replica_close(&second);
+    gm_broker_ledger_mirror_close(&second);
     struct count count = log_read(folder.path);
     uint64_t next;
     cr_assert_eq(gm_broker_ledger_next(desk.store, &next, NULL), GM_OK);
@@ -126,8 +126,8 @@ Test(second, an_older_copy_gets_back_what_it_lacks)
     credit(&desk, 150); /* a request that it had forgotten */
     cr_assert_eq(gm_broker_issued_nano(desk.broker), sum);
     credit(&desk, 201);
-    gm_broker_ledger_replica_put(&second, desk.out.entries, desk.out.entry_count);
-    gm_broker_ledger_replica_close(&second);
+    gm_broker_ledger_mirror_put(&second, desk.out.entries, desk.out.entry_count);
+    gm_broker_ledger_mirror_close(&second);
     count = log_read(folder.path);
     cr_assert_eq(count.leaves, next + 1);
     gm_log_books_fini(&count.books);
@@ -139,7 +139,7 @@ Test(second, an_older_copy_gets_back_what_it_lacks)
 Test(second, a_sync_returns_when_the_replica_has_everything)
 {
     struct gm_desk desk;
-    struct gm_broker_ledger_replica second;
+    struct gm_broker_ledger_mirror second;
     const struct gm_folder folder = gm_folder_new();
     bool restored;
     gm_desk_init(&desk);
@@ -147,13 +147,13 @@ Test(second, a_sync_returns_when_the_replica_has_everything)
     for (uint8_t i = 1; i < 4; i++) {
         uint64_t stored, copied;
         credit(&desk, i);
-        gm_broker_ledger_replica_put(&second, desk.out.entries, desk.out.entry_count);
-        gm_broker_ledger_replica_sync(&second);
+        gm_broker_ledger_mirror_put(&second, desk.out.entries, desk.out.entry_count);
+        gm_broker_ledger_mirror_sync(&second);
         cr_assert_eq(gm_broker_ledger_next(desk.store, &stored, NULL), GM_OK);
         cr_assert_eq(gm_broker_ledger_next(second.store, &copied, NULL), GM_OK);
         cr_assert(stored >= i && copied == stored);
     }
-    gm_broker_ledger_replica_close(&second);
+    gm_broker_ledger_mirror_close(&second);
     gm_desk_fini(&desk);
     gm_folder_free(&folder);
 }
@@ -161,7 +161,7 @@ Test(second, a_sync_returns_when_the_replica_has_everything)
 Test(second, a_dry_run_fails_where_a_start_would)
 {
     struct gm_desk desk;
-    struct gm_broker_ledger_replica second;
+    struct gm_broker_ledger_mirror second;
     const struct gm_folder folder = gm_folder_new();
     struct gm_error err = {.text = ""};
     char ledger[256];
@@ -171,7 +171,7 @@ Test(second, a_dry_run_fails_where_a_start_would)
     struct gm_store *backup = copy_of(desk.store);
     credit(&desk, 2);
     second_open(&second, folder.path, &desk, &restored);
-    gm_broker_ledger_replica_close(&second);
+    gm_broker_ledger_mirror_close(&second);
     cr_assert_eq(gm_broker_dry_run(backup, folder.path, &desk.config, &err), GM_OK, "%s", err.text);
 
     (void)snprintf(ledger, sizeof ledger, "%s/ledger.db", folder.path);
@@ -179,9 +179,9 @@ Test(second, a_dry_run_fails_where_a_start_would)
     cr_assert_eq(gm_broker_dry_run(desk.store, folder.path, &desk.config, &err), GM_OK);
     cr_assert_eq(gm_broker_dry_run(backup, folder.path, &desk.config, &err), GM_UNTRUSTED);
     cr_assert_eq(
-        gm_broker_ledger_replica_open(&second, folder.path, backup, &quiet, &restored, &err),
+        gm_broker_ledger_mirror_open(&second, folder.path, backup, &quiet, &restored, &err),
         GM_UNTRUSTED);
-    gm_broker_ledger_replica_close(&second);
+    gm_broker_ledger_mirror_close(&second);
     gm_store_close(backup);
     gm_desk_fini(&desk);
     gm_folder_free(&folder);
@@ -190,14 +190,14 @@ Test(second, a_dry_run_fails_where_a_start_would)
 Test(second, the_log_of_another_broker_is_refused)
 {
     struct gm_desk desk, other;
-    struct gm_broker_ledger_replica second;
+    struct gm_broker_ledger_mirror second;
     const struct gm_folder folder = gm_folder_new();
     struct gm_error err = {.text = ""};
     bool restored;
     gm_desk_init(&desk);
     credit(&desk, 1);
     second_open(&second, folder.path, &desk, &restored);
-    gm_broker_ledger_replica_close(&second);
+    gm_broker_ledger_mirror_close(&second);
 
     char ledger[256];
     (void)snprintf(ledger, sizeof ledger, "%s/ledger.db", folder.path);
@@ -205,10 +205,10 @@ Test(second, the_log_of_another_broker_is_refused)
     gm_desk_init(&other);
     credit(&other, 2);
     cr_assert_eq(
-        gm_broker_ledger_replica_open(&second, folder.path, other.store, &quiet, &restored, &err),
+        gm_broker_ledger_mirror_open(&second, folder.path, other.store, &quiet, &restored, &err),
         GM_UNTRUSTED);
     cr_assert_not_null(strstr(err.text, "another broker"), "%s", err.text);
-    gm_broker_ledger_replica_close(&second);
+    gm_broker_ledger_mirror_close(&second);
     gm_desk_fini(&other);
     gm_desk_fini(&desk);
     gm_folder_free(&folder);
