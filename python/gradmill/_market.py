@@ -23,9 +23,9 @@ def _order(job: StrPath | None, settings: Record, progress: Progress) -> JobFile
     return JobFile(job, settings, SUBMIT_OPTIONS, progress)
 
 
-def join(line: str, **settings: Any) -> Record:
+def join(line: str, *, cancel: threading.Event | None = None, **settings: Any) -> Record:
     """Joins a broker, and remembers it and your key, as `gradmill join` does."""
-    return call("join", text(line), options(settings))
+    return call("join", text(line), options(settings), cancel=cancel)
 
 
 class Broker(Closing):

@@ -36,6 +36,8 @@ def options(message: str) -> str:
         return f"{name}={'True' if found[1] in _SWITCHES.split() else found[2] or ''}"
 
     message = re.sub(r'has no option "[\w-]+"', lambda at: at[0].replace("-", "_"), message)
+    if message.startswith("the variable "):  # it names the option, and suggests no value
+        return message
     return _OPTION.sub(keyword, message)
 
 

@@ -79,3 +79,10 @@ void gm_record_print_without(const gradmill_record *record, const char *name)
     gm_record_print(&rest);
     json_decref(rest.object);
 }
+
+enum gm_status gm_stdout_flush(struct gm_error *err)
+{
+    return fflush(stdout) == 0 && ferror(stdout) == 0
+               ? GM_OK
+               : gm_error_set(err, GM_IO, "standard output: cannot write");
+}

@@ -7,6 +7,7 @@
 
 #include "api/record.h"
 #include "base/money.h"
+#include "base/status.h"
 
 /* A field that holds a whole number, or credits; 0 if there is none. */
 unsigned long long gm_field_count(const gradmill_record *record, const char *name);
@@ -26,5 +27,7 @@ void gm_fields_print(const gradmill_record *record, const char *names);
 void gm_event_print(const char *event, const gradmill_record *record, const char *names);
 void gm_record_print(const gradmill_record *record);
 void gm_record_print_without(const gradmill_record *record, const char *name);
+/* GM_IO if anything that was printed is lost. */
+enum gm_status gm_stdout_flush(struct gm_error *err) GM_MUST_USE;
 
 #endif

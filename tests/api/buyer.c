@@ -166,6 +166,15 @@ static void watch_and_fetch(struct buyer *buyer, const char *dir)
     (void)printf("%s %.0f\n", TEXT("params"), buyer->evaluations);
 }
 
+/* The first event names the device that is about to be measured. */
+static void price_cancelled(struct buyer *buyer, const char *line)
+{
+    char join[4096];
+    renew(buyer, "log");
+    (void)snprintf(join, sizeof join, "join=%s", line);
+    CHECK(gradmill_price(buyer->context, OPTIONS(join, "device=cpu")) == GRADMILL_CANCELLED);
+}
+
 int main(int argc, char **argv)
 {
     struct buyer *buyer = &(struct buyer){.context = NULL};
@@ -176,6 +185,7 @@ int main(int argc, char **argv)
     if (strcmp(argv[1], "poor") == 0) {
         without_credits(buyer);
         wrong_arguments(buyer, argv[2]);
+        price_cancelled(buyer, argv[2]);
     } else if (strcmp(argv[1], "submit") == 0) {
         submit_together(buyer);
     } else {

@@ -21,6 +21,9 @@ for figure in 'copy 64 MiB\|copy' 'tensor25/1 matmul 512' 'tensor24/2 matmul 512
     'stream adamw' 'training step small gpt' 'training step small llama' 'training step mlp' 'training step convnet' 'sustained' 'disk write' 'disk read' 'QLoRA: fits none'; do
     grep -q "$figure" said.txt || fail "the table has no line of $figure"
 done
+for unit in tokens samples; do # training steps have one name for two kinds
+    grep -q "$unit/s  " said.txt || fail "no training step is in $unit/s"
+done
 fits 80 said.txt "the table"
 [ -s a.report ] || fail "there is no report"
 grep -q '</svg>' a.svg || fail "the drawing has no end"

@@ -35,5 +35,5 @@ for name in devices bench pull train verify model_open model_generate model_chat
     grep -qx "gradmill_$name" "$work/called" || fail "no verb calls gradmill_$name"
 done
 # Only the demo, which plays every part of a market, has connections of its own.
-dialling=$(find "$2" -name '*.o' ! -path '*/demo/*' -exec nm -A --undefined-only {} + | grep -E ' gm_market_(dial|ask)$') || true
+dialling=$(grep -rlE 'gm_market_(dial|ask)' --exclude-dir=demo src/cli) || [ $? -eq 1 ]
 [ -z "$dialling" ] || fail "a verb goes past the library: $dialling"

@@ -170,7 +170,7 @@ static void day_write(unsigned day, uint64_t turn)
 
 static void accounts_name(void)
 {
-    const struct gm_chain_contract purse = {.chain = 8453, .decimals = 6, .contract = {1}};
+    const struct gm_chain_contract purse = {.chain = 8453, .decimals = 6, .address = {1}};
     accounts[CHAIN].account = gm_account_of_chain(&purse, (const uint8_t[20]){2});
     accounts[OUTSIDE].account = gm_account_make(GM_ACCOUNT_OUTSIDE, NULL);
     accounts[HOUSE].account = gm_account_make(GM_ACCOUNT_OPERATOR, NULL);

@@ -117,7 +117,7 @@ Test(leaf, a_day_of_settlements_fits_its_parts)
     struct gm_buf out;
     size_t seen = 0;
     const struct gm_chain_contract purse = {
-        .chain = GM_CHAIN_SOLANA, .decimals = 9, .contract = {1}};
+        .chain = GM_CHAIN_SOLANA, .decimals = 9, .address = {1}};
     for (size_t i = 0; i < ROWS; i++) {
         const uint8_t address[GM_CHAIN_ADDRESS_MAX] = {(uint8_t)(i >> 8), (uint8_t)i};
         rows[i] = row(GM_ACCOUNT_OUTSIDE, 0, INT64_MIN);

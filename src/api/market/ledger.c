@@ -68,6 +68,8 @@ static enum gm_status posting_take(void *ctx, const char *file, struct gm_bytes 
     char when[GM_TEXT_TIME_CHARS], amount[GM_TEXT_CREDITS_CHARS];
     struct gm_posting_token posting;
     (void)file;
+    if (atomic_load(account->call->cancelled))
+        return GM_CANCELLED;
     GM_TRY(gm_posting_token_open(&posting, token, err));
     GM_TRY(posting_keep(account, posting.number, token, err));
     const int64_t change = change_of(account, &posting);

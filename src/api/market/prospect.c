@@ -50,8 +50,9 @@ static json_t *load_json(const struct gm_msg_load *load)
 }
 
 /* The benchmark is the one that a worker reports, on which the broker's yield is based. */
-static enum gm_status device_measure(struct gm_device *device, uint64_t *flops_per_s,
-                                     struct gm_fine_tuning *tuning, struct gm_error *err)
+static enum gm_status device_measure(const struct gm_call *call, struct gm_device *device,
+                                     uint64_t *flops_per_s, struct gm_fine_tuning *tuning,
+                                     struct gm_error *err)
 {
     struct gm_device_info info;
     device->ops->info(device, &info);
@@ -60,6 +61,8 @@ static enum gm_status device_measure(struct gm_device *device, uint64_t *flops_p
     GM_TRY(gm_hw_rate_measure(device, GM_PROFILE_EXACT, flops_per_s, err));
     for (enum gm_lora_kind kind = 0; kind < GM_LORA_KIND_COUNT; kind++) {
         uint64_t step_us;
+        if (atomic_load(call->cancelled))
+            return GM_CANCELLED;
         GM_TRY(gm_lora_measure_briefly(device, kind, *flops_per_s, &step_us, err));
         tuning->tokens_per_s[kind] = gm_lora_tokens_per_s(kind, step_us);
     }
@@ -79,7 +82,7 @@ static enum gm_status devices_price(struct gm_call *call, const struct gm_prospe
     for (uint32_t i = 0; i < devices->count; i++) {
         struct gm_fine_tuning tuning;
         uint64_t flops_per_s;
-        GM_TRY(device_measure(devices->devices[i], &flops_per_s, &tuning, err));
+        GM_TRY(device_measure(call, devices->devices[i], &flops_per_s, &tuning, err));
         json_t *device = pay_json(prospect, flops_per_s);
         (void)json_object_set_new(device, "device", json_string(devices->labels[i]));
         (void)json_object_set_new(device, "fine_tuning", gm_fine_tuning_json(&tuning));

@@ -74,8 +74,11 @@ static enum gm_status terms_report(struct gm_buyer *buyer, const struct gm_msg_p
         return gm_error_set(err, GM_UNTRUSTED, "the broker did not sign what it proposes");
     if (json_object_set_new(result, "proposed", gm_token_text_json(&text, true)) != 0)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    return gm_args_has(&buyer->call->args, "--sign") ? terms_sign(market, proposed->token, err)
-                                                     : GM_OK;
+    if (!gm_args_has(&buyer->call->args, "--sign"))
+        return GM_OK;
+    GM_TRY(terms_sign(market, proposed->token, err));
+    (void)json_object_set_new(result, "signed", json_true());
+    return GM_OK;
 }
 
 static enum gm_status terms_get(struct gm_buyer *buyer, struct gm_error *err)

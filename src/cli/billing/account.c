@@ -105,6 +105,8 @@ static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
         balance_print(call->ctx, event);
     else
         entry_print(call->ctx, event, gm_args_has(call->args, "--each"));
+    if (ferror(stdout) != 0)
+        gradmill_context_cancel(call->context);
     return true;
 }
 
@@ -118,6 +120,7 @@ static enum gm_status statement_show(struct gm_broker_call *buyer)
         gradmill_broker_ledger(call->context, buyer->broker, buyer->operand, call->options);
     call->ctx = NULL;
     run_print(&statement);
+    GM_TRY(gm_stdout_flush(call->err));
     return gm_cli_status(call, status);
 }
 

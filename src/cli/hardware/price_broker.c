@@ -98,10 +98,13 @@ static enum gm_status estimate_show(struct gm_cli_call *call)
 
 enum gm_status gm_price_at_broker(const struct gm_args *args, struct gm_error *err)
 {
-    if (!gm_args_has(args, "--join") && !gm_market_named(args))
+    struct gm_config config;
+    if (!gm_args_has(args, "--join") && !gm_market_named(args)) {
+        GM_TRY(gm_config_load(&config, err)); /* a broken one is the cause */
         return gm_error_set(err, GM_USAGE,
                             "a REPORT or a broker is needed: --join LINE, or --broker and "
                             "--broker-key (see gradmill price --help)");
+    }
     return gm_cli_call_run(&(struct gm_cli_call){.args = args}, gm_price_options, estimate_show,
                            err);
 }

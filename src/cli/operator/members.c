@@ -79,13 +79,14 @@ static void table_print(const json_t *rows, const struct column *columns)
     }
 }
 
-static void open_tell(const gradmill_record *listing)
+static enum gm_status listing_end(const gradmill_record *listing, struct gm_error *err)
 {
-    (void)fflush(stdout);
+    GM_TRY(gm_stdout_flush(err));
     if (!gm_field_is_true(listing, "closed"))
         (void)fputs("note: this broker is open, so any key that is not banned may work and buy "
                     "here; gradmill broker --closed admits only members\n",
                     stderr);
+    return GM_OK;
 }
 
 static enum gm_status members_show(struct gm_broker_call *buyer)
@@ -105,8 +106,7 @@ static enum gm_status members_show(struct gm_broker_call *buyer)
                      invitations ? "open invitations" : "members");
     else if (!buyer->json)
         table_print(rows, invitations ? invitation_columns : member_columns);
-    open_tell(listing);
-    return GM_OK;
+    return listing_end(listing, call->err);
 }
 
 static enum gm_status invitation_show(struct gm_broker_call *buyer)
@@ -120,8 +120,7 @@ static enum gm_status invitation_show(struct gm_broker_call *buyer)
         gm_record_print(&invitation);
     else
         (void)printf("gradmill join '%s'\n", gradmill_record_text(&invitation, "line"));
-    open_tell(listing);
-    return GM_OK;
+    return listing_end(listing, call->err);
 }
 
 static const struct gm_option invite_options[] = {

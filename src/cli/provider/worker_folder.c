@@ -49,5 +49,7 @@ enum gm_status gm_worker_folder_use(struct gm_args *args, struct gm_config *text
     GM_TRY(gm_args_default(args, "--broker", texts->broker, err));
     GM_TRY(gm_args_default(args, "--broker-key", texts->broker_key, err));
     GM_TRY(gm_args_default(args, "--key", texts->key, err));
-    return texts->proxy[0] == '\0' ? GM_OK : gm_args_default(args, "--proxy", texts->proxy, err);
+    if (texts->proxy[0] == '\0' && !gm_args_has(args, "--proxy"))
+        return GM_OK;
+    return gm_args_default(args, "--proxy", texts->proxy, err); /* "" overrides a variable too */
 }

@@ -179,7 +179,7 @@ def test_a_buyer_steers_its_jobs(market, broker, job):
 
 def test_a_buyer_joins_reads_the_terms_and_finds_a_deposit(market, monkeypatch, tmp_path):
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
-    joined = gradmill.join(market.line)
+    joined = gradmill.join(market.line, cancel=threading.Event())
     market.credit(joined["public"], 2.5)
     with gradmill.Broker() as remembered:
         terms = remembered.terms()
@@ -188,6 +188,12 @@ def test_a_buyer_joins_reads_the_terms_and_finds_a_deposit(market, monkeypatch, 
     assert terms["rules"]["escrow_days"] > 0
     assert (entry["kind"], entry["credits"]) == ("credit", "2.5")
     assert gradmill.verify(tmp_path / "entries" / f"{entry['number']}.cose")["valid"]
+
+
+def test_a_variable_that_takes_effect_is_named(broker, monkeypatch, tmp_path, caplog):
+    monkeypatch.setenv("GRADMILL_KEEP", str(tmp_path / "kept"))
+    assert len(broker.ledger()) == len(list((tmp_path / "kept").iterdir())) > 0
+    assert "the variable GRADMILL_KEEP sets --keep" in caplog.text
 
 
 def test_offers_are_for_buyers_and_workers_for_the_operator(market, broker):

@@ -1,0 +1,48 @@
+#!/bin/sh
+# The verbs for terms, members and accounts: two operators sign, and trouble is never silent.
+# shellcheck source=tests/e2e/market.sh
+. "$(dirname "$0")/market.sh"
+market_open "$1"
+
+# ends CODE WORDS COMMAND...: with the standard output of the call
+ends() {
+    expected=$1 words=$2 got=0
+    shift 2
+    "$@" 2>"$dir/said.txt" || got=$?
+    [ "$got" -eq "$expected" ] && grep -q -e "$words" "$dir/said.txt" && return 0
+    fail "$*: exit code $got: $(cat "$dir/said.txt")"
+}
+sign() { "$gradmill" terms --sign --broker "$address" --broker-key "$dir/broker.key.pub" --key "$@"; }
+
+for name in one two; do key_make $name; done
+operators="--operator $dir/one.key.pub --operator $dir/two.key.pub --operators-needed 2"
+# shellcheck disable=SC2086 # the words are options
+broker_start --price 1 $operators
+finish TERM broker
+# shellcheck disable=SC2086
+broker_start --price 2 $operators
+ask terms --json | grep -q '"next":null,"signatures_lacking":2,.*"proposed":{"kind"' || fail "nothing is proposed"
+sign "$dir/one.key" | tail -n 1 | grep -qx signed || fail "the first operator cannot sign"
+sign "$dir/two.key" --json | grep -q '"signed":true' || fail "the second is not told that it has signed"
+announced() { ask terms | grep -q '^next .*: 2 credits per TFLOPS-hour'; }
+until_true announced
+
+# An invitation cannot be shown again.
+ends 4 'standard output' operate invite >/dev/full
+
+# Output that is lost ends a statement early.
+for _ in $(seq 60); do operate credit "$dir/requester.key.pub" 1 >/dev/null 2>&1 || fail "no credit"; done
+ends 4 'standard output' ask account --json --keep "$dir/kept" >/dev/full
+[ ! -e "$dir/kept/60.cose" ] || fail "the statement went on without a reader"
+ask account --keep "$dir/kept" >/dev/null && [ -e "$dir/kept/60.cose" ] || fail "the entries are not kept"
+
+# A worker's folder says how its broker is reached, whatever the environment does.
+worker_start lender --json
+until_true worker_ready lender
+GRADMILL_PROXY=ftp://unusable "$gradmill" account --dir "$dir/lender" >/dev/null || fail "a variable overrides --dir"
+
+export XDG_CONFIG_HOME="$dir/config"
+ends 2 'a REPORT or a broker is needed' "$gradmill" price
+mkdir -p "$XDG_CONFIG_HOME/gradmill"
+echo '{' >"$XDG_CONFIG_HOME/gradmill/config.json"
+ends 3 config.json "$gradmill" price
