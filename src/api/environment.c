@@ -106,3 +106,16 @@ void gm_environment_tell(const struct gm_args *args, void (*tell)(void *ctx, con
         tell(ctx, line);
     }
 }
+
+void gm_environment_blame(const struct gm_args *args, struct gm_error *err)
+{
+    char variable[VARIABLE_CHARS];
+    for (size_t i = 0; args->text->options[i].name != NULL; i++) {
+        const char *option = args->text->options[i].name;
+        const size_t length = strlen(option);
+        if (args->from_environment[i] && strncmp(err->text, option, length) == 0 &&
+            err->text[length] != '-')
+            gm_text_append(err->text, sizeof err->text, " (set by %s)",
+                           variable_name(option + 2, variable));
+    }
+}

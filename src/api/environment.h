@@ -9,5 +9,7 @@ void gm_environment_take(struct gm_args *args);
 /* Names each variable that has set an option and is not meant for use, once in a process. */
 void gm_environment_tell(const struct gm_args *args, void (*tell)(void *ctx, const char *line),
                          void *ctx);
+/* Names the variable in an error that begins with the option which it has set. */
+void gm_environment_blame(const struct gm_args *args, struct gm_error *err);
 
 #endif

@@ -41,13 +41,15 @@ static void help_print(FILE *stream)
 #undef GM_VERB
 #undef GM_VERB_GROUP
     (void)fputc('\n', stream);
-    gm_screen_say(
-        stream, 0,
-        "gradmill VERB --help describes a verb, and --help-all lists all of its options.\n"
-        "\n"
-        "Exit codes: 0 done, 2 wrong usage, 3 bad input, 4 files or disk, 5 memory or "
-        "device, 6 network, 7 refused or not trusted, 8 diverged, 9 cancelled, 75 "
-        "preempted, 1 internal error.");
+    gm_screen_say(stream, 0,
+                  "gradmill VERB --help describes a verb, and --help-all lists all of its options. "
+                  "GRADMILL_BROKER, _BROKER_KEY, _KEY, _JOIN, _PROXY, _DEVICE, _THREADS and "
+                  "_PRIORITY set the "
+                  "options of those names.\n"
+                  "\n"
+                  "Exit codes: 0 done, 2 wrong usage, 3 bad input, 4 files or disk, 5 memory or "
+                  "device, 6 network, 7 refused or not trusted, 8 diverged, 9 cancelled, 75 "
+                  "preempted, 1 internal error.");
 }
 
 static const struct gm_verb *verb_find(const char *name)
@@ -80,6 +82,8 @@ static int verb_run(const struct gm_verb *verb, int argc, char **argv)
     if (status == GM_OK)
         status = verb->run != NULL ? verb->run(&args, &err)
                                    : gm_broker_call_run(&args, verb->passed, verb->at_broker, &err);
+    if (status == GM_USAGE)
+        gm_environment_blame(&args, &err);
     if (status != GM_OK)
         gm_plain_print(stderr, "gradmill %s: %s\n", verb->text.name,
                        err.text[0] != '\0' ? err.text : gm_status_sentence(status));
@@ -101,7 +105,7 @@ int main(int argc, char **argv)
         return gm_status_exit_code(GM_USAGE);
     }
     if (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0 ||
-        strcmp(argv[1], "help") == 0) {
+        strcmp(argv[1], "help") == 0 || strcmp(argv[1], "--help-all") == 0) {
         help_print(stdout);
         return 0;
     }

@@ -46,7 +46,7 @@ static enum gm_status recipe_get(struct redo *redo, const struct gm_hash *expect
     const struct gm_hash *name = &redo->weights.recipe;
     struct gm_buf bytes;
     if (expected != NULL && !gm_hash_equal(name, expected))
-        return gm_error_set(err, GM_UNTRUSTED, "the broker runs another recipe than this job's");
+        return gm_error_set(err, GM_UNTRUSTED, GM_RECIPE_DIFFERS);
     gm_buf_init(&bytes, GM_RECIPE_ENCODED_MAX);
     enum gm_status status = gm_transfer_get(&redo->market->transfer, name, &bytes, err);
     if (status == GM_OK)

@@ -7,6 +7,10 @@
 #include "backend/backend.h"
 #include "client/market.h"
 
+#define GM_RECIPE_DIFFERS                                                                          \
+    "the broker runs another recipe than this job's; give the --set options that it was "          \
+    "submitted with"
+
 /* Whether the step, done whole by the buyer, gives the job's weights. */
 enum gm_redo_weights {
     GM_REDO_UNTIED, /* not known: not all of the step was computed, or the job has gone on */

@@ -41,7 +41,8 @@ expect 2 -- '--temperature' generate here --prompt a --temperature warm
 
 # The environment stands in for a flag, and the flag goes first.
 job_write job 1
-GRADMILL_OUT=there GRADMILL_THREADS=many expect 2 -- '--threads' train job.json
+GRADMILL_OUT=there GRADMILL_THREADS=many expect 2 -- '--threads.*set by GRADMILL_THREADS' train job.json
+expect 0 _THREADS --help-all
 GRADMILL_OUT=there GRADMILL_THREADS=many expect 0 'params' train job.json --threads 1
 [ -f there/model.safetensors ] || fail "GRADMILL_OUT was not looked at"
 

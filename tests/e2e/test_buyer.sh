@@ -49,7 +49,7 @@ sed 's/"seed": 3/"seed": 4/' "$dir/bought.json" >"$dir/other.json"
 checks --replay 1 --job "$dir/other.json"
 found_out "another job's recipe" "another recipe"
 checks --job "$dir/other.json"
-found_out "another job's recipe, without a replay" "another recipe"
+found_out "another job's recipe, without a replay" "another recipe.*--set"
 
 ask verify "$job" >"$dir/checks.txt" || fail "verify ended with $?"
 grep -q '^wrong work  below .* 95 % confidence' "$dir/checks.txt" || fail "no bound is printed: $(cat "$dir/checks.txt")"

@@ -18,7 +18,8 @@
      "connect through this HTTP proxy, such as http://host:3128, or none; by default "             \
      "HTTPS_PROXY is used when a direct connection fails",                                         \
      NULL},                                                                                        \
-    {"--key", "FILE", "your secret key (gradmill join or key new creates one)", NULL}
+    {"--key", "FILE", "your secret key (gradmill join creates one), or as operator the broker's",  \
+     NULL}
 /* clang-format on */
 
 /* It holds copies, and may be copied. Wipe the key when done (gm_key_wipe). */

@@ -66,9 +66,7 @@ static enum gm_status recipe_match(struct gm_buyer *buyer, struct gm_job_source 
         return GM_OK;
     source.as_released = true;
     if (recipe_of(&source, out, NULL) != GM_OK || !gm_hash_equal(out, &running))
-        return status != GM_OK ? status
-                               : gm_error_set(err, GM_UNTRUSTED,
-                                              "the broker runs another recipe than this job's");
+        return status != GM_OK ? status : gm_error_set(err, GM_UNTRUSTED, GM_RECIPE_DIFFERS);
     gm_call_log(buyer->call, GM_LOG_WARN,
                 "this is the job as an earlier release read its files, without the "
                 "changelog's corrections");
