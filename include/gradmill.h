@@ -189,7 +189,7 @@ gradmill_status gradmill_job_recheck(gradmill_context *context, gradmill_broker 
 
 /* ---- credits and members ---- */
 
-/* The result is the balance of `key`, or with NULL your own. Each ledger entry is an event "entry".
+/* The result is the balance of `key` (NULL: your own). Each ledger entry is an event "entry".
  */
 gradmill_status gradmill_broker_ledger(gradmill_context *context, gradmill_broker *broker,
                                        const char *key, gradmill_options options);
@@ -213,7 +213,7 @@ gradmill_status gradmill_broker_settle(gradmill_context *context, gradmill_broke
 gradmill_status gradmill_broker_invite(gradmill_context *context, gradmill_broker *broker,
                                        gradmill_options options);
 /* `action` is a word of `gradmill members`, such as "ban". "list" and "invitations" take NULL for
- * `who`. The result's "rows" are the members or invitations. */
+   `who`. The result's "rows" are the members or invitations. */
 gradmill_status gradmill_broker_members(gradmill_context *context, gradmill_broker *broker,
                                         const char *action, const char *who,
                                         gradmill_options options);

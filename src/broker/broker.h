@@ -90,8 +90,7 @@ struct gm_broker_config {
     const struct gm_key_public *operators;
     size_t operator_count; /* GM_TERMS_OPERATORS_MAX at most */
     size_t contract_count;
-    struct gm_chain_contract
-        contracts[GM_TERMS_CONTRACTS_MAX];    /* what is paid out with on chains */
+    struct gm_chain_contract contracts[GM_TERMS_CONTRACTS_MAX]; /* for payouts */
     uint32_t burn_ppm, stake_ppm, demand_ppm; /* shares of a fee (trust/token/token_terms.h) */
     uint32_t keep_checkpoints;
     uint32_t recheck_checkpoints; /* of a job at most, before its unverified results; at least 1 */
@@ -121,8 +120,7 @@ struct gm_broker_config {
     uint64_t stage_bytes_total_max;
     struct gm_broker_quotas quotas;
     uint64_t job_kept_ms; /* how long an ended job's weights are kept; 0: for good */
-    /* Of brokers that share one market: this one's partition, from 1, of so many; 0 of 0: it is
-     * alone.
+    /* This broker's partition, from 1, and their number; 0 of 0: the market has no partitions.
      */
     uint32_t partition, partition_count;
 };
@@ -131,11 +129,11 @@ enum { GM_BROKER_PARTITIONS_MAX = 16, GM_BROKER_LOG_TEXT_SIZE = 256 };
 
 /* What brokers that share a market tell each other once a second. */
 struct gm_broker_notice {
-    bool there;              /* a broker serves this partition */
-    uint64_t jobs;           /* that run */
-    uint64_t waiting, house; /* tasks for workers, and for house workers, without any */
-    uint64_t sites;          /* tasks that only a site can do */
-    uint64_t houses;         /* house workers that are here */
+    bool there;                        /* a broker serves this partition */
+    uint64_t jobs;                     /* that run */
+    uint64_t waiting, waiting_trusted; /* tasks that no provider, or no trusted worker, asks for */
+    uint64_t sites;                    /* tasks that only a site can do */
+    uint64_t trusted_workers;          /* trusted workers that are here */
     uint64_t seen[GM_BROKER_PARTITIONS_MAX]; /* messages of each partition that have arrived */
     char log[GM_BROKER_LOG_TEXT_SIZE];       /* the text of its log's checkpoint; "": it has none */
 };
@@ -197,7 +195,7 @@ struct gm_broker_event {
     const char *reason;                      /* PAUSE; one short line */
     const struct gm_broker_checked *checked; /* CHECKED; lives for the call */
     const struct gm_broker_notice *notices;  /* NOTICES; by partition */
-    uint32_t partition;                      /* MAIL: whose it is... */
+    uint32_t partition;                      /* MAIL: the sender... */
     uint64_t number;                         /* ...and its number */
     struct gm_bytes mail;
 };

@@ -5,7 +5,7 @@
 #include <stdint.h>
 
 /* What was added since the first release. Peers negotiate these when a session begins. A field or
- * choice is sent only to peers that negotiated its feature. */
+   choice is sent only to peers that negotiated its feature. */
 enum gm_feature {
     GM_FEATURE_OPERATIONS = 1 << 0, /* LEASE_ASK says which operations the slot computes */
     GM_FEATURE_HOLDING = 1 << 1,    /* PUT_HAVE may ask for PUT_SHOW */

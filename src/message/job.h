@@ -135,7 +135,7 @@ struct gm_msg_curve_ask {
 };
 struct gm_msg_curve {
     /* Of each step from there on, as many as fit: its mean loss, and the validation loss before it;
-     * bits of f32, little endian, NaN where there is none. */
+       bits of f32, little endian, NaN where there is none. */
     struct gm_bytes points;
 };
 struct gm_msg_explain_ask {

@@ -80,12 +80,12 @@ void gm_client_brokers(struct gm_client *client, char out[static GM_ADDRESSES_CH
 const struct gm_proxy *gm_client_proxy(const struct gm_client *client);
 
 /* A client stays with the partition that it first talked to, also after a failover. Returns that
- * partition, of *count; 0 of 0: there are none, or nothing was asked yet. */
+   partition, of *count; 0 of 0: there are none, or nothing was asked yet. */
 uint32_t gm_client_partition(struct gm_client *client, uint32_t *count);
 /* The features that it and the broker both know, as of the last call that was answered. */
 uint64_t gm_client_features(struct gm_client *client);
 /* Goes to another partition, with the next call. No request for the old one may be running. If no
- * broker serves it, the client stays with the one that answers. */
+   broker serves it, the client stays with the one that answers. */
 void gm_client_go(struct gm_client *client, uint32_t partition);
 
 /* Goes to the partition and accepts no other: calls fail with GM_PEER while no broker serves it.

@@ -1,5 +1,5 @@
 /* The report's times: layers of 8B under each profile, with and without a trace. Under fast/1 the
- * matmuls are those of cuBLASLt or CLBlast, where that is installed. */
+   matmuls are those of cuBLASLt or CLBlast, where that is installed. */
 
 #include "api/hardware/gpu_report_state.h"
 #include "hw/kernel_times.h"

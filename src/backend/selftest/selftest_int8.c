@@ -33,7 +33,7 @@ static void ragged_add(struct gm_trial *t)
 }
 
 /* A matmul that adds, a gate that writes codes for two matmuls, a chain that writes none, and a
- * bias's gradient. */
+   bias's gradient. */
 static void neighbours_add(struct gm_trial *t)
 {
     const gm_value x = matrix(t, GM_DTYPE_F32, 9, 20), addend = matrix(t, GM_DTYPE_F32, 9, 128);

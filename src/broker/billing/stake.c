@@ -127,7 +127,7 @@ static uint64_t part(uint64_t amount, uint64_t of, uint64_t whole)
 }
 
 /* A key that buys its own work must lose money, so the rebate stays below the fee, whatever its
- * stake. */
+   stake. */
 struct gm_broker_fee gm_broker_fee_split(const struct gm_broker_config *terms, uint64_t fee,
                                          uint64_t freed, uint64_t held, uint64_t stake,
                                          uint64_t wanted)

@@ -1,5 +1,5 @@
 /* A blob's hash grants access, once a job or a result names it. So a key may name only blobs that
- * it has uploaded. */
+   it has uploaded. */
 #include "broker/jobs/blob_grants.h"
 
 #include "broker/jobs/access.h"

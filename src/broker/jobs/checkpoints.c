@@ -42,7 +42,7 @@ static bool buyer_needs(const struct gm_broker *broker, const struct gm_broker_j
         return false;
     if (step == job->kept[0]->step || step + 1 == gm_broker_loss_curve_last_step(job, head))
         return true;
-    /* A job that has moved here begins with its second state, if its best one was uploaded with it.
+    /* A job that has moved here with its best state begins with its second state.
      */
     if (gm_recipe_saves(&job->recipe) && job->kept[0]->step > 0 && step == job->kept[1]->step)
         return true;

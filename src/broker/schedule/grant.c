@@ -15,12 +15,12 @@
 #include "broker/state/tokens.h"
 #include "broker/verify/straggler.h"
 
-enum { PROCESSOR_FLOPS_PER_S = 1000000000 }; /* at least, for a deadline */
+enum { CPU_FLOPS_PER_S = 1000000000 }; /* at least, for a deadline */
 
 /* A trusted worker's device may be faulty. It never convicts anybody alone, and once it was found
- * faulty, the CPU does the rest. */
-static bool processor_due(const struct gm_broker *broker, const struct gm_broker_offer *offer,
-                          const struct gm_broker_parked *request)
+   faulty, the CPU does the rest. */
+static bool cpu_is_due(const struct gm_broker *broker, const struct gm_broker_offer *offer,
+                       const struct gm_broker_parked *request)
 {
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
     return (offer->role == GM_BROKER_REPLAY && offer->task->doubted) ||
@@ -56,7 +56,7 @@ static enum gm_status lease_fill(struct gm_broker *broker, const struct gm_broke
     gm_task_fini(&task);
     GM_TRY(status);
     uint64_t rate = lease->by_processor
-                        ? PROCESSOR_FLOPS_PER_S
+                        ? CPU_FLOPS_PER_S
                         : gm_broker_rate(broker, &lease->key, lease->slot, task_profile);
     lease->length_ms = length_find(broker, rate, work.flops);
     if (gm_graph_frozen_count(&job->recipe, lease->task.kind) > 0 &&
@@ -102,7 +102,7 @@ enum gm_status gm_broker_grant(struct gm_broker *broker, const struct gm_broker_
     const bool redo = offer->role == GM_BROKER_REDO;
     const struct gm_task_id id = offer->owed != NULL ? offer->owed->task : offer->task->id;
     const bool backup = redo && offer->owed == NULL;
-    const bool by_processor = processor_due(broker, offer, request);
+    const bool by_processor = cpu_is_due(broker, offer, request);
     const uint64_t price = gm_broker_price_for(
         broker, job, offer->task, backup ? GM_BROKER_RESULT : offer->role, &request->key);
     /* A worker whose answer for the task's result is late has now lost the task. */

@@ -18,7 +18,7 @@ static bool replay_waits(const struct gm_broker_task *task)
            !task->replaying;
 }
 
-static uint64_t houses_count(const struct gm_broker *broker, uint64_t now_ms)
+static uint64_t trusted_count(const struct gm_broker *broker, uint64_t now_ms)
 {
     uint64_t count = 0;
     for (size_t i = 0; i < broker->peer_count; i++) {
@@ -31,7 +31,8 @@ static uint64_t houses_count(const struct gm_broker *broker, uint64_t now_ms)
 void gm_broker_notice_make(struct gm_broker *broker, uint64_t mono_ms, struct gm_broker_notice *out)
 {
     struct gm_broker_wants wants = {0, 0};
-    *out = (struct gm_broker_notice){.there = true, .houses = houses_count(broker, mono_ms)};
+    *out =
+        (struct gm_broker_notice){.there = true, .trusted_workers = trusted_count(broker, mono_ms)};
     for (size_t i = 0; i < broker->index.active_count; i++) {
         const struct gm_broker_job *job = broker->index.active[i];
         out->jobs += job->state == GM_JOB_RUNNING;
@@ -43,19 +44,19 @@ void gm_broker_notice_make(struct gm_broker *broker, uint64_t mono_ms, struct gm
             const bool ready = task->state == GM_BROKER_READY;
             out->sites += ready && gm_broker_is_sites(job, task->id.kind);
             wants.workers += ready && task->id.kind == GM_TASK_GRADIENT;
-            wants.house += (ready && task->id.kind != GM_TASK_GRADIENT) || replay_waits(task);
+            wants.trusted += (ready && task->id.kind != GM_TASK_GRADIENT) || replay_waits(task);
         }
     }
     for (size_t i = 0; i < broker->lease_count; i++) /* their keys' escrow waits for a rerun */
-        wants.house += gm_broker_unanswered(broker->leases[i]);
-    wants.house += out->sites > 0; /* it stands in for a site that does not come */
+        wants.trusted += gm_broker_unanswered(broker->leases[i]);
+    wants.trusted += out->sites > 0; /* it stands in for a site that does not come */
     for (size_t i = 0; i < broker->parked_count; i++) {
-        uint64_t *want = broker->parked[i].house ? &wants.house : &wants.workers;
+        uint64_t *want = broker->parked[i].house ? &wants.trusted : &wants.workers;
         *want -= *want > 0;
     }
     /* What waits twice in a row is not about to be taken. */
     out->waiting = gm_u64_min(wants.workers, broker->partitions.wants.workers);
-    out->house = gm_u64_min(wants.house, broker->partitions.wants.house);
+    out->waiting_trusted = gm_u64_min(wants.trusted, broker->partitions.wants.trusted);
     broker->partitions.wants = wants;
     for (uint32_t i = 0; i < broker->config.partition_count; i++)
         out->seen[i] = broker->partitions.at[i].seen;
@@ -82,9 +83,9 @@ static bool has_work(const struct gm_broker *broker, const struct gm_broker_part
         return true;
     if (!request->house)
         return partition->notice.waiting > guests && !is_needed_site(broker, request);
-    return partition->notice.house > 0 && guests == 0 &&
+    return partition->notice.waiting_trusted > 0 && guests == 0 &&
            (gm_broker_jobs_running(broker) == 0 ||
-            houses_count(broker, now_ms) > partition->notice.houses);
+            trusted_count(broker, now_ms) > partition->notice.trusted_workers);
 }
 
 uint32_t gm_broker_partition_with_work(struct gm_broker *broker,

@@ -18,9 +18,9 @@ bool gm_broker_made_state(const struct gm_broker_job *job, const struct gm_key_p
 bool gm_broker_could_serve(const struct gm_broker *broker, const struct gm_broker_job *job,
                            const struct gm_broker_parked *request);
 /* Trusted workers get initial states, reductions and updates first, then replays of other keys'
- * results, then evaluations, tasks with unanswered challenges, and gradients. Others get second
- * runs, then gradients. A task must fit the slot's memory, profiles and bandwidth. The job with the
- * least work done goes first. Returns false if there is no task. */
+   results, then evaluations, tasks with unanswered challenges, and gradients. Others get second
+   runs, then gradients. A task must fit the slot's memory, profiles and bandwidth. The job with the
+   least work done goes first. Returns false if there is no task. */
 bool gm_broker_pick(const struct gm_broker *broker, const struct gm_broker_parked *request,
                     struct gm_broker_offer *out);
 

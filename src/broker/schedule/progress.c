@@ -16,7 +16,7 @@
 static const uint64_t STOPPED_MAX_MS = (uint64_t)30 * 24 * 3600 * 1000;
 
 /* The replay only checks the worker that left the task earlier, and a trusted worker can do that
- * without the job. */
+   without the job. */
 static bool may_be_dropped(const struct gm_broker_task *task)
 {
     return task->state == GM_BROKER_ACCEPTED && task->replay == GM_BROKER_FORCED &&

@@ -26,7 +26,7 @@ struct gm_broker_budget {
 };
 
 /* Escrow by the day on which its work was accepted: [0] is the newest. It counts a worker's work in
- * operations, or its pay in nano-credits. */
+   operations, or its pay in nano-credits. */
 enum { GM_BROKER_HELD_DAYS = 8, GM_BROKER_HELD_TASKS = 20 };
 struct gm_broker_escrow {
     uint64_t day; /* of the Unix clock; 0: not known yet */

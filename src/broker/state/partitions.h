@@ -29,8 +29,8 @@ struct gm_broker_partitions {
     struct gm_broker_partition at[GM_BROKER_PARTITIONS_MAX]; /* by number, from 1 */
     struct gm_broker_gathering gatherings[GM_BROKER_GATHERINGS];
     struct gm_broker_wants {
-        uint64_t workers, house; /* tasks without anybody who asks */
-    } wants;                     /* when it was last looked */
+        uint64_t workers, trusted; /* tasks without anybody who asks */
+    } wants;                       /* when it was last looked */
 };
 
 #endif

@@ -46,9 +46,9 @@ static enum gm_status bandwidth_read(const struct gm_args *args, const char *nam
 static enum gm_status options_read(const struct gm_args *args, struct gm_simulate_options *out,
                                    struct gm_error *err)
 {
-    uint64_t workers, houses, liars, loss, gflops, trusted_gflops, copies, forged;
+    uint64_t workers, trusted, liars, loss, gflops, trusted_gflops, copies, forged;
     GM_TRY(gm_args_u64(args, "--workers", 1, 100000, &workers, err));
-    GM_TRY(gm_args_u64(args, "--house", 1, 100, &houses, err));
+    GM_TRY(gm_args_u64(args, "--house", 1, 100, &trusted, err));
     GM_TRY(gm_args_u64(args, "--liars", 0, workers, &liars, err));
     GM_TRY(gm_args_u64(args, "--forged", 0, 1000, &forged, err));
     GM_TRY(gm_args_u64(args, "--loss", 0, 500, &loss, err));
@@ -73,7 +73,7 @@ static enum gm_status options_read(const struct gm_args *args, struct gm_simulat
     out->identical = gm_args_has(args, "--identical");
     out->copy_count = (uint32_t)copies;
     out->worker_count = (uint32_t)workers;
-    out->house_count = (uint32_t)houses;
+    out->house_count = (uint32_t)trusted;
     out->liar_ppm = (uint32_t)(liars * GM_PPM / workers);
     out->forged_ppm = (uint32_t)forged * 1000;
     out->loss_ppm = (uint32_t)loss * 1000;

@@ -32,7 +32,7 @@ const struct gm_spending *gm_budget_log_find(const struct gm_budget_log *ledger,
 enum gm_status gm_budget_log_add(struct gm_budget_log *ledger, const struct gm_spending *spendings,
                                  size_t count, struct gm_error *err) GM_MUST_USE;
 /* Whether the witness has signed all that is here: GM_BUSY: not yet. GM_UNTRUSTED: it has seen more
- * than there is, or something else: the folder is an old copy. */
+   than there is, or something else: the folder is an old copy. */
 enum gm_status gm_budget_log_witnessed(const struct gm_budget_log *ledger, const char *vkey,
                                        const char *checkpoint, struct gm_error *err) GM_MUST_USE;
 

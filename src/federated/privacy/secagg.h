@@ -36,7 +36,7 @@ enum gm_status gm_secagg_help(const struct gm_task_secagg *sum, const struct gm_
                               struct gm_error *err) GM_MUST_USE;
 
 /* Of the numbers of those that came, added up, makes their sum. False: too few helped, or a site
- * revealed another share than it was given. Decrypts `help` in place. */
+   revealed another share than it was given. Decrypts `help` in place. */
 bool gm_secagg_unmask(const struct gm_task_secagg *sum, const uint8_t *const *shares,
                       uint8_t *const *help, uint32_t *numbers, uint64_t count) GM_MUST_USE;
 

@@ -97,7 +97,7 @@ static enum gm_status requests_make(struct decoding *d, struct gm_error *err)
     return GM_OK;
 }
 
-/* Fault injection: the first answer's last token becomes another one, which ends it just as well.
+/* Fault injection: the first answer ends with another token.
  */
 static void token_alter(const struct decoding *d)
 {

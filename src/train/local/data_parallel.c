@@ -51,27 +51,26 @@ struct gm_data_parallel {
 
 /* ---- between devices ---- */
 
-static bool host_tensors_init(struct host_tensors *host_tensors, uint32_t count,
-                              uint64_t size_bytes)
+static bool host_tensors_init(struct host_tensors *list, uint32_t count, uint64_t size_bytes)
 {
-    *host_tensors = (struct host_tensors){count, gm_mem_new(count, sizeof *host_tensors->tensors),
-                                          gm_mem_new(size_bytes, 1)};
-    return host_tensors->tensors != NULL && host_tensors->bytes != NULL;
+    *list = (struct host_tensors){count, gm_mem_new(count, sizeof *list->tensors),
+                                  gm_mem_new(size_bytes, 1)};
+    return list->tensors != NULL && list->bytes != NULL;
 }
 
-static void host_tensors_fini(struct host_tensors *host_tensors)
+static void host_tensors_fini(struct host_tensors *list)
 {
-    gm_mem_free(host_tensors->tensors);
-    gm_mem_free(host_tensors->bytes);
+    gm_mem_free(list->tensors);
+    gm_mem_free(list->bytes);
 }
 
 /* Reads the tensors that the list names. */
-static enum gm_status host_tensors_pack(struct host_tensors *host_tensors, struct gm_executor *from,
+static enum gm_status host_tensors_pack(struct host_tensors *list, struct gm_executor *from,
                                         struct gm_error *err)
 {
-    uint8_t *at = host_tensors->bytes;
-    for (uint32_t i = 0; i < host_tensors->count; i++) {
-        const struct gm_task_output *tensor = &host_tensors->tensors[i];
+    uint8_t *at = list->bytes;
+    for (uint32_t i = 0; i < list->count; i++) {
+        const struct gm_task_output *tensor = &list->tensors[i];
         GM_TRY(gm_executor_get(from, &tensor->root, &tensor->desc, at, err));
         at += gm_tensor_size_bytes(&tensor->desc);
     }
@@ -79,16 +78,14 @@ static enum gm_status host_tensors_pack(struct host_tensors *host_tensors, struc
 }
 
 /* The tensors are held until gm_task_result_drop. */
-static enum gm_status host_tensors_unpack(const struct host_tensors *host_tensors,
-                                          struct gm_executor *to, struct gm_task_result *out,
-                                          struct gm_error *err)
+static enum gm_status host_tensors_unpack(const struct host_tensors *list, struct gm_executor *to,
+                                          struct gm_task_result *out, struct gm_error *err)
 {
-    *out =
-        (struct gm_task_result){.outputs = gm_mem_new(host_tensors->count, sizeof *out->outputs)};
+    *out = (struct gm_task_result){.outputs = gm_mem_new(list->count, sizeof *out->outputs)};
     if (out->outputs == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    for (const uint8_t *at = host_tensors->bytes; out->output_count < host_tensors->count;) {
-        const struct gm_task_output *tensor = &host_tensors->tensors[out->output_count];
+    for (const uint8_t *at = list->bytes; out->output_count < list->count;) {
+        const struct gm_task_output *tensor = &list->tensors[out->output_count];
         const enum gm_status status = gm_executor_adopt(to, &tensor->root, &tensor->desc, at, err);
         if (status != GM_OK) {
             gm_task_result_drop(to, out);
@@ -133,10 +130,9 @@ static enum gm_status shard_compute(struct member *member, uint32_t shard,
 static enum gm_status result_export(struct member *member, struct gm_task_result *result,
                                     struct gm_error *err)
 {
-    struct host_tensors *host_tensors = &member->gradients;
-    memcpy(host_tensors->tensors, result->outputs,
-           host_tensors->count * sizeof *host_tensors->tensors);
-    const enum gm_status status = host_tensors_pack(host_tensors, member->executor, err);
+    struct host_tensors *list = &member->gradients;
+    memcpy(list->tensors, result->outputs, list->count * sizeof *list->tensors);
+    const enum gm_status status = host_tensors_pack(list, member->executor, err);
     gm_task_result_drop(member->executor, result);
     return status;
 }
@@ -276,20 +272,20 @@ static void step_end(struct gm_data_parallel *all)
     gm_task_result_drop(all->step.executor, &all->early);
 }
 
-enum gm_status gm_data_parallel_reduce(struct gm_data_parallel *team, const struct gm_step *step,
+enum gm_status gm_data_parallel_reduce(struct gm_data_parallel *all, const struct gm_step *step,
                                        struct gm_step_results *out, struct gm_error *err)
 {
-    GM_TRY(step_begin(team, step, err));
-    const enum gm_status status = gm_step_reduce(step, shard_fetch, team, out, err);
-    step_end(team);
+    GM_TRY(step_begin(all, step, err));
+    const enum gm_status status = gm_step_reduce(step, shard_fetch, all, out, err);
+    step_end(all);
     return status;
 }
 
-uint64_t gm_data_parallel_shard_count(struct gm_data_parallel *team, uint32_t device)
+uint64_t gm_data_parallel_shard_count(struct gm_data_parallel *all, uint32_t device)
 {
-    (void)pthread_mutex_lock(&team->lock);
-    const uint64_t count = team->scheduler.devices[device].finished;
-    (void)pthread_mutex_unlock(&team->lock);
+    (void)pthread_mutex_lock(&all->lock);
+    const uint64_t count = all->scheduler.devices[device].finished;
+    (void)pthread_mutex_unlock(&all->lock);
     return count;
 }
 
@@ -362,20 +358,20 @@ static void member_fini(struct member *member)
     host_tensors_fini(&member->gradients);
 }
 
-void gm_data_parallel_free(struct gm_data_parallel *team)
+void gm_data_parallel_free(struct gm_data_parallel *all)
 {
-    if (team == NULL)
+    if (all == NULL)
         return;
-    (void)pthread_mutex_lock(&team->lock);
-    team->closing = true;
-    (void)pthread_cond_broadcast(&team->changed);
-    (void)pthread_mutex_unlock(&team->lock);
-    team->team[0].executor = NULL;
-    for (uint32_t i = 0; i < team->scheduler.device_count; i++)
-        member_fini(&team->team[i]);
-    host_tensors_fini(&team->params);
-    gm_mem_free(team->scheduler.owners);
-    (void)pthread_cond_destroy(&team->changed);
-    (void)pthread_mutex_destroy(&team->lock);
-    gm_mem_free(team);
+    (void)pthread_mutex_lock(&all->lock);
+    all->closing = true;
+    (void)pthread_cond_broadcast(&all->changed);
+    (void)pthread_mutex_unlock(&all->lock);
+    all->team[0].executor = NULL;
+    for (uint32_t i = 0; i < all->scheduler.device_count; i++)
+        member_fini(&all->team[i]);
+    host_tensors_fini(&all->params);
+    gm_mem_free(all->scheduler.owners);
+    (void)pthread_cond_destroy(&all->changed);
+    (void)pthread_mutex_destroy(&all->lock);
+    gm_mem_free(all);
 }

@@ -23,15 +23,15 @@ enum gm_status gm_data_parallel_new(const struct gm_composed *composed,
                                     const struct gm_placement *placement, uint64_t (*now_ns)(void),
                                     struct gm_data_parallel **out,
                                     struct gm_error *err) GM_MUST_USE;
-void gm_data_parallel_free(struct gm_data_parallel *team); /* NULL is allowed */
+void gm_data_parallel_free(struct gm_data_parallel *all); /* NULL is allowed */
 
 /* gm_step_reduce over all devices; the step's executor is the main device's. If several shards
    fail, the failure is that of the first, as it is on one device. */
-enum gm_status gm_data_parallel_reduce(struct gm_data_parallel *team, const struct gm_step *step,
+enum gm_status gm_data_parallel_reduce(struct gm_data_parallel *all, const struct gm_step *step,
                                        struct gm_step_results *out,
                                        struct gm_error *err) GM_MUST_USE;
 
 /* How many shards a device of the placement has computed so far. */
-uint64_t gm_data_parallel_shard_count(struct gm_data_parallel *team, uint32_t device);
+uint64_t gm_data_parallel_shard_count(struct gm_data_parallel *all, uint32_t device);
 
 #endif

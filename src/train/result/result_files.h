@@ -14,7 +14,7 @@ enum gm_status gm_result_files_pack_job(const struct gm_composed *composed, cons
                                         struct gm_buf *out, struct gm_error *err) GM_MUST_USE;
 
 /* Writes them into the folder, the config with the type that the weights have: a loader would round
- * them to the one that it names. */
+   them to the one that it names. */
 enum gm_status gm_result_files_write(struct gm_bytes packed, const char *folder,
                                      struct gm_error *err) GM_MUST_USE;
 

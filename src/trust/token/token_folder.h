@@ -19,9 +19,8 @@ enum gm_status gm_token_sequence_read(const char *file, struct gm_bytes tokens, 
                                       void *ctx, struct gm_error *err) GM_MUST_USE;
 
 /* Writes one file, which begins with the first token. A restarted writer takes a new file, and so
- * never appends to a torn one; so does a writer whose file has left the folder. One thread at a
- * time.
- */
+   never appends to a torn one; so does a writer whose file has left the folder. One thread at a
+   time. */
 struct gm_token_writer {
     const char *folder; /* not owned */
     uint64_t number;    /* of the file; it grows until there is none of that number */

@@ -255,7 +255,7 @@ void gm_hand_sent(struct gm_hand *hand, uint64_t result_bytes, uint64_t audit_by
 void gm_runner_demand_note(struct gm_runner *runner);
 
 /* Moves to the partition that has work, once we hold no lease here. Only the deciding thread calls
- * it. True: all slots must be told. */
+   it. True: all slots must be told. */
 bool gm_runner_partition_change(struct gm_runner *runner);
 
 /* Tokens on the disk (keep.c). The deciding thread's. */

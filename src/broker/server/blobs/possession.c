@@ -1,5 +1,5 @@
 /* A peer that announces a stored blob uploads it all the same, or proves possession. Otherwise
- * anybody who has seen its hash could read it. */
+   anybody who has seen its hash could read it. */
 #include <string.h>
 
 #include "base/mem.h"
@@ -23,7 +23,7 @@ static enum gm_status uploaded_note(struct gm_broker_runner *runner, struct gm_r
 }
 
 /* Stored pieces that this peer has not uploaded are listed as missing, unless it can prove
- * possession, for which it gets a nonce. The lock `arriving` is held. */
+   possession, for which it gets a nonce. The lock `arriving` is held. */
 static enum gm_status pieces_ask(const struct gm_uploader *bearer, bool shows,
                                  struct gm_buf *missing, struct gm_buf *nonce)
 {

@@ -22,7 +22,7 @@ static void blobs_vouch(struct gm_broker_runner *runner, struct gm_broker_call *
 }
 
 /* Another broker may have taken over while this process stood still: what is removed may be that
- * broker's. */
+   broker's. */
 static bool place_is_ours(const struct gm_broker_runner *runner, uint64_t now_ms)
 {
     const uint64_t kept_ms = atomic_load(&runner->kept_ms);

@@ -71,8 +71,8 @@ static enum gm_status line_ready(struct gm_partition_mail *mailbox, struct gm_er
 static size_t notice_write(const struct gm_broker_notice *notice, uint32_t partition,
                            uint8_t out[static NOTICE_BYTES + GM_BROKER_LOG_TEXT_SIZE])
 {
-    const uint64_t own[OWN_NUMBERS] = {notice->jobs, notice->waiting, notice->house,
-                                       notice->houses};
+    const uint64_t own[OWN_NUMBERS] = {notice->jobs, notice->waiting, notice->waiting_trusted,
+                                       notice->trusted_workers};
     for (size_t i = 0; i < NOTICE_NUMBERS; i++)
         gm_store_u64(out + i * sizeof(uint64_t),
                      i < OWN_NUMBERS ? own[i] : notice->seen[i - OWN_NUMBERS]);
@@ -98,8 +98,8 @@ static enum gm_status notice_visit(void *ctx, const struct gm_pq *pq, const void
     *notice = (struct gm_broker_notice){.there = true,
                                         .jobs = gm_load_u64(at),
                                         .waiting = gm_load_u64(at + 8),
-                                        .house = gm_load_u64(at + 16),
-                                        .houses = gm_load_u64(at + 24)};
+                                        .waiting_trusted = gm_load_u64(at + 16),
+                                        .trusted_workers = gm_load_u64(at + 24)};
     for (size_t i = 0; i < GM_BROKER_PARTITIONS_MAX; i++)
         notice->seen[i] = gm_load_u64(at + (OWN_NUMBERS + i) * sizeof(uint64_t));
     notice->sites = notice->seen[partition - 1];
