@@ -34,7 +34,8 @@ ends 4 'standard output' operate invite >/dev/full
 for _ in $(seq 60); do operate credit "$dir/requester.key.pub" 1 >/dev/null 2>&1 || fail "no credit"; done
 ends 4 'standard output' ask account --json --keep "$dir/kept" >/dev/full
 [ ! -e "$dir/kept/60.cose" ] || fail "the statement went on without a reader"
-ask account --keep "$dir/kept" >/dev/null && [ -e "$dir/kept/60.cose" ] || fail "the entries are not kept"
+ask account --keep "$dir/kept" >/dev/null
+[ -e "$dir/kept/60.cose" ] || fail "the entries are not kept"
 
 # A worker's folder says how its broker is reached, whatever the environment does.
 worker_start lender --json
