@@ -26,6 +26,7 @@ sign "$dir/one.key" | tail -n 1 | grep -qx signed || fail "the first operator ca
 sign "$dir/two.key" --json | grep -q '"signed":true' || fail "the second is not told that it has signed"
 announced() { ask terms | grep -q '^next .*: 2 credits per TFLOPS-hour'; }
 until_true announced
+sign "$dir/one.key" --json | grep -q '"signed":false' || fail "a signature is claimed, although nothing is proposed"
 
 # An invitation cannot be shown again.
 ends 4 'standard output' operate invite >/dev/full

@@ -67,6 +67,7 @@ static enum gm_status terms_report(struct gm_buyer *buyer, const struct gm_msg_p
     GM_TRY(gm_market_terms_get(market, &terms, err));
     json_t *result = terms_json(&terms, gm_market_currency(market), proposed->lacking);
     GM_TRY(gm_call_result(buyer->call, result, err));
+    (void)json_object_set_new(result, "signed", json_false());
     if (proposed->token.size_bytes == 0)
         return GM_OK;
     GM_TRY(gm_token_text_open(&text, proposed->token, err));
