@@ -116,7 +116,8 @@ static bool is_caught(struct market *market, const struct provider *one, double 
    key, without a bond. */
 static void punish(struct market *market, struct provider *one)
 {
-    one->profit -= (double)(one->bond - one->bond / 2);
+    const uint64_t kept = one->bond / 2;
+    one->profit -= (double)(one->bond - kept);
     one->bond = 0;
     one->escrow = (struct gm_broker_escrow){.day = one->escrow.day};
     one->shown = 0;

@@ -103,8 +103,8 @@ const char *gm_mode_reason(enum gm_mode mode)
         [GM_MODE_SHARDS_FORCED] = "the operator has turned segments off",
         [GM_MODE_SHARDS_NO_DEVICE] =
             "no connected worker can run its segments (too old, too small or too slow)",
-        [GM_MODE_SHARDS_FAST_ENOUGH] = "segments would not save much: less than 30 s, or less than "
-                                       "half of the time that is left",
+        [GM_MODE_SHARDS_FAST_ENOUGH] =
+            "segments would not save both 30 s and half of the remaining time",
         [GM_MODE_SHARDS_DIVERGING] = "a trusted worker is to confirm that this step diverges",
         [GM_MODE_SEGMENTS_FORCED] = "the operator prefers them",
         [GM_MODE_SEGMENTS_FED] = "a fed job samples from weights that stay on one device",

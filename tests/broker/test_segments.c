@@ -472,8 +472,8 @@ Test(segments, a_fast_link_keeps_shards_and_a_slow_one_does_not)
     auto_open(GM_PROFILE_EXACT);
     for (int i = 0; i < 9; i++)
         cr_assert(shard_step(i % 5 == 0 ? 400 : 20, 1 << 30));
-    cr_assert(market_explains(&market,
-                              "in shards, because segments would not save much: less than 30 s"));
+    cr_assert(
+        market_explains(&market, "in shards, because segments would not save both 30 s and half"));
     cr_assert(shard_step(12000, 1 << 30));
     const bool second = shard_step(12000, 1 << 30);
     cr_assert(!second || !shard_step(12000, 1 << 30));
