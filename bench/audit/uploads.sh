@@ -1,7 +1,7 @@
 #!/bin/bash
-# uploads.sh GRADMILL [SUBMIT OPTIONS]: what a new worker uploads for a small job, by purpose.
+# uploads.sh GRADMILL [BROKER OPTIONS]: what a new worker uploads for a small job, by purpose.
 # Run it from the project's root. It needs curl and ss, and the ports PORT, PORT + 1 and PORT + 5.
-set -eu
+set -euo pipefail
 gradmill=$(readlink -f "$1")
 shift
 config=$PWD/examples/bytes-gpt/config.json
@@ -35,10 +35,10 @@ cat >job.json <<'JOB'
              "optimizer": { "name": "sgd", "lr": 0.01 } } }
 JOB
 for name in house buyer; do "$gradmill" key new $name.key >/dev/null 2>&1; done
-start broker broker --house house.key.pub --listen "tcp://127.0.0.1:$port" --http "$http"
+start broker broker --house house.key.pub --listen "tcp://127.0.0.1:$port" --http "$http" "$@"
 start house worker "${market[@]}" --threads 1 --priority normal
 start worker worker "${market[@]}" --threads 1 --priority normal
-timeout 300 "$gradmill" submit job.json --wait --key buyer.key "${market[@]}" "$@" 2>&1 | tail -n 1
+timeout 300 "$gradmill" submit job.json --wait --key buyer.key "${market[@]}" 2>&1 | tail -n 1
 curl -s "$http/metrics" | grep -E '^gradmill_(blob_bytes|upload_bytes|results)_total'
 ss -Htinp | grep -A 1 "pid=${pids[2]}," | grep -o 'bytes_sent:[0-9]*' |
     awk -F : '{ sum += $2 } END { print "the worker sent over TCP:", sum }'

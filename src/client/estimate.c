@@ -171,7 +171,16 @@ static const struct gm_estimate_device *trainer_find(const struct view *view)
     return best;
 }
 
-/* Who would replay a segment of so many operations: a trusted worker if one can. NULL: nobody. */
+/* A trusted worker goes first if it keeps up, and otherwise only where no provider can. */
+static int replayer_rank(const struct gm_estimate_device *device,
+                         const struct gm_estimate_device *trainer)
+{
+    if (!device->trusted)
+        return 1;
+    return gm_fit_keeps_up((double)device->flops_per_s, (double)trainer->flops_per_s) ? 2 : 0;
+}
+
+/* Who would replay a segment of so many operations. NULL: nobody. */
 const struct gm_estimate_device *gm_estimate_replayer_find(const struct view *view,
                                                            const struct gm_estimate_device *trainer,
                                                            double flops)
@@ -182,7 +191,7 @@ const struct gm_estimate_device *gm_estimate_replayer_find(const struct view *vi
         if (device->owner != trainer->owner && gm_estimate_takes_segments(view, device) &&
             gm_fit_replay((double)device->flops_per_s, (double)trainer->flops_per_s, flops,
                           view->market->segment_ms) &&
-            (found == NULL || (device->trusted && !found->trusted)))
+            (found == NULL || replayer_rank(device, trainer) > replayer_rank(found, trainer)))
             found = device;
     }
     return found;

@@ -30,6 +30,12 @@ static double result_s(const struct view *view, const struct gm_estimate_device 
     return upload_s(view, device, view->job->sizes.upload_bytes[GM_TASK_GRADIENT] + answer_bytes);
 }
 
+/* The step goes on when the broker has checked that answer. */
+static double check_s(const struct view *view, const struct gm_estimate_device *device)
+{
+    return device->trusted ? 0 : gm_speed_check_ms((uint64_t)view->job->audit.shard_bytes) / 1000;
+}
+
 /* How long a step waits for a provider's shard before the trusted worker computes it. */
 static double patience_s(const struct view *view)
 {
@@ -65,9 +71,9 @@ static struct team team_make(const struct view *view, bool with_providers)
 }
 
 /* Deals a step's shards to whoever is free first, adds them to `shards` with a weight, and returns
-   when the last one arrives. Providers are waiting already when a trusted worker ends the update,
-   and it may have `chores_flops` to do first. A device computes while its last result is uploaded,
-   but not while two are. */
+   when the last one is accepted. Providers are waiting already when a trusted worker ends the
+   update, and it may have `chores_flops` to do first. A device computes while its last result is
+   uploaded, but not while two are. */
 static double shards_deal(const struct view *view, const struct team *team, double chores_flops,
                           double weight, double shards[static GM_SUPPLY_ROWS])
 {
@@ -95,7 +101,7 @@ static double shards_deal(const struct view *view, const struct team *team, doub
         free_s[next] = fmax(free_s[next] + weights_s + shard_s(view, device), sent_s[next]);
         sent_s[next] = free_s[next] + result_s(view, device);
         shards[next] += weight * part;
-        end_s = fmax(end_s, sent_s[next]);
+        end_s = fmax(end_s, sent_s[next] + check_s(view, device));
     }
     return weight * end_s;
 }

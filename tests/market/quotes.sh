@@ -35,10 +35,12 @@ END
 row 'full training, 5 steps, 3 providers' "$whole" '"steps": 5, "batch": 8, "shards": 4' 3 100 1000 100 24 auto
 row 'adapter, validation every 2 steps' "$adapter" '"steps": 30, "batch": 2, "shards": 2, "eval_every": 2' 1 100 1000 100 24 never
 row 'full training behind 20 Mbit/s' "$whole" '"steps": 200, "batch": 4, "shards": 4' 1 1000 20 10 24 auto
+within=25 # the trusted worker is ten times as slow, so the quote must count on the other provider
+row 'adapter, segments under two keys' "$adapter"', "verify": { "replicate": 1 }' '"steps": 50, "batch": 2, "shards": 2' 2 100 20 10 24 always
+within=
 [ -n "$all" ] || exit "$failed"
 row 'full training, 60 steps, 4 providers' "$whole" '"steps": 60, "batch": 8, "shards": 4' 4 100 1000 100 24 auto
 row 'adapter, every step under two keys' "$adapter"', "verify": { "replicate": 1 }' '"steps": 40, "batch": 2, "shards": 2' 3 100 1000 100 24 never
-row 'adapter, segments under two keys' "$adapter"', "verify": { "replicate": 1 }' '"steps": 50, "batch": 2, "shards": 2' 2 100 20 10 24 always
 within=15
 row '8B adapter in shards, 20 steps, 4 providers behind 1 Gbit/s' "$large" '"steps": 20, "batch": 16, "shards": 16' 4 80000 1000 80000 24 never
 row '8B adapter in shards, 20 steps, 4 providers behind 100 Mbit/s' "$large" '"steps": 20, "batch": 16, "shards": 16' 4 80000 100 20000 24 never
