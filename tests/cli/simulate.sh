@@ -116,3 +116,15 @@ simulate --workers 4
 sed 's/"steps": 12,/& "eval_every": 1, "early_stopping": 1,/' "$dir/planned.json" >"$dir/job.json"
 simulate --workers 4
 [ "$(figure job step)" -eq 12 ] || fail "made-up losses stopped the job: $(cat "$dir/out.json")"
+
+# An interrupted simulation reports how far it came, in the form that was asked for.
+mkfifo "$dir/trace"
+"$gradmill" simulate "$dir/planned.json" --set train.steps=1000000 --workers 4 --json --trace >"$dir/out.json" 2>"$dir/trace" &
+while read -r second _; do
+    if [ "${second%.*}" != 0 ] && [ -z "${stopped:-}" ]; then
+        kill $!
+        stopped=yes
+    fi
+done <"$dir/trace"
+! wait $! || fail "an interrupted simulation ended with 0"
+[ "$(figure job step)" -lt 1000000 ] || fail "an interrupted simulation printed: $(cat "$dir/out.json")"

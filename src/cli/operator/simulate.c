@@ -282,10 +282,11 @@ static enum gm_status market_run(const struct gm_args *args, const char *scratch
         advice_print(&jobs);
     if (status == GM_OK)
         status = gm_simulate(&options, jobs.list, jobs.count, &out, err);
-    if (status == GM_OK && gm_args_has(args, "--json"))
-        status = simulated_json(&jobs, &out, err);
-    else if (status == GM_OK || (status == GM_CANCELLED && out.now_ms > 0))
+    const bool has_result = status == GM_OK || (status == GM_CANCELLED && out.now_ms > 0);
+    if (has_result && !gm_args_has(args, "--json"))
         simulated_print(&jobs, &options, &out);
+    else if (has_result && simulated_json(&jobs, &out, err) != GM_OK)
+        status = err->status;
     gm_simulated_fini(&out);
     jobs_fini(&jobs);
     return status;
