@@ -160,10 +160,11 @@ check_long() {
     say "written to $page"
 }
 
-# Changes whenever a source or a test does. The linter's own note is neither.
+# Changes whenever a source or a test does. The linter's own note and the pages of measurements are neither.
 sources_sum() {
     find run CMakeLists.txt pyproject.toml README.md bench cmake contracts docker docs examples include kernels packaging \
-        python scripts src tests -type f ! -name '*.pyc' ! -name '*.npy' ! -name linted.txt -exec cksum {} + | sort | cksum
+        python scripts src tests -type f ! -name '*.pyc' ! -name '*.npy' ! -name linted.txt ! -path 'bench/results/*' \
+        -exec cksum {} + | sort | cksum
 }
 
 # An interrupted run of the same sources is continued: what has passed in it is not run again.
