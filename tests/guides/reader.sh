@@ -21,7 +21,8 @@ reader_stop() {
     stopped_with=$?
     set +e
     jobs -p >"$dir/jobs.txt"
-    xargs -r kill -KILL <"$dir/jobs.txt" 2>/dev/null
+    # With the shell's own kill: a bare Debian has no other.
+    while read -r job_pid; do kill -KILL "$job_pid" 2>/dev/null; done <"$dir/jobs.txt"
     return $stopped_with
 }
 
