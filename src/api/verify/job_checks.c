@@ -16,9 +16,9 @@ static void bound_print(FILE *out, const char *share, const char *draws, uint64_
 {
     double below = gm_confidence_share(wrong, right + wrong);
     if (below >= 1.0)
-        (void)fprintf(out, "%s  no bound:", share);
+        (void)fprintf(out, "%-11s no bound:", share);
     else
-        (void)fprintf(out, "%s  below %.3g %% with 95 %% confidence:", share, 100 * below);
+        (void)fprintf(out, "%-11s below %.3g %% with 95 %% confidence:", share, 100 * below);
     (void)fprintf(out, " %llu random %s passed, %llu failed\n", (unsigned long long)right, draws,
                   (unsigned long long)wrong);
 }
