@@ -21,6 +21,7 @@ static const struct part PARTS[GM_CONFORMANCE_PART_COUNT] = {
     [GM_CONFORMANCE_TRAINING] = {"training", true, false, gm_suite_training},
     [GM_CONFORMANCE_ROOTS] = {"roots", false, false, gm_suite_roots},
     [GM_CONFORMANCE_FUSIONS] = {"fusions", false, true, gm_suite_fusions},
+    [GM_CONFORMANCE_DECODING] = {"decoding", false, false, gm_suite_decoding},
 };
 
 const char *gm_conformance_part_name(enum gm_conformance_part part)
@@ -40,7 +41,8 @@ bool gm_conformance_knows(const char *name)
         if (strcmp(gm_training_setups[i].name, name) == 0)
             return true;
     }
-    return strcmp(name, PARTS[GM_CONFORMANCE_FUSIONS].name) == 0;
+    return strcmp(name, PARTS[GM_CONFORMANCE_FUSIONS].name) == 0 ||
+           strcmp(name, PARTS[GM_CONFORMANCE_DECODING].name) == 0;
 }
 
 bool gm_conformance_is_default(const char *name, enum gm_profile profile,
@@ -50,7 +52,8 @@ bool gm_conformance_is_default(const char *name, enum gm_profile profile,
         return profile == device->native
                    ? gm_profile_is_tensor(profile) || device->int8 == GM_INT8_FLOATS
                    : profile == GM_PROFILE_INT8 && device->int8 != GM_INT8_FLOATS;
-    if (name != NULL && strcmp(name, gm_training_setup_bands.name) == 0)
+    if (name != NULL && (strcmp(name, gm_training_setup_bands.name) == 0 ||
+                         strcmp(name, PARTS[GM_CONFORMANCE_DECODING].name) == 0))
         return profile == GM_PROFILE_EXACT;
     /* No device has to offer fast/1. */
     return profile == GM_PROFILE_EXACT || (profile == GM_PROFILE_FAST && device->profiles[profile]);

@@ -17,10 +17,11 @@ enum gm_conformance_part {
     GM_CONFORMANCE_TRAINING,   /* steps of every model family by its real programs */
     GM_CONFORMANCE_ROOTS,      /* traces: roots and bytes of what is committed */
     GM_CONFORMANCE_FUSIONS,    /* tensor cores against the same device's emulation of them */
+    GM_CONFORMANCE_DECODING,   /* attention over a KV cache against that of training */
     GM_CONFORMANCE_PART_COUNT
 };
 
-/* "golden", "operations", "programs", "training", "roots", "fusions". */
+/* "golden", "operations", "programs", "training", "roots", "fusions", "decoding". */
 const char *gm_conformance_part_name(enum gm_conformance_part part);
 
 enum gm_conformance_scale { GM_CONFORMANCE_QUICK, GM_CONFORMANCE_FULL };

@@ -41,5 +41,6 @@ enum gm_status gm_suite_programs(struct gm_suite *suite, struct gm_error *err) G
 enum gm_status gm_suite_training(struct gm_suite *suite, struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_suite_roots(struct gm_suite *suite, struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_suite_fusions(struct gm_suite *suite, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_suite_decoding(struct gm_suite *suite, struct gm_error *err) GM_MUST_USE;
 
 #endif

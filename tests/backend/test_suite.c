@@ -100,6 +100,7 @@ static const struct gm_conformance_options SHORT[] = {
     {.only = "rope"},
     {.part_set = 1u << GM_CONFORMANCE_PROGRAMS},
     {.only = "mlp"},
+    {.only = "decoding"},
 };
 enum { SHORT_COUNT = sizeof SHORT / sizeof *SHORT };
 

@@ -25,6 +25,9 @@ gm_script_test(NAME cli_hub_client SCRIPT hub_client.sh ARGS $<TARGET_FILE:gradm
 gm_script_test(NAME cli_compare_torch SCRIPT compare_torch.sh ARGS $<TARGET_FILE:gradmill> LABELS all)
 gm_script_test(NAME cli_compare_checkpoints SCRIPT compare_checkpoints.sh ARGS $<TARGET_FILE:gradmill> LABELS all)
 gm_script_test(NAME cli_report_opencl SCRIPT report_opencl.sh ARGS $<TARGET_FILE:gradmill> LABELS all)
+if(TEST cli_report_opencl) # the report ends after ten minutes, so it needs the cores to itself
+  set_tests_properties(cli_report_opencl PROPERTIES RUN_SERIAL ON)
+endif()
 if(TARGET fake_cuda)
   gm_script_test(NAME cli_devices_cuda SCRIPT devices_cuda.sh
     ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS all)

@@ -64,6 +64,8 @@ done <<END
 75 adamw_fours adamw
 75 hash_chunks_tree mlp
 75 row_losses bands
+75 cached_values decoding
+75 cached_scores_tc decoding
 75 int8_codes_tile matmul
 75 int8_matmul_dots fusions
 75 tensor_int8_128 fusions
