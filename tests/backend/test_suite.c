@@ -143,9 +143,10 @@ Test(suite, a_wrong_root_and_a_kept_value_that_is_another_show)
 
 Test(suite, a_device_without_memory_for_a_case_goes_on_with_the_next)
 {
+    static const uint32_t every[SHORT_COUNT] = {7, 90, 90, 15};
     for (int i = 0; i < SHORT_COUNT; i++) {
         struct outcome outcome = {0};
-        struct meddler_faults faults = {.memory_every = i == 0 ? 7 : 90};
+        struct meddler_faults faults = {.memory_every = every[i]};
         cr_assert_eq(suite_run(&outcome, &faults, SHORT[i]), GM_OK);
         cr_assert_gt(SUM(&outcome, cases_broken), 0);
         cr_assert_gt(SUM(&outcome, cases), SUM(&outcome, cases_broken));
