@@ -14,6 +14,7 @@ enum { Q, K, V, SPANS, INPUT_COUNT };
 
 struct trial {
     uint64_t tokens, heads, kv_heads, head_dim;
+    uint64_t window; /* 0: a token sees all earlier keys */
     char text[128];
     struct gm_tensor inputs[INPUT_COUNT], want;
     struct gm_program *training, *decoding;
@@ -37,9 +38,11 @@ static enum gm_status inputs_draw(struct trial *t, uint64_t seed, struct gm_erro
     t->kv_heads = gm_draw_range(&draw, 1, 2);
     t->heads = t->kv_heads * gm_draw_range(&draw, 1, 3);
     t->head_dim = 8 * gm_draw_range(&draw, 1, 8);
+    t->window = seed % 2 == 0 ? 0 : gm_draw_range(&draw, 1, t->tokens - 1);
     (void)snprintf(t->text, sizeof t->text,
-                   "seed %" PRIu64 ", %" PRIu64 " tokens, %" PRIu64 " heads of %" PRIu64, seed,
-                   t->tokens, t->heads, t->head_dim);
+                   "seed %" PRIu64 ", %" PRIu64 " tokens, %" PRIu64 " heads of %" PRIu64
+                   ", window %" PRIu64,
+                   seed, t->tokens, t->heads, t->head_dim, t->window);
     for (int i = Q; i <= V; i++) {
         const uint64_t dims[] = {1, t->tokens, (i == Q ? t->heads : t->kv_heads) * t->head_dim};
         const struct gm_tensor_desc desc = gm_tensor_desc_make(GM_DTYPE_F32, 3, dims);
@@ -64,7 +67,19 @@ static gm_value cached_attention_add(struct gm_builder *builder, const struct tr
                            gm_tensor_desc_make(GM_DTYPE_U32, 2, dims));
     return gm_builder_planned(
         builder, GM_OP_ATTENTION_CACHED, 3, (gm_value[]){in[Q], cache, in[SPANS]},
-        (uint64_t[GM_OP_ATTRS_MAX]){t->heads, t->kv_heads, scale, 0, t->tokens}, t->inputs[Q].desc);
+        (uint64_t[GM_OP_ATTRS_MAX]){t->heads, t->kv_heads, scale, t->window, t->tokens},
+        t->inputs[Q].desc);
+}
+
+static gm_value causal_attention_add(struct gm_builder *builder, const struct trial *t,
+                                     const gm_value in[static INPUT_COUNT], uint64_t scale)
+{
+    const gm_value offsets =
+        gm_builder_node(builder, GM_OP_IOTA, 0, NULL, &t->tokens, 2, (uint64_t[]){1, t->tokens});
+    const gm_value first =
+        gm_builder_node(builder, GM_OP_FIRST_KEYS, 1, &offsets, &t->window, 0, NULL);
+    return gm_builder_node(builder, GM_OP_ATTENTION, 4, (gm_value[]){in[Q], in[K], in[V], first},
+                           (uint64_t[]){t->heads, t->kv_heads, 1, scale}, 0, NULL);
 }
 
 static enum gm_status program_make(const struct trial *t, enum gm_profile profile, bool cached,
@@ -78,11 +93,10 @@ static enum gm_status program_make(const struct trial *t, enum gm_profile profil
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory for a case of decoding");
     for (int i = 0; i < INPUT_COUNT; i++)
         in[i] = gm_builder_input(builder, GM_SOURCE_TENSOR, names[i], t->inputs[i].desc);
-    gm_builder_output(
-        builder, "o",
-        cached ? cached_attention_add(builder, t, in, scale, gm_profile_tc(profile) != 0)
-               : gm_builder_node(builder, GM_OP_ATTENTION, 3, in,
-                                 (uint64_t[]){t->heads, t->kv_heads, 1, scale}, 0, NULL));
+    gm_builder_output(builder, "o",
+                      cached
+                          ? cached_attention_add(builder, t, in, scale, gm_profile_tc(profile) != 0)
+                          : causal_attention_add(builder, t, in, scale));
     GM_TRY(gm_builder_finish(builder, out, err));
     gm_program_profile_set(*out, profile);
     return GM_OK;

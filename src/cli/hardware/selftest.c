@@ -334,7 +334,8 @@ static const struct gm_option selftest_options[] = {
     {"--quick", NULL, "the short test, a few seconds on a CPU; this is the default", NULL},
     {"--full", NULL, "many more cases: a few minutes", NULL},
     {"--seed", "N", "the random seed for the test cases", "1"},
-    {"--only", "NAME", "test only one operation (matmul) or model family (gpt2)", NULL},
+    {"--only", "NAME",
+     "test only one operation (matmul), one model family (gpt2), fusions or decoding", NULL},
     {"--bench", NULL, "also measure and print throughput", NULL},
     {"--threads", "N",
      "the number of CPU threads, within the affinity mask and the cgroup's limits; 0: as many as "
