@@ -15,7 +15,7 @@ fi
 . tests/cli/lib.sh
 
 tar -xJf "$sources/tests/stored/store3.tar.xz"
-port=$((10000 + $$ % 10000 * 2)) # below those that the system gives to outgoing connections
+port=$((10000 + $$ * 7 % 10000 * 2)) # below those that the system gives to outgoing connections
 at="--broker tcp://127.0.0.1:$port --broker-key keys/broker.key.pub"
 # shellcheck disable=SC2086 # two options
 "$gradmill" worker --key keys/house.key $at --dir house --threads 1 >house.log 2>&1 &
