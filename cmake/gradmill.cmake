@@ -162,6 +162,9 @@ function(gm_test_labels name labels)
   endif()
   set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 900
                        ENVIRONMENT "${GM_TEST_ENVIRONMENT}")
+  if("all" IN_LIST labels) # these take minutes each, and three of them may share two slow cores
+    set_tests_properties(${name} PROPERTIES TIMEOUT 3600)
+  endif()
   if("opencl" IN_LIST labels AND NOT GM_SANITIZE) # .ci/run hides the drivers from all others
     set_tests_properties(${name} PROPERTIES ENVIRONMENT_MODIFICATION OCL_ICD_VENDORS=unset:)
   endif()

@@ -19,7 +19,6 @@ if(NOT GM_SANITIZE)
   gm_test(NAME test_conformance_opencl SOURCES test_conformance_opencl.c conform.c DEPENDS gm_backend_kit
           LABELS ci_once opencl)
   gm_script_test(NAME test_conformance_intel_cpu SCRIPT intel_cpu.sh ARGS $<TARGET_FILE:gradmill> LABELS all)
-  set_tests_properties(test_conformance_intel_cpu PROPERTIES TIMEOUT 1800) # it compiles for minutes, once
 endif()
 foreach(name test_conformance test_conformance_tensor test_conformance_cuda test_conformance_opencl)
   if(TARGET ${name})

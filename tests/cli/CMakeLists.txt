@@ -39,10 +39,6 @@ if(TARGET fake_cuda)
     ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> $<TARGET_FILE:gradmill_shared> LABELS ci_once)
   gm_script_test(NAME cli_train_cuda SCRIPT train_cuda.sh
     ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS all)
-  if(TEST cli_train_cuda)
-    set_tests_properties(cli_train_cuda cli_devices_cuda cli_report_cuda_faults cli_report_cuda_whole
-      PROPERTIES TIMEOUT 1800)
-  endif()
 endif()
 # What `gradmill train` does between its lines, on devices that count what they are asked for.
 gm_test(NAME test_cli_steps SOURCES test_steps.c tally.c bench_job.c

@@ -52,7 +52,7 @@ function(gm_cuda_test)
   gm_test(NAME ${A_NAME} SOURCES ${A_SOURCES} DEPENDS ${A_DEPENDS} LABELS ${label})
   if(TARGET ${A_NAME})
     add_dependencies(${A_NAME} fake_cuda fake_cublaslt_12 fake_cublaslt_13 fake_nvml)
-    set_tests_properties(${A_NAME} PROPERTIES TIMEOUT 1800) # a device made of coroutines is slow
+    set_tests_properties(${A_NAME} PROPERTIES TIMEOUT 3600) # a device made of coroutines is slow
     # Of "every device" these are this one and the processor; OpenCL's have tests of their own.
     set_property(TEST ${A_NAME} APPEND PROPERTY ENVIRONMENT
       "LD_LIBRARY_PATH=${GM_FAKE_CUDA_FOLDER}" OCL_ICD_VENDORS=/dev/null)
@@ -140,5 +140,4 @@ if(TARGET fake_cuda_races)
   set(arguments $<TARGET_FILE:test_cuda_races> $<TARGET_FILE_DIR:fake_cuda_races>:${GM_FAKE_CUDA_FOLDER})
   gm_script_test(NAME cuda_races SCRIPT races.sh ARGS ${arguments} LABELS all)
   gm_script_test(NAME cuda_races_self_test SCRIPT races.sh ARGS ${arguments} --self-test LABELS all)
-  set_tests_properties(cuda_races cuda_races_self_test PROPERTIES TIMEOUT 3600)
 endif()

@@ -9,9 +9,6 @@ function(e2e_story name)
   endif()
   gm_script_test(NAME e2e_${name} SCRIPT test_${name}.sh ARGS $<TARGET_FILE:gradmill> ${helper}
                  LABELS e2e ${A_LABELS})
-  if(TEST e2e_${name}) # a story ends itself before that, and says what it waited for
-    set_tests_properties(e2e_${name} PROPERTIES TIMEOUT 600)
-  endif()
 endfunction()
 
 gm_program(NAME e2e_thief SOURCES thief.c DEPENDS gm_wire)
@@ -102,7 +99,7 @@ if(TARGET fake_cuda)
 endif()
 e2e_story(demo LABELS all)
 if(TEST e2e_demo) # keeps the machine busy
-  set_tests_properties(e2e_demo PROPERTIES RUN_SERIAL ON TIMEOUT 1800)
+  set_tests_properties(e2e_demo PROPERTIES RUN_SERIAL ON)
 endif()
 e2e_story(foreign LABELS ci_once)
 e2e_story(limits LABELS ci_once asan)

@@ -54,5 +54,5 @@ if(NOT GM_SANITIZE)
 endif()
 # Compilers for GPUs take minutes for all texts, on a core of their own.
 if(TEST kernels_as_cuda)
-  set_tests_properties(kernels_as_cuda kernels_as_intel kernels_as_amd PROPERTIES TIMEOUT 1800)
+  set_tests_properties(kernels_as_cuda PROPERTIES TIMEOUT 1800)
 endif()

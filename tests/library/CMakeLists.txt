@@ -7,7 +7,6 @@ gm_script_test(NAME library_architectures SCRIPT architectures.sh ARGS ${CMAKE_C
 foreach(way wheel git)
   gm_script_test(NAME library_pip_${way} SCRIPT pip.sh ARGS $<TARGET_FILE:gradmill> ${way} LABELS all)
   if(TEST library_pip_${way}) # not among a sanitizer's tests
-    set_tests_properties(library_pip_${way} PROPERTIES TIMEOUT 1800) # compiles everything again
     # pip needs the machine's proxy, which other tests must not see.
     set_tests_properties(library_pip_${way} PROPERTIES ENVIRONMENT "XDG_CONFIG_HOME=${CMAKE_BINARY_DIR}/config")
   endif()

@@ -21,8 +21,7 @@ endif()
 if(NOT GM_SANITIZE) # test_proof_programs recomputes the same way under sanitizers
   # A driver may compile for minutes.
   add_test(NAME test_audit_tiles COMMAND audit_tiles 3000)
-  set_tests_properties(test_audit_tiles PROPERTIES TIMEOUT 900 LABELS all
-                       ENVIRONMENT "${GM_TEST_ENVIRONMENT}")
+  gm_test_labels(test_audit_tiles all)
   gm_long_test(NAME long_audit_tiles COMMAND audit_tiles 1000000)
 endif()
 

@@ -12,9 +12,6 @@ gm_script_test(NAME rollout_opencl SCRIPT devices.sh
 if(TARGET fake_cuda)
   gm_script_test(NAME rollout_cuda SCRIPT devices.sh
                  ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:test_rollout_decode> cuda $<TARGET_FILE_DIR:fake_cuda> LABELS all)
-  if(TEST rollout_cuda) # tensor cores made of coroutines are slow
-    set_tests_properties(rollout_cuda PROPERTIES TIMEOUT 3600)
-  endif()
 endif()
 foreach(part update sums)
   gm_script_test(NAME rollout_trl_${part} SCRIPT compare_trl.sh ARGS $<TARGET_FILE:gradmill_shared> ${part} $<TARGET_FILE:gradmill> LABELS all)
