@@ -3,7 +3,7 @@
 # stand-ins for NVIDIA's libraries lie.
 #
 # With --self-test two barriers of every kernel order nothing (the first may have nothing to order), and
-# each kernel that has any must be reported.
+# each kernel that has any must run and be reported.
 set -eu
 
 export LD_LIBRARY_PATH="$2"
@@ -22,7 +22,7 @@ export TSAN_OPTIONS="$TSAN_OPTIONS:suppress_equal_addresses=0"
 GM_FAKE_CUDA_DEAF=2 $fixed_addresses "$1" >"$work/said.txt" 2>&1 || true
 sed -n 's/^fake cuda: barrier 1 of \(.*\) orders nothing$/\1/p' "$work/said.txt" | sort -u >"$work/deaf.txt"
 sed -n 's/^ *#[0-9]* \(gm_k_[a-z0-9_]*\) .*/\1/p' "$work/said.txt" | sort -u >"$work/reported.txt"
-missed=$(comm -23 "$work/deaf.txt" "$work/reported.txt")
+missed=$(comm -23 "$work/deaf.txt" "$work/reported.txt"; sed -n 's/ did not run$//p' "$work/said.txt")
 if [ ! -s "$work/deaf.txt" ] || [ -n "$missed" ]; then
     tail -n 20 "$work/said.txt"
     echo "self-test: no race was reported in: ${missed:-any kernel}"

@@ -32,9 +32,10 @@ static void run_operations(uint32_t tile, uint32_t dims, bool all)
     struct gm_tuning tuning = {.gpu = {{1, 1, 1}, {dims, dims, dims}}};
     tuning.gpu.tile_rate[tile] = 100;
     struct gm_device *device = cuda_open_tuned(&tuning);
-    /* A barrier that orders nothing shows at once. */
-    const uint64_t seeds = getenv("GM_FAKE_CUDA_DEAF") != NULL ? SEEDS_DEAF : SEEDS;
+    const bool deaf = getenv("GM_FAKE_CUDA_DEAF") != NULL;
     for (uint32_t i = 0; i < gm_case_op_count; i++) {
+        /* A barrier that orders nothing shows at once, but matmul has a kernel for each layout. */
+        const uint64_t seeds = deaf && gm_case_ops[i].op != GM_OP_MATMUL ? SEEDS_DEAF : SEEDS;
         for (uint64_t seed = 0; seed < seeds && (all || is_tiled(gm_case_ops[i].op)); seed++)
             run_case(device, &gm_case_ops[i], seed);
     }
@@ -63,10 +64,10 @@ static void run_hashes(struct gm_device *device)
 }
 
 /* Only NF4 reads the table that the decoder's items share, and the self-test looks at a kernel's
-   first launch. */
+   first launch. A matmul of few rows decodes its weights itself. */
 static void run_nf4(struct gm_device *device)
 {
-    enum { SIDE = 64 };
+    enum { SIDE = 128 };
     static const float zeros[SIDE * SIDE];
     const uint64_t dims[2] = {SIDE, SIDE};
     struct gm_builder *b = gm_builder_new();
@@ -89,6 +90,7 @@ static void run_nf4(struct gm_device *device)
     cr_assert_eq(gm_exec_run(exec, &(struct gm_exec_args){.iterations = 1}, buffers, buffers + 2,
                              NULL, &err),
                  GM_OK, "%s", err.text);
+    cr_assert_eq(cuda_counter("gm_k_tensor_weights"), 1);
     gm_exec_free(exec);
     for (int i = 0; i < 3; i++)
         device->ops->buffer_free(buffers[i]);
