@@ -7,6 +7,7 @@ market_open "$1"
 blobs=$dir/broker/blobs
 
 is_missing() { job_text text | grep -q 'the broker is missing'; }
+is_whole() { "$gradmill" broker check "$dir/broker" >"$dir/check.txt" 2>&1; }
 is_back() { job_text text | grep -qv 'the broker is missing'; }
 
 # The broker dies at work, and its blobs are moved to $dir/away.
@@ -16,6 +17,14 @@ blobs_lose() {
     rm -rf "$dir/away"
     mv "$blobs" "$dir/away"
     mkdir "$blobs"
+}
+
+half_copy() { # 0|1: which half
+    odd=$1
+    for file in "$dir"/away/*; do
+        odd=$((1 - odd))
+        if [ "$odd" = 1 ]; then cp -p "$file" "$blobs"; else head -c 3 "$file" >"$blobs/${file##*/}"; fi
+    done
 }
 
 paused_start() {
@@ -51,12 +60,10 @@ job=$(ask submit "$dir/lost.json" --budget 40 --id first --json 2>/dev/null | te
 
 # A copy is under way at the start: every other file is there, and the rest is cut short.
 blobs_lose
-"$gradmill" broker check "$dir/broker" >"$dir/check.txt" 2>&1 && fail "check calls it whole"
-odd=0
-for file in "$dir"/away/*; do
-    odd=$((1 - odd))
-    if [ "$odd" = 1 ]; then cp -p "$file" "$blobs"; else head -c 3 "$file" >"$blobs/${file##*/}"; fi
-done
+is_whole && fail "check calls it whole"
+half_copy 0
+# Most files are only waiting to be swept, so the job may need none of the first half.
+! is_whole || half_copy 1
 paused_start
 finish TERM broker
 paused_start
@@ -103,4 +110,4 @@ until_true is_back
 is_swept() { [ "$(find "$blobs" -type f | wc -l)" -lt "$count" ]; }
 until_true is_swept
 same_params "a finished job whose recipe was missing"
-"$gradmill" broker check "$dir/broker" >"$dir/check.txt" || fail "damaged: $(cat "$dir/check.txt")"
+is_whole || fail "damaged: $(cat "$dir/check.txt")"
