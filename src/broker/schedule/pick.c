@@ -197,7 +197,7 @@ static bool task_due(const struct gm_broker *broker, const struct gm_broker_job 
                (gm_key_public_equal(&request->key, &job->segments.second.key) ||
                 is_drawn(broker, task, &request->key));
     case LATE:
-        return !gm_key_public_equal(&task->key, &request->key) && answer_late(broker, task);
+        return answer_late(broker, task) && !gm_key_public_equal(&task->key, &request->key);
     case BACKUP:
         return gm_broker_backup_due(broker, job, task, request);
     default:
@@ -266,9 +266,8 @@ static struct gm_broker_task *job_pick(const struct gm_broker *broker,
     if ((urgency == GRADIENT || (urgency == EVALUATION && job->step == 0)) &&
         gm_broker_in_segments(job))
         return NULL;
-    /* One gradient fits like the other. */
-    if ((urgency == REPLICA || urgency == GRADIENT) &&
-        !task_fits(broker, job, GM_TASK_GRADIENT, request))
+    /* These are gradients, which all fit alike: a slot that is too small skips the search. */
+    if (urgency >= REPLICA && !task_fits(broker, job, GM_TASK_GRADIENT, request))
         return NULL;
     struct gm_broker_task *found = first_due(broker, job, urgency, request);
     /* The job ends where it diverged, once no result is in doubt and its state is whole. */
