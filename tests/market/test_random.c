@@ -117,6 +117,12 @@ Test(market_random, a_job_that_diverges_on_a_state_that_is_not_whole_ends)
     market_try(119);
 }
 
+/* The budget covers a reduce, but not the update that is queued before it. */
+Test(market_random, a_job_that_can_pay_only_for_a_later_task_asks_for_credits)
+{
+    market_try(36);
+}
+
 Test(market_random, whatever_meets_jobs_end_as_they_do_alone)
 {
     const uint64_t first = number_of("GM_MARKETS_FROM", 1);

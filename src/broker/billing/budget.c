@@ -304,18 +304,18 @@ bool gm_broker_budget_covers_all(const struct gm_broker *broker, const struct gm
 
 /* ---- why a job waits ---- */
 
-/* Of the cheapest task that could be given now. Nothing is set aside for the twin of a segment
-   that was paid before a restore. */
+/* Of the most expensive task that is ready, since cheaper ones may be queued behind it. Nothing is
+   set aside for the twin of a segment that was paid before a restore. */
 static uint64_t need_ready(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
-    uint64_t least = UINT64_MAX;
+    uint64_t most = 0;
     for (size_t i = 0; i < job->task_count; i++) {
         if (job->tasks[i]->state != GM_BROKER_READY ||
             (job->segments.chosen && job->tasks[i]->id.kind == GM_TASK_EVALUATE && job->step == 0))
             continue;
-        const uint64_t need = gm_broker_need_nano(broker, job, job->tasks[i]->id.kind);
-        least = need < least ? need : least;
+        most = gm_u64_max(most, gm_broker_need_nano(broker, job, job->tasks[i]->id.kind));
     }
+    uint64_t least = most == 0 ? UINT64_MAX : most;
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = job->segments.at[i];
         if (segment->lease->price == 0 && segment->second == GM_BROKER_SECOND_REQUIRED &&
