@@ -344,6 +344,26 @@ Test(diloco, a_job_waits_for_its_budget_and_goes_on_with_more)
     cr_assert_leq(refilled.spent_nano, cost_nano + cost_nano / 10);
 }
 
+/* A quarter of the cost ends before the first outer step. A little less than was spent until then
+   pays for the replicas, but not for the evaluation. */
+Test(diloco, a_job_asks_for_the_credits_of_its_first_evaluation)
+{
+    struct gm_rounds_story story = {.seed = 1,
+                                    .replicas = 2,
+                                    .inner_steps = 2,
+                                    .steps = 4,
+                                    .evaluates = true,
+                                    .verify = no_replays,
+                                    .limit_ms = 600000};
+    const uint64_t cost_nano = gm_rounds_tell_done(&story).spent_nano;
+    story.budget_nano = cost_nano / 4;
+    const struct gm_rounds_end short_of = gm_rounds_tell(&story);
+    cr_assert(short_of.round == 0 && short_of.losses_missing == 0);
+    story.budget_nano = short_of.spent_nano - 100;
+    story.refill_nano = cost_nano;
+    cr_assert_eq(gm_rounds_tell_done(&story).refills, 1);
+}
+
 Test(diloco, replays_do_not_wait_for_a_round_that_the_budget_lacks)
 {
     struct gm_rounds_story story = {.seed = 1, .worker_count = 4, .verify = two_keys};

@@ -308,12 +308,14 @@ bool gm_broker_budget_covers_all(const struct gm_broker *broker, const struct gm
    set aside for the twin of a segment that was paid before a restore. */
 static uint64_t need_ready(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
+    const bool segment_evaluates =
+        job->segments.chosen && gm_broker_unit(job)->chained && job->step == 0;
     uint64_t most = 0;
     for (size_t i = 0; i < job->task_count; i++) {
-        if (job->tasks[i]->state != GM_BROKER_READY ||
-            (job->segments.chosen && job->tasks[i]->id.kind == GM_TASK_EVALUATE && job->step == 0))
-            continue;
-        most = gm_u64_max(most, gm_broker_need_nano(broker, job, job->tasks[i]->id.kind));
+        const struct gm_broker_task *task = job->tasks[i];
+        if (task->state == GM_BROKER_READY &&
+            !(segment_evaluates && task->id.kind == GM_TASK_EVALUATE))
+            most = gm_u64_max(most, gm_broker_need_nano(broker, job, task->id.kind));
     }
     uint64_t least = most == 0 ? UINT64_MAX : most;
     for (size_t i = 0; i < job->segments.count; i++) {

@@ -340,8 +340,7 @@ static bool run_offer(const struct gm_broker *broker, struct gm_broker_job *job,
            out->plan.count;
 }
 
-/* A job does not wait for credits while its budget pays for an evaluation, so that one must go out
-   even if no replica can. */
+/* An evaluation goes out even if no replica can. */
 static bool diloco_offer(const struct gm_broker *broker, struct gm_broker_job *job,
                          const struct gm_broker_parked *request,
                          struct gm_broker_segment_offer *out)
