@@ -2,6 +2,7 @@
    bans are the key's. */
 #include "gm_test.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "broker/state/state.h"
@@ -348,6 +349,24 @@ Test(slots, a_task_goes_to_nobody_who_lacks_an_operation_of_it)
     ask.lease_ask.request[0] = 2;
     memset(ask.lease_ask.operations, 0, GM_OPERATIONS_BYTES);
     cr_assert_eq(gm_desk_ask(&desk, GM_DESK_WORKER, &ask)->type, GM_MESSAGE_LEASE);
+    gm_desk_fini(&desk);
+    gm_lab_fini(&lab);
+}
+
+/* A worker names its operations only when it asks for a lease. */
+Test(slots, a_worker_that_has_only_said_hello_is_not_called_too_old)
+{
+    struct gm_desk desk;
+    struct gm_lab lab;
+    uint8_t job[GM_ID_BYTES];
+    char text[GM_WIRE_TEXT_MAX + 1];
+    gm_lab_init(&lab, &usual);
+    gm_desk_init(&desk);
+    gm_desk_submit(&desk, &lab, job);
+    cr_assert_eq(slot_hello(&desk, GM_DESK_HOUSE, 0, EXACT, 0)->type, GM_MESSAGE_HELLO_OK);
+    const struct gm_bytes said = gm_desk_job(&desk, job).text;
+    (void)snprintf(text, sizeof text, "%.*s", (int)said.size_bytes, (const char *)said.data);
+    cr_assert_null(strstr(text, "newer gradmill"), "%s", text);
     gm_desk_fini(&desk);
     gm_lab_fini(&lab);
 }

@@ -121,8 +121,9 @@ static void slot_offers(const struct gm_broker_slot *slot, const struct gm_broke
         const struct room room = {gm_broker_memory_needed(slot, slot->host_memory_bytes, job, kind),
                                   slot->memory_bytes};
         struct room *best = &out->rooms[house][kind];
-        out->known[house][kind] =
-            out->known[house][kind] || gm_broker_knows(slot, &slot->operations, job, kind);
+        /* A worker names its operations only when it asks for a lease. */
+        out->known[house][kind] |=
+            !slot->asked || gm_broker_knows(slot, &slot->operations, job, kind);
         if (profile != GM_PROFILE_PRIVATE &&
             (slot->profiles >> gm_profile_offer(profile) & 1) != 0 &&
             (best->needed_bytes == 0 || lacking_bytes(room) < lacking_bytes(*best)))
