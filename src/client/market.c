@@ -9,7 +9,11 @@
 #include "client/terms.h"
 #include "message/reasons.h"
 
-enum { PATIENCE_MS = 30000, TOUR_PARTITIONS_MAX = 32 };
+enum {
+    PATIENCE_MS = 30000,
+    RENEW_MS = 20 * 60000, /* a broker keeps a blob without a job for an hour */
+    TOUR_PARTITIONS_MAX = 32,
+};
 
 /* Once, however many requests are waiting. */
 static void delay_tell(void *ctx, const char *why)
@@ -49,6 +53,7 @@ enum gm_status gm_market_dial(struct gm_market *market, struct gm_error *err)
     }
     market->transfer = (struct gm_transfer){.client = market->client,
                                             .patience_ms = PATIENCE_MS,
+                                            .renew_ms = RENEW_MS,
                                             .bypass = market->bypass,
                                             .delayed = delay_tell,
                                             .delayed_ctx = market};

@@ -2,6 +2,7 @@
 #include <pthread.h>
 #include <string.h>
 
+#include "base/clock.h"
 #include "base/mem.h"
 #include "transfer/parts.h"
 #include "transfer/ways.h"
@@ -11,9 +12,12 @@
 struct put {
     const struct gm_transfer *transfer;
     const uint8_t *lease;
+    const struct gm_blob_name *blobs, *end;
     const struct gm_blob_source *source;
     pthread_mutex_t reading; /* the source is read by one way at a time */
     uint8_t *room;           /* a piece for each way */
+    atomic_bool progressed;  /* the broker has accepted a piece */
+    uint64_t renew_ns;       /* when the next renewal is due */
 };
 
 /* A large blob on its way. */
@@ -41,6 +45,8 @@ static enum gm_status missing_take(struct parcel *parcel, struct gm_bytes bits,
                                    struct gm_error *err)
 {
     uint64_t count = gm_blob_piece_count(parcel->blob->size_bytes);
+    gm_mem_free(parcel->missing);
+    parcel->missing_count = 0;
     parcel->missing = gm_mem_new(count, sizeof *parcel->missing);
     if (parcel->missing == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "an upload: not enough memory");
@@ -99,8 +105,6 @@ static enum gm_status parcel_begin(struct put *put, uint32_t way, struct parcel 
     if (status == GM_OK)
         status = announce(put, parcel, values, count, err);
     gm_mem_free(values);
-    if (status == GM_OK)
-        gm_transfer_moved(put->transfer, there_bytes(parcel));
     return status;
 }
 
@@ -114,6 +118,7 @@ static enum gm_status piece_send(struct put *put, uint32_t way, const struct gm_
     GM_TRY(piece_read(put, blob, way, index, &request.put_piece.data, err));
     GM_TRY(gm_transfer_ask(put->transfer, GM_PORT_BLOBS, &request, GM_MESSAGE_OK, &reply, err));
     gm_reply_fini(&reply);
+    atomic_store(&put->progressed, true);
     gm_transfer_moved(put->transfer, request.put_piece.data.size_bytes);
     return GM_OK;
 }
@@ -164,9 +169,73 @@ struct round {
 static enum gm_status round_part(void *ctx, uint32_t way, uint64_t index, struct gm_error *err)
 {
     struct round *round = ctx;
-    if (round->next.blob != NULL && index-- == 0)
-        return parcel_begin(round->put, way, &round->next, err);
+    if (round->next.blob != NULL && index-- == 0) {
+        GM_TRY(parcel_begin(round->put, way, &round->next, err));
+        gm_transfer_moved(round->put->transfer, there_bytes(&round->next));
+        return GM_OK;
+    }
+    if (index > 0 && gm_clock_monotonic_ns() >= round->put->renew_ns)
+        return gm_error_set(err, GM_STALE, "the upload has to be announced again");
     return piece_send(round->put, way, round->now.blob, round->now.missing[index], err);
+}
+
+/* Frees the list of the current blob's pieces. */
+static enum gm_status round_run(struct round *round, struct gm_error *err)
+{
+    const uint64_t parts = round->now.missing_count + (round->next.blob != NULL ? 1 : 0);
+    enum gm_status status = gm_transfer_stopped(round->put->transfer)
+                                ? gm_error_set(err, GM_CANCELLED, "stopped")
+                                : gm_transfer_each(parts, round_part, round, err);
+    if (status == GM_OK && round->now.blob != NULL)
+        status = parcel_show(round->put, &round->now, err);
+    gm_mem_free(round->now.missing);
+    return status;
+}
+
+/* Announces a blob again, and sends what the broker lacks of it. */
+static enum gm_status blob_repeat(struct put *put, const struct gm_blob_name *blob,
+                                  struct gm_error *err)
+{
+    struct round round = {.put = put, .now = {.blob = blob}};
+    GM_TRY(parcel_begin(put, 0, &round.now, err));
+    return round_run(&round, err);
+}
+
+static void renewal_schedule(struct put *put)
+{
+    const uint64_t renew_ms = put->transfer->renew_ms;
+    put->renew_ns = renew_ms == 0 ? UINT64_MAX : gm_clock_monotonic_ns() + renew_ms * 1000000;
+}
+
+/* Keeps the broker from dropping the first blobs of a long upload: those before `current`, and the
+   small ones, which went ahead. */
+static enum gm_status sent_renew(struct put *put, const struct gm_blob_name *current,
+                                 struct gm_error *err)
+{
+    put->renew_ns = UINT64_MAX;
+    for (const struct gm_blob_name *blob = put->blobs; blob != put->end; blob++) {
+        if (blob < current || gm_transfer_is_small(blob))
+            GM_TRY(blob_repeat(put, blob, err));
+    }
+    renewal_schedule(put);
+    return GM_OK;
+}
+
+/* A broker forgets an announcement when it restarts, and after a minute without a piece. On a slow
+   link that happens to every blob which waits behind a large one. */
+static enum gm_status round_resume(struct round *round, struct gm_error *err)
+{
+    struct put *put = round->put;
+    enum gm_status status;
+    do {
+        if (gm_clock_monotonic_ns() >= put->renew_ns)
+            GM_TRY(sent_renew(put, round->now.blob, err));
+        atomic_store(&put->progressed, false);
+        status = blob_repeat(put, round->now.blob, err);
+    } while (status == GM_STALE && atomic_load(&put->progressed));
+    if (status == GM_OK && round->next.blob != NULL)
+        status = parcel_begin(put, 0, &round->next, err);
+    return status;
 }
 
 /* From `blobs` on; NULL: none is left. */
@@ -178,23 +247,19 @@ static const struct gm_blob_name *large_find(const struct gm_blob_name *blobs,
     return blobs != end ? blobs : NULL;
 }
 
-static enum gm_status large_put(struct put *put, const struct gm_blob_name *blobs, size_t count,
-                                struct gm_error *err)
+static enum gm_status large_put(struct put *put, struct gm_error *err)
 {
-    const struct gm_blob_name *end = blobs + count;
-    struct round round = {.put = put, .next = {.blob = large_find(blobs, end)}};
+    struct round round = {.put = put, .next = {.blob = large_find(put->blobs, put->end)}};
     enum gm_status status = GM_OK;
+    renewal_schedule(put);
     while (status == GM_OK && (round.now.blob != NULL || round.next.blob != NULL)) {
-        uint64_t parts = round.now.missing_count + (round.next.blob != NULL ? 1 : 0);
-        status = gm_transfer_stopped(put->transfer)
-                     ? gm_error_set(err, GM_CANCELLED, "stopped")
-                     : gm_transfer_each(parts, round_part, &round, err);
-        if (status == GM_OK && round.now.blob != NULL)
-            status = parcel_show(put, &round.now, err);
-        gm_mem_free(round.now.missing);
+        status = round_run(&round, err);
+        /* Where an announcement itself is stale, the lease has ended. */
+        if (status == GM_STALE && (round.next.blob == NULL || round.next.missing != NULL))
+            status = round_resume(&round, err);
         round.now = round.next;
         round.next = (struct parcel){
-            .blob = round.now.blob != NULL ? large_find(round.now.blob + 1, end) : NULL};
+            .blob = round.now.blob != NULL ? large_find(round.now.blob + 1, put->end) : NULL};
     }
     gm_mem_free(round.now.missing);
     return status;
@@ -206,13 +271,17 @@ enum gm_status gm_transfer_put_large(const struct gm_transfer *transfer, const u
 {
     if (large_find(blobs, blobs + count) == NULL)
         return GM_OK;
-    struct put put = {.transfer = transfer, .lease = lease, .source = source};
+    struct put put = {.transfer = transfer,
+                      .lease = lease,
+                      .blobs = blobs,
+                      .end = blobs + count,
+                      .source = source};
     put.room = gm_mem_new(GM_TRANSFER_WAYS, GM_BLOB_PIECE_BYTES);
     if (put.room == NULL || pthread_mutex_init(&put.reading, NULL) != 0) {
         gm_mem_free(put.room);
         return gm_error_set(err, GM_NO_MEMORY, "an upload: not enough memory");
     }
-    enum gm_status status = large_put(&put, blobs, count, err);
+    enum gm_status status = large_put(&put, err);
     (void)pthread_mutex_destroy(&put.reading);
     gm_mem_free(put.room);
     return status;

@@ -13,6 +13,7 @@
 struct gm_transfer {
     struct gm_client *client;    /* not owned */
     uint64_t patience_ms;        /* without any progress */
+    uint64_t renew_ms;           /* how often sent blobs are announced again; 0: never */
     const atomic_bool *stop;     /* NULL: cannot be stopped */
     struct gm_s3_direct *bypass; /* for what the broker says is elsewhere, too; not owned; NULL: all
                                  comes from the broker */

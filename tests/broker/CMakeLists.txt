@@ -29,6 +29,7 @@ gm_test(NAME broker_operations SOURCES test_operations.c DEPENDS gm_broker gm_cl
 gm_test(NAME broker_fair_pay SOURCES test_fair_pay.c DEPENDS gm_broker_kit)
 gm_test(NAME broker_ledger_mirror SOURCES test_ledger_mirror.c DEPENDS gm_broker_kit LABELS tsan)
 gm_test(NAME broker_runner SOURCES test_runner.c DEPENDS gm_broker_kit LABELS tsan)
+gm_test(NAME broker_uploads SOURCES test_uploads.c DEPENDS gm_broker_kit LABELS tsan)
 gm_test(NAME broker_outage SOURCES test_outage.c DEPENDS gm_broker_kit LABELS tsan)
 gm_test(NAME broker_audited SOURCES test_audited.c DEPENDS gm_broker_kit gm_registry LABELS tsan)
 gm_test(NAME broker_prove SOURCES test_prove.c test_prove_again.c

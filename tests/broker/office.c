@@ -3,10 +3,14 @@
 #include "gm_test.h"
 
 #include <dirent.h>
+#include <sched.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
+
+#include "broker/server/state.h"
+#include "broker/state/state.h"
 
 static void *office_run(void *context)
 {
@@ -154,4 +158,18 @@ uint64_t office_job(struct gm_person *person, const uint8_t job[GM_ID_BYTES], ui
     *step = reply.message.job_info.step;
     gm_reply_fini(&reply);
     return state;
+}
+
+void office_stages_end(struct gm_broker_runner *runner)
+{
+    (void)pthread_mutex_lock(&runner->core);
+    const uint64_t stage_ms = runner->broker->config.stage_ms;
+    runner->broker->config.stage_ms = 0;
+    while (runner->broker->staged_count > 0) {
+        (void)pthread_mutex_unlock(&runner->core);
+        (void)sched_yield();
+        (void)pthread_mutex_lock(&runner->core);
+    }
+    runner->broker->config.stage_ms = stage_ms;
+    (void)pthread_mutex_unlock(&runner->core);
 }

@@ -34,6 +34,8 @@ size_t folder_clear(const char *folder);
 /* A small job, one of whose files has several pieces. */
 void office_lab(struct gm_lab *lab);
 void office_bring(struct gm_person *person, struct gm_lab *lab);
+/* Returns when the hour of every staged blob has ended. */
+void office_stages_end(struct gm_broker_runner *runner);
 /* Brings all files and submits; the job's id. */
 void office_submit(struct gm_person *person, struct gm_lab *lab, uint8_t job[GM_ID_BYTES]);
 /* One lease from the question to the verdict. */

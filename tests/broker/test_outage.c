@@ -162,21 +162,6 @@ Test(trouble, nobody_else_waits_for_the_disk_under_an_upload)
     gm_lab_fini(&sender.lab);
 }
 
-/* What was brought counts as forgotten, until nothing refers to it. */
-static void stages_end(struct gm_broker_runner *runner)
-{
-    (void)pthread_mutex_lock(&runner->core);
-    const uint64_t stage_ms = runner->broker->config.stage_ms;
-    runner->broker->config.stage_ms = 0;
-    while (runner->broker->staged_count > 0) {
-        (void)pthread_mutex_unlock(&runner->core);
-        (void)sched_yield();
-        (void)pthread_mutex_lock(&runner->core);
-    }
-    runner->broker->config.stage_ms = stage_ms;
-    (void)pthread_mutex_unlock(&runner->core);
-}
-
 static bool lets_go(struct gm_broker_runner *runner)
 {
     (void)pthread_mutex_lock(&runner->core);
@@ -204,7 +189,7 @@ Test(trouble, a_blob_that_is_announced_before_it_is_let_go_stays)
     others.files[last] = others.files[--others.file_count];
     do { /* once more where the clerk came first */
         office_bring(&requester, &lab);
-        stages_end(office.runner);
+        office_stages_end(office.runner);
         office_bring(&requester, &others);
     } while (!lets_go(office.runner));
     while (gm_blob_store_has(office.runner->blobs, &lab.files[last].root, NULL))

@@ -7,6 +7,20 @@
 #include "trust/blake3/blake3.h"
 #include "trust/merkle/blob_tree.h"
 
+static bool is_awaited(struct gm_broker_runner *runner, struct gm_request *request,
+                       const struct gm_hash *root)
+{
+    (void)pthread_mutex_lock(&runner->core);
+    const bool awaited = gm_broker_awaits(runner->broker, gm_request_peer(request), root);
+    (void)pthread_mutex_unlock(&runner->core);
+    return awaited;
+}
+
+static enum gm_status unannounced(struct gm_error *err)
+{
+    return gm_error_set(err, GM_STALE, "the blob was not announced: begin again");
+}
+
 /* The peer has uploaded all of a blob. */
 static enum gm_status uploaded_note(struct gm_broker_runner *runner, struct gm_request *request,
                                     const struct gm_hash *root, uint64_t size_bytes,
@@ -58,10 +72,7 @@ enum gm_status gm_broker_possession_ask(struct gm_broker_runner *runner, struct 
     struct gm_hash root;
     uint64_t left = 1;
     memcpy(root.bytes, begin->root, GM_HASH_SIZE);
-    (void)pthread_mutex_lock(&runner->core);
-    bool awaited = gm_broker_awaits(runner->broker, gm_request_peer(request), &root);
-    (void)pthread_mutex_unlock(&runner->core);
-    if (!awaited)
+    if (!is_awaited(runner, request, &root))
         return GM_OK;
     GM_TRY(gm_blob_list_check(&root, begin->size_bytes, (const struct gm_hash *)values.data,
                               values.size_bytes / GM_HASH_SIZE, err));
@@ -120,18 +131,23 @@ enum gm_status gm_broker_possession_piece(struct gm_broker_runner *runner,
     uint64_t left = 1;
     bool known = true;
     memcpy(root.bytes, piece->root, GM_HASH_SIZE);
-    if (!checked && !piece_right(runner, request, piece, &root, &known))
-        return known ? gm_error_set(err, GM_UNTRUSTED, "this is not a piece of the blob") : GM_OK;
+    const bool right = checked || piece_right(runner, request, piece, &root, &known);
+    if (!right && known)
+        return gm_error_set(err, GM_UNTRUSTED, "this is not a piece of the blob");
     (void)pthread_mutex_lock(&runner->arriving);
     struct gm_uploader *bearer =
         gm_uploader_find(&runner->bearers, gm_request_peer(request), &root);
-    if (bearer != NULL && piece_fits(bearer, piece)) {
+    const bool counts = right && bearer != NULL && piece_fits(bearer, piece);
+    if (counts) {
         gm_uploader_note(bearer, piece->piece_index);
         size_bytes = bearer->size_bytes;
         left = bearer->left;
         bearer->used_ms = gm_broker_now_ms();
     }
     (void)pthread_mutex_unlock(&runner->arriving);
+    /* Another key's upload of the same blob can outlive this key's announcement. */
+    if (!counts && is_awaited(runner, request, &root))
+        return unannounced(err);
     return left == 0 ? uploaded_note(runner, request, &root, size_bytes, err) : GM_OK;
 }
 
@@ -178,7 +194,7 @@ enum gm_status gm_broker_possession_show(struct gm_broker_runner *runner,
         copy = *bearer;
     (void)pthread_mutex_unlock(&runner->arriving);
     if (bearer == NULL)
-        return gm_error_set(err, GM_STALE, "the blob was not announced: begin again");
+        return unannounced(err);
     GM_TRY(shown_check(runner, show, &copy, err));
     (void)pthread_mutex_lock(&runner->arriving);
     bearer = gm_uploader_find(&runner->bearers, gm_request_peer(request), &root);

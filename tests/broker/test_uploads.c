@@ -1,0 +1,154 @@
+/* Uploads over a link that is so slow that the broker forgets things meanwhile. No test waits for
+   that: it happens while the sender reads a chosen piece. */
+#include "gm_test.h"
+
+#include <string.h>
+
+#include "base/mem.h"
+#include "broker/server/state.h"
+#include "broker/state/state.h"
+#include "office.h"
+#include "trust/blake3/blake3.h"
+#include "trust/merkle/blob_tree.h"
+
+enum { PIECES = 12, LARGE_BYTES = PIECES * GM_BLOB_PIECE_BYTES - 7, COUNT = 6, LAST = 4 };
+
+static const size_t sizes[COUNT] = {LARGE_BYTES, 0, LARGE_BYTES, 1000, LARGE_BYTES, 70000};
+
+struct upload {
+    struct office office;
+    struct gm_person person;
+    struct gm_blob_name names[COUNT];
+    uint8_t *bytes[COUNT];
+    void (*forget)(struct gm_broker_runner *runner);
+    size_t forget_blob;       /* `forget` runs once, when this blob's fifth piece is to be sent */
+    uint64_t read_next_piece; /* of a pass that hashes that blob */
+    atomic_ullong moved_bytes;
+};
+
+static void minute_pass(struct gm_broker_runner *runner)
+{
+    gm_broker_arrivals_close(runner, UINT64_MAX);
+}
+
+/* The blob stays open for pieces, as it does while another key uploads it too. */
+static void shared_minute_pass(struct gm_broker_runner *runner)
+{
+    (void)pthread_mutex_lock(&runner->arriving);
+    gm_uploaders_close(&runner->bearers, UINT64_MAX);
+    (void)pthread_mutex_unlock(&runner->arriving);
+}
+
+static void hour_pass(struct gm_broker_runner *runner)
+{
+    office_stages_end(runner);
+    minute_pass(runner);
+}
+
+static enum gm_status piece_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
+                                 void *out, uint64_t size_bytes, struct gm_error *err)
+{
+    struct upload *upload = ctx;
+    size_t i = 0;
+    (void)err;
+    while (!gm_hash_equal(&upload->names[i].root, root))
+        i++;
+    if (size_bytes > 0)
+        memcpy(out, upload->bytes[i] + offset_bytes, size_bytes);
+    if (i != upload->forget_blob || upload->forget == NULL)
+        return GM_OK;
+    if (upload->read_next_piece < PIECES) {
+        upload->read_next_piece++;
+    } else if (offset_bytes == 4 * GM_BLOB_PIECE_BYTES) {
+        upload->forget(upload->office.runner);
+        upload->forget = NULL;
+    }
+    return GM_OK;
+}
+
+static void moved_add(void *ctx, uint64_t size_bytes)
+{
+    (void)atomic_fetch_add((atomic_ullong *)ctx, size_bytes);
+}
+
+static void upload_init(struct upload *upload)
+{
+    office_init(&upload->office);
+    gm_person_init(&upload->person, REQUESTER, upload->office.port, &upload->office.key.public_key);
+    upload->person.transfer.moved = moved_add;
+    upload->person.transfer.moved_ctx = &upload->moved_bytes;
+    for (size_t i = 0; i < COUNT; i++) {
+        upload->bytes[i] = gm_mem_new(sizes[i] + 1, 1);
+        cr_assert_not_null(upload->bytes[i]);
+        memset(upload->bytes[i], (int)i + 1, sizes[i]);
+        upload->names[i] = (struct gm_blob_name){gm_blake3(upload->bytes[i], sizes[i]), sizes[i]};
+    }
+}
+
+/* Afterwards a job of this key could name every blob. */
+static void upload_run(struct upload *upload)
+{
+    const struct gm_blob_source source = {upload, piece_read};
+    struct gm_broker_runner *runner = upload->office.runner;
+    struct gm_error err = {.text = ""};
+    cr_assert_eq(
+        gm_transfer_put(&upload->person.transfer, NULL, upload->names, COUNT, &source, &err), GM_OK,
+        "%s", err.text);
+    cr_assert(upload->forget == NULL, "the broker forgot nothing");
+    (void)pthread_mutex_lock(&runner->core);
+    cr_assert_eq(runner->broker->staged_count, COUNT);
+    for (size_t i = 0; i < COUNT; i++)
+        cr_assert_not(runner->broker->staged[i]->awaited);
+    (void)pthread_mutex_unlock(&runner->core);
+    for (size_t i = 0; i < COUNT; i++)
+        cr_assert(gm_blob_store_has(runner->blobs, &upload->names[i].root, NULL), "blob %zu", i);
+}
+
+static void upload_fini(struct upload *upload)
+{
+    gm_person_fini(&upload->person);
+    office_fini(&upload->office);
+    for (size_t i = 0; i < COUNT; i++)
+        gm_mem_free(upload->bytes[i]);
+}
+
+static void each_large_blob_try(void (*forget)(struct gm_broker_runner *runner))
+{
+    for (size_t blob = 0; blob <= LAST; blob += 2) {
+        struct upload upload = {.forget = forget, .forget_blob = blob};
+        upload_init(&upload);
+        upload_run(&upload);
+        cr_assert_lt(atomic_load(&upload.moved_bytes), 3 * LARGE_BYTES + GM_BLOB_PIECE_BYTES,
+                     "no piece was accepted twice");
+        upload_fini(&upload);
+    }
+}
+
+Test(uploads, a_blob_whose_announcement_was_forgotten_is_announced_again)
+{
+    each_large_blob_try(minute_pass);
+}
+
+Test(uploads, a_piece_that_does_not_count_for_its_sender_is_not_acknowledged)
+{
+    each_large_blob_try(shared_minute_pass);
+}
+
+Test(uploads, the_first_blobs_of_an_upload_of_hours_are_there_at_its_end)
+{
+    struct upload upload = {.forget = hour_pass, .forget_blob = LAST};
+    upload_init(&upload);
+    upload.person.transfer.renew_ms = 1;
+    upload_run(&upload);
+    upload_fini(&upload);
+}
+
+Test(uploads, renewals_send_nothing_twice)
+{
+    struct upload upload = {.forget = NULL};
+    upload_init(&upload);
+    upload.person.transfer.renew_ms = 1;
+    upload_run(&upload);
+    cr_assert_lt(atomic_load(&upload.moved_bytes), 3 * LARGE_BYTES + GM_BLOB_PIECE_BYTES);
+    upload_fini(&upload);
+}
