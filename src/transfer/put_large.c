@@ -238,18 +238,23 @@ static enum gm_status round_resume(struct round *round, struct gm_error *err)
     return status;
 }
 
-/* From `blobs` on; NULL: none is left. */
-static const struct gm_blob_name *large_find(const struct gm_blob_name *blobs,
-                                             const struct gm_blob_name *end)
+/* The next large blob after `last`, or the first; NULL: none is left. An equal neighbour, such as a
+   second tensor of zeros, would be announced while its pieces are missing, and sent again. */
+static const struct gm_blob_name *large_find(const struct put *put, const struct gm_blob_name *last)
 {
-    while (blobs != end && gm_transfer_is_small(blobs))
-        blobs++;
-    return blobs != end ? blobs : NULL;
+    for (const struct gm_blob_name *blob = last != NULL ? last + 1 : put->blobs; blob != put->end;
+         blob++) {
+        if (last != NULL && gm_hash_equal(&blob->root, &last->root))
+            gm_transfer_moved(put->transfer, blob->size_bytes);
+        else if (!gm_transfer_is_small(blob))
+            return blob;
+    }
+    return NULL;
 }
 
 static enum gm_status large_put(struct put *put, struct gm_error *err)
 {
-    struct round round = {.put = put, .next = {.blob = large_find(put->blobs, put->end)}};
+    struct round round = {.put = put, .next = {.blob = large_find(put, NULL)}};
     enum gm_status status = GM_OK;
     renewal_schedule(put);
     while (status == GM_OK && (round.now.blob != NULL || round.next.blob != NULL)) {
@@ -259,7 +264,7 @@ static enum gm_status large_put(struct put *put, struct gm_error *err)
             status = round_resume(&round, err);
         round.now = round.next;
         round.next = (struct parcel){
-            .blob = round.now.blob != NULL ? large_find(round.now.blob + 1, put->end) : NULL};
+            .blob = round.now.blob != NULL ? large_find(put, round.now.blob) : NULL};
     }
     gm_mem_free(round.now.missing);
     return status;
@@ -269,13 +274,13 @@ enum gm_status gm_transfer_put_large(const struct gm_transfer *transfer, const u
                                      const struct gm_blob_name *blobs, size_t count,
                                      const struct gm_blob_source *source, struct gm_error *err)
 {
-    if (large_find(blobs, blobs + count) == NULL)
-        return GM_OK;
     struct put put = {.transfer = transfer,
                       .lease = lease,
                       .blobs = blobs,
                       .end = blobs + count,
                       .source = source};
+    if (large_find(&put, NULL) == NULL)
+        return GM_OK;
     put.room = gm_mem_new(GM_TRANSFER_WAYS, GM_BLOB_PIECE_BYTES);
     if (put.room == NULL || pthread_mutex_init(&put.reading, NULL) != 0) {
         gm_mem_free(put.room);

@@ -249,6 +249,27 @@ static void moved_add(void *ctx, uint64_t size_bytes)
     (void)atomic_fetch_add((atomic_ullong *)ctx, size_bytes);
 }
 
+Test(transfer, equal_blobs_in_a_row_go_up_once)
+{
+    static struct way way;
+    struct gm_error err = {.status = GM_OK};
+    depot_open(&way.depot);
+    way_open(&way, "");
+    atomic_ullong moved_bytes = 0;
+    way.transfer.moved = moved_add;
+    way.transfer.moved_ctx = &moved_bytes;
+    const struct gm_blob_name name = {depot_blob(&way.own, LARGE_BYTES, 1), LARGE_BYTES};
+    const struct gm_blob_name names[] = {name, name, name};
+    struct gm_blob_source source = {&way.own, own_read};
+    cr_assert_eq(gm_transfer_put(&way.transfer, NULL, names, 3, &source, &err), GM_OK, "%s",
+                 err.text);
+    cr_assert_not_null(blobs_find(&way.depot.blobs, &name.root));
+    cr_assert_eq(way.depot.heard, 1 + 6, "one announcement and its pieces");
+    cr_assert_eq(atomic_load(&moved_bytes), 3 * LARGE_BYTES);
+    way_close(&way);
+    depot_close(&way.depot);
+}
+
 /* Four pieces at a time take 22 s each. */
 Test(transfer, over_a_slow_line_no_piece_is_given_up)
 {
