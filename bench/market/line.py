@@ -5,6 +5,8 @@ import socket
 import threading
 import time
 
+LAID: list[object] = []  # The next link would reuse the shared memory of a rate that was freed.
+
 
 class Rate:
     """One direction of the link, which all its connections share in turns of 5 ms."""
@@ -70,6 +72,7 @@ def serve(listener, port, delay_s, rates):
 def lay(near_port: int, far_port: int, ms: float, up_bytes_per_s: float = 0, down_bytes_per_s: float = 0) -> None:
     """Both ports of a broker; the line is there when this returns, and ends with the caller."""
     rates = Rate(up_bytes_per_s), Rate(down_bytes_per_s)
+    LAID.append(rates)
     for step in (0, 1):
         listener = socket.create_server(("127.0.0.1", near_port + step))
         multiprocessing.Process(target=serve, args=(listener, far_port + step, ms / 1000, rates),
