@@ -1,13 +1,15 @@
-/* Uploads over a link that is so slow that the broker forgets things meanwhile. No test waits for
-   that: it happens while the sender reads a chosen piece. */
+/* Uploads over a slow link. No test waits for one: the broker forgets an upload while the sender
+   reads a chosen piece. */
 #include "gm_test.h"
 
 #include <string.h>
 
 #include "base/mem.h"
+#include "broker/jobs/upload_cap.h"
 #include "broker/server/state.h"
-#include "broker/state/state.h"
+#include "broker/state/table.h"
 #include "office.h"
+#include "story.h"
 #include "trust/blake3/blake3.h"
 #include "trust/merkle/blob_tree.h"
 
@@ -151,4 +153,32 @@ Test(uploads, renewals_send_nothing_twice)
     upload_run(&upload);
     cr_assert_lt(atomic_load(&upload.moved_bytes), 3 * LARGE_BYTES + GM_BLOB_PIECE_BYTES);
     upload_fini(&upload);
+}
+
+/* The time that is left for a gradient of this size, once it is attested. */
+static uint64_t upload_left_ms(int who, uint64_t size_bytes, uint64_t cap_bytes_per_s)
+{
+    struct story story;
+    story_init(&story, 0);
+    struct gm_broker *broker = story.desk.broker;
+    story_begin(&story, who, 1);
+    const struct gm_broker_id id = gm_broker_id_of(story.work.lease);
+    struct gm_broker_lease *lease = gm_broker_lease_find(broker, &id);
+    lease->length_ms = broker->config.lease_ms_min;
+    broker->jobs[0]->sizes.upload_bytes[GM_TASK_GRADIENT] = size_bytes;
+    gm_broker_upload_cap_note(&gm_broker_peer_find(broker, &lease->key)->slots[lease->slot],
+                              cap_bytes_per_s, story.desk.now_ms);
+    cr_assert_eq(gm_desk_attest(&story.desk, who, &story.work)->type, GM_MESSAGE_RECEIPT);
+    const uint64_t left_ms = lease->length_ms;
+    story_fini(&story);
+    return left_ms;
+}
+
+Test(uploads, a_deadline_allows_for_the_size_but_no_stranger_gets_more_than_an_hour)
+{
+    const uint64_t gb = 1000000000, minute_ms = 60000;
+    cr_assert_eq(upload_left_ms(GM_DESK_WORKER, 1000, 0) / minute_ms, 10);
+    cr_assert_eq(upload_left_ms(GM_DESK_WORKER, 3 * gb, 0) / minute_ms, 50);
+    cr_assert_eq(upload_left_ms(GM_DESK_WORKER, 30 * gb, 2000) / minute_ms, 60);
+    cr_assert_gt(upload_left_ms(GM_DESK_HOUSE, 30 * gb, 2500000) / minute_ms, 200);
 }

@@ -75,8 +75,8 @@ bool gm_broker_uplink_short(const struct gm_broker *broker, const struct gm_brok
     return gm_fit_upload_is_too_long((double)waits->upload_ms, (double)waits->compute_ms);
 }
 
-uint64_t gm_broker_download_ms(const struct gm_broker *broker, uint64_t bytes)
+uint64_t gm_broker_transfer_ms(const struct gm_broker *broker, uint64_t bytes)
 {
-    enum { SLOW_BYTES_PER_MS = 1000 }; /* a download that is waited for */
+    enum { SLOW_BYTES_PER_MS = 1000 }; /* a link that is waited for */
     return gm_u64_min(bytes / SLOW_BYTES_PER_MS, broker->config.lease_ms_unknown);
 }

@@ -12,9 +12,9 @@ void gm_broker_uplink_note(struct gm_broker *broker, const struct gm_broker_leas
  * tried. */
 double gm_broker_upload_ms(const struct gm_broker *broker, const struct gm_key_public *key,
                            uint32_t slot, uint64_t bytes);
-/* The time that a deadline leaves for a download of so many bytes. A key can have as much by
+/* The time that a deadline leaves for a transfer of so many bytes. A key can have as much by
    claiming no rate, so no lease is held longer for it. */
-uint64_t gm_broker_download_ms(const struct gm_broker *broker, uint64_t bytes);
+uint64_t gm_broker_transfer_ms(const struct gm_broker *broker, uint64_t bytes);
 struct gm_broker_waits {
     uint64_t upload_ms, compute_ms;
 };

@@ -63,7 +63,7 @@ static enum gm_status lease_fill(struct gm_broker *broker, const struct gm_broke
         !gm_broker_has_model(gm_broker_peer_find(broker, &lease->key), job))
         lease->length_ms = gm_u64_max(
             lease->length_ms,
-            gm_u64_min(lease->length_ms + gm_broker_download_ms(broker, job->sizes.frozen_bytes),
+            gm_u64_min(lease->length_ms + gm_broker_transfer_ms(broker, job->sizes.frozen_bytes),
                        broker->config.lease_ms_unknown));
     return gm_broker_sign_lease(broker, &work, lease, seed);
 }

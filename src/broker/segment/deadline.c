@@ -43,7 +43,7 @@ void gm_broker_segment_extend(const struct gm_broker *broker, const struct gm_br
             : (uint64_t)fmin(fmax(STEP_TIMES * flops * 1000 / rate, (double)config->lease_ms_min),
                              UINT32_MAX);
     if (gm_broker_segment_done(segment) == 0)
-        ms += gm_broker_download_ms(broker, job->sizes.frozen_bytes + job->sizes.state_bytes);
+        ms += gm_broker_transfer_ms(broker, job->sizes.frozen_bytes + job->sizes.state_bytes);
     if (gm_broker_segment_owed(segment) > 0 || lease->state == GM_BROKER_LEASE_COMMITTED)
         ms += config->upload_ms +
               gm_broker_capped_ms(broker, lease,

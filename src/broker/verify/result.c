@@ -11,6 +11,7 @@
 #include "broker/jobs/blob_grants.h"
 #include "broker/jobs/job.h"
 #include "broker/jobs/lease.h"
+#include "broker/jobs/upload_cap.h"
 #include "broker/segment/commit.h"
 #include "broker/state/checks/alarm.h"
 #include "broker/state/query.h"
@@ -47,12 +48,18 @@ static enum gm_status rate_note(struct gm_broker *broker, const struct gm_broker
     return GM_OK;
 }
 
-/* The time for the upload, and for one more run where an answer is asked for. */
-static void time_extend(const struct gm_broker *broker, struct gm_broker_lease *lease)
+/* The time for the upload, and for one more run where an answer is asked for. Only a trusted
+   worker's cap counts: others get no task that it makes too slow, and could claim any. */
+static void time_extend(const struct gm_broker *broker, const struct gm_broker_job *job,
+                        struct gm_broker_lease *lease)
 {
+    const uint64_t bytes = job->sizes.upload_bytes[lease->task.kind];
     int64_t passed = (int64_t)broker->event->now.mono_ms - lease->granted_mono_ms;
     uint64_t elapsed = passed > 0 ? (uint64_t)passed : 0;
-    uint64_t until = 2 * elapsed + broker->config.upload_ms;
+    uint64_t until =
+        2 * elapsed + gm_u64_max(broker->config.upload_ms, gm_broker_transfer_ms(broker, bytes));
+    if (gm_broker_is_house(broker, &lease->key))
+        until += gm_broker_capped_ms(broker, lease, bytes);
     if (until > lease->length_ms)
         lease->length_ms = until;
     lease->upload_mono_ms = broker->event->now.mono_ms;
@@ -90,7 +97,7 @@ static enum gm_status commit(struct gm_broker *broker, struct gm_broker_job *job
     struct gm_broker_task *task = gm_broker_task_find(job, lease->task);
     assert(task != NULL || gm_broker_lease_apart(lease));
     lease->state = GM_BROKER_LEASE_COMMITTED;
-    time_extend(broker, lease);
+    time_extend(broker, job, lease);
     GM_TRY(gm_broker_sign_receipt(broker, lease));
     if (!lease->by_processor)
         GM_TRY(rate_note(broker, job, lease));
