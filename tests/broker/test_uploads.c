@@ -2,12 +2,14 @@
    reads a chosen piece. */
 #include "gm_test.h"
 
+#include <sched.h>
 #include <string.h>
 
 #include "base/mem.h"
 #include "broker/jobs/upload_cap.h"
 #include "broker/server/state.h"
 #include "broker/state/table.h"
+#include "data/blob/blob_store_impl.h"
 #include "office.h"
 #include "story.h"
 #include "trust/blake3/blake3.h"
@@ -45,6 +47,22 @@ static void hour_pass(struct gm_broker_runner *runner)
 {
     office_stages_end(runner);
     minute_pass(runner);
+}
+
+static size_t entry_count(struct gm_blob_store *store)
+{
+    (void)pthread_mutex_lock(&store->lock);
+    const size_t count = store->table.entry_count;
+    (void)pthread_mutex_unlock(&store->lock);
+    return count;
+}
+
+/* The blob that is arriving stays open, though nothing refers to it, as after a void segment. */
+static void references_end(struct gm_broker_runner *runner)
+{
+    office_stages_end(runner);
+    while (entry_count(runner->blobs) > 1)
+        (void)sched_yield();
 }
 
 static enum gm_status piece_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
@@ -145,6 +163,15 @@ Test(uploads, the_first_blobs_of_an_upload_of_hours_are_there_at_its_end)
     upload_fini(&upload);
 }
 
+Test(uploads, a_blob_that_was_let_go_halfway_stays_for_its_next_sender)
+{
+    struct upload upload = {.forget = references_end, .forget_blob = LAST};
+    upload_init(&upload);
+    upload.person.transfer.renew_ms = 1;
+    upload_run(&upload);
+    upload_fini(&upload);
+}
+
 Test(uploads, renewals_send_nothing_twice)
 {
     struct upload upload = {.forget = NULL};
@@ -181,4 +208,16 @@ Test(uploads, a_deadline_allows_for_the_size_but_no_stranger_gets_more_than_an_h
     cr_assert_eq(upload_left_ms(GM_DESK_WORKER, 3 * gb, 0) / minute_ms, 50);
     cr_assert_eq(upload_left_ms(GM_DESK_WORKER, 30 * gb, 2000) / minute_ms, 60);
     cr_assert_gt(upload_left_ms(GM_DESK_HOUSE, 30 * gb, 2500000) / minute_ms, 200);
+}
+
+Test(uploads, a_deadline_allows_for_downloading_the_weights)
+{
+    struct story story;
+    story_init(&story, 0);
+    struct gm_broker *broker = story.desk.broker;
+    broker->jobs[0]->sizes.upload_bytes[GM_TASK_GRADIENT] = 600000000;
+    story_begin(&story, GM_DESK_HOUSE, 1);
+    const struct gm_broker_id id = gm_broker_id_of(story.work.lease);
+    cr_assert_eq(gm_broker_lease_find(broker, &id)->length_ms, 600000);
+    story_fini(&story);
 }

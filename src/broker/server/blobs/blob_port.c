@@ -271,9 +271,10 @@ static void begin_serve(struct gm_broker_runner *runner, struct gm_request *requ
     bool opened = false;
     if (status == GM_OK)
         status = gm_broker_arrival_begin(runner, begin, &opened, &missing, &err);
+    /* An upload that somebody else opened needs a hold too, since theirs may have ended. */
     if (opened)
         gm_broker_hold_take(runner, &root);
-    else if (status == GM_OK && missing.size_bytes == 0 && !here_hold(runner, &root))
+    else if (status == GM_OK && !here_hold(runner, &root) && missing.size_bytes == 0)
         status = gm_error_set(&err, GM_BUSY, "the blob was just deleted");
     if (status == GM_OK)
         status = gm_broker_possession_ask(runner, request, begin, &missing, &nonce, &err);
