@@ -58,7 +58,11 @@ static enum gm_status lease_fill(struct gm_broker *broker, const struct gm_broke
     uint64_t rate = lease->by_processor
                         ? CPU_FLOPS_PER_S
                         : gm_broker_rate(broker, &lease->key, lease->slot, task_profile);
-    lease->length_ms = length_find(broker, rate, work.flops);
+    /* The weights are as large as their gradients, and an update reads as much as it writes. */
+    const uint64_t input_bytes = gm_u64_max(job->sizes.upload_bytes[GM_TASK_GRADIENT],
+                                            job->sizes.upload_bytes[lease->task.kind]);
+    lease->length_ms = gm_u64_max(length_find(broker, rate, work.flops),
+                                  gm_broker_transfer_ms(broker, input_bytes));
     if (gm_graph_frozen_count(&job->recipe, lease->task.kind) > 0 &&
         !gm_broker_has_model(gm_broker_peer_find(broker, &lease->key), job))
         lease->length_ms = gm_u64_max(
