@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "broker/devices/rate.h"
 #include "broker/jobs/upload_cap.h"
 #include "broker/server/state.h"
 #include "broker/state/table.h"
@@ -210,14 +211,16 @@ Test(uploads, a_deadline_allows_for_the_size_but_no_stranger_gets_more_than_an_h
     cr_assert_gt(upload_left_ms(GM_DESK_HOUSE, 30 * gb, 2500000) / minute_ms, 200);
 }
 
-Test(uploads, a_deadline_allows_for_downloading_the_weights)
+Test(uploads, a_deadline_allows_for_downloading_the_weights_and_then_computing)
 {
     struct story story;
     story_init(&story, 0);
     struct gm_broker *broker = story.desk.broker;
     broker->jobs[0]->sizes.upload_bytes[GM_TASK_GRADIENT] = 600000000;
+    const struct gm_key_public *key = &story.desk.keys[GM_DESK_HOUSE].public_key;
+    *gm_broker_shown(gm_broker_worker_find(broker, key), 0, GM_PROFILE_EXACT) = story_flops(&story);
     story_begin(&story, GM_DESK_HOUSE, 1);
     const struct gm_broker_id id = gm_broker_id_of(story.work.lease);
-    cr_assert_eq(gm_broker_lease_find(broker, &id)->length_ms, 600000);
+    cr_assert_eq(gm_broker_lease_find(broker, &id)->length_ms, 600000 + 8000);
     story_fini(&story);
 }

@@ -28,8 +28,9 @@ static bool cpu_is_due(const struct gm_broker *broker, const struct gm_broker_of
            (peer != NULL && peer->slots[request->slot].sick);
 }
 
-/* Eight times what the slot's rate asks for. One of unknown rate gets a fixed time. */
-static uint64_t length_find(const struct gm_broker *broker, uint64_t rate, uint64_t flops)
+/* The download, and eight times what the slot's rate asks for; a fixed time if that is unknown. */
+static uint64_t length_find(const struct gm_broker *broker, uint64_t rate, uint64_t flops,
+                            uint64_t input_bytes)
 {
     const struct gm_broker_config *config = &broker->config;
     if (rate == 0)
@@ -37,7 +38,7 @@ static uint64_t length_find(const struct gm_broker *broker, uint64_t rate, uint6
     uint64_t seconds = flops / rate;
     uint64_t most_ms = (uint64_t)7 * 24 * 3600 * 1000;
     uint64_t ms = seconds > most_ms / 8000 ? most_ms : seconds * 8000;
-    return ms > config->lease_ms_min ? ms : config->lease_ms_min;
+    return gm_u64_max(ms + gm_broker_transfer_ms(broker, input_bytes), config->lease_ms_min);
 }
 
 /* Fills in what the lease promises about its task. */
@@ -61,8 +62,7 @@ static enum gm_status lease_fill(struct gm_broker *broker, const struct gm_broke
     /* The weights are as large as their gradients, and an update reads as much as it writes. */
     const uint64_t input_bytes = gm_u64_max(job->sizes.upload_bytes[GM_TASK_GRADIENT],
                                             job->sizes.upload_bytes[lease->task.kind]);
-    lease->length_ms = gm_u64_max(length_find(broker, rate, work.flops),
-                                  gm_broker_transfer_ms(broker, input_bytes));
+    lease->length_ms = length_find(broker, rate, work.flops, input_bytes);
     if (gm_graph_frozen_count(&job->recipe, lease->task.kind) > 0 &&
         !gm_broker_has_model(gm_broker_peer_find(broker, &lease->key), job))
         lease->length_ms = gm_u64_max(
