@@ -35,6 +35,7 @@ void market_open(struct market *market, const struct gm_lab_options *options, ui
                                 .credit = {.request = {1}, .nano = UINT64_C(1) << 50}};
     static char hex[GM_KEY_HEX_SIZE];
     memset(market, 0, sizeof *market);
+    market->memory_bytes = 1 << 30;
     for (size_t i = 0; i < 8; i++)
         market->forged[i] = NO_STEP;
     gm_lab_init(&market->story.lab, options);
@@ -240,11 +241,14 @@ bool market_is_right(const struct market *market)
 bool run_begin(struct market *market, int who, struct run *out)
 {
     struct gm_message ask = {.type = GM_MESSAGE_LEASE_ASK,
-                             .lease_ask = {.memory_bytes = 1 << 30,
+                             .lease_ask = {.memory_bytes = market->memory_bytes,
                                            .profiles = GM_PROFILES_ALL,
-                                           .segment_bytes = 1 << 30}};
+                                           .segment_bytes = market->memory_bytes}};
     gm_store_u32(ask.lease_ask.request + 1, ++market->requests);
     memcpy(ask.lease_ask.continues, market->continues[who], GM_ID_BYTES);
+    if (who == market->holder)
+        ask.lease_ask.models =
+            (struct gm_bytes){market_job(market)->recipe.frozen[0].bytes, GM_HASH_SIZE};
     const struct gm_message *reply = market_ask(market, who, &ask);
     if (reply->type != GM_MESSAGE_LEASE)
         return false;

@@ -20,6 +20,8 @@ struct market {
     uint32_t forged[8];      /* by key: the step that it forges; NO_STEP: none */
     bool collude;            /* all forgeries are those of the second key */
     uint32_t forged_loss[8]; /* by key: what it adds to every validation loss */
+    int holder;              /* the key that says it has the job's base; 0: none */
+    uint64_t memory_bytes;   /* that every worker offers; 1 GiB at first */
     uint8_t continues[8][GM_ID_BYTES];
     uint32_t requests;
     uint32_t best_step; /* the validation loss grows with the distance from it */
