@@ -1,0 +1,34 @@
+#!/bin/sh
+# What an untrusted worker has received and sent at two steps of a LoRA job, by the kernel's count.
+# usage: traffic.sh GRADMILL [MODEL]
+# shellcheck source=tests/e2e/market.sh
+. "$(dirname "$0")/../../tests/e2e/market.sh"
+
+model=${2:-HuggingFaceTB/SmolLM2-135M-Instruct}
+patience_s=3000
+
+traffic() {
+    ss -Htinp | grep -A 1 "pid=$(pid_of provider)," | grep -oE 'bytes_(sent|received):[0-9]+' |
+        awk -F : '{ sum[$1] += $2 / 1e6 }
+            END { printf "received %.2f MB, sent %.2f MB", sum["bytes_received"], sum["bytes_sent"] }'
+}
+
+"$1" pull "$model" >&2 || exit 1
+market_open "$1"
+cat >"$dir/job.json" <<END
+{ "name": "traffic", "model": { "base": "$model" }, "adapter": { "rank": 16 },
+  "data": { "kind": "text", "path": "/usr/share/common-licenses/GPL-3", "validation": 0 },
+  "train": { "steps": 20, "batch": 1, "seq": 32 }, "verify": { "replay": 0 } }
+END
+broker_start --replay-first 0 --heartbeat 30s
+worker_start house --memory 200MiB # enough for updates, and too little for gradients
+HF_HOME=$dir/empty worker_start provider
+job_submit job
+for step in 1 6; do
+    until_true job_at $step
+    # Without updates the job stands still, and every transfer ends.
+    kill -STOP "$(pid_of house)"
+    sleep 15
+    say "after $(($(job_number step) + 1)) tasks: $(traffic)"
+    kill -CONT "$(pid_of house)"
+done
