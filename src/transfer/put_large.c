@@ -239,8 +239,10 @@ static enum gm_status round_resume(struct round *round, struct gm_error *err)
 }
 
 /* The next large blob after `last`, or the first; NULL: none is left. An equal neighbour, such as a
-   second tensor of zeros, would be announced while its pieces are missing, and sent again. */
-static const struct gm_blob_name *large_find(const struct put *put, const struct gm_blob_name *last)
+   second tensor of zeros, would be announced while its pieces are missing, and sent again. So it
+   is passed over, and counts as moved. */
+static const struct gm_blob_name *large_advance(const struct put *put,
+                                                const struct gm_blob_name *last)
 {
     for (const struct gm_blob_name *blob = last != NULL ? last + 1 : put->blobs; blob != put->end;
          blob++) {
@@ -254,7 +256,7 @@ static const struct gm_blob_name *large_find(const struct put *put, const struct
 
 static enum gm_status large_put(struct put *put, struct gm_error *err)
 {
-    struct round round = {.put = put, .next = {.blob = large_find(put, NULL)}};
+    struct round round = {.put = put, .next = {.blob = large_advance(put, NULL)}};
     enum gm_status status = GM_OK;
     renewal_schedule(put);
     while (status == GM_OK && (round.now.blob != NULL || round.next.blob != NULL)) {
@@ -264,7 +266,7 @@ static enum gm_status large_put(struct put *put, struct gm_error *err)
             status = round_resume(&round, err);
         round.now = round.next;
         round.next = (struct parcel){
-            .blob = round.now.blob != NULL ? large_find(put, round.now.blob) : NULL};
+            .blob = round.now.blob != NULL ? large_advance(put, round.now.blob) : NULL};
     }
     gm_mem_free(round.now.missing);
     return status;
@@ -279,7 +281,7 @@ enum gm_status gm_transfer_put_large(const struct gm_transfer *transfer, const u
                       .blobs = blobs,
                       .end = blobs + count,
                       .source = source};
-    if (large_find(&put, NULL) == NULL)
+    if (large_advance(&put, NULL) == NULL)
         return GM_OK;
     put.room = gm_mem_new(GM_TRANSFER_WAYS, GM_BLOB_PIECE_BYTES);
     if (put.room == NULL || pthread_mutex_init(&put.reading, NULL) != 0) {

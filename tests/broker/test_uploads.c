@@ -155,32 +155,30 @@ Test(uploads, a_piece_that_does_not_count_for_its_sender_is_not_acknowledged)
     each_large_blob_try(shared_minute_pass);
 }
 
-Test(uploads, the_first_blobs_of_an_upload_of_hours_are_there_at_its_end)
+/* Returns the bytes that were moved. */
+static uint64_t renewing_try(void (*forget)(struct gm_broker_runner *runner))
 {
-    struct upload upload = {.forget = hour_pass, .forget_blob = LAST};
+    struct upload upload = {.forget = forget, .forget_blob = LAST};
     upload_init(&upload);
     upload.person.transfer.renew_ms = 1;
     upload_run(&upload);
     upload_fini(&upload);
+    return atomic_load(&upload.moved_bytes);
+}
+
+Test(uploads, the_first_blobs_of_an_upload_of_hours_are_there_at_its_end)
+{
+    renewing_try(hour_pass);
 }
 
 Test(uploads, a_blob_that_was_let_go_halfway_stays_for_its_next_sender)
 {
-    struct upload upload = {.forget = references_end, .forget_blob = LAST};
-    upload_init(&upload);
-    upload.person.transfer.renew_ms = 1;
-    upload_run(&upload);
-    upload_fini(&upload);
+    renewing_try(references_end);
 }
 
 Test(uploads, renewals_send_nothing_twice)
 {
-    struct upload upload = {.forget = NULL};
-    upload_init(&upload);
-    upload.person.transfer.renew_ms = 1;
-    upload_run(&upload);
-    cr_assert_lt(atomic_load(&upload.moved_bytes), 3 * LARGE_BYTES + GM_BLOB_PIECE_BYTES);
-    upload_fini(&upload);
+    cr_assert_lt(renewing_try(NULL), 3 * LARGE_BYTES + GM_BLOB_PIECE_BYTES);
 }
 
 /* The time that is left for a gradient of this size, once it is attested. */

@@ -59,7 +59,8 @@ static enum gm_status lease_fill(struct gm_broker *broker, const struct gm_broke
     uint64_t rate = lease->by_processor
                         ? CPU_FLOPS_PER_S
                         : gm_broker_rate(broker, &lease->key, lease->slot, task_profile);
-    /* The weights are as large as their gradients, and an update reads as much as it writes. */
+    /* The weights are as large as their gradients. An update reads the state that it writes, and
+       the gradients, for which nothing is added. */
     const uint64_t input_bytes = gm_u64_max(job->sizes.upload_bytes[GM_TASK_GRADIENT],
                                             job->sizes.upload_bytes[lease->task.kind]);
     lease->length_ms = length_find(broker, rate, work.flops, input_bytes);
