@@ -181,6 +181,7 @@ enum gm_status gm_broker_load_finish(struct gm_broker *broker, struct gm_broker_
 {
     GM_TRY(gm_broker_terms_restore(broker, err));
     for (size_t i = 0; i < broker->job_count; i++) {
+        broker->jobs[i]->begun_mono_ms = now.mono_ms;
         broker->jobs[i]->ended_mono_ms = broker->jobs[i]->step_mono_ms = now.mono_ms;
         GM_TRY(gm_broker_missing_load(broker, broker->jobs[i], now.mono_ms, err));
         gm_broker_job_trim(broker, broker->jobs[i]);

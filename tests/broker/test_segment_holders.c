@@ -1,5 +1,5 @@
 /* Who gets a segment: a slow worker that has the job's base, or a fast one that must download it.
-   The holder needs 2,800 s for the job. The newcomer needs 700 s, and 100 s for each GB. */
+   The holder needs 2,800 s for the job. The newcomer downloads 1 GB in 100 s. */
 #include "gm_test.h"
 
 #include "broker/state/table.h"
@@ -64,13 +64,13 @@ static bool newcomer_has_lease(void)
 
 Test(segment_holders, a_holder_that_finishes_sooner_is_not_stopped)
 {
-    market_begin(25);
+    market_begin(30);
     cr_assert_not(run.said.finish);
 }
 
 Test(segment_holders, a_holder_that_finishes_sooner_does_not_wait_for_the_newcomer)
 {
-    market_begin(25);
+    market_begin(30);
     run_deliver(&market, &run);
     cr_assert_not(newcomer_has_lease());
     cr_assert(run_begin(&market, HOLDER, &run));
@@ -86,7 +86,7 @@ Test(segment_holders, a_newcomer_that_finishes_sooner_takes_over)
 
 Test(segment_holders, a_holder_that_keeps_failing_loses_the_job)
 {
-    market_begin(25);
+    market_begin(30);
     run_answer(&market, &run); /* so that it stays established */
     for (int turn = 0; turn < 100 && !newcomer_has_lease(); turn++) {
         market_wait(&market, 5, NULL);
@@ -95,4 +95,18 @@ Test(segment_holders, a_holder_that_keeps_failing_loses_the_job)
             newcomer_wait();
     }
     cr_assert(newcomer_has_lease());
+}
+
+Test(segment_holders, a_holder_that_is_slower_than_its_benchmark_is_stopped)
+{
+    market_begin(30);
+    run_answer(&market, &run);
+    market_wait(&market, 150, (const struct run *const[]){&run, NULL});
+    newcomer_wait();
+    run_commit(&market, &run, 1);
+    cr_assert_not(run.said.finish);
+    market_wait(&market, 100, (const struct run *const[]){&run, NULL});
+    newcomer_wait();
+    run_commit(&market, &run, 1);
+    cr_assert(run.said.finish);
 }

@@ -102,7 +102,7 @@ grep -q 'fetches good/one' "$dir/house.log" || fail "a worker does not use its H
 
 # At 80 Mbit/s this base takes longer than the whole job.
 job_write first 1 1 0
-sed -i 's/"n_embd": 16, "n_layer": 1/"n_embd": 512, "n_layer": 4/' "$dir/config.json"
+sed -i 's/"n_embd": 16, "n_layer": 1/"n_embd": 512, "n_layer": 12/' "$dir/config.json"
 "$gradmill" train "$dir/first.json" --out "$dir/large" --half --threads 1 --json >/dev/null || fail "no large base"
 sed -i 's,good/one,large,' "$dir/lora.json"
 segments=always

@@ -178,7 +178,7 @@ static enum gm_status job_start(struct gm_broker *broker, struct gm_broker_job *
                                 const struct gm_move *move)
 {
     const struct gm_broker_job *failed = failed_find(broker, job);
-    job->step_mono_ms = broker->event->now.mono_ms;
+    job->begun_mono_ms = job->step_mono_ms = broker->event->now.mono_ms;
     job->touched = true;
     if (move->state.size_bytes != 0)
         return job_take_over(broker, job, move);

@@ -1,6 +1,7 @@
 #include "broker/segment/plan.h"
 
 #include <assert.h>
+#include <math.h>
 
 #include "base/mem.h"
 #include "broker/billing/budget.h"
@@ -193,33 +194,37 @@ static bool may_take(const struct gm_broker *broker, const struct gm_broker_job 
              broker->event->now.mono_ms - job->step_mono_ms < broker->config.segment_ms);
 }
 
-/* A slot of either rate that has the base would be done with the job before this one is. A trusted
-   one leaves the work to providers unless it would be done before their download. After repeated
-   stalls no holder is believed, or one that keeps failing would keep the job. */
-static bool holder_is_sooner(const struct gm_broker *broker, const struct gm_broker_job *job,
-                             const struct gm_broker_parked *request, double holder_rate,
-                             double trusted_holder_rate)
+/* What the job loses if this slot takes it in place of one that has the base. After repeated stalls
+   that counts for nothing, or a holder that keeps failing would keep the job. */
+static double download_loss_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               const struct gm_broker_parked *request)
 {
-    const double steps = gm_broker_loss_curve_last_step(job, job->step) - job->step;
-    const double own_ms = steps * step_ms(broker, job, &request->key, request->slot);
-    const double lost_ms = (double)job->sizes.frozen_bytes / GM_SPEED_HOME_DOWN_BYTES_PER_MS -
-                           3.0 * (double)broker->config.heartbeat_ms;
-    const double work = steps * (double)job->sizes.cost.step_flops * 1000;
-    return lost_ms > 0 && job->segments.stalls < GM_BROKER_STALLS_MAX &&
-           !gm_broker_has_model(gm_broker_peer_find(broker, &request->key), job) &&
-           (work < trusted_holder_rate * lost_ms || work < holder_rate * (lost_ms + own_ms));
+    if (job->segments.stalls >= GM_BROKER_STALLS_MAX ||
+        gm_broker_has_model(gm_broker_peer_find(broker, &request->key), job))
+        return 0;
+    return (double)job->sizes.frozen_bytes / GM_SPEED_HOME_DOWN_BYTES_PER_MS;
+}
+
+/* How long the job takes in all if a slot that has its base finishes it; infinite for any other.
+   The time that has passed counts, so a wrong pace is not believed for long. */
+static double holder_total_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
+                              const struct gm_key_public *key, uint32_t slot, uint32_t next)
+{
+    if (!gm_broker_is_established(broker, job, key) ||
+        !gm_broker_has_model(gm_broker_peer_find(broker, key), job))
+        return INFINITY;
+    return (double)(broker->event->now.mono_ms - job->begun_mono_ms) +
+           (job->recipe.step_count - next) * step_ms(broker, job, key, slot);
 }
 
 /* A slot that waits for work, and is not the twin, is twice as fast, and its download of the base
-   would not cost that lead. One that has not run this model is compared by the benchmarks of both,
+   would not outlast the job. One that has not run this model is compared by the benchmarks of both,
    as few jobs reach those. */
 static bool is_outrun(const struct gm_broker *broker, const struct gm_broker_job *job,
                       const struct gm_key_public *key, uint32_t slot, bool by_established)
 {
     const double rate = gm_broker_pace(broker, job, key, slot);
     const double nominal = (double)gm_broker_rate_claimed(broker, key, slot, job->recipe.profile);
-    const bool holds = gm_broker_is_established(broker, job, key) &&
-                       gm_broker_has_model(gm_broker_peer_find(broker, key), job);
     const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
     const uint32_t next = tip == NULL ? job->step : tip->plan.first + gm_broker_segment_done(tip);
     for (size_t i = 0;
@@ -231,7 +236,7 @@ static bool is_outrun(const struct gm_broker *broker, const struct gm_broker_job
                 2 * (measured || rate > nominal ? rate : nominal) &&
             rate > 0 && (!by_established || gm_broker_is_established(broker, job, &other->key)) &&
             may_take(broker, job, other) && !gm_broker_has_twin_at(job, other, next) &&
-            !(holds && holder_is_sooner(broker, job, other, rate, 0)))
+            download_loss_ms(broker, job, other) <= holder_total_ms(broker, job, key, slot, next))
             return true;
     }
     return false;
@@ -245,6 +250,21 @@ static bool is_wanted_by_provider(const struct gm_broker *broker, const struct g
            gm_fit_keeps_up(idle_rate, gm_broker_pace(broker, job, &request->key, request->slot));
 }
 
+/* An idle slot has the base, and would be done with the job before this one is. A trusted one
+   leaves the work to providers unless it would be done before their download. */
+static bool holder_is_sooner(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             const struct gm_broker_parked *request)
+{
+    const struct gm_broker_job_supply *supply = &job->segments.supply;
+    const double steps = gm_broker_loss_curve_last_step(job, job->step) - job->step;
+    const double own_ms = steps * step_ms(broker, job, &request->key, request->slot);
+    const double lost_ms =
+        download_loss_ms(broker, job, request) - 3.0 * (double)broker->config.heartbeat_ms;
+    const double work = steps * (double)job->sizes.cost.step_flops * 1000;
+    return lost_ms > 0 && (work < supply->trusted_holder_rate * lost_ms ||
+                           work < supply->holder_rate * (lost_ms + own_ms));
+}
+
 /* For a while, others who are here have the first claim. */
 static bool stands_back(const struct gm_broker *broker, const struct gm_broker_job *job,
                         const struct gm_broker_parked *request)
@@ -256,8 +276,7 @@ static bool stands_back(const struct gm_broker *broker, const struct gm_broker_j
         return false;
     if (is_wanted_by_provider(broker, job, request) && waited_ms < 3 * broker->config.heartbeat_ms)
         return true;
-    if (waited_ms < 6 * broker->config.heartbeat_ms &&
-        holder_is_sooner(broker, job, request, supply->holder_rate, supply->trusted_holder_rate))
+    if (waited_ms < 6 * broker->config.heartbeat_ms && holder_is_sooner(broker, job, request))
         return true;
     const uint32_t stalls = job->segments.stalls;
     const bool proven_there =

@@ -261,7 +261,8 @@ struct gm_broker_job {
     } setback;
 
     uint64_t ended_mono_ms;
-    uint64_t step_mono_ms; /* when the running step began */
+    uint64_t begun_mono_ms; /* when it was submitted or loaded */
+    uint64_t step_mono_ms;  /* when the running step began */
     struct gm_broker_federation federation;
     struct gm_broker_job_timing timing;
     struct gm_broker_job_watch watch;
