@@ -145,6 +145,48 @@ static void each_large_blob_try(void (*forget)(struct gm_broker_runner *runner))
     }
 }
 
+static enum gm_status numbered_begin(struct gm_uploaders *uploaders, size_t number,
+                                     struct gm_uploader **out)
+{
+    struct gm_msg_put_begin begin = {.size_bytes = 1};
+    memcpy(begin.root, &number, sizeof number);
+    return gm_uploader_begin(uploaders, &(struct gm_key_public){{0}}, &begin, number, out, NULL);
+}
+
+Test(uploads, finished_uploads_do_not_hold_up_the_next_ones)
+{
+    struct upload upload = {.forget = NULL};
+    upload_init(&upload);
+    struct gm_broker_runner *runner = upload.office.runner;
+    (void)pthread_mutex_lock(&runner->arriving);
+    for (size_t i = 0; i < GM_UPLOADERS_MAX; i++) {
+        struct gm_uploader *uploader;
+        cr_assert_eq(numbered_begin(&runner->bearers, i, &uploader), GM_OK);
+        gm_uploader_note(uploader, 0);
+        uploader->used_ms = UINT64_MAX; /* it never expires */
+    }
+    (void)pthread_mutex_unlock(&runner->arriving);
+    upload_run(&upload);
+    upload_fini(&upload);
+}
+
+Test(uploads, only_a_finished_upload_gives_way_and_the_oldest_first)
+{
+    static struct gm_uploaders uploaders;
+    struct gm_uploader *uploader;
+    for (size_t i = 0; i < GM_UPLOADERS_MAX; i++) {
+        cr_assert_eq(numbered_begin(&uploaders, i, &uploader), GM_OK);
+        if (i == 7 || i == 9)
+            gm_uploader_note(uploader, 0);
+    }
+    cr_assert_eq(numbered_begin(&uploaders, GM_UPLOADERS_MAX, &uploader), GM_OK);
+    cr_assert_eq(numbered_begin(&uploaders, 9, &uploader), GM_OK);
+    cr_assert_eq(uploader->left, 0, "the newer one is still known");
+    cr_assert_eq(numbered_begin(&uploaders, GM_UPLOADERS_MAX + 1, &uploader), GM_OK);
+    cr_assert_eq(numbered_begin(&uploaders, GM_UPLOADERS_MAX + 2, &uploader), GM_BUSY);
+    gm_uploaders_fini(&uploaders);
+}
+
 Test(uploads, a_blob_whose_announcement_was_forgotten_is_announced_again)
 {
     each_large_blob_try(minute_pass);

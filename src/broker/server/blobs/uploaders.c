@@ -37,6 +37,21 @@ struct gm_uploader *gm_uploader_find(struct gm_uploaders *bearers, const struct 
     return NULL;
 }
 
+/* A finished upload is kept only to answer repeated requests, so the oldest gives way to a new one.
+   False: all are unfinished. */
+static bool finished_drop(struct gm_uploaders *bearers)
+{
+    struct gm_uploader *oldest = NULL;
+    for (size_t i = 0; i < bearers->count; i++) {
+        struct gm_uploader *bearer = &bearers->list[i];
+        if (bearer->left == 0 && (oldest == NULL || bearer->used_ms < oldest->used_ms))
+            oldest = bearer;
+    }
+    if (oldest != NULL)
+        bearer_drop(bearers, oldest);
+    return oldest != NULL;
+}
+
 enum gm_status gm_uploader_begin(struct gm_uploaders *bearers, const struct gm_key_public *key,
                                  const struct gm_msg_put_begin *begin, uint64_t now_ms,
                                  struct gm_uploader **out, struct gm_error *err)
@@ -55,7 +70,7 @@ enum gm_status gm_uploader_begin(struct gm_uploaders *bearers, const struct gm_k
                    ? GM_OK
                    : gm_error_set(err, GM_INVALID, "the blob was announced with another size");
     }
-    if (bearers->count == GM_UPLOADERS_MAX)
+    if (bearers->count == GM_UPLOADERS_MAX && !finished_drop(bearers))
         return gm_error_set(err, GM_BUSY, "%d blobs are being uploaded already", GM_UPLOADERS_MAX);
     next.brought = gm_mem_new((size_t)(next.left / 8 + 1), 1);
     next.values = value_count == 0 ? NULL : gm_mem_new(value_count, sizeof *values);

@@ -30,8 +30,8 @@ void gm_uploaders_fini(struct gm_uploaders *bearers);
 /* Forgets those that have rested since then. */
 void gm_uploaders_close(struct gm_uploaders *bearers, uint64_t unused_since_ms);
 
-/* The one who announces, anew or as before; the list of pieces was checked. GM_BUSY: there are too
- * many. */
+/* The one who announces, anew or as before; the list of pieces was checked. GM_BUSY: too many
+   uploads are unfinished. */
 enum gm_status gm_uploader_begin(struct gm_uploaders *bearers, const struct gm_key_public *key,
                                  const struct gm_msg_put_begin *begin, uint64_t now_ms,
                                  struct gm_uploader **out, struct gm_error *err) GM_MUST_USE;
