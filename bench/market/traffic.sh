@@ -13,6 +13,7 @@ traffic() {
             END { printf "received %.2f MB, sent %.2f MB", sum["bytes_received"], sum["bytes_sent"] }'
 }
 
+command -v ss >/dev/null || { say "traffic.sh needs ss (apt-get install iproute2)"; exit 1; }
 "$1" pull "$model" >&2 || exit 1
 market_open "$1"
 cat >"$dir/job.json" <<END
