@@ -192,7 +192,7 @@ const char *gm_advice_text(const struct gm_advice *advice, char out[static GM_AD
     else
         (void)snprintf(
             out, GM_ADVICE_TEXT_SIZE,
-            "replicas yes: about %s in the place of %s%s. Write into \"train\":\n"
+            "replicas yes: about %s instead of %s%s. Add to \"train\":\n"
             "             %s\n"
             "         DiLoCo gives other weights and a higher loss. On very small models, with %u\n"
             "         inner steps, it was about %d %% higher for an adapter and %d %% from "

@@ -27,7 +27,7 @@ struct gm_advice {
     uint32_t device_count;          /* that would get replicas */
     double seconds, plain_seconds;  /* with replicas, and without */
     bool assumes_links;             /* that are not measured yet, to be home connections */
-    uint64_t trusted_bytes;         /* of NO_HOUSE: the memory for the outer step */
+    uint64_t trusted_bytes;         /* of NO_TRUSTED: the memory for the outer step */
 };
 
 struct gm_advice gm_advice_make(const struct gm_estimate_job *job,

@@ -180,7 +180,7 @@ static int replayer_rank(const struct gm_estimate_device *device,
     return gm_fit_keeps_up((double)device->flops_per_s, (double)trainer->flops_per_s) ? 2 : 0;
 }
 
-/* Who would replay a segment of so many operations. NULL: nobody. */
+/* The slot that would replay a segment of so many operations, or NULL. */
 const struct gm_estimate_device *gm_estimate_replayer_find(const struct view *view,
                                                            const struct gm_estimate_device *trainer,
                                                            double flops)

@@ -81,8 +81,8 @@ static uint32_t able_count(const struct view *view)
 }
 
 /* The devices that get replicas; returns their number. */
-static size_t takers_find(const struct view *view,
-                          const struct gm_estimate_device *trainers[static GM_SUPPLY_ROWS])
+static size_t trainers_find(const struct view *view,
+                            const struct gm_estimate_device *trainers[static GM_SUPPLY_ROWS])
 {
     const struct gm_estimate_market *market = view->market;
     uint64_t best_rate = 0;
@@ -196,7 +196,7 @@ struct plan gm_estimate_rounds_plan(const struct view *view)
     const struct gm_estimate_job *job = view->job;
     const struct gm_recipe *recipe = &job->recipe;
     const struct gm_estimate_device *trainers[GM_SUPPLY_ROWS], *trusted = outer_find(view);
-    const size_t count = takers_find(view, trainers);
+    const size_t count = trainers_find(view, trainers);
     const double rounds = recipe->step_count - job->first_step, replicas = recipe->shard_count;
     const double steps =
         recipe->diloco.step_count - gm_diloco_steps_after(&recipe->diloco, job->first_step);

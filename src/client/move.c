@@ -284,7 +284,7 @@ struct giving {
     struct gm_market_quote *quoted;
 };
 
-/* As if it had been composed here, with the state in the place of the recipe. */
+/* As if it had been composed here, with the state in place of the recipe. */
 static enum gm_status job_give(struct gm_market *market, struct gm_composed *composed,
                                const struct gm_move *move, const struct giving *giving,
                                struct gm_error *err)

@@ -50,7 +50,7 @@ struct gm_hub_source {
 enum gm_status gm_hub_endpoint_check(const char *what, const char *text,
                                      struct gm_error *err) GM_MUST_USE;
 
-/* Who waits for a model. All but `admit` and `stopped` may be NULL. */
+/* Callbacks of the caller that waits for a model. All but `admit` and `stopped` may be NULL. */
 struct gm_hub_watch {
     /* Once, before the weights are fetched; a failure ends the pull. */
     enum gm_status (*admit)(void *ctx, uint64_t total_bytes, struct gm_error *err);

@@ -3,7 +3,7 @@
    gradient program.
 
      HIDE   takes what the gradient program does; gives "shares" f32 (sites, words), "count", and
-            in the place of gradients integers that look like chance, as many bytes
+            in place of gradients integers that look like chance, as many bytes
      HELP   "0.shares", "1.shares", ..., then the same as HIDE; gives "help" f32 (rows, words)
      TAKE   "0.shares", "0.count", "0.<gradients>", "1.shares", ..., then "0.help", "1.help", ...;
             gives what the gradient program does: loss 0, how many people, their sum */

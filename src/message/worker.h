@@ -71,7 +71,7 @@ struct gm_msg_lease {
     /* Of a proof of capacity: its program is this chain (proof/capacity/capacity.h), which is no
        blob, and of its outputs only the answer is wanted. 0: the task is a job's. */
     uint64_t chain_size, chain_steps;
-    /* 1: the machine's CPU is to compute it in the place of the slot's device, which may be
+    /* 1: the machine's CPU is to compute it in place of the slot's device, which may be
        wrong. Sent only to trusted workers. */
     uint64_t by_processor;
     /* Outputs `late_first` and so many from there on are read by nobody yet: they are uploaded

@@ -27,7 +27,7 @@ enum gm_segment_purpose {
     GM_SEGMENT_DISPUTE = 3, /* its last step is queried, in rounds */
 };
 
-/* A lease carries its encoding in the place of a task. */
+/* A lease carries its encoding in place of a task. */
 struct gm_segment {
     struct gm_hash recipe;
     enum gm_segment_purpose purpose;
@@ -59,7 +59,7 @@ struct gm_hash gm_state_root(const struct gm_hash *roots, size_t count);
    In this order, in which each reads only earlier ones: in step 0 the evaluation of the initial
    state; the gradients; the reductions, level by level; the update; the evaluation of its state.
    The last step of a replica ends with PACK instead, and an evaluation of DiLoCo has no other task.
-   A fed step has rollouts in the place of the last evaluation, and may have nothing else. */
+   A fed step has rollouts in place of the last evaluation, and may have nothing else. */
 
 /* Whether the job's steps give the same bits on every worker, and all of them may be seen. */
 bool gm_segment_suits(const struct gm_recipe *recipe);

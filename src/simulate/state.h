@@ -195,7 +195,7 @@ struct gm_machine {
     struct gm_simulate_worker hands[2];
 };
 
-/* Who waits at a handle. */
+/* The caller that waits at a handle. */
 struct gm_waiter {
     const struct gm_sim_broker *at; /* NULL: the handle is free */
     uint32_t hand, life;

@@ -206,16 +206,16 @@ enum gm_status gm_chat_write(const struct gm_chat_format *format,
                              const struct gm_chat_message *messages, size_t count, bool asks,
                              struct gm_text_sample *out, struct gm_error *err)
 {
-    const bool brought = count > 0 && messages[0].role == GM_ROLE_SYSTEM;
+    const bool has_system = count > 0 && messages[0].role == GM_ROLE_SYSTEM;
     size_t first = 0;
     GM_TRY(order_check(format, messages, count, err));
     say(out, format->begin, false);
-    if (!brought && format->system_text != NULL) {
+    if (!has_system && format->system_text != NULL) {
         const struct gm_bytes text = {(const uint8_t *)format->system_text,
                                       strlen(format->system_text)};
         message_write(format, &(struct gm_chat_message){.text = text}, false, out);
     }
-    if (brought && format->joint != NULL && count > 1) {
+    if (has_system && format->joint != NULL && count > 1) {
         say(out, format->messages[GM_ROLE_USER].before, false);
         gm_text_sample_add(out, messages[0].text, false);
         say(out, format->joint, false);

@@ -20,7 +20,7 @@ enum {
     REST_MS = 60000, /* after trouble, and then twice as long */
     REST_MS_MAX = 3600000,
     HTTP_PART = 206,
-    CODE_FORBIDDEN = -1, /* in the place of one of libcurl's: the address guard says no */
+    CODE_FORBIDDEN = -1, /* in place of one of libcurl's: the address guard says no */
 };
 
 enum way { WAY_UNKNOWN, WAY_DIRECT, WAY_PROXY };

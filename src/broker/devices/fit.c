@@ -229,10 +229,10 @@ static void segment_lack_text(const struct gm_broker *broker,
 void gm_broker_idle_text(const struct gm_broker *broker, const struct gm_broker_parked *request,
                          char out[static GM_WIRE_TEXT_MAX])
 {
-    const bool house = gm_broker_is_house(broker, &request->key);
+    const bool trusted = gm_broker_is_house(broker, &request->key);
     uint64_t least_bytes = UINT64_MAX;
     snprintf(out, GM_WIRE_TEXT_MAX, "no task is ready");
-    if (!house && request->price_min > gm_broker_price(broker)) {
+    if (!trusted && request->price_min > gm_broker_price(broker)) {
         snprintf(out, GM_WIRE_TEXT_MAX,
                  "no task pays this worker's minimum price: this broker pays %s per TFLOPS-hour",
                  GM_MONEY(gm_broker_price(broker), broker->config.currency));
@@ -245,7 +245,7 @@ void gm_broker_idle_text(const struct gm_broker *broker, const struct gm_broker_
         if (least_bytes == UINT64_MAX && gm_broker_unpaid_declined(broker, job, request))
             snprintf(out, GM_WIRE_TEXT_MAX,
                      "no paid task is ready; there is unpaid work, which --paid-only declines");
-        else if (least_bytes == UINT64_MAX && job->segments.chosen && !house &&
+        else if (least_bytes == UINT64_MAX && job->segments.chosen && !trusted &&
                  !gm_broker_segment_fits(broker, job, request))
             segment_lack_text(broker, request, job, out);
         else if (least_bytes == UINT64_MAX && gm_broker_segment_tip(job) != NULL &&
@@ -255,7 +255,7 @@ void gm_broker_idle_text(const struct gm_broker *broker, const struct gm_broker_
         for (int kind = 0; !job->segments.chosen && kind <= GM_TASK_EVALUATE; kind++) {
             const uint64_t bytes =
                 job->sizes.memory[kind].least_bytes; /* 0: there is no such task */
-            if (bytes == 0 || bytes >= least_bytes || (!house && kind != GM_TASK_GRADIENT) ||
+            if (bytes == 0 || bytes >= least_bytes || (!trusted && kind != GM_TASK_GRADIENT) ||
                 gm_broker_lacks(broker, job, (enum gm_task_kind)kind, request) ==
                     GM_BROKER_LACKS_NOTHING)
                 continue;

@@ -39,7 +39,7 @@ bool gm_broker_sites_awaited(const struct gm_broker_job *job, uint64_t mono_ms,
                              char out[static GM_WIRE_TEXT_MAX]);
 /* Appends which sites have missed a round, if any has. */
 void gm_broker_sites_missed(const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX]);
-/* The shard's result has come, or a trusted worker's word in its place. */
+/* The shard's result has come, or a trusted worker's report in its place. */
 enum gm_status gm_broker_site_note(const struct gm_broker *broker, struct gm_broker_job *job,
                                    struct gm_task_id task,
                                    const struct gm_key_public *key) GM_MUST_USE;

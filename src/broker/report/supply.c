@@ -61,13 +61,13 @@ static void row_write(const struct gm_broker *broker, const struct gm_msg_supply
 
 /* Keys are random, so those that come first are a fair sample of a large market. */
 static void rows_add(const struct gm_broker *broker, const struct gm_msg_supply_ask *ask,
-                     const struct gm_broker_job *job, bool house, uint8_t *rows,
+                     const struct gm_broker_job *job, bool trusted, uint8_t *rows,
                      struct gm_msg_supply *out)
 {
     for (size_t i = 0; i < broker->peer_count; i++) {
         const struct gm_broker_peer *peer = broker->peers[i];
         const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &peer->key);
-        if (peer->house != house || (worker != NULL && worker->banned) ||
+        if (peer->house != trusted || (worker != NULL && worker->banned) ||
             !gm_broker_job_admits(broker, job, &peer->key))
             continue;
         for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++) {
@@ -78,7 +78,7 @@ static void rows_add(const struct gm_broker *broker, const struct gm_msg_supply_
             const bool holds = gm_broker_disk_holds(peer->slots[slot].disk_bytes, ask->disk_bytes);
             out->small_disk_count += !holds;
             if (!holds || out->rows.size_bytes / GM_SUPPLY_ROW_BYTES == GM_SUPPLY_ROWS ||
-                (!house && peer->slots[slot].memory_bytes < ask->memory_bytes))
+                (!trusted && peer->slots[slot].memory_bytes < ask->memory_bytes))
                 continue;
             row_write(broker, ask, i, slot, rows + out->rows.size_bytes);
             out->rows.size_bytes += GM_SUPPLY_ROW_BYTES;

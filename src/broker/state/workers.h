@@ -16,8 +16,8 @@ struct gm_broker_proven {
     uint64_t unix_ms;            /* of the rate */
 };
 
-/* What is known of a worker's key for good. Who it is, and so what it is trusted with, is the
-   key's; how fast it is, each of its slots', and what was proven, each of its devices'. */
+/* The persistent record of a worker's key. Trust is kept per key, speed per slot, and proofs per
+   device. */
 struct gm_broker_worker {
     struct gm_key_public key;
     uint64_t confirmed; /* results that a replay confirmed */

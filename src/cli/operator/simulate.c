@@ -189,7 +189,7 @@ static void advice_print(const struct jobs *jobs)
     for (size_t i = 0; i < jobs->count; i++) {
         if (gm_advice_text(&jobs->advice[i], text)[0] == '\0')
             continue;
-        (void)printf("%-9s by the estimate of a quote:\n", jobs->list[i].recipe->name);
+        (void)printf("%-9s estimate, as in a quote:\n", jobs->list[i].recipe->name);
         explanation_print((struct gm_bytes){(const uint8_t *)text, strlen(text)});
     }
     (void)fflush(stdout);
@@ -315,7 +315,7 @@ static const struct gm_option simulate_options[] = {
      "a worker's mean bandwidth per second in each direction, such as 5MiB or 20Mbit, with the "
      "same spread",
      "5MiB"},
-    {"--up", "SIZE", "the same for uploads, in the place of --line", NULL},
+    {"--up", "SIZE", "the same for uploads, instead of --line", NULL},
     {"--down", "SIZE", "the same for downloads", NULL},
     {"--identical", NULL, "give every worker exactly the mean throughput and bandwidth", NULL},
     {"--memory", "SIZE", "the memory of a worker's device", "1TiB"},

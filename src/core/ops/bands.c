@@ -1,5 +1,5 @@
-/* The operations of op_plan.def. Whoever adds them gives them their shapes, and they are not paid
-   for. */
+/* The operations of op_plan.def. The code that inserts them sets their shapes, and they are not
+   billed. */
 #include "core/ops/rules.h"
 
 static uint64_t no_flops(const struct gm_op_call *call, const struct gm_tensor_desc *outputs)

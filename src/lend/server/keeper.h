@@ -9,7 +9,7 @@
 
 struct gm_keeper_config {
     struct gm_lend_limits limits;
-    const char *root; /* "", or a test's folder in the place of "/"; not owned, nor is the log */
+    const char *root; /* "", or a test's folder in place of "/"; not owned, nor is the log */
     const struct gm_log *log;
     /* Fills in what the sight has of leases. */
     void (*look)(void *ctx, struct gm_lend_sight *sight);

@@ -40,7 +40,7 @@ static const struct producer {
     {GM_KERNEL_tensor_norm_grad_codes, 6, true, true},
 };
 
-/* The kernels of tensor_norm.cu in the place of those that all GPUs have: which of the old
+/* The kernels of tensor_norm.cu in place of those that all GPUs have: which of the old
    arguments each new one is, or none. */
 enum { NORM_ARGS = 10, NONE = -1 };
 static const struct {

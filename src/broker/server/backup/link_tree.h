@@ -21,7 +21,7 @@ struct gm_link_tree {
    stopped. */
 enum gm_status gm_link_tree_add(struct gm_link_tree *tree, const char *from, const char *to,
                                 const char *name, struct gm_error *err) GM_MUST_USE;
-/* Puts a copy of one file in the place of what is there. */
+/* Puts a copy of one file in place of what is there. */
 enum gm_status gm_link_tree_put(struct gm_link_tree *tree, const char *from, const char *to,
                                 const char *name, struct gm_error *err) GM_MUST_USE;
 /* Removes below TO/NAME what is not below FROM/NAME. */

@@ -115,11 +115,11 @@ static bool has_uploaded(struct gm_broker_runner *runner, const struct gm_key_pu
     if (!gm_blob_store_has(runner->blobs, root, &size_bytes))
         return false;
     (void)pthread_mutex_lock(&runner->core);
-    const bool brought =
+    const bool uploaded =
         gm_broker_may_write(runner->broker, key, root, size_bytes, no_lease) == GM_OK &&
         !gm_broker_awaits(runner->broker, key, root);
     (void)pthread_mutex_unlock(&runner->core);
-    return brought;
+    return uploaded;
 }
 
 /* A buyer would ask again after the failures of a transfer, and should upload instead. */

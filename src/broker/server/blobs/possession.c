@@ -38,10 +38,10 @@ static enum gm_status uploaded_note(struct gm_broker_runner *runner, struct gm_r
 
 /* Stored pieces that this peer has not uploaded are listed as missing, unless it can prove
    possession, for which it gets a nonce. The lock `arriving` is held. */
-static enum gm_status pieces_ask(const struct gm_uploader *bearer, bool shows,
+static enum gm_status pieces_ask(const struct gm_uploader *uploader, bool can_prove,
                                  struct gm_buf *missing, struct gm_buf *nonce)
 {
-    const uint64_t count = gm_blob_piece_count(bearer->size_bytes);
+    const uint64_t count = gm_blob_piece_count(uploader->size_bytes);
     if (missing->size_bytes == 0) {
         uint8_t *bits = gm_buf_extend(missing, (size_t)(count + 7) / 8);
         if (bits == NULL)
@@ -51,12 +51,12 @@ static enum gm_status pieces_ask(const struct gm_uploader *bearer, bool shows,
     for (uint64_t i = 0; i < count; i++) {
         uint8_t *bits = &missing->data[i / 8];
         const uint8_t bit = (uint8_t)(1u << (i % 8));
-        if ((*bits & bit) != 0 || gm_uploader_uploaded(bearer, i))
+        if ((*bits & bit) != 0 || gm_uploader_uploaded(uploader, i))
             continue;
-        if (!shows)
+        if (!can_prove)
             *bits |= bit;
         else if (nonce->size_bytes == 0)
-            gm_buf_append(nonce, bearer->nonce, sizeof bearer->nonce);
+            gm_buf_append(nonce, uploader->nonce, sizeof uploader->nonce);
     }
     return nonce->status;
 }
@@ -66,9 +66,9 @@ enum gm_status gm_broker_possession_ask(struct gm_broker_runner *runner, struct 
                                         struct gm_buf *missing, struct gm_buf *nonce,
                                         struct gm_error *err)
 {
-    const bool shows = (gm_request_features(request) & GM_FEATURE_HOLDING) != 0;
+    const bool can_prove = (gm_request_features(request) & GM_FEATURE_HOLDING) != 0;
     const struct gm_bytes values = begin->pieces;
-    struct gm_uploader *bearer;
+    struct gm_uploader *uploader;
     struct gm_hash root;
     uint64_t left = 1;
     memcpy(root.bytes, begin->root, GM_HASH_SIZE);
@@ -78,11 +78,11 @@ enum gm_status gm_broker_possession_ask(struct gm_broker_runner *runner, struct 
                               values.size_bytes / GM_HASH_SIZE, err));
     (void)pthread_mutex_lock(&runner->arriving);
     enum gm_status status = gm_uploader_begin(&runner->bearers, gm_request_peer(request), begin,
-                                              gm_broker_now_ms(), &bearer, err);
+                                              gm_broker_now_ms(), &uploader, err);
     if (status == GM_OK)
-        left = bearer->left;
+        left = uploader->left;
     if (status == GM_OK && left != 0)
-        status = pieces_ask(bearer, shows, missing, nonce);
+        status = pieces_ask(uploader, can_prove, missing, nonce);
     (void)pthread_mutex_unlock(&runner->arriving);
     return status == GM_OK && left == 0
                ? uploaded_note(runner, request, &root, begin->size_bytes, err)
@@ -90,10 +90,10 @@ enum gm_status gm_broker_possession_ask(struct gm_broker_runner *runner, struct 
 }
 
 /* Index and length are those of one of its pieces. The lock `arriving` is held. */
-static bool piece_fits(const struct gm_uploader *bearer, const struct gm_msg_put_piece *piece)
+static bool piece_fits(const struct gm_uploader *uploader, const struct gm_msg_put_piece *piece)
 {
-    return piece->piece_index < gm_blob_piece_count(bearer->size_bytes) &&
-           piece->data.size_bytes == gm_blob_piece_bytes(bearer->size_bytes, piece->piece_index);
+    return piece->piece_index < gm_blob_piece_count(uploader->size_bytes) &&
+           piece->data.size_bytes == gm_blob_piece_bytes(uploader->size_bytes, piece->piece_index);
 }
 
 /* Whether the bytes are what the blob's name asks for. They are hashed without the lock. *known:
@@ -105,15 +105,15 @@ static bool piece_right(struct gm_broker_runner *runner, struct gm_request *requ
     struct gm_hash wanted = *root;
     bool single = true;
     (void)pthread_mutex_lock(&runner->arriving);
-    const struct gm_uploader *bearer =
+    const struct gm_uploader *uploader =
         gm_uploader_find(&runner->bearers, gm_request_peer(request), root);
-    const bool fits = bearer != NULL && piece_fits(bearer, piece);
-    if (fits && bearer->values != NULL) {
-        wanted = bearer->values[piece->piece_index];
+    const bool fits = uploader != NULL && piece_fits(uploader, piece);
+    if (fits && uploader->values != NULL) {
+        wanted = uploader->values[piece->piece_index];
         single = false;
     }
     (void)pthread_mutex_unlock(&runner->arriving);
-    *known = bearer != NULL;
+    *known = uploader != NULL;
     if (!fits)
         return false;
     const struct gm_hash found = single ? gm_blake3(piece->data.data, piece->data.size_bytes)
@@ -135,14 +135,14 @@ enum gm_status gm_broker_possession_piece(struct gm_broker_runner *runner,
     if (!right && known)
         return gm_error_set(err, GM_UNTRUSTED, "this is not a piece of the blob");
     (void)pthread_mutex_lock(&runner->arriving);
-    struct gm_uploader *bearer =
+    struct gm_uploader *uploader =
         gm_uploader_find(&runner->bearers, gm_request_peer(request), &root);
-    const bool counts = right && bearer != NULL && piece_fits(bearer, piece);
+    const bool counts = right && uploader != NULL && piece_fits(uploader, piece);
     if (counts) {
-        gm_uploader_note(bearer, piece->piece_index);
-        size_bytes = bearer->size_bytes;
-        left = bearer->left;
-        bearer->used_ms = gm_broker_now_ms();
+        gm_uploader_note(uploader, piece->piece_index);
+        size_bytes = uploader->size_bytes;
+        left = uploader->left;
+        uploader->used_ms = gm_broker_now_ms();
     }
     (void)pthread_mutex_unlock(&runner->arriving);
     /* Another key's upload of the same blob can outlive this key's announcement. */
@@ -156,9 +156,9 @@ enum gm_status gm_broker_possession_piece(struct gm_broker_runner *runner,
 /* Compares what was said with the pieces that are there; without a lock, as it reads and hashes. */
 static enum gm_status shown_check(struct gm_broker_runner *runner,
                                   const struct gm_msg_put_show *show,
-                                  const struct gm_uploader *bearer, struct gm_error *err)
+                                  const struct gm_uploader *uploader, struct gm_error *err)
 {
-    const uint64_t piece_count = gm_blob_piece_count(bearer->size_bytes);
+    const uint64_t piece_count = gm_blob_piece_count(uploader->size_bytes);
     const uint64_t count = show->hashes.size_bytes / GM_HASH_SIZE;
     if (show->first > piece_count || count > piece_count - show->first)
         return gm_error_set(err, GM_INVALID, "the blob has no such pieces");
@@ -166,12 +166,12 @@ static enum gm_status shown_check(struct gm_broker_runner *runner,
     enum gm_status status = room == NULL ? GM_NO_MEMORY : GM_OK;
     for (uint64_t i = 0; i < count && status == GM_OK; i++) {
         const uint64_t index = show->first + i;
-        const struct gm_bytes piece = {room, gm_blob_piece_bytes(bearer->size_bytes, index)};
-        status = gm_blob_store_read(runner->blobs, &bearer->root, index * GM_BLOB_PIECE_BYTES, room,
-                                    piece.size_bytes, err);
+        const struct gm_bytes piece = {room, gm_blob_piece_bytes(uploader->size_bytes, index)};
+        status = gm_blob_store_read(runner->blobs, &uploader->root, index * GM_BLOB_PIECE_BYTES,
+                                    room, piece.size_bytes, err);
         if (status != GM_OK)
             break;
-        const struct gm_hash right = gm_blob_piece_shown(bearer->nonce, index, piece);
+        const struct gm_hash right = gm_blob_piece_shown(uploader->nonce, index, piece);
         if (memcmp(right.bytes, show->hashes.data + i * GM_HASH_SIZE, GM_HASH_SIZE) != 0)
             status = gm_error_set(err, GM_REFUSED, "this key does not hold the blob");
     }
@@ -188,21 +188,21 @@ enum gm_status gm_broker_possession_show(struct gm_broker_runner *runner,
     uint64_t left = 1;
     memcpy(root.bytes, show->root, GM_HASH_SIZE);
     (void)pthread_mutex_lock(&runner->arriving);
-    struct gm_uploader *bearer =
+    struct gm_uploader *uploader =
         gm_uploader_find(&runner->bearers, gm_request_peer(request), &root);
-    if (bearer != NULL)
-        copy = *bearer;
+    if (uploader != NULL)
+        copy = *uploader;
     (void)pthread_mutex_unlock(&runner->arriving);
-    if (bearer == NULL)
+    if (uploader == NULL)
         return unannounced(err);
     GM_TRY(shown_check(runner, show, &copy, err));
     (void)pthread_mutex_lock(&runner->arriving);
-    bearer = gm_uploader_find(&runner->bearers, gm_request_peer(request), &root);
-    for (uint64_t i = 0; bearer != NULL && i < show->hashes.size_bytes / GM_HASH_SIZE; i++)
-        gm_uploader_note(bearer, show->first + i);
-    if (bearer != NULL) {
-        left = bearer->left;
-        bearer->used_ms = gm_broker_now_ms();
+    uploader = gm_uploader_find(&runner->bearers, gm_request_peer(request), &root);
+    for (uint64_t i = 0; uploader != NULL && i < show->hashes.size_bytes / GM_HASH_SIZE; i++)
+        gm_uploader_note(uploader, show->first + i);
+    if (uploader != NULL) {
+        left = uploader->left;
+        uploader->used_ms = gm_broker_now_ms();
     }
     (void)pthread_mutex_unlock(&runner->arriving);
     return left == 0 ? uploaded_note(runner, request, &root, copy.size_bytes, err) : GM_OK;

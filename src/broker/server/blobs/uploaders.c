@@ -6,53 +6,53 @@
 #include "trust/merkle/blob_tree.h"
 #include "trust/random.h"
 
-static void bearer_drop(struct gm_uploaders *bearers, struct gm_uploader *bearer)
+static void uploader_drop(struct gm_uploaders *uploaders, struct gm_uploader *uploader)
 {
-    gm_mem_free(bearer->values);
-    gm_mem_free(bearer->brought);
-    *bearer = bearers->list[--bearers->count];
+    gm_mem_free(uploader->values);
+    gm_mem_free(uploader->uploaded);
+    *uploader = uploaders->list[--uploaders->count];
 }
 
-void gm_uploaders_close(struct gm_uploaders *bearers, uint64_t unused_since_ms)
+void gm_uploaders_close(struct gm_uploaders *uploaders, uint64_t unused_since_ms)
 {
-    for (size_t i = bearers->count; i-- > 0;) {
-        if (bearers->list[i].used_ms <= unused_since_ms)
-            bearer_drop(bearers, &bearers->list[i]);
+    for (size_t i = uploaders->count; i-- > 0;) {
+        if (uploaders->list[i].used_ms <= unused_since_ms)
+            uploader_drop(uploaders, &uploaders->list[i]);
     }
 }
 
-void gm_uploaders_fini(struct gm_uploaders *bearers)
+void gm_uploaders_fini(struct gm_uploaders *uploaders)
 {
-    gm_uploaders_close(bearers, UINT64_MAX);
+    gm_uploaders_close(uploaders, UINT64_MAX);
 }
 
-struct gm_uploader *gm_uploader_find(struct gm_uploaders *bearers, const struct gm_key_public *key,
-                                     const struct gm_hash *root)
+struct gm_uploader *gm_uploader_find(struct gm_uploaders *uploaders,
+                                     const struct gm_key_public *key, const struct gm_hash *root)
 {
-    for (size_t i = 0; i < bearers->count; i++) {
-        struct gm_uploader *bearer = &bearers->list[i];
-        if (gm_hash_equal(&bearer->root, root) && gm_key_public_equal(&bearer->key, key))
-            return bearer;
+    for (size_t i = 0; i < uploaders->count; i++) {
+        struct gm_uploader *uploader = &uploaders->list[i];
+        if (gm_hash_equal(&uploader->root, root) && gm_key_public_equal(&uploader->key, key))
+            return uploader;
     }
     return NULL;
 }
 
 /* A finished upload is kept only to answer repeated requests, so the oldest gives way to a new one.
    False: all are unfinished. */
-static bool finished_drop(struct gm_uploaders *bearers)
+static bool finished_drop(struct gm_uploaders *uploaders)
 {
     struct gm_uploader *oldest = NULL;
-    for (size_t i = 0; i < bearers->count; i++) {
-        struct gm_uploader *bearer = &bearers->list[i];
-        if (bearer->left == 0 && (oldest == NULL || bearer->used_ms < oldest->used_ms))
-            oldest = bearer;
+    for (size_t i = 0; i < uploaders->count; i++) {
+        struct gm_uploader *uploader = &uploaders->list[i];
+        if (uploader->left == 0 && (oldest == NULL || uploader->used_ms < oldest->used_ms))
+            oldest = uploader;
     }
     if (oldest != NULL)
-        bearer_drop(bearers, oldest);
+        uploader_drop(uploaders, oldest);
     return oldest != NULL;
 }
 
-enum gm_status gm_uploader_begin(struct gm_uploaders *bearers, const struct gm_key_public *key,
+enum gm_status gm_uploader_begin(struct gm_uploaders *uploaders, const struct gm_key_public *key,
                                  const struct gm_msg_put_begin *begin, uint64_t now_ms,
                                  struct gm_uploader **out, struct gm_error *err)
 {
@@ -63,38 +63,38 @@ enum gm_status gm_uploader_begin(struct gm_uploaders *bearers, const struct gm_k
                                .left = gm_blob_piece_count(begin->size_bytes),
                                .used_ms = now_ms};
     memcpy(next.root.bytes, begin->root, GM_HASH_SIZE);
-    *out = gm_uploader_find(bearers, key, &next.root);
+    *out = gm_uploader_find(uploaders, key, &next.root);
     if (*out != NULL) {
         (*out)->used_ms = now_ms;
         return (*out)->size_bytes == begin->size_bytes
                    ? GM_OK
                    : gm_error_set(err, GM_INVALID, "the blob was announced with another size");
     }
-    if (bearers->count == GM_UPLOADERS_MAX && !finished_drop(bearers))
+    if (uploaders->count == GM_UPLOADERS_MAX && !finished_drop(uploaders))
         return gm_error_set(err, GM_BUSY, "%d blobs are being uploaded already", GM_UPLOADERS_MAX);
-    next.brought = gm_mem_new((size_t)(next.left / 8 + 1), 1);
+    next.uploaded = gm_mem_new((size_t)(next.left / 8 + 1), 1);
     next.values = value_count == 0 ? NULL : gm_mem_new(value_count, sizeof *values);
-    if (next.brought == NULL || (next.values == NULL && value_count != 0)) {
-        gm_mem_free(next.brought);
+    if (next.uploaded == NULL || (next.values == NULL && value_count != 0)) {
+        gm_mem_free(next.uploaded);
         return gm_error_set(err, GM_NO_MEMORY, "an upload: not enough memory");
     }
     if (value_count != 0)
         memcpy(next.values, values, value_count * sizeof *values);
     gm_random_fill(next.nonce, sizeof next.nonce);
-    *out = &bearers->list[bearers->count++];
+    *out = &uploaders->list[uploaders->count++];
     **out = next;
     return GM_OK;
 }
 
-bool gm_uploader_uploaded(const struct gm_uploader *bearer, uint64_t index)
+bool gm_uploader_uploaded(const struct gm_uploader *uploader, uint64_t index)
 {
-    return (bearer->brought[index / 8] >> (index % 8) & 1) != 0;
+    return (uploader->uploaded[index / 8] >> (index % 8) & 1) != 0;
 }
 
-void gm_uploader_note(struct gm_uploader *bearer, uint64_t index)
+void gm_uploader_note(struct gm_uploader *uploader, uint64_t index)
 {
-    if (gm_uploader_uploaded(bearer, index))
+    if (gm_uploader_uploaded(uploader, index))
         return;
-    bearer->brought[index / 8] |= (uint8_t)(1u << (index % 8));
-    bearer->left--;
+    uploader->uploaded[index / 8] |= (uint8_t)(1u << (index % 8));
+    uploader->left--;
 }

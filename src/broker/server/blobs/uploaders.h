@@ -1,7 +1,6 @@
-/* Which key has uploaded which blob. A blob's name opens it, in a job's files or among a task's
-   results, so naming one is not enough: a key brings its pieces, or shows for those that are there
-   already that it holds them, by a hash of each with a nonce that is drawn here. The lock
-   `arriving` is held by the caller of all of these. */
+/* Which key has uploaded which blob. A blob's hash grants access to it, so knowing the hash is not
+   enough: a key uploads each piece, or proves that it holds a stored one by hashing it with a nonce
+   that is drawn here. Callers hold the lock `arriving`. */
 #ifndef GM_BROKER_SERVER_BLOBS_UPLOADERS_H
 #define GM_BROKER_SERVER_BLOBS_UPLOADERS_H
 
@@ -15,8 +14,8 @@ struct gm_uploader {
     struct gm_hash root;
     uint64_t size_bytes;
     struct gm_hash *values; /* of its pieces; NULL for a single one */
-    uint8_t *brought;       /* bit i of byte i / 8: piece i */
-    uint64_t left;          /* pieces that are not */
+    uint8_t *uploaded;      /* bit i of byte i / 8: piece i */
+    uint64_t left;          /* pieces not uploaded yet */
     uint8_t nonce[GM_NONCE_BYTES];
     uint64_t used_ms;
 };
@@ -26,21 +25,21 @@ struct gm_uploaders {
     size_t count;
 };
 
-void gm_uploaders_fini(struct gm_uploaders *bearers);
-/* Forgets those that have rested since then. */
-void gm_uploaders_close(struct gm_uploaders *bearers, uint64_t unused_since_ms);
+void gm_uploaders_fini(struct gm_uploaders *uploaders);
+/* Forgets the uploads that have been idle since then. */
+void gm_uploaders_close(struct gm_uploaders *uploaders, uint64_t unused_since_ms);
 
-/* The one who announces, anew or as before; the list of pieces was checked. GM_BUSY: too many
+/* Begins or continues an upload; the caller has checked the list of pieces. GM_BUSY: too many
    uploads are unfinished. */
-enum gm_status gm_uploader_begin(struct gm_uploaders *bearers, const struct gm_key_public *key,
+enum gm_status gm_uploader_begin(struct gm_uploaders *uploaders, const struct gm_key_public *key,
                                  const struct gm_msg_put_begin *begin, uint64_t now_ms,
                                  struct gm_uploader **out, struct gm_error *err) GM_MUST_USE;
 /* NULL: the key has not announced the blob, or long ago. */
-struct gm_uploader *gm_uploader_find(struct gm_uploaders *bearers, const struct gm_key_public *key,
-                                     const struct gm_hash *root);
+struct gm_uploader *gm_uploader_find(struct gm_uploaders *uploaders,
+                                     const struct gm_key_public *key, const struct gm_hash *root);
 
-/* The piece came, or is there and was shown to be held. */
-void gm_uploader_note(struct gm_uploader *bearer, uint64_t index);
-bool gm_uploader_uploaded(const struct gm_uploader *bearer, uint64_t index);
+/* The key has uploaded the piece, or proved that it holds it. */
+void gm_uploader_note(struct gm_uploader *uploader, uint64_t index);
+bool gm_uploader_uploaded(const struct gm_uploader *uploader, uint64_t index);
 
 #endif

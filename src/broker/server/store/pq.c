@@ -41,7 +41,7 @@ static enum gm_status line_lost(struct gm_pq *pq, struct gm_error *err)
     return GM_IO;
 }
 
-/* A server that shuts down (57P) says so in the place of an answer. One that has become read-only
+/* A server that shuts down (57P) says so in place of an answer. One that has become read-only
    (25006) is left, too: the next connection finds the primary. */
 static bool is_lost(const struct gm_pq *pq, const void *result)
 {
