@@ -104,6 +104,12 @@ int main(int argc, char **argv)
         help_print(stderr);
         return gm_status_exit_code(GM_USAGE);
     }
+    const struct gm_verb *asked =
+        argc == 3 && strcmp(argv[1], "help") == 0 ? verb_find(argv[2]) : NULL;
+    if (asked != NULL) {
+        gm_args_help(&asked->text, false, stdout);
+        return 0;
+    }
     if (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0 ||
         strcmp(argv[1], "help") == 0 || strcmp(argv[1], "--help-all") == 0) {
         help_print(stdout);

@@ -95,7 +95,8 @@ static void cost_tell(const struct gm_market *market, const struct gm_recipe *re
     if (replicated)
         (void)snprintf(text, sizeof text,
                        "\"verify\": {\"replicate\": 1} has every step computed under two keys: "
-                       "that is up to twice the work, %s more, and needs a second provider",
+                       "that is up to twice the work, %s more, and needs a second provider or a "
+                       "trusted worker that is fast enough",
                        GM_MONEY_ROUNDED(nano - other_nano, currency));
     else
         (void)snprintf(text, sizeof text,

@@ -21,6 +21,7 @@ broker_start --closed
 joined() { operate members | grep -q '^desk .* member  *worker'; }
 until_true joined
 until_true top_says '"slots":\[{'
+grep -q "earnings go to the key $dir/desk/worker.key" "$dir/desk.log" || fail "the worker does not name the key that it made"
 finish TERM broker
 until_true top_says '"why":"[^"]*127.0.0.1'
 finish TERM desk

@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "broker/state/query.h"
 #include "broker/state/state.h"
 #include "broker/state/table.h"
 #include "desk.h"
@@ -511,4 +512,35 @@ Test(slots, a_waiting_request_gets_its_turn_while_those_before_it_leave)
 {
     for (uint32_t waiting = 400; waiting < 403; waiting++)
         turn_await(waiting);
+}
+
+static bool trusted_is_heard(const struct gm_desk *desk)
+{
+    const struct gm_broker_peer *peer =
+        gm_broker_peer_find(desk->broker, &desk->keys[GM_DESK_HOUSE].public_key);
+    return gm_broker_slot_heard(desk->broker, peer, 0, desk->now_ms);
+}
+
+Test(slots, a_slot_that_waited_long_for_its_lease_has_three_heartbeats_to_be_heard)
+{
+    const struct gm_message ask = {
+        .type = GM_MESSAGE_LEASE_ASK,
+        .lease_ask = {.memory_bytes = 1 << 30, .profiles = EXACT, .wait_ms = 60000}};
+    struct gm_desk desk;
+    struct gm_lab lab;
+    uint8_t job[GM_ID_BYTES];
+    gm_lab_init(&lab, &usual);
+    gm_desk_init(&desk);
+    const uint64_t heartbeat_ms = desk.broker->config.heartbeat_ms;
+    cr_assert_null(gm_desk_ask(&desk, GM_DESK_HOUSE, &ask));
+    gm_desk_tick(&desk, 4 * heartbeat_ms);
+    gm_desk_submit(&desk, &lab, job);
+    cr_assert_eq(desk.broker->parked_count, 0);
+    cr_assert(trusted_is_heard(&desk));
+    gm_desk_tick(&desk, 3 * heartbeat_ms);
+    cr_assert(trusted_is_heard(&desk));
+    gm_desk_tick(&desk, 1);
+    cr_assert_not(trusted_is_heard(&desk));
+    gm_desk_fini(&desk);
+    gm_lab_fini(&lab);
 }

@@ -25,6 +25,7 @@ for verb in $verbs; do
     expect 2 'unknown option --no-such-option' "$verb" --no-such-option
 done
 
+expect 0 'usage: gradmill train' help train
 expect 2 'usage: gradmill VERB'
 expect 2 'unknown verb "trian"' trian
 expect 0 '^gradmill [0-9]' --version
@@ -52,6 +53,7 @@ GRADMILL_OUT=elsewhere GRADMILL_THREADS=1 "$gradmill" train job.json 2>err.txt >
 GRADMILL_TOP_P=none GRADMILL_OUT=answers GRADMILL_PROMPT=a expect 0 '[0-9]' generate there --prompt-tokens 1 --tokens 1 --json
 "$gradmill" key new worker.key >/dev/null
 GRADMILL_BROKER=tcp://127.0.0.1:1 GRADMILL_BROKER_KEY=none expect 2 -- '--join: ' worker --join nonsense --key worker.key
+GRADMILL_JOIN=any GRADMILL_BROKER=tcp://127.0.0.1:1 expect 2 'GRADMILL_JOIN .* unset it, or GRADMILL_BROKER' worker --key worker.key
 
 # A full disk behind standard output is no success.
 if [ -w /dev/full ]; then

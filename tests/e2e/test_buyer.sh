@@ -79,3 +79,4 @@ checks --replay 4 --job "$dir/rotten.json"
 found_out "a broker that lies for itself" "differs from the recomputed result; signed by $(key_hex house)"
 ask verify "$job" --replay 4 --threads 1 >"$dir/checks.txt" 2>/dev/null
 grep -q '^WRONG .*differs from the recomputed result' "$dir/checks.txt" || fail "the text says nothing of it"
+grep -q '^yours .* of step [0-9]* (counted from 0) were' "$dir/checks.txt" || fail "the text does not say how steps are counted"

@@ -28,7 +28,7 @@ train_alone job
 broker_start --segments always --price 1000000 --log "$dir/log"
 worker_start house --no-segments
 operate credit "$dir/requester.key.pub" 1000 >/dev/null 2>&1 || fail "no credits came in"
-[ "$(stat -c %a "$dir/log/ledger.db")" = 600 ] || fail "others can read the ledger's replica"
+[ "$(stat -c %a "$dir/log/ledger.db")" = 600 ] || fail "others can read the ledger's copy"
 
 submit job
 until_true job_says 'waits for a worker'
@@ -50,10 +50,13 @@ grep -q 'unless these were forged' "$dir/fetched/README.md" || fail "the model c
 ask submit "$dir/job.json" --dry-run | grep -c '^one key .*(this job)$\|^two keys [0-9]' | grep -qx 2 || fail "the quote lacks a choice"
 until_true quote_says 'would wait for a second one'
 worker_start b
-submit twins
+job=$(ask submit "$dir/twins.json" --budget 100 --json 2>"$dir/submit.log" | text_field job)
+rm -rf "$dir/fetched"
+grep -q 'needs a second provider or a trusted worker' "$dir/submit.log" || fail "twins: $(cat "$dir/submit.log")"
 job_wait
 same_params twins
 verify_begins 0 ' 0 of 24 steps'
+grep -q 'a key drawn by verified work, or to a trusted worker' "$dir/verify.log" || fail "second runs: $(cat "$dir/verify.log")"
 ask verify "$job" --replay 2 >/dev/null 2>&1 || fail "verify --replay of twins ended with $?"
 grep -qh 'replayed .* 0 audits, 0 B of evidence' "$dir/a.log" "$dir/b.log" || fail "no twin ran without audits"
 finish TERM b

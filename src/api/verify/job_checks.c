@@ -28,11 +28,11 @@ static void redo_print(FILE *out, const struct gm_redo *redo)
     const char *unit = redo->rounds ? "round" : "step";
     const uint32_t number = redo->step + redo->rounds; /* rounds count from 1 */
     (void)fprintf(out,
-                  "yours       %llu of the %llu %s of %s %u were recomputed "
+                  "yours       %llu of the %llu %s of %s %u%s were recomputed "
                   "here: %llu right, %llu wrong, %llu missing\n",
                   (unsigned long long)redo->drawn, (unsigned long long)redo->kept,
                   redo->rounds ? "replicas" : "results", unit, number,
-                  (unsigned long long)redo->right,
+                  redo->rounds ? "" : " (counted from 0)", (unsigned long long)redo->right,
                   (unsigned long long)(redo->drawn - redo->right - redo->gone),
                   (unsigned long long)redo->gone);
     if (redo->right != redo->drawn)

@@ -20,8 +20,12 @@ enum gm_status gm_join_settings_read(const struct gm_args *args, struct gm_marke
     if (line == NULL)
         return gm_market_settings_read(args, NULL, out, err);
     if (gm_args_has(args, "--broker") || gm_args_has(args, "--broker-key"))
-        return gm_error_set(err, GM_USAGE,
-                            "--join already names the broker: omit --broker and --broker-key");
+        return gm_error_set(
+            err, GM_USAGE,
+            gm_args_given(args, "--join") != NULL
+                ? "--join already names the broker: omit --broker and --broker-key"
+                : "GRADMILL_JOIN already names the broker: unset it, or GRADMILL_BROKER and "
+                  "GRADMILL_BROKER_KEY");
     const char *key = gm_args_value(args, "--key"), *proxy = gm_args_value(args, "--proxy");
     *out = (struct gm_market_settings){.has_proxy = proxy != NULL};
     if (proxy != NULL &&

@@ -158,6 +158,10 @@ static void unreachable_note(void *ctx, const char *text)
 static enum gm_status broker_find(gradmill_worker *worker, struct gm_error *err)
 {
     GM_TRY(gm_join_settings_read(&worker->args, &worker->settings, err));
+    if (gm_args_has(&worker->args, "--join") && !gm_args_has(&worker->args, "--key"))
+        gm_log(&worker->log, GM_LOG_INFO,
+               "without --key, earnings go to the key %s/worker.key: back it up",
+               gm_args_value(&worker->args, "--dir"));
     worker->keys = gm_market_of(&worker->settings);
     worker->keys.tell = connection_log;
     worker->keys.unreachable = unreachable_note;

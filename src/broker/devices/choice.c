@@ -346,8 +346,9 @@ void gm_broker_choice_text(const struct gm_broker_job *job, char out[static GM_W
         (void)snprintf(
             out + length, GM_WIRE_TEXT_MAX - (size_t)length,
             "; at the known rates and bandwidth a step takes %.3f s in shards, and %.3f s "
-            "on the fastest worker alone",
-            supply->shards_ms / 1000, supply->alone_ms / 1000);
+            "on the fastest worker alone, with %u of %u steps left",
+            supply->shards_ms / 1000, supply->alone_ms / 1000, job->recipe.step_count - job->step,
+            job->recipe.step_count);
 }
 
 bool gm_broker_choice_warns(struct gm_broker *broker, struct gm_broker_job *job,

@@ -3,28 +3,9 @@
 #include <string.h>
 
 #include "broker/state/query.h"
-#include "broker/state/table.h"
 
 /* A rival repeats its HELLO sooner than this. */
 enum { RIVAL_GAP_MS = 5000 };
-
-static bool is_at_work(const struct gm_broker *broker, const struct gm_broker_peer *peer,
-                       uint32_t slot)
-{
-    const struct gm_broker_leases own = gm_broker_leases_of(broker, &peer->key);
-    for (size_t i = 0; i < own.count; i++) {
-        const struct gm_broker_lease *lease = own.at[i];
-        if (lease->slot == slot && lease->role != GM_BROKER_PROOF && gm_broker_lease_open(lease) &&
-            broker->event->now.mono_ms <= lease->heard_mono_ms + 3 * broker->config.heartbeat_ms)
-            return true;
-    }
-    for (size_t i = 0; i < broker->parked_count; i++) {
-        if (broker->parked[i].slot == slot &&
-            gm_key_public_equal(&broker->parked[i].key, &peer->key))
-            return true;
-    }
-    return false;
-}
 
 bool gm_broker_slot_is_taken(const struct gm_broker *broker, const struct gm_broker_peer *peer,
                              uint32_t slot, const uint8_t instance[static GM_ID_BYTES])
@@ -32,7 +13,8 @@ bool gm_broker_slot_is_taken(const struct gm_broker *broker, const struct gm_bro
     static const uint8_t none[GM_ID_BYTES];
     const uint8_t *holder = peer->slots[slot].instance;
     return memcmp(instance, none, GM_ID_BYTES) != 0 && memcmp(holder, none, GM_ID_BYTES) != 0 &&
-           memcmp(instance, holder, GM_ID_BYTES) != 0 && is_at_work(broker, peer, slot);
+           memcmp(instance, holder, GM_ID_BYTES) != 0 &&
+           gm_broker_slot_is_at_work(broker, peer, slot, broker->event->now.mono_ms);
 }
 
 /* From the top, since workers count their devices and --slot from the bottom. */
@@ -41,7 +23,7 @@ static bool free_slot_find(const struct gm_broker *broker, const struct gm_broke
 {
     for (*out = GM_SLOTS_MAX; (*out)-- > 0;) {
         if (!gm_broker_slot_heard(broker, peer, *out, broker->event->now.mono_ms) &&
-            !is_at_work(broker, peer, *out))
+            !gm_broker_slot_is_at_work(broker, peer, *out, broker->event->now.mono_ms))
             return true;
     }
     return false;

@@ -280,8 +280,8 @@ static void tasks_tell(const struct gm_broker_job *job, const struct tally tally
                  job->failure[0] == '\0' ? "" : "; last failure: ", job->failure);
     else
         snprintf(out, size,
-                 "%u task%s ready, %u running, %u uploading, %u in audit, %u to be replayed, %u to "
-                 "be replicated%s%.300s",
+                 "%u task%s ready, %u running, %u uploading, %u in audit, %u to be replayed, "
+                 "%u waiting for a second key%s%.300s",
                  tally.ready, gm_text_s(tally.ready), tally.leased, tally.uploading, tally.audits,
                  tally.replays, tally.replicas,
                  job->failure[0] == '\0' ? "" : "; last failure: ", job->failure);

@@ -111,21 +111,36 @@ bool gm_broker_key_is_new(const struct gm_broker *broker, const struct gm_key_pu
     return verified / flops < broker->config.replay_first;
 }
 
-bool gm_broker_slot_heard(const struct gm_broker *broker, const struct gm_broker_peer *peer,
-                          uint32_t number, uint64_t mono_ms)
+static bool is_recent(const struct gm_broker *broker, uint64_t heard_mono_ms, uint64_t mono_ms)
 {
-    const struct gm_broker_slot *slot = &peer->slots[number];
-    if (!slot->there)
-        return false;
-    if (mono_ms <= slot->heard_mono_ms ||
-        mono_ms - slot->heard_mono_ms <= 3 * broker->config.heartbeat_ms)
-        return true;
+    return mono_ms <= heard_mono_ms + 3 * broker->config.heartbeat_ms;
+}
+
+bool gm_broker_slot_is_at_work(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                               uint32_t number, uint64_t mono_ms)
+{
+    const struct gm_broker_leases own = gm_broker_leases_of(broker, &peer->key);
+    for (size_t i = 0; i < own.count; i++) {
+        const struct gm_broker_lease *lease = own.at[i];
+        if (lease->slot == number && lease->role != GM_BROKER_PROOF &&
+            gm_broker_lease_open(lease) && is_recent(broker, lease->heard_mono_ms, mono_ms))
+            return true;
+    }
     for (size_t i = 0; i < broker->parked_count; i++) {
         if (broker->parked[i].slot == number &&
             gm_key_public_equal(&broker->parked[i].key, &peer->key))
             return true;
     }
     return false;
+}
+
+/* A device that has waited long for its lease is silent until the first heartbeat. */
+bool gm_broker_slot_heard(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                          uint32_t number, uint64_t mono_ms)
+{
+    const struct gm_broker_slot *slot = &peer->slots[number];
+    return slot->there && (is_recent(broker, slot->heard_mono_ms, mono_ms) ||
+                           gm_broker_slot_is_at_work(broker, peer, number, mono_ms));
 }
 
 void gm_broker_draw(struct gm_broker *broker, uint8_t *out, size_t size_bytes)

@@ -41,7 +41,10 @@ bool gm_broker_unanswered_key(const struct gm_broker *broker, const struct gm_ke
 /* The key has not verified work for config.replay_first tasks of this size. */
 bool gm_broker_key_is_new(const struct gm_broker *broker, const struct gm_key_public *key,
                           uint64_t flops);
-/* Whether the device was heard within three heartbeats, or waits for a task. */
+/* Whether the device waits for a task, or has a lease whose heartbeats are not overdue. */
+bool gm_broker_slot_is_at_work(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                               uint32_t number, uint64_t mono_ms);
+/* Whether the device was heard within three heartbeats, or is at work. */
 bool gm_broker_slot_heard(const struct gm_broker *broker, const struct gm_broker_peer *peer,
                           uint32_t number, uint64_t mono_ms);
 

@@ -403,7 +403,7 @@ static const struct gm_option broker_options[] = {
      "once per chain",
      NULL},
     {"--log", "DIR",
-     "the folder for the transparency log and a replica of the ledger and the bans, ideally on "
+     "the folder for the transparency log and a copy of the ledger and the bans, ideally on "
      "another disk (default: log/ in --dir)",
      NULL},
     GM_HTTP_OPTIONS,

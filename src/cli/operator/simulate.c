@@ -161,7 +161,7 @@ static void job_print(const struct gm_recipe *recipe, const struct gm_simulated_
 {
     char took[GM_TEXT_SIZE_CHARS], spent[GM_TEXT_CREDITS_CHARS];
     const double took_s = (double)out->ended_ms / 1000;
-    (void)printf("%-10s", recipe->name);
+    (void)printf("%-9s ", recipe->name);
     if (out->ended_ms != 0)
         (void)printf("%s after %s", gm_job_state_name(out->state), time_text(took, took_s));
     else
@@ -205,7 +205,8 @@ static void simulated_print(const struct jobs *jobs, const struct gm_simulate_op
                  "task; %" PRIu64 " left, %" PRIu64 " were banned\n",
                  100 * out->computing, 100 * out->transferring,
                  gm_text_from_seconds(wait, (double)out->wait_ms / 1000), out->left, out->banned);
-    (void)printf("useful    %.3g %% of their time for the jobs, once they had the base model\n",
+    (void)printf("useful    %.3g %% of their time with the base model gave results that were used; "
+                 "trusted workers computed the other results\n",
                  100 * out->computing_share);
     if (out->segments > 0)
         (void)printf("segments  %" PRIu64 " delivered, %" PRIu64 " audit%s, %" PRIu64

@@ -103,13 +103,13 @@ static enum gm_status log_copy(struct gm_store *from, struct load *load, uint64_
     return GM_OK;
 }
 
-/* Replicas of earlier versions also hold loss curves, which belong to jobs. */
+/* Copies of earlier versions also hold loss curves, which belong to jobs. */
 static enum gm_status state_load(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
     return gm_broker_ledger_has(entry->key.kind) ? entry_load(ctx, entry, err) : GM_OK;
 }
 
-/* The ledger's current state, in one transaction. Workers are never dropped: a replica that was
+/* The ledger's current state, in one transaction. Workers are never dropped: a copy that was
    made later than they were lacks some, and jobs name them. */
 static enum gm_status state_copy(struct gm_store *from, struct load *load, bool restores,
                                  struct gm_error *err)
@@ -169,7 +169,7 @@ enum gm_status gm_broker_ledger_copy(struct gm_store *from, struct gm_store *to,
     GM_TRY(gm_store_revision_read(from, ours, err));
     GM_TRY(gm_store_revision_read(to, theirs, err));
     *copied = end > next || (end == next && gm_load_u64(ours) > gm_load_u64(theirs));
-    /* A replica may be younger than its broker, so it takes the current state in any case. */
+    /* A copy may be younger than its broker, so it takes the current state in any case. */
     if (!*copied && (restores || end < next))
         return GM_OK;
     if (*copied)

@@ -1,4 +1,4 @@
-/* Small records that belong to the ledger without being postings. They are copied to its replica,
+/* Small records that belong to the ledger without being postings. They go into its second copy,
    so they survive a restore, and are read from the store when needed: only in a step. */
 #ifndef GM_BROKER_STATE_RECORD_H
 #define GM_BROKER_STATE_RECORD_H
