@@ -131,6 +131,7 @@ static const char *reason_field(enum gm_reason reason)
 {
     return reason == GM_REASON_JOB_LOST        ? "job_lost"
            : reason == GM_REASON_TOO_MANY_JOBS ? "too_many_jobs"
+           : reason == GM_REASON_NEEDS_CREDITS ? "needs_credits"
            : reason == GM_REASON_NOT_PULLED    ? "not_pulled"
                                                : NULL;
 }

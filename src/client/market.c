@@ -229,6 +229,17 @@ enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static
     return GM_OK;
 }
 
+enum gm_status gm_job_loss_explain(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
+                                   enum gm_status status, struct gm_error *err)
+{
+    struct gm_job_view view;
+    struct gm_error why = {.text = ""};
+    if (status == GM_NOT_FOUND && err != NULL &&
+        gm_job_view_get(market, id, &view, &why) != GM_OK && why.reason == GM_REASON_JOB_LOST)
+        *err = why;
+    return status;
+}
+
 enum gm_status gm_job_points_get(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                                  uint64_t first, struct gm_buf *out, struct gm_error *err)
 {

@@ -148,6 +148,9 @@ bool gm_job_view_rests(const struct gm_job_view *view);
 const char *gm_job_view_unit(const struct gm_job_view *view);
 enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                                struct gm_job_view *out, struct gm_error *err) GM_MUST_USE;
+/* Returns `status`, that of a request about the job. If a restore lost the job, `err` says so. */
+enum gm_status gm_job_loss_explain(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
+                                   enum gm_status status, struct gm_error *err) GM_MUST_USE;
 /* The losses from step `first` on, GM_POINT_BYTES each, appended; older brokers have none. */
 enum gm_status gm_job_points_get(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                                  uint64_t first, struct gm_buf *out,

@@ -21,7 +21,7 @@ enum gm_status gm_market_priority_set(struct gm_market *market,
     struct gm_message request = {.type = GM_MESSAGE_PRIORITY, .priority.priority = priority};
     struct gm_reply reply;
     memcpy(request.priority.job, id, GM_ID_BYTES);
-    GM_TRY(ask(market, &request, GM_MESSAGE_OK, &reply, err));
+    GM_TRY(gm_job_loss_explain(market, id, ask(market, &request, GM_MESSAGE_OK, &reply, err), err));
     gm_reply_fini(&reply);
     return GM_OK;
 }

@@ -21,6 +21,9 @@ enum gm_reason gm_message_error_reason(const struct gm_msg_error *error, uint64_
     if (coded ? error->reason == GM_REASON_TOO_MANY_JOBS
               : error->status == GM_REFUSED && has_words(error->text, GM_WIRE_JOB_QUOTA))
         return GM_REASON_TOO_MANY_JOBS;
+    if (coded ? error->reason == GM_REASON_NEEDS_CREDITS
+              : error->status == GM_REFUSED && has_words(error->text, GM_WIRE_CREDITS_LACK))
+        return GM_REASON_NEEDS_CREDITS;
     return GM_REASON_NONE;
 }
 

@@ -7,8 +7,9 @@
 #include "message/message.h"
 
 /* In ERROR. */
-#define GM_WIRE_JOB_LOST  "this job was lost"
-#define GM_WIRE_JOB_QUOTA " running job"
+#define GM_WIRE_JOB_LOST     "this job was lost"
+#define GM_WIRE_JOB_QUOTA    " running job"
+#define GM_WIRE_CREDITS_LACK " are available, not "
 /* In JOB_INFO. */
 #define GM_JOB_WAITS_TEXT   "waits for"
 #define GM_JOB_PAUSED_TEXT  "paused: "

@@ -55,5 +55,11 @@ rm -r "$dir/broker"
 broker_start --price 1 --log "$dir/log"
 ask status "$job" 2>"$dir/told.txt" && fail "the backup has the job"
 told "this job was lost"
+for verb in "priority $job 1" "explain $job" "verify $job"; do
+    # shellcheck disable=SC2086
+    ask $verb --json >"$dir/out.txt" 2>"$dir/told.txt" && fail "$verb finds the job"
+    told "this job was lost"
+    [ ! -s "$dir/out.txt" ] || fail "$verb printed $(cat "$dir/out.txt")"
+done
 has 400
 say "ok: the owner of a lost job is told"

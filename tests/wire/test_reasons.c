@@ -48,6 +48,9 @@ Test(reasons, an_older_brokers_error_needs_its_status_and_its_words)
     cr_assert_eq(gm_message_error_reason(&lost, 0), GM_REASON_JOB_LOST);
     cr_assert_eq(gm_message_error_reason(&quota, 0), GM_REASON_TOO_MANY_JOBS);
     cr_assert_eq(gm_message_error_reason(&quota, GM_FEATURE_REASONS), GM_REASON_NONE);
+    const struct gm_msg_error lack = {.status = GM_REFUSED,
+                                      .text = bytes_of("only 9 euros are available, not 10 euros")};
+    cr_assert_eq(gm_message_error_reason(&lack, 0), GM_REASON_NEEDS_CREDITS);
     lost.status = GM_REFUSED;
     cr_assert_eq(gm_message_error_reason(&lost, 0), GM_REASON_NONE);
 }

@@ -208,6 +208,7 @@ static enum gm_status cancel_send(struct gm_buyer *buyer, const struct gm_job_vi
     GM_TRY(gm_market_job_cancel(&buyer->market, view->job, err));
     json_t *event = gm_job_view_json(view);
     (void)json_object_set_new(event, "event", json_string("cancelled"));
+    (void)json_object_set_new(event, "was", json_string(gm_job_state_name(view->state)));
     (void)json_object_set_new(event, "generates", json_boolean(view->fed == GM_FED_PROMPTS));
     gm_call_event(buyer->call, event);
     return GM_OK;

@@ -133,7 +133,12 @@ static enum gm_status explanation_get(struct gm_buyer *buyer, struct gm_error *e
     struct gm_reply reply;
     uint8_t what[GM_KEY_BYTES];
     GM_TRY(what_read(&buyer->market, buyer->value, what, &request.explain_ask.what, err));
-    GM_TRY(gm_market_ask(&buyer->market, &request, GM_MESSAGE_EXPLAIN, &reply, err));
+    const enum gm_status status =
+        gm_market_ask(&buyer->market, &request, GM_MESSAGE_EXPLAIN, &reply, err);
+    if (status != GM_OK)
+        return request.explain_ask.what.size_bytes == GM_ID_BYTES
+                   ? gm_job_loss_explain(&buyer->market, what, status, err)
+                   : status;
     const struct gm_bytes text = reply.message.explain.text;
     json_t *result =
         json_pack("{s:o}", "text", gm_json_text((const char *)text.data, text.size_bytes));

@@ -18,6 +18,7 @@
 #include "broker/state/records/record.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
+#include "message/reasons.h"
 
 enum {
     POSTINGS_BYTES = 48 << 10, /* of one answer */
@@ -58,9 +59,10 @@ enum gm_status gm_broker_credits_lack(struct gm_broker *broker, const struct gm_
         return gm_broker_out_error(broker->out, broker->event->handle, GM_BUSY, GATHER_LOOK_MS,
                                    "the credits are being transferred from another broker");
     const char *currency = broker->config.currency;
-    return gm_broker_out_error(broker->out, broker->event->handle, GM_REFUSED, 0,
-                               "only %s are available, not %s", GM_MONEY(there_nano, currency),
-                               GM_MONEY(wanted_nano, currency));
+    const enum gm_status status = gm_broker_out_error(
+        broker->out, broker->event->handle, GM_REFUSED, 0, "only %s" GM_WIRE_CREDITS_LACK "%s",
+        GM_MONEY(there_nano, currency), GM_MONEY(wanted_nano, currency));
+    return gm_broker_refused_because(broker, GM_REASON_NEEDS_CREDITS, status);
 }
 
 static void note_copy(char out[static GM_POSTING_NOTE_SIZE], struct gm_bytes note)

@@ -8,12 +8,11 @@
 
 static bool cancelled_show(struct gm_cli_call *call, const gradmill_record *event)
 {
-    const char *job = gradmill_record_text(event, "job"),
-               *was = gradmill_record_text(event, "state");
+    const char *job = gradmill_record_text(event, "job"), *was = gradmill_record_text(event, "was");
     if (!gm_event_is(event, "cancelled"))
         return false;
     if (gm_args_has(call->args, "--json"))
-        gm_event_print("cancelled", event, "job");
+        gm_event_print("cancelled", event, "job was");
     else if (strcmp(was, "running") == 0)
         (void)printf("cancelled %s; %s\n", job,
                      gradmill_record_number(event, "generates") == 1

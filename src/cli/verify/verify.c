@@ -40,10 +40,11 @@ static enum gm_status job_verify(struct gm_broker_call *buyer)
     const gradmill_status status =
         gradmill_job_verify(call->context, buyer->broker, buyer->operand, call->options);
     const gradmill_record *result = gradmill_context_result(call->context);
-    if (result->object != NULL && buyer->json)
+    const char *report = gradmill_record_text(result, "text");
+    if (report[0] != '\0' && buyer->json)
         gm_record_print_without(result, "text");
     else
-        (void)fputs(gradmill_record_text(result, "text"), stdout);
+        (void)fputs(report, stdout);
     return gm_cli_status(call, status);
 }
 

@@ -153,6 +153,11 @@ def test_no_credits(broker, job):
     with pytest.raises(gradmill.RefusedError) as caught:
         broker.submit(**job, budget=1e6)
     assert caught.value.result["needs_credits"]
+    waiting = broker.submit(**job)
+    with pytest.raises(gradmill.RefusedError) as caught:
+        waiting.budget(1e6)
+    assert caught.value.result["needs_credits"]
+    waiting.cancel()
 
 
 def test_a_buyer_steers_its_jobs(market, broker, job):
