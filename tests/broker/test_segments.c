@@ -474,6 +474,7 @@ Test(segments, a_fast_link_keeps_shards_and_a_slow_one_does_not)
         cr_assert(shard_step(i % 5 == 0 ? 400 : 20, 1 << 30));
     cr_assert(
         market_explains(&market, "in shards, because segments would not save both 30 s and half"));
+    cr_assert(market_explains(&market, "with 691 of 700 steps left"));
     cr_assert(shard_step(12000, 1 << 30));
     const bool second = shard_step(12000, 1 << 30);
     cr_assert(!second || !shard_step(12000, 1 << 30));

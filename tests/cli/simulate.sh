@@ -77,7 +77,7 @@ simulate --workers 4 --set train.steps=5
     grep -q '^  *it runs in segments, because' "$dir/out.txt"; } || fail "a finished job: $(cat "$dir/out.txt")"
 sed -n 2p "$dir/out.txt" | grep -q 'replicas no: ' || fail "the advice is not first: $(cat "$dir/out.txt")"
 "$gradmill" simulate "$dir/job.json" --workers 4 --segments never --set name=a-rather-long-name >"$dir/out.txt"
-{ grep -q '^a-rather-long-name done after' "$dir/out.txt" && grep -q 'with [0-9]* of 12 steps left' "$dir/out.txt"; } ||
+{ grep -q '^a-rather-long-name done after' "$dir/out.txt" && ! grep -q 'steps left' "$dir/out.txt"; } ||
     fail "a long name: $(cat "$dir/out.txt")"
 "$gradmill" simulate "$dir/job.json" --workers 4 --memory 1KiB --house-memory 1KiB --for 5m >"$dir/out.txt"
 grep -q 'waits for a .*worker with .* MiB of memory' "$dir/out.txt" || fail "an unfinished job: $(cat "$dir/out.txt")"

@@ -56,7 +56,7 @@ grep -q 'needs a second provider or a trusted worker' "$dir/submit.log" || fail 
 job_wait
 same_params twins
 verify_begins 0 ' 0 of 24 steps'
-grep -q 'a key drawn by verified work, or to a trusted worker' "$dir/verify.log" || fail "second runs: $(cat "$dir/verify.log")"
+grep -q 'A trusted worker may stand in for it' "$dir/verify.log" || fail "second runs: $(cat "$dir/verify.log")"
 ask verify "$job" --replay 2 >/dev/null 2>&1 || fail "verify --replay of twins ended with $?"
 grep -qh 'replayed .* 0 audits, 0 B of evidence' "$dir/a.log" "$dir/b.log" || fail "no twin ran without audits"
 finish TERM b

@@ -342,7 +342,7 @@ void gm_broker_choice_text(const struct gm_broker_job *job, char out[static GM_W
         snprintf(out, GM_WIRE_TEXT_MAX, "it runs in %s, because %s",
                  job->segments.chosen ? "segments" : "shards", gm_mode_reason(supply->mode));
     if (supply->shards_ms > 0 && supply->alone_ms > 0 && gm_broker_may_use_shards(job) &&
-        supply->mode != GM_MODE_SEGMENTS_NO_REPLAYS)
+        supply->mode != GM_MODE_SEGMENTS_NO_REPLAYS && job->step < job->recipe.step_count)
         (void)snprintf(
             out + length, GM_WIRE_TEXT_MAX - (size_t)length,
             "; at the known rates and bandwidth a step takes %.3f s in shards, and %.3f s "

@@ -205,8 +205,8 @@ static void simulated_print(const struct jobs *jobs, const struct gm_simulate_op
                  "task; %" PRIu64 " left, %" PRIu64 " were banned\n",
                  100 * out->computing, 100 * out->transferring,
                  gm_text_from_seconds(wait, (double)out->wait_ms / 1000), out->left, out->banned);
-    (void)printf("useful    %.3g %% of their time with the base model gave results that were used; "
-                 "trusted workers computed the other results\n",
+    (void)printf("useful    %.3g %% of their time with the base model gave results that were used "
+                 "(trusted workers are not counted)\n",
                  100 * out->computing_share);
     if (out->segments > 0)
         (void)printf("segments  %" PRIu64 " delivered, %" PRIu64 " audit%s, %" PRIu64
@@ -339,7 +339,10 @@ static const struct gm_option simulate_options[] = {
     {"--trouble", "TIME", "the mean time until the broker crashes or its disk fills up; 0: never",
      "7d"},
     {"--for", "TIME", "stop after this much simulated time", "30d"},
-    {"--seed", "N", "the random seed; the same seed gives the same simulation", "1"},
+    {"--seed", "N",
+     "the random seed; the same seed and options give the same simulation, and short jobs vary "
+     "much between seeds",
+     "1"},
     {"--trace", NULL, "print what the broker and the workers log, with the simulated second", NULL},
     {"--json", NULL, "print one JSON object per line", NULL},
     {NULL, NULL, NULL, NULL},
