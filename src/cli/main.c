@@ -44,8 +44,7 @@ static void help_print(FILE *stream)
     gm_screen_say(stream, 0,
                   "gradmill VERB --help describes a verb, and --help-all lists all of its options. "
                   "GRADMILL_BROKER, _BROKER_KEY, _KEY, _JOIN, _PROXY, _DEVICE, _THREADS and "
-                  "_PRIORITY set the "
-                  "options of those names.\n"
+                  "a worker's _PRIORITY set the options of those names.\n"
                   "\n"
                   "Exit codes: 0 done, 2 wrong usage, 3 bad input, 4 files or disk, 5 memory or "
                   "device, 6 network, 7 refused or not trusted, 8 diverged, 9 cancelled, 75 "

@@ -35,6 +35,13 @@ enum gm_status gm_key_text_parse(const char *path, const char *magic, struct gm_
     return GM_OK;
 }
 
+static bool holds_public_key(int fd)
+{
+    char magic[sizeof GM_KEY_PUBLIC_MAGIC - 1];
+    return pread(fd, magic, sizeof magic, 0) == (ssize_t)sizeof magic &&
+           memcmp(magic, GM_KEY_PUBLIC_MAGIC, sizeof magic) == 0;
+}
+
 static enum gm_status check_mode(int fd, const char *path, struct gm_error *err)
 {
     struct stat info;
@@ -42,11 +49,13 @@ static enum gm_status check_mode(int fd, const char *path, struct gm_error *err)
         return gm_error_errno(err, errno, path, "cannot stat");
     if (!S_ISREG(info.st_mode))
         return gm_error_set(err, GM_INVALID, "%s: not a regular file", path);
-    if ((info.st_mode & (S_IRWXG | S_IRWXO)) != 0)
-        return gm_error_set(err, GM_REFUSED,
-                            "%s: mode %04o lets other users read the secret key; run: chmod 600 %s",
-                            path, (unsigned)(info.st_mode & 07777), path);
-    return GM_OK;
+    if ((info.st_mode & (S_IRWXG | S_IRWXO)) == 0)
+        return GM_OK;
+    if (holds_public_key(fd))
+        return gm_error_set(err, GM_REFUSED, "%s: this is a public key; give the secret one", path);
+    return gm_error_set(err, GM_REFUSED,
+                        "%s: mode %04o lets other users read the secret key; run: chmod 600 %s",
+                        path, (unsigned)(info.st_mode & 07777), path);
 }
 
 static enum gm_status read_some(int fd, const char *path, uint8_t *data, size_t *size_bytes,

@@ -54,6 +54,11 @@ GRADMILL_TOP_P=none GRADMILL_OUT=answers GRADMILL_PROMPT=a expect 0 '[0-9]' gene
 "$gradmill" key new worker.key >/dev/null
 GRADMILL_BROKER=tcp://127.0.0.1:1 GRADMILL_BROKER_KEY=none expect 2 -- '--join: ' worker --join nonsense --key worker.key
 GRADMILL_JOIN=any GRADMILL_BROKER=tcp://127.0.0.1:1 expect 2 'GRADMILL_JOIN .* unset it, or GRADMILL_BROKER' worker --key worker.key
+GRADMILL_JOIN=any expect 2 -- '--broker-key is needed.*--help-all' worker --broker tcp://127.0.0.1:1 --key worker.key
+
+chmod 644 worker.key.pub
+expect 7 'this is a public key' verify job --broker tcp://127.0.0.1:1 --broker-key worker.key.pub --key worker.key.pub
+expect 0 'you trust, or for a job' verify --help
 
 # A full disk behind standard output is no success.
 if [ -w /dev/full ]; then

@@ -16,7 +16,7 @@ static enum gm_status setting(const struct gm_args *args, const char *name,
     if (remembered[0] != '\0')
         return GM_OK;
     return gm_error_set(err, GM_USAGE,
-                        "%s is needed, or gradmill join first (see gradmill %s --help)", name,
+                        "%s is needed, or gradmill join first (see gradmill %s --help-all)", name,
                         args->text->name);
 }
 

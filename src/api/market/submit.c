@@ -74,7 +74,8 @@ static enum gm_status composed_send(void *ctx, const struct gm_composed *compose
 static enum gm_status job_submit(struct gm_buyer *buyer, struct gm_error *err)
 {
     const struct gm_args *args = &buyer->call->args;
-    const char *state = gm_args_value(args, "--state");
+    const char *state =
+        buyer->operand != NULL ? gm_args_given(args, "--state") : gm_args_value(args, "--state");
     struct gm_job_source source = gm_args_job(args, buyer->operand);
     struct gm_budget_options limits;
     struct gm_market_sent sent = {.needs_credits = false};

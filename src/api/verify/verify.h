@@ -10,8 +10,8 @@
 /* clang-format off */
 #define GM_VERIFY_KEY_OPTION                                                                       \
     {"--key", "KEY",                                                                               \
-     "a public key that you trust, as a file or 64 hex digits; may be given several times. "       \
-     "For a job: your secret key", NULL}
+     "a public key that you trust, or for a job your secret key; a public key is a file or 64 "    \
+     "hex digits, and several may be given", NULL}
 #define GM_VERIFY_UNPACK_OPTION                                                                    \
     {"--unpack", "DIR", "for a folder: write each of its tokens into DIR as a separate file", NULL}
 #define GM_VERIFY_JOB_OPTIONS                                                                      \

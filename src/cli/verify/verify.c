@@ -10,12 +10,14 @@
 #include "cli/verb.h"
 #include "cli/verify/verify_print.h"
 
-/* A job, unless there is a file of that name or it looks like the name of one. */
+/* A file of that name goes first, unless an option is given that only a job has. */
 static bool names_job(const struct gm_args *args)
 {
     const char *operand = args->operands[0];
     uint8_t id[GM_ID_BYTES];
-    return access(operand, F_OK) != 0 &&
+    const bool asked =
+        gm_args_given(args, "--replay") != NULL || gm_args_given(args, "--job") != NULL;
+    return (asked || access(operand, F_OK) != 0) &&
            (gm_hex_decode(id, sizeof id, operand) ||
             (strpbrk(operand, "./") == NULL && gm_market_named(args)));
 }
