@@ -196,7 +196,7 @@ static enum gm_status loss_note(struct gm_broker *broker, struct gm_broker_job *
     job->restore.lost_nano += history->paid;
     job->restore.step = job->step;
     return gm_broker_out_line(broker->out, GM_LOG_WARN,
-                              "job %s: restored at %s %u; the operator's account refunds %s "
+                              "job %s: restored at %s %u; forfeits or the operator refund %s "
                               "that were paid for later work",
                               job->recipe.name, gm_broker_unit(job)->word, job->step,
                               GM_MONEY(history->paid, broker->config.currency));

@@ -42,11 +42,13 @@ static void second_add(const struct gm_job_view *view, char *out)
     if (view->second == GM_SECOND_NAMED)
         gm_text_append(out, GM_ASSURANCE_CHARS,
                        "Second runs go to a key that the buyer named, or to a trusted worker.\n");
+    else if (view->second != GM_SECOND_NONE && view->step > 0 && view->single_steps == view->step)
+        gm_text_append(out, GM_ASSURANCE_CHARS, "No second key has confirmed any result.\n");
     else if (view->second == GM_SECOND_WEIGHTED)
-        gm_text_append(
-            out, GM_ASSURANCE_CHARS,
-            "The second key was drawn by verified work; only its owner could forge a step.\n"
-            "A trusted worker may stand in for it, and such runs count as replays.\n");
+        gm_text_append(out, GM_ASSURANCE_CHARS,
+                       "The second key was drawn by verified work; only its owner could forge what "
+                       "it confirmed.\n"
+                       "A trusted worker may stand in for it, and such runs count as replays.\n");
     else if (view->second == GM_SECOND_EVEN)
         gm_text_append(
             out, GM_ASSURANCE_CHARS,

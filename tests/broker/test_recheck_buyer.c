@@ -170,7 +170,8 @@ Test(recheck_buyer, a_recheck_that_a_restore_has_lost_is_refunded_and_has_to_be_
     story.desk.config.books = (struct gm_broker_books){backup, gm_broker_ledger_query};
     gm_desk_restart(&story.desk);
     cr_assert_eq(balance(&story, BUYER), before_nano);
-    cr_assert(status_says(&story, "refunded by the operator") && status_says(&story, "run again"));
+    cr_assert(status_says(&story, "refunded from forfeits or by the operator"));
+    cr_assert(status_says(&story, "any recheck since that backup has to be run again"));
     cr_assert_not(status_says(&story, "recomputed and paid"));
     story_fini(&story);
 }

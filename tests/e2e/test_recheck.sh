@@ -47,6 +47,8 @@ grep -q 'warning: the weights are doubtful' "$dir/status.txt" || fail "status --
 # Without a worker the recheck cannot end before status has seen it.
 finish TERM house
 ask recheck "$job" >/dev/null || fail "recheck ended with $?"
+ask cancel "$job" --json | grep -q '"was":"done","rechecking":true' || fail "cancel --json hides that it stopped a recheck"
+ask recheck "$job" >/dev/null || fail "the second recheck ended with $?"
 ask status "$job" --wait --json >"$dir/waited.txt" 2>&1 &
 waiter=$!
 worker_start house
@@ -56,7 +58,7 @@ wait "$waiter" || fail "status --wait ended with $?"
 grep -q '"doubtful_steps":0,"rechecking":false' "$dir/waited.txt" || fail "status did not wait"
 ask recheck "$job" 2>&1 | grep -q 'nothing to recheck' || fail "a clean job was rechecked"
 ask cancel "$job" | grep -q 'had already ended' || fail "a finished job was cancelled"
-ask cancel "$job" --json | grep -q '"was":"done"' || fail "cancel --json does not say that the job had ended"
+ask cancel "$job" --json | grep -q '"was":"done","rechecking":false' || fail "cancel --json does not say that the job had ended"
 [ "$(job_number rewinds)" -eq 0 ] || fail "honest results were discarded"
 rm -r "$dir/fetched"
 same_params "after the recheck"

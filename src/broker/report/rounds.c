@@ -169,7 +169,8 @@ void gm_broker_no_device_append(const struct gm_broker *broker, const struct gm_
     if (devices.unwilling > 0)
         gm_text_append(out, GM_WIRE_TEXT_MAX, "; %u connected device%s no segments",
                        devices.unwilling, devices.unwilling == 1 ? " offers" : "s offer");
-    if (others > 0)
+    /* A device that has come since the job's supply was counted may well fit. */
+    if (others > 0 && job->segments.supply.serial == broker->offers_serial)
         gm_text_append(out, GM_WIRE_TEXT_MAX,
                        "; %u connected device%s too small, too slow, too expensive or not admitted",
                        others, others == 1 ? " is" : "s are");

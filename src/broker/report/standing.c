@@ -442,14 +442,15 @@ static void restore_tell(const struct gm_broker_job *job, const char *currency,
     if (ended && job->restore.step >= job->recipe.step_count)
         (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length,
                        "; the broker was restored from a backup: work on the finished job, worth "
-                       "%s, was lost and is refunded by the operator",
+                       "%s, was lost and is refunded from forfeits or by the operator",
                        amount);
     else
         (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length,
                        "; the broker was restored from a backup: work after %s %llu, worth %s"
                        ", is %s by the operator",
                        gm_broker_unit(job)->word, (unsigned long long)job->restore.step, amount,
-                       job->state == GM_JOB_CANCELLED ? "refunded" : "recomputed and paid");
+                       job->state == GM_JOB_CANCELLED ? "refunded from forfeits or"
+                                                      : "recomputed and paid");
     length = strlen(text);
     if (job->restore.owed_nano != 0)
         (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length, ", who still owes %s",
@@ -457,7 +458,7 @@ static void restore_tell(const struct gm_broker_job *job, const char *currency,
     length = strlen(text);
     if (ended && gm_broker_job_doubtful(job) && !gm_broker_job_rechecking(job))
         (void)snprintf(text + length, GM_WIRE_TEXT_MAX - length,
-                       "; a recheck since that backup has to be run again");
+                       "; any recheck since that backup has to be run again");
 }
 
 uint64_t gm_broker_job_text(const struct gm_broker *broker, const struct gm_broker_job *job,

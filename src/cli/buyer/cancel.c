@@ -12,7 +12,7 @@ static bool cancelled_show(struct gm_cli_call *call, const gradmill_record *even
     if (!gm_event_is(event, "cancelled"))
         return false;
     if (gm_args_has(call->args, "--json"))
-        gm_event_print("cancelled", event, "job was");
+        gm_event_print("cancelled", event, "job was rechecking");
     else if (strcmp(was, "running") == 0)
         (void)printf("cancelled %s; %s\n", job,
                      gradmill_record_number(event, "generates") == 1
