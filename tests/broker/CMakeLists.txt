@@ -25,7 +25,7 @@ gm_test(NAME broker_recheck SOURCES test_recheck.c recheck_story.c DEPENDS gm_br
 gm_test(NAME broker_recheck_buyer SOURCES test_recheck_buyer.c recheck_story.c DEPENDS gm_broker_kit LABELS ci)
 gm_test(NAME broker_recheck_faults SOURCES test_recheck_faults.c recheck_story.c DEPENDS gm_broker_kit LABELS ci)
 gm_test(NAME broker_best SOURCES test_best.c recheck_story.c DEPENDS gm_broker_kit)
-gm_test(NAME broker_assurance SOURCES test_assurance.c DEPENDS gm_client)
+gm_test(NAME broker_job_reports SOURCES test_job_reports.c segment_story.c DEPENDS gm_broker_kit gm_client)
 gm_test(NAME broker_operations SOURCES test_operations.c DEPENDS gm_broker gm_client)
 gm_test(NAME broker_fair_pay SOURCES test_fair_pay.c DEPENDS gm_broker_kit)
 gm_test(NAME broker_ledger_mirror SOURCES test_ledger_mirror.c DEPENDS gm_broker_kit LABELS tsan)

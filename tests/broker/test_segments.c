@@ -4,7 +4,6 @@
 
 #include <string.h>
 
-#include "broker/report/rounds.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/provenance.h"
 #include "broker/state/table.h"
@@ -41,29 +40,6 @@ static void probation_pass(int who)
     cr_assert_eq(run.plan.audit_ppm, GM_PPM);
     run_deliver(&market, &run);
     cr_assert_eq(run_verdict(&market, &run), GM_VERDICT_ACCEPTED);
-}
-
-static bool a_device_is_blamed(void)
-{
-    const struct gm_desk *desk = &market.story.desk;
-    char text[GM_WIRE_TEXT_MAX] = "";
-    gm_broker_no_device_append(desk->broker, market_job(&market), desk->now_ms, text);
-    return strstr(text, "too small") != NULL;
-}
-
-Test(segments, a_device_is_called_too_small_only_after_it_was_compared_with_the_job)
-{
-    struct run run;
-    open_with(700);
-    market.memory_bytes = 1;
-    cr_assert_not(run_begin(&market, FIRST, &run));
-    cr_assert(a_device_is_blamed());
-
-    /* Devices are not counted for a job that has ended, though a recheck may resume it. */
-    market_cancel(&market);
-    market.memory_bytes = 1 << 30;
-    cr_assert_not(run_begin(&market, SECOND, &run));
-    cr_assert_not(a_device_is_blamed());
 }
 
 static void whole_job(bool restarts)
