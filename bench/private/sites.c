@@ -309,6 +309,8 @@ int main(int argc, char **argv)
     if (argc != 3 && argc != 5)
         fail("usage", "bench_sites cards COUNT | ADDRESS BROKER-KEY COUNT ROUNDS");
     const uint32_t count = (uint32_t)strtoul(argv[argc == 3 ? 2 : 3], NULL, 10);
+    if (count == 0)
+        fail("sites", "the count must be a number above 0");
     for (uint32_t i = 0; i < count && argc == 3; i++) {
         char text[GM_CARD_TEXT_SIZE];
         const struct gm_card card = card_of(i);
