@@ -127,6 +127,12 @@ port_draw() {
 
 port_taken() { grep -q "^ *[0-9]*: [0-9A-F]*:$(printf %04X "$1") " /proc/net/tcp; }
 
+# The first free port from this one on, for a test's other servers.
+port_from() {
+    while port_taken "$1"; do set -- $(($1 + 1)); done
+    echo "$1"
+}
+
 # A busy machine makes shards look slow, and a broker would then choose segments. A story that wants them says so.
 segments=never
 broker_start() {

@@ -6,6 +6,7 @@
 slurm_start() {
     slurm=$dir/slurm
     host=$(hostname -s)
+    controller_port=$(port_from $((port + 2)))
     mkdir -p "$slurm/state" "$slurm/spool"
     mkdir -m 700 "$slurm/munge"
     head -c 1024 /dev/urandom >"$slurm/munge/key"
@@ -13,8 +14,8 @@ slurm_start() {
     cat >"$slurm/slurm.conf" <<END
 ClusterName=e2e
 SlurmctldHost=$host(127.0.0.1)
-SlurmctldPort=$((port + 20000))
-SlurmdPort=$((port + 20001))
+SlurmctldPort=$controller_port
+SlurmdPort=$(port_from $((controller_port + 1)))
 CommunicationParameters=NoInAddrAny,NoCtldInAddrAny
 AuthInfo=socket=$slurm/munge/socket,cred_expire=5
 SlurmUser=root
@@ -62,7 +63,10 @@ slurm_stop() {
     done
     return $kept
 }
-node_ready() { sinfo -h -p idle -o %T 2>/dev/null | grep -qx idle; }
+node_ready() {
+    { runs slurmctld && runs slurmd; } || fail "Slurm did not start"
+    sinfo -h -p idle -o %T 2>/dev/null | grep -qx idle
+}
 
 running() { [ "$(squeue -h -t R -n gradmill -o %i 2>/dev/null | wc -l)" -eq "$1" ]; }
 gone() { jobs_left=$(squeue -h 2>&1) && [ -z "$jobs_left" ]; }

@@ -12,12 +12,12 @@ job_write job 100000 2 0
 # shellcheck disable=SC2119 # it needs no options
 broker_start
 worker_start house --no-segments
-page=127.0.0.1:$((port + 20001))
-LD_PRELOAD=$2 GM_HANG_FILE=$dir/hang worker_start gpu --device opencl:0 --http $page --json
+page=127.0.0.1:$(port_from $((port + 2)))
+LD_PRELOAD=$2 GM_HANG_FILE=$dir/hang worker_start gpu --device opencl:0 --http "$page" --json
 until_true worker_ready gpu
 job_submit job
 until_true job_at 6
-health_is() { [ "$(curl -s -o "$dir/health.txt" -w '%{http_code}' $page/healthz)" = "$1" ]; }
+health_is() { [ "$(curl -s -o "$dir/health.txt" -w '%{http_code}' "$page/healthz")" = "$1" ]; }
 health_is 200 || fail "a sound worker is not healthy"
 
 touch "$dir/hang"
