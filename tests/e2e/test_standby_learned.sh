@@ -16,6 +16,9 @@ credit requester 1000
 address=$first
 worker_start house
 worker_start a
+# The trusted worker can finish the first job alone, before the other has connected and learned of the standby.
+all_known() { [ "$(ask offers --json | grep -c '"device":"[^"]')" -ge 1 ]; }
+until_true all_known
 ask submit "$dir/early.json" --budget 10 --wait --json >/dev/null || fail "the first job did not end well"
 # The workers are idle, so that they meet the standby before they need a blob.
 kill -STOP "$(pid_of house)" "$(pid_of a)"
@@ -30,7 +33,6 @@ address=$second
 until_true job_at 5
 says two 'Z warn .*this standby takes over'
 ! grep -q "$first: connected" "$dir/buyer.log" || fail "the buyer names the dead broker"
-all_known() { [ "$(ask offers --json | grep -c '"device":"[^"]')" -ge 1 ]; }
 until_true all_known
 say "ok: the workers get their blobs from the standby"
 
