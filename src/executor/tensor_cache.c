@@ -159,11 +159,16 @@ void gm_tensor_cache_tick(struct gm_tensor_cache *cache)
     cache->clock++;
 }
 
+static bool is_frozen(const struct gm_tensor_cache *cache, const struct gm_cached_tensor *place)
+{
+    return place->frozen_in != 0 && place->frozen_in == cache->data_tasks;
+}
+
 void gm_tensor_cache_need(struct gm_tensor_cache *cache, uint64_t size_bytes)
 {
     for (size_t i = 0; i < cache->count; i++) {
         const struct gm_cached_tensor *place = &cache->places[i];
-        if (place->state != GM_CACHED_EMPTY && !may_go(place))
+        if (place->state != GM_CACHED_EMPTY && !may_go(place) && !is_frozen(cache, place))
             size_bytes += weight(place->buffer);
     }
     if (size_bytes > cache->bytes_max)
@@ -174,11 +179,6 @@ static bool fits(const struct gm_tensor_cache *cache, uint64_t size_bytes)
 {
     return cache->bytes_max == 0 || is_number(size_bytes) ||
            (size_bytes <= cache->bytes_max && cache->bytes <= cache->bytes_max - size_bytes);
-}
-
-static bool is_frozen(const struct gm_tensor_cache *cache, const struct gm_cached_tensor *place)
-{
-    return place->frozen_in != 0 && place->frozen_in == cache->data_tasks;
 }
 
 /* Whether `a`, which stands before it, is to stay longer than `b`. Where nothing is ever recalled

@@ -58,7 +58,8 @@ struct gm_cached_tensor *gm_tensor_cache_find_root(struct gm_tensor_cache *cache
 
 /* What is held or added from now on is newer than all before. Between two calls nothing is. */
 void gm_tensor_cache_tick(struct gm_tensor_cache *cache);
-/* So much is needed beside what is held: from now on the cache may take as much. */
+/* So much is needed beside what is held: from now on the cache may take as much. The caller counts
+   the frozen tensors of the last task on data, whether they are held or not. */
 void gm_tensor_cache_need(struct gm_tensor_cache *cache, uint64_t size_bytes);
 
 /* A buffer of the device, or a host buffer; an old one where there is one to spare: its content is

@@ -7,7 +7,7 @@
 #include "job/memory.h"
 #include "train/local/local_job.h"
 
-enum { BLOCKS_MAX = 1 << 14, LIMITS = 3, HOST_STEPS = 8 };
+enum { BLOCKS_MAX = 1 << 14, LIMITS = 3, HOST_STEPS = 8, ADAPTER_STEPS = 24 };
 
 /* ---- a device that counts its memory ---- */
 
@@ -144,8 +144,8 @@ static void job_close(struct job *job)
 }
 
 /* Trains under the limit, and returns the least and the planned memory. */
-static void peak_check(const struct job *job, uint64_t limit_bytes, uint64_t *least_bytes,
-                       uint64_t *peak_bytes)
+static void peak_check(const struct job *job, int steps, uint64_t limit_bytes,
+                       uint64_t *least_bytes, uint64_t *peak_bytes)
 {
     struct gm_local *local;
     struct gm_local_memory least;
@@ -156,7 +156,7 @@ static void peak_check(const struct job *job, uint64_t limit_bytes, uint64_t *le
     cr_assert_eq(gm_local_new(&job->composed, device, &local, &err), GM_OK, "%s", err.text);
     cr_assert(local->memory.fits);
     cr_assert_eq(gm_local_start(local, &err), GM_OK, "%s", err.text);
-    for (int step = 0; step < 2; step++) {
+    for (int step = 0; step < steps; step++) {
         cr_assert_eq(gm_local_evaluate(local, &err), GM_OK, "%s", err.text);
         cr_assert_eq(gm_local_step(local, &err), GM_OK, "%s", err.text);
     }
@@ -179,10 +179,51 @@ Test(memory, a_run_takes_what_was_planned)
         struct job job;
         uint64_t least_bytes, most_bytes, peak_bytes;
         job_open(&job, shapes[i]);
-        peak_check(&job, 0, &least_bytes, &most_bytes);
+        peak_check(&job, 2, 0, &least_bytes, &most_bytes);
         for (uint64_t k = 0; k < LIMITS; k++)
-            peak_check(&job, least_bytes + (most_bytes - least_bytes) * k / LIMITS, &least_bytes,
+            peak_check(&job, 2, least_bytes + (most_bytes - least_bytes) * k / LIMITS, &least_bytes,
                        &peak_bytes);
+        job_close(&job);
+    }
+}
+
+/* Writes the job's initial weights, and replaces the job with an adapter on them. */
+static void job_adapt(struct job *job, uint32_t shards)
+{
+    char text[512];
+    struct gm_hash name;
+    struct gm_local *local;
+    struct gm_error err = {.status = GM_OK};
+    struct gm_device *device = device_open((struct gm_device_options){.thread_count = 1});
+    cr_assert_eq(gm_local_new(&job->composed, device, &local, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(gm_local_start(local, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(
+        gm_local_write_model(local, gm_folder_path(&job->folder, "model.safetensors"), &name, &err),
+        GM_OK, "%s", err.text);
+    gm_local_free(local);
+    device_close(device);
+    gm_composed_fini(&job->composed);
+    (void)snprintf(
+        text, sizeof text,
+        "{\"name\": \"adapter\", \"model\": {\"base\": \".\"}, \"adapter\": {\"rank\": 2},"
+        " \"data\": {\"kind\": \"tokens\", \"path\": \"tokens.bin\", \"validation\": 0.1},"
+        " \"train\": {\"steps\": %d, \"batch\": %u, \"seq\": 8, \"shards\": %u}}",
+        ADAPTER_STEPS, shards, shards);
+    gm_folder_write(&job->folder, "job.json", text, strlen(text));
+    cr_assert_eq(gm_compose(gm_folder_path(&job->folder, "job.json"), GM_COMPOSE_TRAINING,
+                            job->store, &job->composed, &err),
+                 GM_OK, "%s", err.text);
+}
+
+/* An adapter's gradients are small beside its base, so old ones would show only after a while. */
+Test(memory, a_long_run_of_an_adapter_takes_what_was_planned)
+{
+    for (uint32_t shards = 1; shards <= 3; shards += 2) {
+        struct job job;
+        uint64_t least_bytes, peak_bytes;
+        job_open(&job, (struct shape){64, 128, 2, 2, 1, 256, 8, 1, 1, false});
+        job_adapt(&job, shards);
+        peak_check(&job, ADAPTER_STEPS, 0, &least_bytes, &peak_bytes);
         job_close(&job);
     }
 }
