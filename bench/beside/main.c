@@ -109,6 +109,17 @@ static uint32_t products_make(const struct options *o, struct product out[PRODUC
     return count;
 }
 
+static uint32_t products_choose(const struct options *o, struct product *out)
+{
+    const uint32_t count = products_make(o, out);
+    uint32_t chosen = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        if (o->only == NULL || strstr(out[i].name, o->only) != NULL)
+            out[chosen++] = out[i];
+    }
+    return chosen;
+}
+
 static enum gm_status side_open(const struct options *o, int which, struct side **out,
                                 struct gm_error *err)
 {
@@ -122,6 +133,9 @@ static enum gm_status run(const struct options *o, struct contest *contest, stru
 {
     struct product products[PRODUCTS_MAX];
     struct sums sums = {0};
+    const uint32_t count = products_choose(o, products);
+    if (count == 0)
+        return gm_error_set(err, GM_USAGE, "--only: no matmul has \"%s\" in its name", o->only);
     for (int i = 0; i < o->side_count; i++)
         GM_TRY(side_open(o, i, &contest->sides[i], err));
     const bool alike = o->profiles[0] == o->profiles[1];
@@ -130,11 +144,8 @@ static enum gm_status run(const struct options *o, struct contest *contest, stru
     printf("%s%s%s\n", gm_profile_name(o->profiles[0]), alike ? "" : " beside ",
            alike ? "" : gm_profile_name(o->profiles[1]));
     table_head(contest);
-    uint32_t count = products_make(o, products);
-    for (uint32_t i = 0; i < count; i++) {
-        if (o->only == NULL || strstr(products[i].name, o->only) != NULL)
-            GM_TRY(table_row(contest, &products[i], &sums, err));
-    }
+    for (uint32_t i = 0; i < count; i++)
+        GM_TRY(table_row(contest, &products[i], &sums, err));
     table_foot(contest, &sums, o->tokens);
     return sums.differing == 0 ? GM_OK
                                : gm_error_set(err, GM_UNAVAILABLE, "the two give different bits");
