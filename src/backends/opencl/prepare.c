@@ -175,7 +175,7 @@ static enum gm_status offloads_make(struct gm_opencl_prepared *p, struct gm_erro
 /* ---- the whole ---- */
 
 /* Without CLBlast the exact kernels serve fast/1, too, and on processors in any case: CLBlast is
-   made for GPUs, and was measured at a fifteenth of the vector kernels' rate on PoCL
+   made for GPUs, and on PoCL it has a small fraction of the vector kernels' rate
    (bench/results/cpu.md). */
 static bool takes_library(const struct gm_opencl_device *device, enum gm_profile profile)
 {
