@@ -41,6 +41,7 @@ rm -r "it's \$here"
 # killed WHO MESSAGE: without one of its processes, the demo ends and says why.
 killed() {
     rm -rf short
+    : >short.txt # or the loop below may read the steps of the demo before
     ./gradmill demo --steps 100000 --workers 1 --dir short >short.txt 2>&1 &
     demo=$!
     until grep -q '^step ' short.txt; do
