@@ -35,7 +35,7 @@ function(fake_library target file)
   fake_options(${target})
 endfunction()
 
-set(driver block.c driver.c driver_memory.c driver_work.c memory.c queue.c)
+set(driver block.c driver.c driver_memory.c driver_work.c memory.c queue.c tensor_cores.c)
 find_package(Threads REQUIRED)
 fake_library(fake_cuda libcuda.so.1 ${driver} ${CMAKE_CURRENT_BINARY_DIR}/kernels.cpp order_untold.c
   order_untouched.c)
@@ -51,10 +51,12 @@ set(options -std=c++17 -O2 -Wno-unknown-pragmas -Wno-unused-function -fno-math-e
 if("avx2" IN_LIST GM_CPU_LEVELS AND EXISTS /proc/cpuinfo)
   file(STRINGS /proc/cpuinfo has_fma REGEX "^flags.* fma .* avx2 " LIMIT_COUNT 1)
   if(has_fma)
-    list(APPEND options ${GM_AVX2_FLAGS})
+    set(vectors ${GM_AVX2_FLAGS})
   endif()
 endif()
-set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/kernels.cpp PROPERTIES COMPILE_OPTIONS "${options}")
+set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/kernels.cpp PROPERTIES COMPILE_OPTIONS "${options};${vectors}")
+set_source_files_properties(tensor_cores.c PROPERTIES COMPILE_OPTIONS
+  "-O2;-fno-trapping-math;-funroll-loops;-ftree-vectorize;${vectors}")
 foreach(version 12 13)
   fake_library(fake_cublaslt_${version} libcublasLt.so.${version} lt.c)
   target_link_libraries(fake_cublaslt_${version} PRIVATE fake_cuda)

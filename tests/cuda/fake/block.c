@@ -9,7 +9,7 @@
 #include "order.h"
 
 static const uint64_t PRIME = 0x1fffffffffffffff; /* more than there are blocks */
-enum { THREADS_MAX = 1024, STACK_BYTES = 64 << 10, LANES = 32, EXCHANGE_BYTES = 32 };
+enum { THREADS_MAX = 1024, STACK_BYTES = 64 << 10, LANES = 32, EXCHANGE_BYTES = 40 };
 
 struct fake_dim threadIdx, blockIdx, blockDim, gridDim;
 struct fake_given fake_given;
@@ -34,6 +34,7 @@ static struct {
     unsigned char *stacks;
     jump home;
     unsigned current;
+    unsigned arrived; /* lanes of the running warp that are at its next mma */
     const struct fake_kernel *kernel;
     void *const *params;
     /* Two per warp, by turns: a lane may be at the next exchange while others still read. */
@@ -82,18 +83,34 @@ void fake_barrier(void)
         fake_order_take(point);
 }
 
-const void *fake_warp_exchange(const void *mine, size_t size_bytes)
+/* By hand: sanitizers watch memcpy, and the lanes of a warp are in step here. */
+static void bytes_put(volatile unsigned char *target, const unsigned char *source, size_t count)
+{
+    typedef uint32_t word __attribute__((may_alias, aligned(1)));
+    size_t i = 0;
+    for (; i + sizeof(word) <= count; i += sizeof(word))
+        *(volatile word *)(target + i) = *(const word *)(source + i);
+    for (; i < count; i++)
+        target[i] = source[i];
+}
+
+const void *fake_warp_compute(const void *mine, size_t size_bytes, void (*instruction)(void *lanes))
 {
     struct coroutine *self = &group.threads[group.current];
     unsigned lane = group.current % LANES;
     unsigned char *all = group.exchange[group.current / LANES][self->exchanges++ % 2];
     if (size_bytes > EXCHANGE_BYTES)
         fake_fail("%s exchanges %zu bytes", group.kernel->name, size_bytes);
-    /* By hand: sanitizers watch memcpy, and the lanes of a warp are in step here. */
-    for (size_t i = 0; i < size_bytes; i++)
-        ((volatile unsigned char *)all)[lane * size_bytes + i] = ((const unsigned char *)mine)[i];
+    bytes_put(all + lane * size_bytes, mine, size_bytes);
+    if (instruction != NULL && ++group.arrived == LANES)
+        instruction(all);
     leave(AT_EXCHANGE);
     return all;
+}
+
+const void *fake_warp_exchange(const void *mine, size_t size_bytes)
+{
+    return fake_warp_compute(mine, size_bytes, NULL);
 }
 
 static void coroutine_main(void)
@@ -137,6 +154,7 @@ static enum coroutine_state warp_go(unsigned first, unsigned count, bool backwar
     enum coroutine_state state;
     do {
         unsigned agreeing = 0;
+        group.arrived = 0;
         for (unsigned i = 0; i < count; i++)
             coroutine_go(first + (backwards ? count - 1 - i : i));
         state = group.threads[first].state;
@@ -145,6 +163,8 @@ static enum coroutine_state warp_go(unsigned first, unsigned count, bool backwar
         if (agreeing != count)
             fake_fail("%s: %u threads of a warp of %u are elsewhere than its first",
                       group.kernel->name, count - agreeing, count);
+        if (group.arrived % LANES != 0)
+            fake_fail("%s: only %u lanes are at an mma", group.kernel->name, group.arrived);
     } while (state == AT_EXCHANGE);
     return state;
 }

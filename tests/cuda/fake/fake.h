@@ -78,6 +78,9 @@ void fake_barrier(void);
 /* Puts down what the lane holds and waits for the others of its warp; returns what all 32 put down,
    good until the lane's next exchange. */
 const void *fake_warp_exchange(const void *mine, size_t size_bytes);
+/* The same, but `instruction` first changes what all put down, once for the whole warp. */
+const void *fake_warp_compute(const void *mine, size_t size_bytes,
+                              void (*instruction)(void *lanes));
 
 /* ---- memory (memory.c) ---- */
 

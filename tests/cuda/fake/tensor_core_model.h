@@ -1,7 +1,6 @@
 /* NVIDIA's tensor cores with bf16 operands and an f32 sum, by the rule on which three published
    models agree: MMA-Sim (arXiv 2511.10909), Hawkeye (arXiv 2603.20421), and Khattak and Mikaitis.
-   It is in doubles and shares nothing with kernels/num/tc.h, so that a mistake there shows.
-   Both C and C++ read it. */
+   It is in doubles and shares nothing with kernels/num/tc.h, so that a mistake there shows. */
 #ifndef GM_TESTS_CUDA_TENSOR_CORE_MODEL_H
 #define GM_TESTS_CUDA_TENSOR_CORE_MODEL_H
 
@@ -32,51 +31,80 @@ static inline double fake_binade(float x)
     return x;
 }
 
+enum { FAKE_TERMS = 16, FAKE_COLUMNS = 8 };
+
+/* The right operand of an instruction, unpacked once for all rows of the left one. */
+struct fake_columns {
+    double values[FAKE_TERMS][FAKE_COLUMNS], binades[FAKE_TERMS][FAKE_COLUMNS];
+};
+
+static inline void fake_columns_set(struct fake_columns *b, int term, int column, float x)
+{
+    b->values[term][column] = x;
+    b->binades[term][column] = fake_binade(x);
+}
+
+/* `x` is finite. The bits of a float, less one, are those of its neighbour towards zero. */
 static inline float fake_towards_zero(double x)
 {
-    if (fabs(x) >= 0x1p128)
-        return x < 0 ? -INFINITY : INFINITY;
-    const float nearest = (float)x;
-    return fabs((double)nearest) > fabs(x) ? nextafterf(nearest, 0.0f) : nearest;
+    float rounded = (float)x;
+    uint32_t bits;
+    memcpy(&bits, &rounded, sizeof bits);
+    bits -= (fabs((double)rounded) > fabs(x)) & (fabs(x) < 0x1p128);
+    memcpy(&rounded, &bits, sizeof rounded);
+    return rounded;
 }
 
-/* No product of two bf16 overflows a double, so `plain` is finite exactly when all operands are.
-   Loops over eight terms without a branch become vector code, which the tests' time depends on. */
-static inline float fake_fused_sum(struct fake_tensor_core core, const float *a, const float *b,
-                                   float sum)
+/* Adds the core.terms products from `first` on to each sum. No product of two bf16 overflows a
+   double, so `plain` is finite exactly when all operands are. The loops over columns have no branch
+   and become vector code, which the tests' time depends on. */
+static inline void fake_fused_sums(struct fake_tensor_core core, const float *a,
+                                   const struct fake_columns *b, int first, float *sums)
 {
-    double products[16], totals[8] = {0}, tops[8] = {0};
-    for (int first = 0; first < core.terms; first += 8) {
-        for (int i = 0; i < 8; i++) {
-            const double binade = fake_binade(a[first + i]) * fake_binade(b[first + i]);
-            products[first + i] = (double)a[first + i] * b[first + i];
-            totals[i] += products[first + i];
-            tops[i] = binade > tops[i] ? binade : tops[i];
+    double plain[FAKE_COLUMNS], top[FAKE_COLUMNS], per_unit[FAKE_COLUMNS], units[FAKE_COLUMNS];
+    for (int j = 0; j < FAKE_COLUMNS; j++) {
+        plain[j] = sums[j];
+        top[j] = fake_binade(sums[j]) > core.floor ? fake_binade(sums[j]) : core.floor;
+    }
+    for (int k = first; k < first + core.terms; k++) {
+        for (int j = 0; j < FAKE_COLUMNS; j++) {
+            const double binade = fake_binade(a[k]) * b->binades[k][j];
+            plain[j] += a[k] * b->values[k][j];
+            top[j] = binade > top[j] ? binade : top[j];
         }
     }
-    double plain = sum, top = fake_binade(sum) > core.floor ? fake_binade(sum) : core.floor;
-    for (int i = 0; i < 8; i++) {
-        plain += totals[i];
-        top = tops[i] > top ? tops[i] : top;
+    for (int j = 0; j < FAKE_COLUMNS; j++) {
+        per_unit[j] = (double)(1 << core.fraction_bits) / top[j];
+        units[j] = trunc(sums[j] * per_unit[j]);
     }
-    if (!isfinite(plain))
-        return (float)plain;
-    const double per_unit = (double)(1 << core.fraction_bits) / top;
-    int64_t units = (int64_t)(sum * per_unit);
-    for (int first = 0; first < core.terms; first += 8) {
-        for (int i = 0; i < 8; i++)
-            units += (int32_t)(products[first + i] * per_unit); /* below 2^27 */
+    for (int k = first; k < first + core.terms; k++) {
+        for (int j = 0; j < FAKE_COLUMNS; j++)
+            units[j] += trunc(a[k] * b->values[k][j] * per_unit[j]);
     }
-    return fake_towards_zero((double)units / per_unit) + 0.0f;
+    for (int j = 0; j < FAKE_COLUMNS; j++) {
+        const float finite = fake_towards_zero(units[j] / per_unit[j]) + 0.0f;
+        sums[j] = fabs(plain[j]) < INFINITY ? finite : (float)plain[j];
+    }
 }
 
-/* One element of an instruction with k = 16. */
+/* One row of an instruction with k = 16. */
+static inline void fake_tensor_core_row(struct fake_tensor_core core, const float *a,
+                                        const struct fake_columns *b, float *sums)
+{
+    for (int first = 0; first < FAKE_TERMS; first += core.terms)
+        fake_fused_sums(core, a, b, first, sums);
+}
+
+/* One element of it. */
 static inline float fake_tensor_core_dot(struct fake_tensor_core core, const float *a,
                                          const float *b, float sum)
 {
-    for (int first = 0; first < 16; first += core.terms)
-        sum = fake_fused_sum(core, a + first, b + first, sum);
-    return sum;
+    struct fake_columns columns = {{{0}}, {{0}}};
+    float sums[FAKE_COLUMNS] = {sum};
+    for (int k = 0; k < FAKE_TERMS; k++)
+        fake_columns_set(&columns, k, 0, b[k]);
+    fake_tensor_core_row(core, a, &columns, sums);
+    return sums[0];
 }
 
 #endif

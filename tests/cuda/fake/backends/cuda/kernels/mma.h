@@ -1,13 +1,16 @@
 /* What backends/cuda/kernels/mma.h gives on a device: a warp's lanes put down what they hold, and
-   each works out its share from what all put down, by the layouts of the PTX ISA ("Matrix Fragments
-   for mma.m16n8k16 with floating point type", "ldmatrix"). */
+   each takes its share of what all put down, by the layouts of the PTX ISA ("ldmatrix"). The
+   products are in tensor_cores.c. */
 #ifndef GM_TESTS_CUDA_MMA_H
 #define GM_TESTS_CUDA_MMA_H
 
 #include <cstdlib>
 
 #include "backends/cuda/kernels/bf16.cl"
-#include "tensor_core_model.h"
+
+extern "C" {
+#include "tensor_cores.h"
+}
 
 static inline float __shfl_xor_sync(unsigned mask, float x, unsigned distance)
 {
@@ -41,60 +44,25 @@ static inline float gm_reciprocal(float x)
     return 1.0f / x;
 }
 
-struct fake_fragments {
-    unsigned a[4];
-    unsigned b[2];
-};
-
-static inline float fake_half(unsigned pair, unsigned second)
+/* It is not inlined, so that the kernels compile faster. */
+static __noinline__ void fake_multiply(void (*instruction)(void *lanes), void *c,
+                                       const unsigned a[4], unsigned b0, unsigned b1)
 {
-    return __uint_as_float(second ? pair & 0xffff0000u : pair << 16);
-}
-
-/* `off`: bits that a faulty device keeps too few. */
-static inline float fake_steps(const float *a, const float *b, float sum, unsigned off)
-{
-    fake_tensor_core core = fake_tensor_core_of((int)fake.capability);
-    core.fraction_bits -= (int)off;
-    return fake_tensor_core_dot(core, a, b, sum);
+    fake_fragments mine = {{a[0], a[1], a[2], a[3]}, {b0, b1}, {}};
+    std::memcpy(mine.c, c, sizeof mine.c);
+    auto all =
+        static_cast<const fake_fragments *>(fake_warp_compute(&mine, sizeof mine, instruction));
+    std::memcpy(c, all[threadIdx.x % 32].c, sizeof mine.c);
 }
 
 static inline void gm_mma(float c[4], const unsigned a[4], unsigned b0, unsigned b1)
 {
-    const fake_fragments mine = {{a[0], a[1], a[2], a[3]}, {b0, b1}};
-    const fake_fragments *all =
-        static_cast<const fake_fragments *>(fake_warp_exchange(&mine, sizeof mine));
-    unsigned lane = threadIdx.x % 32;
-    for (unsigned e = 0; e < 4; e++) {
-        unsigned row = lane / 4 + e / 2 * 8;
-        unsigned column = lane % 4 * 2 + e % 2;
-        float x[16], y[16];
-        for (unsigned term = 0; term < 16; term++) {
-            unsigned place = term % 8 / 2;
-            unsigned upper = term / 8;
-            x[term] = fake_half(all[row % 8 * 4 + place].a[row / 8 + 2 * upper], term % 2);
-            y[term] = fake_half(all[column * 4 + place].b[upper], term % 2);
-        }
-        c[e] = fake_steps(x, y, c[e], fake.tensor_bits_off);
-    }
+    fake_multiply(fake_mma, c, a, b0, b1);
 }
 
-/* "Matrix Fragments for mma.m16n8k32": a lane has four terms of each half of the 32. */
 static inline void gm_mma_int8(unsigned c[4], const unsigned a[4], unsigned b0, unsigned b1)
 {
-    const fake_fragments mine = {{a[0], a[1], a[2], a[3]}, {b0, b1}};
-    const fake_fragments *all =
-        static_cast<const fake_fragments *>(fake_warp_exchange(&mine, sizeof mine));
-    unsigned lane = threadIdx.x % 32;
-    for (unsigned e = 0; e < 4; e++) {
-        unsigned row = lane / 4 + e / 2 * 8;
-        unsigned column = lane % 4 * 2 + e % 2;
-        for (unsigned term = 0; term < 32; term++) {
-            unsigned place = term % 16 / 4, upper = term / 16, shift = term % 4 * 8;
-            c[e] += (signed char)(all[row % 8 * 4 + place].a[row / 8 + 2 * upper] >> shift) *
-                    (signed char)(all[column * 4 + place].b[upper] >> shift);
-        }
-    }
+    fake_multiply(fake_mma_int8, c, a, b0, b1);
 }
 
 /* Row lane / 4 of each matrix, two elements side by side. */

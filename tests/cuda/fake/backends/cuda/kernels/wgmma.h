@@ -34,16 +34,16 @@ static inline unsigned fake_term_address(gm_u64 matrix, unsigned row, unsigned t
 }
 
 /* Returns a hash of it. */
-static inline gm_u64 fake_row_read(gm_u64 matrix, unsigned row, float terms[16], gm_u64 hash)
+static inline gm_u64 fake_row_read(gm_u64 matrix, unsigned row, unsigned pairs[8], gm_u64 hash)
 {
-    for (unsigned term = 0; term < 16; term += 2) {
+    for (unsigned term = 0; term < 16; term += 8) { /* swizzling moves pieces of 16 bytes */
         const unsigned at = fake_term_address(matrix, row, term) - FAKE_GIVEN_ADDRESS;
-        if (at >= fake_given.size_bytes)
+        if ((gm_u64)at + 16 > fake_given.size_bytes)
             fake_fail("wgmma reads beyond the %u bytes of a block", fake_given.size_bytes);
-        const unsigned pair = gm_local_given()[at / 4];
-        terms[term] = fake_half(pair, 0);
-        terms[term + 1] = fake_half(pair, 1);
-        hash = (hash + pair) * 0x9e3779b97f4a7c15;
+        for (unsigned i = 0; i < 4; i++) {
+            pairs[term / 2 + i] = gm_local_given()[at / 4 + i];
+            hash = (hash + pairs[term / 2 + i]) * 0x9e3779b97f4a7c15;
+        }
     }
     return hash;
 }
@@ -53,11 +53,6 @@ struct fake_product {
     gm_u64 a, b;
     gm_u64 hash;  /* of the operands when it began */
     unsigned set; /* how many were closed before */
-};
-
-/* The rows and columns that a thread has results of. */
-struct fake_operands {
-    float a[2][16], b[48][16];
 };
 
 static struct {
@@ -114,11 +109,7 @@ static inline void fake_product_end(const fake_product &p)
     fake_operands x;
     if (fake_operands_read(p.a, p.b, x) != p.hash)
         fake_fail("wgmma: an operand changed while the product was under way");
-    for (unsigned j = 0; j < 24; j++) {
-        for (unsigned e = 0; e < 4; e++)
-            p.c[j][e] = fake_steps(x.a[e / 2], x.b[2 * j + e % 2], p.c[j][e],
-                                   fake.tensor_bits_off + fake.wgmma_bits_off);
-    }
+    fake_wgmma(&x, p.c);
 }
 
 template <int sets> static inline void gm_wgmma_await_but(float[24][4])
