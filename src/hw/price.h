@@ -47,8 +47,8 @@ void gm_price_constant_bounds(enum gm_price_constant constant, double *low, doub
 struct gm_price_facts gm_price_claims(const struct gm_report_device *device);
 /* The first figure that lies far outside the device's own roofline: more than GM_PRICE_OUTSIDE
    times the operations of its fastest product in that profile, or the bytes of its copies. NULL:
-   there is none. An honest report has none even on a busy machine; a consistent lie has none
-   either. */
+   there is none. Uneven load can cause one, so the benchmark then measures again. A consistent lie
+   has none. */
 enum { GM_PRICE_OUTSIDE = 3 };
 const struct gm_figure *gm_price_outside(const struct gm_report_device *device);
 struct gm_price gm_price_of(const struct gm_price_facts *facts,

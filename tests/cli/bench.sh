@@ -37,6 +37,9 @@ grep -v '^gradmill bench' first.txt >first.table
 grep -v '^gradmill bench' said.txt >again.table
 cmp first.table again.table || fail "the report shows other figures than those that were measured"
 
+# It has a price, unless the benchmark has warned that it could not get consistent figures.
+grep -q 'has no price' first.txt || expect 0 '^[0-9.]*[1-9][0-9.]* credits per hour' price a.report
+
 # JSON: one object, whose figures are those of their samples.
 "$gradmill" bench --show a.report --json >report.json
 [ "$(wc -l <report.json)" -eq 1 ] || fail "--json is not one line"

@@ -1,5 +1,6 @@
 /* Measuring for real, as briefly as it can be: that everything is there, never how fast it is. */
 #include "backend/registry.h"
+#include "base/clock.h"
 #include "gm_folder.h"
 #include "gm_test.h"
 #include "hw/bench/bench.h"
@@ -99,6 +100,38 @@ Test(bench, measures_every_kind_on_the_processor)
     gm_report_free(report);
     device->ops->close(device);
     gm_folder_free(&sys);
+}
+
+enum { SLOW_COPIES = 5, SLOW_COPY_MS = 1000 }; /* two that warm up, and three samples */
+
+static const struct gm_device_ops *real_ops;
+static int copies;
+
+static enum gm_status copy_slow_at_first(struct gm_buffer *target, struct gm_buffer *source,
+                                         uint64_t size_bytes, struct gm_error *err)
+{
+    if (copies++ < SLOW_COPIES)
+        gm_clock_wait_ms(SLOW_COPY_MS);
+    return real_ops->copy(target, source, size_bytes, err);
+}
+
+Test(bench, a_device_is_measured_again_after_a_burst_of_load)
+{
+    const struct gm_device_options options = {.thread_count = 1, .memory_bytes_max = 64 << 20};
+    const struct gm_bench_calls calls = {.stop = NULL};
+    struct gm_report *report = gm_report_new();
+    struct gm_device *device;
+    cr_assert_eq(gm_device_open("cpu", &options, &device, NULL), GM_OK);
+    real_ops = device->ops;
+    struct gm_device_ops ops = *real_ops;
+    ops.copy = copy_slow_at_first;
+    device->ops = &ops;
+    device->profiles[GM_PROFILE_EXACT] = false; /* one profile is enough */
+    cr_assert_eq(gm_bench_device(device, &QUICK, &calls, &report->devices[0], NULL), GM_OK);
+    cr_assert_eq(count_of(&report->devices[0].figures, GM_FIGURE_COPY), 1);
+    cr_assert_gt(copies, SLOW_COPIES, "the report keeps the slow copies as its roofline");
+    gm_report_free(report);
+    device->ops->close(device);
 }
 
 Test(bench, stops_between_samples_when_asked)

@@ -18,6 +18,7 @@
 #include "hw/busy.h"
 #include "hw/place.h"
 #include "hw/plot.h"
+#include "hw/price.h"
 
 #define BUSY_SHARE    0.05
 #define SCATTER_SHARE 0.3
@@ -290,6 +291,14 @@ static json_t *warnings_json(const struct bench *bench)
                                     json_sprintf("%u of %u measurements vary by more than %.0f %%: "
                                                  "measure again when the machine is idle",
                                                  scattered, all, 100 * SCATTER_SHARE));
+    for (uint32_t i = 0; i < bench->report->device_count; i++) {
+        const struct gm_report_device *device = &bench->report->devices[i];
+        if (gm_price_outside(device) != NULL)
+            (void)json_array_append_new(
+                list, json_sprintf("%s has no price without a proof, as its figures disagree: "
+                                   "measure again when the machine is idle",
+                                   device->label));
+    }
     return list;
 }
 

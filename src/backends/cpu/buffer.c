@@ -14,6 +14,7 @@ enum {
     MAPPED_BYTES_MIN = 1 << 20, /* smaller blocks come from the heap */
     REST_BYTES_MIN = 3 << 19,   /* three quarters of a huge page are worth a whole one */
     FINITE_PART = 1 << 14,      /* floats that one thread looks at */
+    COPY_PART_BYTES_MIN = 1 << 18,
 };
 
 /* Whole huge pages, if the system will: a matrix that spans thousands of small pages spends its
@@ -159,13 +160,32 @@ enum gm_status gm_cpu_buffer_read(struct gm_buffer *source, uint64_t offset_byte
     return GM_OK;
 }
 
+struct copy_job {
+    struct gm_buffer *target, *source;
+    uint64_t size_bytes, part_bytes;
+};
+
+static void copy_part(void *ctx, size_t item_index, size_t thread_index)
+{
+    const struct copy_job *job = ctx;
+    const uint64_t first = item_index * job->part_bytes;
+    const uint64_t size = gm_u64_min(job->part_bytes, job->size_bytes - first);
+    (void)thread_index;
+    memcpy(range(job->target, first, size), range(job->source, first, size), (size_t)size);
+}
+
+/* All threads copy, since the benchmark takes a copy's bandwidth as the bound for every kernel. */
 enum gm_status gm_cpu_buffer_copy(struct gm_buffer *target, struct gm_buffer *source,
                                   uint64_t size_bytes, struct gm_error *err)
 {
+    struct gm_pool *pool = gm_cpu_device_of(target->device)->pool;
+    const uint64_t part_bytes =
+        gm_u64_max(COPY_PART_BYTES_MIN, size_bytes / gm_pool_thread_count(pool) + 1);
+    struct copy_job job = {target, source, size_bytes, part_bytes};
     (void)err;
     cpu_buffer(target)->finite = cpu_buffer(source)->finite && size_bytes == target->size_bytes;
     if (target != source)
-        memcpy(range(target, 0, size_bytes), range(source, 0, size_bytes), (size_t)size_bytes);
+        gm_pool_run(pool, (size_bytes + part_bytes - 1) / part_bytes, copy_part, &job);
     return GM_OK;
 }
 

@@ -5,8 +5,9 @@
 #include "base/clock.h"
 #include "hw/bench/bench_impl.h"
 #include "hw/lora.h"
+#include "hw/price.h"
 
-enum { SAMPLES = 5, SAMPLES_QUICK = 3, REPEATS_MAX = 4096 };
+enum { SAMPLES = 5, SAMPLES_QUICK = 3, REPEATS_MAX = 4096, ATTEMPTS_MAX = 3 };
 
 /* ---- how long ---- */
 
@@ -78,12 +79,9 @@ static enum gm_status profile_bench(struct gm_bench_state *state, enum gm_profil
     return slow || profile == GM_PROFILE_INT8 ? GM_OK : gm_bench_training(state, profile, err);
 }
 
-enum gm_status gm_bench_device(struct gm_device *device, const struct gm_bench_options *options,
-                               const struct gm_bench_calls *calls, struct gm_report_device *out,
-                               struct gm_error *err)
+static enum gm_status figures_bench(struct gm_bench_state *state, struct gm_error *err)
 {
-    struct gm_bench_state state = {
-        .device = device, .options = options, .calls = calls, .out = out};
+    const struct gm_device *device = state->device;
     /* A report has room for 64 figures, and earlier releases read no more. A GPU with tensor cores
        has more, so the profiles that it emulates come last, and of those the replaced ones. */
     const enum gm_profile order[] = {
@@ -91,15 +89,31 @@ enum gm_status gm_bench_device(struct gm_device *device, const struct gm_bench_o
         GM_PROFILE_TENSOR25, GM_PROFILE_TENSOR24, GM_PROFILE_TENSOR25_1,   GM_PROFILE_TENSOR24_1};
     _Static_assert(sizeof order / sizeof *order == GM_PROFILE_END + 1, "every profile is measured");
     uint32_t done = 0;
-    device->ops->info(device, &state.info);
-    out->figures.count = 0;
-    GM_TRY(gm_bench_moves(&state, err));
+    state->out->figures.count = 0;
+    memset(state->flops_per_s, 0, sizeof state->flops_per_s);
+    GM_TRY(gm_bench_moves(state, err));
     for (int i = 0; i <= GM_PROFILE_END; i++) {
         if (!device->profiles[gm_profile_offer(order[i])] || (done >> order[i] & 1) != 0)
             continue;
-        GM_TRY(profile_bench(&state, order[i], done == 0, err));
+        GM_TRY(profile_bench(state, order[i], done == 0, err));
         done |= 1u << order[i];
     }
+    return GM_OK;
+}
+
+enum gm_status gm_bench_device(struct gm_device *device, const struct gm_bench_options *options,
+                               const struct gm_bench_calls *calls, struct gm_report_device *out,
+                               struct gm_error *err)
+{
+    struct gm_bench_state state = {
+        .device = device, .options = options, .calls = calls, .out = out};
+    device->ops->info(device, &state.info);
+    /* A burst of load during the copies or the matmuls lowers the roofline beneath the other
+       figures, and such a report would be priced as a forgery. */
+    int attempts = 0;
+    do
+        GM_TRY(figures_bench(&state, err));
+    while (gm_price_outside(out) != NULL && ++attempts < ATTEMPTS_MAX);
     return options->sustain_ms > 0 ? gm_bench_sustained(&state, err) : GM_OK;
 }
 
