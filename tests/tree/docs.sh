@@ -1,6 +1,6 @@
 #!/bin/sh
 # What the documents point at exists: files and folders named `like/this.c`, pages and their headings. The
-# manual also keeps to a length that one person can read.
+# pages for users also keep to a length that one person can read; the internals and the ADRs have no limit.
 #
 #   docs.sh [ROOT]
 set -eu
@@ -49,8 +49,8 @@ length_check() { # MOST PAGE...
 
 missing=$(
     length_check 900 README.md
-    # shellcheck disable=SC2086
-    length_check 85000 $pages
+    # shellcheck disable=SC2046
+    length_check 62000 $(echo "$pages" | grep -v '^docs/internals/\|^docs/adr/')
     { named || true; } | while IFS=: read -r page line path; do
         exists "$path" || echo "$page:$line: there is no $path"
     done
