@@ -43,6 +43,8 @@ sample_open() {
     market_start
     job=$(cat job.txt)
     # shellcheck disable=SC2086
+    "$gradmill" status "$job" --wait --key keys/me.key $at >/dev/null 2>&1 || true
+    # shellcheck disable=SC2086
     until "$gradmill" status "$job" --json --key keys/me.key $at >status.txt &&
         [ "$(json state status.txt)" != running ] && grep -q '"rechecking":false' status.txt; do
         sleep 0.1

@@ -27,6 +27,15 @@ fail() {
     exit 1
 }
 
+# trials ALL FEW LEAST: prints the one that GM_TRIALS asks for, as tests/gm_trials.h does.
+trials() {
+    case ${GM_TRIALS:-} in
+        least) echo "$3" ;;
+        few) echo "$2" ;;
+        *) echo "$1" ;;
+    esac
+}
+
 # ---- processes ----
 
 # Starts `gradmill ARGS` as NAME; its output is in $dir/NAME.log.
@@ -86,13 +95,18 @@ market_close() {
     exit "$result"
 }
 
-late() { [ "$(date +%s)" -ge "$deadline_s" ]; }
+# Sets $now_s. It starts no process, since every poll asks.
+clock_read() { IFS=. read -r now_s _ </proc/uptime; }
 
-# until CONDITION...: tries the command until it succeeds.
+late() { clock_read && [ "$now_s" -ge "$deadline_s" ]; }
+
+# until_true CONDITION...: tries the command until it succeeds. Asking a broker takes a process and a handshake, so a
+# long wait asks less often.
 until_true() {
+    polls=0
     until "$@"; do
         ! late || fail "waited in vain for: $*"
-        sleep 0.05
+        if [ $((polls += 1)) -le 20 ]; then sleep 0.05; else sleep 0.2; fi
     done
 }
 
@@ -103,7 +117,8 @@ market_open() {
     dir=$(mktemp -d "${TMPDIR:-/tmp}/gradmill-e2e-XXXXXX")
     trap market_close EXIT
     trap 'exit 1' INT TERM HUP
-    deadline_s=$(($(date +%s) + patience_s))
+    clock_read
+    deadline_s=$((now_s + patience_s))
     port_draw
     key_make broker
     key_make house
@@ -135,10 +150,29 @@ port_from() {
 
 # A busy machine makes shards look slow, and a broker would then choose segments. A story that wants them says so.
 segments=never
+
+# mode_choose [segments]: for a story that is told both in shards and in segments, which GPUs use. Segments run many
+# times as many steps in a second, so the story multiplies its job's steps by $pace.
+pace=1 broker_options= house_options=
+mode_choose() {
+    [ "${1:-}" != segments ] || segments=always pace=12 broker_options="--segment-time 200ms" house_options=--no-segments
+}
+
+# mode_check STEP WORKER...: a story in segments has struck at STEP, before the job's end, and the workers ran segments.
+mode_check() {
+    [ $segments = always ] || return 0
+    [ "$1" -lt "$(job_number step)" ] || fail "the job was over before anything happened to it"
+    shift
+    for runner in "$@"; do
+        ! grep -q ': ran [0-9]* step' "$dir/$runner.log" || return 0
+    done
+    fail "no segment has run"
+}
+
 broker_start() {
     : >"$dir/broker.log"
     start broker broker --listen "$address" --dir "$dir/broker" --key "$dir/broker.key" --segments "$segments" \
-        --house "$dir/house.key.pub" --heartbeat 400ms --json "$@"
+        --house "$dir/house.key.pub" --heartbeat 400ms --json $broker_options "$@"
     until_true broker_ready
 }
 
@@ -159,6 +193,7 @@ worker_start() {
         *" --device cuda"*) ;;
         *) set -- --threads 1 "$@" ;;
     esac
+    [ "$worker" != house ] || set -- $house_options "$@"
     start "$worker" worker --broker "$address" --broker-key "$dir/broker.key.pub" \
         --key "$dir/$worker.key" --dir "$dir/$worker" "$@"
 }
@@ -167,6 +202,27 @@ worker_ready() { # NAME, of one that was started with --json
     grep -q '"event":"ready"' "$dir/$1.log" && return 0
     runs "$1" || fail "$1 did not start"
     return 1
+}
+
+# The broker counts none of this worker's devices as connected, and so no longer draws its key.
+is_away() { # WORKER
+    operate status --json >"$dir/workers.json" &&
+        ! grep "\"worker\":\"$(key_hex "$1")\"" "$dir/workers.json" | grep -q '"devices":[1-9]'
+}
+
+# worker_leave NAME...: ends the workers, and waits until the broker has noticed.
+worker_leave() {
+    for leaver in "$@"; do finish TERM "$leaver"; done
+    for leaver in "$@"; do until_true is_away "$leaver"; done
+}
+
+# workers_tell pause|resume NAME...: keeps a job from ending while a story does something slow.
+workers_tell() {
+    order=$1
+    shift
+    for told_worker in "$@"; do
+        until_true "$gradmill" "$order" --dir "$dir/$told_worker" >/dev/null
+    done
 }
 
 # tokens_count WORKER KIND: how many tokens of a kind it has kept: $kept. Each names its kind.
@@ -316,17 +372,31 @@ job_at() { # STEP: it has got that far
     [ -n "$at" ] && [ "$at" -ge "$1" ]
 }
 
+# One connection waits for the end. It gives up on a job that is paused or a broker that is away, so polls follow.
 job_wait() {
+    late || (
+        inside="timeout $((deadline_s - now_s)) $inside"
+        ask status "$job" --wait --json >/dev/null 2>>"$dir/waiter.log"
+    ) & # a command in the foreground would hold up the traps
+    echo $! >"$dir/waiter.pid"
+    wait $! || [ $? -lt 128 ] || fail "status --wait has crashed"
+    rm "$dir/waiter.pid"
     until_true job_over
     [ "$state" = done ] || fail "the job is $state: $(job_text text)"
 }
 
 # job_until NAME CONDITION...: runs the job to its end, again and again until the condition holds. Which worker gets
-# a task is a race, so a story that needs one of them to take part cannot count on a single run.
+# a task is a race, so a story that needs one of them to take part cannot count on a single run. Every run must give
+# the params of train_alone.
 job_until() {
     job_name=$1
     shift
-    while job_submit "$job_name" && job_wait && ! "$@"; do
+    while :; do
+        job_submit "$job_name"
+        job_wait
+        rm -rf "$dir/fetched"
+        same_params "$job_name"
+        ! "$@" || return 0
         ! late || fail "$job_name was repeated in vain for: $*"
     done
 }

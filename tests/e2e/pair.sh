@@ -34,9 +34,10 @@ pair_start() {
     shift
     [ "$name" = one ] || listen=$second other=$first
     : >"$dir/$name.log"
+    # shellcheck disable=SC2086 # options
     start "$name" broker --listen "$listen" --others "$other" --segments "$segments" --key "$dir/broker.key" --house "$dir/house.key.pub" \
         --heartbeat 400ms --price 1 --json --store "$postgres_both" --standby --dir "$dir/broker" \
-        --log "$dir/$name-log" "$@"
+        --log "$dir/$name-log" $broker_options "$@"
 }
 
 has_said() { # NAME TEXT

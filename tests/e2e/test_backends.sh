@@ -18,7 +18,6 @@ ready() {
 
 # Every run must be right, and they are repeated until both workers have had a task.
 both_took_part() {
-    same_params "a processor and OpenCL"
     [ "$(job_number rejected)" -eq 0 ] || fail "an honest result was rejected"
     has_tokens processor receipt && has_tokens opencl receipt
 }

@@ -4,6 +4,7 @@
 # shellcheck source=tests/e2e/market.sh
 . "$(dirname "$0")/market.sh"
 market_open "$1"
+mode_choose "${2:-}"
 
 refused() { # CODE TEXT WORDS...: of `gradmill broker`
     expected=$1
@@ -21,7 +22,8 @@ backup() { # TO: how many files are new is $files
     [ -n "$files" ] || fail "no backup was made"
 }
 
-job_write kept 60 2 0.2 64
+steps=$((60 * pace))
+job_write kept $steps 2 0.2 $((96 / pace))
 train_alone kept
 broker_start --price 1000000
 worker_start house
@@ -36,6 +38,7 @@ first=$files
 until_true job_at 15
 "$gradmill" broker check "$dir/broker" >"$dir/check.txt" || fail "a running broker is damaged: $(cat "$dir/check.txt")"
 backup "$dir/saved"
+[ "$segments" = never ] || workers_tell pause a
 say "ok: two backups while the job ran, of $first and then $files files"
 "$gradmill" broker check "$dir/saved" >"$dir/check.txt" || fail "the backup is damaged: $(cat "$dir/check.txt")"
 say "ok: $(cat "$dir/check.txt")"
@@ -76,15 +79,22 @@ else
     say "skipped: a full disk needs root and a tmpfs"
 fi
 
-# The disk is lost.
+# The disk is lost, and with it segments that the backup lacks.
+if [ "$segments" = always ]; then
+    at=$(job_number step)
+    workers_tell resume a
+    [ "$at" -eq $steps ] || until_true job_at $((at + 1))
+fi
+struck=$at # job_at will change it
 finish KILL broker
 rm -rf "$dir/broker"
 "$gradmill" broker restore "$dir/saved" "$dir/broker" >"$dir/restored.txt" || fail "nothing was restored"
 refused 4 'is not damaged and was left alone' restore "$dir/saved" "$dir/broker"
 broker_start --price 1000000
-job_says 'restored from a backup.* step' || job_at 60 || fail "the job does not say why it went back"
+job_says 'restored from a backup.* step' || job_at $steps || fail "the job does not say why it went back"
 job_wait
 same_params "a broker that came back from a backup"
+mode_check "$struck" a
 sum=$(add "$(account_of requester free)" "$(account_of a free)" "$(account_of a held)" "$(account_of "" free)")
 [ "$sum" = 100.000000000 ] || fail "after the restoration there are $sum credits of 100"
 say "ok: 100 credits came in, and 100 are there"

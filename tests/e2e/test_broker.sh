@@ -20,7 +20,7 @@ refused() {
 
 told() { job_text text | grep -q "$1"; }
 
-job_write noisy 60 2 0.1 64
+job_write noisy "$(trials 60 60 12)" 2 0.1 64
 train_alone noisy
 broker_start
 worker_start house
@@ -71,8 +71,10 @@ if [ "$(id -u)" -eq 0 ] && mount -t tmpfs -o size=12m tmpfs "$dir/small" 2>/dev/
     rm -rf "$dir/broker"
     broker_start --dir "$dir/small"
     job_submit noisy
-    until_true job_at 5
+    until_true job_at "$(trials 5 5 1)"
+    workers_tell pause house w
     dd if=/dev/zero of="$dir/small/filler" bs=64k count=1000 2>/dev/null
+    workers_tell resume house w
     until_true told "paused: the broker's disk or quota is full"
     say "ok: $(job_text text)"
     rm "$dir/small/filler"

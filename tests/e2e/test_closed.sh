@@ -17,7 +17,7 @@ refused() {
     say "ok: refused, $code: $(tail -n 1 "$dir/refused.out")"
 }
 
-job_write secret 30 2 0.1 256
+job_write secret 30 2 0.1 "$(trials 256 256 64)"
 broker_start --heartbeat 5s
 worker_start house
 key_make stranger

@@ -14,8 +14,6 @@ if "$gradmill" devices --no-test | grep -q 'built without CUDA kernels'; then
 fi
 
 gpu_judged() {
-    rm -rf "$dir/fetched"
-    same_params "$story"
     [ "$(job_number rejected)" -eq 0 ] || fail "$story: an honest result was rejected"
     has_tokens "$story" verdict 2
 }

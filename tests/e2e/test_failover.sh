@@ -4,8 +4,9 @@
 # shellcheck source=tests/e2e/pair.sh
 . "$(dirname "$0")/pair.sh"
 pair_open "$1"
+mode_choose "${2:-}"
 key_make saver
-job_write shared 60 2 0.2 128
+job_write shared $((60 * pace)) 2 0.2 $((144 / pace))
 train_alone shared
 
 pair_start one
@@ -25,9 +26,11 @@ for name in house a b; do
 done
 job=$(ask submit "$dir/shared.json" --budget 900 --json | text_field job)
 until_true job_at 3
+workers_tell pause house a b
 replica_lag
 credit saver 70
 at=$(job_number step)
+workers_tell resume house a b
 until_true job_at $((at + 10))
 
 # The standby is the first to find the promoted replica.
@@ -40,6 +43,7 @@ credit saver 5
 balance_is saver 175
 job_wait
 same_params "a failover to a replica that lagged"
+mode_check "$at" a b
 ! grep -q '"event":"ready"' "$dir/two.log" || fail "the standby took the place of a healthy broker"
 ! grep 'no such row\|disk or quota' "$dir/one.log" || fail "the broker names a wrong cause"
 both_agree saver 175

@@ -90,13 +90,11 @@ say "ok: generation and scoring"
 worker_start b
 grpo twins --set verify.replicate=1
 [ "$(job_number single_steps)" = 0 ] || fail "a step had no twin"
-finish TERM a
-finish TERM b
+worker_leave a b
 
 # One token of each step is false. The buyer's record would show it, but a generation job has none.
 is_banned() { grep -q "key $(key_hex forger) is banned" "$dir/broker.log"; }
 has_forged() { is_banned || grep -q ': ran ' "$dir/forger.log"; }
-sleep 2 # or a key that has just left would be drawn
 worker_start forger --lie token
 feed generate forged --set verify.replicate=1 &
 feeder=$!

@@ -12,6 +12,7 @@ reader=$(dirname "$0")/../trust/foreign/check.py
 market_open "$1"
 
 job_write foreign 4 2 0.5
+train_alone foreign
 broker_start
 worker_start house
 worker_start w

@@ -8,6 +8,7 @@ for program in nginx tinyproxy openssl; do
     command -v $program >/dev/null || { say "skipped: there is no $program"; exit 77; }
 done
 market_open "$1"
+mode_choose "${2:-}"
 unset HTTPS_PROXY https_proxy NO_PROXY no_proxy REQUESTS_CA_BUNDLE CURL_CA_BUNDLE SSL_CERT_FILE
 own=$port
 port_next() {
@@ -73,7 +74,7 @@ for case in $(seq $cases); do
 done
 say "ok: $cases failures name what answered"
 
-job_write job 80 2 0.2 64
+job_write job $((40 * pace)) 2 0.2 16
 train_alone job
 address=wss://127.0.0.1:$web/pool
 operate members add "$dir/requester.key.pub" --role buyer >/dev/null || fail "the operator is not heard"
@@ -82,9 +83,11 @@ start guest worker --join "$(operate invite --role worker 2>/dev/null)" --dir "$
 job_submit job
 until_true has_tokens guest verdict
 finish KILL nginx
+at=$(address=tcp://127.0.0.1:$own job_number step)
 nginx_start
 job_wait
 same_params "through nginx"
+mode_check "$at" guest
 grep -q "CONNECT 127.0.0.1:$web" "$dir/proxy.log" || fail "the trusted worker did not use its proxy"
 
 key_make stranger

@@ -1,12 +1,12 @@
 #!/bin/sh
-# Twenty times a worker or the broker is killed, with SIGKILL and at a moment that a seed draws, and
+# Again and again a worker or the broker is killed, with SIGKILL and at a moment that a seed draws, and
 # started again with what it left on its disk. The weights are those of the job alone.
 . "$(dirname "$0")/market.sh"
 market_open "$1"
 
-kills_wanted=20
-steps=40
-seed=${GM_E2E_SEED:-$(date +%s)}
+kills_wanted=$(trials 20 10 10)
+steps=$((2 * kills_wanted))
+seed=${GM_E2E_SEED:-$(trials "$(date +%s)" 1 1)}
 say "seed $seed (GM_E2E_SEED)"
 
 draw() { # LIMIT: $drawn, less than it

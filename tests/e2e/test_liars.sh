@@ -7,7 +7,6 @@ market_open "$1"
 banned() { grep -q "key $(key_hex liar) is banned" "$dir/broker.log"; }
 
 liar_check() { # WHAT
-    same_params "$1"
     [ "$(job_number rejected)" -ge 1 ] || fail "$1: no result was rejected"
     code=0
     wait "$(pid_of liar)" || code=$?

@@ -9,7 +9,8 @@ disk_kib() { du -sk "$@" 2>/dev/null | awk '{ sum += $1 } END { print sum }'; }
 ready() { grep -q '"event":"ready"' "$dir/$1.log"; }
 told() { job_text text | grep -q "$1"; }
 
-job_write long 240 2 0.1
+steps=$(trials 240 240 48)
+job_write long $steps 2 0.1
 sed -i 's/"validation": 0.1/"validation": 0/' "$dir/long.json"
 train_alone long
 # In segments the large worker would run the wide job alone. Checkpoints for rechecks pile up as the job goes, to their
@@ -27,9 +28,9 @@ if ! grep -q -e __asan_init -e __tsan_init "$gradmill"; then
 fi
 
 job_submit long
-until_true job_at 40
+until_true job_at $((steps / 6))
 early=$(disk_kib "$dir/broker/blobs")
-until_true job_at 200
+until_true job_at $((steps * 5 / 6))
 late=$(disk_kib "$dir/broker/blobs")
 # What is under way comes and goes; what is left behind would be in every sample.
 while [ "$late" -gt $((early * 2 + 1024)) ] && now=$(disk_kib "$dir/broker/blobs") && ! job_over; do
@@ -37,16 +38,16 @@ while [ "$late" -gt $((early * 2 + 1024)) ] && now=$(disk_kib "$dir/broker/blobs
 done
 records=$(disk_kib "$dir"/broker/state.db*)
 job_wait
-same_params "240 steps"
+same_params "$steps steps"
 [ "$late" -le $((early * 2 + 1024)) ] || fail "blobs grew from $early KiB to $late KiB"
 [ "$records" -le 40960 ] || fail "the broker's records take $records KiB"
-say "ok: blobs $early KiB at step 40, $late KiB at step 200; records $records KiB"
+say "ok: blobs $early KiB early in the job, $late KiB late in it; records $records KiB"
 after=$(resident_kib idle)
 say "after it the worker takes $after KiB, the broker $(resident_kib broker) KiB"
 finish TERM idle
 
 # Too little memory for a gradient: not offered, and the job says so.
-job_write wide 3 2 0.1 1536
+job_write wide "$(trials 3 2 1)" 2 0.1 1536
 train_alone wide
 finish TERM house
 worker_start house --memory 8MiB

@@ -18,7 +18,7 @@ segments_run() { grep -c ': ran [0-9]* step' "$dir/a.log"; }
 
 ran_more() { [ "$(segments_run)" -gt "$before" ]; }
 
-job_write job 1500 4 0
+job_write job "$(trials 1500 1500 400)" "$(trials 4 4 2)" 0
 train_alone job
 broker_start --segments always
 worker_start house --no-segments

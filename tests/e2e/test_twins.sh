@@ -32,8 +32,7 @@ operate credit "$dir/requester.key.pub" 1000 >/dev/null 2>&1 || fail "no credits
 
 submit job
 until_true job_says 'waits for a worker'
-finish TERM house
-sleep 2 # until the broker has noticed, it would let the trusted worker decide
+worker_leave house # until the broker has noticed, it would let the trusted worker decide
 worker_start nan --lie diverged
 code=0
 ask status "$job" --wait >"$dir/wait.log" 2>&1 || code=$?
@@ -59,7 +58,7 @@ verify_begins 0 ' 0 of 24 steps'
 grep -q 'A trusted worker may stand in for it' "$dir/verify.log" || fail "second runs: $(cat "$dir/verify.log")"
 ask verify "$job" --replay 2 >/dev/null 2>&1 || fail "verify --replay of twins ended with $?"
 grep -qh 'replayed .* 0 audits, 0 B of evidence' "$dir/a.log" "$dir/b.log" || fail "no twin ran without audits"
-finish TERM b
+worker_leave b
 
 key_make own
 ask submit "$dir/twins.json" --second "$dir/own.key" 2>&1 | grep -q "neither a public key's file" || fail "--second takes a secret key"
@@ -70,15 +69,13 @@ until_true job_says 'all steps are computed.*is not connected'
 worker_start own
 job_wait
 [ "$(job_text second_key) $(job_number single_steps)" = "named 0" ] || fail "the named key did not run every step"
-finish TERM own
-finish TERM a
+worker_leave own a
 say "ok: a named second key"
 
 # The forger is away when its twin differs, and the buyer cancels. The dispute waits for it across a restart.
 is_banned() { grep -q "key $(key_hex forger) is banned" "$dir/broker.log"; }
 has_forged() { is_banned || job_says 'all steps are computed; 0 segments being replayed'; }
 while :; do
-    sleep 2 # or a key that has just left would be drawn
     worker_start forger --lie gradient
     submit twins
     until_true has_forged
