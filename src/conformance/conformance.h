@@ -39,6 +39,7 @@ struct gm_conformance_options {
     const char *only;   /* this operation or family alone; NULL: all */
     uint32_t part_set;  /* bit per part; 0: all that the profile has */
     bool products_only; /* of the operations, those that a tensor profile changes */
+    uint32_t skip;      /* of an operation's drawn cases, so many are left out after each */
 };
 
 /* One case on one device. Texts are valid during the call. */

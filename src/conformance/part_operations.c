@@ -24,7 +24,9 @@ static uint32_t count_of(const struct gm_suite *suite, int flavour)
                       (suite->options->products_only && flavour == GM_CASE_EDGE &&
                        suite->options->profile == GM_PROFILE_EXACT);
     const struct counts *counts = &COUNTS[flavour];
-    return gm_profile_is_exact(suite->options->profile) ? counts->exact[full] : counts->fast[full];
+    const uint32_t all =
+        gm_profile_is_exact(suite->options->profile) ? counts->exact[full] : counts->fast[full];
+    return (all + suite->options->skip) / (suite->options->skip + 1);
 }
 
 /* ---- one case on one device; `c` has the same inputs as what it is compared with ---- */
@@ -117,9 +119,9 @@ static enum gm_status operation_check(struct gm_suite *suite, const struct gm_ca
                                       struct gm_error *err)
 {
     for (int flavour = 0; flavour < GM_CASE_FLAVOUR_COUNT; flavour++) {
-        uint32_t count = count_of(suite, flavour);
+        const uint32_t count = count_of(suite, flavour), stride = suite->options->skip + 1;
         for (uint64_t i = 0; i < count; i++)
-            GM_TRY(compare(suite, op, flavour, suite->options->seed * 1000 + i, err));
+            GM_TRY(compare(suite, op, flavour, suite->options->seed * 1000 + i * stride, err));
     }
     return GM_OK;
 }

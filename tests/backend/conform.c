@@ -5,6 +5,7 @@
 
 #include "conformance/conformance.h"
 #include "gm_test.h"
+#include "gm_trials.h"
 
 enum { SHOWN_MAX = 10 };
 
@@ -55,7 +56,24 @@ static void expect_passed(const struct test_devices *devices,
 void conform_exact(const struct test_devices *devices)
 {
     struct gm_conformance_options options = options_of(GM_PROFILE_EXACT);
+    options.skip = gm_trials(0, 0, 6);
     expect_passed(devices, &options);
+}
+
+void conform_each_kernel(const struct test_devices *devices)
+{
+    /* These have kernels that only a few shapes reach. */
+    static const char *const swept[] = {"matmul", "layernorm", "layernorm_grad_x", "rmsnorm",
+                                        "rmsnorm_grad_x"};
+    struct gm_conformance_options options = options_of(GM_PROFILE_EXACT);
+    options.skip = 4;
+    expect_passed(devices, &options);
+    options.skip = 0;
+    options.part_set = 1u << GM_CONFORMANCE_OPERATIONS;
+    for (size_t i = 0; i < sizeof swept / sizeof *swept; i++) {
+        options.only = swept[i];
+        expect_passed(devices, &options);
+    }
 }
 
 void conform_tensor(const struct test_devices *devices)
@@ -82,6 +100,7 @@ void conform_fast(const struct test_devices *devices, const char *only)
     if (offering.count == 0)
         cr_skip_test("none of %u devices offers fast/1", devices->count);
     options.only = only;
+    options.skip = gm_trials(0, 2, 16);
     options.part_set = 1u << GM_CONFORMANCE_OPERATIONS;
     expect_passed(&offering, &options);
     options.only = NULL;

@@ -8,6 +8,8 @@
 
 /* Each must give the reference's bits. */
 void conform_exact(const struct test_devices *devices);
+/* A fifth of those cases, for a GPU's kernels, whose text runs all of them on the CUDA stand-in. */
+void conform_each_kernel(const struct test_devices *devices);
 /* The same of the tensor profiles. */
 void conform_tensor(const struct test_devices *devices);
 /* Those that offer fast/1 must stay inside its bounds; skips the test where none does. `only`: of

@@ -5,6 +5,7 @@
 
 #include "base/cpu.h"
 #include "gm_test.h"
+#include "gm_trials.h"
 
 static void add(struct test_devices *out, const struct gm_device_info *info, const char *level,
                 uint32_t thread_count)
@@ -60,7 +61,8 @@ void test_devices_each(struct test_devices *out)
     out->count = 0;
     for (uint32_t i = 0; i < list.count; i++) {
         bool cpu = strcmp(list.devices[i].backend, "cpu") == 0;
-        add(out, &list.devices[i], NULL, cpu ? 1 : 0);
+        if (!cpu || !gm_trials_least())
+            add(out, &list.devices[i], NULL, cpu ? 1 : 0);
         if (cpu)
             add(out, &list.devices[i], NULL, 2);
     }

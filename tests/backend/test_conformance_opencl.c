@@ -10,7 +10,10 @@ Test(conformance, opencl_devices_with_every_kind_of_kernels_are_exact)
     test_devices_of("opencl", !gm_trials_few(), &devices);
     for (uint32_t i = 0; gm_trials_few() && i < devices.count; i++)
         devices.devices[i].level = "gpu"; /* a driver takes minutes to build each kind */
-    conform_exact(&devices);
+    if (gm_trials_few())
+        conform_each_kernel(&devices);
+    else
+        conform_exact(&devices);
 }
 
 Test(conformance, opencl_devices_are_inside_the_bounds_of_fast)

@@ -12,6 +12,7 @@
 #include "backends/cpu/pool.h"
 #include "base/mem.h"
 #include "gm_test.h"
+#include "gm_trials.h"
 
 enum { POOL_COUNT = 4 };
 
@@ -122,6 +123,14 @@ static void pools_free(struct pools *pools)
         gm_pool_free(pools->pool[i]);
 }
 
+/* With the least trials a level gets one of the pools, and the next one in the next matmul. */
+static bool pool_is_due(int level, size_t pool)
+{
+    static size_t turns[GM_CPU_LEVEL_COUNT];
+    turns[level] += pool == 0;
+    return !gm_trials_least() || (turns[level] + (size_t)level) % POOL_COUNT == pool;
+}
+
 /* Runs `batch` on every level and pool and compares all of c, the gaps between rows included. */
 static void check_batch(const struct pools *pools, struct gm_gemm_batch batch,
                         const float *expected, size_t c_floats, const char *what)
@@ -132,6 +141,8 @@ static void check_batch(const struct pools *pools, struct gm_gemm_batch batch,
         if (gemm_level == NULL)
             continue;
         for (size_t p = 0; p < POOL_COUNT; p++) {
+            if (!pool_is_due(level, p))
+                continue;
             struct matrix c = matrix_new(c_floats);
             fill_untouched(c.data, c_floats);
             size_t bytes = gm_gemm_workspace_bytes(gemm_level, thread_counts[p], g->m, g->n, g->k);
@@ -276,6 +287,8 @@ static void check_told(size_t m, size_t n, size_t k, bool trans_a, bool told_by_
     for (int level = 0; level < GM_CPU_LEVEL_COUNT; level++) {
         const struct gm_gemm_level *gemm_level = gm_gemm_level_get((enum gm_cpu_level)level);
         for (size_t p = 0; gemm_level != NULL && p < POOL_COUNT; p++) {
+            if (!pool_is_due(level, p))
+                continue;
             struct told told = {&g, expected.data, gm_mem_new(blocks, 1), false};
             void *workspace =
                 gm_mem_new(1, gm_gemm_workspace_bytes(gemm_level, thread_counts[p], m, n, k));

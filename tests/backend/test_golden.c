@@ -5,6 +5,7 @@
 #include "conformance/golden.h"
 #include "devices.h"
 #include "gm_test.h"
+#include "gm_trials.h"
 
 static const enum gm_profile PROFILES[] = {GM_PROFILE_EXACT,      GM_PROFILE_TENSOR25_1,
                                            GM_PROFILE_TENSOR24_1, GM_PROFILE_TENSOR25,
@@ -38,9 +39,14 @@ Test(golden, every_level_gives_the_known_answers)
         if (devices.devices[i].thread_count != 2)
             continue;
         struct gm_device *device = test_device_open(&devices.devices[i]);
-        for (uint32_t n = 0; n < PROFILE_COUNT * gm_case_op_count; n++)
-            expect_known(&gm_case_ops[n % gm_case_op_count], PROFILES[n / gm_case_op_count], device,
-                         devices.devices[i].level);
+        for (uint32_t n = 0; n < PROFILE_COUNT * gm_case_op_count; n++) {
+            const enum gm_profile profile = PROFILES[n / gm_case_op_count];
+            /* A replaced profile runs its successor's code, so sanitizers see it on one level. */
+            if (!gm_trials_least() || gm_profile_latest(profile) == profile ||
+                i + 2 == devices.count)
+                expect_known(&gm_case_ops[n % gm_case_op_count], profile, device,
+                             devices.devices[i].level);
+        }
         device->ops->close(device);
     }
 }

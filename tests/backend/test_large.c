@@ -4,6 +4,7 @@
 
 #include "conformance/draw.h"
 #include "gm_test.h"
+#include "gm_trials.h"
 #include "kit.h"
 
 enum { INPUTS_MAX = 6, OUTPUTS_MAX = 3 };
@@ -151,7 +152,7 @@ Test(large, an_update_without_gradients_has_the_bits_of_the_reference)
         {{0.9f, 0.95f, 1e-30f, 0.1f}, 1e-3f, 100000}, /* steps count, by a small eps */
         {{0.9f, 0.95f, 1e-8f, 0.0f}, 1e+15f, 100000}, /* and by a large rate */
     };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i += gm_trials(1, 1, 4)) {
         struct gm_program *program = update_program(COUNT, cases[i].settings, false);
         struct gm_tensor inputs[INPUTS_MAX];
         inputs_draw(program, inputs);

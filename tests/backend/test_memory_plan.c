@@ -76,7 +76,7 @@ static void limits_try(struct gm_device *device, struct gm_device *reference,
         const uint64_t least = bytes_of(s->program, traces[t], 0, HOST_BYTES);
         const uint64_t limits[LIMIT_COUNT] = {least, alone, (alone + plain) / 2,
                                               (least + alone) / 2};
-        for (uint32_t i = 0; i < LIMIT_COUNT && least < plain; i += 1 + t) {
+        for (uint32_t i = 0; i < LIMIT_COUNT && least < plain; i += gm_trials(1, 1, 2) * (1 + t)) {
             struct gm_plan *plan = plan_of(s->program, traces[t], limits[i], HOST_BYTES);
             cr_assert_leq(gm_plan_device_bytes(plan), limits[i]);
             cr_assert(limits[i] < alone || plan->host_bytes == 0);
@@ -225,7 +225,7 @@ Test(memory_plan, any_head_gives_the_same_bits_when_it_is_quantized_or_diverges)
     const struct gm_device_options options = {.thread_count = 1, .host_memory_bytes = HOST_BYTES};
     struct gm_device *device;
     cr_assert_eq(gm_device_open("cpu", &options, &device, NULL), GM_OK);
-    heads_try(device, device, gm_trials_few() ? 20 : 60);
+    heads_try(device, device, gm_trials(60, 20, 7));
     device->ops->close(device);
 }
 

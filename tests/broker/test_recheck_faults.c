@@ -1,5 +1,6 @@
 /* Rechecks together with missing blobs, cancels, limits and a buyer who changes their mind. */
 #include "gm_test.h"
+#include "gm_trials.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -380,6 +381,6 @@ static void chance_try(uint64_t seed)
 
 Test(recheck_faults, whatever_happens_the_job_ends_with_the_right_weights)
 {
-    for (uint64_t seed = 1; seed <= SEEDS; seed++)
+    for (uint64_t seed = 1; seed <= gm_trials(SEEDS, 3, 1); seed++)
         chance_try(seed);
 }

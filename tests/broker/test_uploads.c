@@ -1,6 +1,7 @@
 /* Uploads over a slow link. No test waits for one: the broker forgets an upload while the sender
    reads a chosen piece. */
 #include "gm_test.h"
+#include "gm_trials.h"
 
 #include <sched.h>
 #include <string.h>
@@ -135,7 +136,7 @@ static void upload_fini(struct upload *upload)
 
 static void each_large_blob_try(void (*forget)(struct gm_broker_runner *runner))
 {
-    for (size_t blob = 0; blob <= LAST; blob += 2) {
+    for (size_t blob = gm_trials(0, 0, 2); blob <= gm_trials(LAST, LAST, 2); blob += 2) {
         struct upload upload = {.forget = forget, .forget_blob = blob};
         upload_init(&upload);
         upload_run(&upload);

@@ -1,5 +1,6 @@
 /* A local job on several devices, which here are all the CPU, opened several times. */
 #include "gm_test.h"
+#include "gm_trials.h"
 
 #include "backend/registry.h"
 #include "base/clock.h"
@@ -148,7 +149,9 @@ Test(replicas, the_hash_is_that_of_one_device_whichever_is_slow)
         struct bench_job job;
         bench_job_open(&job, shards[i]);
         const struct gm_hash expected = hash_alone(&job, &job.composed);
-        for (int slow = 0; slow < DEVICES_MAX; slow++) {
+        for (size_t slow = 0; slow < DEVICES_MAX; slow++) {
+            if (gm_trials_least() && slow != i)
+                continue;
             struct rig rig;
             rig_open(&rig, &job.composed, DEVICES_MAX, NULL);
             cr_assert_eq(rig.placement.used_count, shards[i] == 2 ? 2 : 3);

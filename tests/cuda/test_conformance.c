@@ -6,6 +6,7 @@
 #include "backend/tuning.h"
 #include "conformance/conformance.h"
 #include "gm_test.h"
+#include "gm_trials.h"
 #include "kit.h"
 
 static void report(void *ctx, uint32_t subject, const struct gm_conformance_result *result)
@@ -24,7 +25,11 @@ static void device_passes(struct gm_device *device, enum gm_profile profile, uin
     struct gm_device *reference = reference_open();
     struct gm_conformance_subject subject = {.device = device};
     const struct gm_conformance_options options = {
-        .profile = profile, .seed = 1, .part_set = part_set, .only = only};
+        .profile = profile,
+        .seed = 1,
+        .part_set = part_set,
+        .only = only,
+        .skip = profile == GM_PROFILE_FAST ? gm_trials(0, 2, 2) : 0};
     const struct gm_conformance_calls calls = {.report = report};
     struct gm_error err = {0};
     cr_assert_eq(gm_conformance_run(reference, &subject, 1, &options, &calls, &err), GM_OK, "%s",
@@ -41,9 +46,21 @@ static void expect_passed(const char *order, const char *level, enum gm_profile 
     device_passes(cuda_open(level), profile, part_set, only);
 }
 
+/* The kernels of int8/1 belong to another profile, and the largest tiles of a transposed left
+   operand need the long form of the suite. */
+static void expect_launched(const char *kernel)
+{
+    if (strstr(kernel, "int8") == NULL && strstr(kernel, "expert_tiles_dots") == NULL &&
+        strstr(kernel, "expert_tiles_floats") == NULL && strstr(kernel, "matmul_128_t") == NULL)
+        cr_assert_gt(cuda_counter(kernel), 0, "no case has launched %s", kernel);
+}
+
 Test(cuda_conformance, kernels_that_work_in_groups_are_exact)
 {
     expect_passed("lazy", NULL, GM_PROFILE_EXACT, 0, NULL);
+#define GM_GROUP_ROW(name, items) expect_launched("gm_k_" #name);
+#include "kernels/groups.def"
+#undef GM_GROUP_ROW
 }
 
 /* As a table may say of a GPU with few registers. */

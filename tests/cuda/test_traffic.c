@@ -8,6 +8,7 @@
 #include "backends/cuda/fuse/fuse.h"
 #include "core/profile.h"
 #include "gm_test.h"
+#include "gm_trials.h"
 #include "traffic.h"
 
 static const char GPT2[] = "{\"model_type\":\"gpt2\",\"vocab_size\":50257,\"n_positions\":1024,"
@@ -82,7 +83,7 @@ Test(cuda_traffic, steps_fit_are_fused_and_move_no_more_than_was_recorded)
 {
     enum { MB = 1000 * 1000 };
     const struct gm_tuning tuning = traffic_tuning(GM_PROFILE_TENSOR24);
-    for (size_t i = 0; i < sizeof STEPS / sizeof *STEPS; i++) {
+    for (size_t i = 0; i < sizeof STEPS / sizeof *STEPS; i += gm_trials(1, 1, 7)) {
         const uint64_t limit_bytes = (STEPS[i].card_gb - 1) * 1000 * MB;
         uint64_t needed_bytes;
         struct gm_program *program = shape_program(STEPS[i].shape);

@@ -74,7 +74,7 @@ static uint64_t seeds_all, seeds_tried;
 uint64_t gm_sim_seeds(uint64_t count)
 {
     seeds_all = count;
-    seeds_tried = gm_trials_few() ? 1 + count / 8 : count;
+    seeds_tried = gm_trials((unsigned)count, 1 + (unsigned)count / 8, 1 + (unsigned)count / 24);
     return seeds_tried;
 }
 

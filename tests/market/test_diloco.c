@@ -1,6 +1,7 @@
 /* DiLoCo jobs through the real broker and workers (rounds.h). A seed of the random markets runs
    again alone with GM_MARKETS=1 GM_MARKETS_FROM=SEED. */
 #include "gm_test.h"
+#include "gm_trials.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -281,7 +282,8 @@ static void stages_try(enum gm_rounds_blow blow)
                                     .worker_count = 3,
                                     .evaluates = true,
                                     .verify = "\"replay\": 0.5"};
-    const uint64_t events = gm_rounds_tell_done(&story).events, count = number_of("GM_MARKETS", 4);
+    const uint64_t events = gm_rounds_tell_done(&story).events,
+                   count = number_of("GM_MARKETS", gm_trials(4, 2, 1));
     story.blow = blow;
     for (uint64_t i = number_of("GM_MARKETS_FROM", 1); i <= count; i++) {
         story.blow_event = 1 + events * i / (count + 1);
@@ -422,7 +424,8 @@ static void market_try(uint64_t seed)
 
 Test(diloco, random_markets_end_as_the_job_does_alone)
 {
-    const uint64_t first = number_of("GM_MARKETS_FROM", 1), count = number_of("GM_MARKETS", 4);
+    const uint64_t first = number_of("GM_MARKETS_FROM", 1),
+                   count = number_of("GM_MARKETS", gm_trials(4, 2, 1));
     for (uint64_t seed = first; seed < first + count; seed++)
         market_try(seed);
 }

@@ -184,7 +184,7 @@ Test(market, a_sick_house_device_bans_nobody_honest)
     uint64_t found = 0;
     job.replay_ppm = GM_PPM;
     gm_lab_init(&lab, &job);
-    for (uint64_t seed = 1; seed <= gm_sim_seeds(18); seed++) {
+    for (uint64_t seed = 1; gm_sim_seed_due(seed, 18, found, 3); seed++) {
         struct gm_sim_options options = gm_sim_calm(&lab, 1, seed);
         options.house_count = 1 + seed % 2;
         options.liar_count = seed % 3 == 0;

@@ -6,6 +6,7 @@
 #include "conformance/program_gen.h"
 #include "core/autodiff.h"
 #include "gm_test.h"
+#include "gm_trials.h"
 #include "long_program.h"
 #include "scene.h"
 
@@ -25,14 +26,14 @@ static bool right(struct scene *scene, enum gm_challenge_kind kind, uint64_t sam
     return result.idle;
 }
 
-static void audit_family(const char *family, uint64_t draws)
+static void audit_family(const char *family)
 {
     struct gm_device *device = device_open();
     uint64_t tiles = 0;
     for (int p = 0; p < GM_TRAINING_PROGRAM_COUNT; p++) {
         struct scene_training t;
         scene_training_init(&t, device, family, (enum gm_training_program)p, 11);
-        for (uint64_t draw = 0; draw < draws; draw++) {
+        for (uint64_t draw = 0; draw < gm_trials(20, 9, 3); draw++) {
             t.scene.draw = (enum gm_challenge_draw)(GM_CHALLENGE_BY_COST + draw % 3);
             cr_assert(!right(&t.scene, GM_CHALLENGE_TILES, 8, draw, family, &tiles));
         }
@@ -47,12 +48,12 @@ static void audit_family(const char *family, uint64_t draws)
 
 Test(audit, of_an_honest_gpt2_is_right)
 {
-    audit_family("gpt2", 20);
+    audit_family("gpt2");
 }
 
 Test(audit, of_an_honest_llama_is_right)
 {
-    audit_family("llama", 20);
+    audit_family("llama");
 }
 
 /* tests/attacks/test_outputs.c measures the odds. */
@@ -80,12 +81,12 @@ Test(audit, of_an_adapter_is_right_until_its_gradients_are_noise)
 
 Test(audit, of_an_honest_mlp_is_right)
 {
-    audit_family("mlp", 20);
+    audit_family("mlp");
 }
 
 Test(audit, of_an_honest_convnet_is_right)
 {
-    audit_family("convnet", 20);
+    audit_family("convnet");
 }
 
 Test(audit, reaches_through_iterations_and_long_products)

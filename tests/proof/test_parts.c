@@ -5,9 +5,13 @@
 
 #include "conformance/case.h"
 #include "gm_test.h"
+#include "gm_trials.h"
 #include "kit.h"
 
-enum { CHUNKS_OF_OUTPUT = 40 };
+static uint64_t chunks_of_output(void)
+{
+    return gm_trials(40, 12, 4);
+}
 
 /* What a device made of a case, as values of its program: inputs, then outputs. */
 static void values_of_case(const struct gm_case *c, struct gm_tensor *values)
@@ -20,7 +24,7 @@ static void values_of_case(const struct gm_case *c, struct gm_tensor *values)
 /* All chunks where they are few; else the first, the last and others in between. */
 static uint64_t chunk_at(struct gm_draw *draw, uint64_t i, uint64_t chunks)
 {
-    if (chunks <= CHUNKS_OF_OUTPUT)
+    if (chunks <= chunks_of_output())
         return i;
     if (i < 2)
         return i == 0 ? 0 : chunks - 1;
@@ -36,7 +40,7 @@ static void audit_output(const struct gm_case *c, const struct gm_tensor *values
     const uint8_t all = node->commit;
     gm_value value = node->output_first + output;
     uint64_t chunks = value_chunks(c->program, value);
-    for (uint64_t i = 0; i < chunks && i < CHUNKS_OF_OUTPUT; i++) {
+    for (uint64_t i = 0; i < chunks && i < chunks_of_output(); i++) {
         node->commit = i % 3 == 0 ? (uint8_t)(1u << output) : all;
         test_audit(c->program, values, value, chunk_at(&draw, i, chunks), cost, test_case_text(c));
     }
@@ -63,6 +67,7 @@ static void audit_operations(enum gm_profile profile, enum gm_case_flavour flavo
 {
     struct gm_device *device = test_cpu_open(NULL, 1);
     struct audit_cost cost = {0};
+    count = gm_trials_least() ? (count + 2) / 3 : count;
     for (uint32_t i = 0; i < gm_case_op_count; i++) {
         for (uint64_t seed = first; gm_case_is_of(&gm_case_ops[i], profile) && seed < first + count;
              seed++)
@@ -148,7 +153,7 @@ Test(parts, of_attention_cut_out_batches_heads_and_positions_of_any_shape)
                                      {.op = GM_OP_ATTENTION_GRAD, .make = make_attention}};
     struct gm_device *device = test_cpu_open(NULL, 1);
     struct audit_cost cost = {0};
-    for (uint64_t seed = 0; seed < 3 * ATTENTION_COUNT; seed++) {
+    for (uint64_t seed = 0; seed < gm_trials(3, 3, 1) * ATTENTION_COUNT; seed++) {
         for (int i = 0; i < 2; i++)
             audit_case(&ops[i], seed % 4 == 0 ? GM_PROFILE_TENSOR25 : GM_PROFILE_EXACT,
                        GM_CASE_PLAIN, seed, device, &cost);

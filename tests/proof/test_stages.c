@@ -6,6 +6,7 @@
 #include "conformance/case.h"
 #include "conformance/case_make.h"
 #include "gm_test.h"
+#include "gm_trials.h"
 #include "kit.h"
 
 enum { CHUNKS_OF_OUTPUT = 4 };
@@ -125,7 +126,7 @@ static void audit_output(const struct gm_case *c, const struct gm_tensor *values
     struct gm_draw draw = {.seed = c->seed};
     uint64_t chunks = value_chunks(c->program, value);
     cr_assert_gt(gm_cone_stages(c->program, value, 0, 0).count, 1, "%s", test_case_text(c));
-    for (uint64_t i = 0; i < chunks && i < CHUNKS_OF_OUTPUT; i++) {
+    for (uint64_t i = 0; i < chunks && i < gm_trials(CHUNKS_OF_OUTPUT, 3, 1); i++) {
         uint64_t chunk = i == 0 ? chunks - 1 : gm_draw_range(&draw, 0, chunks - 1);
         test_audit(c->program, values, value, chunk, cost, test_case_text(c));
     }
@@ -152,6 +153,9 @@ static void audit_sum(const struct sum *sum, enum gm_profile profile, enum gm_ca
 /* What a tensor profile changes shows in the first cases of every sum. */
 static bool is_wanted(const struct sum *sum, enum gm_profile profile, uint64_t seed)
 {
+    /* With the least trials each shape of attention comes once, and every other one is causal. */
+    if (gm_trials_least() && sum->op.make == make_attention && seed / 2 % 2 == seed % 2)
+        return false;
     return profile == GM_PROFILE_EXACT || (gm_case_is_of(&sum->op, profile) && seed < 2);
 }
 

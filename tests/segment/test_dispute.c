@@ -91,7 +91,7 @@ static void flips_find(struct gm_task_id task)
     const uint32_t count = gm_graph_program(job.recipe, &job.composed.programs, task)->output_count;
     sides_open(KIT_LIE);
     kit_run(&workers[HONEST], 1, 1);
-    for (uint32_t output = 0; output < count; output += gm_trials_few() && count > 2 ? 7 : 1) {
+    for (uint32_t output = 0; output<count; output += count> 2 ? gm_trials(1, 7, 23) : 1) {
         kit_flip(&workers[LIAR], (struct kit_flip){task, output, (uint64_t)output * 7919 + 4000});
         kit_run(&workers[LIAR], 1, 1);
         cr_assert_eq(expect_proof(1).task, gm_segment_task_index(job.recipe, 1, task));
@@ -216,7 +216,7 @@ static void chunks_check(uint32_t task)
         for (uint32_t j = 0; j < gm_op_find(program->nodes[node].op)->output_count; j++) {
             const uint64_t count =
                 gm_audit_layout(&program->values[program->nodes[node].output_first + j]).tile_count;
-            if (!gm_audit_committed(program, node, j) || (gm_trials_few() && node % 3 != 0))
+            if (!gm_audit_committed(program, node, j) || node % gm_trials(1, 3, 7) != 0)
                 continue;
             kit_query_init(queries, workers, 1, GM_QUERY_TILE);
             kit_challenge(

@@ -24,7 +24,7 @@ static void end(void)
 static void honest_check(struct kit_shape shape)
 {
     begin(shape, GM_LIE_NONE, KIT_STEPS);
-    for (uint32_t seed = 0; seed < (gm_trials_few() ? 12u : 60u); seed++) {
+    for (uint32_t seed = 0; seed < gm_trials(60, 12, KIT_STEPS); seed++) {
         const struct gm_evidence_result result = kit_audit(&worker, seed % KIT_STEPS, seed);
         cr_assert_eq(result.outcome, GM_AUDIT_RIGHT, "%s", result.text);
         cr_assert_ge(result.tile_count, KIT_SAMPLES);

@@ -1,5 +1,6 @@
 /* What strangers, liars and the careless may send, and that nobody else notices. */
 #include "gm_test.h"
+#include "gm_trials.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -344,7 +345,7 @@ Test(hostile, peers_that_leave_in_the_middle_of_a_long_answer_hold_nobody_up)
     enum { PEERS = 300, ASKED = 6 };
     struct net net;
     net_open(&net);
-    for (int i = 0; i < PEERS; i++) {
+    for (unsigned i = 0; i < gm_trials(PEERS, PEERS, PEERS / 6); i++) {
         const struct linger at_once = {.l_onoff = i % 2};
         struct raw raw;
         raw_open(&raw, &net, GM_PORT_BLOBS);
