@@ -137,49 +137,86 @@ function(gm_program)
 endfunction()
 
 # Sizes that cannot be had must give NULL under AddressSanitizer too, as they do without it.
-# What OpenCL's drivers and we keep of built kernels stays in the build folder.
-file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/cache/pocl)
+# What we keep of built kernels stays in the build folder. So does what PoCL keeps, unless there is a cache that
+# outlives the clone (scripts/check.sh).
+if(DEFINED ENV{GM_CHECK_CACHE})
+  set(GM_CHECK_CACHE "$ENV{GM_CHECK_CACHE}" CACHE INTERNAL "")
+endif()
+set(pocl_cache ${CMAKE_BINARY_DIR}/cache/pocl)
+if(GM_CHECK_CACHE)
+  set(pocl_cache ${GM_CHECK_CACHE}/pocl)
+endif()
+file(MAKE_DIRECTORY ${CMAKE_BINARY_DIR}/cache ${pocl_cache} ${CMAKE_BINARY_DIR}/cpu-times)
 # No test may fall back to the proxy of the machine that it runs on.
 set(GM_TEST_ENVIRONMENT
   https_proxy= HTTPS_PROXY= no_proxy= NO_PROXY=
   XDG_CACHE_HOME=${CMAKE_BINARY_DIR}/cache
   XDG_CONFIG_HOME=${CMAKE_BINARY_DIR}/config
-  POCL_CACHE_DIR=${CMAKE_BINARY_DIR}/cache/pocl
+  POCL_CACHE_DIR=${pocl_cache}
+  GM_CHECK_CACHE=${GM_CHECK_CACHE}
   ASAN_OPTIONS=allocator_may_return_null=1
   LSAN_OPTIONS=suppressions=${PROJECT_SOURCE_DIR}/tests/lsan.txt:print_suppressions=0
   UBSAN_OPTIONS=print_stacktrace=1
   TSAN_OPTIONS=allocator_may_return_null=1)
 
-# Labels say which check runs a test (docs/internals/development.md). `./run check` leaves out "ci", "ci_once" and
-# "lint" (for .ci/run), "all" (for `./run check --all`) and "long" (for --long). These targets build what it needs,
+# Labels say which check runs a test (docs/internals/development.md). These targets build what `./run check` needs,
 # and what .ci/run needs under a sanitizer.
 add_custom_target(quick)
 add_custom_target(landing)
 add_dependencies(landing quick)
+set(GM_TEST_PARTS devices peers market release)
+
+# gm_command_test(NAME name COMMAND program args... [LABELS...] [ENVIRONMENT A=B...]) registers every kind of test.
+# The program may be a target. The targets that the command names are built for the checks that run the test.
+function(gm_command_test)
+  cmake_parse_arguments(A "" "NAME" "COMMAND;LABELS;ENVIRONMENT" ${ARGN})
+  list(POP_FRONT A_COMMAND program)
+  if(TARGET ${program})
+    set(program $<TARGET_FILE:${program}>)
+  endif()
+  add_test(NAME ${A_NAME}
+    COMMAND sh ${PROJECT_SOURCE_DIR}/tests/timed.sh ${CMAKE_BINARY_DIR}/cpu-times/${A_NAME} ${program} ${A_COMMAND})
+  string(REGEX MATCHALL "TARGET_FILE(_DIR)?:[a-z0-9_]+" targets "${program};${A_COMMAND}")
+  list(TRANSFORM targets REPLACE ".*:" "")
+  gm_test_labels(${A_NAME} "${A_LABELS}" ${targets})
+  set_property(TEST ${A_NAME} APPEND PROPERTY ENVIRONMENT ${A_ENVIRONMENT})
+endfunction()
+
 function(gm_test_labels name labels)
   if(GM_SANITIZE)
     list(TRANSFORM labels REPLACE "^ci_once$" "all")
   endif()
+  if(GM_SANITIZE MATCHES "address")
+    list(TRANSFORM labels REPLACE "^ci_asan$" "ci")
+  else()
+    list(TRANSFORM labels REPLACE "^ci_asan$" "all")
+  endif()
+  list(JOIN GM_TEST_PARTS "|" any_part)
+  if(NOT ";${labels};" MATCHES ";(${any_part});")
+    list(APPEND labels ${GM_TEST_PART})
+  endif()
   set_tests_properties(${name} PROPERTIES LABELS "${labels}" TIMEOUT 900
                        ENVIRONMENT "${GM_TEST_ENVIRONMENT}")
-  if("all" IN_LIST labels) # these take minutes each, and three of them may share two slow cores
+  if("all" IN_LIST labels) # these take minutes each, and four of them may share two slow cores
     set_tests_properties(${name} PROPERTIES TIMEOUT 3600)
+  endif()
+  # ctest starts the costly tests first, so that no core waits for the last one.
+  if("opencl" IN_LIST labels OR "all" IN_LIST labels)
+    set_tests_properties(${name} PROPERTIES COST 100)
+  elseif(";${labels};" MATCHES ";(ci|ci_once|lint|e2e);")
+    set_tests_properties(${name} PROPERTIES COST 10)
   endif()
   if("opencl" IN_LIST labels AND NOT GM_SANITIZE) # .ci/run hides the drivers from all others
     set_tests_properties(${name} PROPERTIES ENVIRONMENT_MODIFICATION OCL_ICD_VENDORS=unset:)
   endif()
-  if(ARGN AND NOT labels MATCHES "all|long|lint")
-    if(labels MATCHES "ci")
+  if(ARGN AND NOT ";${labels};" MATCHES ";(all|long|lint);")
+    if(";${labels};" MATCHES ";ci(_once)?;")
       add_dependencies(landing ${ARGN})
     else()
       add_dependencies(quick ${ARGN})
     endif()
   endif()
 endfunction()
-
-# There are hundreds of test programs, and lld links each in a quarter of the time.
-include(CheckLinkerFlag)
-check_linker_flag(C -fuse-ld=lld GM_HAS_LLD)
 
 # Every test program is one ctest entry. Under ThreadSanitizer tests/gm_test.h is a plain runner,
 # so Criterion is neither needed nor linked there, and only the tests labelled "tsan" are built:
@@ -190,25 +227,21 @@ function(gm_test)
     return()
   endif()
   gm_program(NAME ${A_NAME} SOURCES ${A_SOURCES} DEPENDS gm_test_kit ${A_DEPENDS})
-  # Criterion's assertions take compilers twice as long to improve, and more under sanitizers.
+  # A test's own code runs once, so optimizing it takes longer than it saves.
   if(GM_SANITIZE)
     target_compile_options(${A_NAME} PRIVATE -O0)
   else()
     target_compile_options(${A_NAME} PRIVATE -O1)
   endif()
-  target_link_options(${A_NAME} PRIVATE $<$<BOOL:${GM_HAS_LLD}>:-fuse-ld=lld>)
-  add_test(NAME ${A_NAME} COMMAND ${A_NAME})
-  gm_test_labels(${A_NAME} "${A_LABELS}" ${A_NAME})
+  gm_command_test(NAME ${A_NAME} COMMAND ${A_NAME} LABELS ${A_LABELS})
 endfunction()
 
 # gm_long_test(NAME name COMMAND program args... ENVIRONMENT A=B...): a trial of up to a day, for
 # `./run check --long` alone.
 function(gm_long_test)
   cmake_parse_arguments(A "" "NAME" "COMMAND;ENVIRONMENT" ${ARGN})
-  add_test(NAME ${A_NAME} COMMAND ${A_COMMAND})
-  gm_test_labels(${A_NAME} long)
+  gm_command_test(${ARGN} LABELS long)
   set_tests_properties(${A_NAME} PROPERTIES TIMEOUT 86400)
-  set_property(TEST ${A_NAME} APPEND PROPERTY ENVIRONMENT ${A_ENVIRONMENT})
 endfunction()
 
 # Exit code 77 means: cannot be checked on this machine (a tool is missing). That is a failure in .ci/run, and counted
@@ -223,12 +256,8 @@ function(gm_script_test)
   if(GM_SANITIZE AND NOT sanitizer IN_LIST A_LABELS)
     return()
   endif()
-  add_test(NAME ${A_NAME} COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/${A_SCRIPT} ${A_ARGS}
-           WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
-  string(REGEX MATCHALL "TARGET_FILE(_DIR)?:[a-z0-9_]+" programs "${A_ARGS}")
-  list(TRANSFORM programs REPLACE ".*:" "")
-  gm_test_labels(${A_NAME} "${A_LABELS}" ${programs})
-  set_tests_properties(${A_NAME} PROPERTIES SKIP_RETURN_CODE 77)
+  gm_command_test(NAME ${A_NAME} COMMAND sh ${CMAKE_CURRENT_SOURCE_DIR}/${A_SCRIPT} ${A_ARGS} LABELS ${A_LABELS})
+  set_tests_properties(${A_NAME} PROPERTIES SKIP_RETURN_CODE 77 WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
 endfunction()
 
 # In a build of its own (GM_FUZZ) libFuzzer looks for GM_FUZZ_SECONDS for what breaks the target's function,
@@ -244,8 +273,7 @@ function(gm_fuzz)
       file(GLOB files CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/corpus/*/*)
     endif()
     gm_program(NAME ${A_NAME} SOURCES ${A_SOURCES} DEPENDS gm_fuzz_replay ${A_DEPENDS})
-    add_test(NAME ${A_NAME} COMMAND ${A_NAME} ${files})
-    gm_test_labels(${A_NAME} "" ${A_NAME})
+    gm_command_test(NAME ${A_NAME} COMMAND ${A_NAME} ${files})
     return()
   endif()
   if(NOT EXISTS ${seeds})

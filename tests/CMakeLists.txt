@@ -6,6 +6,13 @@ if(GM_FUZZ)
   return()
 endif()
 
+# There are hundreds of test programs, and lld links each in a quarter of the time.
+include(CheckLinkerFlag)
+check_linker_flag(C -fuse-ld=lld GM_HAS_LLD)
+if(GM_HAS_LLD)
+  add_link_options(-fuse-ld=lld)
+endif()
+
 # One folder per layer. gm_test_kit carries tests/gm_test.h: Criterion, or a plain runner under TSan.
 add_library(gm_test_kit INTERFACE)
 target_include_directories(gm_test_kit INTERFACE ${CMAKE_CURRENT_SOURCE_DIR})
@@ -14,11 +21,19 @@ if(GM_SANITIZE MATCHES "thread")
   target_sources(gm_test_kit INTERFACE ${CMAKE_CURRENT_SOURCE_DIR}/gm_test_plain.c)
 else()
   pkg_check_modules(CRITERION REQUIRED IMPORTED_TARGET criterion)
-  target_link_libraries(gm_test_kit INTERFACE PkgConfig::CRITERION)
+  add_library(gm_test_criterion STATIC gm_test_criterion.c)
+  target_link_libraries(gm_test_criterion PUBLIC PkgConfig::CRITERION PRIVATE gm_options)
+  target_link_libraries(gm_test_kit INTERFACE gm_test_criterion)
 endif()
 
-foreach(part base kernels trust log hub s3 text settlement core backend proof attacks opencl cuda bench hw pricing model data rollout job segment rules federated wire lend worker broker market contracts api cli library python fuzz e2e guides tree)
-  if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${part}/CMakeLists.txt)
-    add_subdirectory(${part})
-  endif()
+# A test belongs to its folder's part of `./run check --all`, unless one of its labels names another part.
+set(folders_devices base kernels core backend opencl cuda bench hw)
+set(folders_peers hub text model data rollout python contracts)
+set(folders_market trust log s3 settlement proof attacks pricing job segment rules federated wire lend worker broker
+  market e2e)
+set(folders_release api cli library fuzz guides tree)
+foreach(GM_TEST_PART ${GM_TEST_PARTS})
+  foreach(folder ${folders_${GM_TEST_PART}})
+    add_subdirectory(${folder})
+  endforeach()
 endforeach()

@@ -1,36 +1,41 @@
-/* What tests include. Criterion, which Debian ships; or, when GM_TEST_PLAIN is set, the small
-   runner of gm_test_plain.c with the same words, because Criterion aborts under ThreadSanitizer
-   before the first test (Snaipe/Criterion, thread 274).
+/* What tests include. Criterion runs them; or, when GM_TEST_PLAIN is set, the small runner of
+   gm_test_plain.c, because Criterion aborts under ThreadSanitizer before the first test
+   (Snaipe/Criterion, thread 274).
 
    Both know: Test(suite, name), cr_assert(condition, format...), cr_assert_eq, _neq, _lt, _le, _gt,
    _ge, _str_eq, _null, _not_null, _arr_eq(a, b, size_bytes), _float_eq(a, b, epsilon),
    cr_skip_test, and an optional message with arguments at the end of each. Tests that run under
-   both keep to these. With GM_SKIPS=fail, as .ci/run sets it, a test that skips itself fails. */
+   both keep to these. With GM_SKIPS=fail, as .ci/run sets it, a test that skips itself fails.
+
+   These assertions are defined here for both runners, as a comparison and one call. Criterion's
+   own expand to dozens of statements each, which doubles the time to compile a test. */
 #ifndef GM_TEST_H
 #define GM_TEST_H
 
-#ifndef GM_TEST_PLAIN
-#include <criterion/criterion.h>
-#include <stdlib.h>
-
-#define cr_assert_le cr_assert_leq
-#define cr_assert_ge cr_assert_geq
-
-/* Criterion ends well after a skipped test, so nobody outside would notice one. */
-#undef cr_skip_test
-#define cr_skip_test(...)                                                                          \
-    do {                                                                                           \
-        cr_assert(getenv("GM_SKIPS") == NULL, __VA_ARGS__);                                        \
-        cr_skip(__VA_ARGS__);                                                                      \
-    } while (0)
-#else
-
-/* Criterion's header is a system header, so its macros may compare an int with a size_t; the same
-   test text must compile here. */
+/* Criterion's header is a system header, so its macros may compare an int with a size_t. These
+   may too. */
 #pragma GCC system_header
 
-#include <stddef.h>
+#include <stdlib.h>
 #include <string.h>
+
+#ifndef GM_TEST_PLAIN
+#include <criterion/criterion.h>
+
+#undef cr_assert
+#undef cr_assert_not
+#undef cr_assert_eq
+#undef cr_assert_neq
+#undef cr_assert_lt
+#undef cr_assert_gt
+#undef cr_assert_null
+#undef cr_assert_not_null
+#undef cr_assert_str_eq
+#undef cr_assert_arr_eq
+#undef cr_assert_float_eq
+#undef cr_assert_fail
+#undef cr_skip_test
+#else
 
 struct gm_test {
     const char *suite;
@@ -41,10 +46,6 @@ struct gm_test {
 
 /* Takes no ownership: `test` has static storage. */
 void gm_test_register(struct gm_test *test);
-/* Prints "file:line: claim: message" and ends the test as failed. `format` may be NULL. */
-_Noreturn void gm_test_fail(const char *file, int line, const char *claim, const char *format, ...);
-/* Ends the test as skipped. */
-_Noreturn void gm_test_skip(const char *file, int line, const char *format, ...);
 
 #define Test(suite_, name_)                                                                        \
     static void gm_test_run_##suite_##_##name_(void);                                              \
@@ -54,51 +55,41 @@ _Noreturn void gm_test_skip(const char *file, int line, const char *format, ...)
         gm_test_register(&test);                                                                   \
     }                                                                                              \
     static void gm_test_run_##suite_##_##name_(void)
+#endif
 
-/* The NULL behind the arguments stands for the message that may be absent. */
+/* Prints "file:line: claim: message" and ends the test as failed. `format` may be NULL. */
+_Noreturn void gm_test_fail(const char *file, int line, const char *claim, const char *format, ...);
+/* Ends the test as skipped. */
+_Noreturn void gm_test_skip(const char *file, int line, const char *format, ...);
+
 #define GM_TEST_CHECK(holds, claim, ...)                                                           \
     ((holds) ? (void)0 : gm_test_fail(__FILE__, __LINE__, claim, __VA_ARGS__))
-#define GM_TEST_FIRST(first, ...) first
-#define GM_TEST_REST(first, ...)  __VA_ARGS__
+#define GM_TEST_TRUE(x, ...)           GM_TEST_CHECK(x, #x, __VA_ARGS__)
+#define GM_TEST_FALSE(x, ...)          GM_TEST_CHECK(!(x), "!(" #x ")", __VA_ARGS__)
+#define GM_TEST_COMPARE(op, a, b, ...) GM_TEST_CHECK((a)op(b), #a " " #op " " #b, __VA_ARGS__)
+#define GM_TEST_POINTER(op, x, ...)    GM_TEST_CHECK((x)op NULL, #x " " #op " NULL", __VA_ARGS__)
+#define GM_TEST_TEXTS(a, b, ...)       GM_TEST_CHECK(strcmp(a, b) == 0, #a " is " #b, __VA_ARGS__)
+#define GM_TEST_BYTES(a, b, size, ...)                                                             \
+    GM_TEST_CHECK(memcmp(a, b, size) == 0, #a " is " #b, __VA_ARGS__)
+#define GM_TEST_NEAR(a, b, epsilon, ...)                                                           \
+    GM_TEST_CHECK((a) - (b) <= (epsilon) && (b) - (a) <= (epsilon),                                \
+                  #a " is within " #epsilon " of " #b, __VA_ARGS__)
 
-#define cr_assert(...)                                                                             \
-    GM_TEST_CHECK(GM_TEST_FIRST(__VA_ARGS__, 0), "cr_assert(" #__VA_ARGS__ ")",                    \
-                  GM_TEST_REST(__VA_ARGS__, NULL))
-#define cr_assert_not(...)                                                                         \
-    GM_TEST_CHECK(!(GM_TEST_FIRST(__VA_ARGS__, 0)), "cr_assert_not(" #__VA_ARGS__ ")",             \
-                  GM_TEST_REST(__VA_ARGS__, NULL))
+/* The NULL behind the arguments stands for the message that may be absent. */
+#define cr_assert(...)          GM_TEST_TRUE(__VA_ARGS__, NULL)
+#define cr_assert_not(...)      GM_TEST_FALSE(__VA_ARGS__, NULL)
+#define cr_assert_eq(...)       GM_TEST_COMPARE(==, __VA_ARGS__, NULL)
+#define cr_assert_neq(...)      GM_TEST_COMPARE(!=, __VA_ARGS__, NULL)
+#define cr_assert_lt(...)       GM_TEST_COMPARE(<, __VA_ARGS__, NULL)
+#define cr_assert_le(...)       GM_TEST_COMPARE(<=, __VA_ARGS__, NULL)
+#define cr_assert_gt(...)       GM_TEST_COMPARE(>, __VA_ARGS__, NULL)
+#define cr_assert_ge(...)       GM_TEST_COMPARE(>=, __VA_ARGS__, NULL)
+#define cr_assert_null(...)     GM_TEST_POINTER(==, __VA_ARGS__, NULL)
+#define cr_assert_not_null(...) GM_TEST_POINTER(!=, __VA_ARGS__, NULL)
+#define cr_assert_str_eq(...)   GM_TEST_TEXTS(__VA_ARGS__, NULL)
+#define cr_assert_arr_eq(...)   GM_TEST_BYTES(__VA_ARGS__, NULL)
+#define cr_assert_float_eq(...) GM_TEST_NEAR(__VA_ARGS__, NULL)
+#define cr_assert_fail(...)     gm_test_fail(__FILE__, __LINE__, "failed", ##__VA_ARGS__, NULL)
+#define cr_skip_test(...)       gm_test_skip(__FILE__, __LINE__, ##__VA_ARGS__, NULL)
 
-#define GM_TEST_COMPARE(name, op, a, ...)                                                          \
-    GM_TEST_CHECK((a)op(GM_TEST_FIRST(__VA_ARGS__, 0)), name "(" #a ", " #__VA_ARGS__ ")",         \
-                  GM_TEST_REST(__VA_ARGS__, NULL))
-#define cr_assert_eq(a, ...)  GM_TEST_COMPARE("cr_assert_eq", ==, a, __VA_ARGS__)
-#define cr_assert_neq(a, ...) GM_TEST_COMPARE("cr_assert_neq", !=, a, __VA_ARGS__)
-#define cr_assert_lt(a, ...)  GM_TEST_COMPARE("cr_assert_lt", <, a, __VA_ARGS__)
-#define cr_assert_le(a, ...)  GM_TEST_COMPARE("cr_assert_le", <=, a, __VA_ARGS__)
-#define cr_assert_gt(a, ...)  GM_TEST_COMPARE("cr_assert_gt", >, a, __VA_ARGS__)
-#define cr_assert_ge(a, ...)  GM_TEST_COMPARE("cr_assert_ge", >=, a, __VA_ARGS__)
-
-#define cr_assert_null(...)                                                                        \
-    GM_TEST_CHECK((GM_TEST_FIRST(__VA_ARGS__, 0)) == NULL, "cr_assert_null(" #__VA_ARGS__ ")",     \
-                  GM_TEST_REST(__VA_ARGS__, NULL))
-#define cr_assert_not_null(...)                                                                    \
-    GM_TEST_CHECK((GM_TEST_FIRST(__VA_ARGS__, 0)) != NULL, "cr_assert_not_null(" #__VA_ARGS__ ")", \
-                  GM_TEST_REST(__VA_ARGS__, NULL))
-#define cr_assert_str_eq(a, ...)                                                                   \
-    GM_TEST_CHECK(strcmp((a), GM_TEST_FIRST(__VA_ARGS__, 0)) == 0,                                 \
-                  "cr_assert_str_eq(" #a ", " #__VA_ARGS__ ")", GM_TEST_REST(__VA_ARGS__, NULL))
-#define cr_assert_arr_eq(a, b, ...)                                                                \
-    GM_TEST_CHECK(memcmp((a), (b), GM_TEST_FIRST(__VA_ARGS__, 0)) == 0,                            \
-                  "cr_assert_arr_eq(" #a ", " #b ", " #__VA_ARGS__ ")",                            \
-                  GM_TEST_REST(__VA_ARGS__, NULL))
-#define cr_assert_float_eq(a, b, ...)                                                              \
-    GM_TEST_CHECK(((a) - (b)) <= (GM_TEST_FIRST(__VA_ARGS__, 0)) &&                                \
-                      ((b) - (a)) <= (GM_TEST_FIRST(__VA_ARGS__, 0)),                              \
-                  "cr_assert_float_eq(" #a ", " #b ", " #__VA_ARGS__ ")",                          \
-                  GM_TEST_REST(__VA_ARGS__, NULL))
-#define cr_assert_fail(...)                                                                        \
-    gm_test_fail(__FILE__, __LINE__, "cr_assert_fail", GM_TEST_REST(0, ##__VA_ARGS__, NULL))
-#define cr_skip_test(...) gm_test_skip(__FILE__, __LINE__, GM_TEST_REST(0, ##__VA_ARGS__, NULL))
-
-#endif
 #endif

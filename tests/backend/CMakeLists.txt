@@ -39,7 +39,7 @@ gm_test(NAME test_int8 SOURCES test_int8.c ${int8_sources} DEPENDS gm_backend_ki
 if(NOT GM_SANITIZE)
   gm_test(NAME test_int8_opencl SOURCES test_int8_opencl.c ${int8_sources} DEPENDS gm_backend_kit gm_opencl LABELS ci_once opencl)
 endif()
-gm_test(NAME test_int8_kernels SOURCES test_int8_kernels.c int8_spec.c DEPENDS gm_cpu)
+gm_test(NAME test_int8_kernels SOURCES test_int8_kernels.c int8_spec.c DEPENDS gm_cpu LABELS ci)
 if(TARGET test_int8_kernels AND "avx2" IN_LIST GM_CPU_LEVELS) # the same text, told of instructions that it does not get
   set(told_floats -U__SSE2__)
   set(told_avxvnni -D__AVX2__ -D__AVXVNNI__)

@@ -1,16 +1,19 @@
 # The program as people run it. What reads foreign bytes goes through the address sanitizer, what starts
 # threads through the other.
-foreach(part usage inputs join simulate tokens fraud price pull pull_tls)
+foreach(part usage inputs join tokens fraud pull pull_tls)
   gm_script_test(NAME cli_${part} SCRIPT ${part}.sh ARGS $<TARGET_FILE:gradmill> LABELS asan)
 endforeach()
-gm_script_test(NAME cli_simulate_segments SCRIPT simulate_segments.sh ARGS $<TARGET_FILE:gradmill> LABELS asan)
+gm_program(NAME cli_fixed_report SOURCES fixed_report.c DEPENDS gm_hw)
+gm_script_test(NAME cli_price SCRIPT price.sh ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:cli_fixed_report> LABELS asan)
+gm_script_test(NAME cli_simulate SCRIPT simulate.sh ARGS $<TARGET_FILE:gradmill> LABELS asan ci_asan)
+gm_script_test(NAME cli_simulate_segments SCRIPT simulate_segments.sh ARGS $<TARGET_FILE:gradmill> LABELS asan ci_asan)
 gm_script_test(NAME cli_simulate_8b SCRIPT simulate_8b.sh ARGS $<TARGET_FILE:gradmill> LABELS ci)
 gm_script_test(NAME cli_devices SCRIPT devices.sh ARGS $<TARGET_FILE:gradmill> LABELS asan tsan)
 gm_script_test(NAME cli_bench SCRIPT bench.sh ARGS $<TARGET_FILE:gradmill> LABELS asan tsan ci)
-foreach(part demo stored)
+foreach(part checkpoints demo stored)
   gm_script_test(NAME cli_${part} SCRIPT ${part}.sh ARGS $<TARGET_FILE:gradmill> LABELS ci)
 endforeach()
-foreach(part train checkpoints disk generate selftest screen slept descriptors revision)
+foreach(part train disk generate selftest screen slept descriptors revision)
   gm_script_test(NAME cli_${part} SCRIPT ${part}.sh ARGS $<TARGET_FILE:gradmill>)
 endforeach()
 gm_script_test(NAME cli_results SCRIPT results.sh ARGS $<TARGET_FILE:gradmill>)
@@ -21,24 +24,24 @@ if(NOT GM_SANITIZE) # whose runtime has to be loaded first
   gm_script_test(NAME cli_plain_disk SCRIPT plain_disk.sh ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:plain_disk>)
   add_dependencies(quick plain_disk)
 endif()
-gm_script_test(NAME cli_hub_client SCRIPT hub_client.sh ARGS $<TARGET_FILE:gradmill> LABELS ci)
-gm_script_test(NAME cli_compare_torch SCRIPT compare_torch.sh ARGS $<TARGET_FILE:gradmill> LABELS all)
-gm_script_test(NAME cli_compare_checkpoints SCRIPT compare_checkpoints.sh ARGS $<TARGET_FILE:gradmill> LABELS all)
-gm_script_test(NAME cli_report_opencl SCRIPT report_opencl.sh ARGS $<TARGET_FILE:gradmill> LABELS all)
+gm_script_test(NAME cli_hub_client SCRIPT hub_client.sh ARGS $<TARGET_FILE:gradmill> LABELS ci peers)
+gm_script_test(NAME cli_compare_torch SCRIPT compare_torch.sh ARGS $<TARGET_FILE:gradmill> LABELS all peers)
+gm_script_test(NAME cli_compare_checkpoints SCRIPT compare_checkpoints.sh ARGS $<TARGET_FILE:gradmill> LABELS all peers)
+gm_script_test(NAME cli_report_opencl SCRIPT report_opencl.sh ARGS $<TARGET_FILE:gradmill> LABELS all devices)
 if(TEST cli_report_opencl) # the report ends after ten minutes, so it needs the cores to itself
   set_tests_properties(cli_report_opencl PROPERTIES RUN_SERIAL ON)
 endif()
 if(TARGET fake_cuda)
   gm_script_test(NAME cli_devices_cuda SCRIPT devices_cuda.sh
-    ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS all)
+    ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS all devices)
   foreach(part faults whole)
     gm_script_test(NAME cli_report_cuda_${part} SCRIPT report_cuda.sh
-      ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> ${part} LABELS all)
+      ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> ${part} LABELS all devices)
   endforeach()
   gm_script_test(NAME cli_defaults_cuda SCRIPT defaults_cuda.sh
-    ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> $<TARGET_FILE:gradmill_shared> LABELS ci_once)
+    ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> $<TARGET_FILE:gradmill_shared> LABELS ci_once devices)
   gm_script_test(NAME cli_train_cuda SCRIPT train_cuda.sh
-    ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS all)
+    ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS all devices)
 endif()
 # What `gradmill train` does between its lines, on devices that count what they are asked for.
 gm_test(NAME test_cli_steps SOURCES test_steps.c tally.c bench_job.c
@@ -49,9 +52,9 @@ gm_script_test(NAME cli_plain_text SCRIPT plain_text.sh
 gm_script_test(NAME cli_buyer_report SCRIPT buyer_report.sh
                ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:cli_hostile_broker> LABELS asan)
 gm_script_test(NAME cli_json_limits SCRIPT json_limits.sh ARGS $<TARGET_FILE:gradmill> LABELS asan ci)
-gm_script_test(NAME cli_dry_run SCRIPT dry_run.sh ARGS $<TARGET_FILE:gradmill> LABELS asan)
+gm_script_test(NAME cli_dry_run SCRIPT dry_run.sh ARGS $<TARGET_FILE:gradmill> LABELS asan ci)
 gm_script_test(NAME cli_datasets SCRIPT datasets.sh ARGS $<TARGET_FILE:gradmill> LABELS asan)
-gm_script_test(NAME cli_no_silent_loss SCRIPT no_silent_loss.sh ARGS $<TARGET_FILE:gradmill> LABELS asan)
+gm_script_test(NAME cli_no_silent_loss SCRIPT no_silent_loss.sh ARGS $<TARGET_FILE:gradmill> LABELS asan ci_asan)
 gm_script_test(NAME cli_packing SCRIPT packing.sh ARGS $<TARGET_FILE:gradmill> LABELS asan)
 gm_script_test(NAME cli_dry_run_large SCRIPT dry_run_large.sh ARGS $<TARGET_FILE:gradmill> LABELS ci_once)
 gm_script_test(NAME cli_dry_run_all SCRIPT dry_run.sh ARGS $<TARGET_FILE:gradmill> all LABELS all)

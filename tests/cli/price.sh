@@ -1,13 +1,14 @@
 #!/bin/sh
 # gradmill price: policies, commands that misbehave, and what is only claimed.
 #
-#   price.sh GRADMILL
+#   price.sh GRADMILL FIXED-REPORT
 set -eu
+fixed_report=$(realpath "$2")
 . tests/cli/lib.sh
 
 "$gradmill" key new worker.key >/dev/null
 "$gradmill" key new broker.key >/dev/null
-"$gradmill" bench --quick --memory 64MiB --sustain 0 --device cpu --out a.report --key worker.key >/dev/null 2>&1
+"$fixed_report" worker.key a.report 30
 
 # Without a proof everything is claimed, whoever is trusted.
 expect 0 'all of it is claimed' price a.report
@@ -16,8 +17,14 @@ grep -q proven said.txt && ! grep -q 'nothing proven' said.txt && fail "somethin
 "$gradmill" price a.report --json >price.json
 grep -q '"rests_on":"claimed"' price.json || fail "--json does not say that it is claimed"
 grep -q '"per_verified_exaflop":null' price.json || fail "an unproven operation has a price"
-grep -q '"tensor_flops_per_s":{"tensor25/1":[0-9.e]*,"tensor24/1":[0-9.e]*,"tensor25/2":[0-9.e]*,"tensor24/2":[0-9.e]*,"int8/1":[0-9.e]*}' price.json ||
+grep -q '"tensor_flops_per_s":{"tensor25/1":3000000000.0,"tensor24/1":4000000000.0,"tensor25/2":5000000000.0,"tensor24/2":6000000000.0,"int8/1":7000000000.0}' price.json ||
     fail "--json has no rate of the tensor profiles"
+
+# A kernel that is over three times as fast as a copy voids the claims.
+"$fixed_report" worker.key uneven.report 31
+expect 0 'stream made up is outside its own roofline' price uneven.report
+expect 0 '"per_hour":0.0,' price uneven.report --json
+expect 0 'cpu has no price.*measure again' bench --show uneven.report
 
 # 64 MiB hold no reference model, so no speed is claimed for one either.
 expect 0 'claimed for QLoRA: fits none of the reference models' price a.report
@@ -28,7 +35,7 @@ grep -q '"fine_tuning":{"basis":"claimed","lora":{"reference":"SmolLM2-135M","to
 expect 0 "valid, signed by $(sed -n '/^[0-9a-f]\{64\}/p' worker.key.pub | head -n 1)" verify a.report
 expect 0 '"valid":true,"trusted":true,"proven":\[\]' verify a.report --key worker.key.pub --json
 expect 7 'names neither its signer' verify a.report --key broker.key.pub
-head -c 3000 a.report >cut.report
+head -c 300 a.report >cut.report
 expect 3 'not a token' verify cut.report
 
 policy() { # TEXT: writes policy.json

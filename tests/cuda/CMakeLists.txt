@@ -16,6 +16,7 @@ function(gm_cuda_api_test name file)
   add_test(NAME ${name} COMMAND_EXPAND_LISTS COMMAND ${CMAKE_C_COMPILER} -std=c17 -fsyntax-only ${folders}
     "-I$<JOIN:$<TARGET_PROPERTY:gm_cuda,INTERFACE_INCLUDE_DIRECTORIES>,;-I>"
     ${CMAKE_CURRENT_SOURCE_DIR}/${file})
+  gm_test_labels(${name} "")
 endfunction()
 if(NOT GM_SANITIZE)
   gm_cuda_api_test(cuda_headers compile_api.c cuda.h cublasLt.h)
@@ -26,7 +27,7 @@ if(GM_SANITIZE MATCHES "thread") # none of these starts a thread
   return()
 endif()
 gm_test(NAME test_tensor_model SOURCES test_tensor_model.c DEPENDS gm_backend)
-gm_test(NAME test_cuda_traffic SOURCES test_traffic.c traffic.c ../backend/shapes.c DEPENDS gm_cuda gm_model)
+gm_test(NAME test_cuda_traffic SOURCES test_traffic.c traffic.c ../backend/shapes.c DEPENDS gm_cuda gm_model LABELS ci)
 gm_program(NAME cuda_launches SOURCES ../../bench/gpu/launches.c traffic.c ../backend/shapes.c
   DEPENDS gm_cuda gm_model gm_rules)
 gm_script_test(NAME cuda_count SCRIPT count.sh ARGS $<TARGET_FILE:cuda_launches> LABELS ci_once)

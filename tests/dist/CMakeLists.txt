@@ -1,8 +1,8 @@
 # The release archive, as it leaves the house. Only a portable build has one: `./run check --all` makes it.
 gm_script_test(NAME dist_linkage_self_test SCRIPT linkage_self_test.sh ARGS ${CMAKE_C_COMPILER})
 gm_script_test(NAME dist_same_bytes SCRIPT same_bytes.sh
-               ARGS $<TARGET_FILE:gradmill> ${CMAKE_BINARY_DIR}/packaging/gradmill.map ${CMAKE_BINARY_DIR}/dist)
-gm_script_test(NAME dist_manual SCRIPT manual.sh ARGS ${CMAKE_BINARY_DIR}/dist)
+               ARGS $<TARGET_FILE:gradmill> ${CMAKE_BINARY_DIR}/packaging/gradmill.map ${CMAKE_BINARY_DIR}/dist LABELS docs)
+gm_script_test(NAME dist_manual SCRIPT manual.sh ARGS ${CMAKE_BINARY_DIR}/dist LABELS docs)
 gm_script_test(NAME dist_bare_machine SCRIPT bare_machine.sh ARGS ${CMAKE_BINARY_DIR}/dist)
 gm_script_test(NAME dist_drivers SCRIPT drivers.sh ARGS ${CMAKE_BINARY_DIR}/dist)
 foreach(suite bookworm trixie)

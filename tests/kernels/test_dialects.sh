@@ -41,16 +41,19 @@ include() { # FILE...: as lines that include them
 
 rounded=-cl-fp32-correctly-rounded-divide-sqrt
 
+as_opencl="-x cl -cl-std=CL1.2 -target spir64 -Wall -Wextra -Werror -I."
+
 opencl() { # TEXT [OPTION...]
     text=$1
     shift
-    clang -x cl -cl-std=CL1.2 -target spir64 -Wall -Wextra -Werror -I. "$@" "$text"
+    clang $as_opencl "$@" "$text"
 }
 
 opencl_meaning() { # NAME TEXT [OPTION...]
     name=$1
     shift
-    opencl "$@" -O2 -S -emit-llvm -o "$work/out.ll" || { fail "$name does not compile"; return; }
+    sh cmake/compile-cached.sh "${GM_CHECK_CACHE:-}" "$work/out.ll" clang "-S -emit-llvm" $as_opencl -O2 "$@" ||
+        { fail "$name does not compile"; return; }
     awk -f $here/llvm.awk "$work/out.ll" >"$work/said.txt" || fail "$name means more than it says"
     sed "s|^|$name: |" "$work/said.txt"
 }
@@ -93,7 +96,8 @@ cuda_meaning() { # NAME TEXT [OPTION...]
     name=$1
     text=$2
     shift 2
-    nvcc -ptx -std=c++17 -O3 -Werror all-warnings -I. -Isrc "$@" -o "$work/out.ptx" "$text" ||
+    sh cmake/compile-cached.sh "${GM_CHECK_CACHE:-}" "$work/out.ptx" \
+        nvcc -ptx -std=c++17 -O3 -Werror all-warnings -I. -Isrc "$@" "$text" ||
         { fail "$name does not compile"; return; }
     awk -f $here/ptx.awk "$work/out.ptx" >"$work/said.txt" || fail "$name means more than it says"
     sed "s|^|$name: |" "$work/said.txt"
@@ -111,6 +115,9 @@ cuda_all() {
         cuda_meaning "all kernels, compute_$architecture" "$work/all.cu" -fmad=false \
             -arch="compute_$architecture"
     done
+    # The one file that other recent GPUs read differently from Hopper.
+    { marked; include src/backends/cuda/kernels/bf16.cl src/backends/cuda/kernels/tensor_warpgroups.cu; } >"$work/warpgroups.cu"
+    cuda_meaning "without wgmma" "$work/warpgroups.cu" -fmad=false -arch=compute_80
 }
 
 # ---- GPUs of other makers ----

@@ -3,7 +3,7 @@ target_link_libraries(gm_proof_kit PUBLIC gm_backend_kit gm_proof)
 gm_test(NAME test_region SOURCES test_region.c DEPENDS gm_proof_kit)
 gm_test(NAME test_proof_kernels SOURCES test_kernels.c DEPENDS gm_proof_kit gm_kernels)
 gm_test(NAME test_cone SOURCES test_cone.c DEPENDS gm_proof_kit)
-gm_test(NAME test_parts SOURCES test_parts.c DEPENDS gm_proof_kit)
+gm_test(NAME test_parts SOURCES test_parts.c DEPENDS gm_proof_kit LABELS ci)
 gm_test(NAME test_stages SOURCES test_stages.c DEPENDS gm_proof_kit LABELS ci)
 gm_test(NAME test_proof_size SOURCES test_proof_size.c proof_size.c DEPENDS gm_conformance gm_proof)
 gm_test(NAME test_delta SOURCES test_delta.c proof_size.c DEPENDS gm_proof_kit)
@@ -20,8 +20,7 @@ if(NOT GM_SANITIZE MATCHES "thread") # where the kit brings a main of its own
 endif()
 if(NOT GM_SANITIZE) # test_proof_programs recomputes the same way under sanitizers
   # A driver may compile for minutes.
-  add_test(NAME test_audit_tiles COMMAND audit_tiles 3000)
-  gm_test_labels(test_audit_tiles all)
+  gm_command_test(NAME test_audit_tiles COMMAND audit_tiles 3000 LABELS all)
   gm_long_test(NAME long_audit_tiles COMMAND audit_tiles 1000000)
 endif()
 

@@ -1,6 +1,6 @@
-gm_script_test(NAME python_package SCRIPT run.sh LABELS ci
+gm_script_test(NAME python_package SCRIPT run.sh LABELS ci docs
                ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:gradmill_shared> tests/python/package)
 gm_script_test(NAME python_server SCRIPT run.sh LABELS ci
                ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:gradmill_shared> tests/python/server)
-gm_script_test(NAME python_clients SCRIPT clients.sh LABELS all
+gm_script_test(NAME python_clients SCRIPT clients.sh LABELS all docs/reference/openai-api.md
                ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:gradmill_shared>)

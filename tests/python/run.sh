@@ -5,5 +5,5 @@ python=${GM_TEST_PYTHON:-build-python/bin/python}
 GM_PROGRAM=$(realpath "$1")
 GRADMILL_LIBRARY=$(realpath "$2")
 shift 2
-export GM_PROGRAM GRADMILL_LIBRARY PYTHONPATH="$PWD/python" PYTHONDONTWRITEBYTECODE=1
+export GM_PROGRAM GRADMILL_LIBRARY PYTHONPATH="$PWD/python"
 exec "$python" -m pytest -q -p no:cacheprovider "$@"

@@ -7,7 +7,7 @@ if ! "$python" -c 'import trl, peft' 2>/dev/null; then
     exit 77
 fi
 GRADMILL_LIBRARY=$(realpath "$1")
-export GRADMILL_LIBRARY PYTHONPATH="$PWD/python" PYTHONDONTWRITEBYTECODE=1 TRL_EXPERIMENTAL_SILENCE=1
+export GRADMILL_LIBRARY PYTHONPATH="$PWD/python" TRL_EXPERIMENTAL_SILENCE=1
 set +e
 # shellcheck source=tests/e2e/market.sh
 . tests/e2e/market.sh

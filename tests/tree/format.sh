@@ -4,4 +4,6 @@
 set -eu
 command -v clang-format >/dev/null 2>&1 || { echo "clang-format is not installed"; exit 77; }
 clang-format --version | grep -q 'version 14\.' || { clang-format --version; exit 77; }
-find include src kernels tests bench packaging -name '*.[ch]' | sort | xargs clang-format --dry-run -Werror
+. tests/tree/changed.sh
+find include src kernels tests bench packaging -name '*.[ch]' | sort | changed_if_few .clang-format |
+    xargs -r clang-format --dry-run -Werror

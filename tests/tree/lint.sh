@@ -4,11 +4,15 @@
 #
 #   lint.sh LINTER BUILD   clang-tidy, shellcheck, ruff or mypy; BUILD has a compile_commands.json
 #   lint.sh --list         writes unlinted.txt anew, after files were moved: needs the whole history
+#   lint.sh --record BUILD lints what has changed, and then writes this commit to linted.txt (see changed.sh)
 set -eu
+# shellcheck source=tests/tree/changed.sh
+. tests/tree/changed.sh
 list=tests/tree/unlinted.txt
 released=1fad1b8
 tools=build-lint/bin # scripts/install-deps --lint
 
+[ $# -gt 0 ] || { sed -n '5,7s/^#//p' "$0"; exit 2; }
 if [ "$1" = --list ]; then
     # Commit by commit: over the whole span, a file that changed much and also moved looks like a new one.
     {
@@ -29,27 +33,10 @@ of() { # NAMES [INTERPRETER]
             'FILENAME ~ names || $0 ~ first { print FILENAME } { nextfile }'
 }
 
-# The files in which more has changed than their place, and the paths of our headers that they include.
-changed() { # COMMIT
-    git diff -M -l0 -U0 -I '^#include "' "$1" | sed -n 's,^+++ b/,,p'
-}
-
-# clang-tidy takes seconds for a file. At the commit that linted.txt names it had nothing to say of any, so it
-# reads what changed since. All it reads for `./run check --long`, which says so, by other rules, and where
-# the history does not reach as far.
-news() {
-    since=$(cat tests/tree/linted.txt)
-    if [ "${GM_LINT:-}" = all ] || ! git diff --quiet "$since" -- .clang-tidy 2>/dev/null; then
-        cat
-        return
-    fi
-    grep -xF -e "$(changed "$since" && git ls-files --others --exclude-standard)" || true
-}
-
 # A header stands alone, unless only a GPU's compiler takes it; a source is read as this machine compiles it,
-# and where it does not, not at all.
+# and where it does not, not at all. A new path in an #include line is no change.
 sources() { # BUILD
-    of '[.][ch]$' | news | while read -r file; do
+    of '[.][ch]$' | changed_only .clang-tidy -I '^#include "' | while read -r file; do
         case $file in
             kernels/groups/*) ;;
             *.h) grep -q '^#include "backends/cuda/kernels/\(mma\|bf16\)[.]h"' "$file" || echo "$file" ;;
@@ -67,22 +54,29 @@ over() { # FILES COMMAND...
     echo "$files" | xargs -P "$(nproc)" -n 1 "$@"
 }
 
-# After a clean run, if what was read is what is committed, and the build has the benchmarks too.
-linted_advance() { # BUILD
-    grep -q '^GM_BENCH:BOOL=ON' "$1/CMakeCache.txt" || return 0
-    git diff --quiet HEAD -- '*.[ch]' .clang-tidy 2>/dev/null || return 0
+# Only if what is read is what is committed, and the build has every source.
+record() { # BUILD
+    if ! grep -qs '^GM_BENCH:BOOL=ON' "$1/CMakeCache.txt" || ! grep -qs '^GM_TESTS:STRING=ON' "$1/CMakeCache.txt"; then
+        echo "lint.sh: configure $1 with -DGM_TESTS=ON -DGM_BENCH=ON first"
+        exit 1
+    fi
+    git diff --quiet HEAD || { echo "lint.sh: commit your changes first"; exit 1; }
+    export GM_TRIALS=few
+    sh tests/tree/format.sh
+    sh "$0" shellcheck
+    sh "$0" clang-tidy "$1"
     git rev-parse HEAD >tests/tree/linted.txt
     echo "tests/tree/linted.txt now names this commit; commit it"
 }
 
 case $1 in
+    --record) record "${2:-build}" ;;
     # For a header it borrows the options of a source with a similar name, which may see other layers.
     clang-tidy)
         over "$(sources "$2")" clang-tidy -p "$2" --quiet \
             --extra-arg="-idirafter$PWD/src" --extra-arg="-idirafter$PWD/tests"
-        linted_advance "$2"
         ;;
-    shellcheck) over "$(of '[.]sh$' '[/ ](ba|da)?sh')" shellcheck -x ;;
+    shellcheck) over "$(of '[.]sh$' '[/ ](ba|da)?sh' | changed_if_few .shellcheckrc)" shellcheck -x ;;
     ruff) over "$(of '[.]py$' python)" $tools/ruff check --quiet --line-length 100 --cache-dir build-lint/ruff ;;
     # What a test imports, or a file of the list, is read and not judged.
     mypy)

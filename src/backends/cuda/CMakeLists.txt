@@ -5,6 +5,7 @@ set(GM_CUDA AUTO CACHE STRING "compile the CUDA kernels: AUTO (where nvcc is fou
 set_property(CACHE GM_CUDA PROPERTY STRINGS AUTO ON OFF)
 set(GM_CUDA_ARCHITECTURES "75;80;86;89;90;100;110;120" CACHE STRING
   "compute capabilities to compile for, without the dot; for one that nvcc does not know, the next older")
+option(GM_CUDA_PTX "add PTX for GPUs that are newer than GM_CUDA_ARCHITECTURES" ON)
 set(GM_CUDA_FATBIN "" CACHE FILEPATH
   "the kernels as another build of this tree compiled them for the same architectures; empty: compile them")
 
@@ -69,9 +70,10 @@ set(fatbin ${GM_CUDA_FATBIN})
 if(NOT fatbin)
   set(fatbin ${CMAKE_CURRENT_BINARY_DIR}/kernels.fatbin)
   add_custom_command(OUTPUT ${fatbin}
-    COMMAND ${GM_NVCC} -fatbin -std=c++17 -O3 -fmad=false -Werror all-warnings --threads 2 ${compress}
+    COMMAND sh ${PROJECT_SOURCE_DIR}/cmake/compile-cached.sh "${GM_CHECK_CACHE}" ${fatbin}
+      ${GM_NVCC} -fatbin -std=c++17 -O3 -fmad=false -Werror all-warnings --threads 2 ${compress}
       ${GM_CUDA_CODE} -I ${CMAKE_BINARY_DIR}/include/gm_kernels -I ${CMAKE_BINARY_DIR}/include/gm_cuda
-      -o ${fatbin} ${CMAKE_CURRENT_BINARY_DIR}/kernels.cu
+      ${CMAKE_CURRENT_BINARY_DIR}/kernels.cu
     DEPENDS ${CMAKE_CURRENT_BINARY_DIR}/kernels.cu ${text_files} ${kernel_headers}
     COMMENT "Compiling the CUDA kernels"
     VERBATIM)

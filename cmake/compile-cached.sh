@@ -1,0 +1,29 @@
+#!/bin/sh
+# Runs a compiler, or copies what it made of the same sources before. nvcc and clang take minutes for our kernels, and
+# ccache handles neither PTX, nor a fatbin, nor OpenCL C. With an empty CACHE, nothing is kept.
+#
+#   compile-cached.sh CACHE OUTPUT COMPILER PHASE ARGUMENT...    PHASE is such as "-fatbin" or "-S -emit-llvm"
+# shellcheck disable=SC2086 # a phase may be several options
+set -eu
+cache=$1 output=$2 compiler=$3 phase=$4
+shift 4
+[ -n "$cache" ] || exec "$compiler" $phase "$@" -o "$output"
+
+# The key covers the compiler, its options and the content of every file that it reads. It has no absolute path,
+# so that all clones share the cache.
+rule=$("$compiler" -M "$@")
+contents=$(printf '%s\n' "$rule" | sed '1s/^[^:]*://; s/\\$//' | xargs sha256sum)
+key=$({
+    "$compiler" --version
+    printf '%s\n' "$phase" "$@" "${NVCC_PREPEND_FLAGS:-}" "${NVCC_APPEND_FLAGS:-}" | grep -v '^/'
+    printf '%s\n' "$contents" | cut -c 1-64
+} | sha256sum | cut -c 1-64)
+
+kept=$cache/kernels/$key
+if [ -f "$kept" ]; then
+    exec cp "$kept" "$output"
+fi
+"$compiler" $phase "$@" -o "$output"
+# A cache that cannot be written costs only time.
+{ mkdir -p "$cache/kernels" && cp "$output" "$kept.$$" && mv "$kept.$$" "$kept"; } || rm -f "$kept.$$" || true
+find "$cache/kernels" -type f -mtime +14 -delete || true
