@@ -3,11 +3,24 @@
 #include <nng/nng.h>
 #include <pthread.h>
 
+enum { TICK_MS = 1000 };
+
+static nng_aio *ticker; /* lives as long as nng's threads */
+
+/* nng wakes one thread for each callback that is due, and glibc's pthread_cond_signal can lose that
+   wakeup on a busy machine (its bug 25847). The callback then waits for the next one, which never
+   comes in a client that is waiting for this one. So a callback is due every second. */
+static void tick(void *unused)
+{
+    (void)unused;
+    if (nng_aio_result(ticker) == 0)
+        nng_sleep_aio(TICK_MS, ticker);
+}
+
 static void nng_start(void)
 {
-    nng_aio *aio;
-    if (nng_aio_alloc(&aio, NULL, NULL) == 0)
-        nng_aio_free(aio);
+    if (nng_aio_alloc(&ticker, tick, NULL) == 0)
+        nng_sleep_aio(TICK_MS, ticker);
 }
 
 void gm_nng_init(void)

@@ -9,6 +9,7 @@ gm_test(NAME test_wire_session SOURCES test_session.c DEPENDS gm_wire_kit LABELS
 gm_test(NAME test_wire_one_port SOURCES test_one_port.c DEPENDS gm_wire_kit LABELS tsan)
 gm_test(NAME test_wire_proxy SOURCES test_proxy.c DEPENDS gm_wire_kit LABELS tsan)
 gm_test(NAME test_wire_hostile SOURCES test_hostile.c DEPENDS gm_wire_kit LABELS tsan)
+gm_test(NAME test_wire_lost_wakeup SOURCES test_lost_wakeup.c DEPENDS gm_wire_kit)
 
 if(GM_SANITIZE MATCHES "thread")
   target_sources(gm_wire PRIVATE ${CMAKE_CURRENT_SOURCE_DIR}/tsan_nng.c)
