@@ -186,6 +186,37 @@ Test(cuda_order, what_repeats_is_replayed_as_a_graph_and_takes_no_memory)
     chain_fini(&c);
 }
 
+static int refusals;
+
+static unsigned graph_refuse(struct CUgraphExec_st **executable, struct CUgraph_st *graph,
+                             unsigned long long flags)
+{
+    (void)executable, (void)graph, (void)flags;
+    refusals++;
+    return GM_CUDA_ERROR_OUT_OF_MEMORY;
+}
+
+Test(cuda_order, a_graph_that_the_driver_has_no_memory_for_costs_only_speed)
+{
+    struct chain c;
+    chain_init(&c, program_add(N, N));
+    struct gm_buffer *step = buffer_new(c.device, 4 * N * N);
+    struct gm_buffer *sum[2] = {buffer_new(c.device, 4 * N * N), buffer_new(c.device, 4 * N * N)};
+    write_all(c.device, step, 1.0f);
+    for (int i = 0; i < 12; i++) {
+        if (i == 3) /* the even runs have their graph by now */
+            gm_cuda_device_of(c.device)->driver.cuGraphInstantiateWithFlags = graph_refuse;
+        run(&c, sum[i % 2], step, sum[(i + 1) % 2]);
+    }
+    expect(c.device, sum[0], 12.0f);
+    cr_assert_eq(refusals, 1);
+    cr_assert_eq(cuda_counter("graphs"), 5);
+    struct gm_buffer *all[] = {step, sum[0], sum[1]};
+    for (int i = 0; i < 3; i++)
+        c.device->ops->buffer_free(all[i]);
+    chain_fini(&c);
+}
+
 /* More sets of buffers than graphs are kept. */
 Test(cuda_order, a_graph_that_was_dropped_is_made_again)
 {

@@ -71,6 +71,8 @@ static enum gm_status capture(struct gm_cuda_prepared *p, struct CUgraph_st **ou
     return status;
 }
 
+/* A graph takes device memory that no plan counts. Without it the run is only slower, whereas a
+   failed update would lose the state that it writes over. */
 static enum gm_status make(struct gm_cuda_prepared *p, struct gm_cuda_graph *graph,
                            struct gm_error *err)
 {
@@ -79,7 +81,11 @@ static enum gm_status make(struct gm_cuda_prepared *p, struct gm_cuda_graph *gra
     GM_TRY(capture(p, &captured, err));
     unsigned code = device->driver.cuGraphInstantiateWithFlags(&graph->executable, captured, 0);
     (void)device->driver.cuGraphDestroy(captured);
-    return gm_cuda_check(device, code, "cuGraphInstantiateWithFlags", err);
+    if (code != GM_CUDA_SUCCESS)
+        graph->executable = NULL;
+    p->graph_refused = code == GM_CUDA_ERROR_OUT_OF_MEMORY;
+    return p->graph_refused ? GM_OK
+                            : gm_cuda_check(device, code, "cuGraphInstantiateWithFlags", err);
 }
 
 enum gm_status gm_cuda_graphs_run(struct gm_cuda_prepared *p, struct gm_error *err)
@@ -88,10 +94,10 @@ enum gm_status gm_cuda_graphs_run(struct gm_cuda_prepared *p, struct gm_error *e
     struct gm_cuda_graph *graph = find(p);
     bool seen = graph->used != 0;
     graph->used = ++p->run_count;
-    if (!seen)
-        return gm_cuda_enqueue(p, err);
-    if (graph->executable == NULL)
+    if (seen && graph->executable == NULL && !p->graph_refused)
         GM_TRY(make(p, graph, err));
+    if (graph->executable == NULL)
+        return gm_cuda_enqueue(p, err);
     GM_CU_TRY(err, device, cuGraphLaunch, graph->executable, device->compute.stream);
     return GM_OK;
 }

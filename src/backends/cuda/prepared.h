@@ -44,7 +44,7 @@ struct gm_cuda_work {
 struct gm_cuda_graph {
     unsigned long long *addresses;     /* of inputs, then outputs */
     uint64_t used;                     /* number of the run; 0: never */
-    struct CUgraphExec_st *executable; /* NULL: seen once */
+    struct CUgraphExec_st *executable; /* NULL: seen once, or refused */
 };
 
 /* Fused steps of a traced plan are made anew when a tap comes or goes (fuse.h), in the same memory.
@@ -73,6 +73,7 @@ struct gm_cuda_prepared {
     uint32_t patch_count;
     unsigned long long *addresses; /* of this run's inputs, then outputs; 0 where there is none */
     struct gm_cuda_graph graphs[GM_CUDA_GRAPHS];
+    bool graph_refused; /* the driver had no memory for one, and is asked for no more */
     uint64_t run_count;
     struct gm_transfer_progress progress; /* of the run that is being enqueued */
     uint32_t *fault_words;                /* on the host */
