@@ -23,7 +23,7 @@ list(JOIN cuda_code " " cuda_code)
 # NVIDIA's oldest driver for what a major version's compiler makes (docs/reference/install.md).
 set(driver "of CUDA ${cuda_toolkit}")
 if(cuda_toolkit VERSION_LESS 12)
-  set(driver 450)
+  set(driver 470)
 elseif(cuda_toolkit VERSION_LESS 13)
   set(driver 525)
 elseif(cuda_toolkit VERSION_LESS 14)

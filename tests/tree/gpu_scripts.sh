@@ -93,4 +93,12 @@ program_new bin/nvidia-smi 'exit 9'
 program_new build-gpu/src/cli/gradmill 'echo all kernels have passed'
 run_expect 0 'tried through OpenCL' scripts/gpu-check
 called 'cmake -S . -B build-gpu .*-DGM_CUDA=OFF$'
+
+# nvcc 13 no longer compiles for Volta, which OpenCL still serves.
+program_new bin/nvidia-smi 'echo 7.0'
+program_new bin/nvcc 'printf "sm_100\nsm_75\n"'
+program_new build-gpu/src/cli/gradmill ''
+rm -f "$tree/calls"
+run_expect 0 'tried through OpenCL' scripts/gpu-check
+called 'cmake -S . -B build-gpu .*-DGM_CUDA=OFF$'
 echo "both: as described"
