@@ -37,6 +37,10 @@ GM_KERNEL void gm_k_cache_write(gm_u64 count, GM_GLOBAL const float *k, GM_GLOBA
         cache[at] = x;
 }
 
+/* The GPUs' own kernels (groups/cached.h) take so many heads, and so many keys or dimensions. */
+#define GM_CACHED_GROUP_HEADS 8u
+#define GM_CACHED_TILE        64u
+
 /* `scores` is (tokens * heads, keys). */
 #define GM_CACHED_SHAPE                                                                            \
     GM_GLOBAL const float *cache, GM_GLOBAL const gm_u32 *spans, gm_u64 keys, gm_u32 heads,        \

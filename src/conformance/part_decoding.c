@@ -38,6 +38,11 @@ static enum gm_status inputs_draw(struct trial *t, uint64_t seed, struct gm_erro
     t->kv_heads = gm_draw_range(&draw, 1, 2);
     t->heads = t->kv_heads * gm_draw_range(&draw, 1, 3);
     t->head_dim = 8 * gm_draw_range(&draw, 1, 8);
+    if (seed % 4 == 3) { /* more heads and dimensions than a GPU's tile has */
+        t->tokens = t->tokens / 8 + 2;
+        t->heads = t->kv_heads * 9;
+        t->head_dim += 64;
+    }
     t->window = seed % 2 == 0 ? 0 : gm_draw_range(&draw, 1, t->tokens - 1);
     (void)snprintf(t->text, sizeof t->text,
                    "seed %" PRIu64 ", %" PRIu64 " tokens, %" PRIu64 " heads of %" PRIu64

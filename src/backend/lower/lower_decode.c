@@ -1,5 +1,5 @@
 /* The operations of decoding and sampling. */
-#include "backend/lower/lower_rules.h"
+#include "backend/lower/lower_gpu.h"
 
 #include "kernels/decode.cl"
 
@@ -27,20 +27,28 @@ static void shape_append(struct gm_lowering *l, uint64_t head_dim)
     gm_lower_attr_u32(l, GM_CACHED_WINDOW);
 }
 
-void gm_lower_attention_cached(struct gm_lowering *l)
+/* The three kernels, and how many keys or dimensions and heads an item or a group of them takes. */
+struct cached_kernels {
+    enum gm_kernel scores, weights, values;
+    uint64_t tile, heads;
+};
+
+static void cached_lower(struct gm_lowering *l, struct cached_kernels with)
 {
     const uint64_t heads = l->node->attrs[GM_CACHED_HEADS], keys = l->node->attrs[GM_CACHED_KEYS];
     const uint64_t queries = gm_tensor_rows(l->inputs[Q]) * heads;
     const uint64_t head_dim = gm_tensor_cols(l->inputs[Q]) / heads;
     const uint64_t scores = gm_lower_scratch_new(l, queries * keys);
     const uint64_t sums = gm_lower_scratch_new(l, queries);
-    gm_lower_launch(l, GM_KERNEL_cached_scores, keys, queries);
+    const uint64_t sharing = heads / l->node->attrs[GM_CACHED_KV_HEADS];
+    const uint64_t rows = queries / sharing * ((sharing + with.heads - 1) / with.heads);
+    gm_lower_launch(l, with.scores, (keys + with.tile - 1) / with.tile, rows);
     gm_lower_in(l, Q);
     gm_lower_scratch(l, scores);
     shape_append(l, head_dim);
     gm_lower_attr_f32(l, GM_CACHED_SCALE);
 
-    gm_lower_launch(l, GM_KERNEL_cached_weights, queries, 1);
+    gm_lower_launch(l, with.weights, queries, 1);
     gm_lower_in(l, SPANS);
     gm_lower_scratch(l, scores);
     gm_lower_scratch(l, sums);
@@ -48,11 +56,34 @@ void gm_lower_attention_cached(struct gm_lowering *l)
     gm_lower_attr_u32(l, GM_CACHED_HEADS);
     gm_lower_attr_u32(l, GM_CACHED_WINDOW);
 
-    gm_lower_launch(l, GM_KERNEL_cached_values, head_dim, queries);
+    gm_lower_launch(l, with.values, (head_dim + with.tile - 1) / with.tile, rows);
     gm_lower_scratch(l, scores);
     gm_lower_scratch(l, sums);
     gm_lower_out(l, 0);
     shape_append(l, head_dim);
+}
+
+void gm_lower_attention_cached(struct gm_lowering *l)
+{
+    cached_lower(l, (struct cached_kernels){GM_KERNEL_cached_scores, GM_KERNEL_cached_weights,
+                                            GM_KERNEL_cached_values, 1, 1});
+}
+
+/* Tensor cores get the cache in pieces of 16 bytes. */
+bool gm_lower_gpu_attention_cached(const struct gm_tuning *tuning, struct gm_lowering *l)
+{
+    const uint64_t head_dim = gm_tensor_cols(l->inputs[Q]) / l->node->attrs[GM_CACHED_HEADS];
+    const bool tensor = l->node->tc != 0;
+    (void)tuning;
+    if (head_dim > GM_DOT_SEGMENT || (tensor && head_dim % 8 != 0) ||
+        l->node->attrs[GM_CACHED_KEYS] > (uint64_t)GM_SUM_BLOCK * GM_SUM_BLOCK)
+        return false;
+    cached_lower(l, (struct cached_kernels){
+                        tensor ? GM_KERNEL_tensor_cached_scores : GM_KERNEL_cached_tile_scores,
+                        GM_KERNEL_cached_weights_lanes,
+                        tensor ? GM_KERNEL_tensor_cached_values : GM_KERNEL_cached_tile_values,
+                        GM_CACHED_TILE, GM_CACHED_GROUP_HEADS});
+    return true;
 }
 
 void gm_lower_sample(struct gm_lowering *l)

@@ -21,6 +21,7 @@ gm_lower_gpu_rule gm_lower_gpu_rmsnorm;
 gm_lower_gpu_rule gm_lower_gpu_norm_grad_x;
 gm_lower_gpu_rule gm_lower_gpu_attention;
 gm_lower_gpu_rule gm_lower_gpu_attention_grad;
+gm_lower_gpu_rule gm_lower_gpu_attention_cached; /* on tensor cores too */
 gm_lower_gpu_rule gm_lower_gpu_cross_entropy;
 gm_lower_gpu_rule gm_lower_gpu_cross_entropy_grad;
 gm_lower_gpu_rule gm_lower_gpu_embedding_grad;

@@ -99,10 +99,12 @@ static enum gm_status program_build(struct gm_program **out, struct gm_error *er
             inputs[k] =
                 gm_builder_input(builder, GM_SOURCE_TENSOR, name, input_desc(&answer->inputs[k]));
         }
-        /* A builder takes no operation of op_plan.def, so another one holds its place. */
-        const enum gm_op op = gm_op_find(answer->op)->planned ? GM_OP_RELU : answer->op;
-        gm_value first = gm_builder_node(builder, op, input_count(answer), inputs, answer->attrs,
-                                         answer->dim_count, answer->dims);
+        const gm_value first =
+            gm_op_find(answer->op)->planned
+                ? gm_builder_planned(builder, answer->op, input_count(answer), inputs,
+                                     answer->attrs, input_desc(&answer->inputs[0]))
+                : gm_builder_node(builder, answer->op, input_count(answer), inputs, answer->attrs,
+                                  answer->dim_count, answer->dims);
         for (uint32_t j = 0; j < gm_op_find(answer->op)->output_count; j++) {
             snprintf(name, sizeof name, "%" PRIu32 ".%" PRIu32, i, j);
             gm_builder_output(builder, name, first + j);
@@ -111,10 +113,8 @@ static enum gm_status program_build(struct gm_program **out, struct gm_error *er
     GM_TRY(gm_builder_finish(builder, out, err));
     for (uint32_t i = 0; i < gm_selftest_answer_count; i++) {
         struct gm_node *node = &(*out)->nodes[i];
-        node->op = gm_selftest_answers[i].op;
         node->tc = gm_selftest_answers[i].tc;
         node->int8 = gm_selftest_answers[i].int8;
-        memcpy(node->attrs, gm_selftest_answers[i].attrs, sizeof node->attrs);
     }
     return GM_OK;
 }

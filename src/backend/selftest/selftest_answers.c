@@ -20,6 +20,13 @@ enum {
         .rank = 1, .dims = {n}, .limit = below                                                     \
     }
 
+/* Three tokens with two heads of 24, whose spans are any words below 90. */
+#define CACHED(type)                                                                               \
+    .op = GM_OP_ATTENTION_CACHED, .attrs = {2, 1, ONE, 0, 90},                                     \
+    .inputs = {{.rank = 3, .dims = {3, 1, 48}, .span = 2, .centre = 126},                          \
+               {.rank = 2, .dims = {180, 48}, .span = 2, .centre = 126, .weights = (type)},        \
+               INDICES(12, 90)}
+
 /* One row by weights, over more than one tile and segment of the kernels for generation. */
 #define ROW_BY(type, k, rows, cols)                                                                \
     .op = GM_OP_MATMUL, .attrs = {0, (k) == (cols), 0},                                            \
@@ -198,6 +205,15 @@ const struct gm_selftest_answer gm_selftest_answers[] = {
      .inputs = {{.rank = 2, .dims = {9, 300}, .span = 6, .centre = 66},
                 {.rank = 2, .dims = {300, 20}, .span = 6, .centre = 66}},
      .int8 = true},
+    {.name = "decoding", .expected = UINT64_C(0xf7f4b94b65a489ae), CACHED(0)},
+    {.name = "decoding under tensor24/2",
+     .expected = UINT64_C(0xe021bf922192fca0),
+     CACHED(GM_DTYPE_BF16),
+     .tc = GM_TC_24},
+    {.name = "decoding under tensor25/2",
+     .expected = UINT64_C(0xa0e751d2ad47e426),
+     CACHED(GM_DTYPE_BF16),
+     .tc = GM_TC_25},
 };
 
 const uint32_t gm_selftest_answer_count = sizeof gm_selftest_answers / sizeof *gm_selftest_answers;

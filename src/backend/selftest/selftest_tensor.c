@@ -6,6 +6,7 @@
 
 #include "backend/selftest/selftest_trial.h"
 #include "backend/selftest/tc_vectors.h"
+#include "kernels/num/span.h"
 #include "trust/random.h"
 
 /* Sizes for which lower_gpu_tensor.c chooses another kernel, or the same in another way. */
@@ -75,6 +76,7 @@ enum {
     CASE_ROPE,
     CASE_NF4,
     CASE_EXPERTS,
+    CASE_CACHED,
     CASE_COPIES,
     CASE_LARGE_TILES = CASE_COPIES + COPY_COUNT,
     CASE_COUNT,
@@ -219,6 +221,22 @@ static void attention_add(struct gm_trial *t, const struct attention *a)
         t, gm_builder_node(t->builder, GM_OP_ATTENTION_GRAD, 7 + a->first, in, attrs, 0, NULL), 3);
 }
 
+/* Word i of the spans is drawn up to i, and a row of the cache is the sum of two words at most. */
+static void cached_add(struct gm_trial *t)
+{
+    enum { TOKENS = 28, KEYS = TOKENS * GM_SPAN_WORDS, HEADS = 2, HEAD_DIM = 72, WINDOW = 50 };
+    const struct gm_tensor_desc q =
+        gm_tensor_desc_make(GM_DTYPE_F32, 3, (uint64_t[]){TOKENS, 1, HEADS * HEAD_DIM});
+    const struct gm_tensor_desc cache =
+        gm_tensor_desc_make(GM_DTYPE_BF16, 2, (uint64_t[]){2 * KEYS, 2 * HEAD_DIM});
+    const uint64_t attrs[GM_OP_ATTRS_MAX] = {HEADS, 1, gm_attr_from_f32(0.125f), WINDOW, KEYS};
+    gm_value in[3];
+    in[0] = gm_trial_typed(t, q, 0, GM_TRIAL_MODERATE);
+    in[1] = gm_trial_typed(t, cache, 0, GM_TRIAL_MODERATE);
+    in[2] = first_add(t, KEYS);
+    gm_trial_outputs(t, gm_builder_planned(t->builder, GM_OP_ATTENTION_CACHED, 3, in, attrs, q), 1);
+}
+
 static void convolution_add(struct gm_trial *t, const struct convolution *c)
 {
     enum { IMAGES = 2, CHANNELS = 5, RESULTS = 20, WINDOW = 3 };
@@ -258,6 +276,8 @@ static void case_add(struct gm_trial *t, uint32_t index, uint64_t units)
         nf4_add(t);
     else if (index == CASE_EXPERTS)
         gm_trial_experts_add(t);
+    else if (index == CASE_CACHED)
+        cached_add(t);
     else if (index < CASE_LARGE_TILES)
         attention_copy_add(t, index - CASE_COPIES < 3 ? 64 * (index - CASE_COPIES + 1) : 288);
     else

@@ -119,8 +119,6 @@ void gm_cpu_launch_all(const struct gm_cpu_call *call)
 static const struct gm_cpu_fast *fast_way(const struct gm_cpu_call *call)
 {
     const struct gm_cpu_fast *fast = call->ops->fast;
-    if (call->node->op == GM_OP_ATTENTION_CACHED && call->node->tc != 0)
-        return NULL; /* the faster way knows only the dot rule */
     return fast == NULL || fast[call->node->op].run == NULL ? NULL : &fast[call->node->op];
 }
 

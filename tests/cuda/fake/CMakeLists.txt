@@ -15,7 +15,7 @@ foreach(text backends/cuda/kernels/bf16.cl backends/cuda/kernels/attention.cu ba
     backends/cuda/kernels/tensor.cu backends/cuda/kernels/tensor_conv.cu backends/cuda/kernels/tensor_attention.cu
     backends/cuda/kernels/tensor_attention_grad.cu backends/cuda/kernels/tensor_map.cu backends/cuda/kernels/tensor_norm.cu
     backends/cuda/kernels/tensor_weights.cu backends/cuda/kernels/tensor_int8.cu backends/cuda/kernels/tensor_thin.cu
-    backends/cuda/kernels/tensor_experts.cu backends/cuda/kernels/tensor_warpgroups.cu)
+    backends/cuda/kernels/tensor_experts.cu backends/cuda/kernels/tensor_warpgroups.cu backends/cuda/kernels/tensor_cached.cu)
   string(APPEND GM_FAKE_INCLUDES "#include \"${text}\"\n")
 endforeach()
 configure_file(kernels.cpp.in ${CMAKE_CURRENT_BINARY_DIR}/kernels.cpp @ONLY)

@@ -3,6 +3,7 @@
    keys, which are then read and transposed once. */
 #include <string.h>
 
+#include "backend/tc_tile.h"
 #include "backends/cpu/level/level_matvec.h"
 #include "backends/cpu/level/level_rows.h"
 #include "base/size.h"
@@ -19,7 +20,7 @@ struct job {
     size_t t_count, heads, kv_heads, head_dim;
     size_t item_heads;
     size_t width; /* scores of one head, at most */
-    size_t step;  /* floats from one key or value to the next */
+    size_t step;  /* elements from one key or value to the next */
 };
 
 /* One head's keys or values, in two runs of rows. */
@@ -132,6 +133,95 @@ static void next_item(void *ctx, size_t item_index, size_t thread_index)
                  values, from, end, thread_index);
 }
 
+/* ---- under a tensor profile, whose cache holds bf16 ---- */
+
+/* One head's keys or values, as the right operand of the item's heads. */
+struct operand {
+    const uint16_t *cache;
+    const struct gm_span *span;
+    bool keys; /* dimensions are its terms and keys its columns; for values it is the reverse */
+};
+
+/* CHUNK terms by GM_TC_COLUMNS columns, with zeros for what is hidden or beyond the head. */
+static void panel_read(const struct job *job, const struct operand *b, size_t term, size_t column,
+                       float panel[CHUNK][GM_TC_COLUMNS])
+{
+    const size_t first = b->keys ? column : term, dim = b->keys ? term : column;
+    const size_t end = gm_size_min(first + (b->keys ? GM_TC_COLUMNS : CHUNK), b->span->end);
+    const size_t dims = gm_size_min(b->keys ? CHUNK : GM_TC_COLUMNS, job->head_dim - dim);
+    memset(panel, 0, CHUNK * sizeof *panel);
+    for (size_t key = gm_size_max(first, b->span->first); key < end; key++) {
+        const uint16_t *row = b->cache + gm_span_row(b->span, (uint32_t)key) * job->step + dim;
+        for (size_t d = 0; b->keys && d < dims; d++)
+            panel[d][key - first] = gm_bits_f32((uint32_t)row[d] << 16);
+        for (size_t d = 0; !b->keys && d < dims; d++)
+            panel[key - first][d] = gm_bits_f32((uint32_t)row[d] << 16);
+    }
+}
+
+/* Queries times keys, or weights times values: GM_TC_COLUMNS columns for each of the item's heads.
+ */
+static void columns_multiply(const struct job *job, const float *a, const struct operand *b,
+                             size_t column, float totals[GM_TC_ROWS][GM_TC_COLUMNS])
+{
+    const size_t end = b->keys ? job->head_dim : b->span->end;
+    float panel[CHUNK][GM_TC_COLUMNS];
+    struct gm_tc_tile tile = {.a_row_stride = b->keys ? job->head_dim : job->width,
+                              .a_k_stride = 1,
+                              .b = &panel[0][0],
+                              .b_k_stride = GM_TC_COLUMNS,
+                              .panels = 1,
+                              .rows = job->item_heads,
+                              .tc = job->call->node->tc};
+    memset(totals, 0, job->item_heads * sizeof *totals);
+    for (size_t term = b->keys ? 0 : b->span->first / CHUNK * CHUNK; term < end;) {
+        float chains[GM_TC_ROWS][GM_TC_COLUMNS] = {{0}};
+        do {
+            panel_read(job, b, term, column, panel);
+            tile.a = a + term;
+            tile.k_count = gm_size_min(CHUNK, end - term);
+            gm_tc_tile_run(&tile, chains);
+            term += CHUNK;
+        } while (term < end && term % GM_DOT_SEGMENT != 0);
+        for (size_t head = 0; head < job->item_heads; head++) {
+            for (size_t j = 0; j < GM_TC_COLUMNS; j++)
+                totals[head][j] += chains[head][j];
+        }
+    }
+}
+
+static void heads_attend_tc(const struct job *job, size_t plane, const struct gm_span *span,
+                            size_t thread_index)
+{
+    const struct gm_cpu_call *call = job->call;
+    const struct operand keys = {
+        (const uint16_t *)call->in[CACHE] + kv_column(job, plane % job->heads), span, true};
+    const struct operand values = {keys.cache + job->step / 2, span, false};
+    const float scale = gm_attr_to_f32(call->node->attrs[GM_CACHED_SCALE]);
+    float *scores = (float *)(void *)call->scratch + thread_index * job->item_heads * job->width;
+    float *o = (float *)call->out[0] + plane * job->head_dim;
+    float totals[GM_TC_ROWS][GM_TC_COLUMNS], sums[GM_TC_ROWS];
+    for (size_t key = span->first; key < span->end; key += GM_TC_COLUMNS) {
+        columns_multiply(job, (const float *)call->in[Q] + plane * job->head_dim, &keys, key,
+                         totals);
+        for (size_t head = 0; head < job->item_heads; head++)
+            memcpy(scores + head * job->width + key, totals[head],
+                   gm_size_min(GM_TC_COLUMNS, span->end - key) * sizeof(float));
+    }
+    for (size_t head = 0; head < job->item_heads; head++)
+        sums[head] = weights_make(scores + head * job->width, span->first, span->end, scale);
+    for (size_t dim = 0; dim < job->head_dim; dim += GM_TC_COLUMNS) {
+        columns_multiply(job, scores, &values, dim, totals);
+        for (size_t head = 0; head < job->item_heads; head++) {
+            for (size_t j = 0; j < GM_TC_COLUMNS && dim + j < job->head_dim; j++)
+                o[head * job->head_dim + dim + j] =
+                    gm_f32_canonical(GM_DIV(totals[head][j], sums[head]));
+        }
+    }
+}
+
+/* ---- the operation ---- */
+
 static void cached_item(void *ctx, size_t item_index, size_t thread_index)
 {
     const struct job *job = ctx;
@@ -142,6 +232,10 @@ static void cached_item(void *ctx, size_t item_index, size_t thread_index)
     if (span.end == 0) {
         memset((float *)call->out[0] + plane * job->head_dim, 0,
                job->item_heads * job->head_dim * sizeof(float));
+        return;
+    }
+    if (call->node->tc != 0) {
+        heads_attend_tc(job, plane, &span, thread_index);
         return;
     }
     const float *first = (const float *)call->in[CACHE] + kv_column(job, plane % job->heads);
@@ -156,7 +250,7 @@ static size_t item_heads(const struct gm_cpu_call *call)
 {
     const size_t heads = (size_t)call->node->attrs[0], group = heads / (size_t)call->node->attrs[1];
     const size_t all = heads * (size_t)gm_tensor_rows(call->inputs[Q]);
-    size_t count = gm_size_min(group, GM_MATVEC_VECTORS_MAX);
+    size_t count = gm_size_min(group, call->node->tc != 0 ? GM_TC_ROWS : GM_MATVEC_VECTORS_MAX);
     while (count > 1 && (group % count != 0 || all / count < gm_pool_thread_count(call->pool)))
         count--;
     return gm_size_max(count, 1);
@@ -174,7 +268,7 @@ static struct job job_of(const struct gm_cpu_call *call)
                         .item_heads = item_heads(call),
                         .width = (size_t)(cached ? call->node->attrs[GM_CACHED_KEYS]
                                                  : call->inputs[PAST_K]->dims[1] + q->dims[1]),
-                        .step = (size_t)gm_tensor_cols(call->inputs[cached ? CACHE : K])};
+                        .step = (size_t)(q->dims[2] / call->node->attrs[0] * call->node->attrs[1]) * (cached ? 2 : 1)};
 }
 
 size_t GM_LEVEL(gm_cpu_attention_next_scratch)(const struct gm_cpu_call *call)

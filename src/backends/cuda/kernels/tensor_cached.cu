@@ -1,0 +1,138 @@
+/* Attention over a KV cache in bf16, on tensor cores (kernels/groups/cached.h).
+
+   A group's few heads would leave most of the 16 rows of mma.m16n8k16 empty. So both products are
+   transposed: the cache supplies the rows, and the heads are the 8 columns. That changes no bit,
+   since a product's factors commute. Tiles of 64 keys by 64 dimensions reach shared memory by
+   cp.async with double buffering, and each of the four warps computes 16 rows.
+
+   Tiles begin at multiples of 64 keys whatever the window, because a sum's steps must be
+   those of training. What is hidden or beyond a head's end is loaded as zero, in both operands. */
+#include "backends/cuda/kernels/mma.h"
+#include "kernels/groups/cached.h"
+
+enum { GM_KV_STEPS = GM_CACHED_TILE / 16 };
+
+/* Four words of padding put the eight rows of an ldmatrix into different banks. */
+typedef gm_u32 gm_kv_tile[GM_CACHED_TILE][GM_CACHED_TILE / 2 + 4];
+
+/* Starts to copy the tile at (`key`, `dim`) of the keys, or of the values. */
+GM_FN void gm_kv_fetch(gm_kv_tile tile, const gm_cached_group &group, const unsigned short *from,
+                       gm_u32 key, gm_u32 dim, gm_u32 head_dim)
+{
+    const gm_u32 piece = threadIdx.x % 8;
+    GM_UNROLL
+    for (gm_u32 i = 0; i < GM_KV_STEPS; i++) {
+        const gm_u32 row = 16 * i + threadIdx.x / 8;
+        const bool there = dim + 8 * piece < head_dim && gm_cached_sees(&group, key + row, 1);
+        gm_copy_16(&tile[row][4 * piece],
+                   there ? from + gm_cached_key_at(&group, key + row) + dim + 8 * piece : from,
+                   there);
+    }
+}
+
+/* Loads a tile's right operands: 64 terms from `first` on, of which [begin, end) exist, for the
+   lane's head. Each head has a row of `pitch` numbers. */
+GM_FN void gm_kv_heads(gm_u32 b[2 * GM_KV_STEPS], const gm_cached_group &group, const float *rows,
+                       gm_u64 pitch, gm_u32 first, gm_u32 begin, gm_u32 end)
+{
+    const gm_u32 head = threadIdx.x % 32 / 4, count = head < group.head_count ? end - begin : 0;
+    const gm_u64 row = (group.query + head) * pitch;
+    GM_UNROLL
+    for (gm_u32 i = 0; i < 2 * GM_KV_STEPS; i++) {
+        const gm_u32 term = first + 8 * i + 2 * (threadIdx.x % 4);
+        b[i] = gm_bf16_pair(term - begin < count ? rows[row + term] : 0.0f,
+                            term + 1 - begin < count ? rows[row + term + 1] : 0.0f);
+    }
+}
+
+/* The row in the tile, and the head, of element i of a lane's accumulator. */
+GM_FN gm_u32 gm_kv_row(gm_u32 i)
+{
+    return threadIdx.x / 32 * 16 + threadIdx.x % 32 / 4 + i / 2 * 8;
+}
+
+GM_FN gm_u32 gm_kv_head(gm_u32 i)
+{
+    return threadIdx.x % 4 * 2 + i % 2;
+}
+
+/* A head is at most one segment of the dot rule. Group: (tile of keys, gm_cached_group). */
+GM_GROUP_KERNEL(128)
+void gm_k_tensor_cached_scores(const float *q, float *scores, GM_CACHED_SHAPE,
+                               float scale GM_GROUP_PARAMS)
+{
+    GM_LOCAL GM_ALIGNED16 gm_kv_tile tiles[2];
+    const gm_cached_group group =
+        gm_cached_group_of(GM_GROUP(1), spans, heads, kv_heads, head_dim, window);
+    const unsigned short *k = reinterpret_cast<const unsigned short *>(cache);
+    const gm_u32 first = blockIdx.x * GM_CACHED_TILE;
+    const gm_u32 warp = threadIdx.x / 32, lane = threadIdx.x % 32;
+    float chain[4] = {};
+    if (!gm_cached_sees(&group, first, GM_CACHED_TILE))
+        return;
+    gm_kv_fetch(tiles[0], group, k, first, 0, head_dim);
+    for (gm_u32 dim = 0, turn = 0; dim < head_dim; dim += GM_CACHED_TILE, turn ^= 1) {
+        gm_u32 a[4], b[2 * GM_KV_STEPS];
+        gm_kv_heads(b, group, q, head_dim, dim, 0, head_dim);
+        gm_copies_await();
+        __syncthreads();
+        if (dim + GM_CACHED_TILE < head_dim)
+            gm_kv_fetch(tiles[turn ^ 1], group, k, first, dim + GM_CACHED_TILE, head_dim);
+        GM_UNROLL
+        for (gm_u32 step = 0; step < GM_KV_STEPS; step++) {
+            gm_matrices(a, &tiles[turn][16 * warp + lane % 16][8 * step + lane / 16 * 4]);
+            gm_mma(chain, a, b[2 * step], b[2 * step + 1]);
+        }
+    }
+    GM_UNROLL
+    for (gm_u32 i = 0; i < 4; i++) {
+        const gm_u32 key = first + gm_kv_row(i);
+        if (gm_kv_head(i) < group.head_count && gm_cached_sees(&group, key, 1))
+            scores[(group.query + gm_kv_head(i)) * keys + key] = (0.0f + chain[i]) * scale;
+    }
+}
+
+/* Group: (64 dimensions, gm_cached_group). */
+GM_GROUP_KERNEL(128)
+void gm_k_tensor_cached_values(const float *weights, const float *sums, float *o,
+                               GM_CACHED_SHAPE GM_GROUP_PARAMS)
+{
+    GM_LOCAL GM_ALIGNED16 gm_kv_tile tiles[2];
+    const gm_cached_group group =
+        gm_cached_group_of(GM_GROUP(1), spans, heads, kv_heads, head_dim, window);
+    const unsigned short *v = reinterpret_cast<const unsigned short *>(cache) + group.cols;
+    const gm_u32 begin = group.span.first / GM_CACHED_TILE * GM_CACHED_TILE, end = group.span.end;
+    const gm_u32 dim = blockIdx.x * GM_CACHED_TILE;
+    const gm_u32 warp = threadIdx.x / 32, lane = threadIdx.x % 32;
+    float total[4] = {}, chain[4] = {};
+    if (begin < end)
+        gm_kv_fetch(tiles[0], group, v, begin, dim, head_dim);
+    for (gm_u32 first = begin, turn = 0; first < end; first += GM_CACHED_TILE, turn ^= 1) {
+        gm_u32 a[4], b[2 * GM_KV_STEPS];
+        gm_kv_heads(b, group, weights, keys, first, group.span.first, end);
+        gm_copies_await();
+        __syncthreads();
+        if (first + GM_CACHED_TILE < end)
+            gm_kv_fetch(tiles[turn ^ 1], group, v, first + GM_CACHED_TILE, dim, head_dim);
+        if (first % GM_DOT_SEGMENT == 0) {
+            GM_UNROLL
+            for (gm_u32 i = 0; i < 4; i++) {
+                total[i] += chain[i];
+                chain[i] = 0.0f;
+            }
+        }
+        GM_UNROLL
+        for (gm_u32 step = 0; step < GM_KV_STEPS; step++) {
+            const gm_u32 key = 16 * step + lane / 16 * 8 + lane % 8;
+            gm_matrices_turned(a, &tiles[turn][key][8 * warp + lane / 8 % 2 * 4]);
+            gm_mma(chain, a, b[2 * step], b[2 * step + 1]);
+        }
+    }
+    GM_UNROLL
+    for (gm_u32 i = 0; i < 4; i++) {
+        const gm_u64 query = group.query + gm_kv_head(i);
+        if (gm_kv_head(i) < group.head_count && dim + gm_kv_row(i) < head_dim)
+            o[query * head_dim + dim + gm_kv_row(i)] =
+                gm_cached_result(&group, total[i] + chain[i], sums[query]);
+    }
+}
