@@ -11,7 +11,7 @@ static const double GB = 1e9;
 static int row_print(const struct gm_program *program, const char *name, double device_gb,
                      double host_gb)
 {
-    const struct gm_plan_limits limits = {(uint64_t)(device_gb * GB), (uint64_t)(host_gb * GB)};
+    const struct gm_plan_limits limits = {(uint64_t)(device_gb * GB), (uint64_t)(host_gb * GB), 0};
     struct gm_plan *plan;
     const clock_t start = clock();
     if (gm_plan_nearest(program, GM_TRACE_ROOTS, limits, &plan, NULL) != GM_OK)

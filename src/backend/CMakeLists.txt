@@ -6,7 +6,7 @@ foreach(level ${GM_CPU_LEVELS})
 endforeach()
 
 gm_library(NAME gm_backend FOLDER backend
-  SOURCES exec.c fusion.c select.c share.c steps.c tap.c transfers.c tuning.c
+  SOURCES exec.c exec_plan.c fusion.c select.c share.c steps.c tap.c transfers.c tuning.c workspace.c
     lower/lower.c lower/lower_attention.c lower/lower_bands.c lower/lower_decode.c lower/lower_delta.c
     lower/lower_elementwise.c lower/lower_experts.c lower/lower_gpu.c lower/lower_gpu_attention.c
     lower/lower_gpu_conv.c lower/lower_gpu_delta.c lower/lower_gpu_map.c lower/lower_gpu_matmul.c

@@ -15,7 +15,7 @@
 #include "core/plan.h"
 #include "core/profile.h"
 
-enum { GM_BACKEND_ABI = 7, GM_DEVICES_MAX = 64, GM_DEVICE_REASON_SIZE = 256 };
+enum { GM_BACKEND_ABI = 8, GM_DEVICES_MAX = 64, GM_DEVICE_REASON_SIZE = 256, GM_GRAPH_PART = 32 };
 
 /* What the owner allows. Zero means: the device's own default, within the affinity mask and the
    cgroup's limits. */
@@ -99,6 +99,14 @@ struct gm_device {
     bool has_warpgroups;
     enum gm_int8_way int8_most;
     const char *compiler; /* of its kernels, where that is not the driver; else NULL */
+    /* A device that records runs as graphs takes this much memory for each launch in one. Graphs
+       use what is left of the memory limit, up to a GM_GRAPH_PART of it. 0: it has no graphs. */
+    uint32_t graph_node_bytes;
+    /* Totals for the report. `bytes` is how far the driver's free memory fell when they were made.
+     */
+    struct gm_graph_counts {
+        uint64_t nodes, bytes, replays;
+    } graphs;
     /* The names of the kernels that it may launch, and then NULL. A CPU has no such function. */
     const char *(*kernel_at)(const struct gm_device *device, uint32_t index);
 };
@@ -158,6 +166,11 @@ struct gm_device_ops { /* every pointer is mandatory; the registry asserts them 
        host_memory_bytes alone. It serves wherever a buffer does, at the speed of the bus. */
     enum gm_status (*host_buffer_new)(struct gm_device *device, uint64_t size_bytes,
                                       struct gm_buffer **out, struct gm_error *err);
+    /* A buffer that is a part of another, from a multiple of GM_PLAN_ALIGN_BYTES on. It takes no
+       memory, and is freed first. Accesses through the one are not ordered against those through
+       the other, so a `wait` must lie between them. */
+    enum gm_status (*view_new)(struct gm_buffer *whole, uint64_t offset_bytes, uint64_t size_bytes,
+                               struct gm_buffer **out, struct gm_error *err);
     void (*buffer_free)(struct gm_buffer *buffer); /* NULL is allowed */
     /* Host to device and back, in order with run; both return when the host bytes are free to use.
      */
@@ -165,8 +178,9 @@ struct gm_device_ops { /* every pointer is mandatory; the registry asserts them 
                             uint64_t size_bytes, struct gm_error *err);
     enum gm_status (*read)(struct gm_buffer *source, uint64_t offset_bytes, void *target,
                            uint64_t size_bytes, struct gm_error *err);
-    enum gm_status (*copy)(struct gm_buffer *target, struct gm_buffer *source, uint64_t size_bytes,
-                           struct gm_error *err);
+    /* Copies the beginning of `source` to an offset in `target`. */
+    enum gm_status (*copy)(struct gm_buffer *target, uint64_t offset_bytes,
+                           struct gm_buffer *source, uint64_t size_bytes, struct gm_error *err);
     /* Whether every f32 in each of these buffers of one device, at least one, is finite. Blocks,
        once for all. */
     enum gm_status (*finite)(struct gm_buffer *const *buffers, uint32_t count, bool *finite,
@@ -177,13 +191,18 @@ struct gm_device_ops { /* every pointer is mandatory; the registry asserts them 
 
     /* Whether the operation runs here. */
     bool (*supports)(const struct gm_device *device, const struct gm_node *node);
-    /* The plan must outlive what is prepared. */
+    /* The arena and scratch memory lie at the beginning of `workspace`, unless that is NULL or too
+       small. Programs can share a workspace if a `wait` lies between their runs. Plan and workspace
+       must outlive what is prepared. */
     enum gm_status (*prepare)(struct gm_device *device, const struct gm_plan *plan,
-                              enum gm_profile profile, struct gm_prepared **out,
-                              struct gm_error *err);
+                              enum gm_profile profile, struct gm_buffer *workspace,
+                              struct gm_prepared **out, struct gm_error *err);
     void (*prepared_free)(struct gm_prepared *prepared); /* NULL is allowed */
     /* Bytes prepare takes besides the plan's arena. */
     uint64_t (*overhead_bytes)(const struct gm_device *device, const struct gm_plan *plan,
+                               enum gm_profile profile);
+    /* The part of that overhead which never lies in a workspace. */
+    uint64_t (*unshared_bytes)(const struct gm_device *device, const struct gm_plan *plan,
                                enum gm_profile profile);
     /* One iteration: inputs[i] for every program input, outputs[j] for every output whose value has
        GM_PLACE_OUTPUT with that index (others may be NULL). May return before the work is done. */

@@ -12,7 +12,8 @@ struct gm_exec {
     const struct gm_program *program; /* the task's */
     enum gm_profile profile;
     struct gm_plan *plan;
-    struct gm_prepared *prepared;
+    struct gm_prepared *prepared; /* NULL: it has nothing on the device */
+    struct gm_workspace_user user;
     struct gm_exec_memory memory;
     struct gm_buffer **made;    /* per input: those that exec fills, else NULL */
     struct gm_buffer **shadows; /* per output: the second buffer of a carried one, else NULL */
@@ -114,118 +115,64 @@ static enum gm_status make_places(struct gm_exec *exec, struct gm_error *err)
     return GM_OK;
 }
 
-static struct gm_exec_memory memory_of(const struct gm_device *device, const struct gm_plan *plan,
-                                       enum gm_profile profile)
-{
-    const struct gm_program *program = plan->task;
-    struct gm_exec_memory memory = {
-        .arena_bytes = plan->arena_bytes,
-        .input_bytes = plan->input_bytes,
-        .output_bytes = plan->output_bytes,
-        .overhead_bytes = device->ops->overhead_bytes(device, plan, profile),
-        .host_bytes = plan->host_bytes,
-        .recompute_flops = plan->recompute_flops,
-    };
-    for (uint32_t c = 0; c < program->carry_count; c++) /* these have a second buffer */
-        memory.overhead_bytes += output_bytes(program, program->carries[c].output);
-    return memory;
-}
-
-/* The overhead depends on the plan, if only a little: it is taken off the limit until both fit. */
-static enum gm_status plan_fit(const struct gm_device *device, const struct gm_program *program,
-                               enum gm_profile profile, enum gm_trace trace,
-                               struct gm_plan_limits limits, uint64_t spare_bytes,
-                               struct gm_plan **out, struct gm_exec_memory *memory,
-                               struct gm_error *err)
-{
-    enum { ROUNDS_MAX = 4 };
-    const uint64_t limit_bytes = limits.device_bytes;
-    for (uint32_t round = 1;; round++) {
-        const enum gm_status status = gm_plan_nearest(program, trace, limits, out, err);
-        if (status != GM_OK)
-            return status;
-        (*out)->spare_bytes = spare_bytes;
-        *memory = memory_of(device, *out, profile);
-        if (gm_exec_device_bytes(*memory) <= limit_bytes ||
-            gm_plan_device_bytes(*out) > limits.device_bytes)
-            return GM_OK;
-        gm_plan_free(*out);
-        limits.device_bytes = round < ROUNDS_MAX && memory->overhead_bytes < limit_bytes
-                                  ? limit_bytes - memory->overhead_bytes
-                                  : 0;
-    }
-}
-
-/* Fused launches save a fifth of a step's time or more, and may need more memory than the plan's
-   own layout. That is worth recomputing a little more, but no transfers to the host. */
-static enum gm_status plan_choose(const struct gm_device *device, const struct gm_program *program,
-                                  enum gm_profile profile, enum gm_trace trace,
-                                  struct gm_plan_limits limits, struct gm_plan **out,
-                                  struct gm_exec_memory *memory, struct gm_error *err)
-{
-    enum { RECOMPUTE_PART = 10 };
-    const bool fuses = gm_profile_is_tensor(device->native) ||
-                       (device->int8 == GM_INT8_MMA && program->profile == GM_PROFILE_INT8);
-    const uint64_t spare_bytes = fuses ? limits.device_bytes / 8 : 0;
-    GM_TRY(plan_fit(device, program, profile, trace, limits, spare_bytes, out, memory, err));
-    const bool fits =
-        gm_exec_device_bytes(*memory) <= limits.device_bytes && memory->host_bytes == 0;
-    if (spare_bytes == 0 || (fits && memory->recompute_flops == 0))
-        return GM_OK;
-    struct gm_plan *tight = NULL;
-    struct gm_exec_memory other;
-    if (plan_fit(device, program, profile, trace, limits, 0, &tight, &other, NULL) != GM_OK)
-        return GM_OK;
-    const bool keep =
-        fits && memory->recompute_flops <=
-                    other.recompute_flops + gm_program_operations(program) / RECOMPUTE_PART;
-    gm_plan_free(keep ? tight : *out);
-    if (!keep) {
-        *out = tight;
-        *memory = other;
-    }
-    return GM_OK;
-}
-
-/* Plans with host memory are not fused, which in a small job can cost more memory than it saves. */
-enum gm_status gm_exec_plan(const struct gm_device *device, const struct gm_program *program,
-                            enum gm_profile profile, enum gm_trace trace, uint64_t limit_bytes,
-                            struct gm_plan **out, struct gm_exec_memory *memory,
-                            struct gm_error *err)
-{
-    struct gm_device_info info;
-    device->ops->info(device, &info);
-    struct gm_plan_limits limits = {limit_bytes, info.host_memory_bytes};
-    GM_TRY(plan_choose(device, program, profile, trace, limits, out, memory, err));
-    if (gm_exec_device_bytes(*memory) <= limit_bytes || memory->host_bytes == 0)
-        return GM_OK;
-    struct gm_plan *alone = NULL;
-    struct gm_exec_memory other;
-    limits.host_bytes = 0;
-    if (plan_choose(device, program, profile, trace, limits, &alone, &other, NULL) != GM_OK)
-        return GM_OK;
-    const bool keep = gm_exec_device_bytes(*memory) <= gm_exec_device_bytes(other);
-    gm_plan_free(keep ? alone : *out);
-    if (!keep) {
-        *out = alone;
-        *memory = other;
-    }
-    return GM_OK;
-}
-
 static enum gm_status set_up(struct gm_exec *exec, struct gm_error *err)
 {
-    struct gm_device *device = exec->device;
     GM_TRY(make_records(exec, err));
     GM_TRY(check_supported(exec, err));
-    GM_TRY(make_places(exec, err));
-    GM_TRY(device->ops->prepare(device, exec->plan, exec->profile, &exec->prepared, err));
-    exec->memory = memory_of(device, exec->plan, exec->profile);
-    return make_buffers(exec, err);
+    exec->memory = gm_exec_plan_memory(exec->device, exec->plan, exec->profile);
+    return make_places(exec, err);
 }
 
-enum gm_status gm_exec_planned(struct gm_device *device, struct gm_plan *plan,
-                               enum gm_profile profile, struct gm_exec **out, struct gm_error *err)
+static void free_buffers(struct gm_exec *exec, struct gm_buffer **buffers, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        exec->device->ops->buffer_free(buffers[i]);
+        buffers[i] = NULL;
+    }
+}
+
+bool gm_exec_release(struct gm_exec *exec)
+{
+    if (exec == NULL || exec->prepared == NULL)
+        return false;
+    const uint32_t output_count = exec->program->output_count;
+    free_buffers(exec, exec->made, exec->program->input_count);
+    free_buffers(exec, exec->shadows, output_count);
+    free_buffers(exec, exec->outputs + output_count,
+                 exec->plan->program->output_count - output_count);
+    exec->device->ops->prepared_free(exec->prepared);
+    exec->prepared = NULL;
+    exec->has_run = false;
+    gm_workspace_leave(&exec->user);
+    return true;
+}
+
+static void evict(void *exec)
+{
+    (void)gm_exec_release(exec);
+}
+
+enum gm_status gm_exec_prepare(struct gm_exec *exec, struct gm_workspace *workspace,
+                               struct gm_error *err)
+{
+    if (exec->prepared != NULL)
+        return GM_OK;
+    if (workspace != NULL)
+        GM_TRY(gm_workspace_reserve(workspace, exec->memory.workspace_bytes, err));
+    GM_TRY(exec->device->ops->prepare(exec->device, exec->plan, exec->profile,
+                                      workspace != NULL ? workspace->buffer : NULL, &exec->prepared,
+                                      err));
+    if (workspace != NULL)
+        gm_workspace_join(workspace, &exec->user, evict, exec);
+    const enum gm_status status = make_buffers(exec, err);
+    if (status != GM_OK)
+        (void)gm_exec_release(exec);
+    return status;
+}
+
+enum gm_status gm_exec_unprepared(struct gm_device *device, struct gm_plan *plan,
+                                  enum gm_profile profile, struct gm_exec **out,
+                                  struct gm_error *err)
 {
     struct gm_exec *exec = gm_mem_new(1, sizeof *exec);
     if (exec == NULL) {
@@ -245,6 +192,19 @@ enum gm_status gm_exec_planned(struct gm_device *device, struct gm_plan *plan,
     return GM_OK;
 }
 
+enum gm_status gm_exec_planned(struct gm_device *device, struct gm_plan *plan,
+                               enum gm_profile profile, struct gm_exec **out, struct gm_error *err)
+{
+    struct gm_exec *exec = NULL;
+    GM_TRY(gm_exec_unprepared(device, plan, profile, &exec, err));
+    const enum gm_status status = gm_exec_prepare(exec, NULL, err);
+    if (status == GM_OK)
+        *out = exec;
+    else
+        gm_exec_free(exec);
+    return status;
+}
+
 enum gm_status gm_exec_new(struct gm_device *device, const struct gm_program *program,
                            enum gm_profile profile, enum gm_trace trace, struct gm_exec **out,
                            struct gm_error *err)
@@ -260,29 +220,19 @@ bool gm_exec_input_on_host(const struct gm_exec *exec, uint32_t input)
     return exec->plan->values[input].host;
 }
 
-static void free_buffers(struct gm_exec *exec, struct gm_buffer **buffers, uint32_t count)
-{
-    for (uint32_t i = 0; buffers != NULL && i < count; i++)
-        exec->device->ops->buffer_free(buffers[i]);
-    gm_mem_free(buffers);
-}
-
 void gm_exec_free(struct gm_exec *exec)
 {
     if (exec == NULL)
         return;
-    free_buffers(exec, exec->made, exec->program->input_count);
-    free_buffers(exec, exec->shadows, exec->program->output_count);
-    for (uint32_t j = exec->program->output_count;
-         exec->outputs != NULL && j < exec->plan->program->output_count; j++)
-        exec->device->ops->buffer_free(exec->outputs[j]);
+    (void)gm_exec_release(exec);
+    gm_mem_free(exec->made);
+    gm_mem_free(exec->shadows);
     gm_mem_free(exec->places);
     gm_mem_free(exec->inputs);
     gm_mem_free(exec->outputs);
     gm_mem_free(exec->floats);
     gm_mem_free(exec->roots);
     gm_mem_free(exec->records);
-    exec->device->ops->prepared_free(exec->prepared);
     gm_plan_free(exec->plan);
     gm_mem_free(exec);
 }
@@ -387,8 +337,8 @@ static enum gm_status copy_outputs(struct gm_exec *exec, struct gm_error *err)
         else if (at->place == GM_PLACE_OUTPUT && at->index != j)
             source = exec->outputs[at->index];
         if (source != NULL)
-            GM_TRY(
-                exec->device->ops->copy(exec->outputs[j], source, output_bytes(program, j), err));
+            GM_TRY(exec->device->ops->copy(exec->outputs[j], 0, source, output_bytes(program, j),
+                                           err));
     }
     return GM_OK;
 }
@@ -510,6 +460,7 @@ enum gm_status gm_exec_run(struct gm_exec *exec, const struct gm_exec_args *args
                            struct gm_buffer *const *inputs, struct gm_buffer *const *outputs,
                            uint32_t *bad_output, struct gm_error *err)
 {
+    assert(exec->prepared != NULL);
     GM_TRY(check_args(exec, args, inputs, outputs, err));
     exec->has_run = false;
     exec->record_count = 0;

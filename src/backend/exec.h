@@ -4,7 +4,7 @@
 #ifndef GM_BACKEND_EXEC_H
 #define GM_BACKEND_EXEC_H
 
-#include "backend/backend.h"
+#include "backend/workspace.h"
 #include "trust/cbor/record.h"
 
 struct gm_exec;
@@ -16,8 +16,10 @@ struct gm_exec_memory {
     uint64_t arena_bytes;
     uint64_t input_bytes;
     uint64_t output_bytes;
-    uint64_t overhead_bytes; /* packing space, tables, the prepared program itself, its trace */
-    uint64_t host_bytes;     /* beside all these, which are the device's */
+    uint64_t overhead_bytes;  /* packing space, tables, the prepared program itself, its trace */
+    uint64_t host_bytes;      /* beside all these, which are the device's */
+    uint64_t offloaded_bytes; /* the inputs among those */
+    uint64_t workspace_bytes; /* what a workspace can hold of the arena and the overhead */
     uint64_t recompute_flops;
 };
 
@@ -38,10 +40,27 @@ enum gm_status gm_exec_plan(const struct gm_device *device, const struct gm_prog
                             enum gm_profile profile, enum gm_trace trace, uint64_t limit_bytes,
                             struct gm_plan **out, struct gm_exec_memory *memory,
                             struct gm_error *err) GM_MUST_USE;
+/* The same with limits for host memory that need not be the device's. */
+enum gm_status gm_exec_plan_within(const struct gm_device *device, const struct gm_program *program,
+                                   enum gm_profile profile, enum gm_trace trace,
+                                   struct gm_plan_limits limits, struct gm_plan **out,
+                                   struct gm_exec_memory *memory, struct gm_error *err) GM_MUST_USE;
+struct gm_exec_memory gm_exec_plan_memory(const struct gm_device *device,
+                                          const struct gm_plan *plan, enum gm_profile profile);
 /* As gm_exec_new, with a plan, which it owns from then on, also on failure. */
 enum gm_status gm_exec_planned(struct gm_device *device, struct gm_plan *plan,
                                enum gm_profile profile, struct gm_exec **out,
                                struct gm_error *err) GM_MUST_USE;
+/* The same without taking device memory. It cannot run before gm_exec_prepare. */
+enum gm_status gm_exec_unprepared(struct gm_device *device, struct gm_plan *plan,
+                                  enum gm_profile profile, struct gm_exec **out,
+                                  struct gm_error *err) GM_MUST_USE;
+/* Takes the device memory for a run, unless it has that already: in the workspace, or with NULL an
+   arena of its own. What a run leaves in a workspace lasts until another program runs there. */
+enum gm_status gm_exec_prepare(struct gm_exec *exec, struct gm_workspace *workspace,
+                               struct gm_error *err) GM_MUST_USE;
+/* Undoes that, and keeps the plan. Returns whether it was prepared. NULL is allowed. */
+bool gm_exec_release(struct gm_exec *exec);
 /* The plan counts on a host buffer for this input. */
 bool gm_exec_input_on_host(const struct gm_exec *exec, uint32_t input);
 void gm_exec_free(struct gm_exec *exec); /* NULL is allowed */

@@ -32,7 +32,7 @@ static void assert_device(const struct gm_device *device)
     assert(ops->close != NULL && ops->info != NULL);
     assert(ops->buffer_new != NULL && ops->host_buffer_new != NULL && ops->buffer_free != NULL);
     assert(ops->write != NULL && ops->read != NULL && ops->copy != NULL && ops->host != NULL);
-    assert(ops->finite != NULL);
+    assert(ops->finite != NULL && ops->view_new != NULL && ops->unshared_bytes != NULL);
     assert(ops->supports != NULL && ops->prepare != NULL && ops->prepared_free != NULL);
     assert(ops->overhead_bytes != NULL && ops->run != NULL && ops->wait != NULL);
     assert(ops->roots != NULL && ops->value_read != NULL && ops->columns_read != NULL);

@@ -49,7 +49,7 @@ static enum gm_status exec_make(struct run *run, enum gm_trace trace, struct gm_
     struct gm_plan *plan;
     if (!run->c->least_memory)
         return gm_exec_new(run->device, run->c->program, GM_PROFILE_EXACT, trace, &run->exec, err);
-    GM_TRY(gm_plan_nearest(run->c->program, trace, (struct gm_plan_limits){0, 0}, &plan, err));
+    GM_TRY(gm_plan_nearest(run->c->program, trace, (struct gm_plan_limits){0, 0, 0}, &plan, err));
     return gm_exec_planned(run->device, plan, GM_PROFILE_EXACT, &run->exec, err);
 }
 

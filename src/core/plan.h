@@ -80,6 +80,9 @@ enum gm_status gm_plan_new(const struct gm_program *program, enum gm_trace trace
    Where there is none, that of gm_plan_least. Nothing is derived with GM_TRACE_KEPT. */
 struct gm_plan_limits {
     uint64_t device_bytes, host_bytes;
+    /* At least this much of the frozen inputs is in host memory. They go there in a fixed order, so
+       programs that share weights and this figure expect each weight on the same side. */
+    uint64_t offloaded_bytes;
 };
 enum gm_status gm_plan_nearest(const struct gm_program *program, enum gm_trace trace,
                                struct gm_plan_limits limits, struct gm_plan **out,
@@ -89,6 +92,12 @@ enum gm_status gm_plan_least(const struct gm_program *program, enum gm_trace tra
                              uint64_t host_bytes, struct gm_plan **out,
                              struct gm_error *err) GM_MUST_USE;
 void gm_plan_free(struct gm_plan *plan);
+
+/* Returns the size of the inputs that the plan keeps in host memory. */
+uint64_t gm_plan_offloaded_bytes(const struct gm_plan *plan);
+/* Whether only embeddings read this frozen input. They read few rows, so under any plan it can stay
+   in host memory. */
+bool gm_plan_is_table(const struct gm_program *program, uint32_t input);
 
 /* Which outputs may be written over inputs that nobody needs afterwards, in a run of one iteration:
    over[j] is the input whose place output j may take, or GM_PLAN_NO_INPUT. The operation that

@@ -36,6 +36,25 @@ static bool is_lookup(const struct gm_node *node, uint32_t input)
     return node->op == GM_OP_EMBEDDING && input == 0;
 }
 
+bool gm_plan_is_table(const struct gm_program *program, uint32_t input)
+{
+    for (uint32_t n = 0; n < program->node_count; n++) {
+        for (uint32_t i = 0; i < program->nodes[n].input_count; i++) {
+            if (program->nodes[n].inputs[i] == input && !is_lookup(&program->nodes[n], i))
+                return false;
+        }
+    }
+    return is_frozen(program, input);
+}
+
+uint64_t gm_plan_offloaded_bytes(const struct gm_plan *plan)
+{
+    uint64_t bytes = 0;
+    for (gm_value v = 0; v < plan->program->input_count; v++)
+        bytes += plan->values[v].host ? size_of(plan->program, v) : 0;
+    return bytes;
+}
+
 /* ---- what to offload ---- */
 
 /* In the order of the bytes that cross the bus for each byte that is saved. */

@@ -9,7 +9,7 @@
 struct search {
     const struct gm_program *task;
     enum gm_trace trace;
-    uint64_t limit_bytes;
+    struct gm_plan_limits limits;
     struct gm_plan *best; /* the last that has fit, or else the smallest */
 };
 
@@ -17,7 +17,8 @@ typedef struct gm_derived *remedy(const struct gm_derived *from, struct gm_plan_
 
 static bool fits(const struct search *s, const struct gm_plan *plan)
 {
-    return gm_plan_device_bytes(plan) <= s->limit_bytes;
+    return gm_plan_device_bytes(plan) <= s->limits.device_bytes &&
+           gm_plan_offloaded_bytes(plan) >= s->limits.offloaded_bytes;
 }
 
 static enum gm_status attempt(struct search *s, struct gm_derived *derived, bool *fit)
@@ -27,7 +28,8 @@ static enum gm_status attempt(struct search *s, struct gm_derived *derived, bool
         return GM_NO_MEMORY;
     GM_TRY(gm_plan_derived(s->task, s->trace, derived, &plan));
     *fit = fits(s, plan);
-    const bool better = *fit || gm_plan_device_bytes(plan) < gm_plan_device_bytes(s->best);
+    const bool better =
+        *fit || (!fits(s, s->best) && gm_plan_device_bytes(plan) < gm_plan_device_bytes(s->best));
     gm_plan_free(better ? s->best : plan);
     s->best = better ? plan : s->best;
     return GM_OK;
@@ -102,7 +104,7 @@ enum gm_status gm_plan_nearest(const struct gm_program *program, enum gm_trace t
                                struct gm_plan_limits limits, struct gm_plan **out,
                                struct gm_error *err)
 {
-    struct search s = {program, trace, limits.device_bytes, NULL};
+    struct search s = {program, trace, limits, NULL};
     struct gm_derived *start = NULL;
     enum gm_status status = GM_OK;
     GM_TRY(gm_plan_new(program, trace, &s.best, err));
@@ -125,5 +127,5 @@ enum gm_status gm_plan_nearest(const struct gm_program *program, enum gm_trace t
 enum gm_status gm_plan_least(const struct gm_program *program, enum gm_trace trace,
                              uint64_t host_bytes, struct gm_plan **out, struct gm_error *err)
 {
-    return gm_plan_nearest(program, trace, (struct gm_plan_limits){0, host_bytes}, out, err);
+    return gm_plan_nearest(program, trace, (struct gm_plan_limits){0, host_bytes, 0}, out, err);
 }

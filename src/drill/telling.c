@@ -147,17 +147,12 @@ static enum gm_status program_change(struct gm_run *run, struct gm_error *err)
     }
     enum gm_status status = GM_OK;
     struct gm_exec *exec = NULL;
-    if (changed && run->program->trace != GM_TRACE_KEPT) { /* two arenas may not fit */
-        gm_program_cache_idle(run->program);
-        run->exec = NULL;
-    }
     if (!changed)
         status =
             gm_error_set(err, GM_UNSUPPORTED, "fault injection: the program gives nothing to %s",
                          gm_lie_name(lie_of(executor)));
     else
-        status = gm_program_cache_exec(&executor->programs, program, run->task.profile,
-                                       run->program->trace, &exec, err);
+        status = gm_program_cache_exec(&executor->programs, run->program, program, &exec, err);
     if (status != GM_OK) {
         gm_program_free(program);
         return status;
@@ -280,7 +275,7 @@ static enum gm_status answers_echo(struct gm_run *run, struct gm_task_result *ou
         return GM_OK;
     out->outputs[0].root = run->task.inputs[0].root;
     record_rename(run, out, 0);
-    return run->executor->device->ops->copy(run->outputs[0], run->inputs[0],
+    return run->executor->device->ops->copy(run->outputs[0], 0, run->inputs[0],
                                             gm_tensor_size_bytes(desc), err);
 }
 

@@ -1,12 +1,9 @@
 #include "executor/executor.h"
 
+#include <string.h>
+
 #include "base/mem.h"
 #include "executor/state.h"
-
-static bool tensor_spared(void *ctx)
-{
-    return gm_tensor_cache_drop_one(ctx);
-}
 
 enum gm_status gm_executor_new(struct gm_device *device, const struct gm_task_source *source,
                                bool traced, struct gm_executor **out, struct gm_error *err)
@@ -19,8 +16,6 @@ enum gm_status gm_executor_new(struct gm_device *device, const struct gm_task_so
     executor->traced = traced;
     gm_tensor_cache_init(&executor->tensors, device);
     gm_program_cache_init(&executor->programs, device, traced);
-    executor->programs.make_room = tensor_spared;
-    executor->programs.make_room_ctx = &executor->tensors;
     *out = executor;
     return GM_OK;
 }
@@ -55,6 +50,25 @@ const struct gm_task_source *gm_executor_source(const struct gm_executor *execut
 void gm_executor_set_alone(struct gm_executor *executor)
 {
     executor->alone = true;
+}
+
+void gm_executor_set_budget(struct gm_executor *executor, const struct gm_memory_budget *budget)
+{
+    struct gm_program_cache *programs = &executor->programs;
+    gm_executor_forget(executor);
+    executor->tensors.recycles = programs->has_budget = budget != NULL;
+    if (budget == NULL || memcmp(budget, &programs->budget, sizeof *budget) == 0)
+        return;
+    /* What another job has left would take the room of this one's graphs. */
+    (void)gm_program_cache_shed(programs);
+    executor->tensors.bytes_max = budget->tensor_bytes;
+    programs->budget = *budget;
+}
+
+struct gm_workspace *gm_executor_workspace(struct gm_executor *executor)
+{
+    gm_executor_forget(executor);
+    return &executor->programs.workspace;
 }
 
 void gm_executor_set_keeping(struct gm_executor *executor, bool keeping)
@@ -97,7 +111,7 @@ enum gm_status gm_executor_memory(struct gm_executor *executor, const struct gm_
     struct gm_cached_program *entry;
     GM_TRY(gm_program_cache_get(&executor->programs, &executor->source, program, profile, 0, &entry,
                                 err));
-    *out = gm_exec_memory(entry->exec);
+    *out = gm_exec_memory(entry->execs[entry->trace]);
     gm_program_cache_release(entry);
     return GM_OK;
 }

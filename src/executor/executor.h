@@ -58,8 +58,22 @@ const struct gm_task_source *gm_executor_source(const struct gm_executor *execut
 /* For who computes for himself: outputs are named by the task and their number instead of by their
    bytes, which are then not hashed. Such names mean nothing to anybody else. And outputs are
    written over inputs that nobody holds, where operations allow it, so that a state is there once:
-   such inputs are gone afterwards, also when the run fails. */
+   such inputs are gone once the run has all its memory, also if it then fails. */
 void gm_executor_set_alone(struct gm_executor *executor);
+
+/* How a job that runs whole steps divides the device's memory (train/job_memory.h). */
+enum { GM_BUDGET_PROGRAMS = 3 };
+struct gm_memory_budget {
+    uint64_t tensor_bytes; /* of the buffers that are reused from step to step, weights included */
+    struct gm_program_budget {
+        struct gm_hash name;
+        uint64_t device_bytes, offloaded_bytes; /* the limits for its plan */
+    } programs[GM_BUDGET_PROGRAMS];
+};
+/* From now on the named programs are planned within their budgets, whatever else is held, and the
+   next tensor may overwrite any that is not held or frozen. NULL ends that. It forgets the last
+   run. */
+void gm_executor_set_budget(struct gm_executor *executor, const struct gm_memory_budget *budget);
 
 /* Runs the task under its profile and names its outputs, which stay on the device until the result
    is dropped; after that they are kept as long as there is room. GM_DIVERGED is not returned: a
@@ -91,11 +105,14 @@ enum gm_status gm_executor_load(struct gm_executor *executor, const struct gm_ha
                                 struct gm_error *err) GM_MUST_USE;
 
 /* The same of a program's input, for a caller that runs programs of its own. The buffer is on the
-   device, and valid until the tensor is released or a task runs. */
+   device, unless it is an embedding table, and valid until the tensor is released or a task runs.
+ */
 enum gm_status gm_executor_lend(struct gm_executor *executor, const struct gm_hash *root,
-                                const struct gm_input *input, struct gm_buffer **out,
-                                struct gm_error *err) GM_MUST_USE;
-/* Frees the buffers that nobody holds, or else a prepared program; false: there was nothing. */
+                                const struct gm_program *program, uint32_t input,
+                                struct gm_buffer **out, struct gm_error *err) GM_MUST_USE;
+/* Such a caller may use the workspace until the next task. It forgets the last run. */
+struct gm_workspace *gm_executor_workspace(struct gm_executor *executor);
+/* Frees the buffers that nobody holds, and the workspace; false: there was nothing. */
 bool gm_executor_shed(struct gm_executor *executor);
 
 /* Copies a tensor that is kept into host memory, row-major; GM_NOT_FOUND when it is not kept. */
@@ -131,7 +148,7 @@ bool gm_executor_plans_cheaply(const struct gm_executor *executor);
 /* A GPU calls the task while it computes its next program, and a CPU at once. One that is still
    waiting when the next is set is called then. */
 void gm_executor_meanwhile(struct gm_executor *executor, struct gm_device_task task);
-/* A traced executor may leave the trace out for a while. A change plans each program anew. */
+/* A traced executor may leave the trace out for a while. */
 void gm_executor_set_tracing(struct gm_executor *executor, bool tracing);
 /* Gives the tap every committed value that it wants, with at most one more run, which takes the
    device memory of the first and writes its outputs in their place. If that run fails or is stopped

@@ -10,14 +10,33 @@ static const uint8_t MARGINS[MARGINS_MAX + 1] = {0, 1, 3, 8, 16, 24, MARGIN_PART
 
 void gm_program_cache_init(struct gm_program_cache *cache, struct gm_device *device, bool traced)
 {
-    *cache = (struct gm_program_cache){.device = device, .traced = traced, .keeps = true};
+    *cache = (struct gm_program_cache){
+        .device = device, .traced = traced, .keeps = true, .workspace.device = device};
+}
+
+static bool data_free(const struct gm_program_cache *cache, struct gm_cached_program *entry)
+{
+    bool freed = false;
+    for (uint32_t i = 0; entry->data != NULL && i < entry->program->input_count; i++) {
+        freed |= entry->data[i] != NULL;
+        cache->device->ops->buffer_free(entry->data[i]);
+        entry->data[i] = NULL;
+    }
+    return freed;
+}
+
+static void plans_drop(struct gm_cached_program *entry)
+{
+    for (enum gm_trace trace = 0; trace <= GM_TRACE_KEPT; trace++) {
+        gm_exec_free(entry->execs[trace]);
+        entry->execs[trace] = NULL;
+    }
 }
 
 static void entry_free(const struct gm_program_cache *cache, struct gm_cached_program *entry)
 {
-    gm_exec_free(entry->exec);
-    for (uint32_t i = 0; entry->data != NULL && i < entry->program->input_count; i++)
-        cache->device->ops->buffer_free(entry->data[i]);
+    plans_drop(entry);
+    (void)data_free(cache, entry);
     gm_mem_free(entry->data);
     gm_mem_free(entry->over);
     gm_program_free(entry->program);
@@ -28,35 +47,23 @@ void gm_program_cache_fini(struct gm_program_cache *cache)
 {
     while (cache->count > 0)
         entry_free(cache, cache->entries[--cache->count]);
+    (void)gm_workspace_release(&cache->workspace);
 }
 
-/* The newest stays if `spare_newest`; false: none could go. */
-static bool oldest_drop(struct gm_program_cache *cache, bool spare_newest)
+/* False: none could go. */
+static bool oldest_drop(struct gm_program_cache *cache)
 {
     size_t oldest = SIZE_MAX;
-    size_t newest = 0;
     for (size_t i = 0; i < cache->count; i++) {
         const struct gm_cached_program *entry = cache->entries[i];
-        if (entry->used > cache->entries[newest]->used)
-            newest = i;
         if (entry->holds == 0 && (oldest == SIZE_MAX || entry->used < cache->entries[oldest]->used))
             oldest = i;
     }
-    if (oldest == SIZE_MAX || (spare_newest && oldest == newest))
+    if (oldest == SIZE_MAX)
         return false;
     entry_free(cache, cache->entries[oldest]);
     cache->entries[oldest] = cache->entries[--cache->count];
     return true;
-}
-
-bool gm_program_cache_drop_one(struct gm_program_cache *cache)
-{
-    return oldest_drop(cache, true);
-}
-
-bool gm_program_cache_drop_any(struct gm_program_cache *cache)
-{
-    return oldest_drop(cache, false);
 }
 
 static enum gm_status program_fetch(const struct gm_task_source *source, const struct gm_hash *name,
@@ -76,27 +83,25 @@ static enum gm_status program_fetch(const struct gm_task_source *source, const s
     return status;
 }
 
-static bool short_of_memory(enum gm_status status)
+static struct gm_device_info info_of(const struct gm_program_cache *cache)
 {
-    return status == GM_LIMIT || status == GM_NO_MEMORY;
+    struct gm_device_info info;
+    cache->device->ops->info(cache->device, &info);
+    return info;
 }
 
-/* Arenas are large: when memory is short, those of other programs give way first, as making one
-   anew costs less than fetching a tensor. False: nothing can go. */
-static bool room_make(struct gm_program_cache *cache)
+static uint64_t usable_bytes(const struct gm_program_cache *cache,
+                             const struct gm_cached_program *entry)
 {
-    return oldest_drop(cache, false) ||
-           (cache->make_room != NULL && cache->make_room(cache->make_room_ctx));
+    const uint64_t memory_bytes = info_of(cache).memory_bytes;
+    return memory_bytes - memory_bytes / MARGIN_PARTS * MARGINS[entry->margins];
 }
 
 static uint64_t limit_of(const struct gm_program_cache *cache,
                          const struct gm_cached_program *entry)
 {
-    struct gm_device_info info;
-    cache->device->ops->info(cache->device, &info);
-    const uint64_t left_bytes =
-        entry->others_bytes + info.memory_bytes / MARGIN_PARTS * MARGINS[entry->margins];
-    return info.memory_bytes > left_bytes ? info.memory_bytes - left_bytes : 0;
+    const uint64_t bytes = usable_bytes(cache, entry);
+    return bytes - gm_u64_min(bytes, entry->others_bytes);
 }
 
 static bool overwrites(const struct gm_cached_program *entry)
@@ -109,59 +114,23 @@ static bool overwrites(const struct gm_cached_program *entry)
 
 /* A plan above the limit is tried all the same, as tensors may share a buffer. Of an update that
    can write over its inputs that is the plain one, which alone allows it. */
-static enum gm_status exec_make(const struct gm_program_cache *cache,
-                                const struct gm_cached_program *entry,
-                                const struct gm_program *program, struct gm_exec **out,
-                                struct gm_error *err)
-{
-    struct gm_plan *plan;
-    struct gm_exec_memory memory;
-    const uint64_t limit_bytes = limit_of(cache, entry);
-    GM_TRY(gm_exec_plan(cache->device, program, entry->profile, entry->trace, limit_bytes, &plan,
-                        &memory, err));
-    if (gm_exec_device_bytes(memory) <= limit_bytes || !overwrites(entry))
-        return gm_exec_planned(cache->device, plan, entry->profile, out, err);
-    gm_plan_free(plan);
-    return gm_exec_new(cache->device, program, entry->profile, entry->trace, out, err);
-}
-
-static enum gm_status exec_make_room(struct gm_program_cache *cache,
+enum gm_status gm_program_cache_exec(const struct gm_program_cache *cache,
                                      const struct gm_cached_program *entry,
                                      const struct gm_program *program, struct gm_exec **out,
                                      struct gm_error *err)
 {
-    for (size_t drops = 1;; drops *= 2) { /* as planning takes longer than a drop */
-        const enum gm_status status = exec_make(cache, entry, program, out, err);
-        if (!short_of_memory(status) || !room_make(cache))
-            return status;
-        for (size_t i = 1; i < drops && room_make(cache);)
-            i++;
+    struct gm_plan *plan;
+    struct gm_exec_memory memory;
+    const struct gm_plan_limits limits = {limit_of(cache, entry), info_of(cache).host_memory_bytes,
+                                          entry->offloaded_bytes};
+    GM_TRY(gm_exec_plan_within(cache->device, program, entry->profile, entry->trace, limits, &plan,
+                               &memory, err));
+    if (gm_exec_device_bytes(memory) > limits.device_bytes && overwrites(entry)) {
+        gm_plan_free(plan);
+        GM_TRY(gm_exec_plan(cache->device, program, entry->profile, entry->trace, UINT64_MAX, &plan,
+                            &memory, err));
     }
-}
-
-enum gm_status gm_program_cache_exec(struct gm_program_cache *cache,
-                                     const struct gm_program *program, enum gm_profile profile,
-                                     enum gm_trace trace, struct gm_exec **out,
-                                     struct gm_error *err)
-{
-    const struct gm_cached_program terms = {.profile = profile, .trace = trace};
-    return exec_make_room(cache, &terms, program, out, err);
-}
-
-enum gm_status gm_program_cache_data(struct gm_program_cache *cache,
-                                     struct gm_cached_program *entry, uint32_t input,
-                                     struct gm_buffer **out, struct gm_error *err)
-{
-    uint64_t size_bytes = gm_tensor_size_bytes(&entry->program->inputs[input].desc);
-    enum gm_status status = GM_OK;
-    while (entry->data[input] == NULL) {
-        status =
-            cache->device->ops->buffer_new(cache->device, size_bytes, &entry->data[input], err);
-        if (status != GM_OK && (!short_of_memory(status) || !room_make(cache)))
-            return status;
-    }
-    *out = entry->data[input];
-    return GM_OK;
+    return gm_exec_unprepared(cache->device, plan, entry->profile, out, err);
 }
 
 /* Whether the device has room for all committed values at once, beside inputs and outputs. */
@@ -176,39 +145,50 @@ static bool kept_fits(const struct gm_program_cache *cache, const struct gm_cach
     return gm_exec_device_bytes(memory) <= limit_of(cache, entry);
 }
 
-static enum gm_status entry_prepare(struct gm_program_cache *cache, struct gm_cached_program *entry,
-                                    struct gm_error *err)
+const struct gm_program_budget *gm_program_cache_budget(const struct gm_program_cache *cache,
+                                                        const struct gm_hash *name)
 {
-    if (entry->exec != NULL)
-        return GM_OK;
-    const enum gm_status status = exec_make_room(cache, entry, entry->program, &entry->exec, err);
-    if (entry->trace != GM_TRACE_KEPT || !short_of_memory(status))
-        return status;
-    entry->trace = GM_TRACE_ROOTS;
-    entry->lowered = true;
-    return exec_make_room(cache, entry, entry->program, &entry->exec, err);
+    for (size_t i = 0; cache->has_budget && i < GM_BUDGET_PROGRAMS; i++) {
+        if (gm_hash_equal(&cache->budget.programs[i].name, name))
+            return &cache->budget.programs[i];
+    }
+    return NULL;
+}
+
+/* Drops the entry's plans if they were made for another budget, or no longer fit. */
+static void limits_update(struct gm_program_cache *cache, struct gm_cached_program *entry,
+                          uint64_t others_bytes)
+{
+    const struct gm_program_budget *budget = gm_program_cache_budget(cache, &entry->name);
+    const struct gm_exec *exec = entry->execs[entry->trace];
+    bool outdated = false;
+    if (budget != NULL) {
+        others_bytes = info_of(cache).memory_bytes - budget->device_bytes;
+        outdated = others_bytes != entry->others_bytes ||
+                   budget->offloaded_bytes != entry->offloaded_bytes;
+        entry->others_bytes = others_bytes;
+        entry->offloaded_bytes = budget->offloaded_bytes;
+    } else if (others_bytes > entry->others_bytes) {
+        entry->others_bytes = others_bytes;
+        outdated =
+            exec != NULL && gm_exec_device_bytes(gm_exec_memory(exec)) > limit_of(cache, entry);
+    }
+    if (outdated)
+        plans_drop(entry);
 }
 
 /* Looked at whenever nobody uses the entry: what is kept may have been asked for meanwhile. */
-static void plan_choose(const struct gm_program_cache *cache, struct gm_cached_program *entry,
-                        uint64_t others_bytes)
+static void trace_choose(struct gm_program_cache *cache, struct gm_cached_program *entry)
 {
     enum gm_trace trace = GM_TRACE_NONE;
-    if (others_bytes > entry->others_bytes) {
-        entry->others_bytes = others_bytes;
-        if (entry->exec != NULL &&
-            gm_exec_device_bytes(gm_exec_memory(entry->exec)) > limit_of(cache, entry))
-            gm_program_cache_idle(entry);
-    }
     if (cache->traced && gm_profile_is_exact(entry->profile))
         trace = GM_TRACE_ROOTS;
     if (trace == GM_TRACE_ROOTS && cache->keeps && !entry->lowered) {
-        entry->lowered =
-            (entry->exec == NULL || entry->trace != GM_TRACE_KEPT) && !kept_fits(cache, entry);
+        entry->lowered = entry->execs[GM_TRACE_KEPT] == NULL && !kept_fits(cache, entry);
         trace = entry->lowered ? GM_TRACE_ROOTS : GM_TRACE_KEPT;
     }
-    if (entry->exec != NULL && entry->trace != trace)
-        gm_program_cache_idle(entry);
+    if (entry->trace != trace)
+        gm_program_cache_idle(cache, entry);
     entry->trace = trace;
 }
 
@@ -223,7 +203,7 @@ static enum gm_status entry_make(struct gm_program_cache *cache,
     entry->name = *name;
     entry->profile = profile;
     enum gm_status status = program_fetch(source, name, &entry->program, err);
-    if (status == GM_OK && cache->count == GM_PROGRAM_CACHE_COUNT && !oldest_drop(cache, false))
+    if (status == GM_OK && cache->count == GM_PROGRAM_CACHE_COUNT && !oldest_drop(cache))
         status = gm_error_set(err, GM_LIMIT, "executor: %d programs are in use at once",
                               GM_PROGRAM_CACHE_COUNT);
     if (status == GM_OK) {
@@ -261,15 +241,15 @@ enum gm_status gm_program_cache_get(struct gm_program_cache *cache,
     struct gm_cached_program *entry = entry_find(cache, name, profile);
     if (entry == NULL)
         GM_TRY(entry_make(cache, source, name, profile, &entry, err));
-    if (entry->holds == 0)
-        plan_choose(cache, entry, others_bytes);
+    if (entry->holds == 0) {
+        limits_update(cache, entry, others_bytes);
+        trace_choose(cache, entry);
+    }
+    if (entry->execs[entry->trace] == NULL)
+        GM_TRY(
+            gm_program_cache_exec(cache, entry, entry->program, &entry->execs[entry->trace], err));
     entry->holds++;
     entry->used = ++cache->clock;
-    enum gm_status status = entry_prepare(cache, entry, err);
-    if (status != GM_OK) {
-        entry->holds--;
-        return status;
-    }
     *out = entry;
     return GM_OK;
 }
@@ -285,27 +265,47 @@ bool gm_program_cache_lower(struct gm_program_cache *cache, const struct gm_hash
     struct gm_cached_program *entry = entry_find(cache, name, profile);
     if (entry == NULL || (entry->trace != GM_TRACE_KEPT && entry->margins == MARGINS_MAX))
         return false;
-    gm_program_cache_idle(entry);
+    plans_drop(entry);
     entry->margins += entry->trace != GM_TRACE_KEPT;
     entry->lowered = true;
     return true;
 }
 
-bool gm_program_cache_yield(struct gm_program_cache *cache)
+static bool fills_workspace(const struct gm_program_cache *cache,
+                            const struct gm_cached_program *entry)
 {
-    for (size_t i = 0; i < cache->count; i++) {
-        struct gm_cached_program *entry = cache->entries[i];
-        if (entry->holds > 0 || entry->exec == NULL)
-            continue;
-        gm_program_cache_idle(entry);
-        entry->margins += entry->margins < MARGINS_MAX;
-        return true;
-    }
-    return false;
+    const struct gm_exec *exec = entry->execs[entry->trace];
+    const struct gm_buffer *block = cache->workspace.buffer;
+    return exec != NULL && block != NULL && gm_exec_state(exec).prepared != NULL &&
+           gm_exec_memory(exec).workspace_bytes == block->size_bytes;
 }
 
-void gm_program_cache_idle(struct gm_cached_program *entry)
+void gm_program_cache_refused(struct gm_program_cache *cache, uint64_t tensor_bytes)
 {
-    gm_exec_free(entry->exec);
-    entry->exec = NULL;
+    for (size_t i = 0; i < cache->count; i++) {
+        const struct gm_cached_program *entry = cache->entries[i];
+        if (entry->holds == 0 && fills_workspace(cache, entry) &&
+            tensor_bytes + cache->workspace.buffer->size_bytes <= usable_bytes(cache, entry))
+            (void)gm_program_cache_lower(cache, &entry->name, entry->profile);
+    }
+}
+
+void gm_program_cache_idle(struct gm_program_cache *cache, struct gm_cached_program *entry)
+{
+    if (fills_workspace(cache, entry) && !cache->busy)
+        (void)gm_workspace_release(&cache->workspace);
+    (void)gm_exec_release(entry->execs[entry->trace]);
+}
+
+bool gm_program_cache_shed(struct gm_program_cache *cache)
+{
+    bool freed = !cache->busy && gm_workspace_release(&cache->workspace);
+    for (size_t i = 0; i < cache->count; i++) {
+        struct gm_cached_program *entry = cache->entries[i];
+        if (entry->holds == 0 || !cache->busy)
+            freed |= gm_exec_release(entry->execs[entry->trace]);
+        if (entry->holds == 0)
+            freed |= data_free(cache, entry);
+    }
+    return freed;
 }

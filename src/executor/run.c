@@ -24,8 +24,7 @@ static enum gm_status slice_load(struct gm_run *run, uint32_t index, struct gm_e
     struct gm_slice_reader reader = {executor->source.ctx, executor->source.data};
     enum gm_status status = gm_slice_read(&run->task.inputs[index].slice, &reader, desc, data, err);
     if (status == GM_OK)
-        status = gm_program_cache_data(&executor->programs, run->program, index,
-                                       &run->inputs[index], err);
+        status = gm_run_data_buffer(run, index, err);
     if (status == GM_OK)
         status = executor->device->ops->write(run->inputs[index], 0, data, size_bytes, err);
     gm_mem_free(data);
@@ -90,8 +89,8 @@ static enum gm_status inputs_move(struct gm_run *run, bool host, struct gm_error
 {
     for (uint32_t i = 0; i < run->task.input_count; i++) {
         if (run->held[i] && belongs_on_host(run, i) == host)
-            GM_TRY(gm_executor_move(run->executor, &run->task.inputs[i].root,
-                                    &run->program->program->inputs[i].desc, host, err));
+            GM_TRY(gm_executor_move(run->executor, &run->task.inputs[i].root, run->program->program,
+                                    i, host, err));
     }
     return GM_OK;
 }
@@ -114,14 +113,9 @@ static enum gm_status inputs_load(struct gm_run *run, uint32_t missing, struct g
     }
     /* Looked up when all are there: fetching may have moved the cache's places. */
     for (uint32_t i = 0; i < run->task.input_count; i++) {
-        const struct gm_input *input = &run->program->program->inputs[i];
-        if (!run->held[i])
-            continue;
-        struct gm_cached_tensor *place =
-            gm_tensor_cache_find(&executor->tensors, &run->task.inputs[i].root, &input->desc);
-        run->inputs[i] = place->buffer;
-        if (input->frozen)
-            place->frozen_in = executor->tensors.data_tasks;
+        if (run->held[i])
+            run->inputs[i] = gm_executor_input_use(executor, &run->task.inputs[i].root,
+                                                   &run->program->program->inputs[i]);
     }
     return GM_OK;
 }
@@ -146,24 +140,27 @@ static struct gm_cached_tensor *place_under(const struct gm_run *run, uint32_t o
     return place->holds == 1 ? place : NULL;
 }
 
-static enum gm_status output_make(struct gm_run *run, uint32_t output, struct gm_error *err)
+static enum gm_status outputs_make(struct gm_run *run, struct gm_error *err)
 {
-    struct gm_cached_tensor *place = place_under(run, output);
-    if (place == NULL)
-        return gm_executor_buffer(run->executor, gm_tensor_size_bytes(output_desc(run, output)),
-                                  &run->outputs[output], err);
-    const uint32_t input = run->program->over[output];
-    run->outputs[output] = gm_tensor_cache_take(&run->executor->tensors, place);
-    run->held[input] = false;
-    run->overwritten[input] = true;
+    for (uint32_t j = 0; j < run->program->program->output_count; j++) {
+        if (place_under(run, j) == NULL)
+            GM_TRY(gm_executor_buffer(run->executor, gm_tensor_size_bytes(output_desc(run, j)),
+                                      &run->outputs[j], err));
+    }
     return GM_OK;
 }
 
-static enum gm_status outputs_make(struct gm_run *run, struct gm_error *err)
+/* This gives up the state, so it comes after every allocation that could be refused. */
+static void inputs_overwrite(struct gm_run *run)
 {
-    for (uint32_t i = 0; i < run->program->program->output_count; i++)
-        GM_TRY(output_make(run, i, err));
-    return GM_OK;
+    for (uint32_t j = 0; j < run->program->program->output_count; j++) {
+        if (run->outputs[j] != NULL)
+            continue;
+        const uint32_t input = run->program->over[j];
+        run->outputs[j] = gm_tensor_cache_take(&run->executor->tensors, place_under(run, j));
+        run->held[input] = false;
+        run->overwritten[input] = true;
+    }
 }
 
 static enum gm_status output_hash(const struct gm_run *run, uint32_t index, struct gm_hash *root,
@@ -376,6 +373,8 @@ static enum gm_status run_compute(struct gm_run *run, struct gm_task_result *out
     if (hooks != NULL)
         GM_TRY(hooks->before(run, err));
     GM_TRY(outputs_make(run, err));
+    GM_TRY(gm_run_prepare(run, err));
+    inputs_overwrite(run);
     GM_TRY(run_exec(run, out, err));
     GM_TRY(trace_take(run, out, err));
     GM_TRY(outputs_name(run, out, err));
@@ -403,7 +402,7 @@ static enum gm_status run_init(struct gm_run *run, const struct gm_task *task,
     const struct gm_program *program = run->program->program;
     GM_TRY(gm_task_check(task, program, err));
     GM_TRY(gm_run_task_copy(task, &run->task, err));
-    run->exec = run->program->exec;
+    run->exec = run->program->execs[run->program->trace];
     run->inputs = gm_mem_new(program->input_count, sizeof(struct gm_buffer *));
     run->outputs = gm_mem_new(program->output_count, sizeof(struct gm_buffer *));
     run->held = gm_mem_new(program->input_count, sizeof *run->held);
@@ -443,6 +442,7 @@ void gm_run_fini(struct gm_run *run)
     gm_mem_free(run->results);
     gm_task_fini(&run->task);
     gm_program_cache_release(run->program);
+    run->executor->programs.busy = false;
     *run = (struct gm_run){0};
 }
 
@@ -489,13 +489,15 @@ static enum gm_status others_measure(const struct gm_tensor_cache *cache,
     return GM_OK;
 }
 
+/* `spent`: inputs were overwritten, so the task cannot run again. */
 static enum gm_status run_once(struct gm_executor *executor, const struct gm_task *task,
-                               struct gm_task_result *out, struct gm_error *err)
+                               struct gm_task_result *out, bool *spent, struct gm_error *err)
 {
     struct gm_run run = {.executor = executor};
     uint64_t others_bytes = 0;
     *out = (struct gm_task_result){0};
-    GM_TRY(others_measure(&executor->tensors, task, &others_bytes, err));
+    if (gm_program_cache_budget(&executor->programs, &task->program) == NULL)
+        GM_TRY(others_measure(&executor->tensors, task, &others_bytes, err));
     GM_TRY(gm_program_cache_get(&executor->programs, &executor->source, &task->program,
                                 task->profile, others_bytes, &run.program, err));
     enum gm_status status = run_init(&run, task, out, err);
@@ -505,6 +507,7 @@ static enum gm_status run_once(struct gm_executor *executor, const struct gm_tas
         run_keep(&run, out);
     if (status == GM_OK && out->has_trace && out->diverged && !out->has_place)
         status = gm_executor_place_find(executor, out, err);
+    *spent = run.overwritten != NULL && memchr(run.overwritten, true, task->input_count) != NULL;
     gm_run_fini(&run);
     if (status != GM_OK)
         gm_task_result_drop(executor, out);
@@ -518,9 +521,9 @@ enum gm_status gm_executor_run(struct gm_executor *executor, const struct gm_tas
     if (executor->hooks != NULL && executor->hooks->instead(executor, task, out))
         return GM_OK;
     gm_executor_forget(executor);
-    for (;;) {
-        const enum gm_status status = run_once(executor, task, out, err);
-        if ((status != GM_LIMIT && status != GM_NO_MEMORY) ||
+    for (bool spent = false;; gm_executor_forget(executor)) {
+        const enum gm_status status = run_once(executor, task, out, &spent, err);
+        if (!gm_memory_is_short(status) || spent ||
             !gm_program_cache_lower(&executor->programs, &task->program, task->profile))
             return status;
     }

@@ -45,9 +45,6 @@ struct gm_executor {
 
 enum gm_status gm_executor_layout(const struct gm_tensor_desc *desc, struct gm_tile_layout *layout,
                                   struct gm_error *err) GM_MUST_USE;
-/* Room on the device; programs that are not in use give way last. */
-enum gm_status gm_executor_buffer(struct gm_executor *executor, uint64_t size_bytes,
-                                  struct gm_buffer **out, struct gm_error *err) GM_MUST_USE;
 /* Of the tensor that was being uploaded. */
 void gm_executor_copy_drop(struct gm_executor *executor);
 /* gm_executor_load of what a program reads, which may be frozen. What is not kept yet goes into
@@ -55,11 +52,29 @@ void gm_executor_copy_drop(struct gm_executor *executor);
 enum gm_status gm_executor_load_input(struct gm_executor *executor, const struct gm_hash *root,
                                       const struct gm_input *input, bool host,
                                       struct gm_error *err) GM_MUST_USE;
-/* Puts a tensor that is held into host memory, or onto the device, unless it is there. Its old
-   buffer is then gone. */
+/* Puts a program's input, which is held, into host memory or onto the device, unless it is there.
+   Its old buffer is then gone. An embedding table that is in host memory stays there. */
 enum gm_status gm_executor_move(struct gm_executor *executor, const struct gm_hash *root,
-                                const struct gm_tensor_desc *desc, bool host,
+                                const struct gm_program *program, uint32_t input, bool host,
                                 struct gm_error *err) GM_MUST_USE;
+/* Returns the buffer of a held input. A frozen one is from now on among the last to be evicted. */
+struct gm_buffer *gm_executor_input_use(struct gm_executor *executor, const struct gm_hash *root,
+                                        const struct gm_input *input);
+
+/* ---- eviction.c: each of these makes room when the device refuses memory ---- */
+
+/* A buffer of the tensor cache, in host memory or on the device. */
+enum gm_status gm_executor_buffer_on(struct gm_executor *executor, uint64_t size_bytes, bool host,
+                                     struct gm_buffer **out, struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_executor_buffer(struct gm_executor *executor, uint64_t size_bytes,
+                                  struct gm_buffer **out, struct gm_error *err) GM_MUST_USE;
+/* Sets the buffer for a slice of a dataset, which is the same in all tasks of the program. */
+enum gm_status gm_run_data_buffer(struct gm_run *run, uint32_t input,
+                                  struct gm_error *err) GM_MUST_USE;
+/* Gives the run the workspace, until gm_run_fini. */
+enum gm_status gm_run_prepare(struct gm_run *run, struct gm_error *err) GM_MUST_USE;
+
+/* ---- runs ---- */
 
 enum gm_status gm_run_task_copy(const struct gm_task *task, struct gm_task *out,
                                 struct gm_error *err) GM_MUST_USE;

@@ -22,7 +22,7 @@ static uint64_t weight(const struct gm_buffer *buffer)
 
 void gm_tensor_cache_init(struct gm_tensor_cache *cache, struct gm_device *device)
 {
-    *cache = (struct gm_tensor_cache){.device = device};
+    *cache = (struct gm_tensor_cache){.device = device, .data_tasks = 1};
 }
 
 void gm_tensor_cache_fini(struct gm_tensor_cache *cache)
@@ -203,7 +203,7 @@ static struct gm_cached_tensor *choose(const struct gm_tensor_cache *cache, bool
             place->buffer->host != host || place->buffer->size_bytes != size_bytes)
             continue;
         found = place;
-        if (!cache->recalls || found->used == 0)
+        if (cache->recycles || !cache->recalls || found->used == 0)
             break; /* none is cheaper */
     }
     return found;
@@ -216,12 +216,13 @@ static void place_clear(struct gm_tensor_cache *cache, struct gm_cached_tensor *
     place_set(cache, place, (struct gm_cached_tensor){.state = GM_CACHED_EMPTY});
 }
 
-static bool drop_one(struct gm_tensor_cache *cache, bool host)
+bool gm_tensor_cache_drop_one(struct gm_tensor_cache *cache, bool host, bool frozen_too)
 {
     struct gm_cached_tensor *found = NULL;
     for (size_t i = 0; i < cache->count; i++) {
         struct gm_cached_tensor *place = &cache->places[i];
         if (may_go(place) && place->buffer->host == host &&
+            (frozen_too || !is_frozen(cache, place)) &&
             (found == NULL || is_dearer(cache, found, place)))
             found = place;
     }
@@ -230,9 +231,14 @@ static bool drop_one(struct gm_tensor_cache *cache, bool host)
     return found != NULL;
 }
 
-bool gm_tensor_cache_drop_one(struct gm_tensor_cache *cache)
+uint64_t gm_tensor_cache_device_bytes(const struct gm_tensor_cache *cache)
 {
-    return drop_one(cache, false) || drop_one(cache, true);
+    uint64_t bytes = 0;
+    for (size_t i = 0; i < cache->count; i++) {
+        const struct gm_buffer *buffer = cache->places[i].buffer;
+        bytes += buffer != NULL && !buffer->host ? buffer->size_bytes : 0;
+    }
+    return bytes;
 }
 
 /* ---- buffers ---- */
@@ -294,14 +300,15 @@ enum gm_status gm_tensor_cache_buffer(struct gm_tensor_cache *cache, uint64_t si
     const struct gm_device_ops *ops = cache->device->ops;
     struct gm_cached_tensor *place = place_new(cache); /* first, as it may move the others */
     struct gm_cached_tensor *old = choose(cache, host, size_bytes);
-    if (old != NULL &&
-        (old->state == GM_CACHED_SPARE || is_number(size_bytes) || !fits(cache, size_bytes))) {
+    if (old != NULL && (cache->recycles || old->state == GM_CACHED_SPARE || is_number(size_bytes) ||
+                        !fits(cache, size_bytes))) {
         *out = lend(cache, old, old->buffer);
         return GM_OK;
     }
     if (place == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "executor: not enough memory");
-    while (!fits(cache, size_bytes) && (drop_one(cache, host) || drop_one(cache, !host)))
+    while (!fits(cache, size_bytes) && (gm_tensor_cache_drop_one(cache, host, false) ||
+                                        gm_tensor_cache_drop_one(cache, !host, false)))
         continue;
     for (;;) {
         struct gm_buffer *fresh;
@@ -317,7 +324,7 @@ enum gm_status gm_tensor_cache_buffer(struct gm_tensor_cache *cache, uint64_t si
             *out = lend(cache, old, old->buffer);
             return GM_OK;
         }
-        if (!drop_one(cache, host))
+        if (!gm_tensor_cache_drop_one(cache, host, false))
             return status;
     }
 }
@@ -347,7 +354,8 @@ enum gm_status gm_tensor_cache_move(struct gm_tensor_cache *cache, const struct 
     struct gm_cached_tensor *from = gm_tensor_cache_find(cache, root, desc);
     struct gm_cached_tensor *to = lent_find(cache, buffer);
     assert(from != NULL);
-    enum gm_status status = cache->device->ops->copy(buffer, from->buffer, buffer->size_bytes, err);
+    enum gm_status status =
+        cache->device->ops->copy(buffer, 0, from->buffer, buffer->size_bytes, err);
     if (status != GM_OK) {
         gm_tensor_cache_buffer_free(cache, buffer);
         return status;

@@ -37,6 +37,7 @@ struct gm_tensor_cache {
     uint64_t clock;
     uint64_t data_tasks; /* so far; the frozen tensors of the last one give way last */
     bool recalls;        /* what was made and let go has been asked for again */
+    bool recycles;       /* nothing that was let go is wanted again, but for frozen tensors */
     uint64_t bytes;      /* of all buffers, but for single numbers */
     uint64_t bytes_max;  /* that were ever needed at once; 0: nothing has run yet */
     size_t spoiled_count;
@@ -63,7 +64,8 @@ void gm_tensor_cache_tick(struct gm_tensor_cache *cache);
 void gm_tensor_cache_need(struct gm_tensor_cache *cache, uint64_t size_bytes);
 
 /* A buffer of the device, or a host buffer; an old one where there is one to spare: its content is
-   not defined. When memory is short, only buffers on the same side give way. The caller owns it. */
+   not defined. When memory is short, only buffers on the same side give way, and no frozen tensor.
+   The caller owns it. */
 enum gm_status gm_tensor_cache_buffer(struct gm_tensor_cache *cache, uint64_t size_bytes, bool host,
                                       struct gm_buffer **out, struct gm_error *err) GM_MUST_USE;
 /* The same out of a place, with its content: the tensor is no longer kept, nor held. */
@@ -91,7 +93,9 @@ void gm_tensor_cache_release(struct gm_tensor_cache *cache, const struct gm_hash
    before. */
 void gm_tensor_cache_spoil(struct gm_tensor_cache *cache, struct gm_cached_tensor *place);
 
-/* Frees a buffer that nobody holds, a host buffer last; false: there is none. */
-bool gm_tensor_cache_drop_one(struct gm_tensor_cache *cache);
+/* Frees a buffer that nobody holds, on one side. Frozen tensors go last, and only if `frozen_too`.
+   False: there is none. */
+bool gm_tensor_cache_drop_one(struct gm_tensor_cache *cache, bool host, bool frozen_too);
+uint64_t gm_tensor_cache_device_bytes(const struct gm_tensor_cache *cache);
 
 #endif

@@ -9,39 +9,30 @@ enum gm_status gm_executor_layout(const struct gm_tensor_desc *desc, struct gm_t
     return gm_tensor_layout(desc, layout, err);
 }
 
-static enum gm_status buffer_on(struct gm_executor *executor, uint64_t size_bytes, bool host,
-                                struct gm_buffer **out, struct gm_error *err)
-{
-    for (;;) {
-        enum gm_status status =
-            gm_tensor_cache_buffer(&executor->tensors, size_bytes, host, out, err);
-        if (status != GM_LIMIT && status != GM_NO_MEMORY)
-            return status;
-        if (!gm_program_cache_drop_one(&executor->programs))
-            return status;
-    }
-}
-
-enum gm_status gm_executor_buffer(struct gm_executor *executor, uint64_t size_bytes,
-                                  struct gm_buffer **out, struct gm_error *err)
-{
-    return buffer_on(executor, size_bytes, false, out, err);
-}
-
 enum gm_status gm_executor_move(struct gm_executor *executor, const struct gm_hash *root,
-                                const struct gm_tensor_desc *desc, bool host, struct gm_error *err)
+                                const struct gm_program *program, uint32_t input, bool host,
+                                struct gm_error *err)
 {
-    struct gm_buffer *buffer;
-    if (gm_tensor_cache_find(&executor->tensors, root, desc)->buffer->host == host)
+    const struct gm_tensor_desc *desc = &program->inputs[input].desc;
+    struct gm_buffer *buffer = gm_tensor_cache_find(&executor->tensors, root, desc)->buffer;
+    if (buffer->host == host || (buffer->host && gm_plan_is_table(program, input)))
         return GM_OK;
-    GM_TRY(buffer_on(executor, gm_tensor_size_bytes(desc), host, &buffer, err));
+    GM_TRY(gm_executor_buffer_on(executor, buffer->size_bytes, host, &buffer, err));
     return gm_tensor_cache_move(&executor->tensors, root, desc, buffer, err);
 }
 
-/* Puts host bytes on the device and into the cache, held. */
-static enum gm_status tensor_keep(struct gm_executor *executor, const struct gm_hash *root,
-                                  const struct gm_tensor_desc *desc, const void *data,
-                                  struct gm_error *err)
+struct gm_buffer *gm_executor_input_use(struct gm_executor *executor, const struct gm_hash *root,
+                                        const struct gm_input *input)
+{
+    struct gm_cached_tensor *place = gm_tensor_cache_find(&executor->tensors, root, &input->desc);
+    if (input->frozen)
+        place->frozen_in = executor->tensors.data_tasks;
+    return place->buffer;
+}
+
+enum gm_status gm_executor_adopt(struct gm_executor *executor, const struct gm_hash *root,
+                                 const struct gm_tensor_desc *desc, const void *data,
+                                 struct gm_error *err)
 {
     struct gm_buffer *buffer;
     uint64_t size_bytes = gm_tensor_size_bytes(desc);
@@ -76,7 +67,7 @@ static enum gm_status tensor_fetch(struct gm_executor *executor, const struct gm
     const struct gm_task_source *source = &executor->source;
     struct filling filling = {.executor = executor};
     const struct gm_tensor_sink sink = {&filling, buffer_fill};
-    GM_TRY(buffer_on(executor, gm_tensor_size_bytes(desc), host, &filling.buffer, err));
+    GM_TRY(gm_executor_buffer_on(executor, gm_tensor_size_bytes(desc), host, &filling.buffer, err));
     const enum gm_status status = frozen != NULL && source->frozen != NULL
                                       ? source->frozen(source->ctx, frozen, root, &sink, err)
                                       : gm_task_source_tensor(source, root, desc, &sink, err);
@@ -118,24 +109,18 @@ enum gm_status gm_executor_load_input(struct gm_executor *executor, const struct
 }
 
 enum gm_status gm_executor_lend(struct gm_executor *executor, const struct gm_hash *root,
-                                const struct gm_input *input, struct gm_buffer **out,
-                                struct gm_error *err)
+                                const struct gm_program *program, uint32_t input,
+                                struct gm_buffer **out, struct gm_error *err)
 {
-    GM_TRY(gm_executor_load_input(executor, root, input, false, err));
-    const enum gm_status status = gm_executor_move(executor, root, &input->desc, false, err);
-    if (status == GM_OK)
-        *out = gm_tensor_cache_find(&executor->tensors, root, &input->desc)->buffer;
-    else
-        gm_executor_release(executor, root, &input->desc);
-    return status;
-}
-
-bool gm_executor_shed(struct gm_executor *executor)
-{
-    const bool dropped = gm_tensor_cache_drop_one(&executor->tensors);
-    while (gm_tensor_cache_drop_one(&executor->tensors))
-        continue;
-    return dropped || gm_program_cache_drop_any(&executor->programs);
+    const struct gm_input *weight = &program->inputs[input];
+    GM_TRY(gm_executor_load_input(executor, root, weight, false, err));
+    const enum gm_status status = gm_executor_move(executor, root, program, input, false, err);
+    if (status != GM_OK) {
+        gm_executor_release(executor, root, &weight->desc);
+        return status;
+    }
+    *out = gm_executor_input_use(executor, root, weight);
+    return GM_OK;
 }
 
 void gm_executor_release(struct gm_executor *executor, const struct gm_hash *root,
@@ -150,21 +135,9 @@ enum gm_status gm_executor_put(struct gm_executor *executor, const struct gm_ten
     struct gm_tile_layout layout;
     GM_TRY(gm_executor_layout(&tensor->desc, &layout, err));
     *root = gm_tensor_root(&layout, tensor->data);
-    GM_TRY(tensor_keep(executor, root, &tensor->desc, tensor->data, err));
+    GM_TRY(gm_executor_adopt(executor, root, &tensor->desc, tensor->data, err));
     gm_executor_release(executor, root, &tensor->desc);
     return GM_OK;
-}
-
-enum gm_status gm_executor_adopt(struct gm_executor *executor, const struct gm_hash *root,
-                                 const struct gm_tensor_desc *desc, const void *data,
-                                 struct gm_error *err)
-{
-    for (;;) {
-        const enum gm_status status = tensor_keep(executor, root, desc, data, err);
-        if ((status != GM_LIMIT && status != GM_NO_MEMORY) ||
-            !gm_program_cache_yield(&executor->programs))
-            return status;
-    }
 }
 
 enum gm_status gm_executor_get(struct gm_executor *executor, const struct gm_hash *root,

@@ -231,7 +231,7 @@ void gm_executor_last_drop(struct gm_executor *executor)
     struct gm_cached_program *program = executor->last.program;
     gm_executor_forget(executor);
     if (program != NULL)
-        gm_program_cache_idle(program);
+        gm_program_cache_idle(&executor->programs, program);
 }
 
 /* ---- what the task names ---- */

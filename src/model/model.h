@@ -145,7 +145,8 @@ gm_value gm_model_forward_next(const struct gm_model *model, struct gm_builder *
 /* ---- many sequences at once ----
    x is u32 (R, 1), a token of any sequence in each row. A layer with attention adds its keys and
    values to its cache, which becomes now[layer].k; that must be GM_VALUE_NONE before. A stateful
-   layer has `past` and `now` as above, with a state for each row. */
+   layer has `past` and `now` as above, with a state for each row. With x and positions of (1, R),
+   the tokens follow each other in one sequence, which has one state. */
 struct gm_cache {
     gm_value positions; /* u32 (R, 1) */
     gm_value spans;     /* kernels/num/span.h */

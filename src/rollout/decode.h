@@ -6,8 +6,7 @@
 #ifndef GM_ROLLOUT_DECODE_H
 #define GM_ROLLOUT_DECODE_H
 
-#include "backend/backend.h"
-#include "model/model.h"
+#include "rollout/decode_device.h"
 
 enum { GM_DECODE_ENDS_MAX = 2 * GM_MODEL_ENDS_MAX };
 
@@ -47,6 +46,10 @@ struct gm_decoding {
     /* Called in the order in which answers end. Its failure ends the decoding. */
     enum gm_status (*answered)(void *ctx, const struct gm_answer *answer, struct gm_error *err);
     void *ctx;
+    /* Stays prepared from call to call, all of which have the same model, profile, temperature and
+       seed. Its owner sets its workspace and a shape that suits all requests. NULL: this call takes
+       its own memory, and frees it again. */
+    struct gm_decode_device *kept;
     /* Asked before a smaller batch is tried. False or NULL: nothing can leave the device. */
     bool (*make_room)(void *room_ctx);
     void *room_ctx;

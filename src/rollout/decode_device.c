@@ -20,115 +20,331 @@ static uint32_t size_find(uint32_t count)
     return size;
 }
 
+uint32_t gm_decode_batch_rows(uint32_t count)
+{
+    return SIZES[size_find(count)];
+}
+
+/* The largest batch that samples, or of a prefill. */
+static uint32_t rows_max(const struct gm_decode_shape *shape, bool samples)
+{
+    uint32_t rows = GM_DECODE_ROWS_MAX;
+    while (rows > 16 && (rows > shape->cache_rows || (uint64_t)rows * shape->keys > SCORES_MAX))
+        rows /= 2;
+    return samples ? gm_decode_batch_rows(shape->rows) : rows;
+}
+
+/* ---- the layout of the workspace ---- */
+
+static uint64_t aligned(uint64_t size_bytes)
+{
+    return (size_bytes + GM_PLAN_ALIGN_BYTES - 1) / GM_PLAN_ALIGN_BYTES * GM_PLAN_ALIGN_BYTES;
+}
+
+/* The keys and values of one token in one layer, in bf16 or f32. */
+static uint64_t cache_row_bytes(const struct gm_model *model, enum gm_profile profile,
+                                uint32_t layer)
+{
+    return model->stateful[layer]
+               ? 0
+               : (uint64_t)model->kept_cols[layer] * 2 * (gm_profile_tc(profile) != 0 ? 2 : 4);
+}
+
+static uint64_t state_bytes(const struct gm_model *model, const struct gm_decode_shape *shape,
+                            bool samples, int part)
+{
+    return gm_tensor_size_bytes(&model->state[part]) * (samples ? rows_max(shape, true) : 1);
+}
+
+/* The cache and the states, of which each has two buffers that take turns. */
+static uint64_t kept_bytes(const struct gm_model *model, const struct gm_decode_shape *shape)
+{
+    uint64_t bytes = 0;
+    for (uint32_t layer = 0; layer < model->kept_count; layer++) {
+        bytes += aligned(shape->cache_rows * cache_row_bytes(model, shape->profile, layer));
+        for (int i = 0; model->stateful[layer] && i < 4; i++)
+            bytes += 2 * aligned(state_bytes(model, shape, i / 2, i % 2));
+    }
+    return bytes;
+}
+
+/* The caller frees the program, also after a failure. */
+static enum gm_status program_plan(const struct gm_device *device, const struct gm_model *model,
+                                   struct gm_decode_shape shape, bool samples, uint32_t rows,
+                                   struct gm_program **program, struct gm_plan **plan,
+                                   struct gm_exec_memory *memory, struct gm_error *err)
+{
+    shape.rows = rows;
+    shape.samples = samples;
+    GM_TRY(gm_decode_program(model, &shape, program, err));
+    return gm_exec_plan(device, *program, shape.profile, GM_TRACE_NONE, UINT64_MAX, plan, memory,
+                        err);
+}
+
+/* A smaller batch may need more scratch memory than a larger one, so the arena has the size of the
+   two largest together. */
+static enum gm_status memory_find(const struct gm_device *device, const struct gm_model *model,
+                                  const struct gm_decode_shape *shape, struct gm_decode_memory *out,
+                                  struct gm_error *err)
+{
+    *out = (struct gm_decode_memory){kept_bytes(model, shape), 0};
+    for (int samples = 0; samples < 2; samples++) {
+        const uint32_t rows = rows_max(shape, samples);
+        struct gm_program *program = NULL;
+        struct gm_plan *plan = NULL;
+        struct gm_exec_memory memory = {0};
+        const enum gm_status status =
+            program_plan(device, model, *shape, samples, rows, &program, &plan, &memory, err);
+        gm_plan_free(plan);
+        gm_program_free(program);
+        GM_TRY(status);
+        out->workspace_bytes += aligned(memory.workspace_bytes);
+        for (uint32_t size = 0; size <= size_find(rows); size++)
+            out->other_bytes += memory.arena_bytes + memory.overhead_bytes -
+                                memory.workspace_bytes +
+                                SIZES[size] * sizeof(struct gm_decode_batch) / GM_DECODE_ROWS_MAX;
+    }
+    return GM_OK;
+}
+
+enum gm_status gm_decode_fit(const struct gm_device *device, const struct gm_model *model,
+                             uint64_t limit_bytes, struct gm_decode_shape *shape,
+                             struct gm_decode_memory *out, struct gm_error *err)
+{
+    uint64_t row_bytes = 0;
+    for (uint32_t layer = 0; layer < model->kept_count; layer++)
+        row_bytes += cache_row_bytes(model, shape->profile, layer);
+    for (;;) {
+        GM_TRY(memory_find(device, model, shape, out, err));
+        const uint64_t bytes = out->workspace_bytes + out->other_bytes;
+        if (bytes <= limit_bytes || (shape->rows == 1 && shape->cache_rows == shape->keys))
+            return GM_OK;
+        const uint64_t excess_rows = (bytes - limit_bytes) / gm_u64_max(row_bytes, 1) + 1;
+        const uint64_t left_rows = shape->cache_rows - gm_u64_min(shape->cache_rows, excess_rows);
+        /* Rows of the batch are of no use if the cache cannot hold an eighth of their answers. */
+        if (left_rows >= (uint64_t)shape->keys * ((shape->rows + 7) / 8)) {
+            shape->cache_rows = (uint32_t)left_rows;
+            continue;
+        }
+        shape->rows = limit_bytes == 0 ? 1 : shape->rows - shape->rows / 2;
+        shape->cache_rows =
+            (uint32_t)gm_u64_min(shape->cache_rows, (uint64_t)shape->rows * shape->keys);
+    }
+}
+
 /* ---- programs ---- */
 
-static enum gm_status value_buffer(const struct gm_decode_device *d,
-                                   const struct gm_program *program, gm_value value,
-                                   struct gm_buffer **out, struct gm_error *err)
+static const struct gm_device_ops *ops_of(const struct gm_decode_device *d)
 {
-    return d->device->ops->buffer_new(d->device, gm_tensor_size_bytes(&program->values[value]), out,
-                                      err);
+    return d->workspace->device->ops;
 }
 
-static void run_drop(const struct gm_decode_device *d, struct gm_decode_run *run)
+static void buffers_free(const struct gm_decode_device *d, struct gm_buffer **buffers,
+                         uint32_t count)
 {
-    gm_exec_free(run->exec);
-    for (int i = 0; i < GM_DECODE_INPUTS; i++)
-        d->device->ops->buffer_free(run->inputs[i]);
-    for (int i = 0; i < GM_DECODE_RESULTS; i++)
-        d->device->ops->buffer_free(run->results[i]);
+    for (uint32_t i = 0; i < count; i++) {
+        ops_of(d)->buffer_free(buffers[i]);
+        buffers[i] = NULL;
+    }
+}
+
+static void runs_release(struct gm_decode_device *d)
+{
+    for (int i = 0; i < 2 * GM_DECODE_SIZES; i++) {
+        struct gm_decode_run *run = &d->runs[i % 2][i / 2];
+        (void)gm_exec_release(run->exec);
+        buffers_free(d, run->inputs, GM_DECODE_INPUTS);
+        buffers_free(d, run->results, GM_DECODE_RESULTS);
+    }
+}
+
+static enum gm_status run_plan(struct gm_decode_device *d, bool samples, uint32_t rows,
+                               struct gm_error *err)
+{
+    struct gm_decode_run *run = &d->runs[samples][size_find(rows)];
+    struct gm_device *device = d->workspace->device;
+    struct gm_plan *plan = NULL;
+    struct gm_exec_memory memory;
+    if (run->exec != NULL)
+        return GM_OK;
     gm_program_free(run->program);
-    *run = (struct gm_decode_run){.exec = NULL};
+    run->program = NULL;
+    GM_TRY(program_plan(device, d->model, d->shape, samples, rows, &run->program, &plan, &memory,
+                        err));
+    return gm_exec_unprepared(device, plan, d->shape.profile, &run->exec, err);
 }
 
-static void runs_drop(struct gm_decode_device *d)
+static uint64_t arena_bytes(const struct gm_decode_device *d)
 {
-    for (int i = 0; i < 2 * GM_DECODE_SIZES; i++)
-        run_drop(d, &d->runs[i / GM_DECODE_SIZES][i % GM_DECODE_SIZES]);
+    uint64_t bytes = 0;
+    for (int samples = 0; samples < 2; samples++) {
+        const struct gm_exec *largest =
+            d->runs[samples][size_find(rows_max(&d->shape, samples))].exec;
+        bytes += aligned(gm_exec_memory(largest).workspace_bytes);
+    }
+    return bytes;
 }
 
-static enum gm_status run_fill(const struct gm_decode_device *d,
-                               const struct gm_decode_shape *shape, struct gm_decode_run *run,
-                               struct gm_error *err)
+static enum gm_status words_buffer(const struct gm_decode_device *d, uint32_t count,
+                                   struct gm_buffer **buffer, struct gm_error *err)
 {
-    GM_TRY(gm_decode_program(d->model, shape, &run->program, err));
-    const struct gm_program *program = run->program;
-    const struct gm_output *results = program->outputs + program->output_count - GM_DECODE_RESULTS;
+    return *buffer != NULL
+               ? GM_OK
+               : ops_of(d)->buffer_new(d->workspace->device, count * sizeof(uint32_t), buffer, err);
+}
+
+static enum gm_status run_prepare(struct gm_decode_device *d, bool samples, uint32_t rows,
+                                  struct gm_error *err)
+{
+    struct gm_decode_run *run = &d->runs[samples][size_find(rows)];
+    GM_TRY(run_plan(d, samples, rows, err));
     for (uint32_t i = 0; i < GM_DECODE_INPUTS; i++)
-        GM_TRY(value_buffer(d, program, gm_model_value_count(d->model) + i, &run->inputs[i], err));
-    for (uint32_t i = 0; shape->samples && i < GM_DECODE_RESULTS; i++)
-        GM_TRY(value_buffer(d, program, results[i].value, &run->results[i], err));
-    return gm_exec_new(d->device, program, shape->profile, GM_TRACE_NONE, &run->exec, err);
+        GM_TRY(words_buffer(d, rows * gm_decode_input_words[i], &run->inputs[i], err));
+    for (uint32_t i = 0; samples && i < GM_DECODE_RESULTS; i++)
+        GM_TRY(words_buffer(d, rows, &run->results[i], err));
+    const bool spares_cache = gm_exec_memory(run->exec).workspace_bytes <= arena_bytes(d);
+    return gm_exec_prepare(run->exec, spares_cache ? d->workspace : NULL, err);
 }
 
-static enum gm_status run_make(struct gm_decode_device *d, bool samples, uint32_t size,
-                               struct gm_error *err)
-{
-    struct gm_decode_run *run = &d->runs[samples][size];
-    struct gm_decode_shape shape = d->shape;
-    shape.rows = SIZES[size];
-    shape.samples = samples;
-    const enum gm_status status = run->exec != NULL ? GM_OK : run_fill(d, &shape, run, err);
-    if (status != GM_OK)
-        run_drop(d, run);
-    return status;
-}
+/* ---- the cache and the states ---- */
 
-/* ---- life ---- */
-
-static uint32_t states_first(const struct gm_decode_device *d)
+static struct gm_buffer **states_of(const struct gm_decode_device *d, bool samples)
 {
-    return gm_model_value_count(d->model) + GM_DECODE_INPUTS;
+    return d->buffers[samples].inputs + gm_model_value_count(d->model) + GM_DECODE_INPUTS;
 }
 
 static uint32_t state_count(const struct gm_decode_device *d)
 {
-    return 2 * (d->kept_count - d->model->kept_count);
+    uint32_t count = 0;
+    for (uint32_t layer = 0; layer < d->model->kept_count; layer++)
+        count += d->model->stateful[layer] ? 2 : 0;
+    return count;
 }
 
-static enum gm_status buffers_make(struct gm_decode_device *d, struct gm_error *err)
+/* The outputs before a program's results. */
+static uint32_t kept_count(const struct gm_decode_device *d)
 {
-    const uint32_t size = size_find(d->shape.rows);
-    d->inputs = gm_mem_new(states_first(d) + state_count(d), sizeof(struct gm_buffer *));
-    d->outputs = gm_mem_new(d->kept_count + GM_DECODE_RESULTS, sizeof(struct gm_buffer *));
-    if (d->inputs == NULL || d->outputs == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    memcpy(d->inputs, d->weights, gm_model_value_count(d->model) * sizeof(struct gm_buffer *));
-    GM_TRY(run_make(d, true, size, err));
-    const struct gm_program *program = d->runs[true][size].program;
-    for (uint32_t i = 0; i < d->kept_count; i++)
-        GM_TRY(value_buffer(d, program, program->outputs[i].value, &d->outputs[i], err));
-    for (uint32_t i = states_first(d); i < program->input_count; i++)
-        GM_TRY(value_buffer(d, program, i, &d->inputs[i], err));
-    return d->fill_rows > 0 ? run_make(d, false, size_find(d->fill_rows), err) : GM_OK;
+    return d->model->kept_count + state_count(d) / 2;
 }
 
-enum gm_status gm_decode_device_open(struct gm_decode_device *d, struct gm_error *err)
+static void evict(void *ctx)
+{
+    struct gm_decode_device *d = ctx;
+    runs_release(d);
+    buffers_free(d, d->views, d->view_count);
+    d->view_count = 0;
+    for (int samples = 0; samples < 2; samples++) {
+        gm_mem_free(d->buffers[samples].inputs);
+        gm_mem_free(d->buffers[samples].outputs);
+        d->buffers[samples] = (struct gm_decode_buffers){NULL, NULL};
+    }
+    gm_workspace_leave(&d->user);
+}
+
+static enum gm_status view_add(struct gm_decode_device *d, uint64_t *at_bytes, uint64_t size_bytes,
+                               struct gm_buffer **out, struct gm_error *err)
+{
+    GM_TRY(ops_of(d)->view_new(d->workspace->buffer, *at_bytes, size_bytes, out, err));
+    d->views[d->view_count++] = *out;
+    *at_bytes += aligned(size_bytes);
+    return GM_OK;
+}
+
+/* Prefill comes first, and sampling shares its cache. */
+static enum gm_status buffers_make(struct gm_decode_device *d, bool samples, uint64_t *at_bytes,
+                                   struct gm_error *err)
+{
+    const struct gm_model *model = d->model;
+    struct gm_decode_buffers *buffers = &d->buffers[samples];
+    buffers->inputs = gm_mem_new(gm_model_value_count(model) + GM_DECODE_INPUTS + state_count(d),
+                                 sizeof(struct gm_buffer *));
+    buffers->outputs = gm_mem_new(kept_count(d) + GM_DECODE_RESULTS, sizeof(struct gm_buffer *));
+    if (buffers->inputs == NULL || buffers->outputs == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    if (samples)
+        memcpy(buffers->outputs, d->buffers[false].outputs,
+               kept_count(d) * sizeof(struct gm_buffer *));
+    struct gm_buffer **in = states_of(d, samples), **out = buffers->outputs;
+    for (uint32_t layer = 0; layer < model->kept_count; layer++) {
+        const uint64_t cache_bytes =
+            d->shape.cache_rows * cache_row_bytes(model, d->shape.profile, layer);
+        if (cache_bytes > 0 && !samples)
+            GM_TRY(view_add(d, at_bytes, cache_bytes, out, err));
+        out += !model->stateful[layer];
+        for (int part = 0; model->stateful[layer] && part < 2; part++) {
+            GM_TRY(view_add(d, at_bytes, state_bytes(model, &d->shape, samples, part), in++, err));
+            GM_TRY(view_add(d, at_bytes, state_bytes(model, &d->shape, samples, part), out++, err));
+        }
+    }
+    return GM_OK;
+}
+
+static enum gm_status workspace_enter(struct gm_decode_device *d, struct gm_error *err)
+{
+    for (int samples = 0; samples < 2; samples++)
+        GM_TRY(run_plan(d, samples, rows_max(&d->shape, samples), err));
+    uint64_t at_bytes = arena_bytes(d);
+    GM_TRY(gm_workspace_reserve(d->workspace, at_bytes + kept_bytes(d->model, &d->shape), err));
+    gm_workspace_join(d->workspace, &d->user, evict, d);
+    for (int samples = 0; samples < 2; samples++) {
+        GM_TRY(buffers_make(d, samples, &at_bytes, err));
+        GM_TRY(run_prepare(d, samples, rows_max(&d->shape, samples), err));
+    }
+    return GM_OK;
+}
+
+enum gm_status gm_decode_state_fork(struct gm_decode_device *d, uint32_t row, struct gm_error *err)
+{
+    for (uint32_t i = 0, count = state_count(d); i < count; i++) {
+        struct gm_buffer *state = states_of(d, false)[i];
+        GM_TRY(ops_of(d)->copy(states_of(d, true)[i], row * state->size_bytes, state,
+                               state->size_bytes, err));
+    }
+    return GM_OK;
+}
+
+/* A sequence ignores the state from before its first token, but hands parts of it on. Whatever the
+   workspace held could then be taken for a divergence. */
+static enum gm_status states_clear(struct gm_decode_device *d, struct gm_error *err)
+{
+    for (uint32_t i = 0, count = state_count(d); i < count; i++) {
+        struct gm_buffer *state = states_of(d, false)[i];
+        void *zeros = gm_mem_new(state->size_bytes, 1);
+        const enum gm_status status =
+            zeros != NULL ? ops_of(d)->write(state, 0, zeros, state->size_bytes, err)
+                          : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+        gm_mem_free(zeros);
+        GM_TRY(status);
+    }
+    for (uint32_t row = 0; row < rows_max(&d->shape, true); row++)
+        GM_TRY(gm_decode_state_fork(d, row, err));
+    return GM_OK;
+}
+
+enum gm_status gm_decode_device_begin(struct gm_decode_device *d, struct gm_buffer *const *weights,
+                                      struct gm_error *err)
 {
     assert(d->shape.rows >= 1 && d->shape.rows <= GM_DECODE_SLOTS_MAX);
-    d->kept_count = d->model->kept_count;
-    for (uint32_t i = 0; i < d->model->kept_count; i++)
-        d->kept_count += d->model->stateful[i];
-    d->fill_rows = state_count(d) > 0 ? 0 : GM_DECODE_ROWS_MAX;
-    while (d->fill_rows > 16 && (d->fill_rows > d->shape.cache_rows ||
-                                 (uint64_t)d->fill_rows * d->shape.keys > SCORES_MAX))
-        d->fill_rows /= 2;
-    const enum gm_status status = buffers_make(d, err);
-    if (status != GM_OK)
-        gm_decode_device_close(d);
-    return status;
+    const enum gm_status status = d->user.workspace != NULL ? GM_OK : workspace_enter(d, err);
+    if (status != GM_OK) {
+        evict(d);
+        return status;
+    }
+    for (int samples = 0; samples < 2; samples++)
+        memcpy(d->buffers[samples].inputs, weights,
+               gm_model_value_count(d->model) * sizeof(struct gm_buffer *));
+    return states_clear(d, err);
 }
 
-void gm_decode_device_close(struct gm_decode_device *d)
+void gm_decode_device_clear(struct gm_decode_device *d)
 {
-    runs_drop(d);
-    for (uint32_t i = 0; d->outputs != NULL && i < d->kept_count; i++)
-        d->device->ops->buffer_free(d->outputs[i]);
-    for (uint32_t i = 0; d->inputs != NULL && i < state_count(d); i++)
-        d->device->ops->buffer_free(d->inputs[states_first(d) + i]);
-    gm_mem_free(d->inputs);
-    gm_mem_free(d->outputs);
-    d->inputs = d->outputs = NULL;
+    if (d->user.workspace != NULL)
+        evict(d);
+    for (int i = 0; i < 2 * GM_DECODE_SIZES; i++) {
+        gm_exec_free(d->runs[i % 2][i / 2].exec);
+        gm_program_free(d->runs[i % 2][i / 2].program);
+    }
+    memset(d->runs, 0, sizeof d->runs);
 }
 
 /* ---- running ---- */
@@ -141,42 +357,40 @@ void gm_decode_row_idle(struct gm_decode_batch *batch, uint32_t row)
 
 uint32_t gm_decode_fill_count(const struct gm_decode_device *d, uint64_t count)
 {
-    uint32_t most = d->fill_rows;
+    uint32_t most = rows_max(&d->shape, false);
     while (most > GM_DECODE_SLOTS_MAX && most > count)
         most /= 2;
     return (uint32_t)gm_u64_min(count, most);
 }
 
 /* The largest programs fitted together, so any one fits alone. */
-static enum gm_status run_get(struct gm_decode_device *d, bool samples, uint32_t size,
+static enum gm_status run_get(struct gm_decode_device *d, bool samples, uint32_t rows,
                               struct gm_error *err)
 {
-    const enum gm_status status = run_make(d, samples, size, err);
-    if (status != GM_LIMIT && status != GM_NO_MEMORY)
+    const enum gm_status status = run_prepare(d, samples, rows, err);
+    if (!gm_memory_is_short(status))
         return status;
-    runs_drop(d);
-    return run_make(d, samples, size, err);
+    runs_release(d);
+    return run_prepare(d, samples, rows, err);
 }
 
 static enum gm_status inputs_write(struct gm_decode_device *d, const struct gm_decode_run *run,
-                                   struct gm_decode_batch *batch, uint32_t rows,
+                                   const struct gm_decode_batch *batch, bool samples,
                                    struct gm_error *err)
 {
     const void *words[GM_DECODE_INPUTS] = {batch->ids, batch->positions, batch->spans,
                                            batch->draws};
-    for (uint32_t i = batch->count; i < rows; i++)
-        gm_decode_row_idle(batch, i);
     for (uint32_t i = 0; i < GM_DECODE_INPUTS; i++) {
-        GM_TRY(d->device->ops->write(run->inputs[i], 0, words[i], run->inputs[i]->size_bytes, err));
-        d->inputs[gm_model_value_count(d->model) + i] = run->inputs[i];
+        GM_TRY(ops_of(d)->write(run->inputs[i], 0, words[i], run->inputs[i]->size_bytes, err));
+        d->buffers[samples].inputs[gm_model_value_count(d->model) + i] = run->inputs[i];
     }
-    memcpy(d->outputs + d->kept_count, run->results, sizeof run->results);
+    memcpy(d->buffers[samples].outputs + kept_count(d), run->results, sizeof run->results);
     return GM_OK;
 }
 
-static void states_swap(struct gm_decode_device *d)
+static void states_swap(struct gm_decode_device *d, bool samples)
 {
-    struct gm_buffer **in = d->inputs + states_first(d), **out = d->outputs;
+    struct gm_buffer **in = states_of(d, samples), **out = d->buffers[samples].outputs;
     for (uint32_t layer = 0; layer < d->model->kept_count; layer++) {
         out += !d->model->stateful[layer];
         for (int part = 0; d->model->stateful[layer] && part < 2; part++) {
@@ -190,18 +404,19 @@ static void states_swap(struct gm_decode_device *d)
 enum gm_status gm_decode_batch_run(struct gm_decode_device *d, struct gm_decode_batch *batch,
                                    bool samples, struct gm_error *err)
 {
-    const struct gm_device_ops *ops = d->device->ops;
-    const uint32_t size = size_find(state_count(d) > 0 ? d->shape.rows : batch->count);
-    const struct gm_decode_run *run = &d->runs[samples][size];
-    GM_TRY(run_get(d, samples, size, err));
-    GM_TRY(inputs_write(d, run, batch, SIZES[size], err));
-    GM_TRY(gm_exec_run(run->exec, &(struct gm_exec_args){.iterations = 1}, d->inputs, d->outputs,
-                       NULL, err));
-    states_swap(d);
+    const uint32_t rows = gm_decode_batch_rows(batch->count);
+    const struct gm_decode_run *run = &d->runs[samples][size_find(rows)];
+    for (uint32_t i = batch->count; i < rows; i++)
+        gm_decode_row_idle(batch, i);
+    GM_TRY(run_get(d, samples, rows, err));
+    GM_TRY(inputs_write(d, run, batch, samples, err));
+    GM_TRY(gm_exec_run(run->exec, &(struct gm_exec_args){.iterations = 1},
+                       d->buffers[samples].inputs, d->buffers[samples].outputs, NULL, err));
+    states_swap(d, samples);
     if (!samples)
         return GM_OK;
-    GM_TRY(ops->read(run->results[GM_DECODE_TOKENS], 0, batch->tokens,
-                     batch->count * sizeof *batch->tokens, err));
-    return ops->read(run->results[GM_DECODE_LOSSES], 0, batch->losses,
-                     batch->count * sizeof *batch->losses, err);
+    GM_TRY(ops_of(d)->read(run->results[GM_DECODE_TOKENS], 0, batch->tokens,
+                           batch->count * sizeof *batch->tokens, err));
+    return ops_of(d)->read(run->results[GM_DECODE_LOSSES], 0, batch->losses,
+                           batch->count * sizeof *batch->losses, err);
 }

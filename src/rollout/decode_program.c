@@ -1,12 +1,18 @@
 #include "rollout/decode_program.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "base/mem.h"
 #include "kernels/num/span.h"
 #include "model/programs/train_programs.h"
 
 const uint32_t gm_decode_input_words[GM_DECODE_INPUTS] = {1, 1, GM_SPAN_WORDS, 2};
+
+bool gm_decode_is_recurrent(const struct gm_model *model)
+{
+    return memchr(model->stateful, true, model->kept_count) != NULL;
+}
 
 static gm_value state_input(const struct gm_model *model, struct gm_builder *builder, uint32_t rows,
                             uint32_t layer, int part)
@@ -44,17 +50,19 @@ static void program_build(const struct gm_model *model, const struct gm_decode_s
     struct gm_kept past[GM_MODEL_LAYERS_MAX], now[GM_MODEL_LAYERS_MAX];
     gm_value in[GM_DECODE_INPUTS];
     gm_train_params_input(model, builder, params);
-    for (int i = 0; i < GM_DECODE_INPUTS; i++)
-        in[i] = gm_builder_input(
-            builder, GM_SOURCE_DATA, names[i],
-            gm_tensor_desc_make(GM_DTYPE_U32, 2,
-                                (uint64_t[]){shape->rows, gm_decode_input_words[i]}));
+    const uint32_t sequences = !shape->samples && gm_decode_is_recurrent(model) ? 1 : shape->rows;
+    for (int i = 0; i < GM_DECODE_INPUTS; i++) {
+        const uint64_t dims[] = {sequences,
+                                 (uint64_t)shape->rows / sequences * gm_decode_input_words[i]};
+        in[i] = gm_builder_input(builder, GM_SOURCE_DATA, names[i],
+                                 gm_tensor_desc_make(GM_DTYPE_U32, 2, dims));
+    }
     for (uint32_t layer = 0; layer < model->kept_count; layer++) {
         past[layer] = now[layer] = (struct gm_kept){GM_VALUE_NONE, GM_VALUE_NONE};
         if (!model->stateful[layer])
             continue;
-        past[layer].k = state_input(model, builder, shape->rows, layer, 0);
-        past[layer].v = state_input(model, builder, shape->rows, layer, 1);
+        past[layer].k = state_input(model, builder, sequences, layer, 0);
+        past[layer].v = state_input(model, builder, sequences, layer, 1);
     }
     const struct gm_cache cache = {.positions = in[GM_DECODE_POSITIONS],
                                    .spans = in[GM_DECODE_SPANS],

@@ -1,4 +1,7 @@
-/* The program that takes one token in each of its rows, of any sequences, through a model. */
+/* The program that takes one token in each of its rows, of any sequences, through a model.
+
+   A recurrent (stateful) layer needs the tokens of a sequence in order. So the prefill program of
+   such a model takes consecutive tokens of one prompt, and has a single state. */
 #ifndef GM_ROLLOUT_DECODE_PROGRAM_H
 #define GM_ROLLOUT_DECODE_PROGRAM_H
 
@@ -9,7 +12,7 @@ struct gm_decode_shape {
     uint32_t rows;       /* tokens at a time */
     uint32_t cache_rows; /* tokens whose keys and values are kept */
     uint32_t keys;       /* of the longest sequence */
-    bool samples;        /* otherwise it only fills the cache */
+    bool samples;        /* otherwise it is a prefill, which computes no logits */
     float temperature;
     uint64_t seed;
 };
@@ -24,6 +27,8 @@ extern const uint32_t gm_decode_input_words[GM_DECODE_INPUTS];
    added to, so its buffer must be the same in every run. If the program samples, each row's token
    and its loss follow. */
 enum { GM_DECODE_TOKENS, GM_DECODE_LOSSES, GM_DECODE_RESULTS };
+
+bool gm_decode_is_recurrent(const struct gm_model *model);
 
 enum gm_status gm_decode_program(const struct gm_model *model, const struct gm_decode_shape *shape,
                                  struct gm_program **out, struct gm_error *err) GM_MUST_USE;

@@ -63,16 +63,11 @@ static uint64_t resident_bytes(const struct gm_job_sizes *sizes, enum gm_task_ki
                                uint64_t frozen_bytes)
 {
     const uint64_t result_bytes = sizes->upload_bytes[GM_TASK_GRADIENT];
-    if (kind == GM_TASK_GRADIENT)
-        return sizes->state_bytes + sizes->waiting.beside[0] * result_bytes;
-    if (kind == GM_TASK_EVALUATE)
-        return sizes->state_bytes;
-    if (kind != GM_TASK_REDUCE)
-        return frozen_bytes;
-    uint64_t others = 0;
+    uint64_t bytes = 0;
     for (uint32_t k = 2; k <= GM_RECIPE_FANIN; k++)
-        others = gm_u64_max(others, sizes->waiting.beside[k]);
-    return sizes->state_bytes + others * result_bytes + frozen_bytes;
+        bytes = gm_u64_max(bytes, gm_step_beside_bytes(&sizes->waiting, kind, k, sizes->state_bytes,
+                                                       result_bytes));
+    return kind == GM_TASK_GRADIENT || kind == GM_TASK_EVALUATE ? bytes : bytes + frozen_bytes;
 }
 
 /* All weights are on the device, beside a KV cache that shrinks to what is left. */

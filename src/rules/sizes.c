@@ -51,6 +51,14 @@ struct gm_results_waiting gm_results_waiting(const struct gm_recipe *recipe)
     return most;
 }
 
+uint64_t gm_step_beside_bytes(const struct gm_results_waiting *waiting, enum gm_task_kind kind,
+                              uint32_t operands, uint64_t state_bytes, uint64_t result_bytes)
+{
+    if (kind == GM_TASK_GRADIENT || kind == GM_TASK_REDUCE)
+        return state_bytes + waiting->beside[kind == GM_TASK_REDUCE ? operands : 0] * result_bytes;
+    return kind == GM_TASK_EVALUATE ? state_bytes : 0;
+}
+
 uint64_t gm_job_frozen_bytes(const struct gm_recipe *recipe,
                              const struct gm_recipe_programs *programs)
 {

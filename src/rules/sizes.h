@@ -14,6 +14,10 @@ struct gm_results_waiting {
     uint32_t beside[GM_RECIPE_FANIN + 1];
 };
 struct gm_results_waiting gm_results_waiting(const struct gm_recipe *recipe);
+/* Returns what a device that runs whole steps holds beside a task, which has `operands` if it is a
+   reduction. `state_bytes` are the states that the task does not read itself. */
+uint64_t gm_step_beside_bytes(const struct gm_results_waiting *waiting, enum gm_task_kind kind,
+                              uint32_t operands, uint64_t state_bytes, uint64_t result_bytes);
 /* Of the base model, in the types that its weights are stored in. */
 uint64_t gm_job_frozen_bytes(const struct gm_recipe *recipe,
                              const struct gm_recipe_programs *programs);

@@ -34,11 +34,7 @@ static enum gm_status update_run(struct replica *replica, const struct gm_step_r
                                  struct gm_error *err)
 {
     const struct gm_step *step = &replica->step;
-    struct gm_exec_memory memory;
     struct gm_task_result next;
-    /* Prepared while the state is held, which would otherwise give way to it. */
-    GM_TRY(gm_executor_memory(step->executor, &step->recipe->update_program, GM_PROFILE_EXACT,
-                              &memory, err));
     gm_task_result_drop(step->executor, &replica->last); /* the next state takes its place */
     GM_TRY(gm_step_update(step, reduced, &next, err));
     replica->last = next;

@@ -59,11 +59,12 @@ static enum gm_status meddled_read(struct gm_buffer *source, uint64_t offset_byt
     return GM_OK;
 }
 
-static enum gm_status meddled_copy(struct gm_buffer *target, struct gm_buffer *source,
-                                   uint64_t size_bytes, struct gm_error *err)
+static enum gm_status meddled_copy(struct gm_buffer *target, uint64_t offset_bytes,
+                                   struct gm_buffer *source, uint64_t size_bytes,
+                                   struct gm_error *err)
 {
     GM_TRY(still_there(err));
-    return meddler.honest->copy(target, source, size_bytes, err);
+    return meddler.honest->copy(target, offset_bytes, source, size_bytes, err);
 }
 
 static enum gm_status meddled_finite(struct gm_buffer *const *buffers, uint32_t count, bool *answer,
@@ -74,12 +75,12 @@ static enum gm_status meddled_finite(struct gm_buffer *const *buffers, uint32_t 
 }
 
 static enum gm_status meddled_prepare(struct gm_device *device, const struct gm_plan *plan,
-                                      enum gm_profile profile, struct gm_prepared **out,
-                                      struct gm_error *err)
+                                      enum gm_profile profile, struct gm_buffer *workspace,
+                                      struct gm_prepared **out, struct gm_error *err)
 {
     GM_TRY(still_there(err));
     meddler.record_count = plan->record_count;
-    return meddler.honest->prepare(device, plan, profile, out, err);
+    return meddler.honest->prepare(device, plan, profile, workspace, out, err);
 }
 
 static enum gm_status meddled_run(struct gm_prepared *prepared, struct gm_buffer *const *inputs,

@@ -77,8 +77,8 @@ void offload_init(struct offload *o, struct gm_device *device)
             (t > 0 ? ops->host_buffer_new : ops->buffer_new)(device, TENSOR_BYTES, buffer, &err);
         cr_assert_eq(status, GM_OK, "%s", err.text);
     }
-    cr_assert_eq(ops->prepare(device, o->plan, GM_PROFILE_EXACT, &o->prepared, &err), GM_OK, "%s",
-                 err.text);
+    cr_assert_eq(ops->prepare(device, o->plan, GM_PROFILE_EXACT, NULL, &o->prepared, &err), GM_OK,
+                 "%s", err.text);
 }
 
 void offload_fini(struct offload *o)

@@ -85,9 +85,9 @@ static void check_host_buffers(const struct test_device *which)
         cr_assert(first->host && !full->host);
         expect_bytes(first, 0, (const char[600]){0}, 600);
         put(first, 3, "there and back", 15);
-        cr_assert_eq(ops->copy(full, first, 400, &err), GM_OK, "%s", err.text);
+        cr_assert_eq(ops->copy(full, 0, first, 400, &err), GM_OK, "%s", err.text);
         put(first, 3, "too late to go", 15);
-        cr_assert_eq(ops->copy(second, full, 400, &err), GM_OK, "%s", err.text);
+        cr_assert_eq(ops->copy(second, 0, full, 400, &err), GM_OK, "%s", err.text);
         expect_bytes(second, 3, "there and back", 15);
         ops->buffer_free(first);
         ops->buffer_free(second);
@@ -157,7 +157,7 @@ static void check_ranges(struct gm_device *device)
 
     struct gm_buffer *other = buffer_new(device, SIZE);
     struct gm_error err = {0};
-    cr_assert_eq(device->ops->copy(other, buffer, SIZE - 5, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(device->ops->copy(other, 0, buffer, SIZE - 5, &err), GM_OK, "%s", err.text);
     unsigned char rest[5] = {0};
     expect_bytes(other, 0, bytes, SIZE - 5);
     expect_bytes(other, SIZE - 5, rest, 5); /* not one byte more */
@@ -330,8 +330,8 @@ static void check_freed_early(struct gm_device *device)
         struct gm_prepared *prepared = NULL;
         doubling_init(&d, device, 1 << 20);
         cr_assert_eq(gm_plan_new(d.program, GM_TRACE_NONE, &plan, &err), GM_OK);
-        cr_assert_eq(device->ops->prepare(device, plan, GM_PROFILE_EXACT, &prepared, &err), GM_OK,
-                     "%s", err.text);
+        cr_assert_eq(device->ops->prepare(device, plan, GM_PROFILE_EXACT, NULL, &prepared, &err),
+                     GM_OK, "%s", err.text);
         for (int n = 0; n < 3; n++)
             cr_assert_eq(device->ops->run(prepared, d.in, d.out, &err), GM_OK, "%s", err.text);
         device->ops->prepared_free(prepared);

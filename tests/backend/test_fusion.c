@@ -31,7 +31,7 @@ static void bench_close(struct bench *bench)
 static struct gm_plan *plan_of(const struct gm_program *program, enum gm_trace trace, bool least)
 {
     struct gm_plan *plan = NULL;
-    const struct gm_plan_limits limits = {least ? 0 : UINT64_MAX, 0};
+    const struct gm_plan_limits limits = {least ? 0 : UINT64_MAX, 0, 0};
     cr_assert_eq(gm_plan_nearest(program, trace, limits, &plan, NULL), GM_OK);
     return plan;
 }

@@ -49,17 +49,25 @@ static struct {
     const struct gm_device_ops *real;
     uint64_t arena_bytes_max;  /* 0: any */
     uint64_t arena_bytes_most; /* that were asked for */
+    uint32_t plan_count;
 } picky;
 
+static uint64_t plan_counted(const struct gm_device *device, const struct gm_plan *plan,
+                             enum gm_profile profile)
+{
+    picky.plan_count++;
+    return picky.real->overhead_bytes(device, plan, profile);
+}
+
 static enum gm_status picky_prepare(struct gm_device *device, const struct gm_plan *plan,
-                                    enum gm_profile profile, struct gm_prepared **out,
-                                    struct gm_error *err)
+                                    enum gm_profile profile, struct gm_buffer *workspace,
+                                    struct gm_prepared **out, struct gm_error *err)
 {
     if (plan->arena_bytes > picky.arena_bytes_most)
         picky.arena_bytes_most = plan->arena_bytes;
     if (picky.arena_bytes_max != 0 && plan->arena_bytes > picky.arena_bytes_max)
         return gm_error_set(err, GM_LIMIT, "too much at once");
-    return picky.real->prepare(device, plan, profile, out, err);
+    return picky.real->prepare(device, plan, profile, workspace, out, err);
 }
 
 /* Without the start-up test, which needs more memory than these devices have. */
@@ -74,12 +82,17 @@ static enum gm_status train(const struct gm_folder *folder, const struct gm_comp
     picky.real = device->ops;
     picky.ops = *device->ops;
     picky.ops.prepare = picky_prepare;
+    picky.ops.overhead_bytes = plan_counted;
     device->ops = &picky.ops;
     enum gm_status status = gm_local_new(composed, device, &local, err);
     if (status == GM_OK)
         status = gm_local_start(local, err);
-    for (int step = 0; status == GM_OK && step < STEPS; step++)
+    for (int step = 0; status == GM_OK && step < STEPS; step++) {
+        picky.plan_count = 0;
         status = gm_local_step(local, err);
+        cr_assert(step == 0 || picky.plan_count == 0, "%s plans again in step %d", info->backend,
+                  step);
+    }
     if (status == GM_OK)
         status = gm_local_write_model(local, gm_folder_path(folder, "out.safetensors"), hash, err);
     gm_local_free(local);

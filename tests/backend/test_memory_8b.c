@@ -16,7 +16,7 @@ static struct fit fit_of(const struct gm_program *program, uint64_t device_bytes
                          uint64_t host_bytes)
 {
     struct gm_plan *plan;
-    const struct gm_plan_limits limits = {device_bytes, host_bytes};
+    const struct gm_plan_limits limits = {device_bytes, host_bytes, 0};
     cr_assert_eq(gm_plan_nearest(program, GM_TRACE_ROOTS, limits, &plan, NULL), GM_OK);
     const struct fit fit = {gm_plan_device_bytes(plan), plan->host_bytes,
                             (double)plan->recompute_flops / (double)gm_program_flops(program)};

@@ -25,7 +25,7 @@ static struct gm_plan *plan_of(const struct gm_program *program, enum gm_trace t
                                uint64_t device_bytes, uint64_t host_bytes)
 {
     struct gm_plan *plan;
-    const struct gm_plan_limits limits = {device_bytes, host_bytes};
+    const struct gm_plan_limits limits = {device_bytes, host_bytes, 0};
     cr_assert_eq(gm_plan_nearest(program, trace, limits, &plan, NULL), GM_OK);
     cr_assert_leq(plan->host_bytes, host_bytes);
     cr_assert_leq((double)plan->recompute_flops, 0.351 * (double)gm_program_flops(program) + 64,

@@ -22,12 +22,12 @@ static struct {
 } liar;
 
 static enum gm_status liar_prepare(struct gm_device *device, const struct gm_plan *plan,
-                                   enum gm_profile profile, struct gm_prepared **out,
-                                   struct gm_error *err)
+                                   enum gm_profile profile, struct gm_buffer *workspace,
+                                   struct gm_prepared **out, struct gm_error *err)
 {
     liar.program = plan->program;
     liar.profile = profile;
-    return liar.honest->prepare(device, plan, profile, out, err);
+    return liar.honest->prepare(device, plan, profile, workspace, out, err);
 }
 
 static enum gm_op op_of(const struct gm_program *program, gm_value value)

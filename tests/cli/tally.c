@@ -25,10 +25,10 @@ static enum gm_status counted_buffer_new(struct gm_device *device, uint64_t size
 }
 
 static enum gm_status noted_prepare(struct gm_device *device, const struct gm_plan *plan,
-                                    enum gm_profile profile, struct gm_prepared **out,
-                                    struct gm_error *err)
+                                    enum gm_profile profile, struct gm_buffer *workspace,
+                                    struct gm_prepared **out, struct gm_error *err)
 {
-    GM_TRY(the.own->prepare(device, plan, profile, out, err));
+    GM_TRY(the.own->prepare(device, plan, profile, workspace, out, err));
     cr_assert_lt(the.program_count, PROGRAMS_MAX);
     the.programs[the.program_count] = *out;
     the.texts[the.program_count++] = plan->program;

@@ -20,7 +20,22 @@ static struct {
     } blocks[BLOCKS_MAX];
     size_t count;
     uint64_t bytes, peak_bytes;
+    uint64_t plans, requests;              /* for memory */
+    uint64_t refused_first, refused_count; /* of those */
 } meter;
+
+static enum gm_status request_count(struct gm_error *err)
+{
+    const bool refused = meter.requests++ - meter.refused_first < meter.refused_count;
+    return refused ? gm_error_set(err, GM_NO_MEMORY, "another program has the memory") : GM_OK;
+}
+
+static uint64_t overhead_bytes(const struct gm_device *device, const struct gm_plan *plan,
+                               enum gm_profile profile)
+{
+    meter.plans++;
+    return meter.own->overhead_bytes(device, plan, profile);
+}
 
 static void block_add(const void *owner, uint64_t size_bytes)
 {
@@ -45,6 +60,7 @@ static void block_remove(const void *owner)
 static enum gm_status buffer_new(struct gm_device *device, uint64_t size_bytes,
                                  struct gm_buffer **out, struct gm_error *err)
 {
+    GM_TRY(request_count(err));
     GM_TRY(meter.own->buffer_new(device, size_bytes, out, err));
     block_add(*out, size_bytes);
     return GM_OK;
@@ -57,11 +73,14 @@ static void buffer_free(struct gm_buffer *buffer)
 }
 
 static enum gm_status prepare(struct gm_device *device, const struct gm_plan *plan,
-                              enum gm_profile profile, struct gm_prepared **out,
-                              struct gm_error *err)
+                              enum gm_profile profile, struct gm_buffer *workspace,
+                              struct gm_prepared **out, struct gm_error *err)
 {
-    GM_TRY(meter.own->prepare(device, plan, profile, out, err));
-    block_add(*out, plan->arena_bytes + meter.own->overhead_bytes(device, plan, profile));
+    GM_TRY(request_count(err));
+    GM_TRY(meter.own->prepare(device, plan, profile, workspace, out, err));
+    block_add(*out, workspace != NULL
+                        ? meter.own->unshared_bytes(device, plan, profile)
+                        : plan->arena_bytes + meter.own->overhead_bytes(device, plan, profile));
     return GM_OK;
 }
 
@@ -82,7 +101,8 @@ static struct gm_device *device_open(struct gm_device_options options)
     meter.ops.buffer_free = buffer_free;
     meter.ops.prepare = prepare;
     meter.ops.prepared_free = prepared_free;
-    meter.peak_bytes = 0;
+    meter.ops.overhead_bytes = overhead_bytes;
+    meter.peak_bytes = meter.requests = 0;
     device->ops = &meter.ops;
     return device;
 }
@@ -157,9 +177,14 @@ static void peak_check(const struct job *job, int steps, uint64_t limit_bytes,
     cr_assert(local->memory.fits);
     cr_assert_eq(gm_local_start(local, &err), GM_OK, "%s", err.text);
     for (int step = 0; step < steps; step++) {
+        meter.plans = meter.requests = 0;
         cr_assert_eq(gm_local_evaluate(local, &err), GM_OK, "%s", err.text);
         cr_assert_eq(gm_local_step(local, &err), GM_OK, "%s", err.text);
     }
+    cr_assert_eq(meter.plans, 0, "limit %llu: the last step was planned again",
+                 (unsigned long long)limit_bytes);
+    cr_assert(meter.requests == 0 || !local->memory.steady);
+    cr_assert(local->memory.steady || limit_bytes != 0);
     *least_bytes = least.peak_bytes;
     *peak_bytes = local->memory.peak_bytes;
     const double ratio = (double)meter.peak_bytes / (double)*peak_bytes;
@@ -179,12 +204,47 @@ Test(memory, a_run_takes_what_was_planned)
         struct job job;
         uint64_t least_bytes, most_bytes, peak_bytes;
         job_open(&job, shapes[i]);
-        peak_check(&job, 2, 0, &least_bytes, &most_bytes);
+        peak_check(&job, 3, 0, &least_bytes, &most_bytes);
         for (uint64_t k = 0; k < LIMITS; k++)
-            peak_check(&job, 2, least_bytes + (most_bytes - least_bytes) * k / LIMITS, &least_bytes,
+            peak_check(&job, 3, least_bytes + (most_bytes - least_bytes) * k / LIMITS, &least_bytes,
                        &peak_bytes);
         job_close(&job);
     }
+}
+
+static struct gm_hash weights_train(struct job *job)
+{
+    struct gm_hash hash;
+    struct gm_local *local;
+    struct gm_error err = {.status = GM_OK};
+    struct gm_device *device = device_open((struct gm_device_options){.thread_count = 1});
+    const unsigned long long first = meter.refused_first;
+    cr_assert_eq(gm_local_new(&job->composed, device, &local, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(gm_local_start(local, &err), GM_OK, "request %llu: %s", first, err.text);
+    for (int step = 0; step < 2; step++)
+        cr_assert_eq(gm_local_step(local, &err), GM_OK, "request %llu: %s", first, err.text);
+    cr_assert_eq(gm_local_write_model(local, gm_folder_path(&job->folder, "out"), &hash, &err),
+                 GM_OK);
+    gm_local_free(local);
+    device_close(device);
+    return hash;
+}
+
+/* The update writes over the state, which exists nowhere else. */
+Test(memory, refused_allocations_never_cost_the_state)
+{
+    struct job job;
+    job_open(&job, (struct shape){16, 16, 1, 2, 1, 16, 4, 2, 2, false});
+    const struct gm_hash expected = weights_train(&job);
+    const uint64_t count = meter.requests;
+    cr_assert_gt(count, 50);
+    meter.refused_count = 5;
+    for (meter.refused_first = 0; meter.refused_first < count; meter.refused_first++) {
+        const struct gm_hash found = weights_train(&job);
+        cr_assert(gm_hash_equal(&found, &expected));
+    }
+    meter.refused_count = 0;
+    job_close(&job);
 }
 
 /* Writes the job's initial weights, and replaces the job with an adapter on them. */

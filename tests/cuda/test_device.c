@@ -223,7 +223,8 @@ Test(cuda_device, what_one_run_finds_the_next_does_not_forget)
     struct gm_prepared *prepared = NULL;
     struct gm_error err = {0};
     cr_assert_eq(gm_plan_new(program, GM_TRACE_NONE, &plan, &err), GM_OK);
-    cr_assert_eq(device->ops->prepare(device, plan, GM_PROFILE_EXACT, &prepared, &err), GM_OK);
+    cr_assert_eq(device->ops->prepare(device, plan, GM_PROFILE_EXACT, NULL, &prepared, &err),
+                 GM_OK);
     struct gm_buffer *in[2] = {buffer_new(device, 32), buffer_new(device, 12)};
     struct gm_buffer *out[1] = {buffer_new(device, 24)};
     for (int i = 0; i < 3; i++) {
@@ -264,7 +265,7 @@ Test(cuda_device, a_lost_device_says_so_to_everything_and_lets_go)
     const struct gm_device_ops *ops = s.device->ops;
     cr_assert_eq(ops->write(s.in[0], 0, x, 16, &err), GM_UNAVAILABLE);
     cr_assert_eq(ops->read(s.in[0], 0, x, 16, &err), GM_UNAVAILABLE);
-    cr_assert_eq(ops->copy(s.in[0], s.in[1], 16, &err), GM_UNAVAILABLE);
+    cr_assert_eq(ops->copy(s.in[0], 0, s.in[1], 16, &err), GM_UNAVAILABLE);
     cr_assert_eq(ops->finite(&s.in[0], 1, &finite, &err), GM_UNAVAILABLE);
     cr_assert_eq(ops->buffer_new(s.device, 16, &none, &err), GM_UNAVAILABLE);
     cr_assert_eq(ops->wait(s.device, &err), GM_UNAVAILABLE);

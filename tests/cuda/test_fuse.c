@@ -14,7 +14,7 @@ static struct gm_plan *plan_of(const struct gm_program *program, enum gm_trace t
 {
     struct gm_plan *plan;
     cr_assert_eq(
-        gm_plan_nearest(program, trace, (struct gm_plan_limits){device_bytes, 0}, &plan, NULL),
+        gm_plan_nearest(program, trace, (struct gm_plan_limits){device_bytes, 0, 0}, &plan, NULL),
         GM_OK);
     plan->spare_bytes = device_bytes / 8;
     return plan;

@@ -23,8 +23,9 @@ static void chain_init(struct chain *c, struct gm_program *program)
     c->device = cuda_open(NULL);
     c->program = program;
     cr_assert_eq(gm_plan_new(program, GM_TRACE_NONE, &c->plan, &err), GM_OK, "%s", err.text);
-    cr_assert_eq(c->device->ops->prepare(c->device, c->plan, GM_PROFILE_EXACT, &c->prepared, &err),
-                 GM_OK, "%s", err.text);
+    cr_assert_eq(
+        c->device->ops->prepare(c->device, c->plan, GM_PROFILE_EXACT, NULL, &c->prepared, &err),
+        GM_OK, "%s", err.text);
 }
 
 static void chain_fini(struct chain *c)
@@ -85,11 +86,11 @@ static void mix(const char *order)
         want += (float)i;
         run(&c, sum[i % 2], step, sum[(i + 1) % 2]);
         if (i % 5 == 2)
-            cr_assert_eq(c.device->ops->copy(seen, step, 4 * N * N, &err), GM_OK);
+            cr_assert_eq(c.device->ops->copy(seen, 0, step, 4 * N * N, &err), GM_OK);
         if (i % 5 == 4)
             expect(c.device, seen, (float)i - 2.0f);
         if (i % 7 == 3) {
-            cr_assert_eq(c.device->ops->copy(kept, sum[(i + 1) % 2], 4 * N * N, &err), GM_OK);
+            cr_assert_eq(c.device->ops->copy(kept, 0, sum[(i + 1) % 2], 4 * N * N, &err), GM_OK);
             want_kept = want;
         }
         if (i % 11 == 5)

@@ -30,8 +30,9 @@ static void twice_init(struct twice *t, enum gm_trace trace)
     t->program->nodes[1].commit = 1;
     cr_assert_eq(gm_plan_new(t->program, trace, &t->plan, &err), GM_OK, "%s", err.text);
     cr_assert_eq(t->plan->record_count, 2);
-    cr_assert_eq(t->device->ops->prepare(t->device, t->plan, GM_PROFILE_EXACT, &t->prepared, &err),
-                 GM_OK, "%s", err.text);
+    cr_assert_eq(
+        t->device->ops->prepare(t->device, t->plan, GM_PROFILE_EXACT, NULL, &t->prepared, &err),
+        GM_OK, "%s", err.text);
     for (int i = 0; i < 2; i++) {
         t->in[i] = buffer_new(t->device, 4 * COUNT);
         t->out[i][0] = buffer_new(t->device, 4 * COUNT);
@@ -194,7 +195,7 @@ Test(cuda_trace, fast_has_no_trace)
     twice_init(&t, GM_TRACE_ROOTS);
     struct gm_prepared *prepared = NULL;
     struct gm_error err = {0};
-    cr_assert_eq(t.device->ops->prepare(t.device, t.plan, GM_PROFILE_FAST, &prepared, &err),
+    cr_assert_eq(t.device->ops->prepare(t.device, t.plan, GM_PROFILE_FAST, NULL, &prepared, &err),
                  GM_UNSUPPORTED);
     cr_assert_not_null(strstr(err.text, "fast/1 has no trace"), "%s", err.text);
     twice_fini(&t);

@@ -178,7 +178,7 @@ static void start_up_check(enum gm_profile profile, uint32_t units, enum gm_warp
     struct gm_steps steps;
     struct gm_cuda_fused fused;
     cr_assert_eq(gm_selftest_program(profile, units, &program, NULL), GM_OK);
-    cr_assert_eq(gm_plan_nearest(program, GM_TRACE_ROOTS, (struct gm_plan_limits){UINT64_MAX, 0},
+    cr_assert_eq(gm_plan_nearest(program, GM_TRACE_ROOTS, (struct gm_plan_limits){UINT64_MAX, 0, 0},
                                  &plan, NULL),
                  GM_OK);
     plan->spare_bytes = UINT64_MAX / 8; /* as gm_exec_new has it */

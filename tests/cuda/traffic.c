@@ -6,6 +6,7 @@
 #include "backend/exec.h"
 #include "backend/lower/lower_gpu.h"
 #include "backend/lower/lower_int8.h"
+#include "backends/cuda/device.h"
 #include "backends/cuda/fuse/fuse.h"
 #include "base/mem.h"
 #include "core/profile.h"
@@ -144,6 +145,17 @@ static uint64_t attention_bytes(const struct launch *l, uint64_t per_q, uint64_t
            per_row * gm_tensor_rows(q) * l->node->attrs[0];
 }
 
+/* Every token sees the most keys that the program allows, and shares none with another token. */
+static uint64_t cached_bytes(const struct launch *l)
+{
+    const bool reads_cache = l->step->kernel != GM_KERNEL_cached_weights_lanes;
+    const struct gm_tensor_desc *q = &l->program->values[l->node->inputs[0]];
+    const uint64_t keys = gm_tensor_rows(q) * l->node->attrs[GM_CACHED_KEYS];
+    const uint64_t half_row_bytes = 2 * gm_tensor_cols(&l->program->values[l->node->inputs[1]]);
+    return keys * l->node->attrs[GM_CACHED_HEADS] * (reads_cache ? 4 : 8) +
+           (reads_cache ? keys * half_row_bytes + gm_tensor_size_bytes(q) : 0);
+}
+
 static uint64_t bytes_of(const struct launch *l)
 {
     const struct gm_step_arg *a = l->args;
@@ -186,6 +198,7 @@ static uint64_t bytes_of(const struct launch *l)
     case GM_KERNEL_widen:
         return 4 * items +
                items * size_of(l, 0) / gm_tensor_count(&l->program->values[a[0].number]);
+    case GM_KERNEL_cache_write:
     case GM_KERNEL_copy_cols:
     case GM_KERNEL_copy_words:
     case GM_KERNEL_embedding:
@@ -300,7 +313,8 @@ static uint64_t flops_of(const struct launch *l)
 static void launch_add(struct traffic *traffic, const struct launch *l,
                        const struct traffic_options *options)
 {
-    const struct traffic_launch one = {l->step, bytes_of(l), hashed_bytes_of(l), flops_of(l)};
+    const uint64_t bytes = l->node->op == GM_OP_ATTENTION_CACHED ? cached_bytes(l) : bytes_of(l);
+    const struct traffic_launch one = {l->step, bytes, hashed_bytes_of(l), flops_of(l)};
     traffic->bytes += one.bytes;
     if (options->each != NULL)
         options->each(&one);
@@ -370,7 +384,8 @@ struct gm_plan *traffic_plan(struct gm_program *program, enum gm_profile profile
                              enum gm_trace trace, uint64_t limit_bytes, uint64_t *needed_bytes)
 {
     static const struct gm_device_ops ops = {.info = card_info,
-                                             .overhead_bytes = card_overhead_bytes};
+                                             .overhead_bytes = card_overhead_bytes,
+                                             .unshared_bytes = gm_cuda_unshared_bytes};
     const struct gm_device card = {.ops = &ops, .native = profile, .int8 = GM_INT8_MMA};
     struct gm_plan *plan;
     struct gm_exec_memory memory;

@@ -29,7 +29,7 @@ static void plans_try(const struct gm_program *program)
     if (gm_plan_least(program, GM_TRACE_ROOTS, UINT64_MAX, &least, NULL) != GM_OK)
         return;
     plan_check(least);
-    const struct gm_plan_limits limits = {gm_plan_device_bytes(least), UINT64_MAX};
+    const struct gm_plan_limits limits = {gm_plan_device_bytes(least), UINT64_MAX, 0};
     gm_plan_free(least);
     if (gm_plan_nearest(program, GM_TRACE_ROOTS, limits, &plan, NULL) != GM_OK)
         return;

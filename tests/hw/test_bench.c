@@ -107,12 +107,13 @@ enum { SLOW_COPIES = 5, SLOW_COPY_MS = 1000 }; /* two that warm up, and three sa
 static const struct gm_device_ops *real_ops;
 static int copies;
 
-static enum gm_status copy_slow_at_first(struct gm_buffer *target, struct gm_buffer *source,
-                                         uint64_t size_bytes, struct gm_error *err)
+static enum gm_status copy_slow_at_first(struct gm_buffer *target, uint64_t offset_bytes,
+                                         struct gm_buffer *source, uint64_t size_bytes,
+                                         struct gm_error *err)
 {
     if (copies++ < SLOW_COPIES)
         gm_clock_wait_ms(SLOW_COPY_MS);
-    return real_ops->copy(target, source, size_bytes, err);
+    return real_ops->copy(target, offset_bytes, source, size_bytes, err);
 }
 
 Test(bench, a_device_is_measured_again_after_a_burst_of_load)

@@ -73,8 +73,8 @@ void kit_program_init(struct kit_program *p, struct gm_device *device, enum gm_p
     struct gm_error err = {0};
     p->program = kit_program_of(op, input_count, inputs, attrs);
     cr_assert_eq(gm_plan_new(p->program, GM_TRACE_NONE, &p->plan, &err), GM_OK, "%s", err.text);
-    cr_assert_eq(device->ops->prepare(device, p->plan, profile, &p->prepared, &err), GM_OK, "%s",
-                 err.text);
+    cr_assert_eq(device->ops->prepare(device, p->plan, profile, NULL, &p->prepared, &err), GM_OK,
+                 "%s", err.text);
 }
 
 void kit_program_fini(struct kit_program *p)

@@ -179,11 +179,11 @@ static enum gm_status task_run(struct gm_device *device, struct task *t, struct 
     GM_TRY(ops->buffer_new(device, sizeof x, &t->in, err));
     GM_TRY(ops->buffer_new(device, 4, &t->out, err));
     GM_TRY(ops->buffer_new(device, 4, &t->copy, err));
-    GM_TRY(ops->prepare(device, t->plan, GM_PROFILE_EXACT, &t->prepared, err));
+    GM_TRY(ops->prepare(device, t->plan, GM_PROFILE_EXACT, NULL, &t->prepared, err));
     GM_TRY(ops->write(t->in, 0, x, sizeof x, err));
     GM_TRY(ops->run(t->prepared, &t->in, &t->out, err));
     GM_TRY(ops->roots(t->prepared, &root, err));
-    GM_TRY(ops->copy(t->copy, t->out, 4, err));
+    GM_TRY(ops->copy(t->copy, 0, t->out, 4, err));
     GM_TRY(ops->wait(device, err));
     GM_TRY(ops->finite(&t->out, 1, &finite, err));
     GM_TRY(ops->read(t->in, 0, y, sizeof y, err));

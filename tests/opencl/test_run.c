@@ -120,7 +120,7 @@ Test(opencl_run, text_that_does_not_build_is_reported_with_what_the_compiler_sai
     forget_programs(d);
     (void)snprintf(d->options, sizeof d->options, "-cl-std=CL1.2 -Dgm_k_scale=no_such(word");
     cr_assert_eq(gm_plan_new(program, GM_TRACE_NONE, &plan, NULL), GM_OK);
-    cr_assert_eq(device->ops->prepare(device, plan, GM_PROFILE_EXACT, &prepared, &err),
+    cr_assert_eq(device->ops->prepare(device, plan, GM_PROFILE_EXACT, NULL, &prepared, &err),
                  GM_UNSUPPORTED);
     cr_assert_not_null(strstr(err.text, "kernels/elementwise.cl"), "%s", err.text);
     cr_assert_not_null(strstr(err.text, "error"), "%s", err.text);
@@ -204,7 +204,7 @@ Test(opencl_run, a_device_of_small_groups_runs_the_plain_kernels)
         d->api.clGetKernelWorkGroupInfo = few_items;
         cr_assert_eq(gm_plan_new(program, GM_TRACE_NONE, &plan, NULL), GM_OK);
         enum gm_status status =
-            device->ops->prepare(device, plan, GM_PROFILE_EXACT, &prepared, &err);
+            device->ops->prepare(device, plan, GM_PROFILE_EXACT, NULL, &prepared, &err);
         cr_assert_eq(status, forced ? GM_UNSUPPORTED : GM_OK, "%s", err.text);
         if (forced)
             cr_assert_not_null(strstr(err.text, "16 of its items"), "%s", err.text);

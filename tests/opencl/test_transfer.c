@@ -81,9 +81,9 @@ Test(opencl_transfer, of_no_bytes_and_of_whole_buffers_copies)
     struct gm_buffer *source = kit_buffer(device, sizeof a, a);
     struct gm_buffer *target = kit_buffer(device, sizeof a, NULL);
     struct gm_buffer *empty = kit_buffer(device, 0, NULL);
-    cr_assert_eq(device->ops->copy(target, source, 999, NULL), GM_OK);
-    cr_assert_eq(device->ops->copy(source, source, 1000, NULL), GM_OK);
-    cr_assert_eq(device->ops->copy(empty, source, 0, NULL), GM_OK);
+    cr_assert_eq(device->ops->copy(target, 0, source, 999, NULL), GM_OK);
+    cr_assert_eq(device->ops->copy(source, 0, source, 1000, NULL), GM_OK);
+    cr_assert_eq(device->ops->copy(empty, 0, source, 0, NULL), GM_OK);
     kit_read(target, b);
     a[999] = 0;
     cr_assert_arr_eq(b, a, sizeof a);

@@ -46,8 +46,8 @@ static void info_claimed(const struct gm_device *device, struct gm_device_info *
 }
 
 static enum gm_status prepare_counted(struct gm_device *device, const struct gm_plan *plan,
-                                      enum gm_profile profile, struct gm_prepared **out,
-                                      struct gm_error *err)
+                                      enum gm_profile profile, struct gm_buffer *workspace,
+                                      struct gm_prepared **out, struct gm_error *err)
 {
     bool bands = false;
     for (gm_value v = 0; v < plan->program->value_count; v++)
@@ -55,7 +55,7 @@ static enum gm_status prepare_counted(struct gm_device *device, const struct gm_
     counted.bands += bands;
     counted.recomputed += plan->recompute_flops > 0;
     counted.on_host += plan->host_bytes > 0;
-    return counted.real->prepare(device, plan, profile, out, err);
+    return counted.real->prepare(device, plan, profile, workspace, out, err);
 }
 
 static struct gm_device *counting(struct gm_device *device)

@@ -277,6 +277,62 @@ Test(decode, a_long_prompt_is_cut_where_a_training_row_is)
     }
 }
 
+static const char *recurrent_config(void)
+{
+    size_t i = 0;
+    while (strstr(family_configs[i], "qwen3_5_text") == NULL)
+        i++;
+    return family_configs[i];
+}
+
+static const struct gm_device_ops *real_ops;
+static uint32_t run_count;
+
+static enum gm_status run_counted(struct gm_prepared *prepared, struct gm_buffer *const *inputs,
+                                  struct gm_buffer *const *outputs, struct gm_error *err)
+{
+    run_count++;
+    return real_ops->run(prepared, inputs, outputs, err);
+}
+
+Test(decode, a_recurrent_model_reads_a_prompt_once_and_in_large_batches)
+{
+    const struct gm_decode_request request = {prompt_tokens(), 1 + 5 + 256 + 64, 2, &ends, 0, 3};
+    struct trial t;
+    trial_open(&t, recurrent_config(), GM_PROFILE_EXACT);
+    answers_check(&t, &request, 1);
+    struct gm_device_ops ops = *(real_ops = t.decoding.device->ops);
+    ops.run = run_counted;
+    t.decoding.device->ops = &ops;
+    same_with_slots(&t, &request, 1, 2);
+    cr_assert_le(run_count, 3 + 2 * request.tokens_max);
+    trial_close(&t);
+}
+
+/* Training writes over the KV cache and the states between two rounds, and may evict them. */
+Test(decode, a_kept_decoder_ignores_what_its_workspace_holds)
+{
+    const struct gm_decode_request requests[] = {{prompt_tokens(), 1, 3, &ends, 0, 1},
+                                                 {prompt_tokens(), 2, 4, &ends, 1, 2}};
+    struct trial t;
+    trial_open(&t, recurrent_config(), GM_PROFILE_EXACT);
+    struct gm_workspace workspace = {.device = t.decoding.device};
+    struct gm_decode_device kept = {.workspace = &workspace};
+    t.decoding.kept = &kept;
+    answers_check(&t, requests, 2);
+    const uint64_t size_bytes = workspace.buffer->size_bytes;
+    void *nans = memset(gm_mem_new(size_bytes, 1), 0xff, size_bytes);
+    cr_assert_eq(workspace.device->ops->write(workspace.buffer, 0, nans, size_bytes, NULL), GM_OK);
+    cr_assert_eq(workspace.device->ops->wait(workspace.device, NULL), GM_OK);
+    gm_mem_free(nans);
+    same_with_slots(&t, requests, 2, 0);
+    cr_assert(gm_workspace_release(&workspace));
+    same_with_slots(&t, requests, 2, 0);
+    gm_decode_device_clear(&kept);
+    cr_assert(gm_workspace_release(&workspace));
+    trial_close(&t);
+}
+
 Test(decode, more_answers_than_slots_and_greedy_ones)
 {
     const uint32_t *tokens = prompt_tokens();

@@ -284,6 +284,7 @@ enum gm_status kit_try(struct kit_worker *worker, struct gm_segment segment,
                                             .recipe = job->recipe,
                                             .programs = &job->programs,
                                             .weights = &worker->weights,
+                                            .memory = &worker->memory,
                                             .segment = &worker->segment,
                                             .key = &worker->key,
                                             .audience = gm_key_thumbprint(&broker.public_key),
@@ -301,6 +302,9 @@ enum gm_status kit_try(struct kit_worker *worker, struct gm_segment segment,
     segment.purpose = segment.purpose == 0 ? GM_SEGMENT_TRAIN : segment.purpose;
     state_name(job, &segment);
     worker->segment = segment;
+    const struct gm_memory_request request =
+        gm_memory_request_make(job->recipe, &job->programs, worker->device, GM_MEMORY_SEGMENTS);
+    MUST(gm_job_memory_plan(&request, &worker->memory, &kit_err));
     return gm_engine_new(&config, start, &worker->engine, &kit_err);
 }
 

@@ -46,6 +46,12 @@ static enum gm_status host_buffer_new(struct gm_device *device, uint64_t size_by
     return the.inner->ops->host_buffer_new(the.inner, size_bytes, out, err);
 }
 
+static enum gm_status view_new(struct gm_buffer *whole, uint64_t offset_bytes, uint64_t size_bytes,
+                               struct gm_buffer **out, struct gm_error *err)
+{
+    return the.inner->ops->view_new(whole, offset_bytes, size_bytes, out, err);
+}
+
 static void buffer_free(struct gm_buffer *buffer)
 {
     the.inner->ops->buffer_free(buffer);
@@ -65,11 +71,11 @@ static enum gm_status read(struct gm_buffer *source, uint64_t offset_bytes, void
     return the.inner->ops->read(source, offset_bytes, target, size_bytes, err);
 }
 
-static enum gm_status copy(struct gm_buffer *target, struct gm_buffer *source, uint64_t size_bytes,
-                           struct gm_error *err)
+static enum gm_status copy(struct gm_buffer *target, uint64_t offset_bytes,
+                           struct gm_buffer *source, uint64_t size_bytes, struct gm_error *err)
 {
     GM_TRY(gone(err));
-    return the.inner->ops->copy(target, source, size_bytes, err);
+    return the.inner->ops->copy(target, offset_bytes, source, size_bytes, err);
 }
 
 static enum gm_status finite(struct gm_buffer *const *buffers, uint32_t count, bool *out,
@@ -92,12 +98,12 @@ static bool supports(const struct gm_device *device, const struct gm_node *node)
 }
 
 static enum gm_status prepare(struct gm_device *device, const struct gm_plan *plan,
-                              enum gm_profile profile, struct gm_prepared **out,
-                              struct gm_error *err)
+                              enum gm_profile profile, struct gm_buffer *workspace,
+                              struct gm_prepared **out, struct gm_error *err)
 {
     (void)device;
     GM_TRY(gone(err));
-    return the.inner->ops->prepare(the.inner, plan, profile, out, err);
+    return the.inner->ops->prepare(the.inner, plan, profile, workspace, out, err);
 }
 
 static void prepared_free(struct gm_prepared *prepared)
@@ -110,6 +116,13 @@ static uint64_t overhead_bytes(const struct gm_device *device, const struct gm_p
 {
     (void)device;
     return the.inner->ops->overhead_bytes(the.inner, plan, profile);
+}
+
+static uint64_t unshared_bytes(const struct gm_device *device, const struct gm_plan *plan,
+                               enum gm_profile profile)
+{
+    (void)device;
+    return the.inner->ops->unshared_bytes(the.inner, plan, profile);
 }
 
 static enum gm_status run(struct gm_prepared *prepared, struct gm_buffer *const *inputs,
@@ -165,6 +178,8 @@ struct gm_device *frail_open(struct gm_device *inner, const atomic_bool *broken)
         .finite = finite,
         .host = host,
         .supports = supports,
+        .view_new = view_new,
+        .unshared_bytes = unshared_bytes,
         .prepare = prepare,
         .prepared_free = prepared_free,
         .overhead_bytes = overhead_bytes,

@@ -48,7 +48,10 @@ static enum gm_status load(uint32_t t, bool host)
 
 static enum gm_status move(uint32_t t, bool host)
 {
-    return gm_executor_move(the.executor, &the.roots[t], &the.input.desc, host, NULL);
+    struct gm_node reader = {.op = GM_OP_RELU, .input_count = 1};
+    const struct gm_program program = {
+        .input_count = 1, .inputs = &the.input, .node_count = 1, .nodes = &reader};
+    return gm_executor_move(the.executor, &the.roots[t], &program, 0, host, NULL);
 }
 
 static const struct gm_cached_tensor *find(uint32_t t)
@@ -97,6 +100,7 @@ Test(executor_host, a_tensor_moves_with_its_holds_and_frees_its_old_room)
     expect(0, true);
     expect(1, false);
     cr_assert_eq(the.blobs.reads, reads);
-    cr_assert_not(gm_tensor_cache_drop_one(&the.executor->tensors));
+    for (int host = 0; host < 2; host++)
+        cr_assert_not(gm_tensor_cache_drop_one(&the.executor->tensors, host, true));
     tear_down();
 }

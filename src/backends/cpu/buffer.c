@@ -141,6 +141,19 @@ static void *range(struct gm_buffer *buffer, uint64_t offset_bytes, uint64_t siz
     return (unsigned char *)cpu_buffer(buffer)->memory.data + offset_bytes;
 }
 
+enum gm_status gm_cpu_view_new(struct gm_buffer *whole, uint64_t offset_bytes, uint64_t size_bytes,
+                               struct gm_buffer **out, struct gm_error *err)
+{
+    struct gm_cpu_buffer *view = gm_mem_new(1, sizeof *view);
+    if (view == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "cpu: no memory for a buffer's record");
+    view->base = (struct gm_buffer){whole->device, size_bytes, false};
+    view->memory.data = range(whole, offset_bytes, size_bytes);
+    gm_cpu_device_of(whole->device)->object_count++;
+    *out = &view->base;
+    return GM_OK;
+}
+
 enum gm_status gm_cpu_buffer_write(struct gm_buffer *target, uint64_t offset_bytes,
                                    const void *source, uint64_t size_bytes, struct gm_error *err)
 {
@@ -162,7 +175,7 @@ enum gm_status gm_cpu_buffer_read(struct gm_buffer *source, uint64_t offset_byte
 
 struct copy_job {
     struct gm_buffer *target, *source;
-    uint64_t size_bytes, part_bytes;
+    uint64_t offset_bytes, size_bytes, part_bytes;
 };
 
 static void copy_part(void *ctx, size_t item_index, size_t thread_index)
@@ -171,17 +184,19 @@ static void copy_part(void *ctx, size_t item_index, size_t thread_index)
     const uint64_t first = item_index * job->part_bytes;
     const uint64_t size = gm_u64_min(job->part_bytes, job->size_bytes - first);
     (void)thread_index;
-    memcpy(range(job->target, first, size), range(job->source, first, size), (size_t)size);
+    memcpy(range(job->target, job->offset_bytes + first, size), range(job->source, first, size),
+           (size_t)size);
 }
 
 /* All threads copy, since the benchmark takes a copy's bandwidth as the bound for every kernel. */
-enum gm_status gm_cpu_buffer_copy(struct gm_buffer *target, struct gm_buffer *source,
-                                  uint64_t size_bytes, struct gm_error *err)
+enum gm_status gm_cpu_buffer_copy(struct gm_buffer *target, uint64_t offset_bytes,
+                                  struct gm_buffer *source, uint64_t size_bytes,
+                                  struct gm_error *err)
 {
     struct gm_pool *pool = gm_cpu_device_of(target->device)->pool;
     const uint64_t part_bytes =
         gm_u64_max(COPY_PART_BYTES_MIN, size_bytes / gm_pool_thread_count(pool) + 1);
-    struct copy_job job = {target, source, size_bytes, part_bytes};
+    struct copy_job job = {target, source, offset_bytes, size_bytes, part_bytes};
     (void)err;
     cpu_buffer(target)->finite = cpu_buffer(source)->finite && size_bytes == target->size_bytes;
     if (target != source)

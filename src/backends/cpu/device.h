@@ -51,22 +51,27 @@ enum gm_status gm_cpu_buffer_new(struct gm_device *device, uint64_t size_bytes,
                                  struct gm_buffer **out, struct gm_error *err);
 enum gm_status gm_cpu_host_buffer_new(struct gm_device *device, uint64_t size_bytes,
                                       struct gm_buffer **out, struct gm_error *err);
+enum gm_status gm_cpu_view_new(struct gm_buffer *whole, uint64_t offset_bytes, uint64_t size_bytes,
+                               struct gm_buffer **out, struct gm_error *err);
 void gm_cpu_buffer_free(struct gm_buffer *buffer);
 enum gm_status gm_cpu_buffer_write(struct gm_buffer *target, uint64_t offset_bytes,
                                    const void *source, uint64_t size_bytes, struct gm_error *err);
 enum gm_status gm_cpu_buffer_read(struct gm_buffer *source, uint64_t offset_bytes, void *target,
                                   uint64_t size_bytes, struct gm_error *err);
-enum gm_status gm_cpu_buffer_copy(struct gm_buffer *target, struct gm_buffer *source,
-                                  uint64_t size_bytes, struct gm_error *err);
+enum gm_status gm_cpu_buffer_copy(struct gm_buffer *target, uint64_t offset_bytes,
+                                  struct gm_buffer *source, uint64_t size_bytes,
+                                  struct gm_error *err);
 enum gm_status gm_cpu_buffers_finite(struct gm_buffer *const *buffers, uint32_t count, bool *finite,
                                      struct gm_error *err);
 const void *gm_cpu_buffer_host(struct gm_buffer *buffer);
 
 enum gm_status gm_cpu_prepare(struct gm_device *device, const struct gm_plan *plan,
-                              enum gm_profile profile, struct gm_prepared **out,
-                              struct gm_error *err);
+                              enum gm_profile profile, struct gm_buffer *workspace,
+                              struct gm_prepared **out, struct gm_error *err);
 void gm_cpu_prepared_free(struct gm_prepared *prepared);
 uint64_t gm_cpu_overhead_bytes(const struct gm_device *device, const struct gm_plan *plan,
+                               enum gm_profile profile);
+uint64_t gm_cpu_unshared_bytes(const struct gm_device *device, const struct gm_plan *plan,
                                enum gm_profile profile);
 enum gm_status gm_cpu_run(struct gm_prepared *prepared, struct gm_buffer *const *inputs,
                           struct gm_buffer *const *outputs, struct gm_error *err);

@@ -60,13 +60,33 @@ static uint64_t pointer_bytes(const struct gm_program *program)
     return program->value_count * sizeof(void *);
 }
 
+uint64_t gm_cpu_unshared_bytes(const struct gm_device *device, const struct gm_plan *plan,
+                               enum gm_profile profile)
+{
+    (void)profile;
+    return pointer_bytes(plan->program) + gm_cpu_trace_bytes(gm_cpu_device_of(device), plan);
+}
+
 uint64_t gm_cpu_overhead_bytes(const struct gm_device *device, const struct gm_plan *plan,
                                enum gm_profile profile)
 {
-    struct gm_cpu_device *cpu = gm_cpu_device_of(device);
-    (void)profile;
-    return scratch_bytes(cpu, plan->program) + pointer_bytes(plan->program) +
-           gm_cpu_trace_bytes(cpu, plan);
+    return scratch_bytes(gm_cpu_device_of(device), plan->program) +
+           gm_cpu_unshared_bytes(device, plan, profile);
+}
+
+static enum gm_status arena_make(struct cpu_prepared *p, struct gm_buffer *workspace,
+                                 struct gm_error *err)
+{
+    struct gm_cpu_device *cpu = gm_cpu_device_of(p->base.device);
+    const uint64_t arena = p->plan->arena_bytes, scratch = scratch_bytes(cpu, p->plan->program);
+    if (workspace == NULL || workspace->size_bytes < arena + scratch) {
+        GM_TRY(gm_cpu_memory_new(cpu, arena, "tensor arena", &p->arena, err));
+        return gm_cpu_memory_new(cpu, scratch, "scratch area", &p->scratch, err);
+    }
+    assert(arena % GM_PLAN_ALIGN_BYTES == 0);
+    p->arena.data = ((struct gm_cpu_buffer *)workspace)->memory.data;
+    p->scratch.data = (unsigned char *)p->arena.data + arena;
+    return GM_OK;
 }
 
 static enum gm_status fusions_make(struct cpu_prepared *p, const struct gm_cpu_ops *ops,
@@ -81,8 +101,8 @@ static enum gm_status fusions_make(struct cpu_prepared *p, const struct gm_cpu_o
 
 /* Exact is as fast as it gets here, so it serves fast/1, too. */
 enum gm_status gm_cpu_prepare(struct gm_device *device, const struct gm_plan *plan,
-                              enum gm_profile profile, struct gm_prepared **out,
-                              struct gm_error *err)
+                              enum gm_profile profile, struct gm_buffer *workspace,
+                              struct gm_prepared **out, struct gm_error *err)
 {
     (void)profile;
     struct gm_cpu_device *cpu = gm_cpu_device_of(device);
@@ -93,12 +113,7 @@ enum gm_status gm_cpu_prepare(struct gm_device *device, const struct gm_plan *pl
     p->plan = plan;
     cpu->object_count++;
     enum gm_status status;
-    GM_TRY_GOTO(status, gm_cpu_memory_new(cpu, plan->arena_bytes, "tensor arena", &p->arena, err),
-                fail);
-    GM_TRY_GOTO(
-        status,
-        gm_cpu_memory_new(cpu, scratch_bytes(cpu, plan->program), "scratch area", &p->scratch, err),
-        fail);
+    GM_TRY_GOTO(status, arena_make(p, workspace, err), fail);
     GM_TRY_GOTO(
         status,
         gm_cpu_memory_new(cpu, pointer_bytes(plan->program), "table of values", &p->pointers, err),

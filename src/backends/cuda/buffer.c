@@ -98,7 +98,7 @@ void gm_cuda_buffer_free(struct gm_buffer *base)
         (void)device->driver.cuMemFreeHost(buffer->pinned);
     if (base->host)
         device->host_memory.bytes_used -= base->size_bytes;
-    else
+    else if (!buffer->is_view)
         gm_cuda_memory_free(device, buffer->address, base->size_bytes);
     device->object_count--;
     gm_mem_free(buffer);
@@ -109,6 +109,23 @@ static void check_range(const struct gm_buffer *buffer, uint64_t offset_bytes, u
 {
     assert(offset_bytes <= buffer->size_bytes && size_bytes <= buffer->size_bytes - offset_bytes);
     (void)buffer, (void)offset_bytes, (void)size_bytes;
+}
+
+enum gm_status gm_cuda_view_new(struct gm_buffer *whole, uint64_t offset_bytes, uint64_t size_bytes,
+                                struct gm_buffer **out, struct gm_error *err)
+{
+    struct gm_cuda_buffer *view = gm_mem_new(1, sizeof *view);
+    assert(!whole->host);
+    check_range(whole, offset_bytes, size_bytes);
+    if (view == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "cuda: no memory for a buffer's record");
+    *view = *gm_cuda_buffer_of(whole);
+    view->base.size_bytes = size_bytes;
+    view->address += offset_bytes;
+    view->is_view = true;
+    gm_cuda_device_of(whole->device)->object_count++;
+    *out = &view->base;
+    return GM_OK;
 }
 
 enum gm_status gm_cuda_buffer_write(struct gm_buffer *target, uint64_t offset_bytes,
@@ -146,21 +163,22 @@ enum gm_status gm_cuda_buffer_read(struct gm_buffer *source, uint64_t offset_byt
     return gm_cuda_download(device, buffer->address + offset_bytes, target, size_bytes, err);
 }
 
-enum gm_status gm_cuda_buffer_copy(struct gm_buffer *target, struct gm_buffer *source,
-                                   uint64_t size_bytes, struct gm_error *err)
+enum gm_status gm_cuda_buffer_copy(struct gm_buffer *target, uint64_t offset_bytes,
+                                   struct gm_buffer *source, uint64_t size_bytes,
+                                   struct gm_error *err)
 {
     struct gm_cuda_device *device = gm_cuda_device_of(target->device);
     struct gm_cuda_buffer *to = gm_cuda_buffer_of(target);
     struct gm_cuda_buffer *from = gm_cuda_buffer_of(source);
-    check_range(target, 0, size_bytes);
+    check_range(target, offset_bytes, size_bytes);
     check_range(source, 0, size_bytes);
     GM_TRY(gm_cuda_enter(device, err));
     if (to == from || size_bytes == 0)
         return GM_OK;
     GM_TRY(gm_cuda_await(device, &device->compute, &device->copies, to->written, err));
     GM_TRY(gm_cuda_await(device, &device->compute, &device->copies, from->written, err));
-    GM_CU_TRY(err, device, cuMemcpyAsync, to->address, from->address, (size_t)size_bytes,
-              device->compute.stream);
+    GM_CU_TRY(err, device, cuMemcpyAsync, to->address + offset_bytes, from->address,
+              (size_t)size_bytes, device->compute.stream);
     GM_TRY(gm_cuda_mark(device, &device->compute, err));
     to->changed = to->used = from->used = device->compute.last;
     return GM_OK;

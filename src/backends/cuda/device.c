@@ -32,6 +32,7 @@ static const struct gm_device_ops CUDA_DEVICE_OPS = {
     .info = cuda_info,
     .buffer_new = gm_cuda_buffer_new,
     .host_buffer_new = gm_cuda_host_buffer_new,
+    .view_new = gm_cuda_view_new,
     .buffer_free = gm_cuda_buffer_free,
     .write = gm_cuda_buffer_write,
     .read = gm_cuda_buffer_read,
@@ -42,6 +43,7 @@ static const struct gm_device_ops CUDA_DEVICE_OPS = {
     .prepare = gm_cuda_prepare,
     .prepared_free = gm_cuda_prepared_free,
     .overhead_bytes = gm_cuda_overhead_bytes,
+    .unshared_bytes = gm_cuda_unshared_bytes,
     .run = gm_cuda_run,
     .roots = gm_cuda_roots,
     .value_read = gm_cuda_value_read,
@@ -265,6 +267,7 @@ static enum gm_status start(struct gm_cuda_device *device, const struct gm_devic
     else if (device->info.discrete)
         device->info.memory_bytes = gm_device_usable_bytes(free_bytes);
     device->memory_bytes_max = device->info.memory_bytes;
+    gm_cuda_graphs_limit_init(device);
     return GM_OK;
 }
 

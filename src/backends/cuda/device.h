@@ -66,6 +66,13 @@ struct gm_cuda_aside {
     struct CUevent_st *fork, *join;
 };
 
+/* The instantiated graphs of all programs (graph.c). */
+struct gm_cuda_graphs {
+    struct gm_cuda_graph *first;
+    uint64_t bytes, bytes_max;
+    uint64_t clock; /* counts the device's runs */
+};
+
 struct gm_cuda_device {
     struct gm_device base; /* first */
     struct gm_cuda_driver driver;
@@ -84,6 +91,7 @@ struct gm_cuda_device {
     struct gm_cuda_staging staging;
     uint64_t memory_bytes_max;
     uint64_t memory_bytes_used;
+    struct gm_cuda_graphs graphs;
     struct gm_host_memory host_memory;
     uint32_t object_count;        /* buffers and prepared programs that are alive */
     unsigned long long word;      /* one u32 on the device, for questions */
@@ -100,6 +108,7 @@ struct gm_cuda_buffer {
     uint64_t used;         /* mark of the last work on the compute stream that touches it */
     uint64_t changed;      /* of the last one that writes it */
     uint64_t written;      /* mark of the last copy into it */
+    bool is_view;
 };
 
 static inline struct gm_cuda_device *gm_cuda_device_of(const struct gm_device *device)
@@ -168,6 +177,15 @@ enum gm_status gm_cuda_memory_new(struct gm_cuda_device *device, uint64_t size_b
 void gm_cuda_memory_free(struct gm_cuda_device *device, unsigned long long address,
                          uint64_t size_bytes);
 
+/* ---- the memory of graphs (graph.c) ---- */
+
+void gm_cuda_graphs_limit_init(struct gm_cuda_device *device);
+/* Destroys graphs until the rest take at most so much memory. */
+void gm_cuda_graphs_trim(struct gm_cuda_device *device, uint64_t size_bytes);
+/* Returns whether a call of the driver that gave `code` is worth repeating, because it lacked
+   memory and graphs have given some up. */
+bool gm_cuda_graphs_yield(struct gm_cuda_device *device, unsigned code);
+
 /* ---- copies (transfer.c) ---- */
 
 enum gm_status gm_cuda_staging_init(struct gm_cuda_device *device,
@@ -195,22 +213,27 @@ enum gm_status gm_cuda_buffer_new(struct gm_device *device, uint64_t size_bytes,
                                   struct gm_buffer **out, struct gm_error *err);
 enum gm_status gm_cuda_host_buffer_new(struct gm_device *device, uint64_t size_bytes,
                                        struct gm_buffer **out, struct gm_error *err);
+enum gm_status gm_cuda_view_new(struct gm_buffer *whole, uint64_t offset_bytes, uint64_t size_bytes,
+                                struct gm_buffer **out, struct gm_error *err);
 void gm_cuda_buffer_free(struct gm_buffer *buffer);
 enum gm_status gm_cuda_buffer_write(struct gm_buffer *target, uint64_t offset_bytes,
                                     const void *source, uint64_t size_bytes, struct gm_error *err);
 enum gm_status gm_cuda_buffer_read(struct gm_buffer *source, uint64_t offset_bytes, void *target,
                                    uint64_t size_bytes, struct gm_error *err);
-enum gm_status gm_cuda_buffer_copy(struct gm_buffer *target, struct gm_buffer *source,
-                                   uint64_t size_bytes, struct gm_error *err);
+enum gm_status gm_cuda_buffer_copy(struct gm_buffer *target, uint64_t offset_bytes,
+                                   struct gm_buffer *source, uint64_t size_bytes,
+                                   struct gm_error *err);
 enum gm_status gm_cuda_buffers_finite(struct gm_buffer *const *buffers, uint32_t count,
                                       bool *finite, struct gm_error *err);
 const void *gm_cuda_buffer_host(struct gm_buffer *buffer);
 
 enum gm_status gm_cuda_prepare(struct gm_device *device, const struct gm_plan *plan,
-                               enum gm_profile profile, struct gm_prepared **out,
-                               struct gm_error *err);
+                               enum gm_profile profile, struct gm_buffer *workspace,
+                               struct gm_prepared **out, struct gm_error *err);
 void gm_cuda_prepared_free(struct gm_prepared *prepared);
 uint64_t gm_cuda_overhead_bytes(const struct gm_device *device, const struct gm_plan *plan,
+                                enum gm_profile profile);
+uint64_t gm_cuda_unshared_bytes(const struct gm_device *device, const struct gm_plan *plan,
                                 enum gm_profile profile);
 enum gm_status gm_cuda_run(struct gm_prepared *prepared, struct gm_buffer *const *inputs,
                            struct gm_buffer *const *outputs, struct gm_error *err);

@@ -28,7 +28,11 @@ enum gm_status gm_cuda_memory_new(struct gm_cuda_device *device, uint64_t size_b
                             "cuda: a %s of %" PRIu64 " bytes is more than the %" PRIu64
                             " left of the %" PRIu64 " bytes allowed on device %s",
                             what, size_bytes, left, device->memory_bytes_max, device->info.id);
-    unsigned code = device->driver.cuMemAlloc_v2(out, (size_t)size_bytes);
+    gm_cuda_graphs_trim(device, left - size_bytes);
+    unsigned code;
+    do
+        code = device->driver.cuMemAlloc_v2(out, (size_t)size_bytes);
+    while (gm_cuda_graphs_yield(device, code));
     if (code == GM_CUDA_ERROR_OUT_OF_MEMORY)
         return no_memory(device, size_bytes, what, err);
     GM_TRY(gm_cuda_check(device, code, "cuMemAlloc", err));

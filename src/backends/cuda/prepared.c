@@ -114,8 +114,16 @@ uint64_t gm_cuda_overhead_bytes(const struct gm_device *base, const struct gm_pl
         return plain;
     if (measure(device, plan, scratch, true, true, &fast) != GM_OK)
         return UINT64_MAX;
-    fast += GM_CUDA_WORKSPACE_BYTES;
-    return plain > fast ? plain : fast;
+    return gm_u64_max(plain, fast) + gm_cuda_unshared_bytes(base, plan, profile);
+}
+
+uint64_t gm_cuda_unshared_bytes(const struct gm_device *device, const struct gm_plan *plan,
+                                enum gm_profile profile)
+{
+    (void)plan;
+    return profile == GM_PROFILE_FAST && !gm_cuda_fast_absent(gm_cuda_device_of(device))
+               ? GM_CUDA_WORKSPACE_BYTES
+               : 0;
 }
 
 /* ---- life ---- */
@@ -141,7 +149,8 @@ static enum gm_status steps_make(struct gm_cuda_prepared *p, enum gm_profile pro
     return kernels_plan(device, p->plan, p->fast, false, &p->steps, &p->fused, err);
 }
 
-static enum gm_status memory_make(struct gm_cuda_prepared *p, struct gm_error *err)
+static enum gm_status memory_make(struct gm_cuda_prepared *p, struct gm_buffer *workspace,
+                                  struct gm_error *err)
 {
     struct gm_cuda_device *device = gm_cuda_prepared_device(p);
     uint64_t scratch_bytes =
@@ -150,8 +159,15 @@ static enum gm_status memory_make(struct gm_cuda_prepared *p, struct gm_error *e
     GM_TRY(tapped_measure(device, p->plan, &p->fused, &tapped_bytes, err));
     p->list = tapped_bytes != 0 ? GM_CUDA_LIST_QUICK : GM_CUDA_LIST_ONLY;
     struct layout l = layout_of(&p->values, &p->fused, &p->steps, scratch_bytes, tapped_bytes);
-    GM_TRY(gm_cuda_memory_new(device, l.size_bytes, "program's arena and scratch memory",
-                              &p->memory, err));
+    p->in_workspace = workspace != NULL && workspace->size_bytes >= l.size_bytes;
+    if (p->in_workspace) {
+        const struct gm_cuda_buffer *block = gm_cuda_buffer_of(workspace);
+        p->memory = block->address;
+        GM_TRY(gm_cuda_await(device, &device->compute, &device->copies, block->written, err));
+    } else {
+        GM_TRY(gm_cuda_memory_new(device, l.size_bytes, "program's arena and scratch memory",
+                                  &p->memory, err));
+    }
     p->memory_bytes = l.size_bytes;
     p->scratch = p->memory + l.scratch;
     p->faults = p->memory + l.faults;
@@ -165,10 +181,10 @@ static enum gm_status memory_make(struct gm_cuda_prepared *p, struct gm_error *e
 }
 
 static enum gm_status make(struct gm_cuda_prepared *p, enum gm_profile profile,
-                           struct gm_error *err)
+                           struct gm_buffer *workspace, struct gm_error *err)
 {
     GM_TRY(steps_make(p, profile, err));
-    GM_TRY(memory_make(p, err));
+    GM_TRY(memory_make(p, workspace, err));
     if (p->products != NULL)
         GM_TRY(gm_cuda_products_time(gm_cuda_prepared_device(p), p->products, p->memory,
                                      p->memory_bytes, err));
@@ -194,17 +210,16 @@ enum gm_status gm_cuda_list_choose(struct gm_cuda_prepared *p, struct gm_error *
     p->steps = steps;
     p->fused = fused;
     p->scratch = p->memory + arena_bytes_of(&p->values, &fused, &steps);
-    gm_cuda_graphs_fini(p);
+    /* Graphs stay valid: they hold copies of the quick list's parameters, and taps replay none. */
     gm_cuda_parameters_fini(p);
     GM_TRY(gm_cuda_parameters_init(p, err));
-    GM_TRY(gm_cuda_graphs_init(p, err));
     p->list = wanted;
     return GM_OK;
 }
 
 enum gm_status gm_cuda_prepare(struct gm_device *base, const struct gm_plan *plan,
-                               enum gm_profile profile, struct gm_prepared **out,
-                               struct gm_error *err)
+                               enum gm_profile profile, struct gm_buffer *workspace,
+                               struct gm_prepared **out, struct gm_error *err)
 {
     struct gm_cuda_device *device = gm_cuda_device_of(base);
     if (profile == GM_PROFILE_FAST && plan->trace != GM_TRACE_NONE)
@@ -218,7 +233,7 @@ enum gm_status gm_cuda_prepare(struct gm_device *base, const struct gm_plan *pla
     p->plan = plan;
     p->fast = profile == GM_PROFILE_FAST;
     device->object_count++;
-    enum gm_status status = make(p, profile, err);
+    enum gm_status status = make(p, profile, workspace, err);
     if (status != GM_OK) {
         gm_cuda_prepared_free(&p->base);
         return status;
@@ -241,7 +256,8 @@ void gm_cuda_prepared_free(struct gm_prepared *prepared)
     gm_cuda_products_free(device, p->products);
     gm_cuda_values_fini(&p->values);
     gm_cuda_fused_fini(&p->fused);
-    gm_cuda_memory_free(device, p->memory, p->memory_bytes);
+    if (!p->in_workspace)
+        gm_cuda_memory_free(device, p->memory, p->memory_bytes);
     gm_mem_free(p->fault_words);
     gm_mem_free(p->root_words);
     gm_steps_fini(&p->steps);

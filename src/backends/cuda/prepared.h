@@ -36,15 +36,14 @@ struct gm_cuda_work {
     bool aside;                   /* it may run beside what follows */
 };
 
-/* Launching a few thousand kernels one by one takes the host longer than small ones take the
-   device, so what runs repeatedly is captured as a graph. Addresses are part of a graph: there is
-   one per set of inputs and outputs, captured when the set comes the second time. (Rewriting the
-   addresses in one graph would do without copies, but cannot reach into the kernels of cuBLASLt.)
-   Carries alternate between two sets after the first iteration. */
+/* A set of buffers that a program has run on, and the graph of such a run (graph.c). */
 struct gm_cuda_graph {
     unsigned long long *addresses;     /* of inputs, then outputs */
-    uint64_t used;                     /* number of the run; 0: never */
-    struct CUgraphExec_st *executable; /* NULL: seen once, or refused */
+    uint64_t used;                     /* the device's clock at its last run; 0: never */
+    uint64_t gap;                      /* the longest time between two runs, by that clock */
+    struct CUgraphExec_st *executable; /* NULL: the run is launched kernel by kernel */
+    uint64_t size_bytes;
+    struct gm_cuda_graph *next; /* in the device's list, while it has an executable */
 };
 
 /* Fused steps of a traced plan are made anew when a tap comes or goes (fuse.h), in the same memory.
@@ -63,6 +62,7 @@ struct gm_cuda_prepared {
     /* One block on the device: the arena, scratch memory, fault words, the trace's roots. */
     unsigned long long memory;
     uint64_t memory_bytes;
+    bool in_workspace; /* the block is the caller's */
     unsigned long long scratch, faults, roots;
     uint32_t work_count;
     struct gm_cuda_work *work;
@@ -73,8 +73,6 @@ struct gm_cuda_prepared {
     uint32_t patch_count;
     unsigned long long *addresses; /* of this run's inputs, then outputs; 0 where there is none */
     struct gm_cuda_graph graphs[GM_CUDA_GRAPHS];
-    bool graph_refused; /* the driver had no memory for one, and is asked for no more */
-    uint64_t run_count;
     struct gm_transfer_progress progress; /* of the run that is being enqueued */
     uint32_t *fault_words;                /* on the host */
     uint32_t *root_words;                 /* likewise */

@@ -89,6 +89,11 @@ enum gm_status gm_opencl_memory_new(struct gm_opencl_device *device, uint64_t si
 /* Zeroed memory (never taken) is allowed. */
 void gm_opencl_memory_free(struct gm_opencl_device *device, struct gm_opencl_memory *memory);
 
+/* Makes a sub-buffer, which the caller releases. `whole` must not be one itself. */
+enum gm_status gm_opencl_part_new(struct gm_opencl_device *device, struct gm_cl_mem *whole,
+                                  uint64_t offset_bytes, uint64_t size_bytes,
+                                  struct gm_cl_mem **out, struct gm_error *err) GM_MUST_USE;
+
 struct gm_opencl_buffer {
     struct gm_buffer base; /* first */
     struct gm_opencl_memory memory;
@@ -154,13 +159,16 @@ enum gm_status gm_opencl_buffer_new(struct gm_device *device, uint64_t size_byte
                                     struct gm_buffer **out, struct gm_error *err);
 enum gm_status gm_opencl_host_buffer_new(struct gm_device *device, uint64_t size_bytes,
                                          struct gm_buffer **out, struct gm_error *err);
+enum gm_status gm_opencl_view_new(struct gm_buffer *whole, uint64_t offset_bytes,
+                                  uint64_t size_bytes, struct gm_buffer **out,
+                                  struct gm_error *err);
 void gm_opencl_buffer_free(struct gm_buffer *buffer);
 enum gm_status gm_opencl_write(struct gm_buffer *target, uint64_t offset_bytes, const void *source,
                                uint64_t size_bytes, struct gm_error *err);
 enum gm_status gm_opencl_read(struct gm_buffer *source, uint64_t offset_bytes, void *target,
                               uint64_t size_bytes, struct gm_error *err);
-enum gm_status gm_opencl_copy(struct gm_buffer *target, struct gm_buffer *source,
-                              uint64_t size_bytes, struct gm_error *err);
+enum gm_status gm_opencl_copy(struct gm_buffer *target, uint64_t offset_bytes,
+                              struct gm_buffer *source, uint64_t size_bytes, struct gm_error *err);
 /* Waits for the device and tells its watch of the launch, if that wants to know. */
 enum gm_status gm_opencl_launch_tell(struct gm_opencl_device *d, const char *name,
                                      uint64_t start_ns, struct gm_error *err) GM_MUST_USE;
@@ -168,10 +176,12 @@ enum gm_status gm_opencl_finite(struct gm_buffer *const *buffers, uint32_t count
                                 struct gm_error *err);
 
 enum gm_status gm_opencl_prepare(struct gm_device *device, const struct gm_plan *plan,
-                                 enum gm_profile profile, struct gm_prepared **out,
-                                 struct gm_error *err);
+                                 enum gm_profile profile, struct gm_buffer *workspace,
+                                 struct gm_prepared **out, struct gm_error *err);
 void gm_opencl_prepared_free(struct gm_prepared *prepared);
 uint64_t gm_opencl_overhead_bytes(const struct gm_device *device, const struct gm_plan *plan,
+                                  enum gm_profile profile);
+uint64_t gm_opencl_unshared_bytes(const struct gm_device *device, const struct gm_plan *plan,
                                   enum gm_profile profile);
 enum gm_status gm_opencl_run(struct gm_prepared *prepared, struct gm_buffer *const *inputs,
                              struct gm_buffer *const *outputs, struct gm_error *err);

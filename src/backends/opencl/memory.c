@@ -115,6 +115,35 @@ enum gm_status gm_opencl_host_buffer_new(struct gm_device *device, uint64_t size
     return status;
 }
 
+enum gm_status gm_opencl_part_new(struct gm_opencl_device *device, struct gm_cl_mem *whole,
+                                  uint64_t offset_bytes, uint64_t size_bytes,
+                                  struct gm_cl_mem **out, struct gm_error *err)
+{
+    struct gm_cl_region region = {(size_t)offset_bytes, (size_t)size_bytes};
+    int32_t code;
+    *out = device->api.clCreateSubBuffer(whole, GM_CL_MEM_READ_WRITE,
+                                         GM_CL_BUFFER_CREATE_TYPE_REGION, &region, &code);
+    return gm_opencl_error(&device->api, err, code, "clCreateSubBuffer");
+}
+
+enum gm_status gm_opencl_view_new(struct gm_buffer *whole, uint64_t offset_bytes,
+                                  uint64_t size_bytes, struct gm_buffer **out, struct gm_error *err)
+{
+    struct gm_opencl_device *opencl = gm_opencl_device_of(whole->device);
+    struct gm_opencl_buffer *view = gm_mem_new(1, sizeof *view);
+    if (view == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "opencl: no memory for a buffer's record");
+    view->base = (struct gm_buffer){whole->device, size_bytes, false};
+    opencl->object_count++;
+    const enum gm_status status = gm_opencl_part_new(opencl, gm_opencl_mem_of(whole), offset_bytes,
+                                                     size_bytes, &view->memory.mem, err);
+    if (status == GM_OK)
+        *out = &view->base;
+    else
+        gm_opencl_buffer_free(&view->base);
+    return status;
+}
+
 void gm_opencl_buffer_free(struct gm_buffer *buffer)
 {
     if (buffer == NULL)

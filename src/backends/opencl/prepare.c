@@ -21,25 +21,14 @@ static uint64_t faults_bytes(const struct gm_steps *steps)
 
 /* ---- memory ---- */
 
-static enum gm_status part_of(struct gm_opencl_prepared *p, struct gm_cl_mem *whole,
-                              uint64_t offset_bytes, uint64_t size_bytes, struct gm_cl_mem **out,
-                              struct gm_error *err)
-{
-    struct gm_cl_region region = {(size_t)offset_bytes, (size_t)size_bytes};
-    int32_t code;
-    *out = device_of(p)->api.clCreateSubBuffer(whole, GM_CL_MEM_READ_WRITE,
-                                               GM_CL_BUFFER_CREATE_TYPE_REGION, &region, &code);
-    return gm_opencl_error(&device_of(p)->api, err, code, "clCreateSubBuffer");
-}
-
 static enum gm_status value_mem(struct gm_opencl_prepared *p, gm_value value,
                                 struct gm_cl_mem **out, struct gm_error *err)
 {
     const struct gm_plan_value *at = &p->plan->values[value];
     if (p->values[value] == NULL)
-        GM_TRY(part_of(p, p->arena.mem, at->offset_bytes,
-                       gm_tensor_size_bytes(&p->plan->program->values[value]), &p->values[value],
-                       err));
+        GM_TRY(gm_opencl_part_new(device_of(p), p->arena.mem, at->offset_bytes,
+                                  gm_tensor_size_bytes(&p->plan->program->values[value]),
+                                  &p->values[value], err));
     *out = p->values[value];
     return GM_OK;
 }
@@ -62,19 +51,27 @@ static enum gm_status scratch_mem(struct gm_opencl_prepared *p, uint64_t offset_
         p->parts = grown;
         p->part_capacity = capacity;
     }
+    const uint64_t scratch_at = p->in_workspace ? p->plan->arena_bytes : 0;
     struct gm_opencl_part part = {offset_bytes, NULL};
-    GM_TRY(part_of(p, p->scratch.mem, offset_bytes, p->steps.scratch_bytes - offset_bytes,
-                   &part.mem, err));
+    GM_TRY(gm_opencl_part_new(device_of(p), p->scratch.mem, scratch_at + offset_bytes,
+                              p->steps.scratch_bytes - offset_bytes, &part.mem, err));
     p->parts[p->part_count++] = part;
     *out = part.mem;
     return GM_OK;
 }
 
-static enum gm_status take_memory(struct gm_opencl_prepared *p, struct gm_error *err)
+static enum gm_status take_memory(struct gm_opencl_prepared *p, struct gm_buffer *workspace,
+                                  struct gm_error *err)
 {
     struct gm_opencl_device *d = device_of(p);
-    GM_TRY(gm_opencl_memory_new(d, p->plan->arena_bytes, "tensor arena", &p->arena, err));
-    GM_TRY(gm_opencl_memory_new(d, p->steps.scratch_bytes, "scratch area", &p->scratch, err));
+    p->in_workspace =
+        workspace != NULL && workspace->size_bytes >= p->plan->arena_bytes + p->steps.scratch_bytes;
+    if (p->in_workspace) {
+        p->arena.mem = p->scratch.mem = gm_opencl_mem_of(workspace);
+    } else {
+        GM_TRY(gm_opencl_memory_new(d, p->plan->arena_bytes, "tensor arena", &p->arena, err));
+        GM_TRY(gm_opencl_memory_new(d, p->steps.scratch_bytes, "scratch area", &p->scratch, err));
+    }
     GM_TRY(gm_opencl_memory_new(d, p->steps.roots_bytes, "trace", &p->roots, err));
     return gm_opencl_memory_new(d, faults_bytes(&p->steps), "list of faults", &p->faults, err);
 }
@@ -191,12 +188,13 @@ static struct gm_tuning tuning_of(const struct gm_opencl_device *device)
     return tuning;
 }
 
-static enum gm_status set_up(struct gm_opencl_prepared *p, bool library, struct gm_error *err)
+static enum gm_status set_up(struct gm_opencl_prepared *p, bool library,
+                             struct gm_buffer *workspace, struct gm_error *err)
 {
     struct gm_opencl_device *d = device_of(p);
     const struct gm_tuning tuning = tuning_of(d);
     GM_TRY(gm_steps_init(&p->steps, p->plan, &tuning, library, err));
-    GM_TRY(take_memory(p, err));
+    GM_TRY(take_memory(p, workspace, err));
     p->values = gm_mem_new(p->plan->program->value_count, sizeof *p->values);
     p->kernels = gm_mem_new(p->steps.count, sizeof *p->kernels);
     p->ranges = gm_mem_new(p->steps.count, sizeof *p->ranges);
@@ -211,8 +209,8 @@ static enum gm_status set_up(struct gm_opencl_prepared *p, bool library, struct 
 }
 
 static enum gm_status prepare(struct gm_device *device, const struct gm_plan *plan,
-                              enum gm_profile profile, struct gm_prepared **out,
-                              struct gm_error *err)
+                              enum gm_profile profile, struct gm_buffer *workspace,
+                              struct gm_prepared **out, struct gm_error *err)
 {
     struct gm_opencl_device *d = gm_opencl_device_of(device);
     struct gm_opencl_prepared *p = gm_mem_new(1, sizeof *p);
@@ -221,7 +219,7 @@ static enum gm_status prepare(struct gm_device *device, const struct gm_plan *pl
     p->base.device = device;
     p->plan = plan;
     d->object_count++;
-    enum gm_status status = set_up(p, takes_library(d, profile), err);
+    enum gm_status status = set_up(p, takes_library(d, profile), workspace, err);
     if (status != GM_OK) {
         gm_opencl_prepared_free(&p->base);
         return status;
@@ -233,16 +231,16 @@ static enum gm_status prepare(struct gm_device *device, const struct gm_plan *pl
 /* A driver that does not take the group kernels still takes the plain ones, which give the same
    bits. If it is only the dot product that it does not take, the start-up test drops that. */
 enum gm_status gm_opencl_prepare(struct gm_device *device, const struct gm_plan *plan,
-                                 enum gm_profile profile, struct gm_prepared **out,
-                                 struct gm_error *err)
+                                 enum gm_profile profile, struct gm_buffer *workspace,
+                                 struct gm_prepared **out, struct gm_error *err)
 {
     struct gm_opencl_device *d = gm_opencl_device_of(device);
-    enum gm_status status = prepare(device, plan, profile, out, err);
+    enum gm_status status = prepare(device, plan, profile, workspace, out, err);
     const bool dots = plan->program->profile == GM_PROFILE_INT8 && device->int8 == GM_INT8_DOTS;
     if (status != GM_UNSUPPORTED || dots || d->kind_is_forced || d->tuning.kind == GM_TUNING_PLAIN)
         return status;
     d->tuning.kind = GM_TUNING_PLAIN;
-    return prepare(device, plan, profile, out, err);
+    return prepare(device, plan, profile, workspace, out, err);
 }
 
 static void pending_remove(struct gm_opencl_prepared *p)
@@ -272,8 +270,10 @@ void gm_opencl_prepared_free(struct gm_prepared *prepared)
     }
     for (uint32_t i = 0; i < p->part_count; i++)
         (void)d->api.clReleaseMemObject(p->parts[i].mem);
-    gm_opencl_memory_free(d, &p->arena);
-    gm_opencl_memory_free(d, &p->scratch);
+    if (!p->in_workspace) {
+        gm_opencl_memory_free(d, &p->arena);
+        gm_opencl_memory_free(d, &p->scratch);
+    }
     gm_opencl_memory_free(d, &p->faults);
     gm_opencl_memory_free(d, &p->roots);
     gm_mem_free(p->values);
@@ -290,15 +290,27 @@ void gm_opencl_prepared_free(struct gm_prepared *prepared)
 }
 
 /* Without host memory to find out, no amount is enough. */
-uint64_t gm_opencl_overhead_bytes(const struct gm_device *device, const struct gm_plan *plan,
-                                  enum gm_profile profile)
+static uint64_t overhead_bytes(const struct gm_device *device, const struct gm_plan *plan,
+                               enum gm_profile profile, bool with_scratch)
 {
     const struct gm_opencl_device *d = gm_opencl_device_of(device);
     struct gm_steps steps;
     uint64_t bytes = UINT64_MAX;
     const struct gm_tuning tuning = tuning_of(d);
     if (gm_steps_init(&steps, plan, &tuning, takes_library(d, profile), NULL) == GM_OK)
-        bytes = steps.scratch_bytes + steps.roots_bytes + faults_bytes(&steps);
+        bytes = (with_scratch ? steps.scratch_bytes : 0) + steps.roots_bytes + faults_bytes(&steps);
     gm_steps_fini(&steps);
     return bytes;
+}
+
+uint64_t gm_opencl_overhead_bytes(const struct gm_device *device, const struct gm_plan *plan,
+                                  enum gm_profile profile)
+{
+    return overhead_bytes(device, plan, profile, true);
+}
+
+uint64_t gm_opencl_unshared_bytes(const struct gm_device *device, const struct gm_plan *plan,
+                                  enum gm_profile profile)
+{
+    return overhead_bytes(device, plan, profile, false);
 }

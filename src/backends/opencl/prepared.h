@@ -32,6 +32,7 @@ struct gm_opencl_prepared {
     struct gm_steps steps;
     struct gm_opencl_memory arena;
     struct gm_opencl_memory scratch;
+    bool in_workspace; /* those two are the caller's workspace, with the arena first */
     struct gm_opencl_memory faults;
     struct gm_opencl_memory roots; /* of the trace */
     struct gm_cl_mem **values;     /* per value: its part of the arena, made when first named */

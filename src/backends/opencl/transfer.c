@@ -191,11 +191,11 @@ enum gm_status gm_opencl_mem_read(struct gm_opencl_device *device, struct gm_cl_
     return GM_OK;
 }
 
-enum gm_status gm_opencl_copy(struct gm_buffer *target, struct gm_buffer *source,
-                              uint64_t size_bytes, struct gm_error *err)
+enum gm_status gm_opencl_copy(struct gm_buffer *target, uint64_t offset_bytes,
+                              struct gm_buffer *source, uint64_t size_bytes, struct gm_error *err)
 {
     struct gm_opencl_device *device = gm_opencl_device_of(target->device);
-    check_range(target, 0, size_bytes);
+    check_range(target, offset_bytes, size_bytes);
     check_range(source, 0, size_bytes);
     if (target == source || size_bytes == 0)
         return GM_OK;
@@ -203,6 +203,6 @@ enum gm_status gm_opencl_copy(struct gm_buffer *target, struct gm_buffer *source
     ((struct gm_opencl_buffer *)target)->work = gm_opencl_work_next(device);
     ((struct gm_opencl_buffer *)source)->work = gm_opencl_work_next(device);
     GM_CL_TRY(err, &device->api, clEnqueueCopyBuffer, device->queue, gm_opencl_mem_of(source),
-              gm_opencl_mem_of(target), 0, 0, (size_t)size_bytes, 0, NULL, NULL);
+              gm_opencl_mem_of(target), 0, (size_t)offset_bytes, (size_t)size_bytes, 0, NULL, NULL);
     return gm_opencl_work_end(device, err);
 }

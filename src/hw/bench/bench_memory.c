@@ -26,7 +26,7 @@ static enum gm_status move_once(struct gm_device *device, enum gm_figure_kind ki
         return device->ops->write(pair[0], 0, host, size, err);
     if (kind == GM_FIGURE_DOWNLOAD)
         return device->ops->read(pair[0], 0, host, size, err);
-    return device->ops->copy(pair[1], pair[0], size, err);
+    return device->ops->copy(pair[1], 0, pair[0], size, err);
 }
 
 static enum gm_status move_time(struct gm_device *device, enum gm_figure_kind kind,

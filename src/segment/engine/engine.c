@@ -207,6 +207,8 @@ static enum gm_status engine_init(struct gm_engine *engine, struct gm_state_copy
     engine->head = (struct gm_segment_head){.chain = gm_segment_chain_begin(config->segment),
                                             .state = gm_state_root(engine->state, count)};
     attestation_begin(&engine->next, config);
+    engine->decoder.shape = config->memory->decoding;
+    gm_executor_set_budget(config->executor, &config->memory->budget);
     /* Audits are rare, and run the step again anyway. */
     gm_executor_set_keeping(config->executor, false);
     gm_executor_set_tracing(config->executor, !config->segment->untraced);
@@ -242,6 +244,8 @@ void gm_engine_free(struct gm_engine *engine)
         return;
     if (engine->on_device)
         gm_engine_release(engine, engine->state, engine->count);
+    gm_decode_device_clear(&engine->decoder);
+    gm_executor_set_budget(engine->config.executor, NULL);
     gm_executor_set_tracing(engine->config.executor, true);
     gm_state_copy_free(engine->copy);
     gm_state_copy_free(engine->newest);

@@ -11,14 +11,14 @@
 #include "drill/lie.h"
 #include "segment/engine/kept_weights.h"
 #include "segment/query.h"
-
-struct gm_model;
+#include "train/job_memory.h"
 
 /* What it points to must outlive the engine. */
 struct gm_engine_config {
     struct gm_executor *executor;   /* traced; nobody else runs tasks on it meanwhile */
     const struct gm_recipe *recipe; /* of DiLoCo the inner one, and its programs */
     const struct gm_recipe_programs *programs;
+    const struct gm_local_memory *memory; /* planned for GM_MEMORY_SEGMENTS */
     const struct gm_segment *segment;
     struct gm_kept_weights *weights; /* needed for DiLoCo; the round's weights are left there */
     const struct gm_model *model;    /* needed for decoding, in a fed job */

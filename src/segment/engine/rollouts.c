@@ -108,10 +108,10 @@ static void token_alter(const struct decoding *d)
     *last = (*last + 1) % d->limits.vocab;
 }
 
-static enum gm_status answers_decode(const struct gm_engine_config *config,
-                                     const struct gm_step *step, struct decoding *d,
-                                     struct gm_error *err)
+static enum gm_status answers_decode(struct gm_engine *engine, const struct gm_step *step,
+                                     struct decoding *d, struct gm_error *err)
 {
+    const struct gm_engine_config *config = &engine->config;
     const uint64_t *attrs = gm_feed_node(config->programs->evaluate, GM_OP_SAMPLE)->attrs;
     const struct gm_slice *prompts = &step->recipe->evaluate[0];
     const struct gm_task_source *source = gm_executor_source(config->executor);
@@ -123,10 +123,10 @@ static enum gm_status answers_decode(const struct gm_engine_config *config,
                                          .temperature = gm_attr_to_f32(attrs[1]),
                                          .stop = config->stop,
                                          .answered = answer_place,
-                                         .ctx = d};
+                                         .ctx = d,
+                                         .kept = &engine->decoder};
     if (d->request_count == 0)
         return GM_OK;
-    gm_executor_forget(config->executor);
     GM_TRY(gm_step_decode(step, decoding, d->requests, d->request_count, err));
     if (config->lie == GM_LIE_TOKEN)
         token_alter(d);
@@ -148,7 +148,7 @@ static enum gm_status answers_propose(const struct gm_engine_pass *pass, const s
         .ends = gm_mem_new(prompts->dims[0], sizeof *d.ends),
         .requests = gm_mem_new(prompts->dims[0], sizeof *d.requests)};
     const enum gm_status status = d.prompts != NULL && d.ends != NULL && d.requests != NULL
-                                      ? answers_decode(config, step, &d, err)
+                                      ? answers_decode(pass->engine, step, &d, err)
                                       : no_memory(err);
     gm_mem_free(d.prompts);
     gm_mem_free(d.ends);

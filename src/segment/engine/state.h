@@ -42,6 +42,7 @@ struct gm_engine {
     uint32_t newest_count;
     double step_ms, copy_ms;    /* of the last ones; 0: unknown */
     struct gm_step_input input; /* of a fed job's next step */
+    struct gm_decode_device decoder;
     struct gm_segment_cost cost;
     struct gm_attestation next; /* all that the next attestation has in common with the others */
 };

@@ -23,9 +23,10 @@ enum gm_status gm_step_decode(const struct gm_step *step, struct gm_decoding dec
     enum gm_status status =
         weights != NULL ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     uint32_t lent = 0;
+    decoding.kept->workspace = gm_executor_workspace(step->executor);
     while (status == GM_OK && lent < value_count) {
-        status = gm_executor_lend(step->executor, weight_root(step, lent), &inputs[lent],
-                                  &weights[lent], err);
+        status = gm_executor_lend(step->executor, weight_root(step, lent), step->programs->gradient,
+                                  lent, &weights[lent], err);
         lent += status == GM_OK;
     }
     decoding.device = gm_executor_device(step->executor);

@@ -6,7 +6,7 @@
 #include "train/step.h"
 
 /* Decodes with the step's parameters and frozen weights. `decoding` lacks only the device, the
-   weights, the profile and `make_room`. */
+   weights, the profile, `make_room` and the workspace of `kept`. */
 enum gm_status gm_step_decode(const struct gm_step *step, struct gm_decoding decoding,
                               const struct gm_decode_request *requests, size_t count,
                               struct gm_error *err) GM_MUST_USE;

@@ -287,7 +287,7 @@ static enum gm_status room_make(struct gm_writer *writer, uint32_t count, struct
         GM_TRY(ops->buffer_new(writer->device, gm_tensor_size_bytes(&desc), &new, err));
         writer->kept[i] = new;
         enum gm_status status = writer->known_count > 0
-                                    ? ops->copy(new, old, writer->known_count * row_bytes, err)
+                                    ? ops->copy(new, 0, old, writer->known_count * row_bytes, err)
                                     : GM_OK;
         ops->buffer_free(old);
         GM_TRY(status);
@@ -341,7 +341,7 @@ static enum gm_status kept_append(struct gm_writer *writer, const struct gm_writ
     enum gm_status status = GM_OK;
     for (uint32_t i = 0; i < kept_count(writer) && status == GM_OK; i++) {
         if (writer->model->stateful[i / 2]) {
-            status = ops->copy(writer->kept[i], run->outputs[i],
+            status = ops->copy(writer->kept[i], 0, run->outputs[i],
                                gm_tensor_size_bytes(&writer->model->state[i % 2]), err);
             continue;
         }

@@ -293,8 +293,8 @@ uint64_t gm_data_parallel_shard_count(struct gm_data_parallel *all, uint32_t dev
 
 static enum gm_status member_start(struct member *member, struct gm_error *err)
 {
-    GM_TRY(gm_local_executor_new(member->all->composed, member->placed->device, &member->executor,
-                                 err));
+    GM_TRY(gm_local_executor_new(member->all->composed, member->placed->device,
+                                 &member->placed->memory.budget, &member->executor, err));
     member->started = pthread_create(&member->thread, NULL, member_main, member) == 0;
     return member->started
                ? GM_OK

@@ -5,7 +5,11 @@
 #include "executor/executor.h"
 #include "train/compose/compose.h"
 
+/* Reads from the job's blob store. */
+struct gm_task_source gm_local_source(const struct gm_composed *composed);
+
 enum gm_status gm_local_executor_new(const struct gm_composed *composed, struct gm_device *device,
+                                     const struct gm_memory_budget *budget,
                                      struct gm_executor **out, struct gm_error *err) GM_MUST_USE;
 /* Loads the weights that no step changes, and holds them as long as the executor lives. */
 enum gm_status gm_local_executor_frozen_load(struct gm_executor *executor,

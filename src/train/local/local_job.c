@@ -27,6 +27,7 @@ enum gm_status gm_local_new(const struct gm_composed *composed, struct gm_device
                                    .store = composed->store,
                                    .device = device,
                                    .memory = memory,
+                                   .decoder.shape = memory.decoding,
                                    .state = state,
                                    .loss_first = NAN,
                                    .loss_last = NAN,
@@ -34,7 +35,7 @@ enum gm_status gm_local_new(const struct gm_composed *composed, struct gm_device
                                    .grad_norm = NAN,
                                    .best = {0, NAN},
                                    .rewards = {NAN, NAN, NAN}};
-        status = gm_local_executor_new(composed, device, &local->executor, err);
+        status = gm_local_executor_new(composed, device, &memory.budget, &local->executor, err);
     }
     if (status != GM_OK) {
         gm_mem_free(state);
@@ -59,6 +60,7 @@ void gm_local_free(struct gm_local *local)
     if (local == NULL)
         return;
     gm_data_parallel_free(local->parallel);
+    gm_decode_device_clear(&local->decoder);
     gm_executor_free(local->executor);
     if (local->rewards_program != NULL)
         gm_blob_store_release(local->store, &local->rewards_name);
@@ -183,10 +185,6 @@ static enum gm_status update_run(struct gm_local *local, const struct gm_step_re
     const struct gm_recipe *recipe = &local->composed->recipe;
     const struct gm_step step = step_of(local);
     struct gm_task_result result;
-    struct gm_exec_memory memory;
-    /* Prepared while the state is held, which would otherwise give way to it. */
-    GM_TRY(gm_executor_memory(local->executor, &recipe->update_program, GM_PROFILE_EXACT, &memory,
-                              err));
     state_release(local); /* the next one takes its place */
     GM_TRY(gm_step_update(&step, reduced, &result, err));
     const struct gm_task_output *figures = &result.outputs[recipe->state_count];
@@ -310,11 +308,14 @@ static enum gm_status rewards_prepare(struct gm_local *local, struct gm_error *e
                  ? gm_blob_store_put(local->store, gm_buf_view(&bytes), &local->rewards_name, err)
                  : gm_error_set(err, status, "the evaluation's program is too long");
     gm_buf_fini(&bytes);
-    if (status == GM_OK)
-        local->rewards_program = program;
-    else
+    if (status != GM_OK) {
         gm_program_free(program);
-    return status;
+        return status;
+    }
+    local->rewards_program = program;
+    local->memory.budget.programs[GM_BUDGET_EVALUATE].name = local->rewards_name;
+    gm_executor_set_budget(local->executor, &local->memory.budget);
+    return GM_OK;
 }
 
 static enum gm_status evaluation_run(struct gm_local *local, struct gm_task_result *out,

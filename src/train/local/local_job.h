@@ -33,8 +33,9 @@ struct gm_local {
     struct gm_executor *executor;
     struct gm_data_parallel *parallel; /* NULL: there is one device */
     struct gm_local_memory memory;
-    uint32_t step;         /* the state is the one before this step */
-    struct gm_hash *state; /* state_count roots; every tensor is held in the executor */
+    struct gm_decode_device decoder; /* of GRPO */
+    uint32_t step;                   /* the state is the one before this step */
+    struct gm_hash *state;           /* state_count roots; every tensor is held in the executor */
     bool state_held;
     float loss_first; /* mean loss of step 0; NaN: not known yet */
     float loss_last;

@@ -23,7 +23,7 @@ static enum gm_status answer_keep(void *ctx, const struct gm_answer *answer, str
     return GM_OK;
 }
 
-static enum gm_status answers_make(const struct gm_local *local, struct gm_decode_request *requests,
+static enum gm_status answers_make(struct gm_local *local, struct gm_decode_request *requests,
                                    struct gm_rollouts *out, struct gm_error *err)
 {
     const struct gm_composed *composed = local->composed;
@@ -45,7 +45,8 @@ static enum gm_status answers_make(const struct gm_local *local, struct gm_decod
                                          .seed = composed->job->train.seed,
                                          .stop = local->watch.cancelled,
                                          .answered = answer_keep,
-                                         .ctx = out};
+                                         .ctx = out,
+                                         .kept = &local->decoder};
     return gm_step_decode(&step, decoding, requests, out->count / out->group, err);
 }
 

@@ -27,32 +27,49 @@ static uint64_t inputs_bytes(const struct gm_program *program, uint32_t count)
     return bytes;
 }
 
-/* The job's tasks come first: what they need of the owner's limit is not there for held states.
-   Beside a gradient task the device has the optimizer's state and sums of gradients. */
+/* A CPU's tasks share the owner's limit with the held states. If they cannot leave room for those,
+   they are planned for the whole limit, and only a gradient task with two states beside it counts,
+   since the rest of a step is brief. `need_bytes` is their part of the host's memory. */
+static enum gm_status memory_plan(struct gm_slot *slot, const struct gm_device_info *info,
+                                  uint64_t state_bytes, uint64_t held_bytes, uint64_t *need_bytes,
+                                  struct gm_error *err)
+{
+    struct gm_slot_segment *segment = &slot->segment;
+    struct gm_local_memory *memory = &segment->memory;
+    struct gm_memory_request request = gm_memory_request_make(
+        &segment->recipe, &segment->programs, gm_slot_device(slot), GM_MEMORY_SEGMENTS);
+    request.sampled = segment->model;
+    request.limit_bytes -= info->discrete ? 0 : gm_u64_min(held_bytes, request.limit_bytes);
+    GM_TRY(gm_job_memory_plan(&request, memory, err));
+    *need_bytes = info->discrete ? memory->host_bytes : memory->peak_bytes;
+    if (info->discrete || memory->fits)
+        return GM_OK;
+    request.limit_bytes = info->memory_bytes;
+    GM_TRY(gm_job_memory_plan(&request, memory, err));
+    *need_bytes = memory->gradient_bytes + 2 * state_bytes;
+    return GM_OK;
+}
+
+/* The job's tasks come first: what they need of the owner's limit is not there for held states. */
 static enum gm_status room_check(struct gm_slot *slot, struct gm_error *err)
 {
     struct gm_slot_segment *segment = &slot->segment;
     const struct gm_device *device = gm_slot_device(slot);
     const struct gm_program *update = segment->programs.update;
     struct gm_device_info info;
-    struct gm_exec_memory memory;
-    struct gm_plan *plan;
     char size[GM_TEXT_SIZE_CHARS];
+    uint64_t need_bytes = 0;
     device->ops->info(device, &info);
-    GM_TRY(gm_exec_plan(device, segment->programs.gradient, segment->recipe.profile, GM_TRACE_ROOTS,
-                        info.memory_bytes, &plan, &memory, err));
-    gm_plan_free(plan);
-    const uint64_t state_bytes = inputs_bytes(update, segment->recipe.state_count);
     const bool rounds = gm_diloco_is_inner(&segment->recipe);
+    const uint64_t state_bytes = inputs_bytes(update, segment->recipe.state_count);
+    const uint64_t weights_bytes = rounds ? inputs_bytes(update, segment->recipe.param_count) : 0;
+    GM_TRY(memory_plan(slot, &info, state_bytes, gm_fit_held_bytes(state_bytes, weights_bytes),
+                       &need_bytes, err));
     const uint64_t offered_bytes = gm_slot_segment_bytes(&info);
     const uint64_t beside_bytes = info.discrete ? 0 : info.memory_bytes - offered_bytes;
-    const uint64_t need_bytes =
-        info.discrete ? memory.host_bytes : gm_exec_device_bytes(memory) + 2 * state_bytes;
     segment->taken_bytes = need_bytes > beside_bytes ? need_bytes - beside_bytes : 0;
     segment->idle_bytes = need_bytes < beside_bytes ? (beside_bytes - need_bytes) / 2 : 0;
-    if (rounds)
-        segment->taken_bytes +=
-            gm_fit_held_bytes(0, inputs_bytes(update, segment->recipe.param_count));
+    segment->taken_bytes += gm_fit_held_bytes(0, weights_bytes);
     const uint64_t used_bytes = segment->taken_bytes + gm_fit_held_bytes(state_bytes, 0);
     if (used_bytes <= offered_bytes) {
         segment->spare_bytes = offered_bytes - used_bytes;
@@ -206,6 +223,7 @@ static enum gm_status engine_make(struct gm_slot *slot, struct gm_bytes lease_to
     struct gm_engine_config config = {.executor = slot->executor,
                                       .recipe = &segment->recipe,
                                       .programs = &segment->programs,
+                                      .memory = &segment->memory,
                                       .segment = &segment->terms,
                                       .weights = &segment->weights,
                                       .model = segment->model,

@@ -61,7 +61,8 @@ struct gm_slot_segment {
     struct gm_recipe_programs job_programs;
     struct gm_recipe recipe; /* what segments run of those two (gm_diloco_inner); views */
     struct gm_recipe_programs programs;
-    struct gm_model *model;         /* of a fed job, for decoding; else NULL */
+    struct gm_model *model; /* of a fed job, for decoding; else NULL */
+    struct gm_local_memory memory;
     struct gm_kept_weights weights; /* of any job; any thread's */
     uint64_t spare_bytes;       /* what the job's segments leave of the memory offered for them */
     uint64_t taken_bytes;       /* of the memory offered for segments, by its tasks and weights */
