@@ -1,2 +1,2 @@
-gm_program(NAME bench_launches SOURCES launches.c ../../tests/cuda/traffic.c ../../tests/backend/shapes.c
-  DEPENDS gm_cuda gm_model gm_rules)
+gm_program(NAME bench_launches SOURCES launches.c ../../tests/cuda/traffic.c
+  DEPENDS gm_cuda gm_hw gm_rollout gm_rules)

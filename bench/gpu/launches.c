@@ -1,16 +1,17 @@
-/* Lists the launches of an 8B QLoRA step for bench/gpu/count, one JSON object on each line. The
-   last line has what the simulator expects of the trace. Nothing runs.
-
-   bench_launches PROFILE untraced|traced|audited GB */
+/* Lists the launches of one program of an 8B QLoRA job for bench/gpu/count, one JSON object on each
+   line. The last line has what the simulator expects of the trace. Nothing runs. */
 #include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#include "../../tests/backend/shapes.h"
 #include "../../tests/cuda/traffic.h"
 #include "core/profile.h"
+#include "hw/shape.h"
+#include "model/programs/train_programs.h"
+#include "rollout/cache_rows.h"
+#include "rollout/decode_program.h"
 #include "rules/speed.h"
 
 static void launch_print(const struct traffic_launch *launch)
@@ -22,19 +23,49 @@ static void launch_print(const struct traffic_launch *launch)
            launch->flops);
 }
 
+/* `size` is a gradient's tokens, the operands of an update, or the context of 64 answers. */
+static enum gm_status program_make(const char *kind, uint32_t size, enum gm_profile profile,
+                                   struct gm_program **out)
+{
+    const struct gm_update_config update = {
+        .optimizer =
+            {.kind = GM_OPTIMIZER_ADAMW, .lr = 1e-4, .beta1 = 0.9, .beta2 = 0.95, .eps = 1e-8},
+        .schedule = {.kind = GM_SCHEDULE_CONSTANT, .total_steps = 1000},
+        .clip_norm = 1};
+    const struct gm_decode_shape decoding = {.profile = profile,
+                                             .rows = GM_DECODE_SLOTS_MAX,
+                                             .cache_rows = GM_DECODE_SLOTS_MAX * size,
+                                             .keys = size,
+                                             .samples = true,
+                                             .temperature = 1};
+    struct gm_model *model;
+    GM_TRY(gm_shape_model_new(&gm_shapes[GM_SHAPE_8B], GM_DTYPE_NF4, &model, NULL));
+    enum gm_status status = GM_USAGE;
+    if (strcmp(kind, "gradient") == 0)
+        status = gm_train_grad_program(model, 1, size, out, NULL);
+    if (strcmp(kind, "update") == 0)
+        status = gm_train_update_program(model, &update, size, out, NULL);
+    if (strcmp(kind, "decoding") == 0)
+        status = gm_decode_program(model, &decoding, out, NULL);
+    gm_model_free(model);
+    return status;
+}
+
 int main(int argc, char **argv)
 {
     enum gm_profile profile;
-    if (argc != 4 || !gm_profile_find(argv[1], &profile)) {
-        (void)fputs("usage: bench_launches PROFILE untraced|traced|audited GB\n", stderr);
+    struct gm_program *program;
+    if (argc != 6 || !gm_profile_find(argv[1], &profile) ||
+        program_make(argv[4], (uint32_t)strtoul(argv[5], NULL, 10), profile, &program) != GM_OK) {
+        (void)fputs("usage: bench_launches PROFILE untraced|traced|audited GB "
+                    "gradient|update|decoding SIZE\n",
+                    stderr);
         return 2;
     }
     const uint64_t card_bytes = strtoull(argv[3], NULL, 10) * 1000000000;
     const enum gm_trace trace = strcmp(argv[2], "untraced") == 0 ? GM_TRACE_NONE : GM_TRACE_ROOTS;
     const struct traffic_options options = {strcmp(argv[2], "audited") == 0, launch_print};
     const struct gm_tuning tuning = traffic_tuning(profile);
-    struct gm_program *program =
-        shape_program(&(struct shape){shape_llama_8b, 1, 2048, 16, GM_DTYPE_NF4});
     uint64_t needed_bytes;
     struct gm_plan *plan = traffic_plan(program, profile, trace, card_bytes, &needed_bytes);
     const struct traffic all = traffic_of(plan, &tuning, &options);

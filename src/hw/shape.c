@@ -1,6 +1,7 @@
 #include "hw/shape.h"
 
 #include <stdio.h>
+#include <string.h>
 
 #include "model/adapter.h"
 
@@ -27,14 +28,19 @@ static enum gm_status base_new(const struct gm_shape *shape, struct gm_model **o
                                struct gm_error *err)
 {
     char text[CONFIG_SIZE];
+    char experts[CONFIG_SIZE / 4] = "";
     struct gm_json *doc;
-    const int length =
-        snprintf(text, sizeof text,
-                 "{\"model_type\":\"%s\",\"num_hidden_layers\":%u,\"hidden_size\":%u,"
-                 "\"intermediate_size\":%u,\"num_attention_heads\":%u,\"num_key_value_heads\":%u,"
-                 "\"vocab_size\":%u,\"max_position_embeddings\":%u,\"tie_word_embeddings\":%s}",
-                 shape->model_type, shape->layers, shape->hidden, shape->intermediate, shape->heads,
-                 shape->kv_heads, shape->vocab, shape->positions, shape->tied ? "true" : "false");
+    if (strcmp(shape->model_type, GM_SHAPE_MOE) == 0)
+        (void)snprintf(experts, sizeof experts,
+                       ",\"num_experts\":32,\"num_experts_per_tok\":8,\"moe_intermediate_size\":%u",
+                       (shape->intermediate / 8 + 63) / 64 * 64);
+    const int length = snprintf(
+        text, sizeof text,
+        "{\"model_type\":\"%s\",\"num_hidden_layers\":%u,\"hidden_size\":%u,"
+        "\"intermediate_size\":%u,\"num_attention_heads\":%u,\"num_key_value_heads\":%u,"
+        "\"vocab_size\":%u,\"max_position_embeddings\":%u,\"tie_word_embeddings\":%s%s}",
+        shape->model_type, shape->layers, shape->hidden, shape->intermediate, shape->heads,
+        shape->kv_heads, shape->vocab, shape->positions, shape->tied ? "true" : "false", experts);
     GM_TRY(gm_json_parse(shape->name, (struct gm_bytes){(const uint8_t *)text, (size_t)length},
                          &doc, err));
     const enum gm_status status = gm_model_new(doc, true, out, err);
@@ -53,7 +59,7 @@ static enum gm_status adapt(struct gm_model *model, enum gm_dtype base, struct g
         struct gm_param *param = &model->params[i];
         adapter.beside[i] = gm_adapter_fits(model, param);
         if (param->desc.rank == 2)
-            param->desc.dtype = adapter.beside[i] ? base : GM_DTYPE_BF16;
+            param->desc.dtype = adapter.beside[i] || param->experts > 0 ? base : GM_DTYPE_BF16;
     }
     const enum gm_status status = gm_model_adapt(model, &adapter, NULL, out, err);
     gm_adapter_fini(&adapter);

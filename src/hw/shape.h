@@ -17,6 +17,9 @@ enum gm_shape_id {
     GM_SHAPE_COUNT
 };
 
+/* With this model type, a token takes 8 of 32 experts, which together have the size of the MLP. */
+#define GM_SHAPE_MOE "qwen3_moe"
+
 struct gm_shape {
     const char *name, *model_type;
     uint32_t layers, hidden, intermediate, heads, kv_heads, vocab, positions;

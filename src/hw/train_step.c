@@ -80,7 +80,7 @@ static enum gm_status ids_write(struct gm_train_step *step, struct gm_buffer *bu
     if (ids == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "no memory for a training step");
     for (uint64_t i = 0; i < count; i++)
-        ids[i] = (uint32_t)(i * 2654435761u >> 8) % step->model->vocab;
+        ids[i] = (uint32_t)((i + step->variant) * 2654435761u >> 8) % step->model->vocab;
     enum gm_status status = step->device->ops->write(buffer, 0, ids, count * sizeof *ids, err);
     gm_mem_free(ids);
     return status;
@@ -228,8 +228,22 @@ static void inputs_choose(struct gm_train_step *step, enum gm_train_part part)
 enum gm_status gm_train_step_run(struct gm_train_step *step, enum gm_train_part part,
                                  struct gm_error *err)
 {
-    const struct gm_exec_args args = {.seed = 1, .step = 3, .iterations = 1};
+    const struct gm_exec_args args = {.seed = 1 + step->variant, .step = 3, .iterations = 1};
     uint32_t bad;
     inputs_choose(step, part);
     return gm_exec_run(step->execs[part], &args, step->inputs, step->outputs[part], &bad, err);
+}
+
+enum gm_status gm_train_step_reset(struct gm_train_step *step, uint32_t variant,
+                                   struct gm_error *err)
+{
+    step->variant = variant;
+    GM_TRY(gm_train_step_run(step, GM_TRAIN_INIT, err));
+    for (uint32_t i = 0; i < step->model->param_count; i++) {
+        struct gm_buffer *param = step->outputs[GM_TRAIN_INIT][i];
+        if (step->model->params[i].init == GM_INIT_ZERO)
+            GM_TRY(halves_write(step->device, param, param->size_bytes, err));
+    }
+    inputs_choose(step, GM_TRAIN_GRADIENTS);
+    return ids_write(step, step->data[0], step->data[0]->size_bytes / sizeof(uint32_t), err);
 }

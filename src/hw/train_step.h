@@ -22,6 +22,7 @@ struct gm_train_step {
     uint32_t *over; /* per output of UPDATE: that of INIT whose buffer it has (core/plan.h) */
     struct gm_buffer *data[2]; /* inputs and targets of the batch */
     struct gm_buffer **inputs; /* of the part at hand */
+    uint32_t variant;
 };
 
 /* `config` is a model's config.json; it is updated by AdamW. `seq` is 1 for models of samples.
@@ -37,5 +38,10 @@ void gm_train_step_fini(struct gm_train_step *step); /* a zeroed one is allowed 
 /* GM_TRAIN_GRADIENTS, or GM_TRAIN_UPDATE with the gradients that came last. Blocks. */
 enum gm_status gm_train_step_run(struct gm_train_step *step, enum gm_train_part part,
                                  struct gm_error *err) GM_MUST_USE;
+
+/* Gives a model of tokens the state and the batch of this number. No parameter is zero, which would
+   hide errors. `inputs` then begins with the model's weights. */
+enum gm_status gm_train_step_reset(struct gm_train_step *step, uint32_t variant,
+                                   struct gm_error *err) GM_MUST_USE;
 
 #endif

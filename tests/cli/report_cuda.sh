@@ -24,6 +24,8 @@ if [ "$3" = whole ]; then
     holds "{(s['profile'], s['traced']) for s in d['times']['steps'] if s['kernels']} == {
         ('tensor25/2', True), ('tensor25/2', False), ('exact-f32/1', True), ('exact-f32/1', False), ('fast/1', False),
         ('int8/1', True), ('int8/1', False)}"
+    holds "all(d['times'][part]['kernels'] for part in ('experts', 'update', 'prefill', 'decoding'))"
+    holds "d['times']['graphs']['replays'] > 0"
     exit 0
 fi
 
@@ -64,7 +66,8 @@ done <<END
 75 adamw_fours adamw
 75 hash_chunks_tree mlp
 75 row_losses bands
-75 cached_values decoding
+75 cached_tile_values decoding
+89 tensor_cached_scores decoding
 75 cached_scores_tc decoding
 75 int8_codes_tile matmul
 75 int8_matmul_dots fusions

@@ -28,11 +28,15 @@ if(GM_SANITIZE MATCHES "thread") # none of these starts a thread
 endif()
 gm_test(NAME test_tensor_model SOURCES test_tensor_model.c DEPENDS gm_backend)
 gm_test(NAME test_cuda_traffic SOURCES test_traffic.c traffic.c ../backend/shapes.c DEPENDS gm_cuda gm_model LABELS ci)
-gm_program(NAME cuda_launches SOURCES ../../bench/gpu/launches.c traffic.c ../backend/shapes.c
-  DEPENDS gm_cuda gm_model gm_rules)
+gm_program(NAME cuda_launches SOURCES ../../bench/gpu/launches.c traffic.c
+  DEPENDS gm_cuda gm_hw gm_rollout gm_rules)
 gm_script_test(NAME cuda_count SCRIPT count.sh ARGS $<TARGET_FILE:cuda_launches> LABELS ci_once)
 gm_program(NAME tensor_recorded SOURCES recorded.c DEPENDS gm_kernels)
 gm_script_test(NAME cuda_recorded SCRIPT recorded.sh ARGS $<TARGET_FILE:tensor_recorded> LABELS all)
+
+if(NOT GM_SANITIZE)
+  add_subdirectory(counting)
+endif()
 
 include(CheckLanguage)
 check_language(CXX)
@@ -77,6 +81,10 @@ if(NOT GM_SANITIZE) # these look at what the kernels compute, which sanitizers d
     DEPENDS gm_cuda gm_registry gm_conformance)
   gm_cuda_test(NAME test_cuda_tensor_attention SOURCES test_tensor_attention.c image_fake.c kit.c
     DEPENDS gm_cuda gm_registry gm_conformance)
+  gm_cuda_test(NAME test_cuda_cached SOURCES test_cached.c image_fake.c kit.c
+    DEPENDS gm_cuda gm_registry gm_conformance)
+  gm_cuda_test(NAME test_cuda_report_runs SOURCES test_report_runs.c image_fake.c kit.c
+    DEPENDS gm_cuda gm_registry gm_conformance gm_hw)
   gm_cuda_test(NAME test_cuda_fuse SOURCES test_fuse.c ../backend/subject.c ../backend/shapes.c image_fake.c kit.c
     DEPENDS gm_cuda gm_registry gm_conformance gm_model)
   gm_cuda_test(NAME test_cuda_int8 SOURCES test_int8.c ../backend/int8_products.c ../backend/int8_spec.c image_fake.c kit.c

@@ -1,0 +1,267 @@
+/* Runs the real code of `train`, or of a worker's segments, on the counting driver, for a base of
+   which only config.json exists. It prints JSON lines: the plan, and then what each event cost.
+
+   cuda_host_steps JOB STORE train|segments EVENTS FREE_MIB LATER_FREE_MIB NODE_BYTES
+
+   EVENTS has a letter for each: s is a step, e an evaluation in `train`, and a an audit's rerun of
+   the last step of a segment. The free memory changes once the device is open. */
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <time.h>
+
+#include "backend/registry.h"
+#include "counting.h"
+#include "rules/fit.h"
+#include "segment/engine/engine.h"
+#include "train/local/local_executor.h"
+#include "train/local/local_rollouts.h"
+#include "trust/blake3/blake3.h"
+
+static struct gm_error err;
+
+static void must(enum gm_status status)
+{
+    if (status == GM_OK)
+        return;
+    (void)fprintf(stderr, "%s\n", err.text);
+    exit(1);
+}
+
+static double cpu_ms(void)
+{
+    struct timespec now;
+    (void)clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now);
+    return (double)now.tv_sec * 1e3 + (double)now.tv_nsec / 1e6;
+}
+
+static struct event {
+    uint64_t plans, loaded_bytes;
+    double begin_ms;
+    double copy_ms; /* of the state to the host, which a step does while the GPU computes */
+} event;
+
+static void event_print(char letter)
+{
+    struct counting_card *card = counting_card();
+    printf("{\"event\": \"%c\", \"ms\": %.1f, \"copy_ms\": %.1f, \"plans\": %" PRIu64
+           ", \"loaded_bytes\": %" PRIu64 ", \"allocations\": %" PRIu64 ", \"launched\": %" PRIu64
+           ", \"captured\": %" PRIu64 ", \"replayed\": %" PRIu64 ", \"bytes\": %" PRIu64
+           ", \"graph_bytes\": %" PRIu64 "}\n",
+           letter, cpu_ms() - event.begin_ms - event.copy_ms, event.copy_ms, event.plans,
+           event.loaded_bytes, card->calls.allocations, card->calls.launched, card->calls.captured,
+           card->calls.replayed, card->asked_bytes, card->graph_bytes);
+    card->calls = (struct counting_calls){0};
+    event = (struct event){.begin_ms = cpu_ms()};
+}
+
+/* ---- in place of tensors' bytes, through the linker's --wrap ---- */
+
+/* NOLINTBEGIN(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
+#define WRAP(name)                                                                                 \
+    __typeof__(name) __real_##name, __wrap_##name;                                                 \
+    enum gm_status __wrap_##name
+
+static struct gm_hash running_task;
+static uint64_t root_count;
+
+WRAP(gm_plan_nearest)
+(const struct gm_program *program, enum gm_trace trace, struct gm_plan_limits limits,
+ struct gm_plan **out, struct gm_error *error)
+{
+    event.plans++;
+    return __real_gm_plan_nearest(program, trace, limits, out, error);
+}
+
+WRAP(gm_task_source_tensor)
+(const struct gm_task_source *source, const struct gm_hash *root, const struct gm_tensor_desc *desc,
+ const struct gm_tensor_sink *sink, struct gm_error *error)
+{
+    (void)source, (void)root, (void)sink, (void)error;
+    event.loaded_bytes += gm_tensor_size_bytes(desc);
+    return GM_OK;
+}
+
+WRAP(gm_executor_run)
+(struct gm_executor *executor, const struct gm_task *task, struct gm_task_result *out,
+ struct gm_error *error)
+{
+    GM_TRY(gm_task_hash(task, &running_task));
+    return __real_gm_executor_run(executor, task, out, error);
+}
+
+WRAP(gm_exec_run)
+(struct gm_exec *exec, const struct gm_exec_args *args, struct gm_buffer *const *inputs,
+ struct gm_buffer *const *outputs, uint32_t *bad_output, struct gm_error *error)
+{
+    root_count = gm_exec_state(exec).plan->record_count;
+    return __real_gm_exec_run(exec, args, inputs, outputs, bad_output, error);
+}
+
+/* All roots differ, and a task that runs again gets the same ones. */
+static enum gm_status roots_invent(struct gm_prepared *prepared, struct gm_hash *out,
+                                   struct gm_error *error)
+{
+    (void)prepared, (void)error;
+    for (uint64_t i = 0; i < root_count; i++) {
+        out[i] = running_task;
+        gm_store_u64(out[i].bytes, gm_load_u64(running_task.bytes) + i);
+    }
+    return GM_OK;
+}
+
+/* A tensor's copy on the host begins with its root. */
+WRAP(gm_executor_get)
+(struct gm_executor *executor, const struct gm_hash *root, const struct gm_tensor_desc *desc,
+ void *out, struct gm_error *error)
+{
+    const double begin_ms = cpu_ms();
+    GM_TRY(__real_gm_executor_get(executor, root, desc, out, error));
+    if (gm_tensor_size_bytes(desc) >= sizeof *root) {
+        memcpy(out, root, sizeof *root);
+        event.copy_ms += cpu_ms() - begin_ms;
+    }
+    return GM_OK;
+}
+
+WRAP(gm_executor_put)
+(struct gm_executor *executor, const struct gm_tensor *tensor, struct gm_hash *root,
+ struct gm_error *error)
+{
+    memcpy(root, tensor->data, sizeof *root);
+    GM_TRY(gm_executor_adopt(executor, root, &tensor->desc, tensor->data, error));
+    gm_executor_release(executor, root, &tensor->desc);
+    return GM_OK;
+}
+/* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
+
+/* ---- the job ---- */
+
+static void plan_print(const struct gm_local_memory *memory, bool broker_fits)
+{
+    printf("{\"fits\": %d, \"broker_fits\": %d, \"steady\": %d, \"limit_bytes\": %" PRIu64
+           ", \"peak_bytes\": %" PRIu64 ", \"host_bytes\": %" PRIu64
+           ", \"recomputed\": %.3f, \"cache_rows\": %u}\n",
+           memory->fits, broker_fits, memory->steady, memory->limit_bytes, memory->peak_bytes,
+           memory->host_bytes, (double)memory->recompute_flops / (double)memory->step_flops,
+           memory->decoding.cache_rows);
+}
+
+static void grpo_step(struct gm_local *local)
+{
+    struct gm_rollouts rollouts;
+    must(gm_local_rollouts_sample(local, &rollouts, &err));
+    event_print('d');
+    for (uint32_t i = 0; i < rollouts.count; i++)
+        rollouts.list[i].reward = (float)(i % 2);
+    must(gm_local_rollouts_step(local, &rollouts, &err));
+    gm_local_rollouts_fini(&rollouts);
+}
+
+static void train(const struct gm_composed *job, struct gm_device *device, const char *events)
+{
+    struct gm_local *local;
+    must(gm_local_new(job, device, &local, &err));
+    plan_print(&local->memory, false);
+    must(gm_local_start(local, &err));
+    for (; *events != '\0'; event_print(*events++)) {
+        if (job->prompts != NULL)
+            grpo_step(local);
+        else
+            must(*events == 'e' ? gm_local_evaluate(local, &err) : gm_local_step(local, &err));
+    }
+    gm_local_free(local);
+}
+
+static bool broker_fits(const struct gm_memory_request *request)
+{
+    struct gm_job_sizes sizes;
+    must(gm_job_sizes_make(request->recipe, request->programs, &sizes, &err));
+    must(gm_job_sizes_lower(request->recipe, request->programs, &sizes, &err));
+    return gm_fit_segment(&sizes, &(struct gm_fit_offer){.memory_bytes = request->limit_bytes,
+                                                         .room = {true, request->host_bytes},
+                                                         .segment_bytes = request->host_bytes});
+}
+
+/* A real audit would find the results wrong. This query makes the device do the same: it runs the
+   step again from a copy of an earlier state, and a gradient once more to read a value. */
+static void audit(struct gm_engine *engine, const struct gm_held_step *step,
+                  const struct gm_program *gradient)
+{
+    struct gm_query query = {.step = gm_held_step_number(step), .kind = GM_QUERY_CHUNKS};
+    struct gm_buf evidence;
+    bool faulty;
+    while ((gradient->nodes[query.place.node].commit & 1) == 0)
+        query.place.node++;
+    gm_buf_init(&evidence, SIZE_MAX);
+    must(gm_engine_evidence(engine, step, &query, &evidence, &faulty, &err));
+    gm_buf_fini(&evidence);
+}
+
+static void segment_run(const struct gm_composed *job, struct gm_device *device, const char *events)
+{
+    static struct gm_hash state[GM_RECIPE_TENSORS_MAX];
+    static const struct gm_key key;
+    const struct gm_memory_request request =
+        gm_memory_request_make(&job->recipe, &job->programs, device, GM_MEMORY_SEGMENTS);
+    const struct gm_task_source source = gm_local_source(job);
+    const struct gm_segment segment = {.count = (uint32_t)strlen(events),
+                                       .audit_ppm = 50000,
+                                       .state_count = job->recipe.state_count,
+                                       .state = state};
+    struct gm_local_memory memory;
+    struct gm_engine_config config = {.recipe = &job->recipe,
+                                      .programs = &job->programs,
+                                      .memory = &memory,
+                                      .segment = &segment,
+                                      .key = &key,
+                                      .software = "gradmill",
+                                      .version = "1",
+                                      .copy_every = 8};
+    struct gm_engine *engine;
+    struct gm_held_step *last = NULL;
+    for (uint32_t i = 0; i < segment.state_count; i++)
+        state[i] = gm_blake3((uint32_t[]){i, 0, 0}, 3 * sizeof i);
+    must(gm_job_memory_plan(&request, &memory, &err));
+    plan_print(&memory, broker_fits(&request));
+    must(gm_executor_new(device, &source, true, &config.executor, &err));
+    must(gm_engine_new(&config, NULL, &engine, &err));
+    for (; *events != '\0'; event_print(*events++)) {
+        if (*events == 'a') {
+            audit(engine, last, job->programs.gradient);
+            continue;
+        }
+        gm_held_step_free(last);
+        must(gm_engine_step(engine, &last, &err));
+    }
+    gm_held_step_free(last);
+    gm_engine_free(engine);
+    gm_executor_free(config.executor);
+}
+
+int main(int argc, char **argv)
+{
+    static struct gm_device_list list;
+    const struct gm_backend *cuda = gm_backend_find("cuda");
+    const struct gm_device_options options = {.host_memory_bytes = UINT64_C(16) << 30};
+    struct gm_device *device;
+    struct gm_blob_store *store;
+    struct gm_composed job;
+    if (argc != 8)
+        return 2;
+    counting_card()->memory_bytes = strtoull(argv[5], NULL, 10) << 20;
+    counting_card()->node_bytes = strtoull(argv[7], NULL, 10);
+    must(cuda->probe(&list, &err));
+    must(cuda->open(list.devices, &options, &device, &err));
+    counting_card()->memory_bytes = strtoull(argv[6], NULL, 10) << 20;
+    struct gm_device_ops ops = *device->ops;
+    ops.roots = roots_invent;
+    device->ops = &ops;
+    must(gm_blob_store_open(argv[2], 0, &store, &err));
+    must(gm_compose_source(&(struct gm_job_source){.path = argv[1], .has_rewards = true},
+                           GM_COMPOSE_OUTLINE, store, &job, &err));
+    (strcmp(argv[3], "train") == 0 ? train : segment_run)(&job, device, argv[4]);
+    ops.close(device);
+    return counting_card()->used_bytes != 0;
+}

@@ -1,0 +1,55 @@
+"""Writes QLoRA jobs of real sizes, and runs them with cuda_host_steps."""
+import dataclasses
+import json
+import pathlib
+import subprocess
+import tempfile
+import typing
+
+MODELS = {
+    "llama": {"model_type": "llama", "vocab_size": 128256, "hidden_size": 4096, "intermediate_size": 14336, "num_hidden_layers": 32,
+              "num_attention_heads": 32, "num_key_value_heads": 8},
+    "qwen3.5": {"model_type": "qwen3_5_text"},  # the family's defaults are those of 9B
+    "qwen3-moe": {"model_type": "qwen3_moe", "vocab_size": 151936, "hidden_size": 2048, "intermediate_size": 6144, "num_hidden_layers": 48,
+                  "head_dim": 128, "num_attention_heads": 32, "num_key_value_heads": 4, "num_experts": 128, "num_experts_per_tok": 8,
+                  "moe_intermediate_size": 768},
+}
+PROFILES = {"f32": "exact-f32/1", "bf16": "tensor24/2", "int8": "int8/1"}
+FREE_MIB = {8: 7700, 12: 11700, 16: 14900, 24: 23800}
+EVAL_EVERY = 4
+
+
+@dataclasses.dataclass(frozen=True)
+class Job:
+    mode: str  # train, segments or grpo
+    card_gb: int
+    shards: int
+    seq: int
+    precision: str = "bf16"
+    model: str = "llama"
+    taken_mib: int = 0  # by another program, once the device is open
+    node_bytes: int = 10 << 10  # of a graph; the backend expects this much
+
+
+def job_write(job: Job, folder: pathlib.Path) -> None:
+    config = {**MODELS[job.model], "max_position_embeddings": 32768, "torch_dtype": "bfloat16", "tie_word_embeddings": False}
+    train = {"steps": 100, "batch": job.shards, "shards": job.shards, "seq": job.seq}
+    file = {"name": "counted", "profile": PROFILES[job.precision], "model": {"base": ".", "quantize": "nf4"}, "adapter": {"rank": 16}, "train": train}
+    if job.mode == "grpo":  # prompts of about a quarter of a row, and answers of half of one
+        (folder / "prompts.jsonl").write_text("".join(json.dumps({"prompt": [1] * (job.seq // 4 + 1)}) + "\n" for _ in range(16)))
+        file |= {"objective": {"name": "grpo", "answers": 8, "tokens": job.seq // 2}, "data": {"kind": "text", "path": "prompts.jsonl"}}
+    else:
+        (folder / "tokens.bin").write_bytes(bytes(4 << 20))
+        train["eval_every"] = EVAL_EVERY
+        file["data"] = {"kind": "tokens", "path": "tokens.bin", "validation": 0.1}
+    (folder / "config.json").write_text(json.dumps(config))
+    (folder / "job.json").write_text(json.dumps(file))
+
+
+def job_run(program: str, job: Job, events: str) -> list[dict[str, typing.Any]]:
+    """Returns the plan, and then a record for each event. In GRPO, each step's sampling comes before it as event d."""
+    with tempfile.TemporaryDirectory() as folder:
+        job_write(job, pathlib.Path(folder))
+        numbers = FREE_MIB[job.card_gb], FREE_MIB[job.card_gb] - job.taken_mib, job.node_bytes
+        command = [program, f"{folder}/job.json", f"{folder}/blobs", job.mode.replace("grpo", "train"), events, *map(str, numbers)]
+        return [json.loads(line) for line in subprocess.run(command, check=True, text=True, stdout=subprocess.PIPE).stdout.splitlines()]

@@ -1,0 +1,70 @@
+"""After its first steps, a job plans nothing, allocates nothing, loads no weight, and replays the graphs that it has room for.
+
+    steady.py CUDA-HOST-STEPS worst|others [NUMBER...]
+"""
+import itertools
+import sys
+
+from jobs import Job, job_run
+
+CASES = {
+    "worst": [
+        Job("train", 12, 8, 1024),
+        Job("grpo", 12, 48, 1024),
+        Job("train", 16, 8, 2048, "int8"),
+        Job("segments", 16, 1, 2048, "int8"),
+    ],
+    "others": [
+        Job("train", 8, 1, 2048),
+        Job("train", 8, 8, 2048, "f32"),
+        Job("train", 12, 48, 1024),
+        Job("train", 16, 8, 2048, model="qwen3.5"),
+        Job("train", 24, 8, 2048, "int8", "qwen3-moe"),
+        Job("segments", 8, 1, 2048),
+        Job("segments", 12, 8, 2048),
+        Job("segments", 16, 48, 1024, "f32"),
+        Job("segments", 24, 1, 8192),
+        Job("segments", 12, 1, 2048, model="qwen3.5"),
+        Job("segments", 24, 1, 2048, model="qwen3-moe"),
+        Job("grpo", 16, 8, 1024, "f32"),
+        Job("grpo", 24, 48, 1024, model="qwen3.5"),
+        Job("grpo", 24, 8, 1024, model="qwen3-moe"),
+        # The driver refuses graphs, and then allocations, that the plan has counted on.
+        Job("train", 12, 8, 2048, node_bytes=64 << 10),
+        Job("segments", 12, 1, 2048, taken_mib=900),
+    ],
+}
+# The first events, and those that must be steady. A segment evaluates by itself.
+EVENTS = {"train": ("esssses", "sess"), "grpo": ("sss", "ss"), "segments": ("s" * 9, "sasssss")}
+GRAPH_BYTES_MAX = 200 << 20  # of one program
+
+
+def job_check(program, job):
+    first, later = EVENTS[job.mode]
+    plan, *records = job_run(program, job, first + later)
+    print(job, plan, *records, sep="\n  ", flush=True)
+    assert plan["fits"] and plan["steady"]
+    assert plan["broker_fits"] or job.mode != "segments"
+    steady = records[len(first) * len(records) // len(first + later):]
+    for record in steady:
+        assert record["plans"] == record["allocations"] == record["loaded_bytes"] == 0, record
+    last = steady[-1]
+    assert last["captured"] == 0 and last["launched"] + last["replayed"] > 5000 * job.shards
+    if job.taken_mib or job.node_bytes != Job.node_bytes:
+        return
+    assert 0.95 * plan["peak_bytes"] <= last["bytes"] <= min(1.02 * plan["peak_bytes"], plan["limit_bytes"])
+    room_bytes = min(plan["limit_bytes"] / 32, plan["limit_bytes"] - last["bytes"] + last["graph_bytes"])
+    assert last["graph_bytes"] <= room_bytes
+    # Fitting goes before graphs, so these may lack room only once nearly all is recomputed.
+    if room_bytes > GRAPH_BYTES_MAX or plan["recomputed"] < 0.3:
+        # Only the search for NaN in the outputs is never part of a graph.
+        assert last["launched"] < last["replayed"] / 3 or last["graph_bytes"] > room_bytes - GRAPH_BYTES_MAX
+        # A segment's state alternates between two places, and there may be room for the graphs of only one.
+        steps = [record["replayed"] for record in steady if record["event"] == "s"]
+        assert all(one + next_one > 5000 for one, next_one in itertools.pairwise(steps))
+        assert all(record["replayed"] > 10 * record["launched"] for record in steady if record["event"] == "d")
+
+
+for number, case in enumerate(CASES[sys.argv[2]]):
+    if str(number) in sys.argv[3:] or not sys.argv[3:]:
+        job_check(sys.argv[1], case)
