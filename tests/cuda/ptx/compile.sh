@@ -1,0 +1,25 @@
+#!/bin/sh
+# Compiles all kernels to FOLDER/*.ptx with the options of the build. The build has one translation
+# unit. Here there are many, so that the cache spares those that did not change.
+#
+#   compile.sh NVCC ARCHITECTURE FOLDER
+set -eu
+nvcc=$1 architecture=$2 folder=$3
+
+unit() { # NAME SOURCE...
+    name=$1
+    shift
+    printf '#include "%s"\n' "$@" >"$folder/$name.cu"
+    sh cmake/compile-cached.sh "${GM_CHECK_CACHE:-}" "$folder/$name.ptx" "$nvcc" -ptx \
+        -std=c++17 -O3 -fmad=false -arch="compute_$architecture" -w -I. -Isrc "$folder/$name.cu"
+}
+
+mkdir -p "$folder"
+# nvcc takes a second to start, so small files share a unit.
+unit plain kernels/*.cl src/backends/cuda/kernels/*.cl
+for family in $(printf '%s\n' kernels/groups/*.cl | sed 's,.*/,,; s/[_.].*//' | sort -u); do
+    unit "groups_$family" kernels/groups/"$family"*.cl
+done
+for source in src/backends/cuda/kernels/*.cu; do
+    unit "$(basename "$source" .cu)" "$source"
+done
