@@ -46,6 +46,9 @@ if(NOT CMAKE_CXX_COMPILER)
 endif()
 enable_language(CXX)
 add_subdirectory(fake)
+if(NOT GM_SANITIZE)
+  add_subdirectory(ptx)
+endif()
 
 # Every test finds the fake before any real driver.
 function(gm_cuda_test)
