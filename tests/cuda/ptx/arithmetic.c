@@ -66,13 +66,16 @@ union binary64 {
 
 #define RAW(type, row)                                                                             \
     __builtin_choose_expr(sizeof(type) == 8, joined(row[lane], row[PTX_LANES + lane]), row[lane])
-#define LOAD(type, row)                                                                            \
-    _Generic((type)0, f32                                                                          \
-             : ptx_float(row[lane]), f64                                                           \
-             : (union binary64){RAW(type, row)}.value, default                                     \
-             : (type)RAW(type, row))
-#define BITS_OF(x)                                                                                 \
-    _Generic(x, f32 : ptx_float_bits(x), f64 : (union binary64){.value = x}.bits, default : x)
+/* clang-format off */
+#define LOAD(type, row) _Generic((type)0,            \
+    f32: ptx_float(row[lane]),                       \
+    f64: (union binary64){RAW(type, row)}.value,     \
+    default: (type)RAW(type, row))
+#define BITS_OF(x) _Generic(x,                       \
+    f32: ptx_float_bits(x),                          \
+    f64: (union binary64){.value = x}.bits,          \
+    default: x)
+/* clang-format on */
 
 #define PASTE(type, line) execute_##type##_##line
 #define NAME(type, line)  PASTE(type, line)
