@@ -1,6 +1,7 @@
 /* Attention behind a KV cache. A head's scores are a product of the keys with a vector, and its
    output one of a vector with the values. An item is one query in several heads that share their
-   keys, which are then read and transposed once. */
+   keys, which are then read and transposed once. In a prefill it has several tokens for that
+   reason. */
 #include <string.h>
 
 #include "backend/tc_tile.h"
@@ -14,11 +15,12 @@
 enum { Q, K, V, PAST_K, PAST_V, POSITIONS, FIRST };
 enum { CACHE = 1, SPANS };      /* of attention_cached */
 enum { CHUNK = 64, LINE = 16 }; /* floats: that are summed in registers, and in a line of cache */
+enum { PREFILL_ROWS = 128, PREFILL_VECTORS = 32 };
 
 struct job {
     const struct gm_cpu_call *call;
     size_t t_count, heads, kv_heads, head_dim;
-    size_t item_heads;
+    size_t item_heads, item_tokens;
     size_t width; /* scores of one head, at most */
     size_t step;  /* elements from one key or value to the next */
 };
@@ -34,15 +36,27 @@ static GM_INLINE const float *row_at(const struct job *job, struct sequence rows
     return j < rows.past ? rows.cached + j * job->step : rows.new + (j - rows.past) * job->step;
 }
 
+/* A thread's scratch memory has its scores, and in a prefill then its queries. */
+static size_t scratch_floats(const struct job *job)
+{
+    return job->item_tokens * job->item_heads *
+           (job->width + (job->item_tokens > 1 ? job->head_dim : 0));
+}
+
+static float *scores_of(const struct job *job, size_t thread_index)
+{
+    return (float *)(void *)job->call->scratch + thread_index * scratch_floats(job);
+}
+
 /* Of keys [from, end), which lie in one run. */
-static void scores_make(const struct job *job, const float *q, struct sequence keys, size_t from,
-                        size_t end, float *scores)
+static void scores_make(const struct job *job, const float *q, size_t count, struct sequence keys,
+                        size_t from, size_t end, float *scores)
 {
     if (from >= end)
         return;
     const struct gm_matrix matrix = {(const uint8_t *)row_at(job, keys, from), GM_DTYPE_F32,
                                      end - from, job->head_dim, job->step * sizeof(float)};
-    GM_LEVEL(gm_matvec_rows)(&matrix, q, job->item_heads, scores + from, job->width);
+    GM_LEVEL(gm_matvec_rows)(&matrix, q, count, scores + from, job->width);
 }
 
 /* Turns scores into weights, and returns their sum. */
@@ -87,6 +101,8 @@ static void head_finish(const struct job *job, struct sequence values, float *sc
     size_t first = 0;
     for (; first + CHUNK <= job->head_dim; first += CHUNK)
         values_mix(job, values, scores, from, end, first, CHUNK, sum, o);
+    for (; first + CHUNK / 2 <= job->head_dim; first += CHUNK / 2)
+        values_mix(job, values, scores, from, end, first, CHUNK / 2, sum, o);
     if (first < job->head_dim)
         values_mix(job, values, scores, from, end, first, job->head_dim - first, sum, o);
 }
@@ -96,11 +112,10 @@ static void heads_attend(const struct job *job, size_t at, struct sequence keys,
                          struct sequence values, size_t from, size_t end, size_t thread_index)
 {
     const float *q = (const float *)job->call->in[Q] + at;
-    float *scores =
-        (float *)(void *)job->call->scratch + thread_index * job->item_heads * job->width;
+    float *scores = scores_of(job, thread_index);
     float *o = (float *)job->call->out[0] + at;
-    scores_make(job, q, keys, from, gm_size_min(keys.past, end), scores);
-    scores_make(job, q, keys, gm_size_max(from, keys.past), end, scores);
+    scores_make(job, q, job->item_heads, keys, from, gm_size_min(keys.past, end), scores);
+    scores_make(job, q, job->item_heads, keys, gm_size_max(from, keys.past), end, scores);
     for (size_t i = 0; i < job->item_heads; i++)
         head_finish(job, values, scores + i * job->width, from, end, o + i * job->head_dim);
 }
@@ -198,7 +213,7 @@ static void heads_attend_tc(const struct job *job, size_t plane, const struct gm
         (const uint16_t *)call->in[CACHE] + kv_column(job, plane % job->heads), span, true};
     const struct operand values = {keys.cache + job->step / 2, span, false};
     const float scale = gm_attr_to_f32(call->node->attrs[GM_CACHED_SCALE]);
-    float *scores = (float *)(void *)call->scratch + thread_index * job->item_heads * job->width;
+    float *scores = scores_of(job, thread_index);
     float *o = (float *)call->out[0] + plane * job->head_dim;
     float totals[GM_TC_ROWS][GM_TC_COLUMNS], sums[GM_TC_ROWS];
     for (size_t key = span->first; key < span->end; key += GM_TC_COLUMNS) {
@@ -222,27 +237,81 @@ static void heads_attend_tc(const struct job *job, size_t plane, const struct gm
 
 /* ---- the operation ---- */
 
+/* A plane is token * heads + head. */
+static struct gm_span span_of(const struct job *job, size_t plane)
+{
+    return gm_span_of(job->call->in[SPANS], plane / job->heads,
+                      (uint32_t)job->call->node->attrs[GM_CACHED_WINDOW]);
+}
+
+static struct sequence cached_rows(const struct job *job, size_t plane, bool values)
+{
+    const struct gm_span span = span_of(job, plane);
+    const float *first = (const float *)job->call->in[CACHE] + kv_column(job, plane % job->heads) +
+                         (values ? job->step / 2 : 0);
+    return (struct sequence){first + span.shared_row * job->step, first + span.own_row * job->step,
+                             span.shared};
+}
+
+static void token_attend(const struct job *job, size_t plane, size_t thread_index)
+{
+    const struct gm_span span = span_of(job, plane);
+    if (span.end == 0)
+        memset((float *)job->call->out[0] + plane * job->head_dim, 0,
+               job->item_heads * job->head_dim * sizeof(float));
+    else if (job->call->node->tc != 0)
+        heads_attend_tc(job, plane, &span, thread_index);
+    else
+        heads_attend(job, plane * job->head_dim, cached_rows(job, plane, false),
+                     cached_rows(job, plane, true), span.first, span.end, thread_index);
+}
+
+/* Whether the item's tokens follow each other in one prompt. */
+static bool is_one_prompt(const struct job *job, size_t plane)
+{
+    const struct gm_span first = span_of(job, plane);
+    bool one = job->item_tokens > 1 && first.end > 0;
+    for (size_t t = 0; one && t < job->item_tokens; t++) {
+        const struct gm_span span = span_of(job, plane + t * job->heads);
+        one = span.end == first.end + t && span.end <= span.shared &&
+              span.shared_row == first.shared_row;
+    }
+    return one;
+}
+
+/* Each token gets scores for the keys of all, and then uses its own. */
+static void prompt_attend(const struct job *job, size_t plane, size_t thread_index)
+{
+    const size_t count = job->item_tokens * job->item_heads,
+                 floats = job->item_heads * job->head_dim;
+    const struct gm_span first = span_of(job, plane);
+    float *scores = scores_of(job, thread_index), *q = scores + count * job->width;
+    for (size_t t = 0; t < job->item_tokens; t++)
+        memcpy(q + t * floats,
+               (const float *)job->call->in[Q] + (plane + t * job->heads) * job->head_dim,
+               floats * sizeof *q);
+    const struct sequence keys =
+        cached_rows(job, plane + (job->item_tokens - 1) * job->heads, false);
+    scores_make(job, q, count, keys, first.first, first.end + job->item_tokens - 1, scores);
+    for (size_t i = 0; i < count; i++) {
+        const size_t at = plane + i / job->item_heads * job->heads + i % job->item_heads;
+        const struct gm_span span = span_of(job, at);
+        head_finish(job, cached_rows(job, at, true), scores + i * job->width, span.first, span.end,
+                    (float *)job->call->out[0] + at * job->head_dim);
+    }
+}
+
 static void cached_item(void *ctx, size_t item_index, size_t thread_index)
 {
     const struct job *job = ctx;
-    const struct gm_cpu_call *call = job->call;
-    const size_t plane = item_index * job->item_heads, cols = job->step / 2;
-    const struct gm_span span = gm_span_of(call->in[SPANS], plane / job->heads,
-                                           (uint32_t)call->node->attrs[GM_CACHED_WINDOW]);
-    if (span.end == 0) {
-        memset((float *)call->out[0] + plane * job->head_dim, 0,
-               job->item_heads * job->head_dim * sizeof(float));
+    const size_t head = item_index * job->item_heads % job->heads;
+    const size_t plane = (item_index * job->item_heads - head) * job->item_tokens + head;
+    if (is_one_prompt(job, plane)) {
+        prompt_attend(job, plane, thread_index);
         return;
     }
-    if (call->node->tc != 0) {
-        heads_attend_tc(job, plane, &span, thread_index);
-        return;
-    }
-    const float *first = (const float *)call->in[CACHE] + kv_column(job, plane % job->heads);
-    const struct sequence keys = {first + span.shared_row * job->step,
-                                  first + span.own_row * job->step, span.shared};
-    const struct sequence values = {keys.cached + cols, keys.new + cols, keys.past};
-    heads_attend(job, plane * job->head_dim, keys, values, span.first, span.end, thread_index);
+    for (size_t t = 0; t < job->item_tokens; t++)
+        token_attend(job, plane + t * job->heads, thread_index);
 }
 
 /* As many as leave every thread an item. */
@@ -256,6 +325,18 @@ static size_t item_heads(const struct gm_cpu_call *call)
     return gm_size_max(count, 1);
 }
 
+static size_t item_tokens(const struct gm_cpu_call *call)
+{
+    const size_t rows = (size_t)gm_tensor_rows(call->inputs[Q]);
+    const bool prefill =
+        call->node->op == GM_OP_ATTENTION_CACHED && call->node->tc == 0 && rows % PREFILL_ROWS == 0;
+    size_t count = 1;
+    while (prefill && 2 * count * item_heads(call) <= PREFILL_VECTORS &&
+           2 * count * gm_pool_thread_count(call->pool) <= rows)
+        count *= 2;
+    return count;
+}
+
 static struct job job_of(const struct gm_cpu_call *call)
 {
     const struct gm_tensor_desc *q = call->inputs[Q];
@@ -266,20 +347,24 @@ static struct job job_of(const struct gm_cpu_call *call)
                         .kv_heads = (size_t)call->node->attrs[1],
                         .head_dim = (size_t)(q->dims[2] / call->node->attrs[0]),
                         .item_heads = item_heads(call),
+                        .item_tokens = item_tokens(call),
                         .width = (size_t)(cached ? call->node->attrs[GM_CACHED_KEYS]
                                                  : call->inputs[PAST_K]->dims[1] + q->dims[1]),
-                        .step = (size_t)(q->dims[2] / call->node->attrs[0] * call->node->attrs[1]) * (cached ? 2 : 1)};
+                        .step = (size_t)(q->dims[2] / call->node->attrs[0] * call->node->attrs[1]) *
+                                (cached ? 2 : 1)};
 }
 
 size_t GM_LEVEL(gm_cpu_attention_next_scratch)(const struct gm_cpu_call *call)
 {
     const struct job job = job_of(call);
-    return gm_pool_thread_count(call->pool) * job.item_heads * job.width * sizeof(float);
+    return gm_pool_thread_count(call->pool) * scratch_floats(&job) * sizeof(float);
 }
 
 void GM_LEVEL(gm_cpu_attention_next_run)(const struct gm_cpu_call *call)
 {
     struct job job = job_of(call);
-    gm_pool_run(call->pool, (size_t)gm_tensor_rows(call->inputs[Q]) * job.heads / job.item_heads,
+    gm_pool_run(call->pool,
+                (size_t)gm_tensor_rows(call->inputs[Q]) * job.heads / job.item_heads /
+                    job.item_tokens,
                 call->node->op == GM_OP_ATTENTION_CACHED ? cached_item : next_item, &job);
 }
