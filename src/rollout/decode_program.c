@@ -50,10 +50,11 @@ static void program_build(const struct gm_model *model, const struct gm_decode_s
     struct gm_kept past[GM_MODEL_LAYERS_MAX], now[GM_MODEL_LAYERS_MAX];
     gm_value in[GM_DECODE_INPUTS];
     gm_train_params_input(model, builder, params);
-    const uint32_t sequences = !shape->samples && gm_decode_is_recurrent(model) ? 1 : shape->rows;
+    /* Only recurrent states need a batch dimension. One long row saves the copies around RoPE. */
+    const uint32_t sequences = shape->samples && gm_decode_is_recurrent(model) ? shape->rows : 1;
     for (int i = 0; i < GM_DECODE_INPUTS; i++) {
-        const uint64_t dims[] = {sequences,
-                                 (uint64_t)shape->rows / sequences * gm_decode_input_words[i]};
+        const uint64_t batch = i == GM_DECODE_DRAWS ? shape->rows : sequences;
+        const uint64_t dims[] = {batch, shape->rows / batch * gm_decode_input_words[i]};
         in[i] = gm_builder_input(builder, GM_SOURCE_DATA, names[i],
                                  gm_tensor_desc_make(GM_DTYPE_U32, 2, dims));
     }

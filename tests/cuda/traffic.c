@@ -202,6 +202,7 @@ static uint64_t bytes_of(const struct launch *l)
     case GM_KERNEL_copy_cols:
     case GM_KERNEL_copy_words:
     case GM_KERNEL_embedding:
+    case GM_KERNEL_embedding_halves:
         return 8 * items;
     case GM_KERNEL_tensor_attention:
     case GM_KERNEL_tensor_attention_128:
