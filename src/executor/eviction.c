@@ -68,9 +68,8 @@ enum gm_status gm_run_prepare(struct gm_run *run, struct gm_error *err)
 {
     struct gm_program_cache *programs = &run->executor->programs;
     enum gm_status status = prepare_evicting(run, err);
-    /* OpenCL limits the size of one allocation, and may still grant arena and scratch memory apart.
-     */
-    if (gm_memory_is_short(status) && !gm_workspace_release(&programs->workspace))
+    /* OpenCL limits each allocation, and may still grant arena and scratch memory separately. */
+    if (status == GM_LIMIT && !gm_workspace_release(&programs->workspace))
         status = gm_exec_prepare(run->exec, NULL, err);
     programs->busy = status == GM_OK;
     return status;

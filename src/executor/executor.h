@@ -104,12 +104,15 @@ enum gm_status gm_executor_load(struct gm_executor *executor, const struct gm_ha
                                 const struct gm_tensor_desc *desc,
                                 struct gm_error *err) GM_MUST_USE;
 
-/* The same of a program's input, for a caller that runs programs of its own. The buffer is on the
-   device, unless it is an embedding table, and valid until the tensor is released or a task runs.
- */
+/* The same of a program's input, for a caller that runs programs of its own. It is moved to the
+   device, unless it is an embedding table. */
 enum gm_status gm_executor_lend(struct gm_executor *executor, const struct gm_hash *root,
                                 const struct gm_program *program, uint32_t input,
-                                struct gm_buffer **out, struct gm_error *err) GM_MUST_USE;
+                                struct gm_error *err) GM_MUST_USE;
+/* Returns the buffer of a held input. Equal tensors share it, so it is valid only until another is
+   lent or a task runs. A frozen input is from now on among the last to be evicted. */
+struct gm_buffer *gm_executor_input_use(struct gm_executor *executor, const struct gm_hash *root,
+                                        const struct gm_input *input);
 /* Such a caller may use the workspace until the next task. It forgets the last run. */
 struct gm_workspace *gm_executor_workspace(struct gm_executor *executor);
 /* Frees the buffers that nobody holds, and the workspace; false: there was nothing. */

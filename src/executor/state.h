@@ -57,9 +57,6 @@ enum gm_status gm_executor_load_input(struct gm_executor *executor, const struct
 enum gm_status gm_executor_move(struct gm_executor *executor, const struct gm_hash *root,
                                 const struct gm_program *program, uint32_t input, bool host,
                                 struct gm_error *err) GM_MUST_USE;
-/* Returns the buffer of a held input. A frozen one is from now on among the last to be evicted. */
-struct gm_buffer *gm_executor_input_use(struct gm_executor *executor, const struct gm_hash *root,
-                                        const struct gm_input *input);
 
 /* ---- eviction.c: each of these makes room when the device refuses memory ---- */
 

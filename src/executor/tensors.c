@@ -110,17 +110,14 @@ enum gm_status gm_executor_load_input(struct gm_executor *executor, const struct
 
 enum gm_status gm_executor_lend(struct gm_executor *executor, const struct gm_hash *root,
                                 const struct gm_program *program, uint32_t input,
-                                struct gm_buffer **out, struct gm_error *err)
+                                struct gm_error *err)
 {
     const struct gm_input *weight = &program->inputs[input];
     GM_TRY(gm_executor_load_input(executor, root, weight, false, err));
     const enum gm_status status = gm_executor_move(executor, root, program, input, false, err);
-    if (status != GM_OK) {
+    if (status != GM_OK)
         gm_executor_release(executor, root, &weight->desc);
-        return status;
-    }
-    *out = gm_executor_input_use(executor, root, weight);
-    return GM_OK;
+    return status;
 }
 
 void gm_executor_release(struct gm_executor *executor, const struct gm_hash *root,

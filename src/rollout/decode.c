@@ -95,7 +95,20 @@ static enum gm_status shape_choose(struct decoder *d, struct gm_error *err)
     return GM_OK;
 }
 
-/* If the device refuses the memory that was planned, fewer answers are sampled at a time. */
+/* Gives up what costs the least speed. Returns false if the shape is the smallest for these keys.
+ */
+static bool shape_shrink(struct gm_decode_shape *shape, uint32_t keys)
+{
+    if (shape->rows == 1 && shape->cache_rows == keys)
+        return gm_decode_prefill_halve(shape);
+    if (shape->rows == 1 && shape->cache_rows == shape->keys)
+        shape->keys = keys;
+    shape->rows -= shape->rows / 2;
+    shape->cache_rows = (uint32_t)gm_u64_max(shape->cache_rows / 2, shape->keys);
+    return true;
+}
+
+/* The device may refuse the memory that was planned. */
 static enum gm_status device_begin(struct decoder *d, struct gm_error *err)
 {
     const struct gm_decoding *config = d->config;
@@ -108,14 +121,12 @@ static enum gm_status device_begin(struct decoder *d, struct gm_error *err)
             return status;
         if (first && config->make_room != NULL && config->make_room(config->room_ctx))
             continue;
-        if (shape->rows == 1 && shape->cache_rows == shape->keys)
+        if (!shape_shrink(shape, shape_wanted(d).keys))
             return gm_error_at(err, status,
                                "an answer that ends at token %u does not fit the device",
                                shape->keys + 1);
         gm_decode_device_clear(d->device);
         (void)gm_workspace_release(d->device->workspace);
-        shape->rows -= shape->rows / 2;
-        shape->cache_rows = (uint32_t)gm_u64_max(shape->cache_rows / 2, shape->keys);
     }
 }
 

@@ -28,10 +28,17 @@ uint32_t gm_decode_batch_rows(uint32_t count)
 /* The largest batch that samples, or of a prefill. */
 static uint32_t rows_max(const struct gm_decode_shape *shape, bool samples)
 {
-    uint32_t rows = GM_DECODE_ROWS_MAX;
+    uint32_t rows = shape->prefill_rows_max != 0 ? shape->prefill_rows_max : GM_DECODE_ROWS_MAX;
     while (rows > 16 && (rows > shape->cache_rows || (uint64_t)rows * shape->keys > SCORES_MAX))
         rows /= 2;
     return samples ? gm_decode_batch_rows(shape->rows) : rows;
+}
+
+bool gm_decode_prefill_halve(struct gm_decode_shape *shape)
+{
+    const uint32_t rows = rows_max(shape, false);
+    shape->prefill_rows_max = rows - rows / 2;
+    return rows > 1;
 }
 
 /* ---- the layout of the workspace ---- */
@@ -82,11 +89,18 @@ static enum gm_status program_plan(const struct gm_device *device, const struct 
 }
 
 /* A smaller batch may need more scratch memory than a larger one, so the arena has the size of the
-   two largest together. */
+   two largest together, unless there is no smaller one. */
+static uint64_t arenas_join(const struct gm_decode_shape *shape, const uint64_t bytes[2])
+{
+    return shape->prefill_rows_max == 1 ? aligned(gm_u64_max(bytes[0], bytes[1]))
+                                        : aligned(bytes[0]) + aligned(bytes[1]);
+}
+
 static enum gm_status memory_find(const struct gm_device *device, const struct gm_model *model,
                                   const struct gm_decode_shape *shape, struct gm_decode_memory *out,
                                   struct gm_error *err)
 {
+    uint64_t arenas_bytes[2];
     *out = (struct gm_decode_memory){kept_bytes(model, shape), 0};
     for (int samples = 0; samples < 2; samples++) {
         const uint32_t rows = rows_max(shape, samples);
@@ -98,12 +112,13 @@ static enum gm_status memory_find(const struct gm_device *device, const struct g
         gm_plan_free(plan);
         gm_program_free(program);
         GM_TRY(status);
-        out->workspace_bytes += aligned(memory.workspace_bytes);
+        arenas_bytes[samples] = memory.workspace_bytes;
         for (uint32_t size = 0; size <= size_find(rows); size++)
             out->other_bytes += memory.arena_bytes + memory.overhead_bytes -
                                 memory.workspace_bytes +
                                 SIZES[size] * sizeof(struct gm_decode_batch) / GM_DECODE_ROWS_MAX;
     }
+    out->workspace_bytes += arenas_join(shape, arenas_bytes);
     return GM_OK;
 }
 
@@ -176,13 +191,13 @@ static enum gm_status run_plan(struct gm_decode_device *d, bool samples, uint32_
 
 static uint64_t arena_bytes(const struct gm_decode_device *d)
 {
-    uint64_t bytes = 0;
+    uint64_t bytes[2];
     for (int samples = 0; samples < 2; samples++) {
         const struct gm_exec *largest =
             d->runs[samples][size_find(rows_max(&d->shape, samples))].exec;
-        bytes += aligned(gm_exec_memory(largest).workspace_bytes);
+        bytes[samples] = gm_exec_memory(largest).workspace_bytes;
     }
-    return bytes;
+    return arenas_join(&d->shape, bytes);
 }
 
 static enum gm_status words_buffer(const struct gm_decode_device *d, uint32_t count,

@@ -55,6 +55,8 @@ struct gm_decode_memory {
 enum gm_status gm_decode_fit(const struct gm_device *device, const struct gm_model *model,
                              uint64_t limit_bytes, struct gm_decode_shape *shape,
                              struct gm_decode_memory *out, struct gm_error *err) GM_MUST_USE;
+/* The last resort, since it makes prompts slow. Returns false if a batch has one token already. */
+bool gm_decode_prefill_halve(struct gm_decode_shape *shape);
 
 /* Begins a round of sampling with gm_model_value_count weights, which must outlast the round.
    GM_LIMIT or GM_NO_MEMORY: it does not fit. */

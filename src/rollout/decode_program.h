@@ -9,10 +9,11 @@
 
 struct gm_decode_shape {
     enum gm_profile profile;
-    uint32_t rows;       /* tokens at a time */
-    uint32_t cache_rows; /* tokens whose keys and values are kept */
-    uint32_t keys;       /* of the longest sequence */
-    bool samples;        /* otherwise it is a prefill, which computes no logits */
+    uint32_t rows;             /* tokens at a time */
+    uint32_t cache_rows;       /* tokens whose keys and values are kept */
+    uint32_t keys;             /* of the longest sequence */
+    uint32_t prefill_rows_max; /* a power of two, where memory is short; 0: no limit */
+    bool samples;              /* otherwise it is a prefill, which computes no logits */
     float temperature;
     uint64_t seed;
 };

@@ -39,8 +39,14 @@ struct gm_memory_request gm_memory_request_make(const struct gm_recipe *recipe,
 {
     struct gm_device_info info;
     device->ops->info(device, &info);
-    return (struct gm_memory_request){
-        recipe, programs, device, role, info.memory_bytes, info.host_memory_bytes, NULL};
+    return (struct gm_memory_request){recipe,
+                                      programs,
+                                      device,
+                                      role,
+                                      info.memory_bytes,
+                                      info.host_memory_bytes,
+                                      NULL,
+                                      recipe->tokens_per_sample};
 }
 
 /* ---- sums ---- */
@@ -196,7 +202,7 @@ static uint64_t sampled_weights_bytes(const struct planning *p)
 static enum gm_status decoding_plan(struct planning *p, enum layout layout, struct gm_error *err)
 {
     const struct gm_memory_request *request = p->request;
-    const uint32_t keys = request->recipe->tokens_per_sample;
+    const uint32_t keys = request->sampled_keys;
     const uint32_t rows =
         (uint32_t)gm_u64_min(request->recipe->samples_per_step, GM_DECODE_SLOTS_MAX);
     const struct gm_decode_shape wanted = {
@@ -221,7 +227,12 @@ static enum gm_status decoding_plan(struct planning *p, enum layout layout, stru
     }
     p->out->steady = false;
     *shape = wanted;
-    return gm_decode_fit(request->device, request->sampled, alone_bytes, shape, &p->decoding, err);
+    do {
+        GM_TRY(gm_decode_fit(request->device, request->sampled, alone_bytes, shape, &p->decoding,
+                             err));
+    } while (p->decoding.workspace_bytes + p->decoding.other_bytes > alone_bytes &&
+             gm_decode_prefill_halve(shape));
+    return GM_OK;
 }
 
 /* Each program's limit depends a little on the others' plans, which can take another round. */

@@ -21,6 +21,7 @@ struct gm_memory_request {
     enum gm_memory_role role;
     uint64_t limit_bytes, host_bytes;
     const struct gm_model *sampled; /* NULL: the device samples no answers */
+    uint32_t sampled_keys;          /* of the longest prompt with its answer */
 };
 
 /* Returns a request with the device's own limits. */

@@ -3,9 +3,11 @@
 #include <string.h>
 
 #include "devices.h"
+#include "executor/state.h"
 #include "gm_folder.h"
 #include "gm_test.h"
 #include "model/weights.h"
+#include "train/generate/executor_decode.h"
 #include "train/local/local_job.h"
 
 /* The base has 300 kB. */
@@ -17,7 +19,8 @@ static const char CONFIG[] =
     " \"max_position_embeddings\": 8, \"tie_word_embeddings\": false}";
 static const char TEXT[] = "Weights that do not fit the card wait in the host's memory.";
 
-static void base_write(const struct gm_folder *folder)
+/* With `repeats`, all weights of one shape are equal, except for the head. */
+static void base_write(const struct gm_folder *folder, bool repeats)
 {
     struct gm_model *model = NULL;
     struct gm_safetensors_writer *writer = NULL;
@@ -30,6 +33,7 @@ static void base_write(const struct gm_folder *folder)
         gm_weights_writer_new(model, gm_folder_path(folder, "model.safetensors"), &writer, NULL),
         GM_OK);
     for (uint32_t i = 0; i < model->param_count; i++) {
+        seed = repeats ? 1 + (strstr(model->params[i].name, "lm_head") != NULL) : seed;
         for (uint64_t left = gm_tensor_count(&model->params[i].desc); left > 0; left -= 32) {
             uint16_t weights[32];
             for (int j = 0; j < 32; j++) {
@@ -100,14 +104,11 @@ static enum gm_status train(const struct gm_folder *folder, const struct gm_comp
     return status;
 }
 
-static void profile_check(const char *profile)
+static struct gm_blob_store *job_compose(const struct gm_folder *folder, const char *profile,
+                                         struct gm_composed *composed)
 {
-    struct gm_folder folder = gm_folder_new();
     struct gm_blob_store *store = NULL;
-    struct gm_composed composed;
-    struct test_devices devices;
     struct gm_error err = {0};
-    struct gm_hash want;
     char job[512];
     (void)snprintf(job, sizeof job,
                    "{\"name\": \"host\", \"profile\": \"%s\", \"model\": {\"base\": \".\"},"
@@ -115,13 +116,24 @@ static void profile_check(const char *profile)
                    " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": 0},"
                    " \"train\": {\"steps\": %d, \"batch\": 1, \"seq\": 4}}",
                    profile, STEPS);
-    base_write(&folder);
-    gm_folder_write(&folder, "text.txt", TEXT, sizeof TEXT - 1);
-    gm_folder_write(&folder, "job.json", job, strlen(job));
-    cr_assert_eq(gm_blob_store_open(gm_folder_path(&folder, "blobs"), 0, &store, NULL), GM_OK);
-    cr_assert_eq(gm_compose(gm_folder_path(&folder, "job.json"), GM_COMPOSE_TRAINING, store,
-                            &composed, &err),
-                 GM_OK, "%s", err.text);
+    gm_folder_write(folder, "text.txt", TEXT, sizeof TEXT - 1);
+    gm_folder_write(folder, "job.json", job, strlen(job));
+    cr_assert_eq(gm_blob_store_open(gm_folder_path(folder, "blobs"), 0, &store, NULL), GM_OK);
+    cr_assert_eq(
+        gm_compose(gm_folder_path(folder, "job.json"), GM_COMPOSE_TRAINING, store, composed, &err),
+        GM_OK, "%s", err.text);
+    return store;
+}
+
+static void profile_check(const char *profile)
+{
+    struct gm_folder folder = gm_folder_new();
+    struct gm_composed composed;
+    struct test_devices devices;
+    struct gm_error err = {0};
+    struct gm_hash want;
+    base_write(&folder, false);
+    struct gm_blob_store *store = job_compose(&folder, profile, &composed);
     test_devices_each(&devices);
     struct gm_device_options options = {.thread_count = 1};
     cr_assert_eq(train(&folder, &composed, &devices.devices[0].info, &options, &want, &err), GM_OK,
@@ -159,4 +171,65 @@ Test(host_training, gives_the_cpus_hash_under_the_exact_profile)
 Test(host_training, gives_the_cpus_hash_under_a_tensor_profile)
 {
     profile_check("tensor25/2");
+}
+
+static enum gm_status loss_keep(void *loss, const struct gm_answer *answer, struct gm_error *err)
+{
+    (void)err;
+    *(float *)loss = -answer->logprobs[0];
+    return GM_OK;
+}
+
+/* Returns the loss of a sampled token. On a GPU, the embedding table begins in host memory. */
+static float token_sample(const struct gm_composed *composed, const struct gm_device_info *info)
+{
+    const struct gm_device_options options = {.thread_count = 1, .host_memory_bytes = HOST_BYTES};
+    const struct gm_recipe *recipe = &composed->recipe;
+    const struct gm_program *gradient = composed->programs.gradient;
+    const struct gm_decode_request request = {
+        (uint32_t[]){5}, 1, 1, &(struct gm_decode_ends){0}, 0, 1};
+    struct gm_device *device = NULL;
+    struct gm_local *local = NULL;
+    struct gm_error err = {0};
+    float loss = 0;
+    uint32_t table = recipe->param_count;
+    while (!gm_plan_is_table(gradient, table))
+        table++;
+    cr_assert_eq(gm_backend_find(info->backend)->open(info, &options, &device, NULL), GM_OK);
+    cr_assert_eq(gm_local_new(composed, device, &local, NULL), GM_OK);
+    cr_assert_eq(gm_local_start(local, NULL), GM_OK);
+    const struct gm_hash *root = &recipe->frozen[table - recipe->param_count];
+    const bool host = strcmp(info->backend, "cpu") != 0;
+    cr_assert_eq(gm_executor_lend(local->executor, root, gradient, table, NULL), GM_OK);
+    cr_assert_eq(gm_executor_move(local->executor, root, gradient, table, host, NULL), GM_OK);
+    gm_executor_release(local->executor, root, &gradient->inputs[table].desc);
+    const struct gm_step step = {.recipe = recipe,
+                                 .programs = &composed->programs,
+                                 .executor = local->executor,
+                                 .state = local->state};
+    const struct gm_decoding decoding = {
+        .model = composed->model, .answered = loss_keep, .ctx = &loss, .kept = &local->decoder};
+    cr_assert_eq(gm_step_decode(&step, decoding, &request, 1, &err), GM_OK, "%s", err.text);
+    cr_assert(local->decoder.buffers[true].inputs[table] ==
+              gm_executor_input_use(local->executor, root, &gradient->inputs[table]));
+    gm_local_free(local);
+    device->ops->close(device);
+    return loss;
+}
+
+/* Equal tensors share a buffer, which then has to move to the device. */
+Test(host_training, samples_with_a_table_that_equals_a_later_weight)
+{
+    struct gm_folder folder = gm_folder_new();
+    struct gm_composed composed;
+    struct test_devices devices;
+    base_write(&folder, true);
+    struct gm_blob_store *store = job_compose(&folder, "exact-f32/1", &composed);
+    test_devices_each(&devices);
+    const float expected = token_sample(&composed, &devices.devices[0].info);
+    cr_assert_gt(expected, 0);
+    cr_assert_eq(token_sample(&composed, &devices.devices[devices.count - 1].info), expected);
+    gm_composed_fini(&composed);
+    gm_blob_store_close(store);
+    gm_folder_free(&folder);
 }

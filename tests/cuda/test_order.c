@@ -212,6 +212,11 @@ Test(cuda_order, a_graph_that_the_driver_has_no_memory_for_costs_only_speed)
     expect(c.device, sum[0], 12.0f);
     cr_assert_eq(refusals, 1);
     cr_assert_eq(cuda_counter("graphs"), 5);
+    /* The memory may have been freed by the time of a later job. */
+    gm_cuda_device_of(c.device)->graphs.clock += 10000;
+    for (int i = 0; i < 4; i++)
+        run(&c, sum[i % 2], step, sum[(i + 1) % 2]);
+    cr_assert_eq(refusals, 2);
     struct gm_buffer *all[] = {step, sum[0], sum[1]};
     for (int i = 0; i < 3; i++)
         c.device->ops->buffer_free(all[i]);

@@ -309,6 +309,39 @@ Test(decode, a_recurrent_model_reads_a_prompt_once_and_in_large_batches)
     trial_close(&t);
 }
 
+static uint64_t buffer_bytes_max;
+
+static enum gm_status buffer_limited(struct gm_device *device, uint64_t size_bytes,
+                                     struct gm_buffer **out, struct gm_error *err)
+{
+    return size_bytes > buffer_bytes_max ? gm_error_set(err, GM_LIMIT, "too large")
+                                         : real_ops->buffer_new(device, size_bytes, out, err);
+}
+
+/* The plan is for far longer sequences, and the memory for little more than one KV cache. */
+Test(decode, in_little_memory_a_prompt_is_read_in_smaller_batches)
+{
+    const struct gm_decode_request request = {prompt_tokens(), 260, 2, &ends, 0, 2};
+    struct trial t;
+    trial_open(&t, recurrent_config(), GM_PROFILE_EXACT);
+    answers_check(&t, &request, 1);
+    struct gm_workspace workspace = {.device = t.decoding.device};
+    struct gm_decode_device kept = {.workspace = &workspace};
+    t.decoding.kept = &kept;
+    same_with_slots(&t, &request, 1, 1);
+    buffer_bytes_max = workspace.buffer->size_bytes * 3 / 4;
+    gm_decode_device_clear(&kept);
+    cr_assert(gm_workspace_release(&workspace));
+    struct gm_device_ops ops = *(real_ops = t.decoding.device->ops);
+    ops.buffer_new = buffer_limited;
+    t.decoding.device->ops = &ops;
+    kept.shape.cache_rows = kept.shape.keys = 8192;
+    same_with_slots(&t, &request, 1, 0);
+    gm_decode_device_clear(&kept);
+    cr_assert(gm_workspace_release(&workspace));
+    trial_close(&t);
+}
+
 /* Training writes over the KV cache and the states between two rounds, and may evict them. */
 Test(decode, a_kept_decoder_ignores_what_its_workspace_holds)
 {

@@ -76,11 +76,17 @@ void gm_dry_run_tell(struct gm_call *call, const struct gm_composed *composed,
          gm_profile_name(recipe->profile));
     tell(&to,
          "memory: %s at the peak: weights, optimizer and gradients %s, intermediate "
-         "values %s, overhead %s",
+         "values %s, overhead %s%s",
          gm_text_from_size(total, memory->peak_bytes),
          gm_text_from_size(tensors, memory->tensor_bytes),
          gm_text_from_size(arenas, memory->arena_bytes),
-         gm_text_from_size(overhead, memory->overhead_bytes));
+         gm_text_from_size(overhead, memory->overhead_bytes),
+         memory->fits && device->graph_node_bytes != 0 ? " with CUDA graphs, which are optional"
+                                                       : "");
+    if (memory->fits && !memory->steady)
+        tell(&to, "memory is so tight that every step frees and allocates it, which costs time");
+    if (!memory->fits && composed->prompts != NULL)
+        tell(&to, "sampling needs all weights and one answer's KV cache on the device");
     if (memory->fits && recompute_share(memory) >= 0.0005)
         tell(&to, "to fit %s, activations are recomputed: %.1f %% more operations",
              gm_text_from_size(total, memory->limit_bytes), 100 * recompute_share(memory));

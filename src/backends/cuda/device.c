@@ -267,7 +267,7 @@ static enum gm_status start(struct gm_cuda_device *device, const struct gm_devic
     else if (device->info.discrete)
         device->info.memory_bytes = gm_device_usable_bytes(free_bytes);
     device->memory_bytes_max = device->info.memory_bytes;
-    gm_cuda_graphs_limit_init(device);
+    gm_cuda_graph_size_init(device);
     return GM_OK;
 }
 

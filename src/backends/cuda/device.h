@@ -69,8 +69,9 @@ struct gm_cuda_aside {
 /* The instantiated graphs of all programs (graph.c). */
 struct gm_cuda_graphs {
     struct gm_cuda_graph *first;
-    uint64_t bytes, bytes_max;
-    uint64_t clock; /* counts the device's runs */
+    uint64_t bytes;
+    uint64_t lowered_bytes, lowered_until; /* the limit after a refusal, and its end by `clock` */
+    uint64_t clock;                        /* counts the device's runs */
 };
 
 struct gm_cuda_device {
@@ -179,7 +180,7 @@ void gm_cuda_memory_free(struct gm_cuda_device *device, unsigned long long addre
 
 /* ---- the memory of graphs (graph.c) ---- */
 
-void gm_cuda_graphs_limit_init(struct gm_cuda_device *device);
+void gm_cuda_graph_size_init(struct gm_cuda_device *device);
 /* Destroys graphs until the rest take at most so much memory. */
 void gm_cuda_graphs_trim(struct gm_cuda_device *device, uint64_t size_bytes);
 /* Returns whether a call of the driver that gave `code` is worth repeating, because it lacked

@@ -17,16 +17,24 @@ enum {
     OLD_NODE_BYTES = 64 << 10,
     SMALL_NODES_VERSION = 12040, /* driver 550 */
     STALE_GAPS = 3,
+    LOWERED_RUNS = 4096,
 };
 
 /* ---- the graphs of a device ---- */
 
-void gm_cuda_graphs_limit_init(struct gm_cuda_device *device)
+void gm_cuda_graph_size_init(struct gm_cuda_device *device)
 {
     int version = 0;
     (void)device->driver.cuDriverGetVersion(&version);
     device->base.graph_node_bytes = version >= SMALL_NODES_VERSION ? NODE_BYTES : OLD_NODE_BYTES;
-    device->graphs.bytes_max = device->memory_bytes_max / GM_GRAPH_PART;
+}
+
+/* Another program may have taken the memory for a while only, so the limit is not lowered for good.
+ */
+static void limit_lower(struct gm_cuda_graphs *all)
+{
+    all->lowered_bytes = all->bytes;
+    all->lowered_until = all->clock + LOWERED_RUNS;
 }
 
 static void drop(struct gm_cuda_device *device, struct gm_cuda_graph *graph)
@@ -53,7 +61,7 @@ bool gm_cuda_graphs_yield(struct gm_cuda_device *device, unsigned code)
     if (code != GM_CUDA_ERROR_OUT_OF_MEMORY || device->graphs.first == NULL)
         return false;
     drop(device, device->graphs.first);
-    device->graphs.bytes_max = device->graphs.bytes;
+    limit_lower(&device->graphs);
     return true;
 }
 
@@ -67,8 +75,11 @@ static bool is_stale(const struct gm_cuda_device *device, const struct gm_cuda_g
 static bool room_make(struct gm_cuda_device *device, uint64_t size_bytes)
 {
     const struct gm_cuda_graphs *all = &device->graphs;
+    const uint64_t limit_bytes = all->clock < all->lowered_until
+                                     ? all->lowered_bytes
+                                     : device->memory_bytes_max / GM_GRAPH_PART;
     const uint64_t room_bytes =
-        gm_u64_min(all->bytes_max, device->memory_bytes_max - device->memory_bytes_used);
+        gm_u64_min(limit_bytes, device->memory_bytes_max - device->memory_bytes_used);
     for (struct gm_cuda_graph *graph = all->first;
          graph != NULL && size_bytes <= room_bytes && all->bytes + size_bytes > room_bytes;
          graph = graph->next) {
@@ -150,7 +161,9 @@ static uint64_t node_count(const struct gm_cuda_prepared *p)
 {
     uint64_t count = p->steps.transfer_count;
     for (const struct gm_cuda_work *work = p->work; work < p->work + p->work_count; work++)
-        count += work->library ? 1 : (work->launch.rows + work->launch.rows_max - 1) / work->launch.rows_max;
+        count += work->library
+                     ? 1
+                     : (work->launch.rows + work->launch.rows_max - 1) / work->launch.rows_max;
     return count;
 }
 
@@ -167,8 +180,7 @@ static enum gm_status make(struct gm_cuda_prepared *p, struct gm_cuda_graph *gra
     struct gm_cuda_device *device = gm_cuda_prepared_device(p);
     struct CUgraph_st *captured;
     struct CUgraphExec_st *executable;
-    graph->size_bytes =
-        node_count(p) * device->base.graph_node_bytes;
+    graph->size_bytes = node_count(p) * device->base.graph_node_bytes;
     if (!room_make(device, graph->size_bytes))
         return GM_OK;
     GM_TRY(capture(p, &captured, err));
@@ -212,7 +224,7 @@ enum gm_status gm_cuda_graphs_run(struct gm_cuda_prepared *p, struct gm_error *e
     const enum gm_status status = replay(p, graph, err);
     if (status == GM_NO_MEMORY) {
         drop(device, graph);
-        device->graphs.bytes_max = device->graphs.bytes;
+        limit_lower(&device->graphs);
     } else if (status != GM_OK || graph->executable != NULL) {
         return status;
     }

@@ -26,9 +26,11 @@ enum gm_status gm_step_decode(const struct gm_step *step, struct gm_decoding dec
     decoding.kept->workspace = gm_executor_workspace(step->executor);
     while (status == GM_OK && lent < value_count) {
         status = gm_executor_lend(step->executor, weight_root(step, lent), step->programs->gradient,
-                                  lent, &weights[lent], err);
+                                  lent, err);
         lent += status == GM_OK;
     }
+    for (uint32_t i = 0; i < lent; i++)
+        weights[i] = gm_executor_input_use(step->executor, weight_root(step, i), &inputs[i]);
     decoding.device = gm_executor_device(step->executor);
     decoding.weights = weights;
     decoding.profile = step->recipe->profile;

@@ -1,11 +1,18 @@
 #include "train/local/local_memory.h"
 
+#include "base/mem.h"
+#include "train/compose/compose_prompts.h"
+
 static struct gm_memory_request request_of(const struct gm_composed *composed,
                                            const struct gm_device *device, enum gm_memory_role role)
 {
     struct gm_memory_request request =
         gm_memory_request_make(&composed->recipe, &composed->programs, device, role);
-    request.sampled = composed->prompts != NULL && role == GM_MEMORY_MAIN ? composed->model : NULL;
+    if (composed->prompts == NULL || role != GM_MEMORY_MAIN)
+        return request;
+    request.sampled = composed->model;
+    request.sampled_keys = (uint32_t)gm_u64_min(
+        request.sampled_keys, composed->prompts->read.longest - 1 + composed->job->grpo.tokens);
     return request;
 }
 

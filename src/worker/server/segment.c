@@ -27,9 +27,9 @@ static uint64_t inputs_bytes(const struct gm_program *program, uint32_t count)
     return bytes;
 }
 
-/* A CPU's tasks share the owner's limit with the held states. If they cannot leave room for those,
-   they are planned for the whole limit, and only a gradient task with two states beside it counts,
-   since the rest of a step is brief. `need_bytes` is their part of the host's memory. */
+/* Tasks share the host's memory with the held states, and `need_bytes` is their part. If they
+   cannot leave room for the states, they are planned for the whole limit. On a CPU only a gradient
+   task with two states beside it counts then, since the rest of a step is brief. */
 static enum gm_status memory_plan(struct gm_slot *slot, const struct gm_device_info *info,
                                   uint64_t state_bytes, uint64_t held_bytes, uint64_t *need_bytes,
                                   struct gm_error *err)
@@ -38,15 +38,17 @@ static enum gm_status memory_plan(struct gm_slot *slot, const struct gm_device_i
     struct gm_local_memory *memory = &segment->memory;
     struct gm_memory_request request = gm_memory_request_make(
         &segment->recipe, &segment->programs, gm_slot_device(slot), GM_MEMORY_SEGMENTS);
-    request.sampled = segment->model;
-    request.limit_bytes -= info->discrete ? 0 : gm_u64_min(held_bytes, request.limit_bytes);
+    uint64_t *shared_bytes = info->discrete ? &request.host_bytes : &request.limit_bytes;
+    *shared_bytes -= gm_u64_min(held_bytes, *shared_bytes);
+    if (segment->model != NULL && gm_feed_cost(request.recipe, request.programs).decode_flops != 0)
+        request.sampled = segment->model;
     GM_TRY(gm_job_memory_plan(&request, memory, err));
     *need_bytes = info->discrete ? memory->host_bytes : memory->peak_bytes;
-    if (info->discrete || memory->fits)
+    if (memory->fits)
         return GM_OK;
-    request.limit_bytes = info->memory_bytes;
+    *shared_bytes = info->discrete ? info->host_memory_bytes : info->memory_bytes;
     GM_TRY(gm_job_memory_plan(&request, memory, err));
-    *need_bytes = memory->gradient_bytes + 2 * state_bytes;
+    *need_bytes = info->discrete ? memory->host_bytes : memory->gradient_bytes + 2 * state_bytes;
     return GM_OK;
 }
 

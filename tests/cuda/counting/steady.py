@@ -31,7 +31,7 @@ CASES = {
         Job("grpo", 24, 8, 1024, model="qwen3-moe"),
         # The driver refuses graphs, and then allocations, that the plan has counted on.
         Job("train", 12, 8, 2048, node_bytes=64 << 10),
-        Job("segments", 12, 1, 2048, taken_mib=900),
+        Job("segments", 12, 2, 2048, taken_mib=1500),
     ],
 }
 # The first events, and those that must be steady. A segment evaluates by itself.
