@@ -106,6 +106,10 @@ gradmill_status gradmill_bench(gradmill_context *context, gradmill_options optio
 /* Downloads a model from the Hugging Face Hub into its cache. */
 gradmill_status gradmill_pull(gradmill_context *context, const char *model,
                               gradmill_options options);
+/* Writes a new job file, named by the option "out", that fine-tunes `base` on the files of `data`.
+   It suits the broker's devices, or this machine if `broker` is NULL. */
+gradmill_status gradmill_init(gradmill_context *context, gradmill_broker *broker, const char *base,
+                              const char *data, gradmill_options options);
 /* Trains the job of a job file, into the folder of the option "out". */
 gradmill_status gradmill_train(gradmill_context *context, const char *job_file,
                                gradmill_options options);

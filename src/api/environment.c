@@ -32,7 +32,7 @@ static const struct {
     const char *verbs, *option;
 } exceptions[] = {{"account", "dir"},
                   {"broker", "house"},
-                  {"generate submit", "out"},
+                  {"generate init submit", "out"},
                   {"pause resume", "device"}};
 
 /* Options that say the same thing in different ways. */

@@ -51,6 +51,12 @@ uint64_t gm_samples_count(const struct gm_samples *samples);
 /* Returns the sample's length; `first` gets the number of its first token. */
 uint64_t gm_samples_place(const struct gm_samples *samples, uint64_t sample, uint64_t *first);
 
+/* The positions that a sample or a pair takes in a row, up to its last target. */
+struct gm_sample_size {
+    uint32_t tokens, targets;
+    uint32_t longer; /* tokens of a pair's longer sequence; otherwise all */
+};
+
 /* The pattern that is this text and nothing else; NULL without memory. */
 char *gm_pattern_escape(const char *text) GM_MUST_USE;
 
@@ -89,9 +95,10 @@ struct gm_text_rules {
        it, or with null if it is to be ignored. */
     const json_t *columns;
     /* NULL, or the rows are not padded, and no two documents share one: the dataset and this
-       buffer are then those of a gm_samples. */
+       buffer are then those of a gm_samples, in which a pair counts as two. */
     struct gm_buf *ends;
-    bool validation; /* the facts are those of the training data, and are added to */
+    struct gm_buf *sizes; /* NULL, or gets the gm_sample_size of each record before it is cut */
+    bool validation;      /* the facts are those of the training data, and are added to */
     /* NULL, or where to append the number of the JSON object that each row is of, u32; with
        GM_JOIN_NONE. */
     struct gm_buf *records;
@@ -108,6 +115,8 @@ struct gm_text_facts {
     uint64_t files, documents, tokens;
     uint64_t targets;               /* tokens that are learned */
     uint64_t packed, packed_tokens; /* training samples that share rows */
+    uint64_t real_tokens;           /* of the rows of the training files, without padding */
+    bool joined;                    /* some document may go on in the next row */
     /* Documents by their tokens: bin i counts those above 2^(i - 1), up to 2^i. A pair counts as
        its longer sequence. */
     uint64_t lengths[GM_TEXT_LENGTH_BINS];

@@ -101,6 +101,29 @@ static bool fit_count(struct gm_text_facts *facts, struct fit fit, uint64_t room
     return true;
 }
 
+static void size_add(struct gm_sample_size *size, const struct gm_sample_tokens *tokens)
+{
+    uint32_t length = 0;
+    for (uint32_t i = 1; i < tokens->learned.size_bytes && i < INT32_MAX; i++) {
+        size->targets += tokens->learned.data[i] != 0;
+        length = tokens->learned.data[i] != 0 ? i : length;
+    }
+    size->tokens += length;
+    size->longer = length > size->longer ? length : size->longer;
+}
+
+static enum gm_status size_note(struct gm_buf *sizes, const struct gm_record *record,
+                                struct gm_error *err)
+{
+    struct gm_sample_size size = {0};
+    size_add(&size, &record->tokens);
+    if (record->kind == GM_RECORD_PAIR)
+        size_add(&size, &record->rejected);
+    if (size.targets > 0)
+        gm_buf_append(sizes, &size, sizeof size);
+    return sizes->status == GM_OK ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+}
+
 static void marks_note(struct import *import, const struct gm_sample_tokens *tokens)
 {
     const struct gm_tokenizer *tokenizer = import->rules->model->tokenizer;
@@ -137,6 +160,7 @@ static enum gm_status tokens_take(struct import *import, const struct gm_sample_
     const uint64_t room = import->rules->seq + 1;
     const bool alone = !joins(import, kind);
     import->facts->tokens += tokens->learned.size_bytes;
+    import->facts->joined |= !alone;
     marks_note(import, tokens);
     if (alone)
         (void)fit_count(import->facts, fit_of(tokens, room), room);
@@ -199,6 +223,8 @@ static enum gm_status record_import(struct import *import, const json_t *object,
         return GM_OK;
     }
     assert(import->rules->pairs == (record->kind == GM_RECORD_PAIR));
+    if (import->rules->sizes != NULL)
+        GM_TRY(size_note(import->rules->sizes, record, err));
     if (!import->rules->pairs) {
         length_count(import->facts, length);
         GM_TRY(tokens_take(import, &record->tokens, record->kind, err));
@@ -443,6 +469,8 @@ static enum gm_status rows_make(struct import *import, const char *pattern, stru
     }
     GM_TRY(gm_text_rows_commit(&import->rows, out, err));
     import->facts->targets += import->rows.target_count;
+    if (!rules->validation)
+        import->facts->real_tokens = import->rows.token_count - import->rows.padding_count;
     return GM_OK;
 }
 

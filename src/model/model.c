@@ -292,7 +292,8 @@ static struct gm_net net_of(const struct gm_model *model, struct gm_builder *bui
                          .positions = GM_VALUE_NONE,
                          .past = past,
                          .now = now,
-                         .offsets = GM_VALUE_NONE};
+                         .offsets = GM_VALUE_NONE,
+                         .head_positions = GM_VALUE_NONE};
     if (model->base != NULL) {
         net.model = model->base;
         net.params = params + model->param_count;
@@ -312,15 +313,30 @@ gm_value gm_model_forward_cached(const struct gm_model *model, struct gm_builder
     return model->family->forward(&net, x);
 }
 
+static gm_value rows_unpack(struct gm_net *net, gm_value x)
+{
+    x = gm_net_node(net, GM_OP_UNPACK, 1, &x, NULL);
+    net->offsets = x == GM_VALUE_NONE ? x : x + 1;
+    return x;
+}
+
+gm_value gm_model_forward_packed(const struct gm_model *model, struct gm_builder *builder,
+                                 const gm_value *params, gm_value x, gm_value head_positions,
+                                 uint32_t longest)
+{
+    struct gm_net net = net_of(model, builder, params, NULL, NULL);
+    net.head_positions = head_positions;
+    net.longest = longest;
+    return model->family->forward(&net, rows_unpack(&net, x));
+}
+
 gm_value gm_model_forward_next(const struct gm_model *model, struct gm_builder *builder,
                                const gm_value *params, gm_value x, gm_value positions,
                                const struct gm_kept *past, struct gm_kept *now)
 {
     struct gm_net net = net_of(model, builder, params, past, now);
     net.positions = positions;
-    if (now == NULL && (model->packed || net.model->packed)) {
-        x = gm_net_node(&net, GM_OP_UNPACK, 1, &x, NULL);
-        net.offsets = x == GM_VALUE_NONE ? x : x + 1;
-    }
+    if (now == NULL && (model->packed || net.model->packed))
+        x = rows_unpack(&net, x);
     return model->family->forward(&net, x);
 }

@@ -1,6 +1,7 @@
 #include "api/local/dry_run.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <stdarg.h>
 
 #include "api/job_options.h"
@@ -127,12 +128,19 @@ static enum gm_status samples_add(json_t *samples, const struct gm_composed *com
     const uint64_t seq = composed->job->train.seq;
     const uint64_t halves = composed->job->objective == GM_OBJECTIVE_DPO ? 2 : 1;
     const uint64_t most = halves == 2 ? 2 * PAIRS : SAMPLES;
-    for (uint64_t i = 0; i < most && i / halves < train->samples_total; i++) {
+    const uint64_t count = gm_composed_sample_counts(composed).training;
+    _Static_assert(2 * PAIRS <= GM_SHOWN_SEQUENCES, "a packed job keeps their places");
+    for (uint64_t i = 0; i < most && i / halves < count; i++) {
         const uint64_t position = i / halves, half = i % halves;
         struct gm_text_spans spans;
-        GM_TRY(gm_text_spans_read(&composed->dataset, tokenizer,
-                                  (gm_slice_sample(train, position) * halves + half) * seq, seq,
-                                  &spans, err));
+        if (composed->job->data.batched)
+            GM_TRY(gm_text_spans_read(&composed->unpacked, tokenizer,
+                                      composed->batches.shown[i].first,
+                                      composed->batches.shown[i].length, &spans, err));
+        else
+            GM_TRY(gm_text_spans_read(&composed->dataset, tokenizer,
+                                      (gm_slice_sample(train, position) * halves + half) * seq, seq,
+                                      &spans, err));
         json_t *list = json_array();
         int failed = 0;
         for (size_t k = 0; k < spans.count; k++)
@@ -167,17 +175,15 @@ static json_t *lengths_json(const struct gm_text_facts *facts)
 static json_t *text_json(const struct gm_composed *composed, json_t *samples)
 {
     const struct gm_text_facts *facts = &composed->text;
-    const struct gm_recipe *recipe = &composed->recipe;
-    const bool evaluates = recipe->evaluate_every > 0;
+    const struct gm_sample_counts counts = gm_composed_sample_counts(composed);
     return json_pack("{s:o, s:o, s:{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:o, s:O}}",
                      "data_tokens", whole(facts->tokens), "data_targets", whole(facts->targets),
                      "data", "documents", whole(facts->documents), "training_samples",
-                     whole(recipe->train[0].samples_total), "validation_samples",
-                     whole(evaluates ? recipe->evaluate[0].samples_total : 0), "evaluated_samples",
-                     whole(evaluates ? recipe->evaluate[0].count : 0), "truncated",
-                     whole(facts->cut), "end_mark_cut", whole(facts->unfinished), "dropped",
-                     whole(facts->dropped), "empty", whole(facts->empty), "tail_differs",
-                     facts->unlike_tail > 0, "lengths", lengths_json(facts), "samples", samples);
+                     whole(counts.training), "validation_samples", whole(counts.validation),
+                     "evaluated_samples", whole(counts.evaluated), "truncated", whole(facts->cut),
+                     "end_mark_cut", whole(facts->unfinished), "dropped", whole(facts->dropped),
+                     "empty", whole(facts->empty), "tail_differs", facts->unlike_tail > 0,
+                     "lengths", lengths_json(facts), "samples", samples);
 }
 
 static enum gm_status text_add(json_t *report, const struct gm_composed *composed,
@@ -196,28 +202,45 @@ static enum gm_status text_add(json_t *report, const struct gm_composed *compose
 
 /* ---- the job ---- */
 
+/* NULL unless version 2 has packed the job. */
+static json_t *packed_json(const struct gm_composed *composed)
+{
+    const struct gm_batching *plan = &composed->batches.training;
+    const struct gm_packed_shape *shape = &plan->shape;
+    if (!composed->job->data.batched)
+        return NULL;
+    return json_pack(
+        "{s:f, s:o, s:o, s:o}", "batch", (double)composed->text.packed / plan->steps, "rows",
+        whole(shape->rows), "row_tokens", whole(shape->length), "head_positions",
+        whole(shape->head > 0 ? shape->head + GM_PACKED_BLOCK : gm_packed_x_words(shape)));
+}
+
 static json_t *report_json(const struct gm_composed *composed, const struct gm_local_memory *memory,
                            uint64_t least_bytes)
 {
     const struct gm_recipe *recipe = &composed->recipe;
     const struct gm_job_train *train = &composed->job->train;
-    const uint64_t samples = train->steps * train->batch;
-    json_t *report =
-        json_pack("{s:s, s:o, s:o, s:f, s:b, s:o, s:o, s:o, s:o, s:f, s:o, s:o*, s:o, s:b}",
-                  "profile", gm_profile_name(recipe->profile), "steps", whole(recipe->step_count),
-                  "tokens", whole(samples * recipe->tokens_per_sample), "flops",
-                  (double)memory->step_flops * (double)train->steps, "fits", memory->fits,
-                  "peak_bytes", whole(memory->peak_bytes), "limit_bytes",
-                  whole(memory->limit_bytes), "least_bytes", whole(least_bytes), "host_bytes",
-                  whole(memory->host_bytes), "recompute_share", recompute_share(memory), "batch",
-                  whole(train->batch), "seq", composed->model->tokens ? whole(train->seq) : NULL,
-                  "shards", whole(train->shards), "packing", composed->job->data.packing);
+    const uint64_t tokens = train->steps * gm_composed_step_tokens(composed);
+    json_t *report = json_pack(
+        "{s:s, s:o, s:o, s:f, s:b, s:o, s:o, s:o, s:o, s:f, s:o, s:o*, s:o, s:b}", "profile",
+        gm_profile_name(recipe->profile), "steps", whole(recipe->step_count), "tokens",
+        whole(tokens), "flops", (double)memory->step_flops * (double)train->steps, "fits",
+        memory->fits, "peak_bytes", whole(memory->peak_bytes), "limit_bytes",
+        whole(memory->limit_bytes), "least_bytes", whole(least_bytes), "host_bytes",
+        whole(memory->host_bytes), "recompute_share", recompute_share(memory), "batch",
+        whole(train->batch), "seq", composed->model->tokens ? whole(train->seq) : NULL, "shards",
+        whole(train->shards), "packing", composed->job->data.packing);
+    (void)json_object_update_new(
+        report,
+        json_pack("{s:o, s:o, s:o*}", "version", whole(composed->job->version), "real_tokens",
+                  whole((uint64_t)llround((double)tokens * gm_composed_real_share(composed))),
+                  "packed", packed_json(composed)));
     return gm_value_diloco_add(report, &recipe->diloco);
 }
 
-static enum gm_status job_report(struct gm_call *call, const char *job_path,
+enum gm_status gm_dry_run_report(struct gm_call *call, const char *job_path,
                                  const struct gm_composed *composed, const struct gm_placed *placed,
-                                 struct gm_error *err)
+                                 json_t **out, struct gm_error *err)
 {
     const struct gm_device *device = placed->device;
     struct gm_local_memory least;
@@ -233,7 +256,9 @@ static enum gm_status job_report(struct gm_call *call, const char *job_path,
         json_decref(report);
         return status;
     }
-    GM_TRY(gm_call_result(call, report, err));
+    if (report == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    *out = report;
     gm_dry_run_tell(call, composed, placed);
     return placed->memory.fits ? GM_OK
                                : gm_local_refuse(job_path, composed, device, &placed->memory, err);
@@ -245,11 +270,15 @@ static enum gm_status job_outline(struct gm_call *call, const char *job_path,
     struct gm_composed composed;
     struct gm_train_devices devices = {0};
     struct gm_job_source source = gm_args_job(&call->args, job_path);
+    json_t *report = NULL;
     source.has_rewards = true;
     GM_TRY(gm_compose_source(&source, GM_COMPOSE_OUTLINE, store, &composed, err));
     enum gm_status status = gm_train_devices_open(&devices, call, &composed, err);
     if (status == GM_OK)
-        status = job_report(call, job_path, &composed, &devices.placement.devices[0], err);
+        status = gm_dry_run_report(call, job_path, &composed, &devices.placement.devices[0],
+                                   &report, err);
+    if (report != NULL && gm_call_result(call, report, err) != GM_OK)
+        status = GM_NO_MEMORY;
     gm_devices_close(&devices.opened);
     gm_composed_fini(&composed);
     return status;

@@ -24,6 +24,10 @@
      "keep the newest N of the folders DIR/checkpoint-STEP; 0 writes none, and no DIR/best", "5"}, \
     {"--merge", NULL, "merge a LoRA adapter into its base model and write the full model", NULL},  \
     GM_HALF_OPTION
+#define GM_INIT_OPTIONS                                                                            \
+    {"--out", "FILE", "the job file to write", "job.json"},                                        \
+    GM_SET_OPTION,                                                                                 \
+    GM_DEVICES_OPTIONS
 #define GM_PROFILE_OPTIONS                                                                         \
     {"--profile", NULL, "print where the time went, by operation and shape", NULL},                \
     {"--profile-out", "FILE", "also write that profile as a trace for ui.perfetto.dev", NULL}
@@ -56,6 +60,6 @@
 
 extern const struct gm_option gm_train_options[], gm_merge_options[], gm_pull_options[];
 extern const struct gm_option gm_model_open_options[], gm_generate_options[], gm_chat_options[];
-extern const struct gm_option gm_generate_file_options[];
+extern const struct gm_option gm_generate_file_options[], gm_init_options[];
 
 #endif

@@ -137,15 +137,23 @@ static double steps_taken(const struct train *train)
 /* That this run has trained on; of GRPO, that it has sampled. */
 static double tokens_taken(const struct train *train)
 {
-    return has_rollouts(train) ? train->answer_tokens
-                               : steps_taken(train) * (double)train->composed.job->train.batch *
-                                     train->composed.recipe.tokens_per_sample;
+    return has_rollouts(train)
+               ? train->answer_tokens
+               : steps_taken(train) * (double)gm_composed_step_tokens(&train->composed);
 }
 
 static double per_s(double tokens, uint64_t since_ns)
 {
     const double seconds = (double)(gm_clock_monotonic_ns() - since_ns) * 1e-9;
     return seconds > 0 ? tokens / seconds : NAN;
+}
+
+/* The other rates of an event count padding too. */
+static json_t *with_real_rate(const struct train *train, double mean, json_t *event)
+{
+    (void)json_object_set_new(event, "real_tokens_per_s",
+                              gm_value_number(mean * gm_composed_real_share(&train->composed)));
+    return event;
 }
 
 static void inner_step_tell(void *ctx, uint32_t replica, uint32_t job_step, float loss)
@@ -158,7 +166,7 @@ static void inner_step_tell(void *ctx, uint32_t replica, uint32_t job_step, floa
         "steps", (json_int_t)train->composed.recipe.step_count, "replica", (json_int_t)replica + 1,
         "inner_step", (json_int_t)job_step + 1 - job_steps(train, round), "loss",
         gm_value_number(loss), "mean_tokens_per_s", gm_value_number(mean));
-    gm_call_event(train->call, with_rounds(train, event));
+    gm_call_event(train->call, with_rounds(train, with_real_rate(train, mean, event)));
 }
 
 static void step_tell(struct train *train, const struct gm_step_metrics *figures)
@@ -174,7 +182,8 @@ static void step_tell(struct train *train, const struct gm_step_metrics *figures
         gm_value_number(figures->tokens_per_s), "mean_tokens_per_s", gm_value_number(mean),
         "loss_validation", gm_value_number(train->local->loss_validation), "evaluates",
         gm_graph_evaluates(recipe, step), "last", is_done(train));
-    gm_call_event(train->call, with_rollouts(train, with_rounds(train, event)));
+    gm_call_event(train->call,
+                  with_rollouts(train, with_rounds(train, with_real_rate(train, mean, event))));
 }
 
 static json_t *result_json(const struct train *train, const struct gm_hash *params)

@@ -1,6 +1,9 @@
 #include "api/local/train_devices.h"
 
+#include <string.h>
+
 #include "api/gpu_choice.h"
+#include "backend/share.h"
 #include "base/text.h"
 
 static void role_tell(struct gm_call *call, const struct gm_placed *placed,
@@ -78,6 +81,43 @@ static enum gm_status devices_place(const struct placing *placing, struct gm_dev
     return lowered ? devices_place(placing, opened, err) : GM_OK;
 }
 
+static enum gm_status cpu_limit(const struct placing *placing, struct gm_devices *opened,
+                                uint32_t index, uint64_t limit_bytes, struct gm_error *err)
+{
+    opened->options[index].memory_bytes_max = limit_bytes;
+    GM_TRY(gm_devices_reopen(opened, index, err));
+    return devices_place(placing, opened, err);
+}
+
+static const struct gm_placed *placed_find(const struct gm_placement *placement,
+                                           const struct gm_device *device)
+{
+    const struct gm_placed *placed = placement->devices;
+    while (placed->device != device)
+        placed++;
+    return placed;
+}
+
+/* The CPU's memory also serves everything else on the machine, so a job takes more than half of it
+   only if it cannot run otherwise. */
+static enum gm_status cpu_halve(const struct placing *placing, struct gm_devices *opened,
+                                struct gm_error *err)
+{
+    for (uint32_t i = 0; i < opened->count; i++) {
+        const uint64_t half_bytes = opened->infos[i].memory_bytes / 2;
+        const uint64_t given_bytes = opened->options[i].memory_bytes_max;
+        const struct gm_placed *before = placed_find(placing->placement, opened->devices[i]);
+        const enum gm_placed_role role = before->role;
+        if (!gm_device_is_processor(&opened->infos[i]) || !before->memory.fits ||
+            before->memory.peak_bytes <= half_bytes)
+            continue;
+        GM_TRY(cpu_limit(placing, opened, i, half_bytes, err));
+        if (placed_find(placing->placement, opened->devices[i])->role != role)
+            GM_TRY(cpu_limit(placing, opened, i, given_bytes, err));
+    }
+    return GM_OK;
+}
+
 static enum gm_status gpu_trial(void *ctx, struct gm_devices *one, struct gm_error *err)
 {
     const struct placing *placing = ctx;
@@ -107,7 +147,19 @@ enum gm_status gm_train_devices_open(struct gm_train_devices *devices, struct gm
         return GM_OK;
     *placement = (struct gm_placement){.count = 0};
     GM_TRY(gm_devices_for_training(&call->args, gm_call_device_notes(call), profile, opened, err));
+    return gm_train_devices_place(devices, call, composed, err);
+}
+
+enum gm_status gm_train_devices_place(struct gm_train_devices *devices, struct gm_call *call,
+                                      const struct gm_composed *composed, struct gm_error *err)
+{
+    struct gm_devices *opened = &devices->opened;
+    struct gm_placement *placement = &devices->placement;
+    const struct placing placing = {placement, composed, gm_call_device_notices(call)};
     GM_TRY(devices_place(&placing, opened, err));
+    if (gm_args_given(&call->args, "--memory") == NULL &&
+        strcmp(gm_args_value(&call->args, "--memory"), "0") == 0)
+        GM_TRY(cpu_halve(&placing, opened, err));
     for (uint32_t i = 0; placement->count > 1 && i < placement->count; i++) {
         role_tell(call, &placement->devices[i], placement, &composed->recipe);
         if (i > 0 && i >= placement->used_count)

@@ -15,5 +15,9 @@ struct gm_train_devices {
 enum gm_status gm_train_devices_open(struct gm_train_devices *devices, struct gm_call *call,
                                      const struct gm_composed *composed,
                                      struct gm_error *err) GM_MUST_USE;
+/* The same for devices that are open already. */
+enum gm_status gm_train_devices_place(struct gm_train_devices *devices, struct gm_call *call,
+                                      const struct gm_composed *composed,
+                                      struct gm_error *err) GM_MUST_USE;
 
 #endif

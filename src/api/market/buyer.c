@@ -16,6 +16,11 @@ struct gradmill_broker {
     struct gm_market_settings settings;
 };
 
+const struct gm_market_settings *gm_buyer_settings(const gradmill_broker *broker)
+{
+    return &broker->settings;
+}
+
 /* ---- events ---- */
 
 static void tell(void *ctx, const char *line)

@@ -23,6 +23,7 @@ struct gm_buyer {
 
 typedef enum gm_status gm_buyer_fn(struct gm_buyer *buyer, struct gm_error *err);
 
+const struct gm_market_settings *gm_buyer_settings(const gradmill_broker *broker);
 /* Dials, works and hangs up. `buyer` has its call, and whatever else `work` reads. */
 enum gm_status gm_buyer_serve(struct gm_buyer *buyer, const struct gm_market_settings *settings,
                               gm_buyer_fn *work, struct gm_error *err) GM_MUST_USE;

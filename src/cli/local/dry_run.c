@@ -1,6 +1,7 @@
 #include "cli/local/dry_run.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -166,7 +167,10 @@ static void data_print(const json_t *data)
 static void report_print(const json_t *report)
 {
     char peak[GM_TEXT_SIZE_CHARS], limit[GM_TEXT_SIZE_CHARS], least[GM_SIZE_OPTION_CHARS];
-    const uint64_t batch = whole(report, "batch"), shards = whole(report, "shards");
+    const json_t *mean = json_object_get(json_object_get(report, "packed"), "batch");
+    const uint64_t batch =
+        mean != NULL ? (uint64_t)llround(json_number_value(mean)) : whole(report, "batch");
+    const uint64_t shards = whole(report, "shards");
     const double flops = json_number_value(json_object_get(report, "flops"));
     if (json_object_get(report, "data") != NULL)
         data_print(json_object_get(report, "data"));
@@ -181,7 +185,10 @@ static void report_print(const json_t *report)
     (void)printf(", each of %" PRIu64 " %s%s in %" PRIu64 " shard%s\n", batch,
                  is_set(report, "packing") ? "row" : "sample", gm_text_s(batch), shards,
                  gm_text_s(shards));
-    if (whole(report, "seq") > 0)
+    if (mean != NULL)
+        (void)printf("tokens       %" PRIu64 " without padding, at most %" PRIu64 " in a sample\n",
+                     whole(report, "real_tokens"), whole(report, "seq"));
+    else if (whole(report, "seq") > 0)
         (void)printf("tokens       %" PRIu64 ", %" PRIu64 " in a sample\n", whole(report, "tokens"),
                      whole(report, "seq"));
     const bool large = flops >= 1e15;
@@ -252,6 +259,10 @@ static void report_print_json(const json_t *report)
     if (whole(report, "replicas") > 0)
         (void)printf(",\"replicas\":%" PRIu64 ",\"inner_steps\":%" PRIu64,
                      whole(report, "replicas"), whole(report, "inner_steps"));
+    if (json_object_get(report, "packed") != NULL) {
+        (void)printf(",\"real_tokens\":%" PRIu64 ",\"packed\":", whole(report, "real_tokens"));
+        data_print_json(json_object_get(report, "packed"));
+    }
     if (json_object_get(report, "data") != NULL) {
         (void)printf(",\"data\":");
         data_print_json(json_object_get(report, "data"));

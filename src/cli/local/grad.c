@@ -126,6 +126,9 @@ static enum gm_status grad_do(struct grad *grad, const char *scratch, struct gm_
     GM_TRY(gm_blob_store_open(scratch, 0, &grad->store, err));
     const struct gm_job_source source = gm_args_job(grad->args, grad->args->operands[0]);
     GM_TRY(gm_compose_source(&source, GM_COMPOSE_GRADIENTS, grad->store, &grad->composed, err));
+    if (grad->batch_path != NULL && grad->composed.job->data.batched)
+        return gm_error_set(
+            err, GM_USAGE, "--batch-out needs a row for each sample; add --set data.packing=false");
     gm_composed_warn(&grad->composed, line_say, NULL);
     GM_TRY(gm_args_u64(grad->args, "--step", 0, grad->composed.recipe.step_count - 1, &step, err));
     GM_TRY(gm_device_from_args(grad->args, (struct gm_device_notes){note_print, NULL},

@@ -1,4 +1,6 @@
 /* gradmill pull: downloads a model from the Hugging Face Hub. */
+#include "cli/local/pull.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -49,7 +51,7 @@ static void result_print(const gradmill_record *result, bool json)
         (void)printf("base    \"%s\" in a job; the name alone means main\n", base);
 }
 
-static enum gm_status pull_work(struct gm_cli_call *call)
+static enum gm_status files_pull(struct gm_cli_call *call)
 {
     struct pull *pull = call->ctx;
     const enum gm_status status = gm_cli_call_stoppable(call, gradmill_pull);
@@ -57,9 +59,21 @@ static enum gm_status pull_work(struct gm_cli_call *call)
         gm_amount_end(&pull->amount);
     if (status == GM_CANCELLED)
         return gm_error_set(call->err, status, "stopped; run the same command to resume");
-    if (status == GM_OK)
-        result_print(gradmill_context_result(call->context), pull->json);
     return status;
+}
+
+enum gm_status gm_cli_base_pull(const struct gm_args *args, struct gm_error *err)
+{
+    struct pull pull = {.json = gm_args_has(args, "--json")};
+    struct gm_cli_call call = {.args = args, .show = event_show, .ctx = &pull};
+    return gm_cli_call_run(&call, NULL, files_pull, err);
+}
+
+static enum gm_status pull_work(struct gm_cli_call *call)
+{
+    GM_TRY(files_pull(call));
+    result_print(gradmill_context_result(call->context), gm_args_has(call->args, "--json"));
+    return GM_OK;
 }
 
 static enum gm_status pull_run(const struct gm_args *args, struct gm_error *err)

@@ -32,6 +32,13 @@ static uint32_t count_of(const gradmill_record *record, const char *name)
 
 /* ---- events ---- */
 
+/* People are shown the rate without padding. */
+static double rate_of(const struct train *train, const gradmill_record *event)
+{
+    return fmax(
+        0, gradmill_record_number(event, train->json ? "mean_tokens_per_s" : "real_tokens_per_s"));
+}
+
 static void progress_begin(struct train *train, const gradmill_record *event)
 {
     if (train->progress.step_count != 0)
@@ -52,7 +59,7 @@ static void inner_step_show(struct train *train, const gradmill_record *event)
         .step = count_of(event, "step"),
         .loss = figure_of(event, "loss"),
         .loss_validation = train->figures.loss_validation,
-        .tokens_per_s = fmax(0, gradmill_record_number(event, "mean_tokens_per_s")),
+        .tokens_per_s = rate_of(train, event),
         .note = note,
     };
     gm_progress_show(&train->progress, &figures, false);
@@ -66,7 +73,7 @@ static void step_show(struct train *train, const gradmill_record *event)
         .step = count_of(event, "step"),
         .loss = figure_of(event, "loss"),
         .loss_validation = figure_of(event, "loss_validation"),
-        .tokens_per_s = fmax(0, gradmill_record_number(event, "mean_tokens_per_s")),
+        .tokens_per_s = rate_of(train, event),
         .reward = figure_of(event, "reward"),
         .answer_tokens = figure_of(event, "answer_tokens"),
     };

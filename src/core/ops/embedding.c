@@ -43,6 +43,14 @@ static enum gm_status grad_embedding(struct gm_grad *grad, struct gm_error *err)
     return GM_OK;
 }
 
+static enum gm_status grad_embedding_grad(struct gm_grad *grad, struct gm_error *err)
+{
+    (void)err;
+    grad->input_gradients[1] = gm_rule_node2(grad, GM_OP_EMBEDDING, grad->output_gradients[0],
+                                             grad->node->inputs[0], NULL);
+    return GM_OK;
+}
+
 static enum gm_status infer_padding(const struct gm_op_call *call, struct gm_tensor_desc *outputs,
                                     struct gm_error *err)
 {
@@ -95,6 +103,7 @@ const struct gm_op_desc gm_op_desc_embedding_grad = {
     .attrs = {{"vocab", GM_ATTR_U64, UINT32_MAX}},
     .infer = infer_embedding_grad,
     .flops = flops_embedding_grad,
+    .grad = grad_embedding_grad,
 };
 
 const struct gm_op_desc gm_op_desc_padding = {

@@ -39,12 +39,18 @@ static uint32_t target_at(const struct gm_sample_tokens *tokens, size_t at)
     return tokens->learned.data[at] != 0 ? token_at(tokens, at) : GM_TARGET_NONE;
 }
 
+static void row_pad(struct gm_text_rows *rows, uint64_t end)
+{
+    for (; rows->filled < end && rows->ends == NULL; rows->padding_count++)
+        place_fill(rows, rows->padding, GM_TARGET_NONE);
+}
+
 /* A row that teaches nothing is not worth a sample. */
 static enum gm_status row_end(struct gm_text_rows *rows, struct gm_error *err)
 {
     const uint64_t targets = rows->targets_open;
-    while (rows->filled < rows->seq && targets > 0 && rows->ends == NULL)
-        place_fill(rows, rows->padding, GM_TARGET_NONE);
+    if (targets > 0)
+        row_pad(rows, rows->seq);
     uint64_t length = rows->filled;
     rows->filled = rows->targets_open = 0;
     if (targets == 0)
@@ -96,8 +102,7 @@ static void sequence_fill(struct gm_text_rows *rows, const struct gm_sample_toke
     const uint64_t half = rows->seq / 2, end = rows->filled + half;
     for (size_t i = 1; i < tokens->learned.size_bytes && i < half; i++)
         place_fill(rows, token_at(tokens, i - 1), target_at(tokens, i));
-    while (rows->filled < end)
-        place_fill(rows, 0, GM_TARGET_NONE);
+    row_pad(rows, end);
 }
 
 enum gm_status gm_text_rows_add_pair(struct gm_text_rows *rows,
@@ -106,6 +111,8 @@ enum gm_status gm_text_rows_add_pair(struct gm_text_rows *rows,
 {
     assert(rows->filled == 0 && rows->seq % 2 == 0);
     sequence_fill(rows, chosen);
+    if (rows->ends != NULL)
+        GM_TRY(row_end(rows, err));
     sequence_fill(rows, rejected);
     return row_end(rows, err);
 }

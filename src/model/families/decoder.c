@@ -474,6 +474,7 @@ gm_value gm_decoder_forward(const struct gm_net *net, gm_value ids)
         p.layer_inputs = layer_inputs_make(&p, ids, x);
     for (unsigned layer = 0; layer < c->num_hidden_layers; layer++)
         x = layer_forward(&p, x, layer);
+    x = gm_net_head_rows(net, x);
     x = norm_by(&p, x, gm_net_param(net, "%snorm.weight", net->model->family->prefix));
     /* The head's input is divided, not the logits: it is smaller, and a memory plan can compute
        logits in bands only if they go straight into the loss. */

@@ -96,6 +96,9 @@ struct gm_net {
     const gm_value *adapter_params;
     gm_value offsets; /* packed: u32 (B, T), each token's position in its sample; else NONE */
     const struct gm_cache *cache; /* as in gm_model_forward_cached, with `offsets`; else NULL */
+    /* As in gm_model_forward_packed; else NONE and 0. */
+    gm_value head_positions;
+    uint32_t longest;
 };
 
 /* An adapter's copy of the parameter, if it trains one. */
@@ -118,6 +121,8 @@ gm_value gm_net_rows(const struct gm_net *net, gm_value table, gm_value ids,
 /* The family's embeddings of `ids`, with what an adapter adds. `padding`: the id whose row learns
    nothing, or NULL. */
 gm_value gm_net_tokens(const struct gm_net *net, gm_value ids, const uint32_t *padding);
+/* The rows of x (B, T, C) that the head runs on. */
+gm_value gm_net_head_rows(const struct gm_net *net, gm_value x);
 /* The logits of x, by the head or the tied embeddings, with what an adapter adds. */
 gm_value gm_net_head(const struct gm_net *net, gm_value x);
 gm_value gm_net_layernorm(const struct gm_net *net, gm_value x, gm_value w, gm_value b, double eps);

@@ -188,6 +188,7 @@ static gm_value gpt2_forward(const struct gm_net *g, gm_value ids)
         (void)snprintf(name, sizeof name, "h.%u.ln_2", layer);
         x = gm_net_add(g, x, mlp(g, c, norm(g, c, x, name), layer));
     }
+    x = gm_net_head_rows(g, x);
     return gm_net_head(g, norm(g, c, x, "ln_f")); /* (B, T, V) */
 }
 

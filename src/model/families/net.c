@@ -157,6 +157,15 @@ gm_value gm_net_tokens(const struct gm_net *net, gm_value ids, const uint32_t *p
     return gm_net_add(net, x, z);
 }
 
+gm_value gm_net_head_rows(const struct gm_net *net, gm_value x)
+{
+    const struct gm_tensor_desc *desc = gm_builder_desc(net->builder, x);
+    if (net->head_positions == GM_VALUE_NONE || desc == NULL)
+        return x;
+    const uint64_t dims[2] = {gm_tensor_rows(desc), gm_tensor_cols(desc)};
+    return gm_net_embedding(net, gm_net_reshape(net, x, 2, dims), net->head_positions);
+}
+
 gm_value gm_net_head(const struct gm_net *net, gm_value x)
 {
     const struct gm_model *model = net->model;

@@ -123,8 +123,9 @@ struct gm_rotary_tables gm_rotary_tables(const struct gm_net *net, const struct 
         const double factor = r->type == GM_ROTARY_LINEAR ? r->factor : 1;
         return tables_of(angles_divided(net, positions, r->dim, r->rope_theta, factor), r->dim);
     }
+    const uint64_t longest = net->longest != 0 ? net->longest : seq;
     /* Generation stays within the model's kept_positions, whatever its padding. */
-    const bool beyond = net->now == NULL && gm_rotary_steady_positions(r, seq) < seq;
+    const bool beyond = net->now == NULL && gm_rotary_steady_positions(r, longest) < longest;
     return tables_by_pair(net, positions, r, r->divisors[beyond]);
 }
 

@@ -10,7 +10,7 @@
 #include "model/pretrained.h"
 
 enum { GENERATION_BATCH = 64 }; /* as many answers as are decoded at a time */
-enum { EPOCHS = 3, BATCH = 8, SEQ = 512, SEQ_DPO = 1024, EVALUATIONS = 20 };
+enum { EPOCHS = 3, BATCH = 8, SEQ = 512, SEQ_TRL = 1024, EVALUATIONS = 20 };
 
 /* What suits a few hundred to some thousand texts; docs/reference/job-file.md names them. */
 static const char data_defaults[] = "{\"kind\": \"text\", \"validation\": 0.05}";
@@ -129,11 +129,24 @@ enum gm_status gm_job_base_find_config(struct gm_job *job, struct gm_error *err)
 
 uint64_t gm_job_base_seq(const struct gm_job *job, const struct gm_model *model)
 {
-    const uint64_t seq = job->objective == GM_OBJECTIVE_DPO ? SEQ_DPO : SEQ;
+    const uint64_t seq = job->objective == GM_OBJECTIVE_DPO ? SEQ_TRL : SEQ;
     const uint64_t most = model->seq_default_max > 0 && model->seq_default_max < model->positions
                               ? model->seq_default_max
                               : model->positions;
     return most < seq ? most : seq;
+}
+
+/* Beyond kept_positions, one long sample would change LongRoPE's factors for all. */
+uint64_t gm_job_batched_seq(const struct gm_model *model, uint64_t needed)
+{
+    const struct gm_model *whole = model->base != NULL ? model->base : model;
+    return gm_u64_min(gm_u64_max(needed, SEQ_TRL), whole->kept_positions);
+}
+
+uint64_t gm_job_batched_steps(const struct gm_job *job, uint64_t epoch_steps)
+{
+    const double epochs = job->train.epochs > 0 ? job->train.epochs : EPOCHS;
+    return job->train.steps > 0 ? job->train.steps : (uint64_t)ceil(epochs * (double)epoch_steps);
 }
 
 void gm_job_complete(struct gm_job *job, uint64_t sample_count)

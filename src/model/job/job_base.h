@@ -15,4 +15,9 @@ enum gm_status gm_job_base_find(struct gm_job *job, struct gm_error *err) GM_MUS
 enum gm_status gm_job_base_find_config(struct gm_job *job, struct gm_error *err) GM_MUST_USE;
 uint64_t gm_job_base_seq(const struct gm_job *job, const struct gm_model *model);
 
+/* Version 2's default for "seq", where the samples need so many positions. */
+uint64_t gm_job_batched_seq(const struct gm_model *model, uint64_t needed);
+/* The steps of a job of version 2 whose epochs have so many. */
+uint64_t gm_job_batched_steps(const struct gm_job *job, uint64_t epoch_steps);
+
 #endif

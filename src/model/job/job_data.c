@@ -124,14 +124,37 @@ static enum gm_status packing_check(const struct gm_job *job, const json_t *obje
     const char *join = json_string_value(json_object_get(object, "join"));
     const char *why = job->data.kind == GM_DATA_PRIVATE
                           ? "is not for federated jobs, where each person's record is clipped alone"
-                      : job->data.kind != GM_DATA_TEXT     ? "is for \"text\" alone"
-                      : job->objective == GM_OBJECTIVE_DPO ? "is not supported with DPO"
+                      : job->data.kind != GM_DATA_TEXT ? "is for \"text\" alone"
+                      : job->objective == GM_OBJECTIVE_DPO
+                          ? "is not supported with DPO; \"version\": 2 packs pairs"
                       : join != NULL && strcmp(join, "all") == 0
                           ? "replaces \"join\": \"all\"; leave that out"
                           : NULL;
     if (job->data.packing && why != NULL)
         return gm_json_fail(job->doc, "data.packing", GM_INVALID, err, "%s", why);
     return GM_OK;
+}
+
+/* Version 2 packs what it can. GRPO packs its answers in either version. */
+static void batching_choose(struct gm_job *job, const json_t *object)
+{
+    struct gm_job_data *data = &job->data;
+    const char *join = json_string_value(json_object_get(object, "join"));
+    const char *why = NULL;
+    if (data->kind == GM_DATA_PRIVATE)
+        why = "in a federated job, each person's record is clipped alone";
+    else if (data->kind != GM_DATA_TEXT)
+        why = "this kind of data has no padding";
+    else if (join != NULL && strcmp(join, "all") == 0)
+        why = "\"join\": \"all\" fills the rows instead";
+    else if (json_is_false(json_object_get(object, "packing")))
+        why = "the job says \"packing\": false";
+    if (why != NULL)
+        gm_warn(&job->warnings, "the samples are not packed: %s", why);
+    data->batched = why == NULL;
+    data->packing = false;
+    if (data->kind == GM_DATA_TEXT || data->kind == GM_DATA_ARRAYS)
+        data->held_out = GM_HELD_OUT_SHUFFLED;
 }
 
 static enum gm_status fields_read(struct gm_job *job, const json_t *object, struct gm_error *err)
@@ -160,6 +183,8 @@ static enum gm_status fields_read(struct gm_job *job, const json_t *object, stru
     _Static_assert(sizeof(enum gm_data_kind) == sizeof(uint32_t), "a choice is read into an enum");
     GM_TRY(gm_json_read(job->doc, object, "data", fields, GM_FIELD_COUNT(fields), &job->data, err));
     GM_TRY(columns_check(job, err));
+    if (job->version >= 2 && job->objective != GM_OBJECTIVE_GRPO)
+        batching_choose(job, object);
     GM_TRY(packing_check(job, object, err));
     return job->data.kind == GM_DATA_PRIVATE ? GM_OK : validation_parse(job, validation, err);
 }

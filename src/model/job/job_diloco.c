@@ -72,7 +72,8 @@ enum gm_status gm_job_diloco_check(const struct gm_job *job, struct gm_error *er
                             "cannot be used with the profile %s, because replicas are checked bit "
                             "for bit; write \"precision\": \"bf16\" instead of \"profile\"",
                             gm_profile_name(job->profile));
-    GM_TRY(multiple_check(job, "train.batch", train->batch, err));
+    if (!job->data.batched)
+        GM_TRY(multiple_check(job, "train.batch", train->batch, err));
     if (job->second_first != 0 &&
         (train->shards % replicas != 0 || job->second_first % (train->shards / replicas) != 0))
         return gm_json_fail(job->doc, "profile", GM_INVALID, err,

@@ -28,6 +28,7 @@ enum {
 
 /* The file's top level. */
 struct parts {
+    uint64_t version;
     const char *name, *chat_template;
     const json_t *model, *adapter, *data, *train, *verify, *objective;
     struct gm_job_profile given;
@@ -97,6 +98,7 @@ static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
 {
     struct gm_field fields[] = {
         GM_JOB_TEXT(name, struct parts, true),
+        GM_COUNT(version, struct parts, false, 1, 2),
         GM_JOB_TEXT(chat_template, struct parts, false),
         OBJECT(model, true),
         OBJECT(adapter, false),
@@ -119,7 +121,7 @@ static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
     job->train.update.optimizer =
         (struct gm_optimizer_config){.beta1 = 0.9, .beta2 = 0.999, .eps = 1e-8};
     job->verify = (struct gm_job_verify){.replay = 0.05, .replicate = 0.01};
-    struct parts parts = {.given = {GM_JOB_PRECISION_ABSENT, GM_PROFILE_EXACT, NULL}};
+    struct parts parts = {.version = 1, .given = {GM_JOB_PRECISION_ABSENT, GM_PROFILE_EXACT, NULL}};
     GM_TRY(gm_job_precision_check(job->doc, err));
     GM_TRY(gm_job_hints_check(job->doc, err));
     if (json_is_object(json_object_get(job->doc->root, "profile")))
@@ -128,6 +130,7 @@ static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
                               .kind = GM_FIELD_NODE,
                               .offset = offsetof(struct parts, given.shares)};
     GM_TRY(gm_json_read(job->doc, job->doc->root, "", fields, GM_FIELD_COUNT(fields), &parts, err));
+    job->version = parts.version;
     job->name = parts.name;
     job->chat_template = parts.chat_template;
     GM_TRY(gm_job_profile_parse(job, &parts.given, parts.train, err));
@@ -286,7 +289,8 @@ enum gm_status gm_job_model_load(struct gm_job *job, struct gm_model **out, stru
         gm_model_leave_padding_out(*out);
     if (status == GM_OK && job->base != NULL && job->train.seq == 0 && (*out)->tokens &&
         job->objective != GM_OBJECTIVE_GRPO)
-        job->train.seq = gm_job_base_seq(job, *out);
+        job->train.seq =
+            job->data.batched ? gm_job_batched_seq(*out, 0) : gm_job_base_seq(job, *out);
     if (status == GM_OK) {
         (*out)->packed = job->data.packing || job->objective == GM_OBJECTIVE_GRPO;
         status = fit_check(job, *out, err);

@@ -48,19 +48,20 @@ struct gm_job_diloco {
 };
 
 struct gm_job_train {
-    uint64_t steps;          /* 0: gm_job_complete counts them from the epochs */
-    double epochs;           /* 0: the file does not say */
-    double warmup_share;     /* of the steps; 0: the schedule has its own count */
-    uint64_t batch;          /* samples per step, all shards together; a multiple of shards */
-    bool batch_open;         /* the file does not say it: fewer do when there are no more */
-    uint64_t seq;            /* tokens per sample; 0 for arrays, or: gm_job_model_load chooses */
-    uint64_t shards;         /* gradient tasks per step */
-    uint64_t seed;           /* of the sample order and all that is random but the start */
-    uint64_t eval_every;     /* steps between evaluations; the last step is always evaluated */
-    uint64_t eval_batches;   /* batches per evaluation, fewer when the data has fewer */
-    uint64_t save_every;     /* steps between checkpoints; 0: the file does not say */
-    uint64_t early_stopping; /* evaluations without a better loss that end the job; 0: never */
-    bool dropout_off;        /* the file says "dropout": 0 */
+    uint64_t steps;             /* 0: gm_job_complete counts them from the epochs */
+    double epochs;              /* 0: the file does not say */
+    double warmup_share;        /* of the steps; 0: the schedule has its own count */
+    uint64_t batch;             /* samples per step, all shards together */
+    bool batch_open;            /* the file does not say it: fewer do when there are no more */
+    uint64_t seq;               /* tokens per sample; 0 for arrays, or: gm_job_model_load chooses */
+    uint64_t shards;            /* gradient tasks per step */
+    bool seq_open, shards_open; /* the file leaves them to the defaults */
+    uint64_t seed;              /* of the sample order and all that is random but the start */
+    uint64_t eval_every;        /* steps between evaluations; the last step is always evaluated */
+    uint64_t eval_batches;      /* batches per evaluation, fewer when the data has fewer */
+    uint64_t save_every;        /* steps between checkpoints; 0: the file does not say */
+    uint64_t early_stopping;    /* evaluations without a better loss that end the job; 0: never */
+    bool dropout_off;           /* the file says "dropout": 0 */
     struct gm_update_config update;
     struct gm_job_rounds rounds; /* PRIVATE */
     struct gm_job_diloco diloco;
@@ -90,6 +91,7 @@ struct gm_job {
     bool base_pulled;    /* it is the cache's, and found by its name */
     char *from;          /* folder of the adapter to start from, or NULL */
     bool tokenizer_from; /* that adapter has a tokenizer of its own, which the job uses */
+    uint64_t version;    /* of the job file: 1 or 2 */
     const char *name;
     const char *chat_template; /* a path; NULL: the base's own */
     struct gm_job_model model;

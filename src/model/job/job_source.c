@@ -64,7 +64,12 @@ static enum gm_status setting_apply(struct gm_json *doc, const char *setting, st
 enum gm_status gm_job_source_load(const struct gm_job_source *source, struct gm_json **out,
                                   struct gm_error *err)
 {
-    GM_TRY(gm_json_load(source->path, out, err));
+    if (source->text != NULL)
+        GM_TRY(gm_json_parse(source->path,
+                             (struct gm_bytes){(const uint8_t *)source->text, strlen(source->text)},
+                             out, err));
+    else
+        GM_TRY(gm_json_load(source->path, out, err));
     for (size_t i = 0; i < source->setting_count; i++) {
         const enum gm_status status = setting_apply(*out, source->settings[i], err);
         if (status != GM_OK) {

@@ -8,6 +8,7 @@ enum { GM_JOB_SETTINGS_MAX = 64 };
 
 struct gm_job_source {
     const char *path;
+    const char *text; /* NULL, or the content of a file that is not written yet */
     size_t setting_count;
     /* Such as "train.epochs=2". A value that is not JSON is a string, and null removes a field. */
     const char *settings[GM_JOB_SETTINGS_MAX];

@@ -165,11 +165,12 @@ static enum gm_status counts_check(const struct gm_job *job, struct gm_error *er
     if (job->train.steps > 0 && job->train.epochs > 0)
         return gm_json_fail(job->doc, "train.epochs", GM_INVALID, err,
                             "cannot be combined with \"steps\"; leave one of them out");
-    if (job->train.batch % job->train.shards != 0 && job->second_first != 0)
+    const bool uneven = !job->data.batched && job->train.batch % job->train.shards != 0;
+    if (uneven && job->second_first != 0)
         return gm_json_fail(job->doc, "profile", GM_INVALID, err,
                             "its %" PRIu64 " shards do not divide train.batch, %" PRIu64,
                             job->train.shards, job->train.batch);
-    if (job->train.batch % job->train.shards != 0)
+    if (uneven)
         return gm_json_fail(job->doc, "train.shards", GM_INVALID, err,
                             "%" PRIu64 " does not divide train.batch, %" PRIu64, job->train.shards,
                             job->train.batch);
@@ -229,6 +230,8 @@ enum gm_status gm_job_train_parse(struct gm_job *job, const json_t *object, stru
     GM_TRY(gm_json_read(job->doc, object, "train", fields, GM_FIELD_COUNT(fields), &train, err));
     job->train = train.values;
     job->train.epochs = train.epochs;
+    job->train.seq_open = job->train.seq == 0;
+    job->train.shards_open = json_object_get(object, "shards") == NULL && job->second_first == 0;
     job->train.dropout_off = json_is_number(json_object_get(object, "dropout"));
     job->train.update.clip_norm = train.clip_norm;
     GM_TRY(gm_job_diloco_check(job, err));

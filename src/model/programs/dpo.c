@@ -62,44 +62,85 @@ static gm_value sequences_input(struct gm_builder *builder, const char *name, ui
                     (uint64_t[]){2 * pairs, seq});
 }
 
-/* Token by token, because the difference of two long sums would lose digits. */
-static gm_value rewards_build(const struct gm_dpo *dpo, const struct gm_model *model,
-                              struct gm_builder *builder, const gm_value *params, uint64_t pairs,
-                              uint64_t seq)
+struct batch {
+    const struct gm_packed_shape *shape; /* NULL: each sequence has a row */
+    struct gm_packed_inputs data;
+    uint64_t pairs;
+};
+
+static gm_value token_losses(const struct gm_model *model, struct gm_builder *builder,
+                             const gm_value *params, const struct batch *batch)
 {
-    gm_value *copy = dpo->reference_copy ? copy_input(dpo, model, builder, params) : NULL;
-    const gm_value x = sequences_input(builder, "x", pairs, seq);
-    const gm_value y = sequences_input(builder, "y", pairs, seq);
-    if (x == GM_VALUE_NONE)
-        return GM_VALUE_NONE;
-    /* The reference runs first, so that its activations are gone before the others are kept. */
-    gm_value logits = copy != NULL
-                          ? gm_model_forward(model, builder, copy, x)
-                          : gm_model_forward(model->base, builder, params + model->param_count, x);
-    gm_mem_free(copy);
-    const gm_value reference = node(builder, GM_OP_TOKEN_LOSSES, logits, y);
-    logits = gm_model_forward(model, builder, params, x);
-    const gm_value policy = node(builder, GM_OP_TOKEN_LOSSES, logits, y);
-    gm_value gain = node(builder, GM_OP_SUB, reference, policy);
-    gain = reshaped(builder, gain, 3, (uint64_t[]){1, 2 * pairs, seq});
-    gain = node(builder, GM_OP_SUM_CHANNELS, gain, GM_VALUE_NONE);
-    return reshaped(builder, scaled(builder, gain, (float)dpo->beta), 2, (uint64_t[]){pairs, 2});
+    const struct gm_packed_inputs *data = &batch->data;
+    const gm_value logits = batch->shape == NULL
+                                ? gm_model_forward(model, builder, params, data->x)
+                                : gm_model_forward_packed(model, builder, params, data->x,
+                                                          data->positions, batch->shape->longest);
+    return node(builder, GM_OP_TOKEN_LOSSES, logits, data->targets);
 }
 
-/* log(1 + exp(z)) is the cross-entropy of the logits (0, z) with target 0. */
-struct gm_dpo_loss gm_dpo_loss(const struct gm_dpo *dpo, const struct gm_model *model,
-                               struct gm_builder *builder, const gm_value *params, uint64_t pairs,
-                               uint64_t seq)
+/* Token by token, because the difference of two long sums would lose digits. */
+static gm_value gains_build(const struct gm_model *model, struct gm_builder *builder,
+                            const gm_value *params, const gm_value *copy, const struct batch *batch)
 {
-    const gm_value rewards = rewards_build(dpo, model, builder, params, pairs, seq);
+    if (batch->data.x == GM_VALUE_NONE)
+        return GM_VALUE_NONE;
+    /* The reference runs first, so that its activations are gone before the others are kept. */
+    const gm_value reference =
+        copy != NULL ? token_losses(model, builder, copy, batch)
+                     : token_losses(model->base, builder, params + model->param_count, batch);
+    return node(builder, GM_OP_SUB, reference, token_losses(model, builder, params, batch));
+}
+
+/* `gains` has each sequence's sum. log(1 + exp(z)) is the cross-entropy of the logits (0, z) with
+   target 0. */
+static struct gm_dpo_loss loss_build(const struct gm_dpo *dpo, struct gm_builder *builder,
+                                     gm_value gains, const struct batch *batch)
+{
+    const uint64_t pairs = batch->pairs;
+    const gm_value rewards =
+        reshaped(builder, scaled(builder, gains, (float)dpo->beta), 2, (uint64_t[]){pairs, 2});
     const gm_value chosen = column(builder, rewards, 0);
     const gm_value z = node(builder, GM_OP_SUB, column(builder, rewards, 1), chosen);
     const gm_value zero = gm_builder_node(
         builder, GM_OP_FILL, 0, NULL, (uint64_t[]){gm_attr_from_f32(0)}, 2, (uint64_t[]){pairs, 1});
     const gm_value target =
-        gm_builder_node(builder, GM_OP_IOTA, 0, NULL, (uint64_t[]){1}, 1, &pairs);
+        batch->shape != NULL
+            ? gm_packed_pair_targets(builder, batch->shape, batch->data.sequences)
+            : gm_builder_node(builder, GM_OP_IOTA, 0, NULL, (uint64_t[]){1}, 1, &pairs);
     const gm_value loss =
         node(builder, GM_OP_CROSS_ENTROPY, node(builder, GM_OP_CONCAT_COLS, zero, z), target);
     const gm_value least = scaled(builder, node(builder, GM_OP_SUM, z, GM_VALUE_NONE), WEIGHT_MIN);
     return (struct gm_dpo_loss){loss, node(builder, GM_OP_ADD, loss, least), rewards};
+}
+
+struct gm_dpo_loss gm_dpo_loss(const struct gm_dpo *dpo, const struct gm_model *model,
+                               struct gm_builder *builder, const gm_value *params, uint64_t pairs,
+                               uint64_t seq)
+{
+    gm_value *copy = dpo->reference_copy ? copy_input(dpo, model, builder, params) : NULL;
+    struct batch batch = {.pairs = pairs};
+    batch.data.x = sequences_input(builder, "x", pairs, seq);
+    batch.data.targets = sequences_input(builder, "y", pairs, seq);
+    gm_value gains = gains_build(model, builder, params, copy, &batch);
+    gm_mem_free(copy);
+    gains = reshaped(builder, gains, 3, (uint64_t[]){1, 2 * pairs, seq});
+    return loss_build(dpo, builder, node(builder, GM_OP_SUM_CHANNELS, gains, GM_VALUE_NONE),
+                      &batch);
+}
+
+struct gm_dpo_loss gm_dpo_loss_packed(const struct gm_dpo *dpo, const struct gm_model *model,
+                                      struct gm_builder *builder, const gm_value *params,
+                                      const struct gm_packed_shape *shape)
+{
+    gm_value *copy = dpo->reference_copy ? copy_input(dpo, model, builder, params) : NULL;
+    const struct batch batch = {shape, gm_packed_inputs_add(builder, shape), shape->pairs};
+    gm_value gains = gains_build(model, builder, params, copy, &batch);
+    gm_mem_free(copy);
+    gains = reshaped(builder, gains, 2, (uint64_t[]){(uint64_t)shape->head + GM_PACKED_BLOCK, 1});
+    /* The gradient of an embedding adds up the rows of each index. */
+    gains =
+        gm_builder_node(builder, GM_OP_EMBEDDING_GRAD, 2, (gm_value[]){batch.data.sequences, gains},
+                        (uint64_t[]){2 * batch.pairs}, 0, NULL);
+    return loss_build(dpo, builder, gains, &batch);
 }

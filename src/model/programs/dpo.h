@@ -7,6 +7,7 @@
 #ifndef GM_MODEL_DPO_H
 #define GM_MODEL_DPO_H
 
+#include "core/packed/packed.h"
 #include "model/model.h"
 
 struct gm_dpo {
@@ -31,5 +32,9 @@ struct gm_dpo_loss {
 struct gm_dpo_loss gm_dpo_loss(const struct gm_dpo *dpo, const struct gm_model *model,
                                struct gm_builder *builder, const gm_value *params, uint64_t pairs,
                                uint64_t seq);
+/* The same with the "x" and "y" of a packed task. The pairs that it lacks have rewards of 0. */
+struct gm_dpo_loss gm_dpo_loss_packed(const struct gm_dpo *dpo, const struct gm_model *model,
+                                      struct gm_builder *builder, const gm_value *params,
+                                      const struct gm_packed_shape *shape);
 
 #endif

@@ -76,6 +76,21 @@ static void gradients_output(struct draft *draft, gm_value objective)
     gm_mem_free(gradients);
 }
 
+static enum gm_status loss_finish(struct draft *draft, struct gm_dpo_loss built,
+                                  enum gm_loss_outputs outputs, struct gm_program **out,
+                                  struct gm_error *err)
+{
+    if (built.objective == GM_VALUE_NONE)
+        return draft_finish(draft, out, err);
+    gm_builder_output(draft->builder, "loss", built.loss);
+    gm_builder_output(draft->builder, "count", built.loss + 1);
+    if (outputs == GM_LOSS_WITH_GRADIENTS)
+        gradients_output(draft, built.objective);
+    else if (outputs == GM_LOSS_WITH_REWARDS)
+        gm_builder_output(draft->builder, "rewards", built.rewards);
+    return draft_finish(draft, out, err);
+}
+
 enum gm_status gm_train_loss_program(const struct gm_model *model, const struct gm_dpo *dpo,
                                      enum gm_loss_outputs outputs, uint64_t batch, uint64_t seq,
                                      struct gm_program **out, struct gm_error *err)
@@ -92,15 +107,29 @@ enum gm_status gm_train_loss_program(const struct gm_model *model, const struct 
         built = gm_dpo_loss(dpo, model, draft.builder, draft.params, batch, seq);
     else
         built.loss = built.objective = supervised_loss(&draft, batch, seq);
-    if (built.objective == GM_VALUE_NONE)
-        return draft_finish(&draft, out, err);
-    gm_builder_output(draft.builder, "loss", built.loss);
-    gm_builder_output(draft.builder, "count", built.loss + 1);
-    if (outputs == GM_LOSS_WITH_GRADIENTS)
-        gradients_output(&draft, built.objective);
-    else if (outputs == GM_LOSS_WITH_REWARDS)
-        gm_builder_output(draft.builder, "rewards", built.rewards);
-    return draft_finish(&draft, out, err);
+    return loss_finish(&draft, built, outputs, out, err);
+}
+
+enum gm_status gm_train_packed_program(const struct gm_model *model, const struct gm_dpo *dpo,
+                                       enum gm_loss_outputs outputs,
+                                       const struct gm_packed_shape *shape, struct gm_program **out,
+                                       struct gm_error *err)
+{
+    struct draft draft;
+    struct gm_dpo_loss built = {.rewards = GM_VALUE_NONE};
+    GM_TRY(draft_init(&draft, model, err));
+    params_input(&draft);
+    if (dpo != NULL) {
+        built = gm_dpo_loss_packed(dpo, model, draft.builder, draft.params, shape);
+    } else {
+        const struct gm_packed_inputs data = gm_packed_inputs_add(draft.builder, shape);
+        const gm_value logits = gm_model_forward_packed(model, draft.builder, draft.params, data.x,
+                                                        data.positions, shape->longest);
+        built.loss = built.objective =
+            gm_builder_node(draft.builder, GM_OP_CROSS_ENTROPY, 2,
+                            (gm_value[]){logits, data.targets}, NULL, 0, NULL);
+    }
+    return loss_finish(&draft, built, outputs, out, err);
 }
 
 enum gm_status gm_train_weighted_program(const struct gm_model *model, double temperature,

@@ -33,6 +33,12 @@ enum gm_status gm_train_loss_program(const struct gm_model *model, const struct 
                                      enum gm_loss_outputs outputs, uint64_t batch, uint64_t seq,
                                      struct gm_program **out, struct gm_error *err) GM_MUST_USE;
 
+/* The same for the "x" and "y" of a packed task (core/packed/packed.h). */
+enum gm_status gm_train_packed_program(const struct gm_model *model, const struct gm_dpo *dpo,
+                                       enum gm_loss_outputs outputs,
+                                       const struct gm_packed_shape *shape, struct gm_program **out,
+                                       struct gm_error *err) GM_MUST_USE;
+
 /* A gradient program with a third input "weights" f32 (batch, seq) (DATA), by which the losses of
    the tokens at that temperature are multiplied. */
 enum gm_status gm_train_weighted_program(const struct gm_model *model, double temperature,

@@ -9,6 +9,7 @@
 #include "job/secagg.h"
 #include "model/description.h"
 #include "model/job/job_base.h"
+#include "train/compose/compose_batches.h"
 #include "train/compose/compose_data.h"
 #include "train/compose/compose_prompts.h"
 #include "train/compose/compose_sites.h"
@@ -119,14 +120,20 @@ enum gm_status gm_composed_loss_program(const struct gm_composed *composed,
     const struct gm_job *job = composed->job;
     const struct gm_dpo dpo = {job->beta, gm_job_has_reference_copy(job),
                                profile == GM_PROFILE_INT8};
-    if (job->objective == GM_OBJECTIVE_GRPO)
+    const struct gm_dpo *pairs = job->objective == GM_OBJECTIVE_DPO ? &dpo : NULL;
+    const struct gm_batching *batching = outputs == GM_LOSS_WITH_GRADIENTS
+                                             ? &composed->batches.training
+                                             : &composed->batches.evaluation;
+    if (job->data.batched)
+        GM_TRY(
+            gm_train_packed_program(composed->model, pairs, outputs, &batching->shape, out, err));
+    else if (job->objective == GM_OBJECTIVE_GRPO)
         GM_TRY(gm_train_weighted_program(composed->model,
                                          job->grpo.only_answers ? 1 : job->grpo.temperature,
                                          samples, job->train.seq, out, err));
     else
-        GM_TRY(gm_train_loss_program(composed->model,
-                                     job->objective == GM_OBJECTIVE_DPO ? &dpo : NULL, outputs,
-                                     samples, job->train.seq, out, err));
+        GM_TRY(gm_train_loss_program(composed->model, pairs, outputs, samples, job->train.seq, out,
+                                     err));
     gm_program_profile_set(*out, profile);
     return GM_OK;
 }
@@ -245,6 +252,10 @@ static void numbers_set(struct gm_composed *out, enum gm_compose_aim aim)
     recipe->patience = (uint32_t)job->train.early_stopping;
     recipe->tokens_per_sample = job->train.seq > 0 ? (uint32_t)job->train.seq : 1;
     recipe->tokens_per_sample *= job->objective == GM_OBJECTIVE_DPO ? 2 : 1;
+    if (job->data.batched) {
+        recipe->samples_per_step = recipe->shard_count;
+        recipe->tokens_per_sample = (uint32_t)gm_packed_x_words(&out->batches.training.shape);
+    }
     recipe->profile = job->profile;
     recipe->second_first = (uint32_t)job->second_first;
     recipe->second_profile = job->second_profile;
@@ -307,6 +318,8 @@ static void changes_apply(struct gm_job *job, const struct gm_compose_changes *c
     struct gm_job_train *train = &job->train;
     train->seq = changes->seq != 0 ? changes->seq : train->seq;
     train->shards = changes->shards != 0 ? changes->shards : train->shards;
+    train->seq_open &= changes->seq == 0;
+    train->shards_open &= changes->shards == 0;
     train->eval_batches = changes->eval_batches != 0 ? changes->eval_batches : train->eval_batches;
     job->model.quantize = changes->quantize != NULL ? changes->quantize : job->model.quantize;
 }
@@ -316,7 +329,6 @@ static enum gm_status compose(const struct gm_job_source *source, enum gm_compos
                               struct gm_error *err)
 {
     GM_TRY(gm_job_open(source, &out->job, err));
-    struct gm_split split;
     if (out->job->grpo.only_answers && !source->feeds)
         return gm_json_fail(
             out->job->doc, "objective", GM_UNSUPPORTED, err,
@@ -341,19 +353,21 @@ static enum gm_status compose(const struct gm_job_source *source, enum gm_compos
     } else {
         GM_TRY(gm_compose_files_inherit(out, err));
         GM_TRY(gm_compose_data_import(out, err));
-        GM_TRY(gm_compose_split(out, &split, err));
+        if (out->job->data.batched)
+            gm_compose_batches_apply(out);
+        else
+            GM_TRY(gm_compose_split(out, err));
         if (out->job->train.steps > GM_JOB_STEPS_MAX)
             return gm_json_fail(out->job->doc, "train.epochs", GM_LIMIT, err,
                                 "takes %llu steps, and a job can have %d",
                                 (unsigned long long)out->job->train.steps, GM_JOB_STEPS_MAX);
         numbers_set(out, aim);
-        gm_compose_slices(out, &split);
         /* The gradients of a whole batch are those of the job without replicas. */
         if (out->job->train.diloco.outer.replicas > 0 && aim != GM_COMPOSE_GRADIENTS)
             rounds_set(out);
     }
     /* Texts that are cut shorter may give more samples than the shared data has. */
-    if (changes->seq != 0 && out->job->data.kind == GM_DATA_TEXT) {
+    if (changes->seq != 0 && out->job->data.kind == GM_DATA_TEXT && !out->job->data.batched) {
         const struct gm_job_train *train = &out->job->train;
         out->recipe.evaluate[0].count = train->batch / train->shards * train->eval_batches;
     }
@@ -388,7 +402,11 @@ static enum gm_status compose_like(const char *job_path, enum gm_compose_aim aim
     *out = (struct gm_composed){.store = like->store,
                                 .dataset = like->dataset,
                                 .text = like->text,
-                                .prompts = like->prompts};
+                                .prompts = like->prompts,
+                                .batches = like->batches,
+                                .version_2_gain = like->version_2_gain};
+    if (like->job->data.batched && changes->seq + changes->shards + changes->eval_batches != 0)
+        *out = (struct gm_composed){.store = like->store};
     if (out->prompts != NULL)
         out->prompts->holds++;
     for (uint32_t i = 0; i < out->dataset.field_count; i++)
@@ -434,12 +452,44 @@ void gm_composed_fini(struct gm_composed *composed)
     gm_mem_free(composed->blobs);
     gm_base_manifest_fini(&composed->base);
     gm_dataset_fini(&composed->dataset);
+    gm_dataset_fini(&composed->unpacked);
     gm_job_prompts_release(composed->prompts);
     gm_recipe_programs_fini(&composed->programs);
     gm_recipe_fini(&composed->recipe);
     gm_model_free(composed->model);
     gm_job_free(composed->job);
     *composed = (struct gm_composed){0};
+}
+
+struct gm_sample_counts gm_composed_sample_counts(const struct gm_composed *composed)
+{
+    const struct gm_recipe *recipe = &composed->recipe;
+    if (composed->job->data.batched)
+        return (struct gm_sample_counts){composed->text.packed, composed->batches.validation_count,
+                                         composed->batches.evaluated_count};
+    if (recipe->evaluate_every == 0)
+        return (struct gm_sample_counts){.training = recipe->train[0].samples_total};
+    return (struct gm_sample_counts){recipe->train[0].samples_total,
+                                     recipe->evaluate[0].samples_total, recipe->evaluate[0].count};
+}
+
+uint64_t gm_composed_step_tokens(const struct gm_composed *composed)
+{
+    const struct gm_job *job = composed->job;
+    return (job->data.batched ? job->train.shards : job->train.batch) *
+           composed->recipe.tokens_per_sample;
+}
+
+double gm_composed_real_share(const struct gm_composed *composed)
+{
+    const struct gm_job_data *data = &composed->job->data;
+    const struct gm_text_facts *text = &composed->text;
+    if (data->kind != GM_DATA_TEXT || composed->prompts != NULL)
+        return 1;
+    const uint64_t room = data->batched
+                              ? composed->batches.training.steps * gm_composed_step_tokens(composed)
+                              : gm_tensor_count(&composed->dataset.fields[0].desc);
+    return (double)(text->packed > 0 ? text->packed_tokens : text->real_tokens) / (double)room;
 }
 
 uint64_t gm_composed_state_bytes(const struct gm_composed *composed)

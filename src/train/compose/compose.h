@@ -4,11 +4,25 @@
 #ifndef GM_TRAIN_COMPOSE_H
 #define GM_TRAIN_COMPOSE_H
 
-#include "data/dataset.h"
+#include "data/batching.h"
 #include "job/graph.h"
 #include "model/base_manifest.h"
 #include "model/job/job_file.h"
 #include "model/weights.h"
+
+enum { GM_SHOWN_SEQUENCES = 4 };
+
+/* How version 2 has packed a job. To the recipe, each task is one sample. */
+struct gm_job_batches {
+    struct gm_batching training, evaluation;
+    uint64_t seq;
+    uint32_t seq_for_batch;                     /* see gm_batching_seq_for_batch */
+    uint32_t validation_count, evaluated_count; /* samples */
+    bool validation_is_copy;
+    struct {
+        uint64_t first, length;
+    } shown[GM_SHOWN_SEQUENCES]; /* where the first training samples are in `unpacked` */
+};
 
 struct gm_composed {
     struct gm_job *job;
@@ -16,6 +30,9 @@ struct gm_composed {
     struct gm_dataset dataset;
     struct gm_text_facts text;      /* of a data set of text */
     struct gm_job_prompts *prompts; /* in place of those two, for GRPO; else NULL */
+    struct gm_job_batches batches;  /* if the job's data is `batched` */
+    struct gm_dataset unpacked;     /* its samples, unless the data is shared with an outline */
+    double version_2_gain;          /* its operations over those of version 2; 0: unknown */
     struct gm_recipe recipe;
     struct gm_recipe_programs programs;
     struct gm_hash recipe_name;
@@ -56,16 +73,25 @@ struct gm_compose_changes {
     const char *quantize;
 };
 /* An outline of the job as it would be with these changes, for planning its memory. It shares the
-   data of `like`, the job as it is. */
+   data of `like`, the job as it is, unless that has to be packed anew. */
 enum gm_status gm_compose_variant(const char *job_path, const struct gm_composed *like,
                                   const struct gm_compose_changes *changes, struct gm_composed *out,
                                   struct gm_error *err) GM_MUST_USE;
 
-/* A program for the job's objective over so many samples. */
+/* A program for the job's objective over so many samples, or over a packed task. */
 enum gm_status gm_composed_loss_program(const struct gm_composed *composed,
                                         enum gm_loss_outputs outputs, uint64_t samples,
                                         enum gm_profile profile, struct gm_program **out,
                                         struct gm_error *err) GM_MUST_USE;
+
+/* Samples, or rows with version 1's packing. */
+struct gm_sample_counts {
+    uint64_t training, validation, evaluated;
+};
+struct gm_sample_counts gm_composed_sample_counts(const struct gm_composed *composed);
+/* The tokens of one step of the job file with padding, and the share that is not padding. */
+uint64_t gm_composed_step_tokens(const struct gm_composed *composed);
+double gm_composed_real_share(const struct gm_composed *composed);
 
 /* Bytes of all parameters, and of parameters and optimizer state. */
 uint64_t gm_composed_state_bytes(const struct gm_composed *composed);

@@ -8,6 +8,7 @@
 #include "data/held_out.h"
 #include "data/packing.h"
 #include "text/model_files.h"
+#include "train/compose/compose_batches.h"
 #include "train/compose/compose_weights.h"
 
 /* The job's folder is a name, whatever characters it has. */
@@ -116,9 +117,9 @@ static enum gm_status columns_check(const struct gm_job *job, struct gm_error *e
     return GM_OK;
 }
 
-static enum gm_status text_import(struct gm_composed *out, const char *path, bool validation,
-                                  struct gm_buf *ends, struct gm_dataset *dataset,
-                                  struct gm_error *err)
+enum gm_status gm_compose_text_import(struct gm_composed *out, const char *path, bool validation,
+                                      struct gm_buf *ends, struct gm_buf *sizes,
+                                      struct gm_dataset *dataset, struct gm_error *err)
 {
     const struct gm_job *job = out->job;
     struct gm_model_files voice = {0};
@@ -137,6 +138,7 @@ static enum gm_status text_import(struct gm_composed *out, const char *path, boo
                                         .join = (enum gm_text_join)job->data.join,
                                         .columns = job->data.columns,
                                         .ends = ends,
+                                        .sizes = sizes,
                                         .validation = validation,
                                         .as_released = job->source.as_released};
     enum gm_status status = GM_OK;
@@ -160,8 +162,8 @@ struct paths {
 };
 
 static enum gm_status files_import(struct gm_composed *out, const struct paths *paths,
-                                   bool validation, struct gm_dataset *dataset,
-                                   struct gm_error *err)
+                                   bool validation, struct gm_buf *sizes,
+                                   struct gm_dataset *dataset, struct gm_error *err)
 {
     const struct gm_job *job = out->job;
     const char *path = validation ? paths->validation : paths->training;
@@ -176,7 +178,7 @@ static enum gm_status files_import(struct gm_composed *out, const struct paths *
         return gm_dataset_import_bytes(out->store, path, dataset, err);
     if (job->data.kind == GM_DATA_TOKENS)
         return gm_dataset_import_tokens(out->store, path, &needs, dataset, err);
-    return text_import(out, path, validation, NULL, dataset, err);
+    return gm_compose_text_import(out, path, validation, NULL, sizes, dataset, err);
 }
 
 /* The list of the job's blobs holds those of the validation files. It names each blob once. */
@@ -253,14 +255,14 @@ static enum gm_status samples_pack(struct gm_composed *out, const struct gm_samp
 }
 
 /* Fills `validation` too, if a share is held out. */
-static enum gm_status packed_import(struct gm_composed *out, const char *path,
+static enum gm_status packed_import(struct gm_composed *out, const char *path, struct gm_buf *sizes,
                                     struct gm_dataset *packed, struct gm_dataset *validation,
                                     struct gm_error *err)
 {
     struct gm_samples samples = {0};
     gm_buf_init(&samples.ends, SIZE_MAX);
-    enum gm_status status =
-        text_import(out, path, packed == validation, &samples.ends, &samples.data, err);
+    enum gm_status status = gm_compose_text_import(out, path, packed == validation, &samples.ends,
+                                                   sizes, &samples.data, err);
     bool *held = status == GM_OK ? gm_mem_new(gm_samples_count(&samples), sizeof *held) : NULL;
     if (status == GM_OK)
         status = held != NULL ? samples_pack(out, &samples, held, packed, validation, err)
@@ -273,16 +275,19 @@ static enum gm_status packed_import(struct gm_composed *out, const char *path,
 
 /* Fills `validation` unless its samples are the last ones of the dataset. */
 static enum gm_status parts_import(struct gm_composed *out, const struct paths *paths,
-                                   struct gm_dataset *validation, struct gm_error *err)
+                                   struct gm_buf *sizes, struct gm_dataset *validation,
+                                   struct gm_error *err)
 {
+    if (out->job->data.batched)
+        return gm_compose_batches(out, paths->training, paths->validation, validation, err);
     if (out->job->data.packing) {
-        GM_TRY(packed_import(out, paths->training, &out->dataset, validation, err));
+        GM_TRY(packed_import(out, paths->training, sizes, &out->dataset, validation, err));
         return paths->validation != NULL
-                   ? packed_import(out, paths->validation, validation, validation, err)
+                   ? packed_import(out, paths->validation, NULL, validation, validation, err)
                    : GM_OK;
     }
-    GM_TRY(files_import(out, paths, false, &out->dataset, err));
-    return paths->validation != NULL ? files_import(out, paths, true, validation, err)
+    GM_TRY(files_import(out, paths, false, sizes, &out->dataset, err));
+    return paths->validation != NULL ? files_import(out, paths, true, NULL, validation, err)
                                      : share_hold_out(out, err);
 }
 
@@ -292,7 +297,14 @@ static enum gm_status data_import(struct gm_composed *out, const struct paths *p
     struct gm_dataset validation = {0};
     if (paths->validation != NULL)
         GM_TRY(gm_dataset_files_apart(paths->training, paths->validation, err));
-    enum gm_status status = parts_import(out, paths, &validation, err);
+    struct gm_buf sizes;
+    gm_buf_init(&sizes, SIZE_MAX);
+    enum gm_status status = parts_import(out, paths, &sizes, &validation, err);
+    /* The estimate is only advice, so the job does not fail with it. */
+    if (status == GM_OK && out->job->version == 1 && out->job->data.kind == GM_DATA_TEXT &&
+        gm_compose_gain_estimate(out, &sizes, NULL) != GM_OK)
+        out->version_2_gain = 0;
+    gm_buf_fini(&sizes);
     for (uint32_t i = 0; i < validation.field_count; i++)
         out->dataset.validation[i] = validation.fields[i];
     if (status == GM_OK)
@@ -370,25 +382,7 @@ static void batch_shrink(struct gm_job *job, uint64_t samples, bool apart)
                 job->train.batch, samples, samples);
 }
 
-enum gm_status gm_compose_split(struct gm_composed *out, struct gm_split *split,
-                                struct gm_error *err)
-{
-    struct gm_job *job = out->job;
-    const bool apart = out->dataset.validation[0].desc.rank > 0;
-    const uint64_t samples = gm_dataset_sample_count(&out->dataset, job->train.seq);
-    if (job->train.batch_open && job->train.shards == 1 && samples > 0 &&
-        samples <= job->train.batch)
-        batch_shrink(job, samples, apart || job->data.packing);
-    if (gm_split_make(samples, apart ? 0 : job->data.validation, job->train.batch, split, err) !=
-        GM_OK)
-        return fewness_explain(out, err);
-    if (apart)
-        GM_TRY(files_split(out, split, err));
-    gm_job_complete(job, split->train_count);
-    return GM_OK;
-}
-
-void gm_compose_slices(struct gm_composed *out, const struct gm_split *split)
+static void slices_fill(struct gm_composed *out, const struct gm_split *split)
 {
     const struct gm_job_train *train = &out->job->train;
     struct gm_recipe *recipe = &out->recipe;
@@ -410,4 +404,23 @@ void gm_compose_slices(struct gm_composed *out, const struct gm_split *split)
         }
     }
     recipe->evaluate_every = rows > 0 ? (uint32_t)train->eval_every : 0;
+}
+
+enum gm_status gm_compose_split(struct gm_composed *out, struct gm_error *err)
+{
+    struct gm_job *job = out->job;
+    struct gm_split split;
+    const bool apart = out->dataset.validation[0].desc.rank > 0;
+    const uint64_t samples = gm_dataset_sample_count(&out->dataset, job->train.seq);
+    if (job->train.batch_open && job->train.shards == 1 && samples > 0 &&
+        samples <= job->train.batch)
+        batch_shrink(job, samples, apart || job->data.packing);
+    if (gm_split_make(samples, apart ? 0 : job->data.validation, job->train.batch, &split, err) !=
+        GM_OK)
+        return fewness_explain(out, err);
+    if (apart)
+        GM_TRY(files_split(out, &split, err));
+    gm_job_complete(job, split.train_count);
+    slices_fill(out, &split);
+    return GM_OK;
 }

@@ -15,10 +15,13 @@ enum gm_status gm_compose_files_open(const struct gm_job *job, struct gm_model_f
                                      struct gm_error *err) GM_MUST_USE;
 /* Fills the dataset, unless it is shared with an outline. */
 enum gm_status gm_compose_data_import(struct gm_composed *out, struct gm_error *err) GM_MUST_USE;
-/* Also completes the job's numbers that depend on the count of samples. */
-enum gm_status gm_compose_split(struct gm_composed *out, struct gm_split *split,
-                                struct gm_error *err) GM_MUST_USE;
-/* Fills the recipe's slices. */
-void gm_compose_slices(struct gm_composed *out, const struct gm_split *split);
+/* Reads text as the job says, and notes its facts. `ends` and `sizes` are those of gm_text_rules.
+ */
+enum gm_status gm_compose_text_import(struct gm_composed *out, const char *path, bool validation,
+                                      struct gm_buf *ends, struct gm_buf *sizes,
+                                      struct gm_dataset *dataset, struct gm_error *err) GM_MUST_USE;
+/* Completes the job's numbers that depend on the count of samples, and fills the recipe's slices.
+ */
+enum gm_status gm_compose_split(struct gm_composed *out, struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -1,6 +1,7 @@
 #include "train/compose/compose_words.h"
 
 #include <inttypes.h>
+#include <math.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -10,7 +11,7 @@
 #include "model/adapter.h"
 #include "train/compose/compose_prompts.h"
 
-enum { LINE_SIZE = 1024, ROUND = 64 };
+enum { LINE_SIZE = 1024 };
 
 struct telling {
     void (*say)(void *ctx, const char *line);
@@ -66,37 +67,72 @@ static void validation_warn(const struct gm_composed *composed, const struct tel
             "the rest; if the data is sorted, draw them from all of it with \"validation\": "
             "{\"share\": %g, \"shuffle\": true} in \"data\"",
             composed->text.unlike_tail, composed->job->data.validation);
-    if (composed->job->data.held_out == GM_HELD_OUT_FILES &&
-        gm_hash_equal(&train[0].root, &held[0].root) &&
-        gm_hash_equal(&train[1].root, &held[1].root))
+    if (composed->batches.validation_is_copy ||
+        (composed->job->data.held_out == GM_HELD_OUT_FILES &&
+         gm_hash_equal(&train[0].root, &held[0].root) &&
+         gm_hash_equal(&train[1].root, &held[1].root)))
         say(to, GM_WARNING "the validation data is a copy of the training data");
 }
 
 static void evaluation_tell(const struct gm_composed *composed, const struct telling *to)
 {
     const struct gm_job_train *train = &composed->job->train;
-    const struct gm_slice *held = &composed->recipe.evaluate[0];
-    const uint64_t batch = train->batch / train->shards;
-    if (composed->recipe.evaluate_every > 0 && held->count < held->samples_total &&
-        composed->job->data.kind != GM_DATA_PRIVATE)
+    const struct gm_sample_counts counts = gm_composed_sample_counts(composed);
+    const uint64_t batch = (train->batch - 1) / train->shards + 1;
+    if (counts.evaluated < counts.validation && composed->job->data.kind != GM_DATA_PRIVATE)
         say(to,
             "every evaluation reads the same %" PRIu64 " of the %" PRIu64 " validation %s; "
             "\"eval_batches\": %" PRIu64 " in \"train\" reads all",
-            held->count, held->samples_total, unit_of(composed->job),
-            (held->samples_total + batch - 1) / batch);
+            counts.evaluated, counts.validation, unit_of(composed->job),
+            (counts.validation + batch - 1) / batch);
 }
 
 static void rope_warn(const struct gm_composed *composed, const struct telling *to)
 {
     const struct gm_model *model = composed->model;
     const uint32_t most = (model->base != NULL ? model->base : model)->kept_positions;
-    if (composed->job->train.seq > most && composed->text.longest > 0)
+    const uint64_t longest = composed->job->data.batched ? composed->batches.training.shape.longest
+                                                         : composed->job->train.seq;
+    if (longest > most && composed->text.longest > 0)
         say(to,
             GM_WARNING
             "with \"seq\" above %u, LongRoPE takes its long factors for all samples, "
             "but inference takes the short ones up to that length; the longest sample has %" PRIu64
             " tokens",
             most, composed->text.longest);
+}
+
+static double real_batch(const struct gm_composed *composed)
+{
+    return (double)composed->text.packed / composed->batches.training.steps;
+}
+
+static void batch_warn(const struct gm_composed *composed, const struct telling *to)
+{
+    const struct gm_job_train *train = &composed->job->train;
+    char remedy[LINE_SIZE] = "";
+    if (!composed->job->data.batched || real_batch(composed) <= 1.1 * (double)train->batch)
+        return;
+    if (composed->batches.seq_for_batch > 0)
+        gm_text_append(remedy, sizeof remedy,
+                       "; \"seq\": %u in \"train\" restores the batch by truncating",
+                       composed->batches.seq_for_batch);
+    if (train->shards > 1)
+        gm_text_append(remedy, sizeof remedy, "; fewer %s make the steps smaller",
+                       train->shards == train->diloco.outer.replicas ? "replicas" : "shards");
+    say(to,
+        GM_WARNING "the longest sample forces larger steps, which hold %.1f samples on average "
+                   "instead of %" PRIu64 "%s",
+        real_batch(composed), train->batch, remedy);
+}
+
+static void gain_warn(const struct gm_composed *composed, const struct telling *to)
+{
+    if (composed->version_2_gain >= 1.5)
+        say(to,
+            GM_WARNING "this job computes about %.1f times as much as it would with \"version\": "
+                       "2, which packs the samples of each step",
+            composed->version_2_gain);
 }
 
 void gm_composed_warn(const struct gm_composed *composed, void (*tell)(void *ctx, const char *line),
@@ -107,6 +143,8 @@ void gm_composed_warn(const struct gm_composed *composed, void (*tell)(void *ctx
     lengths_warn(&composed->text, composed->job->train.seq, &to);
     validation_warn(composed, &to);
     rope_warn(composed, &to);
+    batch_warn(composed, &to);
+    gain_warn(composed, &to);
     if (composed->job->data.join == GM_JOIN_ALL)
         say(&to,
             GM_WARNING "with \"join\": \"all\", samples attend to each other and are cut "
@@ -133,18 +171,34 @@ static void prompts_tell(const struct gm_composed *composed, const struct tellin
             prompts->positions, prompts->positions - prompts->longest);
 }
 
+static void batches_tell(const struct gm_composed *composed, const struct telling *to)
+{
+    const struct gm_batching *plan = &composed->batches.training;
+    const struct gm_packed_shape *shape = &plan->shape;
+    say(to, "samples: %" PRIu64 " of up to %u tokens, and %u more for validation",
+        composed->text.packed, shape->longest, composed->batches.validation_count);
+    say(to,
+        "packing: a step has %.1f samples in %u shard%s of %u row%s of %u tokens, with %.1f %% "
+        "padding",
+        real_batch(composed), plan->shards, gm_text_s(plan->shards), shape->rows,
+        gm_text_s(shape->rows), shape->length, 100 * (1 - gm_composed_real_share(composed)));
+}
+
 static void text_tell(const struct gm_composed *composed, const struct telling *to)
 {
     const struct gm_text_facts *text = &composed->text;
     const uint64_t seq = composed->job->train.seq;
     const uint64_t samples = composed->dataset.fields[0].desc.dims[0];
     const uint64_t trained = composed->recipe.train[0].samples_total;
-    const uint64_t enough = (text->longest + ROUND - 1) / ROUND * ROUND;
     say(to,
         "text: %" PRIu64 " document%s in %" PRIu64 " file%s, %" PRIu64 " tokens, %" PRIu64
         " of them in the loss",
         text->documents, gm_text_s(text->documents), text->files, gm_text_s(text->files),
         text->tokens, text->targets);
+    if (composed->job->data.batched) {
+        batches_tell(composed, to);
+        return;
+    }
     if (composed->job->data.packing) {
         say(to,
             "packing: %" PRIu64 " samples in %" PRIu64 " row%s of %" PRIu64
@@ -160,15 +214,6 @@ static void text_tell(const struct gm_composed *composed, const struct telling *
     else
         say(to, "samples: %" PRIu64 " of %" PRIu64 " tokens, %" PRIu64 " held out for validation",
             samples, seq, samples - trained);
-    if (text->longest > 0 && 2 * enough <= seq)
-        say(to,
-            "no document is longer than %" PRIu64 " tokens: \"seq\": %" PRIu64
-            " in \"train\" gives the same and is %.1f times as fast",
-            text->longest, enough, (double)seq / (double)enough);
-    const uint64_t all = samples + composed->dataset.validation[0].desc.dims[0];
-    if (composed->job->objective != GM_OBJECTIVE_DPO && 2 * text->tokens < all * seq)
-        say(to, "more than half of the tokens are padding: \"packing\": true in \"data\" puts "
-                "several samples into each row");
 }
 
 static void adapter_tell(const struct gm_composed *composed, const struct telling *to)
@@ -279,11 +324,13 @@ void gm_composed_tell(const struct gm_composed *composed, void (*tell)(void *ctx
         adapter_tell(composed, &to);
     if (base != NULL && gm_model_is_quantized(base))
         quant_tell(composed, &to);
+    const uint64_t batch =
+        composed->job->data.batched ? (uint64_t)llround(real_batch(composed)) : train->batch;
     say(&to, "training: %" PRIu64 " step%s of %" PRIu64 " %s%s, %s, learning rate %g, %s",
-        train->steps, gm_text_s(train->steps), train->batch,
+        train->steps, gm_text_s(train->steps), batch,
         composed->prompts != NULL     ? "answer"
         : composed->job->data.packing ? "row"
                                       : "sample",
-        gm_text_s(train->batch), update->optimizer.kind == GM_OPTIMIZER_ADAMW ? "adamw" : "sgd",
+        gm_text_s(batch), update->optimizer.kind == GM_OPTIMIZER_ADAMW ? "adamw" : "sgd",
         update->optimizer.lr, schedules[update->schedule.kind]);
 }

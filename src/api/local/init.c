@@ -1,0 +1,272 @@
+/* gradmill_init: writes a job file that suits the data and the devices. */
+#include <errno.h>
+#include <math.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include "api/gpu_choice.h"
+#include "api/local/dry_run.h"
+#include "api/local/init_draft.h"
+#include "api/local/options.h"
+#include "api/local/train_devices.h"
+#include "api/market/buyer.h"
+#include "api/market/quote.h"
+#include "base/file.h"
+#include "base/mem.h"
+#include "base/scratch.h"
+#include "client/terms.h"
+#include "hw/rate.h"
+#include "rules/fit.h"
+#include "train/compose/compose_words.h"
+
+/* The share of a large matmul's rate that a whole step reaches, as measured on a CPU. */
+static const double MATMUL_SHARE = 0.75;
+
+struct init {
+    struct gm_call *call;
+    const gradmill_broker *broker; /* NULL: the job is for this machine */
+    const char *base, *data;
+    struct gm_draft draft;
+    json_t *result;
+};
+
+/* ---- for this machine ---- */
+
+static enum gm_status device_holds(const void *device, const struct gm_composed *composed,
+                                   enum gm_draft_fit *out, struct gm_error *err)
+{
+    struct gm_local_memory memory;
+    GM_TRY(gm_local_memory(composed, device, &memory, err));
+    *out = memory.host_bytes > 0 ? GM_DRAFT_OFFLOADS : GM_DRAFT_FITS;
+    *out = memory.fits ? *out : GM_DRAFT_TOO_LARGE;
+    return GM_OK;
+}
+
+static enum gm_status device_suit(struct gm_draft *draft, const struct gm_devices *devices,
+                                  enum gm_draft_fit *fit, struct gm_error *err)
+{
+    const struct gm_device *device = devices->devices[0];
+    const bool has_int8 =
+        device->int8 == GM_INT8_MMA || (device->int8 == GM_INT8_DOTS && devices->infos[0].discrete);
+    const struct gm_draft_target target = {.name = devices->infos[0].name,
+                                           .native = device->native,
+                                           .int8_gains =
+                                               has_int8 && !gm_profile_is_tensor(device->native),
+                                           .holds = device_holds,
+                                           .ctx = device};
+    return gm_draft_suit(draft, &target, fit, err);
+}
+
+static enum gm_status gpu_trial(void *draft, struct gm_devices *one, struct gm_error *err)
+{
+    enum gm_draft_fit fit;
+    GM_TRY(device_suit(draft, one, &fit, err));
+    return fit == GM_DRAFT_TOO_LARGE
+               ? gm_error_set(err, GM_LIMIT, "the job does not fit its memory")
+               : GM_OK;
+}
+
+/* The device is the one that `train` takes with the same options. */
+static enum gm_status device_choose(struct init *init, struct gm_devices *devices,
+                                    struct gm_error *err)
+{
+    const struct gm_args *args = &init->call->args;
+    const struct gm_device_notes notes = gm_call_device_notices(init->call);
+    enum gm_draft_fit fit;
+    if (gm_gpu_choice_is_open(args))
+        GM_TRY(gm_gpu_choose(args, notes, gpu_trial, &init->draft, devices, err));
+    if (devices->count > 0)
+        return GM_OK;
+    GM_TRY(gm_devices_for_training(args, notes, GM_PROFILE_EXACT, devices, err));
+    return device_suit(&init->draft, devices, &fit, err);
+}
+
+static enum gm_status seconds_estimate(const struct gm_composed *composed,
+                                       const struct gm_placed *placed, double *out,
+                                       struct gm_error *err)
+{
+    const struct gm_recipe *recipe = &composed->recipe;
+    const double step_flops = (double)(placed->memory.step_flops + placed->memory.recompute_flops);
+    uint64_t rate;
+    GM_TRY(gm_hw_rate_measure(placed->device, recipe->profile, &rate, err));
+    double flops = step_flops * (double)composed->job->train.steps;
+    if (recipe->evaluate_every > 0)
+        flops += (double)gm_program_operations(composed->programs.evaluate) *
+                 (1 + ceil((double)recipe->step_count / recipe->evaluate_every));
+    *out = flops / (MATMUL_SHARE * (double)rate);
+    return GM_OK;
+}
+
+static enum gm_status machine_plan(struct init *init, struct gm_train_devices *devices,
+                                   struct gm_error *err)
+{
+    const struct gm_composed *composed = &init->draft.composed;
+    const struct gm_placed *placed = &devices->placement.devices[0];
+    json_t *report = NULL;
+    double seconds;
+    GM_TRY(device_choose(init, &devices->opened, err));
+    GM_TRY(gm_train_devices_place(devices, init->call, composed, err));
+    const enum gm_status status =
+        gm_dry_run_report(init->call, init->draft.path, composed, placed, &report, err);
+    init->result = json_pack("{s:o*}", "dry_run", report);
+    GM_TRY(status);
+    GM_TRY(seconds_estimate(composed, placed, &seconds, err));
+    (void)json_object_set_new(init->result, "seconds", json_real(seconds));
+    return GM_OK;
+}
+
+/* ---- for a broker ---- */
+
+/* The devices that compute a profile without emulation. */
+struct supply {
+    double flops_per_s;    /* of all, in f32 */
+    uint64_t memory_bytes; /* of the largest */
+};
+
+static void supply_add(struct supply *supply, const uint8_t *row)
+{
+    supply->flops_per_s += 1 + (double)gm_load_u64(row + sizeof(uint64_t) * GM_SUPPLY_FLOPS_PER_S);
+    supply->memory_bytes = gm_u64_max(supply->memory_bytes,
+                                      gm_load_u64(row + sizeof(uint64_t) * GM_SUPPLY_MEMORY_BYTES));
+}
+
+static enum gm_status supply_ask(struct gm_market *market, struct supply by_profile[GM_PROFILE_END],
+                                 struct gm_error *err)
+{
+    struct gm_reply reply;
+    GM_TRY(gm_market_ask(market, &(struct gm_message){.type = GM_MESSAGE_SUPPLY_ASK},
+                         GM_MESSAGE_SUPPLY, &reply, err));
+    const struct gm_bytes rows = reply.message.supply.rows;
+    for (size_t at = 0; at + GM_SUPPLY_ROW_BYTES <= rows.size_bytes; at += GM_SUPPLY_ROW_BYTES) {
+        const uint64_t profiles =
+            gm_load_u64(rows.data + at + sizeof(uint64_t) * GM_SUPPLY_PROFILES);
+        const uint64_t native = (profiles >> GM_SUPPLY_NATIVE_SHIFT) - 1;
+        supply_add(&by_profile[GM_PROFILE_EXACT], rows.data + at);
+        if (native == GM_PROFILE_TENSOR24 || native == GM_PROFILE_TENSOR25)
+            supply_add(&by_profile[native], rows.data + at);
+    }
+    gm_reply_fini(&reply);
+    if (by_profile[GM_PROFILE_EXACT].memory_bytes == 0)
+        return gm_error_set(err, GM_UNAVAILABLE,
+                            "no device is connected to the broker, so there is none to choose for");
+    return GM_OK;
+}
+
+static enum gm_status supply_holds(const void *ctx, const struct gm_composed *composed,
+                                   enum gm_draft_fit *out, struct gm_error *err)
+{
+    const struct supply *supply = ctx;
+    struct gm_job_sizes sizes;
+    GM_TRY(gm_job_sizes_make(&composed->recipe, &composed->programs, &sizes, err));
+    GM_TRY(gm_job_sizes_lower(&composed->recipe, &composed->programs, &sizes, err));
+    *out = gm_fit_device_bytes(&sizes) <= supply->memory_bytes ? GM_DRAFT_FITS : GM_DRAFT_TOO_LARGE;
+    return GM_OK;
+}
+
+static enum gm_status broker_plan(struct gm_buyer *buyer, struct gm_error *err)
+{
+    enum { TENSOR_CORE_GAIN = 4 }; /* over f32, at least */
+    struct init *init = buyer->ctx;
+    struct gm_market *market = &buyer->market;
+    struct supply of[GM_PROFILE_END] = {{0}};
+    const struct gm_market_budget budget = {0};
+    struct gm_market_quote quoted;
+    enum gm_draft_fit fit;
+    GM_TRY(supply_ask(market, of, err));
+    const double all = of[GM_PROFILE_EXACT].flops_per_s;
+    const enum gm_profile most =
+        of[GM_PROFILE_TENSOR25].flops_per_s > of[GM_PROFILE_TENSOR24].flops_per_s
+            ? GM_PROFILE_TENSOR25
+            : GM_PROFILE_TENSOR24;
+    const enum gm_profile native =
+        TENSOR_CORE_GAIN * of[most].flops_per_s > all ? most : GM_PROFILE_EXACT;
+    /* int8 is native on all cards, which matters where they are of several kinds. */
+    const struct gm_draft_target target = {.name = "the broker's devices",
+                                           .remote = true,
+                                           .native = native,
+                                           .int8_gains = of[most].flops_per_s > 0 &&
+                                                         1.5 * of[most].flops_per_s < all,
+                                           .holds = supply_holds,
+                                           .ctx = &of[native]};
+    GM_TRY(gm_draft_suit(&init->draft, &target, &fit, err));
+    gm_composed_tell(&init->draft.composed, market->tell, market->tell_ctx);
+    GM_TRY(gm_market_quote_composed(market, &init->draft.composed, 0, &budget, &quoted, err));
+    json_t *quote = gm_market_quote_json(&quoted, &budget, gm_market_currency(market));
+    init->result =
+        json_pack("{s:O, s:o}", "seconds", json_object_get(quote, "seconds"), "quote", quote);
+    return GM_OK;
+}
+
+/* ---- the call ---- */
+
+static enum gm_status file_create(const char *path, const char *text, struct gm_error *err)
+{
+    FILE *file = fopen(path, "wxe");
+    if (file == NULL)
+        return gm_error_errno(err, errno, path, "cannot create");
+    const bool written = fprintf(file, "%s\n", text) > 0;
+    if (fclose(file) == 0 && written)
+        return GM_OK;
+    const enum gm_status status = gm_error_errno(err, errno, path, "cannot write");
+    (void)unlink(path);
+    return status;
+}
+
+static enum gm_status job_write(struct init *init, struct gm_error *err)
+{
+    struct gm_draft *draft = &init->draft;
+    const struct gm_job_source given = gm_args_job(&init->call->args, draft->path);
+    GM_TRY(gm_draft_begin(draft, init->base, init->data, &given, err));
+    if (init->broker != NULL) {
+        struct gm_buyer buyer = {.call = init->call, .ctx = init};
+        GM_TRY(gm_buyer_serve(&buyer, gm_buyer_settings(init->broker), broker_plan, err));
+    } else {
+        struct gm_train_devices devices = {0};
+        const enum gm_status status = machine_plan(init, &devices, err);
+        gm_devices_close(&devices.opened);
+        GM_TRY(status);
+    }
+    if (json_object_update_new(init->result,
+                               json_pack("{s:s, s:o, s:O, s:O}", "event", "init", "path",
+                                         gm_json_text(draft->path, strlen(draft->path)), "job",
+                                         draft->job, "choices", draft->choices)) != 0)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    GM_TRY(file_create(draft->path, draft->text, err));
+    return gm_call_result(init->call, json_incref(init->result), err);
+}
+
+static enum gm_status init_run(struct gm_call *call, void *ctx, struct gm_error *err)
+{
+    struct init *init = ctx;
+    struct gm_draft *draft = &init->draft;
+    struct stat info;
+    char *scratch;
+    if (init->base == NULL || init->data == NULL)
+        return gm_error_set(err, GM_USAGE, "init needs a base model and data");
+    init->call = call;
+    draft->path = gm_args_value(&call->args, "--out");
+    if (lstat(draft->path, &info) == 0)
+        return gm_error_set(err, GM_EXISTS, "%s exists already; --out names another file",
+                            draft->path);
+    GM_TRY(gm_scratch_make(&scratch, err));
+    enum gm_status status = gm_blob_store_open(scratch, 0, &draft->store, err);
+    if (status == GM_OK) {
+        gm_blob_store_cancel_on(draft->store, call->cancelled);
+        status = job_write(init, err);
+        gm_draft_fini(draft);
+        gm_blob_store_close(draft->store);
+    }
+    json_decref(init->result);
+    gm_scratch_remove(scratch);
+    return status;
+}
+
+const struct gm_option gm_init_options[] = {GM_INIT_OPTIONS, {NULL, NULL, NULL, NULL}};
+
+gradmill_status gradmill_init(gradmill_context *context, gradmill_broker *broker, const char *base,
+                              const char *data, gradmill_options options)
+{
+    struct init init = {.broker = broker, .base = base, .data = data};
+    return gm_call_run(context, "init", gm_init_options, options, init_run, &init);
+}

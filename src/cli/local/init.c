@@ -1,0 +1,111 @@
+/* gradmill init: a job file for a model and a dataset. */
+#include <math.h>
+#include <string.h>
+
+#include "api/local/options.h"
+#include "base/plain_text.h"
+#include "base/text.h"
+#include "cli/buyer/broker_call.h"
+#include "cli/fields.h"
+#include "cli/local/dry_run.h"
+#include "cli/local/pull.h"
+#include "cli/local/stoppable.h"
+#include "cli/progress.h"
+#include "cli/verb.h"
+
+static bool line_show(struct gm_cli_call *call, const gradmill_record *event)
+{
+    const char *line = gradmill_record_text(event, "line");
+    const bool warns = strcmp(gradmill_record_text(event, "level"), "warning") == 0;
+    if (line[0] != '\0' && (warns || !gm_args_has(call->args, "--json")))
+        gm_screen_say(stderr, 0, "%s", line);
+    return line[0] != '\0';
+}
+
+static void result_print(const gradmill_record *result)
+{
+    const json_t *dry_run = json_object_get(result->object, "dry_run");
+    const char *field;
+    json_t *reason;
+    char time[GM_TEXT_SIZE_CHARS];
+    if (dry_run != NULL) {
+        gm_dry_run_print(dry_run, false);
+        (void)printf(
+            "time         roughly %s\n",
+            gm_text_from_seconds(time, fmax(1, gradmill_record_number(result, "seconds"))));
+    }
+    (void)printf("%s\n", gradmill_record_text(result, "quote.text"));
+    json_object_foreach(json_object_get(result->object, "choices"), field, reason)
+    {
+        gm_plain_print(stdout, "%-12s %s\n", field, json_string_value(reason));
+    }
+    gm_plain_print(stdout, "job file     %s, for gradmill %s\n",
+                   gradmill_record_text(result, "path"), dry_run != NULL ? "train" : "submit");
+}
+
+static enum gm_status job_try(struct gm_cli_call *call, gradmill_broker *broker)
+{
+    struct gm_stop stop;
+    GM_TRY(gm_cli_stop_start(call, &stop));
+    const gradmill_status status = gradmill_init(call->context, broker, call->args->operands[0],
+                                                 call->args->operands[1], call->options);
+    gm_stop_end(&stop);
+    return gm_cli_status(call, status);
+}
+
+static enum gm_status job_write(struct gm_cli_call *call, gradmill_broker *broker)
+{
+    enum gm_status status = job_try(call, broker);
+    if (status != GM_OK && gm_field_is_true(gradmill_context_result(call->context), "not_pulled")) {
+        GM_TRY(gm_cli_base_pull(call->args, call->err));
+        status = job_try(call, broker);
+    }
+    GM_TRY(status);
+    const gradmill_record *result = gradmill_context_result(call->context);
+    if (gm_args_has(call->args, "--json"))
+        gm_record_print(result);
+    else
+        result_print(result);
+    return GM_OK;
+}
+
+static enum gm_status machine_work(struct gm_cli_call *call)
+{
+    return job_write(call, NULL);
+}
+
+static enum gm_status broker_work(struct gm_broker_call *buyer)
+{
+    return job_write(&buyer->call, buyer->broker);
+}
+
+static enum gm_status init_run(const struct gm_args *args, struct gm_error *err)
+{
+    if (gm_args_has(args, "--for-broker") || gm_args_given(args, "--broker") != NULL)
+        return gm_broker_call_run(args, gm_init_options, broker_work, err);
+    struct gm_cli_call call = {.args = args, .show = line_show};
+    return gm_cli_call_run(&call, gm_init_options, machine_work, err);
+}
+
+static const struct gm_option init_options[] = {
+    GM_INIT_OPTIONS,
+    {"--for-broker", NULL, "choose for the broker's devices, and print its quote", NULL},
+    {"--json", NULL, "print a JSON object", NULL},
+    GM_MARKET_OPTIONS,
+    {NULL, NULL, NULL, NULL},
+};
+
+const struct gm_verb gm_verb_init = {
+    .text = {.name = "init",
+             .usage = "BASE DATA [options]",
+             .summary = "write a job file that fine-tunes a model on your data",
+             .details =
+                 "BASE is a model's folder, or its name on the Hugging Face Hub, from where it is "
+                 "pulled if need be. DATA is a file or a quoted glob. The objective follows from "
+                 "the records, and the precision and quantization from the device that train would "
+                 "take. Each choice is explained and stands in the file. No file is overwritten.",
+             .options = init_options,
+             .operands_min = 2,
+             .operands_max = 2},
+    .run = init_run,
+};

@@ -1,0 +1,55 @@
+/* Divides samples of uneven length among steps of one fixed shape, with little padding.
+
+   Each epoch deals the samples out at random, as a data loader does. Samples then trade places with
+   random others until no row is too long, so steps are not sorted by length. The result enters a
+   job's hash: it uses integers alone, and any change to it needs a new version of the job file. */
+#ifndef GM_DATA_BATCHING_H
+#define GM_DATA_BATCHING_H
+
+#include "core/packed/packed.h"
+#include "data/dataset.h"
+
+/* The operations of a task. */
+struct gm_batching_costs {
+    uint64_t token;     /* for each token, without attention and the head */
+    uint64_t attention; /* for each token, times the length of its row */
+    uint64_t head;      /* for each position that the head runs on */
+};
+
+struct gm_batching_request {
+    const struct gm_sample_size *sizes;
+    uint32_t count; /* at least 1 */
+    bool pairs;
+    uint32_t batch;              /* samples in a step */
+    uint32_t shards, shards_max; /* a step has a multiple of the first, up to the second */
+    uint64_t seed;
+    struct gm_batching_costs costs;
+};
+
+struct gm_batching {
+    uint32_t steps; /* of an epoch */
+    uint32_t shards;
+    struct gm_packed_shape shape;
+};
+
+/* Chooses the steps, shards and rows. */
+enum gm_status gm_batching_choose(const struct gm_batching_request *request,
+                                  struct gm_batching *out, struct gm_error *err) GM_MUST_USE;
+
+/* Places the samples of so many epochs, and completes the shape. `rows` gets `count` numbers for
+   each epoch: the row of each sample, counted through the epoch's tasks. */
+enum gm_status gm_batching_place(const struct gm_batching_request *request, uint32_t epochs,
+                                 struct gm_batching *batching, uint32_t *rows,
+                                 struct gm_error *err) GM_MUST_USE;
+
+/* The operations of an epoch. */
+double gm_batching_flops(const struct gm_batching *batching, const struct gm_batching_costs *costs);
+
+/* What is left of a sample whose sequences are cut at `seq`. It may have no targets. */
+struct gm_sample_size gm_sample_size_cut(struct gm_sample_size size, uint32_t seq);
+/* The least limit that cuts no sample which fits a step of twice the usual size. */
+uint32_t gm_batching_seq_whole(const struct gm_batching_request *request);
+/* A limit, as high as can be found, at which no sample forces larger steps; 0 if there is none. */
+uint32_t gm_batching_seq_for_batch(const struct gm_batching_request *request);
+
+#endif

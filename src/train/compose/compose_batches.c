@@ -1,0 +1,346 @@
+#include "train/compose/compose_batches.h"
+
+#include "base/mem.h"
+#include "data/batch_tasks.h"
+#include "data/held_out.h"
+#include "job/diloco.h"
+#include "kernels/num/feistel.h"
+#include "model/job/job_base.h"
+#include "train/compose/compose_data.h"
+
+enum {
+    /* Every epoch is stored, as each has other steps. A job that exceeds both of these limits
+       repeats the stored epochs. */
+    STORED_EPOCHS = 16,
+    STORED_TOKENS = 1 << 24,
+    ESTIMATE_SAMPLES = 4096,
+};
+
+static enum gm_status no_memory(struct gm_error *err)
+{
+    return gm_error_set(err, GM_NO_MEMORY, "not enough memory to pack the samples");
+}
+
+static uint32_t sides_of(const struct gm_job *job)
+{
+    return job->objective == GM_OBJECTIVE_DPO ? 2 : 1;
+}
+
+/* ---- what the job asks for ---- */
+
+/* They are read off three small programs, so that no family has to describe its own. The precision
+   is left out, so that it does not change which samples share a step. */
+static enum gm_status costs_measure(const struct gm_composed *composed,
+                                    struct gm_batching_costs *out, struct gm_error *err)
+{
+    enum { LENGTH = 128, TOKENS = 4 * LENGTH, HEAD = GM_PACKED_BLOCK };
+    const struct gm_dpo dpo = {composed->job->beta, gm_job_has_reference_copy(composed->job),
+                               false};
+    const uint32_t pairs = sides_of(composed->job) - 1;
+    const struct gm_packed_shape shapes[] = {{4, LENGTH, HEAD, pairs, 1},
+                                             {2, 2 * LENGTH, HEAD, pairs, 1},
+                                             {4, LENGTH, 2 * HEAD, pairs, 1}};
+    uint64_t flops[3];
+    for (int i = 0; i < 3; i++) {
+        struct gm_program *program;
+        GM_TRY(gm_train_packed_program(composed->model, pairs > 0 ? &dpo : NULL,
+                                       GM_LOSS_WITH_GRADIENTS, &shapes[i], &program, err));
+        flops[i] = gm_program_operations(program);
+        gm_program_free(program);
+    }
+    const uint64_t attention = flops[1] - gm_u64_min(flops[0], flops[1]);
+    const uint64_t head = flops[2] - flops[0];
+    *out = (struct gm_batching_costs){.token = (flops[0] - attention - 2 * head) / TOKENS,
+                                      .attention = attention / TOKENS / LENGTH,
+                                      .head = head / HEAD};
+    return GM_OK;
+}
+
+static struct gm_batching_request request_of(const struct gm_job *job,
+                                             const struct gm_sample_size *sizes, uint64_t count)
+{
+    const struct gm_job_train *train = &job->train;
+    return (struct gm_batching_request){.sizes = sizes,
+                                        .count = (uint32_t)gm_u64_min(count, UINT32_MAX),
+                                        .pairs = sides_of(job) == 2,
+                                        .batch = (uint32_t)train->batch,
+                                        .shards = (uint32_t)train->shards,
+                                        .shards_max = train->shards_open ? GM_DILOCO_SHARDS_MAX
+                                                                         : (uint32_t)train->shards,
+                                        .seed = train->seed};
+}
+
+/* `sizes` is that of gm_text_rules. */
+static uint64_t seq_choose(const struct gm_composed *composed, const struct gm_buf *sizes)
+{
+    const struct gm_job *job = composed->job;
+    const struct gm_batching_request request = request_of(
+        job, (const void *)sizes->data, sizes->size_bytes / sizeof(struct gm_sample_size));
+    if (!job->train.seq_open)
+        return job->train.seq;
+    /* For pairs, the limit counts the last target too. */
+    return gm_job_batched_seq(composed->model,
+                              (uint64_t)gm_batching_seq_whole(&request) + request.pairs);
+}
+
+/* ---- samples ---- */
+
+struct source {
+    struct gm_samples samples;
+    uint32_t count;
+    uint32_t *numbers;            /* of the samples; those that are held out come last */
+    struct gm_sample_size *sizes; /* room for as many */
+};
+
+static void source_fini(struct source *source)
+{
+    gm_dataset_fini(&source->samples.data);
+    gm_buf_fini(&source->samples.ends);
+    gm_mem_free(source->numbers);
+    gm_mem_free(source->sizes);
+}
+
+/* The default of "seq" follows from the records, so long ones are read a second time. */
+static enum gm_status training_read(struct gm_composed *out, const char *pattern,
+                                    struct gm_samples *samples, struct gm_error *err)
+{
+    struct gm_buf sizes;
+    gm_buf_init(&sizes, SIZE_MAX);
+    const enum gm_status status =
+        gm_compose_text_import(out, pattern, false, &samples->ends, &sizes, &samples->data, err);
+    const uint64_t seq = seq_choose(out, &sizes);
+    gm_buf_fini(&sizes);
+    /* GM_INVALID may say that every prompt was too long. */
+    if (seq == out->job->train.seq || (status != GM_OK && status != GM_INVALID))
+        return status;
+    out->job->train.seq = seq;
+    gm_dataset_fini(&samples->data);
+    samples->ends.size_bytes = 0;
+    return gm_compose_text_import(out, pattern, false, &samples->ends, NULL, &samples->data, err);
+}
+
+static enum gm_status source_read(struct gm_composed *out, const char *pattern, bool validation,
+                                  struct source *source, struct gm_error *err)
+{
+    struct gm_samples *samples = &source->samples;
+    gm_buf_init(&samples->ends, SIZE_MAX);
+    GM_TRY(validation ? gm_compose_text_import(out, pattern, true, &samples->ends, NULL,
+                                               &samples->data, err)
+                      : training_read(out, pattern, samples, err));
+    if (gm_samples_count(samples) > INT32_MAX)
+        return gm_error_set(err, GM_LIMIT, "at most 2^31 - 1 samples can be packed");
+    source->count = (uint32_t)gm_samples_count(samples) / sides_of(out->job);
+    source->numbers = gm_mem_new(source->count, sizeof *source->numbers);
+    source->sizes = gm_mem_new(source->count, sizeof *source->sizes);
+    if (source->numbers == NULL || source->sizes == NULL)
+        return no_memory(err);
+    for (uint32_t i = 0; i < source->count; i++)
+        source->numbers[i] = i;
+    return GM_OK;
+}
+
+/* The draw is that of version 1 with "shuffle". */
+static enum gm_status source_hold_out(struct source *source, uint32_t held_count, uint64_t seed,
+                                      struct gm_error *err)
+{
+    bool *held = gm_mem_new(source->count, sizeof *held);
+    if (held == NULL)
+        return no_memory(err);
+    gm_held_out_mark(held, source->count, held_count, seed);
+    uint32_t next[2] = {0, source->count - held_count};
+    for (uint32_t i = 0; i < source->count; i++)
+        source->numbers[next[held[i]]++] = i;
+    gm_mem_free(held);
+    return GM_OK;
+}
+
+/* ---- steps ---- */
+
+static enum gm_status steps_write(const struct gm_sample_choice *choice,
+                                  const struct gm_batching_request *request, uint64_t steps,
+                                  struct gm_batching *batching, struct gm_dataset *out,
+                                  struct gm_error *err)
+{
+    const uint32_t epochs = (uint32_t)((steps - 1) / batching->steps + 1);
+    uint32_t *rows = gm_mem_new((size_t)epochs * choice->count, sizeof *rows);
+    if (rows == NULL)
+        return no_memory(err);
+    enum gm_status status = gm_batching_place(request, epochs, batching, rows, err);
+    if (status == GM_OK)
+        status = gm_batch_tasks_write(choice, batching, rows, steps, out, err);
+    gm_mem_free(rows);
+    return status;
+}
+
+static enum gm_status training_pack(struct gm_composed *out, const struct source *source,
+                                    uint32_t count, const struct gm_batching_costs *costs,
+                                    struct gm_error *err)
+{
+    struct gm_job_batches *batches = &out->batches;
+    struct gm_batching *plan = &batches->training;
+    const struct gm_sample_choice choice = {&source->samples, sides_of(out->job), source->numbers,
+                                            count};
+    struct gm_batching_request request = request_of(out->job, source->sizes, count);
+    request.costs = *costs;
+    GM_TRY(gm_sample_choice_measure(&choice, source->sizes, err));
+    GM_TRY(gm_batching_choose(&request, plan, err));
+    batches->seq = out->job->train.seq;
+    batches->seq_for_batch = gm_batching_seq_for_batch(&request);
+    out->text.packed = count;
+    for (uint32_t i = 0; i < count; i++)
+        out->text.packed_tokens += source->sizes[i].tokens;
+    for (uint32_t i = 0; i < GM_SHOWN_SEQUENCES && i / choice.sides < count; i++) {
+        const uint32_t sequence =
+            choice.numbers[i / choice.sides] * choice.sides + i % choice.sides;
+        batches->shown[i].length =
+            gm_samples_place(&source->samples, sequence, &batches->shown[i].first);
+    }
+    const uint64_t room = gm_packed_x_words(&plan->shape) * plan->shards * plan->steps;
+    const uint64_t stored = gm_u64_max(STORED_EPOCHS, STORED_TOKENS / room) * plan->steps;
+    return steps_write(&choice, &request,
+                       gm_u64_min(gm_job_batched_steps(out->job, plan->steps), stored), plan,
+                       &out->dataset, err);
+}
+
+/* An evaluation is one task, with some of the last `held_count` samples of the source. */
+static enum gm_status evaluation_pack(struct gm_composed *out, const struct source *source,
+                                      uint32_t held_count, const struct gm_batching_costs *costs,
+                                      struct gm_dataset *validation, struct gm_error *err)
+{
+    const struct gm_job_train *train = &out->job->train;
+    struct gm_job_batches *batches = &out->batches;
+    const uint64_t batch = (train->batch - 1) / batches->training.shards + 1;
+    const uint32_t count = (uint32_t)gm_u64_min(held_count, batch * train->eval_batches);
+    const struct gm_feistel order = gm_feistel_begin(train->seed, 0, held_count);
+    uint32_t *numbers = gm_mem_new(count, sizeof *numbers);
+    if (numbers == NULL)
+        return no_memory(err);
+    for (uint32_t i = 0; i < count; i++)
+        numbers[i] = source->numbers[source->count - held_count + gm_feistel_at(&order, i)];
+    const struct gm_sample_choice choice = {&source->samples, sides_of(out->job), numbers, count};
+    struct gm_batching_request request = request_of(out->job, source->sizes, count);
+    request.batch = count;
+    request.shards = request.shards_max = 1;
+    request.costs = *costs;
+    batches->validation_count = held_count;
+    batches->evaluated_count = count;
+    enum gm_status status = gm_sample_choice_measure(&choice, source->sizes, err);
+    if (status == GM_OK)
+        status = gm_batching_choose(&request, &batches->evaluation, err);
+    if (status == GM_OK)
+        status = steps_write(&choice, &request, 1, &batches->evaluation, validation, err);
+    gm_mem_free(numbers);
+    return status;
+}
+
+static enum gm_status sources_pack(struct gm_composed *out, struct source *training,
+                                   const struct source *files, struct gm_dataset *validation,
+                                   struct gm_error *err)
+{
+    const struct gm_job *job = out->job;
+    const struct gm_dataset_field *own = training->samples.data.fields;
+    struct gm_batching_costs costs;
+    struct gm_split split;
+    if (gm_split_make(training->count, job->data.validation, 1, &split, NULL) != GM_OK)
+        return gm_json_fail(job->doc, "data.validation", GM_INVALID, err,
+                            "holds out the only sample; add data, or set this to 0");
+    const uint32_t held_count = (uint32_t)split.validation_count;
+    if (job->data.held_out == GM_HELD_OUT_SHUFFLED)
+        GM_TRY(source_hold_out(training, held_count, job->train.seed, err));
+    GM_TRY(costs_measure(out, &costs, err));
+    GM_TRY(training_pack(out, training, (uint32_t)split.train_count, &costs, err));
+    out->batches.validation_is_copy =
+        gm_hash_equal(&own[0].root, &files->samples.data.fields[0].root) &&
+        gm_hash_equal(&own[1].root, &files->samples.data.fields[1].root);
+    if (files->count > 0)
+        return evaluation_pack(out, files, files->count, &costs, validation, err);
+    return held_count > 0 ? evaluation_pack(out, training, held_count, &costs, validation, err)
+                          : GM_OK;
+}
+
+enum gm_status gm_compose_batches(struct gm_composed *out, const char *training_pattern,
+                                  const char *validation_pattern, struct gm_dataset *validation,
+                                  struct gm_error *err)
+{
+    struct source training = {0}, files = {0};
+    enum gm_status status = source_read(out, training_pattern, false, &training, err);
+    if (status == GM_OK && validation_pattern != NULL)
+        status = source_read(out, validation_pattern, true, &files, err);
+    if (status == GM_OK)
+        status = sources_pack(out, &training, &files, validation, err);
+    out->unpacked = training.samples.data;
+    training.samples.data = (struct gm_dataset){0};
+    source_fini(&training);
+    source_fini(&files);
+    return status;
+}
+
+void gm_compose_batches_apply(struct gm_composed *out)
+{
+    struct gm_job_train *train = &out->job->train;
+    struct gm_recipe *recipe = &out->recipe;
+    const bool evaluates = out->batches.evaluated_count > 0;
+    const struct gm_split split = {.train_count = out->dataset.fields[0].desc.dims[0],
+                                   .validation_count = evaluates};
+    train->seq = out->batches.seq;
+    train->shards = out->batches.training.shards;
+    train->steps = gm_job_batched_steps(out->job, out->batches.training.steps);
+    gm_job_complete(out->job, 0);
+    for (uint32_t field = 0; field < GM_RECIPE_DATA_FIELDS; field++) {
+        recipe->train[field] = gm_dataset_slice(&out->dataset, &split, 0, false, field, 0);
+        recipe->train[field].shuffle = false;
+        recipe->evaluate[field] = gm_dataset_slice(&out->dataset, &split, 0, evaluates, field, 0);
+    }
+    recipe->evaluate_every = evaluates ? (uint32_t)train->eval_every : 0;
+}
+
+/* ---- what version 1 loses ---- */
+
+/* Cuts the sizes at `seq`, and keeps the longest and evenly spaced others. Returns how many it
+   keeps; `all_count` gets how many they stand for. */
+static uint32_t sizes_thin(struct gm_buf *buffer, uint32_t seq, uint64_t *all_count)
+{
+    struct gm_sample_size *sizes = (void *)buffer->data, longest = {0};
+    const uint64_t count = buffer->size_bytes / sizeof *sizes,
+                   stride = count / ESTIMATE_SAMPLES + 1;
+    uint32_t kept = 0;
+    *all_count = 0;
+    for (uint64_t i = 0; i < count; i++) {
+        const struct gm_sample_size size = gm_sample_size_cut(sizes[i], seq);
+        if (size.targets == 0)
+            continue;
+        longest = size.tokens > longest.tokens ? size : longest;
+        if ((*all_count)++ % stride == 0)
+            sizes[kept++] = size;
+    }
+    if (stride > 1)
+        sizes[0] = longest;
+    return kept;
+}
+
+enum gm_status gm_compose_gain_estimate(struct gm_composed *out, struct gm_buf *sizes,
+                                        struct gm_error *err)
+{
+    const struct gm_job *job = out->job;
+    uint64_t all_count;
+    const uint32_t count = sizes_thin(sizes, (uint32_t)seq_choose(out, sizes), &all_count);
+    struct gm_batching_request request = request_of(job, (const void *)sizes->data, count);
+    struct gm_batching packed;
+    /* Texts that are joined have no padding. */
+    if (count == 0 || out->text.joined)
+        return GM_OK;
+    GM_TRY(costs_measure(out, &request.costs, err));
+    GM_TRY(gm_batching_choose(&request, &packed, err));
+    uint32_t *rows = gm_mem_new(count, sizeof *rows);
+    const enum gm_status status =
+        rows != NULL ? gm_batching_place(&request, 1, &packed, rows, err) : no_memory(err);
+    gm_mem_free(rows);
+    GM_TRY(status);
+    const struct gm_batching row = {
+        1, 1, {.rows = sides_of(job), .length = (uint32_t)job->train.seq}};
+    const double rows_per_sample = (double)out->dataset.fields[0].desc.dims[0] /
+                                   (double)(job->data.packing ? out->text.packed : all_count);
+    out->version_2_gain = rows_per_sample * count * gm_batching_flops(&row, &request.costs) /
+                          gm_batching_flops(&packed, &request.costs);
+    return GM_OK;
+}
