@@ -1,4 +1,5 @@
 /* A job, from its file to a broker: what it needs as blobs, then the recipe. */
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -243,6 +244,8 @@ const char *gm_market_broker_lacks(const struct gm_composed *composed, uint64_t 
         lacks = "soft-capped logits";
     if (has_operation(gradient, GM_OP_EXPERT_MATMUL) && (features & GM_FEATURE_EXPERTS) == 0)
         lacks = "mixtures of experts";
+    if (has_operation(gradient, GM_OP_ANSWER_ROWS) && (features & GM_FEATURE_FEEDS) == 0)
+        lacks = "version 2 of the job file";
     if (gm_diloco_is_outer(recipe) && (features & GM_FEATURE_DILOCO) == 0)
         lacks = "train.diloco";
     if (recipe->fed && (features & GM_FEATURE_FEEDS) == 0)
@@ -466,6 +469,7 @@ enum gm_status gm_market_submit(struct gm_market *market, const struct gm_job_so
                                 const struct gm_market_budget *budget, struct gm_market_sent *sent,
                                 struct gm_error *err)
 {
+    assert(sent != NULL);
     return gm_market_compose(market, source, false, job_send,
                              &(struct sending){market, budget, sent, NULL}, err);
 }

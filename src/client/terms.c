@@ -146,6 +146,26 @@ static enum gm_status supply_get(struct gm_market *market, const struct gm_estim
     return GM_OK;
 }
 
+/* A packed step can be divided into as many parts as still hold its longest sample. */
+static struct gm_advice advice_make(const struct gm_composed *composed, struct gm_estimate_job job,
+                                    const struct gm_estimate_market *supply)
+{
+    if (composed->job == NULL || !composed->job->data.batched)
+        return gm_advice_make(&job, supply);
+    const struct gm_packed_shape *shape = &composed->batches.training.shape;
+    const uint32_t longest = shape->longest * (shape->pairs > 0 ? 2 : 1);
+    const uint32_t parts =
+        job.recipe.tokens_per_sample > longest ? job.recipe.tokens_per_sample / longest : 1;
+    job.recipe.samples_per_step *= parts;
+    job.recipe.tokens_per_sample /= parts;
+    struct gm_advice advice = gm_advice_make(&job, supply);
+    if (advice.batch != 0)
+        advice.batch = (uint32_t)((composed->job->train.batch * advice.batch - 1) /
+                                      job.recipe.samples_per_step +
+                                  1);
+    return advice;
+}
+
 enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_composed *composed,
                                     uint32_t first_step, const struct gm_market_budget *budget,
                                     struct gm_market_quote *out, struct gm_error *err)
@@ -165,7 +185,7 @@ enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_co
     out->at_sites = job.recipe.site_count > 0;
     GM_TRY(supply_get(market, &job, budget->workers, &supply, out, err));
     supply.features = gm_client_features(market->client);
-    out->advice = gm_advice_make(&job, &supply);
+    out->advice = advice_make(composed, job, &supply);
     out->quote = gm_estimate_make(&job, &supply, budget->nano);
     job.recipe.replicate_ppm = job.recipe.replicate_ppm == GM_PPM ? 0 : GM_PPM;
     out->other = gm_estimate_make(&job, &supply, budget->nano);
