@@ -20,7 +20,7 @@ from ._progress import Progress
 
 # A keyword sets the field of its name in this object. Objects come before their parts.
 _KEYWORDS = {
-    "": "name adapter objective chat_template precision profile verify",
+    "": "version name adapter objective chat_template precision profile verify",
     "model.": "base quantize",
     "data.": "validation columns packing join",
     "train.": "steps epochs batch seq shards seed clip_norm dropout eval_every eval_batches "
@@ -30,6 +30,10 @@ _KEYWORDS = {
 }
 FIELDS = {name: at + name for at, names in _KEYWORDS.items() for name in names.split()}
 FIELDS["data"] = "data.path"
+DEVICE_OPTIONS = (
+    *("device", "backend", "threads", "level"),
+    *("memory", "host_memory", "reserve_memory"),
+)
 
 _GLOBS = ("data.path", "data.validation")
 _PATHS = (
@@ -170,16 +174,17 @@ class JobFile:
             raise error("USAGE", f"job: expected a job file's path, not {type(path).__name__}")
         self._options = {k: v for k, v in keywords.items() if k in verb_options}
         self._progress = progress
-        self._rows: Record = {}
+        self.rows: Record = {}
         self._row_files: dict[str, Path] = {}
         self._job = _read(Path(path)) if path is not None else {}
         changes = self._changes({k: v for k, v in keywords.items() if v is not None})
-        self._source = Path(path) if path is not None and not (changes or self._rows) else None
+        self._source = Path(path) if path is not None and not (changes or self.rows) else None
         self.of_keywords = path is None
         self._apply(changes)
+        self._changed = list(changes)
         if path is None:
             self._complete()
-        if self._rows and _get(self._job, "data.kind") not in (None, "text"):
+        if self.rows and _get(self._job, "data.kind") not in (None, "text"):
             raise error("USAGE", 'rows need "data.kind": "text"; other kinds take a path')
         objectives = (self._job.get("objective"), _get(self._job, "objective.name"))
         self.rewarded = "grpo" in objectives
@@ -199,7 +204,7 @@ class JobFile:
             is_share = what == "validation" and isinstance(value, (numbers.Real, Mapping))
             is_file = _data.is_path(value) and not _data.is_parquet(value)
             if value is not None and not is_share and not is_file:
-                self._rows[what] = given.pop(what)
+                self.rows[what] = given.pop(what)
         changes = {field: given[name] for name, field in FIELDS.items() if name in given}
         if not isinstance(given.get("set", {}), Mapping):
             raise error("USAGE", 'set: expected a dict such as {"train.seed": 2}')
@@ -220,10 +225,14 @@ class JobFile:
         for field in changes:
             _put(self._job, field, _get(fresh, field))
 
+    def changed_fields(self) -> Record:
+        """What the keywords have set, by field, with absolute paths."""
+        return {field: _get(self._job, field) for field in self._changed}
+
     def _complete(self) -> None:
         if "model" not in self._job:
             raise error("USAGE", "give a job file, or base= and data=")
-        if "data" not in self._job and "data" not in self._rows:
+        if "data" not in self._job and "data" not in self.rows:
             raise error("USAGE", "data= is missing")
         base = Path(str(_get(self._job, "model.base") or "")).name
         name = re.sub(r"[^A-Za-z0-9._-]+", "-", base).lstrip(".-")[:64] or "job"
@@ -238,7 +247,7 @@ class JobFile:
         if overwrite:
             self.files.set_aside(self._inputs())
         columns = _get(self._job, "data.columns")
-        for what, rows in self._rows.items():
+        for what, rows in self.rows.items():
             with self.files.new(f"{what}.jsonl") as file:
                 given = _data.prompt_rows(what, rows) if self.samples else rows
                 _data.write(what, given, file, self._progress, columns)
@@ -251,7 +260,7 @@ class JobFile:
     def _inputs(self) -> list[Path]:
         """The files that the job reads, apart from its rows."""
         patterns = (
-            _get(self._job, FIELDS[w]) for w in ("data", "validation") if w not in self._rows
+            _get(self._job, FIELDS[w]) for w in ("data", "validation") if w not in self.rows
         )
         found = [] if self._source is None else [self._source]
         for pattern in (p for p in patterns if isinstance(p, str)):

@@ -17,7 +17,7 @@ from ._progress import Callback, Progress
 
 TRAIN_OPTIONS = (
     *("keep_checkpoints", "merge", "half", "overwrite", "profile_out"),
-    *("device", "backend", "threads", "level", "memory", "host_memory", "reserve_memory"),
+    *_job.DEVICE_OPTIONS,
 )
 
 _PROMPT_FIELDS = (

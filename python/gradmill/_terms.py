@@ -19,7 +19,9 @@ _OPTION = re.compile(
 )
 _VALUE = r'\{[^{}]*(?:\{[^{}]*){0,2}\}+|"[^"]*"|[\w.+-]*\w'
 _IN_SECTION = re.compile(rf'"(\w+)"(?:: ({_VALUE}))? in "(model|data|train)"')
-_SETTING = re.compile(rf'"(objective|columns|adapter|packing|join|seq|profile)": ({_VALUE})')
+_SETTING = re.compile(
+    rf'"(version|objective|columns|adapter|packing|join|seq|profile)": ({_VALUE})'
+)
 _PATH = re.compile(r'(did you mean )?"((?:model|adapter|objective|data|train)(?:\.[a-z_]+)+)"')
 _LITERALS = {"true": "True", "false": "False", "null": "None"}
 

@@ -70,6 +70,7 @@ class Method(Strict):
 class Extra(Strict):
     """Fields of the job file that neither OpenAI nor Nebius has a name for."""
 
+    version: Literal[1, 2] | None = None
     quantize: Literal["nf4", "q8"] | None = None
     precision: Literal["f32", "bf16", "int8"] | None = None
     modules: list[Text] | None = None
@@ -143,6 +144,7 @@ def job_file(request: JobRequest, name: str, origin: Record, data: dict[str, str
     )
     same_names = {"steps", "shards", "eval_every", "eval_batches", "save_every", "early_stopping"}
     return _given(
+        version=extra.version,
         name=name,
         model=_given(base=origin["base"], quantize=extra.quantize or origin.get("quantize")),
         adapter=adapter,

@@ -29,7 +29,7 @@ def test_the_manuals_example_pulls_and_equals_the_command_line(cli, monkeypatch,
         "model": {"base": "HuggingFaceTB/SmolLM2-135M-Instruct"},
         "adapter": {"rank": 16},
         "data": {"path": "rows.jsonl"},
-        "train": {"seq": 64},
+        "version": 2,
     }
     pathlib.Path("job.json").write_text(json.dumps(by_hand))
     assert cli("train", "job.json", "--out", "by-hand")["params"] == names["run"].params
@@ -192,3 +192,18 @@ def test_generation(base, cli):
         assert model.generate("the", tokens=9, on_text=lambda _: model.close())["text"]
     with pytest.raises(gradmill.InputError, match="closed"):
         model.generate("the")
+
+
+def test_init_writes_a_job_that_trains_as_its_keywords(base, chats, caplog):
+    written = gradmill.init(base, chats, steps=2, name="7")
+    assert written["job"]["version"] == 2 and written["seconds"] > 0
+    same = {"base": base, "data": chats, "adapter": {}, "steps": 2}
+    run = gradmill.train(version=2, out="keywords", **same)
+    assert gradmill.train(written["path"], out="file").params == run.params
+    for data in (chats, "job.data.jsonl"):
+        with pytest.raises(gradmill.Error, match="exists"):
+            gradmill.init(base, data)
+    assert not caplog.records
+    gradmill.dry_run(**same)
+    (warning,) = caplog.records
+    assert warning.levelname == "WARNING" and "version=2" in warning.message

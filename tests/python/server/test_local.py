@@ -279,3 +279,11 @@ def test_refusals_say_what_to_do(server, done):
         server.client.files.create(file=("a", CHATS), purpose="fine-tune", expires_after=expiry)
     job = server.wait(server.create(method={"type": "dpo"}))
     assert '"preferred_output" and "non_preferred_output"' in job.error.message
+
+
+def test_a_request_can_ask_for_version_2(server):
+    old, new = (
+        server.wait(server.create(hyperparameters={}, extra_body={"gradmill": {"version": v}}))
+        for v in (1, 2)
+    )
+    assert new.status == "succeeded" and new.trained_tokens < old.trained_tokens

@@ -1,0 +1,68 @@
+"""Writes a job file that suits a model, a dataset and the devices."""
+
+from __future__ import annotations
+
+import json
+import os
+import threading
+from pathlib import Path
+from typing import Any
+
+from . import _data, _job
+from ._errors import Error, error
+from ._library import Listener, Record, StrPath, options, text
+from ._market import Broker
+from ._progress import Progress
+
+
+def init(
+    base: StrPath,
+    data: Any,
+    *,
+    out: StrPath = "job.json",
+    broker: Broker | None = None,
+    progress: bool | None = None,
+    cancel: threading.Event | None = None,
+    on_event: Listener | None = None,
+    **settings: Any,
+) -> Record:
+    """Writes the job file `out` for this machine or for `broker`, as `gradmill init` does.
+
+    `data` and `settings` are as for `train`, and rows are saved beside the job file. The result has
+    its `path`, the reasons for its `choices`, and the estimated `seconds`. No file is overwritten.
+    """
+    path, watch = Path(out).expanduser(), Progress(progress, cancel, on_event)
+    job = _job.JobFile(None, {**settings, "base": base, "data": data}, _job.DEVICE_OPTIONS, watch)
+    fields = job.changed_fields()
+    written: list[Path] = []
+    try:
+        for what, rows in job.rows.items():
+            file = path.with_name(f"{path.stem}.{what}.jsonl")
+            if os.path.lexists(file):
+                raise error("EXISTS", f"{file} exists already; out= names another job file")
+            with file.open("xb") as stream:
+                written.append(file)
+                _data.write(what, rows, stream, watch, fields.get("data.columns"))
+            fields[_job.FIELDS[what]] = file.name
+        source = written[0] if "data" in job.rows else _data.splits(data)[0]
+        del fields["model.base"], fields["data.path"]
+        chosen = {name: settings.get(name) for name in _job.DEVICE_OPTIONS}
+        chosen |= {"out": path, "set": [f"{k}={_value(k, v)}" for k, v in fields.items()]}
+        named = (text(os.path.expanduser(base)), text(os.path.expanduser(source)))
+        arguments = (None if broker is None else broker._handle, *named, options(chosen))
+        try:
+            return watch.call("init", *arguments)
+        except Error as failure:
+            if not failure.result.get("not_pulled"):
+                raise
+        watch.call("pull", text(base), options({}))
+        return watch.call("init", *arguments)
+    except BaseException:
+        for file in written:
+            file.unlink()
+        raise
+
+
+def _value(field: str, value: Any) -> str:
+    """The library reads a name as it stands, and every other value as JSON."""
+    return str(value) if field == "name" else json.dumps(value)
