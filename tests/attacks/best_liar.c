@@ -185,8 +185,21 @@ static bool play_twos(struct game *g, const struct play *firsts)
     return holds;
 }
 
+/* Attention is paid and drawn by its shape, but a worker computes only the share that is unmasked.
+ */
+static void attention_mask(struct game *g, double unmasked)
+{
+    for (uint32_t n = 0; n < g->program->node_count; n++) {
+        const enum gm_op op = g->program->nodes[n].op;
+        if (op != GM_OP_ATTENTION && op != GM_OP_ATTENTION_GRAD)
+            continue;
+        g->idle.all -= g->idle.flops[n] * (1 - unmasked) * (double)g->iterations;
+        g->idle.flops[n] *= unmasked;
+    }
+}
+
 static bool game_play_by(enum gm_challenge_draw draw, const char *name,
-                         const struct gm_program *program, uint64_t iterations)
+                         const struct gm_program *program, uint64_t iterations, double unmasked)
 {
     struct game g = {.name = name, .program = program, .iterations = iterations};
     struct play firsts[FIRSTS + 1] = {0};
@@ -195,6 +208,7 @@ static bool game_play_by(enum gm_challenge_draw draw, const char *name,
     if (!holds || g.view.record_count == 0)
         return holds;
     idle_init(&g.idle, &g.view, iterations);
+    attention_mask(&g, unmasked);
     shown_init(&g.shown, &g.view, iterations, CHALLENGES);
     for (uint32_t i = 0; i < CHALLENGES && holds; i++)
         holds = shown_draw(&g.shown, i, kind_of(i), draw, &err) == GM_OK;
@@ -213,7 +227,7 @@ static bool game_play_by(enum gm_challenge_draw draw, const char *name,
 
 static bool game_play(const char *name, const struct gm_program *program, uint64_t iterations)
 {
-    return game_play_by(GM_CHALLENGE_BY_TRAIL, name, program, iterations);
+    return game_play_by(GM_CHALLENGE_BY_TRAIL, name, program, iterations, 1);
 }
 
 /* ---- programs ---- */
@@ -282,7 +296,7 @@ static bool experts_play(const char *name, const char *config, enum gm_profile p
 {
     struct gm_program *program = shape_program(&(struct shape){config, 1, 1024, 16, GM_DTYPE_NF4});
     gm_program_profile_set(program, profile);
-    const bool holds = game_play_by(draw, name, program, 1);
+    const bool holds = game_play_by(draw, name, program, 1, 1);
     gm_program_free(program);
     return holds;
 }
@@ -328,6 +342,35 @@ static bool masked_play(const char *name, const char *config, bool packed)
     "{\"model_type\":\"mistral\",\"hidden_size\":256,\"intermediate_size\":512,"                   \
     "\"num_hidden_layers\":4,\"num_attention_heads\":4,\"num_key_value_heads\":2,"                 \
     "\"vocab_size\":1024,\"max_position_embeddings\":1024,\"sliding_window\":" #window "}"
+
+/* Tasks of version 2 with one row of 4,096 tokens, of which each sample has only 64. */
+static bool batches_play(struct gm_training_setup setup, bool adapter)
+{
+    static const struct gm_packed_shape shapes[] = {
+        {1, 4096, 0, 0, 64}, {1, 4096, 1024, 0, 64}, {1, 4096, 2048, 32, 64}};
+    static const char *const names[] = {"packed", "skipping", "pairs"};
+    const struct gm_dpo dpo = {.beta = 0.1, .reference_copy = !adapter};
+    struct gm_training training;
+    const bool made = gm_training_init(&training, &setup, 1, NULL) == GM_OK;
+    bool holds = made;
+    if (made && adapter)
+        scene_adapt(&training, 16, GM_PROFILE_EXACT);
+    for (size_t i = 0; made && i < sizeof shapes / sizeof *shapes; i++) {
+        struct gm_program *program = NULL;
+        char name[64];
+        (void)snprintf(name, sizeof name, "%s, %s%s", setup.name, names[i],
+                       adapter ? ", LoRA" : "");
+        holds =
+            gm_train_packed_program(training.model, shapes[i].pairs > 0 ? &dpo : NULL,
+                                    GM_LOSS_WITH_GRADIENTS, &shapes[i], &program, NULL) == GM_OK &&
+            game_play_by(GM_CHALLENGE_BY_OUTPUTS, name, program, 1,
+                         (double)shapes[i].longest / shapes[i].length) &&
+            holds;
+        gm_program_free(program);
+    }
+    gm_training_fini(&training);
+    return holds;
+}
 
 /* A replay costs the liar that segment's pay. It stays away from the dispute, and so keeps its
    escrow. The usual share of replays would not do. */
@@ -392,6 +435,8 @@ int main(int argc, char **argv)
     uint64_t programs = argc > 1 ? strtoull(argv[1], NULL, 10) : PROGRAMS_DEFAULT;
     uint64_t seed = argc > 2 ? strtoull(argv[2], NULL, 10) : 1;
     bool holds = true;
+    for (uint32_t i = 0; i < 2 * PEOPLES_MODELS; i++)
+        holds = batches_play(peoples_model(i / 2), i % 2 == 1) && holds;
     for (uint32_t i = 0; i < PEOPLES_MODELS; i++)
         holds = fed_play(peoples_model(i)) && holds;
     holds = mixtures_play() && holds;

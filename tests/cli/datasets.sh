@@ -72,7 +72,7 @@ expect 0 '"tail_differs":false' train text.json --dry-run --json
 text_job '"path": "sorted.jsonl", "validation": {"share": 0.2, "shuffle": true}'
 expect 0 '20 held out' train text.json --dry-run
 says 'reads the same 8 of the 20 validation samples; "eval_batches": 10'
-! grep -q warning said.txt || fail "a shuffled share is warned of"
+! grep warning said.txt | grep -qv "times as much" || fail "a shuffled share is warned of"
 [ "$(weights)" = "$(weights)" ] || fail "the draw is not repeatable"
 
 # With a validation file all of the data is trained on, and the loss is that of the file.

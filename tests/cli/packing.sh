@@ -30,7 +30,7 @@ for validation in 0.25 '{"share": 0.25, "shuffle": true}' other.jsonl; do
     set -- --set "data.validation=$validation"
     [ "$validation" = other.jsonl ] && count=40 || count=30
     losses "$@" --set train.batch="$count" >alone.txt
-    says 'more than half of the tokens are padding'
+    says 'times as much as it would'
     expect 0 "packing: $count samples in" train text.json --dry-run "$@" --set data.packing=true --set train.batch=1
     rows=$(sed -n 's/^packing: [0-9]* samples in \([0-9]*\) row.*/\1/p' said.txt)
     [ $((3 * rows)) -le "$count" ] || fail "$count samples take $rows rows"

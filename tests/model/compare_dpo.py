@@ -65,7 +65,7 @@ def trl_step(trainer, weights):
     return loss.item(), {n: p.grad for n, p in named.items()}
 
 
-def check(gradmill, at, family, method, conversational):
+def check(gradmill, at, family, method, conversational, version):
     tokenizer = base_make(at, family)
     with open(at + "/pairs.jsonl", "w", encoding="utf-8") as file:
         file.writelines(json.dumps(record) + "\n" for record in records(conversational))
@@ -73,6 +73,7 @@ def check(gradmill, at, family, method, conversational):
            "data": {"path": "pairs.jsonl", "validation": 0},
            "train": {"steps": STEPS, "batch": len(PAIRS), "seq": SEQ, "clip_norm": 0,
                      "optimizer": {"name": "sgd", "lr": RATE}, "schedule": {"name": "constant"}}}
+    job["version"] = version
     if method != "whole":
         job["adapter"] = {"from": "start"} if method == "trained" else {"rank": 4}
     if method == "trained":
@@ -122,4 +123,5 @@ if __name__ == "__main__":
     datasets.disable_progress_bars()
     for number, case in enumerate([("llama", "whole", True), ("qwen3", "whole", False), ("llama", "new", False),
                                    ("qwen3", "trained", True)]):
-        check(sys.argv[1], os.path.join(sys.argv[2], str(number)), *case)
+        for version in (1, 2):
+            check(sys.argv[1], os.path.join(sys.argv[2], f"{number}-{version}"), *case, version)

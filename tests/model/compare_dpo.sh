@@ -1,5 +1,5 @@
 #!/bin/sh
-# DPO beside TRL: compare_dpo.sh GRADMILL
+# DPO and packed steps beside TRL: compare_dpo.sh GRADMILL
 # GM_PYTHON is a Python that has trl and peft; skipped where there is none.
 set -eu
 python=${GM_PYTHON:-/usr/bin/python3}
@@ -10,3 +10,4 @@ fi
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
 "$python" tests/model/compare_dpo.py "$1" "$folder"
+"$python" tests/model/compare_sft.py "$1" "$folder"

@@ -146,13 +146,34 @@ static double distance(const float *found, const float *wanted, uint64_t count)
     return error == 0 ? 0 : sqrt(error / size); /* a buffer's gradient is zero */
 }
 
-static void expect_same_gradients(const char *config)
+/* One row, which is beyond LongRoPE's original length although no sample is. */
+static const struct gm_packed_shape ONE_ROW = {
+    .rows = 1, .length = TOKENS, .head = 32, .longest = SEQ};
+
+/* Leaves every third token out of the loss, and lists the others. Returns their number. */
+static uint32_t targets_list(struct subject *s, uint8_t *lists)
+{
+    uint32_t count = 0;
+    gm_packed_y_clear(&ONE_ROW, lists);
+    for (uint32_t i = 0; i < TOKENS; i++) {
+        if (i % 3 == 0) {
+            s->y[i] = NO_TARGET;
+            continue;
+        }
+        gm_packed_entry_set(lists, GM_PACKED_TARGETS, count, s->y[i]);
+        gm_packed_entry_set(lists, GM_PACKED_POSITIONS, count++, i);
+    }
+    return count;
+}
+
+static void expect_same_gradients(const char *config, bool listed)
 {
     struct subject s;
     struct gm_error err = {0};
     struct gm_program *padded, *packed;
-    uint32_t x[SAMPLES * SEQ], y[SAMPLES * SEQ];
+    uint32_t x[SAMPLES * SEQ], y[SAMPLES * SEQ], lists[128];
     subject_open(&s, config);
+    const uint32_t count = listed ? targets_list(&s, (uint8_t *)lists) : TOKENS;
     for (uint32_t i = 0; i < SAMPLES * SEQ; i++) {
         const uint32_t at = starts[i / SEQ] + (i % SEQ), end = starts[(i / SEQ) + 1];
         x[i] = at < end ? s.x[at] & ~BEGINS : 0;
@@ -160,10 +181,14 @@ static void expect_same_gradients(const char *config)
     }
     run_check(gm_train_grad_program(s.model, SAMPLES, SEQ, &padded, &err), &err);
     s.model->packed = true;
-    run_check(gm_train_grad_program(s.model, ROWS, SEQ, &packed, &err), &err);
-    void **wanted = outputs_of(&s, padded, x, y), **found = outputs_of(&s, packed, s.x, s.y);
+    run_check(listed ? gm_train_packed_program(s.model, NULL, GM_LOSS_WITH_GRADIENTS, &ONE_ROW,
+                                               &packed, &err)
+                     : gm_train_grad_program(s.model, ROWS, SEQ, &packed, &err),
+              &err);
+    void **wanted = outputs_of(&s, padded, x, y),
+         **found = outputs_of(&s, packed, s.x, listed ? lists : s.y);
     cr_assert_leq(distance(found[0], wanted[0], 1), 1e-6, "the loss of %s", config);
-    cr_assert_eq(*(uint32_t *)found[1], TOKENS);
+    cr_assert_eq(*(uint32_t *)found[1], count);
     for (uint32_t i = 0; i < s.model->param_count; i++) {
         const struct gm_param *param = &s.model->params[i];
         cr_assert_leq(distance(found[i + 2], wanted[i + 2], gm_tensor_count(&param->desc)), 1e-5,
@@ -179,5 +204,11 @@ static void expect_same_gradients(const char *config)
 Test(families, packed_samples_have_the_loss_and_gradients_of_padded_ones)
 {
     for (size_t i = 0; i < FAMILY_CONFIGS; i++)
-        expect_same_gradients(family_configs[i]);
+        expect_same_gradients(family_configs[i], false);
+}
+
+Test(families, they_have_them_too_if_the_head_skips_positions)
+{
+    for (size_t i = 0; i < FAMILY_CONFIGS; i++)
+        expect_same_gradients(family_configs[i], true);
 }
