@@ -1,4 +1,4 @@
-"""Loads a fine-tuned model in transformers and prints its greedy answer.
+"""Loads a LoRA adapter in PEFT and prints its greedy answer.
 
 readme.py FOLDER QUESTION BASE CHATS. Fails unless its loss on the chats is far below its base's.
 """
@@ -8,14 +8,14 @@ import pathlib
 import sys
 
 import torch
+from peft import PeftModel
 from transformers import AutoModelForCausalLM, AutoTokenizer
 
 folder, question, base, chats = sys.argv[1:]
 tokenizer = AutoTokenizer.from_pretrained(folder)
-model, info = AutoModelForCausalLM.from_pretrained(
-    folder, dtype=torch.float32, output_loading_info=True
+model = PeftModel.from_pretrained(
+    AutoModelForCausalLM.from_pretrained(base, dtype=torch.float32), folder
 )
-assert not any(info.values()), info
 
 
 def ids_of(messages, **options):

@@ -1,11 +1,11 @@
 #!/bin/sh
 # The README's fine-tune, by the README's own lines, with the published model: pulled from huggingface.co into
 # the user's cache and once more through tests/cli/hub_server.py, trained, asked, loaded in transformers, and
-# trained to the same hash through a broker. GM_PYTHON is a Python that has torch and transformers.
+# trained to the same hash through a broker. GM_PYTHON is a Python that has peft and transformers.
 python=${GM_PYTHON:-/usr/bin/python3}
 model=HuggingFaceTB/SmolLM2-135M-Instruct
-if ! "$python" -c 'import torch, transformers' 2>/dev/null; then
-    echo "SKIPPED: $python cannot import torch and transformers (GM_PYTHON names another one)"
+if ! "$python" -c 'import peft, transformers' 2>/dev/null; then
+    echo "SKIPPED: $python cannot import peft and transformers (GM_PYTHON names another one)"
     exit 77
 fi
 if ! curl -fsIL -m 60 -o /dev/null "${HF_ENDPOINT:-https://huggingface.co}/$model/resolve/main/config.json"; then
@@ -37,7 +37,7 @@ HF_ENDPOINT=http://127.0.0.1:$(cat port.txt)
 export HF_ENDPOINT HF_HOME="$dir/home" HF_HUB_OFFLINE=1 no_proxy=127.0.0.1
 
 question="Who are you?"
-sed -n "\\,^gradmill pull $model,,/^\`\`\`/p" "$sources/README.md" | sed '$d' >lines.sh
+sed -n "\\,^gradmill init $model,,/^\`\`\`/p" "$sources/README.md" | sed '$d' >lines.sh
 grep -q '^gradmill generate keeper --chat' lines.sh || fail "the README has other lines now"
 echo "$question" | PATH=$dir/bin:$PATH sh -ex lines.sh >readme.log 2>&1 || fail "the README's lines ended with $?"
 diff -r "$published" home/hub/models--*/snapshots/* || fail "the two hubs gave different files"
@@ -55,7 +55,7 @@ passed "transformers answers the same: $ours"
 start broker broker --listen "$address" --key broker.key --house house.key.pub --dir broker --json
 until_true broker_ready
 start house worker --broker "$address" --broker-key broker.key.pub --key house.key --dir house
-job=$(ask submit examples/chat/job.json --wait --json | text_field job)
+job=$(ask submit job.json --wait --json | text_field job)
 [ -n "$job" ] || fail "no job was submitted"
 job_wait
 same_params "through a broker"

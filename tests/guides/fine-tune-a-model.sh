@@ -30,8 +30,8 @@ ln -s "$sources/examples" examples
 provider_offered() { gradmill offers --json | grep -q .; }
 
 # shellcheck disable=SC2016 # the reader's shell expands it
-# The tiny model needs more tokens for a conversation, and a higher price for a task's pay to show.
-reader_follow fine-tune-a-model.md -e "s,tcp://127.0.0.1:7700,$address," -e 's/"seq": 64/"seq": 128, "steps": 24/' \
+# The tiny model needs a higher price for a task's pay to show.
+reader_follow fine-tune-a-model.md -e "s,tcp://127.0.0.1:7700,$address," -e 's/^gradmill init .*/& --set train.steps=24/' \
     -e "s,--hub https://huggingface.co,--hub $HF_ENDPOINT," \
     -e 's/--price 0.02/--price 1000/' -e '/^gradmill submit/i until_true provider_offered' \
     -e '/^kill /i for name in one two; do gradmill account --key $name.key --json | sed -n 1p; done >providers.json'
