@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "faults.h"
 #include "job/cost.h"
+#include "trust/blake3/blake3.h"
 #include "trust/sha256.h"
 #include "trust/token/attestation.h"
 #include "trust/token/token_lease.h"
@@ -282,9 +283,27 @@ static void posting_observe(struct gm_faults *faults, struct gm_bytes token)
         cr_assert_eq(gm_posting_token_open(&posting->token, token, NULL), GM_OK);
 }
 
+/* Equal logs of a seed show that a change of the code has stored the same bytes. */
+static void entries_log(const struct gm_faults *faults, const struct gm_broker_out *out)
+{
+    struct gm_blake3 hasher;
+    if (faults->log.stream == NULL || out->entry_count == 0)
+        return;
+    gm_blake3_init(&hasher);
+    for (const struct gm_entry *at = out->entries; at < out->entries + out->entry_count; at++) {
+        gm_blake3_update(&hasher, at->key.bytes, at->key.size_bytes);
+        if (!at->drop && at->value.size_bytes > 0)
+            gm_blake3_update(&hasher, at->value.data, at->value.size_bytes);
+    }
+    const struct gm_hash hash = gm_blake3_final(&hasher);
+    gm_log(&faults->log, GM_LOG_DEBUG, "stored %zu: %016llx", out->entry_count,
+           (unsigned long long)gm_load_u64(hash.bytes));
+}
+
 void gm_faults_observe(struct gm_faults *faults, const struct gm_broker_event *event)
 {
     const struct gm_broker_out *out = &faults->sim->at->decided;
+    entries_log(faults, out);
     for (size_t i = 0; i < out->line_count; i++)
         gm_log(&faults->log, out->lines[i].level, "%s", out->lines[i].text);
     for (size_t i = 0; i < out->reply_count; i++) {
