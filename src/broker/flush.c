@@ -9,6 +9,7 @@
 #include "broker/state/records/codec.h"
 #include "broker/state/records/schemas.h"
 #include "broker/state/segment/feeds.h"
+#include "broker/state/segment/phase.h"
 #include "broker/state/segment/provenance.h"
 #include "broker/state/table.h"
 
@@ -69,6 +70,8 @@ static enum gm_status object_put(struct flush *f, const struct gm_broker_mark *m
     const struct gm_broker_order *order = mark->object;
     switch (mark->kind) {
     case GM_ENTRY_LEASE:
+        if (lease->segment != NULL && !f->all)
+            gm_broker_run_phase_store(gm_broker_job_find(f->broker, &lease->job), lease->segment);
         if (lease->segment != NULL)
             GM_TRY(gm_broker_segment_blocks_put(lease->segment, f->all, f->out));
         gm_broker_lease_encode(lease, &f->value);

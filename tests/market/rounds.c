@@ -8,6 +8,7 @@
 #include <string.h>
 
 #include "broker/server/store/ledger_mirror.h"
+#include "broker/state/segment/phase.h"
 #include "broker/state/table.h"
 #include "job/best.h"
 #include "job/cost.h"
@@ -93,7 +94,7 @@ static bool moment_has_come(const struct telling *telling, const struct gm_marke
         return telling->story.moment == GM_ROUNDS_AT_ONCE || telling->replaced;
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *run = job->segments.at[i];
-        if (run->lease->task.kind == GM_TASK_EVALUATE && run->dispute != 0 &&
+        if (run->lease->task.kind == GM_TASK_EVALUATE && gm_broker_disputes(run) &&
             gm_key_public_equal(&run->lease->key, &sim->machines[1].key.public_key))
             return true;
     }

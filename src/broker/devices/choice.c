@@ -280,11 +280,11 @@ static void supply_update(struct gm_broker *broker, struct gm_broker_job *job)
         .policy = broker->config.segments,
         .lease_ms = broker->config.lease_ms_min,
         .step = job->step,
-        .in_segments = job->segments.chosen != 0,
+        .in_segments = job->segments.chosen,
         .diverging = gm_broker_divergence_claimed(job),
         .waited = now - supply->eligible_mono_ms > broker->config.lease_ms_min});
     const bool chosen = gm_mode_is_segments(supply->mode);
-    if (chosen != (job->segments.chosen != 0))
+    if (chosen != job->segments.chosen)
         job->dirty = job->news = true;
     job->segments.chosen = chosen;
     gm_broker_checkers_update(broker, job);
@@ -327,7 +327,7 @@ bool gm_broker_claim_pauses(const struct gm_broker *broker, const struct gm_brok
 {
     const struct gm_broker_segmenting *all = &job->segments;
     return job->state == GM_JOB_RUNNING && !job->recheck.closing && !job->broken &&
-           gm_broker_divergence_claimed(job) && all->claims < 2 && all->chosen &&
+           gm_broker_divergence_claimed(job) && all->claim == GM_BROKER_CLAIM_OPEN && all->chosen &&
            all->supply.mono_ms != 0 && all->supply.claim_testers == 0 &&
            gm_broker_segment_tip(job) == NULL && gm_broker_job_wanted_step(job) == job->step &&
            mono_ms >= job->step_mono_ms + 3 * broker->config.heartbeat_ms;

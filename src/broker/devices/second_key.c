@@ -269,8 +269,8 @@ void gm_broker_confirmer_update(const struct gm_broker *broker, struct gm_broker
     if (gm_broker_is_nobody(&key) || !gm_broker_is_established(broker, job, &key))
         return;
     all->supply.confirmer = key;
-    if (all->claims < 2 && has_repeated_claim(job, &key)) {
-        all->claims = 2;
+    if (all->claim == GM_BROKER_CLAIM_OPEN && has_repeated_claim(job, &key)) {
+        all->claim = GM_BROKER_CLAIM_CONFIRMED;
         job->dirty = true;
     }
 }

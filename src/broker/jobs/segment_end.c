@@ -14,6 +14,7 @@
 #include "broker/state/segment/disputes.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/feeds.h"
+#include "broker/state/segment/phase.h"
 #include "broker/state/segment/provenance.h"
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
@@ -29,22 +30,22 @@ void gm_broker_segment_unplan(const struct gm_broker *broker, struct gm_broker_j
 }
 
 void gm_broker_dispute_end(struct gm_broker *broker, struct gm_broker_job *job,
-                           struct gm_broker_segment *dispute, int loser)
+                           struct gm_broker_segment *dispute, enum gm_broker_party loser)
 {
     struct gm_broker_segment *rerun;
-    bool paid = loser < 0;
+    bool paid = loser == GM_BROKER_NEITHER;
     for (size_t at = 0; (rerun = gm_broker_segment_next(job, dispute, GM_SEGMENT_DISPUTE, &at));) {
         /* Evidence that is on its way is still taken, but decides nothing. */
         if (rerun->query_count > gm_broker_segment_owed(rerun))
             gm_broker_query_remove(rerun, rerun->queries);
-        if (paid || (int)rerun->side == loser)
+        if (paid || rerun->side == loser)
             rerun->lease->price = 0;
-        paid |= (int)rerun->side != loser;
-        rerun->finish = 1;
-        rerun->other = (struct gm_broker_id){{0}};
+        paid |= rerun->side != loser;
+        rerun->finish = true;
+        rerun->answers = (struct gm_broker_id){{0}};
         gm_broker_segment_touch(job, rerun);
     }
-    dispute->dispute = dispute->comparison.asked = 0;
+    gm_broker_dispute_enter(dispute, GM_BROKER_DISPUTE_NONE);
     gm_broker_segment_touch(job, dispute);
     broker->out->sweep = true;
 }
@@ -53,12 +54,12 @@ void gm_broker_dispute_end(struct gm_broker *broker, struct gm_broker_job *job,
 static enum gm_status winner_clear(const struct gm_broker *broker, struct gm_broker_job *job,
                                    const struct gm_broker_segment *loser)
 {
-    struct gm_broker_segment *segment = gm_broker_segment_find(broker, &loser->other);
-    if (!gm_broker_job_over(job) || !gm_broker_unit(job)->chained || !segment->comparison.doubted ||
+    struct gm_broker_segment *segment = gm_broker_segment_find(broker, &loser->checks);
+    if (!gm_broker_job_over(job) || !gm_broker_unit(job)->chained || !segment->doubted ||
         !gm_broker_segment_on_record(job, segment) || job->segments.zeros_step != 0 ||
         gm_broker_worker_find(broker, &segment->lease->key)->faults > 0)
         return GM_OK;
-    segment->comparison.doubted = 0;
+    segment->doubted = false;
     gm_broker_segment_touch(job, segment);
     for (uint32_t step = segment->plan.first; step < gm_broker_segment_end(segment); step++)
         GM_TRY(gm_broker_provenance_undoubt(job, step));
@@ -84,11 +85,13 @@ static enum gm_status segment_remove(struct gm_broker *broker, struct gm_broker_
     assert(segment->lease->segment == segment && !gm_broker_lease_open(segment->lease));
     assert(segment->lease->verdict != GM_VERDICT_PENDING);
     struct gm_broker_segment *dispute =
-        segment->dispute != 0 ? segment : gm_broker_dispute_of(job, segment);
+        gm_broker_disputes(segment) ? segment : gm_broker_dispute_of(job, segment);
+    const enum gm_broker_party side =
+        dispute == segment ? GM_BROKER_CHALLENGER : GM_BROKER_DEFENDER;
     if (dispute != NULL && lost)
         GM_TRY(dispute == segment ? winner_clear(broker, job, segment) : loser_doubt(job, segment));
     if (dispute != NULL)
-        gm_broker_dispute_end(broker, job, dispute, lost ? dispute == segment : -1);
+        gm_broker_dispute_end(broker, job, dispute, lost ? side : GM_BROKER_NEITHER);
     if (segment->plan.purpose == GM_SEGMENT_REPLAY && lost)
         job->segments.supply.mono_ms = 0; /* somebody has to be drawn again */
     return gm_broker_segment_remove(broker, job, segment);
@@ -99,8 +102,7 @@ static enum gm_status evaluation_confirm(struct gm_broker *broker, struct gm_bro
                                          const struct gm_broker_segment *segment)
 {
     struct gm_broker_task *task = gm_broker_task_find(job, segment->lease->task);
-    if (!segment->adopted || segment->comparison.doubted || task == NULL ||
-        task->id.kind != GM_TASK_EVALUATE)
+    if (!segment->adopted || segment->doubted || task == NULL || task->id.kind != GM_TASK_EVALUATE)
         return GM_OK;
     job->losses.validation = gm_load_u32(segment->results.data);
     GM_TRY(gm_broker_loss_curve_note(job, task->id.step, true, job->losses.validation));
@@ -216,13 +218,13 @@ enum gm_status gm_broker_segment_doubt(struct gm_broker *broker, struct gm_broke
                                        struct gm_broker_segment *segment)
 {
     char name[GM_BROKER_SEGMENT_NAME_SIZE];
-    const bool due = !segment->comparison.doubted && gm_broker_segment_on_record(job, segment);
+    const bool due = !segment->doubted && gm_broker_segment_on_record(job, segment);
     struct gm_broker_segment *dispute = gm_broker_dispute_of(job, segment);
-    if (!segment->comparison.doubted && dispute != NULL) { /* its worker may be asked only now */
-        dispute->comparison.asked_unix_ms = broker->event->now.unix_ms;
+    if (!segment->doubted && dispute != NULL) { /* its worker may be asked only now */
+        dispute->dispute.asked_unix_ms = broker->event->now.unix_ms;
         gm_broker_segment_touch(job, dispute);
     }
-    segment->comparison.doubted = 1;
+    segment->doubted = true;
     segment->second = GM_BROKER_SECOND_NONE;
     gm_broker_segment_touch(job, segment);
     if (!due)
@@ -256,10 +258,10 @@ static bool is_refuted(const struct gm_broker_job *job, const struct gm_broker_s
 {
     const uint32_t head = gm_broker_job_head(job);
     const uint32_t clean = gm_broker_provenance_find(job, GM_BROKER_STEPS_DOUBTFUL, 0, head);
-    if (gm_broker_divergence_claimed(job) && job->segments.claims >= 2 && clean == head &&
-        gm_broker_segment_end(twin) > head)
+    if (gm_broker_divergence_claimed(job) && job->segments.claim == GM_BROKER_CLAIM_CONFIRMED &&
+        clean == head && gm_broker_segment_end(twin) > head)
         return true; /* it has gone through a step that gives NaN */
-    for (uint32_t step = twin->plan.first + (uint32_t)twin->comparison.matched;
+    for (uint32_t step = twin->plan.first + twin->matched;
          step < gm_broker_segment_end(twin) && step < clean && had_same_feed(job, twin, step);
          step++) {
         if (!gm_broker_provenance_gave(job, step, gm_broker_segment_state(twin, step + 1)))
@@ -275,7 +277,7 @@ enum gm_status gm_broker_second_close(struct gm_broker *broker, struct gm_broker
         return gm_broker_segment_void(broker, job, second, "it has no step");
     if (gm_broker_is_twin(job, second) && is_refuted(job, second))
         return gm_broker_segment_void(broker, job, second, "the job's steps differ from it");
-    struct gm_broker_lease *first = gm_broker_lease_find(broker, &second->other);
+    struct gm_broker_lease *first = gm_broker_lease_find(broker, &second->checks);
     if (first != NULL && first->segment != NULL &&
         gm_broker_is_house(broker, &second->lease->key) &&
         gm_broker_segment_done(second) < second->plan.count) {
@@ -288,7 +290,7 @@ enum gm_status gm_broker_second_close(struct gm_broker *broker, struct gm_broker
 /* No second run will confirm it any more. */
 static enum gm_status unconfirmed_note(struct gm_broker_job *job, struct gm_broker_segment *segment)
 {
-    const uint64_t second = segment->second;
+    const enum gm_broker_second_run second = segment->second;
     const uint32_t step = gm_broker_segment_step(segment);
     segment->second = GM_BROKER_SECOND_NONE;
     gm_broker_segment_touch(job, segment);

@@ -10,6 +10,7 @@
 #include "broker/report/rounds.h"
 #include "broker/state/segment/disputes.h"
 #include "broker/state/segment/doubt.h"
+#include "broker/state/segment/phase.h"
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
@@ -18,21 +19,22 @@
 static const char *stage_of(const struct gm_broker *broker, const struct gm_broker_job *job,
                             const struct gm_broker_segment *segment)
 {
-    if (segment->lease->state == GM_BROKER_LEASE_LIVE)
+    const enum gm_broker_run_phase phase = gm_broker_run_phase(job, segment);
+    if (phase == GM_BROKER_RUN_COMPUTING)
         return segment->finish                        ? "told to finish"
                : gm_broker_segment_done(segment) == 0 ? "fetching its inputs, or in its first step"
                                                       : "computing";
-    if (segment->lease->state == GM_BROKER_LEASE_COMMITTED)
+    if (phase == GM_BROKER_RUN_UPLOADING)
         return "uploading";
     if (segment->plan.purpose == GM_SEGMENT_DISPUTE)
         return "waiting for the end of its dispute";
-    if (segment->query_count > 0)
+    if (phase == GM_BROKER_RUN_AUDITING)
         return "in audit";
-    if (gm_broker_outlives_job(job, segment))
+    if (phase == GM_BROKER_RUN_DISPUTED)
         return "in dispute";
     if (segment->plan.purpose == GM_SEGMENT_REPLAY)
         return "waiting for the steps that it is compared with";
-    if (!segment->adopted)
+    if (phase == GM_BROKER_RUN_DELIVERED)
         return gm_broker_unit(job)->chained ? "waiting for the segment before it"
                                             : "waiting for its verdict";
     if (gm_broker_second_wanted(broker, job, segment))

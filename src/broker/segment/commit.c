@@ -268,7 +268,7 @@ static enum gm_status commit_take(struct gm_broker *broker, struct gm_broker_job
                                   const struct gm_msg_commit *commit)
 {
     const uint32_t before = gm_broker_segment_done(segment);
-    const bool finished = segment->finish != 0;
+    const bool finished = segment->finish;
     GM_TRY(steps_take(broker, job, segment, commit));
     if (gm_broker_segment_done(segment) == before)
         return GM_OK;

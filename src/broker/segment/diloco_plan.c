@@ -67,7 +67,7 @@ static bool is_run_of(const struct gm_broker_segment *segment, struct gm_task_id
 {
     return segment->plan.purpose == GM_SEGMENT_TRAIN &&
            gm_task_id_equal(segment->lease->task, task) &&
-           (!segment->adopted || (task.kind == GM_TASK_EVALUATE && !segment->comparison.doubted));
+           (!segment->adopted || (task.kind == GM_TASK_EVALUATE && !segment->doubted));
 }
 
 static uint32_t run_count(const struct gm_broker_job *job, struct gm_task_id task)
@@ -214,7 +214,7 @@ static bool key_may_run(const struct gm_broker *broker, const struct gm_broker_j
             return false;
         const struct gm_diloco_run run = gm_diloco_run_of(&job->recipe.diloco, task);
         const double trusted_ms = all->supply.trusted_step_ms * run.count;
-        if (all->diverges == run.first + 1u && early && trusted_ms > 0 &&
+        if (all->claimed_step == run.first && early && trusted_ms > 0 &&
             trusted_ms <= (double)broker->config.segment_ms)
             return request->house;
     }
@@ -335,7 +335,8 @@ static bool round_goes_on(const struct gm_broker_job *job)
         begun = task->id.kind == GM_TASK_GRADIENT &&
                 (task->state != GM_BROKER_READY || run_count(job, task->id) > 0);
     }
-    return begun && !(gm_broker_divergence_claimed(job) && job->segments.claims >= 2);
+    return begun &&
+           !(gm_broker_divergence_claimed(job) && job->segments.claim == GM_BROKER_CLAIM_CONFIRMED);
 }
 
 const struct gm_broker_task *gm_broker_diloco_pick(const struct gm_broker *broker,

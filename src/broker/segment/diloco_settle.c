@@ -12,13 +12,13 @@
 static void loser_turn(struct gm_broker *broker, struct gm_broker_job *job,
                        struct gm_broker_segment *loser, const struct gm_broker_segment *winner)
 {
-    loser->side = 1;
+    loser->demoted = true;
     loser->plan.purpose = GM_SEGMENT_REPLAY;
-    loser->other = winner->lease->id;
+    loser->checks = winner->lease->id;
     gm_broker_diloco_progress(broker, job, loser);
     loser->second = GM_BROKER_SECOND_NONE;
     if (loser->lease->state == GM_BROKER_LEASE_LIVE && !loser->finish) {
-        loser->finish = 1;
+        loser->finish = true;
         gm_broker_segment_extend(broker, job, loser);
     }
     gm_broker_segment_touch(job, loser);

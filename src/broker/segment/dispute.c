@@ -8,6 +8,7 @@
 #include "broker/jobs/segment_end.h"
 #include "broker/segment/query.h"
 #include "broker/state/segment/disputes.h"
+#include "broker/state/segment/phase.h"
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
@@ -29,32 +30,35 @@ static bool claims_nan(const struct gm_broker_segment *segment,
 
 /* ---- the beginning ---- */
 
-/* Whether the difference is reason to compute the steps again before the dispute has ended. A new
-   key must at least have been drawn, and have traced the NaN that it claims, and only a job's first
-   few are believed. An evaluation is cheap, and its job would wait for it. Each run is believed
-   once. */
+/* Whether the difference is reason to compute the steps again before the dispute has ended. */
 static bool is_credible(const struct gm_broker *broker, const struct gm_broker_job *job,
                         const struct gm_broker_segment *segment,
                         const struct gm_broker_segment *second)
 {
-    if (gm_broker_is_house(broker, &segment->lease->key) ||
-        (second->dispute != 0 && !gm_broker_id_equal(&second->other, &segment->lease->id)))
+    if (gm_broker_is_house(broker, &segment->lease->key))
         return false;
-    return gm_broker_is_established(broker, job, &second->lease->key) ||
-           (job->segments.disputes <= GM_BROKER_DISPUTES_APPROVED &&
-            (segment->lease->task.kind == GM_TASK_EVALUATE ||
-             (second->side == 0 &&
-              (!claims_nan(segment, second) || gm_broker_dispute_answer(job, second, 1) != NULL))));
+    if (gm_broker_disputes(second) && !gm_broker_id_equal(&second->checks, &segment->lease->id))
+        return false; /* each run is believed once */
+    if (gm_broker_is_established(broker, job, &second->lease->key))
+        return true;
+    if (job->segments.disputes > GM_BROKER_DISPUTES_APPROVED)
+        return false; /* new keys are free, so only a job's first few are believed */
+    if (segment->lease->task.kind == GM_TASK_EVALUATE)
+        return true; /* an evaluation is cheap, and its job would wait for it */
+    if (second->demoted)
+        return false; /* nobody has drawn this key */
+    return !claims_nan(segment, second) ||
+           gm_broker_dispute_answer(job, second, GM_BROKER_CHALLENGER) != NULL;
 }
 
 static enum gm_status both_ask(struct gm_broker *broker, struct gm_broker_job *job,
-                               struct gm_broker_segment *dispute, enum gm_query_kind kind,
-                               struct gm_query_place place)
+                               struct gm_broker_segment *dispute,
+                               enum gm_broker_dispute_phase phase, struct gm_query_place place)
 {
     struct gm_broker_segment *rerun;
-    dispute->comparison.asked = kind;
-    dispute->comparison.place = place;
-    dispute->comparison.asked_unix_ms = broker->event->now.unix_ms;
+    gm_broker_dispute_enter(dispute, phase);
+    dispute->dispute.place = place;
+    dispute->dispute.asked_unix_ms = broker->event->now.unix_ms;
     gm_broker_segment_touch(job, dispute);
     broker->out->sweep = true;
     for (size_t at = 0; (rerun = gm_broker_segment_next(job, dispute, GM_SEGMENT_DISPUTE, &at));) {
@@ -73,24 +77,22 @@ enum gm_status gm_broker_difference_note(struct gm_broker *broker, struct gm_bro
                                          struct gm_broker_segment *segment,
                                          struct gm_broker_segment *second, bool *changed)
 {
-    if (second->dispute != 0 &&
-        second->comparison.asked == 0) /* of store 10 or older: begins anew */
-        gm_broker_dispute_end(broker, job, second, -1);
-    if (second->dispute == 0 && gm_broker_dispute_of(job, segment) == NULL) {
+    if (second->dispute.phase == GM_BROKER_DISPUTE_UNSTAGED)
+        gm_broker_dispute_end(broker, job, second, GM_BROKER_NEITHER);
+    if (!gm_broker_disputes(second) && gm_broker_dispute_of(job, segment) == NULL) {
         *changed = true;
-        second->dispute = 1;
-        second->other = segment->lease->id;
+        second->checks = segment->lease->id;
         if (segment->second == GM_BROKER_SECOND_DRAWN) /* the job's end does not wait for it */
             segment->second = GM_BROKER_SECOND_NONE;
-        second->comparison.trace = segment->comparison.trace = (struct gm_hash){{0}};
+        second->disputed_trace = segment->disputed_trace = (struct gm_hash){{0}};
         gm_broker_segment_touch(job, segment);
         job->segments.disputes++;
-        GM_TRY(both_ask(broker, job, second, GM_QUERY_TRACE, (struct gm_query_place){0}));
+        GM_TRY(both_ask(broker, job, second, GM_BROKER_DISPUTE_TRACE, (struct gm_query_place){0}));
         return gm_broker_out_line(broker->out, GM_LOG_WARN,
                                   "job %s: a replay differs in step %u; both workers run it again",
                                   job->recipe.name, step_of(job, segment, second));
     }
-    if (segment->comparison.doubted || !is_credible(broker, job, segment, second))
+    if (segment->doubted || !is_credible(broker, job, segment, second))
         return GM_OK;
     *changed = true;
     return gm_broker_segment_doubt(broker, job, segment);
@@ -121,11 +123,11 @@ static enum gm_status side_loses(struct gm_broker *broker, struct gm_broker_job 
 static enum gm_status undecided(struct gm_broker *broker, struct gm_broker_job *job,
                                 struct gm_broker_segment *dispute)
 {
-    struct gm_broker_segment *segment = gm_broker_dispute_run(broker, dispute, 0);
+    struct gm_broker_segment *segment = gm_broker_dispute_run(broker, dispute, GM_BROKER_DEFENDER);
     GM_TRY(gm_broker_out_line(broker->out, GM_LOG_WARN,
                               "job %s: no tile can decide the dispute about step %u",
                               job->recipe.name, step_of(job, segment, dispute)));
-    gm_broker_dispute_end(broker, job, dispute, -1);
+    gm_broker_dispute_end(broker, job, dispute, GM_BROKER_NEITHER);
     GM_TRY(gm_broker_segment_doubt(broker, job, segment));
     return gm_broker_segment_close(broker, job, segment);
 }
@@ -140,23 +142,24 @@ enum gm_status gm_broker_dispute_settle(struct gm_broker *broker, struct gm_brok
                                         struct gm_broker_segment *dispute, bool *changed)
 {
     static const char why[] = "its worker did not answer in a dispute";
-    struct gm_broker_segment *segment = gm_broker_dispute_run(broker, dispute, 0);
+    struct gm_broker_segment *segment = gm_broker_dispute_run(broker, dispute, GM_BROKER_DEFENDER);
     const struct gm_broker_segment *answers[2];
     bool absent[2];
     assert(segment != NULL && segment->adopted);
-    for (uint32_t side = 0; side < 2; side++) {
+    for (enum gm_broker_party side = GM_BROKER_DEFENDER; side < GM_BROKER_NEITHER; side++) {
         answers[side] = gm_broker_dispute_answer(job, dispute, side);
         absent[side] = answers[side] == NULL && gm_broker_dispute_expired(broker, dispute) &&
                        gm_broker_dispute_rerun(job, dispute, side) == NULL &&
                        gm_broker_dispute_calls_for(broker, job, dispute, side);
     }
-    const bool passed = has_passed(answers[0]) && has_passed(answers[1]);
-    *changed = passed || absent[0] || absent[1];
+    const bool passed =
+        has_passed(answers[GM_BROKER_DEFENDER]) && has_passed(answers[GM_BROKER_CHALLENGER]);
+    *changed = passed || absent[GM_BROKER_DEFENDER] || absent[GM_BROKER_CHALLENGER];
     if (passed)
         return undecided(broker, job, dispute);
-    if (absent[1])
+    if (absent[GM_BROKER_CHALLENGER])
         GM_TRY(run_forfeit(broker, job, dispute, why));
-    return absent[0] ? run_forfeit(broker, job, segment, why) : GM_OK;
+    return absent[GM_BROKER_DEFENDER] ? run_forfeit(broker, job, segment, why) : GM_OK;
 }
 
 /* ---- reruns ---- */
@@ -171,11 +174,12 @@ static bool stands_by(const struct gm_broker *broker, struct gm_broker_segment *
     const uint32_t step = gm_broker_segment_end(rerun) - 1;
     if (step < gm_broker_segment_end(run)
             ? !gm_broker_step_agrees(run, rerun, step)
-            : gm_broker_step_agrees(gm_broker_dispute_run(broker, dispute, 0), rerun, step))
+            : gm_broker_step_agrees(gm_broker_dispute_run(broker, dispute, GM_BROKER_DEFENDER),
+                                    rerun, step))
         return false;
     return !gm_segment_disputes(&rerun->plan, step) ||
-           gm_hash_equal(&run->comparison.trace, &unknown) ||
-           gm_hash_equal(&run->comparison.trace, &commit->trace);
+           gm_hash_equal(&run->disputed_trace, &unknown) ||
+           gm_hash_equal(&run->disputed_trace, &commit->trace);
 }
 
 enum gm_status gm_broker_rerun_step(struct gm_broker *broker, struct gm_broker_job *job,
@@ -190,7 +194,7 @@ enum gm_status gm_broker_rerun_step(struct gm_broker *broker, struct gm_broker_j
     if (!gm_segment_disputes(&rerun->plan, gm_broker_segment_end(rerun) - 1))
         return GM_OK;
     struct gm_broker_segment *run = gm_broker_dispute_run(broker, dispute, rerun->side);
-    run->comparison.trace = commit->trace;
+    run->disputed_trace = commit->trace;
     gm_broker_segment_touch(job, run);
     GM_TRY(gm_broker_step_query_add(rerun, commit));
     return gm_broker_dispute_query(broker, job, rerun, dispute);
@@ -204,8 +208,9 @@ void gm_broker_rerun_answered(struct gm_broker *broker, struct gm_broker_job *jo
     gm_broker_segment_touch(job, rerun);
     if (dispute == NULL) {
         gm_broker_query_remove(rerun, rerun->queries);
-    } else if (rerun->side == 1 && dispute->comparison.asked == GM_QUERY_TRACE) {
-        dispute->comparison.asked_unix_ms = broker->event->now.unix_ms; /* for the first worker */
+    } else if (rerun->side == GM_BROKER_CHALLENGER &&
+               dispute->dispute.phase == GM_BROKER_DISPUTE_TRACE) {
+        dispute->dispute.asked_unix_ms = broker->event->now.unix_ms; /* for the first worker */
         gm_broker_segment_touch(job, dispute);
         job->news = true;
     }
@@ -218,10 +223,11 @@ bool gm_broker_rerun_yields(const struct gm_broker *broker, const struct gm_brok
     struct gm_broker_segment *dispute = gm_broker_rerun_dispute(job, rerun);
     if (dispute == NULL || gm_broker_dispute_answer(job, dispute, rerun->side) != rerun)
         return dispute == NULL;
-    const bool comes = gm_broker_dispute_rerun(job, dispute, !rerun->side) != NULL ||
-                       gm_broker_dispute_answer(job, dispute, !rerun->side) != NULL;
-    const struct gm_broker_lease *other =
-        gm_broker_dispute_run(broker, dispute, !rerun->side)->lease;
+    const enum gm_broker_party opponent =
+        rerun->side == GM_BROKER_DEFENDER ? GM_BROKER_CHALLENGER : GM_BROKER_DEFENDER;
+    const bool comes = gm_broker_dispute_rerun(job, dispute, opponent) != NULL ||
+                       gm_broker_dispute_answer(job, dispute, opponent) != NULL;
+    const struct gm_broker_lease *other = gm_broker_dispute_run(broker, dispute, opponent)->lease;
     const uint64_t patience_ms =
         comes ? gm_length_longest_ms(broker->config.segment_ms) + broker->config.lease_ms_min
         : gm_broker_key_can_run(broker, job, &other->key) ? broker->config.lease_ms_min
@@ -237,7 +243,7 @@ static enum gm_status nan_untraced(struct gm_broker *broker, struct gm_broker_jo
     const struct gm_broker_lease *lease = rerun->lease;
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &lease->key);
     const bool older = peer == NULL || (peer->features & GM_FEATURE_TWINS) == 0;
-    if (older && rerun->side == 1 && dispute->diverged &&
+    if (older && rerun->side == GM_BROKER_CHALLENGER && dispute->diverged &&
         gm_broker_segment_end(rerun) == gm_broker_segment_end(dispute) &&
         gm_broker_is_established(broker, job, &lease->key))
         return undecided(broker, job, dispute);
@@ -285,22 +291,26 @@ enum gm_status gm_broker_dispute_checked(struct gm_broker *broker, struct gm_bro
         return GM_OK;
     if (checked->outcome == GM_BROKER_OUTCOME_UNANSWERED)
         return side_loses(broker, job, rerun, unfit);
-    if (dispute->comparison.asked == GM_QUERY_TILE) {
+    if (dispute->dispute.phase == GM_BROKER_DISPUTE_TILE) {
         rerun->queries->state = GM_BROKER_QUERY_PASSED;
         return GM_OK;
     }
     /* The other side's answer was lost during the check, and another one may have come since. */
-    const struct gm_broker_segment *other = gm_broker_dispute_answer(job, dispute, 1);
+    const struct gm_broker_segment *other =
+        gm_broker_dispute_answer(job, dispute, GM_BROKER_CHALLENGER);
     rerun->queries->checking = false;
     broker->checks_wanted = true;
     if (other == NULL || !other->queries->checking)
         return GM_OK;
     const bool compared = checked->outcome == GM_BROKER_OUTCOME_RIGHT;
-    if (compared && !(difference->valid[0] && difference->valid[1]))
-        return side_loses(broker, job, difference->valid[1] ? rerun : other, unfit);
+    if (compared &&
+        !(difference->valid[GM_BROKER_DEFENDER] && difference->valid[GM_BROKER_CHALLENGER]))
+        return side_loses(broker, job, difference->valid[GM_BROKER_CHALLENGER] ? rerun : other,
+                          unfit);
     if (!compared || !difference->found)
         return undecided(broker, job, dispute);
     return both_ask(broker, job, dispute,
-                    dispute->comparison.asked == GM_QUERY_TRACE ? GM_QUERY_CHUNKS : GM_QUERY_TILE,
+                    dispute->dispute.phase == GM_BROKER_DISPUTE_TRACE ? GM_BROKER_DISPUTE_CHUNKS
+                                                                      : GM_BROKER_DISPUTE_TILE,
                     difference->place);
 }

@@ -16,16 +16,16 @@ void gm_broker_claim_note(const struct gm_broker *broker, struct gm_broker_job *
                           const struct gm_key_public *key, uint32_t step)
 {
     struct gm_broker_segmenting *all = &job->segments;
-    const uint64_t diverges = (uint64_t)step + 1;
     const bool open = gm_broker_divergence_claimed(job);
     const bool confirms = gm_broker_is_house(broker, key) || gm_broker_is_named_second(job, key);
     if (!gm_broker_is_established(broker, job, key))
         gm_broker_stall_note(job, key);
-    if (open && (all->claims >= 2 || (!confirms && all->diverges < diverges)))
+    if (open &&
+        (all->claim == GM_BROKER_CLAIM_CONFIRMED || (!confirms && all->claimed_step < step)))
         return;
-    if (confirms || !open || all->diverges != diverges) {
-        all->claims = confirms ? 2 : 1;
-        all->diverges = diverges;
+    if (confirms || !open || all->claimed_step != step) {
+        all->claim = confirms ? GM_BROKER_CLAIM_CONFIRMED : GM_BROKER_CLAIM_OPEN;
+        all->claimed_step = step;
         all->claimant = *key;
         all->claimer_count = 0;
     } else {
@@ -49,16 +49,25 @@ static bool others_awaited(const struct gm_broker_job *job)
     return false;
 }
 
+static bool ends_job(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    const uint64_t now_ms = broker->event->now.mono_ms;
+    if (!gm_broker_divergence_claimed(job) || !job->segments.chosen)
+        return false;
+    if (gm_broker_job_wanted_step(job) != job->step)
+        return false; /* a recheck may replace the state that gives NaN */
+    if (job->segments.claim == GM_BROKER_CLAIM_CONFIRMED)
+        return !others_awaited(job);
+    return now_ms - job->step_mono_ms >= broker->config.dispute_ms &&
+           gm_broker_claim_pauses(broker, job, now_ms);
+}
+
 enum gm_status gm_broker_divergence_settle(struct gm_broker *broker, struct gm_broker_job *job)
 {
     const struct gm_broker_segmenting *all = &job->segments;
-    const bool confirmed = all->claims >= 2;
+    const bool confirmed = all->claim == GM_BROKER_CLAIM_CONFIRMED;
     char text[GM_WIRE_TEXT_MAX];
-    if (!gm_broker_divergence_claimed(job) || !all->chosen ||
-        gm_broker_job_wanted_step(job) != job->step ||
-        (confirmed ? others_awaited(job)
-                   : broker->event->now.mono_ms - job->step_mono_ms < broker->config.dispute_ms ||
-                         !gm_broker_claim_pauses(broker, job, broker->event->now.mono_ms)))
+    if (!ends_job(broker, job))
         return GM_OK;
     (void)snprintf(text, sizeof text, "diverged %s %s %u: it gives NaN or infinity, %s",
                    gm_broker_unit(job)->preposition, gm_broker_unit(job)->word,

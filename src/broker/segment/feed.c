@@ -137,9 +137,9 @@ static const struct gm_broker_segment *origin_of(const struct gm_broker *broker,
                                                  const struct gm_broker_segment *run)
 {
     if (run->plan.purpose == GM_SEGMENT_REPLAY)
-        return gm_broker_segment_find(broker, &run->other);
+        return gm_broker_segment_find(broker, &run->checks);
     struct gm_broker_segment *dispute = gm_broker_rerun_dispute(job, run);
-    return dispute == NULL ? NULL : gm_broker_dispute_run(broker, dispute, 0);
+    return dispute == NULL ? NULL : gm_broker_dispute_run(broker, dispute, GM_BROKER_DEFENDER);
 }
 
 void gm_broker_feed_offer(struct gm_broker *broker, struct gm_broker_job *job,
@@ -157,7 +157,7 @@ void gm_broker_feed_offer(struct gm_broker *broker, struct gm_broker_job *job,
         if (!segment->finish)
             segment->next = gm_broker_segment_fed(origin, step);
     } else if (departs(job, segment)) {
-        segment->finish = 1;
+        segment->finish = true;
     } else if (step < job->feed_count) {
         segment->next.fed.feed = job->feeds[step]->at.fed.feed;
     } else if (!gm_broker_feed_awaited(job) ||

@@ -147,7 +147,8 @@ static bool goes_on(const struct gm_broker *broker, const struct gm_broker_job *
     return all->chosen && gm_broker_has_room(broker, job) && !job->recheck.closing &&
            gm_broker_kept_find(job, job->step) != NULL && !gm_broker_job_at_end(job) &&
            gm_broker_job_wanted_step(job) == job->step && gm_broker_job_behind(job) == NULL &&
-           !gm_broker_shards_begun(job) && (!gm_broker_divergence_claimed(job) || all->claims < 2);
+           !gm_broker_shards_begun(job) &&
+           (!gm_broker_divergence_claimed(job) || all->claim == GM_BROKER_CLAIM_OPEN);
 }
 
 /* The last step would cost this slot a second upload of the whole state, with nothing to compute
@@ -456,8 +457,12 @@ enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
     GM_TRY(gm_broker_segment_add(job, lease, &segment));
     GM_TRY(plan_set(segment, plan));
     segment->side = offer->side;
-    if (offer->other != NULL)
-        segment->other = offer->other->lease->id;
+    if (plan->purpose == GM_SEGMENT_DISPUTE)
+        segment->answers = offer->other->lease->id;
+    else if (plan->purpose == GM_SEGMENT_REPLAY)
+        segment->checks = offer->other->lease->id;
+    else if (offer->other != NULL)
+        segment->follows = offer->other->lease->id;
     if (plan->purpose == GM_SEGMENT_TRAIN && job->recipe.replicate_ppm == GM_PPM && !request->house)
         segment->second = GM_BROKER_SECOND_REQUIRED;
     if (segment->second == GM_BROKER_SECOND_REQUIRED)
@@ -489,7 +494,7 @@ static bool has_dispute_due(const struct gm_broker *broker, const struct gm_brok
         const struct gm_broker_job *job = gm_broker_job_find(broker, &own.at[i]->job);
         struct gm_broker_segment *dispute = run->adopted ? gm_broker_dispute_of(job, run) : run;
         if (dispute != NULL && !job->broken &&
-            gm_broker_dispute_side_due(broker, job, dispute, &lease->key) >= 0)
+            gm_broker_dispute_side_due(broker, job, dispute, &lease->key) != GM_BROKER_NEITHER)
             return true;
     }
     return false;

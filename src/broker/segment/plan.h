@@ -8,7 +8,7 @@ struct gm_broker_segment_offer {
     struct gm_broker_job *job; /* NULL: there is none */
     struct gm_segment plan;
     const struct gm_broker_segment *other; /* as in the segment; NULL: none */
-    uint32_t side;
+    enum gm_broker_party side;
     uint64_t price;
 };
 

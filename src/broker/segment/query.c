@@ -144,8 +144,8 @@ enum gm_status gm_broker_dispute_query(struct gm_broker *broker, struct gm_broke
                                        struct gm_broker_segment *side,
                                        const struct gm_broker_segment *dispute)
 {
-    const enum gm_query_kind kind = (enum gm_query_kind)dispute->comparison.asked;
-    const struct gm_query_place place = dispute->comparison.place;
+    const enum gm_query_kind kind = (enum gm_query_kind)dispute->dispute.phase;
+    const struct gm_query_place place = dispute->dispute.place;
     struct gm_query query = {.kind = kind, .place = place};
     struct gm_challenge_token token = {.kind = GM_CHALLENGE_CHUNK,
                                        .samples = 1,
@@ -189,8 +189,9 @@ static enum gm_status check_issue(struct gm_broker *broker, const struct gm_brok
     struct gm_broker_segment *second = NULL;
     if (kind == GM_QUERY_TRACE || kind == GM_QUERY_CHUNKS) {
         const struct gm_broker_segment *dispute = gm_broker_rerun_dispute(job, segment);
-        second = dispute == NULL ? NULL : gm_broker_dispute_answer(job, dispute, 1);
-        if (segment->side != 0 || second == NULL)
+        second =
+            dispute == NULL ? NULL : gm_broker_dispute_answer(job, dispute, GM_BROKER_CHALLENGER);
+        if (segment->side != GM_BROKER_DEFENDER || second == NULL)
             return GM_OK;
     }
     memcpy(check.lease, segment->lease->id.bytes, GM_ID_BYTES);
@@ -258,9 +259,9 @@ static enum gm_status audit_checked(struct gm_broker *broker, struct gm_broker_j
     const bool right = checked->outcome == GM_BROKER_OUTCOME_RIGHT;
     /* One audit may meet honest zeros, such as a padding token's embedding. */
     const bool again = checked->idle && segment->second != GM_BROKER_SECOND_NONE;
-    const uint64_t second = again                     ? GM_BROKER_SECOND_SUSPECT
-                            : !right || checked->idle ? GM_BROKER_SECOND_DRAWN
-                                                      : GM_BROKER_SECOND_NONE;
+    const enum gm_broker_second_run second = again                     ? GM_BROKER_SECOND_SUSPECT
+                                             : !right || checked->idle ? GM_BROKER_SECOND_DRAWN
+                                                                       : GM_BROKER_SECOND_NONE;
     if (second > segment->second && segment->plan.purpose == GM_SEGMENT_TRAIN)
         segment->second = second;
     segment->audits += second == GM_BROKER_SECOND_NONE;

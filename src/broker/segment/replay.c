@@ -11,6 +11,7 @@
 #include "broker/segment/dispute.h"
 #include "broker/state/segment/disputes.h"
 #include "broker/state/segment/doubt.h"
+#include "broker/state/segment/phase.h"
 #include "broker/state/segment/provenance.h"
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
@@ -102,9 +103,9 @@ static enum gm_status compare(struct gm_broker *broker, struct gm_broker_job *jo
 {
     if (overlap.differs)
         return gm_broker_difference_note(broker, job, segment, second, changed);
-    const uint32_t unmatched = second->plan.first + (uint32_t)second->comparison.matched;
+    const uint32_t unmatched = second->plan.first + second->matched;
     if (segment->plan.first <= unmatched && unmatched < overlap.end) {
-        second->comparison.matched = overlap.end - second->plan.first;
+        second->matched = overlap.end - second->plan.first;
         gm_broker_segment_touch(job, second);
         *changed = true;
     }
@@ -123,7 +124,7 @@ static enum gm_status compare(struct gm_broker *broker, struct gm_broker_job *jo
 static bool awaits_match(const struct gm_broker_job *job, const struct gm_broker_segment *second)
 {
     if (!gm_broker_is_twin(job, second) || job->recheck.closing ||
-        second->comparison.matched == gm_broker_segment_done(second))
+        second->matched == gm_broker_segment_done(second))
         return false;
     return gm_broker_job_repeats(job) || gm_broker_job_wanted_step(job) != job->step ||
            (gm_broker_segment_end(second) > job->step && !gm_broker_job_stops(job) &&
@@ -166,13 +167,13 @@ enum gm_status gm_broker_second_settle(struct gm_broker *broker, struct gm_broke
     }
     if (*changed)
         return GM_OK;
-    if (second->dispute != 0)
+    if (gm_broker_disputes(second))
         return gm_broker_dispute_settle(broker, job, second, changed);
     *changed = !awaited && !awaits_match(job, second);
     if (!*changed)
         return GM_OK;
     const bool cut = gm_broker_segment_done(second) < second->plan.count;
-    return cut && unconfirmed != NULL && second->side == 0 && !job->recheck.closing
+    return cut && unconfirmed != NULL && !second->demoted && !job->recheck.closing
                ? short_run_close(broker, job, second, unconfirmed)
                : gm_broker_second_close(broker, job, second);
 }

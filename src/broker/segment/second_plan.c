@@ -136,18 +136,19 @@ bool gm_broker_rerun_offer(const struct gm_broker *broker, struct gm_broker_job 
                            struct gm_broker_segment *run, const struct gm_broker_parked *request,
                            struct gm_broker_segment_offer *out)
 {
-    const int side = gm_broker_dispute_side_due(broker, job, run, &request->key);
+    const enum gm_broker_party side = gm_broker_dispute_side_due(broker, job, run, &request->key);
     struct gm_broker_parked unpaid = *request;
     unpaid.price_min = 0;
-    if (side < 0 || !gm_broker_segment_fits(broker, job, &unpaid))
+    if (side == GM_BROKER_NEITHER || !gm_broker_segment_fits(broker, job, &unpaid))
         return false;
-    const struct gm_broker_segment *segment = gm_broker_dispute_run(broker, run, 0);
-    const struct gm_broker_segment *own = side == 0 ? segment : run;
+    const struct gm_broker_segment *segment =
+        gm_broker_dispute_run(broker, run, GM_BROKER_DEFENDER);
+    const struct gm_broker_segment *own = side == GM_BROKER_DEFENDER ? segment : run;
     *out = (struct gm_broker_segment_offer){
         .job = job,
         .plan = segment->plan.first > run->plan.first ? segment->plan : run->plan,
         .other = run,
-        .side = (uint32_t)side,
+        .side = side,
         .price = own->lease->price >= request->price_min ? own->lease->price
                                                          : gm_broker_segment_price(broker, job)};
     out->plan.purpose = GM_SEGMENT_DISPUTE;

@@ -20,6 +20,7 @@
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/segment/doubt.h"
+#include "broker/state/segment/phase.h"
 #include "broker/state/segment/provenance.h"
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
@@ -75,7 +76,7 @@ static bool is_contradicted(const struct gm_broker_job *job,
                             const struct gm_broker_segment *segment)
 {
     for (size_t i = 0; i < job->segments.count; i++) {
-        if (job->segments.at[i]->dispute != 0 &&
+        if (gm_broker_disputes(job->segments.at[i]) &&
             gm_broker_overlap(segment, job->segments.at[i]).differs)
             return true;
     }
@@ -149,7 +150,7 @@ static void adopted_note(struct gm_broker *broker, struct gm_broker_job *job,
 {
     assert(!segment->adopted && segment->plan.purpose == GM_SEGMENT_TRAIN);
     assert(gm_broker_segment_delivered(segment));
-    segment->adopted = 1;
+    segment->adopted = true;
     broker->offers_serial++;
     if (segment->plan.audit_ppm != GM_PPM && gm_broker_segment_done(segment) > 0)
         job->segments.stalls = 0;
@@ -171,7 +172,9 @@ static enum gm_status run_adopt(struct gm_broker *broker, struct gm_broker_job *
     const bool decides =
         task.kind == GM_TASK_EVALUATE && gm_length_evaluation_decides(&job->recipe, task.step);
     checks_note(broker, job, segment, counts,
-                decides || job->segments.diverges == segment->plan.first + 1u ||
+                decides ||
+                    (job->segments.claim != GM_BROKER_CLAIM_NONE &&
+                     job->segments.claimed_step == segment->plan.first) ||
                     gm_key_public_equal(&segment->lease->key, &job->segments.suspect));
     adopted_note(broker, job, segment);
     return gm_broker_diloco_adopt(broker, job, segment);
@@ -231,9 +234,9 @@ enum gm_status gm_broker_segments_settle(struct gm_broker *broker, struct gm_bro
 static enum gm_status choice_log(struct gm_broker *broker, struct gm_broker_job *job)
 {
     char text[GM_WIRE_TEXT_MAX];
-    if (job->segments.supply.mono_ms == 0 || job->segments.logged == (job->segments.chosen != 0))
+    if (job->segments.supply.mono_ms == 0 || job->segments.logged == job->segments.chosen)
         return GM_OK;
-    job->segments.logged = job->segments.chosen != 0;
+    job->segments.logged = job->segments.chosen;
     gm_broker_choice_text(job, text);
     return gm_broker_out_line(broker->out, GM_LOG_INFO, "job %s: %s", job->recipe.name, text);
 }
@@ -263,7 +266,7 @@ static enum gm_status job_tick(struct gm_broker *broker, struct gm_broker_job *j
             !(gm_broker_feed_is_overdue(broker, job, segment) ||
               gm_broker_segment_yields(broker, job, segment)))
             continue;
-        segment->finish = 1;
+        segment->finish = true;
         segment->contradicted |= gm_broker_run_contradicted(job, segment);
         gm_broker_segment_extend(broker, job, segment);
     }

@@ -216,7 +216,7 @@ static const char *segment_broken(const struct gm_broker *broker,
     if (!gm_broker_unit(job)->chained)
         return task == NULL || task->state != GM_BROKER_READY ? "a segment runs for no task" : NULL;
     return job->loaded && segment->plan.first != job->step &&
-                   gm_broker_segment_find(broker, &segment->other) == NULL
+                   gm_broker_segment_find(broker, &segment->follows) == NULL
                ? "a segment begins from no state"
                : NULL;
 }

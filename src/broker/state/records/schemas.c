@@ -75,10 +75,29 @@ static const struct gm_schema_field recheck_fields[] = {
     GM_SCHEMA_END,
 };
 
+/* The store has the step plus one, or zero if there is no claim. */
+static void claimed_put(const struct gm_schema_field *field, const void *record, struct gm_buf *out)
+{
+    const struct gm_broker_segmenting *all = &((const struct gm_broker_job *)record)->segments;
+    (void)field;
+    gm_cbor_put_u64(out, all->claim == GM_BROKER_CLAIM_NONE ? 0 : all->claimed_step + 1);
+}
+
+static enum gm_status claimed_read(const struct gm_schema_field *field, void *record,
+                                   struct gm_cbor_reader *reader)
+{
+    uint32_t *step = gm_schema_target(field, record);
+    GM_TRY(gm_schema_uint.read(field, record, reader));
+    *step -= *step != 0;
+    return GM_OK;
+}
+
+static const struct gm_schema_type claimed_type = {claimed_put, claimed_read};
+
 static const struct gm_schema_field segmenting_fields[] = {
-    JOB(0, segments.chosen, UINT),
-    JOB(1, segments.diverges, UINT),
-    JOB(2, segments.claims, UINT),
+    JOB(0, segments.chosen, BIT),
+    JOB(1, segments.claimed_step, &claimed_type),
+    JOB(2, segments.claim, UINT, .max = GM_BROKER_CLAIM_CONFIRMED),
     JOB(3, segments.steps, UINT),
     JOB(4, segments.audits, UINT),
     JOB(5, segments.audit_ppm, UINT),

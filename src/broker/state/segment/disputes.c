@@ -1,6 +1,7 @@
 #include "broker/state/segment/disputes.h"
 
 #include "broker/state/query.h"
+#include "broker/state/segment/phase.h"
 #include "broker/state/segment/provenance.h"
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
@@ -14,7 +15,7 @@ struct gm_broker_segment *gm_broker_dispute_of(const struct gm_broker_job *job,
 {
     struct gm_broker_segment *second;
     for (size_t at = 0; (second = gm_broker_segment_next(job, segment, GM_SEGMENT_REPLAY, &at));) {
-        if (second->dispute != 0)
+        if (gm_broker_disputes(second))
             return second;
     }
     return NULL;
@@ -25,21 +26,24 @@ struct gm_broker_segment *gm_broker_rerun_dispute(const struct gm_broker_job *jo
 {
     for (size_t i = 0; rerun->plan.purpose == GM_SEGMENT_DISPUTE && i < job->segments.count; i++) {
         struct gm_broker_segment *second = job->segments.at[i];
-        if (second->comparison.asked != 0 && gm_broker_id_equal(&second->lease->id, &rerun->other))
+        if (second->dispute.phase >= GM_BROKER_DISPUTE_TRACE &&
+            gm_broker_id_equal(&second->lease->id, &rerun->answers))
             return second;
     }
     return NULL;
 }
 
 struct gm_broker_segment *gm_broker_dispute_run(const struct gm_broker *broker,
-                                                struct gm_broker_segment *dispute, uint64_t side)
+                                                struct gm_broker_segment *dispute,
+                                                enum gm_broker_party side)
 {
-    return side == 1 ? dispute : gm_broker_segment_find(broker, &dispute->other);
+    return side == GM_BROKER_CHALLENGER ? dispute
+                                        : gm_broker_segment_find(broker, &dispute->checks);
 }
 
 struct gm_broker_segment *gm_broker_dispute_rerun(const struct gm_broker_job *job,
                                                   const struct gm_broker_segment *dispute,
-                                                  uint64_t side)
+                                                  enum gm_broker_party side)
 {
     struct gm_broker_segment *rerun;
     for (size_t at = 0; (rerun = gm_broker_segment_next(job, dispute, GM_SEGMENT_DISPUTE, &at));) {
@@ -52,7 +56,7 @@ struct gm_broker_segment *gm_broker_dispute_rerun(const struct gm_broker_job *jo
 /* The queries of earlier stages are removed. */
 struct gm_broker_segment *gm_broker_dispute_answer(const struct gm_broker_job *job,
                                                    const struct gm_broker_segment *dispute,
-                                                   uint64_t side)
+                                                   enum gm_broker_party side)
 {
     struct gm_broker_segment *rerun;
     for (size_t at = 0; (rerun = gm_broker_segment_next(job, dispute, GM_SEGMENT_DISPUTE, &at));) {
@@ -66,38 +70,40 @@ bool gm_broker_dispute_expired(const struct gm_broker *broker,
                                const struct gm_broker_segment *dispute)
 {
     const struct gm_broker_time now = broker->event->now;
-    return now.unix_ms > dispute->comparison.asked_unix_ms + broker->config.dispute_ms &&
+    return now.unix_ms > dispute->dispute.asked_unix_ms + broker->config.dispute_ms &&
            now.mono_ms - broker->loaded_mono_ms > broker->config.dispute_ms / RESTART_PART;
 }
 
 /* Or new keys could have it run steps again at no cost of their own. */
 bool gm_broker_dispute_calls_for(const struct gm_broker *broker, const struct gm_broker_job *job,
-                                 struct gm_broker_segment *dispute, uint64_t side)
+                                 struct gm_broker_segment *dispute, enum gm_broker_party side)
 {
-    return side == 1 || dispute->comparison.asked != GM_QUERY_TRACE ||
-           gm_broker_dispute_run(broker, dispute, 0)->comparison.doubted ||
-           gm_broker_dispute_answer(job, dispute, 1) != NULL;
+    return side == GM_BROKER_CHALLENGER || dispute->dispute.phase != GM_BROKER_DISPUTE_TRACE ||
+           gm_broker_dispute_run(broker, dispute, GM_BROKER_DEFENDER)->doubted ||
+           gm_broker_dispute_answer(job, dispute, GM_BROKER_CHALLENGER) != NULL;
 }
 
-int gm_broker_dispute_side_due(const struct gm_broker *broker, const struct gm_broker_job *job,
-                               struct gm_broker_segment *run, const struct gm_key_public *key)
+enum gm_broker_party gm_broker_dispute_side_due(const struct gm_broker *broker,
+                                                const struct gm_broker_job *job,
+                                                struct gm_broker_segment *run,
+                                                const struct gm_key_public *key)
 {
-    if (run->comparison.asked == 0 || gm_broker_dispute_expired(broker, run))
-        return -1;
-    for (uint32_t side = 0; side < 2; side++) {
+    if (run->dispute.phase < GM_BROKER_DISPUTE_TRACE || gm_broker_dispute_expired(broker, run))
+        return GM_BROKER_NEITHER;
+    for (enum gm_broker_party side = GM_BROKER_DEFENDER; side < GM_BROKER_NEITHER; side++) {
         if (gm_key_public_equal(&gm_broker_dispute_run(broker, run, side)->lease->key, key) &&
             gm_broker_dispute_calls_for(broker, job, run, side) &&
             gm_broker_dispute_rerun(job, run, side) == NULL &&
             gm_broker_dispute_answer(job, run, side) == NULL)
-            return (int)side;
+            return side;
     }
-    return -1;
+    return GM_BROKER_NEITHER;
 }
 
 bool gm_broker_outlives_job(const struct gm_broker_job *job, const struct gm_broker_segment *run)
 {
-    return run->plan.purpose == GM_SEGMENT_DISPUTE || run->dispute != 0 ||
-           (run->adopted && gm_broker_dispute_of(job, run) != NULL);
+    return run->plan.purpose == GM_SEGMENT_DISPUTE ||
+           gm_broker_run_phase(job, run) == GM_BROKER_RUN_DISPUTED;
 }
 
 /* A DiLoCo job moves only once the replays of its rounds have ended. */
@@ -136,8 +142,9 @@ struct gm_broker_disputed gm_broker_disputed(const struct gm_broker *broker,
     struct gm_broker_disputed found = {0, 0, 0};
     for (size_t i = 0; job->loaded && i < job->segments.count; i++) {
         struct gm_broker_segment *second = job->segments.at[i];
-        const struct gm_broker_segment *segment = gm_broker_dispute_run(broker, second, 0);
-        if (second->dispute == 0 || segment == NULL)
+        const struct gm_broker_segment *segment =
+            gm_broker_dispute_run(broker, second, GM_BROKER_DEFENDER);
+        if (!gm_broker_disputes(second) || segment == NULL)
             continue;
         if (found.disputes++ == 0)
             found.first_step = gm_diloco_job_step(gm_broker_segment_recipe(job),

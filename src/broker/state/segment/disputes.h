@@ -1,5 +1,5 @@
 /* Questions about disputes. The second run that differs holds a dispute's state, and stands for it
-   here. Side 0 is the segment and side 1 that run; each side answers through reruns. */
+   here. Each side answers through reruns. */
 #ifndef GM_BROKER_STATE_DISPUTES_H
 #define GM_BROKER_STATE_DISPUTES_H
 
@@ -16,23 +16,26 @@ struct gm_broker_segment *gm_broker_rerun_dispute(const struct gm_broker_job *jo
                                                   const struct gm_broker_segment *rerun);
 /* The run that a side has to stand by. */
 struct gm_broker_segment *gm_broker_dispute_run(const struct gm_broker *broker,
-                                                struct gm_broker_segment *dispute, uint64_t side);
+                                                struct gm_broker_segment *dispute,
+                                                enum gm_broker_party side);
 /* The side's rerun whose lease is open, and the one that has answered this stage; NULL: none. */
 struct gm_broker_segment *gm_broker_dispute_rerun(const struct gm_broker_job *job,
                                                   const struct gm_broker_segment *dispute,
-                                                  uint64_t side);
+                                                  enum gm_broker_party side);
 struct gm_broker_segment *gm_broker_dispute_answer(const struct gm_broker_job *job,
                                                    const struct gm_broker_segment *dispute,
-                                                   uint64_t side);
+                                                   enum gm_broker_party side);
 /* The stage's deadline has passed. */
 bool gm_broker_dispute_expired(const struct gm_broker *broker,
                                const struct gm_broker_segment *dispute);
 /* The first worker has to answer only once the challenger has, unless its segment is in doubt. */
 bool gm_broker_dispute_calls_for(const struct gm_broker *broker, const struct gm_broker_job *job,
-                                 struct gm_broker_segment *dispute, uint64_t side);
-/* The side for which this key needs a rerun now, or -1; also if `run` is in no dispute. */
-int gm_broker_dispute_side_due(const struct gm_broker *broker, const struct gm_broker_job *job,
-                               struct gm_broker_segment *run, const struct gm_key_public *key);
+                                 struct gm_broker_segment *dispute, enum gm_broker_party side);
+/* The side for which this key needs a rerun now. It is neither if `run` is in no dispute. */
+enum gm_broker_party gm_broker_dispute_side_due(const struct gm_broker *broker,
+                                                const struct gm_broker_job *job,
+                                                struct gm_broker_segment *run,
+                                                const struct gm_key_public *key);
 
 /* A run that stays when its job ends, and one that stays when the job moves for a recheck. */
 bool gm_broker_outlives_job(const struct gm_broker_job *job, const struct gm_broker_segment *run);

@@ -5,6 +5,7 @@
 #include "broker/state/segment/disputes.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/feeds.h"
+#include "broker/state/segment/phase.h"
 #include "broker/state/segment/provenance.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
@@ -69,8 +70,8 @@ bool gm_broker_second_counts(const struct gm_broker *broker, const struct gm_bro
                              const struct gm_broker_segment *second)
 {
     const struct gm_key_public *key = &second->lease->key, *drawn = &job->segments.second.key;
-    return second->side == 0 &&
-           (gm_broker_id_equal(&second->other, &segment->lease->id) ||
+    return !second->demoted &&
+           (gm_broker_id_equal(&second->checks, &segment->lease->id) ||
             gm_broker_is_house(broker, key) || gm_key_public_equal(key, drawn) ||
             gm_key_public_equal(&segment->lease->key, drawn));
 }
@@ -91,7 +92,7 @@ bool gm_broker_run_contradicted(const struct gm_broker_job *job,
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = first ? run : job->segments.at[i];
         const struct gm_broker_segment *second = first ? job->segments.at[i] : run;
-        if (second->dispute == 0 && gm_broker_overlap(segment, second).differs &&
+        if (!gm_broker_disputes(second) && gm_broker_overlap(segment, second).differs &&
             gm_broker_dispute_of(job, segment) == NULL)
             return true;
     }
@@ -105,10 +106,10 @@ static bool serves(const struct gm_broker *broker, const struct gm_broker_job *j
 {
     const struct gm_broker_overlap overlap = gm_broker_overlap(segment, second);
     if (overlap.differs)
-        return second->dispute == 0 && second->side == 0 &&
+        return !gm_broker_disputes(second) && !second->demoted &&
                gm_broker_dispute_of(job, segment) == NULL;
     return overlap.exists && (gm_broker_may_confirm(broker, job, segment, second) ||
-                              (!segment->adopted && second->dispute == 0));
+                              (!segment->adopted && !gm_broker_disputes(second)));
 }
 
 /* A twin can begin as soon as the first state is stored. That of a fed job needs the answers, and
@@ -137,7 +138,7 @@ const struct gm_broker_segment *gm_broker_twin_at(const struct gm_broker_job *jo
 {
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *run = job->segments.at[i];
-        if (gm_broker_is_twin(job, run) && run->plan.first + run->comparison.matched <= step &&
+        if (gm_broker_is_twin(job, run) && run->plan.first + run->matched <= step &&
             step < gm_broker_run_reach(run))
             return run;
     }
@@ -156,7 +157,7 @@ bool gm_broker_segment_on_record(const struct gm_broker_job *job,
 {
     const uint32_t end = gm_broker_segment_end(segment);
     if (!gm_broker_unit(job)->chained)
-        return !segment->comparison.doubted;
+        return !segment->doubted;
     for (uint32_t step = segment->plan.first; job->recipe.fed && step < end; step++) {
         if (!gm_broker_fed_on_record(job, segment, step))
             return false;
@@ -213,7 +214,7 @@ bool gm_broker_second_reserved(const struct gm_broker_job *job,
         const struct gm_broker_segment *second = job->segments.at[i];
         const struct gm_broker_overlap overlap = gm_broker_overlap(segment, second);
         reserved =
-            !overlap.exists || second->side != 0 || (overlap.differs && second->dispute != 0);
+            !overlap.exists || second->demoted || (overlap.differs && gm_broker_disputes(second));
     }
     return reserved;
 }

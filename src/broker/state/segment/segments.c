@@ -14,12 +14,6 @@
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 
-enum {
-    BLOCK_STEPS = 128,
-    BLOCK_BYTES = BLOCK_STEPS * sizeof(struct gm_broker_link),
-    LOSSES_BYTES = 12, /* of a step, as its commit has them */
-};
-
 /* ---- life ---- */
 
 enum gm_status gm_broker_segment_add(struct gm_broker_job *job, struct gm_broker_lease *lease,
@@ -31,7 +25,7 @@ enum gm_status gm_broker_segment_add(struct gm_broker_job *job, struct gm_broker
         return GM_NO_MEMORY;
     (*out)->lease = lease;
     gm_buf_init(&(*out)->links, GM_SEGMENT_STEPS_MAX * sizeof(struct gm_broker_link));
-    gm_buf_init(&(*out)->losses, (size_t)GM_SEGMENT_STEPS_MAX * LOSSES_BYTES);
+    gm_buf_init(&(*out)->losses, (size_t)GM_SEGMENT_STEPS_MAX * GM_BROKER_LOSSES_BYTES);
     gm_buf_init(&(*out)->fed, (size_t)GM_SEGMENT_STEPS_MAX * GM_BROKER_FED_STEP_BYTES);
     return gm_list_insert((void ***)&all->at, &all->count, &all->capacity, all->count, *out);
 }
@@ -40,10 +34,7 @@ enum gm_status gm_broker_segment_plan_set(struct gm_broker_segment *segment,
                                           struct gm_bytes encoding, struct gm_error *err)
 {
     GM_TRY(gm_broker_text_set(&segment->encoding, encoding));
-    GM_TRY(gm_segment_decode(gm_broker_text_view(&segment->encoding), &segment->plan, err));
-    if (segment->plan.purpose == GM_SEGMENT_TRAIN && segment->side != 0)
-        segment->plan.purpose = GM_SEGMENT_REPLAY;
-    return GM_OK;
+    return gm_segment_decode(gm_broker_text_view(&segment->encoding), &segment->plan, err);
 }
 
 void gm_broker_segment_free(struct gm_broker_segment *segment)
@@ -62,17 +53,10 @@ void gm_broker_segment_free(struct gm_broker_segment *segment)
     gm_mem_free(segment);
 }
 
-/* Block 0 is the encoding, and the links follow. */
-static uint32_t block_count(const struct gm_broker_segment *segment)
-{
-    return 1 + (uint32_t)((segment->links.size_bytes + BLOCK_BYTES - 1) / BLOCK_BYTES);
-}
-
 enum gm_status gm_broker_segment_remove(struct gm_broker *broker, struct gm_broker_job *job,
                                         struct gm_broker_segment *segment)
 {
-    for (uint32_t i = 0; i < block_count(segment); i++)
-        GM_TRY(gm_broker_out_drop(broker->out, gm_broker_segment_key(&segment->lease->id, i)));
+    GM_TRY(gm_broker_segment_blocks_drop(segment, broker->out));
     for (size_t i = job->segments.count; i-- > 0;) {
         if (job->segments.at[i] == segment)
             gm_list_remove((void **)job->segments.at, &job->segments.count, i);
@@ -146,6 +130,13 @@ struct gm_broker_query *gm_broker_query_find(const struct gm_broker_segment *seg
 
 /* ---- questions ---- */
 
+const struct gm_broker_id *gm_broker_run_parent(const struct gm_broker_segment *run)
+{
+    if (run->plan.purpose == GM_SEGMENT_TRAIN)
+        return &run->follows;
+    return run->plan.purpose == GM_SEGMENT_REPLAY ? &run->checks : &run->answers;
+}
+
 bool gm_broker_is_diloco(const struct gm_broker_job *job)
 {
     return gm_diloco_is_outer(&job->recipe);
@@ -158,8 +149,7 @@ uint32_t gm_broker_segment_step(const struct gm_broker_segment *segment)
 
 bool gm_broker_segment_was_train(const struct gm_broker_segment *segment)
 {
-    return segment->plan.purpose == GM_SEGMENT_TRAIN ||
-           (segment->plan.purpose == GM_SEGMENT_REPLAY && segment->side != 0);
+    return segment->plan.purpose == GM_SEGMENT_TRAIN || segment->demoted;
 }
 
 const struct gm_program *gm_broker_segment_uploads(const struct gm_broker_job *job,
@@ -174,11 +164,13 @@ const struct gm_program *gm_broker_segment_uploads(const struct gm_broker_job *j
 
 bool gm_broker_divergence_claimed(const struct gm_broker_job *job)
 {
-    const uint64_t diverges = job->segments.diverges;
-    if (diverges == 0 || gm_broker_unit(job)->chained)
-        return diverges == (uint64_t)job->step + 1;
+    const uint32_t step = job->segments.claimed_step;
+    if (job->segments.claim == GM_BROKER_CLAIM_NONE)
+        return false;
+    if (gm_broker_unit(job)->chained)
+        return step == job->step;
     const struct gm_broker_task *task =
-        gm_broker_task_find(job, gm_broker_unit(job)->segment_task(job, (uint32_t)diverges - 1));
+        gm_broker_task_find(job, gm_broker_unit(job)->segment_task(job, step));
     return task != NULL && task->state == GM_BROKER_READY;
 }
 
@@ -225,7 +217,8 @@ uint64_t gm_broker_segment_flops(const struct gm_broker_job *job,
 
 static bool has_losses(const struct gm_broker_segment *segment)
 {
-    return segment->losses.size_bytes == (size_t)gm_broker_segment_done(segment) * LOSSES_BYTES;
+    return segment->losses.size_bytes ==
+           (size_t)gm_broker_segment_done(segment) * GM_BROKER_LOSSES_BYTES;
 }
 
 static enum gm_status fed_append(struct gm_broker_segment *segment, const struct gm_step_fed *fed,
@@ -247,7 +240,7 @@ enum gm_status gm_broker_segment_append(const struct gm_broker_job *job,
     const struct gm_segment_head head =
         gm_segment_head_add(&segment->plan, &job->sizes.cost, &before, commit);
     const struct gm_broker_link link = {head.chain, head.state};
-    uint8_t losses[LOSSES_BYTES];
+    uint8_t losses[GM_BROKER_LOSSES_BYTES];
     if (job->recipe.fed)
         GM_TRY(fed_append(segment, &commit->fed, head.fed_flops));
     gm_store_u32(losses, commit->loss);
@@ -275,7 +268,7 @@ const struct gm_hash *gm_broker_segment_state(const struct gm_broker_segment *se
 
 static const uint8_t *losses_of(const struct gm_broker_segment *segment, uint32_t step)
 {
-    return segment->losses.data + (size_t)(step - segment->plan.first) * LOSSES_BYTES;
+    return segment->losses.data + (size_t)(step - segment->plan.first) * GM_BROKER_LOSSES_BYTES;
 }
 
 /* Chains cover the traces too, but only those of traced runs with one beginning are equal. */
@@ -289,7 +282,7 @@ bool gm_broker_step_agrees(const struct gm_broker_segment *a, const struct gm_br
     return gm_hash_equal(&link_of(a, step)->state, &link_of(b, step)->state) &&
            gm_hash_equal(&fed[0].fed.results, &fed[1].fed.results) &&
            (!has_losses(a) || !has_losses(b) ||
-            memcmp(losses_of(a, step), losses_of(b, step), LOSSES_BYTES) == 0);
+            memcmp(losses_of(a, step), losses_of(b, step), GM_BROKER_LOSSES_BYTES) == 0);
 }
 
 uint32_t gm_broker_segment_owed(const struct gm_broker_segment *segment)
@@ -326,7 +319,7 @@ struct gm_broker_segment *gm_broker_segment_next(const struct gm_broker_job *job
     while (*at < job->segments.count) {
         struct gm_broker_segment *segment = job->segments.at[(*at)++];
         if (segment->plan.purpose == purpose &&
-            gm_broker_id_equal(&segment->other, &about->lease->id))
+            gm_broker_id_equal(gm_broker_run_parent(segment), &about->lease->id))
             return segment;
     }
     return NULL;
@@ -373,188 +366,6 @@ const char *gm_broker_setback_why(const struct gm_broker_job *job)
 {
     const uint32_t until = job->setback.step != 0 ? job->setback.step : job->recipe.step_count;
     return gm_broker_job_progress(job) < until ? job->setback.why : "";
-}
-
-/* ---- storage ---- */
-
-#define SEGMENT(...) GM_SCHEMA_FIELD(struct gm_broker_segment, __VA_ARGS__)
-static const struct gm_schema_field segment_fields[] = {
-    SEGMENT(0, finish, &gm_schema_uint),
-    SEGMENT(1, diverged, &gm_schema_uint),
-    SEGMENT(2, adopted, &gm_schema_uint),
-    SEGMENT(3, asked, &gm_schema_uint),
-    SEGMENT(4, audits, &gm_schema_uint),
-    SEGMENT(5, second, &gm_schema_uint),
-    SEGMENT(6, dispute, &gm_schema_uint),
-    SEGMENT(7, sides_leased, &gm_schema_uint),
-    SEGMENT(8, side, &gm_schema_uint),
-    SEGMENT(9, other, &gm_schema_bytes),
-    SEGMENT(10, roots, &gm_broker_blob_type),
-    SEGMENT(11, results, &gm_broker_blob_type),
-    GM_SCHEMA_END,
-};
-
-/* These follow in the same array, for each query. */
-#define QUERY(...) GM_SCHEMA_FIELD(struct gm_broker_query, __VA_ARGS__)
-static const struct gm_schema_field query_fields[] = {
-    QUERY(0, number, &gm_schema_uint),      QUERY(1, state, &gm_schema_uint),
-    QUERY(2, size_bytes, &gm_schema_uint),  QUERY(3, before, &gm_schema_bytes),
-    QUERY(4, evidence, &gm_schema_bytes),   QUERY(5, query, &gm_broker_blob_type),
-    QUERY(6, commit, &gm_broker_blob_type), GM_SCHEMA_END,
-};
-
-static const struct gm_schema_field comparison_items[] = {
-    SEGMENT(0, comparison.matched, &gm_schema_uint, .max = GM_SEGMENT_STEPS_MAX),
-    SEGMENT(1, comparison.doubted, &gm_schema_uint),
-    SEGMENT(2, comparison.asked, &gm_schema_uint, .max = GM_QUERY_TILE),
-    SEGMENT(3, comparison.place.task, &gm_schema_uint),
-    SEGMENT(4, comparison.place.node, &gm_schema_uint),
-    SEGMENT(5, comparison.place.output, &gm_schema_uint),
-    SEGMENT(6, comparison.place.chunk, &gm_schema_uint),
-    SEGMENT(7, comparison.asked_unix_ms, &gm_schema_uint),
-    SEGMENT(8, comparison.trace, &gm_schema_bytes),
-    GM_SCHEMA_END,
-};
-
-static bool has_next(const void *record)
-{
-    return gm_feed_exists(&((const struct gm_broker_segment *)record)->next.fed.feed);
-}
-
-static const struct gm_schema_field comparison_fields[] = {
-    GM_SCHEMA_GROUP(GM_BROKER_LEASE_SEGMENT_KEY + 1, "contest", comparison_items, .optional = true),
-    SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 2, contradicted, &gm_schema_uint, .optional = true),
-    SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 3, part_paid, &gm_schema_uint, .optional = true),
-    SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 4, next, &gm_broker_fed_type, .optional = true,
-            .kept = has_next),
-    GM_SCHEMA_END,
-};
-
-size_t gm_broker_segment_pairs(const struct gm_broker_segment *segment)
-{
-    return 1 + gm_schema_pairs_count(comparison_fields, segment);
-}
-
-void gm_broker_segment_encode(const struct gm_broker_segment *segment, struct gm_buf *out)
-{
-    gm_cbor_put_u64(out, GM_BROKER_LEASE_SEGMENT_KEY);
-    gm_cbor_put_array(out, gm_schema_items_count(segment_fields) +
-                               gm_schema_items_count(query_fields) * segment->query_count);
-    gm_schema_items_put(segment_fields, segment, out);
-    for (size_t i = 0; i < segment->query_count; i++)
-        gm_schema_items_put(query_fields, &segment->queries[i], out);
-    gm_schema_pairs_put(comparison_fields, segment, out);
-}
-
-enum gm_status gm_broker_segment_read(struct gm_broker *broker, struct gm_broker_lease *lease,
-                                      struct gm_cbor_reader *r)
-{
-    struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
-    struct gm_broker_segment *segment;
-    if (job == NULL)
-        return gm_error_set(r->err, GM_INVALID, "a segment: its job is not stored");
-    GM_TRY(gm_broker_segment_add(job, lease, &segment));
-    GM_TRY(gm_cbor_array_begin(r, "segment", NULL));
-    GM_TRY(gm_schema_items_read(segment_fields, segment, r));
-    while (gm_cbor_items_left(r) > 0) {
-        struct gm_broker_query *query;
-        GM_TRY(gm_broker_query_add(segment, &query));
-        GM_TRY(gm_schema_items_read(query_fields, query, r));
-    }
-    GM_TRY(gm_cbor_end(r));
-    return gm_schema_pairs_read(comparison_fields, segment, r);
-}
-
-struct block {
-    struct gm_bytes bytes, losses, fed;
-};
-
-#define BLOCK(...) GM_SCHEMA_FIELD(struct block, __VA_ARGS__)
-static const struct gm_schema_field block_fields[] = {
-    BLOCK(0, bytes, &gm_schema_view),
-    BLOCK(1, losses, &gm_schema_view, .optional = true,
-          .count = GM_SCHEMA_MEMBER(struct block, losses.size_bytes)),
-    BLOCK(2, fed, &gm_schema_view, .optional = true,
-          .count = GM_SCHEMA_MEMBER(struct block, fed.size_bytes)),
-    GM_SCHEMA_END,
-};
-
-/* The part of an array with so many bytes for each step that belongs to a block. */
-static struct gm_bytes block_part(const struct gm_buf *all, uint32_t block, size_t step_bytes)
-{
-    const size_t most = BLOCK_STEPS * step_bytes, at = (block - 1) * most;
-    return at < all->size_bytes
-               ? (struct gm_bytes){all->data + at, gm_u64_min(all->size_bytes - at, most)}
-               : (struct gm_bytes){NULL, 0};
-}
-
-static enum gm_status block_put(const struct gm_broker_segment *segment, uint32_t block,
-                                struct gm_broker_out *out)
-{
-    struct block stored = {.bytes = gm_broker_text_view(&segment->encoding)};
-    struct gm_buf value;
-    if (block > 0)
-        stored = (struct block){block_part(&segment->links, block, sizeof(struct gm_broker_link)),
-                                block_part(&segment->losses, block, LOSSES_BYTES),
-                                block_part(&segment->fed, block, GM_BROKER_FED_STEP_BYTES)};
-    gm_buf_init(&value, GM_ENTRY_VALUE_MAX);
-    gm_schema_put(block_fields, &stored, &value);
-    const enum gm_status status =
-        value.status != GM_OK
-            ? value.status
-            : gm_broker_out_put(out, gm_broker_segment_key(&segment->lease->id, block),
-                                gm_buf_view(&value));
-    gm_buf_fini(&value);
-    return status;
-}
-
-enum gm_status gm_broker_segment_blocks_put(struct gm_broker_segment *segment, bool all,
-                                            struct gm_broker_out *out)
-{
-    const size_t stored_bytes = all ? 0 : segment->stored_count * sizeof(struct gm_broker_link);
-    if (all || !segment->stored)
-        GM_TRY(block_put(segment, 0, out));
-    for (uint32_t i = 1 + (uint32_t)(stored_bytes / BLOCK_BYTES);
-         stored_bytes < segment->links.size_bytes && i < block_count(segment); i++)
-        GM_TRY(block_put(segment, i, out));
-    if (!all) {
-        segment->stored = true;
-        segment->stored_count = gm_broker_segment_done(segment);
-    }
-    return GM_OK;
-}
-
-enum gm_status gm_broker_segment_block_load(struct gm_broker *broker,
-                                            const struct gm_entry_key *key,
-                                            struct gm_cbor_reader *r)
-{
-    const struct gm_broker_id id = gm_broker_id_of(key->bytes);
-    struct gm_broker_segment *segment =
-        key->size_bytes == GM_ID_BYTES + 4 ? gm_broker_segment_find(broker, &id) : NULL;
-    struct block stored = {.bytes = {NULL, 0}};
-    if (segment == NULL)
-        return gm_error_set(r->err, GM_INVALID, "a segment's steps: its lease is not stored");
-    GM_TRY(gm_schema_pairs_read(block_fields, &stored, r));
-    const struct gm_bytes bytes = stored.bytes;
-    const uint64_t block = gm_broker_key_number(key, GM_ID_BYTES);
-    if (block == 0) {
-        segment->stored = true;
-        return gm_broker_segment_plan_set(segment, bytes, r->err);
-    }
-    if ((block - 1) * BLOCK_BYTES != segment->links.size_bytes ||
-        bytes.size_bytes % sizeof(struct gm_broker_link) != 0)
-        return gm_error_set(r->err, GM_INVALID, "a segment's steps have a gap");
-    gm_buf_append(&segment->links, bytes.data, bytes.size_bytes);
-    gm_buf_append(&segment->losses, stored.losses.data, stored.losses.size_bytes);
-    gm_buf_append(&segment->fed, stored.fed.data, stored.fed.size_bytes);
-    segment->stored_count = gm_broker_segment_done(segment);
-    GM_TRY(segment->losses.status);
-    GM_TRY(segment->fed.status);
-    if ((segment->losses.size_bytes != 0 && !has_losses(segment)) ||
-        (segment->fed.size_bytes != 0 &&
-         segment->fed.size_bytes != (size_t)segment->stored_count * GM_BROKER_FED_STEP_BYTES))
-        return gm_error_set(r->err, GM_INVALID, "a segment's losses or feeds have a gap");
-    return segment->links.status;
 }
 
 bool gm_broker_segment_delivered(const struct gm_broker_segment *segment)

@@ -1,10 +1,20 @@
 /* The state of segments (docs/internals/segments.md). A segment is part of its lease from the grant
-   to the final verdict. The code in broker/segment/ owns it. */
+   to the final verdict, and the code in broker/segment/ owns it.
+
+   One struct serves three kinds of run, which `plan.purpose` tells apart:
+   - A segment proper (TRAIN) carries the job on. The job adopts its last state once that has
+     arrived and all audits have passed.
+   - A second run (REPLAY) computes the same steps under another key. If it differs, it becomes the
+     challenger in a dispute, and holds that dispute's state.
+   - A rerun (DISPUTE) is the lease under which one side of a dispute answers.
+
+   phase.h names the phases of runs and disputes, and says which may follow which. */
 #ifndef GM_BROKER_STATE_SEGMENTS_H
 #define GM_BROKER_STATE_SEGMENTS_H
 
 #include "broker/state/id.h"
 #include "broker/state/records/entry.h"
+#include "message/job.h"
 #include "rules/mode.h"
 #include "segment/query.h"
 
@@ -21,29 +31,51 @@ enum gm_broker_query_state {
 };
 
 struct gm_broker_query {
-    uint64_t number, state, size_bytes;
+    uint64_t number, size_bytes;
+    enum gm_broker_query_state state;
     struct gm_hash before, evidence;
     struct gm_broker_text query, commit; /* encoded */
     bool checking;                       /* this process has asked for the check */
 };
 
+/* Why a segment waits for a second run. */
 enum gm_broker_second_run {
     GM_BROKER_SECOND_NONE = 0,
-    GM_BROKER_SECOND_DRAWN = 1,    /* without one it is paid all the same */
+    GM_BROKER_SECOND_DRAWN = 1,    /* by chance; the segment is paid even if nobody comes */
     GM_BROKER_SECOND_SUSPECT = 2,  /* the same, but audits have found mostly zeros */
-    GM_BROKER_SECOND_REQUIRED = 3, /* the job waits for one */
-    GM_BROKER_SECOND_ZEROS = 4,    /* a replay has confirmed those; its first state is rechecked */
+    GM_BROKER_SECOND_REQUIRED = 3, /* the buyer has asked for it, so the job waits */
+    GM_BROKER_SECOND_ZEROS = 4,    /* a replay has confirmed zeros; the first state is rechecked */
 };
 
-/* What comparing two runs has found so far. */
-struct gm_broker_comparison {
-    uint64_t matched; /* of a second run: its first steps that adopted segments agree with */
-    uint64_t doubted; /* of a segment; 1: the job computes its steps again */
-    /* Of a second run in dispute: what both sides are asked, and since when. */
-    uint64_t asked; /* enum gm_query_kind */
-    struct gm_query_place place;
-    uint64_t asked_unix_ms;
-    struct gm_hash trace; /* of either side: what its first rerun gave for the disputed step */
+enum gm_broker_party {
+    GM_BROKER_DEFENDER = 0,   /* the segment's worker */
+    GM_BROKER_CHALLENGER = 1, /* the second run's worker */
+    GM_BROKER_NEITHER = 2,
+};
+
+/* Each of the three stages has the number of the query that both sides answer in it. */
+enum gm_broker_dispute_phase {
+    GM_BROKER_DISPUTE_NONE = 0,
+    GM_BROKER_DISPUTE_UNSTAGED = 1, /* it comes from store 10 or older, and begins anew */
+    GM_BROKER_DISPUTE_TRACE = GM_QUERY_TRACE,
+    GM_BROKER_DISPUTE_CHUNKS = GM_QUERY_CHUNKS,
+    GM_BROKER_DISPUTE_TILE = GM_QUERY_TILE,
+};
+
+struct gm_broker_stage {
+    enum gm_broker_dispute_phase phase; /* changed by gm_broker_dispute_enter */
+    struct gm_query_place place;        /* where the sides differ, as far as that is known */
+    uint64_t asked_unix_ms;             /* the stage's deadline counts from here */
+};
+
+enum gm_broker_run_phase {
+    GM_BROKER_RUN_UNSEEN, /* this process has not stored the run yet */
+    GM_BROKER_RUN_COMPUTING,
+    GM_BROKER_RUN_UPLOADING,
+    GM_BROKER_RUN_AUDITING,
+    GM_BROKER_RUN_DELIVERED,
+    GM_BROKER_RUN_ADOPTED,
+    GM_BROKER_RUN_DISPUTED,
 };
 
 /* What a step has left. */
@@ -58,23 +90,33 @@ struct gm_broker_fed_step {
     uint64_t flops;      /* of its segment, up to and including it */
 };
 
-struct gm_broker_segment {
-    uint64_t finish;       /* 1: its worker is to begin no further step */
-    uint64_t diverged;     /* 1: its worker says that the step after its last one does */
-    uint64_t adopted;      /* 1: the job has gone on from its last state */
-    uint64_t asked;        /* queries so far */
-    uint64_t audits;       /* that have passed */
-    uint64_t second;       /* enum gm_broker_second_run */
-    uint64_t dispute;      /* of a second run; not 0: it is in dispute with `other` */
-    uint64_t sides_leased; /* only stores up to version 10 use it */
-    /* Of a rerun: 0 for the first worker, 1 for the second. Of a replica: 1 once another run of
-       it has been adopted, whose replay it is from then on, although its lease says TRAIN. */
-    uint64_t side;
+enum { GM_BROKER_LOSSES_BYTES = 12 }; /* for each step, as its commit has them */
 
-    /* TRAIN: the segment whose state it began from, before that had arrived; REPLAY: the one that
-       it was leased for, or that it disputes; DISPUTE: that second run, until the dispute ends. */
-    struct gm_broker_id other;
-    struct gm_broker_comparison comparison;
+struct gm_broker_segment {
+    bool finish;                   /* its worker is to begin no further step */
+    bool diverged;                 /* its worker says that the step after its last one gives NaN */
+    bool contradicted;             /* it was told to finish because another run differed */
+    uint64_t asked;                /* the number of queries so far */
+    uint64_t audits;               /* the number of audits that have passed */
+    struct gm_hash disputed_trace; /* what its side's first rerun gave for the disputed step */
+
+    /* Only a segment proper has these. */
+    bool adopted;   /* the job has gone on from its last state */
+    bool doubted;   /* the job computes its steps again */
+    bool part_paid; /* a trusted worker has the pay for a replay of it that ended early */
+    enum gm_broker_second_run second;
+    struct gm_broker_id follows; /* the segment whose state it began from before that arrived */
+
+    /* Only a second run has these. */
+    struct gm_broker_id checks; /* the segment that it is meant to be compared with */
+    uint32_t matched;           /* adopted segments agree with so many of its first steps */
+    bool demoted;               /* it was leased to train, so nobody has drawn its key */
+    struct gm_broker_stage dispute;
+
+    /* Only a rerun has these. */
+    struct gm_broker_id answers; /* the second run that holds its dispute, until that ends */
+    enum gm_broker_party side;
+
     struct gm_broker_text encoding;
     struct gm_segment plan; /* points into the encoding */
     struct gm_buf links;    /* one for each committed step */
@@ -86,12 +128,11 @@ struct gm_broker_segment {
     struct gm_broker_query *queries;
     size_t query_count, query_capacity;
     struct gm_broker_lease *lease;
-    bool contradicted; /* it was told to finish because another run differed */
-    bool part_paid;    /* a trusted worker has the pay for a replay of it that ended early */
 
     /* Of this process only. */
-    uint32_t stored_count;        /* links in the store */
-    bool stored;                  /* the encoding is */
+    enum gm_broker_run_phase stored_phase;
+    uint32_t stored_count;        /* the number of links in the store */
+    bool stored;                  /* the encoding is in the store */
     bool unreliable;              /* a replica whose slot did not deliver its last one */
     uint32_t paced_count;         /* steps at `paced_mono_ms`, from which its rate is measured */
     uint64_t paced_mono_ms;       /* 0: it has not committed yet */
@@ -111,7 +152,7 @@ enum {
 
 /* The key that runs each step of a job with "replicate": 1 again (devices/second_key.h). */
 struct gm_broker_second_key {
-    uint64_t choice;          /* enum gm_second_choice */
+    enum gm_second_choice choice;
     struct gm_key_public key; /* zeros: none is drawn yet */
 
     /* Of this process only. */
@@ -123,15 +164,19 @@ struct gm_broker_second_key {
     } strikes[GM_BROKER_KEYS_NOTED]; /* of keys whose second runs failed, the newest first */
 };
 
+enum gm_broker_claim_phase {
+    GM_BROKER_CLAIM_NONE = 0,
+    GM_BROKER_CLAIM_OPEN = 1,
+    GM_BROKER_CLAIM_CONFIRMED = 2,
+};
+
 /* A job's segments. */
 struct gm_broker_segmenting {
-    /* All but the first three are as in gm_msg_job_audit. */
-    uint64_t chosen;   /* 1: its next steps go out in segments */
-    uint64_t diverges; /* + 1: the step, or a replica's first, of which `claimant` says so */
-    uint64_t claims;   /* 2: that is confirmed */
-    uint64_t steps, audits, audit_ppm, replayed, unreplayed;
-
+    bool chosen;                      /* the job's next steps go out in segments */
+    enum gm_broker_claim_phase claim; /* that a step gives NaN (segment/divergence.h) */
+    uint32_t claimed_step;            /* that step, or under DiLoCo the first step of its replica */
     struct gm_key_public claimant;
+    uint64_t steps, audits, audit_ppm, replayed, unreplayed; /* as in gm_msg_job_audit */
     uint64_t zeros_step;  /* the steps before it were rechecked because an audit found zeros */
     uint64_t moved_steps; /* that another broker had computed when the job came here */
     uint64_t disputes;    /* so far */
@@ -200,6 +245,8 @@ struct gm_broker_query *gm_broker_query_find(const struct gm_broker_segment *seg
 
 /* ---- questions ---- */
 
+/* The lease that the run follows, checks or answers, whichever its purpose has. */
+const struct gm_broker_id *gm_broker_run_parent(const struct gm_broker_segment *run);
 bool gm_broker_is_diloco(const struct gm_broker_job *job);
 /* The job's step at which it begins: of a DiLoCo job its round, or the step that it evaluates. */
 uint32_t gm_broker_segment_step(const struct gm_broker_segment *segment);
@@ -215,7 +262,7 @@ uint32_t gm_broker_segment_end(const struct gm_broker_segment *segment);  /* the
 /* After so many of its steps. */
 struct gm_segment_head gm_broker_segment_head(const struct gm_broker_segment *segment,
                                               uint32_t count);
-/* Of its committed steps. */
+/* The operations of its committed steps. */
 uint64_t gm_broker_segment_done_flops(const struct gm_broker_job *job,
                                       const struct gm_broker_segment *segment);
 /* The same; while it computes, of all that it may. */
@@ -236,7 +283,8 @@ uint32_t gm_broker_segment_owed(const struct gm_broker_segment *segment);
 bool gm_broker_segment_owes_proof(const struct gm_broker_segment *segment);
 /* Of all queries so far, those that were not for answers. */
 uint64_t gm_broker_segment_audits_asked(const struct gm_broker_segment *segment);
-/* A segment of this purpose whose `other` is `about`, from place *at on; NULL: there is no more. */
+/* The next run of this purpose, from place *at on, that follows, checks or answers `about`; NULL:
+   there is no more. */
 struct gm_broker_segment *gm_broker_segment_next(const struct gm_broker_job *job,
                                                  const struct gm_broker_segment *about,
                                                  enum gm_segment_purpose purpose, size_t *at);
@@ -262,6 +310,8 @@ struct gm_broker_out;
 /* Those that are not stored yet, or all. */
 enum gm_status gm_broker_segment_blocks_put(struct gm_broker_segment *segment, bool all,
                                             struct gm_broker_out *out) GM_MUST_USE;
+enum gm_status gm_broker_segment_blocks_drop(const struct gm_broker_segment *segment,
+                                             struct gm_broker_out *out) GM_MUST_USE;
 enum gm_status gm_broker_segment_block_load(struct gm_broker *broker,
                                             const struct gm_entry_key *key,
                                             struct gm_cbor_reader *r) GM_MUST_USE;

@@ -1,0 +1,263 @@
+/* The stored form of a run: the last pairs of its lease's entry, and blocks of its steps. */
+#include "base/mem.h"
+#include "broker/state/list.h"
+#include "broker/state/records/codec.h"
+#include "broker/state/records/schemas.h"
+#include "broker/state/reply.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/feeds.h"
+#include "broker/state/segment/phase.h"
+#include "broker/state/segment/segments.h"
+#include "broker/state/segment/unit.h"
+#include "broker/state/table.h"
+
+enum {
+    BLOCK_STEPS = 128,
+    BLOCK_BYTES = BLOCK_STEPS * sizeof(struct gm_broker_link),
+};
+
+#define SEGMENT(...) GM_SCHEMA_FIELD(struct gm_broker_segment, __VA_ARGS__)
+static const struct gm_schema_field first_fields[] = {
+    SEGMENT(0, finish, &gm_schema_bit),
+    SEGMENT(1, diverged, &gm_schema_bit),
+    SEGMENT(2, adopted, &gm_schema_bit),
+    SEGMENT(3, asked, &gm_schema_uint),
+    SEGMENT(4, audits, &gm_schema_uint),
+    SEGMENT(5, second, &gm_schema_uint, .max = GM_BROKER_SECOND_ZEROS),
+    GM_SCHEMA_END,
+};
+
+/* In the store, the three kinds of run share these items. */
+struct shared {
+    uint64_t disputes; /* not 0: it does */
+    uint64_t unused;   /* since store 11 */
+    bool side_or_demoted;
+    struct gm_broker_id parent;
+};
+
+#define SHARED(...) GM_SCHEMA_FIELD(struct shared, __VA_ARGS__)
+static const struct gm_schema_field shared_fields[] = {
+    SHARED(6, disputes, &gm_schema_uint),
+    SHARED(7, unused, &gm_schema_uint),
+    SHARED(8, side_or_demoted, &gm_schema_bit),
+    SHARED(9, parent, &gm_schema_bytes),
+    GM_SCHEMA_END,
+};
+
+static const struct gm_schema_field last_fields[] = {
+    SEGMENT(10, roots, &gm_broker_blob_type),
+    SEGMENT(11, results, &gm_broker_blob_type),
+    GM_SCHEMA_END,
+};
+
+/* These follow in the same array, for each query. */
+#define QUERY(...) GM_SCHEMA_FIELD(struct gm_broker_query, __VA_ARGS__)
+static const struct gm_schema_field query_fields[] = {
+    QUERY(0, number, &gm_schema_uint),      QUERY(1, state, &gm_schema_uint),
+    QUERY(2, size_bytes, &gm_schema_uint),  QUERY(3, before, &gm_schema_bytes),
+    QUERY(4, evidence, &gm_schema_bytes),   QUERY(5, query, &gm_broker_blob_type),
+    QUERY(6, commit, &gm_broker_blob_type), GM_SCHEMA_END,
+};
+
+static const struct gm_schema_field comparison_items[] = {
+    SEGMENT(0, matched, &gm_schema_uint, .max = GM_SEGMENT_STEPS_MAX),
+    SEGMENT(1, doubted, &gm_schema_bit),
+    SEGMENT(2, dispute.phase, &gm_schema_uint, .max = GM_QUERY_TILE),
+    SEGMENT(3, dispute.place.task, &gm_schema_uint),
+    SEGMENT(4, dispute.place.node, &gm_schema_uint),
+    SEGMENT(5, dispute.place.output, &gm_schema_uint),
+    SEGMENT(6, dispute.place.chunk, &gm_schema_uint),
+    SEGMENT(7, dispute.asked_unix_ms, &gm_schema_uint),
+    SEGMENT(8, disputed_trace, &gm_schema_bytes),
+    GM_SCHEMA_END,
+};
+
+static bool has_next(const void *record)
+{
+    return gm_feed_exists(&((const struct gm_broker_segment *)record)->next.fed.feed);
+}
+
+static const struct gm_schema_field comparison_fields[] = {
+    GM_SCHEMA_GROUP(GM_BROKER_LEASE_SEGMENT_KEY + 1, "contest", comparison_items, .optional = true),
+    SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 2, contradicted, &gm_schema_bit, .optional = true),
+    SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 3, part_paid, &gm_schema_bit, .optional = true),
+    SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 4, next, &gm_broker_fed_type, .optional = true,
+            .kept = has_next),
+    GM_SCHEMA_END,
+};
+
+size_t gm_broker_segment_pairs(const struct gm_broker_segment *segment)
+{
+    return 1 + gm_schema_pairs_count(comparison_fields, segment);
+}
+
+void gm_broker_segment_encode(const struct gm_broker_segment *segment, struct gm_buf *out)
+{
+    const struct shared shared = {.disputes = gm_broker_disputes(segment),
+                                  .side_or_demoted =
+                                      segment->demoted || segment->side == GM_BROKER_CHALLENGER,
+                                  .parent = *gm_broker_run_parent(segment)};
+    gm_cbor_put_u64(out, GM_BROKER_LEASE_SEGMENT_KEY);
+    gm_cbor_put_array(out, gm_schema_items_count(first_fields) +
+                               gm_schema_items_count(shared_fields) +
+                               gm_schema_items_count(last_fields) +
+                               gm_schema_items_count(query_fields) * segment->query_count);
+    gm_schema_items_put(first_fields, segment, out);
+    gm_schema_items_put(shared_fields, &shared, out);
+    gm_schema_items_put(last_fields, segment, out);
+    for (size_t i = 0; i < segment->query_count; i++)
+        gm_schema_items_put(query_fields, &segment->queries[i], out);
+    gm_schema_pairs_put(comparison_fields, segment, out);
+}
+
+enum gm_status gm_broker_segment_read(struct gm_broker *broker, struct gm_broker_lease *lease,
+                                      struct gm_cbor_reader *r)
+{
+    struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
+    struct gm_broker_segment *segment;
+    struct shared shared;
+    if (job == NULL)
+        return gm_error_set(r->err, GM_INVALID, "a segment: its job is not stored");
+    GM_TRY(gm_broker_segment_add(job, lease, &segment));
+    GM_TRY(gm_cbor_array_begin(r, "segment", NULL));
+    GM_TRY(gm_schema_items_read(first_fields, segment, r));
+    GM_TRY(gm_schema_items_read(shared_fields, &shared, r));
+    GM_TRY(gm_schema_items_read(last_fields, segment, r));
+    while (gm_cbor_items_left(r) > 0) {
+        struct gm_broker_query *query;
+        GM_TRY(gm_broker_query_add(segment, &query));
+        GM_TRY(gm_schema_items_read(query_fields, query, r));
+    }
+    GM_TRY(gm_cbor_end(r));
+    GM_TRY(gm_schema_pairs_read(comparison_fields, segment, r));
+    if (shared.disputes != 0 && !gm_broker_disputes(segment))
+        segment->dispute.phase = GM_BROKER_DISPUTE_UNSTAGED;
+    segment->demoted = shared.side_or_demoted;
+    segment->checks = shared.parent;
+    return GM_OK;
+}
+
+/* A run is read as a second run, because its purpose comes only with its first block. */
+static void shared_assign(struct gm_broker_segment *run)
+{
+    if (run->plan.purpose == GM_SEGMENT_DISPUTE) {
+        run->side = run->demoted ? GM_BROKER_CHALLENGER : GM_BROKER_DEFENDER;
+        run->demoted = false;
+        run->answers = run->checks;
+    } else if (run->demoted) {
+        run->plan.purpose = GM_SEGMENT_REPLAY;
+    } else if (run->plan.purpose == GM_SEGMENT_TRAIN) {
+        run->follows = run->checks;
+    }
+    if (run->plan.purpose != GM_SEGMENT_REPLAY)
+        run->checks = (struct gm_broker_id){{0}};
+}
+
+/* Block 0 is the encoding, and the links follow. */
+static uint32_t block_count(const struct gm_broker_segment *segment)
+{
+    return 1 + (uint32_t)((segment->links.size_bytes + BLOCK_BYTES - 1) / BLOCK_BYTES);
+}
+
+enum gm_status gm_broker_segment_blocks_drop(const struct gm_broker_segment *segment,
+                                             struct gm_broker_out *out)
+{
+    for (uint32_t i = 0; i < block_count(segment); i++)
+        GM_TRY(gm_broker_out_drop(out, gm_broker_segment_key(&segment->lease->id, i)));
+    return GM_OK;
+}
+
+struct block {
+    struct gm_bytes bytes, losses, fed;
+};
+
+#define BLOCK(...) GM_SCHEMA_FIELD(struct block, __VA_ARGS__)
+static const struct gm_schema_field block_fields[] = {
+    BLOCK(0, bytes, &gm_schema_view),
+    BLOCK(1, losses, &gm_schema_view, .optional = true,
+          .count = GM_SCHEMA_MEMBER(struct block, losses.size_bytes)),
+    BLOCK(2, fed, &gm_schema_view, .optional = true,
+          .count = GM_SCHEMA_MEMBER(struct block, fed.size_bytes)),
+    GM_SCHEMA_END,
+};
+
+/* The part of an array with so many bytes for each step that belongs to a block. */
+static struct gm_bytes block_part(const struct gm_buf *all, uint32_t block, size_t step_bytes)
+{
+    const size_t most = BLOCK_STEPS * step_bytes, at = (block - 1) * most;
+    return at < all->size_bytes
+               ? (struct gm_bytes){all->data + at, gm_u64_min(all->size_bytes - at, most)}
+               : (struct gm_bytes){NULL, 0};
+}
+
+static enum gm_status block_put(const struct gm_broker_segment *segment, uint32_t block,
+                                struct gm_broker_out *out)
+{
+    struct block stored = {.bytes = gm_broker_text_view(&segment->encoding)};
+    struct gm_buf value;
+    if (block > 0)
+        stored = (struct block){block_part(&segment->links, block, sizeof(struct gm_broker_link)),
+                                block_part(&segment->losses, block, GM_BROKER_LOSSES_BYTES),
+                                block_part(&segment->fed, block, GM_BROKER_FED_STEP_BYTES)};
+    gm_buf_init(&value, GM_ENTRY_VALUE_MAX);
+    gm_schema_put(block_fields, &stored, &value);
+    const enum gm_status status =
+        value.status != GM_OK
+            ? value.status
+            : gm_broker_out_put(out, gm_broker_segment_key(&segment->lease->id, block),
+                                gm_buf_view(&value));
+    gm_buf_fini(&value);
+    return status;
+}
+
+enum gm_status gm_broker_segment_blocks_put(struct gm_broker_segment *segment, bool all,
+                                            struct gm_broker_out *out)
+{
+    const size_t stored_bytes = all ? 0 : segment->stored_count * sizeof(struct gm_broker_link);
+    if (all || !segment->stored)
+        GM_TRY(block_put(segment, 0, out));
+    for (uint32_t i = 1 + (uint32_t)(stored_bytes / BLOCK_BYTES);
+         stored_bytes < segment->links.size_bytes && i < block_count(segment); i++)
+        GM_TRY(block_put(segment, i, out));
+    if (!all) {
+        segment->stored = true;
+        segment->stored_count = gm_broker_segment_done(segment);
+    }
+    return GM_OK;
+}
+
+enum gm_status gm_broker_segment_block_load(struct gm_broker *broker,
+                                            const struct gm_entry_key *key,
+                                            struct gm_cbor_reader *r)
+{
+    const struct gm_broker_id id = gm_broker_id_of(key->bytes);
+    struct gm_broker_segment *segment =
+        key->size_bytes == GM_ID_BYTES + 4 ? gm_broker_segment_find(broker, &id) : NULL;
+    struct block stored = {.bytes = {NULL, 0}};
+    if (segment == NULL)
+        return gm_error_set(r->err, GM_INVALID, "a segment's steps: its lease is not stored");
+    GM_TRY(gm_schema_pairs_read(block_fields, &stored, r));
+    const struct gm_bytes bytes = stored.bytes;
+    const uint64_t block = gm_broker_key_number(key, GM_ID_BYTES);
+    if (block == 0) {
+        segment->stored = true;
+        GM_TRY(gm_broker_segment_plan_set(segment, bytes, r->err));
+        shared_assign(segment);
+        return GM_OK;
+    }
+    if ((block - 1) * BLOCK_BYTES != segment->links.size_bytes ||
+        bytes.size_bytes % sizeof(struct gm_broker_link) != 0)
+        return gm_error_set(r->err, GM_INVALID, "a segment's steps have a gap");
+    gm_buf_append(&segment->links, bytes.data, bytes.size_bytes);
+    gm_buf_append(&segment->losses, stored.losses.data, stored.losses.size_bytes);
+    gm_buf_append(&segment->fed, stored.fed.data, stored.fed.size_bytes);
+    segment->stored_count = gm_broker_segment_done(segment);
+    GM_TRY(segment->losses.status);
+    GM_TRY(segment->fed.status);
+    if ((segment->losses.size_bytes != 0 &&
+         segment->losses.size_bytes != (size_t)segment->stored_count * GM_BROKER_LOSSES_BYTES) ||
+        (segment->fed.size_bytes != 0 &&
+         segment->fed.size_bytes != (size_t)segment->stored_count * GM_BROKER_FED_STEP_BYTES))
+        return gm_error_set(r->err, GM_INVALID, "a segment's losses or feeds have a gap");
+    return segment->links.status;
+}
