@@ -25,7 +25,7 @@ gm_library(NAME gm_broker FOLDER broker
     state/records/codec.c state/mark.c state/records/record.c state/records/schemas.c
     state/segment/disputes.c state/segment/doubt.c state/segment/feeds.c state/segment/provenance.c
     state/segment/second_runs.c state/segment/segments.c state/segment/unit.c
-    state/segment/phase.c state/segment/segment_store.c
+    state/segment/assurance.c state/segment/phase.c state/segment/segment_store.c
     verify/audit.c verify/compare.c verify/policy.c verify/prove.c verify/prove_again.c verify/redo.c
     verify/result.c verify/straggler.c
   DEPENDS gm_base gm_trust gm_log gm_core gm_job gm_proof gm_segment gm_rules gm_message)

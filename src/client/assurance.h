@@ -6,8 +6,7 @@
 #include <stdio.h>
 
 #include "client/market.h"
-
-enum { GM_ASSURANCE_CHARS = 1024 };
+#include "message/assurance.h"
 
 /* One sentence on each line. A job whose profile allows no checks has one only for missed rounds.
  */

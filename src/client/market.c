@@ -208,6 +208,10 @@ enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static
                             ? info->single_steps
                             : UINT64_MAX,
         .moved_steps = info->moved_steps,
+        .stored_steps = gm_u64_min(info->stored_steps, info->step),
+        .trusted_steps = info->trusted_steps,
+        .confirmed_steps = info->confirmed_steps,
+        .unrecorded_steps = info->unrecorded_steps,
         .disputes = info->disputes,
         .disputed_steps = info->disputed_steps,
         .second = (enum gm_second_choice)info->second,
@@ -217,6 +221,10 @@ enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static
         .fed = (enum gm_fed)info->fed,
         .reasons = gm_message_job_reasons(info, gm_client_features(market->client)),
     };
+    if ((gm_client_features(market->client) & GM_FEATURE_EVIDENCE) == 0) {
+        out->stored_steps = out->step;
+        out->unrecorded_steps = out->step - gm_u64_min(out->single_steps, out->step);
+    }
     memcpy(out->job, info->job, GM_ID_BYTES);
     text_copy(out->name, sizeof out->name, info->name);
     text_copy(out->text, sizeof out->text, info->text);

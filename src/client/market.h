@@ -138,6 +138,8 @@ struct gm_job_view {
     enum gm_fed fed;       /* by its buyer (job/feed.h) */
     uint64_t single_steps; /* UINT64_MAX: the broker is too old to say */
     uint64_t moved_steps, disputes, disputed_steps;
+    uint64_t stored_steps, trusted_steps, confirmed_steps,
+        unrecorded_steps; /* message/assurance.h */
     enum gm_second_choice second;
     uint64_t replicas, inner_steps, inner_step_count; /* not 0: its steps are rounds of DiLoCo */
     uint64_t reasons;                                 /* a set: gm_job_view_has */

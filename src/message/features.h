@@ -52,6 +52,7 @@ enum gm_feature {
 #define GM_FEATURE_FLEET    (UINT64_C(1) << 42) /* bases from the Hub; workers' disks and health */
 #define GM_FEATURE_EXPERTS  (UINT64_C(1) << 43) /* a broker knows experts and tanh */
 #define GM_FEATURE_FEEDS    (UINT64_C(1) << 44) /* jobs that their buyers feed (job/feed.h) */
-#define GM_FEATURES_ALL     ((UINT64_C(1) << 45) - 1)
+#define GM_FEATURE_EVIDENCE (UINT64_C(1) << 45) /* who confirmed steps; twins' states; held pay */
+#define GM_FEATURES_ALL     ((UINT64_C(1) << 46) - 1)
 
 #endif

@@ -188,6 +188,10 @@ static const struct gm_field job_info_fields[] = {
     FIELD(U64, job_info, second, GM_SECOND_NAMED, 1, GM_FEATURE_TWINS),
     FLEET(TEXT, job_info, shortfall, GM_WIRE_TEXT_MAX),
     NEWER(job_info, fed, GM_FEATURE_FEEDS),
+    NEWER(job_info, stored_steps, GM_FEATURE_EVIDENCE),
+    NEWER(job_info, trusted_steps, GM_FEATURE_EVIDENCE),
+    NEWER(job_info, confirmed_steps, GM_FEATURE_EVIDENCE),
+    NEWER(job_info, unrecorded_steps, GM_FEATURE_EVIDENCE),
     END};
 static const struct gm_field job_list_fields[] = {
     FIELD(TEXT, job_list, match, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_MEMBERS),

@@ -75,6 +75,8 @@ struct gm_msg_job_info {
     uint64_t disputed_steps;   /* of these disputes, that the weights depend on */
     uint64_t second;           /* enum gm_second_choice */
     struct gm_bytes shortfall; /* text: the rounds and sites that a federated job has missed */
+    uint64_t stored_steps, trusted_steps, confirmed_steps,
+        unrecorded_steps; /* message/assurance.h */
 };
 enum { GM_JOBS_LISTED_MAX = 2048, GM_JOB_PREFIX_DIGITS_MIN = 4 };
 /* Whether the text is the job's name or the start of its id in hex. An empty one is neither. */

@@ -176,6 +176,16 @@ void market_sleep(struct market *market, uint64_t days)
         gm_desk_tick(&market->story.desk, 3600 * 1000);
 }
 
+enum gm_message_type market_recheck(struct market *market)
+{
+    struct gm_message ask = {
+        .type = GM_MESSAGE_BUDGET,
+        .budget = {.price_max = GM_AS_IT_IS, .redo_ppm = GM_AS_IT_IS, .recheck = GM_RECHECK_PAY}};
+    memcpy(ask.budget.job, market->story.job, GM_ID_BYTES);
+    gm_store_u32(ask.budget.request + 1, ++market->requests);
+    return market_ask(market, BUYER, &ask)->type;
+}
+
 void market_cancel(struct market *market)
 {
     struct gm_message cancel = {.type = GM_MESSAGE_CANCEL};
@@ -197,6 +207,19 @@ void market_ban(struct market *market, int who)
     ban.member_set.who =
         gm_message_text(gm_key_public_hex(hex, &market->story.desk.keys[who].public_key));
     cr_assert_neq(market_ask(market, OPERATOR, &ban)->type, GM_MESSAGE_ERROR);
+}
+
+void market_convict(struct market *market, int who)
+{
+    static const uint8_t why[] = {0xa1, 0, 0x43, 'l', 'i', 'e'};
+    struct gm_desk *desk = &market->story.desk;
+    struct gm_entry ban = {.key = {.kind = GM_ENTRY_BAN_DUE, .size_bytes = GM_KEY_SIZE},
+                           .value = {why, sizeof why}};
+    memcpy(ban.key.bytes, desk->keys[who].public_key.bytes, GM_KEY_SIZE);
+    cr_assert_eq(gm_store_apply(desk->store, &ban, 1, NULL), GM_OK);
+    gm_desk_restart(desk);
+    market_wait(market, 1, NULL);
+    cr_assert(story_standing(&market->story, who).banned);
 }
 
 void market_restore(struct market *market)

@@ -65,8 +65,11 @@ bool market_explains_key(struct market *market, int who, const char *words);
 void market_establish(struct market *market, int who, double weight);
 /* Days pass, and nobody is heard. */
 void market_sleep(struct market *market, uint64_t days);
+enum gm_message_type market_recheck(struct market *market); /* the type of the reply */
 void market_cancel(struct market *market);
 void market_ban(struct market *market, int who); /* by the operator */
+/* The key is proven to have lied in some other job. */
+void market_convict(struct market *market, int who);
 void market_restore(struct market *market);
 /* Of steps [first, first + count). */
 uint64_t market_flops(const struct market *market, uint32_t first, uint32_t count);

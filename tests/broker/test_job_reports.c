@@ -15,7 +15,8 @@ static bool says(struct gm_job_view view, const char *words)
 
 Test(job_reports, a_second_key_that_never_ran_protects_nothing)
 {
-    struct gm_job_view view = {.step = 24, .single_steps = 24, .second = GM_SECOND_WEIGHTED};
+    struct gm_job_view view = {
+        .step = 24, .stored_steps = 24, .single_steps = 24, .second = GM_SECOND_WEIGHTED};
     cr_assert(says(view, "No second key has confirmed") && !says(view, "was drawn"));
     view.second = GM_SECOND_EVEN;
     cr_assert(says(view, "No second key has confirmed") && !says(view, "was drawn"));
@@ -23,10 +24,24 @@ Test(job_reports, a_second_key_that_never_ran_protects_nothing)
 
 Test(job_reports, a_second_key_protects_only_what_it_confirmed)
 {
-    struct gm_job_view view = {.step = 24, .single_steps = 1, .second = GM_SECOND_WEIGHTED};
+    struct gm_job_view view = {
+        .step = 24, .stored_steps = 24, .single_steps = 1, .second = GM_SECOND_WEIGHTED};
     cr_assert(says(view, "can install any weights") && says(view, "forge what it confirmed"));
     view.second = GM_SECOND_EVEN;
     cr_assert(says(view, "could forge any step"));
+}
+
+Test(job_reports, the_report_says_what_is_known_and_nothing_about_no_step)
+{
+    struct gm_job_view view = {.step = 8, .stored_steps = 8, .confirmed_steps = 8};
+    char text[GM_ASSURANCE_CHARS];
+    cr_assert_str_eq(gm_assurance_text(&view, text),
+                     "Two keys signed the same result for all 8 steps.\n");
+    view = (struct gm_job_view){
+        .step = 11, .stored_steps = 8, .trusted_steps = 3, .unrecorded_steps = 5};
+    cr_assert(says(view, "computed or repeated 3 of 8 steps") && !says(view, "Two keys"));
+    cr_assert(says(view, "no record of who checked 5 of 8 steps"));
+    cr_assert(says(view, "Nothing is claimed of 3 later steps"));
 }
 
 static bool a_device_is_blamed(const struct market *market)

@@ -1,5 +1,6 @@
 """Uses the status pages as a person would: page.py PROFILE BROKER-URL WORKER-URL JOB."""
 
+import re
 import sys
 import time
 
@@ -58,7 +59,7 @@ def chart_check(browser: Browser, url: str, job: str) -> None:
     browser.open(f"{url}#/jobs/{job}", 1440)
     browser.until(texts(".axes .title"), ["Step", "Loss"])
     assert browser.value("document.querySelectorAll('.series path[d^=M]').length") == 2
-    assert "Only one untrusted key computed " in browser.value("document.body.textContent")
+    assert re.search("untrusted key vouches for|Trusted workers computed|Two keys signed", browser.value("document.body.textContent"))
     browser.focus(".chart")
     browser.press("Home")
     browser.press("ArrowRight")

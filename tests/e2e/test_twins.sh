@@ -42,7 +42,7 @@ worker_start a
 job_wait
 worker_start house --no-segments
 same_params "a job that a claim of NaN had paused"
-verify_begins 0 ' 24 of 24 steps were computed by only one untrusted key'
+verify_begins 0 ' Only one untrusted key vouches for all 24 steps'
 grep -q 'can install any weights' "$dir/fetched/README.md" || fail "the model card does not warn"
 grep -q 'unless these were forged' "$dir/fetched/README.md" || fail "the model card promises the hash of train"
 
@@ -54,7 +54,7 @@ rm -rf "$dir/fetched"
 grep -q 'needs a second provider or a trusted worker' "$dir/submit.log" || fail "twins: $(cat "$dir/submit.log")"
 job_wait
 same_params twins
-verify_begins 0 ' 0 of 24 steps'
+verify_begins 0 ' Two keys signed the same result for all 24 steps'
 grep -q 'A trusted worker may stand in for it' "$dir/verify.log" || fail "second runs: $(cat "$dir/verify.log")"
 ask verify "$job" --replay 2 >/dev/null 2>&1 || fail "verify --replay of twins ended with $?"
 grep -qh 'replayed .* 0 audits, 0 B of evidence' "$dir/a.log" "$dir/b.log" || fail "no twin ran without audits"

@@ -37,7 +37,7 @@ reader_follow fine-tune-a-model.md -e "s,tcp://127.0.0.1:7700,$address," -e 's/^
     -e '/^kill /i for name in one two; do gradmill account --key $name.key --json | sed -n 1p; done >providers.json'
 
 grep -q '"earned":"[0.]*[1-9]' providers.json || fail "no provider earned anything"
-reader_saw ' 0 of 24 steps were computed by only one untrusted key'
+reader_saw 'keys  *\(Two keys signed the same result for\|Trusted workers computed or repeated\) .* 24 steps'
 reader_saw '2 right, 0 wrong'
 for adapter in keeper keeper-bf16; do
     [ -s $adapter/loss.svg ] || fail "$adapter has no plot"

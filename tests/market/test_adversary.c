@@ -3,6 +3,7 @@
 
 #include <stdio.h>
 
+#include "broker/state/segment/assurance.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/table.h"
@@ -142,7 +143,7 @@ static bool job_corrupt(uint64_t seed, size_t liars)
         cr_assert_lt(gm_sim_now_ms(sim), LIMIT_MS);
     }
     const bool corrupt = is_forged(sim);
-    cr_assert_eq(gm_broker_single_steps(gm_sim_job(sim, 0)), 0);
+    cr_assert_eq(gm_broker_assurance(sim->at->broker, gm_sim_job(sim, 0)).single, 0);
     gm_sim_free(sim);
     gm_lab_fini(&lab);
     return corrupt;

@@ -72,8 +72,8 @@ static enum gm_status folder_finish(struct gm_call *call, const struct gm_fetche
         .profile = fetched->recipe.profile,
         .doubtful = view->doubtful_steps > 0,
         .assurance = gm_assurance_text(view, assurance),
-        .unconfirmed =
-            view->single_steps != 0 || view->disputed_steps != 0 || view->second == GM_SECOND_EVEN,
+        .unconfirmed = view->single_steps != 0 || view->unrecorded_steps != 0 ||
+                       view->disputed_steps != 0 || view->second == GM_SECOND_EVEN,
         .job_hash = fetched->job_hash,
         .params = fetched->params,
         .step = fetched->step > 0 ? fetched->step - lead_of(fetched) : 0,

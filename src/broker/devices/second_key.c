@@ -18,11 +18,6 @@ enum { WAIT_SEGMENTS = 6 };
 
 static const struct gm_key_public nobody;
 
-bool gm_broker_is_nobody(const struct gm_key_public *key)
-{
-    return gm_key_public_equal(key, &nobody);
-}
-
 uint64_t gm_broker_second_wait_ms(const struct gm_broker *broker)
 {
     return WAIT_SEGMENTS * broker->config.segment_ms + broker->config.lease_ms_min;
@@ -250,7 +245,7 @@ bool gm_broker_may_test_claim(const struct gm_broker *broker, const struct gm_br
                               const struct gm_key_public *key)
 {
     const struct gm_broker_segmenting *all = &job->segments;
-    if (gm_broker_is_house(broker, key) || gm_broker_is_named_second(job, key))
+    if (gm_broker_buyer_trusts(broker, job, key))
         return true;
     return !gm_key_public_equal(key, &all->claimant) && !has_repeated_claim(job, key) &&
            (all->claimer_count + 1 < GM_BROKER_KEYS_NOTED ||

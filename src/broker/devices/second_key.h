@@ -22,7 +22,7 @@ uint64_t gm_broker_second_wait_ms(const struct gm_broker *broker);
 /* Whether the key may run the step of which others say that it diverges. */
 bool gm_broker_may_test_claim(const struct gm_broker *broker, const struct gm_broker_job *job,
                               const struct gm_key_public *key);
-bool gm_broker_is_nobody(const struct gm_key_public *key);
+
 /* How long a drawn second key may be away before another one is drawn. */
 uint64_t gm_broker_second_away_ms(const struct gm_broker *broker, const struct gm_broker_job *job);
 /* It is connected, with a device that can compute for the job. */

@@ -2,11 +2,13 @@
    - The key's work in escrow is void.
    - Its unverified results of a running step are computed again. A second key that contradicted one
      is paid.
-   - Earlier steps that used such results are marked as doubtful, and rechecked (recheck.h).
+   - Earlier steps that used such results, or that no other key has confirmed, are marked as
+     doubtful, and rechecked (recheck.h).
    - Its pay in escrow goes back to the jobs that paid it, and its stake is frozen for
      their rechecks.
    - The other partitions are told, and its leases end.
-   Results that a trusted worker has confirmed stay, and so does pay that has left escrow. */
+   Results that a trusted worker or the buyer's named key has confirmed stay, and so does pay that
+   has left escrow. */
 #include "broker/jobs/ban.h"
 
 #include <assert.h>
@@ -82,6 +84,7 @@ static enum gm_status operand_keep(struct gm_broker *broker, struct gm_broker_ta
     task->replay = GM_BROKER_UNSEEN;
     task->replica = GM_BROKER_REPLICA_NONE;
     task->replaying = task->doubted = false;
+    task->confirmer = (struct gm_key_public){{0}};
     gm_broker_mark_set(&task->mark);
     return GM_OK;
 }

@@ -2,9 +2,11 @@
 
 #include <string.h>
 
+#include "base/mem.h"
 #include "broker/jobs/loss_curve.h"
 #include "broker/jobs/recheck.h"
 #include "broker/state/reply.h"
+#include "broker/state/segment/assurance.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/provenance.h"
 #include "broker/state/segment/unit.h"
@@ -71,6 +73,14 @@ uint32_t gm_broker_past_newest(const struct gm_broker_job *job)
 
 /* ---- what a buyer asks ---- */
 
+/* The counter also has replays that a ban or a recheck has made worthless. */
+static uint64_t steps_replayed(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    const struct gm_assurance known = gm_broker_assurance(broker, job);
+    return gm_u64_min(job->segments.replayed,
+                      known.rounds ? job->segments.steps : known.repeated + known.unrecorded);
+}
+
 enum gm_status gm_broker_job_audit_ask(struct gm_broker *broker,
                                        const struct gm_msg_job_audit_ask *ask)
 {
@@ -97,7 +107,7 @@ enum gm_status gm_broker_job_audit_ask(struct gm_broker *broker,
         .segment_steps = job->segments.steps,
         .segment_audits = job->segments.audits,
         .segment_audit_ppm = job->segments.audit_ppm,
-        .segment_replayed = job->segments.replayed,
+        .segment_replayed = steps_replayed(broker, job),
         .segment_unreplayed = job->segments.unreplayed,
     };
     memcpy(reply.job_audit.job, job->id.bytes, GM_ID_BYTES);

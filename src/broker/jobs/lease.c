@@ -281,6 +281,7 @@ enum gm_status gm_broker_result_take(struct gm_broker_task *task,
     task->replica = GM_BROKER_REPLICA_NONE;
     task->lease = lease->id;
     task->key = lease->key;
+    task->confirmer = (struct gm_key_public){{0}};
     task->diverged = given->said.diverged;
     task->traced = given->said.traced;
     task->trace = given->said.trace;

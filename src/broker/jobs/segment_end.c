@@ -136,6 +136,25 @@ static enum gm_status losses_forget(struct gm_broker_job *job,
     return GM_OK;
 }
 
+/* No second run will confirm it any more. */
+static enum gm_status unconfirmed_note(struct gm_broker_job *job, struct gm_broker_segment *segment)
+{
+    const enum gm_broker_second_run second = segment->second;
+    const uint32_t step = gm_broker_segment_step(segment);
+    segment->second = GM_BROKER_SECOND_NONE;
+    gm_broker_segment_touch(job, segment);
+    if (second == GM_BROKER_SECOND_NONE || second == GM_BROKER_SECOND_ZEROS ||
+        segment->lease->task.kind == GM_TASK_EVALUATE || !gm_broker_segment_on_record(job, segment))
+        return GM_OK;
+    job->segments.unreplayed += gm_broker_unit(job)->chained
+                                    ? gm_broker_provenance_count(job, GM_BROKER_STEPS_SINGLE, step,
+                                                                 gm_broker_segment_end(segment))
+                                    : gm_broker_segment_done(segment);
+    return gm_broker_is_diloco(job) && step < gm_broker_job_head(job)
+               ? gm_broker_provenance_single(job, step)
+               : GM_OK;
+}
+
 enum gm_status gm_broker_segment_void(struct gm_broker *broker, struct gm_broker_job *job,
                                       struct gm_broker_segment *segment, const char *why)
 {
@@ -158,6 +177,8 @@ enum gm_status gm_broker_segment_void(struct gm_broker *broker, struct gm_broker
             job->recipe.name, gm_broker_unit(job)->segment_name(lease->task, name),
             gm_key_public_hex(hex, &lease->key), gm_broker_segment_done(segment),
             gm_text_s(gm_broker_segment_done(segment)), why));
+    if (segment->adopted && gm_broker_is_diloco(job))
+        GM_TRY(unconfirmed_note(job, segment));
     gm_broker_segment_unplan(broker, job, segment);
     GM_TRY(gm_broker_lease_void(broker, &lease->id));
     return segment_remove(broker, job, segment, true);
@@ -285,25 +306,6 @@ enum gm_status gm_broker_second_close(struct gm_broker *broker, struct gm_broker
         gm_broker_mark_set(&first->mark);
     }
     return gm_broker_segment_pay(broker, job, second);
-}
-
-/* No second run will confirm it any more. */
-static enum gm_status unconfirmed_note(struct gm_broker_job *job, struct gm_broker_segment *segment)
-{
-    const enum gm_broker_second_run second = segment->second;
-    const uint32_t step = gm_broker_segment_step(segment);
-    segment->second = GM_BROKER_SECOND_NONE;
-    gm_broker_segment_touch(job, segment);
-    if (second == GM_BROKER_SECOND_NONE || second == GM_BROKER_SECOND_ZEROS ||
-        segment->lease->task.kind == GM_TASK_EVALUATE || !gm_broker_segment_on_record(job, segment))
-        return GM_OK;
-    job->segments.unreplayed += gm_broker_unit(job)->chained
-                                    ? gm_broker_provenance_count(job, GM_BROKER_STEPS_SINGLE, step,
-                                                                 gm_broker_segment_end(segment))
-                                    : gm_broker_segment_done(segment);
-    return gm_broker_is_diloco(job) && step < gm_broker_job_head(job)
-               ? gm_broker_provenance_single(job, step, true)
-               : GM_OK;
 }
 
 enum gm_status gm_broker_segment_close(struct gm_broker *broker, struct gm_broker_job *job,

@@ -13,9 +13,8 @@
 #include "broker/report/standing.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
-#include "broker/state/segment/disputes.h"
+#include "broker/state/segment/assurance.h"
 #include "broker/state/segment/doubt.h"
-#include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "message/reasons.h"
@@ -49,7 +48,7 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
     char text[GM_WIRE_TEXT_MAX];
     const uint64_t reasons = gm_broker_job_text(broker, job, now, text);
     struct gm_message reply = {.type = GM_MESSAGE_JOB_INFO};
-    const struct gm_broker_disputed disputed = gm_broker_disputed(broker, job);
+    const struct gm_assurance known = gm_broker_assurance(broker, job);
     /* An older client would wait for it without end. */
     const bool ended = (reasons & gm_reason_bit(GM_REASON_NAN_CLAIMED)) != 0 &&
                        (broker->event->features & GM_FEATURE_TWINS) == 0;
@@ -69,7 +68,7 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
         .given_nano = job->budget.given_nano,
         .left_nano = gm_broker_balance(broker, gm_account_make(GM_ACCOUNT_JOB, job->id.bytes)),
         .cost_nano = gm_broker_job_cost_nano(job),
-        .doubtful_steps = job->doubtful_steps,
+        .doubtful_steps = known.doubtful,
         .rechecking = gm_broker_job_rechecking(job),
         .clean_step = gm_broker_recheck_first(job),
         .replicas = job->recipe.diloco.replicas,
@@ -77,10 +76,14 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
         .inner_step_count = job->recipe.diloco.step_count,
         .fed = job->recipe.fed,
         .reasons = reasons,
-        .single_steps = gm_broker_single_steps(job),
-        .moved_steps = job->segments.moved_steps,
-        .disputes = disputed.disputes,
-        .disputed_steps = disputed.steps,
+        .single_steps = known.single,
+        .moved_steps = known.moved,
+        .stored_steps = known.stored,
+        .trusted_steps = known.trusted,
+        .confirmed_steps = known.confirmed,
+        .unrecorded_steps = known.unrecorded,
+        .disputes = known.disputes,
+        .disputed_steps = known.disputed,
         .second = job->segments.second.choice,
     };
     memcpy(reply.job_info.job, job->id.bytes, GM_ID_BYTES);

@@ -11,6 +11,7 @@
 #include "broker/report/tables.h"
 #include "broker/state/checks/alarm.h"
 #include "broker/state/devices.h"
+#include "broker/state/segment/assurance.h"
 #include "broker/state/table.h"
 
 enum { OVERVIEW_BUCKETS = 59, OVERVIEW_JOBS = 200, CHART_BUCKETS = 600 };
@@ -34,6 +35,11 @@ static void job_put(const struct gm_broker *broker, const struct gm_broker_job *
     gm_json_write_open(out, NULL, '{');
     gm_row_write(&row, out);
     gm_json_write_text(out, "text", text);
+    char assurance[GM_ASSURANCE_CHARS] = "";
+    const struct gm_assurance known = gm_broker_assurance(broker, job);
+    if (job->loaded && gm_profile_is_exact(job->recipe.profile))
+        gm_assurance_append(&known, assurance);
+    gm_json_write_text(out, "assurance", assurance);
     if (job->budget.priced) {
         credits_put(out, "budget", job->budget.given_nano);
         credits_put(out, "spent", job->budget.spent_nano);

@@ -12,9 +12,8 @@
 #include "broker/state/devices.h"
 #include "broker/state/escrow.h"
 #include "broker/state/query.h"
-#include "broker/state/segment/disputes.h"
+#include "broker/state/segment/assurance.h"
 #include "broker/state/segment/doubt.h"
-#include "broker/state/segment/second_runs.h"
 #include "broker/state/table.h"
 #include "kernels/dialect.h"
 
@@ -79,11 +78,12 @@ void gm_broker_job_row(const struct gm_broker *broker, const struct gm_broker_jo
     gm_row_count(row, "reissued", job->reissued);
     gm_row_count(row, "rejected", job->rejected);
     gm_row_count(row, "rewinds", job->rewinds);
-    gm_row_count(row, "doubtful_steps", job->doubtful_steps);
-    const struct gm_broker_disputed disputed = gm_broker_disputed(broker, job);
-    gm_row_count(row, "single_steps", gm_broker_single_steps(job));
-    gm_row_count(row, "disputes", disputed.disputes);
-    gm_row_count(row, "disputed_steps", disputed.steps);
+    const struct gm_assurance known = gm_broker_assurance(broker, job);
+    gm_row_count(row, "doubtful_steps", known.doubtful);
+
+    gm_row_count(row, "single_steps", known.single);
+    gm_row_count(row, "disputes", known.disputes);
+    gm_row_count(row, "disputed_steps", known.disputed);
     gm_row_count(row, "even_draw", job->segments.second.choice == GM_SECOND_EVEN);
     gm_row_credits(row, "cost", gm_broker_job_cost_nano(job));
     char why[GM_WIRE_TEXT_MAX];

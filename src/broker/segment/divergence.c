@@ -17,7 +17,7 @@ void gm_broker_claim_note(const struct gm_broker *broker, struct gm_broker_job *
 {
     struct gm_broker_segmenting *all = &job->segments;
     const bool open = gm_broker_divergence_claimed(job);
-    const bool confirms = gm_broker_is_house(broker, key) || gm_broker_is_named_second(job, key);
+    const bool confirms = gm_broker_buyer_trusts(broker, job, key);
     if (!gm_broker_is_established(broker, job, key))
         gm_broker_stall_note(job, key);
     if (open &&

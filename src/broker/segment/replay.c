@@ -66,17 +66,59 @@ static enum gm_status steps_confirm(struct gm_broker *broker, struct gm_broker_j
                                     const struct gm_broker_segment *second, uint32_t end)
 {
     const uint32_t first = (uint32_t)gm_u64_max(segment->plan.first, second->plan.first);
-    const bool trusted = gm_broker_is_house(broker, &second->lease->key);
+    const struct gm_key_public *key = &second->lease->key;
     for (uint32_t step = first; step < end; step++) {
-        if (!gm_broker_provenance_is(job, GM_BROKER_STEPS_SINGLE, step))
+        /* A recheck may have made the second key the step's first worker. */
+        if (gm_broker_provenance_by(job, step, key))
             continue;
-        job->segments.replayed++;
-        job->dirty = true;
-        GM_TRY(gm_broker_provenance_single(job, step, false));
-        if (trusted)
+        if (gm_broker_provenance_is(job, GM_BROKER_STEPS_SINGLE, step)) {
+            job->segments.replayed++;
+            job->dirty = true;
+        }
+        GM_TRY(gm_broker_provenance_confirm(broker, job, step, key, true));
+        if (gm_broker_buyer_trusts(broker, job, key))
             GM_TRY(gm_broker_provenance_author(broker, job, step, &segment->lease->key, true));
     }
     return GM_OK;
+}
+
+/* Whether the round still rests on the word of the replica's worker for some other replica. */
+static bool has_other_unconfirmed(const struct gm_broker_job *job,
+                                  const struct gm_broker_segment *replica)
+{
+    const uint32_t round = gm_broker_segment_step(replica);
+    for (size_t i = 0; i < job->segments.count; i++) {
+        const struct gm_broker_segment *other = job->segments.at[i];
+        if (other->second == GM_BROKER_SECOND_REQUIRED &&
+            other->lease->task.kind == GM_TASK_GRADIENT && gm_broker_segment_step(other) == round &&
+            gm_key_public_equal(&other->lease->key, &replica->lease->key))
+            return true;
+    }
+    return gm_broker_provenance_is(job, GM_BROKER_STEPS_SINGLE, round);
+}
+
+/* A replica of DiLoCo enters the record when its round ends, and is a task until then. */
+static enum gm_status replica_confirm(struct gm_broker *broker, struct gm_broker_job *job,
+                                      const struct gm_broker_segment *replica,
+                                      const struct gm_key_public *key)
+{
+    const struct gm_broker_lease *lease = replica->lease;
+    struct gm_broker_task *task = gm_broker_task_find(job, lease->task);
+    job->segments.replayed += gm_broker_segment_done(replica);
+    if (task != NULL && task->state == GM_BROKER_ACCEPTED &&
+        gm_broker_id_equal(&task->lease, &lease->id)) {
+        task->confirmer = *key;
+        gm_broker_mark_set(&task->mark);
+        return GM_OK;
+    }
+    if (!gm_broker_provenance_by(job, lease->task.step, &lease->key))
+        return GM_OK;
+    GM_TRY(gm_broker_provenance_confirm(broker, job, lease->task.step, key, false));
+    /* With a named key, nobody else but a trusted worker confirms the replicas of others. */
+    if (job->segments.second.choice != GM_SECOND_NAMED ||
+        gm_broker_is_named_second(job, &lease->key) || has_other_unconfirmed(job, replica))
+        return GM_OK;
+    return gm_broker_provenance_author(broker, job, lease->task.step, &lease->key, true);
 }
 
 static enum gm_status confirm(struct gm_broker *broker, struct gm_broker_job *job,
@@ -90,10 +132,9 @@ static enum gm_status confirm(struct gm_broker *broker, struct gm_broker_job *jo
     segment->second = zeros ? GM_BROKER_SECOND_ZEROS : GM_BROKER_SECOND_NONE;
     gm_broker_segment_touch(job, segment);
     gm_broker_strike(job, &second->lease->key, 0);
-    /* A round stays unverified, as the key may have run other replicas of it. */
     if (!gm_broker_unit(job)->chained && gm_broker_segment_on_record(job, segment) &&
         segment->lease->task.kind == GM_TASK_GRADIENT)
-        job->segments.replayed += gm_broker_segment_done(segment);
+        GM_TRY(replica_confirm(broker, job, segment, &second->lease->key));
     return zeros ? zeros_doubt(broker, job, segment) : GM_OK;
 }
 

@@ -66,7 +66,7 @@ static enum gm_status provenance_note(const struct gm_broker *broker, struct gm_
         GM_TRY(gm_broker_provenance_record(job, step, &head.state));
         GM_TRY(gm_broker_provenance_author(broker, job, step, &segment->lease->key, false));
         if (!gm_broker_is_house(broker, &segment->lease->key))
-            GM_TRY(gm_broker_provenance_single(job, step, true));
+            GM_TRY(gm_broker_provenance_single(job, step));
     }
     return GM_OK;
 }

@@ -49,6 +49,7 @@ struct gm_broker_task {
     struct gm_broker_id doubt;        /* ...and this was its lease */
     enum gm_broker_replica replica;
     struct gm_broker_id replica_lease; /* RUNNING, DISPUTED */
+    struct gm_key_public confirmer;    /* a second key that signed the same result; zeros: none */
     struct gm_key_public key;          /* COMMITTED and later */
     bool traced;                       /* COMMITTED and later: the result has a trace */
     struct gm_hash trace;
@@ -91,9 +92,11 @@ struct gm_broker_tally {
 /* A key's part in a block of steps. In these sets, bit i stands for the block's step i. */
 struct gm_broker_author {
     struct gm_key_public key;
-    uint64_t computed;   /* steps that used a result of the key */
-    uint64_t unverified; /* of these, steps with a result that no replay has confirmed */
-    uint64_t faults;     /* the key's, when the last of those results was used */
+    uint64_t computed;       /* steps that used a result of the key */
+    uint64_t unverified;     /* steps that become doubtful if the key is banned */
+    uint64_t confirmed;      /* steps that it has repeated in whole, with the same result */
+    uint64_t confirmed_part; /* steps of which it has so repeated a shard or a replica */
+    uint64_t faults;         /* the key's, when the last of those results was used */
 };
 
 /* A block of a job's provenance (provenance.h). */

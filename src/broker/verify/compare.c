@@ -160,6 +160,7 @@ enum gm_status gm_broker_replica_compare(struct gm_broker *broker, struct gm_bro
     job->dirty = true;
     if (result_equal(task, given)) {
         task->replica = GM_BROKER_REPLICA_AGREED;
+        task->confirmer = lease->key;
         GM_TRY(gm_broker_lease_settle(broker, lease, GM_SETTLE_SECOND_RUN));
         return gm_broker_task_settle(broker, job, task);
     }

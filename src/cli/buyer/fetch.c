@@ -28,7 +28,7 @@ static void weights_print(const gradmill_record *fetched, bool json)
         gm_fields_print(
             fetched,
             "step replicas inner_steps params doubtful_steps single_steps disputes disputed_steps "
-            "second_key assurance "
+            "second_key assurance confirmed_steps trusted_steps unrecorded_steps "
             "loss_validation best_step best_loss_validation loss_validation_first update_kept");
         gm_job_cost_print_fields(fetched);
         (void)printf("}\n");

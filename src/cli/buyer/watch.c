@@ -135,7 +135,8 @@ static void job_print_json(const gradmill_record *job)
                     "rechecking text budget left");
     gm_job_cost_print_fields(job);
     gm_fields_print(job, "kept_until setback waits waiting needs_credits needs_owner nan_claimed "
-                         "single_steps disputes disputed_steps second_key assurance");
+                         "single_steps disputes disputed_steps second_key assurance "
+                         "confirmed_steps trusted_steps unrecorded_steps");
     (void)printf("}\n");
 }
 

@@ -139,18 +139,7 @@ function lossDraw(jobs, series, query) {
   });
 }
 
-/* Under the other profiles nobody can check a step. */
-function assuranceNote(job) {
-  if (["fast/1", "private/1"].includes(job.profile)) return false;
-  const unit = unitOf([job]).toLowerCase();
-  const risk = job.replicas > 0 ? "Such a key can steer the weights with a forged update." : "One such step can install any weights.";
-  return html("p", { class: "soft" }, [
-    `Only one untrusted key computed ${whole(job.single_steps)} of ${plural(job.step, unit)}.`,
-    job.single_steps > 0 && risk,
-    job.even_draw > 0 && "The second key was drawn evenly, because no connected key had verified work.",
-    job.disputes > 0 && `The job has ${plural(job.disputes, "open dispute")}, and its weights depend on ${plural(job.disputed_steps, `disputed ${unit}`)}.`,
-  ].filter(Boolean).join(" "));
-}
+const assuranceNote = (job) => job.assurance !== "" && html("p", { class: "soft" }, job.assurance.trim().replaceAll("\n", " "));
 
 async function jobPage({ id, query }) {
   const [[job], story] = await Promise.all([jobsLoad([id], query), load(`v1/explain/${encodeURIComponent(id)}`)]);

@@ -207,6 +207,7 @@ const struct gm_schema_field gm_broker_task_fields[] = {
     TASK(8, replica_lease, BYTES, .exists = task_has_second_lease),
     TASK(9, trace, BYTES, .flag = OF_TASK(traced)),
     TASK(10, doubt, BYTES, .flag = OF_TASK(doubted)),
+    TASK(11, confirmer, BYTES, .optional = true),
     GM_SCHEMA_END,
 };
 

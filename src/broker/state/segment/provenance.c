@@ -5,6 +5,8 @@
 #include "base/mem.h"
 #include "broker/state/list.h"
 #include "broker/state/records/codec.h"
+#include "broker/state/segment/second_runs.h"
+#include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "trust/cbor/cbor.h"
 #include "trust/cbor/schema.h"
@@ -89,6 +91,8 @@ enum gm_status gm_broker_provenance_record(struct gm_broker_job *job, uint32_t s
     for (size_t i = 0; i < block->author_count; i++) {
         block->authors[i].computed &= others;
         block->authors[i].unverified &= others;
+        block->authors[i].confirmed &= others;
+        block->authors[i].confirmed_part &= others;
     }
     return GM_OK;
 }
@@ -112,25 +116,61 @@ static enum gm_status credit(const struct gm_broker *broker, struct gm_broker_jo
     return GM_OK;
 }
 
+/* The named key takes the first worker's place as the one that answers for the step. */
+enum gm_status gm_broker_provenance_confirm(const struct gm_broker *broker,
+                                            struct gm_broker_job *job, uint32_t step,
+                                            const struct gm_key_public *key, bool whole)
+{
+    struct gm_broker_provenance *block;
+    struct gm_broker_author *author;
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
+    GM_TRY(block_get(job, step, &block));
+    if (worker != NULL && worker->banned) { /* while the result was still a task */
+        block->single |= bit_of(step);
+        return gm_broker_provenance_doubt(job, step, false);
+    }
+    GM_TRY(author_get(block, key, &author));
+    *(whole ? &author->confirmed : &author->confirmed_part) |= bit_of(step);
+    author->faults = worker == NULL ? 0 : worker->faults;
+    if (whole)
+        block->single &= ~bit_of(step);
+    if (gm_broker_is_named_second(job, key) && !gm_broker_is_house(broker, key))
+        author->unverified |= bit_of(step);
+    return GM_OK;
+}
+
+/* A replica of DiLoCo that waits for a required replay is counted or marked by its segment. */
+static bool result_is_single(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             const struct gm_broker_task *task)
+{
+    const struct gm_broker_segment *run = gm_broker_segment_find(broker, &task->lease);
+    if (task->replay == GM_BROKER_CONFIRMED || gm_broker_is_house(broker, &task->key))
+        return false;
+    if (gm_broker_is_diloco(job) && run != NULL && run->second == GM_BROKER_SECOND_REQUIRED)
+        return false;
+    return gm_broker_is_nobody(&task->confirmer);
+}
+
 enum gm_status gm_broker_provenance_credit(const struct gm_broker *broker,
                                            struct gm_broker_job *job,
                                            const struct gm_broker_task *task)
 {
     struct gm_broker_author *author;
-    const bool verified = task->replay == GM_BROKER_CONFIRMED;
-    /* Such a replica's segment waits for its replay, and is counted or marked by itself. */
-    const bool awaited = gm_broker_is_diloco(job) && job->recipe.replicate_ppm == GM_PPM;
-    if (!verified && !awaited && task->replica != GM_BROKER_REPLICA_AGREED &&
-        !gm_broker_is_house(broker, &task->key))
-        GM_TRY(gm_broker_provenance_single(job, task->id.step, true));
+    bool verified = task->replay == GM_BROKER_CONFIRMED;
+    if (result_is_single(broker, job, task))
+        GM_TRY(gm_broker_provenance_single(job, task->id.step));
+    if (!verified && !gm_broker_is_nobody(&task->confirmer)) {
+        GM_TRY(gm_broker_provenance_confirm(broker, job, task->id.step, &task->confirmer, false));
+        verified = gm_broker_buyer_trusts(broker, job, &task->confirmer);
+    }
     return credit(broker, job, task->id.step, &task->key, verified, &author);
 }
 
-enum gm_status gm_broker_provenance_single(struct gm_broker_job *job, uint32_t step, bool single)
+enum gm_status gm_broker_provenance_single(struct gm_broker_job *job, uint32_t step)
 {
     struct gm_broker_provenance *block;
     GM_TRY(block_get(job, step, &block));
-    block->single = single ? block->single | bit_of(step) : block->single & ~bit_of(step);
+    block->single |= bit_of(step);
     return GM_OK;
 }
 
@@ -187,6 +227,50 @@ static bool is_distrusted(const struct gm_broker *broker, const struct gm_broker
     return worker != NULL && (worker->banned || worker->faults > author->faults);
 }
 
+struct gm_broker_standing_steps gm_broker_provenance_weigh(const struct gm_broker *broker,
+                                                           const struct gm_broker_provenance *block)
+{
+    struct gm_broker_standing_steps steps = {.single = block->single, .doubtful = block->doubtful};
+    uint64_t lost = 0;
+    for (size_t i = 0; i < block->author_count; i++) {
+        const struct gm_broker_author *author = &block->authors[i];
+        steps.computed |= author->computed;
+        steps.unverified |= author->unverified;
+        if (is_distrusted(broker, author)) {
+            steps.doubtful |= author->unverified;
+            lost |= author->confirmed | author->confirmed_part;
+        } else {
+            steps.repeated |= author->confirmed;
+            steps.confirmed |= author->confirmed | author->confirmed_part;
+        }
+    }
+    steps.single |= lost & ~steps.repeated;
+    steps.doubtful |= lost & ~steps.repeated;
+    return steps;
+}
+
+/* Stores what gm_broker_provenance_weigh finds, so that the scheduler rechecks those steps. */
+static void block_distrust(const struct gm_broker *broker, struct gm_broker_job *job,
+                           struct gm_broker_provenance *block, struct gm_broker_author *author,
+                           struct gm_broker_doubted *doubted)
+{
+    const uint64_t vouched = author->unverified | author->confirmed | author->confirmed_part;
+    doubted->computed += (uint32_t)__builtin_popcountll(author->computed | vouched);
+    if (vouched == 0)
+        return;
+    const struct gm_broker_standing_steps steps = gm_broker_provenance_weigh(broker, block);
+    doubted->unverified += (uint32_t)__builtin_popcountll(vouched & steps.doubtful);
+    if (gm_broker_is_diloco(job)) /* the record does not say how many replicas the key repeated */
+        job->segments.replayed -=
+            gm_u64_min(job->segments.replayed,
+                       gm_broker_unit(job)->segment_steps(
+                           job, (uint32_t)__builtin_popcountll(author->confirmed_part)));
+    doubtful_set(job, block, steps.doubtful);
+    block->single = steps.single;
+    author->unverified = author->confirmed = author->confirmed_part = 0;
+    gm_broker_mark_set(&block->mark);
+}
+
 struct gm_broker_doubted gm_broker_provenance_distrust(const struct gm_broker *broker,
                                                        struct gm_broker_job *job,
                                                        const struct gm_key_public *key)
@@ -196,16 +280,9 @@ struct gm_broker_doubted gm_broker_provenance_distrust(const struct gm_broker *b
         struct gm_broker_provenance *block = job->provenance[i];
         for (size_t j = 0; j < block->author_count; j++) {
             struct gm_broker_author *author = &block->authors[j];
-            if ((key != NULL && !gm_key_public_equal(&author->key, key)) ||
-                !is_distrusted(broker, author))
-                continue;
-            doubted.computed += (uint32_t)__builtin_popcountll(author->computed);
-            doubted.unverified += (uint32_t)__builtin_popcountll(author->unverified);
-            if (author->unverified == 0)
-                continue;
-            doubtful_set(job, block, block->doubtful | author->unverified);
-            author->unverified = 0;
-            gm_broker_mark_set(&block->mark);
+            if ((key == NULL || gm_key_public_equal(&author->key, key)) &&
+                is_distrusted(broker, author))
+                block_distrust(broker, job, block, author, &doubted);
         }
     }
     return doubted;
@@ -298,6 +375,19 @@ bool gm_broker_provenance_is(const struct gm_broker_job *job, enum gm_broker_ste
     return found && (steps_of(job->provenance[at], which) & bit_of(step)) != 0;
 }
 
+bool gm_broker_provenance_by(const struct gm_broker_job *job, uint32_t step,
+                             const struct gm_key_public *key)
+{
+    int found;
+    const size_t at = block_place(job, step, &found);
+    for (size_t i = 0; found && i < job->provenance[at]->author_count; i++) {
+        const struct gm_broker_author *author = &job->provenance[at]->authors[i];
+        if (gm_key_public_equal(&author->key, key))
+            return (author->computed & bit_of(step)) != 0;
+    }
+    return false;
+}
+
 /* ---- storage ---- */
 
 struct gm_entry_key gm_broker_provenance_key(const struct gm_broker_job *job,
@@ -316,6 +406,22 @@ static const struct gm_schema_field author_fields[] = {
     GM_SCHEMA_END,
 };
 
+/* For the same authors, in a list that stores before version 13 lack. */
+static const struct gm_schema_field confirmer_fields[] = {
+    GM_SCHEMA_FIELD(struct gm_broker_author, 0, confirmed, &gm_schema_uint),
+    GM_SCHEMA_FIELD(struct gm_broker_author, 1, confirmed_part, &gm_schema_uint),
+    GM_SCHEMA_END,
+};
+
+static void authors_put(const struct gm_broker_provenance *block, uint64_t key,
+                        const struct gm_schema_field *fields, struct gm_buf *out)
+{
+    gm_cbor_put_u64(out, key);
+    gm_cbor_put_array(out, block->author_count * gm_schema_items_count(fields));
+    for (size_t i = 0; i < block->author_count; i++)
+        gm_schema_items_put(fields, &block->authors[i], out);
+}
+
 void gm_broker_provenance_encode(const struct gm_broker_provenance *block, struct gm_buf *out)
 {
     static const struct gm_hash unknown;
@@ -323,21 +429,23 @@ void gm_broker_provenance_encode(const struct gm_broker_provenance *block, struc
     while (count > 0 && gm_hash_equal(&block->roots[count - 1], &unknown))
         count--;
     const bool single = block->single != steps_of(block, GM_BROKER_STEPS_UNVERIFIED);
-    gm_cbor_put_map(out, 4 + single);
+    bool confirmers = false;
+    for (size_t i = 0; i < block->author_count; i++)
+        confirmers |= !gm_schema_is_zero(confirmer_fields, &block->authors[i]);
+    gm_cbor_put_map(out, 4 + single + confirmers);
     gm_cbor_put_u64(out, 0);
     gm_cbor_put_bytes(out, block->roots, count * sizeof *block->roots);
     gm_cbor_put_u64(out, 1);
     gm_cbor_put_u64(out, block->doubtful);
     gm_cbor_put_u64(out, 2);
     gm_cbor_put_u64(out, block->stale);
-    gm_cbor_put_u64(out, 3);
-    gm_cbor_put_array(out, block->author_count * gm_schema_items_count(author_fields));
-    for (size_t i = 0; i < block->author_count; i++)
-        gm_schema_items_put(author_fields, &block->authors[i], out);
+    authors_put(block, 3, author_fields, out);
     if (single) {
         gm_cbor_put_u64(out, 4);
         gm_cbor_put_u64(out, block->single);
     }
+    if (confirmers)
+        authors_put(block, 5, confirmer_fields, out);
 }
 
 static enum gm_status job_of(struct gm_broker *broker, const struct gm_entry_key *key,
@@ -356,7 +464,7 @@ static enum gm_status authors_read(struct gm_broker_provenance *block, struct gm
     GM_TRY(gm_cbor_map_key(r, 3, "authors"));
     GM_TRY(gm_cbor_array_begin(r, "authors", NULL));
     while (gm_cbor_items_left(r) > 0) {
-        struct gm_broker_author stored, *author;
+        struct gm_broker_author stored = {.confirmed = 0}, *author;
         GM_TRY(gm_schema_items_read(author_fields, &stored, r));
         GM_TRY(author_get(block, &stored.key, &author));
         *author = stored;
@@ -389,7 +497,14 @@ enum gm_status gm_broker_provenance_load(struct gm_broker *broker, const struct 
     GM_TRY(gm_cbor_read_u64(r, "stale steps", &block->stale));
     GM_TRY(authors_read(block, r));
     block->single = steps_of(block, GM_BROKER_STEPS_UNVERIFIED); /* unless it says otherwise */
-    return gm_cbor_map_try_key(r, 4) ? gm_cbor_read_u64(r, "single steps", &block->single) : GM_OK;
+    if (gm_cbor_map_try_key(r, 4))
+        GM_TRY(gm_cbor_read_u64(r, "single steps", &block->single));
+    if (!gm_cbor_map_try_key(r, 5))
+        return GM_OK;
+    GM_TRY(gm_cbor_array_begin(r, "confirmers", NULL));
+    for (size_t i = 0; i < block->author_count; i++)
+        GM_TRY(gm_schema_items_read(confirmer_fields, &block->authors[i], r));
+    return gm_cbor_end(r);
 }
 
 /* It names only the key's first unverified step, so all later ones count as such. */

@@ -1,6 +1,7 @@
-/* A job's provenance: for every step the root of the state that it gave, the keys that computed it,
-   and whether that is in doubt. A job is clean while no step is in doubt. jobs/recheck.h decides
-   what follows from a doubt. */
+/* A job's provenance is its record of evidence: for every step the root of the state that it gave,
+   the keys that computed it, the keys that confirmed it, and whether it is in doubt. A job is clean
+   while no step is in doubt. jobs/recheck.h decides what follows from a doubt, and assurance.h what
+   the buyer is told. */
 #ifndef GM_BROKER_STATE_PROVENANCE_H
 #define GM_BROKER_STATE_PROVENANCE_H
 
@@ -20,9 +21,13 @@ enum gm_status gm_broker_provenance_author(const struct gm_broker *broker,
                                            struct gm_broker_job *job, uint32_t step,
                                            const struct gm_key_public *key,
                                            bool verified) GM_MUST_USE;
-/* Whether only one untrusted key has computed a result of the step. */
-enum gm_status gm_broker_provenance_single(struct gm_broker_job *job, uint32_t step,
-                                           bool single) GM_MUST_USE;
+/* Only one untrusted key has computed some result of the step. */
+enum gm_status gm_broker_provenance_single(struct gm_broker_job *job, uint32_t step) GM_MUST_USE;
+/* The key has signed the same as the first worker, for the whole step or for one of its results. */
+enum gm_status gm_broker_provenance_confirm(const struct gm_broker *broker,
+                                            struct gm_broker_job *job, uint32_t step,
+                                            const struct gm_key_public *key,
+                                            bool whole) GM_MUST_USE;
 /* `stale`: because the state before the step was replaced. */
 enum gm_status gm_broker_provenance_doubt(struct gm_broker_job *job, uint32_t step,
                                           bool stale) GM_MUST_USE;
@@ -31,8 +36,18 @@ enum gm_status gm_broker_provenance_undoubt(struct gm_broker_job *job, uint32_t 
 /* For a new job that goes on from the weights of another. */
 enum gm_status gm_broker_provenance_copy(struct gm_broker_job *job,
                                          const struct gm_broker_job *from) GM_MUST_USE;
-/* Puts the steps in doubt that used unverified results of a key which has since been banned, or
-   found wrong after an unanswered challenge. Looks only at `key`, unless that is NULL. */
+/* Sets of a block's steps, as they stand under today's bans. A key that was found wrong after an
+   unanswered challenge counts as banned for what it did before. */
+struct gm_broker_standing_steps {
+    uint64_t computed, unverified; /* by any key */
+    uint64_t confirmed;            /* by an unbanned key, in whole or in part */
+    uint64_t repeated;             /* by an unbanned key, in whole */
+    uint64_t single, doubtful;
+};
+struct gm_broker_standing_steps gm_broker_provenance_weigh(
+    const struct gm_broker *broker, const struct gm_broker_provenance *block);
+
+/* Puts the steps in doubt that rest on the word of such a key: of `key`, or with NULL of any. */
 struct gm_broker_doubted {
     uint32_t computed, unverified; /* steps of such keys */
 };
@@ -40,6 +55,9 @@ struct gm_broker_doubted gm_broker_provenance_distrust(const struct gm_broker *b
                                                        struct gm_broker_job *job,
                                                        const struct gm_key_public *key);
 
+/* Whether the step on record used a result of this key. */
+bool gm_broker_provenance_by(const struct gm_broker_job *job, uint32_t step,
+                             const struct gm_key_public *key);
 bool gm_broker_provenance_gave(const struct gm_broker_job *job, uint32_t step,
                                const struct gm_hash *root);
 

@@ -22,6 +22,12 @@ bool gm_broker_is_named_second(const struct gm_broker_job *job, const struct gm_
            gm_key_public_equal(key, &job->segments.second.key);
 }
 
+bool gm_broker_buyer_trusts(const struct gm_broker *broker, const struct gm_broker_job *job,
+                            const struct gm_key_public *key)
+{
+    return gm_broker_is_house(broker, key) || gm_broker_is_named_second(job, key);
+}
+
 uint32_t gm_broker_run_reach(const struct gm_broker_segment *run)
 {
     return run->lease->state == GM_BROKER_LEASE_LIVE ? run->plan.first + run->plan.count
@@ -164,37 +170,6 @@ bool gm_broker_segment_on_record(const struct gm_broker_job *job,
     }
     return end > segment->plan.first &&
            gm_broker_provenance_gave(job, end - 1, gm_broker_segment_state(segment, end));
-}
-
-static bool awaits_replay(const struct gm_broker_segment *segment, uint32_t round)
-{
-    return segment->adopted && segment->second == GM_BROKER_SECOND_REQUIRED &&
-           segment->lease->task.kind == GM_TASK_GRADIENT && segment->lease->task.step == round;
-}
-
-uint32_t gm_broker_single_steps(const struct gm_broker_job *job)
-{
-    const struct gm_broker_segmenting *all = &job->segments;
-    const uint32_t head = gm_broker_job_head(job);
-    uint32_t count =
-        (uint32_t)all->moved_steps +
-        gm_broker_provenance_count(job, GM_BROKER_STEPS_SINGLE, (uint32_t)all->moved_steps, head);
-    for (size_t i = 0; gm_broker_is_diloco(job) && i < all->count; i++) {
-        const uint32_t round = gm_broker_segment_step(all->at[i]);
-        size_t first = 0;
-        while (first <= i && !awaits_replay(all->at[first], round))
-            first++;
-        count += first == i && round < head &&
-                 !gm_broker_provenance_is(job, GM_BROKER_STEPS_SINGLE, round);
-    }
-    for (size_t i = 0, last = SIZE_MAX; i < job->task_count; i++) {
-        const uint32_t step = job->tasks[i]->id.step;
-        if (step >= head || step == last || !gm_broker_task_unconfirmed(job->tasks[i]))
-            continue; /* all but shards whose second run is still to come */
-        count += !gm_broker_provenance_is(job, GM_BROKER_STEPS_SINGLE, step);
-        last = step;
-    }
-    return count;
 }
 
 uint64_t gm_broker_second_flops(const struct gm_broker_job *job,

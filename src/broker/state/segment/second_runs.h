@@ -8,6 +8,9 @@
 /* A second run without audits, which is paid only for steps that the job has from another run. */
 bool gm_broker_is_twin(const struct gm_broker_job *job, const struct gm_broker_segment *run);
 bool gm_broker_is_named_second(const struct gm_broker_job *job, const struct gm_key_public *key);
+/* The key is a trusted worker's, or the one that the buyer has named. */
+bool gm_broker_buyer_trusts(const struct gm_broker *broker, const struct gm_broker_job *job,
+                            const struct gm_key_public *key);
 /* The step after the last one that the run has, or may still compute. */
 uint32_t gm_broker_run_reach(const struct gm_broker_segment *run);
 
@@ -42,8 +45,7 @@ bool gm_broker_has_twin_at(const struct gm_broker_job *job, const struct gm_brok
 /* Whether the job's newest weights still follow from what this adopted segment gave. */
 bool gm_broker_segment_on_record(const struct gm_broker_job *job,
                                  const struct gm_broker_segment *segment);
-/* The job's steps with a result that only one untrusted key has computed. */
-uint32_t gm_broker_single_steps(const struct gm_broker_job *job);
+
 /* Whether the budget holds the pay for a required second run of it that has not begun. */
 bool gm_broker_second_reserved(const struct gm_broker_job *job,
                                const struct gm_broker_segment *segment);

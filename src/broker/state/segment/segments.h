@@ -247,6 +247,12 @@ struct gm_broker_query *gm_broker_query_find(const struct gm_broker_segment *seg
 
 /* The lease that the run follows, checks or answers, whichever its purpose has. */
 const struct gm_broker_id *gm_broker_run_parent(const struct gm_broker_segment *run);
+/* A key of zeros stands for no key. */
+static inline bool gm_broker_is_nobody(const struct gm_key_public *key)
+{
+    return gm_key_public_equal(key, &(struct gm_key_public){{0}});
+}
+
 bool gm_broker_is_diloco(const struct gm_broker_job *job);
 /* The job's step at which it begins: of a DiLoCo job its round, or the step that it evaluates. */
 uint32_t gm_broker_segment_step(const struct gm_broker_segment *segment);

@@ -1,0 +1,84 @@
+#include "broker/state/segment/assurance.h"
+
+#include "base/mem.h"
+#include "broker/state/query.h"
+#include "broker/state/segment/disputes.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/provenance.h"
+#include "broker/state/table.h"
+
+enum { STEPS = GM_BROKER_PROVENANCE_STEPS };
+
+/* The set of those steps of the block at `first` that come before `end`. */
+static uint64_t steps_before(uint64_t first, uint64_t end)
+{
+    if (end <= first)
+        return 0;
+    return end - first >= STEPS ? UINT64_MAX : ((uint64_t)1 << (end - first)) - 1;
+}
+
+static uint64_t count(uint64_t steps)
+{
+    return (uint64_t)__builtin_popcountll(steps);
+}
+
+/* A result is in the weights before it enters the record, if some check of it is still due. */
+static void results_add(const struct gm_broker *broker, const struct gm_broker_job *job,
+                        uint32_t first, struct gm_broker_standing_steps *steps)
+{
+    for (size_t i = gm_broker_task_place(job, (struct gm_task_id){GM_TASK_INIT, first, 0, 0});
+         i < job->task_count && job->tasks[i]->id.step - first < STEPS; i++) {
+        const struct gm_broker_task *task = job->tasks[i];
+        const uint64_t step = (uint64_t)1 << (task->id.step - first);
+        if (task->state < GM_BROKER_COMMITTED || task->id.kind != GM_TASK_GRADIENT)
+            continue;
+        steps->computed |= step;
+        if (task->replay == GM_BROKER_CONFIRMED || gm_broker_is_house(broker, &task->key))
+            continue;
+        const struct gm_broker_worker *confirmer = gm_broker_worker_find(broker, &task->confirmer);
+        steps->unverified |= step;
+        *(confirmer == NULL || confirmer->banned ? &steps->single : &steps->confirmed) |= step;
+    }
+    for (size_t i = 0; gm_broker_is_diloco(job) && i < job->segments.count; i++) {
+        const struct gm_broker_segment *replica = job->segments.at[i];
+        const struct gm_task_id task = replica->lease->task;
+        if (replica->adopted && replica->second == GM_BROKER_SECOND_REQUIRED &&
+            task.kind == GM_TASK_GRADIENT && task.step - first < STEPS)
+            steps->single |= (uint64_t)1 << (task.step - first);
+    }
+}
+
+struct gm_assurance gm_broker_assurance(const struct gm_broker *broker,
+                                        const struct gm_broker_job *job)
+{
+    const struct gm_broker_disputed disputed = gm_broker_disputed(broker, job);
+    const uint32_t head = gm_broker_job_head(job);
+    const uint64_t moved = gm_u64_min(job->segments.moved_steps, head);
+    struct gm_assurance known = {.stored = head,
+                                 .ahead = gm_broker_job_progress(job) - head,
+                                 .unrecorded = head - moved,
+                                 .single = moved,
+                                 .moved = moved,
+                                 .disputed = disputed.steps,
+                                 .disputes = disputed.disputes,
+                                 .second = job->segments.second.choice,
+                                 .rounds = gm_broker_is_diloco(job),
+                                 .fed = job->recipe.fed != 0};
+    for (size_t i = 0; i < job->provenance_count; i++) {
+        const uint32_t first = job->provenance[i]->number * STEPS;
+        struct gm_broker_standing_steps steps =
+            gm_broker_provenance_weigh(broker, job->provenance[i]);
+        results_add(broker, job, first, &steps);
+        const uint64_t here = steps_before(first, head) & ~steps_before(first, moved);
+        const uint64_t sound = here & ~steps.single & ~steps.doubtful;
+        const uint64_t trusted = sound & steps.computed & ~steps.unverified;
+        const uint64_t confirmed = sound & steps.confirmed & ~trusted;
+        known.doubtful += count(steps.doubtful);
+        known.single += count(here & steps.single);
+        known.trusted += count(trusted);
+        known.confirmed += count(confirmed);
+        known.repeated += count(sound & steps.repeated);
+        known.unrecorded -= count((here & ~sound) | trusted | confirmed);
+    }
+    return known;
+}

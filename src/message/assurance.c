@@ -1,0 +1,98 @@
+#include "message/assurance.h"
+
+#include "base/text.h"
+
+static const char *unit_of(const struct gm_assurance *known)
+{
+    return known->rounds ? "round" : "step";
+}
+
+/* Puts "all 8 steps" or "3 of 8 steps" between the words, or says nothing about no step. */
+static void share_add(const struct gm_assurance *known, const char *before, uint64_t count,
+                      const char *after, char *out)
+{
+    if (count == 0)
+        return;
+    if (count < known->stored)
+        gm_text_append(out, GM_ASSURANCE_CHARS, "%s %llu of %llu %ss%s.\n", before,
+                       (unsigned long long)count, (unsigned long long)known->stored, unit_of(known),
+                       after);
+    else if (count == 1)
+        gm_text_append(out, GM_ASSURANCE_CHARS, "%s the only %s%s.\n", before, unit_of(known),
+                       after);
+    else
+        gm_text_append(out, GM_ASSURANCE_CHARS, "%s all %llu %ss%s.\n", before,
+                       (unsigned long long)count, unit_of(known), after);
+}
+
+static void singles_add(const struct gm_assurance *known, char *out)
+{
+    if (known->single == 0)
+        return;
+    if (known->single == UINT64_MAX)
+        gm_text_append(
+            out, GM_ASSURANCE_CHARS,
+            "The broker is too old to say how many %ss only one untrusted key computed.\n",
+            unit_of(known));
+    else
+        share_add(known, "Only one untrusted key vouches for", known->single,
+                  known->rounds ? ", in at least one replica" : "", out);
+    if (known->fed)
+        gm_text_append(out, GM_ASSURANCE_CHARS,
+                       "The tokens of those steps were not checked: only a second key finds tokens "
+                       "from another model.\n");
+    if (known->moved > 0)
+        gm_text_append(
+            out, GM_ASSURANCE_CHARS,
+            "That counts the first %llu, which came with a moved state, whoever computed them.\n",
+            (unsigned long long)known->moved);
+    gm_text_append(out, GM_ASSURANCE_CHARS, "%s, and an audit would rarely find that.\n",
+                   known->rounds ? "Such a key can steer the weights with a forged update"
+                                 : "One such step can install any weights");
+    if (known->second == GM_SECOND_NONE)
+        gm_text_append(out, GM_ASSURANCE_CHARS,
+                       "With \"verify\": {\"replicate\": 1}, a second key computes every step.\n");
+}
+
+static void second_add(const struct gm_assurance *known, char *out)
+{
+    if (known->second == GM_SECOND_NAMED)
+        gm_text_append(out, GM_ASSURANCE_CHARS,
+                       "Second runs go to a key that the buyer named, or to a trusted worker.\n");
+    else if (known->second != GM_SECOND_NONE && known->single == known->stored)
+        gm_text_append(out, GM_ASSURANCE_CHARS, "No second key has confirmed any result.\n");
+    else if (known->second == GM_SECOND_WEIGHTED)
+        gm_text_append(out, GM_ASSURANCE_CHARS,
+                       "The second key was drawn by verified work; only its owner could forge what "
+                       "it confirmed.\n"
+                       "A trusted worker may stand in for it, and such runs count as replays.\n");
+    else if (known->second == GM_SECOND_EVEN)
+        gm_text_append(
+            out, GM_ASSURANCE_CHARS,
+            "The second key was drawn evenly, because no connected key had verified work.\n"
+            "Whoever had many keys probably won that draw, and could forge any step.\n");
+}
+
+/* The weakest steps come first. */
+void gm_assurance_append(const struct gm_assurance *known, char out[static GM_ASSURANCE_CHARS])
+{
+    if (known->stored == 0)
+        gm_text_append(out, GM_ASSURANCE_CHARS, "No %s is stored yet.\n", unit_of(known));
+    share_add(known, "A ban or a contradiction has put", known->doubtful, " in doubt", out);
+    singles_add(known, out);
+    share_add(known, "An earlier release kept no record of who checked", known->unrecorded,
+              ", so a ban of that key goes unnoticed", out);
+    share_add(known, "Two keys signed the same result for", known->confirmed, "", out);
+    share_add(known, "Trusted workers computed or repeated", known->trusted, "", out);
+    if (known->ahead > 0)
+        gm_text_append(out, GM_ASSURANCE_CHARS,
+                       "Nothing is claimed of %llu later step%s, whose weights have not arrived.\n",
+                       (unsigned long long)known->ahead, gm_text_s(known->ahead));
+    second_add(known, out);
+    if (known->disputes > 0)
+        gm_text_append(out, GM_ASSURANCE_CHARS,
+                       "%llu dispute%s open, and the weights depend on %llu disputed %s%s.\n",
+                       (unsigned long long)known->disputes, known->disputes == 1 ? " is" : "s are",
+                       (unsigned long long)known->disputed, unit_of(known),
+                       gm_text_s(known->disputed));
+}

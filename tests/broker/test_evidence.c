@@ -1,0 +1,107 @@
+/* What a job with twins reports after bans and restores, and who is paid then. */
+#include "gm_test.h"
+
+#include "broker/state/table.h"
+#include "segment_story.h"
+
+enum { STEPS = 21, LONG = STEPS - 1, FORGED = 7 }; /* one long segment, and the last step */
+
+static struct market market;
+static struct run first, twin;
+
+static void market_close(void)
+{
+    story_fini(&market.story);
+}
+
+TestSuite(evidence, .fini = market_close);
+
+static struct gm_msg_job_info info(void)
+{
+    return gm_desk_job(&market.story.desk, market.story.job);
+}
+
+static void both_begin(void)
+{
+    struct gm_lab_options options = market_options(STEPS);
+    options.replicate_ppm = GM_PPM;
+    market_waiting = SECOND;
+    market_open(&market, &options, 0);
+    market.story.desk.roomy = true;
+    market_establish(&market, FIRST, 0);
+    market_establish(&market, SECOND, 1);
+    cr_assert(run_begin(&market, FIRST, &first) && first.plan.count == LONG);
+    cr_assert(run_begin(&market, SECOND, &twin) && twin.plan.untraced);
+}
+
+static void job_finish(int a, int b)
+{
+    for (int i = 0; i < 99 && (info().state == GM_JOB_RUNNING || info().rechecking); i++) {
+        run_all(&market, a);
+        run_all(&market, b);
+        market_wait(&market, 10, NULL);
+    }
+    cr_assert(info().state == GM_JOB_DONE && info().doubtful_steps == 0);
+    cr_assert(info().confirmed_steps == STEPS && info().single_steps == 0);
+}
+
+static void both_finish(void)
+{
+    run_deliver(&market, &first);
+    run_deliver(&market, &twin);
+    job_finish(FIRST, SECOND);
+}
+
+Test(evidence, a_banned_second_key_vouches_for_nothing)
+{
+    both_begin();
+    market.collude = true;
+    market.forged[FIRST] = market.forged[SECOND] = FORGED;
+    both_finish();
+    cr_assert_not(market_is_right(&market));
+    market_convict(&market, SECOND);
+    cr_assert(info().doubtful_steps == STEPS && info().single_steps == STEPS);
+    cr_assert(info().confirmed_steps == 0 && market_report(&market).segment_replayed == 0);
+    cr_assert_eq(market_recheck(&market), GM_MESSAGE_OK);
+    job_finish(THIRD, FOURTH);
+    cr_assert(market_is_right(&market));
+}
+
+Test(evidence, a_drawn_second_key_does_not_clear_a_banned_first_worker)
+{
+    both_begin();
+    both_finish();
+    market_convict(&market, FIRST);
+    cr_assert(info().doubtful_steps == STEPS && info().confirmed_steps == 0);
+}
+
+Test(evidence, a_named_key_confirms_until_it_is_banned_itself)
+{
+    market_second = SECOND;
+    both_begin();
+    both_finish();
+    market_convict(&market, FIRST);
+    cr_assert(info().doubtful_steps == 0 && info().confirmed_steps == STEPS);
+    market_convict(&market, SECOND);
+    cr_assert(info().doubtful_steps == STEPS && info().confirmed_steps == 0);
+}
+
+Test(evidence, nothing_is_claimed_of_steps_whose_state_has_not_arrived)
+{
+    both_begin();
+    run_commit(&market, &first, 9);
+    run_commit(&market, &twin, 9);
+    cr_assert(info().step == 9 && info().stored_steps == 0);
+    cr_assert_eq(info().confirmed_steps + info().trusted_steps + info().unrecorded_steps, 0);
+}
+
+Test(evidence, a_record_without_its_confirming_keys_is_reported_as_such)
+{
+    both_begin();
+    both_finish();
+    struct gm_broker_provenance *block = market_job(&market)->provenance[0];
+    for (size_t i = 0; i < block->author_count; i++)
+        block->authors[i].confirmed = 0; /* as store 11 has it */
+    gm_broker_mark_set(&block->mark);
+    cr_assert(info().unrecorded_steps == STEPS && info().confirmed_steps == 0);
+}
