@@ -6,7 +6,7 @@ gm_library(NAME gm_broker FOLDER broker
     devices/sites.c devices/uplink.c
     jobs/access.c jobs/ban.c jobs/blob_grants.c jobs/capacity_task.c jobs/checkpoints.c jobs/job.c jobs/job_end.c
     jobs/job_open.c jobs/kept_results.c jobs/lease.c jobs/loss_curve.c jobs/recheck.c jobs/segment_end.c
-    jobs/share.c jobs/task_inputs.c jobs/unanswered.c jobs/upload_cap.c
+    jobs/lost_disputes.c jobs/share.c jobs/task_inputs.c jobs/unanswered.c jobs/upload_cap.c
     members/admitted.c members/change.c members/expel.c members/invitations.c members/names.c members/records.c
     members/requests.c members/rules.c
     report/curve.c report/explain.c report/info.c report/listing.c report/metrics.c report/offers.c
@@ -25,7 +25,7 @@ gm_library(NAME gm_broker FOLDER broker
     state/records/codec.c state/mark.c state/records/record.c state/records/schemas.c
     state/segment/disputes.c state/segment/doubt.c state/segment/feeds.c state/segment/provenance.c
     state/segment/second_runs.c state/segment/segments.c state/segment/unit.c
-    state/segment/assurance.c state/segment/phase.c state/segment/segment_store.c
+    state/segment/assurance.c state/segment/dispute_records.c state/segment/phase.c state/segment/segment_store.c
     verify/audit.c verify/compare.c verify/policy.c verify/prove.c verify/prove_again.c verify/redo.c
     verify/result.c verify/straggler.c
   DEPENDS gm_base gm_trust gm_log gm_core gm_job gm_proof gm_segment gm_rules gm_message)

@@ -24,6 +24,7 @@
 #include "broker/jobs/job_open.h"
 #include "broker/jobs/kept_results.h"
 #include "broker/jobs/loss_curve.h"
+#include "broker/jobs/lost_disputes.h"
 #include "broker/jobs/recheck.h"
 #include "broker/members/admitted.h"
 #include "broker/members/expel.h"
@@ -151,6 +152,7 @@ void gm_broker_free(struct gm_broker *broker)
     gm_mem_free(broker->ledger.debts);
     gm_mem_free(broker->ledger.orders);
     gm_mem_free(broker->parked);
+    gm_mem_free(broker->disputes);
     gm_broker_members_free(broker);
     gm_mem_free(broker);
 }
@@ -417,6 +419,7 @@ static enum gm_status tick(struct gm_broker *broker)
     GM_TRY(gm_broker_pay_tick(broker));
     GM_TRY(gm_broker_stakes_tick(broker));
     GM_TRY(gm_broker_restore_refund(broker));
+    GM_TRY(gm_broker_lost_disputes_tick(broker));
     GM_TRY(gm_broker_budgets_tick(broker));
     peers_trim(broker);
     return GM_OK;
@@ -463,6 +466,7 @@ static enum gm_status reconcile(struct gm_broker *broker)
     broker->reconciled = true;
     GM_TRY(gm_broker_missing_begin(broker));
     GM_TRY(gm_broker_bans_enforce(broker));
+    GM_TRY(gm_broker_disputes_reconcile(broker));
     GM_TRY(gm_broker_restore_reconcile(broker));
     GM_TRY(gm_broker_members_begin(broker));
     return gm_broker_expel(broker);

@@ -8,6 +8,7 @@
 #include "broker/restore.h"
 #include "broker/state/devices.h"
 #include "broker/state/records/schemas.h"
+#include "broker/state/segment/dispute_records.h"
 #include "broker/state/segment/feeds.h"
 #include "broker/state/segment/provenance.h"
 #include "broker/state/table.h"
@@ -238,6 +239,7 @@ enum gm_status gm_broker_load(struct gm_broker *broker, const struct gm_entry *e
         [GM_ENTRY_USAGE] = gm_broker_buyer_load,
         [GM_ENTRY_DEVICE] = gm_broker_device_load,
         [GM_ENTRY_FEED] = gm_broker_feed_load,
+        [GM_ENTRY_DISPUTE] = gm_broker_dispute_record_load,
         [GM_ENTRY_RESTORED] = gm_broker_restored_load,
         [GM_ENTRY_BAN_DUE] = gm_broker_ban_due_load,
     };

@@ -8,6 +8,7 @@
 #include "broker/state/query.h"
 #include "broker/state/records/codec.h"
 #include "broker/state/records/schemas.h"
+#include "broker/state/segment/dispute_records.h"
 #include "broker/state/segment/feeds.h"
 #include "broker/state/segment/phase.h"
 #include "broker/state/segment/provenance.h"
@@ -212,6 +213,7 @@ static enum gm_status all_put(struct flush *f)
     TABLE_PUT(f, broker->ledger.lots, broker->ledger.lot_count);
     TABLE_PUT(f, broker->ledger.debts, broker->ledger.debt_count);
     TABLE_PUT(f, broker->ledger.orders, broker->ledger.order_count);
+    GM_TRY(gm_broker_dispute_records_snapshot(broker, f->out));
     return gm_broker_members_snapshot(broker, f->out);
 }
 

@@ -20,6 +20,7 @@
 #include "broker/state/records/codec.h"
 #include "broker/state/records/record.h"
 #include "broker/state/reply.h"
+#include "broker/state/segment/dispute_records.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "message/reasons.h"
@@ -469,6 +470,8 @@ static enum gm_status recent_add(void *ctx, const struct gm_posting_token *posti
     struct gm_broker_lease *lease = gm_broker_lease_find(recent->broker, &id);
     if (posting->kind == GM_POSTING_PAY && lease != NULL)
         GM_TRY(lease_unprice(recent->broker, lease));
+    if (posting->kind == GM_POSTING_PAY)
+        GM_TRY(gm_broker_dispute_records_unprice(recent->broker, id));
     return gm_broker_histories_add(&recent->histories, posting);
 }
 

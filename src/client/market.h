@@ -198,4 +198,7 @@ enum gm_status gm_market_fetch(struct gm_market *market, const uint8_t id[static
                                struct gm_error *err) GM_MUST_USE;
 void gm_fetched_fini(struct gm_fetched *fetched);
 
+/* Whether the job that was fetched into this folder had a second key that its buyer named. */
+bool gm_moved_job_had_second(const char *dir);
+
 #endif

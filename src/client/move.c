@@ -124,6 +124,8 @@ static enum gm_status newest_take(struct taking *taking, const uint8_t id[static
     if (job.doubtful_steps > 0)
         return job.clean_step < job.step ? state_take(taking, id, job.clean_step, out)
                                          : gm_job_view_clean(&job, taking->err);
+    if (job.disputed_steps > 0)
+        return gm_job_view_clean(&job, taking->err);
     enum gm_status status = state_take(taking, id, UINT64_MAX, out);
     if (!is_gone(status) || gm_hash_equal(&out->recipe, &none))
         return status;
@@ -207,6 +209,33 @@ static enum gm_status job_take(struct taking *taking, const uint8_t id[static GM
     return status;
 }
 
+static const char SECOND_FILE[] = "second.txt";
+
+static enum gm_status second_save(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
+                                  const char *dir, struct gm_error *err)
+{
+    struct gm_job_view job;
+    GM_TRY(gm_job_view_get(market, id, &job, err));
+    if (job.second != GM_SECOND_NAMED)
+        return GM_OK;
+    char *path = gm_path_join(dir, SECOND_FILE);
+    if (path == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    const enum gm_status status = gm_file_write(
+        path, 0644, gm_message_text("The buyer had named this job's second key with --second.\n"),
+        err);
+    gm_mem_free(path);
+    return status;
+}
+
+bool gm_moved_job_had_second(const char *dir)
+{
+    char *path = gm_path_join(dir, SECOND_FILE);
+    const bool had = path != NULL && access(path, F_OK) == 0;
+    gm_mem_free(path);
+    return had;
+}
+
 enum gm_status gm_market_take(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                               const char *dir, uint64_t *step, struct gm_error *err)
 {
@@ -216,6 +245,8 @@ enum gm_status gm_market_take(struct gm_market *market, const uint8_t id[static 
         status = gm_error_set(err, GM_EXISTS, "%s: exists already", folder.file);
     if (status == GM_OK)
         status = gm_market_workers_save(market, id, dir, err);
+    if (status == GM_OK)
+        status = second_save(market, id, dir, err);
     if (status == GM_OK) {
         struct taking taking = {.market = market, .store = folder.store, .err = err};
         status = job_take(&taking, id, &folder, step);

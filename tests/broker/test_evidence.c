@@ -1,6 +1,7 @@
 /* What a job with twins reports after bans and restores, and who is paid then. */
 #include "gm_test.h"
 
+#include "broker/server/store/ledger_mirror.h"
 #include "broker/state/table.h"
 #include "segment_story.h"
 
@@ -41,8 +42,10 @@ static void job_finish(int a, int b)
         run_all(&market, b);
         market_wait(&market, 10, NULL);
     }
-    cr_assert(info().state == GM_JOB_DONE && info().doubtful_steps == 0);
-    cr_assert(info().confirmed_steps == STEPS && info().single_steps == 0);
+    const struct gm_msg_job_info end = info();
+    cr_assert(end.state == GM_JOB_DONE && end.confirmed_steps == STEPS, "%d confirmed: %.*s",
+              (int)end.confirmed_steps, (int)end.text.size_bytes, (const char *)end.text.data);
+    cr_assert(end.doubtful_steps == 0 && end.single_steps == 0);
 }
 
 static void both_finish(void)
@@ -104,4 +107,94 @@ Test(evidence, a_record_without_its_confirming_keys_is_reported_as_such)
         block->authors[i].confirmed = 0; /* as store 11 has it */
     gm_broker_mark_set(&block->mark);
     cr_assert(info().unrecorded_steps == STEPS && info().confirmed_steps == 0);
+}
+
+/* ---- a restore that loses a dispute ---- */
+
+static uint64_t pay(uint32_t steps)
+{
+    return market_flops(&market, 0, steps);
+}
+
+static void operator_credit(void)
+{
+    struct gm_message credit = {.type = GM_MESSAGE_CREDIT,
+                                .credit = {.request = {2}, .nano = 2 * pay(STEPS)}};
+    memcpy(credit.credit.key, market.story.desk.keys[OPERATOR].public_key.bytes, GM_KEY_BYTES);
+    cr_assert_eq(market_ask(&market, OPERATOR, &credit)->type, GM_MESSAGE_OK);
+    market_wait(&market, 1, NULL);
+}
+
+/* Returns a backup that has the first worker's segment, and no commit of its twin. */
+static struct gm_store *dispute_open(int liar)
+{
+    both_begin();
+    market.forged[liar] = FORGED;
+    run_deliver(&market, &first);
+    struct gm_store *backup = gm_desk_store_copy(&market.story.desk);
+    run_deliver(&market, &twin);
+    cr_assert_eq(info().disputes, 1);
+    return backup;
+}
+
+static void restore(struct gm_store *backup)
+{
+    struct gm_desk *desk = &market.story.desk;
+    bool copied;
+    cr_assert_eq(gm_broker_ledger_copy(desk->store, backup, true, &copied, NULL), GM_OK);
+    cr_assert(copied, "a dispute alone makes the ledger newer");
+    gm_store_close(desk->store);
+    desk->store = desk->config.books.ctx = backup;
+    gm_desk_restart(desk);
+    market_wait(&market, 5, NULL);
+    cr_assert_eq(info().doubtful_steps, LONG);
+}
+
+static void recheck_decides(int liar, int honest)
+{
+    restore(dispute_open(liar));
+    const uint64_t before_nano = info().cost_nano;
+    job_finish(THIRD, FOURTH);
+    cr_assert(market_is_right(&market));
+    cr_assert_eq(market_earned(&market, honest), 0, "the operator has no credits yet");
+    operator_credit();
+    gm_desk_restart(&market.story.desk);
+    cr_assert_eq(info().cost_nano - before_nano, 2 * pay(STEPS));
+    market_sleep(&market, 8);
+    cr_assert(market_earned(&market, honest) == pay(LONG) && market_earned(&market, liar) == 0);
+}
+
+Test(evidence, the_recheck_of_a_lost_dispute_pays_an_honest_twin)
+{
+    recheck_decides(FIRST, SECOND);
+}
+
+Test(evidence, the_recheck_of_a_lost_dispute_pays_an_honest_first_worker)
+{
+    recheck_decides(SECOND, FIRST);
+}
+
+Test(evidence, a_cancelled_job_stays_doubtful_and_its_lost_dispute_waits_a_week)
+{
+    struct gm_store *backup = dispute_open(FIRST);
+    market_cancel(&market);
+    restore(backup);
+    operator_credit();
+    market_sleep(&market, 6);
+    cr_assert(info().state == GM_JOB_CANCELLED && info().doubtful_steps == LONG);
+    cr_assert_eq(market_earned(&market, FIRST) + market_earned(&market, SECOND), 0);
+    market_sleep(&market, 2);
+    cr_assert_eq(market_earned(&market, SECOND), pay(LONG));
+}
+
+Test(evidence, a_restore_does_not_undo_a_dispute_that_the_forger_lost_without_a_ban)
+{
+    struct gm_store *backup = dispute_open(FIRST);
+    market_sleep(&market, 8);
+    cr_assert_eq(info().disputes, 0);
+    restore(backup);
+    operator_credit();
+    market_cancel(&market);
+    market_sleep(&market, 8);
+    cr_assert_eq(market_earned(&market, FIRST), 0);
 }

@@ -70,6 +70,11 @@ worker_start own
 job_wait
 [ "$(job_text second_key) $(job_number single_steps)" = "named 0" ] || fail "the named key did not run every step"
 worker_leave own a
+submit twins --second "$dir/own.key.pub"
+until_true job_says 'waits for a worker'
+ask fetch "$job" --state --out "$dir/way" >/dev/null 2>&1 || fail "the job cannot be moved"
+ask cancel "$job" >/dev/null 2>&1
+ask submit --state "$dir/way" --dry-run 2>&1 | grep -q 'had a named second key' || fail "a move drops --second in silence"
 say "ok: a named second key"
 
 # The forger is away when its twin differs, and the buyer cancels. The dispute waits for it across a restart.

@@ -42,6 +42,7 @@ enum {
     X(CLEAN_FEDERATED, "federated jobs that were done")                                            \
     X(CLEAN_FED, "clean fed jobs whose answers were compared")                                     \
     X(FEED_REPEATED, "feeds that were sent again")                                                 \
+    X(REPORT, "reports of confirmed steps compared with signatures")                               \
     X(PAID_TWIN, "honest twins found paid")                                                        \
     X(MOVE, "moves of a worker to another partition")                                              \
     X(TRANSFER, "transfers of credits between partitions")                                         \
@@ -110,10 +111,11 @@ struct gm_faults_job {
     bool decided; /* on its doubtful steps: if it still waits, its --redo is too low */
     uint8_t id[GM_ID_BYTES];
     size_t buyer;
-    uint64_t redo_ppm;        /* the most that its buyer has allowed */
-    uint64_t approved;        /* the first moment at which its buyer agreed to pay for a recheck */
-    uint64_t cancelled;       /* the moment at which its buyer saw that it was */
-    uint64_t done;            /* the first at which its buyer saw that it was */
+    uint64_t judged[4]; /* what its last checked report said, and the bans and restores by then */
+    uint64_t redo_ppm;  /* the most that its buyer has allowed */
+    uint64_t approved;  /* the first moment at which its buyer agreed to pay for a recheck */
+    uint64_t cancelled; /* the moment at which its buyer saw that it was */
+    uint64_t done;      /* the first at which its buyer saw that it was */
     struct gm_message fed[2]; /* its buyer's newest feed, and an older one; type 0: none */
 };
 
@@ -159,6 +161,16 @@ struct gm_faults_note {
     uint64_t moment;
 };
 
+/* A result that the broker has taken from a key. */
+struct gm_faults_signature {
+    size_t lease;
+    uint32_t step; /* of the job: under DiLoCo its round */
+    uint64_t part; /* tells the shards or replicas of a step apart; GM_FAULTS_WHOLE: it is all */
+    struct gm_hash root;
+    uint64_t moment;
+};
+#define GM_FAULTS_WHOLE UINT64_MAX
+
 struct gm_faults_posting {
     struct gm_hash hash;
     uint64_t moment;
@@ -188,6 +200,8 @@ struct gm_faults {
     struct gm_faults_branch branches[GM_FAULTS_BRANCHES_MAX];
     struct gm_faults_lease leases[GM_FAULTS_LEASES_MAX];
     struct gm_faults_note notes[GM_FAULTS_NOTES_MAX];
+    struct gm_faults_signature signatures[GM_FAULTS_NOTES_MAX];
+    size_t signature_count;
     struct gm_faults_posting *postings; /* as they were committed */
     size_t branch_count, lease_count, note_count, posting_count, posting_capacity;
     struct gm_faults_standing {
@@ -251,6 +265,7 @@ bool gm_faults_clients_content(const struct gm_faults *faults);
 /* ---- the oracle (faults_oracle.c, faults_ledger.c) ---- */
 void gm_faults_observe(struct gm_faults *faults, const struct gm_broker_event *event);
 void gm_faults_branch(struct gm_faults *faults, uint64_t from, bool forks);
+bool gm_faults_is_ancestor(const struct gm_faults *faults, uint64_t moment, uint64_t later);
 /* Whether the broker's state descends from that moment. */
 bool gm_faults_survives(const struct gm_faults *faults, uint64_t moment);
 /* Whether what was posted at that moment was left behind by a standby. */
@@ -271,6 +286,11 @@ void gm_faults_pay_check(struct gm_faults *faults);
 void gm_faults_cost_check(struct gm_faults *faults);
 /* The four of docs/internals/segments.md, as far as the checks above have not covered them. */
 void gm_faults_invariants_check(struct gm_faults *faults);
+/* The fifth (faults_reports.c). It asks the broker nothing, so `info` stays valid. */
+void gm_faults_report_check(struct gm_faults *faults, struct gm_faults_job *job,
+                            const struct gm_msg_job_info *info);
+/* Whether two keys that are not banned have signed the same lie in this job. */
+bool gm_faults_lie_is_seconded(const struct gm_faults *faults, size_t job);
 /* After every event: no honest key has lost trust or weight through another one. */
 void gm_faults_trust_check(struct gm_faults *faults);
 /* The last moment of such a note, in the surviving history or in any; 0: there is none. */

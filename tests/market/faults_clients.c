@@ -290,6 +290,7 @@ static void buyer_act(struct gm_faults *faults, size_t index)
         submitted = submitted || job->buyer == index;
         if (info == NULL)
             continue;
+        gm_faults_report_check(faults, job, info);
         GM_FAULTS_CHECK(faults, info->state <= GM_JOB_CANCELLED,
                         "progress: job %zu has failed: %.*s", i, (int)info->text.size_bytes,
                         (const char *)info->text.data);

@@ -96,6 +96,7 @@ void gm_faults_invariants_check(struct gm_faults *faults)
                         "progress: job %zu has ended in state %d", i, (int)info->state);
         GM_FAULTS_CHECK(faults, info->disputes == 0, "progress: job %zu is still in dispute", i);
         steps_check(faults, i, info->step);
+        gm_faults_report_check(faults, &faults->jobs[i], info);
     }
     for (size_t i = 0; i < faults->lease_count; i++) {
         const struct gm_faults_lease *lease = &faults->leases[i];

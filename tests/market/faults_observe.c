@@ -21,7 +21,7 @@ void gm_faults_branch(struct gm_faults *faults, uint64_t from, bool forks)
         (struct gm_faults_branch){faults->sim->figures.decisions + 1, from, forks, false};
 }
 
-static bool is_ancestor(const struct gm_faults *faults, uint64_t moment, uint64_t later)
+bool gm_faults_is_ancestor(const struct gm_faults *faults, uint64_t moment, uint64_t later)
 {
     for (size_t i = faults->branch_count; i-- > 0;) {
         const struct gm_faults_branch *branch = &faults->branches[i];
@@ -33,7 +33,7 @@ static bool is_ancestor(const struct gm_faults *faults, uint64_t moment, uint64_
 
 bool gm_faults_survives(const struct gm_faults *faults, uint64_t moment)
 {
-    return is_ancestor(faults, moment, UINT64_MAX);
+    return gm_faults_is_ancestor(faults, moment, UINT64_MAX);
 }
 
 bool gm_faults_forked(const struct gm_faults *faults, uint64_t moment)
@@ -152,8 +152,29 @@ uint64_t gm_faults_step_flops(const struct gm_faults *faults, const struct gm_si
                            : gm_segment_flops(&job->inner, job->cost, step, 1);
 }
 
+static void signature_add(struct gm_faults *faults, const struct gm_faults_lease *lease,
+                          uint32_t step, uint64_t part, struct gm_hash root)
+{
+    cr_assert_lt(faults->signature_count, GM_FAULTS_NOTES_MAX);
+    faults->signatures[faults->signature_count++] = (struct gm_faults_signature){
+        (size_t)(lease - faults->leases), step, part, root, faults->sim->figures.decisions};
+}
+
+/* A replica of DiLoCo counts with its last step. */
+static void step_observe(struct gm_faults *faults, const struct gm_faults_lease *lease,
+                         uint32_t step, struct gm_hash root)
+{
+    const struct gm_sim_job *job = gm_faults_job_of(faults, lease);
+    if (!gm_diloco_is_outer(&job->recipe)) {
+        signature_add(faults, lease, step, GM_FAULTS_WHOLE, root);
+    } else if (gm_segment_packs(&job->inner, step)) {
+        const struct gm_task_id task = gm_diloco_run_at(&job->recipe.diloco, step).task;
+        signature_add(faults, lease, task.step, task.index, root);
+    }
+}
+
 /* A segment is worth the steps that the broker has taken from its worker. */
-static void commit_observe(const struct gm_faults *faults, struct gm_faults_lease *lease,
+static void commit_observe(struct gm_faults *faults, struct gm_faults_lease *lease,
                            const struct gm_msg_commit *said, const struct gm_msg_committed *taken)
 {
     const struct gm_sim_job *job = gm_faults_job_of(faults, lease);
@@ -161,6 +182,8 @@ static void commit_observe(const struct gm_faults *faults, struct gm_faults_leas
     for (uint32_t step = (uint32_t)said->first; rest.size_bytes > 0; step++) {
         struct gm_step_commit commit;
         cr_assert_eq(gm_step_commit_take(&job->inner, step, &rest, &commit, NULL), GM_OK);
+        if (step < lease->step + taken->count && lease->purpose != GM_SEGMENT_DISPUTE)
+            step_observe(faults, lease, step, commit.state);
         lease->lied |= step < lease->step + taken->count && gm_fake_taint(&commit.trace) != 0;
         lease->taint = gm_u64_max(lease->taint, gm_fake_taint(&commit.fed.feed.rows));
     }
@@ -222,6 +245,9 @@ static void result_observe(struct gm_faults *faults, const struct gm_message *re
             memcpy(root.bytes, request->attest.roots.data, GM_HASH_SIZE);
         lease->lied |= gm_fake_taint(&root) > lease->taint;
         note_add(faults, GM_FAULTS_ATTESTED, lease);
+        if (gm_hash_equal(&lease->program,
+                          &gm_faults_job_of(faults, lease)->recipe.gradient_program))
+            signature_add(faults, lease, lease->step, lease->position, root);
     }
     if (verdict == GM_VERDICT_PENDING || verdict == GM_VERDICT_ACCEPTED)
         note_add(faults, verdict == GM_VERDICT_PENDING ? GM_FAULTS_DELIVERED : GM_FAULTS_ACCEPTED,

@@ -44,13 +44,28 @@ static bool is_delivered_lie(const struct gm_faults *faults, const struct gm_fau
            (note->kind == GM_FAULTS_DELIVERED || note->kind == GM_FAULTS_ACCEPTED);
 }
 
+/* An honest key was summoned to a dispute about it. A restore must not forget that. */
+static bool was_contested(const struct gm_faults *faults, const struct gm_faults_lease *lie)
+{
+    const uint64_t attested = gm_faults_noted(faults, lie, GM_FAULTS_ATTESTED, true);
+    for (const struct gm_faults_lease *rerun = faults->leases;
+         rerun < faults->leases + faults->lease_count; rerun++) {
+        /* Later reruns may belong to a dispute about an earlier run of the same steps. */
+        if (rerun->purpose == GM_SEGMENT_DISPUTE && rerun->job == lie->job &&
+            !rerun->holder->liar && rerun->step == lie->step)
+            return gm_faults_is_ancestor(faults, attested, rerun->granted) &&
+                   !gm_faults_forked(faults, rerun->granted);
+    }
+    return false;
+}
+
 static bool has_unfound_lie(const struct gm_faults *faults, size_t job)
 {
     for (const struct gm_faults_note *note = faults->notes;
          note < faults->notes + faults->note_count; note++) {
         const struct gm_faults_lease *lease = &faults->leases[note->lease];
         if (is_delivered_lie(faults, note, job) && !gm_sim_banned(faults->sim, lease->key) &&
-            forfeit_moment(faults, lease->holder) < note->moment)
+            forfeit_moment(faults, lease->holder) < note->moment && !was_contested(faults, lease))
             return true;
     }
     return false;
@@ -159,7 +174,8 @@ void gm_faults_weights_check(struct gm_faults *faults)
                        faults->sim->caught_count + faults->sim->market.evasions != 0 || banned ||
                            forfeit != 0);
         if (info == NULL || (has_unfound_lie(faults, i) &&
-                             (info->single_steps != 0 || faults->sim->options.colludes)))
+                             (info->single_steps != 0 || (faults->sim->options.colludes &&
+                                                          gm_faults_lie_is_seconded(faults, i)))))
             continue;
         const uint64_t done = faults->jobs[i].done;
         faults->counts[GM_FAULTS_LIAR_CAUGHT] += lie != 0;

@@ -11,6 +11,7 @@
 #include "base/scratch.h"
 #include "broker/report/overview.h"
 #include "broker/state/query.h"
+#include "broker/state/segment/dispute_records.h"
 #include "faults.h"
 #include "gm_trials.h"
 #include "job/cost.h"
@@ -173,6 +174,10 @@ static const char *busy_with(const struct part *part)
     for (uint32_t i = 0; i < broker->config.partition_count; i++) {
         if (broker->partitions.at[i].gone != broker->partitions.at[i].sent)
             return "a message to another partition";
+    }
+    for (size_t i = 0; i < 2 * broker->dispute_count; i++) {
+        if (broker->disputes[i / 2].parties[i % 2].price != 0)
+            return "the pay of a dispute";
     }
     for (size_t i = 0; i < broker->lease_count; i++) {
         const struct gm_broker_lease *lease = broker->leases[i];

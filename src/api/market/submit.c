@@ -86,6 +86,9 @@ static enum gm_status job_submit(struct gm_buyer *buyer, struct gm_error *err)
     if (state != NULL && source.setting_count > 0)
         return gm_error_set(err, GM_USAGE, "--set needs a job file: a resumed job cannot change");
     GM_TRY(gm_budget_read(args, &limits, err));
+    if (state != NULL && limits.budget.second.size_bytes == 0 && gm_moved_job_had_second(state))
+        gm_call_log(buyer->call, GM_LOG_WARN,
+                    "this job had a named second key, but without --second this broker draws one");
     if (gm_args_has(args, "--dry-run"))
         return job_quote(buyer, &source, state, &limits.budget, err);
     buyer->transfer.what = "sending";

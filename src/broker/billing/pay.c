@@ -18,6 +18,7 @@
 #include "broker/state/query.h"
 #include "broker/state/records/codec.h"
 #include "broker/state/reply.h"
+#include "broker/state/segment/dispute_records.h"
 #include "broker/state/table.h"
 #include "job/cost.h"
 #include "rules/audit.h"
@@ -137,15 +138,28 @@ static bool lot_first(const struct gm_broker *broker, const struct gm_key_public
 
 /* ---- earning ---- */
 
-static enum gm_status lot_fill(struct gm_broker *broker, const struct gm_broker_job *job,
-                               const struct gm_key_public *key, uint64_t nano)
+/* Completes the posting and puts its amount into escrow. A forfeit returns it to `owner`. */
+static enum gm_status pay_hold(struct gm_broker *broker, struct gm_broker_worker *worker,
+                               const struct gm_key_public *owner, uint64_t nano,
+                               struct gm_posting_token *posting)
 {
+    const uint64_t now_ms = broker->event->now.unix_ms;
+    const struct gm_broker_id job = gm_broker_id_of(posting->job);
     struct gm_broker_lot *lot;
-    const uint64_t day = broker->event->now.unix_ms / GM_DAY_MS;
-    const enum gm_status status = gm_broker_lot_add(broker, key, day, &job->id, &lot);
+    posting->moves[0] =
+        (struct gm_posting_move){gm_account_make(GM_ACCOUNT_JOB, job.bytes),
+                                 gm_account_make(GM_ACCOUNT_HELD, worker->key.bytes), nano};
+    gm_broker_stake_wanted(broker, worker, nano, posting->price);
+    /* What is old enough is freed by a posting, and what may not be freed yet stays. */
+    GM_TRY(gm_broker_pay_release(broker, worker));
+    gm_broker_escrow_wait(&worker->pay.escrow, now_ms);
+    gm_broker_escrow_hold(&worker->pay.escrow, nano, now_ms);
+    gm_broker_income_add(&worker->pay.income, nano, now_ms / 1000);
+    const enum gm_status status =
+        gm_broker_lot_add(broker, &worker->key, now_ms / GM_DAY_MS, &job, &lot);
     if (status != GM_OK && status != GM_EXISTS)
         return status;
-    lot->owner = job->owner;
+    lot->owner = *owner;
     lot->nano += nano;
     gm_broker_mark_set(&lot->mark);
     return GM_OK;
@@ -172,17 +186,36 @@ enum gm_status gm_broker_earn(struct gm_broker *broker, struct gm_broker_job *jo
         return GM_OK;
     memcpy(posting.job, job->id.bytes, GM_ID_BYTES);
     memcpy(posting.lease, lease->id.bytes, GM_ID_BYTES);
-    posting.moves[0] =
-        (struct gm_posting_move){gm_account_make(GM_ACCOUNT_JOB, job->id.bytes),
-                                 gm_account_make(GM_ACCOUNT_HELD, lease->key.bytes), nano};
-    gm_broker_stake_wanted(broker, worker, nano, lease->price);
-    /* What is old enough is freed by a posting, and what may not be freed yet stays. */
-    GM_TRY(gm_broker_pay_release(broker, worker));
-    gm_broker_escrow_wait(&worker->pay.escrow, broker->event->now.unix_ms);
-    gm_broker_escrow_hold(&worker->pay.escrow, nano, broker->event->now.unix_ms);
-    gm_broker_income_add(&worker->pay.income, nano, broker->event->now.unix_ms / 1000);
-    GM_TRY(lot_fill(broker, job, &lease->key, nano));
+    GM_TRY(pay_hold(broker, worker, &job->owner, nano, &posting));
     GM_TRY(gm_broker_budget_spend(broker, job, nano));
+    return gm_broker_post(broker, &posting);
+}
+
+/* The credits pass through the job's account as a refund and a pay, which a later restore finds to
+   be in balance. */
+enum gm_status gm_broker_lost_work_pay(struct gm_broker *broker, const struct gm_broker_id *id,
+                                       const struct gm_broker_disputant *party, bool *paid)
+{
+    const struct gm_broker_job *job = gm_broker_job_find(broker, id);
+    struct gm_posting_token posting = {
+        .kind = GM_POSTING_PAY, .move_count = 1, .flops = party->flops, .price = party->price};
+    struct gm_broker_worker *worker;
+    GM_TRY(gm_broker_worker_get(broker, &party->key, &worker));
+    uint64_t rest = worker->pay.pay_rest;
+    const struct gm_posting_move refund = {gm_account_make(GM_ACCOUNT_OPERATOR, NULL),
+                                           gm_account_make(GM_ACCOUNT_JOB, id->bytes),
+                                           gm_cost_nano(party->flops, party->price, &rest)};
+    *paid = gm_broker_balance(broker, refund.from) >= refund.nano;
+    if (!*paid || refund.nano == 0)
+        return GM_OK;
+    worker->pay.pay_rest = rest;
+    worker->pay.paid_flops += party->flops;
+    gm_broker_mark_set(&worker->mark);
+    memcpy(posting.job, id->bytes, GM_ID_BYTES);
+    memcpy(posting.lease, party->lease.bytes, GM_ID_BYTES);
+    GM_TRY(gm_broker_budget_post(broker, GM_POSTING_REFUND, refund, id, GM_BROKER_NOTE_LOST));
+    GM_TRY(pay_hold(broker, worker, job != NULL ? &job->owner : &broker->config.key->public_key,
+                    refund.nano, &posting));
     return gm_broker_post(broker, &posting);
 }
 

@@ -41,4 +41,10 @@ enum gm_status gm_broker_lot_add(struct gm_broker *broker, const struct gm_key_p
                                  uint64_t day, const struct gm_broker_id *job,
                                  struct gm_broker_lot **out) GM_MUST_USE;
 
+/* The operator pays a party of a lost dispute about that job; *paid is false if it cannot yet. */
+struct gm_broker_disputant;
+enum gm_status gm_broker_lost_work_pay(struct gm_broker *broker, const struct gm_broker_id *id,
+                                       const struct gm_broker_disputant *party,
+                                       bool *paid) GM_MUST_USE;
+
 #endif

@@ -11,6 +11,7 @@
 #include "broker/jobs/loss_curve.h"
 #include "broker/jobs/share.h"
 #include "broker/state/query.h"
+#include "broker/state/segment/dispute_records.h"
 #include "broker/state/segment/disputes.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/feeds.h"
@@ -29,8 +30,8 @@ void gm_broker_segment_unplan(const struct gm_broker *broker, struct gm_broker_j
     gm_broker_share_refund(broker, job, segment->lease, unused);
 }
 
-void gm_broker_dispute_end(struct gm_broker *broker, struct gm_broker_job *job,
-                           struct gm_broker_segment *dispute, enum gm_broker_party loser)
+enum gm_status gm_broker_dispute_end(struct gm_broker *broker, struct gm_broker_job *job,
+                                     struct gm_broker_segment *dispute, enum gm_broker_party loser)
 {
     struct gm_broker_segment *rerun;
     bool paid = loser == GM_BROKER_NEITHER;
@@ -48,6 +49,7 @@ void gm_broker_dispute_end(struct gm_broker *broker, struct gm_broker_job *job,
     gm_broker_dispute_enter(dispute, GM_BROKER_DISPUTE_NONE);
     gm_broker_segment_touch(job, dispute);
     broker->out->sweep = true;
+    return gm_broker_dispute_record_end(broker, dispute, loser);
 }
 
 /* A running job computes the steps again in any case, and so gets its second run of them. */
@@ -91,7 +93,7 @@ static enum gm_status segment_remove(struct gm_broker *broker, struct gm_broker_
     if (dispute != NULL && lost)
         GM_TRY(dispute == segment ? winner_clear(broker, job, segment) : loser_doubt(job, segment));
     if (dispute != NULL)
-        gm_broker_dispute_end(broker, job, dispute, lost ? side : GM_BROKER_NEITHER);
+        GM_TRY(gm_broker_dispute_end(broker, job, dispute, lost ? side : GM_BROKER_NEITHER));
     if (segment->plan.purpose == GM_SEGMENT_REPLAY && lost)
         job->segments.supply.mono_ms = 0; /* somebody has to be drawn again */
     return gm_broker_segment_remove(broker, job, segment);

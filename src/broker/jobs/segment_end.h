@@ -12,8 +12,9 @@ void gm_broker_segment_unplan(const struct gm_broker *broker, struct gm_broker_j
                               const struct gm_broker_segment *segment);
 /* The reruns are told to finish. The side that is not `loser` is paid for one of its own, unless
    neither has lost. */
-void gm_broker_dispute_end(struct gm_broker *broker, struct gm_broker_job *job,
-                           struct gm_broker_segment *dispute, enum gm_broker_party loser);
+enum gm_status gm_broker_dispute_end(struct gm_broker *broker, struct gm_broker_job *job,
+                                     struct gm_broker_segment *dispute,
+                                     enum gm_broker_party loser) GM_MUST_USE;
 /* The key's segment has come to nothing, and has cost the job time. */
 void gm_broker_stall_note(struct gm_broker_job *job, const struct gm_key_public *key);
 

@@ -7,6 +7,7 @@
 #include "broker/devices/second_key.h"
 #include "broker/jobs/segment_end.h"
 #include "broker/segment/query.h"
+#include "broker/state/segment/dispute_records.h"
 #include "broker/state/segment/disputes.h"
 #include "broker/state/segment/phase.h"
 #include "broker/state/segment/second_runs.h"
@@ -78,7 +79,7 @@ enum gm_status gm_broker_difference_note(struct gm_broker *broker, struct gm_bro
                                          struct gm_broker_segment *second, bool *changed)
 {
     if (second->dispute.phase == GM_BROKER_DISPUTE_UNSTAGED)
-        gm_broker_dispute_end(broker, job, second, GM_BROKER_NEITHER);
+        GM_TRY(gm_broker_dispute_end(broker, job, second, GM_BROKER_NEITHER));
     if (!gm_broker_disputes(second) && gm_broker_dispute_of(job, segment) == NULL) {
         *changed = true;
         second->checks = segment->lease->id;
@@ -87,6 +88,7 @@ enum gm_status gm_broker_difference_note(struct gm_broker *broker, struct gm_bro
         second->disputed_trace = segment->disputed_trace = (struct gm_hash){{0}};
         gm_broker_segment_touch(job, segment);
         job->segments.disputes++;
+        GM_TRY(gm_broker_dispute_record_open(broker, job, second));
         GM_TRY(both_ask(broker, job, second, GM_BROKER_DISPUTE_TRACE, (struct gm_query_place){0}));
         return gm_broker_out_line(broker->out, GM_LOG_WARN,
                                   "job %s: a replay differs in step %u; both workers run it again",
@@ -127,7 +129,7 @@ static enum gm_status undecided(struct gm_broker *broker, struct gm_broker_job *
     GM_TRY(gm_broker_out_line(broker->out, GM_LOG_WARN,
                               "job %s: no tile can decide the dispute about step %u",
                               job->recipe.name, step_of(job, segment, dispute)));
-    gm_broker_dispute_end(broker, job, dispute, GM_BROKER_NEITHER);
+    GM_TRY(gm_broker_dispute_end(broker, job, dispute, GM_BROKER_NEITHER));
     GM_TRY(gm_broker_segment_doubt(broker, job, segment));
     return gm_broker_segment_close(broker, job, segment);
 }
@@ -157,9 +159,9 @@ enum gm_status gm_broker_dispute_settle(struct gm_broker *broker, struct gm_brok
     *changed = passed || absent[GM_BROKER_DEFENDER] || absent[GM_BROKER_CHALLENGER];
     if (passed)
         return undecided(broker, job, dispute);
-    if (absent[GM_BROKER_CHALLENGER])
-        GM_TRY(run_forfeit(broker, job, dispute, why));
-    return absent[GM_BROKER_DEFENDER] ? run_forfeit(broker, job, segment, why) : GM_OK;
+    if (absent[GM_BROKER_DEFENDER]) /* first, so that it is not recorded as the winner */
+        GM_TRY(run_forfeit(broker, job, segment, why));
+    return absent[GM_BROKER_CHALLENGER] ? run_forfeit(broker, job, dispute, why) : GM_OK;
 }
 
 /* ---- reruns ---- */

@@ -7,6 +7,7 @@
 #include "broker/devices/choice.h"
 #include "broker/devices/second_key.h"
 #include "broker/jobs/job.h"
+#include "broker/jobs/lost_disputes.h"
 #include "broker/jobs/segment_end.h"
 #include "broker/segment/dispute.h"
 #include "broker/state/segment/disputes.h"
@@ -132,6 +133,7 @@ static enum gm_status confirm(struct gm_broker *broker, struct gm_broker_job *jo
     segment->second = zeros ? GM_BROKER_SECOND_ZEROS : GM_BROKER_SECOND_NONE;
     gm_broker_segment_touch(job, segment);
     gm_broker_strike(job, &second->lease->key, 0);
+    GM_TRY(gm_broker_lost_disputes_judge(broker, segment));
     if (!gm_broker_unit(job)->chained && gm_broker_segment_on_record(job, segment) &&
         segment->lease->task.kind == GM_TASK_GRADIENT)
         GM_TRY(replica_confirm(broker, job, segment, &second->lease->key));

@@ -7,6 +7,7 @@
 #include "broker/jobs/job.h"
 #include "broker/jobs/job_end.h"
 #include "broker/jobs/kept_results.h"
+#include "broker/jobs/lost_disputes.h"
 #include "broker/jobs/recheck.h"
 #include "broker/jobs/segment_end.h"
 #include "broker/segment/deadline.h"
@@ -112,6 +113,7 @@ static void checks_note(struct gm_broker *broker, struct gm_broker_job *job,
     gm_broker_draw(broker, drawn, sizeof drawn);
     if (segment->second == GM_BROKER_SECOND_NONE &&
         (replayed || is_contradicted(job, segment) ||
+         gm_broker_lost_dispute_awaits(broker, segment) ||
          gm_load_u64(drawn) % GM_PPM <
              gm_u64_max(job->recipe.replay_ppm + job->recipe.replicate_ppm,
                         gm_broker_tokens_replay_ppm(job, segment))))
@@ -213,6 +215,8 @@ static enum gm_status segment_settle(struct gm_broker *broker, struct gm_broker_
     *changed = !gm_broker_unit(job)->chained || segment->plan.first == job->step;
     if (!*changed)
         return GM_OK;
+    if (gm_broker_is_house(broker, &segment->lease->key))
+        GM_TRY(gm_broker_lost_disputes_judge(broker, segment));
     return (gm_broker_unit(job)->chained ? adopt : run_adopt)(broker, job, segment);
 }
 

@@ -218,11 +218,30 @@ static enum gm_status folder_open(struct gm_broker_runner *runner, struct gm_err
     return status;
 }
 
+/* Reports rest on what the surviving store knows (SECURITY.md). */
+static void loss_warn(const struct gm_broker_runner_config *config)
+{
+    struct stat state, ledger;
+    if (config->rules.price == 0)
+        return;
+    if (config->store_url != NULL)
+        gm_log(config->log, GM_LOG_WARN,
+               "unless PostgreSQL replicates synchronously, a failover can lose pay, bans and "
+               "disputes, and reports then omit them");
+    else if (config->log_folder == NULL ||
+             (stat(config->folder, &state) == 0 && stat(config->log_folder, &ledger) == 0 &&
+              state.st_dev == ledger.st_dev))
+        gm_log(config->log, GM_LOG_WARN,
+               "ledger.db is on the disk of --dir: if both are lost, a restore forgets later pay, "
+               "bans and disputes; put --log on another disk");
+}
+
 static enum gm_status ledger_open(struct gm_broker_runner *runner, struct gm_error *err)
 {
     bool changed;
     gm_broker_store_tell(runner);
     GM_TRY(gm_broker_ledger_open(runner, &changed, err));
+    loss_warn(&runner->config);
     return changed ? gm_broker_runner_load(runner, err) : GM_OK;
 }
 

@@ -42,6 +42,8 @@ struct gm_broker {
     struct gm_broker_device **devices; /* sorted by key, slot (devices.h) */
     size_t device_count, device_capacity;
     struct gm_broker_ledger ledger;
+    struct gm_broker_dispute_record *disputes; /* segment/dispute_records.h */
+    size_t dispute_count, dispute_capacity;
     struct gm_broker_restored {
         bool pending;
         uint64_t next;

@@ -13,7 +13,8 @@ enum { CHUNK_ENTRIES = 512 };
 
 bool gm_broker_ledger_has(enum gm_entry_kind kind)
 {
-    return kind == GM_ENTRY_KEY || kind >= GM_ENTRY_LOADED || gm_entry_is_membership(kind) ||
+    return kind == GM_ENTRY_KEY || kind == GM_ENTRY_DISPUTE || kind >= GM_ENTRY_LOADED ||
+           gm_entry_is_membership(kind) ||
            (kind >= GM_ENTRY_ACCOUNT && kind <= GM_ENTRY_MAIL && kind != GM_ENTRY_CURVE);
 }
 

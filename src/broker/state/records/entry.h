@@ -32,6 +32,7 @@ enum gm_entry_kind {
     GM_ENTRY_USAGE = 22,      /* key: a buyer's usage, for fair share */
     GM_ENTRY_DEVICE = 24,     /* key, slot: what a connected device has said (devices.h) */
     GM_ENTRY_FEED = 25,       /* job, step: its data and its answers (feeds.h) */
+    GM_ENTRY_DISPUTE = 26,    /* both leases: part of the ledger (dispute_records.h) */
     /* Without a key: the ledger was brought up to date from its copy, and the jobs do not know
        it yet. Holds the place in the log that they knew of. */
     GM_ENTRY_RESTORED = 32,

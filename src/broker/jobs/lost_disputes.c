@@ -1,0 +1,150 @@
+#include "broker/jobs/lost_disputes.h"
+
+#include "broker/billing/pay.h"
+#include "broker/jobs/segment_end.h"
+#include "broker/state/query.h"
+#include "broker/state/segment/dispute_records.h"
+#include "broker/state/segment/provenance.h"
+#include "broker/state/table.h"
+
+/* ---- after a restore ---- */
+
+static enum gm_status run_withdraw(struct gm_broker *broker, struct gm_broker_segment *run)
+{
+    struct gm_broker_job *job = gm_broker_job_find(broker, &run->lease->job);
+    const uint32_t step = gm_broker_segment_step(run);
+    if (run->adopted)
+        GM_TRY(gm_broker_segment_doubt(broker, job, run));
+    if (run->adopted && !job->loaded && step < job->step) /* it may be a replica of DiLoCo */
+        GM_TRY(gm_broker_provenance_doubt(job, step, false));
+    return gm_broker_segment_void(broker, job, run, "a restore has lost its dispute");
+}
+
+/* A run that the backup has as it was before this dispute; NULL: there is none. A challenger whose
+   pay the record does not hold is left to its job. */
+static struct gm_broker_segment *outdated_run(const struct gm_broker *broker,
+                                              const struct gm_broker_dispute_record *record)
+{
+    const struct gm_broker_disputant *challenger = &record->parties[GM_BROKER_CHALLENGER];
+    struct gm_broker_segment *run =
+        gm_broker_segment_find(broker, &record->parties[GM_BROKER_DEFENDER].lease);
+    if (record->phase == GM_BROKER_RECORD_OPEN)
+        return NULL;
+    return run != NULL || challenger->price == 0
+               ? run
+               : gm_broker_segment_find(broker, &challenger->lease);
+}
+
+enum gm_status gm_broker_disputes_reconcile(struct gm_broker *broker)
+{
+    for (size_t i = 0; i < broker->lease_count; i++) {
+        const struct gm_broker_segment *run = broker->leases[i]->segment;
+        if (run != NULL && run->dispute.phase >= GM_BROKER_DISPUTE_TRACE)
+            GM_TRY(gm_broker_dispute_record_open(
+                broker, gm_broker_job_find(broker, &run->lease->job), run));
+    }
+    for (size_t i = 0; i < broker->dispute_count; i++) {
+        struct gm_broker_dispute_record *record = &broker->disputes[i];
+        if (record->phase != GM_BROKER_RECORD_OPEN ||
+            gm_broker_dispute_record_run(broker, record) != NULL)
+            continue;
+        GM_TRY(gm_broker_dispute_record_enter(broker, record, GM_BROKER_RECORD_LOST));
+        GM_TRY(gm_broker_out_line(broker->out, GM_LOG_WARN,
+                                  "the commits of a dispute about step %u are lost: a recheck "
+                                  "decides it, and the operator's account pays the winner",
+                                  record->step));
+    }
+    for (size_t i = 0; i < broker->dispute_count;) {
+        struct gm_broker_segment *run = outdated_run(broker, &broker->disputes[i]);
+        i = run == NULL ? i + 1 : 0; /* its end may drop another record */
+        if (run != NULL)
+            GM_TRY(run_withdraw(broker, run));
+    }
+    return GM_OK;
+}
+
+/* ---- the decision ---- */
+
+static bool decides(const struct gm_broker_segment *segment,
+                    const struct gm_broker_dispute_record *record)
+{
+    if (record->phase != GM_BROKER_RECORD_LOST ||
+        !gm_broker_id_equal(&record->job, &segment->lease->job) ||
+        record->step < segment->plan.first || record->step >= gm_broker_segment_end(segment))
+        return false;
+    const struct gm_hash input = gm_broker_step_input(segment, record->step);
+    return gm_hash_equal(&input, &record->input);
+}
+
+bool gm_broker_lost_dispute_awaits(const struct gm_broker *broker,
+                                   const struct gm_broker_segment *segment)
+{
+    for (size_t i = 0; i < broker->dispute_count; i++) {
+        if (decides(segment, &broker->disputes[i]))
+            return true;
+    }
+    return false;
+}
+
+enum gm_status gm_broker_lost_disputes_judge(struct gm_broker *broker,
+                                             const struct gm_broker_segment *segment)
+{
+    for (size_t i = 0; i < broker->dispute_count; i++) {
+        struct gm_broker_dispute_record *record = &broker->disputes[i];
+        if (!decides(segment, record))
+            continue;
+        const struct gm_hash output = gm_broker_step_output(segment, record->step);
+        const bool upheld = gm_hash_equal(&output, &record->output);
+        record->parties[upheld ? GM_BROKER_CHALLENGER : GM_BROKER_DEFENDER].price = 0;
+        GM_TRY(gm_broker_dispute_record_enter(broker, record, GM_BROKER_RECORD_ENDED));
+    }
+    return GM_OK;
+}
+
+static bool is_banned(const struct gm_broker *broker, const struct gm_broker_disputant *party)
+{
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &party->key);
+    return worker != NULL && worker->banned;
+}
+
+/* As in any dispute that nothing can decide, nobody loses then, except for a banned key. */
+static bool is_given_up(const struct gm_broker *broker,
+                        const struct gm_broker_dispute_record *record)
+{
+    if (is_banned(broker, &record->parties[GM_BROKER_DEFENDER]) ||
+        is_banned(broker, &record->parties[GM_BROKER_CHALLENGER]))
+        return true;
+    return broker->event->now.unix_ms > record->since_unix_ms + broker->config.dispute_ms;
+}
+
+static enum gm_status record_tick(struct gm_broker *broker, struct gm_broker_dispute_record *record)
+{
+    bool owes = false;
+    if (record->phase == GM_BROKER_RECORD_LOST && is_given_up(broker, record))
+        GM_TRY(gm_broker_dispute_record_enter(broker, record, GM_BROKER_RECORD_ENDED));
+    if (record->phase != GM_BROKER_RECORD_ENDED)
+        return GM_OK;
+    for (const struct gm_broker_disputant *party = record->parties; party < record->parties + 2;
+         party++) {
+        bool settled = true;
+        if (party->price == 0)
+            continue;
+        if (!is_banned(broker, party) && !gm_broker_is_house(broker, &party->key))
+            GM_TRY(gm_broker_lost_work_pay(broker, &record->job, party, &settled));
+        if (settled)
+            GM_TRY(gm_broker_dispute_records_unprice(broker, party->lease));
+        owes |= !settled;
+    }
+    /* Another restore may yet bring back a job that this one has lost. */
+    if (owes || gm_broker_job_find(broker, &record->job) != NULL ||
+        broker->event->now.unix_ms <= record->since_unix_ms + broker->config.job_kept_ms)
+        return GM_OK;
+    return gm_broker_dispute_record_drop(broker, record);
+}
+
+enum gm_status gm_broker_lost_disputes_tick(struct gm_broker *broker)
+{
+    for (size_t i = broker->dispute_count; i-- > 0;)
+        GM_TRY(record_tick(broker, &broker->disputes[i]));
+    return GM_OK;
+}

@@ -1,0 +1,221 @@
+#include "broker/state/segment/dispute_records.h"
+
+#include <string.h>
+
+#include "broker/state/list.h"
+#include "broker/state/records/record.h"
+#include "broker/state/segment/feeds.h"
+#include "broker/state/segment/phase.h"
+#include "broker/state/segment/second_runs.h"
+#include "broker/state/table.h"
+#include "trust/blake3/blake3.h"
+#include "trust/cbor/schema.h"
+
+/* ---- storage ---- */
+
+#define PARTY(...) GM_SCHEMA_FIELD(struct gm_broker_disputant, __VA_ARGS__)
+static const struct gm_schema_field party_fields[] = {
+    PARTY(0, key, &gm_schema_bytes),
+    PARTY(1, lease, &gm_schema_bytes),
+    PARTY(2, flops, &gm_schema_uint),
+    PARTY(3, price, &gm_schema_uint),
+    GM_SCHEMA_END,
+};
+
+#define RECORD(...) GM_SCHEMA_FIELD(struct gm_broker_dispute_record, __VA_ARGS__)
+static const struct gm_schema_field record_fields[] = {
+    RECORD(0, job, &gm_schema_bytes),
+    RECORD(1, phase, &gm_schema_uint, .max = GM_BROKER_RECORD_ENDED),
+    RECORD(2, since_unix_ms, &gm_schema_uint),
+    RECORD(3, step, &gm_schema_uint),
+    RECORD(4, input, &gm_schema_bytes),
+    RECORD(5, output, &gm_schema_bytes),
+    RECORD(6, parties[GM_BROKER_DEFENDER], &gm_schema_array, .items = party_fields),
+    RECORD(7, parties[GM_BROKER_CHALLENGER], &gm_schema_array, .items = party_fields),
+    GM_SCHEMA_END,
+};
+
+static struct gm_entry_key key_of(const struct gm_broker_dispute_record *record)
+{
+    struct gm_entry_key key = {.kind = GM_ENTRY_DISPUTE, .size_bytes = 2 * GM_ID_BYTES};
+    for (size_t side = 0; side < 2; side++)
+        memcpy(key.bytes + side * GM_ID_BYTES, record->parties[side].lease.bytes, GM_ID_BYTES);
+    return key;
+}
+
+static enum gm_status record_put(const struct gm_broker_dispute_record *record,
+                                 struct gm_broker_out *out)
+{
+    struct gm_buf value;
+    gm_buf_init(&value, GM_ENTRY_VALUE_MAX);
+    gm_schema_put(record_fields, record, &value);
+    const enum gm_status status = value.status != GM_OK
+                                      ? value.status
+                                      : gm_broker_out_put(out, key_of(record), gm_buf_view(&value));
+    gm_buf_fini(&value);
+    return status;
+}
+
+/* The revision tells a restored store that the mirror is newer, even if no credits have moved. */
+static enum gm_status record_store(struct gm_broker *broker,
+                                   const struct gm_broker_dispute_record *record)
+{
+    GM_TRY(record_put(record, broker->out));
+    return gm_broker_ledger_revise(broker);
+}
+
+static enum gm_status record_add(struct gm_broker *broker, struct gm_broker_dispute_record **out)
+{
+    GM_TRY(GM_LIST_ROOM(broker->disputes, broker->dispute_count, broker->dispute_capacity));
+    *out = &broker->disputes[broker->dispute_count++];
+    return GM_OK;
+}
+
+enum gm_status gm_broker_dispute_record_load(struct gm_broker *broker,
+                                             const struct gm_entry_key *key,
+                                             struct gm_cbor_reader *r)
+{
+    struct gm_broker_dispute_record *record;
+    GM_TRY(record_add(broker, &record));
+    GM_TRY(gm_schema_pairs_read(record_fields, record, r));
+    const struct gm_entry_key own = key_of(record);
+    return gm_entry_key_compare(key, &own) == 0
+               ? GM_OK
+               : gm_error_set(r->err, GM_INVALID,
+                              "a dispute is stored under other leases than its own");
+}
+
+enum gm_status gm_broker_dispute_records_snapshot(const struct gm_broker *broker,
+                                                  struct gm_broker_out *out)
+{
+    for (size_t i = 0; i < broker->dispute_count; i++)
+        GM_TRY(record_put(&broker->disputes[i], out));
+    return GM_OK;
+}
+
+/* ---- questions ---- */
+
+struct gm_hash gm_broker_step_input(const struct gm_broker_segment *run, uint32_t step)
+{
+    const struct gm_broker_fed_step own = gm_broker_segment_fed(run, step);
+    uint8_t bytes[GM_HASH_SIZE + GM_FEED_ENCODED_BYTES];
+    memcpy(bytes, gm_broker_segment_state(run, step), GM_HASH_SIZE);
+    gm_feed_store(&own.fed.feed, bytes + GM_HASH_SIZE);
+    return gm_blake3(bytes, sizeof bytes);
+}
+
+struct gm_hash gm_broker_step_output(const struct gm_broker_segment *run, uint32_t step)
+{
+    struct gm_hash parts[3] = {*gm_broker_segment_state(run, step + 1),
+                               gm_broker_segment_fed(run, step).fed.results};
+    if (run->losses.size_bytes > 0)
+        memcpy(parts[2].bytes,
+               run->losses.data + (size_t)(step - run->plan.first) * GM_BROKER_LOSSES_BYTES,
+               GM_BROKER_LOSSES_BYTES);
+    return gm_blake3(parts, sizeof parts);
+}
+
+static bool is_about(const struct gm_broker_dispute_record *record,
+                     const struct gm_broker_segment *challenger)
+{
+    return gm_broker_id_equal(&record->parties[GM_BROKER_CHALLENGER].lease,
+                              &challenger->lease->id) &&
+           gm_broker_id_equal(&record->parties[GM_BROKER_DEFENDER].lease, &challenger->checks);
+}
+
+static struct gm_broker_dispute_record *record_find(const struct gm_broker *broker,
+                                                    const struct gm_broker_segment *challenger)
+{
+    for (size_t i = 0; i < broker->dispute_count; i++) {
+        if (is_about(&broker->disputes[i], challenger))
+            return &broker->disputes[i];
+    }
+    return NULL;
+}
+
+struct gm_broker_segment *gm_broker_dispute_record_run(
+    const struct gm_broker *broker, const struct gm_broker_dispute_record *record)
+{
+    struct gm_broker_segment *run =
+        gm_broker_segment_find(broker, &record->parties[GM_BROKER_CHALLENGER].lease);
+    return run != NULL && gm_broker_disputes(run) && is_about(record, run) ? run : NULL;
+}
+
+/* ---- changes ---- */
+
+enum gm_status gm_broker_dispute_record_enter(struct gm_broker *broker,
+                                              struct gm_broker_dispute_record *record,
+                                              enum gm_broker_record_phase phase)
+{
+    record->phase = phase;
+    record->since_unix_ms = broker->event->now.unix_ms;
+    return record_store(broker, record);
+}
+
+static struct gm_broker_disputant party_of(const struct gm_broker_job *job,
+                                           const struct gm_broker_segment *run)
+{
+    const struct gm_broker_lease *lease = run->lease;
+    return (struct gm_broker_disputant){lease->key, lease->id,
+                                        gm_broker_segment_done_flops(job, run),
+                                        lease->verdict == GM_VERDICT_PENDING ? lease->price : 0};
+}
+
+enum gm_status gm_broker_dispute_record_open(struct gm_broker *broker,
+                                             const struct gm_broker_job *job,
+                                             const struct gm_broker_segment *challenger)
+{
+    const struct gm_broker_segment *defender = gm_broker_segment_find(broker, &challenger->checks);
+    struct gm_broker_dispute_record *record = record_find(broker, challenger);
+    if (record != NULL && record->phase == GM_BROKER_RECORD_OPEN)
+        return GM_OK;
+    if (!job->loaded) /* without its recipe, nobody knows what the runs are worth */
+        return record == NULL
+                   ? GM_OK
+                   : gm_broker_dispute_record_enter(broker, record, GM_BROKER_RECORD_OPEN);
+    if (record == NULL)
+        GM_TRY(record_add(broker, &record));
+    const uint32_t step = gm_broker_overlap(defender, challenger).end;
+    *record = (struct gm_broker_dispute_record){
+        .job = job->id,
+        .step = step,
+        .input = gm_broker_step_input(defender, step),
+        .output = gm_broker_step_output(defender, step),
+        .parties = {party_of(job, defender), party_of(job, challenger)}};
+    return gm_broker_dispute_record_enter(broker, record, GM_BROKER_RECORD_OPEN);
+}
+
+enum gm_status gm_broker_dispute_record_drop(struct gm_broker *broker,
+                                             struct gm_broker_dispute_record *record)
+{
+    GM_TRY(gm_broker_out_drop(broker->out, key_of(record)));
+    *record = broker->disputes[--broker->dispute_count];
+    return gm_broker_ledger_revise(broker);
+}
+
+/* The runs are still there, so their job pays them. */
+enum gm_status gm_broker_dispute_record_end(struct gm_broker *broker,
+                                            const struct gm_broker_segment *challenger,
+                                            enum gm_broker_party loser)
+{
+    struct gm_broker_dispute_record *record = record_find(broker, challenger);
+    if (record == NULL)
+        return GM_OK;
+    if (loser == GM_BROKER_CHALLENGER)
+        return gm_broker_dispute_record_drop(broker, record);
+    record->parties[GM_BROKER_DEFENDER].price = record->parties[GM_BROKER_CHALLENGER].price = 0;
+    return gm_broker_dispute_record_enter(broker, record, GM_BROKER_RECORD_ENDED);
+}
+
+enum gm_status gm_broker_dispute_records_unprice(struct gm_broker *broker,
+                                                 struct gm_broker_id lease)
+{
+    for (size_t i = 0; i < 2 * broker->dispute_count; i++) {
+        struct gm_broker_disputant *party = &broker->disputes[i / 2].parties[i % 2];
+        if (party->price == 0 || !gm_broker_id_equal(&party->lease, &lease))
+            continue;
+        party->price = 0;
+        GM_TRY(record_store(broker, &broker->disputes[i / 2]));
+    }
+    return GM_OK;
+}
