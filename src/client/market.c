@@ -204,6 +204,7 @@ enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static
         .doubtful_steps = info->doubtful_steps,
         .clean_step = info->clean_step,
         .rechecking = info->rechecking != 0,
+        .contestable = info->contestable != 0,
         .single_steps = (gm_client_features(market->client) & GM_FEATURE_TWINS) != 0
                             ? info->single_steps
                             : UINT64_MAX,

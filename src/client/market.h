@@ -134,7 +134,7 @@ struct gm_job_view {
     uint64_t cost_nano;               /* so far; UINT64_MAX: the broker is too old to say */
     char currency[GM_CURRENCY_CHARS]; /* of a job with a budget */
     uint64_t doubtful_steps, clean_step;
-    bool rechecking;
+    bool rechecking, contestable;
     enum gm_fed fed;       /* by its buyer (job/feed.h) */
     uint64_t single_steps; /* UINT64_MAX: the broker is too old to say */
     uint64_t moved_steps, disputes, disputed_steps;

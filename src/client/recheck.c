@@ -14,7 +14,7 @@ enum gm_status gm_market_recheck(struct gm_market *market, const uint8_t id[stat
     GM_TRY(gm_job_view_get(market, id, &view, err));
     if ((gm_client_features(market->client) & GM_FEATURE_RECHECK) == 0)
         return gm_error_set(err, GM_UNSUPPORTED, "this broker is too old to recheck jobs");
-    *needed = view.doubtful_steps > 0;
+    *needed = view.doubtful_steps > 0 || (view.contestable && !choice->keep);
     if (!*needed)
         return GM_OK;
     request.budget = (struct gm_msg_budget){

@@ -192,6 +192,7 @@ static const struct gm_field job_info_fields[] = {
     NEWER(job_info, trusted_steps, GM_FEATURE_EVIDENCE),
     NEWER(job_info, confirmed_steps, GM_FEATURE_EVIDENCE),
     NEWER(job_info, unrecorded_steps, GM_FEATURE_EVIDENCE),
+    NEWER(job_info, contestable, GM_FEATURE_EVIDENCE),
     END};
 static const struct gm_field job_list_fields[] = {
     FIELD(TEXT, job_list, match, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_MEMBERS),

@@ -77,6 +77,7 @@ struct gm_msg_job_info {
     struct gm_bytes shortfall; /* text: the rounds and sites that a federated job has missed */
     uint64_t stored_steps, trusted_steps, confirmed_steps,
         unrecorded_steps; /* message/assurance.h */
+    uint64_t contestable; /* 1: a claim of NaN has ended it, which a recheck can overturn */
 };
 enum { GM_JOBS_LISTED_MAX = 2048, GM_JOB_PREFIX_DIGITS_MIN = 4 };
 /* Whether the text is the job's name or the start of its id in hex. An empty one is neither. */

@@ -361,7 +361,7 @@ Test(segments, a_drawn_established_key_confirms_a_divergence)
     nan_claim(SECOND, 0);
     market_wait(&market, 5, NULL);
     cr_assert(info().state == GM_JOB_DIVERGED && info().step == 2);
-    cr_assert(market_explains(&market, "as two keys agree"));
+    cr_assert(market_explains(&market, "as the drawn keys agree"));
 }
 
 static void new_keys_claim(void)

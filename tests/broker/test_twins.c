@@ -302,12 +302,11 @@ Test(twins, a_twin_that_invents_steps_beyond_a_divergence_is_not_paid)
     market_check(&market, GM_BROKER_OUTCOME_RIGHT);
     market_wait(&market, 60, NULL);
     market_establish(&market, THIRD, 1e-9);
-    cr_assert_not(run_begin(&market, SECOND, &other));
     cr_assert(run_begin(&market, THIRD, &other));
     run_attest(&market, &other, true);
     run_upload(&market, &other);
     market_wait(&market, 5, NULL);
-    cr_assert_eq(info().state, GM_JOB_DIVERGED, "the twin is not drawn to confirm it");
+    cr_assert_eq(info().state, GM_JOB_DIVERGED, "the twin has left");
     cr_assert_eq(market_earned(&market, SECOND), 0);
 }
 

@@ -119,7 +119,8 @@ struct gm_broker_recheck_cost gm_broker_recheck_cost(const struct gm_broker *bro
         .least_nano = steps_cost(broker, job, gm_broker_recheck_steps(job)) + last,
         .most_nano = 2 * steps_cost(broker, job, all) + last,
         .rest_nano =
-            gm_broker_job_shown_state(job) != GM_JOB_RUNNING
+            gm_broker_job_shown_state(job) != GM_JOB_RUNNING &&
+                    gm_broker_job_shown_state(job) != GM_JOB_DIVERGED
                 ? 0
                 : steps_cost(broker, job, job->recipe.step_count - gm_broker_job_head(job)),
     };

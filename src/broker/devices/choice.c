@@ -256,7 +256,7 @@ static void supply_update(struct gm_broker *broker, struct gm_broker_job *job)
         .eligible_mono_ms = supply->eligible_mono_ms == 0 || gm_broker_segment_tip(job) != NULL
                                 ? now
                                 : supply->eligible_mono_ms};
-    gm_broker_confirmer_update(broker, job);
+    gm_broker_panel_update(broker, job);
     for (size_t i = 0; job->recipe.site_count == 0 && i < broker->peer_count; i++) {
         const struct gm_broker_peer *peer = broker->peers[i];
         for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++) {

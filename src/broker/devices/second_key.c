@@ -87,6 +87,7 @@ struct lottery {
     const struct gm_broker_job *job;
     const struct gm_broker_id *salt; /* equal ones give each key the same lot */
     const struct gm_key_public *excluded[2];
+    bool for_panel; /* only established keys enter that are not on the panel yet */
 };
 
 static bool entrant_get(const void *ctx, size_t index, struct gm_draw_entrant *out)
@@ -106,7 +107,10 @@ static bool entrant_get(const void *ctx, size_t index, struct gm_draw_entrant *o
     out->established = gm_broker_is_established(broker, lottery->job, &peer->key);
     out->struck = strikes_of(lottery->job, &peer->key) >= GM_BROKER_STRIKES_MAX;
     out->lot = gm_audit_lot(broker->config.key, lottery->salt->bytes, &peer->key);
-    return true;
+    const struct gm_broker_job_supply *supply = &lottery->job->segments.supply;
+    return !lottery->for_panel ||
+           (out->established &&
+            !gm_key_public_among(&peer->key, supply->panel, supply->panel_count));
 }
 
 /* After a start, whoever connects first would win. */
@@ -203,7 +207,7 @@ static void second_key_update(struct gm_broker *broker, struct gm_broker_job *jo
         return;
     enum gm_draw_tier tier;
     const struct gm_key_public key =
-        key_draw(&(struct lottery){broker, job, &job->id, {&second->key, &nobody}}, &tier);
+        key_draw(&(struct lottery){broker, job, &job->id, {&second->key, &nobody}, false}, &tier);
     if (tier == GM_DRAW_NOBODY || (drawn && tier == GM_DRAW_STRUCK))
         return;
     second->choice = tier == GM_DRAW_WEIGHTED && second->choice != GM_SECOND_EVEN
@@ -227,44 +231,83 @@ static struct gm_key_public checker_draw(const struct gm_broker *broker,
     if (required && !is_own(job, segment))
         return job->segments.second.key;
     const struct gm_broker_id *salt = gm_broker_unit(job)->chained ? &job->id : &lease->id;
-    const struct gm_key_public key =
-        key_draw(&(struct lottery){broker, job, salt, {&lease->key, &segment->quitter}}, NULL);
+    const struct gm_key_public key = key_draw(
+        &(struct lottery){broker, job, salt, {&lease->key, &segment->quitter}, false}, NULL);
     const double rate = rate_of(broker, job, gm_broker_peer_find(broker, &key));
     return required || gm_broker_replay_fits(broker, job, segment, rate) ? key : nobody;
 }
 
 /* ---- claims of NaN ---- */
 
+/* Whether this established key has repeated the claim, or with NULL whether any has. */
 static bool has_repeated_claim(const struct gm_broker_job *job, const struct gm_key_public *key)
 {
-    return gm_key_public_among(key, job->segments.claimers, job->segments.claimer_count);
+    for (size_t i = 0; i < job->segments.count; i++) {
+        const struct gm_key_public *own = &job->segments.at[i]->lease->key;
+        if (gm_broker_backs_claim(job, job->segments.at[i]) &&
+            (key != NULL ? gm_key_public_equal(own, key)
+                         : !gm_key_public_equal(own, &job->segments.claimant)))
+            return true;
+    }
+    return false;
 }
 
-/* The last place among the claimers is kept for the key that is drawn. */
+/* A few new keys may try too. Their finite result counts, but not their agreement. */
 bool gm_broker_may_test_claim(const struct gm_broker *broker, const struct gm_broker_job *job,
                               const struct gm_key_public *key)
 {
     const struct gm_broker_segmenting *all = &job->segments;
     if (gm_broker_buyer_trusts(broker, job, key))
         return true;
-    return !gm_key_public_equal(key, &all->claimant) && !has_repeated_claim(job, key) &&
-           (all->claimer_count + 1 < GM_BROKER_KEYS_NOTED ||
-            gm_key_public_equal(key, &all->supply.confirmer));
+    if (gm_key_public_equal(key, &all->claimant) || has_repeated_claim(job, key))
+        return false;
+    if (gm_broker_is_established(broker, job, key))
+        return gm_key_public_among(key, all->supply.panel, all->supply.panel_count);
+    return all->claimer_count < GM_BROKER_KEYS_NOTED &&
+           !gm_key_public_among(key, all->claimers, all->claimer_count);
 }
 
-void gm_broker_confirmer_update(const struct gm_broker *broker, struct gm_broker_job *job)
+/* Under DiLoCo a trusted worker may be too slow for a replica, and has its own rule. */
+static bool claim_awaits_somebody(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    const struct gm_broker_job_supply *supply = &job->segments.supply;
+    for (uint32_t i = 0; i < supply->panel_count; i++) {
+        if (!has_repeated_claim(job, &supply->panel[i]))
+            return true;
+    }
+    for (size_t i = 0; gm_broker_unit(job)->chained && i < broker->peer_count; i++) {
+        if (gm_broker_buyer_trusts(broker, job, &broker->peers[i]->key) &&
+            rate_of(broker, job, broker->peers[i]) >= 0)
+            return true;
+    }
+    return false;
+}
+
+static bool panel_agrees(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    const uint64_t now_ms = broker->event->now.mono_ms;
+    if (job->segments.nan_contested || !has_repeated_claim(job, NULL))
+        return false;
+    if (now_ms - broker->loaded_mono_ms < 3 * broker->config.heartbeat_ms)
+        return false; /* honest keys may not have connected again */
+    return !claim_awaits_somebody(broker, job) ||
+           now_ms - job->step_mono_ms > gm_broker_second_wait_ms(broker);
+}
+
+void gm_broker_panel_update(const struct gm_broker *broker, struct gm_broker_job *job)
 {
     struct gm_broker_segmenting *all = &job->segments;
+    const struct lottery lottery = {broker, job, &job->id, {&all->claimant, &nobody}, true};
     if (!gm_broker_divergence_claimed(job))
         return;
-    const struct gm_broker_segment *twin = gm_broker_twin_at(job, job->step);
-    const struct gm_key_public *unable = twin != NULL ? &twin->lease->key : &nobody;
-    const struct gm_key_public key =
-        key_draw(&(struct lottery){broker, job, &job->id, {&all->claimant, unable}}, NULL);
-    if (gm_broker_is_nobody(&key) || !gm_broker_is_established(broker, job, &key))
-        return;
-    all->supply.confirmer = key;
-    if (all->claim == GM_BROKER_CLAIM_OPEN && has_repeated_claim(job, &key)) {
+    while (all->supply.panel_count < GM_BROKER_PANEL_KEYS) {
+        const struct gm_key_public key = key_draw(&lottery, NULL);
+        if (gm_broker_is_nobody(&key))
+            break;
+        all->supply.panel[all->supply.panel_count++] = key;
+        job->news |= !has_repeated_claim(job, &key);
+    }
+    if (all->claim == GM_BROKER_CLAIM_OPEN && panel_agrees(broker, job)) {
         all->claim = GM_BROKER_CLAIM_CONFIRMED;
         job->dirty = true;
     }

@@ -13,8 +13,8 @@ enum {
 /* Draws the job's second key if it needs one, and the checker of each segment that waits for a
    second run. */
 void gm_broker_checkers_update(struct gm_broker *broker, struct gm_broker_job *job);
-/* Draws the key that may confirm an open claim of NaN, and notes if it has done so. */
-void gm_broker_confirmer_update(const struct gm_broker *broker, struct gm_broker_job *job);
+/* Draws the keys that test an open claim of NaN, and confirms it once they all agree. */
+void gm_broker_panel_update(const struct gm_broker *broker, struct gm_broker_job *job);
 /* The key has failed in a second run or a dispute of the job; a count of 0 clears its strikes. */
 void gm_broker_strike(struct gm_broker_job *job, const struct gm_key_public *key, uint32_t count);
 /* How long a drawn key may take to begin, as it may have to finish a segment of its own first. */

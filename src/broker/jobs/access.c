@@ -276,7 +276,8 @@ void gm_broker_job_checkpoints(const struct gm_broker_job *job, gm_broker_visit 
 void gm_broker_job_inputs(const struct gm_broker_job *job, gm_broker_visit visit, void *ctx)
 {
     job_files(job, visit, ctx);
-    const bool may_run = job->state == GM_JOB_RUNNING || gm_broker_job_recheckable(job);
+    const bool may_run = job->state == GM_JOB_RUNNING || gm_broker_job_recheckable(job) ||
+                         gm_broker_ended_by_claim(job);
     if (job->loaded && (may_run || job->past_count > 0))
         job_training(job, visit, ctx);
     if (job->loaded && may_run)

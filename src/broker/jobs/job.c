@@ -434,6 +434,7 @@ void gm_broker_job_step_set(struct gm_broker_job *job, uint32_t step)
 enum gm_status gm_broker_job_move(struct gm_broker *broker, struct gm_broker_job *job,
                                   uint32_t step)
 {
+    gm_broker_claim_forget(job); /* the recheck may give that step another state */
     GM_TRY(gm_broker_tasks_close(broker, job, 0));
     GM_TRY(gm_broker_out_line(
         broker->out, GM_LOG_INFO,

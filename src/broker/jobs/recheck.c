@@ -42,7 +42,8 @@ static enum gm_status job_reopen(struct gm_broker *broker, struct gm_broker_job 
 static bool can_reopen(const struct gm_broker_job *job)
 {
     return !job->broken && job->state != GM_JOB_FAILED &&
-           gm_broker_recheck_first(job) < gm_broker_job_head(job);
+           (gm_broker_recheck_first(job) < gm_broker_job_head(job) ||
+            (gm_broker_ended_by_claim(job) && !gm_broker_job_doubtful(job)));
 }
 
 /* A finished job has freed its programs. */
@@ -223,7 +224,8 @@ bool gm_broker_recheck_knows(const struct gm_broker *broker, const struct gm_mov
 static const char *refusal(const struct gm_broker *broker, struct gm_broker_job *job,
                            uint64_t choice)
 {
-    if (!gm_broker_job_doubtful(job))
+    if (!gm_broker_job_doubtful(job) &&
+        !(choice == GM_RECHECK_PAY && gm_broker_ended_by_claim(job)))
         return "no step of the job is in doubt";
     if (job->recheck.closing == GM_BROKER_CLOSING_FOR_PAY)
         return "the job is being cancelled: ask again when its last tasks have ended";
@@ -244,6 +246,8 @@ static uint64_t worst_lack_nano(const struct gm_broker *broker, const struct gm_
     const bool paying = job->recheck.choice == GM_RECHECK_PAY ||
                         (job->recheck.outcome != 0 && !job->recheck.closing);
     const uint64_t held = paying && left > cost.rest_nano ? left - cost.rest_nano : 0;
+    if (gm_broker_job_shown_state(job) == GM_JOB_DIVERGED) /* its budget has gone back */
+        return cost.most_nano + 2 * cost.rest_nano;
     return cost.most_nano > held ? cost.most_nano - held : 0;
 }
 
@@ -287,6 +291,7 @@ enum gm_status gm_broker_recheck_ask(struct gm_broker *broker, const struct gm_m
     if (!funded)
         return GM_OK;
     job->recheck.choice = ask->recheck;
+    job->segments.nan_contested |= ask->recheck == GM_RECHECK_PAY && gm_broker_ended_by_claim(job);
     job->dirty = job->news = true;
     if (gm_broker_job_over(job) && ask->recheck == GM_RECHECK_PAY)
         GM_TRY(job_reopen(broker, job));

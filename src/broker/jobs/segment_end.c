@@ -296,6 +296,8 @@ static bool is_refuted(const struct gm_broker_job *job, const struct gm_broker_s
 enum gm_status gm_broker_second_close(struct gm_broker *broker, struct gm_broker_job *job,
                                       struct gm_broker_segment *second)
 {
+    if (second->is_claim)
+        return gm_broker_segment_void(broker, job, second, "its claim of NaN is settled");
     if (gm_broker_segment_done(second) == 0)
         return gm_broker_segment_void(broker, job, second, "it has no step");
     if (gm_broker_is_twin(job, second) && is_refuted(job, second))

@@ -76,6 +76,7 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
         .inner_step_count = job->recipe.diloco.step_count,
         .fed = job->recipe.fed,
         .reasons = reasons,
+        .contestable = gm_broker_ended_by_claim(job),
         .single_steps = known.single,
         .moved_steps = known.moved,
         .stored_steps = known.stored,

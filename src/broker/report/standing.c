@@ -323,13 +323,12 @@ static uint64_t standing_text(const struct gm_broker *broker, const struct gm_br
     if (stop != GM_REASON_NONE || gm_broker_sites_left_out(broker, job, out))
         return waits | gm_reason_bit(stop);
     if (gm_broker_claim_pauses(broker, job, mono_ms)) {
-        snprintf(
-            out, GM_WIRE_TEXT_MAX,
-            GM_JOB_PAUSED_TEXT
-            "a worker says that %s %u gives NaN or infinity, and no trusted or established one "
-            "is connected to confirm that; the job resumes when another worker connects, and "
-            "gradmill cancel ends it",
-            gm_broker_unit(job)->word, job->step + gm_broker_unit(job)->first_number);
+        snprintf(out, GM_WIRE_TEXT_MAX,
+                 GM_JOB_PAUSED_TEXT
+                 "a worker says that %s %u gives NaN or infinity, and no worker is connected "
+                 "that could confirm it; the job resumes when another worker connects, and "
+                 "gradmill cancel ends it",
+                 gm_broker_unit(job)->word, job->step + gm_broker_unit(job)->first_number);
         return waits | gm_reason_bit(GM_REASON_NAN_CLAIMED);
     }
     if (gm_broker_feed_awaited(job) && gm_broker_segment_tip(job) == NULL) {

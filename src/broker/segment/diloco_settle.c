@@ -54,7 +54,7 @@ enum gm_status gm_broker_diloco_unfinished(struct gm_broker *broker, struct gm_b
                                            struct gm_broker_segment *segment)
 {
     if (segment->diverged && segment->lease->task.kind == GM_TASK_GRADIENT) {
-        gm_broker_claim_note(broker, job, &segment->lease->key, segment->plan.first);
+        GM_TRY(gm_broker_claim_note(broker, job, segment));
         return gm_broker_segment_void(broker, job, segment, "its next step gives NaN or infinity");
     }
     if (segment->finish && !job->recheck.closing &&

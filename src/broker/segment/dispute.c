@@ -39,7 +39,9 @@ static bool is_credible(const struct gm_broker *broker, const struct gm_broker_j
     if (gm_broker_is_house(broker, &segment->lease->key))
         return false;
     if (gm_broker_disputes(second) && !gm_broker_id_equal(&second->checks, &segment->lease->id))
-        return false; /* each run is believed once */
+        return false;     /* each run is believed once */
+    if (second->is_claim) /* or a mere word would undo every finite result */
+        return gm_broker_dispute_answer(job, second, GM_BROKER_CHALLENGER) != NULL;
     if (gm_broker_is_established(broker, job, &second->lease->key))
         return true;
     if (job->segments.disputes > GM_BROKER_DISPUTES_APPROVED)
@@ -109,6 +111,8 @@ static enum gm_status run_forfeit(struct gm_broker *broker, struct gm_broker_job
                          broker->event->now.unix_ms);
     gm_broker_strike(job, &run->lease->key, GM_BROKER_STRIKES_OUT);
     job->tally.silent++;
+    if (run->is_claim) /* or the key would be asked about the next claim again */
+        gm_broker_trust_reset(gm_broker_worker_find(broker, &run->lease->key));
     if (run->adopted)
         GM_TRY(gm_broker_segment_doubt(broker, job, run));
     return gm_broker_segment_void(broker, job, run, why);

@@ -1,6 +1,7 @@
 /* Disputes between a segment and a second run that differs (docs/internals/segments.md#disputes).
    Only a fraud proof convicts. A side that misses a deadline or contradicts itself loses the
-   disputed pay and its weight in draws, and nothing else. Internal to this folder. */
+   disputed pay and its weight in draws, and for a claim of NaN its trust. Internal to this folder.
+ */
 #ifndef GM_BROKER_SEGMENT_DISPUTE_H
 #define GM_BROKER_SEGMENT_DISPUTE_H
 

@@ -5,36 +5,81 @@
 #include "broker/devices/choice.h"
 #include "broker/jobs/job_end.h"
 #include "broker/jobs/segment_end.h"
+#include "broker/state/reply.h"
 #include "broker/state/segment/disputes.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
+#include "trust/blake3/blake3.h"
 
-/* Of claims about several replicas the lowest one stands, since that is given out first. */
-void gm_broker_claim_note(const struct gm_broker *broker, struct gm_broker_job *job,
-                          const struct gm_key_public *key, uint32_t step)
+/* The segment's own lease ends with the verdict on its steps, so the claim gets an unpaid one. The
+   job has no state inside a replica of DiLoCo, whose claim therefore keeps the steps before it. */
+static enum gm_status claim_keep(struct gm_broker *broker, struct gm_broker_job *job,
+                                 const struct gm_broker_segment *segment)
+{
+    const struct gm_broker_lease *own = segment->lease;
+    const struct gm_hash hash = gm_blake3(own->id.bytes, GM_ID_BYTES);
+    const struct gm_broker_id id = gm_broker_id_of(hash.bytes);
+    struct gm_segment plan = segment->plan;
+    struct gm_broker_lease *lease;
+    struct gm_broker_segment *claim;
+    GM_TRY(gm_broker_lease_add(broker, &id, &own->key, &lease));
+    GM_TRY(gm_broker_segment_add(job, lease, &claim));
+    if (gm_broker_unit(job)->chained) {
+        plan.first = job->step;
+        plan.count = 1;
+        plan.state = gm_broker_kept_find(job, job->step)->roots;
+    } else if (gm_broker_segment_done(segment) > 0) {
+        gm_buf_append(&claim->links, segment->links.data, segment->links.size_bytes);
+        GM_TRY(claim->links.status);
+    }
+    plan.purpose = GM_SEGMENT_REPLAY;
+    claim->is_claim = claim->demoted = claim->diverged = true;
+    claim->next = segment->next;
+    lease->job = job->id;
+    lease->slot = own->slot;
+    lease->role = GM_BROKER_SEGMENT;
+    lease->state = GM_BROKER_LEASE_DONE;
+    lease->verdict = GM_VERDICT_PENDING;
+    lease->granted_unix_ms = own->granted_unix_ms;
+    lease->granted_mono_ms = own->granted_mono_ms;
+    lease->task = gm_broker_unit(job)->segment_task(job, plan.first);
+    lease->inputs_root = gm_state_root(plan.state, plan.state_count);
+    gm_broker_segment_touch(job, claim);
+    GM_TRY(gm_broker_segment_plan_copy(claim, &plan));
+    return gm_broker_text_set(&lease->attestation, gm_broker_text_view(&own->attestation));
+}
+
+/* Of claims about several replicas the lowest one stands, since that is given out first. A new key
+   has nothing to lose in a dispute, and could only hold up the pay of others with it. */
+enum gm_status gm_broker_claim_note(struct gm_broker *broker, struct gm_broker_job *job,
+                                    const struct gm_broker_segment *segment)
 {
     struct gm_broker_segmenting *all = &job->segments;
+    const struct gm_key_public *key = &segment->lease->key;
+    const uint32_t step = gm_broker_unit(job)->chained ? job->step : segment->plan.first;
+    const bool established = gm_broker_is_established(broker, job, key);
     const bool open = gm_broker_divergence_claimed(job);
     const bool confirms = gm_broker_buyer_trusts(broker, job, key);
-    if (!gm_broker_is_established(broker, job, key))
+    if (!established)
         gm_broker_stall_note(job, key);
     if (open &&
         (all->claim == GM_BROKER_CLAIM_CONFIRMED || (!confirms && all->claimed_step < step)))
-        return;
+        return GM_OK;
     if (confirms || !open || all->claimed_step != step) {
         all->claim = confirms ? GM_BROKER_CLAIM_CONFIRMED : GM_BROKER_CLAIM_OPEN;
         all->claimed_step = step;
         all->claimant = *key;
         all->claimer_count = 0;
-    } else {
+    } else if (!established) {
         all->claimer_count -= all->claimer_count == GM_BROKER_KEYS_NOTED;
         all->claimers[all->claimer_count++] = *key;
     }
     all->supply.mono_ms = 0;
     job->step_mono_ms = broker->event->now.mono_ms;
     job->dirty = true;
+    return established && !confirms ? claim_keep(broker, job, segment) : GM_OK;
 }
 
 /* A twin that is ahead of the claim would wait for steps that never come. */
@@ -42,7 +87,7 @@ static bool others_awaited(const struct gm_broker_job *job)
 {
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *run = job->segments.at[i];
-        if (!gm_broker_outlives_job(job, run) &&
+        if (!gm_broker_outlives_job(job, run) && !run->is_claim &&
             !(gm_broker_is_twin(job, run) && gm_broker_segment_delivered(run)))
             return true;
     }
@@ -72,9 +117,10 @@ enum gm_status gm_broker_divergence_settle(struct gm_broker *broker, struct gm_b
     (void)snprintf(text, sizeof text, "diverged %s %s %u: it gives NaN or infinity, %s",
                    gm_broker_unit(job)->preposition, gm_broker_unit(job)->word,
                    job->step + gm_broker_unit(job)->first_number,
-                   !confirmed                                       ? "which nobody has confirmed"
-                   : gm_broker_is_house(broker, &all->claimant)     ? "as a trusted worker says"
-                   : gm_broker_is_named_second(job, &all->claimant) ? "as its second key says"
-                                                                    : "as two keys agree");
+                   !confirmed ? "which nobody has confirmed; gradmill recheck tries again"
+                   : gm_broker_is_house(broker, &all->claimant) ? "as a trusted worker says"
+                   : gm_broker_is_named_second(job, &all->claimant)
+                       ? "as its second key says"
+                       : "as the drawn keys agree; gradmill recheck contests that");
     return gm_broker_job_end(broker, job, GM_JOB_DIVERGED, text);
 }

@@ -428,18 +428,6 @@ struct gm_broker_segment_offer gm_broker_segment_pick(const struct gm_broker *br
 
 /* ---- the lease ---- */
 
-static enum gm_status plan_set(struct gm_broker_segment *segment, const struct gm_segment *plan)
-{
-    struct gm_buf bytes;
-    gm_buf_init(&bytes, GM_TASK_ENCODED_MAX);
-    gm_segment_encode(plan, &bytes);
-    const enum gm_status status =
-        bytes.status != GM_OK ? bytes.status
-                              : gm_broker_segment_plan_set(segment, gm_buf_view(&bytes), NULL);
-    gm_buf_fini(&bytes);
-    return status;
-}
-
 enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
                                        const struct gm_broker_segment_offer *offer,
                                        const struct gm_broker_parked *request)
@@ -455,7 +443,7 @@ enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
     lease->task = gm_broker_unit(job)->segment_task(job, plan->first);
     lease->price = offer->price;
     GM_TRY(gm_broker_segment_add(job, lease, &segment));
-    GM_TRY(plan_set(segment, plan));
+    GM_TRY(gm_broker_segment_plan_copy(segment, plan));
     segment->side = offer->side;
     if (plan->purpose == GM_SEGMENT_DISPUTE)
         segment->answers = offer->other->lease->id;

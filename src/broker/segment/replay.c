@@ -174,6 +174,12 @@ static bool awaits_match(const struct gm_broker_job *job, const struct gm_broker
             !(job->recheck.outcome != 0 && gm_broker_job_at_end(job)));
 }
 
+static bool claim_matters(const struct gm_broker_job *job, const struct gm_broker_segment *claim)
+{
+    return gm_broker_claim_queues(job, claim) ||
+           (gm_broker_backs_claim(job, claim) && gm_broker_job_wanted_step(job) == job->step);
+}
+
 /* A worker that is paid for a part of a segment does not get the whole of it too, as it would
    compute only the rest. A job's second key cannot be passed over like that, so its part is not
    paid. */
@@ -212,7 +218,8 @@ enum gm_status gm_broker_second_settle(struct gm_broker *broker, struct gm_broke
         return GM_OK;
     if (gm_broker_disputes(second))
         return gm_broker_dispute_settle(broker, job, second, changed);
-    *changed = !awaited && !awaits_match(job, second);
+    *changed =
+        second->is_claim ? !claim_matters(job, second) : !awaited && !awaits_match(job, second);
     if (!*changed)
         return GM_OK;
     const bool cut = gm_broker_segment_done(second) < second->plan.count;

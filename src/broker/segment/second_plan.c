@@ -37,9 +37,10 @@ static bool may_check(const struct gm_broker *broker, const struct gm_broker_job
         (!request->house && !gm_key_public_equal(&request->key, &segment->checker)) ||
         !gm_broker_segment_fits(broker, job, request))
         return false;
+    const struct gm_broker_segment *dispute = gm_broker_dispute_of(job, segment);
     if (!request->house) /* while one new key disputes it, the next could only run up the bill */
         return gm_broker_key_can_run(broker, job, &request->key) &&
-               (gm_broker_dispute_of(job, segment) == NULL ||
+               (dispute == NULL || dispute->is_claim ||
                 gm_broker_is_established(broker, job, &request->key));
     const bool waited =
         broker->event->now.mono_ms - segment->waits_mono_ms >= broker->config.segment_ms;
@@ -149,8 +150,9 @@ bool gm_broker_rerun_offer(const struct gm_broker *broker, struct gm_broker_job 
         .plan = segment->plan.first > run->plan.first ? segment->plan : run->plan,
         .other = run,
         .side = side,
-        .price = own->lease->price >= request->price_min ? own->lease->price
-                                                         : gm_broker_segment_price(broker, job)};
+        .price = !own->is_claim && own->lease->price >= request->price_min
+                     ? own->lease->price
+                     : gm_broker_segment_price(broker, job)};
     out->plan.purpose = GM_SEGMENT_DISPUTE;
     out->plan.count = gm_broker_overlap(segment, run).end + 1 - out->plan.first;
     /* A traced run may differ in nothing but a trace, and has to give the same chain again. */

@@ -133,6 +133,7 @@ static enum gm_status steps_adopt(struct gm_broker *broker, struct gm_broker_job
                          !gm_broker_feeds_repeated(job, segment);
     const bool contradicts =
         repeated && changed && !gm_broker_provenance_is(job, GM_BROKER_STEPS_STALE, job->step);
+    gm_broker_claim_forget(job);
     if (contradicts)
         GM_TRY(gm_broker_recheck_rewind(broker, job, end - 1));
     if (changed && job->segments.zeros_step > segment->plan.first)
@@ -173,10 +174,12 @@ static enum gm_status run_adopt(struct gm_broker *broker, struct gm_broker_job *
     const struct gm_task_id task = segment->lease->task;
     const bool decides =
         task.kind == GM_TASK_EVALUATE && gm_length_evaluation_decides(&job->recipe, task.step);
+    const bool refutes =
+        gm_broker_divergence_claimed(job) && job->segments.claimed_step == segment->plan.first;
+    if (refutes)
+        gm_broker_claim_forget(job);
     checks_note(broker, job, segment, counts,
-                decides ||
-                    (job->segments.claim != GM_BROKER_CLAIM_NONE &&
-                     job->segments.claimed_step == segment->plan.first) ||
+                decides || refutes ||
                     gm_key_public_equal(&segment->lease->key, &job->segments.suspect));
     adopted_note(broker, job, segment);
     return gm_broker_diloco_adopt(broker, job, segment);
@@ -190,7 +193,7 @@ static enum gm_status adopt(struct gm_broker *broker, struct gm_broker_job *job,
     else
         segment->second = GM_BROKER_SECOND_NONE;
     if (segment->diverged)
-        gm_broker_claim_note(broker, job, &segment->lease->key, job->step);
+        GM_TRY(gm_broker_claim_note(broker, job, segment));
     adopted_note(broker, job, segment);
     gm_broker_text_fini(&segment->roots);
     gm_broker_text_fini(&segment->results);

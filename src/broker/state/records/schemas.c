@@ -157,6 +157,7 @@ const struct gm_schema_field gm_broker_job_fields[] = {
     JOB(38, base.manifest, BYTES, .flag = OF_JOB(base.named)),
     JOB(39, federation.missed, BLOB, .optional = true,
         .count = OF_JOB(federation.missed.size_bytes)),
+    JOB(40, segments.nan_contested, BIT, .optional = true),
     GM_SCHEMA_END,
 };
 

@@ -100,9 +100,19 @@ enum gm_broker_party gm_broker_dispute_side_due(const struct gm_broker *broker,
     return GM_BROKER_NEITHER;
 }
 
+bool gm_broker_claim_queues(const struct gm_broker_job *job, const struct gm_broker_segment *run)
+{
+    for (size_t i = 0; run->is_claim && i < job->segments.count; i++) {
+        const struct gm_broker_segment *segment = job->segments.at[i];
+        if (segment->adopted && gm_broker_overlap(segment, run).differs)
+            return true;
+    }
+    return false;
+}
+
 bool gm_broker_outlives_job(const struct gm_broker_job *job, const struct gm_broker_segment *run)
 {
-    return run->plan.purpose == GM_SEGMENT_DISPUTE ||
+    return run->plan.purpose == GM_SEGMENT_DISPUTE || gm_broker_claim_queues(job, run) ||
            gm_broker_run_phase(job, run) == GM_BROKER_RUN_DISPUTED;
 }
 

@@ -37,6 +37,9 @@ enum gm_broker_party gm_broker_dispute_side_due(const struct gm_broker *broker,
                                                 struct gm_broker_segment *run,
                                                 const struct gm_key_public *key);
 
+/* The run is a claim of NaN for a step that an adopted segment has. A segment has one dispute at a
+   time, so such claims take turns. */
+bool gm_broker_claim_queues(const struct gm_broker_job *job, const struct gm_broker_segment *run);
 /* A run that stays when its job ends, and one that stays when the job moves for a recheck. */
 bool gm_broker_outlives_job(const struct gm_broker_job *job, const struct gm_broker_segment *run);
 bool gm_broker_survives_move(const struct gm_broker_job *job, const struct gm_broker_segment *run);

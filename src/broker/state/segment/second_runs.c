@@ -42,6 +42,8 @@ static bool had_same_input(const struct gm_broker_segment *segment,
     const struct gm_broker_fed_step own = gm_broker_segment_fed(segment, step);
     const struct gm_broker_fed_step other =
         step < gm_broker_segment_end(second) ? gm_broker_segment_fed(second, step) : second->next;
+    if (second->is_claim) /* a first worker is given no answers */
+        return gm_feed_equal(&own.fed.feed, &other.fed.feed);
     return gm_broker_fed_same_input(&own, &other);
 }
 
@@ -98,7 +100,8 @@ bool gm_broker_run_contradicted(const struct gm_broker_job *job,
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = first ? run : job->segments.at[i];
         const struct gm_broker_segment *second = first ? job->segments.at[i] : run;
-        if (!gm_broker_disputes(second) && gm_broker_overlap(segment, second).differs &&
+        if (!second->is_claim && !gm_broker_disputes(second) &&
+            gm_broker_overlap(segment, second).differs &&
             gm_broker_dispute_of(job, segment) == NULL)
             return true;
     }
@@ -155,6 +158,8 @@ bool gm_broker_has_twin_at(const struct gm_broker_job *job, const struct gm_brok
                            uint32_t step)
 {
     const struct gm_broker_segment *twin = gm_broker_twin_at(job, step);
+    if (step == job->step && gm_broker_divergence_claimed(job))
+        return false; /* the twin may be the only honest key, so it may refute the claim */
     return twin != NULL && !request->house && gm_key_public_equal(&twin->lease->key, &request->key);
 }
 

@@ -83,6 +83,7 @@ static const struct gm_schema_field comparison_fields[] = {
     SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 3, part_paid, &gm_schema_bit, .optional = true),
     SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 4, next, &gm_broker_fed_type, .optional = true,
             .kept = has_next),
+    SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 5, is_claim, &gm_schema_bit, .optional = true),
     GM_SCHEMA_END,
 };
 

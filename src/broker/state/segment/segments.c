@@ -37,6 +37,19 @@ enum gm_status gm_broker_segment_plan_set(struct gm_broker_segment *segment,
     return gm_segment_decode(gm_broker_text_view(&segment->encoding), &segment->plan, err);
 }
 
+enum gm_status gm_broker_segment_plan_copy(struct gm_broker_segment *segment,
+                                           const struct gm_segment *plan)
+{
+    struct gm_buf bytes;
+    gm_buf_init(&bytes, GM_TASK_ENCODED_MAX);
+    gm_segment_encode(plan, &bytes);
+    const enum gm_status status =
+        bytes.status != GM_OK ? bytes.status
+                              : gm_broker_segment_plan_set(segment, gm_buf_view(&bytes), NULL);
+    gm_buf_fini(&bytes);
+    return status;
+}
+
 void gm_broker_segment_free(struct gm_broker_segment *segment)
 {
     if (segment == NULL)
@@ -172,6 +185,26 @@ bool gm_broker_divergence_claimed(const struct gm_broker_job *job)
     const struct gm_broker_task *task =
         gm_broker_task_find(job, gm_broker_unit(job)->segment_task(job, step));
     return task != NULL && task->state == GM_BROKER_READY;
+}
+
+bool gm_broker_backs_claim(const struct gm_broker_job *job, const struct gm_broker_segment *run)
+{
+    return run->is_claim && run->plan.first == job->segments.claimed_step &&
+           gm_broker_divergence_claimed(job);
+}
+
+bool gm_broker_ended_by_claim(const struct gm_broker_job *job)
+{
+    return gm_broker_job_shown_state(job) == GM_JOB_DIVERGED &&
+           job->segments.claim != GM_BROKER_CLAIM_NONE;
+}
+
+void gm_broker_claim_forget(struct gm_broker_job *job)
+{
+    job->segments.claim = GM_BROKER_CLAIM_NONE;
+    job->segments.claimed_step = 0;
+    job->segments.claimant = (struct gm_key_public){{0}};
+    job->dirty = true;
 }
 
 uint32_t gm_broker_segment_done(const struct gm_broker_segment *segment)

@@ -111,6 +111,7 @@ struct gm_broker_segment {
     struct gm_broker_id checks; /* the segment that it is meant to be compared with */
     uint32_t matched;           /* adopted segments agree with so many of its first steps */
     bool demoted;               /* it was leased to train, so nobody has drawn its key */
+    bool is_claim;              /* it only stands for a first worker's claim of NaN */
     struct gm_broker_stage dispute;
 
     /* Only a rerun has these. */
@@ -147,6 +148,7 @@ struct gm_broker_segment {
 
 enum {
     GM_BROKER_KEYS_NOTED = 8,
+    GM_BROKER_PANEL_KEYS = 8,
     GM_BROKER_STALLS_MAX = 2, /* after so many, even a slow trusted worker goes before new keys */
 };
 
@@ -176,6 +178,7 @@ struct gm_broker_segmenting {
     enum gm_broker_claim_phase claim; /* that a step gives NaN (segment/divergence.h) */
     uint32_t claimed_step;            /* that step, or under DiLoCo the first step of its replica */
     struct gm_key_public claimant;
+    bool nan_contested; /* by the buyer: only a key that it trusts can confirm a claim */
     uint64_t steps, audits, audit_ppm, replayed, unreplayed; /* as in gm_msg_job_audit */
     uint64_t zeros_step;  /* the steps before it were rechecked because an audit found zeros */
     uint64_t moved_steps; /* that another broker had computed when the job came here */
@@ -192,7 +195,7 @@ struct gm_broker_segmenting {
     bool logged;                /* `chosen`, as the log last said */
     uint32_t stalls;            /* segments that came to nothing since the last long one */
     struct gm_key_public loser; /* of the last of these */
-    struct gm_key_public claimers[GM_BROKER_KEYS_NOTED]; /* who have repeated `claimant`'s claim */
+    struct gm_key_public claimers[GM_BROKER_KEYS_NOTED]; /* new keys that repeated the claim */
     uint32_t claimer_count;
     struct gm_key_public suspect; /* whose steps are rechecked without a proof against it */
     struct gm_broker_job_supply {
@@ -202,13 +205,14 @@ struct gm_broker_segmenting {
         double shards_ms, alone_ms; /* of a step, as expected; 0: unknown */
         bool replayable;            /* a trusted worker can replay a shard in good time */
         /* Of the slots that can run its segments. */
-        uint32_t established_count;     /* idle ones of established, untrusted keys */
-        uint32_t others;                /* those that are not `suspect` */
-        uint32_t claim_testers;         /* those that may run a step which is said to diverge */
-        struct gm_key_public confirmer; /* who is drawn to confirm that; zeros: nobody is */
-        struct gm_key_public awaited;   /* whose second run the job needs next; zeros: nobody's */
-        bool lacks_second;              /* it needs one, and that key is not there to run it */
-        double trusted_rate;            /* of the fastest trusted one; -1: there is none */
+        uint32_t established_count; /* idle ones of established, untrusted keys */
+        uint32_t others;            /* those that are not `suspect` */
+        uint32_t claim_testers;     /* those that may run a step which is said to diverge */
+        struct gm_key_public panel[GM_BROKER_PANEL_KEYS]; /* the keys drawn to run that step */
+        uint32_t panel_count;
+        struct gm_key_public awaited; /* whose second run the job needs next; zeros: nobody's */
+        bool lacks_second;            /* it needs one, and that key is not there to run it */
+        double trusted_rate;          /* of the fastest trusted one; -1: there is none */
         double proven_rate, proven_idle_rate;    /* the same of established or trusted ones */
         double idle_rate;                        /* of the untrusted ones that have no segment */
         double holder_rate, trusted_holder_rate; /* of the idle, established ones with the base */
@@ -223,6 +227,8 @@ enum gm_status gm_broker_segment_add(struct gm_broker_job *job, struct gm_broker
 enum gm_status gm_broker_segment_plan_set(struct gm_broker_segment *segment,
                                           struct gm_bytes encoding,
                                           struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_broker_segment_plan_copy(struct gm_broker_segment *segment,
+                                           const struct gm_segment *plan) GM_MUST_USE;
 /* Its lease stays. */
 enum gm_status gm_broker_segment_remove(struct gm_broker *broker, struct gm_broker_job *job,
                                         struct gm_broker_segment *segment) GM_MUST_USE;
@@ -263,6 +269,11 @@ const struct gm_program *gm_broker_segment_uploads(const struct gm_broker_job *j
                                                    const struct gm_broker_segment *segment);
 /* A key says that the running step diverges, or a replica of the running round that is not done. */
 bool gm_broker_divergence_claimed(const struct gm_broker_job *job);
+/* The run stands for a key's word in that matter. */
+bool gm_broker_backs_claim(const struct gm_broker_job *job, const struct gm_broker_segment *run);
+/* Such a claim has ended the job, and the buyer can still have it rechecked. */
+bool gm_broker_ended_by_claim(const struct gm_broker_job *job);
+void gm_broker_claim_forget(struct gm_broker_job *job);
 uint32_t gm_broker_segment_done(const struct gm_broker_segment *segment); /* steps */
 uint32_t gm_broker_segment_end(const struct gm_broker_segment *segment);  /* the step after them */
 /* After so many of its steps. */

@@ -1,0 +1,132 @@
+/* Two established keys claim that a sound step gives NaN, and no trusted worker is there. */
+#include "gm_test.h"
+
+#include "segment_story.h"
+
+enum { STEPS = 12, CLAIMED = 2 };
+
+static struct market market;
+static struct run run, sides[2];
+
+static void market_close(void)
+{
+    story_fini(&market.story);
+}
+
+TestSuite(claims, .fini = market_close);
+
+static struct gm_msg_job_info info(void)
+{
+    return gm_desk_job(&market.story.desk, market.story.job);
+}
+
+static void nan_claim(uint32_t steps)
+{
+    run_commit(&market, &run, steps);
+    run_answer(&market, &run);
+    run_attest(&market, &run, true);
+    run_upload(&market, &run);
+    market_check(&market, GM_BROKER_OUTCOME_RIGHT);
+}
+
+static void open_with(uint32_t replicate_ppm)
+{
+    struct gm_lab_options options = market_options(STEPS);
+    options.replicate_ppm = replicate_ppm;
+    market_open(&market, &options, 0);
+    market_establish(&market, FIRST, 0);
+    market_establish(&market, SECOND, 1e12);
+    market_establish(&market, THIRD, 1);
+    market_wait(&market, 60, NULL); /* the trusted worker has left */
+}
+
+/* The third key is honest, and has next to no weight. */
+static void two_keys_claim(uint32_t steps, bool third_is_there)
+{
+    cr_assert(run_begin(&market, FIRST, &run));
+    if (third_is_there && run_begin(&market, THIRD, &sides[0]))
+        run_deliver(&market, &sides[0]); /* as a twin */
+    nan_claim(steps);
+    cr_assert(run_begin(&market, SECOND, &run) && run.plan.count == 1);
+    nan_claim(0);
+    market_wait(&market, 5, NULL);
+}
+
+static void third_refutes(void)
+{
+    cr_assert_eq(info().state, GM_JOB_RUNNING);
+    cr_assert(run_begin(&market, THIRD, &run) && run.plan.first == CLAIMED);
+    run_deliver(&market, &run);
+    cr_assert(info().step == CLAIMED + 1 && info().disputes == 1);
+}
+
+static void expect_right_end(void)
+{
+    while (run_await(&market, THIRD, &run))
+        run_deliver(&market, &run);
+    cr_assert(info().state == GM_JOB_DONE && market_is_right(&market));
+}
+
+Test(claims, a_finite_result_convicts_each_claimant_in_turn)
+{
+    open_with(0);
+    two_keys_claim(CLAIMED, true);
+    third_refutes();
+    for (int i = 0; i < 2; i++) {
+        const int liar = i == 0 ? FIRST : SECOND;
+        gm_desk_restart(&market.story.desk);
+        market.forged[liar] = CLAIMED;
+        side_begin(&market, liar, &sides[0]);
+        run_answer(&market, &sides[0]);
+        side_begin(&market, THIRD, &sides[1]);
+        run_answer(&market, &sides[1]);
+        sides_decide(&market, &sides[0], &sides[1], GM_QUERY_CHUNKS);
+        cr_assert(story_standing(&market.story, liar).banned && market_earned(&market, liar) == 0);
+    }
+    expect_right_end();
+}
+
+Test(claims, claimants_that_stay_away_lose_their_trust_and_delay_no_step)
+{
+    open_with(0);
+    two_keys_claim(CLAIMED, true);
+    third_refutes();
+    expect_right_end();
+    market_sleep(&market, 15);
+    cr_assert_eq(story_standing(&market.story, FIRST).verified_flops, 0);
+    cr_assert_eq(story_standing(&market.story, SECOND).verified_flops, 0);
+    cr_assert_eq(market_earned(&market, THIRD), market_flops(&market, CLAIMED, STEPS - CLAIMED));
+}
+
+Test(claims, the_twin_is_asked_too)
+{
+    open_with(GM_PPM);
+    two_keys_claim(CLAIMED, true);
+    cr_assert(sides[0].plan.untraced);
+    third_refutes();
+}
+
+Test(claims, a_restart_does_not_leave_the_claimants_alone_on_the_panel)
+{
+    open_with(0);
+    two_keys_claim(CLAIMED, true);
+    gm_desk_restart(&market.story.desk);
+    cr_assert_not(run_begin(&market, SECOND, &run));
+    market_wait(&market, 10, NULL);
+    cr_assert_not(run_begin(&market, FIRST, &run));
+    third_refutes();
+}
+
+Test(claims, the_buyer_contests_the_end_and_the_same_keys_cannot_repeat_it)
+{
+    open_with(0);
+    two_keys_claim(CLAIMED, false);
+    cr_assert(info().state == GM_JOB_DIVERGED && info().contestable && info().left_nano == 0);
+    gm_desk_restart(&market.story.desk);
+    market_wait(&market, 60, NULL);
+    cr_assert_eq(market_recheck(&market), GM_MESSAGE_OK);
+    two_keys_claim(0, false);
+    market_sleep(&market, 1);
+    third_refutes();
+    expect_right_end();
+}
