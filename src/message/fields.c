@@ -105,8 +105,9 @@ static const struct gm_field heartbeat_ok_fields[] = {U64(heartbeat_ok, live),
                                                       U64(heartbeat_ok, deadline_ms), END};
 static const struct gm_field attest_fields[] = {ID(attest, lease), BYTES(attest, token, TOKEN_MAX),
                                                 LIST(attest, roots, GM_ROOT_BYTES, LONG_MAX), END};
-static const struct gm_field receipt_fields[] = {BYTES(receipt, token, TOKEN_MAX),
-                                                 BYTES(receipt, challenge, TOKEN_MAX), END};
+static const struct gm_field receipt_fields[] = {
+    BYTES(receipt, token, TOKEN_MAX), BYTES(receipt, challenge, TOKEN_MAX),
+    NEWER(receipt, wants_state, GM_FEATURE_EVIDENCE), END};
 static const struct gm_field early_fields[] = {ID(early, lease), END};
 static const struct gm_field uploaded_fields[] = {ID(uploaded, lease), END};
 static const struct gm_field verdict_ask_fields[] = {ID(verdict_ask, lease), END};

@@ -106,6 +106,7 @@ struct gm_msg_attest {
 struct gm_msg_receipt {
     struct gm_bytes token;
     struct gm_bytes challenge; /* token; empty: no audit of this result */
+    uint64_t wants_state;      /* 1: a twin that has stopped early is to upload its state */
 };
 struct gm_msg_early {
     uint8_t lease[GM_ID_BYTES];

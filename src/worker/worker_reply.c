@@ -118,6 +118,9 @@ static void receipt_arrived(struct gm_worker *worker, const struct gm_worker_eve
         return;
     }
     keep(&worker->receipt, token, &out->keep[0]);
+    if (event->message->receipt.wants_state != 0 && gm_worker_segment_has_steps(worker) &&
+        !gm_diloco_is_inner(worker->segment.opened.recipe))
+        worker->segment.uploads = true;
     challenge_arrived(worker, event, out);
 }
 

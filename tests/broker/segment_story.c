@@ -400,6 +400,7 @@ const struct gm_message *run_attest(struct market *market, struct run *run, bool
     message.attest.roots =
         (struct gm_bytes){run->state[0].bytes, (size_t)run->plan.state_count * GM_ROOT_BYTES};
     const struct gm_message *reply = market_ask(market, run->who, &message);
+    run->wants_state = reply->type == GM_MESSAGE_RECEIPT && reply->receipt.wants_state != 0;
     memcpy(market->continues[run->who], run->lease.lease, GM_ID_BYTES);
     gm_buf_fini(&token);
     return reply;
@@ -409,7 +410,8 @@ const struct gm_message *run_upload(struct market *market, struct run *run)
 {
     const struct gm_program *update = market->story.lab.programs.update;
     struct gm_message message = {.type = GM_MESSAGE_UPLOADED};
-    const bool state = run->plan.purpose == GM_SEGMENT_TRAIN && run->head.count > 0;
+    const bool state =
+        (run->plan.purpose == GM_SEGMENT_TRAIN || run->wants_state) && run->head.count > 0;
     for (uint32_t i = 0; state && i < run->plan.state_count; i++) {
         struct gm_tile_layout layout;
         cr_assert_eq(gm_tensor_layout(&update->values[update->outputs[i].value], &layout, NULL),

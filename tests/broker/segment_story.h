@@ -36,6 +36,7 @@ struct run {
     struct gm_segment plan;
     struct gm_hash start[STATE_MAX], state[STATE_MAX];
     struct gm_segment_head head;
+    bool wants_state;                                    /* as its receipt said */
     struct gm_msg_committed said;                        /* last; without its queries */
     struct gm_query queries[GM_SEGMENT_QUERIES_MAX * 2]; /* of that reply; without their tokens */
     size_t query_count;

@@ -160,6 +160,66 @@ Test(twins, a_twin_that_dies_is_replaced_after_the_deadline)
     expect_right_end(FIRST, THIRD);
 }
 
+static void twin_stop(uint32_t steps)
+{
+    run_commit(&market, &twin, steps);
+    run_attest(&market, &twin, false);
+    cr_assert_eq(run_upload(&market, &twin)->type, GM_MESSAGE_VERDICT);
+}
+
+Test(twins, a_twin_that_stops_is_paid_and_the_next_run_begins_from_its_state)
+{
+    both_begin();
+    twin_stop(6);
+    cr_assert_eq(market_earned(&market, SECOND), 0, "not before its state is compared");
+    run_deliver(&market, &first);
+    cr_assert(market_earned(&market, SECOND) == pay(6) && info().confirmed_steps == 6);
+    gm_desk_restart(&market.story.desk);
+    twin_begin(SECOND, &twin);
+    cr_assert(twin.plan.first == 6 && twin.plan.count == LONG - 6);
+    twin_stop(5);
+    expect_right_end(FIRST, SECOND);
+    cr_assert_eq(market_earned(&market, FIRST) + market_earned(&market, SECOND), 2 * pay(STEPS));
+}
+
+Test(twins, a_twin_that_stops_without_uploading_is_not_paid)
+{
+    both_begin();
+    run_deliver(&market, &first);
+    run_commit(&market, &twin, 6);
+    run_attest(&market, &twin, false);
+    twin.wants_state = false;
+    story_expect_error(run_upload(&market, &twin), GM_NOT_FOUND);
+    market_wait(&market, 2000, NULL);
+    cr_assert_eq(market_earned(&market, SECOND), 0);
+}
+
+Test(twins, an_older_twin_that_stops_is_replaced_from_the_start)
+{
+    both_begin();
+    run_deliver(&market, &first);
+    market.story.desk.features = GM_FEATURE_EVIDENCE - 1;
+    twin_stop(6);
+    cr_assert(!twin.wants_state && market_earned(&market, SECOND) == 0);
+    twin_begin(SECOND, &twin);
+    cr_assert_eq(twin.plan.first, 0);
+}
+
+Test(twins, a_forgery_after_a_twins_state_is_disputed_from_there)
+{
+    both_begin();
+    market.forged[FIRST] = FORGED;
+    run_deliver(&market, &first);
+    twin_stop(FORGED - 1);
+    twin_begin(SECOND, &twin);
+    run_deliver(&market, &twin);
+    side_begin(&market, FIRST, &first);
+    side_begin(&market, SECOND, &twin);
+    cr_assert(first.plan.first == FORGED - 1 && first.plan.count == 2);
+    sides_decide(&market, &first, &twin, GM_QUERY_TRACE);
+    expect_right_end(THIRD, SECOND);
+}
+
 Test(twins, a_second_key_that_the_operator_bans_is_replaced_at_once)
 {
     both_begin();

@@ -139,6 +139,8 @@ static void segments_roots(const struct gm_broker_job *job, gm_broker_visit visi
         const struct gm_broker_segment *segment = job->segments.at[i];
         roots_visit(segment->plan.state, segment->plan.state_count, visit, ctx);
         roots_visit(segment->plan.updates, segment->plan.update_count, visit, ctx);
+        roots_visit((const struct gm_hash *)segment->handed_roots.data,
+                    segment->handed_roots.size_bytes / GM_HASH_SIZE, visit, ctx);
         segment_feeds(segment, visit, ctx);
         roots_visit((const struct gm_hash *)segment->roots.data,
                     segment->roots.size_bytes / GM_HASH_SIZE, visit, ctx);
@@ -289,6 +291,8 @@ void gm_broker_job_results(const struct gm_broker *broker, const struct gm_broke
 {
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = job->segments.at[i];
+        roots_visit((const struct gm_hash *)segment->handed_roots.data,
+                    segment->handed_roots.size_bytes / GM_HASH_SIZE, visit, ctx);
         if (segment->adopted)
             roots_visit(segment->plan.state, segment->plan.state_count, visit, ctx);
         if (segment->plan.purpose == GM_SEGMENT_TRAIN)

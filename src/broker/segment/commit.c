@@ -383,6 +383,15 @@ static enum gm_status end_check(const struct gm_broker *broker, const struct gm_
     return GM_OK;
 }
 
+/* A twin that its own worker ends early can earn its pay with the state that it has reached. */
+static bool may_hand_over(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          const struct gm_broker_segment *run)
+{
+    return gm_broker_is_twin(job, run) && job->recipe.replicate_ppm == GM_PPM && !run->finish &&
+           !run->diverged && gm_broker_segment_done(run) < run->plan.count &&
+           (broker->event->features & GM_FEATURE_EVIDENCE) != 0;
+}
+
 enum gm_status gm_broker_segment_attest(struct gm_broker *broker, struct gm_broker_segment *segment,
                                         const struct gm_msg_attest *attest)
 {
@@ -404,6 +413,9 @@ enum gm_status gm_broker_segment_attest(struct gm_broker *broker, struct gm_brok
     lease->upload_mono_ms = broker->event->now.mono_ms;
     segment->diverged = diverged;
     segment->sent_bytes = 0;
+    segment->hands_over =
+        may_hand_over(broker, job, segment) &&
+        attest->roots.size_bytes == (size_t)job->recipe.state_count * GM_ROOT_BYTES;
     if (gm_broker_segment_uploads(job, segment) != NULL) {
         GM_TRY(gm_broker_text_set(&segment->roots, attest->roots));
         lease->brought = gm_mem_new(job->recipe.state_count / 8 + 1, 1);

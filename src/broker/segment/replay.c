@@ -10,6 +10,7 @@
 #include "broker/jobs/lost_disputes.h"
 #include "broker/jobs/segment_end.h"
 #include "broker/segment/dispute.h"
+#include "broker/state/reply.h"
 #include "broker/state/segment/disputes.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/phase.h"
@@ -180,9 +181,19 @@ static bool claim_matters(const struct gm_broker_job *job, const struct gm_broke
            (gm_broker_backs_claim(job, claim) && gm_broker_job_wanted_step(job) == job->step);
 }
 
+/* The twin has confirmed the segment up to its own end, and has uploaded the state there. */
+static bool can_be_continued(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             const struct gm_broker_segment *twin,
+                             const struct gm_broker_segment *segment)
+{
+    const uint32_t next = segment->plan.first + segment->handed_count;
+    return twin->hands_over && twin->plan.first <= next && next < gm_broker_segment_end(twin) &&
+           gm_broker_second_counts(broker, job, segment, twin);
+}
+
 /* A worker that is paid for a part of a segment does not get the whole of it too, as it would
-   compute only the rest. A job's second key cannot be passed over like that, so its part is not
-   paid. */
+   compute only the rest. A job's second key cannot be passed over like that, so its part is paid
+   only if the next run can begin from its state. */
 static enum gm_status short_run_close(struct gm_broker *broker, struct gm_broker_job *job,
                                       struct gm_broker_segment *second,
                                       struct gm_broker_segment *segment)
@@ -194,6 +205,12 @@ static enum gm_status short_run_close(struct gm_broker *broker, struct gm_broker
         gm_broker_strike(job, &second->lease->key, unpaid ? 1 : GM_BROKER_STRIKES_MAX);
     if (segment->second != GM_BROKER_SECOND_REQUIRED)
         segment->quitter = second->lease->key;
+    if (unpaid && can_be_continued(broker, job, second, segment)) {
+        segment->handed_count = gm_broker_segment_end(second) - segment->plan.first;
+        gm_broker_segment_touch(job, segment);
+        GM_TRY(gm_broker_text_set(&segment->handed_roots, gm_broker_text_view(&second->roots)));
+        return gm_broker_segment_pay(broker, job, second);
+    }
     return unpaid ? gm_broker_segment_void(broker, job, second, "it ended before the segment's end")
                   : gm_broker_second_close(broker, job, second);
 }

@@ -124,7 +124,10 @@ bool gm_broker_second_offer(const struct gm_broker *broker, struct gm_broker_job
                                          .other = segment,
                                          .price = paid ? 0 : gm_broker_segment_price(broker, job)};
     out->plan.purpose = GM_SEGMENT_REPLAY;
-    out->plan.count = gm_broker_run_reach(segment) - segment->plan.first;
+    out->plan.first += segment->handed_count;
+    out->plan.count = gm_broker_run_reach(segment) - out->plan.first;
+    if (segment->handed_count > 0)
+        out->plan.state = (const struct gm_hash *)segment->handed_roots.data;
     out->plan.untraced = (twin || request->house) && !older && !is_superseded(job, segment) &&
                          gm_broker_knows_twins(broker, request);
     return segment->adopted || out->plan.untraced;

@@ -45,6 +45,7 @@ enum gm_status gm_broker_receipt_reply(struct gm_broker *broker,
                                        const struct gm_broker_lease *lease)
 {
     struct gm_message reply = {.type = GM_MESSAGE_RECEIPT};
+    reply.receipt.wants_state = lease->segment != NULL && lease->segment->hands_over;
     GM_TRY(gm_broker_out_copy(broker->out, gm_broker_text_view(&lease->receipt),
                               &reply.receipt.token));
     GM_TRY(gm_broker_out_copy(broker->out, gm_broker_text_view(&lease->challenge),

@@ -88,7 +88,7 @@ bool gm_broker_may_confirm(const struct gm_broker *broker, const struct gm_broke
                            const struct gm_broker_segment *segment,
                            const struct gm_broker_segment *second)
 {
-    return second->plan.first <= segment->plan.first &&
+    return second->plan.first <= segment->plan.first + segment->handed_count &&
            gm_broker_run_reach(second) >= gm_broker_run_reach(segment) &&
            gm_broker_second_counts(broker, job, segment, second);
 }
@@ -177,13 +177,24 @@ bool gm_broker_segment_on_record(const struct gm_broker_job *job,
            gm_broker_provenance_gave(job, end - 1, gm_broker_segment_state(segment, end));
 }
 
+static uint64_t handed_flops(const struct gm_broker_job *job,
+                             const struct gm_broker_segment *segment)
+{
+    if (segment->handed_count == 0)
+        return 0;
+    const struct gm_segment_head head = gm_broker_segment_head(segment, segment->handed_count);
+    return gm_segment_head_flops(&segment->plan, &job->recipe, job->sizes.cost, &head);
+}
+
 uint64_t gm_broker_second_flops(const struct gm_broker_job *job,
                                 const struct gm_broker_segment *segment)
 {
     const uint32_t first = segment->plan.first;
-    return job->recipe.fed ? gm_broker_segment_done_flops(job, segment)
-                           : gm_segment_flops(gm_broker_segment_recipe(job), job->sizes.cost, first,
-                                              gm_broker_run_reach(segment) - first);
+    const uint64_t flops = job->recipe.fed
+                               ? gm_broker_segment_done_flops(job, segment)
+                               : gm_segment_flops(gm_broker_segment_recipe(job), job->sizes.cost,
+                                                  first, gm_broker_run_reach(segment) - first);
+    return flops - handed_flops(job, segment);
 }
 
 bool gm_broker_second_reserved(const struct gm_broker_job *job,
@@ -207,5 +218,7 @@ uint64_t gm_broker_segment_reserve_flops(const struct gm_broker_job *job,
         return 0;
     const uint64_t flops = gm_broker_segment_flops(job, segment);
     const uint64_t own = segment->lease->verdict == GM_VERDICT_ACCEPTED ? 0 : flops;
-    return gm_broker_second_reserved(job, segment) && flops <= UINT64_MAX / 2 ? own + flops : own;
+    return gm_broker_second_reserved(job, segment) && flops <= UINT64_MAX / 2
+               ? own + flops - handed_flops(job, segment)
+               : own;
 }

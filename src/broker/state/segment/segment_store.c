@@ -72,6 +72,11 @@ static const struct gm_schema_field comparison_items[] = {
     GM_SCHEMA_END,
 };
 
+static bool was_handed_over(const void *record)
+{
+    return ((const struct gm_broker_segment *)record)->handed_count != 0;
+}
+
 static bool has_next(const void *record)
 {
     return gm_feed_exists(&((const struct gm_broker_segment *)record)->next.fed.feed);
@@ -84,6 +89,11 @@ static const struct gm_schema_field comparison_fields[] = {
     SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 4, next, &gm_broker_fed_type, .optional = true,
             .kept = has_next),
     SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 5, is_claim, &gm_schema_bit, .optional = true),
+    SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 6, hands_over, &gm_schema_bit, .optional = true),
+    SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 7, handed_count, &gm_schema_uint, .optional = true,
+            .max = GM_SEGMENT_STEPS_MAX),
+    SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 8, handed_roots, &gm_broker_blob_type,
+            .exists = was_handed_over, .element_bytes = GM_HASH_SIZE),
     GM_SCHEMA_END,
 };
 

@@ -59,6 +59,7 @@ void gm_broker_segment_free(struct gm_broker_segment *segment)
     gm_mem_free(segment->queries);
     gm_broker_text_fini(&segment->encoding);
     gm_broker_text_fini(&segment->roots);
+    gm_broker_text_fini(&segment->handed_roots);
     gm_broker_text_fini(&segment->results);
     gm_buf_fini(&segment->links);
     gm_buf_fini(&segment->losses);
@@ -168,7 +169,7 @@ bool gm_broker_segment_was_train(const struct gm_broker_segment *segment)
 const struct gm_program *gm_broker_segment_uploads(const struct gm_broker_job *job,
                                                    const struct gm_broker_segment *segment)
 {
-    if (!gm_broker_segment_was_train(segment) ||
+    if (!(gm_broker_segment_was_train(segment) || segment->hands_over) ||
         !gm_segment_uploads(&segment->plan, gm_broker_segment_recipe(job),
                             gm_broker_segment_done(segment)))
         return NULL;

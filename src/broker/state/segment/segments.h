@@ -107,10 +107,15 @@ struct gm_broker_segment {
     enum gm_broker_second_run second;
     struct gm_broker_id follows; /* the segment whose state it began from before that arrived */
 
+    /* A twin that stopped was paid for so many of its steps, and left the state after them. */
+    uint32_t handed_count;
+    struct gm_broker_text handed_roots;
+
     /* Only a second run has these. */
     struct gm_broker_id checks; /* the segment that it is meant to be compared with */
     uint32_t matched;           /* adopted segments agree with so many of its first steps */
     bool demoted;               /* it was leased to train, so nobody has drawn its key */
+    bool hands_over;            /* it has stopped early, and uploads its state for the next run */
     bool is_claim;              /* it only stands for a first worker's claim of NaN */
     struct gm_broker_stage dispute;
 
