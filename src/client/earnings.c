@@ -106,6 +106,11 @@ static enum gm_status earnings_add(struct gm_market *market, void *ctx, struct g
     sum->total_nano += said->earned_nano;
     sum->held_nano += said->held_nano;
     sum->fee_nano += said->fee_nano;
+    sum->disputes += said->disputes;
+    sum->disputed_nano += said->disputed_nano;
+    if (said->deadline_unix_s != 0 &&
+        (sum->deadline_unix_s == 0 || said->deadline_unix_s < sum->deadline_unix_s))
+        sum->deadline_unix_s = said->deadline_unix_s;
     sum->fee_ppm = said->fee_ppm;
     currency_copy(sum->currency, said->currency);
     periods_add(sum, said);

@@ -9,6 +9,7 @@ struct gm_earned {
     bool detailed;   /* false: an older broker, which knows neither fees nor periods */
     uint64_t unix_s; /* 0: an older broker does not say it */
     uint64_t total_nano, held_nano, fee_nano, fee_ppm; /* as in GM_MESSAGE_EARNINGS */
+    uint64_t disputes, disputed_nano, deadline_unix_s; /* the same */
     uint64_t periods[GM_INCOME_PERIODS];
     char currency[GM_CURRENCY_CHARS];
 };

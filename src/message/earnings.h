@@ -32,6 +32,9 @@ struct gm_msg_earnings {
     struct gm_bytes currency; /* text */
     uint64_t unix_s;          /* the time of the series */
     struct gm_bytes periods;  /* GM_INCOME_PERIODS amounts of 8 bytes, little endian */
+    /* Open disputes hold this pay, which is not earned yet. The first of them is decided without
+       the key unless it answers by the deadline. */
+    uint64_t disputes, disputed_nano, deadline_unix_s;
 };
 
 struct gm_msg_load_ask {

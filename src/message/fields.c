@@ -311,14 +311,18 @@ static const struct gm_field account_fields[] = {U64(account, free_nano),
                                                  END};
 static const struct gm_field earnings_ask_fields[] = {
     FIELD(EXACT, earnings_ask, key, GM_KEY_BYTES, 1, 0), END};
-static const struct gm_field earnings_fields[] = {U64(earnings, earned_nano),
-                                                  U64(earnings, held_nano),
-                                                  U64(earnings, fee_nano),
-                                                  U64(earnings, fee_ppm),
-                                                  TEXT(earnings, currency),
-                                                  U64(earnings, unix_s),
-                                                  LIST(earnings, periods, 8, 8 * GM_INCOME_PERIODS),
-                                                  END};
+static const struct gm_field earnings_fields[] = {
+    U64(earnings, earned_nano),
+    U64(earnings, held_nano),
+    U64(earnings, fee_nano),
+    U64(earnings, fee_ppm),
+    TEXT(earnings, currency),
+    U64(earnings, unix_s),
+    LIST(earnings, periods, 8, 8 * GM_INCOME_PERIODS),
+    NEWER(earnings, disputes, GM_FEATURE_EVIDENCE),
+    NEWER(earnings, disputed_nano, GM_FEATURE_EVIDENCE),
+    NEWER(earnings, deadline_unix_s, GM_FEATURE_EVIDENCE),
+    END};
 static const struct gm_field load_ask_fields[] = {END};
 static const struct gm_field load_fields[] = {U64(load, devices),
                                               U64(load, devices_busy),

@@ -127,6 +127,23 @@ Test(disputes, a_forged_step_is_proven_and_recomputed)
     expect_right_end(SECOND);
 }
 
+Test(disputes, both_sides_are_told_the_held_pay_and_its_deadline)
+{
+    const struct gm_message ask = {.type = GM_MESSAGE_EARNINGS_ASK};
+    dispute_open(FIRST);
+    const uint64_t deadline_s = market.story.desk.unix_ms / 1000 + (uint64_t)7 * 86400;
+    market_sleep(&market, 1);
+    for (int i = 0; i < 2; i++) {
+        const struct gm_msg_earnings *told =
+            &market_ask(&market, i == 0 ? FIRST : SECOND, &ask)->earnings;
+        cr_assert(told->disputed_nano == pay(STEPS - 1) && told->deadline_unix_s == deadline_s);
+    }
+    cr_assert_eq(market_ask(&market, THIRD, &ask)->earnings.disputes, 0);
+    sides_begin();
+    sides_decide(&market, &sides[0], &sides[1], GM_QUERY_TRACE);
+    cr_assert_eq(market_ask(&market, SECOND, &ask)->earnings.disputes, 0);
+}
+
 Test(disputes, a_restart_in_every_round_changes_nothing)
 {
     dispute_open(FIRST);

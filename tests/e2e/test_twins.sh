@@ -99,6 +99,7 @@ ask verify "$job" >"$dir/verify.log" 2>&1
 grep -q 'disputes* [a-z]* open' "$dir/verify.log" || fail "verify does not name the dispute: $(cat "$dir/verify.log")"
 [ "$(operate account "$dir/forger.key.pub" --each | grep -c ' pay ')" -lt "$(grep -c ': ran ' "$dir/forger.log")" ] ||
     fail "cancelling has paid the forger"
+operate account "$dir/forger.key.pub" | grep -q 'held .* in [0-9]* dispute.* answer by 20' || fail "account does not show the held pay"
 earned=$(account_of b earned)
 worker_start forger --lie gradient
 until_true is_banned

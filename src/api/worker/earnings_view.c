@@ -48,8 +48,8 @@ json_t *gm_earnings_json(const struct gm_earned *earned, const char *trouble)
         return json_pack("{s:b, s:o}", "known", 0, "note", note_json(NULL, trouble));
     const bool detailed = earned->detailed;
     return json_pack(
-        "{s:b, s:o, s:o, s:o, s:I, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o}", "known", 1,
-        "note", note_json(earned, trouble), "time",
+        "{s:b, s:o, s:o, s:o, s:I, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:I, s:o, s:o}",
+        "known", 1, "note", note_json(earned, trouble), "time",
         earned->unix_s != 0 ? json_integer((json_int_t)earned->unix_s) : json_null(), "currency",
         gm_json_text(earned->currency, strlen(earned->currency)), "fee_ppm",
         (json_int_t)earned->fee_ppm, "last_hour",
@@ -58,7 +58,11 @@ json_t *gm_earnings_json(const struct gm_earned *earned, const char *trouble)
         amount_json(true, earned->total_nano), "fee", amount_json(detailed, earned->fee_nano),
         "escrow", amount_json(true, earned->held_nano), "net",
         amount_json(detailed, gm_earned_net(earned)), "minutes", series_json(earned, MINUTES),
-        "hours", series_json(earned, HOURS), "days", series_json(earned, DAYS));
+        "hours", series_json(earned, HOURS), "days", series_json(earned, DAYS), "disputes",
+        (json_int_t)earned->disputes, "disputed", amount_json(true, earned->disputed_nano),
+        "dispute_deadline",
+        earned->deadline_unix_s != 0 ? json_integer((json_int_t)earned->deadline_unix_s)
+                                     : json_null());
 }
 
 /* NULL: the object does not have it. */
@@ -69,6 +73,22 @@ static const char *money(char out[static GM_MONEY_CHARS], const json_t *earnings
     if (text == NULL || gm_text_credits(name, text, &nano, NULL) != GM_OK)
         return NULL;
     return gm_money_text(out, nano, json_string_value(json_object_get(earnings, "currency")));
+}
+
+void gm_earnings_held_row(const json_t *earnings,
+                          void (*row)(void *ctx, const char *name, const char *text), void *ctx)
+{
+    char text[TEXT_SIZE], held[GM_MONEY_CHARS], when[GM_TEXT_TIME_CHARS];
+    const uint64_t count = (uint64_t)json_integer_value(json_object_get(earnings, "disputes"));
+    const json_t *deadline = json_object_get(earnings, "dispute_deadline");
+    if (count == 0 || money(held, earnings, "disputed") == NULL)
+        return;
+    (void)snprintf(text, sizeof text, "%s in %llu dispute%s", held, (unsigned long long)count,
+                   gm_text_s(count));
+    if (json_is_integer(deadline))
+        gm_text_append(text, sizeof text, "; to keep it, the worker must be there to answer by %s",
+                       gm_text_from_time(when, (uint64_t)json_integer_value(deadline)));
+    row(ctx, "held", text);
 }
 
 void gm_earnings_rows(const json_t *earnings,
@@ -89,6 +109,7 @@ void gm_earnings_rows(const json_t *earnings,
     }
     if (note != NULL && note[0] != '\0')
         row(ctx, known ? "" : "earned", note);
+    gm_earnings_held_row(earnings, row, ctx);
     if (!known || strncmp(total, "0 ", 2) == 0)
         return;
     if (money(a, earnings, "net") != NULL && money(b, earnings, "fee") != NULL)

@@ -14,4 +14,8 @@ json_t *gm_earnings_json(const struct gm_earned *earned, const char *trouble);
 void gm_earnings_rows(const json_t *earnings,
                       void (*row)(void *ctx, const char *name, const char *text), void *ctx);
 
+/* Only the row about pay that disputes hold, if there is any. */
+void gm_earnings_held_row(const json_t *earnings,
+                          void (*row)(void *ctx, const char *name, const char *text), void *ctx);
+
 #endif

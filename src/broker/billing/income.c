@@ -9,7 +9,9 @@
 #include "broker/state/escrow.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
+#include "broker/state/segment/dispute_records.h"
 #include "broker/state/table.h"
+#include "job/cost.h"
 
 enum {
     SAMPLE_MS = 200,
@@ -64,6 +66,26 @@ static uint64_t fee_taken(const struct gm_broker *broker, const struct gm_broker
     return pay->income.fee_nano + (uint64_t)((wide)uncounted * broker->config.fee_ppm / GM_PPM);
 }
 
+static void disputes_add(const struct gm_broker *broker, const struct gm_key_public *key,
+                         struct gm_msg_earnings *out)
+{
+    for (size_t i = 0; i < 2 * broker->dispute_count; i++) {
+        const struct gm_broker_dispute_record *record = &broker->disputes[i / 2];
+        const struct gm_broker_disputant *party = &record->parties[i % 2];
+        if (!gm_key_public_equal(&party->key, key) ||
+            (record->phase != GM_BROKER_RECORD_OPEN && party->price == 0))
+            continue;
+        out->disputes++;
+        out->disputed_nano += gm_cost_nano(party->flops, party->price, &(uint64_t){0});
+        const struct gm_broker_segment *run = gm_broker_dispute_record_run(broker, record);
+        if (run == NULL) /* a lost dispute needs no answer */
+            continue;
+        const uint64_t deadline_s = (run->dispute.asked_unix_ms + broker->config.dispute_ms) / 1000;
+        if (out->deadline_unix_s == 0 || deadline_s < out->deadline_unix_s)
+            out->deadline_unix_s = deadline_s;
+    }
+}
+
 enum gm_status gm_broker_earnings_ask(struct gm_broker *broker,
                                       const struct gm_msg_earnings_ask *ask)
 {
@@ -87,6 +109,7 @@ enum gm_status gm_broker_earnings_ask(struct gm_broker *broker,
         .currency = gm_message_text(broker->config.currency),
         .unix_s = pay.income.unix_s,
     };
+    disputes_add(broker, &key, &reply.earnings);
     GM_TRY(gm_broker_out_copy(broker->out, (struct gm_bytes){periods, sizeof periods},
                               &reply.earnings.periods));
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);

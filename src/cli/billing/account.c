@@ -91,6 +91,8 @@ static void balance_print(struct statement *statement, const gradmill_record *ac
                    gradmill_record_text(account, "held"), gradmill_record_text(account, "earned"));
     if (gm_field_nano(account, "earned") != 0)
         gm_earnings_rows(json_object_get(account->object, "earnings"), earnings_row, NULL);
+    else
+        gm_earnings_held_row(json_object_get(account->object, "earnings"), earnings_row, NULL);
     if (text[0] != '\0')
         gm_plain_print(stdout, "  %s\n", text);
 }

@@ -1,9 +1,17 @@
 /* gradmill pause, resume and finish: control the worker on this machine. */
 #include <stdio.h>
 
+#include "api/worker/earnings_view.h"
+#include "base/plain_text.h"
 #include "cli/json_print.h"
 #include "cli/provider/control_client.h"
 #include "cli/verb.h"
+
+static void held_print(void *ctx, const char *name, const char *text)
+{
+    (void)ctx;
+    gm_plain_print(stdout, "%s: %s\n", name, text);
+}
 
 static enum gm_status tell(const struct gm_args *args, const char *word, struct gm_error *err)
 {
@@ -15,10 +23,12 @@ static enum gm_status tell(const struct gm_args *args, const char *word, struct 
     GM_TRY(gm_control_request(args, command, &view, err));
     if (gm_args_has(args, "--json"))
         return gm_json_print(view, err);
-    if (device != NULL)
+    if (device != NULL) {
         gm_owner_view_print(view);
-    else
+    } else {
         gm_owner_state_print(view);
+        gm_earnings_held_row(json_object_get(view, "earnings"), held_print, NULL);
+    }
     json_decref(view);
     return GM_OK;
 }

@@ -25,7 +25,7 @@ function earningsPanel(earnings) {
     html("div", { class: "tools", "data-key": "tools" }, html("h2", {}, "Earnings before the fee"),
       drawn && html("div", { class: "choices", role: "group", "aria-label": "Period" }, Object.entries(PERIODS).map(choice))),
     earnings.note && html("p", { class: "soft" }, earnings.note), drawn && Chart.place("earnings"),
-    earnings.known && facts("facts", [["In escrow", "escrow"], ["Fee so far", "fee"], ["After the fee", "net"]].map(
+    earnings.known && facts("facts", [["In escrow", "escrow"], ["Held in disputes", "disputed"], ["Fee so far", "fee"], ["After the fee", "net"]].map(
       ([name, field]) => [name, earnings[field] && money(earnings[field], earnings.currency)])));
 }
 
