@@ -324,6 +324,24 @@ Test(audit, a_replay_compares_the_trace_too)
     story_fini(&story);
 }
 
+Test(audit, a_replay_that_overtakes_the_audit_leaves_the_ban_to_its_fraud_proof)
+{
+    struct story story;
+    story_init(&story, 10);
+    story.desk.checks_held = true;
+    story_begin(&story, GM_DESK_WORKER, 1);
+    story.work.said.work.trace_root.bytes[0] ^= 1;
+    gm_handwork_sign(&story.work, &story.desk.keys[GM_DESK_WORKER]);
+    story_attest(&story, GM_DESK_WORKER);
+    (void)gm_desk_upload(&story.desk, GM_DESK_WORKER, &story.work);
+    cr_assert_eq(gm_desk_work(&story.desk, GM_DESK_HOUSE, &story.lab, 1), GM_VERDICT_VOID);
+    (void)gm_desk_work(&story.desk, GM_DESK_HOUSE, &story.lab, 2);
+    cr_assert_not(story_standing(&story, GM_DESK_WORKER).banned);
+    gm_desk_checked(&story.desk, story.work.lease, GM_BROKER_OUTCOME_WRONG);
+    cr_assert(story_standing(&story, GM_DESK_WORKER).banned && story.desk.proof_count == 1);
+    story_fini(&story);
+}
+
 Test(audit, two_checks_that_contradict_each_other_accuse_nobody)
 {
     struct story story;

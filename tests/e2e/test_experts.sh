@@ -59,18 +59,14 @@ done
 job_make packed 8 "$packed" ''
 broker_start
 worker_start house
-# A replay may convict a liar before an audit does, and leaves no fraud proof. Then the next one tries.
-for liar in liar1 liar2 liar3 liar4 liar5; do
-    worker_start $liar --lie low
-    until_true grep -q 'no task' "$dir/$liar.log"
-    job_submit packed
-    until_true grep -q "key $(key_hex $liar) is banned" "$dir/broker.log"
-    job_wait
-    rm -rf "$dir/fetched"
-    same_params "packed rows beside a liar"
-    finish TERM $liar
-    ! ls "$dir"/broker/fraud/*.fraud >/dev/null 2>&1 || break
-done
+worker_start liar --lie low
+until_true grep -q 'no task' "$dir/liar.log"
+job_submit packed
+until_true grep -q "key $(key_hex liar) is banned" "$dir/broker.log"
+job_wait
+rm -rf "$dir/fetched"
+same_params "packed rows beside a liar"
+finish TERM liar
 for proof in "$dir"/broker/fraud/*.fraud; do
     "$gradmill" verify "$proof" >/dev/null || fail "there is no fraud proof that holds"
 done

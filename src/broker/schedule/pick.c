@@ -123,6 +123,10 @@ static bool replay_due(const struct gm_broker *broker, const struct gm_broker_jo
     const bool due = (task->replay == GM_BROKER_FORCED && task->state >= GM_BROKER_UPLOADED) ||
                      (task->replay == GM_BROKER_DRAWN && task->state == GM_BROKER_ACCEPTED) ||
                      replica_falls_to_house(broker, job, task);
+    /* The second replay that differs would convict, but only the audit can leave a fraud proof. */
+    if (task->doubted &&
+        gm_broker_lease_find(broker, &task->lease)->audit == GM_BROKER_AUDIT_ANSWERED)
+        return false;
     return due && !task->replaying && !gm_key_public_equal(&task->key, &request->key);
 }
 

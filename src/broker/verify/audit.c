@@ -338,9 +338,14 @@ enum gm_status gm_broker_checked(struct gm_broker *broker, const struct gm_broke
     if (lease->role == GM_BROKER_PROOF)
         return gm_broker_prove_checked(broker, lease, checked);
     if (!result_find(broker, lease, &job, &task)) {
+        const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &lease->key);
         lease->audit = GM_BROKER_AUDIT_FAILED;
-        return GM_OK;
+        /* The replay of another result may have banned the key meanwhile. */
+        return worker != NULL && worker->banned && checked->proof.size_bytes != 0
+                   ? gm_broker_out_proof(broker->out, lease->id.bytes, checked->proof)
+                   : GM_OK;
     }
+    job->touched |= task->doubted; /* its second replay has waited for this */
     lease->tiles = checked->tile_count;
     switch (checked->outcome) {
     case GM_BROKER_OUTCOME_RIGHT:
