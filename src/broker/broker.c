@@ -78,7 +78,7 @@ void gm_broker_config_init(struct gm_broker_config *config)
         .checks_max = 64,
         .past_max = 64,
         .leases_per_slot = 4,
-        .parked_max = 1024,
+        .parked_max = 2048,
         .leases_kept = 1024,
         .jobs_max = 1024,
         .quotas = {.jobs = 256,

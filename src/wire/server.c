@@ -26,6 +26,7 @@ struct gm_server {
 struct gm_request {
     struct gm_server *server;
     enum gm_port kind;
+    enum gm_rank rank;
     struct gm_inbound *inbound;
     uint64_t session;
     struct gm_key_public peer;
@@ -256,9 +257,16 @@ static enum gm_status reply_seal(struct gm_request *request, const struct gm_mes
     return GM_OK;
 }
 
-void gm_request_rank(const struct gm_request *request, bool served)
+void gm_request_rank(struct gm_request *request, enum gm_rank rank)
 {
-    gm_session_table_rank(&request->server->sessions, request->session, served);
+    request->rank = rank;
+    gm_session_table_rank(&request->server->sessions, request->session, rank);
+    gm_inbound_anonymous_set(request->inbound, gm_request_is_anonymous(request));
+}
+
+bool gm_request_is_anonymous(const struct gm_request *request)
+{
+    return request->rank != GM_RANK_KNOWN;
 }
 
 bool gm_request_connected(const struct gm_request *request)

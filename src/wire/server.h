@@ -6,6 +6,7 @@
 #include "message/message.h"
 #include "trust/key.h"
 #include "wire/address.h"
+#include "wire/rank.h"
 
 struct gm_server;
 struct gm_request; /* waits for its reply */
@@ -51,8 +52,9 @@ uint64_t gm_request_features(const struct gm_request *request);
 /* Decoded; its views live as long as the request. */
 const struct gm_message *gm_request_message(const struct gm_request *request);
 
-/* Says whether the sender's key is served: sessions of keys that are not give way first. */
-void gm_request_rank(const struct gm_request *request, bool served);
+/* Keys below GM_RANK_KNOWN keep at most half of the sessions and connections. */
+void gm_request_rank(struct gm_request *request, enum gm_rank rank);
+bool gm_request_is_anonymous(const struct gm_request *request); /* unless it was ranked as known */
 
 /* False: who asked has hung up. A request that waits for long should not be served then. */
 bool gm_request_connected(const struct gm_request *request);

@@ -155,12 +155,28 @@ void gm_session_table_know(struct gm_session_table *table, uint64_t number, uint
     (void)pthread_mutex_unlock(&table->lock);
 }
 
-void gm_session_table_rank(struct gm_session_table *table, uint64_t number, bool served)
+/* With the lock held. */
+static void anonymous_room_make(struct gm_session_table *table)
+{
+    struct gm_session *least = NULL;
+    size_t count = 0;
+    for (struct gm_session *at = table->sessions; at < table->sessions + GM_SESSION_COUNT_MAX;
+         at++) {
+        if (at->rank == GM_RANK_ANONYMOUS && (count++ == 0 || matters_less(at, least)))
+            least = at;
+    }
+    if (count >= GM_SESSION_COUNT_MAX / 2)
+        session_end(least);
+}
+
+void gm_session_table_rank(struct gm_session_table *table, uint64_t number, enum gm_rank rank)
 {
     (void)pthread_mutex_lock(&table->lock);
     struct gm_session *session = session_find(table, number);
+    if (session != NULL && session->rank != rank && rank == GM_RANK_ANONYMOUS)
+        anonymous_room_make(table);
     if (session != NULL)
-        session->rank = served ? 1 : -1;
+        session->rank = rank;
     (void)pthread_mutex_unlock(&table->lock);
 }
 

@@ -9,6 +9,7 @@
 #include <pthread.h>
 
 #include "trust/noise/noise.h"
+#include "wire/rank.h"
 
 enum {
     GM_SESSION_COUNT_MAX = 4096,
@@ -27,7 +28,7 @@ struct gm_session {
     uint32_t open_requests;
     uint64_t features; /* that the peer says it knows (message/message.h) */
     bool proven;
-    int8_t rank; /* 1: its key is served; -1: it is not; 0: nobody has said yet */
+    enum gm_rank rank;
 };
 
 struct gm_session_table {
@@ -53,8 +54,8 @@ enum gm_status gm_session_table_open(struct gm_session_table *table, uint64_t nu
                                      struct gm_key_public *peer, uint64_t *features) GM_MUST_USE;
 /* The peer has said what it knows: of requests that are opened from now on. */
 void gm_session_table_know(struct gm_session_table *table, uint64_t number, uint64_t features);
-/* Says whether the session's key is served, so that strangers do not displace members. */
-void gm_session_table_rank(struct gm_session_table *table, uint64_t number, bool served);
+/* Anonymous keys keep at most half of the sessions: the one that was unused longest gives way. */
+void gm_session_table_rank(struct gm_session_table *table, uint64_t number, enum gm_rank rank);
 /* The cipher and the next counter for a reply; closes the request. GM_NOT_FOUND: it has gone. */
 enum gm_status gm_session_table_next(struct gm_session_table *table, uint64_t number,
                                      struct gm_noise_cipher *cipher, uint64_t *counter) GM_MUST_USE;

@@ -45,6 +45,8 @@ struct gm_bytes gm_inbound_frame(const struct gm_inbound *inbound); /* valid unt
 enum gm_port gm_inbound_kind(const struct gm_inbound *inbound);     /* of its connection */
 /* The connection that it came by has proven who it is. */
 void gm_inbound_admit(struct gm_inbound *inbound);
+/* Beyond half of the connections of a kind, the sweep closes anonymous ones that await no reply. */
+void gm_inbound_anonymous_set(struct gm_inbound *inbound, bool anonymous);
 /* Whether a reply would still find the connection that the request came by. */
 bool gm_inbound_connected(const struct gm_inbound *inbound);
 /* Connections that have ended so far: as long as it is the same, so is the answer above. */

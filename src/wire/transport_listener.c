@@ -25,7 +25,7 @@ struct connection {
     uint64_t since_ms;
     /* Guarded by the listener's lock, as `next` is. */
     enum gm_port kind; /* its port's, until it has greeted */
-    bool greeted, admitted, ended;
+    bool greeted, admitted, anonymous, ended;
     size_t request_count; /* that were not replied to yet, and keep it alive */
 };
 
@@ -176,8 +176,16 @@ bool gm_listener_sweep(struct gm_listener *listener, uint64_t now_ms)
     (void)pthread_mutex_lock(&listener->lock);
     const bool full[GM_PORT_COUNT] = {is_full(listener) || kind_is_full(listener, GM_PORT_CONTROL),
                                       is_full(listener) || kind_is_full(listener, GM_PORT_BLOBS)};
-    for (struct connection *at = listener->connections; at != NULL; at = at->next) {
-        if (is_unwanted(at, full[at->kind], now_ms))
+    size_t anonymous[GM_PORT_COUNT] = {0};
+    for (const struct connection *at = listener->connections; at != NULL; at = at->next)
+        anonymous[at->kind] += at->anonymous;
+    for (struct connection *at = listener->connections; at != NULL;
+         at = at->next) { /* the newest first */
+        const bool surplus = at->anonymous && at->request_count == 0 &&
+                             listener->connections_max > 1 &&
+                             anonymous[at->kind] > listener->connections_max / 2;
+        anonymous[at->kind] -= surplus;
+        if (surplus || is_unwanted(at, full[at->kind], now_ms))
             gm_link_close(at->link);
     }
     (void)pthread_mutex_unlock(&listener->lock);
@@ -292,6 +300,14 @@ void gm_inbound_admit(struct gm_inbound *inbound)
     struct gm_listener *listener = inbound->connection->listener;
     (void)pthread_mutex_lock(&listener->lock);
     inbound->connection->admitted = true;
+    (void)pthread_mutex_unlock(&listener->lock);
+}
+
+void gm_inbound_anonymous_set(struct gm_inbound *inbound, bool anonymous)
+{
+    struct gm_listener *listener = inbound->connection->listener;
+    (void)pthread_mutex_lock(&listener->lock);
+    inbound->connection->anonymous = anonymous;
     (void)pthread_mutex_unlock(&listener->lock);
 }
 

@@ -250,6 +250,25 @@ Test(quotas, cancelling_frees_a_disk_that_is_short)
     cr_assert_eq(desk.broker->job_count, 1);
 }
 
+Test(quotas, without_a_deposit_keys_without_credits_still_get_only_half)
+{
+    open_at(CREDIT);
+    desk.config.quotas.deposit_nano = 0;
+    desk.config.jobs_max = 6;
+    desk.config.stage_bytes_total_max = (uint64_t)1000 * MIB;
+    gm_desk_restart(&desk);
+    for (uint32_t who = 1; who <= 3; who++)
+        (void)admitted(submit(who, 0, 0));
+    expect_refusal(submit(4, 0, 0), GM_BUSY, "half of this broker's places");
+    cr_assert_not(stages(5, 1, (uint64_t)500 * MIB));
+    const struct gm_key_public key = key_of(BUYER_A);
+    cr_assert_eq(gm_broker_base_fetch(desk.broker, &key, MIB, desk.now_ms, NULL), GM_LIMIT);
+    credit(BUYER_A, 1);
+    cr_assert_eq(gm_broker_base_fetch(desk.broker, &key, MIB, desk.now_ms, NULL), GM_OK);
+    cr_assert(stages(BUYER_A, 1, (uint64_t)500 * MIB));
+    (void)admitted(submit(BUYER_A, 0, 0));
+}
+
 Test(quotas, a_trusted_worker_can_wait_among_a_crowd)
 {
     open_at(0);
@@ -257,7 +276,16 @@ Test(quotas, a_trusted_worker_can_wait_among_a_crowd)
     gm_desk_restart(&desk);
     for (uint32_t who = 1; who <= CROWD; who++) {
         const struct gm_message message = lease_ask(HOUR_MS);
-        cr_assert_eq(ask(who, &message) == NULL, who <= 100);
+        cr_assert_eq(ask(who, &message) == NULL, who <= 50, "anonymous keys get half");
+    }
+    for (uint32_t who = 51; who <= 110; who++) {
+        const struct gm_message message = lease_ask(HOUR_MS);
+        const struct gm_key_public key = key_of(who);
+        struct gm_broker_worker *worker;
+        cr_assert_eq(gm_broker_worker_get(desk.broker, &key, &worker), GM_OK);
+        worker->verified_flops = 1;
+        (void)ask(who, &message);
+        cr_assert_eq(desk.broker->parked_count, who < 100 ? who : 100);
     }
     const struct gm_message message = lease_ask(HOUR_MS);
     cr_assert_null(gm_desk_ask(&desk, GM_DESK_HOUSE, &message));

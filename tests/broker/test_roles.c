@@ -205,13 +205,13 @@ Test(roles, an_open_broker_serves_all_but_the_banned)
     table_check(GM_ACCESS_OPEN);
 }
 
-static uint64_t session_add(struct gm_session_table *sessions, uint64_t now_ms, bool served)
+static uint64_t session_add(struct gm_session_table *sessions, uint64_t now_ms, enum gm_rank rank)
 {
     struct gm_noise_session noise = {0};
     const struct gm_key_public key = {{0}};
     const uint64_t number = gm_session_table_add(sessions, &noise, &key, now_ms);
     sessions->sessions[number % GM_SESSION_COUNT_MAX].proven = true;
-    gm_session_table_rank(sessions, number, served);
+    gm_session_table_rank(sessions, number, rank);
     return number;
 }
 
@@ -219,9 +219,22 @@ Test(roles, strangers_do_not_displace_the_oldest_session_of_a_member)
 {
     struct gm_session_table sessions;
     cr_assert_eq(gm_session_table_init(&sessions), GM_OK);
-    const uint64_t member = session_add(&sessions, 1, true);
+    const uint64_t member = session_add(&sessions, 1, GM_RANK_KNOWN);
     for (size_t i = 0; i < GM_SESSION_COUNT_MAX + 10; i++)
-        (void)session_add(&sessions, 2 + i, false);
+        (void)session_add(&sessions, 2 + i, GM_RANK_REFUSED);
     cr_assert_eq(sessions.sessions[member % GM_SESSION_COUNT_MAX].number, member);
+    gm_session_table_fini(&sessions);
+}
+
+Test(roles, anonymous_keys_keep_half_of_the_sessions)
+{
+    struct gm_session_table sessions;
+    size_t count = 0;
+    cr_assert_eq(gm_session_table_init(&sessions), GM_OK);
+    for (size_t i = 0; i < GM_SESSION_COUNT_MAX / 2 + 10; i++)
+        (void)session_add(&sessions, 1 + i, GM_RANK_ANONYMOUS);
+    for (size_t i = 0; i < GM_SESSION_COUNT_MAX; i++)
+        count += sessions.sessions[i].number != 0;
+    cr_assert_eq(count, GM_SESSION_COUNT_MAX / 2);
     gm_session_table_fini(&sessions);
 }

@@ -151,7 +151,55 @@ static enum gm_status numbered_begin(struct gm_uploaders *uploaders, size_t numb
 {
     struct gm_msg_put_begin begin = {.size_bytes = 1};
     memcpy(begin.root, &number, sizeof number);
-    return gm_uploader_begin(uploaders, &(struct gm_key_public){{0}}, &begin, number, out, NULL);
+    return gm_uploader_begin(uploaders, &(struct gm_key_public){{0}}, false, &begin, number, out,
+                             NULL);
+}
+
+static enum gm_status announce(struct gm_person *person, size_t number)
+{
+    struct gm_message begin = {.type = GM_MESSAGE_PUT_BEGIN,
+                               .put_begin = {.size_bytes = sizeof number}};
+    const struct gm_hash root = gm_blake3(&number, sizeof number);
+    memcpy(begin.put_begin.root, root.bytes, GM_HASH_SIZE);
+    struct gm_reply reply;
+    uint64_t retry_ms;
+    const enum gm_status status = gm_client_ask(person->client, GM_PORT_BLOBS, &begin, 20000,
+                                                GM_MESSAGE_PUT_HAVE, &reply, &retry_ms, NULL);
+    if (status == GM_OK)
+        gm_reply_fini(&reply);
+    return status;
+}
+
+Test(uploads, anonymous_keys_together_get_half_of_the_places)
+{
+    struct office office;
+    struct gm_person people[3];
+    office_init(&office);
+    for (int i = 0; i < 3; i++)
+        gm_person_init(&people[i], i < 2 ? 100 + i : HOUSE, office.port, &office.key.public_key);
+    const size_t half = office.runner->arrivals_max / 2;
+    for (size_t i = 0; i < half + 2; i++)
+        cr_assert_eq(announce(&people[i % 2], i), i < half ? GM_OK : GM_BUSY);
+    cr_assert_eq(announce(&people[2], half), GM_OK);
+    for (int i = 0; i < 3; i++)
+        gm_person_fini(&people[i]);
+    office_fini(&office);
+}
+
+Test(uploads, anonymous_keys_get_half_of_the_proofs_of_possession)
+{
+    static struct gm_uploaders uploaders;
+    struct gm_uploader *uploader;
+    for (size_t i = 0; i <= GM_UPLOADERS_MAX / 2; i++) {
+        struct gm_key_public key = {{1}};
+        memcpy(key.bytes + 1, &i, sizeof i);
+        cr_assert_eq(gm_uploader_begin(&uploaders, &key, true,
+                                       &(struct gm_msg_put_begin){.size_bytes = 1}, 0, &uploader,
+                                       NULL),
+                     i < GM_UPLOADERS_MAX / 2 ? GM_OK : GM_BUSY);
+    }
+    cr_assert_eq(numbered_begin(&uploaders, 0, &uploader), GM_OK);
+    gm_uploaders_fini(&uploaders);
 }
 
 Test(uploads, finished_uploads_do_not_hold_up_the_next_ones)

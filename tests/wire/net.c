@@ -78,6 +78,8 @@ static void request_arrived(void *ctx, struct gm_request *request)
     enum gm_message_type type = gm_request_message(request)->type;
     (void)pthread_mutex_lock(&net->lock);
     uint64_t heard = ++net->heard;
+    if (net->rank != GM_RANK_UNSAID)
+        gm_request_rank(request, net->rank);
     net->peer = *gm_request_peer(request);
     net->features = gm_request_features(request);
     bool park = type == GM_MESSAGE_LEASE_ASK && net->parked_count < NET_PARKED_MAX;

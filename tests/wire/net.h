@@ -23,6 +23,7 @@ struct net {
     size_t connections_max;  /* from net_reopen on... */
     uint64_t open_bytes_max; /* (0: plenty) */
     bool one_port;
+    enum gm_rank rank;    /* that it gives to every request, unless that is GM_RANK_UNSAID */
     const char *brokers;  /* ...too... */
     uint32_t desk, desks; /* ...and these */
     pthread_mutex_t lock; /* guards what follows */

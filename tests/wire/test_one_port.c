@@ -267,3 +267,29 @@ Test(one_port, the_counters_agree_with_what_a_relay_saw)
     relay_close(&relay);
     net_close(&net);
 }
+
+Test(one_port, anonymous_keys_keep_half_of_the_connections)
+{
+    enum { PLACES = 8, KNOWN = 1, ANONYMOUS = 6 };
+    struct gm_client *clients[KNOWN + ANONYMOUS];
+    struct net net;
+    one_port_open(&net, PLACES, 0);
+    for (int i = 0; i < KNOWN + ANONYMOUS; i++) {
+        (void)pthread_mutex_lock(&net.lock);
+        net.rank = i < ANONYMOUS ? GM_RANK_ANONYMOUS : GM_RANK_KNOWN;
+        (void)pthread_mutex_unlock(&net.lock);
+        clients[i] = net_client(&net, "");
+        net_ask_job(clients[i], GM_PORT_CONTROL, 1);
+    }
+    for (int waited_ms = 0; gm_server_losses(net.server, GM_PORT_CONTROL) < ANONYMOUS - PLACES / 2;
+         waited_ms += 10) {
+        cr_assert_lt(waited_ms, NET_WAIT_MS);
+        cr_assert_not(gm_server_tick(net.server, 0), "there is still room");
+        gm_clock_wait_ms(10);
+    }
+    for (int i = 0; i < KNOWN + ANONYMOUS; i++) {
+        net_ask_job(clients[i], GM_PORT_CONTROL, 2); /* those that were closed connect again */
+        gm_client_close(clients[i]);
+    }
+    net_close(&net);
+}

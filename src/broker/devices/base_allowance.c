@@ -2,6 +2,8 @@
 
 #include "base/clock.h"
 #include "base/text.h"
+#include "broker/billing/anonymous.h"
+#include "broker/billing/ledger.h"
 #include "broker/billing/terms.h"
 #include "broker/devices/choice.h"
 #include "broker/devices/fit.h"
@@ -53,6 +55,9 @@ enum gm_status gm_broker_base_fetch(struct gm_broker *broker, const struct gm_ke
 {
     if (is_vouched_for(broker, key))
         return GM_OK;
+    if (gm_broker_price(broker) != 0 && gm_broker_is_anonymous(broker, key) &&
+        gm_broker_balance(broker, gm_broker_account_free(broker, key)) == 0)
+        return gm_error_set(err, GM_LIMIT, "it fetches no base for a key without credits");
     return spend(broker, &broker->bases_fetched, size_bytes, mono_ms, "fetches", err);
 }
 

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "broker/billing/anonymous.h"
 #include "broker/devices/choice.h"
 #include "broker/devices/fit.h"
 #include "broker/devices/sites.h"
@@ -66,11 +67,10 @@ static enum gm_status idle_reply(struct gm_broker *broker, const struct gm_broke
                                !gm_broker_greeted(broker, &request->key, request->slot));
 }
 
-/* 2 for a trusted worker, 1 for a key with verified work, 0 for one that anybody can make. */
-static int standing(const struct gm_broker *broker, const struct gm_broker_parked *request)
+/* 2 for a trusted worker, 0 for a key that anybody can make, and 1 for the others. */
+static int standing(const struct gm_broker_parked *request)
 {
-    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &request->key);
-    return request->house ? 2 : worker != NULL && worker->verified_flops > 0;
+    return request->house ? 2 : !request->anonymous;
 }
 
 static enum gm_status crowded_reply(struct gm_broker *broker, uint64_t handle)
@@ -83,10 +83,17 @@ static enum gm_status crowded_reply(struct gm_broker *broker, uint64_t handle)
 /* Where all places are taken, the newest request of a lower standing gives way. */
 static enum gm_status park(struct gm_broker *broker, const struct gm_broker_parked *request)
 {
+    struct gm_broker_parked waiting = *request;
+    size_t anonymous_count = 0;
+    waiting.anonymous = gm_broker_is_anonymous(broker, &request->key);
+    for (size_t i = 0; waiting.anonymous && i < broker->parked_count; i++)
+        anonymous_count += broker->parked[i].anonymous;
+    if (anonymous_count >= gm_broker_anonymous_share(broker->config.parked_max))
+        return crowded_reply(broker, request->handle);
     if (broker->parked_count >= broker->config.parked_max) {
-        const int own = standing(broker, request);
+        const int own = standing(&waiting);
         size_t end = own == 0 ? 0 : broker->parked_count;
-        while (end > 0 && standing(broker, &broker->parked[end - 1]) >= own)
+        while (end > 0 && standing(&broker->parked[end - 1]) >= own)
             end--;
         if (end == 0)
             return crowded_reply(broker, request->handle);
@@ -94,7 +101,7 @@ static enum gm_status park(struct gm_broker *broker, const struct gm_broker_park
         gm_broker_parked_remove(broker, end - 1);
     }
     GM_TRY(GM_LIST_ROOM(broker->parked, broker->parked_count, broker->parked_capacity));
-    broker->parked[broker->parked_count] = *request;
+    broker->parked[broker->parked_count] = waiting;
     broker->parked[broker->parked_count++].serial = broker->parked_serial++;
     return GM_OK;
 }

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/money.h"
 #include "base/text.h"
+#include "broker/billing/anonymous.h"
 #include "broker/billing/ledger.h"
 #include "broker/billing/terms.h"
 #include "broker/jobs/share.h"
@@ -176,12 +177,28 @@ static bool pool_exceeds(const struct gm_broker *broker, enum gm_status status, 
                   GM_MONEY(broker->config.quotas.deposit_nano, broker->config.currency), limit);
 }
 
+/* A broker without a price or members has no other buyers for whom it could keep the rest. */
+static bool shares_half(const struct gm_broker *broker, const struct gm_broker_buyer *buyer)
+{
+    return (gm_broker_price(broker) != 0 || broker->roster.member_count > 0) &&
+           gm_broker_is_anonymous(broker, &buyer->key);
+}
+
+static bool share_exceeds(enum gm_status status, const char *what, struct gm_broker_excess *out)
+{
+    return exceed(out, status, FULL_RETRY_MS,
+                  "keys without membership or credits share half of this broker's %s, and there is "
+                  "no room left: try again later",
+                  what);
+}
+
 bool gm_broker_jobs_exceed(const struct gm_broker *broker, const struct gm_broker_buyer *buyer,
                            struct gm_broker_excess *out)
 {
     const struct gm_broker_config *config = &broker->config;
     const struct gm_broker_quota quota = gm_broker_quota(broker, buyer);
-    uint64_t own = 0, pooled = 0, all = 0;
+    uint64_t own = 0, pooled = 0, anonymous = 0, all = 0;
+    const bool halved = shares_half(broker, buyer);
     char limit[64];
     for (size_t i = 0; i < broker->index.active_count; i++) {
         const struct gm_broker_job *job = broker->index.active[i];
@@ -190,6 +207,7 @@ bool gm_broker_jobs_exceed(const struct gm_broker *broker, const struct gm_broke
         all++;
         own += job->buyer == buyer;
         pooled += job->buyer->unfunded;
+        anonymous += halved && shares_half(broker, job->buyer);
     }
     const uint64_t most = own >= quota.jobs ? quota.jobs : pool_jobs(config);
     (void)snprintf(limit, sizeof limit, "%llu" GM_WIRE_JOB_QUOTA "%s", (unsigned long long)most,
@@ -198,6 +216,8 @@ bool gm_broker_jobs_exceed(const struct gm_broker *broker, const struct gm_broke
         return key_exceeds(broker, GM_REFUSED, limit, quota.jobs < config->quotas.jobs, out);
     if (quota.unfunded && pooled >= most)
         return pool_exceeds(broker, GM_REFUSED, limit, out);
+    if (halved && anonymous >= gm_broker_anonymous_share(config->jobs_max))
+        return share_exceeds(GM_BUSY, "places for jobs", out);
     return all >= config->jobs_max &&
            exceed(out, GM_BUSY, FULL_RETRY_MS,
                   "this broker's limit of running jobs is reached: %u; try again when one has "
@@ -215,12 +235,14 @@ bool gm_broker_bytes_exceed(const struct gm_broker *broker, const struct gm_brok
 {
     const struct gm_broker_config *config = &broker->config;
     const struct gm_broker_quota quota = gm_broker_quota(broker, buyer);
-    uint64_t pooled_bytes = 0, pooled_count = 0, all_bytes = 0;
+    uint64_t pooled_bytes = 0, pooled_count = 0, anonymous_bytes = 0, all_bytes = 0;
+    const bool halved = shares_half(broker, buyer);
     char size[GM_TEXT_SIZE_CHARS], limit[128];
     for (size_t i = 0; i < broker->buyers.count; i++) {
         const struct gm_broker_buyer *other = broker->buyers.at[i];
         const bool pooled = other == buyer || other->unfunded;
         all_bytes += other->staged_bytes;
+        anonymous_bytes += halved && shares_half(broker, other) ? other->staged_bytes : 0;
         pooled_bytes += pooled ? other->staged_bytes : 0;
         pooled_count += pooled ? other->staged_count : 0;
     }
@@ -232,6 +254,9 @@ bool gm_broker_bytes_exceed(const struct gm_broker *broker, const struct gm_brok
     if (quota.unfunded &&
         (overflows(pooled_bytes, size_bytes, pool_bytes(config)) || pooled_count >= POOL_BLOBS))
         return pool_exceeds(broker, GM_NO_SPACE, limit, out);
+    if (halved && overflows(anonymous_bytes, size_bytes,
+                            gm_broker_anonymous_share(config->stage_bytes_total_max)))
+        return share_exceeds(GM_NO_SPACE, "space for submissions", out);
     return overflows(all_bytes, size_bytes, config->stage_bytes_total_max) &&
            exceed(out, GM_NO_SPACE, FULL_RETRY_MS,
                   "the broker's %s for submissions are in use: try again later, or ask the "

@@ -3,6 +3,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "broker/billing/anonymous.h"
 #include "broker/server/state.h"
 
 enum { RETRY_MS = 1000 };
@@ -81,4 +82,14 @@ void gm_broker_queue_close(struct gm_broker_queue *queue)
     queue->closed = true;
     (void)pthread_cond_broadcast(&queue->filled);
     (void)pthread_mutex_unlock(&queue->lock);
+}
+
+void gm_broker_request_rank(const struct gm_broker_runner *runner, struct gm_request *request)
+{
+    const struct gm_key_public *key = gm_request_peer(request);
+    if (!gm_broker_serves(runner->broker, key))
+        gm_request_rank(request, GM_RANK_REFUSED);
+    else
+        gm_request_rank(request, gm_broker_is_anonymous(runner->broker, key) ? GM_RANK_ANONYMOUS
+                                                                             : GM_RANK_KNOWN);
 }

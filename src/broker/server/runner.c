@@ -127,7 +127,7 @@ static enum gm_status call_step(struct gm_broker_runner *runner, struct gm_broke
     if (call->request != NULL) {
         event.message = gm_request_message(call->request);
         event.features = gm_request_features(call->request);
-        gm_request_rank(call->request, gm_broker_serves(runner->broker, &call->peer));
+        gm_broker_request_rank(runner, call->request);
     }
     return step(runner, &event);
 }

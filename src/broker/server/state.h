@@ -105,6 +105,7 @@ struct gm_broker_arrival {
     struct gm_blob_partial *partial; /* NULL: what is there of it is being checked */
     unsigned users;                  /* threads that are at work on it */
     bool closing;
+    bool anonymous; /* such a key has opened it */
     uint64_t used_ms;
 };
 
@@ -228,5 +229,8 @@ void *gm_broker_rescan_thread(void *runner);
 void gm_broker_arrivals_close(struct gm_broker_runner *runner, uint64_t unused_since_ms);
 uint64_t gm_broker_now_ms(void);
 struct gm_broker_time gm_broker_time_now(void);
+
+/* Tells the wire what the sender's key is worth. The lock `core` is held. */
+void gm_broker_request_rank(const struct gm_broker_runner *runner, struct gm_request *request);
 
 #endif

@@ -26,7 +26,7 @@ static bool look(struct gm_broker_runner *runner, const struct gm_broker_call *c
     };
     gm_broker_out_reset(out);
     (void)pthread_mutex_lock(&runner->core);
-    gm_request_rank(call->request, gm_broker_serves(runner->broker, &call->peer));
+    gm_broker_request_rank(runner, call->request);
     const bool answered = gm_broker_look(runner->broker, &event, out) == GM_OK &&
                           out->reply_count > 0 && !too_early(runner, &out->replies[0].message);
     (void)pthread_mutex_unlock(&runner->core);

@@ -104,6 +104,7 @@ struct gm_broker_parked {
     uint64_t since_mono_ms;
     uint64_t until_mono_ms;
     bool house;
+    bool anonymous; /* when it began to wait (billing/anonymous.h) */
     uint64_t handle;
     struct gm_key_public key;
     uint32_t slot;

@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "broker/billing/anonymous.h"
 #include "broker/server/blobs/blob_port.h"
 
 /* What is there of a large blob may take a thread seconds to check; the others must not all do it.
@@ -126,10 +127,24 @@ void gm_broker_arrivals_close(struct gm_broker_runner *runner, uint64_t unused_s
     (void)pthread_mutex_unlock(&runner->arriving);
 }
 
+/* Whether anonymous keys have their half of the uploads, or of the checks of large ones. */
+static bool share_is_used(const struct gm_broker_runner *runner, bool large)
+{
+    size_t open = 0, checked = 0;
+    for (size_t i = 0; i < runner->arrival_count; i++) {
+        const struct gm_broker_arrival *at = runner->arrivals[i];
+        open += at->anonymous;
+        checked += at->anonymous && at->partial == NULL && at->size_bytes > LARGE_BYTES;
+    }
+    return open >= gm_broker_anonymous_share(runner->arrivals_max) ||
+           (large && checked >= gm_broker_anonymous_share(LARGE_AT_ONCE));
+}
+
 /* Its place is taken before it is opened, which may read and hash all that is there of it. */
 static enum gm_status arrival_open(struct gm_broker_runner *runner,
                                    const struct gm_msg_put_begin *begin, const struct gm_hash *root,
-                                   struct gm_broker_arrival **out, struct gm_error *err)
+                                   bool anonymous, struct gm_broker_arrival **out,
+                                   struct gm_error *err)
 {
     const struct gm_hash *values = (const struct gm_hash *)begin->pieces.data;
     const uint64_t value_count = begin->pieces.size_bytes / GM_HASH_SIZE;
@@ -137,13 +152,18 @@ static enum gm_status arrival_open(struct gm_broker_runner *runner,
     if (runner->arrival_count == runner->arrivals_max)
         return gm_error_set(err, GM_BUSY, "%zu blobs are being uploaded already",
                             runner->arrivals_max);
+    if (anonymous && share_is_used(runner, large))
+        return gm_error_set(err, GM_BUSY, GM_UPLOADS_SHARED_TEXT);
     if (large && runner->large_count == LARGE_AT_ONCE)
         return gm_error_set(err, GM_BUSY, "partial uploads of other blobs are being checked");
     struct gm_broker_arrival *arrival = gm_mem_new(1, sizeof *arrival);
     if (arrival == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "no memory for an upload");
-    *arrival = (struct gm_broker_arrival){
-        .root = *root, .size_bytes = begin->size_bytes, .users = 1, .used_ms = gm_broker_now_ms()};
+    *arrival = (struct gm_broker_arrival){.root = *root,
+                                          .size_bytes = begin->size_bytes,
+                                          .users = 1,
+                                          .anonymous = anonymous,
+                                          .used_ms = gm_broker_now_ms()};
     runner->arrivals[runner->arrival_count++] = arrival;
     runner->large_count += large;
     (void)pthread_mutex_unlock(&runner->arriving);
@@ -177,8 +197,8 @@ static enum gm_status missing_list(const struct gm_broker_arrival *arrival, stru
 }
 
 enum gm_status gm_broker_arrival_begin(struct gm_broker_runner *runner,
-                                       const struct gm_msg_put_begin *begin, bool *opened,
-                                       struct gm_buf *missing, struct gm_error *err)
+                                       const struct gm_msg_put_begin *begin, bool anonymous,
+                                       bool *opened, struct gm_buf *missing, struct gm_error *err)
 {
     struct gm_hash root;
     memcpy(root.bytes, begin->root, GM_HASH_SIZE);
@@ -187,7 +207,7 @@ enum gm_status gm_broker_arrival_begin(struct gm_broker_runner *runner,
     enum gm_status status = arrival_enter(runner, &root, &arrival, err);
     const bool is_new = status == GM_OK && arrival == NULL;
     if (is_new)
-        status = arrival_open(runner, begin, &root, &arrival, err);
+        status = arrival_open(runner, begin, &root, anonymous, &arrival, err);
     *opened = is_new && status == GM_OK;
     if (status == GM_OK) {
         status = arrival->size_bytes == begin->size_bytes

@@ -11,6 +11,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "broker/billing/anonymous.h"
 #include "broker/server/blobs/blob_port.h"
 
 enum {
@@ -49,24 +50,30 @@ static bool is_replaced(const struct gm_broker_bases *bases,
 
 /* With the lock held. NULL: there is no room for this one now. */
 static struct gm_broker_base_order *order_get(struct gm_broker_bases *bases,
-                                              const struct gm_key_public *key,
+                                              const struct gm_key_public *key, bool anonymous,
                                               const struct gm_hash *manifest, uint64_t now_ms)
 {
     struct gm_broker_base_order *free_order = NULL;
-    size_t own_count = 0;
+    size_t own_count = 0, anonymous_count = 0;
     for (struct gm_broker_base_order *at = bases->orders;
          at < bases->orders + GM_BROKER_BASE_ORDERS; at++) {
-        if (at->state == GM_BASE_FREE || (at->state != GM_BASE_RUNS && is_abandoned(at, now_ms)))
+        if (at->state == GM_BASE_FREE || (at->state != GM_BASE_RUNS && is_abandoned(at, now_ms))) {
             free_order = at;
-        else if (gm_key_public_equal(&at->key, key) && gm_hash_equal(&at->manifest, manifest))
+            continue;
+        }
+        if (gm_key_public_equal(&at->key, key) && gm_hash_equal(&at->manifest, manifest))
             return at;
-        else
-            own_count += gm_key_public_equal(&at->key, key);
+        own_count += gm_key_public_equal(&at->key, key);
+        anonymous_count += anonymous && at->anonymous;
     }
-    if (free_order == NULL || own_count >= ORDERS_PER_KEY)
+    if (free_order == NULL || own_count >= ORDERS_PER_KEY ||
+        anonymous_count >= gm_broker_anonymous_share(GM_BROKER_BASE_ORDERS))
         return NULL;
-    *free_order = (struct gm_broker_base_order){
-        .state = GM_BASE_WAITS, .key = *key, .manifest = *manifest, .since_ms = now_ms};
+    *free_order = (struct gm_broker_base_order){.state = GM_BASE_WAITS,
+                                                .key = *key,
+                                                .anonymous = anonymous,
+                                                .manifest = *manifest,
+                                                .since_ms = now_ms};
     return free_order;
 }
 
@@ -145,8 +152,9 @@ void gm_broker_base_serve(struct gm_broker_runner *runner, struct gm_request *re
     } else {
         const uint64_t now_ms = gm_broker_now_ms();
         (void)pthread_mutex_lock(&bases->lock);
-        status =
-            order_poll(bases, order_get(bases, key, &manifest, now_ms), now_ms, &reply.base, &err);
+        status = order_poll(
+            bases, order_get(bases, key, gm_request_is_anonymous(request), &manifest, now_ms),
+            now_ms, &reply.base, &err);
         (void)pthread_mutex_unlock(&bases->lock);
     }
     if (status == GM_OK)

@@ -13,6 +13,7 @@ enum { GM_BROKER_BASE_ORDERS = 32 };
 struct gm_broker_base_order {
     enum { GM_BASE_FREE, GM_BASE_WAITS, GM_BASE_RUNS, GM_BASE_ENDED } state;
     struct gm_key_public key;
+    bool anonymous;
     struct gm_hash manifest;
     uint64_t since_ms, asked_ms;
     uint64_t download_bytes, received_bytes;

@@ -270,7 +270,8 @@ static void begin_serve(struct gm_broker_runner *runner, struct gm_request *requ
     gm_buf_init(&nonce, GM_NONCE_BYTES);
     bool opened = false;
     if (status == GM_OK)
-        status = gm_broker_arrival_begin(runner, begin, &opened, &missing, &err);
+        status = gm_broker_arrival_begin(runner, begin, gm_request_is_anonymous(request), &opened,
+                                         &missing, &err);
     /* An upload that somebody else opened needs a hold too, since theirs may have ended. */
     if (opened)
         gm_broker_hold_take(runner, &root);
@@ -464,7 +465,7 @@ static bool is_allowed(struct gm_broker_runner *runner, struct gm_request *reque
     const struct gm_key_public *key = gm_request_peer(request);
     struct gm_error err;
     (void)pthread_mutex_lock(&runner->core);
-    gm_request_rank(request, gm_broker_serves(runner->broker, key));
+    gm_broker_request_rank(runner, request);
     const enum gm_status status =
         gm_broker_may_send(runner->broker, key, gm_request_message(request)->type, &err);
     (void)pthread_mutex_unlock(&runner->core);

@@ -7,8 +7,9 @@
 /* Begins or goes on with an upload that was allowed. `missing` receives the list of missing pieces,
    nothing when all are there. *opened: the store holds the blob once more for the caller. */
 enum gm_status gm_broker_arrival_begin(struct gm_broker_runner *runner,
-                                       const struct gm_msg_put_begin *begin, bool *opened,
-                                       struct gm_buf *missing, struct gm_error *err) GM_MUST_USE;
+                                       const struct gm_msg_put_begin *begin, bool anonymous,
+                                       bool *opened, struct gm_buf *missing,
+                                       struct gm_error *err) GM_MUST_USE;
 /* Pieces prove themselves by the blob's name, so whoever brings one is welcome. *checked: this one
    did; else the blob was whole before. */
 enum gm_status gm_broker_arrival_put(struct gm_broker_runner *runner,

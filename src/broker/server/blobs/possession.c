@@ -77,7 +77,8 @@ enum gm_status gm_broker_possession_ask(struct gm_broker_runner *runner, struct 
     GM_TRY(gm_blob_list_check(&root, begin->size_bytes, (const struct gm_hash *)values.data,
                               values.size_bytes / GM_HASH_SIZE, err));
     (void)pthread_mutex_lock(&runner->arriving);
-    enum gm_status status = gm_uploader_begin(&runner->bearers, gm_request_peer(request), begin,
+    enum gm_status status = gm_uploader_begin(&runner->bearers, gm_request_peer(request),
+                                              gm_request_is_anonymous(request), begin,
                                               gm_broker_now_ms(), &uploader, err);
     if (status == GM_OK)
         left = uploader->left;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "broker/billing/anonymous.h"
 #include "trust/merkle/blob_tree.h"
 #include "trust/random.h"
 
@@ -53,12 +54,13 @@ static bool finished_drop(struct gm_uploaders *uploaders)
 }
 
 enum gm_status gm_uploader_begin(struct gm_uploaders *uploaders, const struct gm_key_public *key,
-                                 const struct gm_msg_put_begin *begin, uint64_t now_ms,
-                                 struct gm_uploader **out, struct gm_error *err)
+                                 bool anonymous, const struct gm_msg_put_begin *begin,
+                                 uint64_t now_ms, struct gm_uploader **out, struct gm_error *err)
 {
     const struct gm_hash *values = (const struct gm_hash *)begin->pieces.data;
     const uint64_t value_count = begin->pieces.size_bytes / GM_HASH_SIZE;
     struct gm_uploader next = {.key = *key,
+                               .anonymous = anonymous,
                                .size_bytes = begin->size_bytes,
                                .left = gm_blob_piece_count(begin->size_bytes),
                                .used_ms = now_ms};
@@ -70,6 +72,11 @@ enum gm_status gm_uploader_begin(struct gm_uploaders *uploaders, const struct gm
                    ? GM_OK
                    : gm_error_set(err, GM_INVALID, "the blob was announced with another size");
     }
+    size_t unfinished = 0;
+    for (size_t i = 0; anonymous && i < uploaders->count; i++)
+        unfinished += uploaders->list[i].anonymous && uploaders->list[i].left > 0;
+    if (unfinished >= gm_broker_anonymous_share(GM_UPLOADERS_MAX))
+        return gm_error_set(err, GM_BUSY, GM_UPLOADS_SHARED_TEXT);
     if (uploaders->count == GM_UPLOADERS_MAX && !finished_drop(uploaders))
         return gm_error_set(err, GM_BUSY, "%d blobs are being uploaded already", GM_UPLOADERS_MAX);
     next.uploaded = gm_mem_new((size_t)(next.left / 8 + 1), 1);

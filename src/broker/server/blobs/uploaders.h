@@ -8,6 +8,7 @@
 #include "trust/key.h"
 
 enum { GM_UPLOADERS_MAX = 512 };
+#define GM_UPLOADS_SHARED_TEXT "new keys are using their half of the places for uploads"
 
 struct gm_uploader {
     struct gm_key_public key;
@@ -18,6 +19,7 @@ struct gm_uploader {
     uint64_t left;          /* pieces not uploaded yet */
     uint8_t nonce[GM_NONCE_BYTES];
     uint64_t used_ms;
+    bool anonymous;
 };
 
 struct gm_uploaders {
@@ -32,8 +34,9 @@ void gm_uploaders_close(struct gm_uploaders *uploaders, uint64_t unused_since_ms
 /* Begins or continues an upload; the caller has checked the list of pieces. GM_BUSY: too many
    uploads are unfinished. */
 enum gm_status gm_uploader_begin(struct gm_uploaders *uploaders, const struct gm_key_public *key,
-                                 const struct gm_msg_put_begin *begin, uint64_t now_ms,
-                                 struct gm_uploader **out, struct gm_error *err) GM_MUST_USE;
+                                 bool anonymous, const struct gm_msg_put_begin *begin,
+                                 uint64_t now_ms, struct gm_uploader **out,
+                                 struct gm_error *err) GM_MUST_USE;
 /* NULL: the key has not announced the blob, or long ago. */
 struct gm_uploader *gm_uploader_find(struct gm_uploaders *uploaders,
                                      const struct gm_key_public *key, const struct gm_hash *root);

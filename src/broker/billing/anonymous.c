@@ -1,0 +1,21 @@
+#include "broker/billing/anonymous.h"
+
+#include "broker/billing/ledger.h"
+#include "broker/state/query.h"
+#include "broker/state/table.h"
+
+/* Credits count from the deposit on, because crumbs could be spread over any number of keys. */
+bool gm_broker_is_anonymous(const struct gm_broker *broker, const struct gm_key_public *key)
+{
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
+    if (worker != NULL && worker->verified_flops > 0 && !worker->banned)
+        return false;
+    if (gm_broker_is_house(broker, key) || gm_broker_member_find(broker, key) != NULL ||
+        gm_key_public_equal(key, &broker->config.key->public_key))
+        return false;
+    const size_t at = gm_broker_buyer_place(broker, key);
+    uint64_t nano = gm_broker_balance(broker, gm_broker_account_free(broker, key));
+    if (at < broker->buyers.count && gm_key_public_equal(&broker->buyers.at[at]->key, key))
+        nano += broker->buyers.at[at]->given_nano;
+    return nano == 0 || nano < broker->config.quotas.deposit_nano;
+}
