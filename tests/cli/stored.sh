@@ -52,6 +52,10 @@ sample_open() {
     grep -q '"doubtful_steps":0' status.txt || fail "the job ends in doubt: $(cat status.txt)"
     # shellcheck disable=SC2086
     expect 0 "$(cat market.expected)" fetch "$job" --out fetched --key keys/me.key $at
+    case $sample in
+    *store11-twins*) grep -q 'kept no record of who checked' fetched/README.md || fail "the model card hides a gap in the record" ;;
+    *store13*) grep -q '"disputes":1,.*"unrecorded_steps":0' status.txt || fail "a dispute or a record is lost: $(cat status.txt)" ;;
+    esac
     [ ! -f credits.txt ] || credits_add
     # shellcheck disable=SC2086
     [ ! -f missed.txt ] || expect 0 "$(cat missed.txt)" status sites --key keys/me.key $at
