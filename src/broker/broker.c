@@ -203,6 +203,7 @@ enum gm_status gm_broker_load_finish(struct gm_broker *broker, struct gm_broker_
     }
     broker->house_mono_ms = broker->loaded_mono_ms = now.mono_ms;
     broker->checks_wanted = true;
+    broker->partitions.resumed = broker->ledger.book.next > 0;
     return gm_broker_buyers_refresh(broker, now.unix_ms);
 }
 

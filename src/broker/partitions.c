@@ -14,6 +14,7 @@
 #include "broker/state/table.h"
 
 enum { ANSWERED_MS = 3000 }; /* within which a key that lacked credits asks again */
+enum { NOTICES_MS = 3000 };  /* within which every partition renews its notice */
 
 /* ---- credits ---- */
 
@@ -130,6 +131,11 @@ enum gm_status gm_broker_mail_take(struct gm_broker *broker)
         return gm_broker_out_line(broker->out, GM_LOG_WARN,
                                   "partition %u runs a newer gradmill: upgrade this broker too",
                                   (unsigned)event->partition);
+    /* After a failover this broker may lack messages that it has sent. Credits that went out under
+   one of their numbers would never arrive, so they wait until the others have said what came. */
+    if (mail.kind == GM_MAIL_WANT && broker->partitions.resumed &&
+        event->now.mono_ms - broker->loaded_mono_ms < NOTICES_MS)
+        return GM_OK;
     from->seen++;
     from->dirty = true;
     GM_TRY(gm_broker_ledger_revise(broker));

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/state/segment/provenance.h"
 #include "broker/state/table.h"
 #include "gm_test.h"
 #include "recheck_story.h"
@@ -137,6 +138,51 @@ Test(best, any_job_keeps_its_best_state_while_there_is_room)
     disk_used_bytes = 90;
     gm_desk_tick(&story.desk, 1000);
     expect_end(STEPS, STEPS);
+}
+
+/* No budget pays for another task then. */
+static void price_soar(void)
+{
+    story.desk.broker->config.price = (uint64_t)1 << 62;
+    gm_broker_job_find(story.desk.broker, &job_of(&story)->id)->touched = true;
+    (void)info(&story);
+}
+
+Test(best, a_recheck_that_cannot_finish_its_step_ends_although_a_ban_sends_it_back)
+{
+    patience = 1;
+    job_open(10);
+    take_part(&story, SECOND_LIAR, 3, 1, true);
+    take_part(&story, LIAR, 18, 1, true);
+    (void)run(&story, false);
+    get_caught_elsewhere(&story, LIAR);
+    cr_assert_eq(choose(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
+    cr_assert(task_do(&story, HOUSE, false));
+    /* What a ban of the second liar does. */
+    cr_assert_eq(gm_broker_provenance_doubt(
+                     gm_broker_job_find(story.desk.broker, &job_of(&story)->id), 3, false),
+                 GM_OK);
+    cr_assert(info(&story).rechecking);
+    price_soar();
+    cr_assert(!info(&story).rechecking && info(&story).doubtful_steps > 0);
+    story_fini(&story);
+}
+
+Test(best, a_recheck_that_cannot_pay_for_the_deciding_evaluation_does_not_end_the_job)
+{
+    patience = 1;
+    job_open(10);
+    take_part(&story, LIAR, 18, 1, true);
+    (void)run(&story, false);
+    get_caught_elsewhere(&story, LIAR);
+    lowest = 30;
+    dip = -10;
+    cr_assert_eq(choose(&story, GM_RECHECK_PAY, 0)->type, GM_MESSAGE_OK);
+    while (info(&story).doubtful_steps > 0)
+        cr_assert(honest_task(&story));
+    price_soar();
+    cr_assert(info(&story).state == GM_JOB_RUNNING && status_says(&story, "waits for"));
+    story_fini(&story);
 }
 
 /* A lie in step 25 moves the lowest loss, and is found when the job has come to `caught`, or has

@@ -1,4 +1,4 @@
-/* Two established keys claim that a sound step gives NaN, and no trusted worker is there. */
+/* Two established keys try to end or stall a sound job, and no trusted worker is there. */
 #include "gm_test.h"
 
 #include "segment_story.h"
@@ -129,4 +129,15 @@ Test(claims, the_buyer_contests_the_end_and_the_same_keys_cannot_repeat_it)
     market_sleep(&market, 1);
     third_refutes();
     expect_right_end();
+}
+
+Test(claims, established_keys_that_take_turns_at_stalling_stand_back)
+{
+    open_with(0);
+    for (int i = 0; i < 4; i++) {
+        cr_assert(run_begin(&market, i % 2 == 0 ? FIRST : SECOND, &run));
+        run_attest(&market, &run, false); /* of no step */
+    }
+    cr_assert(!run_begin(&market, FIRST, &run) && !run_begin(&market, SECOND, &run));
+    cr_assert(run_begin(&market, THIRD, &run));
 }

@@ -195,6 +195,8 @@ static void submit_again(struct story *story)
     gm_desk_submit(&story->desk, &story->lab, job);
     cr_assert_eq(memcmp(job, story->job, GM_ID_BYTES), 0);
     cr_assert_eq(story->desk.broker->job_count, 1);
+    const struct gm_bytes warning = story->desk.out.replies[0].message.submitted.warning;
+    cr_assert(warning.size_bytes > 12 && memcmp(warning.data, "this resumes", 12) == 0);
 }
 
 Test(lost, the_same_submit_continues_the_job_and_the_operator_pays_for_what_is_redone)

@@ -233,6 +233,7 @@ static void standby_interlude(bool arrived, uint64_t requests, bool noticed)
     struct gm_store *ledger = desks[0].store;
     desks[0].store = lagging;
     gm_desk_restart(&desks[0]);
+    gm_desk_tick(&desks[0], 3000); /* it waits so long for notices, and none comes */
     for (uint64_t i = 1; i < requests; i++)
         cr_assert_eq(credit(&desks[1], GM_DESK_OTHER, 5, true, 2 + i), GM_BUSY);
     cr_assert_eq(letters_carry(&market, 2, 1), requests);
@@ -254,6 +255,31 @@ Test(desks, a_transfer_whose_number_a_standby_used_arrives_exactly_once)
 {
     for (unsigned i = 0; i < 8; i++)
         standby_interlude(i & 1, i & 2 ? 2 : 1, i & 4);
+}
+
+Test(desks, a_standby_sends_no_credits_under_the_number_of_a_lost_message)
+{
+    struct gm_desk desks[DESKS];
+    struct market market;
+    for (uint32_t i = 0; i < DESKS; i++) {
+        gm_desk_init(&desks[i]);
+        seat(&market, i + 1, &desks[i]);
+    }
+    notices_carry(&market);
+    cr_assert_eq(credit(&desks[0], GM_DESK_WORKER, 100, false, 1), GM_OK);
+    struct gm_store *replica = gm_desk_store_copy(&desks[0]);
+    cr_assert_eq(credit(&desks[0], GM_DESK_WORKER + 1, 5, true, 2), GM_BUSY);
+    cr_assert_eq(credit(&desks[1], GM_DESK_WORKER, 60, true, 3), GM_BUSY);
+    cr_assert_eq(letters_carry(&market, 1, 2), 1);
+    gm_store_close(desks[0].store);
+    desks[0].store = desks[0].config.books.ctx = replica;
+    gm_desk_restart(&desks[0]);
+    (void)letters_carry(&market, 2, 1);
+    all_carry(&market);
+    sums_check(&market, (const uint64_t[KEYS]){100, 0});
+    cr_assert_eq(free_of(&desks[1], GM_DESK_WORKER), 60);
+    for (uint32_t i = 0; i < DESKS; i++)
+        gm_desk_fini(&desks[i]);
 }
 
 static enum gm_status others_count(void *ctx, const struct gm_entry *entry, struct gm_error *err)

@@ -550,6 +550,21 @@ Test(segments, a_small_trusted_worker_cannot_replay_shards)
     cr_assert(market_explains(&market, "no trusted worker has the memory"));
 }
 
+Test(segments, a_shard_under_way_is_paid_before_the_job_changes_to_segments)
+{
+    struct story *story = &market.story;
+    auto_open(GM_PROFILE_EXACT);
+    story_begin(story, FIRST, 1);
+    cr_assert_eq(work_ask(HOUSE, 16, 0)->type, GM_MESSAGE_LEASE_NONE);
+    cr_assert_eq(work_ask(SECOND, 1 << 30, 1 << 30)->type, GM_MESSAGE_LEASE_NONE);
+    market_wait(&market, 2, NULL);
+    story_attest(story, FIRST);
+    gm_desk_upload(&story->desk, FIRST, &story->work);
+    market_wait(&market, 2, NULL);
+    cr_assert_gt(market_earned(&market, FIRST), 0);
+    cr_assert_eq(work_ask(SECOND, 1 << 30, 1 << 30)->lease.segment, 1);
+}
+
 Test(segments, a_trusted_worker_must_also_fit_the_update)
 {
     auto_open(GM_PROFILE_EXACT);

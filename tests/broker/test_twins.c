@@ -256,6 +256,33 @@ Test(twins, a_twin_serves_the_segments_that_follow_one_which_ended_early)
     cr_assert_eq(market_earned(&market, SECOND), pay(STEPS));
 }
 
+/* The twin was drawn only because the first worker was the job's second key. */
+Test(twins, a_lost_first_worker_costs_the_buyer_at_most_its_twin)
+{
+    first_begin();
+    const uint64_t before_nano = info().cost_nano;
+    market_wait(&market, 40, (const struct run *const[]){&first, NULL});
+    twin_begin(SECOND, &twin);
+    run_deliver(&market, &twin);
+    market_restore(&market);
+    market_establish(&market, THIRD, 0);
+    expect_right_end(THIRD, FIRST);
+    cr_assert_eq(market_earned(&market, SECOND), pay(LONG));
+    cr_assert_eq(info().cost_nano - before_nano, 2 * pay(STEPS) + pay(LONG));
+}
+
+Test(twins, a_job_that_ends_early_pays_one_twin_on_its_word)
+{
+    both_begin();
+    const uint64_t before_nano = info().cost_nano;
+    market.forged[SECOND] = 0;
+    run_deliver(&market, &twin);
+    market_wait(&market, 2000, NULL);
+    cr_assert_not(run_begin(&market, SECOND, &other));
+    market_cancel(&market);
+    cr_assert_eq(info().cost_nano - before_nano, pay(LONG));
+}
+
 Test(twins, a_fast_twin_that_waits_for_work_does_not_hold_up_its_first_worker)
 {
     struct gm_message hello = {.type = GM_MESSAGE_HELLO,

@@ -27,7 +27,7 @@ if(TARGET market_faults) # the server's loading code reads the simulated clock
   target_link_options(market_faults PRIVATE -Wl,--wrap=gm_broker_time_now)
 endif()
 if(NOT GM_SANITIZE)
-  gm_command_test(NAME market_faults_all COMMAND market_faults LABELS all ENVIRONMENT GM_MARKETS=1000)
+  gm_script_test(NAME market_faults_all SCRIPT new_seeds.sh ARGS $<TARGET_FILE:market_faults> 1000 LABELS all)
   # Its dispute is about a segment that was paid before a restore.
   gm_command_test(NAME market_faults_rerun COMMAND market_faults ENVIRONMENT GM_MARKETS=1 GM_MARKETS_FROM=475)
   gm_command_test(NAME market_diloco_all COMMAND market_diloco LABELS all ENVIRONMENT GM_MARKETS=60)

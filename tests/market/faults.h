@@ -64,6 +64,8 @@ enum {
     X(FEEDS_DROPPED, "times that a job lost or dropped feeds")                                     \
     X(TOKENS_CAUGHT, "clean fed jobs that had got false tokens")                                   \
     X(UNPAID_LOST, "exception: unjudged results lost with the state")                              \
+    X(UNPAID_FOLLOWER, "exception: segments that fell with their worker's previous one")           \
+    X(PAID_WORD, "exception: twins paid on their word")                                            \
     X(PAID_PAIR, "exception: twins of one owner that were paid for a forgery")                     \
     X(UNPAID_FORK, "exception: pay lost in a fork")                                                \
     X(TRANSFER_FORK, "exception: transfers and debits that a fork lost")                           \
@@ -284,7 +286,7 @@ void gm_faults_weights_check(struct gm_faults *faults);
 int64_t gm_faults_ledger_check(struct gm_faults *faults);
 void gm_faults_pay_check(struct gm_faults *faults);
 void gm_faults_cost_check(struct gm_faults *faults);
-/* The four of docs/internals/segments.md, as far as the checks above have not covered them. */
+/* The first four of SECURITY.md, as far as the checks above have not covered them. */
 void gm_faults_invariants_check(struct gm_faults *faults);
 /* The fifth (faults_reports.c). It asks the broker nothing, so `info` stays valid. */
 void gm_faults_report_check(struct gm_faults *faults, struct gm_faults_job *job,

@@ -1,4 +1,4 @@
-/* The four invariants of docs/internals/segments.md. That honest work is paid is the matter of
+/* The first four invariants of SECURITY.md. That honest work is paid is the matter of
    faults_oracle.c, that honest escrow stays that of check.c, and test_adversary.c measures delays
    and gains. */
 #include <string.h>
@@ -75,10 +75,62 @@ static bool has_accomplice(const struct gm_faults *faults, const struct gm_fault
     return false;
 }
 
+/* No first worker has delivered the twin's last step, so the job has ended early. */
+static bool is_paid_on_its_word(const struct gm_faults *faults, const struct gm_faults_lease *twin)
+{
+    const uint32_t last = twin->step + twin->step_count - 1;
+    if (twin->purpose != GM_SEGMENT_REPLAY || !twin->untraced || twin->pay_count == 0 ||
+        gm_faults_noted(faults, twin, GM_FAULTS_ATTESTED, true) == 0)
+        return false;
+    for (const struct gm_faults_lease *first = faults->leases;
+         first < faults->leases + faults->lease_count; first++) {
+        const bool has = first->purpose == 0 ? first->step == last && first->granted > twin->granted
+                                             : first->purpose == GM_SEGMENT_TRAIN &&
+                                                   last - first->step < first->step_count;
+        if (first->job == twin->job && has &&
+            gm_faults_noted(faults, first, GM_FAULTS_DELIVERED, false) +
+                    gm_faults_noted(faults, first, GM_FAULTS_ACCEPTED, false) + first->pay_count >
+                0)
+            return false;
+    }
+    return true;
+}
+
+/* The bound is one twin for each job. */
+static void words_check(struct gm_faults *faults, size_t job, uint64_t stored_steps)
+{
+    uint64_t count = 0;
+    for (const struct gm_faults_lease *twin = faults->leases;
+         twin < faults->leases + faults->lease_count; twin++)
+        count += twin->job == job && twin->step + twin->step_count > stored_steps &&
+                 is_paid_on_its_word(faults, twin);
+    faults->counts[GM_FAULTS_PAID_WORD] += count;
+    GM_FAULTS_CHECK(faults, count <= 1, "pay: job %zu has paid several twins on their word", job);
+}
+
+/* A twin can skip a backward pass only for a root that it learns, and leases alone tell roots. The
+   bound is one for each run that has ended within its steps. */
+static void told_roots_check(struct gm_faults *faults, const struct gm_faults_lease *twin)
+{
+    const uint64_t attested = gm_faults_noted(faults, twin, GM_FAULTS_ATTESTED, false);
+    for (const struct gm_faults_lease *told = twin;
+         told < faults->leases + faults->lease_count && told->granted < attested; told++) {
+        bool bounded = told->job != twin->job || told->step - twin->step - 1 >= twin->step_count;
+        for (const struct gm_faults_lease *run = faults->leases; !bounded && run < told; run++)
+            bounded = run->job == twin->job &&
+                      run->step + (run->purpose == 0 ? 1 : run->step_count) == told->step;
+        GM_FAULTS_CHECK(faults, bounded, "pay: lease %zu tells a twin a root from inside a segment",
+                        (size_t)(told - faults->leases));
+    }
+}
+
 /* Nobody audits a twin, so nothing but the comparison keeps it from inventing its roots. */
 static void twin_check(struct gm_faults *faults, const struct gm_faults_lease *twin)
 {
     faults->counts[GM_FAULTS_PAID_TWIN] += !twin->holder->liar;
+    told_roots_check(faults, twin);
+    if (faults->jobs[twin->job].cancelled != 0 && is_paid_on_its_word(faults, twin))
+        return;
     faults->counts[GM_FAULTS_PAID_PAIR] += twin->lied;
     GM_FAULTS_CHECK(faults, !twin->lied || has_accomplice(faults, twin),
                     "pay: lease %zu is a twin that lied alone, and is paid",
@@ -96,6 +148,7 @@ void gm_faults_invariants_check(struct gm_faults *faults)
                         "progress: job %zu has ended in state %d", i, (int)info->state);
         GM_FAULTS_CHECK(faults, info->disputes == 0, "progress: job %zu is still in dispute", i);
         steps_check(faults, i, info->step);
+        words_check(faults, i, info->stored_steps);
         gm_faults_report_check(faults, &faults->jobs[i], info);
     }
     for (size_t i = 0; i < faults->lease_count; i++) {

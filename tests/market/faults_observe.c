@@ -256,6 +256,15 @@ static void result_observe(struct gm_faults *faults, const struct gm_message *re
         note_add(faults, GM_FAULTS_REFUSED, lease);
 }
 
+/* A submission that only brings a paused job its files: docs/reference/broker.md, Missing blobs. */
+static bool says_unbooked(struct gm_bytes warning)
+{
+    char text[GM_WIRE_TEXT_MAX + 1] = "";
+    if (warning.size_bytes > 0)
+        memcpy(text, warning.data, warning.size_bytes);
+    return strstr(text, "nothing is booked") != NULL;
+}
+
 static void command_observe(struct gm_faults *faults, struct gm_faults_command *command,
                             const struct gm_message *reply)
 {
@@ -263,6 +272,8 @@ static void command_observe(struct gm_faults *faults, struct gm_faults_command *
     gm_log(&faults->log, GM_LOG_DEBUG, "command %zu, %s: %s", (size_t)(command - faults->commands),
            gm_message_name(request->type), gm_message_name(reply->type));
     if (reply->type == GM_MESSAGE_ERROR)
+        return;
+    if (reply->type == GM_MESSAGE_SUBMITTED && says_unbooked(reply->submitted.warning))
         return;
     if (command->booked == 0 || gm_faults_forked(faults, command->booked))
         command->booked = faults->sim->figures.decisions;

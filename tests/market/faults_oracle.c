@@ -207,6 +207,21 @@ static bool was_restored(const struct gm_faults *faults, uint64_t since, uint64_
     return false;
 }
 
+/* Its worker began it from a state of its own, and never delivered that. */
+static bool follows_undelivered(const struct gm_faults *faults, const struct gm_faults_lease *lease)
+{
+    for (const struct gm_faults_lease *before = lease;
+         lease->purpose == GM_SEGMENT_TRAIN && before > faults->leases;) {
+        if ((--before)->holder != lease->holder)
+            continue;
+        return before->job == lease->job && before->purpose == GM_SEGMENT_TRAIN &&
+               before->step + before->step_count == lease->step && before->pay_count == 0 &&
+               (gm_faults_noted(faults, before, GM_FAULTS_DELIVERED, true) == 0 ||
+                follows_undelivered(faults, before));
+    }
+    return false;
+}
+
 /* An honest worker's lease has no pay. These are the only reasons for which it may have none. */
 static void unpaid_check(struct gm_faults *faults, const struct gm_faults_lease *lease)
 {
@@ -219,6 +234,10 @@ static void unpaid_check(struct gm_faults *faults, const struct gm_faults_lease 
         return;
     }
     GM_FAULTS_CHECK(faults, accepted == 0, "pay: lease %zu was accepted and is not paid", index);
+    if (follows_undelivered(faults, lease)) { /* SECURITY.md, the second invariant */
+        faults->counts[GM_FAULTS_UNPAID_FOLLOWER]++;
+        return;
+    }
     /* A result cannot be audited once its blobs are lost. */
     GM_FAULTS_CHECK(faults,
                     gm_faults_noted(faults, lease, GM_FAULTS_DELIVERED, true) == 0 ||
@@ -397,6 +416,27 @@ static uint64_t disputes_nano(const struct gm_faults *faults, size_t job, uint64
     return gm_u64_min(count, 3) * 2 * most;
 }
 
+/* A twin whose first worker was lost is paid, although another key may have to confirm the next
+   one: SECURITY.md, the second invariant. */
+static uint64_t orphan_twins_nano(const struct gm_faults *faults, size_t job)
+{
+    const struct gm_faults_lease *end = faults->leases + faults->lease_count;
+    uint64_t sum = 0;
+    for (const struct gm_faults_lease *first = faults->leases; first < end; first++) {
+        if (first->job != job || first->purpose != GM_SEGMENT_TRAIN ||
+            (first->step_count == first->plan_count &&
+             gm_faults_noted(faults, first, GM_FAULTS_DELIVERED, true) != 0))
+            continue;
+        const struct gm_faults_lease *twin = first + 1;
+        while (twin < end && (twin->job != job || twin->step != first->step))
+            twin++;
+        if (twin < end && twin->purpose == GM_SEGMENT_REPLAY && twin->untraced &&
+            twin->pay_count > 0)
+            sum += lease_nano(twin, twin->price) + 1;
+    }
+    return sum;
+}
+
 /* What the buyer chose to give to the job. */
 static uint64_t given_nano(const struct gm_faults *faults, const struct gm_faults_job *job)
 {
@@ -438,8 +478,10 @@ void gm_faults_cost_check(struct gm_faults *faults)
         const uint64_t redo = lost ? 0 : given_nano(faults, job) * job->redo_ppm / GM_PPM;
         gm_log(&faults->log, GM_LOG_INFO, "job %zu cost %lld of %llu + %llu", i, (long long)cost,
                (unsigned long long)once, (unsigned long long)redo);
-        const uint64_t replicas =
-            lost ? 0 : liar_replicas_nano(faults, i) + disputes_nano(faults, i, once);
+        const uint64_t replicas = lost ? 0
+                                       : liar_replicas_nano(faults, i) +
+                                             disputes_nano(faults, i, once) +
+                                             orphan_twins_nano(faults, i);
         faults->counts[GM_FAULTS_REPLICA_OF_LIAR] += cost > (int64_t)(once + redo);
         GM_FAULTS_CHECK(faults, cost <= (int64_t)(once + redo + replicas),
                         "cost: job %zu%s cost %lld, but its work is worth %llu and --redo %llu", i,

@@ -1,6 +1,7 @@
 #include "broker/jobs/segment_end.h"
 
 #include <assert.h>
+#include <string.h>
 
 #include "base/text.h"
 #include "broker/billing/budget.h"
@@ -189,7 +190,9 @@ enum gm_status gm_broker_segment_void(struct gm_broker *broker, struct gm_broker
 void gm_broker_stall_note(struct gm_broker_job *job, const struct gm_key_public *key)
 {
     job->segments.stalls++;
-    job->segments.loser = *key;
+    struct gm_key_public *losers = job->segments.losers;
+    memmove(losers + 1, losers, sizeof job->segments.losers - sizeof *losers);
+    losers[0] = *key;
 }
 
 enum gm_status gm_broker_segment_lose(struct gm_broker *broker, struct gm_broker_segment *segment,

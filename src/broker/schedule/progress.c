@@ -53,6 +53,21 @@ static enum gm_status job_finish(struct gm_broker *broker, struct gm_broker_job 
     return gm_broker_job_end(broker, job, GM_JOB_DONE, text);
 }
 
+/* The recheck of a finished job does not wait for credits: its buyer can ask for it again. */
+static bool recheck_gives_up(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    return job->recheck.outcome != 0 && gm_broker_job_idle(job) &&
+           gm_broker_budget_stops(broker, job, (char[GM_WIRE_TEXT_MAX]){0});
+}
+
+/* It had stopped early, and only the evaluation of its new weights can say whether it still does.
+ */
+static bool end_is_undecided(const struct gm_broker_job *job)
+{
+    return job->recheck.outcome == GM_JOB_DONE && !gm_broker_job_repeats(job) &&
+           job->step < job->recipe.step_count && !gm_broker_loss_curve_evaluated(job, job->step);
+}
+
 enum gm_status gm_broker_job_settle(struct gm_broker *broker, struct gm_broker_job *job)
 {
     if (job->state == GM_JOB_RUNNING && !job->broken)
@@ -68,6 +83,12 @@ enum gm_status gm_broker_job_settle(struct gm_broker *broker, struct gm_broker_j
     if (job->broken)
         return GM_OK;
     GM_TRY(gm_broker_recheck_settle(broker, job));
+    if (recheck_gives_up(broker, job)) {
+        if (!end_is_undecided(job))
+            return job_finish(broker, job);
+        job->recheck.outcome = 0; /* it waits for credits as a running job */
+        job->dirty = true;
+    }
     if (gm_broker_job_wanted_step(job) != job->step)
         return gm_broker_checkpoints_trim(broker, job);
     /* What is not confirmed yet, or has not come wholly, may still send the job back, so neither
@@ -80,10 +101,7 @@ enum gm_status gm_broker_job_settle(struct gm_broker *broker, struct gm_broker_j
                  gm_task_kind_name(diverged->id.kind), diverged->id.index);
         return gm_broker_job_end(broker, job, GM_JOB_DIVERGED, text);
     }
-    /* The recheck of a finished job does not wait for credits: its buyer can ask for it again. */
-    const bool given_up = job->recheck.outcome != 0 && gm_broker_job_idle(job) &&
-                          gm_broker_budget_stops(broker, job, (char[GM_WIRE_TEXT_MAX]){0});
-    if (given_up || (gm_broker_job_at_end(job) && !gm_broker_job_repeats(job) && !tasks_left(job)))
+    if (gm_broker_job_at_end(job) && !gm_broker_job_repeats(job) && !tasks_left(job))
         return job_finish(broker, job);
     return gm_broker_checkpoints_trim(broker, job);
 }

@@ -404,7 +404,13 @@ enum gm_status gm_broker_submit(struct gm_broker *broker, const struct gm_msg_su
         job = gm_broker_missing_find(broker, &move.recipe);
     if (job != NULL) {
         GM_TRY(gm_broker_missing_resubmit(broker, job));
-        return submitted_reply(broker, job);
+        if (gm_broker_id_equal(&job->id, &id))
+            return submitted_reply(broker, job);
+        memcpy(done.submitted.job, job->id.bytes, GM_ID_BYTES);
+        done.submitted.warning =
+            gm_message_text("this resumes your job that lacked its files: nothing is booked, and "
+                            "the job keeps its budget, --workers and --second");
+        return gm_broker_out_reply(broker->out, handle, &done);
     }
     if (gm_broker_recheck_knows(broker, &move))
         return gm_broker_recheck_refuse(broker);

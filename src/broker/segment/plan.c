@@ -218,6 +218,15 @@ static double holder_total_ms(const struct gm_broker *broker, const struct gm_br
            (job->recipe.step_count - next) * step_ms(broker, job, key, slot);
 }
 
+/* Established keys could take turns at letting a job wait, so that none is ever the last to fail.
+ */
+static bool keeps_stalling(const struct gm_broker_job *job, const struct gm_key_public *key)
+{
+    const struct gm_broker_segmenting *all = &job->segments;
+    return all->stalls >= 2 * GM_BROKER_STALLS_MAX &&
+           gm_key_public_among(key, all->losers, gm_u64_min(all->stalls, GM_BROKER_KEYS_NOTED));
+}
+
 /* A slot that waits for work, and is not the twin, is twice as fast, and its download of the base
    would not outlast the job. One that has not run this model is compared by the benchmarks of both,
    as few jobs reach those. */
@@ -236,7 +245,8 @@ static bool is_outrun(const struct gm_broker *broker, const struct gm_broker_job
         if (gm_broker_pace(broker, job, &other->key, other->slot) >
                 2 * (measured || rate > nominal ? rate : nominal) &&
             rate > 0 && (!by_established || gm_broker_is_established(broker, job, &other->key)) &&
-            may_take(broker, job, other) && !gm_broker_has_twin_at(job, other, next) &&
+            may_take(broker, job, other) && !keeps_stalling(job, &other->key) &&
+            !gm_broker_has_twin_at(job, other, next) &&
             download_loss_ms(broker, job, other) <= holder_total_ms(broker, job, key, slot, next))
             return true;
     }
@@ -284,8 +294,11 @@ static bool stands_back(const struct gm_broker *broker, const struct gm_broker_j
         stalls >= GM_BROKER_STALLS_MAX ? supply->proven_rate >= 0 : supply->established_count > 0;
     if (stalls > 0 && !established && proven_there && waited_ms < gm_broker_second_wait_ms(broker))
         return true;
-    if (stalls > 0 && gm_key_public_equal(&request->key, &job->segments.loser) &&
+    if (stalls > 0 && gm_key_public_equal(&request->key, &job->segments.losers[0]) &&
         supply->capacity.segment_devices > 1 && waited_ms < 3 * broker->config.heartbeat_ms)
+        return true;
+    if (keeps_stalling(job, &request->key) && supply->capacity.segment_devices > 1 &&
+        waited_ms < 6 * broker->config.heartbeat_ms)
         return true;
     return is_outrun(broker, job, &request->key, request->slot, stalls > 0);
 }

@@ -252,10 +252,14 @@ static enum gm_status job_tick(struct gm_broker *broker, struct gm_broker_job *j
 {
     struct gm_broker_segmenting *all = &job->segments;
     GM_TRY(choice_log(broker, job));
-    /* Shards that only a trusted worker could confirm would wait for ever. */
+    /* Shards that only a trusted worker could confirm would wait for ever. Those under way get
+   some time to earn their pay first. */
+    const bool patient =
+        broker->event->now.mono_ms - job->step_mono_ms < broker->config.lease_ms_min;
     if (all->chosen && !all->supply.replayable && gm_broker_may_use_shards(job) &&
         all->supply.capacity.segment_devices > 0 && !job->recheck.closing &&
-        gm_broker_kept_find(job, job->step) != NULL && gm_broker_shards_begun(job)) {
+        gm_broker_kept_find(job, job->step) != NULL && gm_broker_shards_begun(job) &&
+        !(patient && gm_broker_job_pay_awaited(broker, job))) {
         GM_TRY(gm_broker_tasks_close(broker, job, job->step));
         GM_TRY(gm_broker_job_fill(job));
     }

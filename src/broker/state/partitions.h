@@ -26,6 +26,7 @@ struct gm_broker_gathering {
 
 /* What a broker knows of all partitions. */
 struct gm_broker_partitions {
+    bool resumed; /* this process began from a ledger that was already in use */
     struct gm_broker_partition at[GM_BROKER_PARTITIONS_MAX]; /* by number, from 1 */
     struct gm_broker_gathering gatherings[GM_BROKER_GATHERINGS];
     struct gm_broker_wants {

@@ -193,13 +193,13 @@ struct gm_broker_segmenting {
     size_t count, capacity;
 
     /* Of this process only. */
-    struct gm_recipe inner;     /* of a DiLoCo job: a view (gm_broker_segment_recipe) */
-    uint64_t evidence_bytes;    /* of an audit, on average; 0: unknown */
-    uint64_t progress_mono_ms;  /* when a segment last committed a step or was adopted */
-    uint64_t recalled_mono_ms;  /* when another job last took a trusted worker off a replica */
-    bool logged;                /* `chosen`, as the log last said */
-    uint32_t stalls;            /* segments that came to nothing since the last long one */
-    struct gm_key_public loser; /* of the last of these */
+    struct gm_recipe inner;    /* of a DiLoCo job: a view (gm_broker_segment_recipe) */
+    uint64_t evidence_bytes;   /* of an audit, on average; 0: unknown */
+    uint64_t progress_mono_ms; /* when a segment last committed a step or was adopted */
+    uint64_t recalled_mono_ms; /* when another job last took a trusted worker off a replica */
+    bool logged;               /* `chosen`, as the log last said */
+    uint32_t stalls;           /* segments that came to nothing since the last long one */
+    struct gm_key_public losers[GM_BROKER_KEYS_NOTED];   /* the keys of these, the newest first */
     struct gm_key_public claimers[GM_BROKER_KEYS_NOTED]; /* new keys that repeated the claim */
     uint32_t claimer_count;
     struct gm_key_public suspect; /* whose steps are rechecked without a proof against it */
