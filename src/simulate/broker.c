@@ -196,6 +196,8 @@ enum gm_status gm_simulate_broker_check_end(const struct gm_simulate_event *mome
         .text = "simulated",
         .query = (uint32_t)moment->number,
         .difference = moment->difference};
+    checked.idle = at->sim->forges_zeros && lease != NULL && lease->segment != NULL &&
+                   gm_fake_taint(lease->segment->plan.state) != 0;
     struct gm_broker_event event = {.kind = GM_BROKER_CHECKED, .checked = &checked};
     if (moment->life != at->life && gm_simulate_random_chance(at->sim, HALF_PPM))
         return GM_OK;

@@ -250,6 +250,7 @@ struct gm_market_sim {
     uint64_t tick_ms;      /* of a worker that waits for no message */
     uint32_t catch_ppm;    /* that an audit finds a lie */
     bool losses_vary;      /* by gm_fake_word, and so do feeds; else each is 1 */
+    bool forges_zeros; /* audits find mostly zeros in a segment that began from a forged state */
     struct gm_event_queue agenda;
 
     struct gm_key key, requester;

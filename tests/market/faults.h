@@ -65,6 +65,7 @@ enum {
     X(TOKENS_CAUGHT, "clean fed jobs that had got false tokens")                                   \
     X(UNPAID_LOST, "exception: unjudged results lost with the state")                              \
     X(UNPAID_FOLLOWER, "exception: segments that fell with their worker's previous one")           \
+    X(UNPAID_ZEROS, "exception: unpaid zeros from a forged state")                                 \
     X(PAID_WORD, "exception: twins paid on their word")                                            \
     X(PAID_PAIR, "exception: twins of one owner that were paid for a forgery")                     \
     X(UNPAID_FORK, "exception: pay lost in a fork")                                                \
@@ -145,7 +146,8 @@ struct gm_faults_lease {
     uint64_t granted, due_ms, heard_ms;
     bool late; /* the worker missed its heartbeats or its deadline, or gave the lease back */
     bool lied, untraced;
-    bool claims_nan; /* its worker said that a step diverges */
+    bool claims_nan;      /* its worker said that a step diverges */
+    uint32_t zeros_count; /* of its audits that found mostly zeros */
     uint32_t pay_count;
     uint64_t pay_nano;
 };

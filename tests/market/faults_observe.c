@@ -341,6 +341,8 @@ void gm_faults_observe(struct gm_faults *faults, const struct gm_broker_event *e
 {
     const struct gm_broker_out *out = &faults->sim->at->decided;
     entries_log(faults, out);
+    if (event->kind == GM_BROKER_CHECKED && event->checked->idle)
+        gm_faults_lease_find(faults, event->checked->lease, UINT64_MAX)->zeros_count++;
     for (size_t i = 0; i < out->line_count; i++)
         gm_log(&faults->log, out->lines[i].level, "%s", out->lines[i].text);
     for (size_t i = 0; i < out->reply_count; i++) {

@@ -234,6 +234,10 @@ static void unpaid_check(struct gm_faults *faults, const struct gm_faults_lease 
         return;
     }
     GM_FAULTS_CHECK(faults, accepted == 0, "pay: lease %zu was accepted and is not paid", index);
+    if (lease->purpose == GM_SEGMENT_TRAIN && lease->taint != 0 && lease->zeros_count >= 2) {
+        faults->counts[GM_FAULTS_UNPAID_ZEROS]++; /* SECURITY.md, the first invariant */
+        return;
+    }
     if (follows_undelivered(faults, lease)) { /* SECURITY.md, the second invariant */
         faults->counts[GM_FAULTS_UNPAID_FOLLOWER]++;
         return;

@@ -417,6 +417,7 @@ static void market_try(uint64_t seed, uint64_t *counts)
                    (unsigned long long)seed, story->parts->faults.disk.folder,
                    (unsigned long long)seed);
     struct gm_sim *sim = gm_sim_new(&options);
+    sim->market.forges_zeros = seed % (2 * FED) == FED + SEGMENTS;
     for (size_t i = 0; i < story->part_count; i++)
         gm_faults_clients_open(partition_enter(story, i), &story->parts->faults);
     if (!gm_sim_run_until(sim, LIMIT_MS, is_over))
