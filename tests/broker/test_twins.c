@@ -271,6 +271,20 @@ Test(twins, a_lost_first_worker_costs_the_buyer_at_most_its_twin)
     cr_assert_eq(info().cost_nano - before_nano, 2 * pay(STEPS) + pay(LONG));
 }
 
+Test(twins, a_twin_that_lies_in_its_first_step_costs_the_buyer_one_segment_and_a_rerun)
+{
+    both_begin();
+    const uint64_t before_nano = info().cost_nano;
+    market.forged[SECOND] = 0;
+    run_deliver(&market, &first);
+    twin_stop(1);
+    side_begin(&market, FIRST, &first);
+    side_begin(&market, SECOND, &twin);
+    sides_decide(&market, &twin, &first, GM_QUERY_TRACE);
+    expect_right_end(FIRST, THIRD);
+    cr_assert_leq(info().cost_nano - before_nano, 2 * pay(STEPS) + pay(LONG) + pay(1));
+}
+
 Test(twins, a_job_that_ends_early_pays_one_twin_on_its_word)
 {
     both_begin();

@@ -146,6 +146,7 @@ struct gm_faults_lease {
     uint64_t granted, due_ms, heard_ms;
     bool late; /* the worker missed its heartbeats or its deadline, or gave the lease back */
     bool lied, untraced;
+    bool false_tokens;    /* as a liar's second run, it has chosen others than it was given */
     bool claims_nan;      /* its worker said that a step diverges */
     uint32_t zeros_count; /* of its audits that found mostly zeros */
     uint32_t pay_count;

@@ -185,6 +185,8 @@ static void commit_observe(struct gm_faults *faults, struct gm_faults_lease *lea
         if (step < lease->step + taken->count && lease->purpose != GM_SEGMENT_DISPUTE)
             step_observe(faults, lease, step, commit.state);
         lease->lied |= step < lease->step + taken->count && gm_fake_taint(&commit.trace) != 0;
+        lease->false_tokens |= job->recipe.fed && lease->holder->liar &&
+                               !gm_hash_equal(&commit.fed.results, &commit.fed.answers);
         lease->taint = gm_u64_max(lease->taint, gm_fake_taint(&commit.fed.feed.rows));
     }
     lease->step_count = (uint32_t)taken->count;

@@ -412,10 +412,17 @@ static uint64_t disputes_nano(const struct gm_faults *faults, size_t job, uint64
     for (size_t i = 0; i < faults->lease_count; i++) {
         const struct gm_faults_lease *lease = &faults->leases[i];
         if (lease->job != job || lease->purpose == 0 || lease->purpose == GM_SEGMENT_DISPUTE ||
-            !(lease->lied || lease->claims_nan))
+            !(lease->lied || lease->claims_nan || lease->false_tokens))
             continue;
         count++;
         most = gm_u64_max(most, lease_nano(lease, lease->price) + 1);
+        /* A false second run stops at the difference, but the whole segment is computed again. */
+        for (size_t j = 0; lease->purpose == GM_SEGMENT_REPLAY && j < faults->lease_count; j++) {
+            const struct gm_faults_lease *segment = &faults->leases[j];
+            if (segment->job == job && segment->purpose == GM_SEGMENT_TRAIN &&
+                segment->step == lease->step)
+                most = gm_u64_max(most, lease_nano(segment, segment->price) + 1);
+        }
     }
     return gm_u64_min(count, 3) * 2 * most;
 }
