@@ -227,9 +227,10 @@ enum gm_status gm_broker_segments_settle(struct gm_broker *broker, struct gm_bro
 {
     /* An adopted segment goes only when no other run has anything more to learn from it. */
     for (size_t i = 0; i < 2 * job->segments.count;) {
-        struct gm_broker_segment *segment = job->segments.at[i % job->segments.count];
+        const size_t count = job->segments.count;
+        struct gm_broker_segment *segment = job->segments.at[i < count ? i : i - count];
         bool changed = false;
-        if (i < job->segments.count)
+        if (i < count)
             GM_TRY(segment_settle(broker, job, segment, &changed));
         else if (segment->adopted)
             GM_TRY(gm_broker_adopted_settle(broker, job, segment, &changed));
