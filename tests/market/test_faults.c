@@ -1,6 +1,7 @@
 /* No restore, failover, lie, cancellation or retry costs an honest party (faults.h).
 
    GM_MARKETS=1 GM_MARKETS_FROM=SEED runs one seed again, and GM_MARKETS_LOG=1 prints its story. */
+#include <assert.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -69,6 +70,7 @@ static struct gm_faults *partition_enter(struct story *story, size_t index)
 /* Each buyer has its jobs at one partition. */
 static struct gm_faults_buyer *buyer_of(struct story *story, size_t index)
 {
+    assert(story->part_count > 0);
     return &story->parts[index % story->part_count].faults.buyers[index];
 }
 
