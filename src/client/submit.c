@@ -239,7 +239,8 @@ const char *gm_market_broker_lacks(const struct gm_composed *composed, uint64_t 
     if (gm_recipe_saves(recipe) && (features & GM_FEATURE_BEST) == 0)
         lacks = recipe->patience != 0 ? "train.early_stopping" : "train.save_every";
     if (newer != NULL && (features & GM_FEATURE_BEST) == 0)
-        lacks = newer;
+        lacks = composed->job != NULL && composed->job->data.batched ? "version 2 of the job file"
+                                                                     : newer;
     if (has_operation(gradient, GM_OP_TANH) && (features & GM_FEATURE_EXPERTS) == 0)
         lacks = "soft-capped logits";
     if (has_operation(gradient, GM_OP_EXPERT_MATMUL) && (features & GM_FEATURE_EXPERTS) == 0)

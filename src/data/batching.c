@@ -81,13 +81,15 @@ static bool forces_larger_steps(const struct gm_batching_request *request, const
     return !is_tight(all->tokens, tasks * all->most.tokens);
 }
 
-uint32_t gm_batching_seq_whole(const struct gm_batching_request *request)
+uint32_t gm_batching_seq_whole(const struct gm_batching_request *request, uint32_t context)
 {
     const wide twice = (wide)totals_at(request, UINT32_MAX).tokens * 2 * request->batch;
     uint32_t seq = 0;
     for (uint32_t i = 0; i < request->count; i++) {
-        if ((wide)request->sizes[i].tokens * request->count <= twice)
-            seq = (uint32_t)gm_u64_max(seq, request->sizes[i].longer);
+        const struct gm_sample_size size = request->sizes[i];
+        const bool split_anyway = size.longer > context && size.targets == size.tokens;
+        if ((wide)size.tokens * request->count <= twice && !split_anyway)
+            seq = (uint32_t)gm_u64_max(seq, size.longer);
     }
     return seq;
 }
@@ -168,8 +170,10 @@ static void load_add(struct epoch *e, uint32_t sample, int64_t sign)
     e->targets[e->rows[sample] / e->plan.shape.rows] += sign * e->request->sizes[sample].targets;
 }
 
-static void loads_count(struct epoch *e)
+/* Each epoch has its own random numbers, so that it does not depend on how many follow. */
+static void trading_begin(struct epoch *e, uint32_t number)
 {
+    e->random = e->request->seed ^ (uint64_t)number << 32;
     assert(row_count(&e->plan) <= e->rows_max);
     memset(e->tokens, 0, 2 * e->rows_max * sizeof *e->tokens);
     for (uint32_t i = 0; i < e->request->count; i++)
@@ -187,8 +191,7 @@ static void samples_deal(struct epoch *e, uint32_t number)
         e->rows[gm_feistel_at(&order, i)] =
             task * plan->shape.rows + turn / plan->shards % plan->shape.rows;
     }
-    e->random = e->request->seed ^ (uint64_t)number << 32;
-    loads_count(e);
+    trading_begin(e, number);
 }
 
 static void sample_move(struct epoch *e, uint32_t sample, uint32_t row)
@@ -418,7 +421,7 @@ enum gm_status gm_batching_place(const struct gm_batching_request *request, uint
         blocks_up(gm_u64_max(divide_up(e.all.targets, task_count(batching)), e.all.most.targets));
     for (uint32_t number = 0; number < epochs; number++) {
         e.rows = rows + (size_t)number * request->count;
-        loads_count(&e);
+        trading_begin(&e, number);
         while (lists_pay(&e) && !epoch_settle(&e, PATIENCE_CHOOSING))
             shape->head = raised(shape->head);
         if (request->pairs)

@@ -47,8 +47,9 @@ double gm_batching_flops(const struct gm_batching *batching, const struct gm_bat
 
 /* What is left of a sample whose sequences are cut at `seq`. It may have no targets. */
 struct gm_sample_size gm_sample_size_cut(struct gm_sample_size size, uint32_t seq);
-/* The least limit that cuts no sample which fits a step of twice the usual size. */
-uint32_t gm_batching_seq_whole(const struct gm_batching_request *request);
+/* The least limit that cuts no sample which fits a step of twice the usual size. A plain text
+   beyond the model's context does not count, since it is split in any case. */
+uint32_t gm_batching_seq_whole(const struct gm_batching_request *request, uint32_t context);
 /* A limit, as high as can be found, at which no sample forces larger steps; 0 if there is none. */
 uint32_t gm_batching_seq_for_batch(const struct gm_batching_request *request);
 

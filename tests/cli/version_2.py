@@ -105,7 +105,7 @@ def test_it_learns_as_well_for_less():
     (new, _), (old, _) = train(), train("version=1")
     assert new["loss_validation"] <= 1.03 * old["loss_validation"] < old["loss_first"] / 4
     # A job file keeps its result, so this hash holds the packing to what it is.
-    assert new["params"] == "a59fb40dea00a59da1b1b29b32c3923311b1821eb4368f11cbf8a03a009745e0"
+    assert new["params"] == "e7a6dea8e5229fa6fba2ee62c74a3423ed58b40e824947c8c42eeafd1d5fcf48"
     job([{"prompt": "?", "completion": "x" * 50}] * 16, {"seq": 64})
     assert "version" not in plan("version=1")[1]
 
@@ -118,10 +118,20 @@ def test_whole_samples_come_before_the_batch():
     assert found["data"]["truncated"] == 1 and found["real_tokens"] >= 0.95 * found["tokens"]
     batch, seq = re.search(r'hold ([\d.]+) samples .* of 8; "seq": (\d+)', warned).groups()
     assert float(batch) == round(found["packed"]["batch"], 1) > 10
+    assert "cuts or drops 2 of 202 samples" in warned
     found, warned = plan(f"train.seq={seq}")
     assert found["steps"] == 3 * 26 and "larger steps" not in warned
     job([{"prompt": "x" * 1500, "completion": "y"}] * 8, model={"base": "long"})
     assert plan()[0]["data"]["training_samples"] == 8
+    job([{"text": "x" * 10000}], model={"base": "long"})  # it is split in any case
+    assert plan()[0]["data"]["training_samples"] == 10
+    job([{"prompt": "?", "completion": "x" * 700}] * 8, model={"base": "long"})
+    assert plan("data.packing=false")[0]["data"]["truncated"] == 0
+
+
+def test_a_longer_job_of_the_same_shape_begins_alike():
+    job(CHATS[:40], {"optimizer": {"lr": 0}})
+    assert_close(train("train.epochs=1")[1], train("train.epochs=2")[1][:10])
 
 
 def test_what_cannot_be_packed_says_so_and_runs():
@@ -134,8 +144,10 @@ def test_what_cannot_be_packed_says_so_and_runs():
 def test_the_remedy_for_too_little_memory_is_true():
     job(CHATS, {"batch": 32})
     tight = ("train", "job.json", "--dry-run", "--memory", f"{plan()[0]['least_bytes'] * 2 // 3}")
-    shards = re.search(r'with "shards": (\d+)', run(*tight, code=5)[1])[1]
-    run(*tight, "--set", f"train.shards={shards}")
+    refusal = run(*tight, code=5)[1]
+    for field in ("shards", "seq"):
+        value = re.search(rf'with "{field}": (\d+)', refusal)[1]
+        run(*tight, "--set", f"train.{field}={value}")
 
 
 def test_the_least_memory_gives_the_same_bits():
@@ -178,6 +190,8 @@ def test_init_chooses_by_the_records():
         result = init("base", "jobs/my [1].jsonl")
         assert (result["job"]["version"], result["job"]["objective"]) == (2, objective)
         assert list(result["choices"]) == ["objective", "adapter", "precision"]
+    tiny.job(prompts)
+    assert "for Python's train" in run("init", "base", "data.jsonl", "--out", "grpo.json")[0]
     pathlib.Path("jobs").rename("moved")
     assert "adapter_model" in run("train", "moved/new.json", "--out", "jobs")[0]
     tiny.write("pairs.csv", "q,good,bad\na,b,c\nd,e,f\n")
@@ -198,7 +212,8 @@ def test_init_overwrites_nothing_and_leaves_nothing_after_a_failure():
     tiny.job([{"prompt": "a", "reply": "b"}], "odd.jsonl")
     before = tiny.read("job.json")
     assert "exists" in run("init", "base", "data.jsonl", code=4)[1]
-    assert "odd.jsonl:1" in run("init", "base", "odd.jsonl", "--out", "no.json", code=3)[1]
+    refusal = run("init", "base", "odd.jsonl", "--out", "no.json", code=3)[1]
+    assert "odd.jsonl:1" in refusal and "--set 'data.columns=" in refusal
     run("init", "large", "data.jsonl", "--out", "no.json", "--memory", "64MiB", code=5)
     assert tiny.read("job.json") == before and not pathlib.Path("no.json").exists()
 

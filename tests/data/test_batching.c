@@ -108,7 +108,7 @@ Test(batching, a_long_sample_forces_full_steps_until_it_is_cut)
     trial_begin(2, 8);
     t.sizes[5] = (struct gm_sample_size){9000, 8000, 9000};
     t.sizes[7] = (struct gm_sample_size){3400, 3000, 3400};
-    cr_assert_eq(gm_batching_seq_whole(&t.request), 3400);
+    cr_assert_eq(gm_batching_seq_whole(&t.request, 8192), 3400);
     trial_run();
     cr_assert(t.batch > 35 && t.padding < 0.05);
     const uint32_t seq = gm_batching_seq_for_batch(&t.request);

@@ -15,6 +15,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/scratch.h"
+#include "base/text.h"
 #include "client/terms.h"
 #include "hw/rate.h"
 #include "rules/fit.h"
@@ -236,6 +237,15 @@ static enum gm_status job_write(struct init *init, struct gm_error *err)
     return gm_call_result(init->call, json_incref(init->result), err);
 }
 
+/* Messages about a job ask for changes to its file, which the user does not have yet. */
+static void settings_name(const struct gm_draft *draft, struct gm_error *err)
+{
+    if (strstr(err->text, "\"columns\"") != NULL)
+        gm_text_append(err->text, sizeof err->text, "; give that as --set 'data.columns={...}'");
+    else if (strstr(err->text, draft->path) != NULL)
+        gm_text_append(err->text, sizeof err->text, "; no file was written: use --set FIELD=VALUE");
+}
+
 static enum gm_status init_run(struct gm_call *call, void *ctx, struct gm_error *err)
 {
     struct init *init = ctx;
@@ -254,6 +264,8 @@ static enum gm_status init_run(struct gm_call *call, void *ctx, struct gm_error 
     if (status == GM_OK) {
         gm_blob_store_cancel_on(draft->store, call->cancelled);
         status = job_write(init, err);
+        if (status == GM_INVALID)
+            settings_name(draft, err);
         gm_draft_fini(draft);
         gm_blob_store_close(draft->store);
     }

@@ -39,8 +39,9 @@ static void result_print(const gradmill_record *result)
     {
         gm_plain_print(stdout, "%-12s %s\n", field, json_string_value(reason));
     }
-    gm_plain_print(stdout, "job file     %s, for gradmill %s\n",
-                   gradmill_record_text(result, "path"), dry_run != NULL ? "train" : "submit");
+    const bool needs_python = strcmp(gradmill_record_text(result, "job.objective"), "grpo") == 0;
+    gm_plain_print(stdout, "job file     %s, for %s%s\n", gradmill_record_text(result, "path"),
+                   needs_python ? "Python's " : "gradmill ", dry_run != NULL ? "train" : "submit");
 }
 
 static enum gm_status job_try(struct gm_cli_call *call, gradmill_broker *broker)

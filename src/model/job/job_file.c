@@ -290,7 +290,7 @@ enum gm_status gm_job_model_load(struct gm_job *job, struct gm_model **out, stru
     if (status == GM_OK && job->base != NULL && job->train.seq == 0 && (*out)->tokens &&
         job->objective != GM_OBJECTIVE_GRPO)
         job->train.seq =
-            job->data.batched ? gm_job_batched_seq(*out, 0) : gm_job_base_seq(job, *out);
+            job->version >= 2 ? gm_job_batched_seq(*out, 0) : gm_job_base_seq(job, *out);
     if (status == GM_OK) {
         (*out)->packed = job->data.packing || job->objective == GM_OBJECTIVE_GRPO;
         status = fit_check(job, *out, err);

@@ -338,6 +338,8 @@ static enum gm_status compose(const struct gm_job_source *source, enum gm_compos
             out->job->doc, "objective", GM_UNSUPPORTED, err,
             "a GRPO job gets its rewards while it runs, which only `train` and `submit` can do");
     changes_apply(out->job, changes);
+    const bool reshaped =
+        out->job->data.batched && changes->seq + changes->shards + changes->eval_batches != 0;
     if (aim == GM_COMPOSE_OUTLINE && out->job->model.base != NULL)
         GM_TRY(gm_job_base_find_config(out->job, err));
     GM_TRY(gm_job_model_load(out->job, &out->model, err));
@@ -353,6 +355,8 @@ static enum gm_status compose(const struct gm_job_source *source, enum gm_compos
     } else {
         GM_TRY(gm_compose_files_inherit(out, err));
         GM_TRY(gm_compose_data_import(out, err));
+        if (reshaped)
+            GM_TRY(gm_compose_batches_reshape(out, err));
         if (out->job->data.batched)
             gm_compose_batches_apply(out);
         else
@@ -373,7 +377,8 @@ static enum gm_status compose(const struct gm_job_source *source, enum gm_compos
     }
     GM_TRY(gm_compose_weights(out, aim, err));
     GM_TRY(programs_make(out, err));
-    return aim == GM_COMPOSE_OUTLINE && changes->seq != 0 ? GM_OK : recipe_put(out, err);
+    return aim == GM_COMPOSE_OUTLINE && (changes->seq != 0 || reshaped) ? GM_OK
+                                                                        : recipe_put(out, err);
 }
 
 enum gm_status gm_compose(const char *job_path, enum gm_compose_aim aim,
@@ -403,17 +408,16 @@ static enum gm_status compose_like(const char *job_path, enum gm_compose_aim aim
                                 .dataset = like->dataset,
                                 .text = like->text,
                                 .prompts = like->prompts,
-                                .batches = like->batches,
                                 .version_2_gain = like->version_2_gain};
-    if (like->job->data.batched && changes->seq + changes->shards + changes->eval_batches != 0)
-        *out = (struct gm_composed){.store = like->store};
     if (out->prompts != NULL)
         out->prompts->holds++;
     for (uint32_t i = 0; i < out->dataset.field_count; i++)
         (void)gm_blob_store_hold(out->store, &out->dataset.fields[i].root);
     struct gm_job_source source = like->job->source;
     source.path = job_path;
-    const enum gm_status status = compose(&source, aim, changes, out, err);
+    enum gm_status status = gm_compose_batches_copy(out, like, err);
+    if (status == GM_OK)
+        status = compose(&source, aim, changes, out, err);
     if (status != GM_OK)
         gm_composed_fini(out);
     return status;
@@ -453,6 +457,7 @@ void gm_composed_fini(struct gm_composed *composed)
     gm_base_manifest_fini(&composed->base);
     gm_dataset_fini(&composed->dataset);
     gm_dataset_fini(&composed->unpacked);
+    gm_mem_free(composed->batches.sizes);
     gm_job_prompts_release(composed->prompts);
     gm_recipe_programs_fini(&composed->programs);
     gm_recipe_fini(&composed->recipe);

@@ -15,8 +15,11 @@ enum { GM_SHOWN_SEQUENCES = 4 };
 /* How version 2 has packed a job. To the recipe, each task is one sample. */
 struct gm_job_batches {
     struct gm_batching training, evaluation;
+    struct gm_batching_costs costs;
+    struct gm_sample_size *sizes; /* of the training samples, and then of the validation samples */
     uint64_t seq;
     uint32_t seq_for_batch;                     /* see gm_batching_seq_for_batch */
+    uint32_t cut_for_batch;                     /* the samples that it would cut */
     uint32_t validation_count, evaluated_count; /* samples */
     bool validation_is_copy;
     struct {
@@ -73,7 +76,7 @@ struct gm_compose_changes {
     const char *quantize;
 };
 /* An outline of the job as it would be with these changes, for planning its memory. It shares the
-   data of `like`, the job as it is, unless that has to be packed anew. */
+   data of `like`, the job as it is. */
 enum gm_status gm_compose_variant(const char *job_path, const struct gm_composed *like,
                                   const struct gm_compose_changes *changes, struct gm_composed *out,
                                   struct gm_error *err) GM_MUST_USE;

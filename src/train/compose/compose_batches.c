@@ -1,5 +1,7 @@
 #include "train/compose/compose_batches.h"
 
+#include <string.h>
+
 #include "base/mem.h"
 #include "data/batch_tasks.h"
 #include "data/held_out.h"
@@ -78,9 +80,10 @@ static uint64_t seq_choose(const struct gm_composed *composed, const struct gm_b
         job, (const void *)sizes->data, sizes->size_bytes / sizeof(struct gm_sample_size));
     if (!job->train.seq_open)
         return job->train.seq;
+    const uint32_t context = (uint32_t)gm_job_batched_seq(composed->model, UINT32_MAX);
     /* For pairs, the limit counts the last target too. */
     return gm_job_batched_seq(composed->model,
-                              (uint64_t)gm_batching_seq_whole(&request) + request.pairs);
+                              (uint64_t)gm_batching_seq_whole(&request, context) + request.pairs);
 }
 
 /* ---- samples ---- */
@@ -88,8 +91,7 @@ static uint64_t seq_choose(const struct gm_composed *composed, const struct gm_b
 struct source {
     struct gm_samples samples;
     uint32_t count;
-    uint32_t *numbers;            /* of the samples; those that are held out come last */
-    struct gm_sample_size *sizes; /* room for as many */
+    uint32_t *numbers; /* of the samples; those that are held out come last */
 };
 
 static void source_fini(struct source *source)
@@ -97,7 +99,6 @@ static void source_fini(struct source *source)
     gm_dataset_fini(&source->samples.data);
     gm_buf_fini(&source->samples.ends);
     gm_mem_free(source->numbers);
-    gm_mem_free(source->sizes);
 }
 
 /* The default of "seq" follows from the records, so long ones are read a second time. */
@@ -131,8 +132,7 @@ static enum gm_status source_read(struct gm_composed *out, const char *pattern, 
         return gm_error_set(err, GM_LIMIT, "at most 2^31 - 1 samples can be packed");
     source->count = (uint32_t)gm_samples_count(samples) / sides_of(out->job);
     source->numbers = gm_mem_new(source->count, sizeof *source->numbers);
-    source->sizes = gm_mem_new(source->count, sizeof *source->sizes);
-    if (source->numbers == NULL || source->sizes == NULL)
+    if (source->numbers == NULL)
         return no_memory(err);
     for (uint32_t i = 0; i < source->count; i++)
         source->numbers[i] = i;
@@ -156,79 +156,99 @@ static enum gm_status source_hold_out(struct source *source, uint32_t held_count
 
 /* ---- steps ---- */
 
-static enum gm_status steps_write(const struct gm_sample_choice *choice,
+/* Completes the shape. Unless `choice` is NULL, it also writes the steps to `out`. */
+static enum gm_status steps_place(const struct gm_sample_choice *choice,
                                   const struct gm_batching_request *request, uint64_t steps,
                                   struct gm_batching *batching, struct gm_dataset *out,
                                   struct gm_error *err)
 {
     const uint32_t epochs = (uint32_t)((steps - 1) / batching->steps + 1);
-    uint32_t *rows = gm_mem_new((size_t)epochs * choice->count, sizeof *rows);
+    uint32_t *rows = gm_mem_new((size_t)epochs * request->count, sizeof *rows);
     if (rows == NULL)
         return no_memory(err);
     enum gm_status status = gm_batching_place(request, epochs, batching, rows, err);
-    if (status == GM_OK)
+    if (status == GM_OK && choice != NULL)
         status = gm_batch_tasks_write(choice, batching, rows, steps, out, err);
     gm_mem_free(rows);
     return status;
 }
 
+static enum gm_status training_place(struct gm_composed *out, const struct gm_sample_choice *choice,
+                                     uint32_t count, struct gm_error *err)
+{
+    struct gm_batching *plan = &out->batches.training;
+    struct gm_batching_request request = request_of(out->job, out->batches.sizes, count);
+    request.costs = out->batches.costs;
+    GM_TRY(gm_batching_choose(&request, plan, err));
+    const uint64_t room = gm_packed_x_words(&plan->shape) * plan->shards * plan->steps;
+    const uint64_t stored = gm_u64_max(STORED_EPOCHS, STORED_TOKENS / room) * plan->steps;
+    return steps_place(choice, &request,
+                       gm_u64_min(gm_job_batched_steps(out->job, plan->steps), stored), plan,
+                       &out->dataset, err);
+}
+
+/* An evaluation is one task, with the first of the validation samples. */
+static enum gm_status evaluation_place(struct gm_composed *out, struct gm_sample_choice *choice,
+                                       struct gm_dataset *validation, struct gm_error *err)
+{
+    const struct gm_job_train *train = &out->job->train;
+    struct gm_job_batches *batches = &out->batches;
+    const uint64_t batch = (train->batch - 1) / batches->training.shards + 1;
+    const uint32_t count =
+        (uint32_t)gm_u64_min(batches->validation_count, batch * train->eval_batches);
+    struct gm_batching_request request =
+        request_of(out->job, batches->sizes + out->text.packed, count);
+    request.batch = batches->evaluated_count = count;
+    request.shards = request.shards_max = 1;
+    request.costs = batches->costs;
+    if (count == 0)
+        return GM_OK;
+    if (choice != NULL)
+        choice->count = count;
+    GM_TRY(gm_batching_choose(&request, &batches->evaluation, err));
+    return steps_place(choice, &request, 1, &batches->evaluation, validation, err);
+}
+
 static enum gm_status training_pack(struct gm_composed *out, const struct source *source,
-                                    uint32_t count, const struct gm_batching_costs *costs,
-                                    struct gm_error *err)
+                                    uint32_t count, struct gm_error *err)
 {
     struct gm_job_batches *batches = &out->batches;
-    struct gm_batching *plan = &batches->training;
     const struct gm_sample_choice choice = {&source->samples, sides_of(out->job), source->numbers,
                                             count};
-    struct gm_batching_request request = request_of(out->job, source->sizes, count);
-    request.costs = *costs;
-    GM_TRY(gm_sample_choice_measure(&choice, source->sizes, err));
-    GM_TRY(gm_batching_choose(&request, plan, err));
+    const struct gm_batching_request request = request_of(out->job, batches->sizes, count);
+    GM_TRY(gm_sample_choice_measure(&choice, batches->sizes, err));
     batches->seq = out->job->train.seq;
     batches->seq_for_batch = gm_batching_seq_for_batch(&request);
     out->text.packed = count;
-    for (uint32_t i = 0; i < count; i++)
-        out->text.packed_tokens += source->sizes[i].tokens;
+    for (uint32_t i = 0; i < count; i++) {
+        out->text.packed_tokens += batches->sizes[i].tokens;
+        batches->cut_for_batch += batches->sizes[i].longer + request.pairs > batches->seq_for_batch;
+    }
     for (uint32_t i = 0; i < GM_SHOWN_SEQUENCES && i / choice.sides < count; i++) {
         const uint32_t sequence =
             choice.numbers[i / choice.sides] * choice.sides + i % choice.sides;
         batches->shown[i].length =
             gm_samples_place(&source->samples, sequence, &batches->shown[i].first);
     }
-    const uint64_t room = gm_packed_x_words(&plan->shape) * plan->shards * plan->steps;
-    const uint64_t stored = gm_u64_max(STORED_EPOCHS, STORED_TOKENS / room) * plan->steps;
-    return steps_write(&choice, &request,
-                       gm_u64_min(gm_job_batched_steps(out->job, plan->steps), stored), plan,
-                       &out->dataset, err);
+    return training_place(out, &choice, count, err);
 }
 
-/* An evaluation is one task, with some of the last `held_count` samples of the source. */
+/* The validation samples are the last ones of the source, in an order that the seed draws. */
 static enum gm_status evaluation_pack(struct gm_composed *out, const struct source *source,
-                                      uint32_t held_count, const struct gm_batching_costs *costs,
                                       struct gm_dataset *validation, struct gm_error *err)
 {
-    const struct gm_job_train *train = &out->job->train;
-    struct gm_job_batches *batches = &out->batches;
-    const uint64_t batch = (train->batch - 1) / batches->training.shards + 1;
-    const uint32_t count = (uint32_t)gm_u64_min(held_count, batch * train->eval_batches);
-    const struct gm_feistel order = gm_feistel_begin(train->seed, 0, held_count);
+    const uint32_t count = out->batches.validation_count;
+    const struct gm_feistel order = gm_feistel_begin(out->job->train.seed, 0, count);
     uint32_t *numbers = gm_mem_new(count, sizeof *numbers);
     if (numbers == NULL)
         return no_memory(err);
     for (uint32_t i = 0; i < count; i++)
-        numbers[i] = source->numbers[source->count - held_count + gm_feistel_at(&order, i)];
-    const struct gm_sample_choice choice = {&source->samples, sides_of(out->job), numbers, count};
-    struct gm_batching_request request = request_of(out->job, source->sizes, count);
-    request.batch = count;
-    request.shards = request.shards_max = 1;
-    request.costs = *costs;
-    batches->validation_count = held_count;
-    batches->evaluated_count = count;
-    enum gm_status status = gm_sample_choice_measure(&choice, source->sizes, err);
+        numbers[i] = source->numbers[source->count - count + gm_feistel_at(&order, i)];
+    struct gm_sample_choice choice = {&source->samples, sides_of(out->job), numbers, count};
+    enum gm_status status =
+        gm_sample_choice_measure(&choice, out->batches.sizes + out->text.packed, err);
     if (status == GM_OK)
-        status = gm_batching_choose(&request, &batches->evaluation, err);
-    if (status == GM_OK)
-        status = steps_write(&choice, &request, 1, &batches->evaluation, validation, err);
+        status = evaluation_place(out, &choice, validation, err);
     gm_mem_free(numbers);
     return status;
 }
@@ -239,7 +259,7 @@ static enum gm_status sources_pack(struct gm_composed *out, struct source *train
 {
     const struct gm_job *job = out->job;
     const struct gm_dataset_field *own = training->samples.data.fields;
-    struct gm_batching_costs costs;
+    struct gm_job_batches *batches = &out->batches;
     struct gm_split split;
     if (gm_split_make(training->count, job->data.validation, 1, &split, NULL) != GM_OK)
         return gm_json_fail(job->doc, "data.validation", GM_INVALID, err,
@@ -247,15 +267,19 @@ static enum gm_status sources_pack(struct gm_composed *out, struct source *train
     const uint32_t held_count = (uint32_t)split.validation_count;
     if (job->data.held_out == GM_HELD_OUT_SHUFFLED)
         GM_TRY(source_hold_out(training, held_count, job->train.seed, err));
-    GM_TRY(costs_measure(out, &costs, err));
-    GM_TRY(training_pack(out, training, (uint32_t)split.train_count, &costs, err));
-    out->batches.validation_is_copy =
+    batches->validation_count = files->count > 0 ? files->count : held_count;
+    batches->sizes =
+        gm_mem_new(split.train_count + batches->validation_count, sizeof *batches->sizes);
+    if (batches->sizes == NULL)
+        return no_memory(err);
+    GM_TRY(costs_measure(out, &batches->costs, err));
+    GM_TRY(training_pack(out, training, (uint32_t)split.train_count, err));
+    batches->validation_is_copy =
         gm_hash_equal(&own[0].root, &files->samples.data.fields[0].root) &&
         gm_hash_equal(&own[1].root, &files->samples.data.fields[1].root);
-    if (files->count > 0)
-        return evaluation_pack(out, files, files->count, &costs, validation, err);
-    return held_count > 0 ? evaluation_pack(out, training, held_count, &costs, validation, err)
-                          : GM_OK;
+    if (batches->validation_count == 0)
+        return GM_OK;
+    return evaluation_pack(out, files->count > 0 ? files : training, validation, err);
 }
 
 enum gm_status gm_compose_batches(struct gm_composed *out, const char *training_pattern,
@@ -273,6 +297,45 @@ enum gm_status gm_compose_batches(struct gm_composed *out, const char *training_
     source_fini(&training);
     source_fini(&files);
     return status;
+}
+
+enum gm_status gm_compose_batches_copy(struct gm_composed *out, const struct gm_composed *like,
+                                       struct gm_error *err)
+{
+    const size_t count = like->text.packed + like->batches.validation_count;
+    out->batches = like->batches;
+    if (like->batches.sizes == NULL)
+        return GM_OK;
+    out->batches.sizes = gm_mem_new(count, sizeof *out->batches.sizes);
+    if (out->batches.sizes == NULL)
+        return no_memory(err);
+    memcpy(out->batches.sizes, like->batches.sizes, count * sizeof *out->batches.sizes);
+    return GM_OK;
+}
+
+/* Returns how many samples still have a target, and moves those to the front. */
+static uint32_t sizes_cut(struct gm_sample_size *sizes, uint64_t count, uint32_t seq)
+{
+    uint32_t kept = 0;
+    for (uint64_t i = 0; i < count; i++) {
+        sizes[kept] = gm_sample_size_cut(sizes[i], seq);
+        kept += sizes[kept].targets > 0;
+    }
+    return kept;
+}
+
+enum gm_status gm_compose_batches_reshape(struct gm_composed *out, struct gm_error *err)
+{
+    struct gm_job_batches *batches = &out->batches;
+    batches->seq = out->job->train.seq_open ? batches->seq : out->job->train.seq;
+    const uint32_t seq = (uint32_t)batches->seq - (sides_of(out->job) - 1);
+    const uint32_t count = sizes_cut(batches->sizes, out->text.packed, seq);
+    if (count == 0)
+        return gm_error_set(err, GM_INVALID, "no sample has a target within %u tokens", seq);
+    batches->validation_count =
+        sizes_cut(batches->sizes + out->text.packed, batches->validation_count, seq);
+    GM_TRY(training_place(out, NULL, count, err));
+    return evaluation_place(out, NULL, NULL, err);
 }
 
 void gm_compose_batches_apply(struct gm_composed *out)
@@ -331,11 +394,7 @@ enum gm_status gm_compose_gain_estimate(struct gm_composed *out, struct gm_buf *
         return GM_OK;
     GM_TRY(costs_measure(out, &request.costs, err));
     GM_TRY(gm_batching_choose(&request, &packed, err));
-    uint32_t *rows = gm_mem_new(count, sizeof *rows);
-    const enum gm_status status =
-        rows != NULL ? gm_batching_place(&request, 1, &packed, rows, err) : no_memory(err);
-    gm_mem_free(rows);
-    GM_TRY(status);
+    GM_TRY(steps_place(NULL, &request, 1, &packed, NULL, err));
     const struct gm_batching row = {
         1, 1, {.rows = sides_of(job), .length = (uint32_t)job->train.seq}};
     const double rows_per_sample = (double)out->dataset.fields[0].desc.dims[0] /

@@ -17,4 +17,11 @@ void gm_compose_batches_apply(struct gm_composed *out);
 enum gm_status gm_compose_gain_estimate(struct gm_composed *out, struct gm_buf *sizes,
                                         struct gm_error *err) GM_MUST_USE;
 
+enum gm_status gm_compose_batches_copy(struct gm_composed *out, const struct gm_composed *like,
+                                       struct gm_error *err) GM_MUST_USE;
+/* Gives such a copy the shapes that its own job's settings lead to, without reading a record. They
+   no longer match the dataset, and only serve to plan memory. */
+enum gm_status gm_compose_batches_reshape(struct gm_composed *out,
+                                          struct gm_error *err) GM_MUST_USE;
+
 #endif

@@ -114,9 +114,12 @@ static void batch_warn(const struct gm_composed *composed, const struct telling 
     if (!composed->job->data.batched || real_batch(composed) <= 1.1 * (double)train->batch)
         return;
     if (composed->batches.seq_for_batch > 0)
-        gm_text_append(remedy, sizeof remedy,
-                       "; \"seq\": %u in \"train\" restores the batch by truncating",
-                       composed->batches.seq_for_batch);
+        gm_text_append(
+            remedy, sizeof remedy,
+            "; \"seq\": %u in \"train\" restores the batch, but cuts or drops %u of %" PRIu64
+            " samples",
+            composed->batches.seq_for_batch, composed->batches.cut_for_batch,
+            composed->text.packed);
     if (train->shards > 1)
         gm_text_append(remedy, sizeof remedy, "; fewer %s make the steps smaller",
                        train->shards == train->diloco.outer.replicas ? "replicas" : "shards");
