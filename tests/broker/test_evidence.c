@@ -137,7 +137,7 @@ static struct gm_store *dispute_open(int liar)
     return backup;
 }
 
-static void restore(struct gm_store *backup)
+static void store_replace(struct gm_store *backup)
 {
     struct gm_desk *desk = &market.story.desk;
     bool copied;
@@ -147,6 +147,11 @@ static void restore(struct gm_store *backup)
     desk->store = desk->config.books.ctx = backup;
     gm_desk_restart(desk);
     market_wait(&market, 5, NULL);
+}
+
+static void restore(struct gm_store *backup)
+{
+    store_replace(backup);
     cr_assert_eq(info().doubtful_steps, LONG);
 }
 
@@ -172,6 +177,21 @@ Test(evidence, the_recheck_of_a_lost_dispute_pays_an_honest_twin)
 Test(evidence, the_recheck_of_a_lost_dispute_pays_an_honest_first_worker)
 {
     recheck_decides(SECOND, FIRST);
+}
+
+Test(evidence, a_decided_dispute_that_returns_and_is_lost_again_does_not_pay_its_loser)
+{
+    struct gm_store *before = dispute_open(SECOND);
+    struct gm_store *during = gm_desk_store_copy(&market.story.desk);
+    restore(before);
+    job_finish(THIRD, FOURTH);
+    struct gm_store *after = gm_desk_store_copy(&market.story.desk);
+    store_replace(during);
+    store_replace(after);
+    operator_credit();
+    market_sleep(&market, 8);
+    cr_assert_eq(market_earned(&market, SECOND), 0);
+    cr_assert_eq(market_earned(&market, FIRST), pay(LONG));
 }
 
 Test(evidence, a_cancelled_job_stays_doubtful_and_its_lost_dispute_waits_a_week)

@@ -169,12 +169,12 @@ enum gm_status gm_broker_dispute_record_open(struct gm_broker *broker,
     struct gm_broker_dispute_record *record = record_find(broker, challenger);
     if (record != NULL && record->phase == GM_BROKER_RECORD_OPEN)
         return GM_OK;
+    /* A restore has brought the dispute back. Pay that a party has lost stays lost. */
+    if (record != NULL)
+        return gm_broker_dispute_record_enter(broker, record, GM_BROKER_RECORD_OPEN);
     if (!job->loaded) /* without its recipe, nobody knows what the runs are worth */
-        return record == NULL
-                   ? GM_OK
-                   : gm_broker_dispute_record_enter(broker, record, GM_BROKER_RECORD_OPEN);
-    if (record == NULL)
-        GM_TRY(record_add(broker, &record));
+        return GM_OK;
+    GM_TRY(record_add(broker, &record));
     const uint32_t step = gm_broker_overlap(defender, challenger).end;
     *record = (struct gm_broker_dispute_record){
         .job = job->id,
