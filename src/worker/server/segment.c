@@ -350,7 +350,7 @@ enum gm_status gm_slot_segment_finish(struct gm_slot *slot, const struct gm_lane
 {
     struct gm_slot_segment *segment = &slot->segment;
     steps_free(segment, job->segment.keep_step);
-    /* A twin uploads nothing, but its next segment begins from this state. */
+    /* A twin's next segment begins from this state, even if it does not upload it. */
     const bool twin = segment->terms.purpose == GM_SEGMENT_REPLAY && segment->terms.untraced &&
                       !gm_diloco_is_inner(&segment->recipe);
     if ((job->segment.state || twin) && segment->last == NULL && segment->engine != NULL)
