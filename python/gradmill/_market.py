@@ -64,6 +64,19 @@ class Broker(Closing):
         watch.note_waiting(result)
         return Job(self, result["job"], result)
 
+    def train(self, job: StrPath | None = None, *, out: StrPath, **settings: Any) -> Run:
+        """Submits a job as `submit` does, waits, fetches its weights into `out` and verifies them.
+
+        After an interruption, the same call attaches to the job.
+        """
+        shown = {name: settings.get(name) for name in ("progress", "cancel", "on_event")}
+        bought = self.submit(job, out=Path(out).expanduser(), **settings)
+        if bought.submission.get("awaited"):  # a fed job has ended by now
+            bought.wait(callback=settings.get("callback"), **shown)
+        run = bought.fetch(out, **shown)
+        bought.verify()
+        return run
+
     def quote(
         self,
         job: StrPath | None = None,

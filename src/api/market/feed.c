@@ -8,25 +8,22 @@
 #include "api/local/answer_json.h"
 #include "api/local/rewards.h"
 #include "api/local/value.h"
+#include "api/market/submission.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/mem.h"
 #include "client/feeder.h"
-#include "client/order.h"
-#include "trust/random.h"
 
 enum {
     POLL_MS_MIN = 20, /* between two questions: a quarter of the wait so far */
     POLL_MS_MAX = 1000,
     TELL_MS = 5000, /* between two lines about the job */
-    SUBMISSION_BYTES = 128 + GM_ORDER_NAME_MAX,
 };
 
 struct feeding {
     struct gm_buyer *buyer;
     struct gm_feeder feeder;
-    const char *folder;
-    char id[GM_ORDER_NAME_MAX + 1];
+    struct gm_submission submission;
     struct gm_reward_source rewards; /* of GRPO */
     uint64_t count; /* of the broker's feeds, as far as this process knows; 0: it has not asked */
     uint64_t moved_ms, told_ms;
@@ -58,7 +55,7 @@ static bool trains(const struct feeding *f)
 
 /* ---- the folder ---- */
 
-static const char submission_name[] = "submission.txt", answers_name[] = "answers.jsonl";
+static const char answers_name[] = "answers.jsonl";
 
 static enum gm_status no_memory(struct gm_error *err)
 {
@@ -67,95 +64,22 @@ static enum gm_status no_memory(struct gm_error *err)
 
 static bool folder_has(const struct feeding *f, const char *name)
 {
-    char *path = gm_path_join(f->folder, name);
+    char *path = gm_path_join(f->submission.folder, name);
     const bool exists = path != NULL && access(path, F_OK) == 0;
     gm_mem_free(path);
     return exists;
 }
 
-/* The job is all zeros until the broker has named it. The id comes last, as it is the user's
-   text. */
-static enum gm_status submission_write(const struct feeding *f, struct gm_error *err)
-{
-    char recipe[GM_HASH_HEX_SIZE], job[GM_JOB_HEX_SIZE], text[SUBMISSION_BYTES];
-    gm_hex_encode(job, f->feeder.job, GM_ID_BYTES);
-    const int length = snprintf(text, sizeof text, "recipe %s\njob %s\nid %s\n",
-                                gm_hash_hex(recipe, &f->feeder.composed->recipe_name), job, f->id);
-    char *path = gm_path_join(f->folder, submission_name);
-    const enum gm_status status =
-        path == NULL ? no_memory(err)
-                     : gm_file_write(path, 0644,
-                                     (struct gm_bytes){(const uint8_t *)text, (size_t)length}, err);
-    gm_mem_free(path);
-    return status;
-}
-
-static bool submission_parse(struct feeding *f, struct gm_bytes bytes)
-{
-    char recipe[GM_HASH_HEX_SIZE], head[SUBMISSION_BYTES], job[GM_JOB_HEX_SIZE] = "";
-    const size_t job_at = (size_t)snprintf(head, sizeof head, "recipe %s\njob ",
-                                           gm_hash_hex(recipe, &f->feeder.composed->recipe_name));
-    const size_t id_at = job_at + sizeof job - 1 + strlen("\nid ");
-    if (bytes.size_bytes <= id_at + 1 || memcmp(bytes.data, head, job_at) != 0)
-        return false;
-    memcpy(job, bytes.data + job_at, sizeof job - 1);
-    (void)snprintf(f->id, sizeof f->id, "%.*s", (int)(bytes.size_bytes - id_at - 1),
-                   (const char *)bytes.data + id_at);
-    return gm_hex_decode(f->feeder.job, GM_ID_BYTES, job);
-}
-
-/* Takes the id and the job of an earlier submit, or draws an id. */
-static enum gm_status submission_read(struct feeding *f, struct gm_error *err)
-{
-    struct gm_buf text;
-    uint8_t drawn[GM_ID_BYTES];
-    gm_random_fill(drawn, sizeof drawn);
-    gm_hex_encode(f->id, drawn, sizeof drawn);
-    gm_buf_init(&text, SUBMISSION_BYTES);
-    char *path = gm_path_join(f->folder, submission_name);
-    const enum gm_status status = path != NULL ? gm_file_read(path, &text, err) : no_memory(err);
-    const bool foreign = status == GM_OK
-                             ? !submission_parse(f, gm_buf_view(&text))
-                             : gm_reward_record_exists(f->folder) || folder_has(f, answers_name);
-    gm_mem_free(path);
-    gm_buf_fini(&text);
-    if (status != GM_OK && status != GM_NOT_FOUND)
-        return status;
-    return foreign ? gm_error_set(err, GM_EXISTS,
-                                  "%s belongs to another run, or to other settings or prompts, so "
-                                  "--out needs another folder",
-                                  f->folder)
-                   : GM_OK;
-}
-
-static bool job_runs(const struct feeding *f)
-{
-    struct gm_job_view view;
-    return gm_job_view_get(&f->buyer->market, f->feeder.job, &view, NULL) == GM_OK &&
-           view.state == GM_JOB_RUNNING;
-}
-
 static enum gm_status folder_open(struct feeding *f, const char *given_id, struct gm_error *err)
 {
-    char hex[GM_JOB_HEX_SIZE];
-    if (f->folder == NULL)
+    if (f->submission.folder == NULL)
         return gm_error_set(err, GM_USAGE, "this job needs --out, a folder for its answers");
     if (trains(f))
-        GM_TRY(
-            gm_reward_source_open(&f->rewards, f->buyer->call, f->feeder.composed, f->folder, err));
-    GM_TRY(gm_dir_make(f->folder, 0777, err));
-    GM_TRY(submission_read(f, err));
-    if (given_id != NULL && strcmp(given_id, f->id) != 0) {
-        gm_hex_encode(hex, f->feeder.job, GM_ID_BYTES);
-        if (job_runs(f))
-            return gm_error_set(err, GM_EXISTS,
-                                "job %s of %s is still running: go on with it without this --id, "
-                                "or cancel it first",
-                                hex, f->folder);
-        (void)snprintf(f->id, sizeof f->id, "%s", given_id);
-        memset(f->feeder.job, 0, GM_ID_BYTES);
-    }
-    GM_TRY(submission_write(f, err));
+        GM_TRY(gm_reward_source_open(&f->rewards, f->buyer->call, f->feeder.composed,
+                                     f->submission.folder, err));
+    const bool has_results =
+        gm_reward_record_exists(f->submission.folder) || folder_has(f, answers_name);
+    GM_TRY(gm_submission_open(&f->submission, given_id, has_results, err));
     return trains(f) ? gm_reward_source_begin(&f->rewards, err) : GM_OK;
 }
 
@@ -344,7 +268,7 @@ static enum gm_status answers_write(struct feeding *f, const struct gm_job_view 
                                     struct gm_error *err)
 {
     struct gm_json_lines out = {.file = NULL};
-    char *path = gm_path_join(f->folder, answers_name);
+    char *path = gm_path_join(f->submission.folder, answers_name);
     enum gm_status status =
         path != NULL ? gm_json_lines_open(&out, path, "{\"index\":", err) : no_memory(err);
     if (status == GM_OK)
@@ -362,31 +286,6 @@ static enum gm_status answers_write(struct feeding *f, const struct gm_job_view 
 }
 
 /* ---- all of it ---- */
-
-/* A broker refuses a repeated submit whose budget or other options have changed. */
-static enum gm_status job_send(struct feeding *f, struct gm_market_budget budget,
-                               struct gm_market_sent *sent, struct gm_error *err)
-{
-    struct gm_market *market = &f->buyer->market;
-    struct gm_job_view view;
-    char hex[GM_JOB_HEX_SIZE];
-    budget.id = budget.id != NULL ? budget.id : f->id;
-    const enum gm_status status = gm_market_send(market, f->feeder.composed, 0, &budget, sent, err);
-    f->buyer->transfer.what = NULL;
-    if (status == GM_OK) {
-        memcpy(f->feeder.job, sent->id, GM_ID_BYTES);
-        return submission_write(f, err);
-    }
-    if (status != GM_EXISTS || gm_job_view_get(market, f->feeder.job, &view, NULL) != GM_OK)
-        return status;
-    memcpy(sent->id, f->feeder.job, GM_ID_BYTES);
-    gm_hex_encode(hex, sent->id, GM_ID_BYTES);
-    gm_call_log(f->buyer->call, GM_LOG_WARN,
-                "the job keeps the budget and options of its first submit; to add credits, run "
-                "gradmill budget %s AMOUNT",
-                hex);
-    return GM_OK;
-}
 
 static enum gm_status job_finish(struct feeding *f, struct gm_error *err)
 {
@@ -409,7 +308,8 @@ static enum gm_status job_run(struct feeding *f, struct gm_market_budget budget,
 {
     char hex[GM_JOB_HEX_SIZE];
     GM_TRY(folder_open(f, budget.id, err));
-    GM_TRY(job_send(f, budget, sent, err));
+    GM_TRY(gm_submission_send(&f->submission, budget, sent, err));
+    memcpy(f->feeder.job, sent->id, GM_ID_BYTES);
     gm_hex_encode(hex, sent->id, GM_ID_BYTES);
     tell(f,
          "job %s runs for as long as it is fed from here; after Ctrl-C it waits, and the same "
@@ -438,7 +338,9 @@ enum gm_status gm_buyer_feed(struct gm_buyer *buyer, const struct gm_composed *c
 {
     struct feeding f = {.buyer = buyer,
                         .feeder = {.market = &buyer->market, .composed = composed},
-                        .folder = gm_args_value(&buyer->call->args, "--out")};
+                        .submission = {.buyer = buyer,
+                                       .composed = composed,
+                                       .folder = gm_args_value(&buyer->call->args, "--out")}};
     const enum gm_status status = job_run(&f, budget, sent, err);
     gm_reward_source_close(&f.rewards);
     return status;

@@ -27,7 +27,9 @@
      NULL},                                                                                        \
     {"--priority", "N", "from 0 to 1000: among your own jobs, the highest goes first", "0"},       \
     {"--out", "DIR",                                                                               \
-     "for a job that this command feeds (GRPO or generation): the folder for its answers", NULL},  \
+     "wait, fetch the weights into DIR and verify them; for GRPO or generation, the folder for "   \
+     "the answers. After an interruption, the same command goes on",                               \
+     NULL},                                                                                        \
     GM_SET_OPTION,                                                                                 \
     GM_ID_OPTION,                                                                                  \
     {"--dry-run", NULL, "quote cost and time, without uploading or submitting anything", NULL}

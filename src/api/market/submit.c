@@ -1,11 +1,16 @@
 /* Sending a job to a broker, or asking what it would cost. */
+#include <unistd.h>
 
+#include "api/local/outdir.h"
 #include "api/market/buyer.h"
 #include "api/market/feed.h"
 #include "api/market/job_json.h"
 #include "api/market/options.h"
 #include "api/market/quote.h"
-#include "train/compose/compose.h"
+#include "api/market/submission.h"
+#include "base/mem.h"
+#include "model/pretrained.h"
+#include "train/result/result_files.h"
 
 const struct gm_option gm_submit_options[] = {GM_SUBMIT_OPTIONS, {NULL, NULL, NULL, NULL}};
 
@@ -57,18 +62,33 @@ struct submission {
     struct gm_buyer *buyer;
     const struct gm_market_budget *budget;
     struct gm_market_sent *sent;
+    bool awaited; /* the folder --out is ready for the weights, which the caller has to fetch */
 };
+
+static bool has_model(const char *folder)
+{
+    char *weights = gm_result_files_weights(folder);
+    const bool found =
+        weights == NULL || access(weights, F_OK) == 0 || gm_pretrained_has(folder, "config.json");
+    gm_mem_free(weights);
+    return found;
+}
 
 static enum gm_status composed_send(void *ctx, const struct gm_composed *composed,
                                     struct gm_error *err)
 {
-    const struct submission *s = ctx;
+    struct submission *s = ctx;
     if (composed->recipe.fed)
         return gm_buyer_feed(s->buyer, composed, *s->budget, s->sent, err);
-    if (gm_args_has(&s->buyer->call->args, "--out"))
-        gm_call_log(s->buyer->call, GM_LOG_WARN,
-                    "--out has no effect on this job: `fetch` gets its weights");
-    return gm_market_send(&s->buyer->market, composed, 0, s->budget, s->sent, err);
+    struct gm_submission recorded = {.buyer = s->buyer,
+                                     .composed = composed,
+                                     .folder = gm_args_value(&s->buyer->call->args, "--out")};
+    if (recorded.folder == NULL)
+        return gm_market_send(&s->buyer->market, composed, 0, s->budget, s->sent, err);
+    GM_TRY(gm_outdir_idle_check(s->buyer->call, recorded.folder, err));
+    GM_TRY(gm_submission_open(&recorded, s->budget->id, has_model(recorded.folder), err));
+    s->awaited = true;
+    return gm_submission_send(&recorded, *s->budget, s->sent, err);
 }
 
 static enum gm_status job_submit(struct gm_buyer *buyer, struct gm_error *err)
@@ -79,7 +99,7 @@ static enum gm_status job_submit(struct gm_buyer *buyer, struct gm_error *err)
     struct gm_job_source source = gm_args_job(args, buyer->operand);
     struct gm_budget_options limits;
     struct gm_market_sent sent = {.needs_credits = false};
-    struct submission submission = {buyer, &limits.budget, &sent};
+    struct submission submission = {buyer, &limits.budget, &sent, false};
     source.has_rewards = source.feeds = true;
     if ((state != NULL) == (buyer->operand != NULL))
         return gm_error_set(err, GM_USAGE, "give either a job file or --state DIR");
@@ -99,7 +119,10 @@ static enum gm_status job_submit(struct gm_buyer *buyer, struct gm_error *err)
     if (status == GM_REFUSED && sent.needs_credits)
         return lack_report(buyer, err);
     GM_TRY(status);
-    return gm_call_result(buyer->call, sent_json(&sent), err);
+    json_t *result = sent_json(&sent);
+    if (submission.awaited)
+        (void)json_object_set_new(result, "awaited", json_true());
+    return gm_call_result(buyer->call, result, err);
 }
 
 gradmill_status gradmill_broker_submit(gradmill_context *context, gradmill_broker *broker,

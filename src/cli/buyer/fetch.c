@@ -4,6 +4,7 @@
 
 #include "api/market/options.h"
 #include "api/market/settings.h"
+#include "cli/buyer/result.h"
 #include "cli/buyer/watch.h"
 #include "cli/figure.h"
 #include "cli/verb.h"
@@ -50,18 +51,30 @@ static void weights_print(const gradmill_record *fetched, bool json)
                      gradmill_record_number(fetched, "best_loss_validation"));
 }
 
+static enum gm_status download(struct gm_broker_call *buyer, const char *job,
+                               gradmill_options options)
+{
+    buyer->call.show = gm_broker_call_show;
+    return gm_broker_call_status(
+        buyer, gradmill_job_fetch(buyer->call.context, buyer->broker, job, options));
+}
+
+enum gm_status gm_cli_weights_fetch(struct gm_broker_call *buyer, const char *job,
+                                    gradmill_options options)
+{
+    buyer->transfer = "fetching";
+    GM_TRY(download(buyer, job, options));
+    weights_print(gradmill_context_result(buyer->call.context), buyer->json);
+    return GM_OK;
+}
+
 static enum gm_status fetch(struct gm_broker_call *buyer)
 {
     struct gm_cli_call *call = &buyer->call;
-    const bool state = gm_args_has(call->args, "--state");
-    call->show = gm_broker_call_show;
-    buyer->transfer = state ? NULL : "fetching";
-    GM_TRY(gm_broker_call_status(
-        buyer, gradmill_job_fetch(call->context, buyer->broker, buyer->operand, call->options)));
-    if (state)
-        state_print(call->args, gradmill_context_result(call->context), buyer->json);
-    else
-        weights_print(gradmill_context_result(call->context), buyer->json);
+    if (!gm_args_has(call->args, "--state"))
+        return gm_cli_weights_fetch(buyer, buyer->operand, call->options);
+    GM_TRY(download(buyer, buyer->operand, call->options));
+    state_print(call->args, gradmill_context_result(call->context), buyer->json);
     return GM_OK;
 }
 

@@ -6,6 +6,7 @@
 #include "api/market/settings.h"
 #include "base/plain_text.h"
 #include "base/text.h"
+#include "cli/buyer/result.h"
 #include "cli/buyer/watch.h"
 #include "cli/json_print.h"
 #include "cli/local/stoppable.h"
@@ -44,26 +45,44 @@ static void submitted_print(const gradmill_record *sent)
                      json_number_value(json_object_get(native, second)), second);
 }
 
-/* Ctrl-C cancels the feeding of a job, so that the library says what becomes of it. */
-static enum gm_status job_send(struct gm_broker_call *buyer)
+/* Does what `status --wait`, `fetch` and `verify` do. */
+static enum gm_status result_get(struct gm_broker_call *buyer, const char *job)
 {
     struct gm_cli_call *call = &buyer->call;
-    const bool feeds = gm_args_has(call->args, "--out");
-    struct gm_stop stop;
-    if (feeds)
-        GM_TRY(gm_cli_stop_start(call, &stop));
-    buyer->transfer = "sending";
-    const gradmill_status status =
-        gradmill_broker_submit(call->context, buyer->broker, buyer->operand, call->options);
-    if (feeds)
-        gm_stop_end(&stop);
-    return gm_broker_call_status(buyer, status);
+    struct gm_cli_options options;
+    GM_TRY(gm_watch(buyer, job, true));
+    enum gm_status status = gm_cli_options_pick(&options, call->args, gm_fetch_options, call->err);
+    if (status == GM_OK)
+        status = gm_cli_weights_fetch(buyer, job, options.list);
+    gm_cli_options_fini(&options);
+    GM_TRY(status);
+    return gm_cli_job_verify(buyer, job, NULL);
 }
 
-static enum gm_status submit(struct gm_broker_call *buyer)
+static enum gm_status result_await(struct gm_broker_call *buyer, const char *submitted,
+                                   const struct gm_stop *stop)
+{
+    char job[GM_JOB_HEX_SIZE]; /* the next call frees the result that has the id */
+    struct gm_error *err = buyer->call.err;
+    (void)snprintf(job, sizeof job, "%s", submitted);
+    const enum gm_status status = result_get(buyer, job);
+    if (status == GM_PEER || status == GM_TIMEOUT ||
+        (status == GM_CANCELLED && atomic_load(&stop->asked)))
+        gm_text_append(err->text, sizeof err->text,
+                       "; the broker keeps the job: the same command attaches to it, and gradmill "
+                       "cancel %s ends it",
+                       job);
+    else if (status == GM_CANCELLED)
+        gm_text_append(err->text, sizeof err->text, "; a new --id starts the job anew");
+    return status;
+}
+
+static enum gm_status job_submit(struct gm_broker_call *buyer, const struct gm_stop *stop)
 {
     struct gm_cli_call *call = &buyer->call;
-    GM_TRY(job_send(buyer));
+    buyer->transfer = "sending";
+    GM_TRY(gm_broker_call_status(buyer, gradmill_broker_submit(call->context, buyer->broker,
+                                                               buyer->operand, call->options)));
     const gradmill_record *sent = gradmill_context_result(call->context);
     const char *warning = gradmill_record_text(sent, "warning");
     const char *waiting = gradmill_record_text(sent, "waiting");
@@ -85,9 +104,24 @@ static enum gm_status submit(struct gm_broker_call *buyer)
         (void)fputs("gradmill submit: ", stderr);
         gm_plain_print_lines(stderr, (struct gm_bytes){(const uint8_t *)waiting, strlen(waiting)});
     }
+    if (gradmill_record_number(sent, "awaited") == 1)
+        return result_await(buyer, gradmill_record_text(sent, "job"), stop);
     if (!gm_args_has(call->args, "--wait"))
         return GM_OK;
     return gm_watch(buyer, gradmill_record_text(sent, "job"), true);
+}
+
+/* With --out, Ctrl-C cancels the call, so that the user is told what becomes of the job. */
+static enum gm_status submit(struct gm_broker_call *buyer)
+{
+    const bool attends = gm_args_has(buyer->call.args, "--out");
+    struct gm_stop stop = {.asked = false};
+    if (attends)
+        GM_TRY(gm_cli_stop_start(&buyer->call, &stop));
+    const enum gm_status status = job_submit(buyer, &stop);
+    if (attends)
+        gm_stop_end(&stop);
+    return status;
 }
 
 static const struct gm_option submit_options[] = {

@@ -9,7 +9,7 @@
 
 #include "base/status.h"
 
-enum { GM_CHILD_ARGS_MAX = 40 };
+enum { GM_CHILD_ARGS_MAX = 128 };
 
 struct gm_child {
     pid_t pid; /* 0: not running */

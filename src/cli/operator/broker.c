@@ -320,21 +320,6 @@ static const struct gm_option broker_options[] = {
      "tcp://127.0.0.1:7700"},
     {"--one-port", NULL, "do not open the next port, and refuse the older clients that need it",
      NULL},
-    {"--dir", "DIR", "the folder for the state and the blobs", "gradmill-broker"},
-    {"--store", "URL",
-     "keep the state in PostgreSQL instead of in DIR: postgres://USER@HOST/DATABASE", NULL},
-    {"--blobs", "URL",
-     "also keep the blobs in an S3-compatible bucket: s3://BUCKET/FOLDER; AWS_ACCESS_KEY_ID and "
-     "the other AWS variables configure access",
-     NULL},
-    {"--blobs-at", "URL",
-     "the S3 endpoint as workers and buyers reach it, such as https://HOST; they then download "
-     "large blobs from the bucket instead of from the broker",
-     NULL},
-    {"--others", "ADDRESS",
-     "the public addresses of the standby brokers and other partitions, separated by commas; "
-     "clients learn them on connecting",
-     NULL},
     {"--desks", "N",
      "the number of partitions: brokers that share the database and are active at once; the same "
      "on all of them",
@@ -342,74 +327,10 @@ static const struct gm_option broker_options[] = {
     {"--standby", NULL, "run as a standby: take over when the active broker on --store fails",
      NULL},
     {"--key", "FILE", "the broker's secret key", NULL},
-    {"--house", "KEY",
-     "the public key of a trusted worker, which the operator runs (a file or 64 hex digits); may "
-     "be given several times",
-     NULL},
     {"--closed", NULL,
      "serve only members (gradmill invite); the broker stays closed after a restart", NULL},
     {"--open", NULL, "serve any key again after --closed; a new broker is open", NULL},
-    {"--disk", "SIZE", "the disk quota for blobs; 0: no limit", "0"},
-    {"--hub", "URL",
-     "fetch published bases from this Hub, such as https://huggingface.co, so that buyers need "
-     "not upload them",
-     NULL},
-    {"--max-download", "RATE", "the cap on downloads from the Hub, such as 200Mbit; 0: none", "0"},
-    GM_QUOTA_OPTIONS,
-    {"--keep-checkpoints", "N", "the newest checkpoints kept per running job", "2"},
-    {"--recheck-checkpoints", "N",
-     "the most checkpoints kept per job for rechecks after a ban, also when it has ended", "20"},
-    {"--keep-jobs", "TIME",
-     "how long a finished job and its weights are kept; 0: forever. A restart of the broker "
-     "restarts this period",
-     "7d"},
-    {"--replay-first", "N",
-     "probation: a worker's results are replayed before they count until its verified work is this "
-     "many times the size of a task",
-     "10"},
-    {"--segments", "WHEN",
-     "let one worker run many steps of a job: auto (where that is much faster than shards), always "
-     "or never",
-     "auto"},
-    {"--segment-time", "TIME",
-     "a segment's state is uploaded after this time, or about three times as long on a slow link; "
-     "from 100ms to 1h",
-     "10m"},
-    {"--audit-samples", "N", "the minimum number of tiles that an audit samples; 0: no audits",
-     "8"},
-    {"--prove-every", "TIME",
-     "the mean interval between random capacity challenges to devices that have proven their "
-     "capacity or claim a high one; 0: never",
-     "1d"},
-    {"--price", "CREDITS", "the price of a TFLOPS-hour; 0: nothing is paid", "0"},
-    {"--price-moves", NULL,
-     "adjust the price to supply and demand every 10 minutes, starting at --price", NULL},
-    {"--operator", "KEY",
-     "the public key of an operator who signs changes to the terms; may be given several times",
-     NULL},
-    {"--operators-needed", "N", "how many operators must sign a change (default: all)", NULL},
-    {"--notice", "TIME", "the notice period before new terms take effect", "1d"},
-    {"--fee", "SHARE", "the operator's fee on what workers earn, such as 1.5%", "0%"},
-    {"--burn", "SHARE", "the share of the fee that is burned", "0%"},
-    {"--fee-to-bonds", "SHARE",
-     "the share of the fee that is rebated to workers with a stake (gradmill bond); at most the "
-     "burned share, and at most half",
-     "0%"},
-    {"--fee-to-demand", "SHARE", "the same rebate for work at a price above --price", "0%"},
-    {"--currency", "NAME", "the display name of a credit", "credits"},
-    {"--credits-help", "TEXT", "tells buyers how to get credits: a sentence or a URL", NULL},
-    {"--pays-on", "CHAIN:CONTRACT:DECIMALS",
-     "a blockchain for payouts, its smart contract and the decimals of its token; may be given "
-     "once per chain",
-     NULL},
-    {"--log", "DIR",
-     "the folder for the transparency log and a copy of the ledger and the bans, ideally on "
-     "another disk (default: log/ in --dir)",
-     NULL},
-    GM_HTTP_OPTIONS,
-    {"--public-log", NULL, "serve the transparency log at /log/ without that token", NULL},
-    {"--heartbeat", "TIME", "the interval between workers' heartbeats", "2s"},
-    {"--json", NULL, "print a JSON object when ready", NULL},
+#include "cli/operator/broker_options.def"
     {NULL, NULL, NULL, NULL},
 };
 

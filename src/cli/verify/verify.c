@@ -5,10 +5,18 @@
 #include "api/device.h"
 #include "api/job_options.h"
 #include "api/verify/verify.h"
-#include "cli/buyer/broker_call.h"
+#include "cli/buyer/result.h"
 #include "cli/fields.h"
 #include "cli/verb.h"
 #include "cli/verify/verify_print.h"
+#include "model/pretrained.h"
+
+/* A fetched model is often named after its job, and has no tokens. */
+static bool has_model(const char *folder)
+{
+    return gm_pretrained_has(folder, "config.json") ||
+           gm_pretrained_has(folder, "adapter_config.json");
+}
 
 /* A file of that name goes first, unless an option is given that only a job has. */
 static bool names_job(const struct gm_args *args)
@@ -17,7 +25,7 @@ static bool names_job(const struct gm_args *args)
     uint8_t id[GM_ID_BYTES];
     const bool asked =
         gm_args_given(args, "--replay") != NULL || gm_args_given(args, "--job") != NULL;
-    return (asked || access(operand, F_OK) != 0) &&
+    return (asked || access(operand, F_OK) != 0 || has_model(operand)) &&
            (gm_hex_decode(id, sizeof id, operand) ||
             (strpbrk(operand, "./") == NULL && gm_market_named(args)));
 }
@@ -36,11 +44,11 @@ static enum gm_status path_verify(struct gm_cli_call *call)
 }
 
 /* So is a job whose check has failed. */
-static enum gm_status job_verify(struct gm_broker_call *buyer)
+enum gm_status gm_cli_job_verify(struct gm_broker_call *buyer, const char *job,
+                                 gradmill_options options)
 {
     struct gm_cli_call *call = &buyer->call;
-    const gradmill_status status =
-        gradmill_job_verify(call->context, buyer->broker, buyer->operand, call->options);
+    const gradmill_status status = gradmill_job_verify(call->context, buyer->broker, job, options);
     const gradmill_record *result = gradmill_context_result(call->context);
     const char *report = gradmill_record_text(result, "text");
     if (report[0] != '\0' && buyer->json)
@@ -48,6 +56,11 @@ static enum gm_status job_verify(struct gm_broker_call *buyer)
     else
         (void)fputs(report, stdout);
     return gm_cli_status(call, status);
+}
+
+static enum gm_status job_verify(struct gm_broker_call *buyer)
+{
+    return gm_cli_job_verify(buyer, buyer->operand, buyer->call.options);
 }
 
 static enum gm_status verify_run(const struct gm_args *args, struct gm_error *err)

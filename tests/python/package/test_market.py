@@ -55,6 +55,18 @@ def test_a_broker_gives_the_local_hash(market, broker, job):
     assert bought.id in [status["job"] for status in broker.jobs()]
 
 
+def test_train_attaches_to_the_job_of_its_folder(market, broker, job):
+    before = len(broker.jobs())
+    broker.submit(**job, budget=5, out="bought")
+    with pytest.raises(gradmill.Error, match="another run"):
+        broker.train(**{**job, "steps": 2}, budget=5, out="bought")
+    seen = []
+    with working(market):
+        run = broker.train(**job, budget=5, out="bought", callback=seen.append)
+    assert run.params == gradmill.train(**job, out="bot").params
+    assert len(broker.jobs()) == before + 1 and seen[-1]["step"] == 6
+
+
 def test_a_fed_job_gives_the_local_hash_after_its_reward_has_failed(
     market, broker, base, caplog
 ):

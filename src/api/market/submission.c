@@ -1,0 +1,124 @@
+#include "api/market/submission.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/file.h"
+#include "base/mem.h"
+#include "trust/random.h"
+
+enum { SUBMISSION_BYTES = 128 + GM_ORDER_NAME_MAX };
+
+static const char submission_name[] = "submission.txt";
+
+static enum gm_status no_memory(struct gm_error *err)
+{
+    return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+}
+
+/* The id comes last, as it is the user's text. */
+static enum gm_status submission_write(const struct gm_submission *submission, struct gm_error *err)
+{
+    char recipe[GM_HASH_HEX_SIZE], job[GM_JOB_HEX_SIZE], text[SUBMISSION_BYTES];
+    gm_hex_encode(job, submission->job, GM_ID_BYTES);
+    const int length =
+        snprintf(text, sizeof text, "recipe %s\njob %s\nid %s\n",
+                 gm_hash_hex(recipe, &submission->composed->recipe_name), job, submission->id);
+    char *path = gm_path_join(submission->folder, submission_name);
+    const enum gm_status status =
+        path == NULL ? no_memory(err)
+                     : gm_file_write(path, 0644,
+                                     (struct gm_bytes){(const uint8_t *)text, (size_t)length}, err);
+    gm_mem_free(path);
+    return status;
+}
+
+static bool submission_parse(struct gm_submission *submission, struct gm_bytes bytes)
+{
+    char recipe[GM_HASH_HEX_SIZE], head[SUBMISSION_BYTES], job[GM_JOB_HEX_SIZE] = "";
+    const size_t job_at = (size_t)snprintf(head, sizeof head, "recipe %s\njob ",
+                                           gm_hash_hex(recipe, &submission->composed->recipe_name));
+    const size_t id_at = job_at + sizeof job - 1 + strlen("\nid ");
+    if (bytes.size_bytes <= id_at + 1 || memcmp(bytes.data, head, job_at) != 0)
+        return false;
+    memcpy(job, bytes.data + job_at, sizeof job - 1);
+    (void)snprintf(submission->id, sizeof submission->id, "%.*s",
+                   (int)(bytes.size_bytes - id_at - 1), (const char *)bytes.data + id_at);
+    return gm_hex_decode(submission->job, GM_ID_BYTES, job);
+}
+
+/* Takes the id and the job of an earlier submit, or draws an id. */
+static enum gm_status submission_read(struct gm_submission *submission, bool has_results,
+                                      struct gm_error *err)
+{
+    struct gm_buf text;
+    uint8_t drawn[GM_ID_BYTES];
+    gm_random_fill(drawn, sizeof drawn);
+    gm_hex_encode(submission->id, drawn, sizeof drawn);
+    gm_buf_init(&text, SUBMISSION_BYTES);
+    char *path = gm_path_join(submission->folder, submission_name);
+    const enum gm_status status = path != NULL ? gm_file_read(path, &text, err) : no_memory(err);
+    const bool foreign =
+        status == GM_OK ? !submission_parse(submission, gm_buf_view(&text)) : has_results;
+    gm_mem_free(path);
+    gm_buf_fini(&text);
+    if (status != GM_OK && status != GM_NOT_FOUND)
+        return status;
+    return foreign ? gm_error_set(err, GM_EXISTS,
+                                  "%s belongs to another run, or to other settings or data, so "
+                                  "--out needs another folder",
+                                  submission->folder)
+                   : GM_OK;
+}
+
+static bool job_runs(const struct gm_submission *submission)
+{
+    struct gm_job_view view;
+    return gm_job_view_get(&submission->buyer->market, submission->job, &view, NULL) == GM_OK &&
+           view.state == GM_JOB_RUNNING;
+}
+
+enum gm_status gm_submission_open(struct gm_submission *submission, const char *given_id,
+                                  bool has_results, struct gm_error *err)
+{
+    char hex[GM_JOB_HEX_SIZE];
+    GM_TRY(gm_dir_make(submission->folder, 0777, err));
+    GM_TRY(submission_read(submission, has_results, err));
+    if (given_id != NULL && strcmp(given_id, submission->id) != 0) {
+        gm_hex_encode(hex, submission->job, GM_ID_BYTES);
+        if (job_runs(submission))
+            return gm_error_set(err, GM_EXISTS,
+                                "job %s of %s is still running: go on with it without this --id, "
+                                "or cancel it first",
+                                hex, submission->folder);
+        (void)snprintf(submission->id, sizeof submission->id, "%s", given_id);
+        memset(submission->job, 0, GM_ID_BYTES);
+    }
+    return submission_write(submission, err);
+}
+
+/* A broker refuses a repeated submit whose budget or other options have changed. */
+enum gm_status gm_submission_send(struct gm_submission *submission, struct gm_market_budget budget,
+                                  struct gm_market_sent *sent, struct gm_error *err)
+{
+    struct gm_market *market = &submission->buyer->market;
+    struct gm_job_view view;
+    char hex[GM_JOB_HEX_SIZE];
+    budget.id = budget.id != NULL ? budget.id : submission->id;
+    const enum gm_status status =
+        gm_market_send(market, submission->composed, 0, &budget, sent, err);
+    submission->buyer->transfer.what = NULL;
+    if (status == GM_OK) {
+        memcpy(submission->job, sent->id, GM_ID_BYTES);
+        return submission_write(submission, err);
+    }
+    if (status != GM_EXISTS || gm_job_view_get(market, submission->job, &view, NULL) != GM_OK)
+        return status;
+    memcpy(sent->id, submission->job, GM_ID_BYTES);
+    gm_hex_encode(hex, sent->id, GM_ID_BYTES);
+    gm_call_log(submission->buyer->call, GM_LOG_WARN,
+                "the job keeps the budget and options of its first submit; to add credits, run "
+                "gradmill budget %s AMOUNT",
+                hex);
+    return GM_OK;
+}

@@ -1,0 +1,29 @@
+/* submission.txt, in the folder that `submit` has as --out. It is written before the broker hears
+   of the job, and names the order's id. A repeated submit therefore reaches the same job wherever
+   the first one was interrupted, and the buyer pays once. */
+#ifndef GM_API_MARKET_SUBMISSION_H
+#define GM_API_MARKET_SUBMISSION_H
+
+#include "api/market/buyer.h"
+#include "client/order.h"
+#include "train/compose/compose.h"
+
+/* The caller sets the first three. */
+struct gm_submission {
+    struct gm_buyer *buyer;
+    const struct gm_composed *composed;
+    const char *folder;
+
+    char id[GM_ORDER_NAME_MAX + 1];
+    uint8_t job[GM_ID_BYTES]; /* zeros until the broker has named it */
+};
+
+/* Reads the file, or makes it and its folder. Another `given_id` than the recorded one begins a new
+   job. GM_EXISTS: the file is another job's, or the folder `has_results` without one. */
+enum gm_status gm_submission_open(struct gm_submission *submission, const char *given_id,
+                                  bool has_results, struct gm_error *err) GM_MUST_USE;
+/* Submits the job, or attaches to it. */
+enum gm_status gm_submission_send(struct gm_submission *submission, struct gm_market_budget budget,
+                                  struct gm_market_sent *sent, struct gm_error *err) GM_MUST_USE;
+
+#endif

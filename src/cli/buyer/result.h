@@ -1,0 +1,12 @@
+/* What `fetch` and `verify` do with a job and print, which `submit --out` does too. */
+#ifndef GM_CLI_BUYER_RESULT_H
+#define GM_CLI_BUYER_RESULT_H
+
+#include "cli/buyer/broker_call.h"
+
+enum gm_status gm_cli_weights_fetch(struct gm_broker_call *buyer, const char *job,
+                                    gradmill_options options) GM_MUST_USE;
+enum gm_status gm_cli_job_verify(struct gm_broker_call *buyer, const char *job,
+                                 gradmill_options options) GM_MUST_USE;
+
+#endif

@@ -1,0 +1,195 @@
+#include "cli/operator/pool_processes.h"
+
+#include <signal.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/clock.h"
+#include "base/plain_text.h"
+#include "base/text.h"
+#include "web/http.h"
+
+enum { POLL_MS = 100, RESTART_MS = 5000, LINE_CHARS = 2048 };
+
+/* ---- the broker's log ---- */
+
+/* Finds this run's last whole line with that beginning. */
+static bool line_find(const struct gm_pool_processes *p, const char *start,
+                      char out[static LINE_CHARS])
+{
+    char path[PATH_MAX], line[LINE_CHARS];
+    bool found = false;
+    FILE *log = fopen(gm_pool_path(p->pool, "broker.log", path), "re");
+    if (log == NULL)
+        return false;
+    (void)fseek(log, p->log_start_bytes, SEEK_SET);
+    while (fgets(line, sizeof line, log) != NULL) {
+        char *end = strchr(line, '\n');
+        if (end == NULL || strncmp(line, start, strlen(start)) != 0)
+            continue;
+        *end = '\0';
+        memcpy(out, line, sizeof line);
+        found = true;
+    }
+    (void)fclose(log);
+    return found;
+}
+
+static bool ready_read(struct gm_pool_processes *p)
+{
+    char line[LINE_CHARS];
+    const char *address = "", *page = "";
+    if (!line_find(p, "{\"event\":\"ready\"", line))
+        return false;
+    json_t *ready = json_loads(line, 0, NULL);
+    const bool whole = json_unpack(ready, "{s:s, s?s}", "address", &address, "page", &page) == 0;
+    (void)snprintf(p->listening, sizeof p->listening, "%s", address);
+    (void)snprintf(p->page, sizeof p->page, "%s", page);
+    json_decref(ready);
+    return whole;
+}
+
+/* The pool ends with the broker's exit code and message. */
+static enum gm_status broker_error(const struct gm_pool_processes *p, struct gm_error *err)
+{
+    static const char verb[] = "gradmill broker: ";
+    char line[LINE_CHARS];
+    for (enum gm_status status = GM_USAGE; status <= GM_PREEMPTED; status++) {
+        if (gm_status_exit_code(status) == p->broker.code && line_find(p, verb, line))
+            return gm_error_set(err, status, "%s", line + strlen(verb));
+    }
+    return gm_error_set(err, GM_PEER, "the broker has ended with code %d; see %s/broker.log",
+                        p->broker.code, p->pool->folder);
+}
+
+/* ---- starting ---- */
+
+struct command {
+    const char *words[GM_CHILD_ARGS_MAX + 1];
+    size_t count; /* may exceed the room */
+};
+
+static void word_add(struct command *command, const char *word)
+{
+    if (command->count++ < GM_CHILD_ARGS_MAX)
+        command->words[command->count - 1] = word;
+}
+
+/* A value of NULL leaves the option out. */
+static void option_add(struct command *command, const char *name, const char *value)
+{
+    if (value == NULL)
+        return;
+    word_add(command, name);
+    word_add(command, value);
+}
+
+static void remembered_add(struct command *command, const struct gm_pool *pool)
+{
+    const char *name;
+    json_t *values;
+    json_object_foreach(pool->options, name, values)
+    {
+        if (json_array_size(values) == 0)
+            word_add(command, name);
+        for (size_t i = 0; i < json_array_size(values) && strcmp(name, "--address") != 0; i++)
+            option_add(command, name, json_string_value(json_array_get(values, i)));
+    }
+}
+
+/* The user's options come last, so they override the defaults. */
+static enum gm_status broker_start(struct gm_pool_processes *p, struct gm_error *err)
+{
+    const struct gm_pool *pool = p->pool;
+    char key[PATH_MAX], token[PATH_MAX], log[PATH_MAX];
+    struct command command = {{"broker", "--closed", "--one-port", "--json"}, 4};
+    struct stat info;
+    option_add(&command, "--dir", pool->folder);
+    option_add(&command, "--key", gm_pool_path(pool, "broker.key", key));
+    option_add(&command, "--house", pool->trusted_key);
+    option_add(&command, "--listen", GM_POOL_LISTEN);
+    if (gm_http_possible()) {
+        option_add(&command, "--http", "127.0.0.1:0");
+        option_add(&command, "--http-token", gm_pool_path(pool, "page.token", token));
+    }
+    remembered_add(&command, pool);
+    if (command.count > GM_CHILD_ARGS_MAX)
+        return gm_error_set(err, GM_USAGE, "too many options, with those of %s/up.json",
+                            pool->folder);
+    p->log_start_bytes = stat(gm_pool_path(pool, "broker.log", log), &info) == 0 ? info.st_size : 0;
+    return gm_child_start(&p->broker, command.words, log, err);
+}
+
+/* A server without a GPU would hold up a job if it took segments. */
+static enum gm_status worker_start(struct gm_pool_processes *p, struct gm_error *err)
+{
+    char key[PATH_MAX], folder[PATH_MAX], log[PATH_MAX];
+    struct command command = {{"worker", "--no-segments"}, 2};
+    option_add(&command, "--join", p->line);
+    option_add(&command, "--key", gm_pool_path(p->pool, "trusted.key", key));
+    option_add(&command, "--dir", gm_pool_path(p->pool, "trusted", folder));
+    option_add(&command, "--priority", "normal");
+    option_add(&command, "--hub", gm_pool_option(p->pool, "--hub", NULL));
+    return gm_child_start(&p->worker, command.words, gm_pool_path(p->pool, "trusted.log", log),
+                          err);
+}
+
+static enum gm_status line_make(struct gm_pool_processes *p, struct gm_error *err)
+{
+    char host[GM_ADDRESS_CHARS], port[GM_ADDRESS_CHARS];
+    GM_TRY(gm_address_split(p->listening, host, port, err));
+    p->everywhere = gm_text_word_find("0.0.0.0 :: *", host) != NULL;
+    gm_text_append(p->line, sizeof p->line, "broker %s at ", p->pool->broker_key);
+    if (p->everywhere)
+        gm_text_append(p->line, sizeof p->line, "tcp://%s:%s",
+                       host[0] == ':' ? "[::1]" : "127.0.0.1", port);
+    else
+        gm_text_append(p->line, sizeof p->line, "%s", p->listening);
+    return GM_OK;
+}
+
+enum gm_status gm_pool_start(struct gm_pool_processes *processes, struct gm_error *err)
+{
+    GM_TRY(broker_start(processes, err));
+    for (; !ready_read(processes); gm_clock_wait_ms(POLL_MS)) {
+        if (atomic_load(processes->stop))
+            return gm_error_set(err, GM_CANCELLED, "stopped");
+        if (!gm_child_runs(&processes->broker))
+            return broker_error(processes, err);
+    }
+    GM_TRY(line_make(processes, err));
+    return worker_start(processes, err);
+}
+
+/* ---- running ---- */
+
+enum gm_status gm_pool_supervise(struct gm_pool_processes *processes, struct gm_error *err)
+{
+    for (uint64_t down_ms = 0; !atomic_load(processes->stop); gm_clock_wait_ms(POLL_MS)) {
+        if (!gm_child_runs(&processes->broker))
+            return processes->broker.code == 0 ? GM_OK : broker_error(processes, err);
+        if (gm_child_runs(&processes->worker))
+            continue;
+        if (down_ms == 0)
+            gm_plain_print(stderr,
+                           "gradmill up: the trusted worker has ended with code %d, and is started "
+                           "again; see %s/trusted.log\n",
+                           processes->worker.code, processes->pool->folder);
+        down_ms = (down_ms + POLL_MS) % RESTART_MS;
+        if (down_ms == 0)
+            GM_TRY(worker_start(processes, err));
+    }
+    return GM_OK;
+}
+
+/* The worker needs the broker to hand its task back, and would wait for one that has ended. */
+void gm_pool_stop(struct gm_pool_processes *processes)
+{
+    gm_child_signal(&processes->worker, SIGTERM);
+    for (; gm_child_runs(&processes->worker); gm_clock_wait_ms(POLL_MS)) {
+        if (!gm_child_runs(&processes->broker))
+            gm_child_signal(&processes->worker, SIGKILL);
+    }
+    gm_child_signal(&processes->broker, SIGTERM);
+    (void)gm_child_wait(&processes->broker);
+}

@@ -1,0 +1,32 @@
+/* A pool's broker and trusted worker. Both are ordinary processes of this program, with their logs
+   in the pool's folder. */
+#ifndef GM_CLI_OPERATOR_POOL_PROCESSES_H
+#define GM_CLI_OPERATOR_POOL_PROCESSES_H
+
+#include "cli/demo/children.h"
+#include "cli/operator/pool.h"
+#include "wire/address.h"
+
+#define GM_POOL_LISTEN "tcp://0.0.0.0:7700"
+
+/* The caller sets the first two, and zeroes the rest. */
+struct gm_pool_processes {
+    const struct gm_pool *pool;
+    const atomic_bool *stop;
+
+    struct gm_child broker, worker;
+    long log_start_bytes; /* where this run begins in the broker's log */
+    char listening[GM_ADDRESS_CHARS], page[GM_ADDRESS_CHARS]; /* as the broker reports them */
+    bool everywhere;                                          /* it listens on all interfaces */
+    char line[2 * GM_ADDRESS_CHARS];                          /* by which this machine joins it */
+};
+
+/* Returns once the broker listens, or with the broker's own error. */
+enum gm_status gm_pool_start(struct gm_pool_processes *processes, struct gm_error *err) GM_MUST_USE;
+/* Returns when `stop` is set or the broker has ended. A worker that ends is started again. */
+enum gm_status gm_pool_supervise(struct gm_pool_processes *processes,
+                                 struct gm_error *err) GM_MUST_USE;
+/* Stops whatever runs, and waits for it. */
+void gm_pool_stop(struct gm_pool_processes *processes);
+
+#endif

@@ -1,0 +1,75 @@
+#!/bin/sh
+# The three commands of a pool: `up`, the worker's line that it prints, and `submit --out`. The first and the last are
+# interrupted and repeated, and neither replaces anything of the user's.
+# shellcheck disable=SC1091,SC2154 # what market.sh sets
+. "$(dirname "$0")/market.sh"
+market_open "$(realpath "$1")"
+export XDG_CONFIG_HOME="$dir/mine" GRADMILL_THREADS=1
+job_write job 6 2 0
+train_alone job
+cd "$dir" || exit 1
+
+up() { # OPTIONS
+    rm -f "$dir/up.log"
+    start up up "$@"
+    until_true grep -q 'verify.replicate=1' "$dir/up.log"
+}
+invitation() { sed -n "s/^  gradmill $1 '\(.* invitation [^']*\)'.*/\1/p" "$dir/up.log"; } # COMMAND
+refused() { # CODE TEXT ARGUMENTS
+    wanted=$1 text=$2 code=0
+    shift 2
+    "$gradmill" "$@" >"$dir/said.txt" 2>&1 || code=$?
+    [ $code -eq "$wanted" ] || fail "$* ended with $code: $(cat "$dir/said.txt")"
+    grep -q -e "$text" "$dir/said.txt" || fail "$* said: $(cat "$dir/said.txt")"
+}
+
+refused 2 --heartbeat up --listen "tcp://127.0.0.1:$port" --heartbeat 1ms
+up --listen "tcp://127.0.0.1:$port" --segments always --log ledger
+workers=$(invitation 'worker --join') buyer=$(invitation join)
+refused 7 member submit job.json --key requester.key
+[ "$(stat -c %a gradmill-broker/up.json)" = 600 ] || fail "others can read the invitations"
+
+# The job cannot begin while its trusted worker is down, so Ctrl-C finds it running.
+second_child() { read -r _ trusted <"/proc/$(pid_of up)/task/$(pid_of up)/children" || [ -n "$trusted" ]; }
+second_child || fail "up has no trusted worker"
+kill -STOP "$trusted"
+start submit submit job.json --out job
+until_true grep -q '^job ' submit.log
+finish TERM submit
+[ "$code" -eq 9 ] || fail "the interrupted submit ended with $code"
+grep -q 'same command attaches' submit.log || fail "it did not say how to go on"
+refused 4 'another run' submit job.json --out job --set train.steps=7
+refused 4 'another run' submit job.json --out alone-job
+kill -KILL "$trusted"
+until_true grep -q 'started again' up.log
+until_true second_child
+
+"$gradmill" members revoke "$("$gradmill" members invitations --json | grep buyer | text_field id)" || fail "up made no operator"
+finish TERM up
+[ "$code" -eq 0 ] || fail "up ended with $code"
+cd alone-job || exit 1
+up --dir ../gradmill-broker
+cd ..
+[ ! -e alone-job/ledger ] || fail "a remembered path has moved"
+[ "$(invitation 'worker --join')" = "$workers" ] || fail "the key, the port or the open invitation has changed"
+refused 7 revoked join "$buyer" --key requester.key
+
+start card worker --join "$workers" --dir card
+"$gradmill" submit job.json --out job >result.txt || fail "submit ended with $?"
+cmp alone-job/model.safetensors job/model.safetensors || fail "the pool gave other weights"
+[ "$("$gradmill" status --json | grep -c '"job":')" -eq 1 ] || fail "the job was submitted twice"
+"$gradmill" verify job >verified.txt || fail "the folder hides its job from verify"
+grep -qxF "$(head -n 1 verified.txt)" result.txt || fail "submit did not verify"
+
+export XDG_CONFIG_HOME="$dir/theirs"
+"$gradmill" join "$(invitation join)" || fail "the buyer's new invitation does not work"
+cp theirs/gradmill/config.json joined.json
+finish TERM card
+finish TERM up
+up
+cmp joined.json theirs/gradmill/config.json || fail "up replaced an earlier join"
+grep -q 'left as it is' up.log || fail "up did not say that it has not joined"
+finish TERM up
+"$gradmill" broker check gradmill-broker --log ledger || fail "the folder is not an ordinary broker's"
+rm gradmill-broker/broker.key
+refused 4 'not its key' up
