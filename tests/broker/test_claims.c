@@ -98,6 +98,24 @@ Test(claims, claimants_that_stay_away_lose_their_trust_and_delay_no_step)
     cr_assert_eq(market_earned(&market, THIRD), market_flops(&market, CLAIMED, STEPS - CLAIMED));
 }
 
+Test(claims, a_trusted_worker_that_arrives_refutes_them_in_shards)
+{
+    const struct gm_message hello = {
+        .type = GM_MESSAGE_HELLO,
+        .hello = {.flops_per_s = 1000000000, .profiles = GM_PROFILES_ALL}};
+    struct story *story = &market.story;
+    open_with(0);
+    two_keys_claim(0, true);
+    market_ask(&market, HOUSE, &hello);
+    if (gm_desk_lease(&story->desk, HOUSE, 99)->type != GM_MESSAGE_LEASE)
+        market_wait(&market, 3, NULL);
+    for (uint8_t request = 99; market_job(&market)->step == 0; request++)
+        gm_desk_work(&story->desk, HOUSE, &story->lab, request);
+    cr_assert_eq(story_standing(story, FIRST).verified_flops, 0);
+    cr_assert_eq(story_standing(story, SECOND).verified_flops, 0);
+    cr_assert_gt(story_standing(story, THIRD).verified_flops, 0);
+}
+
 Test(claims, the_twin_is_asked_too)
 {
     open_with(GM_PPM);

@@ -70,6 +70,37 @@ Test(evidence, a_banned_second_key_vouches_for_nothing)
     cr_assert(market_is_right(&market));
 }
 
+Test(evidence, a_recheck_of_twins_clears_no_doubt_until_a_second_key_agrees)
+{
+    both_begin();
+    market.collude = true;
+    market.forged[FIRST] = market.forged[SECOND] = FORGED;
+    both_finish();
+    market_convict(&market, SECOND);
+    cr_assert_eq(market_recheck(&market), GM_MESSAGE_OK);
+    market_wait(&market, 60, NULL);
+    cr_assert_gt(run_all(&market, FIRST), 0);
+    gm_desk_restart(&market.story.desk);
+    cr_assert_eq(info().doubtful_steps, STEPS);
+    cr_assert_eq(market_recheck(&market), GM_MESSAGE_OK);
+    market_cancel(&market);
+    cr_assert(info().doubtful_steps == STEPS && !info().rechecking);
+    cr_assert_eq(market_recheck(&market), GM_MESSAGE_OK);
+    job_finish(THIRD, FOURTH);
+    cr_assert(market_is_right(&market));
+}
+
+Test(evidence, what_the_named_key_computed_first_stands_without_its_twin)
+{
+    market_second = FIRST;
+    both_begin();
+    both_finish();
+    market_convict(&market, SECOND);
+    cr_assert_eq(info().doubtful_steps, 0);
+    market_convict(&market, FIRST);
+    cr_assert_eq(info().doubtful_steps, STEPS);
+}
+
 Test(evidence, a_drawn_second_key_does_not_clear_a_banned_first_worker)
 {
     both_begin();

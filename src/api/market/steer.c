@@ -82,10 +82,11 @@ static enum gm_status choice_read(const struct gm_args *args, struct gm_recheck_
                : gm_error_set(err, GM_USAGE, "--budget: expected more than 0 credits");
 }
 
+/* A job whose NaN the buyer contests is a running job again, which is awaited to its end. */
 static enum gm_status recheck_wait(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES],
-                                   struct gm_job_view *view, struct gm_error *err)
+                                   bool contests, struct gm_job_view *view, struct gm_error *err)
 {
-    for (bool told = false; view->rechecking && !gm_job_view_rests(view);) {
+    for (bool told = false; (contests || view->rechecking) && !gm_job_view_rests(view);) {
         const bool waits = gm_job_view_has(view, GM_REASON_WAITS);
         if (waits && !told)
             gm_call_log(buyer->call, GM_LOG_INFO, "%s", view->text);
@@ -105,14 +106,18 @@ static enum gm_status recheck_order(struct gm_buyer *buyer, struct gm_error *err
     bool needed;
     GM_TRY(gm_buyer_job_find(buyer, GM_JOB_ONLY, id, err));
     GM_TRY(choice_read(&buyer->call->args, &choice, err));
+    GM_TRY(gm_job_view_get(&buyer->market, id, &view, err));
+    const bool contests = view.contestable;
     GM_TRY(gm_market_recheck(&buyer->market, id, &choice, &needed, err));
     if (!needed)
         gm_call_log(buyer->call, GM_LOG_INFO,
                     "no step of the job is in doubt, so there is nothing to recheck");
     GM_TRY(gm_job_view_get(&buyer->market, id, &view, err));
     if (wait)
-        GM_TRY(recheck_wait(buyer, id, &view, err));
+        GM_TRY(recheck_wait(buyer, id, contests, &view, err));
     GM_TRY(gm_call_result(buyer->call, gm_job_view_json(&view), err));
+    if (wait && contests)
+        GM_TRY(gm_job_view_outcome(&view, err));
     const enum gm_status status = wait ? gm_job_view_clean(&view, err) : GM_OK;
     return status == GM_OK
                ? GM_OK

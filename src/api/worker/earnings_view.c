@@ -86,7 +86,8 @@ void gm_earnings_held_row(const json_t *earnings,
     (void)snprintf(text, sizeof text, "%s in %llu dispute%s", held, (unsigned long long)count,
                    gm_text_s(count));
     if (json_is_integer(deadline))
-        gm_text_append(text, sizeof text, "; to keep it, the worker must be there to answer by %s",
+        gm_text_append(text, sizeof text,
+                       "; to keep that and its standing, the worker must be there to answer by %s",
                        gm_text_from_time(when, (uint64_t)json_integer_value(deadline)));
     row(ctx, "held", text);
 }

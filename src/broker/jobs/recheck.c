@@ -17,6 +17,7 @@
 #include "broker/state/query.h"
 #include "broker/state/records/record.h"
 #include "broker/state/reply.h"
+#include "broker/state/segment/assurance.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/provenance.h"
 #include "broker/state/segment/unit.h"
@@ -224,7 +225,7 @@ bool gm_broker_recheck_knows(const struct gm_broker *broker, const struct gm_mov
 static const char *refusal(const struct gm_broker *broker, struct gm_broker_job *job,
                            uint64_t choice)
 {
-    if (!gm_broker_job_doubtful(job) &&
+    if (gm_broker_assurance(broker, job).doubtful == 0 &&
         !(choice == GM_RECHECK_PAY && gm_broker_ended_by_claim(job)))
         return "no step of the job is in doubt";
     if (job->recheck.closing == GM_BROKER_CLOSING_FOR_PAY)
@@ -337,10 +338,10 @@ enum gm_reason gm_broker_recheck_tell(const struct gm_broker *broker,
         (void)snprintf(why, sizeof why, "a recheck gave other weights by %s %u%s",
                        gm_broker_unit(job)->word, stale, wrong ? GM_JOB_WRONG_TEXT : "");
     else
-        (void)snprintf(why, sizeof why, "%u %s%s used unverified results of a key that cheated%s",
+        (void)snprintf(why, sizeof why,
+                       "%u %s%s used unverified results of a key that cheated or was contradicted",
                        job->doubtful_steps, gm_broker_unit(job)->word,
-                       gm_text_s(job->doubtful_steps),
-                       job->segments.disputes > 0 ? " or was contradicted" : "");
+                       gm_text_s(job->doubtful_steps));
     if (gm_broker_job_rechecking(job) && job->budget.stopped_unix_ms == 0)
         (void)snprintf(then, sizeof then, "the recheck is at %s %u, with %u to go",
                        gm_broker_unit(job)->word, gm_broker_recheck_first(job),

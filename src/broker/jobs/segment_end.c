@@ -144,6 +144,10 @@ static enum gm_status unconfirmed_note(struct gm_broker_job *job, struct gm_brok
 {
     const enum gm_broker_second_run second = segment->second;
     const uint32_t step = gm_broker_segment_step(segment);
+    for (uint32_t at = step; at < step + gm_broker_segment_done(segment); at++) {
+        if (gm_broker_recheck_unconfirmed(job, segment, at))
+            GM_TRY(gm_broker_provenance_doubt(job, at, false));
+    }
     segment->second = GM_BROKER_SECOND_NONE;
     gm_broker_segment_touch(job, segment);
     if (second == GM_BROKER_SECOND_NONE || second == GM_BROKER_SECOND_ZEROS ||

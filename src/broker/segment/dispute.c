@@ -7,9 +7,11 @@
 #include "broker/devices/second_key.h"
 #include "broker/jobs/segment_end.h"
 #include "broker/segment/query.h"
+#include "broker/state/segment/assurance.h"
 #include "broker/state/segment/dispute_records.h"
 #include "broker/state/segment/disputes.h"
 #include "broker/state/segment/phase.h"
+#include "broker/state/segment/provenance.h"
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
@@ -116,6 +118,17 @@ static enum gm_status run_forfeit(struct gm_broker *broker, struct gm_broker_job
     if (run->adopted)
         GM_TRY(gm_broker_segment_doubt(broker, job, run));
     return gm_broker_segment_void(broker, job, run, why);
+}
+
+enum gm_status gm_broker_claim_close(struct gm_broker *broker, struct gm_broker_job *job,
+                                     struct gm_broker_segment *claim)
+{
+    const uint32_t step = claim->plan.first;
+    const bool same_input =
+        step == 0 || gm_broker_provenance_gave(job, step - 1, &claim->lease->inputs_root);
+    if (gm_broker_may_use_shards(job) && same_input && gm_broker_step_is_trusted(broker, job, step))
+        return run_forfeit(broker, job, claim, "a trusted worker has refuted its claim of NaN");
+    return gm_broker_second_close(broker, job, claim);
 }
 
 static enum gm_status side_loses(struct gm_broker *broker, struct gm_broker_job *job,

@@ -16,6 +16,10 @@ enum gm_status gm_broker_difference_note(struct gm_broker *broker, struct gm_bro
 enum gm_status gm_broker_dispute_settle(struct gm_broker *broker, struct gm_broker_job *job,
                                         struct gm_broker_segment *dispute,
                                         bool *changed) GM_MUST_USE;
+/* Ends a claim of NaN that no segment contradicts. If trusted workers have computed its step in
+   shards, there is no tile to dispute, and its key loses as much as by staying away. */
+enum gm_status gm_broker_claim_close(struct gm_broker *broker, struct gm_broker_job *job,
+                                     struct gm_broker_segment *claim) GM_MUST_USE;
 /* Of a rerun whose lease is no longer open. */
 enum gm_status gm_broker_rerun_settle(struct gm_broker *broker, struct gm_broker_job *job,
                                       struct gm_broker_segment *rerun, bool *changed) GM_MUST_USE;

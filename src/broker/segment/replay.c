@@ -239,6 +239,8 @@ enum gm_status gm_broker_second_settle(struct gm_broker *broker, struct gm_broke
         second->is_claim ? !claim_matters(job, second) : !awaited && !awaits_match(job, second);
     if (!*changed)
         return GM_OK;
+    if (second->is_claim)
+        return gm_broker_claim_close(broker, job, second);
     const bool cut = gm_broker_segment_done(second) < second->plan.count;
     return cut && unconfirmed != NULL && !second->demoted && !job->recheck.closing
                ? short_run_close(broker, job, second, unconfirmed)

@@ -220,6 +220,7 @@ static enum gm_status segment_settle(struct gm_broker *broker, struct gm_broker_
         return GM_OK;
     if (gm_broker_is_house(broker, &segment->lease->key))
         GM_TRY(gm_broker_lost_disputes_judge(broker, segment));
+    segment->rechecks = gm_broker_job_repeats(job);
     return (gm_broker_unit(job)->chained ? adopt : run_adopt)(broker, job, segment);
 }
 
@@ -254,7 +255,7 @@ static enum gm_status job_tick(struct gm_broker *broker, struct gm_broker_job *j
     struct gm_broker_segmenting *all = &job->segments;
     GM_TRY(choice_log(broker, job));
     /* Shards that only a trusted worker could confirm would wait for ever. Those under way get
-   some time to earn their pay first. */
+       some time to earn their pay first. */
     const bool patient =
         broker->event->now.mono_ms - job->step_mono_ms < broker->config.lease_ms_min;
     if (all->chosen && !all->supply.replayable && gm_broker_may_use_shards(job) &&

@@ -342,7 +342,7 @@ static void training_put(struct card *card, const struct gm_run_facts *run)
     if (run->doubtful)
         put(card,
             "\n**These weights are doubtful.** They include unchecked results of a worker who "
-            "was later caught cheating. `gradmill recheck` resolves the doubt.\n");
+            "was contradicted or caught cheating. `gradmill recheck` resolves the doubt.\n");
     if (run->profile == GM_PROFILE_PRIVATE) {
         put(card, "\nThis is a federated job. Its data stayed at the sites, which added secret "
                   "noise, so it cannot be reproduced.\n");

@@ -5,6 +5,7 @@
 #include "broker/state/segment/disputes.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/provenance.h"
+#include "broker/state/segment/second_runs.h"
 #include "broker/state/table.h"
 
 enum { STEPS = GM_BROKER_PROVENANCE_STEPS };
@@ -48,6 +49,42 @@ static void results_add(const struct gm_broker *broker, const struct gm_broker_j
     }
 }
 
+static uint64_t rechecks_pending(const struct gm_broker_job *job, uint32_t first)
+{
+    uint64_t steps = 0;
+    for (size_t i = 0; i < job->segments.count; i++) {
+        const struct gm_broker_segment *segment = job->segments.at[i];
+        for (uint32_t bit = 0; segment->rechecks && bit < STEPS; bit++)
+            steps |= (uint64_t)gm_broker_recheck_unconfirmed(job, segment, first + bit) << bit;
+    }
+    return steps;
+}
+
+static struct gm_broker_standing_steps block_weigh(const struct gm_broker *broker,
+                                                   const struct gm_broker_job *job,
+                                                   const struct gm_broker_provenance *block)
+{
+    struct gm_broker_standing_steps steps = gm_broker_provenance_weigh(broker, job, block);
+    results_add(broker, job, block->number * STEPS, &steps);
+    steps.doubtful |= rechecks_pending(job, block->number * STEPS);
+    return steps;
+}
+
+static uint64_t trusted_of(struct gm_broker_standing_steps steps)
+{
+    return steps.computed & ~(steps.unverified | steps.single | steps.doubtful);
+}
+
+bool gm_broker_step_is_trusted(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               uint32_t step)
+{
+    for (size_t i = 0; step < gm_broker_job_head(job) && i < job->provenance_count; i++) {
+        if (job->provenance[i]->number == step / STEPS)
+            return trusted_of(block_weigh(broker, job, job->provenance[i])) >> step % STEPS & 1;
+    }
+    return false;
+}
+
 struct gm_assurance gm_broker_assurance(const struct gm_broker *broker,
                                         const struct gm_broker_job *job)
 {
@@ -66,12 +103,10 @@ struct gm_assurance gm_broker_assurance(const struct gm_broker *broker,
                                  .fed = job->recipe.fed != 0};
     for (size_t i = 0; i < job->provenance_count; i++) {
         const uint32_t first = job->provenance[i]->number * STEPS;
-        struct gm_broker_standing_steps steps =
-            gm_broker_provenance_weigh(broker, job->provenance[i]);
-        results_add(broker, job, first, &steps);
+        const struct gm_broker_standing_steps steps = block_weigh(broker, job, job->provenance[i]);
         const uint64_t here = steps_before(first, head) & ~steps_before(first, moved);
         const uint64_t sound = here & ~steps.single & ~steps.doubtful;
-        const uint64_t trusted = sound & steps.computed & ~steps.unverified;
+        const uint64_t trusted = here & trusted_of(steps);
         const uint64_t confirmed = sound & steps.confirmed & ~trusted;
         known.doubtful += count(steps.doubtful);
         known.single += count(here & steps.single);

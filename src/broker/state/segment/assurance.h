@@ -8,5 +8,8 @@
 
 struct gm_assurance gm_broker_assurance(const struct gm_broker *broker,
                                         const struct gm_broker_job *job);
+/* Whether it counts this step among those that trusted workers have computed or repeated. */
+bool gm_broker_step_is_trusted(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               uint32_t step);
 
 #endif

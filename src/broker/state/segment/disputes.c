@@ -128,7 +128,7 @@ bool gm_broker_runs_awaited(const struct gm_broker_job *job)
 {
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *run = job->segments.at[i];
-        if (!gm_broker_outlives_job(job, run) ||
+        if ((!gm_broker_outlives_job(job, run) && !run->is_claim) ||
             (run->adopted && run->second != GM_BROKER_SECOND_NONE))
             return true;
     }

@@ -228,14 +228,16 @@ static bool is_distrusted(const struct gm_broker *broker, const struct gm_broker
 }
 
 struct gm_broker_standing_steps gm_broker_provenance_weigh(const struct gm_broker *broker,
+                                                           const struct gm_broker_job *job,
                                                            const struct gm_broker_provenance *block)
 {
     struct gm_broker_standing_steps steps = {.single = block->single, .doubtful = block->doubtful};
-    uint64_t lost = 0;
+    uint64_t lost = 0, by_strangers = 0;
     for (size_t i = 0; i < block->author_count; i++) {
         const struct gm_broker_author *author = &block->authors[i];
         steps.computed |= author->computed;
         steps.unverified |= author->unverified;
+        by_strangers |= gm_broker_is_named_second(job, &author->key) ? 0 : author->unverified;
         if (is_distrusted(broker, author)) {
             steps.doubtful |= author->unverified;
             lost |= author->confirmed | author->confirmed_part;
@@ -245,7 +247,7 @@ struct gm_broker_standing_steps gm_broker_provenance_weigh(const struct gm_broke
         }
     }
     steps.single |= lost & ~steps.repeated;
-    steps.doubtful |= lost & ~steps.repeated;
+    steps.doubtful |= lost & ~steps.repeated & by_strangers;
     return steps;
 }
 
@@ -258,7 +260,7 @@ static void block_distrust(const struct gm_broker *broker, struct gm_broker_job 
     doubted->computed += (uint32_t)__builtin_popcountll(author->computed | vouched);
     if (vouched == 0)
         return;
-    const struct gm_broker_standing_steps steps = gm_broker_provenance_weigh(broker, block);
+    const struct gm_broker_standing_steps steps = gm_broker_provenance_weigh(broker, job, block);
     doubted->unverified += (uint32_t)__builtin_popcountll(vouched & steps.doubtful);
     if (gm_broker_is_diloco(job)) /* the record does not say how many replicas the key repeated */
         job->segments.replayed -=

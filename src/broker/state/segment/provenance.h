@@ -45,7 +45,8 @@ struct gm_broker_standing_steps {
     uint64_t single, doubtful;
 };
 struct gm_broker_standing_steps gm_broker_provenance_weigh(
-    const struct gm_broker *broker, const struct gm_broker_provenance *block);
+    const struct gm_broker *broker, const struct gm_broker_job *job,
+    const struct gm_broker_provenance *block);
 
 /* Puts the steps in doubt that rest on the word of such a key: of `key`, or with NULL of any. */
 struct gm_broker_doubted {

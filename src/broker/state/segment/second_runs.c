@@ -177,6 +177,22 @@ bool gm_broker_segment_on_record(const struct gm_broker_job *job,
            gm_broker_provenance_gave(job, end - 1, gm_broker_segment_state(segment, end));
 }
 
+bool gm_broker_recheck_unconfirmed(const struct gm_broker_job *job,
+                                   const struct gm_broker_segment *segment, uint32_t step)
+{
+    if (!job->loaded || !segment->rechecks || segment->second != GM_BROKER_SECOND_REQUIRED ||
+        step >= gm_broker_job_head(job))
+        return false;
+    const bool covers = gm_broker_unit(job)->chained
+                            ? segment->plan.first <= step &&
+                                  step < gm_broker_segment_end(segment) &&
+                                  gm_broker_provenance_is(job, GM_BROKER_STEPS_SINGLE, step)
+                            : segment->lease->task.kind == GM_TASK_GRADIENT &&
+                                  step == gm_broker_segment_step(segment);
+    return covers && gm_broker_provenance_by(job, step, &segment->lease->key) &&
+           !gm_broker_is_named_second(job, &segment->lease->key);
+}
+
 static uint64_t handed_flops(const struct gm_broker_job *job,
                              const struct gm_broker_segment *segment)
 {

@@ -46,6 +46,10 @@ bool gm_broker_has_twin_at(const struct gm_broker_job *job, const struct gm_brok
 bool gm_broker_segment_on_record(const struct gm_broker_job *job,
                                  const struct gm_broker_segment *segment);
 
+/* Whether the step owes its clean record to this recheck alone, which no second key has confirmed
+   although the buyer has asked for one. The forger itself may have run it. */
+bool gm_broker_recheck_unconfirmed(const struct gm_broker_job *job,
+                                   const struct gm_broker_segment *segment, uint32_t step);
 /* Whether the budget holds the pay for a required second run of it that has not begun. */
 bool gm_broker_second_reserved(const struct gm_broker_job *job,
                                const struct gm_broker_segment *segment);

@@ -103,6 +103,7 @@ struct gm_broker_segment {
     /* Only a segment proper has these. */
     bool adopted;   /* the job has gone on from its last state */
     bool doubted;   /* the job computes its steps again */
+    bool rechecks;  /* it repeats steps, which are in doubt while a required second run is due */
     bool part_paid; /* a trusted worker has the pay for a replay of it that ended early */
     enum gm_broker_second_run second;
     struct gm_broker_id follows; /* the segment whose state it began from before that arrived */
