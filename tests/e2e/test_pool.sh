@@ -24,7 +24,7 @@ refused() { # CODE TEXT ARGUMENTS
 }
 
 refused 2 --heartbeat up --listen "tcp://127.0.0.1:$port" --heartbeat 1ms
-up --listen "tcp://127.0.0.1:$port" --segments always --log ledger
+up --listen "tcp://127.0.0.1:$port" --log ledger
 workers=$(invitation 'worker --join') buyer=$(invitation join)
 refused 7 member submit job.json --key requester.key
 [ "$(stat -c %a gradmill-broker/up.json)" = 600 ] || fail "others can read the invitations"
@@ -39,7 +39,7 @@ finish TERM submit
 [ "$code" -eq 9 ] || fail "the interrupted submit ended with $code"
 grep -q 'same command attaches' submit.log || fail "it did not say how to go on"
 refused 4 'another run' submit job.json --out job --set train.steps=7
-refused 4 'another run' submit job.json --out alone-job
+refused 4 'cannot change' submit job.json --out job --workers gradmill-broker/trusted.key.pub
 kill -KILL "$trusted"
 until_true grep -q 'started again' up.log
 until_true second_child
@@ -58,6 +58,7 @@ start card worker --join "$workers" --dir card
 "$gradmill" submit job.json --out job >result.txt || fail "submit ended with $?"
 cmp alone-job/model.safetensors job/model.safetensors || fail "the pool gave other weights"
 [ "$("$gradmill" status --json | grep -c '"job":')" -eq 1 ] || fail "the job was submitted twice"
+refused 4 'has a model' submit job.json --out job
 "$gradmill" verify job >verified.txt || fail "the folder hides its job from verify"
 grep -qxF "$(head -n 1 verified.txt)" result.txt || fail "submit did not verify"
 
@@ -66,7 +67,9 @@ export XDG_CONFIG_HOME="$dir/theirs"
 cp theirs/gradmill/config.json joined.json
 finish TERM card
 finish TERM up
-up
+up --address "tcp://localhost:$port" --price 1
+[ "$(invitation 'worker --join')" = "$(echo "$workers" | sed s/127.0.0.1/localhost/)" ] || fail "a new address made another invitation"
+grep -q 'warning: ledger.db' up.log || fail "up hides its broker's warnings"
 cmp joined.json theirs/gradmill/config.json || fail "up replaced an earlier join"
 grep -q 'left as it is' up.log || fail "up did not say that it has not joined"
 finish TERM up

@@ -64,11 +64,15 @@ static enum gm_status submission_read(struct gm_submission *submission, bool has
     gm_buf_fini(&text);
     if (status != GM_OK && status != GM_NOT_FOUND)
         return status;
-    return foreign ? gm_error_set(err, GM_EXISTS,
-                                  "%s belongs to another run, or to other settings or data, so "
-                                  "--out needs another folder",
-                                  submission->folder)
-                   : GM_OK;
+    return foreign
+               ? gm_error_set(err, GM_EXISTS,
+                              "%s belongs to another run, or to other settings or data, so "
+                              "--out needs another folder%s",
+                              submission->folder,
+                              has_results
+                                  ? ""
+                                  : "; or cancel that run's job, and remove submission.txt there")
+               : GM_OK;
 }
 
 static bool job_runs(const struct gm_submission *submission)
@@ -114,6 +118,13 @@ enum gm_status gm_submission_send(struct gm_submission *submission, struct gm_ma
     }
     if (status != GM_EXISTS || gm_job_view_get(market, submission->job, &view, NULL) != GM_OK)
         return status;
+    /* A buyer must not believe that a job is restricted when it is not. */
+    if (!submission->composed->recipe.fed &&
+        budget.workers.size_bytes + budget.second.size_bytes > 0)
+        return gm_error_set(err, GM_EXISTS,
+                            "the job of %s was submitted with other options, and its --workers and "
+                            "--second cannot change: repeat the first command, or cancel the job",
+                            submission->folder);
     memcpy(sent->id, submission->job, GM_ID_BYTES);
     gm_hex_encode(hex, sent->id, GM_ID_BYTES);
     gm_call_log(submission->buyer->call, GM_LOG_WARN,

@@ -65,13 +65,19 @@ struct submission {
     bool awaited; /* the folder --out is ready for the weights, which the caller has to fetch */
 };
 
-static bool has_model(const char *folder)
+/* Weights are never replaced, not even the job's own: a broker that has removed the job would train
+   it again, and `train` may have used the folder since. */
+static enum gm_status folder_check(struct gm_call *call, const char *folder, struct gm_error *err)
 {
     char *weights = gm_result_files_weights(folder);
-    const bool found =
-        weights == NULL || access(weights, F_OK) == 0 || gm_pretrained_has(folder, "config.json");
+    const bool found = weights == NULL || access(weights, F_OK) == 0;
     gm_mem_free(weights);
-    return found;
+    if (found)
+        return gm_error_set(err, GM_EXISTS,
+                            "%s has a model already: give --out another folder, or use `fetch` and "
+                            "`verify` for a finished job",
+                            folder);
+    return gm_outdir_idle_check(call, folder, err);
 }
 
 static enum gm_status composed_send(void *ctx, const struct gm_composed *composed,
@@ -85,8 +91,9 @@ static enum gm_status composed_send(void *ctx, const struct gm_composed *compose
                                      .folder = gm_args_value(&s->buyer->call->args, "--out")};
     if (recorded.folder == NULL)
         return gm_market_send(&s->buyer->market, composed, 0, s->budget, s->sent, err);
-    GM_TRY(gm_outdir_idle_check(s->buyer->call, recorded.folder, err));
-    GM_TRY(gm_submission_open(&recorded, s->budget->id, has_model(recorded.folder), err));
+    GM_TRY(folder_check(s->buyer->call, recorded.folder, err));
+    GM_TRY(gm_submission_open(&recorded, s->budget->id,
+                              gm_pretrained_has(recorded.folder, "config.json"), err));
     s->awaited = true;
     return gm_submission_send(&recorded, *s->budget, s->sent, err);
 }

@@ -13,7 +13,7 @@ struct gm_pool {
     char broker_key[GM_KEY_HEX_SIZE], trusted_key[GM_KEY_HEX_SIZE]; /* public */
     json_t *record;      /* of up.json; it owns the next two */
     json_t *options;     /* by name: the list of its values, which is empty for a switch */
-    json_t *invitations; /* by role: the last one, and the address that it names */
+    json_t *invitations; /* by role: the id and the line of the last one */
 };
 
 /* Creates what is missing. Each option of `args` replaces the remembered values of that option.

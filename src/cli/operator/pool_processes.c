@@ -13,16 +13,25 @@ enum { POLL_MS = 100, RESTART_MS = 5000, LINE_CHARS = 2048 };
 
 /* ---- the broker's log ---- */
 
-/* Finds this run's last whole line with that beginning. */
+/* Opens it where this run begins. */
+static FILE *log_open(const struct gm_pool_processes *p)
+{
+    char path[PATH_MAX];
+    FILE *log = fopen(gm_pool_path(p->pool, "broker.log", path), "re");
+    if (log != NULL)
+        (void)fseek(log, p->log_start_bytes, SEEK_SET);
+    return log;
+}
+
+/* Finds the last whole line with that beginning. */
 static bool line_find(const struct gm_pool_processes *p, const char *start,
                       char out[static LINE_CHARS])
 {
-    char path[PATH_MAX], line[LINE_CHARS];
+    char line[LINE_CHARS];
     bool found = false;
-    FILE *log = fopen(gm_pool_path(p->pool, "broker.log", path), "re");
+    FILE *log = log_open(p);
     if (log == NULL)
         return false;
-    (void)fseek(log, p->log_start_bytes, SEEK_SET);
     while (fgets(line, sizeof line, log) != NULL) {
         char *end = strchr(line, '\n');
         if (end == NULL || strncmp(line, start, strlen(start)) != 0)
@@ -33,6 +42,22 @@ static bool line_find(const struct gm_pool_processes *p, const char *start,
     }
     (void)fclose(log);
     return found;
+}
+
+static void warnings_show(const struct gm_pool_processes *p)
+{
+    static const char mark[] = " warn  broker: ";
+    char line[LINE_CHARS];
+    FILE *log = log_open(p);
+    if (log == NULL)
+        return;
+    while (fgets(line, sizeof line, log) != NULL) {
+        line[strcspn(line, "\n")] = '\0';
+        const char *warning = strstr(line, mark);
+        if (warning != NULL)
+            gm_plain_print(stderr, "gradmill up: warning: %s\n", warning + strlen(mark));
+    }
+    (void)fclose(log);
 }
 
 static bool ready_read(struct gm_pool_processes *p)
@@ -109,7 +134,9 @@ static enum gm_status broker_start(struct gm_pool_processes *p, struct gm_error 
     option_add(&command, "--house", pool->trusted_key);
     option_add(&command, "--listen", GM_POOL_LISTEN);
     if (gm_http_possible()) {
-        option_add(&command, "--http", "127.0.0.1:0");
+        /* A pool on another port may share its machine with others. */
+        const bool usual = gm_pool_option(pool, "--listen", NULL) == NULL;
+        option_add(&command, "--http", usual ? "127.0.0.1:7780" : "127.0.0.1:0");
         option_add(&command, "--http-token", gm_pool_path(pool, "page.token", token));
     }
     remembered_add(&command, pool);
@@ -157,6 +184,7 @@ enum gm_status gm_pool_start(struct gm_pool_processes *processes, struct gm_erro
         if (!gm_child_runs(&processes->broker))
             return broker_error(processes, err);
     }
+    warnings_show(processes);
     GM_TRY(line_make(processes, err));
     return worker_start(processes, err);
 }

@@ -34,7 +34,8 @@ static enum gm_status address_choose(struct up *up, struct gm_error *err)
     else
         gm_text_append(up->address, sizeof up->address, "%s",
                        given != NULL ? given : up->processes.listening);
-    return GM_OK;
+    const enum gm_status status = gm_address_list_check(up->address, err);
+    return status == GM_OK ? GM_OK : gm_error_at(err, status, "--address");
 }
 
 /* A token of the user's own is not printed. */
@@ -72,28 +73,39 @@ static bool is_listed(const gradmill_record *listing, const char *id)
     return false;
 }
 
+/* An invitation's secret holds at any address, so the line is written anew with today's. */
+static enum gm_status invitation_keep(struct up *up, const char *role, const char *id,
+                                      const char *line)
+{
+    const char *secret = strstr(line, " invitation ");
+    json_t *kept = secret == NULL ? NULL
+                                  : json_pack("{s:s, s:o}", "id", id, "line",
+                                              json_sprintf("broker %s at %s%s", up->pool.broker_key,
+                                                           up->address, secret));
+    if (json_object_set_new(up->pool.invitations, role, kept) != 0)
+        return gm_error_set(up->call->err, GM_INVALID,
+                            "%s/up.json: the %s's invitation has no secret", up->pool.folder, role);
+    return GM_OK;
+}
+
 /* The last run's invitation is used for as long as it is open, so that restarts add none. */
 static enum gm_status invitation_ensure(struct up *up, gradmill_broker *broker, const char *role,
                                         const char *uses)
 {
     gradmill_context *context = up->call->context;
     char address[sizeof up->address + sizeof "address="], roles[sizeof "role=worker"];
+    const char *id = invitation_text(up, role, "id");
     GM_TRY(gm_cli_status(up->call,
                          gradmill_broker_members(context, broker, "invitations", NULL, NULL)));
-    if (is_listed(gradmill_context_result(context), invitation_text(up, role, "id")) &&
-        strcmp(invitation_text(up, role, "address"), up->address) == 0)
-        return GM_OK;
+    if (is_listed(gradmill_context_result(context), id))
+        return invitation_keep(up, role, id, invitation_text(up, role, "line"));
     (void)snprintf(address, sizeof address, "address=%s", up->address);
     (void)snprintf(roles, sizeof roles, "role=%s", role);
     const char *options[] = {address, roles, uses, "expires=1d", NULL};
     GM_TRY(gm_cli_status(up->call, gradmill_broker_invite(context, broker, options)));
     const gradmill_record *made = gradmill_context_result(context);
-    json_t *kept =
-        json_pack("{s:s, s:s, s:s}", "id", gradmill_record_text(made, "rows.0.id"), "line",
-                  gradmill_record_text(made, "rows.0.line"), "address", up->address);
-    return json_object_set_new(up->pool.invitations, role, kept) == 0
-               ? GM_OK
-               : gm_error_set(up->call->err, GM_NO_MEMORY, "not enough memory");
+    return invitation_keep(up, role, gradmill_record_text(made, "rows.0.id"),
+                           gradmill_record_text(made, "rows.0.line"));
 }
 
 static enum gm_status invitations_ensure(struct up *up)
@@ -146,6 +158,9 @@ static void ready_print(const struct up *up)
                        up->pool.folder);
     }
     (void)puts("\nThen, there or here:\n  gradmill submit job.json --out model");
+    if (gm_pool_option(&up->pool, "--price", NULL) != NULL)
+        (void)puts("With a price, a job needs --budget, and its buyer needs `gradmill credit`.\n"
+                   "`gradmill terms` says when a changed price applies.");
     (void)puts("On strangers' cards, add --set verify.replicate=1 to have every step repeated.");
 }
 
