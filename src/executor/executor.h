@@ -104,7 +104,7 @@ enum gm_status gm_executor_load(struct gm_executor *executor, const struct gm_ha
                                 const struct gm_tensor_desc *desc,
                                 struct gm_error *err) GM_MUST_USE;
 
-/* The same of a program's input, for a caller that runs programs of its own. It is moved to the
+/* Loads and holds a program's input, for a caller that runs its own programs. It is moved to the
    device, unless it is an embedding table. */
 enum gm_status gm_executor_lend(struct gm_executor *executor, const struct gm_hash *root,
                                 const struct gm_program *program, uint32_t input,

@@ -51,7 +51,7 @@ static enum gm_status claim_keep(struct gm_broker *broker, struct gm_broker_job 
     return gm_broker_text_set(&lease->attestation, gm_broker_text_view(&own->attestation));
 }
 
-/* Of claims about several replicas the lowest one stands, since that is given out first. A new key
+/* The claim about the lowest replica stands, since that replica is given out first. A new key
    has nothing to lose in a dispute, and could only hold up the pay of others with it. */
 enum gm_status gm_broker_claim_note(struct gm_broker *broker, struct gm_broker_job *job,
                                     const struct gm_broker_segment *segment)

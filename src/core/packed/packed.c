@@ -88,7 +88,7 @@ static gm_value joined(struct gm_builder *builder, gm_value left, gm_value right
     return gm_builder_node(builder, GM_OP_CONCAT_COLS, 2, (gm_value[]){left, right}, NULL, 0, NULL);
 }
 
-/* Of each row of x, the column of its greatest number; x's width if all are below 1/2. */
+/* Returns the argmax of each row of x, or x's width where all numbers are below 1/2. */
 static gm_value column_find(struct gm_builder *builder, gm_value x, uint64_t rows)
 {
     x = joined(builder, x, filled(builder, 0.5F, rows, 1));
