@@ -29,7 +29,7 @@ endif()
 # A test belongs to its folder's part of `./run check --all`, unless one of its labels names another part.
 set(folders_devices base kernels core backend opencl cuda bench hw)
 set(folders_peers hub text model data rollout python contracts)
-set(folders_market trust log s3 settlement proof attacks pricing job segment rules federated wire lend worker broker
+set(folders_market trust tlog s3 settlement proof attacks pricing job segment rules federated wire limits worker broker
   market e2e)
 set(folders_release api cli library fuzz guides tree)
 foreach(GM_TEST_PART ${GM_TEST_PARTS})

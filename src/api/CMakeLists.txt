@@ -24,7 +24,7 @@ gm_library(NAME gm_api FOLDER api
           worker/job_policy.c worker/join.c worker/lending.c worker/owner.c worker/pages.c
           worker/run.c worker/worker.c
   DEPENDS gm_settlement gm_base gm_trust gm_hub gm_core gm_hw gm_pricing gm_model gm_conformance gm_data gm_job gm_proof gm_wire
-          gm_client gm_worker_server gm_lend_server gm_web PkgConfig::JANSSON)
+          gm_client gm_worker_server gm_limits_server gm_web PkgConfig::JANSSON)
 target_include_directories(gm_api PUBLIC ${PROJECT_SOURCE_DIR}/include)
 target_link_libraries(gm_api PUBLIC gm_registry)
 set_source_files_properties(price_hook.c PROPERTIES COMPILE_DEFINITIONS _GNU_SOURCE)

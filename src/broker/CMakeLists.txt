@@ -29,5 +29,5 @@ gm_library(NAME gm_broker FOLDER broker
     state/segment/assurance.c state/segment/dispute_records.c state/segment/phase.c state/segment/segment_store.c
     verify/audit.c verify/compare.c verify/policy.c verify/prove.c verify/prove_again.c verify/redo.c
     verify/result.c verify/straggler.c
-  DEPENDS gm_base gm_trust gm_log gm_core gm_job gm_proof gm_segment gm_rules gm_message)
+  DEPENDS gm_base gm_trust gm_tlog gm_core gm_job gm_proof gm_segment gm_rules gm_message)
 add_subdirectory(server)

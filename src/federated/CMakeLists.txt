@@ -5,4 +5,4 @@ gm_library(NAME gm_federated FOLDER federated
           privacy/budget_log.c privacy/clip.c privacy/discrete_gaussian.c privacy/rdp_accountant.c
           privacy/secagg.c privacy/secagg_keys.c privacy/secagg_rules.c privacy/secagg_run.c
           privacy/secagg_view.c
-  DEPENDS gm_base gm_log gm_backend gm_model gm_data gm_job gm_executor gm_text gm_train)
+  DEPENDS gm_base gm_tlog gm_backend gm_model gm_data gm_job gm_executor gm_text gm_train)

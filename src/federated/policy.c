@@ -5,8 +5,8 @@
 
 #include "base/mem.h"
 #include "core/task.h"
-#include "log/note.h"
 #include "model/json.h"
+#include "tlog/note.h"
 
 enum { PROGRAMS_MAX = 256 };
 

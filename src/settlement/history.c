@@ -52,7 +52,7 @@ static enum gm_status tree_take(void *ctx, const struct gm_payout_tree *tree, st
 }
 
 enum gm_status gm_payout_history_add(struct gm_payout_history *history,
-                                     const struct gm_log_books *books, struct gm_error *err)
+                                     const struct gm_tlog_books *books, struct gm_error *err)
 {
     struct gm_payout_list list;
     GM_TRY(gm_payout_list_of_books(&list, books, err));

@@ -25,7 +25,7 @@ struct gm_payout_history {
 
 /* The books' last day has ended: adds the contracts whose accounts it changed. */
 enum gm_status gm_payout_history_add(struct gm_payout_history *history,
-                                     const struct gm_log_books *books,
+                                     const struct gm_tlog_books *books,
                                      struct gm_error *err) GM_MUST_USE;
 void gm_payout_history_fini(struct gm_payout_history *history);
 

@@ -31,15 +31,15 @@ enum gm_status gm_payout_list_add(struct gm_payout_list *payouts, uint64_t day,
     return GM_OK;
 }
 
-enum gm_status gm_payout_list_of_books(struct gm_payout_list *out, const struct gm_log_books *books,
-                                       struct gm_error *err)
+enum gm_status gm_payout_list_of_books(struct gm_payout_list *out,
+                                       const struct gm_tlog_books *books, struct gm_error *err)
 {
     *out = (struct gm_payout_list){.day = books->day,
                                    .list = gm_mem_new(books->count, sizeof *out->list)};
     if (out->list == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     for (size_t i = 0; i < books->count; i++) {
-        const struct gm_log_balance *b = &books->list[i];
+        const struct gm_tlog_balance *b = &books->list[i];
         if (b->account.bytes[0] == GM_ACCOUNT_CHAIN)
             out->list[out->count++] = (struct gm_payout){
                 .account = b->account,

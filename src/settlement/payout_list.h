@@ -3,8 +3,8 @@
 #ifndef GM_SETTLEMENT_PAYOUT_LIST_H
 #define GM_SETTLEMENT_PAYOUT_LIST_H
 
-#include "log/books.h"
 #include "settlement/payout_tree.h"
+#include "tlog/books.h"
 
 /* Begins as zeros. */
 struct gm_payout_list {
@@ -22,7 +22,8 @@ enum gm_status gm_payout_list_add(struct gm_payout_list *payouts, uint64_t day,
                                   struct gm_bytes rows, bool *more,
                                   struct gm_error *err) GM_MUST_USE;
 /* The list of the last day of the books. */
-enum gm_status gm_payout_list_of_books(struct gm_payout_list *out, const struct gm_log_books *books,
+enum gm_status gm_payout_list_of_books(struct gm_payout_list *out,
+                                       const struct gm_tlog_books *books,
                                        struct gm_error *err) GM_MUST_USE;
 void gm_payout_list_fini(struct gm_payout_list *payouts);
 

@@ -10,7 +10,7 @@
 #define GM_WORKER_WORKER_H
 
 #include "core/task.h"
-#include "lend/policy.h"
+#include "limits/policy.h"
 #include "message/message.h"
 #include "proof/capacity/capacity.h"
 #include "trust/key.h"

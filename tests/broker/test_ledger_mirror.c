@@ -10,10 +10,10 @@
 #include "broker/server/store/ledger_mirror.h"
 #include "broker/state/records/codec.h"
 #include "gm_folder.h"
-#include "log/books.h"
-#include "log/files.h"
-#include "log/scan.h"
 #include "story.h"
+#include "tlog/books.h"
+#include "tlog/files.h"
+#include "tlog/scan.h"
 
 enum { OPERATOR = 1 };
 
@@ -44,7 +44,7 @@ static struct gm_store *copy_of(struct gm_store *store)
 
 struct count {
     uint64_t leaves;
-    struct gm_log_books books;
+    struct gm_tlog_books books;
 };
 
 static enum gm_status leaf_take(void *ctx, uint64_t index, struct gm_bytes bytes,
@@ -54,7 +54,7 @@ static enum gm_status leaf_take(void *ctx, uint64_t index, struct gm_bytes bytes
     struct count *count = ctx;
     count->leaves = index + 1;
     GM_TRY(gm_leaf_read(&leaf, bytes, err));
-    return gm_log_books_add(&count->books, &leaf, err);
+    return gm_tlog_books_add(&count->books, &leaf, err);
 }
 
 /* The public files are right by themselves, and add up. */
@@ -68,10 +68,10 @@ static struct count log_read(const char *folder)
     struct count count = {0};
     (void)snprintf(public, sizeof public, "%s/public", folder);
     gm_buf_init(&note, 1 << 16);
-    cr_assert_eq(gm_log_vkey_read(public, &vkey, &err), GM_OK, "%s", err.text);
-    cr_assert_eq(gm_log_checkpoint_read(public, &vkey, &note, &checkpoint, &err), GM_OK, "%s",
+    cr_assert_eq(gm_tlog_vkey_read(public, &vkey, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(gm_tlog_checkpoint_read(public, &vkey, &note, &checkpoint, &err), GM_OK, "%s",
                  err.text);
-    cr_assert_eq(gm_log_scan(public, &checkpoint, leaf_take, &count, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(gm_tlog_scan(public, &checkpoint, leaf_take, &count, &err), GM_OK, "%s", err.text);
     cr_assert_eq(count.leaves, checkpoint.size);
     gm_buf_fini(&note);
     return count;
@@ -111,7 +111,7 @@ Test(second, an_older_copy_gets_back_what_it_lacks)
     uint64_t next;
     cr_assert_eq(gm_broker_ledger_next(desk.store, &next, NULL), GM_OK);
     cr_assert_eq(count.leaves, next);
-    gm_log_books_fini(&count.books);
+    gm_tlog_books_fini(&count.books);
 
     /* The disk of the broker's folder has died, and last night's copy takes its place. */
     struct gm_store *lost = desk.store;
@@ -130,7 +130,7 @@ Test(second, an_older_copy_gets_back_what_it_lacks)
     gm_broker_ledger_mirror_close(&second);
     count = log_read(folder.path);
     cr_assert_eq(count.leaves, next + 1);
-    gm_log_books_fini(&count.books);
+    gm_tlog_books_fini(&count.books);
     gm_store_close(lost);
     gm_desk_fini(&desk);
     gm_folder_free(&folder);

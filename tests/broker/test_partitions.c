@@ -12,8 +12,8 @@
 #include "broker/server/store/ledger_mirror.h"
 #include "broker/state/records/codec.h"
 #include "job/cost.h"
-#include "log/leaf.h"
 #include "story.h"
+#include "tlog/leaf.h"
 
 enum { DESKS = 3, OPERATOR = 1, KEYS = 2, TURNS = 400 };
 

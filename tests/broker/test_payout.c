@@ -7,8 +7,8 @@
 #include "broker/server/store/ledger_mirror.h"
 #include "broker/state/state.h"
 #include "job/cost.h"
-#include "log/books.h"
 #include "payday.h"
+#include "tlog/books.h"
 #include "trust/token/token_payout.h"
 
 static const char *const homes[] = {"0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed",
@@ -170,7 +170,7 @@ Test(payout, strangers_cannot_write_into_the_log_nor_settle)
 
 /* ---- the public log ---- */
 
-static struct gm_log_books books;
+static struct gm_tlog_books books;
 static struct gm_leaf leaf;
 
 static enum gm_status leaf_visit(void *ctx, const struct gm_entry *entry, struct gm_error *err)
@@ -179,7 +179,7 @@ static enum gm_status leaf_visit(void *ctx, const struct gm_entry *entry, struct
     gm_buf_init(&bytes, GM_LEAF_BYTES_MAX);
     cr_assert_eq(gm_broker_log_leaf(entry->value, &bytes), GM_OK);
     cr_assert_eq(gm_leaf_read(&leaf, gm_buf_view(&bytes), err), GM_OK, "%s", err->text);
-    cr_assert_eq(gm_log_books_add(&books, &leaf, err), GM_OK, "%s", err->text);
+    cr_assert_eq(gm_tlog_books_add(&books, &leaf, err), GM_OK, "%s", err->text);
     *(size_t *)ctx += leaf.kind == GM_LEAF_PAYOUT;
     gm_buf_fini(&bytes);
     return GM_OK;
@@ -205,12 +205,12 @@ Test(payout, the_log_tells_what_every_address_has)
     cr_assert_eq(named, 4);
     cr_assert_eq(payday.count, 2);
     for (size_t i = 0; i < payday.count; i++)
-        cr_assert_eq(gm_log_books_balance(&books, &payday.list[i].account),
+        cr_assert_eq(gm_tlog_books_balance(&books, &payday.list[i].account),
                      (int64_t)payday.list[i].total_nano);
     int64_t sum = 0;
     for (int kind = 0; kind < GM_ACCOUNT_KINDS; kind++)
         sum += books.totals_nano[kind];
     cr_assert_eq(sum, 0);
-    gm_log_books_fini(&books);
+    gm_tlog_books_fini(&books);
     payday_close(&payday);
 }

@@ -61,7 +61,7 @@ static enum gm_status leaf_add(void *ctx, const struct gm_entry *entry, struct g
     (void)err;
     gm_buf_init(&leaf, GM_LEAF_BYTES_MAX);
     const enum gm_status status = gm_broker_log_leaf(entry->value, &leaf);
-    gm_log_writer_add(ctx, gm_buf_view(&leaf));
+    gm_tlog_writer_add(ctx, gm_buf_view(&leaf));
     gm_buf_fini(&leaf);
     return status;
 }
@@ -69,11 +69,11 @@ static enum gm_status leaf_add(void *ctx, const struct gm_entry *entry, struct g
 static void log_write(const struct gm_desk *desk, const char *dir)
 {
     const struct gm_entry_key from = {.kind = GM_ENTRY_LOG}, to = {.kind = GM_ENTRY_LOG + 1};
-    struct gm_log_writer *writer;
-    cr_assert_eq(gm_log_writer_open(dir, &writer, NULL), GM_OK);
+    struct gm_tlog_writer *writer;
+    cr_assert_eq(gm_tlog_writer_open(dir, &writer, NULL), GM_OK);
     cr_assert_eq(gm_store_range(desk->store, &from, &to, leaf_add, writer, NULL), GM_OK);
-    cr_assert_eq(gm_log_writer_publish(writer, desk->unix_ms, NULL), GM_OK);
-    gm_log_writer_close(writer);
+    cr_assert_eq(gm_tlog_writer_publish(writer, desk->unix_ms, NULL), GM_OK);
+    gm_tlog_writer_close(writer);
 }
 
 Test(ledger, tells_what_it_settles)

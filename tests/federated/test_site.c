@@ -7,7 +7,7 @@
 #include "federated/step_name.h"
 #include "gm_test.h"
 #include "hospital.h"
-#include "log/files.h"
+#include "tlog/files.h"
 
 static const char POLICY[] = "{\"classes\": 2, \"epsilon\": 5, \"delta\": 1e-5, \"noise\": 1}";
 
@@ -444,9 +444,9 @@ static void witness_sign(const struct gm_folder *folder, const struct gm_key *ke
     struct gm_checkpoint checkpoint;
     struct gm_error err = {0};
     const char *dir = gm_folder_path(folder, "worker/private/budgets/people/public");
-    gm_buf_init(&note, GM_LOG_NOTE_BYTES_MAX);
-    cr_assert_eq(gm_log_vkey_read(dir, &log, &err), GM_OK, "%s", err.text);
-    cr_assert_eq(gm_log_checkpoint_read(dir, &log, &note, &checkpoint, &err), GM_OK, "%s",
+    gm_buf_init(&note, GM_TLOG_NOTE_BYTES_MAX);
+    cr_assert_eq(gm_tlog_vkey_read(dir, &log, &err), GM_OK, "%s", err.text);
+    cr_assert_eq(gm_tlog_checkpoint_read(dir, &log, &note, &checkpoint, &err), GM_OK, "%s",
                  err.text);
     cr_assert_eq(gm_note_open(gm_buf_view(&note), &log, &text, NULL, &err), GM_OK, "%s", err.text);
     char copy[GM_NOTE_TEXT_MAX];

@@ -6,7 +6,7 @@
 #include "federated/dataset/dataset.h"
 #include "federated/state.h"
 #include "gm_test.h"
-#include "log/files.h"
+#include "tlog/files.h"
 
 /* People whose sum it is, and the largest number in it. */
 static uint32_t sum_take(struct federation *f, uint32_t step, float *largest)
@@ -119,11 +119,11 @@ static void entry_lose(struct federation *f, const struct gm_vkey *witness,
     struct gm_vkey log;
     struct gm_key log_key;
     struct gm_buf note;
-    cr_assert_eq(gm_log_vkey_read(federation_path(f, 0, "budgets/other/public"), &log, NULL),
+    cr_assert_eq(gm_tlog_vkey_read(federation_path(f, 0, "budgets/other/public"), &log, NULL),
                  GM_OK);
     cr_assert_eq(gm_key_load(&log_key, federation_path(f, 0, "budgets/other/log.key"), NULL),
                  GM_OK);
-    gm_buf_init(&note, GM_LOG_NOTE_BYTES_MAX);
+    gm_buf_init(&note, GM_TLOG_NOTE_BYTES_MAX);
     gm_checkpoint_sign(&note, &seen, &log, &log_key);
     (void)snprintf(text, sizeof text, "%.*s", (int)note.size_bytes, (const char *)note.data);
     const struct gm_bytes body = {(const uint8_t *)text, (size_t)(strstr(text, "\n\n") - text) + 1};

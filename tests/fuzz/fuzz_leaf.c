@@ -3,7 +3,7 @@
 #include <string.h>
 
 #include "again.h"
-#include "log/leaf.h"
+#include "tlog/leaf.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

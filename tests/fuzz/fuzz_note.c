@@ -1,10 +1,10 @@
-/* Signed notes, checkpoints and verifier keys. The keys are those of tests/log/test_note.c, which
+/* Signed notes, checkpoints and verifier keys. The keys are those of tests/tlog/test_note.c, which
    signed the seed. */
 #include <stdint.h>
 #include <string.h>
 
 #include "again.h"
-#include "log/checkpoint.h"
+#include "tlog/checkpoint.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size_bytes);
 

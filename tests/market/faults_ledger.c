@@ -5,8 +5,8 @@
 
 #include "base/clock.h"
 #include "faults.h"
-#include "log/books.h"
-#include "log/scan.h"
+#include "tlog/books.h"
+#include "tlog/scan.h"
 #include "trust/sha256.h"
 
 enum { ACCOUNTS_MAX = 128, KEYS_MAX = 1 + GM_FAULTS_BUYERS + GM_SIM_MACHINES_MAX };
@@ -15,9 +15,9 @@ struct reading {
     struct gm_faults *faults;
     struct gm_faults_posting *postings;
     size_t count, at;
-    struct gm_log_balance balances[ACCOUNTS_MAX];
+    struct gm_tlog_balance balances[ACCOUNTS_MAX];
     size_t balance_count;
-    struct gm_log_books books;
+    struct gm_tlog_books books;
     struct gm_leaf leaf;
 };
 
@@ -210,7 +210,7 @@ static enum gm_status leaf_take(void *ctx, uint64_t index, struct gm_bytes bytes
          !gm_hash_equal(&reading->leaf.entry, &reading->postings[reading->at++].hash)))
         return gm_error_set(err, GM_UNTRUSTED, "leaf %llu is not the ledger's posting",
                             (unsigned long long)index);
-    return gm_log_books_add(&reading->books, &reading->leaf, err);
+    return gm_tlog_books_add(&reading->books, &reading->leaf, err);
 }
 
 /* As anybody can: the log's hashes, its rules, and the balances at the end of its last day. */
@@ -223,12 +223,12 @@ static void public_check(struct reading *reading)
     struct gm_checkpoint checkpoint;
     struct gm_buf note;
     int64_t sum = 0;
-    gm_buf_init(&note, GM_LOG_NOTE_BYTES_MAX);
+    gm_buf_init(&note, GM_TLOG_NOTE_BYTES_MAX);
     reading->at = 0;
     const bool right =
-        gm_log_vkey_read(gm_faults_path(faults, "log/public", folder), &vkey, &err) == GM_OK &&
-        gm_log_checkpoint_read(folder, &vkey, &note, &checkpoint, &err) == GM_OK &&
-        gm_log_scan(folder, &checkpoint, leaf_take, reading, &err) == GM_OK;
+        gm_tlog_vkey_read(gm_faults_path(faults, "log/public", folder), &vkey, &err) == GM_OK &&
+        gm_tlog_checkpoint_read(folder, &vkey, &note, &checkpoint, &err) == GM_OK &&
+        gm_tlog_scan(folder, &checkpoint, leaf_take, reading, &err) == GM_OK;
     gm_buf_fini(&note);
     GM_FAULTS_CHECK(faults, right && reading->at == reading->count, "ledger: the public log: %s",
                     err.text);
@@ -238,14 +238,14 @@ static void public_check(struct reading *reading)
     }
     GM_FAULTS_CHECK(faults, sum == 0, "ledger: the public log sums to %lld", (long long)sum);
     for (size_t i = 0; i < reading->balance_count; i++) {
-        const struct gm_log_balance *own = &reading->balances[i];
-        GM_FAULTS_CHECK(faults, own->nano == gm_log_books_balance(&reading->books, &own->account),
+        const struct gm_tlog_balance *own = &reading->balances[i];
+        GM_FAULTS_CHECK(faults, own->nano == gm_tlog_books_balance(&reading->books, &own->account),
                         "ledger: the public log has another balance for %s",
                         gm_account_text(name, &own->account));
         GM_FAULTS_CHECK(faults, own->nano == 0 || own->account.bytes[0] != GM_ACCOUNT_JOB,
                         "ledger: credits are stranded in %s", gm_account_text(name, &own->account));
     }
-    gm_log_books_fini(&reading->books);
+    gm_tlog_books_fini(&reading->books);
 }
 
 static bool is_liars_escrow(const struct gm_market_sim *market, const struct gm_account *account)

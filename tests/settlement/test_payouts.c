@@ -57,16 +57,16 @@ static enum gm_status root_keep(void *ctx, const struct gm_payout_tree *tree, st
 /* The day added to contract 1 and not to 2; 3 owes less than the token's smallest unit. */
 Test(history, has_the_operators_roots_of_the_contracts_that_a_day_changed)
 {
-    struct gm_log_balance balances[] = {{gm_account_make(GM_ACCOUNT_OPERATOR, NULL), 7000, DAY, 0},
-                                        {account(1, 1), 5000, DAY, 2000},
-                                        {account(1, 2), 3000, DAY - 1, 0},
-                                        {account(2, 1), 8000, DAY - 1, 0},
-                                        {account(3, 1), 999, DAY, 0}};
+    struct gm_tlog_balance balances[] = {{gm_account_make(GM_ACCOUNT_OPERATOR, NULL), 7000, DAY, 0},
+                                         {account(1, 1), 5000, DAY, 2000},
+                                         {account(1, 2), 3000, DAY - 1, 0},
+                                         {account(2, 1), 8000, DAY - 1, 0},
+                                         {account(3, 1), 999, DAY, 0}};
     struct gm_payout payouts[] = {{account(1, 1), 5000, 2000},
                                   {account(1, 2), 3000, 3000},
                                   {account(2, 1), 8000, 8000},
                                   {account(3, 1), 999, 0}};
-    const struct gm_log_books books = {.day = DAY, .list = balances, .count = 5};
+    const struct gm_tlog_books books = {.day = DAY, .list = balances, .count = 5};
     const struct gm_folder folder = gm_folder_new();
     struct gm_payout_history history = {.claims = "2026-12-23", .dir = folder.path};
     struct gm_hash roots[4] = {{{0}}};

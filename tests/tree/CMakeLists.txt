@@ -8,7 +8,7 @@ gm_script_test(NAME tree_style_self_test SCRIPT style_self_test.sh)
 gm_script_test(NAME tree_headers SCRIPT headers.sh ARGS ${CMAKE_C_COMPILER} LABELS ci)
 gm_script_test(NAME tree_exit_codes SCRIPT exit_codes.sh LABELS docs/reference/exit-codes.md)
 gm_script_test(NAME tree_pure SCRIPT pure.sh
-  ARGS $<TARGET_FILE:gm_worker> $<TARGET_FILE:gm_lend> $<TARGET_FILE:gm_broker> --impure $<TARGET_FILE:gm_worker_server>)
+  ARGS $<TARGET_FILE:gm_worker> $<TARGET_FILE:gm_limits> $<TARGET_FILE:gm_broker> --impure $<TARGET_FILE:gm_worker_server>)
 gm_script_test(NAME tree_calls SCRIPT calls.sh ARGS "$<JOIN:$<TARGET_OBJECTS:gm_broker>,:>")
 gm_script_test(NAME tree_docs SCRIPT docs.sh LABELS docs)
 gm_script_test(NAME tree_format SCRIPT format.sh)

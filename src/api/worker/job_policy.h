@@ -3,7 +3,7 @@
 #define GM_API_WORKER_JOB_POLICY_H
 
 #include "api/args.h"
-#include "lend/policy.h"
+#include "limits/policy.h"
 
 /* clang-format off */
 #define GM_JOB_POLICY_OPTIONS                                                                      \

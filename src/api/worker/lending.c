@@ -36,7 +36,7 @@ static enum gm_status until_read(const struct gm_args *args, uint64_t *out_ms, s
     return GM_OK;
 }
 
-static enum gm_status end_read(const struct gm_args *args, struct gm_lend_limits *out,
+static enum gm_status end_read(const struct gm_args *args, struct gm_limits *out,
                                struct gm_error *err)
 {
     uint64_t until_ms, for_ms;
@@ -50,12 +50,12 @@ static enum gm_status end_read(const struct gm_args *args, struct gm_lend_limits
     return duration_read(args, "--grace", &out->grace_ms, err);
 }
 
-static enum gm_status limits_read(const struct gm_args *args, struct gm_lend_limits *out,
+static enum gm_status limits_read(const struct gm_args *args, struct gm_limits *out,
                                   struct gm_error *err)
 {
     uint64_t degrees, watts;
     const char *schedule = gm_args_value(args, "--schedule");
-    *out = (struct gm_lend_limits){
+    *out = (struct gm_limits){
         .scheduled = schedule != NULL,
         .mains = gm_args_has(args, "--mains"),
         .gpu_alone = gm_args_has(args, "--gpu-alone"),
@@ -112,7 +112,7 @@ uint64_t gm_lending_awaited_ms(struct gm_lending *lending)
     return passed_ns / 1000000;
 }
 
-static void leases_look(void *ctx, struct gm_lend_sight *sight)
+static void leases_look(void *ctx, struct gm_limits_readings *sight)
 {
     struct gm_lending *lending = ctx;
     struct gm_runner_look look;
@@ -140,7 +140,7 @@ static void leases_look(void *ctx, struct gm_lend_sight *sight)
     sight->workless_ms = (look.now_ns - look.workless_ns) / 1000000;
 }
 
-static void order_carry_out(void *ctx, const struct gm_lend_order *order)
+static void order_carry_out(void *ctx, const struct gm_limits_order *order)
 {
     struct gm_lending *lending = ctx;
     (void)pthread_mutex_lock(&lending->lock);
@@ -156,13 +156,13 @@ static void order_carry_out(void *ctx, const struct gm_lend_order *order)
     (void)pthread_mutex_unlock(&lending->lock);
 }
 
-static void device_order_carry_out(void *ctx, uint32_t device, const struct gm_lend_order *order)
+static void device_order_carry_out(void *ctx, uint32_t device, const struct gm_limits_order *order)
 {
     static const enum gm_worker_event_kind words[] = {
-        [GM_LEND_WORK] = GM_WORKER_RESUME,
-        [GM_LEND_LAST] = GM_WORKER_LAST,
-        [GM_LEND_REST] = GM_WORKER_SUSPEND,
-        [GM_LEND_GONE] = GM_WORKER_LEAVE,
+        [GM_LIMITS_WORK] = GM_WORKER_RESUME,
+        [GM_LIMITS_LAST] = GM_WORKER_LAST,
+        [GM_LIMITS_REST] = GM_WORKER_SUSPEND,
+        [GM_LIMITS_GONE] = GM_WORKER_LEAVE,
     };
     struct gm_lending *lending = ctx;
     (void)pthread_mutex_lock(&lending->lock);
@@ -211,7 +211,7 @@ enum gm_status gm_lending_join(struct gm_lending *lending, struct gm_runner *run
     (void)pthread_mutex_lock(&lending->lock);
     lending->runner = runner;
     (void)pthread_mutex_unlock(&lending->lock);
-    gm_lending_tell(lending, GM_LEND_LOOK, 0); /* what was said before there was one */
+    gm_lending_tell(lending, GM_LIMITS_LOOK, 0); /* what was said before there was one */
     return GM_OK;
 }
 
@@ -234,7 +234,7 @@ bool gm_lending_has_ended(struct gm_lending *lending)
     return ended;
 }
 
-void gm_lending_tell(struct gm_lending *lending, enum gm_lend_event_kind kind, uint64_t for_ms)
+void gm_lending_tell(struct gm_lending *lending, enum gm_limits_event_kind kind, uint64_t for_ms)
 {
-    gm_keeper_tell(lending->keeper, (struct gm_lend_event){.kind = kind, .for_ms = for_ms});
+    gm_keeper_tell(lending->keeper, (struct gm_limits_event){.kind = kind, .for_ms = for_ms});
 }

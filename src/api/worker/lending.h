@@ -7,8 +7,8 @@
 
 #include "api/args.h"
 #include "base/guest.h"
-#include "lend/server/keeper.h"
-#include "lend/server/meter.h"
+#include "limits/server/keeper.h"
+#include "limits/server/meter.h"
 #include "worker/server/runner.h"
 
 /* clang-format off */
@@ -66,7 +66,7 @@ bool gm_lending_has_ended(struct gm_lending *lending);
 /* False, with a zeroed look, while there is no runner. */
 bool gm_lending_look(struct gm_lending *lending, struct gm_runner_look *out);
 /* From any thread, at any time between. */
-void gm_lending_tell(struct gm_lending *lending, enum gm_lend_event_kind kind, uint64_t for_ms);
+void gm_lending_tell(struct gm_lending *lending, enum gm_limits_event_kind kind, uint64_t for_ms);
 /* For gm_runner_config; `ctx` is the lending. */
 uint64_t gm_lending_traffic_left(void *ctx);
 

@@ -14,7 +14,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/text.h"
-#include "lend/server/numbers_file.h"
+#include "limits/server/numbers_file.h"
 
 enum { DECLINED_SHOWN_MS = 3600000, ALL_DEVICES = GM_SLOTS_MAX };
 
@@ -52,12 +52,12 @@ static const char *phase_text(enum gm_worker_phase phase)
 }
 
 /* Numbers and words of the state are for scripts, `why` is for people. */
-static const char *state_name(const struct gm_lend_order *order)
+static const char *state_name(const struct gm_limits_order *order)
 {
-    return order->end                    ? "finishing"
-           : order->word == GM_LEND_WORK ? (order->still ? "resting" : "working")
-           : order->word == GM_LEND_LAST || order->word == GM_LEND_GONE ? "waiting"
-                                                                        : "suspended";
+    return order->end                      ? "finishing"
+           : order->word == GM_LIMITS_WORK ? (order->still ? "resting" : "working")
+           : order->word == GM_LIMITS_LAST || order->word == GM_LIMITS_GONE ? "waiting"
+                                                                            : "suspended";
 }
 
 /* A request fails only after many seconds, so the connection's own news come first. */
@@ -70,7 +70,7 @@ void gm_owner_connection_note(struct gm_owner *owner, const char *text)
 
 enum gm_status gm_owner_result(struct gm_owner *owner, struct gm_error *err)
 {
-    struct gm_lend_order order;
+    struct gm_limits_order order;
     enum gm_status status = GM_OK;
     gm_keeper_order(owner->lending->keeper, &order);
     if (order.preempted)
@@ -116,7 +116,7 @@ static const char *download_text(char out[static GM_WORKER_HINDRANCE_SIZE],
     return out;
 }
 
-static json_t *slots_view(struct gm_owner *owner, const struct gm_lend_order *whole)
+static json_t *slots_view(struct gm_owner *owner, const struct gm_limits_order *whole)
 {
     struct gm_runner_look look;
     json_t *slots = json_array();
@@ -124,7 +124,7 @@ static json_t *slots_view(struct gm_owner *owner, const struct gm_lend_order *wh
     for (uint32_t i = 0; has_slots && i < owner->slot_count; i++) {
         const bool runs =
             look.phases[i] == GM_WORKER_RUNNING || look.phases[i] == GM_WORKER_ANSWERING;
-        struct gm_lend_order own;
+        struct gm_limits_order own;
         gm_keeper_device_order(owner->lending->keeper, i, &own);
         const char *does = look.hung[i]        ? "hangs"
                            : runs && own.still ? "stands still"
@@ -198,7 +198,7 @@ static json_t *trouble_view(struct gm_lending *lending)
 
 json_t *gm_owner_view(struct gm_owner *owner, bool fresh)
 {
-    struct gm_lend_order order;
+    struct gm_limits_order order;
     char hex[GM_KEY_HEX_SIZE];
     json_t *earnings = gm_earnings_feed_json(owner->feed, fresh);
     const char *total = json_string_value(json_object_get(earnings, "total"));
@@ -226,13 +226,14 @@ static void pause_path(const struct gm_owner *owner, uint32_t device, char out[s
                    device != ALL_DEVICES ? owner->labels[device] : "");
 }
 
-static void keeper_tell(struct gm_owner *owner, uint32_t device, enum gm_lend_event_kind kind,
+static void keeper_tell(struct gm_owner *owner, uint32_t device, enum gm_limits_event_kind kind,
                         uint64_t for_ms)
 {
     if (device == ALL_DEVICES)
         gm_lending_tell(owner->lending, kind, for_ms);
     else
-        gm_keeper_tell_device(owner->lending->keeper, device, (struct gm_lend_event){kind, for_ms});
+        gm_keeper_tell_device(owner->lending->keeper, device,
+                              (struct gm_limits_event){kind, for_ms});
 }
 
 /* The file holds the Unix time at which the pause ends, or 0. */
@@ -242,7 +243,7 @@ static enum gm_status pause_begin(struct gm_owner *owner, uint32_t device, uint6
     char path[PATH_MAX];
     const uint64_t until_s = for_ms != 0 ? gm_clock_unix_s() + (for_ms + 999) / 1000 : 0;
     pause_path(owner, device, path);
-    keeper_tell(owner, device, GM_LEND_PAUSE, for_ms);
+    keeper_tell(owner, device, GM_LIMITS_PAUSE, for_ms);
     const enum gm_status status = gm_numbers_file_write(path, &until_s, 1, err);
     return status == GM_OK ? GM_OK : gm_error_at(err, status, "a restart will end this pause");
 }
@@ -269,7 +270,7 @@ static uint32_t device_count(struct gm_owner *owner)
 
 static enum gm_status pause_end(struct gm_owner *owner, uint32_t device, struct gm_error *err)
 {
-    keeper_tell(owner, device, GM_LEND_RESUME, 0);
+    keeper_tell(owner, device, GM_LIMITS_RESUME, 0);
     for (uint32_t i = device == ALL_DEVICES ? device_count(owner) : 0; i-- > 0;)
         GM_TRY(pause_forget(owner, i, err));
     return pause_forget(owner, device, err);
@@ -326,7 +327,7 @@ static enum gm_status obey(struct gm_owner *owner, const char *ask, struct gm_er
     }
     if (strcmp(ask, "finish") != 0)
         return gm_error_set(err, GM_USAGE, "this worker does not know that command");
-    gm_lending_tell(owner->lending, GM_LEND_FINISH, 0);
+    gm_lending_tell(owner->lending, GM_LIMITS_FINISH, 0);
     return GM_OK;
 }
 
@@ -364,7 +365,7 @@ static void pause_restore(struct gm_owner *owner, uint32_t device)
     gm_log(owner->log, GM_LOG_INFO, "%s%sstarts paused, until %s%sgradmill resume",
            device != ALL_DEVICES ? owner->labels[device] : "", device != ALL_DEVICES ? " " : "",
            until_s != 0 ? gm_text_from_time(when, until_s) : "", until_s != 0 ? " or " : "");
-    keeper_tell(owner, device, GM_LEND_PAUSE, until_s != 0 ? (until_s - now_s) * 1000 : 0);
+    keeper_tell(owner, device, GM_LIMITS_PAUSE, until_s != 0 ? (until_s - now_s) * 1000 : 0);
 }
 
 void gm_owner_device_pauses_restore(struct gm_owner *owner)

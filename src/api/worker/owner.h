@@ -1,4 +1,4 @@
-/* The commands of a worker's control socket (lend/server/control.h): "top", "pause MS [DEVICE]",
+/* The commands of a worker's control socket (limits/server/control.h): "top", "pause MS [DEVICE]",
    "resume [DEVICE]" and "finish" each return one JSON object (docs/reference/cli.md). */
 #ifndef GM_API_WORKER_OWNER_H
 #define GM_API_WORKER_OWNER_H
@@ -6,7 +6,7 @@
 #include "api/device.h"
 #include "api/worker/earnings_feed.h"
 #include "api/worker/lending.h"
-#include "lend/server/control.h"
+#include "limits/server/control.h"
 #include "trust/key.h"
 #include "worker/server/earnings.h"
 

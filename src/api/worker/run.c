@@ -274,7 +274,7 @@ static void *work_main(void *arg)
 static void leave(void *ctx)
 {
     gradmill_worker *worker = ctx;
-    gm_lending_tell(&worker->lending, GM_LEND_LEAVE, 0);
+    gm_lending_tell(&worker->lending, GM_LIMITS_LEAVE, 0);
 }
 
 static enum gm_status attend(struct run *run, struct gm_error *err)

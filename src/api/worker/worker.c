@@ -311,11 +311,11 @@ gradmill_status gradmill_worker_status(gradmill_context *context, gradmill_worke
 void gradmill_worker_pause(gradmill_worker *worker)
 {
     if (worker != NULL)
-        gm_lending_tell(&worker->lending, GM_LEND_GIVE_BACK, 0);
+        gm_lending_tell(&worker->lending, GM_LIMITS_GIVE_BACK, 0);
 }
 
 void gradmill_worker_resume(gradmill_worker *worker)
 {
     if (worker != NULL)
-        gm_lending_tell(&worker->lending, GM_LEND_CONTINUE, 0);
+        gm_lending_tell(&worker->lending, GM_LIMITS_CONTINUE, 0);
 }

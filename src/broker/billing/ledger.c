@@ -9,7 +9,7 @@
 #include "broker/state/records/codec.h"
 #include "broker/state/records/schemas.h"
 #include "broker/state/table.h"
-#include "log/leaf.h"
+#include "tlog/leaf.h"
 #include "trust/cbor/cbor.h"
 #include "trust/cbor/schema.h"
 #include "trust/sha256.h"
@@ -98,7 +98,7 @@ static enum gm_status account_mention(struct gm_broker *broker, const struct gm_
                                       uint64_t number, const struct gm_hash *hash)
 {
     struct gm_broker_account *account = account_find(broker, name);
-    gm_log_chain_add(&account->row.chain, hash);
+    gm_tlog_chain_add(&account->row.chain, hash);
     account->row.count++;
     return gm_broker_out_put(broker->out, gm_broker_mention_key(gm_account_party(name), number),
                              (struct gm_bytes){NULL, 0});
@@ -191,7 +191,7 @@ enum gm_status gm_broker_leaf_add(struct gm_broker *broker, struct gm_bytes leaf
     return gm_broker_out_put(broker->out, gm_broker_log_key(broker->ledger.book.next++), leaf);
 }
 
-static enum gm_status rows_put(struct gm_broker *broker, const struct gm_log_row *rows,
+static enum gm_status rows_put(struct gm_broker *broker, const struct gm_tlog_row *rows,
                                size_t count)
 {
     struct gm_buf leaf;
@@ -214,7 +214,7 @@ static enum gm_status accounts_renew(struct gm_broker *broker)
         struct gm_broker_account *account = broker->ledger.accounts[i];
         if (account->row.count > 0)
             gm_broker_mark_set(&account->mark);
-        account->row = (struct gm_log_row){.account = account->row.account};
+        account->row = (struct gm_tlog_row){.account = account->row.account};
         if (account->nano != 0)
             continue;
         GM_TRY(gm_broker_out_drop(broker->out, gm_broker_account_key(&account->row.account)));
@@ -228,7 +228,7 @@ static enum gm_status accounts_renew(struct gm_broker *broker)
 static enum gm_status day_end(struct gm_broker *broker)
 {
     size_t count = 0;
-    struct gm_log_row *rows =
+    struct gm_tlog_row *rows =
         gm_broker_out_room(broker->out, broker->ledger.account_count * sizeof *rows);
     if (rows == NULL)
         return GM_NO_MEMORY;

@@ -12,7 +12,7 @@
 #include "broker/state/escrow.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
-#include "log/leaf.h"
+#include "tlog/leaf.h"
 #include "trust/token/token_payout.h"
 
 enum { WAIT_DAYS = 7 };

@@ -9,8 +9,8 @@
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 #include "job/cost.h"
-#include "log/assent.h"
-#include "log/leaf.h"
+#include "tlog/assent.h"
+#include "tlog/leaf.h"
 #include "trust/token/token_terms.h"
 
 /* What the broker was started with. */
@@ -156,7 +156,7 @@ static enum gm_status assents_lacking(const struct gm_broker *broker, const stru
     struct gm_terms_token signed_by[GM_TERMS_OPERATORS_MAX];
     for (size_t i = 0; i < broker->ledger.book.assent_count; i++)
         GM_TRY(terms_read(&broker->ledger.book.assents[i], &signed_by[i]));
-    *lacking = gm_log_assent_lacks(newest, wanted, signed_by, broker->ledger.book.assent_count);
+    *lacking = gm_tlog_assent_lacks(newest, wanted, signed_by, broker->ledger.book.assent_count);
     return GM_OK;
 }
 

@@ -9,5 +9,5 @@ gm_library(NAME gm_broker_server FOLDER broker/server
           store/ledger_query.c store/ledger_mirror.c
           store/load.c store/partition_mail.c store/pq.c store/requests.c store/store_mem.c store/store_move.c
           store/store_postgres.c store/store_sqlite.c
-  DEPENDS gm_base gm_trust gm_log gm_s3 gm_data gm_derive gm_proof gm_web gm_wire gm_broker
+  DEPENDS gm_base gm_trust gm_tlog gm_s3 gm_data gm_derive gm_proof gm_web gm_wire gm_broker
   PRIVATE PkgConfig::SQLITE)

@@ -5,8 +5,8 @@
 
 #include "broker/state/id.h"
 #include "broker/state/mark.h"
-#include "log/leaf.h"
 #include "message/earnings.h"
+#include "tlog/leaf.h"
 #include "trust/account.h"
 #include "trust/token/token_terms.h"
 
@@ -63,7 +63,7 @@ struct gm_broker_lot {
 
 /* An account of the ledger (ledger.h). */
 struct gm_broker_account {
-    struct gm_log_row row; /* its name, and what the running day has done to it */
+    struct gm_tlog_row row; /* its name, and what the running day has done to it */
     int64_t nano;
     struct gm_broker_mark mark;
 };

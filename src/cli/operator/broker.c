@@ -15,7 +15,7 @@
 #include "cli/stop.h"
 #include "cli/verb.h"
 #include "hub/hub.h"
-#include "lend/traffic.h"
+#include "limits/traffic.h"
 #include "trust/token/token_terms.h"
 #include "wire/address.h"
 

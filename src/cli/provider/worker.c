@@ -7,7 +7,7 @@
 #include "cli/call.h"
 #include "cli/stop.h"
 #include "cli/verb.h"
-#include "lend/server/sd_notify.h"
+#include "limits/server/sd_notify.h"
 
 /* What signals have asked for. Those that come before the worker runs count from then on. */
 struct signals {

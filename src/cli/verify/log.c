@@ -4,14 +4,15 @@
 #include <string.h>
 
 #include "cli/verb.h"
-#include "log/files.h"
+#include "tlog/files.h"
 
 enum gm_status gm_log_vkey_choose(const struct gm_args *args, struct gm_vkey *out, bool *vouched,
                                   struct gm_error *err)
 {
     const char *vkey = gm_args_given(args, "--vkey");
     *vouched = vkey != NULL;
-    return *vouched ? gm_vkey_parse(out, vkey, err) : gm_log_vkey_read(args->operands[1], out, err);
+    return *vouched ? gm_vkey_parse(out, vkey, err)
+                    : gm_tlog_vkey_read(args->operands[1], out, err);
 }
 
 static enum gm_status log_run(const struct gm_args *args, struct gm_error *err)

@@ -3,7 +3,7 @@
 #define GM_CLI_VERIFY_LOG_H
 
 #include "api/args.h"
-#include "log/note.h"
+#include "tlog/note.h"
 
 enum gm_status gm_log_verify(const struct gm_args *args, struct gm_error *err) GM_MUST_USE;
 /* Without a log it prints its key. */

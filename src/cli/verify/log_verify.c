@@ -9,10 +9,10 @@
 #include "cli/json_print.h"
 #include "cli/verify/log.h"
 #include "cli/verify/log_payouts.h"
-#include "log/replay.h"
+#include "tlog/replay.h"
 
 struct verify {
-    struct gm_log_replay replay;
+    struct gm_tlog_replay replay;
     bool vouched;
     struct gm_payout_history payouts;
 };
@@ -27,7 +27,7 @@ static void row_print(const char *name, const int64_t *nano, size_t count)
         (void)printf(" %14s", gm_text_from_nano(amount, nano[i]));
 }
 
-static bool has_rows(const struct gm_log_replay *replay)
+static bool has_rows(const struct gm_tlog_replay *replay)
 {
     bool any = false;
     for (size_t i = 0; i + 1 < replay->day_count; i++)
@@ -36,7 +36,7 @@ static bool has_rows(const struct gm_log_replay *replay)
 }
 
 /* What the table does not show, and why. */
-static void gaps_print(const struct gm_log_replay *replay)
+static void gaps_print(const struct gm_tlog_replay *replay)
 {
     const uint64_t open = replay->books.entries;
     const char *currency = replay->books.assent.held.currency;
@@ -54,7 +54,7 @@ static void gaps_print(const struct gm_log_replay *replay)
                      open, open == 1 ? "y" : "ies");
 }
 
-static void days_print(const struct gm_log_replay *replay)
+static void days_print(const struct gm_tlog_replay *replay)
 {
     char name[GM_TEXT_SIZE_CHARS];
     const size_t ended = replay->day_count - 1;
@@ -65,7 +65,7 @@ static void days_print(const struct gm_log_replay *replay)
     else
         (void)printf("%-10s %14s %14s %14s %14s %8s\n", "day", "from outside", "available",
                      "escrow", "in jobs", "accounts");
-    for (const struct gm_log_day *day = replay->days; day < replay->days + ended; day++) {
+    for (const struct gm_tlog_day *day = replay->days; day < replay->days + ended; day++) {
         const int64_t *totals = day->totals_nano;
         (void)gm_text_from_day(name, day->day);
         if (replay->has_account && day->touched > 0) {
@@ -82,10 +82,10 @@ static void days_print(const struct gm_log_replay *replay)
 }
 
 /* Which days the tokens make whole. */
-static void entries_print(const struct gm_log_replay *replay)
+static void entries_print(const struct gm_tlog_replay *replay)
 {
     char name[GM_TEXT_SIZE_CHARS], account[GM_ACCOUNT_CHARS];
-    for (const struct gm_log_day *day = replay->days; day < replay->days + replay->day_count;
+    for (const struct gm_tlog_day *day = replay->days; day < replay->days + replay->day_count;
          day++) {
         const bool has_ended = day + 1 < replay->days + replay->day_count;
         if (day->held == 0 && (!replay->has_account || day->touched == 0))
@@ -106,7 +106,7 @@ static void entries_print(const struct gm_log_replay *replay)
 
 static void summary_print(const struct verify *verify)
 {
-    const struct gm_log_replay *replay = &verify->replay;
+    const struct gm_tlog_replay *replay = &verify->replay;
     /* Most brokers have none of them. */
     static const struct {
         const char *name;
@@ -116,7 +116,7 @@ static void summary_print(const struct verify *verify)
     char text[GM_VKEY_TEXT_SIZE], when[GM_TEXT_TIME_CHARS];
     const struct gm_checkpoint *checkpoint = &replay->checkpoint;
     if (!replay->has_account && replay->day_count > 1) {
-        const struct gm_log_day *last = &replay->days[replay->day_count - 2];
+        const struct gm_tlog_day *last = &replay->days[replay->day_count - 2];
         const int64_t *totals = last->totals_nano;
         row_print("in all",
                   (const int64_t[]){-totals[GM_ACCOUNT_OUTSIDE], totals[GM_ACCOUNT_FREE],
@@ -152,7 +152,7 @@ static void summary_print(const struct verify *verify)
                      "one that you trust.\n");
 }
 
-static json_t *day_json(const struct gm_log_replay *replay, const struct gm_log_day *day)
+static json_t *day_json(const struct gm_tlog_replay *replay, const struct gm_tlog_day *day)
 {
     char name[GM_TEXT_SIZE_CHARS], account[GM_ACCOUNT_CHARS];
     const int64_t *totals = day->totals_nano;
@@ -181,10 +181,10 @@ static json_t *day_json(const struct gm_log_replay *replay, const struct gm_log_
 
 static enum gm_status json_show(const struct verify *verify, struct gm_error *err)
 {
-    const struct gm_log_replay *replay = &verify->replay;
+    const struct gm_tlog_replay *replay = &verify->replay;
     char vkey[GM_VKEY_TEXT_SIZE];
     json_t *days = json_array();
-    for (const struct gm_log_day *day = replay->days; day + 1 < replay->days + replay->day_count;
+    for (const struct gm_tlog_day *day = replay->days; day + 1 < replay->days + replay->day_count;
          day++) {
         if (!replay->has_account || day->touched > 0)
             (void)json_array_append_new(days, day_json(replay, day));
@@ -212,7 +212,7 @@ static enum gm_status options_read(const struct gm_args *args, struct verify *ve
     GM_TRY(gm_log_vkey_choose(args, &verify->replay.vkey, &verify->vouched, err));
     for (size_t i = 0; i < args->repeat_count; i++) {
         if (strcmp(args->repeats[i].name, "--beside") == 0)
-            GM_TRY(gm_log_others_add(&verify->replay.others, args->repeats[i].value, err));
+            GM_TRY(gm_tlog_others_add(&verify->replay.others, args->repeats[i].value, err));
     }
     if (account != NULL) {
         GM_TRY(gm_key_public_load(&key, account, err));
@@ -223,12 +223,12 @@ static enum gm_status options_read(const struct gm_args *args, struct verify *ve
     verify->payouts.claims = gm_args_value(args, "--claims");
     verify->payouts.dir = gm_args_value(args, "--out");
     return gm_args_has(args, "--entries")
-               ? gm_log_entries_read(&verify->replay.entries, args->operands + 2,
-                                     args->operand_count - 2, err)
+               ? gm_tlog_entries_read(&verify->replay.entries, args->operands + 2,
+                                      args->operand_count - 2, err)
                : GM_OK;
 }
 
-static enum gm_status day_end(void *ctx, const struct gm_log_books *books, struct gm_error *err)
+static enum gm_status day_end(void *ctx, const struct gm_tlog_books *books, struct gm_error *err)
 {
     return gm_payout_history_add(ctx, books, err);
 }
@@ -240,7 +240,7 @@ enum gm_status gm_log_verify(const struct gm_args *args, struct gm_error *err)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     enum gm_status status = options_read(args, verify, err);
     if (status == GM_OK)
-        status = gm_log_replay_run(&verify->replay, day_end, &verify->payouts, err);
+        status = gm_tlog_replay_run(&verify->replay, day_end, &verify->payouts, err);
     if (status == GM_OK && gm_args_has(args, "--json")) {
         status = json_show(verify, err);
     } else if (status == GM_OK) {
@@ -248,13 +248,13 @@ enum gm_status gm_log_verify(const struct gm_args *args, struct gm_error *err)
         summary_print(verify);
     }
     if (status == GM_OK)
-        status = gm_log_entries_judge(&verify->replay.entries, err);
+        status = gm_tlog_entries_judge(&verify->replay.entries, err);
     if (status == GM_OK && verify->payouts.claims != NULL && !verify->payouts.written)
         status = gm_error_set(err, GM_NOT_FOUND,
                               "--claims: no settlement is of %s, or its day has "
                               "not ended",
                               verify->payouts.claims);
-    gm_log_replay_fini(&verify->replay);
+    gm_tlog_replay_fini(&verify->replay);
     gm_payout_history_fini(&verify->payouts);
     gm_mem_free(verify);
     return status;

@@ -1,4 +1,4 @@
-/* gradmill log witness: cosigns a transparency log that has only grown (log/witness.h). */
+/* gradmill log witness: cosigns a transparency log that has only grown (tlog/witness.h). */
 #include <stdio.h>
 
 #include "api/dir_lock.h"
@@ -8,7 +8,7 @@
 #include "cli/json_print.h"
 #include "cli/verify/log.h"
 #include "http/get.h"
-#include "log/witness.h"
+#include "tlog/witness.h"
 
 enum { NAP_MS = 20, URL_NAP_MS = 1000 };
 

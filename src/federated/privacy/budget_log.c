@@ -5,7 +5,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
-#include "log/scan.h"
+#include "tlog/scan.h"
 #include "trust/cbor/cbor.h"
 
 /* Keys of an entry's map. Stable. */
@@ -95,9 +95,9 @@ static enum gm_status checkpoint_read(const struct gm_budget_log *ledger, struct
                                       struct gm_checkpoint *out, struct gm_error *err)
 {
     struct gm_buf note;
-    GM_TRY(gm_log_vkey_read(ledger->folder, vkey, err));
-    gm_buf_init(&note, GM_LOG_NOTE_BYTES_MAX);
-    const enum gm_status status = gm_log_checkpoint_read(ledger->folder, vkey, &note, out, err);
+    GM_TRY(gm_tlog_vkey_read(ledger->folder, vkey, err));
+    gm_buf_init(&note, GM_TLOG_NOTE_BYTES_MAX);
+    const enum gm_status status = gm_tlog_checkpoint_read(ledger->folder, vkey, &note, out, err);
     gm_buf_fini(&note);
     return status;
 }
@@ -112,11 +112,11 @@ enum gm_status gm_budget_log_open(struct gm_budget_log *ledger, const char *fold
                                 ? GM_OK
                                 : gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", folder);
     if (status == GM_OK && writes)
-        status = gm_log_writer_open(folder, &ledger->log, err);
+        status = gm_tlog_writer_open(folder, &ledger->log, err);
     if (status == GM_OK)
         status = checkpoint_read(ledger, &vkey, &checkpoint, err);
     if (status == GM_OK)
-        status = gm_log_scan(ledger->folder, &checkpoint, entry_take, ledger, err);
+        status = gm_tlog_scan(ledger->folder, &checkpoint, entry_take, ledger, err);
     if (status != GM_OK)
         gm_budget_log_close(ledger);
     return status;
@@ -124,7 +124,7 @@ enum gm_status gm_budget_log_open(struct gm_budget_log *ledger, const char *fold
 
 void gm_budget_log_close(struct gm_budget_log *ledger)
 {
-    gm_log_writer_close(ledger->log);
+    gm_tlog_writer_close(ledger->log);
     gm_mem_free(ledger->folder);
     gm_mem_free(ledger->entries);
     *ledger = (struct gm_budget_log){0};
@@ -150,11 +150,11 @@ enum gm_status gm_budget_log_add(struct gm_budget_log *ledger, const struct gm_s
         entry_put(&bytes, &spendings[i]);
         status = bytes.status;
         if (status == GM_OK)
-            gm_log_writer_add(ledger->log, gm_buf_view(&bytes));
+            gm_tlog_writer_add(ledger->log, gm_buf_view(&bytes));
         gm_buf_fini(&bytes);
     }
     GM_TRY(status);
-    GM_TRY(gm_log_writer_publish(ledger->log, spendings->unix_s * 1000, err));
+    GM_TRY(gm_tlog_writer_publish(ledger->log, spendings->unix_s * 1000, err));
     for (size_t i = 0; i < count; i++)
         GM_TRY(entry_note(ledger, &spendings[i], err));
     return GM_OK;
@@ -169,7 +169,7 @@ enum gm_status gm_budget_log_witnessed(const struct gm_budget_log *ledger, const
     struct gm_buf note;
     GM_TRY(gm_vkey_parse(&witness, vkey, err));
     GM_TRY(checkpoint_read(ledger, &own, &now, err));
-    gm_buf_init(&note, GM_LOG_NOTE_BYTES_MAX);
+    gm_buf_init(&note, GM_TLOG_NOTE_BYTES_MAX);
     enum gm_status status = gm_file_read(checkpoint, &note, err);
     if (status == GM_OK)
         status = gm_note_open(gm_buf_view(&note), &witness, &text, NULL, err);

@@ -1,10 +1,10 @@
-/* The privacy budget's append-only log (log/writer.h), in a folder of its own: nobody can remove an
-   entry without its witness noticing. */
+/* The privacy budget's append-only log (tlog/writer.h), in a folder of its own: nobody can remove
+   an entry without its witness noticing. */
 #ifndef GM_FEDERATED_PRIVACY_BUDGET_LOG_H
 #define GM_FEDERATED_PRIVACY_BUDGET_LOG_H
 
 #include "federated/privacy/rdp_accountant.h"
-#include "log/writer.h"
+#include "tlog/writer.h"
 
 /* One sum that left, or was about to. */
 struct gm_spending {
@@ -15,7 +15,7 @@ struct gm_spending {
 
 struct gm_budget_log {
     char *folder;
-    struct gm_log_writer *log; /* NULL: opened for reading */
+    struct gm_tlog_writer *log; /* NULL: opened for reading */
     struct gm_rdp budget;
     struct gm_spending *entries;
     size_t count;

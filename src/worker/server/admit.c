@@ -5,7 +5,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "job/memory.h"
-#include "lend/traffic.h"
+#include "limits/traffic.h"
 #include "worker/server/state.h"
 
 enum {

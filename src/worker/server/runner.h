@@ -11,7 +11,7 @@
 #include "drill/lie.h"
 #include "federated/site.h"
 #include "hub/hub.h"
-#include "lend/traffic.h"
+#include "limits/traffic.h"
 #include "source/market_source.h"
 #include "worker/worker.h"
 

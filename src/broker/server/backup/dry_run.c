@@ -4,7 +4,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "broker/server/store/ledger_mirror.h"
-#include "log/files.h"
+#include "tlog/files.h"
 
 /* How many entries the transparency log has signed; 0 if there is none. */
 static enum gm_status log_size_read(const char *folder, uint64_t *size, struct gm_error *err)
@@ -15,10 +15,10 @@ static enum gm_status log_size_read(const char *folder, uint64_t *size, struct g
     char *path = gm_path_join(folder, "public");
     if (path == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    gm_buf_init(&note, GM_LOG_NOTE_BYTES_MAX);
-    enum gm_status status = gm_log_vkey_read(path, &vkey, err);
+    gm_buf_init(&note, GM_TLOG_NOTE_BYTES_MAX);
+    enum gm_status status = gm_tlog_vkey_read(path, &vkey, err);
     if (status == GM_OK)
-        status = gm_log_checkpoint_read(path, &vkey, &note, &checkpoint, err);
+        status = gm_tlog_checkpoint_read(path, &vkey, &note, &checkpoint, err);
     *size = checkpoint.size;
     gm_buf_fini(&note);
     gm_mem_free(path);

@@ -10,7 +10,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "broker/state/records/codec.h"
-#include "log/merkle.h"
+#include "tlog/merkle.h"
 
 enum {
     WAIT_MS = 1000,
@@ -52,9 +52,9 @@ static struct gm_entry entry_take(const uint8_t **at)
 
 static enum gm_status place_add(void *ctx, const struct gm_entry *entry, struct gm_error *err)
 {
-    struct gm_log_writer *writer = ctx;
+    struct gm_tlog_writer *writer = ctx;
     struct gm_buf leaf;
-    const struct gm_entry_key wanted = gm_broker_log_key(gm_log_writer_size(writer));
+    const struct gm_entry_key wanted = gm_broker_log_key(gm_tlog_writer_size(writer));
     if (gm_entry_key_compare(&entry->key, &wanted) != 0)
         return gm_error_set(
             err, GM_INTERNAL,
@@ -62,7 +62,7 @@ static enum gm_status place_add(void *ctx, const struct gm_entry *entry, struct 
     gm_buf_init(&leaf, GM_LEAF_BYTES_MAX);
     const enum gm_status status = gm_broker_log_leaf(entry->value, &leaf);
     if (status == GM_OK)
-        gm_log_writer_add(writer, gm_buf_view(&leaf));
+        gm_tlog_writer_add(writer, gm_buf_view(&leaf));
     gm_buf_fini(&leaf);
     return status == GM_OK ? GM_OK : gm_error_set(err, status, "no memory for a leaf of the log");
 }
@@ -72,10 +72,10 @@ static enum gm_status log_go_on(struct gm_broker_ledger_mirror *second, struct g
 {
     uint64_t end;
     GM_TRY(gm_broker_ledger_next(second->store, &end, err));
-    const struct gm_entry_key first = gm_broker_log_key(gm_log_writer_size(second->writer));
+    const struct gm_entry_key first = gm_broker_log_key(gm_tlog_writer_size(second->writer));
     const struct gm_entry_key last = gm_broker_log_key(end);
     GM_TRY(gm_store_range(second->store, &first, &last, place_add, second->writer, err));
-    return gm_log_writer_publish(second->writer, gm_clock_unix_s() * 1000, err);
+    return gm_tlog_writer_publish(second->writer, gm_clock_unix_s() * 1000, err);
 }
 
 static enum gm_status hash_take(void *ctx, const struct gm_entry *entry, struct gm_error *err)
@@ -92,7 +92,7 @@ static enum gm_status hash_take(void *ctx, const struct gm_entry *entry, struct 
 /* The newest leaf that is there is ours: so are all before it, which the next one signs with it. */
 static enum gm_status log_check(struct gm_broker_ledger_mirror *second, struct gm_error *err)
 {
-    const uint64_t size = gm_log_writer_size(second->writer);
+    const uint64_t size = gm_tlog_writer_size(second->writer);
     struct gm_hash theirs, ours = {{0}};
     uint64_t end;
     GM_TRY(gm_broker_ledger_next(second->store, &end, err));
@@ -101,7 +101,7 @@ static enum gm_status log_check(struct gm_broker_ledger_mirror *second, struct g
     const struct gm_entry_key first = gm_broker_log_key(size - 1);
     const struct gm_entry_key last = gm_broker_log_key(size);
     GM_TRY(gm_store_range(second->store, &first, &last, hash_take, &ours, err));
-    GM_TRY(gm_log_writer_leaf_hash(second->writer, size - 1, &theirs, err));
+    GM_TRY(gm_tlog_writer_leaf_hash(second->writer, size - 1, &theirs, err));
     if (size <= end && gm_hash_equal(&ours, &theirs))
         return GM_OK;
     return gm_error_set(
@@ -113,12 +113,12 @@ static enum gm_status log_check(struct gm_broker_ledger_mirror *second, struct g
 
 static enum gm_status log_open(struct gm_broker_ledger_mirror *second, struct gm_error *err)
 {
-    GM_TRY(gm_log_writer_open(second->folder, &second->writer, err));
+    GM_TRY(gm_tlog_writer_open(second->folder, &second->writer, err));
     enum gm_status status = log_check(second, err);
     if (status == GM_OK)
         status = log_go_on(second, err);
     if (status != GM_OK) {
-        gm_log_writer_close(second->writer);
+        gm_tlog_writer_close(second->writer);
         second->writer = NULL;
     }
     return status;
@@ -157,7 +157,7 @@ static enum gm_status batch_write(struct gm_broker_ledger_mirror *second, struct
         return log_open(second, err);
     const enum gm_status status = log_go_on(second, err);
     if (status != GM_OK) {
-        gm_log_writer_close(second->writer);
+        gm_tlog_writer_close(second->writer);
         second->writer = NULL;
     }
     return status;
@@ -305,7 +305,7 @@ void gm_broker_ledger_mirror_close(struct gm_broker_ledger_mirror *second)
         (void)pthread_mutex_destroy(&second->lock);
         gm_buf_fini(&second->entries);
     }
-    gm_log_writer_close(second->writer);
+    gm_tlog_writer_close(second->writer);
     gm_store_close(second->store);
     *second = (struct gm_broker_ledger_mirror){0};
 }

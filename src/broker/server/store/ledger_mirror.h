@@ -1,5 +1,5 @@
 /* The ledger's mirror: a second store with all of the ledger's entries, and the transparency log
-   beside it (log/writer.h). Nothing is signed there before it is in both. A broker that was
+   beside it (tlog/writer.h). Nothing is signed there before it is in both. A broker that was
    restored from an older copy gets from there what it lacks, before it pays anybody. */
 #ifndef GM_BROKER_SERVER_STORE_LEDGER_MIRROR_H
 #define GM_BROKER_SERVER_STORE_LEDGER_MIRROR_H
@@ -10,13 +10,13 @@
 #include "base/log.h"
 #include "broker/broker.h"
 #include "broker/server/store/store.h"
-#include "log/writer.h"
+#include "tlog/writer.h"
 
 struct gm_broker_ledger_mirror {
     const char *folder; /* not owned */
     const struct gm_log *log;
     struct gm_store *store;
-    struct gm_log_writer *writer; /* NULL: its files are to be opened anew */
+    struct gm_tlog_writer *writer; /* NULL: its files are to be opened anew */
     pthread_t thread;
     bool started;
     pthread_mutex_t lock; /* guards what follows */

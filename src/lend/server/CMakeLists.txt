@@ -1,3 +1,0 @@
-gm_library(NAME gm_lend_server FOLDER lend/server SOURCES battery.c control.c idle.c keeper.c logind.c meter.c
-  numbers_file.c sd_notify.c
-  DEPENDS gm_base gm_backend gm_hw gm_lend)

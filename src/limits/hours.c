@@ -1,0 +1,128 @@
+#include "limits/hours.h"
+
+#include <string.h>
+
+enum { DAY_MINUTES = 24 * 60, DAYS = 7 };
+
+struct span {
+    uint32_t first_day, last_day;
+    uint32_t from, to; /* minutes of a day */
+};
+
+static void blanks_skip(const char **at)
+{
+    while (**at == ' ')
+        (*at)++;
+}
+
+static bool day_read(const char **at, uint32_t *out)
+{
+    static const char names[DAYS][4] = {"Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"};
+    for (uint32_t i = 0; i < DAYS; i++) {
+        if (strncmp(*at, names[i], 3) == 0) {
+            *out = i;
+            *at += 3;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Two digits, below `end`. */
+static bool pair_read(const char **at, uint32_t end, uint32_t *out)
+{
+    for (int i = 0; i < 2; i++) {
+        if ((*at)[i] < '0' || (*at)[i] > '9')
+            return false;
+    }
+    *out = (uint32_t)((*at)[0] - '0') * 10 + (uint32_t)((*at)[1] - '0');
+    *at += 2;
+    return *out < end;
+}
+
+static bool time_read(const char **at, uint32_t *out)
+{
+    uint32_t hour, minute;
+    if (!pair_read(at, 25, &hour) || *(*at)++ != ':' || !pair_read(at, 60, &minute))
+        return false;
+    *out = hour * 60 + minute;
+    return *out <= DAY_MINUTES;
+}
+
+/* Days, hours, or both. */
+static bool span_read(const char **at, struct span *out)
+{
+    *out = (struct span){.last_day = DAYS - 1, .to = DAY_MINUTES};
+    const bool days = day_read(at, &out->first_day);
+    if (days) {
+        out->last_day = out->first_day;
+        if (**at == '-' && (++*at, !day_read(at, &out->last_day)))
+            return false;
+        blanks_skip(at);
+        if (**at == '\0' || **at == ',')
+            return true;
+    }
+    return time_read(at, &out->from) && *(*at)++ == '-' && time_read(at, &out->to) &&
+           out->from != out->to;
+}
+
+static void span_add(const struct span *span, struct gm_hours *out)
+{
+    const uint32_t length =
+        span->to > span->from ? span->to - span->from : span->to + DAY_MINUTES - span->from;
+    const uint32_t days = (span->last_day + DAYS - span->first_day) % DAYS + 1;
+    for (uint32_t day = 0; day < days; day++) {
+        const uint32_t first = (span->first_day + day) * DAY_MINUTES + span->from;
+        for (uint32_t i = first; i < first + length; i++)
+            out->minutes[i % GM_WEEK_MINUTES / 8] |= (uint8_t)(1 << i % 8);
+    }
+}
+
+enum gm_status gm_hours_parse(const char *what, const char *text, struct gm_hours *out,
+                              struct gm_error *err)
+{
+    const char *at = text;
+    struct span span;
+    *out = (struct gm_hours){{0}};
+    for (;;) {
+        blanks_skip(&at);
+        if (!span_read(&at, &span))
+            break;
+        span_add(&span, out);
+        blanks_skip(&at);
+        if (*at == '\0')
+            return GM_OK;
+        if (*at++ != ',')
+            break;
+    }
+    return gm_error_set(err, GM_USAGE,
+                        "%s: \"%s\" is not a schedule such as \"Mon-Fri 22:00-07:00, Sat, Sun\"",
+                        what, text);
+}
+
+enum gm_status gm_hours_time_parse(const char *what, const char *text, uint32_t *out_s,
+                                   struct gm_error *err)
+{
+    const char *at = text;
+    uint32_t minute;
+    if (!time_read(&at, &minute) || *at != '\0')
+        return gm_error_set(err, GM_USAGE, "%s: \"%s\" is not a time of day such as 07:00", what,
+                            text);
+    *out_s = minute * 60;
+    return GM_OK;
+}
+
+static bool is_open(const struct gm_hours *hours, uint32_t minute)
+{
+    minute %= GM_WEEK_MINUTES;
+    return (hours->minutes[minute / 8] >> minute % 8 & 1) != 0;
+}
+
+uint32_t gm_hours_minutes(const struct gm_hours *hours, uint32_t minute, bool *open)
+{
+    uint32_t count = 1;
+    *open = is_open(hours, minute);
+    while (count < GM_WEEK_MINUTES && is_open(hours, minute + count) == *open)
+        count++;
+    return count;
+}

@@ -1,0 +1,294 @@
+#include "limits/limits.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+#include "base/text.h"
+
+enum {
+    KEEP_MS = 60000,       /* the task and its memory, after computing stopped */
+    COOLER_MC = 3000,      /* than the limit, before a hot device goes on */
+    POWER_MEAN = 10,       /* readings */
+    POWER_EVERY_MS = 1000, /* one reading */
+    GIVING_BACK_MS = 3000, /* takes the broker's answer */
+    PACE_MS = 300000,      /* so long is looked back for how much it rests */
+    PACE_PERCENT = 10,     /* a smaller change is not worth telling */
+    PPM_PER_CENT = 10000,
+    BREAK_PPM = 990000, /* what a break counts for: something is left of every device */
+};
+
+/* The first reason is the one that is told. */
+GM_PRINTF(2, 3) static void because(char *why, const char *format, ...)
+{
+    va_list args;
+    if (why[0] != '\0')
+        return;
+    va_start(args, format);
+    (void)vsnprintf(why, GM_LIMITS_WHY_SIZE, format, args);
+    va_end(args);
+}
+
+/* ---- what the owner says ---- */
+
+static void heard(struct gm_limits_state *state, const struct gm_limits_event *event,
+                  uint64_t now_ms)
+{
+    switch (event->kind) {
+    case GM_LIMITS_LOOK:
+        break;
+    case GM_LIMITS_PAUSE:
+        state->paused = true;
+        state->paused_until_ms = event->for_ms > 0 ? now_ms + event->for_ms : 0;
+        break;
+    case GM_LIMITS_GIVE_BACK:
+        state->given_back = true;
+        break;
+    case GM_LIMITS_CONTINUE:
+        state->given_back = false;
+        break;
+    case GM_LIMITS_RESUME:
+        state->paused = state->given_back = false;
+        break;
+    case GM_LIMITS_LEAVE:
+        state->preempted = state->limits.grace_ms > 0;
+        if (state->preempted && !state->ending)
+            state->end_ms = now_ms + state->limits.grace_ms;
+        state->ending = true;
+        break;
+    case GM_LIMITS_FINISH:
+        state->ending = true;
+        break;
+    }
+    if (state->paused && state->paused_until_ms != 0 && now_ms >= state->paused_until_ms)
+        state->paused = false;
+}
+
+/* ---- what the owner allows ---- */
+
+static bool idle_holds(const struct gm_limits_state *state,
+                       const struct gm_limits_readings *readings, char *why)
+{
+    char wanted[GM_TEXT_SIZE_CHARS];
+    if (state->limits.idle_ms == 0 ||
+        (readings->untouched == GM_LIMITS_YES && readings->quiet_ms >= state->limits.idle_ms))
+        return false;
+    if (readings->untouched == GM_LIMITS_UNKNOWN)
+        because(why, "cannot tell whether somebody is at this machine (docs/reference/worker.md)");
+    else if (readings->untouched == GM_LIMITS_NO)
+        because(why, "somebody is at this machine, or its desktop never says that nobody is "
+                     "(docs/reference/worker.md)");
+    else
+        because(why, "somebody is at this machine: waits for %s without input",
+                gm_text_from_seconds(wanted, (double)state->limits.idle_ms / 1000));
+    return true;
+}
+
+static bool wsl_holds(const struct gm_limits_state *state,
+                      const struct gm_limits_readings *readings, char *why)
+{
+    if (!readings->in_wsl || (state->limits.idle_ms == 0 && !state->limits.gpu_alone))
+        return false;
+    because(why, "under WSL, %s cannot see Windows: use --schedule or gradmill pause instead",
+            state->limits.idle_ms != 0 ? "--idle" : "--gpu-alone");
+    return true;
+}
+
+static bool hours_hold(const struct gm_limits_state *state,
+                       const struct gm_limits_readings *readings, char *why)
+{
+    char wait[GM_TEXT_SIZE_CHARS];
+    bool open = true;
+    uint32_t minutes = 0;
+    if (state->limits.scheduled)
+        minutes = gm_hours_minutes(&state->limits.hours, readings->week_s / 60, &open);
+    if (!open)
+        because(why, "outside its hours, for %s", gm_text_from_seconds(wait, (double)minutes * 60));
+    return !open;
+}
+
+static bool answer_holds(bool limit, enum gm_limits_answer answer, const char *yes,
+                         const char *unknown, char *why)
+{
+    if (!limit || answer == GM_LIMITS_NO)
+        return false;
+    because(why, "%s", answer == GM_LIMITS_YES ? yes : unknown);
+    return true;
+}
+
+static bool stops(const struct gm_limits_state *state, const struct gm_limits_readings *readings,
+                  char *why)
+{
+    const struct gm_limits *limits = &state->limits;
+    if (state->paused) {
+        because(why, "paused by its owner");
+        return true;
+    }
+    return wsl_holds(state, readings, why) || hours_hold(state, readings, why) ||
+           idle_holds(state, readings, why) ||
+           answer_holds(limits->temperature_mc != 0 && !readings->has_temperature,
+                        GM_LIMITS_UNKNOWN, "", "cannot read the devices' temperature", why) ||
+           answer_holds(limits->power_mw != 0 && !readings->has_power, GM_LIMITS_UNKNOWN, "",
+                        "cannot read the devices' power draw", why) ||
+           answer_holds(limits->mains, readings->battery, "on battery",
+                        "cannot tell whether this machine runs on battery", why) ||
+           answer_holds(limits->gpu_alone, readings->others, "another program uses the GPU",
+                        "cannot tell whether another program uses the GPU", why);
+}
+
+/* ---- heat and power: it works on, with breaks ---- */
+
+static bool too_hot(struct gm_limits_state *state, const struct gm_limits_readings *readings,
+                    char *why)
+{
+    const int64_t most_mc = state->limits.temperature_mc;
+    if (most_mc == 0 || !readings->has_temperature)
+        return false;
+    state->hot = readings->temperature_mc > (state->hot ? most_mc - COOLER_MC : most_mc);
+    if (state->hot)
+        because(why, "cooling down from %lld degrees",
+                (long long)(readings->temperature_mc / 1000));
+    return state->hot;
+}
+
+static bool too_strong(struct gm_limits_state *state, const struct gm_limits_readings *readings,
+                       char *why)
+{
+    const uint64_t most_mw = state->limits.power_mw;
+    if (most_mw == 0 || !readings->has_power)
+        return false;
+    if (state->power_at_ms == 0 || readings->now_ms - state->power_at_ms >= POWER_EVERY_MS) {
+        state->power_mw =
+            state->power_at_ms == 0
+                ? readings->power_mw
+                : (state->power_mw * (POWER_MEAN - 1) + readings->power_mw) / POWER_MEAN;
+        state->power_at_ms = readings->now_ms;
+    }
+    if (state->power_mw > most_mw)
+        because(why, "paused after drawing %llu W", (unsigned long long)(state->power_mw / 1000));
+    return state->power_mw > most_mw;
+}
+
+/* The share of breaks in the time in which it had work. */
+static void pace_note(struct gm_limits_state *state, uint64_t now_ms, bool works, bool breaks)
+{
+    const int64_t seen_ppm = breaks ? BREAK_PPM : 0;
+    uint64_t passed_ms = state->looked_ms != 0 ? now_ms - state->looked_ms : 0;
+    state->looked_ms = now_ms;
+    if (!works)
+        return;
+    passed_ms = passed_ms < PACE_MS ? passed_ms : PACE_MS;
+    state->rests_ppm += (seen_ppm - state->rests_ppm) * (int64_t)passed_ms / PACE_MS;
+    const int64_t percent = state->rests_ppm / PPM_PER_CENT;
+    const int64_t change = percent - state->rests_percent;
+    if (change >= PACE_PERCENT || change <= -PACE_PERCENT)
+        state->rests_percent = (uint32_t)percent;
+}
+
+/* ---- time ---- */
+
+/* Whether a lease that is asked for now would be over by then; half as much again for chance. */
+static bool has_time(const struct gm_limits_readings *readings, uint64_t left_ms)
+{
+    return left_ms > readings->lease_ms + readings->lease_ms / 2;
+}
+
+/* A running task that has outlasted all earlier ones may end at any moment. */
+static bool ends_in_time(const struct gm_limits_readings *readings, uint64_t left_ms)
+{
+    const uint64_t rest_ms =
+        readings->lease_ms > readings->leased_ms ? readings->lease_ms - readings->leased_ms : 0;
+    return left_ms > GIVING_BACK_MS && left_ms > rest_ms;
+}
+
+static uint64_t open_for_ms(const struct gm_limits_state *state,
+                            const struct gm_limits_readings *readings)
+{
+    bool open;
+    if (!state->limits.scheduled)
+        return UINT64_MAX;
+    const uint32_t minutes = gm_hours_minutes(&state->limits.hours, readings->week_s / 60, &open);
+    return minutes == GM_WEEK_MINUTES ? UINT64_MAX
+                                      : ((uint64_t)minutes * 60 - readings->week_s % 60) * 1000;
+}
+
+/* The end of the worker or of its hours, whichever is first, less the time to hand a lease in. */
+static uint64_t due_ms(const struct gm_limits_state *state,
+                       const struct gm_limits_readings *readings, bool stopped)
+{
+    const uint64_t open_ms = stopped ? UINT64_MAX : open_for_ms(state, readings);
+    uint64_t end_ms = state->limits.end_ms;
+    if (open_ms != UINT64_MAX && (end_ms == 0 || readings->now_ms + open_ms < end_ms))
+        end_ms = readings->now_ms + open_ms;
+    return end_ms > GIVING_BACK_MS ? end_ms - GIVING_BACK_MS : end_ms;
+}
+
+static void end_decide(struct gm_limits_state *state, const struct gm_limits_readings *readings,
+                       bool stopped, struct gm_limits_order *out)
+{
+    const struct gm_limits *limits = &state->limits;
+    uint64_t left_ms = UINT64_MAX;
+    if (limits->end_ms != 0)
+        left_ms = limits->end_ms > readings->now_ms ? limits->end_ms - readings->now_ms : 0;
+    /* The end gives an unfinished replica back, so it waits for one that will be whole in time. */
+    const bool late = !has_time(readings, left_ms);
+    const bool waits = late && readings->in_replica && ends_in_time(readings, left_ms);
+    if (waits && out->word < GM_LIMITS_LAST)
+        out->word = GM_LIMITS_LAST;
+    if (!state->ending && limits->workless_ms != 0 && readings->workless_ms >= limits->workless_ms)
+        state->workless = true;
+    if ((late && !waits) || state->workless)
+        state->ending = true;
+    if (state->end_ms != 0) {
+        const uint64_t grace_ms =
+            state->end_ms > readings->now_ms ? state->end_ms - readings->now_ms : 0;
+        left_ms = grace_ms < left_ms ? grace_ms : left_ms;
+    }
+    out->end = state->ending;
+    out->preempted = state->preempted;
+    out->workless = state->workless;
+    /* Nobody waits for a task that stands still; and who waits to compute must come to its end. */
+    if (state->ending && stopped) {
+        out->word = GM_LIMITS_GONE;
+        out->still = false;
+    }
+    if (state->ending && !ends_in_time(readings, left_ms) && out->word < GM_LIMITS_REST)
+        out->word = GM_LIMITS_REST;
+}
+
+void gm_limits_step(struct gm_limits_state *state, const struct gm_limits_event *event,
+                    const struct gm_limits_readings *readings, struct gm_limits_order *out)
+{
+    *out = (struct gm_limits_order){.word = GM_LIMITS_WORK};
+    heard(state, event, readings->now_ms);
+    const bool stopped = stops(state, readings, out->why);
+    const bool hot = too_hot(state, readings, out->why);
+    const bool breaks = too_strong(state, readings, out->why) || hot;
+    pace_note(state, readings->now_ms, !stopped && (breaks || readings->leased_ms != 0), breaks);
+    out->rests_percent = state->rests_percent;
+    out->still = breaks || stopped;
+    if (out->still && !state->stopped)
+        state->stopped_ms = readings->now_ms;
+    state->stopped = out->still;
+    const bool closes = !has_time(readings, open_for_ms(state, readings));
+    if (closes)
+        because(out->why, "its hours end before another task would");
+    const bool capped = readings->traffic[0] != '\0';
+    because(out->why, "%s", readings->traffic);
+    if (stopped || closes || capped)
+        out->word = GM_LIMITS_LAST;
+    if (capped && readings->workless_ms >= KEEP_MS)
+        out->word = GM_LIMITS_REST; /* it may be for weeks: the owner gets the memory back */
+    if (capped && readings->in_replica)
+        out->word = GM_LIMITS_REST; /* its audits would exceed the cap */
+    if (state->given_back) {
+        because(out->why, "its owner wants the machine");
+        out->word = out->still ? GM_LIMITS_GONE : GM_LIMITS_REST;
+    }
+    if (out->still && readings->now_ms - state->stopped_ms >= KEEP_MS)
+        out->word = GM_LIMITS_GONE;
+    /* A step's time for an audit saves half an hour of work; the worker begins no other step. */
+    if (out->word == GM_LIMITS_GONE && readings->has_steps && !breaks)
+        out->still = false;
+    out->due_ms = due_ms(state, readings, stopped);
+    end_decide(state, readings, stopped, out);
+}

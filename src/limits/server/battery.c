@@ -1,0 +1,46 @@
+#include <dirent.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/file.h"
+#include "limits/server/read.h"
+
+enum { TEXT_BYTES = 64 };
+
+/* Whether the file holds just this word. */
+static bool says(const char *folder, const char *supply, const char *file, const char *word)
+{
+    char path[GM_READ_PATH_SIZE];
+    struct gm_buf text;
+    (void)snprintf(path, sizeof path, "%s/%s/%s", folder, supply, file);
+    gm_buf_init(&text, TEXT_BYTES);
+    const size_t length = strlen(word);
+    const bool same = gm_file_read(path, &text, NULL) == GM_OK && text.size_bytes >= length &&
+                      memcmp(text.data, word, length) == 0 &&
+                      (text.size_bytes == length || text.data[length] == '\n');
+    gm_buf_fini(&text);
+    return same;
+}
+
+/* A battery that empties is the machine's own, not a mouse's, and no charger is plugged in. */
+enum gm_limits_answer gm_battery_read(const char *root)
+{
+    char folder[GM_READ_PATH_SIZE / 2];
+    bool empties = false, plugged = false;
+    (void)snprintf(folder, sizeof folder, "%s/sys/class/power_supply", root);
+    DIR *supplies = opendir(folder);
+    if (supplies == NULL)
+        return GM_LIMITS_UNKNOWN;
+    for (const struct dirent *entry = readdir(supplies); entry != NULL; entry = readdir(supplies)) {
+        const char *name = entry->d_name;
+        if (name[0] == '.' || strlen(name) > TEXT_BYTES)
+            continue;
+        if (says(folder, name, "type", "Battery"))
+            empties = empties || (says(folder, name, "status", "Discharging") &&
+                                  !says(folder, name, "scope", "Device"));
+        else
+            plugged = plugged || says(folder, name, "online", "1");
+    }
+    (void)closedir(supplies);
+    return empties && !plugged ? GM_LIMITS_YES : GM_LIMITS_NO;
+}

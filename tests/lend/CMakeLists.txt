@@ -1,6 +1,0 @@
-gm_test(NAME test_lend SOURCES test_lend.c test_hours.c test_policy.c test_traffic.c DEPENDS gm_lend)
-gm_test(NAME test_lend_read SOURCES test_read.c DEPENDS gm_lend_server)
-gm_test(NAME test_lend_control SOURCES test_control.c DEPENDS gm_lend_server LABELS tsan)
-gm_program(NAME lend_idle_hint SOURCES idle_hint.c DEPENDS gm_lend_server)
-gm_script_test(NAME lend_logind SCRIPT logind.sh ARGS $<TARGET_FILE:lend_idle_hint>)
-gm_script_test(NAME lend_service SCRIPT service.sh)

@@ -1,0 +1,64 @@
+/* Hours of the week. */
+#include "gm_test.h"
+#include "limits/hours.h"
+
+static uint32_t at(uint32_t day, uint32_t hour, uint32_t minute)
+{
+    return (day * 24 + hour) * 60 + minute;
+}
+
+/* For how many minutes it stays open, or closed as a negative number. */
+static int32_t stays(const char *text, uint32_t minute)
+{
+    struct gm_hours hours;
+    struct gm_error err;
+    bool open;
+    cr_assert_eq(gm_hours_parse("--schedule", text, &hours, &err), GM_OK, "%s", err.text);
+    const int32_t minutes = (int32_t)gm_hours_minutes(&hours, minute, &open);
+    return open ? minutes : -minutes;
+}
+
+Test(hours, nights_reach_into_the_next_day_and_whole_days_join_them)
+{
+    const char *text = "Mon-Fri 22:00-07:00, Sat, Sun";
+    cr_assert_eq(stays(text, at(0, 21, 59)), -1);
+    cr_assert_eq(stays(text, at(0, 22, 0)), 9 * 60);
+    cr_assert_eq(stays(text, at(1, 6, 59)), 1);
+    cr_assert_eq(stays(text, at(1, 7, 0)), -15 * 60);
+    cr_assert_eq(stays(text, at(4, 22, 0)), 50 * 60, "Friday's night, Saturday and Sunday");
+    cr_assert_eq(stays(text, at(0, 0, 0)), -22 * 60, "Sunday's is over at midnight");
+    cr_assert_eq(stays("Sun 23:00-01:00", at(0, 0, 30)), 30, "the week is a ring");
+}
+
+Test(hours, hours_alone_are_those_of_every_day_and_days_may_wrap)
+{
+    cr_assert_eq(stays("12:00-13:30", at(3, 12, 15)), 75);
+    cr_assert_eq(stays("Sat-Mon", at(5, 0, 0)), 3 * 24 * 60);
+    cr_assert_eq(stays("Sat-Mon", at(1, 0, 0)), -4 * 24 * 60);
+    cr_assert_eq(stays("00:00-24:00", at(6, 5, 0)), GM_WEEK_MINUTES);
+    cr_assert_eq(stays("Mon-Sun", at(6, 5, 0)), GM_WEEK_MINUTES);
+}
+
+Test(hours, a_time_of_day_is_two_pairs_of_digits)
+{
+    uint32_t time_s;
+    cr_assert_eq(gm_hours_time_parse("--until", "07:05", &time_s, NULL), GM_OK);
+    cr_assert_eq(time_s, 7 * 3600 + 5 * 60);
+    cr_assert_eq(gm_hours_time_parse("--until", "7:05", &time_s, NULL), GM_USAGE);
+    cr_assert_eq(gm_hours_time_parse("--until", "07:05h", &time_s, NULL), GM_USAGE);
+}
+
+Test(hours, what_is_no_schedule_is_refused)
+{
+    static const char *const texts[] = {"",           ",",           "Mon,",        "Mon-",
+                                        "Monday",     "22:00",       "22:00-",      "22-07",
+                                        "25:00-1:00", "24:01-01:00", "10:00-10:00", "Mon 10:00",
+                                        "Mon Tue",    "10:60-11:00", "mon",         "Mon-Fri;Sat"};
+    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+        struct gm_hours hours;
+        struct gm_error err;
+        cr_assert_eq(gm_hours_parse("--schedule", texts[i], &hours, &err), GM_USAGE, "%s",
+                     texts[i]);
+        cr_assert_not_null(strstr(err.text, "--schedule: "));
+    }
+}

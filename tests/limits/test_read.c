@@ -1,0 +1,194 @@
+/* What a machine says of its owner, read from a machine of files. */
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/file.h"
+#include "base/mem.h"
+#include "gm_folder.h"
+#include "gm_test.h"
+#include "limits/server/keeper.h"
+#include "limits/server/read.h"
+
+enum { NOW_S = 1800000000 }; /* a multiple of 8 */
+
+static void put(const struct gm_folder *root, const char *name, const void *data, size_t size_bytes)
+{
+    char *path = gm_path_join(root->path, name);
+    char *folder = gm_path_folder(path);
+    cr_assert_eq(gm_dir_make(folder, 0700, NULL), GM_OK);
+    cr_assert_eq(gm_file_write(path, 0600, (struct gm_bytes){data, size_bytes}, NULL), GM_OK);
+    gm_mem_free(folder);
+    gm_mem_free(path);
+}
+
+static void say(const struct gm_folder *root, const char *name, const char *text)
+{
+    put(root, name, text, strlen(text));
+}
+
+/* A terminal that was typed at so many seconds ago, and written to just now. */
+static void terminal(const struct gm_folder *root, const char *name, int ago_s)
+{
+    const struct timespec times[2] = {{.tv_sec = NOW_S - ago_s}, {.tv_sec = NOW_S}};
+    char *path = gm_path_join(root->path, name);
+    say(root, name, "");
+    cr_assert_eq(utimensat(AT_FDCWD, path, times, 0), 0);
+    gm_mem_free(path);
+}
+
+static void detector(const struct gm_folder *root, int64_t updated_ago_s, int64_t active_ago_s)
+{
+    const int64_t times[2] = {NOW_S - updated_ago_s, NOW_S - active_ago_s};
+    put(root, "dev/shm/idle_detect_shmem", times, sizeof times);
+}
+
+static enum gm_limits_answer idle(const struct gm_folder *root, uint64_t *quiet_ms)
+{
+    *quiet_ms = 0;
+    return gm_idle_read(root->path, NULL, NOW_S, quiet_ms);
+}
+
+Test(limits_read, a_machine_without_terminals_says_nothing)
+{
+    struct gm_folder root = gm_folder_new();
+    uint64_t quiet_ms;
+    say(&root, "dev/pts/ptmx", "");
+    say(&root, "dev/ttyS0", "");
+    cr_assert_eq(idle(&root, &quiet_ms), GM_LIMITS_UNKNOWN);
+    gm_folder_free(&root);
+}
+
+/* Linux notes input by eights of seconds: the later end counts. */
+Test(limits_read, the_newest_input_of_any_terminal_counts_and_output_does_not)
+{
+    struct gm_folder root = gm_folder_new();
+    uint64_t quiet_ms;
+    terminal(&root, "dev/tty1", 8000);
+    terminal(&root, "dev/pts/0", 800);
+    terminal(&root, "dev/pts/17", 4000);
+    cr_assert_eq(idle(&root, &quiet_ms), GM_LIMITS_YES);
+    cr_assert_eq(quiet_ms, (800 - 7) * 1000);
+    terminal(&root, "dev/pts/17", 0);
+    cr_assert_eq(idle(&root, &quiet_ms), GM_LIMITS_YES);
+    cr_assert_eq(quiet_ms, 0);
+    gm_folder_free(&root);
+}
+
+Test(limits_read, a_desktop_is_not_judged_by_its_terminals)
+{
+    struct gm_folder root = gm_folder_new();
+    uint64_t quiet_ms;
+    terminal(&root, "dev/pts/0", 8000);
+    say(&root, "proc/net/unix", "Num RefCount\n0: 2 0 10000 1 1 99 @/tmp/dbus-1\n");
+    cr_assert_eq(idle(&root, &quiet_ms), GM_LIMITS_YES);
+    say(&root, "proc/net/unix", "Num RefCount\n0: 2 0 10000 1 1 99 /run/user/1000/wayland-0\n");
+    cr_assert_eq(idle(&root, &quiet_ms), GM_LIMITS_NO);
+    say(&root, "proc/net/unix", "Num RefCount\n0: 2 0 10000 1 1 99 @/tmp/.X11-unix/X0\n");
+    cr_assert_eq(idle(&root, &quiet_ms), GM_LIMITS_NO);
+    detector(&root, 1, 600);
+    cr_assert_eq(idle(&root, &quiet_ms), GM_LIMITS_YES);
+    cr_assert_eq(quiet_ms, 600000);
+    detector(&root, 11, 600);
+    cr_assert_eq(idle(&root, &quiet_ms), GM_LIMITS_NO, "what is not renewed says nothing");
+    put(&root, "dev/shm/idle_detect_shmem", "short", 5);
+    cr_assert_eq(idle(&root, &quiet_ms), GM_LIMITS_NO);
+    gm_folder_free(&root);
+}
+
+Test(limits_read, a_battery_that_empties_is_told_from_a_charged_one_and_from_a_mouse)
+{
+    struct gm_folder root = gm_folder_new();
+    cr_assert_eq(gm_battery_read(root.path), GM_LIMITS_UNKNOWN);
+    say(&root, "sys/class/power_supply/hidpp_0/type", "Battery\n");
+    say(&root, "sys/class/power_supply/hidpp_0/scope", "Device\n");
+    say(&root, "sys/class/power_supply/hidpp_0/status", "Discharging\n");
+    cr_assert_eq(gm_battery_read(root.path), GM_LIMITS_NO);
+    say(&root, "sys/class/power_supply/BAT0/type", "Battery\n");
+    say(&root, "sys/class/power_supply/BAT0/status", "Discharging\n");
+    cr_assert_eq(gm_battery_read(root.path), GM_LIMITS_YES);
+    say(&root, "sys/class/power_supply/AC/type", "Mains\n");
+    say(&root, "sys/class/power_supply/AC/online", "0\n");
+    cr_assert_eq(gm_battery_read(root.path), GM_LIMITS_YES);
+    say(&root, "sys/class/power_supply/AC/online", "1\n");
+    cr_assert_eq(gm_battery_read(root.path), GM_LIMITS_NO);
+    say(&root, "sys/class/power_supply/AC/online", "0\n");
+    say(&root, "sys/class/power_supply/BAT0/status", "Not charging\n");
+    cr_assert_eq(gm_battery_read(root.path), GM_LIMITS_NO);
+    gm_folder_free(&root);
+}
+
+static void look_nowhere(void *ctx, struct gm_limits_readings *readings)
+{
+    (void)ctx, (void)readings;
+}
+
+static void order_ignore(void *ctx, const struct gm_limits_order *order)
+{
+    (void)ctx, (void)order;
+}
+
+/* `why` is part of the reason for which a worker waits; NULL: it works. */
+static void order_expect(const struct gm_folder *root, struct gm_limits limits, const char *why)
+{
+    const struct gm_keeper_config config = {
+        .limits = limits, .root = root->path, .look = look_nowhere, .order = order_ignore};
+    struct gm_keeper *keeper;
+    struct gm_limits_order order;
+    cr_assert_eq(gm_keeper_start(&config, &keeper, NULL), GM_OK);
+    gm_keeper_order(keeper, &order);
+    gm_keeper_stop(keeper);
+    cr_assert_eq(order.word == GM_LIMITS_WORK, why == NULL, "%s", order.why);
+    cr_assert(why == NULL || strstr(order.why, why) != NULL, "%s", order.why);
+}
+
+Test(limits_read, under_wsl_a_quiet_linux_does_not_mean_that_the_owner_is_away)
+{
+    const struct gm_limits idle_limit = {.idle_ms = 1000}, alone = {.gpu_alone = true};
+    struct gm_folder root = gm_folder_new();
+    terminal(&root, "dev/pts/0", NOW_S - 8);
+    say(&root, "proc/sys/kernel/osrelease", "6.1.0-18-amd64\n");
+    order_expect(&root, idle_limit, NULL);
+    order_expect(&root, alone, NULL);
+    say(&root, "proc/sys/kernel/osrelease", "5.15.167.4-microsoft-standard-WSL2\n");
+    order_expect(&root, idle_limit,
+                 "--idle cannot see Windows: use --schedule or gradmill pause instead");
+    order_expect(&root, alone, "--gpu-alone cannot see Windows");
+    order_expect(&root, (struct gm_limits){0}, NULL);
+    say(&root, "proc/sys/kernel/osrelease", "6.6.0-custom\n");
+    say(&root, "dev/dxg", "");
+    order_expect(&root, idle_limit, "cannot see Windows");
+    gm_folder_free(&root);
+}
+
+Test(limits_read, heat_or_a_pause_stops_only_the_device_concerned)
+{
+    const struct gm_device_info cpu = {.backend = "cpu"}, other = {.backend = "none"};
+    struct gm_folder root = gm_folder_new();
+    const struct gm_keeper_config config = {.limits.temperature_mc = 80000,
+                                            .root = root.path,
+                                            .look = look_nowhere,
+                                            .order = order_ignore};
+    struct gm_keeper *keeper;
+    struct gm_limits_order whole, own;
+    say(&root, "sys/class/hwmon/hwmon0/name", "coretemp\n");
+    say(&root, "sys/class/hwmon/hwmon0/temp1_input", "99000\n");
+    cr_assert_eq(gm_keeper_start(&config, &keeper, NULL), GM_OK);
+    cr_assert_eq(gm_keeper_watch(keeper, &other, "other", NULL), GM_OK);
+    cr_assert_eq(gm_keeper_watch(keeper, &cpu, "cpu", NULL), GM_OK);
+    gm_keeper_tell(keeper, (struct gm_limits_event){.kind = GM_LIMITS_LOOK});
+    gm_keeper_order(keeper, &whole);
+    gm_keeper_device_order(keeper, 1, &own);
+    cr_assert(whole.word == GM_LIMITS_WORK && !whole.still, "%s", whole.why);
+    cr_assert(own.still, "%s", own.why);
+
+    gm_keeper_tell_device(keeper, 0, (struct gm_limits_event){.kind = GM_LIMITS_PAUSE});
+    gm_keeper_order(keeper, &whole);
+    cr_assert(whole.still);
+    gm_keeper_tell(keeper, (struct gm_limits_event){.kind = GM_LIMITS_RESUME});
+    gm_keeper_order(keeper, &whole);
+    cr_assert(!whole.still);
+    gm_keeper_stop(keeper);
+    gm_folder_free(&root);
+}
