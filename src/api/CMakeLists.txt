@@ -21,7 +21,7 @@ gm_library(NAME gm_api FOLDER api
           verify/job_checks.c verify/verify_job.c verify/verify_papers.c verify/verify_report.c
           dir_lock.c http_options.c price_hook.c
           worker/earnings_feed.c worker/earnings_view.c worker/events.c worker/folder.c
-          worker/job_policy.c worker/join.c worker/lending.c worker/owner.c worker/pages.c
+          worker/job_policy.c worker/join.c worker/lending.c worker/owner.c worker/slots_view.c worker/pages.c
           worker/run.c worker/worker.c
   DEPENDS gm_settlement gm_base gm_trust gm_hub gm_core gm_hw gm_pricing gm_model gm_conformance gm_data gm_job gm_proof gm_wire
           gm_client gm_worker_server gm_limits_server gm_web PkgConfig::JANSSON)

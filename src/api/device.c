@@ -114,6 +114,27 @@ static enum gm_status choice_add_all(struct choice *choice, struct gm_error *err
     return GM_OK;
 }
 
+enum gm_status gm_device_no_gpu(struct gm_error *err)
+{
+    struct gm_device_list none = {0};
+    struct gm_error why = {.text = "gradmill devices lists what this machine has"};
+    if (gm_backend_find("cuda") != NULL)
+        (void)!gm_backend_probe("cuda", &none, &why);
+    return gm_error_set(err, GM_UNAVAILABLE, "no GPU was found (%.400s)", why.text);
+}
+
+static enum gm_status choice_add_gpus(struct choice *choice, struct gm_error *err)
+{
+    const struct gm_device_info *all[GM_DEVICES_MAX];
+    const uint32_t count = gm_device_select_all(&choice->list, all), before = choice->count;
+    for (uint32_t i = 0; i < count; i++) {
+        if (!gm_device_is_processor(all[i]))
+            GM_TRY(choice_add(choice, all[i], false, err));
+    }
+    return choice->count > before ? GM_OK
+                                  : gm_error_at(err, gm_device_no_gpu(err), "--device gpus");
+}
+
 /* "cuda:0,cuda:1" */
 static enum gm_status choice_add_names(struct choice *choice, const char *names,
                                        struct gm_error *err)
@@ -128,6 +149,8 @@ static enum gm_status choice_add_names(struct choice *choice, const char *names,
         name[length] = '\0';
         if (strcmp(name, "all") == 0)
             GM_TRY(choice_add_all(choice, err));
+        else if (strcmp(name, "gpus") == 0)
+            GM_TRY(choice_add_gpus(choice, err));
         else
             GM_TRY(choice_add_name(choice, name, err));
         at = at[length] == ',' ? at + length + 1 : NULL;

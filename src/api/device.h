@@ -16,7 +16,7 @@
 /* Of a verb that takes several. */
 #define GM_DEVICES_OPTIONS                                                                         \
     {"--device", "ID,...",                                                                         \
-     "the devices to compute on, such as cuda:1 or all; ids, PCI addresses or backends as "        \
+     "the devices to compute on, such as cuda:1, gpus or all; ids, PCI addresses or backends as "  \
      "gradmill devices shows them, and several may be given (default: cpu; train takes the "       \
      "best GPU unless it is given another option for devices, threads or memory)", NULL},          \
     GM_DEVICE_LIMIT_OPTIONS
@@ -83,5 +83,8 @@ enum gm_status gm_devices_reopen(struct gm_devices *devices, uint32_t index,
                                  struct gm_error *err) GM_MUST_USE;
 /* Zeroed is allowed. */
 void gm_devices_close(struct gm_devices *devices);
+
+/* Returns GM_UNAVAILABLE, with the reason why this machine shows no GPU. */
+enum gm_status gm_device_no_gpu(struct gm_error *err);
 
 #endif

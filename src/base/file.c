@@ -24,7 +24,9 @@ enum gm_status gm_error_errno(struct gm_error *err, int error_number, const char
         status = GM_NO_SPACE;
     else if (error_number == ENOMEM)
         status = GM_NO_MEMORY;
-    return gm_error_set(err, status, "%s: %s: %s", path, what, strerror(error_number));
+    (void)gm_error_set(err, status, "%s: %s: %s", path, what, strerror(error_number));
+    const bool full = error_number == ENOSPC || error_number == EDQUOT;
+    return full ? gm_error_because(err, GM_REASON_DISK_FULL, status) : status;
 }
 
 enum gm_status gm_file_read(const char *path, struct gm_buf *out, struct gm_error *err)

@@ -62,3 +62,14 @@ void gm_plain_print_lines(FILE *stream, struct gm_bytes text)
         at += length + 1;
     }
 }
+
+void gm_plain_copy(char *out, size_t size, struct gm_bytes text)
+{
+    size_t length = text.size_bytes < size ? text.size_bytes : size - 1;
+    while (length > 0 && length < text.size_bytes && (text.data[length] & 0xc0) == 0x80)
+        length--;
+    memset(out, 0, size);
+    if (length > 0)
+        memcpy(out, text.data, length);
+    gm_plain_text(out);
+}

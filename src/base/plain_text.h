@@ -13,6 +13,8 @@
 bool gm_char_is_control(uint32_t code);
 /* Replaces, in place, each such character and each byte that is not UTF-8 by '?'. */
 void gm_plain_text(char *text);
+/* Copies as many whole characters as fit, and makes them plain. */
+void gm_plain_copy(char *out, size_t size, struct gm_bytes text);
 /* fprintf through gm_plain_text, for up to 4 KiB. The only line feeds that stay are those with
    which `format` begins and ends. */
 void gm_plain_print(FILE *stream, const char *format, ...) GM_PRINTF(2, 3);

@@ -15,6 +15,7 @@
 #include "broker/billing/stake.h"
 #include "broker/billing/terms.h"
 #include "broker/devices/choice.h"
+#include "broker/devices/presence.h"
 #include "broker/devices/sites.h"
 #include "broker/flush.h"
 #include "broker/heartbeat.h"
@@ -35,6 +36,7 @@
 #include "broker/report/info.h"
 #include "broker/report/offers.h"
 #include "broker/report/operator.h"
+#include "broker/report/overview.h"
 #include "broker/report/standing.h"
 #include "broker/report/supply.h"
 #include "broker/restore.h"
@@ -201,7 +203,7 @@ enum gm_status gm_broker_load_finish(struct gm_broker *broker, struct gm_broker_
             gm_broker_mark_set(&worker->mark);
         }
     }
-    broker->house_mono_ms = broker->loaded_mono_ms = now.mono_ms;
+    broker->house_mono_ms = broker->loaded_mono_ms = broker->presence_mono_ms = now.mono_ms;
     broker->checks_wanted = true;
     broker->partitions.resumed = broker->ledger.book.next > 0;
     return gm_broker_buyers_refresh(broker, now.unix_ms);
@@ -324,6 +326,8 @@ static enum gm_status request(struct gm_broker *broker, struct gm_broker_peer *p
         return gm_broker_worker_ask(broker, &message->worker_ask);
     case GM_MESSAGE_CURVE_ASK:
         return gm_broker_loss_curve_ask(broker, &message->curve_ask);
+    case GM_MESSAGE_PAGE_ASK:
+        return gm_broker_page_ask(broker, &message->page_ask);
     case GM_MESSAGE_PROPOSED_ASK:
         return gm_broker_proposed_ask(broker);
     case GM_MESSAGE_ASSENT:
@@ -355,7 +359,7 @@ bool gm_broker_is_look(enum gm_message_type type)
     return type == GM_MESSAGE_JOB_ASK || type == GM_MESSAGE_JOB_LIST ||
            type == GM_MESSAGE_BROKER_ASK || type == GM_MESSAGE_WORKER_ASK ||
            type == GM_MESSAGE_CURVE_ASK || type == GM_MESSAGE_TERMS_ASK ||
-           type == GM_MESSAGE_EXPLAIN_ASK;
+           type == GM_MESSAGE_EXPLAIN_ASK || type == GM_MESSAGE_PAGE_ASK;
 }
 
 enum gm_status gm_broker_look(struct gm_broker *broker, const struct gm_broker_event *event,
@@ -413,6 +417,7 @@ static enum gm_status tick(struct gm_broker *broker)
     GM_TRY(gm_broker_checkpoints_tick(broker));
     GM_TRY(gm_alarm_tick(broker, gm_broker_job_text));
     GM_TRY(gm_broker_devices_tick(broker));
+    GM_TRY(gm_broker_presence_tick(broker));
     gm_broker_escrows_tick(broker);
     GM_TRY(gm_broker_ledger_tick(broker));
     GM_TRY(gm_broker_terms_tick(broker));

@@ -101,6 +101,7 @@ struct gm_broker_config {
     uint32_t audit_whole_every; /* and one in so many opens a whole operation */
     uint32_t replica_ppm_min;   /* share of a trusted key's tasks that others do too; 0: never */
     uint64_t prove_every_ms;    /* a device's capacity, on average; 0: only when it asks */
+    bool draws_evenly;          /* the draw of a second key skips keys that serve another job */
     enum gm_segments_policy segments;
     uint64_t
         segment_ms; /* a segment takes this long at least, and about three times as long at most */

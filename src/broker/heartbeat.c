@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "broker/devices/failures.h"
 #include "broker/jobs/lease.h"
 #include "broker/jobs/segment_end.h"
 #include "broker/jobs/upload_cap.h"
@@ -74,6 +75,11 @@ enum gm_status gm_broker_release(struct gm_broker *broker, const struct gm_msg_r
         release_failed(release->reason) ? "its worker failed" : "its worker gave it back";
     if (release_failed(release->reason) && job != NULL)
         job_rest(broker, release, job, &peer->slots[lease->slot]);
+    if (release_failed(release->reason) && job != NULL && release->declined == 0)
+        GM_TRY(gm_broker_failure_note(broker, lease,
+                                      release->reason == GM_RELEASE_FAULT ? GM_BROKER_BLAME_DEVICE
+                                                                          : GM_BROKER_BLAME_OPEN,
+                                      job->failure));
     if (gm_broker_is_declined(broker, lease, release))
         GM_TRY(gm_broker_decline(broker, lease));
     else if (lease->segment != NULL)

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/plain_text.h"
 #include "broker/devices/clones.h"
 #include "broker/jobs/lease.h"
 #include "broker/jobs/upload_cap.h"
@@ -43,6 +44,8 @@ enum gm_status gm_broker_hello(struct gm_broker *broker, const struct gm_msg_hel
                                    "%s", err.text);
     /* Its leases stay: those of an earlier process end by their silence. */
     struct gm_broker_slot *slot = &peer->slots[number];
+    struct gm_broker_cached cached[GM_BROKER_CACHED_JOBS];
+    memcpy(cached, slot->cached, sizeof cached);
     GM_TRY(sites_note(peer, hello, number));
     *slot = (struct gm_broker_slot){
         .uplink_bytes_per_s = slot->uplink_bytes_per_s, /* the line is the same */
@@ -54,6 +57,7 @@ enum gm_status gm_broker_hello(struct gm_broker *broker, const struct gm_msg_hel
                     : (struct gm_broker_pace){.flops_per_s = 0},
         .again = slot->again, /* or HELLO would put off the next challenge */
         .habits = slot->habits,
+        .failures = slot->failures,
         .there = true,
         .greeted = true,
         .features = broker->event->features,
@@ -71,6 +75,8 @@ enum gm_status gm_broker_hello(struct gm_broker *broker, const struct gm_msg_hel
     memcpy(slot->instance, hello->instance, GM_ID_BYTES);
     text_copy(slot->name, sizeof slot->name, hello->name);
     text_copy(slot->version, sizeof slot->version, hello->version);
+    gm_plain_copy(slot->label, sizeof slot->label, hello->label);
+    memcpy(slot->cached, cached, sizeof cached);
     reply.hello_ok = (struct gm_msg_hello_ok){
         .house = peer->house,
         .heartbeat_ms = broker->config.heartbeat_ms,
@@ -103,6 +109,7 @@ enum gm_status gm_broker_slot_ask(struct gm_broker *broker, const struct gm_msg_
     memcpy(slot->instance, ask->instance, GM_ID_BYTES);
     if (ask->disk_bytes != 0)
         models_note(broker, ask, peer);
+    peer->farewell[0] = '\0';
     slot->disk_bytes = ask->disk_bytes;
     slot->has_hub = ask->has_hub != 0;
     broker->offers_serial += !slot->asked;
@@ -124,6 +131,10 @@ enum gm_status gm_broker_slot_ask(struct gm_broker *broker, const struct gm_msg_
 enum gm_status gm_broker_trouble(struct gm_broker *broker, const struct gm_msg_trouble *trouble,
                                  struct gm_broker_peer *peer)
 {
+    if (trouble->leaves != 0) {
+        gm_plain_copy(peer->farewell, sizeof peer->farewell, trouble->text);
+        return gm_broker_ok(broker);
+    }
     text_copy(peer->trouble, sizeof peer->trouble, trouble->text);
     peer->trouble_mono_ms = broker->event->now.mono_ms;
     return gm_broker_ok(broker);

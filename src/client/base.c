@@ -57,19 +57,24 @@ static enum gm_status derivation_await(const struct gm_market *market, const cha
 {
     struct gm_message request = {.type = GM_MESSAGE_BASE_ASK};
     char sizes[2][GM_TEXT_SIZE_CHARS];
+    bool waited = false;
     memcpy(request.base_ask.manifest, manifest->bytes, GM_ROOT_BYTES);
     for (unsigned polls = 0;; polls++) {
         struct gm_reply reply;
         GM_TRY(gm_transfer_ask(&market->transfer, GM_PORT_BLOBS, &request, GM_MESSAGE_BASE, &reply,
                                err));
         const struct gm_msg_base base = reply.message.base;
+        if (base.waits.size_bytes > 0 && (!waited || polls % TELL_EVERY_POLLS == 8))
+            tell(market, "the broker %.*s", (int)base.waits.size_bytes,
+                 (const char *)base.waits.data);
+        waited = base.waits.size_bytes > 0;
         gm_reply_fini(&reply);
         if (base.done != 0)
             return GM_OK;
-        if (polls % TELL_EVERY_POLLS == 8 && base.download_bytes == 0)
+        if (!waited && polls % TELL_EVERY_POLLS == 8 && base.download_bytes == 0)
             tell(market, "waits for the broker, which fetches one base at a time, to begin with %s",
                  model);
-        else if (polls % TELL_EVERY_POLLS == 8)
+        else if (!waited && polls % TELL_EVERY_POLLS == 8)
             tell(market, "the broker fetches and converts %s: %s of %s have come", model,
                  gm_text_from_size(sizes[0], base.received_bytes),
                  gm_text_from_size(sizes[1], base.download_bytes));
@@ -160,6 +165,10 @@ enum gm_status gm_market_base_offer(struct gm_market *market, const struct gm_co
              size);
     else
         tell(market, "uploads the base %s (%s), because %s", base->model.name, size, obstacle);
+    if (composed->recipe.frozen_count == 0)
+        tell(market,
+             "this job trains all weights, so workers get them from the broker even with --hub; "
+             "only the frozen base of an adapter comes from the Hub");
     return GM_OK;
 }
 

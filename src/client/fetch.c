@@ -7,9 +7,9 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "client/market.h"
+#include "client/weights_file.h"
 #include "job/diloco.h"
 #include "model/adapter.h"
-#include "model/safetensors/safetensors.h"
 #include "source/market_source.h"
 #include "train/result/file_hash.h"
 #include "train/result/result_files.h"
@@ -92,53 +92,6 @@ static enum gm_status gradient_get(struct fetch *fetch, struct gm_error *err)
     return status;
 }
 
-static enum gm_status param_layout(const struct fetch *fetch, uint32_t index,
-                                   struct gm_tile_layout *out, struct gm_error *err)
-{
-    const struct gm_tensor_desc *desc = &fetch->gradient->inputs[index].desc;
-    return gm_tensor_layout(desc, out, err);
-}
-
-static enum gm_status file_append(void *ctx, uint64_t offset_bytes, const void *data,
-                                  uint64_t size_bytes, struct gm_error *err)
-{
-    (void)offset_bytes;
-    return gm_safetensors_writer_write(ctx, data, size_bytes, err);
-}
-
-static enum gm_status param_write(struct fetch *fetch, const struct gm_task_source *tensors,
-                                  uint32_t index, struct gm_safetensors_writer *writer,
-                                  struct gm_error *err)
-{
-    const struct gm_input *param = &fetch->gradient->inputs[index];
-    const struct gm_tensor_sink sink = {writer, file_append};
-    const enum gm_status status =
-        gm_task_source_tensor(tensors, &fetch->state.roots[index], &param->desc, &sink, err);
-    return status == GM_OK ? GM_OK : gm_error_at(err, status, "%s", param->name);
-}
-
-/* Small tensors come in company, large ones several at a time: one after the other they would
-   mostly wait for the line. */
-static enum gm_status params_write(struct fetch *fetch, struct gm_safetensors_writer *writer,
-                                   struct gm_error *err)
-{
-    struct gm_market_source source;
-    uint64_t bytes_max = 0;
-    for (uint32_t i = 0; i < fetch->recipe.param_count; i++) {
-        struct gm_tile_layout layout;
-        GM_TRY(param_layout(fetch, i, &layout, err));
-        bytes_max += layout.blob_bytes + sizeof(uint32_t); /* its size, in company */
-    }
-    gm_market_source_init(&source, &fetch->market->transfer, NULL, bytes_max);
-    const struct gm_task_source tensors = gm_market_source_view(&source);
-    enum gm_status status =
-        tensors.announce(tensors.ctx, fetch->state.roots, fetch->recipe.param_count, err);
-    for (uint32_t i = 0; i < fetch->recipe.param_count && status == GM_OK; i++)
-        status = param_write(fetch, &tensors, i, writer, err);
-    gm_market_source_fini(&source);
-    return status;
-}
-
 /* By how much the result of each site has lowered the loss on the requester's data, so far: the
    last tensor of the state. */
 static enum gm_status sites_read(struct fetch *fetch, float *brought, struct gm_error *err)
@@ -183,38 +136,6 @@ static enum gm_status sites_write(struct fetch *fetch, const char *dir, struct g
     return status;
 }
 
-static uint64_t params_bytes(const struct fetch *fetch)
-{
-    uint64_t bytes = 0;
-    for (uint32_t i = 0; i < fetch->recipe.param_count; i++)
-        bytes += gm_tensor_size_bytes(&fetch->gradient->inputs[i].desc);
-    return bytes;
-}
-
-static enum gm_status model_write(struct fetch *fetch, const char *path, struct gm_error *err)
-{
-    uint32_t count = fetch->recipe.param_count;
-    struct gm_safetensors_writer *writer;
-    struct gm_safetensors_item *items = gm_mem_new(count, sizeof *items);
-    if (items == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    for (uint32_t i = 0; i < count; i++)
-        items[i] = (struct gm_safetensors_item){fetch->gradient->inputs[i].name,
-                                                fetch->gradient->inputs[i].desc};
-    enum gm_status status = gm_safetensors_writer_new(path, count, items, &writer, err);
-    gm_mem_free(items);
-    if (status != GM_OK)
-        return status;
-    if (fetch->market->expect != NULL)
-        fetch->market->expect(fetch->market->expect_ctx, params_bytes(fetch));
-    status = params_write(fetch, writer, err);
-    if (status != GM_OK) {
-        gm_safetensors_writer_discard(writer);
-        return status;
-    }
-    return gm_safetensors_writer_commit(writer, err);
-}
-
 static enum gm_status config_write(struct fetch *fetch, const char *dir, struct gm_error *err)
 {
     static const struct gm_hash none = {{0}};
@@ -222,7 +143,11 @@ static enum gm_status config_write(struct fetch *fetch, const char *dir, struct 
     if (gm_hash_equal(&fetch->recipe.config, &none))
         return GM_OK;
     GM_TRY(blob_get(fetch, &fetch->recipe.config, CONFIG_BYTES_MAX, &text, err));
-    enum gm_status status = gm_result_files_write(gm_buf_view(&text), dir, err);
+    enum gm_status status;
+    uint32_t retries = 0;
+    do
+        status = gm_result_files_write(gm_buf_view(&text), dir, err);
+    while (gm_market_disk_await(fetch->market, status, &retries, err));
     gm_buf_fini(&text);
     return status;
 }
@@ -253,6 +178,8 @@ static enum gm_status adapter_set_aside(const char *dir, struct gm_error *err)
 static enum gm_status files_write(struct fetch *fetch, const char *dir, struct gm_hash *name,
                                   struct gm_error *err)
 {
+    const struct gm_weights_list weights = {fetch->recipe.param_count, fetch->gradient->inputs,
+                                            fetch->state.roots};
     char *model =
         gm_path_join(dir, is_adapter(fetch) ? gm_adapter_weights_file : "model.safetensors");
     enum gm_status status = model != NULL ? gm_dir_make(dir, 0755, err)
@@ -260,7 +187,7 @@ static enum gm_status files_write(struct fetch *fetch, const char *dir, struct g
     if (status == GM_OK)
         status = config_write(fetch, dir, err);
     if (status == GM_OK)
-        status = model_write(fetch, model, err);
+        status = gm_weights_file_fetch(fetch->market, weights, model, err);
     if (status == GM_OK && !is_adapter(fetch))
         status = adapter_set_aside(dir, err);
     if (status == GM_OK)

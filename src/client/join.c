@@ -6,6 +6,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/warnings.h"
 
 /* Mail programs turn quotation marks and spaces into others, which are not ASCII. */
 static bool separates(char c)
@@ -60,12 +61,30 @@ enum gm_status gm_join_line_parse(const char *line, struct gm_join_line *out, st
     return gm_key_public_load(&out->broker, hex, err);
 }
 
+/* Machines with one home folder share a key, and so cannot become two members. */
+static enum gm_status invitation_redeem(struct gm_market *market, const struct gm_join_line *line,
+                                        const char *name, struct gm_joined *out,
+                                        struct gm_error *err)
+{
+    char text[GM_ERROR_TEXT_SIZE];
+    GM_TRY(gm_market_redeem(market, line->invitation, name, &out->member, err));
+    if (name == NULL || strcmp(name, out->member.name) == 0 || market->tell == NULL)
+        return GM_OK;
+    (void)snprintf(text, sizeof text,
+                   GM_WARNING "this key or its invitation already has the name \"%s\", which it "
+                              "keeps; machines that share a home folder each need their own --key, "
+                              "or gradmill worker --join with their own --dir",
+                   out->member.name);
+    market->tell(market->tell_ctx, text);
+    return GM_OK;
+}
+
 enum gm_status gm_market_join(struct gm_market *market, const struct gm_join_line *line,
                               const char *name, struct gm_joined *out, struct gm_error *err)
 {
     *out = (struct gm_joined){.member.key = market->key.public_key};
     if (line->invitation[0] != '\0')
-        return gm_market_redeem(market, line->invitation, name, &out->member, err);
+        return invitation_redeem(market, line, name, out, err);
     const struct gm_message request = {.type = GM_MESSAGE_JOB_LIST, .job_list.own = 1};
     struct gm_reply reply;
     struct gm_error why = {.text = ""};

@@ -5,9 +5,11 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/retry.h"
 #include "client/config.h"
 #include "client/terms.h"
 #include "message/reasons.h"
+#include "trust/blake3/blake3.h"
 
 enum {
     PATIENCE_MS = 30000,
@@ -15,15 +17,27 @@ enum {
     TOUR_PARTITIONS_MAX = 32,
 };
 
-/* Once, however many requests are waiting. */
+/* Each cause is told once, however many requests are waiting. It ends the text, after any path. */
 static void delay_tell(void *ctx, const char *why)
 {
     struct gm_market *market = ctx;
     char text[GM_ERROR_TEXT_SIZE + 32];
-    if (market->tell == NULL || atomic_exchange(&market->delay_told, true))
+    const char *cause = strchr(why, ':') != NULL ? strrchr(why, ':') : why;
+    const uint64_t hash = gm_load_u64(gm_blake3(cause, strcspn(cause, "0123456789")).bytes);
+    if (market->tell == NULL || atomic_exchange(&market->delay_told, hash) == hash)
         return;
     (void)snprintf(text, sizeof text, "retrying: %s", why);
     market->tell(market->tell_ctx, text);
+}
+
+bool gm_market_disk_await(struct gm_market *market, enum gm_status status, uint32_t *retries,
+                          const struct gm_error *err)
+{
+    if (!market->transfer.endures || status != GM_NO_SPACE || err == NULL ||
+        err->reason != GM_REASON_DISK_FULL)
+        return false;
+    delay_tell(market, err->text);
+    return gm_transfer_wait(&market->transfer, gm_retry_wait_ms(GM_RETRY_DISK, (*retries)++));
 }
 
 enum gm_status gm_market_dial(struct gm_market *market, struct gm_error *err)
@@ -53,6 +67,7 @@ enum gm_status gm_market_dial(struct gm_market *market, struct gm_error *err)
     }
     market->transfer = (struct gm_transfer){.client = market->client,
                                             .patience_ms = PATIENCE_MS,
+                                            .reached = &market->reached,
                                             .renew_ms = RENEW_MS,
                                             .bypass = market->bypass,
                                             .delayed = delay_tell,
@@ -76,14 +91,13 @@ void gm_market_close(struct gm_market *market)
     *market = (struct gm_market){0};
 }
 
-enum gm_status gm_market_ask(struct gm_market *market, const struct gm_message *request,
-                             enum gm_message_type expected, struct gm_reply *reply,
-                             struct gm_error *err)
+static enum gm_status tour_ask(struct gm_market *market, struct gm_market_tour *tour,
+                               const struct gm_message *request, enum gm_message_type expected,
+                               struct gm_reply *reply, struct gm_error *err)
 {
-    struct gm_market_tour tour = {0};
     struct gm_error other = {.text = ""};
     enum gm_status status = GM_NOT_FOUND;
-    for (bool first = true; status == GM_NOT_FOUND && gm_market_tour_next(market, &tour);
+    for (bool first = true; status == GM_NOT_FOUND && gm_market_tour_next(market, tour);
          first = false) {
         status =
             gm_transfer_ask(&market->transfer, GM_PORT_CONTROL, request, expected, reply, &other);
@@ -91,11 +105,26 @@ enum gm_status gm_market_ask(struct gm_market *market, const struct gm_message *
             (first || status != GM_NOT_FOUND || other.reason == GM_REASON_JOB_LOST))
             *err = other;
     }
-    if (status == GM_OK || tour.first == 0)
+    if (status == GM_OK || tour->first == 0)
         return status;
-    gm_client_go(market->client, tour.first); /* whose reason it is */
-    GM_TRY(gm_market_tour_end(&tour, err));
+    gm_client_go(market->client, tour->first); /* whose reason it is */
+    GM_TRY(gm_market_tour_end(tour, err));
     return status;
+}
+
+enum gm_status gm_market_ask(struct gm_market *market, const struct gm_message *request,
+                             enum gm_message_type expected, struct gm_reply *reply,
+                             struct gm_error *err)
+{
+    for (uint32_t retries = 0;; retries++) {
+        struct gm_market_tour tour = {0};
+        const enum gm_status status = tour_ask(market, &tour, request, expected, reply, err);
+        if (status == GM_OK || tour.missing == 0 || !market->transfer.endures || err == NULL)
+            return status;
+        delay_tell(market, "no broker serves the partition that may have the job");
+        if (!gm_transfer_wait(&market->transfer, gm_retry_wait_ms(GM_RETRY_REQUEST, retries)))
+            return gm_error_set(err, GM_CANCELLED, "stopped");
+    }
 }
 
 /* Where nobody serves a partition, the client stays with any broker that answers. */
@@ -193,6 +222,7 @@ enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static
         .loss_validation = float_from(info->loss_validation),
         .tokens_per_s = info->tokens_per_s,
         .workers = info->workers,
+        .working = info->working,
         .reissued = info->reissued,
         .rejected = info->rejected,
         .rewinds = info->rewinds,
@@ -325,8 +355,10 @@ enum gm_status gm_job_view_outcome(const struct gm_job_view *view, struct gm_err
         return GM_OK;
     if (gm_job_view_has(view, GM_REASON_NAN_CLAIMED))
         return gm_error_set(err, GM_DIVERGED, "the job is %s", view->text);
+    const bool says_more =
+        view->text[0] != '\0' && strcmp(view->text, gm_job_state_name(view->state)) != 0;
     return gm_error_set(err, status, "the job is %s after %s %llu%s%s",
                         gm_job_state_name(view->state), gm_job_view_unit(view),
-                        (unsigned long long)view->step, view->text[0] != '\0' ? ": " : "",
-                        view->text);
+                        (unsigned long long)view->step, says_more ? ": " : "",
+                        says_more ? view->text : "");
 }

@@ -18,8 +18,11 @@ struct gm_market {
     void *tell_ctx;
     const char *proxy;
     uint64_t upload_bytes_per_s, download_bytes_per_s;
-    const char *folder;     /* NULL: the user's config folder */
-    atomic_bool delay_told; /* `tell` has heard that the broker puts requests off */
+    const char *folder;          /* NULL: the user's config folder */
+    _Atomic uint64_t delay_told; /* a hash of the last reason for a wait that `tell` has heard */
+    atomic_bool reached;         /* as gm_transfer has it */
+    bool
+        attends; /* the caller stays for the job's result, so even its booking outlasts an outage */
     struct gm_client *client;
     struct gm_s3_direct *bypass;
     struct gm_transfer transfer;
@@ -36,6 +39,10 @@ enum gm_status gm_market_dial(struct gm_market *market, struct gm_error *err) GM
 enum gm_status gm_market_connect(const char *address, const struct gm_key_public *broker,
                                  const char *key_path, struct gm_market *out,
                                  struct gm_error *err) GM_MUST_USE;
+/* If an enduring call has failed so because a disk is full, says that, waits a while and returns
+   true. `retries` counts the waits, from 0. */
+bool gm_market_disk_await(struct gm_market *market, enum gm_status status, uint32_t *retries,
+                          const struct gm_error *err);
 void gm_market_close(struct gm_market *market);
 
 /* A job's id as 32 hex digits. */
@@ -125,7 +132,7 @@ struct gm_job_view {
     char name[256];
     uint64_t state, step, step_count;
     float loss_first, loss_last, loss_validation; /* NaN: not known */
-    uint64_t tokens_per_s, workers, reissued, rejected, rewinds;
+    uint64_t tokens_per_s, workers, working, reissued, rejected, rewinds;
     char text[GM_WIRE_TEXT_MAX + 1], setback[GM_WIRE_TEXT_MAX + 1];
     char shortfall[GM_WIRE_TEXT_MAX + 1];
     char profile[32];

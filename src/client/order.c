@@ -176,11 +176,15 @@ enum gm_status gm_order_send(struct gm_market *market, const struct gm_order *or
                              const struct gm_message *request, enum gm_message_type expected,
                              struct gm_reply *reply, struct gm_error *err)
 {
+    struct gm_transfer transfer = market->transfer;
+    if (!market->attends)
+        transfer.reached = NULL;
     const enum gm_status status =
-        gm_transfer_ask(&market->transfer, GM_PORT_CONTROL, request, expected, reply, err);
+        gm_transfer_ask(&transfer, GM_PORT_CONTROL, request, expected, reply, err);
     gm_client_pin(market->client, 0);
     if (status == GM_OK && order->repeated)
-        tell(market, "this id was booked before, and was not booked again");
+        tell(market, market->attends ? "attaches to its job, which was booked before"
+                                     : "this id was booked before, and was not booked again");
     else if (status == GM_OK && order->note_repeated)
         tell(market, GM_WARNING "this account already had an entry with the same note and amount, "
                                 "and now has another; --id prevents that");

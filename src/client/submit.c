@@ -74,6 +74,16 @@ static enum gm_status second_check(const struct gm_market *market, const struct 
 }
 
 /* The job's cost, and the cost of having every step computed under two keys. */
+const char *gm_market_quote_twins_note(const struct gm_market_quote *quoted)
+{
+    const double own = quoted->quote.cost_nano, other = quoted->other.cost_nano;
+    if (!quoted->checkable || own < 1 || own > 1.01 * other || other > 1.01 * own)
+        return NULL;
+    return "The cost with two keys assumes that trusted workers compute or repeat every step "
+           "anyway, "
+           "as they would now. It can double when more providers connect.";
+}
+
 static void cost_tell(const struct gm_market *market, const struct gm_recipe *recipe,
                       const struct gm_market_quote *quoted)
 {
@@ -105,6 +115,8 @@ static void cost_tell(const struct gm_market *market, const struct gm_recipe *re
                        "two keys, it would cost %s",
                        GM_MONEY_ROUNDED(other_nano, currency));
     market->tell(market->tell_ctx, text);
+    if (gm_market_quote_twins_note(quoted) != NULL)
+        market->tell(market->tell_ctx, gm_market_quote_twins_note(quoted));
 }
 
 /* Gets the terms, and goes to the partition that has room. Older brokers have no prices. */
@@ -291,6 +303,18 @@ static bool job_lacks_blobs(struct gm_market *market, const uint8_t id[static GM
            gm_job_view_has(&view, GM_REASON_WAITS);
 }
 
+/* The path to a folder is not the broker's business, so it hears only the last part. */
+static struct gm_bytes base_name(const struct gm_composed *composed)
+{
+    const struct gm_job *job = composed->job;
+    if (job == NULL || job->model.base == NULL)
+        return gm_message_text(composed->base.model.name);
+    const char *name = job->model.base;
+    for (const char *at = name; !job->base_pulled && *at != '\0'; at++)
+        name = at[0] == '/' && at[1] != '\0' ? at + 1 : name;
+    return gm_message_text(name);
+}
+
 static enum gm_status recipe_submit(struct gm_market *market, const struct gm_composed *composed,
                                     const struct gm_market_budget *budget,
                                     const struct gm_order *order, const struct gm_market_base *base,
@@ -311,6 +335,7 @@ static enum gm_status recipe_submit(struct gm_market *market, const struct gm_co
     request.submit.priority = budget->priority;
     request.submit.workers = budget->workers;
     request.submit.second = budget->second;
+    request.submit.base = base_name(composed);
     GM_TRY(gm_order_send(market, order, &request, GM_MESSAGE_SUBMITTED, &reply, err));
     const struct gm_bytes warning = reply.message.submitted.warning;
     memcpy(sent->id, reply.message.submitted.job, GM_ID_BYTES);

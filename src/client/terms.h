@@ -43,6 +43,8 @@ struct gm_market_quote {
     uint64_t small_disk_count;       /* devices whose worker cannot hold the data */
     uint64_t balance_nano; /* set by gm_market_quote_job and gm_market_quote_state alone */
 };
+/* Returns the assumption under which a second key costs nothing, or NULL if it costs more. */
+const char *gm_market_quote_twins_note(const struct gm_market_quote *quoted);
 /* Quotes a job from `first_step` on, under `out->terms`, which the caller has set. */
 enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_composed *composed,
                                     uint32_t first_step, const struct gm_market_budget *budget,

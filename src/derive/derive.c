@@ -9,6 +9,7 @@
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/retry.h"
 #include "base/scratch.h"
 #include "base/text.h"
 #include "core/tensor_band.h"
@@ -195,15 +196,29 @@ static bool is_stopped(void *ctx)
     return calls->stopped(calls->ctx);
 }
 
+static void download_waits(void *ctx, const char *why, uint32_t wait_s)
+{
+    const struct derivation *derivation = ctx;
+    char text[GM_ERROR_TEXT_SIZE];
+    derivation->deriver->waited_ms += 1000 * (uint64_t)wait_s;
+    (void)snprintf(text, sizeof text, "waits %u s for the Hub (%s)", wait_s, why);
+    if (derivation->calls->waits != NULL)
+        derivation->calls->waits(derivation->calls->ctx, text);
+}
+
+/* A lease may end before the patience does, so the next one must not begin to wait anew. */
 static enum gm_status files_pull(struct derivation *derivation, char **folder, struct gm_error *err)
 {
     const struct gm_base_manifest *manifest = derivation->manifest;
     const struct gm_hub_watch watch = {.admit = download_admit,
                                        .received = download_received,
+                                       .waits = download_waits,
                                        .stopped = is_stopped,
                                        .ctx = derivation};
     struct gm_hub_source source = derivation->deriver->hub;
     source.folder = derivation->folder;
+    source.patience_ms = gm_retry_hub_patience_ms(wanted_bytes(derivation));
+    source.patience_ms -= gm_u64_min(source.patience_ms, derivation->deriver->waited_ms);
     return gm_hub_pull_part(&source, &manifest->model,
                             manifest->is_config ? gm_base_tokenizer_file : NULL, &watch, folder,
                             err);
@@ -315,8 +330,10 @@ enum gm_status gm_derive(struct gm_deriver *deriver, const struct gm_hash *name,
         memmove(deriver->derived + 1, deriver->derived, (GM_DERIVED_KEPT - 1) * sizeof *name);
         deriver->derived[0] = *name;
     }
-    if (status != GM_CANCELLED)
+    if (status != GM_CANCELLED) {
         gm_tree_remove(derivation.folder);
+        deriver->waited_ms = 0;
+    }
     files_count(deriver);
     return status;
 }

@@ -15,8 +15,9 @@ enum { GM_DERIVED_KEPT = 4 };
 struct gm_deriver {
     struct gm_hub_source hub; /* no endpoint: its owner has not enabled one */
     struct gm_blob_store *store;
-    uint64_t reserved_bytes;                 /* of the quota, for the files */
-    uint64_t used_ms;                        /* when the last derivation ended; its caller says */
+    uint64_t reserved_bytes; /* of the quota, for the files */
+    uint64_t used_ms;        /* when the last derivation ended; its caller says */
+    uint64_t waited_ms;      /* for the Hub, in derivations that were stopped before it came back */
     struct gm_hash derived[GM_DERIVED_KEPT]; /* the last manifests, the newest first */
 };
 
@@ -27,6 +28,7 @@ struct gm_derive_calls {
                             struct gm_error *err);
     bool (*evict)(void *ctx); /* frees some of the store; false or NULL: nothing can go */
     void (*received)(void *ctx, uint64_t size_bytes); /* may block, to limit the rate */
+    void (*waits)(void *ctx, const char *why); /* before each wait for the Hub; may be NULL */
     bool (*stopped)(void *ctx);
     bool (*wanted)(void *ctx, const struct gm_hash *root);
     /* The blob is in the store and has the manifest's root. Takes a hold of it over. */

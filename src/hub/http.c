@@ -11,7 +11,7 @@
 
 enum { CONNECT_S = 60, SILENCE_S = 300, REDIRECTS_MAX = 10, NAP_MS = 100, URL_SIZE = 8192 };
 /* For a gm_hub_source. */
-enum { STALLED_S = 15, STALLED_BYTES_PER_S = 16 << 10, WAIT_S_MAX = 2 };
+enum { STALLED_S = 15, STALLED_BYTES_PER_S = 16 << 10, WAIT_S_MAX = 2, PROGRESS_BYTES = 64 << 20 };
 
 /* One question, and what became of it. */
 struct request {
@@ -282,7 +282,7 @@ static enum gm_status question_put(struct request *request, const char *url)
             request->err,
             gm_curl_distrust_explain(http->curl.curl_easy_strerror(code), request->err), "%s",
             http->endpoint);
-    request->broken = http->source == NULL || code != GM_CURL_CODE_TIMEDOUT; /* a stall is final */
+    request->broken = true;
     return gm_error_set(request->err, code == GM_CURL_CODE_TIMEDOUT ? GM_TIMEOUT : GM_PEER,
                         "%s%s: %s", http->endpoint, is_home(http, url) ? "" : ", and its redirect",
                         http->curl.curl_easy_strerror(code));
@@ -347,24 +347,45 @@ static enum gm_status retries_end(const struct request *request, const char *pat
     return GM_OK;
 }
 
-/* An endpoint that has never answered is not waited for: the machine is offline, or the address is
-   wrong. A stored token may have expired, and public models need none. */
+/* A person does not wait for an endpoint that has never answered: the machine is offline, or the
+   address is wrong. A broker or a worker waits as long as its patience lasts, however often it has
+   tried. */
+static bool retry_plan(const struct request *request, uint32_t retries, uint64_t failing_ms,
+                       uint32_t *wait_s)
+{
+    const struct gm_hub_source *source = request->http->source;
+    const uint32_t code = request->broken ? 0 : request->answer.code;
+    if (source != NULL && source->patience_ms != 0) {
+        retries = retries < GM_HUB_RETRIES_MAX ? retries : GM_HUB_RETRIES_MAX - 1;
+        const int64_t asked_s = request->asked_s != 0 ? request->asked_s : GM_HUB_WAIT_UNSAID;
+        return gm_hub_retry_plan(code, asked_s, retries, wait_s) &&
+               failing_ms + 1000 * (uint64_t)*wait_s <= source->patience_ms;
+    }
+    return request->http->reached && gm_hub_retry_plan(code, request->asked_s, retries, wait_s) &&
+           (source == NULL || (*wait_s <= WAIT_S_MAX && failing_ms / 1000 < STALLED_S));
+}
+
+/* A stored token may have expired, and public models need none. */
 static enum gm_status question_repeat(struct request *request, const char *path)
 {
     struct gm_hub_http *http = request->http;
-    uint64_t furthest = request->offset;
+    uint64_t furthest = request->offset, since_ns = gm_clock_monotonic_ns();
     for (uint32_t retries = 0, wait_s;;) {
         const enum gm_status status = question_follow(request, path);
         const uint32_t code = request->broken ? 0 : request->answer.code;
-        if (status != GM_OK && (!request->broken || !http->reached))
+        if (status != GM_OK && !request->broken)
             return status;
-        if (request->broken && request->offset > furthest) {
+        /* A Hub that only trickles must use a source's patience up. */
+        const bool stalled = http->source != NULL && status == GM_TIMEOUT;
+        const uint64_t least_bytes = stalled ? PROGRESS_BYTES : 0;
+        if (request->broken && request->offset > furthest + least_bytes) {
             furthest = request->offset;
+            since_ns = gm_clock_monotonic_ns();
             retries = 0;
         } else if (code == 401 && http->login.stored) {
             http->login = (struct gm_hub_login){0};
-        } else if (gm_hub_retry_plan(code, request->asked_s, retries++, &wait_s) &&
-                   (http->source == NULL || wait_s <= WAIT_S_MAX)) {
+        } else if (retry_plan(request, retries++, (gm_clock_monotonic_ns() - since_ns) / 1000000,
+                              &wait_s)) {
             GM_TRY(retry_wait(request, wait_s));
         } else {
             return status != GM_OK ? status : retries_end(request, path);

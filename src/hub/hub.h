@@ -40,11 +40,12 @@ enum gm_status gm_hub_find(const char *text, char **folder, struct gm_error *err
 char *gm_hub_find_config(const char *text) GM_MUST_USE;
 
 /* A Hub that a broker or a worker asks on a stranger's behalf: without a token, into a cache of its
-   own, and with little patience, since there is another way to the same bytes. */
+   own, and with limited patience, since there is another way to the same bytes. */
 struct gm_hub_source {
     const char *endpoint; /* as HF_ENDPOINT */
     const char *folder;
-    const char *proxy; /* a URL, or "none"; NULL: the environment's */
+    const char *proxy;    /* a URL, or "none"; NULL: the environment's */
+    uint64_t patience_ms; /* without progress; 0: only brief retries, of a Hub that has answered */
 };
 /* GM_USAGE: the text, which `what` names in the message, cannot be an endpoint. */
 enum gm_status gm_hub_endpoint_check(const char *what, const char *text,

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/retry.h"
 #include "base/text.h"
 
 /* The number of the parameter `name` in one item of the header. */
@@ -44,6 +45,7 @@ bool gm_hub_retry_plan(uint32_t code, int64_t asked_s, uint32_t retries, uint32_
         code == 0 || code == 408 || code == 429 || code == 500 || (code >= 502 && code <= 504);
     if (!transient || retries >= GM_HUB_RETRIES_MAX || asked_s > GM_HUB_WAIT_MAX_S)
         return false;
-    *wait_s = asked_s >= 0 ? (uint32_t)asked_s : 1U << retries;
+    *wait_s = asked_s >= 0 ? (uint32_t)asked_s
+                           : (uint32_t)(gm_retry_wait_ms(GM_RETRY_HUB, retries) / 1000);
     return true;
 }

@@ -28,6 +28,10 @@ struct gm_sensors_reading {
     uint64_t power_mw;      /* since the reading before, or of the moment, as the source has it */
     uint64_t others;        /* processes that compute on it, without this one */
     uint64_t throttle;      /* enum gm_throttle; of the processor: since the reading before */
+    /* These are for the whole device, with what other programs use. Reports do not store them. */
+    bool has_utilization;
+    uint32_t utilization_percent;
+    uint64_t memory_used_bytes, memory_total_bytes; /* both 0 if unknown */
 };
 
 struct gm_sensors;

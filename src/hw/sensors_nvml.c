@@ -39,6 +39,7 @@ struct nvml {
     unsigned (*reasons)(void *, unsigned long long *);
     /* Likewise. */
     unsigned (*processes)(void *, unsigned *, struct process *);
+    unsigned (*utilization)(void *, unsigned *); /* of the cores and of the memory; may be NULL */
 };
 
 struct nvml_sensors {
@@ -79,6 +80,8 @@ static bool nvml_load(struct nvml *nvml)
                                       &nvml->processes))
         (void)gm_library_entry_find(library, "nvmlDeviceGetComputeRunningProcesses_v2",
                                     &nvml->processes);
+    if (all)
+        (void)gm_library_entry_find(library, "nvmlDeviceGetUtilizationRates", &nvml->utilization);
     return all;
 }
 
@@ -144,6 +147,23 @@ static void others_read(const struct nvml_sensors *sensors, struct gm_sensors_re
         out->others += list[i].pid != (unsigned)getpid();
 }
 
+/* The figures of the whole GPU would be wrong for a part of it. */
+static void load_read(const struct nvml_sensors *sensors, struct gm_sensors_reading *out)
+{
+    const struct nvml *nvml = &sensors->nvml;
+    unsigned percent[2] = {0};
+    unsigned long long memory[3] = {0};
+    if (sensors->shared)
+        return;
+    out->has_utilization =
+        nvml->utilization != NULL && nvml->utilization(sensors->device, percent) == SUCCESS;
+    out->utilization_percent = percent[0];
+    if (nvml->nvmlDeviceGetMemoryInfo(sensors->device, memory) != SUCCESS)
+        return;
+    out->memory_total_bytes = memory[0];
+    out->memory_used_bytes = memory[2];
+}
+
 static void nvml_read(struct gm_sensors *base, uint64_t now_ns, struct gm_sensors_reading *out)
 {
     struct nvml_sensors *sensors = (struct nvml_sensors *)base;
@@ -163,6 +183,7 @@ static void nvml_read(struct gm_sensors *base, uint64_t now_ns, struct gm_sensor
         nvml->reasons != NULL && nvml->reasons(sensors->device, &reasons) == SUCCESS;
     out->throttle = out->has_throttle ? throttle_of(reasons) : 0;
     others_read(sensors, out);
+    load_read(sensors, out);
 }
 
 static void nvml_close(struct gm_sensors *base)

@@ -30,6 +30,13 @@ GM_PRINTF(2, 3) static void because(char *why, const char *format, ...)
 
 /* ---- what the owner says ---- */
 
+static void end_begin(struct gm_limits_state *state, const char *why)
+{
+    if (!state->ending)
+        state->end_why = why;
+    state->ending = true;
+}
+
 static void heard(struct gm_limits_state *state, const struct gm_limits_event *event,
                   uint64_t now_ms)
 {
@@ -53,10 +60,10 @@ static void heard(struct gm_limits_state *state, const struct gm_limits_event *e
         state->preempted = state->limits.grace_ms > 0;
         if (state->preempted && !state->ending)
             state->end_ms = now_ms + state->limits.grace_ms;
-        state->ending = true;
+        end_begin(state, state->preempted ? "it was preempted" : "it was stopped");
         break;
     case GM_LIMITS_FINISH:
-        state->ending = true;
+        end_begin(state, "its owner told it to finish");
         break;
     }
     if (state->paused && state->paused_until_ms != 0 && now_ms >= state->paused_until_ms)
@@ -237,13 +244,15 @@ static void end_decide(struct gm_limits_state *state, const struct gm_limits_rea
     if (!state->ending && limits->workless_ms != 0 && readings->workless_ms >= limits->workless_ms)
         state->workless = true;
     if ((late && !waits) || state->workless)
-        state->ending = true;
+        end_begin(state, state->workless ? "it had no useful work for --exit-when-idle"
+                                         : "its time was up (--until or --for)");
     if (state->end_ms != 0) {
         const uint64_t grace_ms =
             state->end_ms > readings->now_ms ? state->end_ms - readings->now_ms : 0;
         left_ms = grace_ms < left_ms ? grace_ms : left_ms;
     }
     out->end = state->ending;
+    out->end_why = state->end_why;
     out->preempted = state->preempted;
     out->workless = state->workless;
     /* Nobody waits for a task that stands still; and who waits to compute must come to its end. */

@@ -75,6 +75,7 @@ struct gm_limits_order {
     bool still; /* nothing computes */
     enum gm_limits_word word;
     bool end;                     /* the worker ends as soon as it has no lease */
+    const char *end_why;          /* a static text for the operator; NULL unless it ends */
     bool preempted;               /* somebody else wants its place, and it may be started again */
     bool workless;                /* it ends because it has had no task for so long */
     uint32_t rests_percent;       /* how much slower than it could it works, to keep cool */
@@ -89,6 +90,7 @@ struct gm_limits_state {
     uint64_t paused_until_ms; /* 0: for good */
     bool given_back;
     bool ending, preempted, workless;
+    const char *end_why;
     uint64_t end_ms; /* by when that has to be over; 0: it has time */
     bool stopped;    /* a limit holds, since: */
     uint64_t stopped_ms;

@@ -97,7 +97,8 @@ char *gm_traffic_rate_text(char out[static GM_TRAFFIC_CHARS], uint64_t bytes_per
 
 /* ---- the month ---- */
 
-enum { DAY_S = 86400, DATE_CHARS = sizeof "2027-01-01" - 1 };
+enum { CLOCK_SET_S = 1798761600 }; /* 2027-01-01; no working clock shows an earlier time */
+enum { DAY_S = 86400, MONTH_S = 31 * DAY_S, DATE_CHARS = sizeof "2027-01-01" - 1 };
 
 char *gm_traffic_day_text(char out[static GM_TRAFFIC_CHARS], uint64_t unix_s)
 {
@@ -127,6 +128,9 @@ uint64_t gm_traffic_reset_s(uint32_t reset_day, uint64_t unix_s)
 void gm_traffic_count(struct gm_traffic_month *month, uint32_t reset_day, uint64_t unix_s,
                       uint64_t up_bytes, uint64_t down_bytes)
 {
+    /* A date more than a month ahead came from a wrong clock, unless today's clock is unset. */
+    if (unix_s >= CLOCK_SET_S && month->counted_s > unix_s + MONTH_S)
+        month->counted_s = unix_s;
     if (unix_s > month->counted_s) {
         if (unix_s >= gm_traffic_reset_s(reset_day, month->counted_s))
             month->up_bytes = month->down_bytes = 0;

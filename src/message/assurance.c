@@ -69,8 +69,8 @@ static void second_add(const struct gm_assurance *known, char *out)
     else if (known->second == GM_SECOND_EVEN)
         gm_text_append(
             out, GM_ASSURANCE_CHARS,
-            "The second key was drawn evenly, because no connected key had verified work.\n"
-            "Whoever had many keys probably won that draw, and could forge any step.\n");
+            "The second key was drawn evenly, among keys that were idle or had no verified work.\n"
+            "One host may hold both keys, and could then forge any step.\n");
 }
 
 /* The weakest steps come first. */

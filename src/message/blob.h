@@ -79,6 +79,7 @@ struct gm_msg_base_ask {
 struct gm_msg_base {
     uint64_t done;
     uint64_t download_bytes, received_bytes; /* 0: not begun */
+    struct gm_bytes waits; /* text: why the broker waits for the Hub; may be empty */
 };
 
 #endif

@@ -14,6 +14,8 @@
 #define LIST(message, member, unit, max)  FIELD(BYTES, message, member, max, unit, 0)
 #define TEXT(message, member)             FIELD(TEXT, message, member, GM_WIRE_TEXT_MAX, 1, 0)
 #define FLEET(kind, message, member, max) FIELD(kind, message, member, max, 1, GM_FEATURE_FLEET)
+#define POOL_TEXT(message, member)                                                                 \
+    FIELD(TEXT, message, member, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_POOL)
 #define NATIVE(message)                                                                            \
     {                                                                                              \
         GM_FIELD_U64, "native", AT(message, native), GM_NATIVE_MAX, 1, GM_FEATURE_NATIVE,          \
@@ -55,11 +57,13 @@ static const struct gm_field hello_fields[] = {
     NEWER(hello, native_flops_per_s, GM_FEATURE_RATES),
     FLEET(EXACT, hello, instance, GM_ID_BYTES),
     FLEET(TEXT, hello, version, GM_WIRE_TEXT_MAX),
+    POOL_TEXT(hello, label),
     END};
 static const struct gm_field hello_ok_fields[] = {
     U64(hello_ok, house), U64(hello_ok, heartbeat_ms), U64(hello_ok, unix_ms),
     FLEET(U64, hello_ok, other_slot, GM_SLOTS_MAX), END};
-static const struct gm_field trouble_fields[] = {TEXT(trouble, text), END};
+static const struct gm_field trouble_fields[] = {TEXT(trouble, text),
+                                                 NEWER(trouble, leaves, GM_FEATURE_POOL), END};
 static const struct gm_field lease_ask_fields[] = {
     ID(lease_ask, request),
     U64(lease_ask, wait_ms),
@@ -97,9 +101,12 @@ static const struct gm_field lease_fields[] = {
     FLEET(EXACT, lease, manifest, GM_ROOT_BYTES),
     END};
 static const struct gm_field lease_none_fields[] = {
-    U64(lease_none, retry_ms), TEXT(lease_none, reason),
+    U64(lease_none, retry_ms),
+    TEXT(lease_none, reason),
     NEWER(lease_none, partition, GM_FEATURE_PARTITIONS),
-    NEWER(lease_none, hello, GM_FEATURE_HELLO_AGAIN), END};
+    NEWER(lease_none, hello, GM_FEATURE_HELLO_AGAIN),
+    NEWER(lease_none, void_ms, GM_FEATURE_POOL),
+    END};
 static const struct gm_field heartbeat_fields[] = {ID(heartbeat, lease), END};
 static const struct gm_field heartbeat_ok_fields[] = {U64(heartbeat_ok, live),
                                                       U64(heartbeat_ok, deadline_ms), END};
@@ -149,6 +156,7 @@ static const struct gm_field submit_fields[] = {
     FIELD(BYTES, submit, second, GM_KEY_BYTES, GM_KEY_BYTES, GM_FEATURE_TWINS),
     FLEET(EXACT, submit, manifest, GM_ROOT_BYTES),
     NEWER(submit, trial_bytes, GM_FEATURE_FLEET),
+    POOL_TEXT(submit, base),
     END};
 static const struct gm_field submitted_fields[] = {
     ID(submitted, job), FIELD(TEXT, submitted, warning, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_SEGMENTS),
@@ -194,6 +202,7 @@ static const struct gm_field job_info_fields[] = {
     NEWER(job_info, confirmed_steps, GM_FEATURE_EVIDENCE),
     NEWER(job_info, unrecorded_steps, GM_FEATURE_EVIDENCE),
     NEWER(job_info, contestable, GM_FEATURE_EVIDENCE),
+    NEWER(job_info, working, GM_FEATURE_POOL),
     END};
 static const struct gm_field job_list_fields[] = {
     FIELD(TEXT, job_list, match, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_MEMBERS),
@@ -258,6 +267,12 @@ static const struct gm_field worker_info_fields[] = {
     TEXT(worker_info, why),
     FLEET(TEXT, worker_info, version, GM_WIRE_TEXT_MAX),
     FLEET(TEXT, worker_info, trouble, GM_WIRE_TEXT_MAX),
+    POOL_TEXT(worker_info, label),
+    POOL_TEXT(worker_info, farewell),
+    NEWER(worker_info, connected_ms, GM_FEATURE_POOL),
+    NEWER(worker_info, computing_ms, GM_FEATURE_POOL),
+    NEWER(worker_info, seen_unix_ms, GM_FEATURE_POOL),
+    NEWER(worker_info, dropped, GM_FEATURE_POOL),
     END};
 static const struct gm_field terms_ask_fields[] = {END};
 static const struct gm_field terms_fields[] = {
@@ -331,6 +346,8 @@ static const struct gm_field load_fields[] = {U64(load, devices),
                                               U64(load, idle_ms),
                                               U64(load, yield_ppm),
                                               END};
+static const struct gm_field page_ask_fields[] = {ID(page_ask, job), END};
+static const struct gm_field page_fields[] = {BYTES(page, json, GM_PAGE_BYTES_MAX), END};
 static const struct gm_field curve_ask_fields[] = {ID(curve_ask, job), U64(curve_ask, first), END};
 static const struct gm_field curve_fields[] = {LIST(curve, points, GM_POINT_BYTES, CONTENT_MAX),
                                                END};
@@ -470,7 +487,8 @@ static const struct gm_field put_many_fields[] = {
     ID(put_many, lease), BYTES(put_many, blobs, GM_WIRE_COMPANY_BYTES_MAX), END};
 static const struct gm_field base_ask_fields[] = {ROOT(base_ask, manifest), END};
 static const struct gm_field base_fields[] = {UP_TO(base, done, 1), U64(base, download_bytes),
-                                              U64(base, received_bytes), END};
+                                              U64(base, received_bytes), POOL_TEXT(base, waits),
+                                              END};
 static const struct gm_field echo_ask_fields[] = {BYTES(echo_ask, data, GM_WIRE_PIECE_BYTES),
                                                   UP_TO(echo_ask, reply_steps, GM_ECHO_STEPS_MAX),
                                                   END};

@@ -25,6 +25,7 @@ struct gm_msg_submit {
     /* Not 0: nothing is submitted. OK says that a job with so many bytes of blobs is worth
        uploading, and a refusal is the one that would follow the upload. */
     uint64_t trial_bytes;
+    struct gm_bytes base; /* text: the name of its base model, for its page */
 };
 struct gm_msg_submitted {
     uint8_t job[GM_ID_BYTES];
@@ -37,7 +38,7 @@ struct gm_msg_job_ask {
 enum gm_second_choice {
     GM_SECOND_NONE = 0,
     GM_SECOND_WEIGHTED = 1, /* drawn by recent verified work */
-    GM_SECOND_EVEN = 2,     /* drawn at least once among keys without any */
+    GM_SECOND_EVEN = 2,     /* drawn at least once among idle keys, or keys without any */
     GM_SECOND_NAMED = 3,    /* by the buyer */
 };
 
@@ -78,6 +79,7 @@ struct gm_msg_job_info {
     uint64_t stored_steps, trusted_steps, confirmed_steps,
         unrecorded_steps; /* message/assurance.h */
     uint64_t contestable; /* 1: a claim of NaN has ended it, which a recheck can overturn */
+    uint64_t working;     /* keys that hold a lease of this job */
 };
 enum { GM_JOBS_LISTED_MAX = 2048, GM_JOB_PREFIX_DIGITS_MIN = 4 };
 /* Whether the text is the job's name or the start of its id in hex. An empty one is neither. */
@@ -130,6 +132,9 @@ struct gm_msg_worker_info {
     uint64_t banned_unix_ms;          /* 0: it is not */
     struct gm_bytes why;              /* text */
     struct gm_bytes version, trouble; /* texts, of a worker that is here */
+    struct gm_bytes label, farewell;  /* texts; the second is empty while the worker is here */
+    uint64_t connected_ms, computing_ms, seen_unix_ms; /* broker/devices/presence.h */
+    uint64_t dropped;                                  /* leases that ended without a result */
 };
 
 struct gm_msg_curve_ask {
@@ -140,6 +145,13 @@ struct gm_msg_curve {
     /* Of each step from there on, as many as fit: its mean loss, and the validation loss before it;
        bits of f32, little endian, NaN where there is none. */
     struct gm_bytes points;
+};
+struct gm_msg_page_ask {
+    uint8_t job[GM_ID_BYTES];
+};
+enum { GM_PAGE_BYTES_MAX = 1 << 19 };
+struct gm_msg_page {
+    struct gm_bytes json; /* as /v1/curves/JOB has it, without the workers' labels */
 };
 struct gm_msg_explain_ask {
     struct gm_bytes what; /* a job's or a lease's id, or a worker's key */

@@ -24,7 +24,7 @@ enum gm_reason gm_message_error_reason(const struct gm_msg_error *error, uint64_
     if (coded ? error->reason == GM_REASON_NEEDS_CREDITS
               : error->status == GM_REFUSED && has_words(error->text, GM_WIRE_CREDITS_LACK))
         return GM_REASON_NEEDS_CREDITS;
-    return GM_REASON_NONE;
+    return error->reason == GM_REASON_DISK_FULL ? GM_REASON_DISK_FULL : GM_REASON_NONE;
 }
 
 uint64_t gm_message_job_reasons(const struct gm_msg_job_info *info, uint64_t features)

@@ -33,6 +33,7 @@ struct gm_msg_hello {
     uint64_t native_flops_per_s;   /* as flops_per_s, under `native` */
     uint8_t instance[GM_ID_BYTES]; /* drawn by the process; all zero: not said */
     struct gm_bytes version;       /* text, for people */
+    struct gm_bytes label;         /* text, for the operator alone */
 };
 struct gm_msg_hello_ok {
     uint64_t house; /* 1: this key is a house worker's */
@@ -42,6 +43,7 @@ struct gm_msg_hello_ok {
 };
 struct gm_msg_trouble {
     struct gm_bytes text;
+    uint64_t leaves; /* 1: the worker exits, and the text says why */
 };
 struct gm_msg_lease_ask {
     uint8_t request[GM_ID_BYTES]; /* idempotency: the same request gets the same lease */
@@ -90,6 +92,7 @@ struct gm_msg_lease_none {
     struct gm_bytes reason; /* text */
     uint64_t partition;     /* where there is work; 0: nothing is known */
     uint64_t hello;         /* as in LEASE */
+    uint64_t void_ms;       /* not 0: the slot is rested, and all its work has failed for so long */
 };
 struct gm_msg_heartbeat {
     uint8_t lease[GM_ID_BYTES];

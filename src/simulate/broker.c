@@ -35,6 +35,7 @@ void gm_simulate_broker_init(struct gm_sim_broker *at, struct gm_market_sim *sim
     config->price = sim->options.price;
     config->segments = sim->options.segments;
     config->segment_ms = sim->options.segment_ms;
+    config->draws_evenly = sim->options.draws_evenly;
     config->quotas.jobs = config->jobs_max;
     config->heartbeat_ms = 10000;
     config->prove_every_ms = 0; /* every claim is true */

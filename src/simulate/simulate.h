@@ -37,6 +37,7 @@ struct gm_simulate_options {
     uint32_t copy_count; /* of each job, with other seeds; at least 1 */
     enum gm_segments_policy segments;
     uint64_t segment_ms;
+    bool draws_evenly;
     uint64_t broker_bytes_per_s; /* each way; trusted workers are beside the broker */
     uint32_t liar_ppm;           /* of the workers */
     uint32_t forged_ppm;         /* of a liar's steps in segments; in shards it always lies */

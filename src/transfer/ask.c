@@ -1,5 +1,7 @@
 /* Calls that are repeated until they succeed or it makes no sense. */
 #include "base/clock.h"
+#include "base/mem.h"
+#include "base/retry.h"
 #include "transfer/parts.h"
 #include "transfer/ways.h"
 
@@ -7,17 +9,9 @@ enum {
     CALL_WAIT_MS = 20000,
     /* Pieces share the line with others: a slow one brings them one after the other. */
     PIECE_WAIT_MS = GM_TRANSFER_WAYS * CALL_WAIT_MS,
-    RETRY_MS_MIN = 50,
-    RETRY_MS_MAX = 2000,
-    ASKED_MS_MAX = 30000, /* of what the broker asks to wait */
     NAP_MS = 50,
     QUIET_MS = 1500, /* a shorter delay is not worth a message */
 };
-
-static bool worth_repeating(enum gm_status status)
-{
-    return status == GM_TIMEOUT || status == GM_PEER || status == GM_BUSY;
-}
 
 bool gm_transfer_stopped(const struct gm_transfer *transfer)
 {
@@ -40,16 +34,28 @@ bool gm_transfer_wait(const struct gm_transfer *transfer, uint64_t wait_ms)
     return !gm_transfer_stopped(transfer);
 }
 
+/* A broker that refuses has given its answer, unless it only lacks disk space. */
+static bool is_endured(const struct gm_transfer *transfer, const struct gm_reply *reply,
+                       enum gm_status status, const struct gm_error *err)
+{
+    if (!transfer->endures)
+        return false;
+    if (reply->refused)
+        return status == GM_NO_SPACE && err->reason == GM_REASON_DISK_FULL;
+    return gm_retry_is_passing(status) && transfer->reached != NULL &&
+           atomic_load(transfer->reached);
+}
+
 enum gm_status gm_transfer_ask(const struct gm_transfer *transfer, enum gm_port port,
                                const struct gm_message *request, enum gm_message_type expected,
                                struct gm_reply *reply, struct gm_error *err)
 {
-    uint64_t start_ms = gm_clock_monotonic_ns() / 1000000;
-    uint64_t wait_ms = RETRY_MS_MIN;
+    const uint64_t start_ms = gm_clock_monotonic_ns() / 1000000;
     const bool piece =
         request->type == GM_MESSAGE_PUT_PIECE || request->type == GM_MESSAGE_PIECE_ASK;
-    /* One silence about a piece may outlast the patience: it is asked for once more then. */
-    for (bool once_more = piece;; once_more = false) {
+    struct gm_error unwanted;
+    err = err != NULL ? err : &unwanted;
+    for (uint32_t retries = 0;; retries++) {
         uint64_t asked_ms = 0;
         enum gm_status status =
             gm_client_ask(transfer->client, port, request, piece ? PIECE_WAIT_MS : CALL_WAIT_MS,
@@ -58,18 +64,20 @@ enum gm_status gm_transfer_ask(const struct gm_transfer *transfer, enum gm_port 
             return gm_error_at(err, GM_REFUSED, "the broker");
         if (status == GM_OK && (expected == GM_MESSAGE_PIECE || expected == GM_MESSAGE_MANY))
             gm_client_download_await(transfer->client, reply->bytes.size_bytes, transfer->stop);
-        if (!worth_repeating(status))
+        if (status == GM_OK && transfer->reached != NULL)
+            atomic_store(transfer->reached, true);
+        const bool endured = is_endured(transfer, reply, status, err);
+        if (!endured && !gm_retry_is_passing(status))
             return status;
         if (gm_transfer_stopped(transfer))
             return gm_error_set(err, GM_CANCELLED, "stopped");
         const uint64_t waited_ms = gm_clock_monotonic_ns() / 1000000 - start_ms;
-        if (!once_more && waited_ms > transfer->patience_ms)
+        /* One silence about a piece may outlast the patience: it is asked for once more then. */
+        if (!endured && !(piece && retries == 0) && waited_ms > transfer->patience_ms)
             return status;
-        if (status == GM_BUSY && waited_ms >= QUIET_MS && transfer->delayed != NULL && err != NULL)
+        if ((status == GM_BUSY || endured) && waited_ms >= QUIET_MS && transfer->delayed != NULL)
             transfer->delayed(transfer->delayed_ctx, err->text);
-        if (asked_ms > ASKED_MS_MAX)
-            asked_ms = ASKED_MS_MAX;
-        (void)gm_transfer_wait(transfer, asked_ms > wait_ms ? asked_ms : wait_ms);
-        wait_ms = wait_ms * 2 > RETRY_MS_MAX ? RETRY_MS_MAX : wait_ms * 2;
+        (void)gm_transfer_wait(transfer, gm_u64_max(gm_retry_asked_ms(GM_RETRY_REQUEST, asked_ms),
+                                                    gm_retry_wait_ms(GM_RETRY_REQUEST, retries)));
     }
 }

@@ -11,8 +11,12 @@
 #include "wire/client.h"
 
 struct gm_transfer {
-    struct gm_client *client;    /* not owned */
-    uint64_t patience_ms;        /* without any progress */
+    struct gm_client *client; /* not owned */
+    uint64_t patience_ms;     /* without any progress */
+    /* A long-running command outlasts a full disk, and a broker that is away. The latter needs
+       `reached`, which any answer sets, because a wrong address must still fail. It may be NULL. */
+    bool endures;
+    atomic_bool *reached;
     uint64_t renew_ms;           /* how often sent blobs are announced again; 0: never */
     const atomic_bool *stop;     /* NULL: cannot be stopped */
     struct gm_s3_direct *bypass; /* for what the broker says is elsewhere, too; not owned; NULL: all
@@ -21,7 +25,7 @@ struct gm_transfer {
        wants to know. */
     void (*moved)(void *ctx, uint64_t size_bytes);
     void *moved_ctx;
-    /* Told why, before each retry of a request that the broker has put off for a while; from
+    /* Told why, before each retry of a request that has been failing for a while; from
        several threads. May be NULL. */
     void (*delayed)(void *ctx, const char *why);
     void *delayed_ctx;

@@ -7,5 +7,5 @@ add_custom_command(OUTPUT ${GM_PAGE_EMBEDDED}
   COMMENT "Embedding the status page")
 
 gm_library(NAME gm_web FOLDER web
-  SOURCES http.c page.c ${GM_PAGE_EMBEDDED}
+  SOURCES http.c page.c report.c ${GM_PAGE_EMBEDDED}
   DEPENDS gm_base)

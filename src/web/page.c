@@ -13,18 +13,24 @@ static const char *type_of(const char *name)
                                                    : "text/html; charset=utf-8";
 }
 
+const struct gm_page_file *gm_page_file_find(const char *name)
+{
+    for (size_t i = 0; i < gm_page_file_count; i++) {
+        if (strcmp(gm_page_files[i].name, name) == 0)
+            return &gm_page_files[i];
+    }
+    return NULL;
+}
+
 bool gm_page_serve(const char *path, struct gm_http_answer *answer)
 {
-    const char *name = strcmp(path, "/") == 0 ? "index.html" : path + 1;
-    for (size_t i = 0; i < gm_page_file_count; i++) {
-        const struct gm_page_file *file = &gm_page_files[i];
-        if (strcmp(file->name, name) != 0)
-            continue;
-        answer->type = type_of(name);
-        gm_buf_append(&answer->body, file->bytes.data, file->bytes.size_bytes);
-        return true;
-    }
-    return false;
+    const struct gm_page_file *file =
+        gm_page_file_find(strcmp(path, "/") == 0 ? "index.html" : path + 1);
+    if (file == NULL)
+        return false;
+    answer->type = type_of(file->name);
+    gm_buf_append(&answer->body, file->bytes.data, file->bytes.size_bytes);
+    return true;
 }
 
 bool gm_page_serve_worker(const char *path, struct gm_http_answer *answer)

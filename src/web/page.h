@@ -11,6 +11,7 @@ struct gm_page_file {
 };
 extern const struct gm_page_file gm_page_files[];
 extern const size_t gm_page_file_count;
+const struct gm_page_file *gm_page_file_find(const char *name); /* NULL if there is none */
 
 /* Answers with the file of this path, "/" for index.html; false: it is none of the page's. */
 bool gm_page_serve(const char *path, struct gm_http_answer *answer);

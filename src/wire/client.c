@@ -223,7 +223,10 @@ static void broker_follow(struct gm_client *client, uint64_t features)
 /* Should this broker die, the session is made with one of those. It need not name itself. */
 static void brokers_learn(struct gm_client *client, struct gm_bytes brokers)
 {
-    if (!gm_standbys_learn(&client->standbys, brokers))
+    char here[GM_ADDRESS_CHARS];
+    gm_dialer_at(client->dialers[LANE_CONTROL], here);
+    if (!gm_standbys_learn(&client->standbys, brokers,
+                           gm_address_listed(client->address, here) ? NULL : here))
         return;
     for (int lane = 0; lane < LANE_COUNT; lane++)
         gm_dialer_also(client->dialers[lane], client->standbys.list);
@@ -580,5 +583,6 @@ enum gm_status gm_client_ask(struct gm_client *client, enum gm_port port,
                            gm_message_name(request->type), gm_message_name(reply->message.type));
     }
     gm_reply_fini(reply);
+    reply->refused = true;
     return status;
 }

@@ -47,6 +47,7 @@ struct gm_traffic {
 struct gm_reply {
     struct gm_message message;
     struct gm_buf bytes;
+    bool refused; /* gm_client_ask has failed although the broker answered */
 };
 
 /* Connects when first used: an absent broker shows in the first call. */

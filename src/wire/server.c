@@ -298,10 +298,17 @@ void gm_request_reply(struct gm_request *request, const struct gm_message *messa
 void gm_request_refuse(struct gm_request *request, enum gm_status status, uint64_t retry_ms,
                        const char *text)
 {
+    gm_request_refuse_because(request, status, GM_REASON_NONE, retry_ms, text);
+}
+
+void gm_request_refuse_because(struct gm_request *request, enum gm_status status,
+                               enum gm_reason reason, uint64_t retry_ms, const char *text)
+{
     struct gm_message message = {.type = GM_MESSAGE_ERROR};
     message.error.status = (uint64_t)status;
     message.error.text = gm_message_text(text);
     message.error.retry_ms = retry_ms;
+    message.error.reason = reason;
     gm_request_reply(request, &message);
 }
 

@@ -69,6 +69,8 @@ void gm_request_reply(struct gm_request *request, const struct gm_message *messa
    off. */
 void gm_request_refuse(struct gm_request *request, enum gm_status status, uint64_t retry_ms,
                        const char *text);
+void gm_request_refuse_because(struct gm_request *request, enum gm_status status,
+                               enum gm_reason reason, uint64_t retry_ms, const char *text);
 void gm_request_drop(struct gm_request *request);
 
 #endif

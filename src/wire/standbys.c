@@ -42,11 +42,13 @@ void gm_standbys_load(struct gm_standbys *standbys, const char *folder,
     gm_buf_fini(&text);
 }
 
-bool gm_standbys_learn(struct gm_standbys *standbys, struct gm_bytes list)
+bool gm_standbys_learn(struct gm_standbys *standbys, struct gm_bytes list, const char *here)
 {
     char learned[GM_ADDRESSES_CHARS];
     if (!list_read(list, learned))
         return false;
+    if (here != NULL)
+        gm_address_add(learned, sizeof learned, here);
     const bool changed = strcmp(learned, standbys->list) != 0;
     memcpy(standbys->list, learned, sizeof learned);
     char *folder = changed && standbys->path[0] != '\0' ? gm_path_folder(standbys->path) : NULL;

@@ -16,7 +16,8 @@ struct gm_standbys {
 /* Each broker key has a file for each address that it is dialled at. `folder` may be NULL. */
 void gm_standbys_load(struct gm_standbys *standbys, const char *folder,
                       const struct gm_key_public *broker, const char *address);
-/* Takes a broker's list in place of the last one. False: it is not valid. */
-bool gm_standbys_learn(struct gm_standbys *standbys, struct gm_bytes list);
+/* Takes a broker's list in place of the last one. A standby need not name itself, so `here` adds
+   the address at which it answered, or is NULL. False: the list is not valid. */
+bool gm_standbys_learn(struct gm_standbys *standbys, struct gm_bytes list, const char *here);
 
 #endif

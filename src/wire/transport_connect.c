@@ -8,6 +8,7 @@
 
 #include "base/clock.h"
 #include "base/mem.h"
+#include "base/retry.h"
 #include "wire/http_head.h"
 #include "wire/lookup.h"
 #include "wire/transport_nng.h"
@@ -20,7 +21,7 @@ enum {
     TUNNEL_WAIT_MS = 10000,
     LOOKUP_WAIT_MS = 60000,
     DIRECT_WAIT_MS = 3000, /* at first, for all of a direct connection if a proxy is left to try */
-    RETRY_MS_MAX = 3000,
+
     ATTEMPTS_MAX = 16, /* at addresses, one after the other */
     RESPONSE_CHARS = 16384,
 };
@@ -48,7 +49,7 @@ static void link_arrived(void *ctx, uint32_t number, uint8_t *data, size_t size_
     (void)pthread_mutex_lock(&dialer->lock);
     dialer->answered = true;
     dialer->asked_ns = 0;
-    dialer->retry_ms = GM_DIALER_RETRY_MS_MIN;
+    dialer->retries = 0;
     struct exchange *exchange = dialer->running;
     while (exchange != NULL && (exchange->state != EXCHANGE_SENT || exchange->number != number))
         exchange = exchange->next;
@@ -95,13 +96,18 @@ static void say(struct gm_dialer *dialer, const char *address, const char *what,
     (void)pthread_mutex_lock(&dialer->lock);
 }
 
+static uint32_t retry_ms(const struct gm_dialer *dialer)
+{
+    return (uint32_t)gm_retry_wait_ms(GM_RETRY_CONNECT, dialer->retries);
+}
+
 /* Longer each time, and not as long as others who lost the same broker. */
 static void retry_wait(struct gm_dialer *dialer)
 {
     struct timespec until;
-    const uint64_t some_ms = gm_clock_monotonic_ns() / 1000 % dialer->retry_ms;
-    gm_clock_deadline(&until, (dialer->retry_ms + some_ms) / 2);
-    dialer->retry_ms = dialer->retry_ms < RETRY_MS_MAX / 2 ? 2 * dialer->retry_ms : RETRY_MS_MAX;
+    const uint64_t some_ms = gm_clock_monotonic_ns() / 1000 % retry_ms(dialer);
+    gm_clock_deadline(&until, (retry_ms(dialer) + some_ms) / 2);
+    dialer->retries++;
     while (!dialer->stopped &&
            pthread_cond_timedwait(&dialer->changed, &dialer->lock, &until) != ETIMEDOUT)
         continue;
@@ -127,7 +133,11 @@ void gm_dialer_leave(struct gm_dialer *dialer)
 void gm_dialer_drop(struct gm_dialer *dialer)
 {
     const bool answered = dialer->answered;
+    char closed[GM_ERROR_TEXT_SIZE];
+    (void)snprintf(closed, sizeof closed, "%s", gm_link_failure(dialer->link));
     link_free(dialer);
+    if (closed[0] != '\0')
+        say(dialer, dialer->at, closed, "");
     if (dialer->died)
         say(dialer, dialer->at, "no heartbeat: reconnecting", "");
     if (!answered)
@@ -239,7 +249,7 @@ static enum gm_status stream_open(struct sweep *sweep, nng_stream_dialer *attemp
     if (nng_aio_alloc(&dialer->connecting, NULL, NULL) != 0)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     /* The more often it failed, the longer the line may be. */
-    const uint32_t wait_ms = wait_limit_ms(sweep, CONNECT_WAIT_MS + 2 * dialer->retry_ms);
+    const uint32_t wait_ms = wait_limit_ms(sweep, CONNECT_WAIT_MS + 2 * retry_ms(dialer));
     (void)nng_stream_dialer_set_bool(attempt, NNG_OPT_TCP_NODELAY, true);
     nng_aio_set_timeout(dialer->connecting, (nng_duration)wait_ms);
     nng_stream_dialer_dial(attempt, dialer->connecting);
@@ -336,7 +346,7 @@ static void web_try(struct sweep *sweep)
     struct gm_stream *stream = NULL;
     struct gm_error err;
     const uint32_t wait_ms =
-        wait_limit_ms(sweep, CONNECT_WAIT_MS + TLS_WAIT_MS + 4 * dialer->retry_ms);
+        wait_limit_ms(sweep, CONNECT_WAIT_MS + TLS_WAIT_MS + 4 * retry_ms(dialer));
     (void)pthread_mutex_unlock(&dialer->lock); /* only this thread writes `at` */
     const enum gm_status status =
         gm_stream_dial_web(dialer->at, sweep->proxied ? dialer->config.proxy : NULL, wait_ms,
@@ -391,7 +401,7 @@ static void broker_try(struct sweep *sweep)
     if (proxy_first)
         way_try(sweep, true, 0);
     if (!proxy->always)
-        way_try(sweep, false, DIRECT_WAIT_MS + 2 * dialer->retry_ms);
+        way_try(sweep, false, DIRECT_WAIT_MS + 2 * retry_ms(dialer));
     if (!proxy_first)
         way_try(sweep, true, 0);
 }

@@ -8,7 +8,7 @@
 #include "base/mem.h"
 #include "wire/transport_nng.h"
 
-enum { PACED_LOOK_MS = 100 };
+enum { PACED_LOOK_MS = 100, CLOSE_WAIT_MS = 100 };
 
 /* ---- the keeper ---- */
 
@@ -172,7 +172,7 @@ enum gm_status gm_dialer_open(const char *address, const struct gm_dialer_config
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", address);
     }
     dialer->config = *config;
-    dialer->retry_ms = GM_DIALER_RETRY_MS_MIN;
+
     const enum gm_status status = gm_address_list_check(address, err);
     if (status != GM_OK) {
         dialer_free(dialer);
@@ -284,6 +284,11 @@ static void keeper_end(struct gm_dialer *dialer)
 {
     (void)pthread_mutex_lock(&dialer->lock);
     dialer->closing = true;
+    struct timespec until;
+    gm_clock_deadline(&until, CLOSE_WAIT_MS);
+    for (bool waits = is_connected(dialer) && gm_link_leave(dialer->link); waits;)
+        waits = pthread_cond_timedwait(&dialer->changed, &dialer->lock, &until) != ETIMEDOUT &&
+                is_connected(dialer);
     if (dialer->link != NULL)
         gm_link_close(dialer->link);
     (void)pthread_cond_broadcast(&dialer->changed);

@@ -10,7 +10,7 @@
 
 enum {
     GM_DIALER_SILENCE_S = 12, /* a worker should reconnect within half a minute */
-    GM_DIALER_RETRY_MS_MIN = 50,
+
     GM_DIALER_KNOWN_CHARS = 2 * GM_ADDRESSES_CHARS + GM_ADDRESS_CHARS,
 };
 
@@ -47,7 +47,7 @@ struct gm_dialer {
     bool proxied;                 /* the link is a tunnel through the proxy */
     bool next_port;               /* see gm_dialer_use_next_port */
     nng_aio *connecting;          /* NULL: nobody does */
-    uint32_t retry_ms;            /* after the next failure */
+    uint32_t retries;             /* since the last connection that worked */
     char why[GM_ERROR_TEXT_SIZE]; /* the last try failed; "": it did not */
     bool kept;                    /* the keeper runs */
     bool closing;

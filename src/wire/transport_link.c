@@ -17,6 +17,7 @@ enum {
     PAUSE_MS_MAX = 50,           /* a pause is never cancelled, so closing waits for it */
     STALLED_MS = 1000,
     PONG_NUMBER = 1,     /* without the request bit, so it is no frame's */
+    CLOSE_NUMBER = 2,    /* likewise */
     UNPACED_BYTES = 512, /* at first: a broker waits only seconds for the handshake */
 };
 
@@ -56,6 +57,7 @@ struct gm_link {
        begun on it ends. */
     pthread_mutex_t lock;
     bool closed;
+    bool leaving; /* a Close is queued, and nothing may follow it */
     uint64_t moved_ms;
     int running; /* of reading and writing; the one that ends last tells */
     struct parcel *first, **end;
@@ -221,6 +223,10 @@ static bool websocket_take(struct gm_link *link, uint8_t *bytes, size_t *size_by
     const bool was_open = websocket->open;
     bool going = gm_websocket_take(websocket, bytes, *size_bytes, &input, &link->failure) == GM_OK;
     *size_bytes = input.data_bytes;
+    if (input.closed && input.response == NULL) {
+        link->refusing = true;
+        return gm_link_leave(link);
+    }
     if (input.response != NULL) {
         link->refusing = !websocket->open;
         going = text_send(link, input.response) && (going || link->refusing);
@@ -322,7 +328,8 @@ static void write_done(void *arg, size_t size_bytes)
 {
     struct gm_link *link = arg;
     (void)pthread_mutex_lock(&link->lock);
-    const bool refused = link->refusing && link->sent_bytes + size_bytes == link->first->size_bytes;
+    const bool last = link->first->number == CLOSE_NUMBER || (link->refusing && !link->leaving);
+    const bool refused = last && link->sent_bytes + size_bytes == link->first->size_bytes;
     if (size_bytes == 0 || refused || link->closed) {
         direction_end(link);
         return;
@@ -347,8 +354,10 @@ static void write_done(void *arg, size_t size_bytes)
 static bool parcel_send(struct gm_link *link, struct parcel *parcel)
 {
     (void)pthread_mutex_lock(&link->lock);
-    const bool taken = parcel != NULL && !link->closed && link->waiting_bytes <= UNREAD_BYTES_MAX;
+    const bool taken = parcel != NULL && !link->closed && !link->leaving &&
+                       link->waiting_bytes <= UNREAD_BYTES_MAX;
     if (taken) {
+        link->leaving = parcel->number == CLOSE_NUMBER;
         const bool idle = link->first == NULL && link->running > 0; /* else not started */
         *link->end = parcel;
         link->end = &parcel->next;
@@ -382,7 +391,7 @@ static bool text_send(struct gm_link *link, const char *text)
     return parcel_send(link, parcel);
 }
 
-/* Over WebSocket each parcel is one frame. Only a pong has no head. */
+/* Over WebSocket each parcel is one frame.  */
 static bool data_send(struct gm_link *link, uint32_t number, struct gm_bytes head,
                       struct gm_bytes body)
 {
@@ -401,9 +410,24 @@ static bool data_send(struct gm_link *link, uint32_t number, struct gm_bytes hea
         gm_random_fill(mask, sizeof mask);
     if (framed)
         gm_websocket_frame_put(parcel->bytes,
-                               head.size_bytes > 0 ? GM_WEBSOCKET_BINARY : GM_WEBSOCKET_PONG,
+                               number == CLOSE_NUMBER  ? GM_WEBSOCKET_CLOSE
+                               : number == PONG_NUMBER ? GM_WEBSOCKET_PONG
+                                                       : GM_WEBSOCKET_BINARY,
                                size_bytes, masked ? mask : NULL);
     return parcel_send(link, parcel);
+}
+
+bool gm_link_leave(struct gm_link *link)
+{
+    static const uint8_t normal_closure[] = {1000 >> 8, 1000 & 0xff};
+    return link->websocket != NULL &&
+           data_send(link, CLOSE_NUMBER, (struct gm_bytes){0},
+                     (struct gm_bytes){normal_closure, sizeof normal_closure});
+}
+
+const char *gm_link_failure(const struct gm_link *link)
+{
+    return link->failure.text;
 }
 
 static void head_put(uint8_t out[static HEAD_BYTES], uint32_t number, size_t frame_bytes)

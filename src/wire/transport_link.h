@@ -52,6 +52,11 @@ bool gm_link_is_sending(struct gm_link *link, uint32_t number);
 uint64_t gm_link_moved_ms(struct gm_link *link);
 /* From any thread, events too; `ended` follows. */
 void gm_link_close(struct gm_link *link);
+/* Queues the Close of an open WebSocket, and ends the link once that is sent. Returns false if the
+   link is no WebSocket, or is ending already. */
+bool gm_link_leave(struct gm_link *link);
+/* Returns why the WebSocket of a link that has ended was closed, or "". */
+const char *gm_link_failure(const struct gm_link *link);
 /* Once `ended` was called, or gm_link_start was not; not from an event. */
 void gm_link_free(struct gm_link *link);
 

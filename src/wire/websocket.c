@@ -10,7 +10,6 @@ enum {
     OPCODE = 0x0f,
     CONTROL = 0x08,
     CONTINUATION = 0,
-    CLOSE = 8,
     PING = 9,
     MASKED = 0x80,
     LENGTH = 0x7f,
@@ -103,8 +102,6 @@ static enum gm_status header_take(struct gm_websocket *websocket, uint8_t byte,
         websocket->payload_bytes = websocket->payload_bytes << 8 | websocket->header[2 + i];
     if (!header_is_valid(websocket))
         return gm_error_set(err, GM_PEER, "a WebSocket answers there, but it is no broker's");
-    if ((websocket->header[0] & OPCODE) == CLOSE)
-        return gm_error_set(err, GM_PEER, "the WebSocket was closed");
     if ((websocket->header[0] & CONTROL) == 0)
         websocket->fragmented = (websocket->header[0] & FINAL) == 0;
     return GM_OK;
@@ -127,14 +124,22 @@ static size_t payload_take(struct gm_websocket *websocket, uint8_t *bytes, size_
     return count;
 }
 
-static void frame_end(struct gm_websocket *websocket, struct gm_websocket_input *out)
+static enum gm_status frame_end(struct gm_websocket *websocket, struct gm_websocket_input *out,
+                                struct gm_error *err)
 {
     websocket->header_bytes = 0;
+    out->closed = (websocket->header[0] & OPCODE) == GM_WEBSOCKET_CLOSE;
+    if (out->closed && websocket->payload_bytes >= 2)
+        return gm_error_set(err, GM_PEER, "the WebSocket was closed with code %d",
+                            websocket->control[0] << 8 | websocket->control[1]);
+    if (out->closed)
+        return gm_error_set(err, GM_PEER, "the WebSocket was closed");
     if ((websocket->header[0] & OPCODE) != PING)
-        return;
+        return GM_OK;
     out->pinged = true;
     out->ping_bytes = (size_t)websocket->payload_bytes;
     memcpy(out->ping, websocket->control, out->ping_bytes);
+    return GM_OK;
 }
 
 static enum gm_status http_take(struct gm_websocket *websocket, uint8_t byte,
@@ -168,7 +173,7 @@ enum gm_status gm_websocket_take(struct gm_websocket *websocket, uint8_t *bytes,
         else
             at += payload_take(websocket, bytes, at, size_bytes, out);
         if (header_is_whole(websocket) && websocket->taken_bytes == websocket->payload_bytes)
-            frame_end(websocket, out);
+            GM_TRY(frame_end(websocket, out, err));
     }
     return GM_OK;
 }

@@ -12,7 +12,11 @@ enum {
     GM_WEBSOCKET_CONTROL_BYTES_MAX = 125,
 };
 
-enum gm_websocket_opcode { GM_WEBSOCKET_BINARY = 2, GM_WEBSOCKET_PONG = 10 };
+enum gm_websocket_opcode {
+    GM_WEBSOCKET_BINARY = 2,
+    GM_WEBSOCKET_CLOSE = 8,
+    GM_WEBSOCKET_PONG = 10
+};
 
 /* The receiving side of a connection. All zeros is a server that waits for the upgrade; a client
    has the key that it sent. */
@@ -33,6 +37,7 @@ struct gm_websocket_input {
     size_t data_bytes;    /* of the stream, which now stand at the start of the buffer */
     const char *response; /* for a server to send as it is, also on failure; NULL: none */
     bool pinged;          /* a pong is due, with the payload of the last ping */
+    bool closed;          /* a Close has come, and is to be answered (RFC 6455, 5.5.1) */
     size_t ping_bytes;
     uint8_t ping[GM_WEBSOCKET_CONTROL_BYTES_MAX];
 };

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/plain_text.h"
 #include "worker/worker_state.h"
 
 enum {
@@ -132,6 +133,8 @@ static void task_failed(struct gm_worker *worker, const struct gm_worker_event *
         gm_worker_deal_leave(worker, event->text, event, out);
         return;
     }
+    gm_plain_copy(worker->turn.failure, sizeof worker->turn.failure, gm_message_text(event->text));
+    worker->turn.failed_ms = worker->now_ms;
     if (worker->failed_tasks++ > 0) /* not by chance: the next would fail as well */
         worker->rest_ms = FAILED_MS << (worker->failed_tasks < 8 ? worker->failed_tasks : 8);
     gm_worker_lease_release(worker, GM_RELEASE_FAILURE, GM_WORKER_ASKING, event->text, event, out);
@@ -197,7 +200,7 @@ static void answer_ready(struct gm_worker *worker, const struct gm_worker_event 
 static void answer_failed(struct gm_worker *worker, const struct gm_worker_event *event,
                           struct gm_worker_actions *out)
 {
-    const bool may_do_later = gm_worker_may_retry(event->status); /* inputs are fetched again */
+    const bool may_do_later = gm_retry_is_passing(event->status); /* inputs are fetched again */
     if (event->status == GM_UNAVAILABLE) {
         device_lost(worker, event, out);
     } else if (may_do_later && !worker->draining) {
@@ -217,6 +220,7 @@ static void answer_failed(struct gm_worker *worker, const struct gm_worker_event
 static void upload_free(struct gm_worker *worker, struct gm_worker_actions *out)
 {
     worker->turn.losses = 0;
+    worker->turn.failure[0] = '\0';
     worker->has_turn = false;
     if (worker->segment.active && !worker->suspended)
         memcpy(worker->turn.continues, worker->lease.lease, GM_ID_BYTES);

@@ -20,6 +20,7 @@
 enum {
     GM_WORKER_RANDOM_BYTES = 32,
     GM_WORKER_KEEP_MAX = 3,
+    GM_WORKER_HINDRANCE_SIZE = 256,
     GM_WORKER_KEEP_ANSWERED = 2, /* the place of the receipt for an answer */
     GM_WORKER_PENDING_MAX = 64,  /* leases whose verdict is still to come */
 };
@@ -62,9 +63,12 @@ struct gm_worker_turn {
     uint8_t continues[GM_ID_BYTES]; /* the segment whose last state the device holds, or zero */
     uint64_t segments_from_ms;      /* it asks for none before then: one did not fit its memory */
     struct gm_worker_pace pace;
-    uint32_t other_slot; /* as HELLO_OK has said it; 0: it has the one that it asked for */
-    bool crowded;        /* it has none, because clones use all the slots of its key */
-    uint64_t missed_ms;  /* when it last returned a replica for lack of time; 0: never */
+    uint32_t other_slot;    /* as HELLO_OK has said it; 0: it has the one that it asked for */
+    bool crowded;           /* it has none, because clones use all the slots of its key */
+    uint64_t missed_ms;     /* when it last returned a replica for lack of time; 0: never */
+    uint64_t void_since_ms; /* see gm_worker_void_since_ms */
+    uint64_t failed_ms;     /* when `failure` happened */
+    char failure[GM_WORKER_HINDRANCE_SIZE]; /* why its last task failed; "" after a result */
 };
 
 /* A challenge that the device asks for itself. */
@@ -80,6 +84,7 @@ struct gm_worker_config {
     const char *software; /* "gradmill" */
     const char *version;  /* "0.1.0"; neither is owned */
     const char *build;    /* the version in HELLO; not owned; may be NULL */
+    const char *label;    /* for the operator; likewise */
     uint32_t slot;        /* of the key: which of its devices this decides for... */
     uint32_t slot_first;  /* ...and which is the worker's first */
     struct gm_worker_offer offer;
@@ -238,9 +243,14 @@ void gm_worker_free(struct gm_worker *worker);
 void gm_worker_step(struct gm_worker *worker, const struct gm_worker_event *event,
                     struct gm_worker_actions *out);
 enum gm_worker_phase gm_worker_phase(const struct gm_worker *worker);
-enum { GM_WORKER_HINDRANCE_SIZE = 256 };
+
 /* Why its last request brought no task: the broker's reason, or why there was no answer; or "". */
 const char *gm_worker_hindrance(const struct gm_worker *worker);
+/* Returns why the device's last task has failed, if that was recently, or else "". */
+const char *gm_worker_failure(const struct gm_worker *worker);
+/* If the broker rests the device, returns since when all its work has been void, and otherwise 0.
+ */
+uint64_t gm_worker_void_since_ms(const struct gm_worker *worker);
 /* What its owner should know of other workers with its key; or "". */
 const char *gm_worker_clash(const struct gm_worker *worker);
 bool gm_worker_lease_held(const struct gm_worker *worker);
@@ -250,6 +260,13 @@ bool gm_worker_is_engaged(const struct gm_worker *worker);
 uint64_t gm_worker_held_bytes(const struct gm_worker *worker);
 /* The replica or evaluation of DiLoCo that it runs; the count is 0 if there is none. */
 struct gm_diloco_run gm_worker_run(const struct gm_worker *worker);
+/* The segment that the worker runs; the count is 0 if there is none. */
+struct gm_worker_running {
+    uint8_t job[GM_ID_BYTES];
+    enum gm_segment_purpose purpose;
+    uint32_t first, count; /* steps */
+};
+struct gm_worker_running gm_worker_running(const struct gm_worker *worker);
 /* Whether it runs a replica that would be lost if it ended now. */
 bool gm_worker_in_replica(const struct gm_worker *worker);
 /* Appends the leases whose verdict is still to come. */

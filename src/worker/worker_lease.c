@@ -35,6 +35,7 @@ void gm_worker_ask_hello(struct gm_worker *worker)
         .native_flops_per_s = with_rests_per_s(worker, worker->turn.offer.native_flops_per_s),
         .slot = slot_or(worker, worker->config.slot),
         .version = gm_message_text(worker->config.build != NULL ? worker->config.build : ""),
+        .label = gm_message_text(worker->config.label != NULL ? worker->config.label : ""),
         .profiles = worker->turn.offer.profiles,
         .name = gm_message_text(worker->turn.offer.name),
         .sites = worker->config.sites_told,

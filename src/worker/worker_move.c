@@ -6,9 +6,6 @@
 #include "worker/worker_state.h"
 
 enum {
-    RETRY_MS_MIN = 200,
-    RETRY_MS_MAX = 10000,
-    ASKED_MS_MAX = 60000,   /* of what the broker asks to wait */
     ANSWER_WAIT_MS = 10000, /* beyond the time a question may wait at the broker */
     PROOF_WAIT_MS = 30000,  /* the same of a proof: who is silent is not asked again */
 };
@@ -160,11 +157,8 @@ void gm_worker_enter(struct gm_worker *worker, enum gm_worker_phase phase,
 void gm_worker_rest(struct gm_worker *worker, enum gm_worker_phase next, uint64_t asked_ms,
                     const struct gm_worker_event *event)
 {
-    uint64_t wait_ms = RETRY_MS_MIN << (worker->failures < 6 ? worker->failures : 6);
-    if (wait_ms > RETRY_MS_MAX)
-        wait_ms = RETRY_MS_MAX;
-    if (asked_ms > ASKED_MS_MAX)
-        asked_ms = ASKED_MS_MAX;
+    const uint64_t wait_ms = gm_retry_wait_ms(GM_RETRY_WORKER, worker->failures);
+    asked_ms = gm_retry_asked_ms(GM_RETRY_WORKER, asked_ms);
     uint64_t least_ms = asked_ms > wait_ms / 2 ? asked_ms : wait_ms / 2;
     uint64_t jitter_ms = gm_load_u32(event->random + GM_ID_BYTES) % (wait_ms / 2 + 1);
     worker->failures++;

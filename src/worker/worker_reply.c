@@ -2,9 +2,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "worker/worker_state.h"
 
-enum { HEARTBEAT_MS_MIN = 100 };
+enum { HEARTBEAT_MS_MIN = 100, FAILURE_SHOWN_MS = 600000 };
 
 /* A token worth keeping, when there is one; `place` holds it until the next. */
 static void keep(struct gm_buf *place, struct gm_bytes token, struct gm_bytes *out)
@@ -18,6 +19,7 @@ static void lease_arrived(struct gm_worker *worker, const struct gm_worker_event
 {
     struct gm_error err;
     worker->asking = false;
+    worker->turn.void_since_ms = 0;
     if (event->message->lease.hello != 0)
         worker->turn.greeted = false;
     enum gm_status status = gm_worker_lease_take(worker, &event->message->lease, event, &err);
@@ -42,6 +44,17 @@ static void lease_arrived(struct gm_worker *worker, const struct gm_worker_event
 const char *gm_worker_hindrance(const struct gm_worker *worker)
 {
     return worker->hindrance;
+}
+
+const char *gm_worker_failure(const struct gm_worker *worker)
+{
+    const bool recent = worker->now_ms - worker->turn.failed_ms < FAILURE_SHOWN_MS;
+    return recent && !gm_worker_segment_has_steps(worker) ? worker->turn.failure : "";
+}
+
+uint64_t gm_worker_void_since_ms(const struct gm_worker *worker)
+{
+    return worker->turn.void_since_ms;
 }
 
 const char *gm_worker_clash(const struct gm_worker *worker)
@@ -70,6 +83,8 @@ static void lease_declined(struct gm_worker *worker, const struct gm_worker_even
     if (none->hello != 0)
         worker->turn.greeted = false;
     out->partition = (uint32_t)none->partition;
+    worker->turn.void_since_ms =
+        none->void_ms == 0 ? 0 : worker->now_ms - gm_u64_min(none->void_ms, worker->now_ms - 1);
     (void)snprintf(reason, sizeof reason, "%.*s", (int)none->reason.size_bytes,
                    (const char *)none->reason.data);
     hindrance_note(worker, reason);
@@ -141,11 +156,6 @@ bool gm_worker_error_read(const struct gm_msg_error *error, char text[static GM_
     (void)snprintf(text, GM_ERROR_TEXT_SIZE, "the broker says: %.*s", (int)error->text.size_bytes,
                    (const char *)error->text.data);
     return error->retry_ms == 0;
-}
-
-bool gm_worker_may_retry(enum gm_status status)
-{
-    return status == GM_TIMEOUT || status == GM_PEER || status == GM_BUSY;
 }
 
 /* What an ERROR means depends on what was asked: a lease may be over; a key may be refused for

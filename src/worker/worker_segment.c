@@ -73,6 +73,16 @@ struct gm_diloco_run gm_worker_run(const struct gm_worker *worker)
     return worker->segment.run;
 }
 
+struct gm_worker_running gm_worker_running(const struct gm_worker *worker)
+{
+    const struct gm_segment *terms = &worker->segment.terms;
+    struct gm_worker_running running = {.purpose = terms->purpose,
+                                        .first = terms->first,
+                                        .count = worker->segment.active ? terms->count : 0};
+    memcpy(running.job, worker->lease.job, GM_ID_BYTES);
+    return running;
+}
+
 bool gm_worker_in_replica(const struct gm_worker *worker)
 {
     const struct gm_worker_segment *segment = &worker->segment;
@@ -168,7 +178,7 @@ bool gm_worker_segment_survives(struct gm_worker *worker, const struct gm_worker
     }
     if (segment->device == GM_DOES_NOTHING)
         return false;
-    if (gm_worker_may_retry(event->status))
+    if (gm_retry_is_passing(event->status))
         segment->retry_ms = worker->now_ms + RETRY_MS;
     else if (segment->device == GM_DOES_STEP && segment->head.count > 0)
         segment->ending = true;

@@ -2,6 +2,7 @@
 #ifndef GM_WORKER_WORKER_STATE_H
 #define GM_WORKER_WORKER_STATE_H
 
+#include "base/retry.h"
 #include "trust/token/attestation.h"
 #include "trust/token/token_challenge.h"
 #include "trust/token/token_lease.h"
@@ -268,8 +269,6 @@ void gm_worker_lease_release(struct gm_worker *worker, enum gm_release_reason re
 
 /* Answers (worker_reply.c). The text of an ERROR for the log; true: asking again is of no use. */
 bool gm_worker_error_read(const struct gm_msg_error *error, char text[static GM_ERROR_TEXT_SIZE]);
-/* Whether a transfer that failed so may succeed later. */
-bool gm_worker_may_retry(enum gm_status status);
 /* One came, or will not come. */
 void gm_worker_reply_take(struct gm_worker *worker, const struct gm_worker_event *event,
                           struct gm_worker_actions *out);

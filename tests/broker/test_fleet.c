@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "broker/devices/disk_turns.h"
 #include "broker/devices/fit.h"
 #include "broker/report/tables.h"
 #include "broker/state/query.h"
@@ -183,4 +184,42 @@ Test(fleet, without_an_allowance_new_keys_work_only_if_they_need_no_base_sent)
     cr_assert(
         is_leased(GM_DESK_OTHER, (struct gm_msg_lease_ask){.disk_bytes = UINT64_MAX,
                                                            .models = {base.bytes, GM_HASH_SIZE}}));
+}
+
+/* The disk holds the data of either job, but not of both. */
+Test(fleet, jobs_that_do_not_fit_a_disk_together_take_turns)
+{
+    static const struct gm_lab_options options = {.name = "other",
+                                                  .seed = 2,
+                                                  .step_count = 2,
+                                                  .shard_count = 8,
+                                                  .checkpoint_every = 1,
+                                                  .diverge_step = UINT32_MAX};
+    struct gm_lab other_lab;
+    uint8_t id[GM_ID_BYTES];
+    gm_lab_init(&other_lab, &options);
+    gm_desk_submit(&desk, &other_lab, id);
+    struct gm_broker_job *other = desk.broker->jobs[1];
+    job->sizes.data_bytes = other->sizes.data_bytes = GIB / 2;
+    other->recipe.train[0].root.bytes[0] = job->recipe.train[0].root.bytes[0] ^ 1;
+    cr_assert(is_leased(GM_DESK_WORKER, (struct gm_msg_lease_ask){.disk_bytes = GIB - 1}));
+    struct gm_broker_event event = {.now.mono_ms = desk.now_ms};
+    struct gm_broker_parked request = {.key = desk.keys[GM_DESK_WORKER].public_key,
+                                       .disk_bytes = GIB - 1};
+    desk.broker->event = &event;
+    for (; event.now.mono_ms < desk.now_ms + desk.config.segment_ms; event.now.mono_ms += 10000) {
+        cr_assert(gm_broker_disk_is_taken(desk.broker, other, &request));
+        cr_assert_not(gm_broker_disk_is_taken(desk.broker, job, &request));
+        gm_broker_disk_note(desk.broker, job, &request);
+    }
+    cr_assert_not(gm_broker_disk_is_taken(desk.broker, other, &request), "the turn is over");
+    gm_broker_disk_note(desk.broker, other, &request);
+    cr_assert(gm_broker_disk_is_taken(desk.broker, job, &request));
+    request.disk_bytes *= 2;
+    cr_assert_not(gm_broker_disk_is_taken(desk.broker, job, &request), "both fit");
+    request.disk_bytes /= 2;
+    event.now.mono_ms += 60000;
+    cr_assert_not(gm_broker_disk_is_taken(desk.broker, job, &request), "the other has no work");
+    desk.broker->event = NULL;
+    gm_lab_fini(&other_lab);
 }

@@ -59,6 +59,7 @@ static const struct row {
     CONTROL(KEPT_ASK, BUYERS),
     CONTROL(RESULT_ASK, BUYERS),
     CONTROL(CURVE_ASK, BUYERS),
+    CONTROL(PAGE_ASK, BUYERS),
     CONTROL(BUDGET, BUYERS),
     CONTROL(PRIORITY, BUYERS),
     CONTROL(SUPPLY_ASK, BUYERS),
@@ -99,6 +100,7 @@ static const char no_requests[] =
     " error ok features hello_ok lease lease_none heartbeat_ok receipt verdict committed submitted"
     " job_info job_listed feeds state_info broker_info job_audit kept result worker_info terms "
     "account"
+    " page"
     " curve explain offer proposed settled redeemed listing admitted supply share earnings load"
     " tree piece put_have many echo base ";
 

@@ -63,6 +63,14 @@ unsigned nvmlDeviceGetPowerUsage(void *device, unsigned *milliwatts)
     return device == &the_device ? SUCCESS : NOT_FOUND;
 }
 
+__attribute__((visibility("default"))) unsigned nvmlDeviceGetUtilizationRates(void *device,
+                                                                              unsigned *percent)
+{
+    percent[0] = 97;
+    percent[1] = 41;
+    return device == &the_device ? SUCCESS : NOT_FOUND;
+}
+
 unsigned nvmlDeviceGetMemoryInfo(void *device, unsigned long long *memory)
 {
     memory[0] = 24ull << 30;

@@ -15,6 +15,8 @@ Test(nvml, a_gpu_is_found_by_its_address_and_read)
     cr_assert_eq(reading.clock_khz, 1755000);
     cr_assert_eq(reading.temperature_mc, 83000);
     cr_assert_eq(reading.power_mw, 700123);
+    cr_assert(reading.has_utilization && reading.utilization_percent == 97);
+    cr_assert(reading.memory_used_bytes >> 30 == 7 && reading.memory_total_bytes >> 30 == 24);
     cr_assert_eq(reading.throttle, GM_THROTTLE_POWER | GM_THROTTLE_THERMAL);
     cr_assert(reading.has_others && reading.others == 1);
     gm_sensors_read(sensors, 2, &reading);

@@ -85,3 +85,13 @@ Test(traffic, a_worker_that_only_gets_large_tasks_asks_again_after_an_hour)
     cr_assert(!gm_traffic_holds(&caps, &month, &demand, why));
     cr_assert_eq(gm_traffic_declined_count(&demand), 1);
 }
+
+Test(traffic, a_month_that_a_wrong_clock_began_ends_on_time_and_keeps_its_count)
+{
+    struct gm_traffic_month month = {0};
+    gm_traffic_count(&month, 15, NEW_YEAR_S + (uint64_t)460 * DAY_S, GB, 0);
+    gm_traffic_count(&month, 15, NEW_YEAR_S, 0, 0);
+    cr_assert_eq(month.up_bytes, GB);
+    gm_traffic_count(&month, 15, NEW_YEAR_S + (uint64_t)14 * DAY_S, 0, 0);
+    cr_assert_eq(month.up_bytes, 0);
+}

@@ -121,6 +121,7 @@ static void config_set(const struct gm_sim_options *options, struct gm_broker_co
     config->prove_every_ms = options->prove_every_ms;
     config->fee_ppm = 15000;
     config->price_moves = options->seed % 2 == 0;
+    config->draws_evenly = options->seed % 3 == 0;
     config->replica_ppm_min = options->alone ? 0 : usual.replica_ppm_min;
     if (!options->economy)
         return;

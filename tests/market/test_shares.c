@@ -7,6 +7,7 @@
 
 #include "base/file.h"
 #include "base/scratch.h"
+#include "gm_trials.h"
 #include "simulate/simulate.h"
 #include "train/compose/compose.h"
 
@@ -25,6 +26,7 @@ struct contest {
 static uint32_t replay_ppm; /* 0: the default */
 static uint32_t shard_count = 4;
 static uint64_t seed = 1;
+static uint32_t step_count = 20000;
 static bool evaluated; /* after every step */
 
 struct entrant {
@@ -57,9 +59,9 @@ static void entrant_init(struct entrant *entrant, const char *folder, struct gm_
         job, sizeof job,
         "{\"name\": \"contest\", \"model\": {\"config\": \"config.json\"},"
         " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": %s},"
-        " \"train\": {\"steps\": 20000, \"batch\": %u, \"seq\": 64, \"shards\": %u, \"dropout\": 0,"
+        " \"train\": {\"steps\": %u, \"batch\": %u, \"seq\": 64, \"shards\": %u, \"dropout\": 0,"
         " \"eval_every\": 1, \"eval_batches\": 1, \"optimizer\": {\"name\": \"sgd\", \"lr\": 1}}}",
-        evaluated ? "0.2" : "0", shard_count * samples, shard_count);
+        evaluated ? "0.2" : "0", step_count, shard_count * samples, shard_count);
     file_write(path, folder, "job.json", job);
     cr_assert_eq(gm_compose(path, GM_COMPOSE_OUTLINE, store, composed, &err), GM_OK, "%s",
                  err.text);
@@ -231,4 +233,43 @@ Test(shares, weights_in_shards)
 Test(shares, weights_in_segments)
 {
     (void)expect_part((struct contest){32, 32, 1, 3, 1, 0.02, true, 720, 0}, 0.75);
+}
+
+/* Returns how long so many jobs with twins take on twice as many new cards. */
+static double sweep_ms(const struct entrant *entrant, uint32_t job_count, bool draws_evenly)
+{
+    const struct contest contest = {
+        .workers = 2 * job_count, .house_speed = 0.01, .segments = true, .minutes = 1000};
+    struct gm_simulate_options options = options_of(contest, entrant->step_flops);
+    struct gm_error err = {.text = ""};
+    struct gm_simulated out;
+    options.copy_count = job_count;
+    options.draws_evenly = draws_evenly;
+    cr_assert_eq(gm_simulate(&options, &entrant->job, 1, &out, &err), GM_OK, "%s", err.text);
+    for (uint32_t i = 0; i < job_count; i++)
+        cr_assert_eq(out.jobs[i].state, GM_JOB_DONE, "seed %d, job %u of %u: %.*s", (int)seed, i,
+                     job_count, (int)out.jobs[i].explanation.size_bytes,
+                     out.jobs[i].explanation.data);
+    const double ms = (double)out.now_ms;
+    gm_simulated_fini(&out);
+    return ms;
+}
+
+Test(shares, ten_cards_serve_five_jobs_with_twins_under_an_even_draw)
+{
+    struct gm_blob_store *store;
+    struct entrant entrant;
+    char *folder;
+    step_count = 90;
+    cr_assert_eq(gm_scratch_make(&folder, NULL), GM_OK);
+    cr_assert_eq(gm_blob_store_open(folder, 0, &store, NULL), GM_OK);
+    entrant_init(&entrant, folder, store, 1);
+    entrant.composed.recipe.replicate_ppm = GM_PPM;
+    const double alone_ms = sweep_ms(&entrant, 1, false);
+    cr_assert_gt(sweep_ms(&entrant, 5, false), 1.15 * alone_ms, "the weighted draw queues them");
+    for (seed = 1; seed <= gm_trials(20, 3, 1); seed++)
+        cr_assert_leq(sweep_ms(&entrant, 5, true), 1.15 * alone_ms, "seed %d", (int)seed);
+    gm_composed_fini(&entrant.composed);
+    gm_blob_store_close(store);
+    gm_scratch_remove(folder);
 }

@@ -120,8 +120,8 @@ Test(websocket, standbys_are_remembered_for_one_broker_and_never_without_tls)
     struct gm_folder folder = gm_folder_new();
     struct gm_standbys standbys;
     gm_standbys_load(&standbys, folder.path, &key, "wss://a");
-    cr_assert(gm_standbys_learn(&standbys, gm_message_text(list)));
-    cr_assert_not(gm_standbys_learn(&standbys, gm_message_text("nonsense")));
+    cr_assert(gm_standbys_learn(&standbys, gm_message_text(list), NULL));
+    cr_assert_not(gm_standbys_learn(&standbys, gm_message_text("nonsense"), NULL));
     gm_standbys_load(&standbys, folder.path, &key, "wss://a");
     cr_assert_str_eq(standbys.list, "wss://b,tcp://c:7700");
     gm_standbys_load(&standbys, folder.path, &other, "wss://a");

@@ -14,6 +14,7 @@ enum { TRANSFER_EVERY_NS = 100 * 1000 * 1000 };
 
 struct gradmill_broker {
     struct gm_market_settings settings;
+    atomic_bool reached; /* it has answered some call */
 };
 
 const struct gm_market_settings *gm_buyer_settings(const gradmill_broker *broker)
@@ -93,6 +94,13 @@ static void transfer_expect(void *ctx, uint64_t total_bytes)
 
 /* ---- a call ---- */
 
+void gm_buyer_endure(struct gm_buyer *buyer)
+{
+    buyer->market.transfer.endures = true;
+    if (buyer->reached)
+        atomic_store(&buyer->market.reached, true);
+}
+
 static void client_stop(void *client)
 {
     gm_client_stop(client);
@@ -125,13 +133,14 @@ enum gm_status gm_buyer_serve(struct gm_buyer *buyer, const struct gm_market_set
     market->transfer.moved_ctx = buyer;
     (void)pthread_mutex_init(&buyer->transfer.mutex, NULL);
     const enum gm_status status = work_run(buyer, work, err);
+    buyer->reached |= atomic_load(&market->reached);
     gm_market_close(market);
     (void)pthread_mutex_destroy(&buyer->transfer.mutex);
     return status;
 }
 
 struct request {
-    const gradmill_broker *broker;
+    gradmill_broker *broker;
     const char *operand, *value;
     gm_buyer_fn *work;
 };
@@ -144,17 +153,22 @@ static enum gm_status request_serve(struct gm_call *call, void *ctx, struct gm_e
         return gm_error_set(err, GM_USAGE, "the broker is NULL");
     if (request->value == NULL)
         return gm_error_set(err, GM_USAGE, "an argument is NULL");
-    return gm_buyer_serve(&buyer, &request->broker->settings, request->work, err);
+    buyer.reached = atomic_load(&request->broker->reached);
+    const enum gm_status status =
+        gm_buyer_serve(&buyer, &request->broker->settings, request->work, err);
+    if (buyer.reached)
+        atomic_store(&request->broker->reached, true);
+    return status;
 }
 
-gradmill_status gm_buyer_run(gradmill_context *context, const gradmill_broker *broker,
-                             const char *verb, const struct gm_option *table,
-                             gradmill_options options, const char *operand, gm_buyer_fn *work)
+gradmill_status gm_buyer_run(gradmill_context *context, gradmill_broker *broker, const char *verb,
+                             const struct gm_option *table, gradmill_options options,
+                             const char *operand, gm_buyer_fn *work)
 {
     return gm_buyer_run_with(context, broker, verb, table, options, operand, "", work);
 }
 
-gradmill_status gm_buyer_run_with(gradmill_context *context, const gradmill_broker *broker,
+gradmill_status gm_buyer_run_with(gradmill_context *context, gradmill_broker *broker,
                                   const char *verb, const struct gm_option *table,
                                   gradmill_options options, const char *operand, const char *value,
                                   gm_buyer_fn *work)

@@ -14,6 +14,7 @@ struct gm_buyer {
     const char *operand; /* the job, or the job file; may be NULL */
     const char *value;   /* what the job is given: credits, or a priority */
     void *ctx;
+    bool reached; /* the broker has answered an earlier call on the same handle */
     struct {
         pthread_mutex_t mutex;
         const char *what; /* "sending"; NULL: there are no "transfer" events */
@@ -28,11 +29,11 @@ const struct gm_market_settings *gm_buyer_settings(const gradmill_broker *broker
 enum gm_status gm_buyer_serve(struct gm_buyer *buyer, const struct gm_market_settings *settings,
                               gm_buyer_fn *work, struct gm_error *err) GM_MUST_USE;
 /* As gm_call_run, with a market that is dialled. */
-gradmill_status gm_buyer_run(gradmill_context *context, const gradmill_broker *broker,
-                             const char *verb, const struct gm_option *table,
-                             gradmill_options options, const char *operand, gm_buyer_fn *work);
+gradmill_status gm_buyer_run(gradmill_context *context, gradmill_broker *broker, const char *verb,
+                             const struct gm_option *table, gradmill_options options,
+                             const char *operand, gm_buyer_fn *work);
 /* The same with a second operand, which must not be NULL. */
-gradmill_status gm_buyer_run_with(gradmill_context *context, const gradmill_broker *broker,
+gradmill_status gm_buyer_run_with(gradmill_context *context, gradmill_broker *broker,
                                   const char *verb, const struct gm_option *table,
                                   gradmill_options options, const char *operand, const char *value,
                                   gm_buyer_fn *work);
@@ -41,6 +42,8 @@ gradmill_status gm_buyer_run_with(gradmill_context *context, const gradmill_brok
 enum gm_status gm_buyer_list(struct gm_buyer *buyer, const char *name,
                              enum gm_status (*add)(struct gm_market *, json_t *, struct gm_error *),
                              struct gm_error *err) GM_MUST_USE;
+/* Lets the call outlast a broker that has answered before and is now away, and a full disk. */
+void gm_buyer_endure(struct gm_buyer *buyer);
 /* The job that the operand names. */
 enum gm_status gm_buyer_job_find(struct gm_buyer *buyer, enum gm_job_choice choice,
                                  uint8_t id[static GM_ID_BYTES], struct gm_error *err) GM_MUST_USE;

@@ -1,11 +1,14 @@
 /* Downloading a job's weights or its state. */
 #include <math.h>
+#include <stdio.h>
+#include <string.h>
 
 #include "api/local/loss_log.h"
 #include "api/local/outdir.h"
 #include "api/market/buyer.h"
 #include "api/market/job_json.h"
 #include "api/market/options.h"
+#include "base/file.h"
 #include "base/mem.h"
 #include "client/assurance.h"
 #include "client/recheck.h"
@@ -13,6 +16,7 @@
 #include "job/diloco.h"
 #include "train/result/result_files.h"
 #include "train/result/result_finish.h"
+#include "web/report.h"
 
 const struct gm_option gm_fetch_options[] = {GM_FETCH_OPTIONS, {NULL, NULL, NULL, NULL}};
 
@@ -126,7 +130,12 @@ static enum gm_status job_take(struct gm_buyer *buyer, const uint8_t id[static G
     uint64_t step;
     struct gm_job_view view;
     GM_TRY(gm_job_view_get(market, id, &view, err));
-    GM_TRY(failure_explain(&view, gm_market_take(market, id, dir, &step, err), err));
+    enum gm_status status;
+    uint32_t retries = 0;
+    do
+        status = gm_market_take(market, id, dir, &step, err);
+    while (gm_market_disk_await(market, status, &retries, err));
+    GM_TRY(failure_explain(&view, status, err));
     lag_tell(buyer->call, &view, step);
     GM_TRY(gm_job_view_get(market, id, &view, err));
     const bool before_doubt = view.doubtful_steps > 0 && step <= view.clean_step;
@@ -195,6 +204,38 @@ static enum gm_status result_set(struct gm_buyer *buyer, const struct gm_fetched
         gm_job_money_add(gm_job_rounds_add(gm_job_assurance_add(result, view), view), view), err);
 }
 
+static enum gm_status page_write(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
+                                 const char *path, struct gm_error *err)
+{
+    struct gm_message request = {.type = GM_MESSAGE_PAGE_ASK};
+    struct gm_reply reply;
+    struct gm_buf page;
+    memcpy(request.page_ask.job, id, GM_ID_BYTES);
+    GM_TRY(gm_market_ask(market, &request, GM_MESSAGE_PAGE, &reply, err));
+    gm_buf_init(&page, SIZE_MAX);
+    gm_page_report_write(reply.message.page.json, &page);
+    gm_reply_fini(&reply);
+    const enum gm_status status = page.status == GM_OK
+                                      ? gm_file_write(path, 0644, gm_buf_view(&page), err)
+                                      : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    gm_buf_fini(&page);
+    return status;
+}
+
+/* The weights are good without their page, but must not lie beside that of an earlier fetch. */
+static void page_save(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES], const char *dir)
+{
+    struct gm_error why;
+    char *path = gm_path_join(dir, "job.html");
+    if (path == NULL)
+        return;
+    (void)remove(path);
+    if ((gm_client_features(buyer->market.client) & GM_FEATURE_POOL) != 0 &&
+        page_write(&buyer->market, id, path, &why) != GM_OK)
+        gm_call_log(buyer->call, GM_LOG_WARN, "job.html was not written: %s", why.text);
+    gm_mem_free(path);
+}
+
 static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES],
                                     uint64_t step, const char *dir, struct gm_error *err)
 {
@@ -217,6 +258,8 @@ static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[sta
     if (status == GM_OK)
         status = folder_finish(buyer->call, &fetched, dir, worse, &notes, err);
     if (status == GM_OK)
+        page_save(buyer, id, dir);
+    if (status == GM_OK)
         status = result_set(buyer, &fetched, dir, worse, notes.update_kept, err);
     gm_fetched_fini(&fetched);
     return failure_explain(&before, status, err);
@@ -230,6 +273,7 @@ static enum gm_status job_fetch(struct gm_buyer *buyer, struct gm_error *err)
     const bool best = gm_args_has(args, "--best"), state = gm_args_has(args, "--state");
     const bool numbered = gm_args_value(args, "--step") != NULL;
     uint64_t step = best ? GM_STATE_BEST : UINT64_MAX;
+    gm_buyer_endure(buyer);
     GM_TRY(gm_buyer_job_find(buyer, GM_JOB_ONLY, id, err));
     GM_TRY(gm_args_required(args, "--out", &dir, err));
     if (best + numbered + state > 1)

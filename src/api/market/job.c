@@ -171,6 +171,7 @@ static enum gm_status watch_run(struct watch *watch, struct gm_error *err)
 static enum gm_status job_watch(struct gm_buyer *buyer, struct gm_error *err)
 {
     struct watch watch = {.buyer = buyer, .loss_validation = NAN};
+    gm_buyer_endure(buyer);
     gm_buf_init(&watch.evaluated, SIZE_MAX);
     const enum gm_status status = watch_run(&watch, err);
     gm_buf_fini(&watch.evaluated);

@@ -88,6 +88,7 @@ json_t *gm_job_view_json(const struct gm_job_view *view)
         gm_text_json(stuck ? view->text : ""), "needs_credits",
         gm_job_view_has(view, GM_REASON_NEEDS_CREDITS), "needs_owner", needs_owner, "setback",
         gm_text_json(view->setback), "waits", gm_job_view_has(view, GM_REASON_WAITS));
+    (void)json_object_set_new(object, "working", json_integer((json_int_t)view->working));
     (void)json_object_set_new(object, "nan_claimed",
                               json_boolean(gm_job_view_has(view, GM_REASON_NAN_CLAIMED)));
     return gm_job_money_add(gm_job_rounds_add(gm_job_assurance_add(object, view), view), view);

@@ -44,13 +44,28 @@ gradmill_status gradmill_broker_shares(gradmill_context *context, gradmill_broke
 
 /* ---- workers ---- */
 
+static json_t *presence_json(const struct gm_msg_worker_info *info)
+{
+    char when[GM_TEXT_TIME_CHARS];
+    json_t *share = info->connected_ms == 0
+                        ? json_null()
+                        : json_real((double)info->computing_ms / (double)info->connected_ms);
+    const char *left =
+        info->farewell.size_bytes > 0 ? gm_text_from_time(when, info->seen_unix_ms / 1000) : NULL;
+    return json_pack("{s:o, s:o, s:s?, s:o, s:I}", "label",
+                     gm_json_text((const char *)info->label.data, info->label.size_bytes),
+                     "computing_share", share, "left", left, "left_why",
+                     gm_json_text((const char *)info->farewell.data, info->farewell.size_bytes),
+                     "tasks_dropped", (json_int_t)info->dropped);
+}
+
 static json_t *worker_json(const struct gm_msg_worker_info *info)
 {
     char when[GM_TEXT_TIME_CHARS];
     json_t *banned = info->banned_unix_ms == 0
                          ? json_null()
                          : json_string(gm_text_from_time(when, info->banned_unix_ms / 1000));
-    return json_pack(
+    json_t *worker = json_pack(
         "{s:o, s:b, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:I, s:o, s:o, s:o, s:o}", "worker",
         gm_json_hex(info->key, GM_KEY_BYTES), "house", info->house != 0, "devices",
         (json_int_t)info->slots, "memory_bytes", (json_int_t)info->memory_bytes, "flops_per_s",
@@ -61,6 +76,8 @@ static json_t *worker_json(const struct gm_msg_worker_info *info)
         gm_json_text((const char *)info->why.data, info->why.size_bytes), "version",
         gm_json_text((const char *)info->version.data, info->version.size_bytes), "trouble",
         gm_json_text((const char *)info->trouble.data, info->trouble.size_bytes));
+    (void)json_object_update_new(worker, presence_json(info));
+    return worker;
 }
 
 /* How many there are to ask about: none by an older broker, or for another key than its own. */

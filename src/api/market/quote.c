@@ -56,6 +56,8 @@ static void devices_note(const struct gm_market_quote *quoted, struct notes *not
         NOTE(notes, "Only one connected key can run this job, so it would wait for a second one.");
     else if (quote->seconds == 0)
         NOTE(notes, "The broker does not know the speed of all its devices yet.");
+    if (gm_market_quote_twins_note(quoted) != NULL)
+        NOTE(notes, "%s", gm_market_quote_twins_note(quoted));
     if (quoted->small_disk_count > 0)
         NOTE(notes,
              "%llu device%s left out for lack of disk (--disk): the job's data needs %s, and "

@@ -33,6 +33,15 @@ static enum gm_status submission_write(const struct gm_submission *submission, s
     return status;
 }
 
+/* A job that was refused must not keep its corrected version out of the folder. */
+static void submission_remove(const struct gm_submission *submission)
+{
+    char *path = gm_path_join(submission->folder, submission_name);
+    if (path != NULL)
+        (void)remove(path);
+    gm_mem_free(path);
+}
+
 static bool submission_parse(struct gm_submission *submission, struct gm_bytes bytes)
 {
     char recipe[GM_HASH_HEX_SIZE], head[SUBMISSION_BYTES], job[GM_JOB_HEX_SIZE] = "";
@@ -58,6 +67,7 @@ static enum gm_status submission_read(struct gm_submission *submission, bool has
     gm_buf_init(&text, SUBMISSION_BYTES);
     char *path = gm_path_join(submission->folder, submission_name);
     const enum gm_status status = path != NULL ? gm_file_read(path, &text, err) : no_memory(err);
+    submission->is_new = status == GM_NOT_FOUND;
     const bool foreign =
         status == GM_OK ? !submission_parse(submission, gm_buf_view(&text)) : has_results;
     gm_mem_free(path);
@@ -108,6 +118,7 @@ enum gm_status gm_submission_send(struct gm_submission *submission, struct gm_ma
     struct gm_market *market = &submission->buyer->market;
     struct gm_job_view view;
     char hex[GM_JOB_HEX_SIZE];
+    market->attends = true;
     budget.id = budget.id != NULL ? budget.id : submission->id;
     const enum gm_status status =
         gm_market_send(market, submission->composed, 0, &budget, sent, err);
@@ -116,6 +127,8 @@ enum gm_status gm_submission_send(struct gm_submission *submission, struct gm_ma
         memcpy(submission->job, sent->id, GM_ID_BYTES);
         return submission_write(submission, err);
     }
+    if (submission->is_new && status != GM_CANCELLED && err->reason != GM_REASON_OUTCOME_UNKNOWN)
+        submission_remove(submission);
     if (status != GM_EXISTS || gm_job_view_get(market, submission->job, &view, NULL) != GM_OK)
         return status;
     /* A buyer must not believe that a job is restricted when it is not. */

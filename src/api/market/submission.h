@@ -16,6 +16,7 @@ struct gm_submission {
 
     char id[GM_ORDER_NAME_MAX + 1];
     uint8_t job[GM_ID_BYTES]; /* zeros until the broker has named it */
+    bool is_new;              /* no earlier submit has used the folder */
 };
 
 /* Reads the file, or makes it and its folder. Another `given_id` than the recorded one begins a new

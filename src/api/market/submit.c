@@ -119,6 +119,7 @@ static enum gm_status job_submit(struct gm_buyer *buyer, struct gm_error *err)
     if (gm_args_has(args, "--dry-run"))
         return job_quote(buyer, &source, state, &limits.budget, err);
     buyer->transfer.what = "sending";
+    buyer->market.transfer.endures = true; /* only from this call's first answer on */
     const enum gm_status status =
         state != NULL
             ? gm_market_give(&buyer->market, state, &limits.budget, &sent, err)

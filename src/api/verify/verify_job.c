@@ -200,6 +200,7 @@ static enum gm_status job_verify(struct gm_buyer *buyer, struct gm_error *err)
     uint64_t count;
     struct gm_hash recipe;
     const char *job_path = gm_args_value(args, "--job");
+    gm_buyer_endure(buyer);
     GM_TRY(job_find(market, buyer->value, id, err));
     GM_TRY(gm_args_u64(args, "--replay", 0, REDO_MAX, &count, err));
     GM_TRY(gm_job_view_get(market, id, &checks.view, err));

@@ -20,6 +20,10 @@
      "the first of the key's 16 slots that this worker uses; workers that share a key "            \
      "need different slots",                                                                       \
      "0"},                                                                                         \
+    {"--label", "TEXT",                                                                            \
+     "a name for this machine in the operator's list, such as a cloud instance's id; buyers do "   \
+     "not see it",                                                                                 \
+     NULL},                                                                                        \
     {"--hub", "URL",                                                                               \
      "fetch published bases from this Hub, such as https://huggingface.co, instead of from the "   \
      "broker",                                                                                     \

@@ -10,6 +10,7 @@
 #include <limits.h>
 
 #include "api/json.h"
+#include "api/worker/slots_view.h"
 #include "base/buf_print.h"
 #include "base/clock.h"
 #include "base/file.h"
@@ -17,39 +18,6 @@
 #include "limits/server/numbers_file.h"
 
 enum { DECLINED_SHOWN_MS = 3600000, ALL_DEVICES = GM_SLOTS_MAX };
-
-static const char WAITS[] = "waits for a task";
-
-/* What a slot does in each phase, if nothing holds it. */
-static const char *phase_text(enum gm_worker_phase phase)
-{
-    switch (phase) {
-    case GM_WORKER_RUNNING:
-        return "computes";
-    case GM_WORKER_ANSWERING:
-        return "computes an answer to an audit";
-    case GM_WORKER_ATTESTING:
-    case GM_WORKER_PLEDGING:
-    case GM_WORKER_UPLOADING:
-    case GM_WORKER_REPORTING:
-        return "sends its result";
-    case GM_WORKER_RELEASING:
-        return "gives its task back";
-    case GM_WORKER_SUSPENDED:
-        return "rests";
-    case GM_WORKER_REOPENING:
-        return "is lost, and opened again";
-    case GM_WORKER_ENDED:
-        return "has ended";
-    case GM_WORKER_GREETING:
-    case GM_WORKER_ASKING:
-    case GM_WORKER_SETTLING:
-    case GM_WORKER_WAITING:
-    case GM_WORKER_RESTING:
-        break;
-    }
-    return WAITS;
-}
 
 /* Numbers and words of the state are for scripts, `why` is for people. */
 static const char *state_name(const struct gm_limits_order *order)
@@ -81,67 +49,6 @@ enum gm_status gm_owner_result(struct gm_owner *owner, struct gm_error *err)
                               owner->unreachable);
     (void)pthread_mutex_unlock(&owner->lock);
     return status;
-}
-
-static json_t *hindrance_view(struct gm_owner *owner, const char *hindrance)
-{
-    (void)pthread_mutex_lock(&owner->lock);
-    const char *text = owner->unreachable[0] != '\0' ? owner->unreachable : hindrance;
-    json_t *view = gm_json_text(text, strlen(text));
-    (void)pthread_mutex_unlock(&owner->lock);
-    return view;
-}
-
-/* Adds the round and the replica that the slot runs, counted from 1, if it runs one. */
-static json_t *replica_add(json_t *slot, struct gm_diloco_run run)
-{
-    if (run.task.kind == GM_TASK_GRADIENT) {
-        (void)json_object_set_new(slot, "round", json_integer((json_int_t)run.task.step + 1));
-        (void)json_object_set_new(slot, "replica", json_integer((json_int_t)run.task.index + 1));
-        (void)json_object_set_new(slot, "inner_steps", json_integer(run.count));
-    }
-    return slot;
-}
-
-static const char *download_text(char out[static GM_WORKER_HINDRANCE_SIZE],
-                                 const struct gm_runner_look *look)
-{
-    char sizes[2][GM_TEXT_SIZE_CHARS];
-    if (look->download_bytes == 0 || look->received_bytes >= look->download_bytes)
-        return "first gets the base from the Hub, and converts it";
-    (void)snprintf(out, GM_WORKER_HINDRANCE_SIZE,
-                   "first gets the base from the Hub: %.16s of %.16s",
-                   gm_text_from_size(sizes[0], look->received_bytes),
-                   gm_text_from_size(sizes[1], look->download_bytes));
-    return out;
-}
-
-static json_t *slots_view(struct gm_owner *owner, const struct gm_limits_order *whole)
-{
-    struct gm_runner_look look;
-    json_t *slots = json_array();
-    const bool has_slots = gm_lending_look(owner->lending, &look);
-    for (uint32_t i = 0; has_slots && i < owner->slot_count; i++) {
-        const bool runs =
-            look.phases[i] == GM_WORKER_RUNNING || look.phases[i] == GM_WORKER_ANSWERING;
-        struct gm_limits_order own;
-        gm_keeper_device_order(owner->lending->keeper, i, &own);
-        const char *does = look.hung[i]        ? "hangs"
-                           : runs && own.still ? "stands still"
-                                               : phase_text(look.phases[i]);
-        char download[GM_WORKER_HINDRANCE_SIZE];
-        const char *waits = does == WAITS       ? look.hindrances[i]
-                            : look.downloads[i] ? download_text(download, &look)
-                                                : "";
-        json_t *why = hindrance_view(owner, strcmp(own.why, whole->why) != 0 ? own.why : waits);
-        json_t *slot =
-            json_pack("{s:I, s:s, s:s, s:I, s:I, s:o}", "slot", (json_int_t)owner->slot_first + i,
-                      "device", owner->slots[i].name, "does", does, "flops_per_s",
-                      (json_int_t)owner->slots[i].flops_per_s, "segment_steps",
-                      (json_int_t)look.steps[i], "why", why);
-        (void)json_array_append_new(slots, replica_add(slot, look.runs[i]));
-    }
-    return slots;
 }
 
 static json_t *traffic_view(struct gm_lending *lending)
@@ -196,6 +103,15 @@ static json_t *trouble_view(struct gm_lending *lending)
     return gm_json_text(text, strlen(text));
 }
 
+static bool all_are_rested(struct gm_owner *owner)
+{
+    struct gm_runner_look look;
+    bool rested = gm_lending_look(owner->lending, &look);
+    for (uint32_t i = 0; rested && i < owner->slot_count; i++)
+        rested = look.rested[i];
+    return rested;
+}
+
 json_t *gm_owner_view(struct gm_owner *owner, bool fresh)
 {
     struct gm_limits_order order;
@@ -207,6 +123,10 @@ json_t *gm_owner_view(struct gm_owner *owner, bool fresh)
     if (order.why[0] == '\0' && gm_lending_awaited_ms(owner->lending) > 0)
         (void)snprintf(order.why, sizeof order.why,
                        "waits for the broker, to redeem its invitation");
+    if (order.why[0] == '\0' && all_are_rested(owner)) {
+        order.still = true;
+        (void)snprintf(order.why, sizeof order.why, "its work keeps failing");
+    }
     const char *state = gm_lending_has_ended(owner->lending) ? "ended" : state_name(&order);
     return json_pack(
         "{s:s, s:s, s:s, s:I, s:I, s:I, s:I, s:s, s:o, s:o, s:o, s:o}", "worker",
@@ -214,8 +134,8 @@ json_t *gm_owner_view(struct gm_owner *owner, bool fresh)
         (json_int_t)((gm_clock_monotonic_ns() - owner->start_ns) / 1000000000), "accepted",
         (json_int_t)sum.accepted, "accepted_earlier", (json_int_t)sum.earlier, "operations",
         (json_int_t)sum.operations, "credits", total != NULL ? total : "0", "slots",
-        slots_view(owner, &order), "traffic", traffic_view(owner->lending), "earnings", earnings,
-        "trouble", trouble_view(owner->lending));
+        gm_owner_slots_view(owner, &order), "traffic", traffic_view(owner->lending), "earnings",
+        earnings, "trouble", trouble_view(owner->lending));
 }
 
 /* ---- commands ---- */

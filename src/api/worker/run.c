@@ -5,6 +5,7 @@
 
 #include "api/gpu_choice.h"
 #include "api/worker/state.h"
+#include "backend/share.h"
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -121,6 +122,23 @@ static enum gm_status slot_fill(struct run *run, uint32_t number, struct gm_erro
     return GM_OK;
 }
 
+/* A rented machine whose driver is missing would offer its CPU at a GPU's rent. */
+static void missing_gpu_tell(const struct run *run)
+{
+    const char *asked = gm_args_value(&run->worker->args, "--device");
+    struct gm_error why;
+    if (asked == NULL || strcmp(asked, "all") != 0)
+        return;
+    for (uint32_t i = 0; i < run->devices.count; i++) {
+        if (!gm_device_is_processor(&run->devices.infos[i]))
+            return;
+    }
+    (void)gm_device_no_gpu(&why);
+    gm_log(&run->worker->log, GM_LOG_WARN,
+           "--device all offers only the CPU, because %s; --device gpus would exit instead",
+           why.text);
+}
+
 static enum gm_status devices_open(struct run *run, struct gm_error *err)
 {
     const uint32_t first = run->worker->config.slot_first;
@@ -131,6 +149,7 @@ static enum gm_status devices_open(struct run *run, struct gm_error *err)
                             "--device: %u devices from slot %u on, a key has %d slots",
                             run->devices.count, first, GM_SLOTS_MAX);
     gm_gpu_idle_tell(&run->worker->args, gm_call_device_notes(run->call), "lends it");
+    missing_gpu_tell(run);
     for (uint32_t i = 0; i < run->devices.count; i++) {
         bool lowered;
         GM_TRY(gm_gpu_pinning_try(&run->devices, i, PINNING_TRIED_BYTES,
@@ -252,6 +271,15 @@ static enum gm_status work(struct run *run, struct gm_error *err)
     return gm_owner_result(&worker->owner, err);
 }
 
+static const char *exit_reason(const struct run *run)
+{
+    struct gm_limits_order order;
+    gm_keeper_order(run->worker->lending.keeper, &order);
+    if (run->status != GM_OK && run->status != GM_PREEMPTED)
+        return run->err->text;
+    return order.end_why != NULL ? order.end_why : "it was stopped";
+}
+
 static void *work_main(void *arg)
 {
     struct run *run = arg;
@@ -261,8 +289,10 @@ static void *work_main(void *arg)
     gm_worker_pages_close(&worker->pages);
     gm_owner_close(&worker->owner);
     gm_lending_end(&worker->lending);
-    if (run->runner != NULL)
+    if (run->runner != NULL) {
         account_tell(run);
+        gm_runner_farewell(run->runner, exit_reason(run));
+    }
     gm_runner_free(run->runner);
     gm_devices_close(&run->devices);
     gm_events_end(&worker->events);

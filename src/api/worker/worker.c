@@ -74,6 +74,7 @@ static enum gm_status config_make(gradmill_worker *worker, struct gm_error *err)
         .log = &worker->log,
         .version = GM_VERSION,
         .build = worker->build,
+        .label = gm_args_value(&worker->args, "--label"),
         .folder = worker->keys.folder,
         .hub = {.endpoint = gm_args_value(&worker->args, "--hub"), .proxy = worker->keys.proxy},
         .segments = !gm_args_has(&worker->args, "--no-segments"),

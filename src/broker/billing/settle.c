@@ -158,6 +158,9 @@ enum gm_status gm_broker_lease_settle(struct gm_broker *broker, struct gm_broker
     }
     if (!(rule.effects & PAY))
         return GM_OK;
+    struct gm_broker_peer *peer = gm_broker_peer_find(broker, &lease->key);
+    if (peer != NULL)
+        peer->slots[lease->slot].failures = (struct gm_broker_failures){.count = 0};
     return gm_broker_is_house(broker, &lease->key) ? gm_broker_trusted_charge(broker, job, lease)
                                                    : worker_pay(broker, job, lease, rule.effects);
 }

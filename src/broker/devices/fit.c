@@ -8,6 +8,8 @@
 #include "broker/billing/terms.h"
 #include "broker/devices/base_allowance.h"
 #include "broker/devices/choice.h"
+#include "broker/devices/disk_turns.h"
+#include "broker/devices/failures.h"
 #include "broker/devices/sites.h"
 #include "broker/devices/uplink.h"
 #include "broker/state/segment/unit.h"
@@ -93,6 +95,9 @@ enum gm_broker_lack gm_broker_lacks(const struct gm_broker *broker, const struct
     if (!gm_broker_job_admits(broker, job, &request->key))
         return GM_BROKER_LACKS_ADMISSION;
     if (slot != NULL && gm_broker_slot_is_resting(slot, &job->id, broker->event->now.mono_ms))
+        return GM_BROKER_LACKS_LUCK;
+    if (slot != NULL && !request->for_dispute &&
+        gm_broker_slot_backs_off(slot, job, broker->event->now.mono_ms))
         return GM_BROKER_LACKS_LUCK;
     const enum gm_profile profile = gm_graph_profile(&job->recipe, kind);
     if (gm_broker_is_sites(job, kind) && !gm_broker_at_site(broker, job, request))
@@ -231,6 +236,13 @@ void gm_broker_idle_text(const struct gm_broker *broker, const struct gm_broker_
 {
     const bool trusted = gm_broker_is_house(broker, &request->key);
     uint64_t least_bytes = UINT64_MAX;
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
+    if (peer != NULL &&
+        gm_broker_slot_void_ms(&peer->slots[request->slot], broker->event->now.mono_ms) != 0) {
+        snprintf(out, GM_WIRE_TEXT_MAX, "this device ");
+        gm_broker_failures_append(&peer->slots[request->slot], out);
+        return;
+    }
     snprintf(out, GM_WIRE_TEXT_MAX, "no task is ready");
     if (!trusted && request->price_min > gm_broker_price(broker)) {
         snprintf(out, GM_WIRE_TEXT_MAX,
@@ -248,6 +260,9 @@ void gm_broker_idle_text(const struct gm_broker *broker, const struct gm_broker_
         else if (least_bytes == UINT64_MAX && job->segments.chosen && !trusted &&
                  !gm_broker_segment_fits(broker, job, request))
             segment_lack_text(broker, request, job, out);
+        else if (least_bytes == UINT64_MAX && gm_broker_disk_is_taken(broker, job, request))
+            snprintf(out, GM_WIRE_TEXT_MAX,
+                     "no task is ready; jobs that do not fit its --disk together take turns");
         else if (least_bytes == UINT64_MAX && gm_broker_segment_tip(job) != NULL &&
                  gm_broker_unit(job)->chained)
             snprintf(out, GM_WIRE_TEXT_MAX,

@@ -5,13 +5,17 @@
 
 #include "broker/devices/choice.h"
 #include "broker/devices/fit.h"
+#include "broker/devices/rate.h"
+#include "broker/devices/siblings.h"
 #include "broker/state/members.h"
 #include "broker/state/query.h"
+#include "broker/state/segment/doubt.h"
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
 #include "rules/draw.h"
+#include "rules/fit.h"
 #include "trust/audit_seed.h"
 
 enum { WAIT_SEGMENTS = 6 };
@@ -52,7 +56,7 @@ void gm_broker_strike(struct gm_broker_job *job, const struct gm_key_public *key
     job->segments.supply.mono_ms = 0;
 }
 
-/* ---- a draw ---- */
+/* ---- keys that can run the job ---- */
 
 /* Of the peer's fastest slot that can compute for the job; 0: unknown; -1: there is no such slot.
  */
@@ -67,10 +71,7 @@ static double rate_of(const struct gm_broker *broker, const struct gm_broker_job
             !gm_broker_slot_heard(broker, peer, slot, broker->event->now.mono_ms))
             continue;
         const struct gm_broker_parked request = gm_broker_slot_request(peer, slot);
-        if (gm_broker_in_segments(job) || job->segments.count > 0
-                ? gm_broker_segment_fits(broker, job, &request)
-                : gm_broker_lacks(broker, job, GM_TASK_GRADIENT, &request) ==
-                      GM_BROKER_LACKS_NOTHING)
+        if (gm_broker_slot_can_run(broker, job, &request))
             rate = fmax(rate, gm_broker_pace(broker, job, &peer->key, slot));
     }
     return rate;
@@ -82,12 +83,83 @@ bool gm_broker_key_can_run(const struct gm_broker *broker, const struct gm_broke
     return rate_of(broker, job, gm_broker_peer_find(broker, key)) >= 0;
 }
 
+/* ---- keys that serve other jobs ---- */
+
+/* Returns the other running job whose second key the peer is, or NULL. */
+static const struct gm_broker_job *seconded_job(const struct gm_broker *broker,
+                                                const struct gm_broker_job *job,
+                                                const struct gm_broker_peer *peer)
+{
+    const struct gm_broker_job *other = gm_broker_job_find(broker, &peer->second_of);
+    return other != NULL && other != job && other->segments.count > 0 &&
+                   !gm_broker_job_over(other) &&
+                   gm_key_public_equal(&other->segments.second.key, &peer->key)
+               ? other
+               : NULL;
+}
+
+/* Returns the other job of which the slot holds an open segment, or NULL. */
+static const struct gm_broker_id *leased_job(const struct gm_broker *broker,
+                                             const struct gm_broker_job *job,
+                                             const struct gm_broker_parked *request)
+{
+    const struct gm_broker_leases own = gm_broker_leases_of(broker, &request->key);
+    for (size_t i = 0; i < own.count; i++) {
+        const struct gm_broker_lease *lease = own.at[i];
+        if (lease->slot == request->slot && lease->segment != NULL && gm_broker_lease_open(lease) &&
+            !gm_broker_id_equal(&lease->job, &job->id))
+            return &lease->job;
+    }
+    return NULL;
+}
+
+/* Whether a device of the peer is left for the job, and keeps up with this benchmark. A second key
+   is idle between two of its runs, but one of its devices is still spoken for. */
+static bool has_free_device(const struct gm_broker *broker, const struct gm_broker_job *job,
+                            const struct gm_broker_peer *peer, double first_flops_per_s)
+{
+    const struct gm_broker_job *seconded = seconded_job(broker, job, peer);
+    uint32_t free_count = 0;
+    for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++) {
+        if (!peer->slots[slot].asked ||
+            !gm_broker_slot_heard(broker, peer, slot, broker->event->now.mono_ms))
+            continue;
+        const struct gm_broker_parked request = gm_broker_slot_request(peer, slot);
+        const struct gm_broker_id *leased = leased_job(broker, job, &request);
+        const double claimed =
+            (double)gm_broker_rate_claimed(broker, &peer->key, slot, job->recipe.profile);
+        if (leased != NULL && seconded != NULL && gm_broker_id_equal(leased, &seconded->id))
+            seconded = NULL;
+        free_count += leased == NULL &&
+                      (claimed == 0 || gm_fit_keeps_up(claimed, first_flops_per_s)) &&
+                      gm_broker_slot_can_run(broker, job, &request) &&
+                      gm_broker_slot_keeps_up(broker, job, &request);
+    }
+    return free_count > (seconded != NULL ? 1 : 0);
+}
+
+bool gm_broker_key_serves_others(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                 const struct gm_key_public *key)
+{
+    return gm_broker_key_can_run(broker, job, key) &&
+           !has_free_device(broker, job, gm_broker_peer_find(broker, key), 0);
+}
+
+bool gm_broker_draw_skips(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          const struct gm_key_public *key)
+{
+    return broker->config.draws_evenly && gm_broker_key_serves_others(broker, job, key);
+}
+
+/* ---- a draw ---- */
+
 struct lottery {
     const struct gm_broker *broker;
     const struct gm_broker_job *job;
     const struct gm_broker_id *salt; /* equal ones give each key the same lot */
     const struct gm_key_public *excluded[2];
     bool for_panel; /* only established keys enter that are not on the panel yet */
+    const struct gm_broker_lease *idle_for; /* if set, only keys with a free device for it enter */
 };
 
 static bool entrant_get(const void *ctx, size_t index, struct gm_draw_entrant *out)
@@ -103,7 +175,13 @@ static bool entrant_get(const void *ctx, size_t index, struct gm_draw_entrant *o
     out->flops_per_s = rate_of(broker, lottery->job, peer);
     if (out->flops_per_s < 0)
         return false;
-    out->weight = gm_broker_weight(worker, broker->event->now.unix_ms);
+    const struct gm_broker_lease *first = lottery->idle_for;
+    if (first != NULL &&
+        !has_free_device(broker, lottery->job, peer,
+                         (double)gm_broker_rate_claimed(broker, &first->key, first->slot,
+                                                        lottery->job->recipe.profile)))
+        return false;
+    out->weight = first != NULL ? 0 : gm_broker_weight(worker, broker->event->now.unix_ms);
     out->established = gm_broker_is_established(broker, lottery->job, &peer->key);
     out->struck = strikes_of(lottery->job, &peer->key) >= GM_BROKER_STRIKES_MAX;
     out->lot = gm_audit_lot(broker->config.key, lottery->salt->bytes, &peer->key);
@@ -139,6 +217,22 @@ static struct gm_key_public key_draw(const struct lottery *lottery, enum gm_draw
     return result.tier == GM_DRAW_NOBODY ? nobody : broker->peers[result.index]->key;
 }
 
+/* Under --draw even, returns a key that is free to repeat the segment, or else zeros. */
+static struct gm_key_public idle_key_draw(const struct gm_broker *broker,
+                                          const struct gm_broker_job *job,
+                                          const struct gm_broker_segment *segment,
+                                          const struct gm_key_public *excluded)
+{
+    enum gm_draw_tier tier;
+    if (!broker->config.draws_evenly || segment == NULL ||
+        job->segments.second.choice == GM_SECOND_NAMED)
+        return nobody;
+    const struct gm_broker_lease *first = segment->lease;
+    const struct gm_key_public key = key_draw(
+        &(struct lottery){broker, job, &job->id, {&first->key, excluded}, false, first}, &tier);
+    return tier == GM_DRAW_STRUCK ? nobody : key;
+}
+
 /* ---- the job's second key ---- */
 
 static bool is_own(const struct gm_broker_job *job, const struct gm_broker_segment *segment)
@@ -146,13 +240,20 @@ static bool is_own(const struct gm_broker_job *job, const struct gm_broker_segme
     return gm_key_public_equal(&segment->lease->key, &job->segments.second.key);
 }
 
-static bool is_needed(const struct gm_broker *broker, const struct gm_broker_job *job)
+/* Returns the first segment that waits for the second key, or NULL. */
+static const struct gm_broker_segment *waiting_segment(const struct gm_broker *broker,
+                                                       const struct gm_broker_job *job)
 {
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = job->segments.at[i];
         if (!is_own(job, segment) && gm_broker_second_wanted(broker, job, segment))
-            return true;
+            return segment;
     }
+    return NULL;
+}
+
+static bool has_replica_due(const struct gm_broker_job *job)
+{
     for (size_t i = 0; i < job->task_count; i++) {
         if (job->tasks[i]->replica == GM_BROKER_REPLICA_DUE)
             return true;
@@ -197,23 +298,31 @@ static void second_key_update(struct gm_broker *broker, struct gm_broker_job *jo
 {
     struct gm_broker_second_key *second = &job->segments.second;
     const uint64_t now_ms = broker->event->now.mono_ms;
-    const bool needed = is_needed(broker, job), drawn = !gm_broker_is_nobody(&second->key);
+    const struct gm_broker_segment *waiting = waiting_segment(broker, job);
+    const bool needed = waiting != NULL || has_replica_due(job);
+    const bool drawn = !gm_broker_is_nobody(&second->key);
     const bool loaded = second->heard_mono_ms == 0;
     if (loaded || gm_broker_key_can_run(broker, job, &second->key))
         second->heard_mono_ms = now_ms;
     if (loaded || !needed || is_checking(broker, &second->key))
         second->busy_mono_ms = now_ms;
-    if (!needed || second->choice == GM_SECOND_NAMED || (drawn && !has_failed(broker, job)))
+    if (!needed || second->choice == GM_SECOND_NAMED)
         return;
-    enum gm_draw_tier tier;
-    const struct gm_key_public key =
-        key_draw(&(struct lottery){broker, job, &job->id, {&second->key, &nobody}, false}, &tier);
-    if (tier == GM_DRAW_NOBODY || (drawn && tier == GM_DRAW_STRUCK))
+    const bool vacant = !drawn || has_failed(broker, job);
+    if (!vacant && !gm_broker_draw_skips(broker, job, &second->key))
+        return;
+    enum gm_draw_tier tier = GM_DRAW_NEW;
+    struct gm_key_public key = idle_key_draw(broker, job, waiting, &second->key);
+    if (vacant && gm_broker_is_nobody(&key))
+        key = key_draw(
+            &(struct lottery){broker, job, &job->id, {&second->key, &nobody}, false, NULL}, &tier);
+    if (gm_broker_is_nobody(&key) || (drawn && tier == GM_DRAW_STRUCK))
         return;
     second->choice = tier == GM_DRAW_WEIGHTED && second->choice != GM_SECOND_EVEN
                          ? GM_SECOND_WEIGHTED
                          : GM_SECOND_EVEN;
     second->key = key;
+    gm_broker_peer_find(broker, &key)->second_of = job->id;
     second->heard_mono_ms = second->busy_mono_ms = now_ms;
     job->dirty = job->news = true;
 }
@@ -230,9 +339,14 @@ static struct gm_key_public checker_draw(const struct gm_broker *broker,
     const bool required = segment->second == GM_BROKER_SECOND_REQUIRED;
     if (required && !is_own(job, segment))
         return job->segments.second.key;
+    const bool even = required && job->segments.second.choice == GM_SECOND_EVEN;
+    const struct gm_key_public idle =
+        even ? idle_key_draw(broker, job, segment, &segment->quitter) : nobody;
+    if (!gm_broker_is_nobody(&idle))
+        return idle;
     const struct gm_broker_id *salt = gm_broker_unit(job)->chained ? &job->id : &lease->id;
     const struct gm_key_public key = key_draw(
-        &(struct lottery){broker, job, salt, {&lease->key, &segment->quitter}, false}, NULL);
+        &(struct lottery){broker, job, salt, {&lease->key, &segment->quitter}, false, NULL}, NULL);
     const double rate = rate_of(broker, job, gm_broker_peer_find(broker, &key));
     return required || gm_broker_replay_fits(broker, job, segment, rate) ? key : nobody;
 }
@@ -297,7 +411,7 @@ static bool panel_agrees(const struct gm_broker *broker, const struct gm_broker_
 void gm_broker_panel_update(const struct gm_broker *broker, struct gm_broker_job *job)
 {
     struct gm_broker_segmenting *all = &job->segments;
-    const struct lottery lottery = {broker, job, &job->id, {&all->claimant, &nobody}, true};
+    const struct lottery lottery = {broker, job, &job->id, {&all->claimant, &nobody}, true, NULL};
     if (!gm_broker_divergence_claimed(job))
         return;
     while (all->supply.panel_count < GM_BROKER_PANEL_KEYS) {

@@ -29,4 +29,11 @@ uint64_t gm_broker_second_away_ms(const struct gm_broker *broker, const struct g
 bool gm_broker_key_can_run(const struct gm_broker *broker, const struct gm_broker_job *job,
                            const struct gm_key_public *key);
 
+/* Whether the key could run the job, but other jobs have all its devices that would keep up. */
+bool gm_broker_key_serves_others(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                 const struct gm_key_public *key);
+/* Whether that is so, and the broker therefore prefers other keys (--draw even). */
+bool gm_broker_draw_skips(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          const struct gm_key_public *key);
+
 #endif

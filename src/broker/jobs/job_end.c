@@ -176,6 +176,8 @@ enum gm_status gm_broker_job_end(struct gm_broker *broker, struct gm_broker_job 
     const uint32_t progress = gm_broker_job_progress(job);
     if (job->recheck.outcome == 0)
         snprintf(job->text, sizeof job->text, "%s", text);
+    if (job->recheck.outcome == 0 || job->ended_unix_ms == 0)
+        job->ended_unix_ms = broker->event->now.unix_ms;
     job->recheck.outcome = job->recheck.outcome == 0 ? state : job->recheck.outcome;
     job->recheck.closing = GM_BROKER_CLOSING_FOR_DISPUTES;
     job->recheck.choice = job->recheck.choice == GM_RECHECK_KEEP ? GM_RECHECK_KEEP : 0;

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "broker/billing/settle.h"
 #include "broker/billing/terms.h"
+#include "broker/devices/disk_turns.h"
 #include "broker/devices/fit.h"
 #include "broker/jobs/job.h"
 #include "broker/jobs/segment_end.h"
@@ -65,6 +66,7 @@ enum gm_status gm_broker_lease_begin(struct gm_broker *broker, const struct gm_b
     lease->granted_mono_ms = (int64_t)now->mono_ms;
     lease->granted_here = true;
     lease->heard_mono_ms = now->mono_ms;
+    gm_broker_disk_note(broker, job, request);
     struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
     if (peer != NULL && peer->slots[request->slot].leased_mono_ms == 0)
         peer->slots[request->slot].leased_mono_ms = now->mono_ms;

@@ -219,6 +219,13 @@ enum gm_status gm_broker_segment_lose(struct gm_broker *broker, struct gm_broker
     return gm_broker_segment_void(broker, job, segment, why);
 }
 
+enum gm_status gm_broker_segment_fail(struct gm_broker *broker, struct gm_broker_segment *segment,
+                                      enum gm_broker_blame blame, const char *why)
+{
+    GM_TRY(gm_broker_failure_note(broker, segment->lease, blame, why));
+    return gm_broker_segment_lose(broker, segment, why);
+}
+
 /* A result that is not in the weights yet is simply computed again. */
 static enum gm_status replica_doubt(struct gm_broker *broker, struct gm_broker_job *job,
                                     const struct gm_broker_segment *segment)

@@ -2,6 +2,7 @@
 #ifndef GM_BROKER_JOBS_SEGMENT_END_H
 #define GM_BROKER_JOBS_SEGMENT_END_H
 
+#include "broker/devices/failures.h"
 #include "broker/state/state.h"
 
 /* Another key has signed other steps, so the job computes these again. */
@@ -18,7 +19,7 @@ enum gm_status gm_broker_dispute_end(struct gm_broker *broker, struct gm_broker_
 /* The key's segment has come to nothing, and has cost the job time. */
 void gm_broker_stall_note(struct gm_broker_job *job, const struct gm_key_public *key);
 
-/* The segment is gone after each of these five, and so are those that began from its state. */
+/* The segment is gone after each of these six, and so are those that began from its state. */
 enum gm_status gm_broker_segment_pay(struct gm_broker *broker, struct gm_broker_job *job,
                                      struct gm_broker_segment *segment) GM_MUST_USE;
 enum gm_status gm_broker_segment_void(struct gm_broker *broker, struct gm_broker_job *job,
@@ -27,6 +28,9 @@ enum gm_status gm_broker_segment_void(struct gm_broker *broker, struct gm_broker
 /* Void by its worker's doing. If an audit is unanswered, the key's trust is gone too. */
 enum gm_status gm_broker_segment_lose(struct gm_broker *broker, struct gm_broker_segment *segment,
                                       const char *why) GM_MUST_USE;
+/* Loses the segment, and counts that as a failure of its slot. */
+enum gm_status gm_broker_segment_fail(struct gm_broker *broker, struct gm_broker_segment *segment,
+                                      enum gm_broker_blame blame, const char *why) GM_MUST_USE;
 /* The verdict on a delivered second run that has nothing to be compared with any more. */
 enum gm_status gm_broker_second_close(struct gm_broker *broker, struct gm_broker_job *job,
                                       struct gm_broker_segment *second) GM_MUST_USE;

@@ -52,6 +52,7 @@ static const struct rule rules[] = {
     [GM_MESSAGE_KEPT_ASK] = {.who = BUYER},
     [GM_MESSAGE_RESULT_ASK] = {.who = BUYER},
     [GM_MESSAGE_CURVE_ASK] = {.who = BUYER},
+    [GM_MESSAGE_PAGE_ASK] = {.who = BUYER},
     [GM_MESSAGE_BUDGET] = {.who = BUYER},
     [GM_MESSAGE_PRIORITY] = {.who = BUYER},
     [GM_MESSAGE_SUPPLY_ASK] = {.who = BUYER},

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "broker/devices/choice.h"
 #include "broker/devices/fit.h"
+#include "broker/devices/second_key.h"
 #include "broker/members/admitted.h"
 #include "broker/report/overview.h"
 #include "broker/report/rounds.h"
@@ -103,6 +104,13 @@ static void segments_tell(const struct gm_broker *broker, const struct gm_broker
     }
     if (job->segments.count > shown)
         say(out, "it has %zu open segments in all", job->segments.count);
+    const struct gm_key_public *awaited = &job->segments.supply.awaited;
+    if (gm_broker_key_serves_others(broker, job, awaited))
+        say(out, "its second run is queued at key %s, which serves another job%s",
+            gm_key_public_hex(hex, awaited),
+            broker->config.draws_evenly || job->segments.second.choice == GM_SECOND_NAMED
+                ? ""
+                : "; a broker with --draw even would take an idle key");
 }
 
 static void job_tell(const struct gm_broker *broker, const struct gm_broker_job *job,

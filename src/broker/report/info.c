@@ -11,6 +11,7 @@
 #include "broker/jobs/recheck.h"
 #include "broker/report/operator.h"
 #include "broker/report/standing.h"
+#include "broker/report/tables.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/segment/assurance.h"
@@ -87,6 +88,8 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
         .disputed_steps = known.disputed,
         .second = job->segments.second.choice,
     };
+    for (size_t i = 0; !gm_broker_job_over(job) && i < broker->peer_count; i++)
+        reply.job_info.working += gm_broker_key_has_lease(broker, &broker->peers[i]->key, &job->id);
     memcpy(reply.job_info.job, job->id.bytes, GM_ID_BYTES);
     GM_TRY(text_copy(broker, job->loaded ? job->recipe.name : "", &reply.job_info.name));
     GM_TRY(text_copy(broker, job->loaded ? gm_profile_name(job->recipe.profile) : "",

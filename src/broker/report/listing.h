@@ -14,7 +14,7 @@ enum gm_cell_kind {
     GM_CELL_FLAG,
 };
 
-enum { GM_ROW_CELLS = 32, GM_ROW_TEXT_BYTES = 2048 };
+enum { GM_ROW_CELLS = 32, GM_ROW_TEXT_BYTES = 3072 };
 
 /* Each cell is a field of the row's JSON object. */
 struct gm_row {

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "broker/devices/presence.h"
 #include "broker/report/tables.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
@@ -79,6 +80,20 @@ static void record_add(const struct gm_broker_worker *worker, struct gm_msg_work
         info->proven_flops_per_s += worker->proven[i].flops_per_s;
     }
     info->banned_unix_ms = worker->banned ? worker->banned_unix_ms : 0;
+    info->dropped = worker->dropped;
+}
+
+static enum gm_status presence_add(struct gm_broker *broker, const struct gm_key_public *key,
+                                   struct gm_msg_worker_info *info)
+{
+    const struct gm_broker_presence *presence = gm_broker_presence_of(broker, key);
+    const bool here = info->slots > 0 || gm_broker_key_has_lease(broker, key, NULL);
+    const char *farewell = here ? "" : gm_broker_presence_farewell(presence);
+    info->connected_ms = presence->connected_ms;
+    info->computing_ms = presence->computing_ms;
+    info->seen_unix_ms = presence->seen_unix_ms;
+    GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(presence->label), &info->label));
+    return gm_broker_out_copy(broker->out, gm_message_text(farewell), &info->farewell);
 }
 
 enum gm_status gm_broker_worker_ask(struct gm_broker *broker, const struct gm_msg_worker_ask *ask)
@@ -97,7 +112,8 @@ enum gm_status gm_broker_worker_ask(struct gm_broker *broker, const struct gm_ms
     memcpy(info->key, key->bytes, GM_KEY_BYTES);
     info->house = gm_broker_is_house(broker, key);
     char versions[GM_BROKER_VERSIONS_SIZE];
-    const char *trouble = gm_broker_worker_trouble(peer, broker->event->now.mono_ms);
+    char trouble[GM_WIRE_TEXT_MAX];
+    gm_broker_worker_troubles(peer, broker->event->now.mono_ms, trouble);
     gm_broker_worker_versions(peer, broker->event->now.mono_ms, versions);
     GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(versions), &info->version));
     GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(trouble), &info->trouble));
@@ -107,6 +123,7 @@ enum gm_status gm_broker_worker_ask(struct gm_broker *broker, const struct gm_ms
         record_add(worker, info);
         GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(worker->why), &info->why));
     }
+    GM_TRY(presence_add(broker, key, info));
     (void)gm_broker_standing(broker, key, &standing);
     info->verified = standing.verified_flops;
     info->held = standing.held_flops;

@@ -9,8 +9,11 @@
 #include "broker/report/listing.h"
 #include "broker/report/standing.h"
 #include "broker/report/tables.h"
+#include "broker/report/timeline.h"
 #include "broker/state/checks/alarm.h"
 #include "broker/state/devices.h"
+#include "broker/state/query.h"
+#include "broker/state/reply.h"
 #include "broker/state/segment/assurance.h"
 #include "broker/state/table.h"
 
@@ -66,10 +69,36 @@ bool gm_broker_job_write(const struct gm_broker *broker, struct gm_broker_time n
     if (job == NULL)
         return false;
     job_put(broker, job, now.mono_ms, out);
-    if (range != NULL)
+    gm_broker_job_times_write(job, now.unix_ms, out);
+    if (range != NULL) {
         curves_put(job, *range, CHART_BUCKETS, false, out);
+        gm_broker_timeline_write(broker, job, true, out);
+    }
     gm_json_write_close(out, '}');
     return true;
+}
+
+enum gm_status gm_broker_page_ask(struct gm_broker *broker, const struct gm_msg_page_ask *ask)
+{
+    const struct gm_broker_job *job = gm_broker_job_seen(broker, ask->job);
+    const struct gm_broker_time now = broker->event->now;
+    struct gm_message reply = {.type = GM_MESSAGE_PAGE};
+    struct gm_buf out;
+    if (job == NULL)
+        return gm_broker_no_job(broker);
+    gm_buf_init(&out, GM_PAGE_BYTES_MAX);
+    job_put(broker, job, now.mono_ms, &out);
+    gm_broker_job_times_write(job, now.unix_ms, &out);
+    curves_put(job, (struct gm_curve_range){0, UINT64_MAX}, CHART_BUCKETS, false, &out);
+    gm_broker_timeline_write(broker, job, false, &out);
+    gm_json_write_text(&out, "currency", broker->config.currency);
+    gm_json_write_u64(&out, "unix_ms", now.unix_ms);
+    gm_json_write_close(&out, '}');
+    const enum gm_status status =
+        gm_broker_out_copy(broker->out, gm_buf_view(&out), &reply.page.json);
+    gm_buf_fini(&out);
+    GM_TRY(status);
+    return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }
 
 /* ---- workers ---- */

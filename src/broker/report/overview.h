@@ -36,4 +36,8 @@ struct gm_broker_census gm_broker_census_take(const struct gm_broker *broker, ui
 void gm_broker_metrics(const struct gm_broker *broker, struct gm_broker_time now,
                        struct gm_buf *out);
 
+/* Replies with what the job's page shows, for the buyer's own copy of that page. */
+enum gm_status gm_broker_page_ask(struct gm_broker *broker,
+                                  const struct gm_msg_page_ask *ask) GM_MUST_USE;
+
 #endif

@@ -1,11 +1,16 @@
 #include "broker/report/tables.h"
 
+#include <math.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/json_write.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "broker/billing/budget.h"
+#include "broker/devices/failures.h"
+#include "broker/devices/presence.h"
 #include "broker/devices/rate.h"
 #include "broker/jobs/loss_curve.h"
 #include "broker/report/listing.h"
@@ -49,6 +54,24 @@ static uint64_t seconds_left(const struct gm_broker_job *job)
            job->timing.tokens_per_s;
 }
 
+/* The time runs from the submission, so it includes any wait for workers. */
+void gm_broker_job_times_write(const struct gm_broker_job *job, uint64_t unix_ms,
+                               struct gm_buf *out)
+{
+    const bool runs = gm_broker_job_shown_state(job) == GM_JOB_RUNNING;
+    const uint64_t end_ms = runs ? unix_ms : job->ended_unix_ms;
+    if (job->submitted_unix_ms == 0 || end_ms <= job->submitted_unix_ms)
+        return;
+    const double seconds = (double)(end_ms - job->submitted_unix_ms) / 1000;
+    const uint64_t progress = gm_broker_job_progress(job);
+    const double steps = (double)(progress - gm_u64_min(job->segments.moved_steps, progress));
+    gm_json_write_u64(out, "submitted_unix_ms", job->submitted_unix_ms);
+    gm_json_write_real(out, "seconds", seconds);
+    gm_json_write_real(out, "mean_tokens_per_s",
+                       steps * job->recipe.samples_per_step * job->recipe.tokens_per_sample /
+                           seconds);
+}
+
 void gm_broker_job_row(const struct gm_broker *broker, const struct gm_broker_job *job,
                        struct gm_row *row)
 {
@@ -65,6 +88,7 @@ void gm_broker_job_row(const struct gm_broker *broker, const struct gm_broker_jo
     gm_row_id(row, "owner", job->owner.bytes, GM_KEY_SIZE);
     gm_row_text(row, "owner_name", gm_broker_key_name(broker, &job->owner));
     gm_row_text(row, "profile", job->loaded ? gm_profile_name(job->recipe.profile) : "?");
+    gm_row_text(row, "base", job->base_name);
     gm_row_count(row, "step", step);
     gm_row_count(row, "steps", steps);
     gm_row_text(row, "setback", gm_broker_setback_why(job));
@@ -105,6 +129,7 @@ bool gm_broker_device_online(const struct gm_broker *broker, const struct gm_bro
                              uint32_t slot, uint64_t mono_ms, struct gm_broker_description *out)
 {
     return peer != NULL && mono_ms < peer->slots[slot].heard_mono_ms + ONLINE_MS &&
+           (peer->farewell[0] == '\0' || gm_broker_slot_heard(broker, peer, slot, mono_ms)) &&
            gm_broker_device_describe(broker, peer, slot, out);
 }
 
@@ -121,6 +146,18 @@ static uint32_t devices_online(const struct gm_broker *broker, const struct gm_b
 const char *gm_broker_worker_trouble(const struct gm_broker_peer *peer, uint64_t mono_ms)
 {
     return peer != NULL && mono_ms < peer->trouble_mono_ms + TROUBLE_MS ? peer->trouble : "";
+}
+
+void gm_broker_worker_troubles(const struct gm_broker_peer *peer, uint64_t mono_ms,
+                               char out[static GM_WIRE_TEXT_MAX])
+{
+    (void)snprintf(out, GM_WIRE_TEXT_MAX, "%s", gm_broker_worker_trouble(peer, mono_ms));
+    for (uint32_t i = 0; peer != NULL && i < GM_SLOTS_MAX; i++) {
+        if (!gm_broker_slot_keeps_failing(&peer->slots[i]))
+            continue;
+        gm_text_append(out, GM_WIRE_TEXT_MAX, "%sslot %u ", out[0] != '\0' ? "; " : "", i);
+        gm_broker_failures_append(&peer->slots[i], out);
+    }
 }
 
 void gm_broker_worker_versions(const struct gm_broker_peer *peer, uint64_t mono_ms,
@@ -179,16 +216,17 @@ static void devices_add(const struct gm_broker *broker, const struct gm_key_publ
 {
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
     struct gm_broker_description devices[GM_SLOTS_MAX];
-    uint64_t memory_bytes = 0, flops_per_s = 0, price_min = 0;
+    uint64_t memory_bytes = 0, flops_per_s = 0, job_flops_per_s = 0, price_min = 0;
     uint32_t count = 0;
     for (uint32_t i = 0; i < GM_SLOTS_MAX; i++) {
         if (!gm_broker_device_online(broker, peer, i, mono_ms, &devices[count]))
             continue;
         const struct gm_broker_device_metrics *said = &devices[count++].figures;
         const double pace = peer->slots[i].pace.flops_per_s; /* of its last shards or segment */
-        const uint64_t rate = pace >= 1 && pace < 1e17
-                                  ? (uint64_t)pace
-                                  : gm_broker_rate(broker, key, i, GM_PROFILE_EXACT);
+        const uint64_t measured = pace >= 1 && pace < 1e17 ? (uint64_t)pace : 0;
+        job_flops_per_s += measured;
+        const uint64_t rate =
+            measured != 0 ? measured : gm_broker_rate(broker, key, i, GM_PROFILE_EXACT);
         if (price_min == 0 || said->price_min < price_min)
             price_min = said->price_min;
         memory_bytes += said->memory_bytes;
@@ -200,11 +238,25 @@ static void devices_add(const struct gm_broker *broker, const struct gm_key_publ
     gm_row_count(row, "devices", count);
     gm_row_count(row, "memory_bytes", memory_bytes);
     gm_row_count(row, "flops_per_s", flops_per_s);
+    gm_row_count(row, "job_flops_per_s", job_flops_per_s);
     gm_row_credits(row, "price_min", price_min);
     char *versions = gm_row_room(row, GM_BROKER_VERSIONS_SIZE);
     gm_broker_worker_versions(peer, mono_ms, versions);
     gm_row_text(row, "version", versions);
-    gm_row_text(row, "trouble", gm_broker_worker_trouble(peer, mono_ms));
+    char *troubles = gm_row_room(row, GM_WIRE_TEXT_MAX);
+    gm_broker_worker_troubles(peer, mono_ms, troubles);
+    gm_row_text(row, "trouble", troubles);
+}
+
+static void presence_add(const struct gm_broker_presence *presence, bool online, struct gm_row *row)
+{
+    gm_row_text(row, "label", presence->label);
+    gm_row_real(row, "computing_share",
+                presence->connected_ms == 0
+                    ? NAN
+                    : (double)presence->computing_ms / (double)presence->connected_ms);
+    gm_row_count(row, "left_unix_ms", online ? 0 : presence->seen_unix_ms);
+    gm_row_text(row, "left_why", online ? "" : gm_broker_presence_farewell(presence));
 }
 
 static void record_add(const struct gm_broker_worker *worker, struct gm_row *row)
@@ -222,11 +274,13 @@ static void record_add(const struct gm_broker_worker *worker, struct gm_row *row
     gm_row_credits(row, "earned", gm_broker_escrow_held(pay) + pay->released);
 }
 
-static bool is_busy(const struct gm_broker *broker, const struct gm_key_public *key)
+bool gm_broker_key_has_lease(const struct gm_broker *broker, const struct gm_key_public *key,
+                             const struct gm_broker_id *job)
 {
     const struct gm_broker_leases own = gm_broker_leases_of(broker, key);
     for (size_t i = 0; i < own.count; i++) {
-        if (gm_broker_lease_open(own.at[i]))
+        if (gm_broker_lease_open(own.at[i]) &&
+            (job == NULL || gm_broker_id_equal(&own.at[i]->job, job)))
             return true;
     }
     return false;
@@ -241,19 +295,21 @@ void gm_broker_worker_row(const struct gm_broker *broker, const struct gm_key_pu
     const char *banned = member != NULL && member->banned ? "banned by the operator" : NULL;
     if (worker != NULL && worker->banned)
         banned = worker->why;
+    const bool online = devices_online(broker, gm_broker_peer_find(broker, key), mono_ms) > 0;
     /* Busy and idle workers rank alike, so that rows do not change places with every task. */
     if (banned != NULL)
         gm_row_begin(row, "banned", 1);
-    else if (devices_online(broker, gm_broker_peer_find(broker, key), mono_ms) == 0)
+    else if (!online)
         gm_row_begin(row, "offline", 2);
     else
-        gm_row_begin(row, is_busy(broker, key) ? "busy" : "idle", 0);
+        gm_row_begin(row, gm_broker_key_has_lease(broker, key, NULL) ? "busy" : "idle", 0);
     gm_row_id(row, "key", key->bytes, GM_KEY_SIZE);
     gm_row_text(row, "name", member != NULL ? member->name : "");
     gm_row_text(row, "groups", member != NULL ? member->groups : "");
     gm_row_flag(row, "house", gm_broker_is_house(broker, key));
     gm_row_text(row, "banned", banned != NULL ? banned : "");
     devices_add(broker, key, mono_ms, row);
+    presence_add(gm_broker_presence_of(broker, key), online, row);
     record_add(worker != NULL ? worker : &unknown, row);
 }
 

@@ -34,4 +34,14 @@ enum { GM_BROKER_VERSIONS_SIZE = 3 * GM_BROKER_VERSION_SIZE };
 void gm_broker_worker_versions(const struct gm_broker_peer *peer, uint64_t mono_ms,
                                char out[static GM_BROKER_VERSIONS_SIZE]);
 
+/* Whether the key holds an open lease of the job, or with NULL of any job. */
+bool gm_broker_key_has_lease(const struct gm_broker *broker, const struct gm_key_public *key,
+                             const struct gm_broker_id *job);
+/* Writes the trouble that the worker reports, and names its slots that keep failing. */
+void gm_broker_worker_troubles(const struct gm_broker_peer *peer, uint64_t mono_ms,
+                               char out[static GM_WIRE_TEXT_MAX]);
+/* Writes when the job was submitted, its duration and its mean speed, if the broker knows them. */
+void gm_broker_job_times_write(const struct gm_broker_job *job, uint64_t unix_ms,
+                               struct gm_buf *out);
+
 #endif

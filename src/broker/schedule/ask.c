@@ -62,9 +62,17 @@ static enum gm_status idle_reply(struct gm_broker *broker, const struct gm_broke
        partitions answers for any. */
     const uint32_t here = broker->config.partition > 0 ? broker->config.partition : 1;
     gm_broker_idle_text(broker, request, text);
-    return gm_broker_none_send(broker, request->handle, retry_ms, text,
-                               gm_broker_needs_hello(broker, request) ? here : 0,
-                               !gm_broker_greeted(broker, &request->key, request->slot));
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
+    struct gm_message reply = {.type = GM_MESSAGE_LEASE_NONE};
+    reply.lease_none = (struct gm_msg_lease_none){
+        .retry_ms = retry_ms,
+        .partition = gm_broker_needs_hello(broker, request) ? here : 0,
+        .hello = !gm_broker_greeted(broker, &request->key, request->slot)};
+    if (peer != NULL)
+        reply.lease_none.void_ms =
+            gm_broker_slot_void_ms(&peer->slots[request->slot], broker->event->now.mono_ms);
+    GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(text), &reply.lease_none.reason));
+    return gm_broker_out_reply(broker->out, request->handle, &reply);
 }
 
 /* 2 for a trusted worker, 0 for a key that anybody can make, and 1 for the others. */
@@ -203,7 +211,8 @@ enum gm_status gm_broker_lease_ask(struct gm_broker *broker, const struct gm_msg
         return gm_broker_none_reply(broker, request.handle, RETRY_MS,
                                     "this slot has just been given a segment");
     if (running != NULL)
-        GM_TRY(gm_broker_segment_lose(broker, running->segment, "its worker has lost it"));
+        GM_TRY(gm_broker_segment_fail(broker, running->segment, GM_BROKER_BLAME_OPEN,
+                                      "its worker has lost it"));
     gm_broker_supplies_update(broker);
     gm_broker_sites_heard(broker, &request);
     const char *why = refusal(broker, &request);

@@ -4,8 +4,10 @@
 #include "broker/billing/pay.h"
 #include "broker/billing/terms.h"
 #include "broker/devices/choice.h"
+#include "broker/devices/disk_turns.h"
 #include "broker/devices/fit.h"
 #include "broker/devices/rate.h"
+#include "broker/devices/siblings.h"
 #include "broker/devices/sites.h"
 #include "broker/jobs/job.h"
 #include "broker/jobs/job_end.h"
@@ -260,6 +262,15 @@ static bool is_suspect(const struct gm_broker *broker, const struct gm_broker_jo
            !gm_broker_provenance_is(job, GM_BROKER_STEPS_STALE, job->step);
 }
 
+/* Whether no other provider could take the job's tasks of this urgency from the key. */
+static bool is_bound(const struct gm_broker_job *job, enum urgency urgency,
+                     const struct gm_broker_parked *request)
+{
+    return !request->house &&
+           (job->recipe.site_count > 0 ||
+            (urgency == REPLICA && gm_key_public_equal(&request->key, &job->segments.second.key)));
+}
+
 static struct gm_broker_task *job_pick(const struct gm_broker *broker,
                                        const struct gm_broker_job *job, enum urgency urgency,
                                        const struct gm_broker_parked *request)
@@ -278,6 +289,9 @@ static struct gm_broker_task *job_pick(const struct gm_broker *broker,
     if (found == NULL ||
         (urgency != REPLAY && urgency != REPLICA && found != gm_broker_job_behind(job) &&
          gm_broker_job_diverged(job) != NULL))
+        return NULL;
+    if (is_bound(job, urgency, request) ? !gm_broker_slot_keeps_up(broker, job, request)
+                                        : gm_broker_disk_is_taken(broker, job, request))
         return NULL;
     return is_affordable(broker, job, found, urgency, request) ? found : NULL;
 }

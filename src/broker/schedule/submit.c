@@ -2,6 +2,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/plain_text.h"
 #include "base/text.h"
 #include "broker/billing/budget.h"
 #include "broker/billing/credits.h"
@@ -179,6 +180,7 @@ static enum gm_status job_start(struct gm_broker *broker, struct gm_broker_job *
 {
     const struct gm_broker_job *failed = failed_find(broker, job);
     job->begun_mono_ms = job->step_mono_ms = broker->event->now.mono_ms;
+    job->submitted_unix_ms = broker->event->now.unix_ms;
     job->touched = true;
     if (move->state.size_bytes != 0)
         return job_take_over(broker, job, move);
@@ -230,6 +232,7 @@ static void base_name(const struct gm_broker *broker, struct gm_broker_job *job,
                       const struct gm_msg_submit *submit)
 {
     struct gm_hash manifest;
+    gm_plain_copy(job->base_name, sizeof job->base_name, submit->base);
     memcpy(manifest.bytes, submit->manifest, GM_HASH_SIZE);
     if (job->recipe.frozen_count > 0 && job->recipe.site_count == 0 &&
         job->workers.size_bytes == 0 && gm_broker_may_name(broker, &manifest) &&

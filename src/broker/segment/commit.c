@@ -298,7 +298,7 @@ enum gm_status gm_broker_commit(struct gm_broker *broker, const struct gm_msg_co
                                        "too many audits of this segment are still open");
         status = commit_check(broker, job, segment, commit, &err);
         if (status != GM_OK) {
-            GM_TRY(gm_broker_segment_lose(broker, segment, err.text));
+            GM_TRY(gm_broker_segment_fail(broker, segment, GM_BROKER_BLAME_OPEN, err.text));
             return gm_broker_refuse(broker, status, err.text);
         }
         GM_TRY(commit_take(broker, job, segment, commit));
@@ -401,7 +401,7 @@ enum gm_status gm_broker_segment_attest(struct gm_broker *broker, struct gm_brok
     bool diverged;
     const enum gm_status status = end_check(broker, job, segment, attest, &diverged, &err);
     if (status != GM_OK) {
-        GM_TRY(gm_broker_segment_lose(broker, segment, err.text));
+        GM_TRY(gm_broker_segment_fail(broker, segment, GM_BROKER_BLAME_OPEN, err.text));
         return gm_broker_refuse(broker, status, err.text);
     }
     assert(lease->state == GM_BROKER_LEASE_LIVE);
@@ -479,7 +479,8 @@ enum gm_status gm_broker_segment_uploaded(struct gm_broker *broker,
         return GM_OK;
     const enum gm_status status = state_check(broker, job, segment);
     if (status == GM_INVALID) {
-        GM_TRY(gm_broker_segment_lose(broker, segment, "its state is no valid tensor"));
+        GM_TRY(gm_broker_segment_fail(broker, segment, GM_BROKER_BLAME_OPEN,
+                                      "its state is no valid tensor"));
         return gm_broker_verdict_reply(broker, lease);
     }
     if (status != GM_OK)

@@ -6,9 +6,11 @@
 #include "base/mem.h"
 #include "broker/billing/budget.h"
 #include "broker/devices/choice.h"
+#include "broker/devices/disk_turns.h"
 #include "broker/devices/fit.h"
 #include "broker/devices/rate.h"
 #include "broker/devices/second_key.h"
+#include "broker/devices/siblings.h"
 #include "broker/devices/uplink.h"
 #include "broker/jobs/job.h"
 #include "broker/jobs/lease.h"
@@ -186,6 +188,9 @@ static bool may_take(const struct gm_broker *broker, const struct gm_broker_job 
     if (!gm_broker_segment_fits(broker, job, request) ||
         (claimed && !gm_broker_may_test_claim(broker, job, &request->key)))
         return false;
+    if (claimed ? !gm_broker_slot_keeps_up(broker, job, request)
+                : gm_broker_disk_is_taken(broker, job, request))
+        return false;
     if (request->house)
         return is_left_to_trusted(broker, job) || claimed || all->stalls >= GM_BROKER_STALLS_MAX ||
                gm_fit_keeps_up(gm_broker_pace(broker, job, &request->key, request->slot),
@@ -287,6 +292,8 @@ static bool stands_back(const struct gm_broker *broker, const struct gm_broker_j
         return false;
     if (is_wanted_by_provider(broker, job, request) && waited_ms < 3 * broker->config.heartbeat_ms)
         return true;
+    if (waited_ms < broker->config.heartbeat_ms && gm_broker_draw_skips(broker, job, &request->key))
+        return true;
     if (waited_ms < 6 * broker->config.heartbeat_ms && holder_is_sooner(broker, job, request))
         return true;
     const uint32_t stalls = job->segments.stalls;
@@ -369,7 +376,7 @@ static bool run_offer(const struct gm_broker *broker, struct gm_broker_job *job,
                       struct gm_broker_segment_offer *out)
 {
     const struct gm_broker_task *task = gm_broker_diloco_pick(broker, job, request, replicas);
-    if (task == NULL)
+    if (task == NULL || gm_broker_disk_is_taken(broker, job, request))
         return false;
     *out = (struct gm_broker_segment_offer){.job = job,
                                             .plan = gm_broker_diloco_plan(job, task->id),

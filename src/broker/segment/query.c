@@ -254,7 +254,7 @@ static enum gm_status audit_checked(struct gm_broker *broker, struct gm_broker_j
 {
     if (checked->outcome == GM_BROKER_OUTCOME_UNANSWERED) {
         query->state = GM_BROKER_QUERY_ASKED;
-        return gm_broker_segment_lose(broker, segment, checked->text);
+        return gm_broker_segment_fail(broker, segment, GM_BROKER_BLAME_DEVICE, checked->text);
     }
     const bool right = checked->outcome == GM_BROKER_OUTCOME_RIGHT;
     /* One audit may meet honest zeros, such as a padding token's embedding. */
@@ -280,7 +280,7 @@ static enum gm_status answers_checked(struct gm_broker *broker, struct gm_broker
                                       const struct gm_broker_checked *checked)
 {
     if (checked->outcome != GM_BROKER_OUTCOME_RIGHT)
-        return gm_broker_segment_lose(broker, segment, checked->text);
+        return gm_broker_segment_fail(broker, segment, GM_BROKER_BLAME_OPEN, checked->text);
     gm_broker_answers_note(job, segment, gm_broker_query_read(query).step, &query->evidence);
     gm_broker_query_remove(segment, query);
     return GM_OK;

@@ -2,6 +2,7 @@
 
 #include "broker/devices/choice.h"
 #include "broker/devices/second_key.h"
+#include "broker/devices/siblings.h"
 #include "broker/segment/diloco_plan.h"
 #include "broker/state/segment/disputes.h"
 #include "broker/state/segment/provenance.h"
@@ -35,7 +36,8 @@ static bool may_check(const struct gm_broker *broker, const struct gm_broker_job
 {
     if (gm_key_public_equal(&request->key, &segment->lease->key) ||
         (!request->house && !gm_key_public_equal(&request->key, &segment->checker)) ||
-        !gm_broker_segment_fits(broker, job, request))
+        !gm_broker_segment_fits(broker, job, request) ||
+        !gm_broker_slot_keeps_up(broker, job, request))
         return false;
     const struct gm_broker_segment *dispute = gm_broker_dispute_of(job, segment);
     if (!request->house) /* while one new key disputes it, the next could only run up the bill */
@@ -143,11 +145,14 @@ bool gm_broker_rerun_offer(const struct gm_broker *broker, struct gm_broker_job 
     const enum gm_broker_party side = gm_broker_dispute_side_due(broker, job, run, &request->key);
     struct gm_broker_parked unpaid = *request;
     unpaid.price_min = 0;
+    unpaid.for_dispute = true;
     if (side == GM_BROKER_NEITHER || !gm_broker_segment_fits(broker, job, &unpaid))
         return false;
     const struct gm_broker_segment *segment =
         gm_broker_dispute_run(broker, run, GM_BROKER_DEFENDER);
     const struct gm_broker_segment *own = side == GM_BROKER_DEFENDER ? segment : run;
+    if (request->slot != own->lease->slot && !gm_broker_slot_keeps_up(broker, job, request))
+        return false;
     *out = (struct gm_broker_segment_offer){
         .job = job,
         .plan = segment->plan.first > run->plan.first ? segment->plan : run->plan,

@@ -54,6 +54,7 @@ void gm_broker_turn_away(struct gm_broker_runner *runner, struct gm_request *req
     /* A quota or disk that is full is for a person to know; the rest, for nobody but us. */
     if (status == GM_IO || status == GM_NO_MEMORY)
         status = GM_BUSY;
-    gm_request_refuse(request, status, status == GM_BUSY || status == GM_NO_SPACE ? RETRY_MS : 0,
-                      text);
+    gm_request_refuse_because(
+        request, status, err->reason == GM_REASON_DISK_FULL ? GM_REASON_DISK_FULL : GM_REASON_NONE,
+        status == GM_BUSY || status == GM_NO_SPACE ? RETRY_MS : 0, text);
 }

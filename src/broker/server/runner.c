@@ -50,6 +50,7 @@ static void call_answer(struct gm_broker_runner *runner, struct gm_broker_call *
         if (message->type == GM_MESSAGE_ERROR) {
             wait->status = (enum gm_status)message->error.status;
             wait->retry_ms = message->error.retry_ms;
+            wait->reason = (enum gm_reason)message->error.reason;
             (void)snprintf(wait->text, sizeof wait->text, "%.*s",
                            (int)message->error.text.size_bytes,
                            (const char *)message->error.text.data);
@@ -67,6 +68,8 @@ static void calls_refuse(struct gm_broker_runner *runner, enum gm_status status,
     struct gm_message message = {.type = GM_MESSAGE_ERROR};
     message.error = (struct gm_msg_error){
         .status = status, .text = {(const uint8_t *)text, strlen(text)}, .retry_ms = retry_ms};
+    if (status == GM_NO_SPACE)
+        message.error.reason = GM_REASON_DISK_FULL;
     while (runner->open != NULL)
         call_answer(runner, runner->open, &message);
 }

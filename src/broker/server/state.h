@@ -39,6 +39,7 @@ struct gm_broker_wait {
     enum gm_status status;
     uint64_t retry_ms;
     char text[GM_WIRE_TEXT_MAX];
+    enum gm_reason reason;
 };
 
 /* A request on its way through the core; its address is the handle. */

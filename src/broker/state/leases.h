@@ -116,6 +116,7 @@ struct gm_broker_parked {
     uint64_t price_min;
     uint64_t disk_bytes;
     bool paid_only, has_hub;
+    bool for_dispute; /* so no back-off applies (devices/failures.h) */
     uint32_t site_count;
     struct gm_hash sites[GM_SITES_MAX]; /* private datasets that are there */
     struct gm_broker_job *only;         /* NULL: it is for any job */

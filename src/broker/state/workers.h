@@ -16,6 +16,15 @@ struct gm_broker_proven {
     uint64_t unix_ms;            /* of the rate */
 };
 
+enum { GM_BROKER_LABEL_SIZE = 64, GM_BROKER_LABELS_SIZE = 192, GM_BROKER_REASON_SIZE = 160 };
+
+/* See devices/presence.h. The texts come from the worker, and have been through gm_plain_text. */
+struct gm_broker_presence {
+    char label[GM_BROKER_LABELS_SIZE]; /* of all workers with the key, separated by commas */
+    char farewell[GM_BROKER_REASON_SIZE];
+    uint64_t connected_ms, computing_ms, seen_unix_ms;
+};
+
 /* The persistent record of a worker's key. Trust is kept per key, speed per slot, and proofs per
    device. */
 struct gm_broker_worker {
@@ -44,10 +53,11 @@ struct gm_broker_worker {
     bool ban_due; /* GM_ENTRY_BAN_DUE, until the first step */
     uint64_t banned_unix_ms;
     char why[GM_WIRE_TEXT_MAX];
+    struct gm_broker_presence presence;
     struct gm_broker_mark mark;
 };
 
-enum { GM_BROKER_DEVICE_NAME_SIZE = 64, GM_BROKER_VERSION_SIZE = 32 };
+enum { GM_BROKER_DEVICE_NAME_SIZE = 64, GM_BROKER_VERSION_SIZE = 32, GM_BROKER_CACHED_JOBS = 4 };
 
 /* One device of a peer. */
 struct gm_broker_slot {
@@ -65,6 +75,7 @@ struct gm_broker_slot {
     uint8_t device[GM_ID_BYTES]; /* as HELLO named it */
     char name[GM_BROKER_DEVICE_NAME_SIZE];
     char version[GM_BROKER_VERSION_SIZE];
+    char label[GM_BROKER_LABEL_SIZE];
     uint8_t instance[GM_ID_BYTES]; /* of the process that has the slot */
     struct gm_broker_rival {
         uint64_t first_mono_ms, last_mono_ms;
@@ -85,8 +96,19 @@ struct gm_broker_slot {
         struct gm_broker_id job; /* that it failed or declined, and is not offered for a while */
         uint64_t until_mono_ms;
     } rests[8];
-    uint64_t uplink_bytes_per_s;     /* measured; 0: unknown */
-    uint64_t uplink_mono_ms;         /* when */
+    struct gm_broker_failures {
+        uint32_t count, device_count; /* in a row; those that the device must have caused */
+        struct gm_broker_id job;      /* at which it failed last */
+        int64_t since_mono_ms;        /* when the first of those leases was granted */
+        uint64_t until_mono_ms;       /* the end of its rest */
+        char why[GM_BROKER_REASON_SIZE];
+    } failures; /* devices/failures.h */
+    struct gm_broker_cached {
+        struct gm_broker_id job;
+        uint64_t leased_mono_ms, until_mono_ms; /* its last lease here; the end of its turn */
+    } cached[GM_BROKER_CACHED_JOBS];            /* the newest first (devices/disk_turns.h) */
+    uint64_t uplink_bytes_per_s;                /* measured; 0: unknown */
+    uint64_t uplink_mono_ms;                    /* when */
     uint64_t uplink_slow_ms;         /* that its last uploads took together, while each was slow */
     uint64_t upload_cap_bytes_per_s; /* that it last asked with; 0: none */
     uint64_t sampled_mono_ms;        /* when it was last counted for the load (income.h) */
@@ -114,12 +136,15 @@ struct gm_broker_peer {
     bool house;
     uint64_t features; /* that its last request's sender knows (message/message.h) */
     uint64_t heard_mono_ms;
-    bool sent;                      /* to another partition, since it was heard */
-    uint32_t odd_gradients;         /* in a row (alarm.h) */
-    struct gm_broker_text sites;    /* private data, as HELLO told of it... */
-    uint32_t sites_slot;            /* ...about this slot */
-    char trouble[GM_WIRE_TEXT_MAX]; /* that it reported last... */
-    uint64_t trouble_mono_ms;       /* ...then */
+    bool sent;                            /* to another partition, since it was heard */
+    uint32_t odd_gradients;               /* in a row (alarm.h) */
+    struct gm_broker_text sites;          /* private data, as HELLO told of it... */
+    uint32_t sites_slot;                  /* ...about this slot */
+    char trouble[GM_WIRE_TEXT_MAX];       /* that it reported last... */
+    uint64_t trouble_mono_ms;             /* ...then */
+    char farewell[GM_BROKER_REASON_SIZE]; /* why it said that it exits, if it has not asked since */
+    struct gm_broker_presence presence;   /* newer than that of its stored record */
+    struct gm_broker_id second_of;        /* the job that drew it last as its second key */
     struct gm_broker_slot slots[GM_SLOTS_MAX];
     struct gm_hash models[GM_BROKER_MODELS]; /* that it computed beside (fit.h), the newest first */
 };

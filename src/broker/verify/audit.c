@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "broker/billing/settle.h"
+#include "broker/devices/failures.h"
 #include "broker/jobs/ban.h"
 #include "broker/jobs/job.h"
 #include "broker/jobs/lease.h"
@@ -353,6 +354,7 @@ enum gm_status gm_broker_checked(struct gm_broker *broker, const struct gm_broke
     case GM_BROKER_OUTCOME_WRONG:
         return found_wrong(broker, job, task, lease, checked);
     case GM_BROKER_OUTCOME_UNANSWERED:
+        GM_TRY(gm_broker_failure_note(broker, lease, GM_BROKER_BLAME_DEVICE, checked->text));
         return gm_broker_silence(broker, lease, checked->text);
     case GM_BROKER_OUTCOME_FAILED:
         break;

@@ -19,7 +19,7 @@ static void state_print(const struct gm_args *args, const gradmill_record *taken
                      gm_job_unit(taken), gradmill_record_number(taken, "step"));
 }
 
-static void weights_print(const gradmill_record *fetched, bool json)
+static void weights_print(const gradmill_record *fetched, bool json, bool with_assurance)
 {
     const double step = gradmill_record_number(fetched, "step");
     const double best_step = gradmill_record_number(fetched, "best_step");
@@ -35,7 +35,8 @@ static void weights_print(const gradmill_record *fetched, bool json)
         (void)printf("}\n");
         return;
     }
-    gm_assurance_print(stdout, "keys    ", gradmill_record_text(fetched, "assurance"));
+    if (with_assurance)
+        gm_assurance_print(stdout, "keys    ", gradmill_record_text(fetched, "assurance"));
     (void)printf("model   %s (after %s %.0f%s)\nparams  %s\n",
                  gradmill_record_text(fetched, "model"), gm_job_unit(fetched), step,
                  gradmill_record_number(fetched, "doubtful_steps") > 0 ? ", DOUBTFUL" : "",
@@ -60,11 +61,11 @@ static enum gm_status download(struct gm_broker_call *buyer, const char *job,
 }
 
 enum gm_status gm_cli_weights_fetch(struct gm_broker_call *buyer, const char *job,
-                                    gradmill_options options)
+                                    gradmill_options options, bool with_assurance)
 {
     buyer->transfer = "fetching";
     GM_TRY(download(buyer, job, options));
-    weights_print(gradmill_context_result(buyer->call.context), buyer->json);
+    weights_print(gradmill_context_result(buyer->call.context), buyer->json, with_assurance);
     return GM_OK;
 }
 
@@ -72,7 +73,7 @@ static enum gm_status fetch(struct gm_broker_call *buyer)
 {
     struct gm_cli_call *call = &buyer->call;
     if (!gm_args_has(call->args, "--state"))
-        return gm_cli_weights_fetch(buyer, buyer->operand, call->options);
+        return gm_cli_weights_fetch(buyer, buyer->operand, call->options, true);
     GM_TRY(download(buyer, buyer->operand, call->options));
     state_print(call->args, gradmill_context_result(call->context), buyer->json);
     return GM_OK;

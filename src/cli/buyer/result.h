@@ -5,7 +5,7 @@
 #include "cli/buyer/broker_call.h"
 
 enum gm_status gm_cli_weights_fetch(struct gm_broker_call *buyer, const char *job,
-                                    gradmill_options options) GM_MUST_USE;
+                                    gradmill_options options, bool with_assurance) GM_MUST_USE;
 enum gm_status gm_cli_job_verify(struct gm_broker_call *buyer, const char *job,
                                  gradmill_options options) GM_MUST_USE;
 

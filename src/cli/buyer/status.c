@@ -1,4 +1,5 @@
 /* gradmill status: jobs on a broker, or one of them. */
+#include <math.h>
 #include <stdio.h>
 
 #include "base/plain_text.h"
@@ -34,6 +35,22 @@ static void pay_print(const gradmill_record *worker)
     (void)printf(", void %s", gm_text_from_count(count, gm_field_count(worker, "void_flops")));
 }
 
+static void presence_print(const gradmill_record *worker)
+{
+    const char *label = gradmill_record_text(worker, "label");
+    const char *left = gradmill_record_text(worker, "left");
+    const double share = gradmill_record_number(worker, "computing_share");
+    const unsigned long long dropped = gm_field_count(worker, "tasks_dropped");
+    if (label[0] != '\0')
+        gm_plain_print(stdout, "; label \"%s\"", label);
+    if (!isnan(share))
+        (void)printf("; computed %.0f %% of its time", 100 * share);
+    if (dropped > 0)
+        (void)printf("; %llu lease%s without a result", dropped, gm_text_s(dropped));
+    if (left[0] != '\0')
+        gm_plain_print(stdout, "; left %s: %s", left, gradmill_record_text(worker, "left_why"));
+}
+
 static void worker_print(const gradmill_record *worker, bool json)
 {
     const char *trouble = gradmill_record_text(worker, "trouble");
@@ -61,6 +78,7 @@ static void worker_print(const gradmill_record *worker, bool json)
     }
     if (!trusted)
         pay_print(worker);
+    presence_print(worker);
     if (banned[0] != '\0')
         gm_plain_print(stdout, "; BANNED %s: %s", banned, gradmill_record_text(worker, "why"));
     if (version[0] != '\0')

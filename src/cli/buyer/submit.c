@@ -53,7 +53,7 @@ static enum gm_status result_get(struct gm_broker_call *buyer, const char *job)
     GM_TRY(gm_watch(buyer, job, true));
     enum gm_status status = gm_cli_options_pick(&options, call->args, gm_fetch_options, call->err);
     if (status == GM_OK)
-        status = gm_cli_weights_fetch(buyer, job, options.list);
+        status = gm_cli_weights_fetch(buyer, job, options.list, false);
     gm_cli_options_fini(&options);
     GM_TRY(status);
     return gm_cli_job_verify(buyer, job, NULL);

@@ -136,7 +136,7 @@ static void job_print_json(const gradmill_record *job)
     gm_job_cost_print_fields(job);
     gm_fields_print(job, "kept_until setback waits waiting needs_credits needs_owner nan_claimed "
                          "single_steps disputes disputed_steps second_key assurance "
-                         "confirmed_steps trusted_steps unrecorded_steps");
+                         "confirmed_steps trusted_steps unrecorded_steps working");
     (void)printf("}\n");
 }
 
@@ -159,7 +159,11 @@ void gm_job_print(const gradmill_record *job, bool json)
         (void)printf("  loss %.4f", loss);
     if (!isnan(validation))
         (void)printf("  validation %.4f", validation);
-    gm_plain_print(stdout, "  %llu worker%s, %llu reissued, %llu rejected  %s",
+    const unsigned long long working = gm_field_count(job, "working");
+    (void)printf("  ");
+    if (working > 0 && working < gm_field_count(job, "workers"))
+        (void)printf("%llu of ", working);
+    gm_plain_print(stdout, "%llu worker%s, %llu reissued, %llu rejected  %s",
                    gm_field_count(job, "workers"), gm_text_s(gm_field_count(job, "workers")),
                    gm_field_count(job, "reissued"), gm_field_count(job, "rejected"),
                    gradmill_record_text(job, "name"));

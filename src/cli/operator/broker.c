@@ -163,6 +163,7 @@ static enum gm_status rules_make(struct broker *broker, struct gm_broker_config 
     GM_TRY(gm_args_duration(broker->args, "--prove-every", &rules->prove_every_ms, err));
     GM_TRY(gm_args_duration(broker->args, "--keep-jobs", &rules->job_kept_ms, err));
     GM_TRY(gm_segment_options_read(broker->args, &rules->segments, &rules->segment_ms, err));
+    GM_TRY(gm_draw_option_read(broker->args, &rules->draws_evenly, err));
     GM_TRY(prices_read(broker, rules, err));
     GM_TRY(gm_quota_options_read(broker->args, rules, err));
     if (rules->heartbeat_ms < 100)

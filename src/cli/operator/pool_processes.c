@@ -133,6 +133,7 @@ static enum gm_status broker_start(struct gm_pool_processes *p, struct gm_error 
     option_add(&command, "--key", gm_pool_path(pool, "broker.key", key));
     option_add(&command, "--house", pool->trusted_key);
     option_add(&command, "--listen", GM_POOL_LISTEN);
+    option_add(&command, "--draw", "even");
     if (gm_http_possible()) {
         /* A pool on another port may share its machine with others. */
         const bool usual = gm_pool_option(pool, "--listen", NULL) == NULL;

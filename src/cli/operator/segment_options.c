@@ -18,3 +18,12 @@ enum gm_status gm_segment_options_read(const struct gm_args *args, enum gm_segme
     }
     return gm_error_set(err, GM_USAGE, "--segments: auto, always or never, not \"%s\"", name);
 }
+
+enum gm_status gm_draw_option_read(const struct gm_args *args, bool *evenly, struct gm_error *err)
+{
+    const char *name = gm_args_value(args, "--draw");
+    *evenly = name != NULL && strcmp(name, "even") == 0;
+    if (name == NULL || *evenly || strcmp(name, "weighted") == 0)
+        return GM_OK;
+    return gm_error_set(err, GM_USAGE, "--draw: weighted or even, not \"%s\"", name);
+}

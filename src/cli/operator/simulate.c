@@ -63,6 +63,7 @@ static enum gm_status options_read(const struct gm_args *args, struct gm_simulat
     GM_TRY(gm_args_size(args, "--segment-memory", &out->segment_bytes, err));
     GM_TRY(gm_args_size(args, "--house-memory", &out->trusted_memory_bytes, err));
     GM_TRY(gm_segment_options_read(args, &out->segments, &out->segment_ms, err));
+    GM_TRY(gm_draw_option_read(args, &out->draws_evenly, err));
     GM_TRY(gm_args_duration(args, "--stay", &out->stay_ms, err));
     if (gm_args_has(args, "--away"))
         GM_TRY(gm_args_duration(args, "--away", &out->away_ms, err));
@@ -324,6 +325,7 @@ static const struct gm_option simulate_options[] = {
      "8GiB"},
     {"--copies", "N", "submit each job so many times, with different seeds", "1"},
     {"--segments", "WHEN", "when jobs run in segments: auto, always or never", "auto"},
+    GM_DRAW_OPTION,
     {"--segment-time", "TIME", "the least length of a segment, from 100ms to 1h", "10m"},
     {"--house", "N", "the number of trusted workers, which run next to the broker", "1"},
     {"--house-gflops", "N", "a trusted worker's throughput", "10000"},

@@ -9,6 +9,7 @@
 #include "cli/local/stoppable.h"
 #include "cli/operator/pool_processes.h"
 #include "cli/operator/quota_options.h"
+#include "cli/operator/segment_options.h"
 #include "cli/verb.h"
 #include "client/config.h"
 
@@ -150,6 +151,7 @@ static void ready_print(const struct up *up)
     gm_plain_print(stdout, "  gradmill worker --join '%s' --device all%s%s\n",
                    invitation_text(up, "worker", "line"), hub != NULL ? " --hub " : "",
                    hub != NULL ? hub : "");
+    (void)puts("Add --label NAME to tell them apart in gradmill status.");
     (void)puts("\nFor one buyer on another machine:");
     gm_plain_print(stdout, "  gradmill join '%s'\n", invitation_text(up, "buyer", "line"));
     if (!up->joined) {

@@ -112,6 +112,33 @@ static void traffic_print(const json_t *traffic)
               gm_traffic_size_text(b, number_of(traffic, "audit_bytes")));
 }
 
+static void segment_print(const json_t *slot)
+{
+    const json_t *segment = json_object_get(slot, "segment");
+    const unsigned long long first = number_of(segment, "first_step");
+    if (segment != NULL && number_of(slot, "round") == 0)
+        row_print("", "%s of job %.8s: steps %llu to %llu", text_of(segment, "kind"),
+                  text_of(segment, "job"), first + 1, first + number_of(segment, "steps"));
+}
+
+static void sensors_print(const json_t *slot)
+{
+    static const char *const units[][2] = {
+        {"utilization_percent", "% busy"}, {"temperature_c", "\u00b0C"}, {"power_w", "W"}};
+    char text[ROW_SIZE] = "", used[GM_TEXT_SIZE_CHARS], total[GM_TEXT_SIZE_CHARS];
+    for (size_t i = 0; i < sizeof units / sizeof *units; i++) {
+        if (json_object_get(slot, units[i][0]) != NULL)
+            gm_text_append(text, sizeof text, ", %u %s", (unsigned)number_of(slot, units[i][0]),
+                           units[i][1]);
+    }
+    if (number_of(slot, "memory_total_bytes") > 0)
+        gm_text_append(text, sizeof text, ", %s of %s in use",
+                       gm_text_from_size(used, number_of(slot, "memory_used_bytes")),
+                       gm_text_from_size(total, number_of(slot, "memory_total_bytes")));
+    if (text[0] != '\0')
+        row_print("", "%s", text + 2);
+}
+
 void gm_owner_view_print(const json_t *view)
 {
     char time[GM_TEXT_SIZE_CHARS], operations[GM_TEXT_SIZE_CHARS], speed[GM_FIGURE_TEXT_SIZE];
@@ -147,6 +174,8 @@ void gm_owner_view_print(const json_t *view)
                   gm_figure_text(speed, GM_FIGURE_MATMUL, (double)number_of(slot, "flops_per_s")),
                   text_of(slot, "does"), progress, text_of(slot, "why")[0] != '\0' ? ": " : "",
                   text_of(slot, "why"));
+        segment_print(slot);
+        sensors_print(slot);
     }
 }
 

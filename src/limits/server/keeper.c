@@ -22,7 +22,7 @@ struct watched {
     struct gm_sensors *sensors;
     const char *name;
     bool gpu;
-    int64_t temperature_mc;
+    struct gm_sensors_reading reading;
     enum gm_limits_answer others;
     struct gm_limits_state state;
     struct gm_limits_order order;
@@ -63,7 +63,7 @@ static void devices_read(struct gm_keeper *keeper, uint64_t now_ns)
         readings->has_temperature = readings->has_temperature || reading.has_temperature;
         readings->has_power = readings->has_power || reading.has_power;
         readings->power_mw += reading.power_mw;
-        device->temperature_mc = reading.temperature_mc;
+        device->reading = reading;
         device->others = reading.others > 0                   ? GM_LIMITS_YES
                          : device->gpu && !reading.has_others ? GM_LIMITS_UNKNOWN
                                                               : GM_LIMITS_NO;
@@ -135,7 +135,7 @@ static void step(struct gm_keeper *keeper, uint32_t addressee, struct gm_limits_
     sight_take(keeper);
     for (uint32_t i = 0; i < count; i++) {
         struct watched *device = &keeper->devices[i];
-        keeper->readings.temperature_mc = device->temperature_mc;
+        keeper->readings.temperature_mc = device->reading.temperature_mc;
         keeper->readings.others = device->others;
         gm_limits_step(&device->state, addressee == ALL_DEVICES || addressee == i ? &event : &look,
                        &keeper->readings, &orders[i]);
@@ -245,6 +245,15 @@ void gm_keeper_device_order(struct gm_keeper *keeper, uint32_t device, struct gm
     (void)pthread_mutex_lock(&keeper->lock);
     *out = keeper->devices[device].order;
     (void)pthread_mutex_unlock(&keeper->lock);
+}
+
+struct gm_sensors_reading gm_keeper_device_read(struct gm_keeper *keeper, uint32_t device)
+{
+    (void)pthread_mutex_lock(&keeper->lock);
+    devices_read(keeper, gm_clock_monotonic_ns());
+    const struct gm_sensors_reading reading = keeper->devices[device].reading;
+    (void)pthread_mutex_unlock(&keeper->lock);
+    return reading;
 }
 
 void gm_keeper_order(struct gm_keeper *keeper, struct gm_limits_order *out)

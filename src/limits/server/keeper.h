@@ -5,6 +5,7 @@
 
 #include "backend/backend.h"
 #include "base/log.h"
+#include "hw/sensors.h"
 #include "limits/limits.h"
 
 struct gm_keeper_config {
@@ -36,6 +37,8 @@ enum gm_status gm_keeper_watch(struct gm_keeper *keeper, const struct gm_device_
 void gm_keeper_tell(struct gm_keeper *keeper, struct gm_limits_event event);
 void gm_keeper_tell_device(struct gm_keeper *keeper, uint32_t device, struct gm_limits_event event);
 void gm_keeper_device_order(struct gm_keeper *keeper, uint32_t device, struct gm_limits_order *out);
+/* Returns what the sensors of a watched device say, as of the last second. */
+struct gm_sensors_reading gm_keeper_device_read(struct gm_keeper *keeper, uint32_t device);
 void gm_keeper_order(struct gm_keeper *keeper, struct gm_limits_order *out); /* the last one */
 void gm_keeper_stop(struct gm_keeper *keeper);                               /* NULL is allowed */
 

@@ -97,6 +97,10 @@ struct gm_safetensors_item {
     struct gm_tensor_desc desc;
 };
 
+/* Appends all that comes before the data of these items, and says how long the data is. */
+enum gm_status gm_safetensors_header_put(uint32_t count, const struct gm_safetensors_item *items,
+                                         struct gm_buf *out, uint64_t *data_bytes) GM_MUST_USE;
+
 struct gm_safetensors_writer;
 
 /* `items` must be sorted by name, without doubles: what comes next is then the data in their order,

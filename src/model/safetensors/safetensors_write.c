@@ -62,17 +62,22 @@ static char *header_make(uint32_t count, const struct gm_safetensors_item *items
     return text;
 }
 
-static enum gm_status header_write(struct gm_safetensors_writer *writer, const char *text,
-                                   struct gm_error *err)
+enum gm_status gm_safetensors_header_put(uint32_t count, const struct gm_safetensors_item *items,
+                                         struct gm_buf *out, uint64_t *data_bytes)
 {
     static const char spaces[] = "       "; /* seven, the most that are needed */
+    char *text = header_make(count, items, data_bytes);
+    if (text == NULL)
+        return GM_NO_MEMORY;
     size_t text_bytes = strlen(text);
     size_t pad_bytes = (8 - text_bytes % 8) % 8;
     uint8_t prefix[8];
     gm_store_u64(prefix, text_bytes + pad_bytes);
-    GM_TRY(gm_file_writer_write(&writer->file, prefix, sizeof prefix, err));
-    GM_TRY(gm_file_writer_write(&writer->file, text, text_bytes, err));
-    return gm_file_writer_write(&writer->file, spaces, pad_bytes, err);
+    gm_buf_append(out, prefix, sizeof prefix);
+    gm_buf_append(out, text, text_bytes);
+    gm_buf_append(out, spaces, pad_bytes);
+    free(text);
+    return out->status;
 }
 
 enum gm_status gm_safetensors_writer_new(const char *path, uint32_t count,
@@ -85,20 +90,21 @@ enum gm_status gm_safetensors_writer_new(const char *path, uint32_t count,
     struct gm_safetensors_writer *writer = gm_mem_new(1, sizeof *writer);
     if (writer == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", path);
-    char *text = header_make(count, items, &writer->left_bytes);
-    enum gm_status status = GM_OK;
-    if (text == NULL)
+    struct gm_buf header;
+    gm_buf_init(&header, SIZE_MAX);
+    enum gm_status status = gm_safetensors_header_put(count, items, &header, &writer->left_bytes);
+    if (status != GM_OK)
         status = gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory for its header", path);
     if (status == GM_OK)
         status = gm_file_writer_open(&writer->file, path, 0644, err);
     if (status != GM_OK) {
         gm_mem_free(writer);
     } else {
-        status = header_write(writer, text, err);
+        status = gm_file_writer_write(&writer->file, header.data, header.size_bytes, err);
         if (status != GM_OK)
             gm_safetensors_writer_discard(writer);
     }
-    free(text);
+    gm_buf_fini(&header);
     if (status == GM_OK)
         *out = writer;
     return status;

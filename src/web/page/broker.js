@@ -1,13 +1,13 @@
 /* The broker's page. Everything after the '#' of its address says what it shows, so that every view can be linked. */
-import { Chart, swatch } from "./chart.js";
-import { TABLES, isPaid, ownerLink, progressBar, setbackNote, stateOf } from "./columns.js";
+import { swatch } from "./chart.js";
+import { TABLES, isPaid, ownerLink, setbackNote, stateOf, workerName } from "./columns.js";
 import { badge, facts, follow, html, load, panel, render, soft } from "./dom.js";
-import { dateTime, duration, loss, memory, metric, money, plural, shortKey, whole } from "./format.js";
+import { dateTime, loss, memory, metric, money, percent, plural, shortKey, whole } from "./format.js";
+import { jobView, lossDraw, lossPanel, lossSeries, unitOf, zoomOf } from "./job.js";
 import { tablePath, tableView } from "./table.js";
 
 const COMPARED_MAX = 8, CURVES_KEPT_MS = 30000;
 const view = document.getElementById("view");
-const chart = new Chart();
 const picked = new Set(); /* ids of jobs to compare */
 const lastQuery = new Map(); /* of each table, to return to */
 let curvesKept = new Map();
@@ -76,12 +76,7 @@ async function tablePage({ section, query }) {
   });
 }
 
-/* ---- loss curves ---- */
-
-function zoomOf(query) {
-  const range = ["from", "to"].map((name) => Number.parseInt(query.get(name), 10));
-  return range[0] >= 0 && range[1] > range[0] ? range : null;
-}
+/* ---- jobs ---- */
 
 /* The jobs that exist, with their curves, which are fetched again only when the job has moved. */
 async function jobsLoad(ids, query) {
@@ -92,7 +87,7 @@ async function jobsLoad(ids, query) {
     const path = `v1/curves/${job.id}${zoom ? `?from=${zoom[0]}&to=${zoom[1]}` : ""}`;
     /* An evaluation of an earlier step can arrive without changing any of the job's figures. */
     const period = job.state === "running" && Math.floor(Date.now() / CURVES_KEPT_MS);
-    const version = [path, period, job.step, job.loss, job.loss_validation, job.rewinds, job.doubtful_steps].join();
+    const version = [path, period, job.step, job.loss, job.loss_validation, job.rewinds, job.doubtful_steps, job.assurance].join();
     const curves = curvesKept.get(version) ?? await load(path);
     kept.set(version, curves);
     return curves && { ...curves, ...job };
@@ -101,69 +96,13 @@ async function jobsLoad(ids, query) {
   return jobs.filter(Boolean);
 }
 
-function lossPanel(query, ...below) {
-  const toggle = (name, value, text, on) => html("button", { "data-key": text, "aria-pressed": `${on}`,
-    onclick: () => change({ [name]: query.get(name) === value ? "" : value }) }, text);
-  const hidden = query.get("hide");
-  return html("section", { class: "panel", "data-key": "loss" },
-    html("div", { class: "tools", "data-key": "tools" }, html("h2", {}, "Loss"), html("div", { class: "choices" },
-      toggle("hide", "training", "Training", hidden !== "training"),
-      toggle("hide", "validation", "Validation", hidden !== "validation"),
-      toggle("scale", "log", "Log scale", query.get("scale") === "log"),
-      zoomOf(query) && html("button", { onclick: () => change({ from: "", to: "" }) }, "Reset zoom"))),
-    Chart.place("loss"), below,
-    html("p", { class: "soft wide hint" },
-      "Drag across the chart to zoom in. From the keyboard, ← and → read values, + zooms in and − resets."));
-}
-
-function lossSeries(job, color, query, compared) {
-  const name = (kind) => (compared ? `${job.name}${kind === "Training" ? "" : ", validation"}` : kind);
-  return [
-    query.get("hide") !== "training" && { name: name("Training"), color, points: job.losses },
-    query.get("hide") !== "validation" &&
-      { name: name("Validation"), color: compared ? color : 1, dashed: true, points: job.validation },
-  ].filter(Boolean);
-}
-
-/* The steps of a DiLoCo job are its rounds. */
-const unitOf = (jobs) => (!jobs.some((job) => job.replicas > 0) ? "Step" :
-  jobs.every((job) => job.replicas > 0) ? "Round" : "Step or round");
-
-function lossDraw(jobs, series, query) {
-  const log = query.get("scale") === "log";
-  chart.show("loss", {
-    series, log, xRange: zoomOf(query) ?? [0, Math.max(1, ...jobs.map((job) => job.step))],
-    xTitle: unitOf(jobs), yTitle: log ? "Loss (log scale)" : "Loss", empty: "There are no losses to show.",
-    xText: (step) => `${unitOf(jobs).toLowerCase()} ${whole(step)}`, yText: loss,
-    zoom: (range) => change(range ? { from: Math.floor(range[0]), to: Math.ceil(range[1]) } : { from: "", to: "" }),
-  });
-}
-
-const assuranceNote = (job) => job.assurance !== "" && html("p", { class: "soft" }, job.assurance.trim().replaceAll("\n", " "));
-
 async function jobPage({ id, query }) {
   const [[job], story] = await Promise.all([jobsLoad([id], query), load(`v1/explain/${encodeURIComponent(id)}`)]);
   if (job === undefined) return () => missing("The broker has no such job. It forgets jobs some time after they end.");
-  const series = lossSeries(job, 0, query, false);
-  const count = (value) => value > 0 && whole(value);
-  return ({ currency }) => ({
-    title: job.name,
-    content: [title("jobs", job.name, " ", badge(stateOf(job))), assuranceNote(job),
-      facts("tiles", [
-        [unitOf([job]), [whole(job.step), progressBar(job), setbackNote(job)],
-          `of ${whole(job.steps)}${job.seconds_left > 0 ? `, ${duration(job.seconds_left)} left` : ""}`],
-        ["Training loss", loss(job.loss)], ["Validation loss", loss(job.loss_validation)],
-        job.budget ? ["Cost", money(job.cost, currency), `of ${money(job.budget, currency)}`] : ["Cost", "Free"]]),
-      lossPanel(query, html("div", { class: "legend" },
-        series.map((each) => each.points.length > 0 && html("span", {}, swatch(each), each.name)))),
-      panel("Details", facts("facts", [["Owner", ownerLink(job)], ["ID", html("span", { class: "key" }, job.id)],
-        ["Profile", job.profile], ["Replicas", count(job.replicas)], ["Inner steps per round", count(job.inner_steps)],
-        ["Tokens per second", count(job.tokens_per_s)], ["Tasks reissued", count(job.reissued)],
-        ["Results rejected", count(job.rejected)], ["Rewinds", count(job.rewinds)],
-        [`Doubtful ${unitOf([job]).toLowerCase()}s`, count(job.doubtful_steps)]])),
-      explanation(story)],
-    after: () => lossDraw([job], series, query),
-  });
+  return ({ currency }) => {
+    const { content, after } = jobView(job, { query, change, currency, owner: ownerLink(job), linked: true });
+    return { title: job.name, content: [title("jobs", job.name, " ", badge(stateOf(job))), content, explanation(story)], after };
+  };
 }
 
 function runsTable(jobs, zoomed) {
@@ -186,10 +125,10 @@ async function comparePage({ query }) {
     title: "Comparison",
     content: [title("jobs", `Comparison of ${plural(jobs.length, "job")}`),
       jobs.length < ids.length && soft(`The broker no longer has ${plural(ids.length - jobs.length, "other job")}.`),
-      lossPanel(query, html("div", { class: "legend" }, html("span", {}, swatch({ color: "none" }), "Training"),
+      lossPanel(query, change, html("div", { class: "legend" }, html("span", {}, swatch({ color: "none" }), "Training"),
         html("span", {}, swatch({ color: "none", dashed: true }), "Validation"))),
       html("section", { class: "panel list", "data-key": "runs" }, runsTable(jobs, zoomOf(query)))],
-    after: () => lossDraw(jobs, jobs.flatMap((job, color) => lossSeries(job, color, query, true)), query),
+    after: () => lossDraw(jobs, jobs.flatMap((job, color) => lossSeries(job, color, query, true)), query, change),
   });
 }
 
@@ -200,11 +139,14 @@ async function workerPage({ id }) {
   const [{ rows }, story] = await Promise.all([load(`v1/workers?filter=${key}`), load(`v1/explain/${key}`)]);
   const worker = rows.find((row) => row.key === id);
   if (worker === undefined) return () => missing("The broker knows no such worker.");
-  const name = worker.name || shortKey(id), figure = (value, unit) => value > 0 && metric(value, unit);
+  const name = workerName(worker), figure = (value, unit) => value > 0 && metric(value, unit);
   return (summary) => ({
     title: name,
     content: [title("workers", name, " ", badge(worker.state), " ", worker.house && badge("trusted")),
       panel("Details", facts("facts", [
+        ["Member", worker.label && worker.name],
+        ["Computing", worker.computing_share !== null && percent(worker.computing_share), "of the time that it was connected"],
+        ["Left", worker.left_unix_ms > 0 && dateTime(worker.left_unix_ms), worker.left_why], ["Trouble", worker.trouble],
         ["Devices", worker.hardware], ["Memory", worker.memory_bytes > 0 && memory(worker.memory_bytes)],
         ["Speed", figure(worker.flops_per_s, "FLOP/s")], ["Proven speed", figure(worker.proven_flops_per_s, "FLOP/s")],
         ["Tasks done", whole(worker.tasks_done)], ["Tasks dropped", whole(worker.tasks_dropped)],

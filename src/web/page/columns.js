@@ -1,6 +1,6 @@
 /* The broker's tables. A column of the kind "wide" is hidden on a phone, and what is "narrow" shows only there. */
 import { badge, html, soft } from "./dom.js";
-import { NONE, amount, dateTime, duration, loss, memory, metric, plural, shortKey, whole } from "./format.js";
+import { NONE, amount, dateTime, duration, loss, memory, metric, percent, plural, shortKey, whole } from "./format.js";
 
 const link = (href, text, kind) => html("a", { href, class: kind, title: text }, text);
 const keyLink = (href, name, key) => link(href, name || shortKey(key), name ? "clip" : "clip key");
@@ -15,6 +15,7 @@ export const stateOf = (row) =>
   row.waits_for_budget ? "unfunded" : row.state === "done" && row.doubtful_steps > 0 ? "doubtful" : row.state;
 const stateColumn = (kind) => ({ title: "State", field: "state", kind, cell: (row) => badge(stateOf(row)) });
 
+export const workerName = (worker) => worker.label || worker.name || shortKey(worker.key);
 export const ownerLink = (job) => keyLink(`#/jobs?filter=${job.owner.slice(0, 16)}`, job.owner_name, job.owner);
 export const progressBar = (job) =>
   html("progress", { class: job.state, max: 1, value: job.progress, "aria-label": "Progress" });
@@ -50,20 +51,25 @@ const jobs = (summary, picker) => ({
 });
 
 const workers = (summary) => ({
-  name: "workers", key: "key", states: ["busy", "idle", "offline", "banned"], hint: "Name, GPU or key",
+  name: "workers", key: "key", states: ["busy", "idle", "offline", "banned"], hint: "Name, label, GPU or key",
   empty: note("No workers yet", summary.closed ? ["Invite one with ", code("gradmill invite --role worker")] :
     ["Start one with ", code("gradmill worker")], "."),
   columns: [
     { title: "Worker", field: "name", kind: "main", cell: (worker) => [
       html("div", { class: "beside" }, keyLink(`#/workers/${worker.key}`, worker.name, worker.key),
-        worker.house && badge("trusted")), below(worker.hardware),
-      worker.trouble && html("div", { class: "trouble" }, worker.trouble)] },
+        worker.house && badge("trusted")), below([worker.label, worker.hardware].filter(Boolean).join(" · ")),
+      worker.left_why && html("div", { class: "soft setback" }, `Left ${dateTime(worker.left_unix_ms)}: ${worker.left_why}`),
+      worker.trouble && html("div", { class: "trouble setback" }, worker.trouble)] },
+    { title: "Label", field: "label", kind: "wide owner",
+      cell: ({ label }) => html("span", { class: "clip", title: label }, label || soft(NONE)) },
     stateColumn(""),
     { title: "Devices", field: "hardware", kind: "wide main",
       cell: ({ hardware }) => html("span", { class: "clip", title: hardware }, hardware || soft(NONE)) },
     { title: "Version", field: "version", kind: "wide extra", cell: ({ version }) => version || soft(NONE) },
     number("Memory", "memory_bytes", memory),
-    number("Speed on jobs", "flops_per_s", (rate) => metric(rate, "FLOP/s")),
+    { title: "Computing", field: "computing_share", kind: "number wide",
+      cell: ({ computing_share: share }) => (share === null ? soft(NONE) : percent(share)) },
+    number("Speed on jobs", "job_flops_per_s", (rate) => metric(rate, "FLOP/s")),
     number("Tasks done", "tasks_done", whole),
     number("Dropped", "tasks_dropped", whole, "wide extra"),
     isPaid(summary) && number(`Earned (${summary.currency})`, "earned", amount),
@@ -82,7 +88,7 @@ const buyers = (summary) => ({
     number("Weight", "weight", whole),
     { title: "Recent usage", field: "usage_share", kind: "number", cell: (buyer) => [
       html("progress", { class: "wide running", max: 1, value: buyer.usage_share, "aria-label": "Share of recent usage" }),
-      html("span", { class: "percent" }, `${Math.round(100 * buyer.usage_share)} %`)] },
+      html("span", { class: "percent" }, percent(buyer.usage_share))] },
     number("Staged", "staged_bytes", memory, "wide extra"),
     isPaid(summary) && number(`Cost (${summary.currency})`, "cost", amount),
   ],

@@ -12,6 +12,7 @@ export const NONE = "–";
 export const whole = (value) => digits(value, {});
 export const significant = (value, count) => digits(value, { maximumSignificantDigits: count });
 export const plural = (count, noun) => `${whole(count)} ${noun}${count === 1 ? "" : "s"}`;
+export const percent = (share) => `${Math.round(100 * share)} %`;
 export const shortKey = (key) => key.slice(0, 8);
 
 function scaled(value, base, prefixes, unit) {
@@ -40,7 +41,7 @@ export const money = (text, currency) => `${amount(text)} ${currency || "credits
 export function duration(seconds) {
   if (seconds < 120) return `${seconds} s`;
   if (seconds < 7200) return `${Math.round(seconds / 60)} min`;
-  if (seconds < 172800) return `${Math.round(seconds / 3600)} h`;
+  if (seconds < 172800) return `${significant(seconds / 3600, 2)} h`;
   return `${Math.round(seconds / 86400)} days`;
 }
 

@@ -1,7 +1,7 @@
 /* A worker's page: its state, devices, earnings and traffic. */
 import { Chart, swatch } from "./chart.js";
 import { badge, facts, follow, html, load, panel, render, soft } from "./dom.js";
-import { dateTime, duration, metric, money, plural, shortKey, whole } from "./format.js";
+import { dateTime, duration, memory, metric, money, plural, shortKey, whole } from "./format.js";
 
 const clock = (seconds) => new Date(1000 * seconds).toLocaleTimeString([], { hour: "numeric", minute: "2-digit" });
 const day = (seconds) => new Date(1000 * seconds).toLocaleDateString([], { month: "short", day: "numeric", timeZone: "UTC" });
@@ -66,17 +66,27 @@ function trafficDraw(traffic) {
   });
 }
 
+const sensorsText = (slot) => [
+  "utilization_percent" in slot && `${slot.utilization_percent} % busy`,
+  "temperature_c" in slot && `${slot.temperature_c} °C`, "power_w" in slot && `${slot.power_w} W`,
+  "memory_total_bytes" in slot && `${memory(slot.memory_used_bytes)} of ${memory(slot.memory_total_bytes)} in use`,
+].filter(Boolean).join(" · ");
+
+const segmentNote = ({ segment, segment_steps: done, round }) => segment && !round && html("div", { class: "soft" },
+  html("progress", { max: segment.steps, value: done, "aria-label": "Progress of the segment" }),
+  `${segment.kind} of job ${shortKey(segment.job)}: steps ${whole(segment.first_step + 1)} to ${whole(segment.first_step + segment.steps)}`);
+
 const devicesTable = (slots) => html("section", { class: "panel list", "data-key": "devices" },
   html("table", { "aria-label": "Devices" },
     html("thead", {}, html("tr", {}, html("th", { class: "wide" }, "Slot"), html("th", {}, "Device"),
       html("th", {}, "Activity"), html("th", { class: "number wide" }, "Speed"))),
     html("tbody", {}, slots.map((slot) => html("tr", {}, html("td", { class: "wide" }, whole(slot.slot)),
-      html("td", { class: "wraps" }, slot.device),
+      html("td", { class: "wraps" }, slot.device, html("div", { class: "soft" }, sensorsText(slot))),
       html("td", { class: "wraps" }, slot.does, Boolean(slot.why) && `: ${slot.why}`,
         slot.round > 0
           ? `, round ${whole(slot.round)}, replica ${whole(slot.replica)}, ` +
             `${whole(slot.segment_steps)} of ${plural(slot.inner_steps, "step")}`
-          : slot.segment_steps > 0 && `, ${plural(slot.segment_steps, "step")} into a segment`),
+          : slot.segment_steps > 0 && `, ${plural(slot.segment_steps, "step")} into a segment`, segmentNote(slot)),
       html("td", { class: "number wide" }, metric(slot.flops_per_s, "FLOP/s")))))));
 
 function draw(status) {

@@ -18,6 +18,17 @@ struct fetch {
     uint64_t download_bytes_max;
 };
 
+/* An empty text says that the wait is over. */
+static void download_waits(void *ctx, const char *why)
+{
+    struct gm_runner *runner = ((struct fetch *)ctx)->slot->runner;
+    if (why[0] != '\0')
+        gm_log(runner->config.log, GM_LOG_INFO, "%s", why);
+    (void)pthread_mutex_lock(&runner->lock);
+    (void)snprintf(runner->look.hub_wait, sizeof runner->look.hub_wait, "%s", why);
+    (void)pthread_mutex_unlock(&runner->lock);
+}
+
 static enum gm_status download_admit(void *ctx, uint64_t download_bytes, uint64_t begun_bytes,
                                      struct gm_error *err)
 {
@@ -44,6 +55,7 @@ static void download_received(void *ctx, uint64_t size_bytes)
 {
     const struct gm_slot *slot = ((struct fetch *)ctx)->slot;
     const struct gm_transfer *transfer = &slot->transfer;
+    download_waits(ctx, "");
     atomic_fetch_add(&slot->runner->bases.received_bytes, size_bytes);
     gm_client_traffic_add(transfer->client, (struct gm_traffic){.received_bytes = size_bytes});
     gm_client_download_await(transfer->client, size_bytes, transfer->stop);
@@ -74,6 +86,7 @@ static enum gm_status base_derive(struct fetch *fetch, const struct gm_hash *roo
                                           .admit = download_admit,
                                           .evict = cache_evict,
                                           .received = download_received,
+                                          .waits = download_waits,
                                           .stopped = is_stopped,
                                           .wanted = is_wanted,
                                           .keep = blob_keep};
@@ -122,6 +135,7 @@ static enum gm_status base_fetch(struct gm_slot *slot, uint64_t lacking_bytes,
     }
     bases->deriver.used_ms = gm_clock_monotonic_ns() / 1000000;
     atomic_store(&bases->download_bytes, 0);
+    download_waits(&fetch, "");
     (void)pthread_mutex_unlock(&bases->fetching);
     return status == GM_CANCELLED ? status : GM_OK;
 }

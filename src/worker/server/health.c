@@ -11,6 +11,7 @@
 enum {
     CHECK_MS = 1000,
     REPORT_MS = 5000,
+    FAREWELL_MS = 500,
     ROOM_BYTES_MIN = 64 << 10,
     CLOCK_S_MAX = 300,
 };
@@ -74,6 +75,7 @@ void gm_runner_health_note(struct gm_runner *runner)
                  : slot->left  ? "the device is lost: restart the worker to use it again"
                                : "");
         text_add(look->warning, name, gm_worker_clash(gm_slot_worker(slot)));
+        text_add(look->warning, "a task has failed", gm_worker_failure(gm_slot_worker(slot)));
     }
     text_add(look->failure, "", runner->health.cache);
     text_add(look->failure, "", runner->full ? "the disk has no room for receipts (--disk)" : "");
@@ -154,6 +156,17 @@ void gm_runner_health_check(void *ctx, struct gm_lane_job *job)
     if (!clock_known && health->clock[0] != '\0')
         gm_log(runner->config.log, GM_LOG_WARN, "%s", health->clock);
     trouble_report(runner, text, now_ms);
+}
+
+void gm_runner_farewell(struct gm_runner *runner, const char *why)
+{
+    struct gm_client *client = runner->config.client;
+    const struct gm_message message = {.type = GM_MESSAGE_TROUBLE,
+                                       .trouble = {gm_message_text(why), .leaves = 1}};
+    struct gm_reply reply;
+    if ((gm_client_features(client) & GM_FEATURE_POOL) != 0 &&
+        gm_client_call(client, GM_PORT_CONTROL, &message, FAREWELL_MS, &reply, NULL) == GM_OK)
+        gm_reply_fini(&reply);
 }
 
 void gm_runner_greeted(struct gm_runner *runner, uint64_t broker_unix_ms)

@@ -1,6 +1,7 @@
 #include <string.h>
 
 #include "base/clock.h"
+#include "base/mem.h"
 #include "worker/server/state.h"
 
 /* Notes what the hand's lease took when it is over, and how long the oldest has lasted. */
@@ -38,6 +39,18 @@ const struct gm_worker *gm_slot_worker(const struct gm_slot *slot)
     return slot->hands[waits && second != GM_WORKER_WAITING].worker;
 }
 
+/* Void work counts as idle time, or --exit-when-idle would never end a broken card. */
+static void work_note(struct gm_runner_look *look, struct gm_slot *slot)
+{
+    const uint64_t void_ns = gm_worker_void_since_ms(gm_slot_worker(slot)) * 1000000;
+    look->rested[slot->number] = void_ns != 0;
+    if (slot->hands[0].leased_ns != 0 || slot->hands[1].leased_ns != 0)
+        slot->worked_ns = look->now_ns;
+    else if (void_ns != 0)
+        slot->worked_ns = gm_u64_min(slot->worked_ns, void_ns);
+    look->workless_ns = gm_u64_max(look->workless_ns, slot->worked_ns);
+}
+
 void gm_runner_look_note(struct gm_runner *runner)
 {
     struct gm_runner_look *look = &runner->look;
@@ -45,6 +58,7 @@ void gm_runner_look_note(struct gm_runner *runner)
     look->now_ns = gm_clock_monotonic_ns();
     look->leased_ns = 0;
     look->in_replica = false;
+    look->workless_ns = runner->start_ns;
     for (uint32_t i = 0; i < runner->config.slot_count; i++) {
         look->steps[i] = 0;
         for (int j = 0; j < GM_HANDS; j++) {
@@ -53,6 +67,8 @@ void gm_runner_look_note(struct gm_runner *runner)
             look->steps[i] += hand->copied ? 0 : hand->steps;
         }
         const struct gm_worker *worker = gm_slot_worker(&runner->slots[i]);
+        work_note(look, &runner->slots[i]);
+        look->segments[i] = gm_worker_running(worker);
         look->runs[i] = gm_worker_run(worker);
         look->in_replica = look->in_replica || gm_worker_in_replica(worker);
         look->downloads[i] = atomic_load(&runner->bases.awaited[i]);
@@ -63,8 +79,7 @@ void gm_runner_look_note(struct gm_runner *runner)
     look->received_bytes = atomic_load(&runner->bases.received_bytes);
     gm_runner_demand_note(runner);
     gm_runner_health_note(runner);
-    if (look->leased_ns != 0 || look->workless_ns == 0)
-        look->workless_ns = look->now_ns;
+
     (void)pthread_mutex_unlock(&runner->lock);
 }
 

@@ -235,7 +235,7 @@ enum gm_status gm_runner_run(struct gm_runner *runner, struct gm_error *err)
 {
     struct gm_notice notice;
     struct word word;
-    runner->tick_ns = gm_clock_monotonic_ns();
+    runner->start_ns = runner->tick_ns = gm_clock_monotonic_ns();
     GM_TRY(all_step(runner, GM_WORKER_START, err));
     while (!all_ended(runner)) {
         switch (wait(runner, &word, &notice)) {

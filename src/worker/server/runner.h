@@ -54,13 +54,13 @@ struct gm_runner_config {
     struct gm_site *site;           /* private data; NULL: there is none */
     const char *receipts; /* folder for lease, receipt and verdict tokens; NULL: not kept */
     const struct gm_log *log;
-    const char *version, *build;    /* worker/worker.h */
-    bool segments;                  /* it takes leases for many steps */
-    enum gm_lie lie;                /* a drill */
-    uint64_t lie_after;             /* this many tasks of a slot, which are honest */
-    uint64_t price_min;             /* worker/worker.h */
-    bool paid_only;                 /* the same */
-    const struct gm_policy *policy; /* likewise */
+    const char *version, *build, *label; /* worker/worker.h */
+    bool segments;                       /* it takes leases for many steps */
+    enum gm_lie lie;                     /* a drill */
+    uint64_t lie_after;                  /* this many tasks of a slot, which are honest */
+    uint64_t price_min;                  /* worker/worker.h */
+    bool paid_only;                      /* the same */
+    const struct gm_policy *policy;      /* likewise */
     /* Asks a command of the policy's whether the deal is taken; GM_REFUSED: it is not, and why. In
        the threads of the slots' work. Needed only for a policy that has one. */
     enum gm_status (*consult)(const char *command, const struct gm_policy_deal *deal,
@@ -86,7 +86,7 @@ struct gm_runner_look {
     uint64_t lease_ms[GM_RUNNER_LEASES]; /* what the last ones took, in a ring */
     uint64_t lease_count;                /* ever */
     uint64_t leased_ns;                  /* since when the oldest is held; 0: there is none */
-    uint64_t workless_ns;                /* since when there has been none, or from the start */
+    uint64_t workless_ns;                /* since when all have been void, or from the start */
     enum gm_worker_phase phases[GM_SLOTS_MAX];               /* of who is at the slot's device */
     char hindrances[GM_SLOTS_MAX][GM_WORKER_HINDRANCE_SIZE]; /* likewise */
     uint32_t steps[GM_SLOTS_MAX]; /* of a segment that still needs that device; 0: there is none */
@@ -94,7 +94,10 @@ struct gm_runner_look {
     bool in_replica;                         /* gm_worker_in_replica holds at some slot */
     struct gm_traffic_demand demand;         /* under a cap on traffic */
     bool hung[GM_SLOTS_MAX];
-    bool downloads[GM_SLOTS_MAX]; /* its lease waits for a base from the Hub... */
+    bool rested[GM_SLOTS_MAX]; /* by the broker, because the device keeps failing */
+    struct gm_worker_running segments[GM_SLOTS_MAX];
+    char hub_wait[GM_WORKER_HINDRANCE_SIZE]; /* why a download waits for the Hub, or "" */
+    bool downloads[GM_SLOTS_MAX];            /* its lease waits for a base from the Hub... */
     uint64_t download_bytes,
         received_bytes; /* ...whose files have so many, and so many have come */
     /* Why it cannot work, or not with all devices; and what else is wrong. "": nothing. */
@@ -111,6 +114,8 @@ enum gm_status gm_runner_new(const struct gm_runner_config *config, struct gm_ru
    one slot refuses the key, so the first refusal ends all. GM_UNAVAILABLE: no device is left that
    this process can open again; as long as there is one, it goes on. */
 enum gm_status gm_runner_run(struct gm_runner *runner, struct gm_error *err) GM_MUST_USE;
+/* After the run: tells the operator why the worker exits, if the broker answers at once. */
+void gm_runner_farewell(struct gm_runner *runner, const char *why);
 /* From any thread: finish the leases and end; calls count for nothing after the first. */
 void gm_runner_drain(struct gm_runner *runner);
 /* From any thread: give a device back, or take it again: GM_WORKER_RESUME, _LAST, _SUSPEND or

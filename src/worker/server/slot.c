@@ -341,6 +341,7 @@ static enum gm_status hand_init(struct gm_slot *slot, uint32_t number, struct gm
         .software = config->proof != NULL ? "gradmill bench" : "gradmill",
         .version = config->version,
         .build = config->build,
+        .label = config->label,
         .slot = config->slot_first + slot->number,
         .slot_first = config->slot_first,
         .offer = gm_slot_offer(slot),

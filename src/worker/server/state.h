@@ -129,6 +129,7 @@ struct gm_slot {
     bool free;                        /* the same: the turn is nobody's */
     bool rests;                       /* the same: its memory was given back to the owner */
     bool left;                        /* the same: the device was given up */
+    uint64_t worked_ns;               /* the same: when it last held a lease that was not void */
     enum gm_worker_event_kind told;   /* the same: RESUME, LAST, SUSPEND or LEAVE, of the owner */
     enum gm_worker_event_kind wanted; /* under the runner's lock: what it is to be told */
     _Atomic uint32_t rests_percent;
@@ -190,6 +191,7 @@ struct gm_runner {
     bool data_ready;
     struct gm_buf unsettled; /* leases of the process before this one; the first hand's */
     struct gm_slot *slots;
+    uint64_t start_ns;
     uint64_t tick_ns;     /* when the slots heard of time last */
     uint32_t left_count;  /* slots whose device was given up */
     struct gm_error left; /* the last of them */

@@ -92,7 +92,8 @@ static const struct gm_broker_base_order *order_lead(const struct gm_broker_base
 /* With the lock held. GM_OK also while it is under way. */
 static enum gm_status order_poll(const struct gm_broker_bases *bases,
                                  struct gm_broker_base_order *order, uint64_t now_ms,
-                                 struct gm_msg_base *out, struct gm_error *err)
+                                 struct gm_msg_base *out, char waits[static GM_WIRE_TEXT_MAX],
+                                 struct gm_error *err)
 {
     const struct gm_broker_base_order *lead = order_lead(bases, order);
     if (lead != order)
@@ -107,6 +108,8 @@ static enum gm_status order_poll(const struct gm_broker_bases *bases,
     *out = (struct gm_msg_base){.done = order->state == GM_BASE_ENDED,
                                 .download_bytes = lead->download_bytes,
                                 .received_bytes = lead->received_bytes};
+    memcpy(waits, lead->waits, GM_WIRE_TEXT_MAX);
+    out->waits = gm_message_text(waits);
     if (order->state != GM_BASE_ENDED)
         return GM_OK;
     order->state = GM_BASE_FREE;
@@ -142,6 +145,7 @@ void gm_broker_base_serve(struct gm_broker_runner *runner, struct gm_request *re
     const struct gm_key_public *key = gm_request_peer(request);
     struct gm_message reply = {.type = GM_MESSAGE_BASE};
     struct gm_error err;
+    char waits[GM_WIRE_TEXT_MAX];
     struct gm_hash manifest;
     enum gm_status status;
     memcpy(manifest.bytes, gm_request_message(request)->base_ask.manifest, GM_HASH_SIZE);
@@ -154,7 +158,7 @@ void gm_broker_base_serve(struct gm_broker_runner *runner, struct gm_request *re
         (void)pthread_mutex_lock(&bases->lock);
         status = order_poll(
             bases, order_get(bases, key, gm_request_is_anonymous(request), &manifest, now_ms),
-            now_ms, &reply.base, &err);
+            now_ms, &reply.base, waits, &err);
         (void)pthread_mutex_unlock(&bases->lock);
     }
     if (status == GM_OK)
@@ -210,8 +214,18 @@ static void download_received(void *ctx, uint64_t size_bytes)
     struct gm_broker_bases *bases = &work->runner->bases;
     (void)pthread_mutex_lock(&bases->lock);
     work->order->received_bytes += size_bytes;
+    work->order->waits[0] = '\0';
     (void)pthread_mutex_unlock(&bases->lock);
     gm_meter_download_await(&bases->meter, size_bytes, &work->runner->stopped);
+}
+
+static void download_waits(void *ctx, const char *why)
+{
+    struct work *work = ctx;
+    gm_log(work->runner->config.log, GM_LOG_INFO, "%s", why);
+    (void)pthread_mutex_lock(&work->runner->bases.lock);
+    (void)snprintf(work->order->waits, sizeof work->order->waits, "%s", why);
+    (void)pthread_mutex_unlock(&work->runner->bases.lock);
 }
 
 static bool is_stopped(void *ctx)
@@ -295,6 +309,7 @@ static enum gm_status work_do(struct work *work, struct gm_error *err)
     const struct gm_derive_calls calls = {.ctx = work,
                                           .admit = download_admit,
                                           .received = download_received,
+                                          .waits = download_waits,
                                           .stopped = is_stopped,
                                           .wanted = is_wanted,
                                           .keep = blob_keep};

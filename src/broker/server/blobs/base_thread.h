@@ -17,6 +17,7 @@ struct gm_broker_base_order {
     struct gm_hash manifest;
     uint64_t since_ms, asked_ms;
     uint64_t download_bytes, received_bytes;
+    char waits[GM_WIRE_TEXT_MAX]; /* why it waits for the Hub, or "" */
     struct gm_error outcome;
 };
 

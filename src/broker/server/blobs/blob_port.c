@@ -262,7 +262,7 @@ static void begin_serve(struct gm_broker_runner *runner, struct gm_request *requ
     if (lease_is_none(begin->lease) &&
         gm_broker_blobs_stage(runner, gm_request_peer(request), &root, &begin->size_bytes, 1, false,
                               &wait) != GM_OK) {
-        gm_request_refuse(request, wait.status, wait.retry_ms, wait.text);
+        gm_request_refuse_because(request, wait.status, wait.reason, wait.retry_ms, wait.text);
         return;
     }
     enum gm_status status = may_write(runner, request, &root, begin->size_bytes, begin->lease);
@@ -413,7 +413,7 @@ static void put_many_serve(struct gm_broker_runner *runner, struct gm_request *r
     if (status == GM_OK && wait.status == GM_OK)
         status = company_store(runner, request, &company, put->lease, &err);
     if (wait.status != GM_OK)
-        gm_request_refuse(request, wait.status, wait.retry_ms, wait.text);
+        gm_request_refuse_because(request, wait.status, wait.reason, wait.retry_ms, wait.text);
     else if (status == GM_OK)
         ok(request);
     else

@@ -158,6 +158,9 @@ const struct gm_schema_field gm_broker_job_fields[] = {
     JOB(39, federation.missed, BLOB, .optional = true,
         .count = OF_JOB(federation.missed.size_bytes)),
     JOB(40, segments.nan_contested, BIT, .optional = true),
+    JOB(41, submitted_unix_ms, UINT, .optional = true),
+    JOB(42, ended_unix_ms, UINT, .optional = true),
+    JOB(43, base_name, STRING, .optional = true),
     GM_SCHEMA_END,
 };
 
@@ -324,6 +327,12 @@ static const struct gm_schema_field income_fields[] = {
     GM_SCHEMA_END,
 };
 
+static const struct gm_schema_field presence_fields[] = {
+    WORKER(0, presence.label, STRING),      WORKER(1, presence.farewell, STRING),
+    WORKER(2, presence.connected_ms, UINT), WORKER(3, presence.computing_ms, UINT),
+    WORKER(4, presence.seen_unix_ms, UINT), GM_SCHEMA_END,
+};
+
 /* Released readers expect the keys 14 to 16 before any later one. */
 static bool worker_has_pay(const void *record)
 {
@@ -393,6 +402,7 @@ const struct gm_schema_field gm_broker_worker_fields[] = {
            .kept = worker_has_native,
            GM_SCHEMA_LIST(struct gm_broker_worker, proven, proven_count)),
     WORKER(25, int8_flops_per_s, UINTS, .optional = true),
+    GM_SCHEMA_GROUP(26, "presence", presence_fields, .optional = true),
     GM_SCHEMA_END,
 };
 

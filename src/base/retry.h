@@ -1,0 +1,33 @@
+/* The retry policy (docs/reference/network.md#passing-troubles). Whatever repeats a failed attempt
+   asks here whether that is worth while, and how long to wait first. The wait doubles with each
+   failure in a row, up to a limit that depends on what has failed. These functions are pure. */
+#ifndef GM_BASE_RETRY_H
+#define GM_BASE_RETRY_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "base/status.h"
+
+enum gm_retry_kind {
+    GM_RETRY_CONNECT, /* a connection to a broker */
+    GM_RETRY_REQUEST, /* a request to a broker, which some transfer or person waits for */
+    GM_RETRY_WORKER,  /* a worker's request for work; a whole fleet may come back at once */
+    GM_RETRY_HUB,
+    GM_RETRY_DISK, /* a write to a full disk */
+};
+
+/* Whether a request that has failed with this status may succeed later, unchanged. */
+bool gm_retry_is_passing(enum gm_status status);
+
+/* Returns the wait before the next attempt, when `retries` have been made since the last progress.
+ */
+uint64_t gm_retry_wait_ms(enum gm_retry_kind kind, uint32_t retries);
+/* Returns as much of the wait that the other side has asked for as is honoured. */
+uint64_t gm_retry_asked_ms(enum gm_retry_kind kind, uint64_t asked_ms);
+
+/* Returns how long to wait for the Hub before so many bytes take another way. That is about as long
+   as a home link would take to upload them, and at most two of the Hub's rate-limit windows. */
+uint64_t gm_retry_hub_patience_ms(uint64_t size_bytes);
+
+#endif

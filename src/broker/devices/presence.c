@@ -1,0 +1,130 @@
+#include "broker/devices/presence.h"
+
+#include <string.h>
+
+#include "base/plain_text.h"
+#include "base/text.h"
+#include "broker/billing/anonymous.h"
+#include "broker/devices/failures.h"
+#include "broker/state/query.h"
+#include "broker/state/table.h"
+
+enum { SAMPLE_MS = 1000, STORE_MS = 600000 };
+
+const struct gm_broker_presence *gm_broker_presence_of(const struct gm_broker *broker,
+                                                       const struct gm_key_public *key)
+{
+    static const struct gm_broker_presence unknown;
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
+    const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
+    if (peer != NULL && peer->presence.seen_unix_ms != 0)
+        return &peer->presence;
+    return worker != NULL ? &worker->presence : &unknown;
+}
+
+const char *gm_broker_presence_farewell(const struct gm_broker_presence *presence)
+{
+    return presence->farewell[0] != '\0' || presence->seen_unix_ms == 0
+               ? presence->farewell
+               : "it went silent, so it was killed, cut off or paused";
+}
+
+/* ---- one sample ---- */
+
+/* Until its first step, a segment mostly downloads. */
+static bool slot_computes(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                          uint32_t slot)
+{
+    const struct gm_broker_leases own = gm_broker_leases_of(broker, &peer->key);
+    for (size_t i = 0; i < own.count && !gm_broker_slot_keeps_failing(&peer->slots[slot]); i++) {
+        const struct gm_broker_lease *lease = own.at[i];
+        if (lease->slot == slot && lease->state == GM_BROKER_LEASE_LIVE &&
+            (lease->segment == NULL || gm_broker_segment_done(lease->segment) > 0))
+            return true;
+    }
+    return false;
+}
+
+/* Devices count by their speed, so an idle CPU beside a busy GPU hardly lowers the share. */
+struct sample {
+    double connected, computing;
+    bool greeted; /* A worker that was busy while the broker restarted has not said its label. */
+    char label[GM_BROKER_LABELS_SIZE];
+};
+
+static struct sample sample_take(const struct gm_broker *broker, const struct gm_broker_peer *peer)
+{
+    struct sample sample = {.label = ""};
+    const char *last = "";
+    for (uint32_t i = 0; i < GM_SLOTS_MAX; i++) {
+        const struct gm_broker_slot *slot = &peer->slots[i];
+        const uint64_t now_ms = broker->event->now.mono_ms;
+        if (!gm_broker_slot_heard(broker, peer, i, now_ms) &&
+            !(slot->heard_mono_ms != 0 && gm_broker_slot_is_at_work(broker, peer, i, now_ms)))
+            continue;
+        const double speed = (double)slot->flops_claimed + 1;
+        sample.connected += speed;
+        sample.computing += slot_computes(broker, peer, i) ? speed : 0;
+        sample.greeted |= slot->greeted;
+        if (slot->label[0] == '\0' || strcmp(slot->label, last) == 0)
+            continue;
+        gm_text_append(sample.label, sizeof sample.label, "%s%s", last[0] != '\0' ? ", " : "",
+                       slot->label);
+        last = slot->label;
+    }
+    gm_plain_text(sample.label);
+    return sample;
+}
+
+/* ---- the record ---- */
+
+/* Keys are free, so an anonymous one gets no record merely for connecting. */
+static enum gm_status presence_store(struct gm_broker *broker, struct gm_broker_peer *peer,
+                                     bool connected)
+{
+    const struct gm_broker_presence *now = &peer->presence;
+    struct gm_broker_worker *worker = gm_broker_worker_find(broker, &peer->key);
+    if (worker == NULL && (now->label[0] == '\0' || gm_broker_is_anonymous(broker, &peer->key)))
+        return GM_OK;
+    GM_TRY(gm_broker_worker_get(broker, &peer->key, &worker));
+    const struct gm_broker_presence *stored = &worker->presence;
+    if (strcmp(now->label, stored->label) == 0 && strcmp(now->farewell, stored->farewell) == 0 &&
+        now->connected_ms - stored->connected_ms < (connected ? STORE_MS : 1))
+        return GM_OK;
+    worker->presence = *now;
+    gm_broker_mark_set(&worker->mark);
+    return GM_OK;
+}
+
+static enum gm_status peer_sample(struct gm_broker *broker, struct gm_broker_peer *peer,
+                                  uint64_t passed_ms)
+{
+    const struct sample sample = sample_take(broker, peer);
+    const struct gm_broker_time now = broker->event->now;
+    struct gm_broker_presence *presence = &peer->presence;
+    if (sample.connected > 0) {
+        if (presence->seen_unix_ms == 0)
+            *presence = *gm_broker_presence_of(broker, &peer->key);
+        presence->seen_unix_ms = now.unix_ms - (now.mono_ms - peer->heard_mono_ms);
+        presence->connected_ms += passed_ms;
+        presence->computing_ms +=
+            (uint64_t)((double)passed_ms * (sample.computing / sample.connected));
+    }
+    if (sample.greeted)
+        memcpy(presence->label, sample.label, sizeof presence->label);
+    memcpy(presence->farewell, peer->farewell, sizeof presence->farewell);
+    if (presence->seen_unix_ms == 0 || broker->paused[0] != '\0') /* the disk is full */
+        return GM_OK;
+    return presence_store(broker, peer, sample.connected > 0);
+}
+
+enum gm_status gm_broker_presence_tick(struct gm_broker *broker)
+{
+    const uint64_t passed_ms = broker->event->now.mono_ms - broker->presence_mono_ms;
+    if (passed_ms < SAMPLE_MS)
+        return GM_OK;
+    broker->presence_mono_ms += passed_ms;
+    for (size_t i = 0; i < broker->peer_count; i++)
+        GM_TRY(peer_sample(broker, broker->peers[i], passed_ms));
+    return GM_OK;
+}

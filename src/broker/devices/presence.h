@@ -1,0 +1,20 @@
+/* What an operator needs in order to end the right instance: a key's label, how much of its time it
+   has computed, when it was last connected, and why it left.
+
+   The broker samples its connected keys every second. It copies the result into a key's stored
+   record only every ten minutes and when the key leaves, so a crash loses at most that much. All of
+   this is for the operator's reports: no decision depends on it, and no buyer sees it. */
+#ifndef GM_BROKER_DEVICES_PRESENCE_H
+#define GM_BROKER_DEVICES_PRESENCE_H
+
+#include "broker/state/state.h"
+
+enum gm_status gm_broker_presence_tick(struct gm_broker *broker) GM_MUST_USE;
+
+/* Returns zeros for a key that has never been sampled. The result lasts until the next event. */
+const struct gm_broker_presence *gm_broker_presence_of(const struct gm_broker *broker,
+                                                       const struct gm_key_public *key);
+/* Returns why a key that is not connected has left, or "" if nothing is known of it. */
+const char *gm_broker_presence_farewell(const struct gm_broker_presence *presence);
+
+#endif

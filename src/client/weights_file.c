@@ -1,0 +1,226 @@
+#include "client/weights_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#include "base/file.h"
+#include "base/mem.h"
+#include "base/retry.h"
+#include "base/text.h"
+#include "model/safetensors/safetensors.h"
+#include "source/market_source.h"
+#include "trust/blake3/blake3.h"
+
+struct download {
+    struct gm_market *market;
+    struct gm_weights_list weights;
+    struct gm_buf header;
+    uint64_t file_bytes;
+    char part[PATH_MAX];
+    int fd;
+    uint32_t next;       /* the first tensor that the file lacks */
+    uint64_t next_bytes; /* where it begins */
+    struct gm_blake3 hasher;
+};
+
+static enum gm_status header_make(struct download *download, struct gm_error *err)
+{
+    const struct gm_weights_list *weights = &download->weights;
+    struct gm_safetensors_item *items = gm_mem_new(weights->count, sizeof *items);
+    for (uint32_t i = 0; items != NULL && i < weights->count; i++)
+        items[i] = (struct gm_safetensors_item){weights->inputs[i].name, weights->inputs[i].desc};
+    const bool made =
+        items != NULL && gm_safetensors_header_put(weights->count, items, &download->header,
+                                                   &download->file_bytes) == GM_OK;
+    gm_mem_free(items);
+    download->file_bytes += download->header.size_bytes;
+    return made ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+}
+
+static void tensor_pass(struct download *download)
+{
+    download->next_bytes += gm_tensor_size_bytes(&download->weights.inputs[download->next++].desc);
+}
+
+/* ---- what is there already ---- */
+
+static enum gm_status band_hash(void *ctx, const struct gm_tensor_band *band, struct gm_error *err)
+{
+    struct download *download = ctx;
+    (void)err;
+    if (pread(download->fd, band->data, band->layout.data_bytes,
+              (off_t)(download->next_bytes + band->offset_bytes)) !=
+        (ssize_t)band->layout.data_bytes)
+        return GM_NOT_FOUND;
+    gm_tile_pack(&band->layout, band->data, 0, band->blob, band->layout.blob_bytes);
+    gm_blake3_update(&download->hasher, band->blob, band->layout.blob_bytes);
+    return GM_OK;
+}
+
+/* Finds the first tensor that the open file lacks. */
+static void tensors_check(struct download *download)
+{
+    const struct gm_weights_list *weights = &download->weights;
+    download->next_bytes = download->header.size_bytes;
+    for (download->next = 0; download->next < weights->count; tensor_pass(download)) {
+        gm_blake3_init(&download->hasher);
+        if (gm_tensor_bands_visit(&weights->inputs[download->next].desc, band_hash, download,
+                                  NULL) != GM_OK)
+            return;
+        const struct gm_hash root = gm_blake3_final(&download->hasher);
+        if (!gm_hash_equal(&root, &weights->roots[download->next]))
+            return;
+    }
+}
+
+static bool is_complete(struct download *download, const char *path)
+{
+    const struct gm_bytes header = gm_buf_view(&download->header);
+    if ((download->fd = open(path, O_RDONLY | O_CLOEXEC)) < 0)
+        return false;
+    uint8_t *found = gm_mem_new(header.size_bytes, 1);
+    const bool alike =
+        found != NULL && lseek(download->fd, 0, SEEK_END) == (off_t)download->file_bytes &&
+        pread(download->fd, found, header.size_bytes, 0) == (ssize_t)header.size_bytes &&
+        memcmp(found, header.data, header.size_bytes) == 0;
+    if (alike)
+        tensors_check(download);
+    gm_mem_free(found);
+    (void)close(download->fd);
+    return alike && download->next == download->weights.count;
+}
+
+/* ---- writing ---- */
+
+/* The download does not begin until it fits, or it would fill the disk and then wait. */
+static enum gm_status room_await(const struct download *download, struct gm_error *err)
+{
+    const uint64_t needed_bytes = download->file_bytes - download->next_bytes;
+    char needed[GM_TEXT_SIZE_CHARS];
+    struct statvfs disk;
+    for (uint32_t retries = 0; fstatvfs(download->fd, &disk) == 0 && disk.f_blocks != 0 &&
+                               (uint64_t)disk.f_bfree * disk.f_frsize < needed_bytes;) {
+        const bool could_fit = (uint64_t)disk.f_blocks * disk.f_frsize > download->file_bytes;
+        const enum gm_status status = gm_error_because(
+            err, could_fit ? GM_REASON_DISK_FULL : GM_REASON_NONE,
+            gm_error_set(err, GM_NO_SPACE, "%s: the disk has no room for %s of weights",
+                         download->part, gm_text_from_size(needed, needed_bytes)));
+        if (!gm_market_disk_await(download->market, status, &retries, err))
+            return status;
+    }
+    return GM_OK;
+}
+
+static enum gm_status bytes_write(const struct download *download, uint64_t at_bytes,
+                                  struct gm_bytes bytes, struct gm_error *err)
+{
+    uint32_t retries = 0;
+    for (size_t done = 0; done < bytes.size_bytes;) {
+        const ssize_t count = pwrite(download->fd, bytes.data + done, bytes.size_bytes - done,
+                                     (off_t)(at_bytes + done));
+        done += count > 0 ? (size_t)count : 0;
+        if (count >= 0 || errno == EINTR)
+            continue;
+        const enum gm_status status = gm_error_errno(err, errno, download->part, "cannot write");
+        if (!gm_market_disk_await(download->market, status, &retries, err))
+            return status;
+    }
+    return GM_OK;
+}
+
+static enum gm_status band_write(void *ctx, uint64_t offset_bytes, const void *data,
+                                 uint64_t size_bytes, struct gm_error *err)
+{
+    const struct download *download = ctx;
+    return bytes_write(download, download->next_bytes + offset_bytes,
+                       (struct gm_bytes){data, size_bytes}, err);
+}
+
+static enum gm_status tensors_read(struct download *download, const struct gm_task_source *source,
+                                   struct gm_error *err)
+{
+    const struct gm_weights_list *weights = &download->weights;
+    const struct gm_tensor_sink sink = {download, band_write};
+    GM_TRY(source->announce(source->ctx, weights->roots + download->next,
+                            weights->count - download->next, err));
+    for (; download->next < weights->count; tensor_pass(download)) {
+        const struct gm_input *input = &weights->inputs[download->next];
+        const enum gm_status status = gm_task_source_tensor(source, &weights->roots[download->next],
+                                                            &input->desc, &sink, err);
+        if (status != GM_OK)
+            return gm_error_at(err, status, "%s", input->name);
+    }
+    return GM_OK;
+}
+
+/* Small tensors come together, and large ones several at a time, to hide the latency. */
+static enum gm_status tensors_fetch(struct download *download, struct gm_error *err)
+{
+    struct gm_market *market = download->market;
+    struct gm_market_source source;
+    uint64_t bytes_max = 0;
+    for (uint32_t i = download->next; i < download->weights.count; i++) {
+        struct gm_tile_layout layout;
+        GM_TRY(gm_tensor_layout(&download->weights.inputs[i].desc, &layout, err));
+        bytes_max += layout.blob_bytes + sizeof(uint32_t); /* a small one comes with its size */
+    }
+    if (market->expect != NULL)
+        market->expect(market->expect_ctx, download->file_bytes - download->next_bytes);
+    gm_market_source_init(&source, &market->transfer, NULL, bytes_max);
+    const struct gm_task_source view = gm_market_source_view(&source);
+    const enum gm_status status = tensors_read(download, &view, err);
+    gm_market_source_fini(&source);
+    return status;
+}
+
+static enum gm_status part_complete(struct download *download, const char *path,
+                                    struct gm_error *err)
+{
+    const struct gm_market *market = download->market;
+    tensors_check(download);
+    if (download->next > 0 && market->tell != NULL)
+        market->tell(market->tell_ctx, "continues an interrupted download");
+    if (ftruncate(download->fd, (off_t)download->next_bytes) != 0)
+        return gm_error_errno(err, errno, download->part, "cannot write");
+    GM_TRY(room_await(download, err));
+    GM_TRY(bytes_write(download, 0, gm_buf_view(&download->header), err));
+    if (download->next < download->weights.count)
+        GM_TRY(tensors_fetch(download, err));
+    if (gm_file_sync(download->fd) != 0 || rename(download->part, path) != 0)
+        return gm_error_errno(err, errno, path, "cannot write");
+    return gm_file_name_sync(path, err);
+}
+
+static enum gm_status file_fetch(struct download *download, const char *path, struct gm_error *err)
+{
+    if (snprintf(download->part, sizeof download->part, "%s.part", path) >= PATH_MAX)
+        return gm_error_set(err, GM_LIMIT, "%s: the path is too long", path);
+    GM_TRY(header_make(download, err));
+    if (is_complete(download, path))
+        return GM_OK;
+    GM_TRY(gm_file_lock(download->part, &download->fd, err));
+    if (download->fd < 0 && (download->fd = open(download->part, O_RDWR | O_CLOEXEC)) < 0)
+        return gm_error_errno(err, errno, download->part, "cannot open");
+    const enum gm_status status = part_complete(download, path, err);
+    const bool resumable =
+        status == GM_CANCELLED || status == GM_NO_SPACE || gm_retry_is_passing(status);
+    if (status != GM_OK && (!resumable || download->next == 0))
+        (void)unlink(download->part);
+    (void)close(download->fd);
+    return status;
+}
+
+enum gm_status gm_weights_file_fetch(struct gm_market *market, struct gm_weights_list weights,
+                                     const char *path, struct gm_error *err)
+{
+    struct download download = {.market = market, .weights = weights};
+    gm_buf_init(&download.header, SIZE_MAX);
+    const enum gm_status status = file_fetch(&download, path, err);
+    gm_buf_fini(&download.header);
+    return status;
+}

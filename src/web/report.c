@@ -1,0 +1,58 @@
+#include "web/report.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "web/page.h"
+
+static void text_put(struct gm_buf *out, const char *text)
+{
+    gm_buf_append(out, text, strlen(text));
+}
+
+/* The page's modules become one by dropping their imports, each of which has one line. */
+static void file_put(struct gm_buf *out, const char *name)
+{
+    static const char import[] = "import ";
+    const struct gm_page_file *file = gm_page_file_find(name);
+    assert(file != NULL);
+    const uint8_t *end = file->bytes.data + file->bytes.size_bytes;
+    for (const uint8_t *line = file->bytes.data; line < end;) {
+        const uint8_t *feed = memchr(line, '\n', (size_t)(end - line));
+        const size_t length = (size_t)((feed != NULL ? feed + 1 : end) - line);
+        if (length < strlen(import) || memcmp(line, import, strlen(import)) != 0)
+            gm_buf_append(out, line, length);
+        line += length;
+    }
+}
+
+/* Without a '<', no text can end the element that holds it. */
+static void json_put(struct gm_buf *out, struct gm_bytes json)
+{
+    for (size_t i = 0; i < json.size_bytes; i++) {
+        if (json.data[i] == '<')
+            text_put(out, "\\u003c");
+        else
+            gm_buf_append(out, json.data + i, 1);
+    }
+}
+
+void gm_page_report_write(struct gm_bytes json, struct gm_buf *out)
+{
+    static const char *const modules[] = {"format.js",  "dom.js", "chart.js",
+                                          "columns.js", "job.js", "report.js"};
+    text_put(out, "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n"
+                  "<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n"
+                  "<meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; "
+                  "style-src 'unsafe-inline'; script-src 'unsafe-inline'\">\n"
+                  "<title>Gradmill</title>\n<style>\n");
+    file_put(out, "page.css");
+    text_put(out, "</style>\n</head>\n<body>\n"
+                  "<main id=\"view\"><noscript>This page needs JavaScript.</noscript></main>\n"
+                  "<script id=\"job\" type=\"application/json\">");
+    json_put(out, json);
+    text_put(out, "</script>\n<script type=\"module\">\n");
+    for (size_t i = 0; i < sizeof modules / sizeof *modules; i++)
+        file_put(out, modules[i]);
+    text_put(out, "</script>\n</body>\n</html>\n");
+}
