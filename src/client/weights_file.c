@@ -16,6 +16,8 @@
 #include "source/market_source.h"
 #include "trust/blake3/blake3.h"
 
+enum { BATCH_BYTES = 16 << 20 };
+
 struct download {
     struct gm_market *market;
     struct gm_weights_list weights;
@@ -141,14 +143,18 @@ static enum gm_status band_write(void *ctx, uint64_t offset_bytes, const void *d
                        (struct gm_bytes){data, size_bytes}, err);
 }
 
-static enum gm_status tensors_read(struct download *download, const struct gm_task_source *source,
-                                   struct gm_error *err)
+/* Small tensors wait in memory until their batch is whole, so an interruption loses one batch. */
+static enum gm_status batch_fetch(struct download *download, const struct gm_task_source *source,
+                                  struct gm_error *err)
 {
     const struct gm_weights_list *weights = &download->weights;
     const struct gm_tensor_sink sink = {download, band_write};
-    GM_TRY(source->announce(source->ctx, weights->roots + download->next,
-                            weights->count - download->next, err));
-    for (; download->next < weights->count; tensor_pass(download)) {
+    uint32_t end = download->next;
+    for (uint64_t bytes = 0; end < weights->count && bytes < BATCH_BYTES; end++)
+        bytes += gm_u64_min(gm_tensor_size_bytes(&weights->inputs[end].desc), GM_WIRE_PIECE_BYTES);
+    GM_TRY(
+        source->announce(source->ctx, weights->roots + download->next, end - download->next, err));
+    for (; download->next < end; tensor_pass(download)) {
         const struct gm_input *input = &weights->inputs[download->next];
         const enum gm_status status = gm_task_source_tensor(source, &weights->roots[download->next],
                                                             &input->desc, &sink, err);
@@ -173,7 +179,9 @@ static enum gm_status tensors_fetch(struct download *download, struct gm_error *
         market->expect(market->expect_ctx, download->file_bytes - download->next_bytes);
     gm_market_source_init(&source, &market->transfer, NULL, bytes_max);
     const struct gm_task_source view = gm_market_source_view(&source);
-    const enum gm_status status = tensors_read(download, &view, err);
+    enum gm_status status = GM_OK;
+    while (status == GM_OK && download->next < download->weights.count)
+        status = batch_fetch(download, &view, err);
     gm_market_source_fini(&source);
     return status;
 }

@@ -75,9 +75,10 @@ enum gm_status gm_transfer_ask(const struct gm_transfer *transfer, enum gm_port 
         /* One silence about a piece may outlast the patience: it is asked for once more then. */
         if (!endured && !(piece && retries == 0) && waited_ms > transfer->patience_ms)
             return status;
-        if ((status == GM_BUSY || endured) && waited_ms >= QUIET_MS && transfer->delayed != NULL)
+        const bool costly = status == GM_NO_SPACE && piece;
+const uint64_t wait_ms = gm_u64_max(gm_retry_asked_ms(GM_RETRY_REQUEST, asked_ms), gm_retry_wait_ms(costly ? GM_RETRY_UPLOAD : GM_RETRY_REQUEST, retries));
+if ((status == GM_BUSY || endured) && (costly || waited_ms >= QUIET_MS) && transfer->delayed != NULL)
             transfer->delayed(transfer->delayed_ctx, err->text);
-        (void)gm_transfer_wait(transfer, gm_u64_max(gm_retry_asked_ms(GM_RETRY_REQUEST, asked_ms),
-                                                    gm_retry_wait_ms(GM_RETRY_REQUEST, retries)));
+        (void)gm_transfer_wait(transfer, wait_ms);
     }
 }

@@ -1,5 +1,6 @@
 /* Blobs into a store, going on where an interrupted transfer ended. */
 #include "transfer/parts.h"
+#include "base/retry.h"
 
 static uint64_t piece_missing(void *ctx, uint64_t from)
 {
@@ -12,9 +13,10 @@ static enum gm_status piece_keep(void *ctx, uint64_t index, struct gm_bytes piec
     return gm_blob_partial_put(ctx, index, piece, err);
 }
 
+/* The store had room for all of the blob when it began, so others have filled a disk that is full. */
 static bool worth_going_on(enum gm_status status)
 {
-    return status == GM_TIMEOUT || status == GM_PEER || status == GM_BUSY || status == GM_CANCELLED;
+    return gm_retry_is_passing(status) || status == GM_CANCELLED || status == GM_NO_SPACE;
 }
 
 enum gm_status gm_transfer_get_stored(const struct gm_transfer *transfer,

@@ -116,6 +116,10 @@ class Server(http.server.BaseHTTPRequestHandler):
         note(f"{where} {self.command} {self.path} {span} {token}")
         parts = [urllib.parse.unquote(x) for x in self.path[1:].split("?")[0].split("/")]
         match parts:
+            case ["away", name, "resolve", _, _] if count(f"away/{name}") < 2:
+                self.close_connection = True
+            case ["paused", name, "resolve", _, _] if count(f"paused/{name}") == 0:
+                self.answer(429, {"RateLimit": '"resolvers";r=0;t=4', **POLICY})
             case [org, _, _] if where == "store":
                 if not self.turned_away(org):
                     self.store(folder.joinpath(*parts), span)

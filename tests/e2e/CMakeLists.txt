@@ -94,6 +94,15 @@ if(NOT GM_SANITIZE AND NOT GM_PORTABLE) # a library is preloaded, to stand befor
   target_link_libraries(e2e_hang PRIVATE gm_options ${CMAKE_DL_LIBS})
   e2e_story(hung_device HELPER e2e_hang LABELS all opencl devices)
 endif()
+e2e_story(rented LABELS ci_once)
+if(NOT GM_SANITIZE)
+  add_library(e2e_wrong_clock MODULE wrong_clock.c)
+  target_compile_definitions(e2e_wrong_clock PRIVATE _GNU_SOURCE)
+  target_link_libraries(e2e_wrong_clock PRIVATE gm_options)
+  gm_script_test(NAME e2e_troubles SCRIPT test_troubles.sh
+                 ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:gradmill_shared> $<TARGET_FILE:e2e_wrong_clock>
+                 LABELS e2e all)
+endif()
 e2e_story(page_data)
 e2e_story(page LABELS all)
 e2e_story(watching LABELS all)

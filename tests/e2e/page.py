@@ -7,7 +7,7 @@ import time
 from browser import Browser
 
 NAMES = "[...document.querySelectorAll('td.main a')].map((link) => link.textContent)"
-MARKUP = "<img src=x onerror=alert(1)>"
+MARKUP = "</script><img src=x onerror=a>"
 
 
 def texts(selector: str) -> str:
@@ -87,13 +87,30 @@ def doubt_check(browser: Browser, url: str, job: str) -> None:
     browser.until(f"[...new Set({texts('tbody .badge')})]", ["doubtful"])
 
 
+def report_check(browser: Browser, url: str) -> None:
+    """A fetched result's page works from its one file, and has no label."""
+    before = len(browser.requests())
+    browser.open(url, 390)
+    browser.until(texts("h2"), ["Loss", "Timeline", "Details"])
+    browser.until("document.querySelectorAll('.lane rect').length > 0")
+    browser.focus("[data-key='Log scale']")
+    browser.press("Enter")
+    browser.until(texts(".axes .title"), ["Step", "Loss (log scale)"])
+    text = browser.value("document.body.innerText")
+    assert "Duration" in text and "on average" in text and MARKUP in text, text
+    assert "pod" not in text and browser.requests()[before:] == [url]
+    assert browser.value("document.documentElement.scrollWidth") == 390
+
+
 def main() -> None:
-    profile, url, worker_url, job = sys.argv[1:]
+    profile, url, worker_url, job, report = sys.argv[1:]
     browser = Browser(profile)
     try:
         tables_check(browser, url)
         chart_check(browser, url, job)
         doubt_check(browser, url, job)
+        browser.open(f"{url}#/workers?filter=pod", 1440)
+        browser.until(texts("td.owner"), ["<b>pod</b>"])
         for page in ("jobs", f"jobs/{job}", "workers", "buyers", "members", "events"):
             browser.open(f"{url}#/{page}", 390, "dark")
             assert browser.value("document.documentElement.scrollWidth") == 390, page
@@ -102,6 +119,7 @@ def main() -> None:
         browser.until("document.querySelectorAll('#traffic .series').length", 2)
         assert browser.value("document.documentElement.scrollWidth") == 390
         assert all(request.startswith((url, worker_url)) for request in browser.requests())
+        report_check(browser, f"file://{report}")
         assert browser.problems() == [], browser.problems()
     finally:
         browser.close()

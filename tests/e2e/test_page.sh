@@ -8,13 +8,14 @@ done
 market_open "$1"
 
 job_write plain 8 2 0
-broker_start --http 127.0.0.1:0 --price 1 --currency '<img src=x onerror=alert(1)>'
+broker_start --http 127.0.0.1:0 --price 1 --currency '</script><img src=x onerror=a>'
 operate credit "$dir/requester.key.pub" 5 >/dev/null || fail "no credits"
 worker_start house
-worker_start a --http 127.0.0.1:0
+worker_start a --http 127.0.0.1:0 --label '<b>pod</b>'
 job=$(ask submit "$dir/plain.json" --budget 1 --json | text_field job)
 [ -n "$job" ] || fail "no job was submitted"
 job_wait
+market_fetch
 finish TERM house
 for number in $(seq 27); do
     sed "s/\"plain\"/\"sweep-$number\"/" "$dir/plain.json" >"$dir/named.json"
@@ -22,5 +23,6 @@ for number in $(seq 27); do
 done
 
 python3 -B "$(dirname "$0")/page.py" "$dir/chromium" "$(text_field page <"$dir/broker.log")" \
-    "$(sed -n 's/.*status page at //p' "$dir/a.log")" "$job" || fail "the page is not as it should be"
+    "$(sed -n 's/.*status page at //p' "$dir/a.log")" "$job" "$dir/fetched/job.html" ||
+    fail "the page is not as it should be"
 say "ok: the pages work in a browser"

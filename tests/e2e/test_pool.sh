@@ -29,6 +29,8 @@ workers=$(invitation 'worker --join') buyer=$(invitation join)
 refused 7 member submit job.json --key requester.key
 [ "$(stat -c %a gradmill-broker/up.json)" = 600 ] || fail "others can read the invitations"
 
+refused 7 member submit job.json --key requester.key --out job --set train.steps=5 # and leaves the folder free
+
 # The job cannot begin while its trusted worker is down, so Ctrl-C finds it running.
 second_child() { read -r _ trusted <"/proc/$(pid_of up)/task/$(pid_of up)/children" || [ -n "$trusted" ]; }
 second_child || fail "up has no trusted worker"
@@ -58,6 +60,7 @@ start card worker --join "$workers" --dir card
 "$gradmill" submit job.json --out job >result.txt || fail "submit ended with $?"
 cmp alone-job/model.safetensors job/model.safetensors || fail "the pool gave other weights"
 [ "$("$gradmill" status --json | grep -c '"job":')" -eq 1 ] || fail "the job was submitted twice"
+grep -q '"timeline":{"steps":6' job/job.html || fail "the result lacks its page"
 refused 4 'has a model' submit job.json --out job
 "$gradmill" verify job >verified.txt || fail "the folder hides its job from verify"
 grep -qxF "$(head -n 1 verified.txt)" result.txt || fail "submit did not verify"

@@ -26,7 +26,7 @@ cards_churn() {
 
 reader_follow rent-cards.md -e "s/broker.example.org/127.0.0.1/; s/0\.0\.0\.0/127.0.0.1/; s/7700/$port/" \
     -e 's/^# On the server/be server/; s/^# On your machine/be mine/; s/^# On each card/be card/' \
-    -e "/ >broker.log /a until_true port_taken $port" -e '/ >worker.log /a cards_churn'
+    -e "s,^gradmill up,& --listen tcp://127.0.0.1:$port," -e '/ >worker.log /a cards_churn'
 
 reader_saw "$alone"
 cmp "$dir/alone-job/model.safetensors" "$dir/mine/model/model.safetensors" || fail "the cards gave other weights"

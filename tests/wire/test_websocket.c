@@ -167,6 +167,13 @@ Test(websocket, a_broker_answers_pings_and_limits_the_head)
     cr_assert(raw_send(&raw, rest, strlen(rest)));
     for (size_t at = 0; strstr(said, pong) == NULL; at++)
         cr_assert(raw_ready(&raw, RAW_WAIT_MS) && recv(raw.fd, said + at, 1, 0) == 1, "%s", said);
+    static const uint8_t going_away[] = {0x88, 0x82, 0, 0, 0, 0, 1001 >> 8, 1001 & 0xff};
+    memset(said, 0, sizeof said);
+    cr_assert(raw_send(&raw, going_away, sizeof going_away));
+    for (size_t at = 0; at < 4; at++)
+        cr_assert(raw_ready(&raw, RAW_WAIT_MS) && recv(raw.fd, said + at, 1, 0) == 1);
+    cr_assert_str_eq(said, "\x88\x02\x03\xe8", "a Close is answered with a Close");
+    cr_assert(raw_ended(&raw));
     raw_close(&raw);
 
     upgrade_begin(&raw, &net);

@@ -54,6 +54,14 @@ static const char *refusal(const struct gm_broker *broker, const struct gm_broke
     return broker->paused[0] != '\0' ? broker->paused : NULL;
 }
 
+static uint64_t void_ms(const struct gm_broker *broker, const struct gm_broker_parked *request)
+{
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
+    return peer == NULL
+               ? 0
+               : gm_broker_slot_void_ms(&peer->slots[request->slot], broker->event->now.mono_ms);
+}
+
 static enum gm_status idle_reply(struct gm_broker *broker, const struct gm_broker_parked *request,
                                  uint64_t retry_ms)
 {
@@ -62,15 +70,12 @@ static enum gm_status idle_reply(struct gm_broker *broker, const struct gm_broke
        partitions answers for any. */
     const uint32_t here = broker->config.partition > 0 ? broker->config.partition : 1;
     gm_broker_idle_text(broker, request, text);
-    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
     struct gm_message reply = {.type = GM_MESSAGE_LEASE_NONE};
     reply.lease_none = (struct gm_msg_lease_none){
         .retry_ms = retry_ms,
         .partition = gm_broker_needs_hello(broker, request) ? here : 0,
-        .hello = !gm_broker_greeted(broker, &request->key, request->slot)};
-    if (peer != NULL)
-        reply.lease_none.void_ms =
-            gm_broker_slot_void_ms(&peer->slots[request->slot], broker->event->now.mono_ms);
+        .hello = !gm_broker_greeted(broker, &request->key, request->slot),
+        .void_ms = void_ms(broker, request)};
     GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(text), &reply.lease_none.reason));
     return gm_broker_out_reply(broker->out, request->handle, &reply);
 }
@@ -228,7 +233,7 @@ enum gm_status gm_broker_lease_ask(struct gm_broker *broker, const struct gm_msg
         return GM_OK;
     if (ready && (ask->wait_ms == 0 || !work_waits(broker, &work, &request)))
         return work_grant(broker, &work, &request);
-    if (ask->wait_ms == 0)
+    if (ask->wait_ms == 0 || void_ms(broker, &request) != 0) /* it must hear of its rest in time */
         return idle_reply(broker, &request, RETRY_MS);
     uint64_t now = event->now.mono_ms;
     request.until_mono_ms = ask->wait_ms > UINT64_MAX - now ? UINT64_MAX : now + ask->wait_ms;

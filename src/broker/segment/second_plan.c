@@ -50,8 +50,11 @@ static bool may_check(const struct gm_broker *broker, const struct gm_broker_job
         !gm_broker_is_named_second(job, &request->key) &&
         !gm_broker_is_named_second(job, &segment->lease->key))
         return false;
+    /* A new segment has no checker until the next update of the supply has drawn one. */
+    const bool nobody_else =
+        gm_broker_is_nobody(&segment->checker) && job->segments.supply.mono_ms != 0;
     return trusted_keeps_up(broker, job, segment, request) ||
-           ((waited || gm_broker_is_nobody(&segment->checker)) &&
+           ((waited || nobody_else) &&
             gm_broker_replay_fits(broker, job, segment,
                                   gm_broker_pace(broker, job, &request->key, request->slot)));
 }

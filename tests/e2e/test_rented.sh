@@ -1,0 +1,38 @@
+#!/bin/sh
+# Rented machines that cannot work say so, to their owner and in the operator's list.
+# shellcheck source=tests/e2e/market.sh
+. "$(dirname "$0")/market.sh"
+market_open "$1"
+export CUDA_VISIBLE_DEVICES='' OCL_ICD_VENDORS=/dev/null XDG_CONFIG_HOME="$dir/home"
+listed() { operate status | grep "^$(key_hex "$1")" | grep -q -e "$2"; } # WORKER TEXT
+top_says() { "$gradmill" top --dir "$dir/$1" --json 2>/dev/null | grep -q -e "$2"; }
+ended() { wait "$(pid_of "$1")" && code=0 || code=$?; rm "$dir/$1.pid"; }
+job_write job 40 1 0
+segments=always
+broker_start --heartbeat 1s
+worker_start house --no-segments --device all
+until_true grep -q 'warn .*only the CPU, because no GPU was found' "$dir/house.log"
+worker_start bare --device gpus
+ended bare
+[ "$code" -ne 0 ] || fail "--device gpus has worked without a GPU"
+grep -q 'no GPU was found' "$dir/bare.log" || fail "--device gpus does not say what it lacks"
+
+# A limit on the size of files stands in for a disk that cannot take the job's data.
+head -c 3000000 /dev/zero | tr '\0' x >>"$dir/text.txt"
+job_submit job
+(trap '' XFSZ && ulimit -f 1000 && worker_start small)
+until_true top_says small 'a task has failed: .*too large'
+kill -KILL "$(pid_of small)"
+
+worker_start broken --lie garbage --label i-0abc --exit-when-idle 8s
+until_true listed broken 'label "i-0abc".*TROUBLE: slot 0 has failed [0-9]* times in a row'
+ended broken
+[ "$code" -eq 0 ] || fail "the broken card has ended with $code"
+until_true listed broken 'left 20.*no useful work'
+until_true listed small 'left 20.*went silent'
+! { ask offers && ask explain "$job" && ask status; } | grep i-0abc || fail "a buyer sees a label"
+
+operate invite --role worker --uses 2 >"$dir/invitation.txt" || fail "no invitation"
+"$gradmill" join - --name desk-1 <"$dir/invitation.txt" || fail "the first machine has not joined"
+"$gradmill" join - --name desk-2 <"$dir/invitation.txt" 2>&1 | grep 'already has the name "desk-1"' ||
+    fail "two machines have become one member in silence"
