@@ -1,27 +1,40 @@
-/* Tiles of attention on tensor cores, for heads of 64 dimensions: how they come into local memory,
-   and matmuls of them.
+/* This header holds the attention tiles (prefix gm_at_): the loads and warp-level matmuls from
+   which fused attention is built, so that scores never reach global memory. Both fast/1
+   (attention.cu) and the exact tensor profiles (tensor_attention_tile.h) use them.
 
-   A block has 8 warps of 16 rows: 128 queries, or 128 keys for dk and dv. It goes over the other
-   side in tiles of 64 rows. Tiles lie as their tensors do; who needs columns of one for rows turns
-   them as it reads. What one matmul leaves in registers is the left operand of the next as it
-   lies. Terms are added upwards. */
+   The work is divided as in FlashAttention-2. A thread block has eight warps of 16 rows each, and
+   so owns 128 queries, or 128 keys when it computes dk and dv. These rows stay in registers as A
+   fragments ("left" operands) of mma.sync.m16n8k16. The other side passes through shared memory in
+   bf16 tiles of 64 rows by 64 dimensions. Tiles are row-major like their tensors, and
+   ldmatrix.trans transposes ("turns") them where needed. One matmul's accumulators become the next
+   one's A fragments without leaving their lanes.
+
+   Every matmul takes its four steps of 16 terms in ascending order, on which the exact profiles
+   depend. Tile rows past the end of a sequence are +0. Offsets into tiles count 32-bit words, which
+   hold two bf16 values each. */
 #ifndef GM_CUDA_ATTENTION_TILE_H
 #define GM_CUDA_ATTENTION_TILE_H
 
 #include "backends/cuda/kernels/bf16.h"
 
 enum {
+    /* A tile has this many dimensions of a head. */
     GM_AT_DIM = 64,
+    /* A thread block has 256 threads, owns 128 rows, and visits the other side 64 rows at a
+       time. */
     GM_AT_ITEMS = 256,
     GM_AT_ROWS = 128,
     GM_AT_TILE = 64,
-    GM_AT_PITCH = 36, /* words of a row: 32 pairs, and 4 so that reads meet no bank twice */
+    /* A tile's row has 32 words of data, and 4 of padding against bank conflicts. */
+    GM_AT_PITCH = 36,
     GM_AT_TILE_WORDS = GM_AT_TILE * GM_AT_PITCH,
-    GM_AT_STEPS = 4,   /* of 16 terms */
-    GM_AT_COLUMNS = 8, /* times 8 */
+    /* A warp's matmul has 4 steps of 16 terms, and 8 accumulator fragments of 8 columns. */
+    GM_AT_STEPS = 4,
+    GM_AT_COLUMNS = 8,
 };
 
-/* One head of a tensor in f32 or bf16: 64 columns of rows that begin `step` elements apart. */
+/* One head of a sequence in f32 or bf16 has `rows` rows of 64 elements, with a stride of `step`
+   elements. */
 template <class T> struct gm_at_head {
     T *at;
     gm_u64 step;
@@ -35,7 +48,7 @@ static __device__ __forceinline__ gm_at_head<T> gm_at_head_of(const T *x, gm_u64
     return {const_cast<T *>(x) + batch * t_count * step + head * GM_AT_DIM, step, (gm_u32)t_count};
 }
 
-/* Eight dimensions of a row as floats. */
+/* Loads eight consecutive elements as f32. The address must be aligned to 16 bytes. */
 static __device__ __forceinline__ void gm_at_get(const float *x, float v[8])
 {
     float4 low = reinterpret_cast<const float4 *>(x)[0];
@@ -49,6 +62,7 @@ static __device__ __forceinline__ void gm_at_get(const gm_half *x, float v[8])
     gm_widen(*reinterpret_cast<const gm_half8 *>(x), v);
 }
 
+/* Stores two adjacent elements in the tensor's type. */
 static __device__ __forceinline__ void gm_at_put(float *x, float first, float second)
 {
     x[0] = first;
@@ -62,35 +76,36 @@ static __device__ __forceinline__ void gm_at_put(gm_half *x, float first, float 
 
 /* ---- tiles ---- */
 
-/* Eight dimensions on their way to a tile: what is bf16 already goes by itself. */
-static __device__ __forceinline__ void gm_at_send(gm_u32 *tile, const float *x, bool there)
+/* Copies eight elements into a tile, or zeros unless `valid` is set. An f32 source is rounded in
+   registers, and a bf16 source goes by cp.async. */
+static __device__ __forceinline__ void gm_at_send(gm_u32 *tile, const float *x, bool valid)
 {
     float v[8] = {};
-    if (there)
+    if (valid)
         gm_at_get(x, v);
     *reinterpret_cast<gm_half8 *>(tile) = gm_narrow<gm_half8>(v);
 }
 
-static __device__ __forceinline__ void gm_at_send(gm_u32 *tile, const gm_half *x, bool there)
+static __device__ __forceinline__ void gm_at_send(gm_u32 *tile, const gm_half *x, bool valid)
 {
-    gm_copy_16(tile, x, there);
+    gm_copy_16(tile, x, valid);
 }
 
-/* Rows first, first + 1, ... of x; +0 beyond the last. They are there after gm_copies_await and a
-   barrier. */
+/* Starts to load the 64 rows of x from `first` on. The tile is ready after gm_at_arrived. */
 template <class T>
 static __device__ __forceinline__ void gm_at_fetch(gm_u32 *tile, const gm_at_head<T> &x,
                                                    gm_u32 first)
 {
     _Pragma("unroll") for (gm_u32 i = threadIdx.x; i < GM_AT_TILE * 8; i += GM_AT_ITEMS)
     {
-        gm_u32 row = i / 8, eight = i % 8;
-        bool there = first + row < x.rows;
-        gm_at_send(tile + row * GM_AT_PITCH + 4 * eight,
-                   x.at + (there ? first + row : 0) * x.step + 8 * eight, there);
+        gm_u32 row = i / 8, vector = i % 8;
+        bool valid = first + row < x.rows;
+        gm_at_send(tile + row * GM_AT_PITCH + 4 * vector,
+                   x.at + (valid ? first + row : 0) * x.step + 8 * vector, valid);
     }
 }
 
+/* Waits until the copies of all threads in the block have completed. */
 static __device__ __forceinline__ void gm_at_arrived()
 {
     gm_copies_await();
@@ -99,31 +114,37 @@ static __device__ __forceinline__ void gm_at_arrived()
 
 /* ---- matmuls ---- */
 
+/* Returns the index of the lane's quad, which PTX calls groupID. The four lanes of a quad share
+   their two rows of an accumulator fragment. */
 static __device__ __forceinline__ gm_u32 gm_at_group()
 {
     return threadIdx.x % 32 / 4;
 }
 
+/* Returns the lane's index within its quad, which PTX calls threadID_in_group. */
 static __device__ __forceinline__ gm_u32 gm_at_place()
 {
     return threadIdx.x % 4;
 }
 
-/* Where the lane's row of four 8 x 8 matrices begins: the second one right of the first and the
-   other two below, or the second one below and the other two to the right. */
+/* Returns the lane's offset for an ldmatrix.x4 that reads the quarters of a 16 x 16 square in
+   row-major order, as B fragments need. */
 static __device__ __forceinline__ gm_u32 gm_at_right_first()
 {
     gm_u32 lane = threadIdx.x % 32;
     return (lane / 16 * 8 + lane % 8) * GM_AT_PITCH + lane / 8 % 2 * 4;
 }
 
+/* Returns the lane's offset for reading the quarters in column-major order, as A fragments and
+   transposed B fragments need. */
 static __device__ __forceinline__ gm_u32 gm_at_below_first()
 {
     gm_u32 lane = threadIdx.x % 32;
     return (lane / 8 % 2 * 8 + lane % 8) * GM_AT_PITCH + lane / 16 * 4;
 }
 
-/* The warp's 16 rows of two tiles that follow each other, as a left operand. */
+/* Reads the warp's 16 rows as A fragments. The tile `low` holds the thread block's first 64 rows,
+   and `high` the others. */
 static __device__ __forceinline__ void gm_at_left_read(gm_u32 a[GM_AT_STEPS][4], const gm_u32 *low,
                                                        const gm_u32 *high)
 {
@@ -133,7 +154,8 @@ static __device__ __forceinline__ void gm_at_left_read(gm_u32 a[GM_AT_STEPS][4],
         gm_matrices(a[step], at + 8 * step);
 }
 
-/* The same of 128 rows of x that begin at `first`; uses two tiles. */
+/* Loads the 128 rows of x from `first` on as the warps' A fragments. The two tiles serve as scratch
+   memory, and are free again on return. */
 template <class T>
 static __device__ __forceinline__ void gm_at_left(gm_u32 a[GM_AT_STEPS][4], gm_u32 *low,
                                                   gm_u32 *high, const gm_at_head<T> &x,
@@ -146,7 +168,7 @@ static __device__ __forceinline__ void gm_at_left(gm_u32 a[GM_AT_STEPS][4], gm_u
     __syncthreads();
 }
 
-/* c (16, 64) += a (16, 64) . tile^T */
+/* Computes c (16, 64) += a (16, 64) . tile^T, as in Q . K^T. */
 static __device__ __forceinline__ void gm_at_product(float c[GM_AT_COLUMNS][4],
                                                      const gm_u32 a[GM_AT_STEPS][4],
                                                      const gm_u32 *tile)
@@ -164,7 +186,7 @@ static __device__ __forceinline__ void gm_at_product(float c[GM_AT_COLUMNS][4],
     }
 }
 
-/* c (16, 64) += a (16, 64) . tile */
+/* Computes c (16, 64) += a (16, 64) . tile, as in P . V. */
 static __device__ __forceinline__ void gm_at_product_turned(float c[GM_AT_COLUMNS][4],
                                                             const gm_u32 a[GM_AT_STEPS][4],
                                                             const gm_u32 *tile)
@@ -188,7 +210,8 @@ static __device__ __forceinline__ void gm_at_zero(float c[GM_AT_COLUMNS][4])
         c[j][3] = 0.0f;
 }
 
-/* A result as the left operand of the next matmul. */
+/* Rounds accumulators to bf16 as the next matmul's A fragments. Two adjacent accumulator fragments
+   have the layout of one A fragment, so no shuffle is needed. */
 static __device__ __forceinline__ void gm_at_result_left(gm_u32 a[GM_AT_STEPS][4],
                                                          const float c[GM_AT_COLUMNS][4])
 {
@@ -201,18 +224,20 @@ static __device__ __forceinline__ void gm_at_result_left(gm_u32 a[GM_AT_STEPS][4
     }
 }
 
-/* Row of element e of a result, and column of element e of its j-th eight columns. */
+/* Returns the row of the thread's accumulator c[j][e], among the thread block's 128. */
 static __device__ __forceinline__ gm_u32 gm_at_row(gm_u32 e)
 {
     return threadIdx.x / 32 * 16 + gm_at_group() + e / 2 * 8;
 }
 
+/* Returns the column of the thread's accumulator c[j][e], among the tile's 64. */
 static __device__ __forceinline__ gm_u32 gm_at_column(gm_u32 j, gm_u32 e)
 {
     return 8 * j + 2 * gm_at_place() + e % 2;
 }
 
-/* Rows `first` and on of x = c * factor of the row's half. */
+/* Stores the accumulators in x, where the thread block's rows begin at `first`. The thread's upper
+   row is multiplied by factor0, and its lower row by factor1. */
 template <class T>
 static __device__ __forceinline__ void gm_at_store(const gm_at_head<T> &x, gm_u32 first,
                                                    const float c[GM_AT_COLUMNS][4], float factor0,
@@ -230,7 +255,7 @@ static __device__ __forceinline__ void gm_at_store(const gm_at_head<T> &x, gm_u3
     }
 }
 
-/* The first key that queries up to `last` do not see. */
+/* Returns the exclusive end of the keys that the queries up to `last` can see. */
 static __device__ __forceinline__ gm_u32 gm_at_end(gm_u32 t_count, gm_u32 last, gm_u32 causal)
 {
     return causal && last < t_count ? last + 1 : t_count;

@@ -1,14 +1,39 @@
-/* Attention of the tensor profiles on tensor cores: results. How they are computed is said in
-   tensor_attention_tile.h. */
+/* This file holds the forward pass of tensor-core attention (prefix gm_ta_),
+   o = softmax(q . k^T * scale) . v. It must give the bits of kernels/attention.cl under a tensor
+   profile, without storing the T x T scores.
+
+   The tiling is that of FlashAttention-2. A thread block of eight warps owns 128 queries, and
+   visits their visible keys in tiles of 64 with mma.sync.m16n8k16. A thread holds parts of two
+   query rows, which `half` numbers, and shares them with the other three lanes of its quad. A head
+   has PANELS panels of 64 dimensions, of which a thread block computes OUT_PANELS. Heads of up to
+   128 dimensions have double buffering. Those above 256 are "streamed": their queries are reloaded
+   for every tile. The loads and masks are in tensor_attention_tile.h.
+
+   Exactness rules out the online softmax, whose rescaling makes the rounding depend on the tiling.
+   The kernel computes the scores twice instead. The first pass finds each query's maximum m. The
+   second accumulates e = exp(score - m) times v, and the denominator l = sum(e), by which the
+   output is divided at the end. The exponential is the profile's polynomial, not ex2.approx.
+
+   Both sums have a fixed order by absolute key position (docs/internals/numerics.md):
+   - The product e . v takes e rounded to bf16. Its accumulators restart at +0 after each segment of
+     1,024 keys, and the segments' sums are added in order.
+   - The denominator takes e unrounded, by the sum rule. Within a block of 4,096 keys, key j goes to
+     partial sum j % 32, and a fixed tree adds the 32 partial sums. The blocks' sums are added in
+     the same way. There is no third level, so T is at most 4,096 * 4,096.
+
+   GM_GROUP(1) is blockIdx.y plus gm_row_first, an offset with which the host splits tall grids. */
 #include "backends/cuda/kernels/tensor_attention_tile.h"
 #include "kernels/num/sum.h"
 
-/* The 32 lanes of the Sum rule, of two rows: eight of them are an item's own columns. */
+/* The sum rule calls its 32 partial sums lanes, but they are not the warp's lanes here. A quad
+   holds them in the accumulator layout: x[half][j][e] of its thread t is partial sum
+   8 * j + 2 * t + e of row `half`. */
 struct gm_ta_lanes {
     float x[2][4][2];
 };
 
-/* Added up; they begin anew. */
+/* Returns the total of a row's 32 partial sums to the whole quad, and clears them. The tree's
+   distances 16 and 8 lie within a thread, 4 and 2 take shuffles, and 1 is the last addition. */
 static __device__ __forceinline__ float gm_ta_lanes_end(float x[4][2])
 {
     float sum[2];
@@ -22,8 +47,8 @@ static __device__ __forceinline__ float gm_ta_lanes_end(float x[4][2])
     return sum[0] + sum[1];
 }
 
-/* The sum of a block of keys goes to its lane among those of the blocks' sums. The varying index
-   keeps these, which are rarely touched, out of the registers. */
+/* Ends a block of 4,096 keys, by adding its total to partial sum `block` % 32 of the second level.
+   The variable index moves the rarely used `blocks` to local memory, which frees registers. */
 static __device__ __forceinline__ void gm_ta_block_end(gm_ta_lanes &blocks, gm_ta_lanes &lanes,
                                                        gm_u32 block)
 {
@@ -35,17 +60,20 @@ static __device__ __forceinline__ void gm_ta_block_end(gm_ta_lanes &blocks, gm_t
     }
 }
 
-static __device__ __forceinline__ void gm_ta_quad_max(float best[2])
+/* Reduces both rows' maxima across the quad. Unlike fmaxf, this propagates NaN. It also turns -0
+   into +0, so that the order of comparisons cannot matter. */
+static __device__ __forceinline__ void gm_ta_quad_max(float row_max[2])
 {
     GM_UNROLL
     for (gm_u32 half = 0; half < 2; half++) {
-        best[half] = gm_f32_max(best[half], __shfl_xor_sync(0xffffffffu, best[half], 1));
-        best[half] = gm_f32_max(best[half], __shfl_xor_sync(0xffffffffu, best[half], 2));
-        best[half] = gm_f32_max_end(best[half]);
+        row_max[half] = gm_f32_max(row_max[half], __shfl_xor_sync(0xffffffffu, row_max[half], 1));
+        row_max[half] = gm_f32_max(row_max[half], __shfl_xor_sync(0xffffffffu, row_max[half], 2));
+        row_max[half] = gm_f32_max_end(row_max[half]);
     }
 }
 
-/* What the queries of a block see of their keys, and where those lie. */
+/* Both passes read these inputs. `sight` holds the ranges of visible keys, and `block` is the
+   position of the thread block's first query. */
 struct gm_ta_keys {
     gm_ta_head<const gm_half> q, k, v;
     gm_ta_sight sight;
@@ -53,114 +81,122 @@ struct gm_ta_keys {
     float scale;
 };
 
-/* The largest scores of the item's queries. */
+/* Runs the first pass, which finds the largest visible score of each of the thread's two
+   queries. */
 template <gm_u32 PANELS>
-static __device__ __forceinline__ void gm_ta_best(float best[2],
+static __device__ __forceinline__ void gm_ta_best(float row_max[2],
                                                   const gm_u32 queries[PANELS][GM_AT_STEPS][4],
-                                                  const gm_ta_keys &of, gm_ta_pair<PANELS> *stages)
+                                                  const gm_ta_keys &in, gm_ta_pair<PANELS> *stages)
 {
     enum { STAGES = gm_ta_pair<PANELS>::STAGES };
-    const gm_u32 begin = of.sight.begin, end = of.sight.end;
+    const gm_u32 begin = in.sight.begin, end = in.sight.end;
     float s[GM_AT_COLUMNS][4];
-    auto fetch = [&](gm_u32 turn, gm_u32 first) {
+    auto fetch = [&](gm_u32 stage, gm_u32 first) {
         if constexpr (!GM_TA_STREAMED<PANELS>)
-            gm_ta_fetch_all<PANELS>(stages[turn].x, of.k, first);
+            gm_ta_fetch_all<PANELS>(stages[stage].x, in.k, first);
     };
-    best[0] = best[1] = gm_bits_f32(0xff800000u);
-    for (gm_u32 first = begin, turn = 0; first < end; first += GM_AT_TILE, turn ^= STAGES - 1) {
+    row_max[0] = row_max[1] = gm_bits_f32(0xff800000u);
+    for (gm_u32 first = begin, stage = 0; first < end; first += GM_AT_TILE, stage ^= STAGES - 1) {
         if constexpr (GM_TA_STREAMED<PANELS>)
-            gm_ta_wide_dots<PANELS>(s, of.q, of.block, of.k, first, stages[0].x, true);
+            gm_ta_wide_dots<PANELS>(s, in.q, in.block, in.k, first, stages[0].x, true);
         else
-            gm_ta_next<STAGES>(first, begin, end, turn, fetch);
-        const gm_u32 seen = gm_ta_keys_seen(of.sight, first);
-        if (!gm_any(seen != 0))
+            gm_ta_next<STAGES>(first, begin, end, stage, fetch);
+        const gm_u32 mask = gm_ta_keys_seen(in.sight, first);
+        if (!gm_any(mask != 0))
             continue;
-        gm_ta_scores<PANELS>(s, queries, stages[turn].x, of.scale);
+        gm_ta_scores<PANELS>(s, queries, stages[stage].x, in.scale);
         GM_UNROLL
         for (gm_u32 i = 0; i < 4 * GM_AT_COLUMNS; i++) {
-            float &x = best[i % 4 / 2];
-            x = gm_ta_has(seen, i) ? gm_f32_max(x, s[i / 4][i % 4]) : x;
+            float &x = row_max[i % 4 / 2];
+            x = gm_ta_has(mask, i) ? gm_f32_max(x, s[i / 4][i % 4]) : x;
         }
     }
-    gm_ta_quad_max(best);
-    __syncthreads(); /* all have done with the last keys */
+    gm_ta_quad_max(row_max);
+    /* The second pass reuses the stages, so all warps must have finished with the last tile. */
+    __syncthreads();
 }
 
-/* Scores to exp(score - best), +0 where masked, which the lanes take in. */
+/* Replaces each score by exp(score - row_max), or by +0 if it is masked, and adds that weight to
+   the denominator's partial sums. */
 static __device__ __forceinline__ void gm_ta_weigh(float s[GM_AT_COLUMNS][4], gm_ta_lanes &lanes,
-                                                   const float best[2], gm_u32 seen)
+                                                   const float row_max[2], gm_u32 mask)
 {
     GM_UNROLL
     for (gm_u32 i = 0; i < 4 * GM_AT_COLUMNS; i++) {
         const gm_u32 half = i % 4 / 2;
-        const float e = gm_f32_exp(s[i / 4][i % 4] - best[half]);
-        s[i / 4][i % 4] = gm_ta_has(seen, i) ? e : 0.0f;
+        const float e = gm_f32_exp(s[i / 4][i % 4] - row_max[half]);
+        s[i / 4][i % 4] = gm_ta_has(mask, i) ? e : 0.0f;
         lanes.x[half][i / 4 % 4][i % 2] += s[i / 4][i % 4];
     }
 }
 
-/* total = weights . the values from `panel` on, sum = the weights' own. */
+/* Runs the second pass. It adds e . v for the output panels from `panel` on to `total`, which must
+   start at +0, and writes the two denominators to `sum`. */
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_values(float (*total)[4], float sum[2],
-                                                    const float best[2],
+                                                    const float row_max[2],
                                                     const gm_u32 queries[PANELS][GM_AT_STEPS][4],
-                                                    const gm_ta_keys &of,
+                                                    const gm_ta_keys &in,
                                                     gm_ta_pair<PANELS> *stages, gm_u32 panel)
 {
-    enum { STAGES = gm_ta_pair<PANELS>::STAGES, MADE = GM_TA_MADE<PANELS> };
+    enum { STAGES = gm_ta_pair<PANELS>::STAGES, OUT_PANELS = GM_TA_MADE<PANELS> };
     constexpr bool streamed = GM_TA_STREAMED<PANELS>;
-    const gm_u32 begin = of.sight.begin, end = of.sight.end;
-    float s[GM_AT_COLUMNS][4], chain[MADE * GM_AT_COLUMNS][4] = {};
+    const gm_u32 begin = in.sight.begin, end = in.sight.end;
+    float s[GM_AT_COLUMNS][4], acc[OUT_PANELS * GM_AT_COLUMNS][4] = {};
     gm_ta_lanes lanes = {}, blocks = {};
-    auto fetch = [&](gm_u32 turn, gm_u32 first) {
+    auto fetch = [&](gm_u32 stage, gm_u32 first) {
         if constexpr (!streamed)
-            gm_ta_fetch_all<PANELS>(stages[turn].x, of.k, first);
-        gm_ta_fetch_all<MADE>(streamed ? stages[turn].x : stages[turn].y, of.v, first, panel);
+            gm_ta_fetch_all<PANELS>(stages[stage].x, in.k, first);
+        gm_ta_fetch_all<OUT_PANELS>(streamed ? stages[stage].x : stages[stage].y, in.v, first,
+                                    panel);
     };
-    for (gm_u32 first = begin, turn = 0; first < end; first += GM_AT_TILE, turn ^= STAGES - 1) {
+    for (gm_u32 first = begin, stage = 0; first < end; first += GM_AT_TILE, stage ^= STAGES - 1) {
         if constexpr (streamed)
-            gm_ta_wide_dots<PANELS>(s, of.q, of.block, of.k, first, stages[0].x, true);
-        gm_ta_next<STAGES>(first, begin, end, turn, fetch);
+            gm_ta_wide_dots<PANELS>(s, in.q, in.block, in.k, first, stages[0].x, true);
+        gm_ta_next<STAGES>(first, begin, end, stage, fetch);
         if (first % GM_DOT_SEGMENT == 0)
-            gm_ta_segment_end<MADE>(total, chain);
+            gm_ta_segment_end<OUT_PANELS>(total, acc);
         if (first > begin && first % GM_SUM_BLOCK == 0)
             gm_ta_block_end(blocks, lanes, first / GM_SUM_BLOCK - 1);
-        const gm_u32 seen = gm_ta_keys_seen(of.sight, first);
-        if (!gm_any(seen != 0))
+        const gm_u32 mask = gm_ta_keys_seen(in.sight, first);
+        if (!gm_any(mask != 0))
             continue;
-        gm_ta_scores<PANELS>(s, queries, stages[turn].x, of.scale);
-        gm_ta_weigh(s, lanes, best, seen);
-        gm_ta_product<MADE>(chain, s, streamed ? stages[turn].x[0] : stages[turn].y[0], seen);
+        gm_ta_scores<PANELS>(s, queries, stages[stage].x, in.scale);
+        gm_ta_weigh(s, lanes, row_max, mask);
+        gm_ta_product<OUT_PANELS>(acc, s, streamed ? stages[stage].x[0] : stages[stage].y[0], mask);
     }
-    gm_ta_segment_end<MADE>(total, chain);
+    gm_ta_segment_end<OUT_PANELS>(total, acc);
     gm_ta_block_end(blocks, lanes, (end - 1) / GM_SUM_BLOCK);
     sum[0] = gm_f32_canonical(gm_ta_lanes_end(blocks.x[0]));
     sum[1] = gm_f32_canonical(gm_ta_lanes_end(blocks.x[1]));
 }
 
-/* o (B, T, H * dims), m and l (B, H, T), T within two levels of the Sum rule. If o's rows are whole
-   blocks it may leave as an operand too, in `copy`, or only so. Group: (128 queries,
-   (batch * heads + head) * groups + which of them). */
+/* Computes o (B, T, H * dims), and saves m and l (B, H, T) for the backward pass. If H * dims is a
+   multiple of 32, `copy` may receive o as the next matmul's bf16 operand, and o may then be null.
+   blockIdx.x selects 128 queries. `grid_y` is (batch * heads + head) * parts + part, where a head's
+   output panels are divided into gm_ta_groups parts. */
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_forward(const gm_ta_args &x, float *m, float *l,
-                                                     float *o, gm_u32 *copy, gm_u64 group)
+                                                     float *o, gm_u32 *copy, gm_u64 grid_y)
 {
-    enum { MADE = GM_TA_MADE<PANELS> };
+    enum { OUT_PANELS = GM_TA_MADE<PANELS> };
     gm_ta_pair<PANELS> *stages = gm_ta_stages<PANELS, gm_ta_pair<PANELS>>();
-    const gm_ta_plane p = gm_ta_plane_of(group / gm_ta_groups<PANELS>(x.dims), x);
-    const gm_u32 panel = group % gm_ta_groups<PANELS>(x.dims) * MADE;
-    const gm_ta_keys of = {gm_ta_operand(x.q, x, p.batch, x.heads, p.head),
+    const gm_ta_plane p = gm_ta_plane_of(grid_y / gm_ta_groups<PANELS>(x.dims), x);
+    const gm_u32 panel = grid_y % gm_ta_groups<PANELS>(x.dims) * OUT_PANELS;
+    const gm_ta_keys in = {gm_ta_operand(x.q, x, p.batch, x.heads, p.head),
                            gm_ta_operand(x.k, x, p.batch, x.kv_heads, p.kv_head),
                            gm_ta_operand(x.v, x, p.batch, x.kv_heads, p.kv_head),
-                           gm_ta_sight_of(x, p), p.first, x.scale};
+                           gm_ta_sight_of(x, p),
+                           p.first,
+                           x.scale};
     gm_u32 queries[PANELS][GM_AT_STEPS][4];
-    float totals[MADE * GM_AT_COLUMNS][4] = {}, best[2], sum[2];
-    /* They are touched once in 1,024 keys. For two panels an index that the compiler does not know
-       keeps them out of the registers. */
-    float (*total)[4] = totals + (MADE > 1 ? gm_late(0) : 0);
-    gm_ta_left<PANELS>(queries, of.q, p.first);
-    gm_ta_best<PANELS>(best, queries, of, stages);
-    gm_ta_values<PANELS>(total, sum, best, queries, of, stages, panel);
+    float totals[OUT_PANELS * GM_AT_COLUMNS][4] = {}, row_max[2], sum[2];
+    /* The totals change only once in 1,024 keys. With two output panels, an offset that the
+       compiler cannot see through moves them to local memory, which frees registers. */
+    float(*total)[4] = totals + (OUT_PANELS > 1 ? gm_late(0) : 0);
+    gm_ta_left<PANELS>(queries, in.q, p.first);
+    gm_ta_best<PANELS>(row_max, queries, in, stages);
+    gm_ta_values<PANELS>(total, sum, row_max, queries, in, stages, panel);
     GM_UNROLL
     for (gm_u32 half = 0; half < 2; half++) {
         const gm_u32 query = p.first + gm_at_row(2 * half);
@@ -168,7 +204,7 @@ static __device__ __forceinline__ void gm_ta_forward(const gm_ta_args &x, float 
             continue;
         const gm_u64 head = ((p.batch * x.t_count + query) * x.heads + p.head) * x.dims;
         GM_UNROLL
-        for (gm_u32 j = 0; j < MADE * GM_AT_COLUMNS; j++) {
+        for (gm_u32 j = 0; j < OUT_PANELS * GM_AT_COLUMNS; j++) {
             const gm_u32 dim = GM_AT_DIM * panel + gm_at_column(j, 0);
             const float even = gm_f32_canonical(GM_DIV(total[j][2 * half], sum[half]));
             const float odd = gm_f32_canonical(GM_DIV(total[j][2 * half + 1], sum[half]));
@@ -178,7 +214,7 @@ static __device__ __forceinline__ void gm_ta_forward(const gm_ta_args &x, float 
                 copy[(head + dim) / 2] = gm_bf16_pair(even, odd);
         }
         if (gm_at_place() == 0 && panel == 0) {
-            m[p.plane * x.t_count + query] = gm_f32_canonical(best[half]);
+            m[p.plane * x.t_count + query] = gm_f32_canonical(row_max[half]);
             l[p.plane * x.t_count + query] = sum[half];
         }
     }
@@ -195,6 +231,8 @@ static __device__ __forceinline__ void gm_ta_forward(const gm_ta_args &x, float 
         gm_ta_forward<panels>(x, m, l, o, copy, GM_GROUP(1));                                      \
     }
 
+/* The four kernels serve heads of up to 64, 128, 256 and 512 dimensions. The host takes the
+   smallest that fits (src/backend/lower/lower_gpu_attention.c). */
 GM_TA_FORWARD(tensor_attention, 1)
 GM_TA_FORWARD(tensor_attention_128, 2)
 GM_TA_FORWARD(tensor_attention_256, 4)

@@ -1,21 +1,45 @@
-/* Attention of the tensor profiles on tensor cores: gradients. How they are computed is said in
-   tensor_attention_tile.h. */
+/* This file holds the backward pass of tensor-core attention (prefix gm_ta_), which must give the
+   bits of kernels/attention.cl under a tensor profile. Like FlashAttention, it recomputes the
+   scores s tile by tile instead of storing them. For each query it reads the forward pass's maximum
+   m and denominator l, and D = sum(d_o * o) from an earlier kernel (`dots`):
+
+       p  = exp(s - m) / l      dp = d_o . v^T      ds = (p * (dp - D)) * scale
+       dq = ds . k              dk = ds^T . q       dv = p^T . d_o
+
+   A thread block of eight warps owns 128 rows of a gradient, and visits the other side in tiles of
+   64 with mma.sync.m16n8k16. A head has PANELS panels of 64 dimensions, of which a thread block
+   computes OUT_PANELS. Heads of up to 128 dimensions have double buffering. Larger, "wide" heads
+   reload the block's own rows for each tile of dp, and "streamed" heads, above 256, for each tile
+   of s too. The loads and masks are in tensor_attention_tile.h.
+
+   Exactness changes the usual method in these ways:
+   - There are no atomic additions to dq, since their order would vary. One kernel owns queries and
+     computes dq, another owns keys and computes dk and dv, and both recompute the scores.
+   - The statistics m and l stay separate, since a log-sum-exp would round differently.
+   - Tiles are visited in ascending order. Accumulators restart at +0 at every multiple of 1,024
+     positions, and the output itself holds the running total of these segments.
+   - Under grouped-query attention, every query head writes its own dk and dv, and
+     gm_k_attention_tile_heads adds them in order.
+
+   The launches are in src/backend/lower/lower_gpu_attention.c.
+
+   GM_GROUP(1) is blockIdx.y plus gm_row_first, an offset with which the host splits tall grids. */
 #include "backends/cuda/kernels/tensor_attention_tile.h"
 
-/* The end of a segment: rows of y from `panel` on = (first ? +0 : themselves) + chain, which begins
-   anew. */
-template <gm_u32 MADE>
+/* Ends a segment: adds the accumulators to the running total in y, or to +0 for the `first`
+   segment, and clears them. The thread block's part of y begins at row `own_first` and at
+   `panel`. */
+template <gm_u32 OUT_PANELS>
 static __device__ __forceinline__ void gm_ta_close(const gm_ta_head<float> &y, gm_u32 panel,
-                                                   gm_u32 block, float (*chain)[4],
-                                                   bool first)
+                                                   gm_u32 own_first, float (*acc)[4], bool first)
 {
     GM_UNROLL
     for (gm_u32 half = 0; half < 2; half++) {
-        const gm_u32 row = block + gm_at_row(2 * half);
+        const gm_u32 row = own_first + gm_at_row(2 * half);
         GM_UNROLL
-        for (gm_u32 i = 0; i < 2 * MADE * GM_AT_COLUMNS; i++) {
+        for (gm_u32 i = 0; i < 2 * OUT_PANELS * GM_AT_COLUMNS; i++) {
             const gm_u32 dim = GM_AT_DIM * panel + gm_at_column(i / 2, i % 2);
-            float &c = chain[i / 2][2 * half + i % 2];
+            float &c = acc[i / 2][2 * half + i % 2];
             if (row < y.rows && dim < y.dims) {
                 float *at = y.at + row * y.step + dim;
                 *at = gm_f32_canonical((first ? 0.0f : *at) + c);
@@ -25,18 +49,18 @@ static __device__ __forceinline__ void gm_ta_close(const gm_ta_head<float> &y, g
     }
 }
 
-/* Whether the terms from `begin` to before `end` lie in one segment. */
+/* Returns whether the positions [begin, end) lie in one segment. */
 static __device__ __forceinline__ bool gm_ta_is_one_segment(gm_u32 begin, gm_u32 end)
 {
     return begin / GM_DOT_SEGMENT == (end - 1) / GM_DOT_SEGMENT;
 }
 
-/* A weight p and what comes back to its score. */
+/* A score has the softmax probability p, and ds is the gradient of its product q . k. */
 struct gm_ta_slope {
     float p, ds;
 };
 
-/* As gm_attention_p and gm_attention_ds. */
+/* Computes p and ds with the same roundings as the plain gm_attention_p and gm_attention_ds. */
 static __device__ __forceinline__ gm_ta_slope gm_ta_slope_of(float score, float dp, float m,
                                                              float l, float dot, float scale)
 {
@@ -44,15 +68,18 @@ static __device__ __forceinline__ gm_ta_slope gm_ta_slope_of(float score, float 
     return {p, p * (dp - dot) * scale};
 }
 
-/* dq (B, T, H * dims). Group as gm_ta_forward. */
+/* Computes dq (B, T, H * dims). blockIdx.x selects 128 queries. `grid_y` is
+   (batch * heads + head) * parts + part, where a head's output panels are divided into gm_ta_groups
+   parts. Here and below, gm_late keeps the output's addresses from occupying registers throughout
+   the loop. */
 template <gm_u32 PANELS>
-static __device__ __forceinline__ void gm_ta_grad_q(const gm_ta_args &x, float *dq, gm_u64 group)
+static __device__ __forceinline__ void gm_ta_grad_q(const gm_ta_args &x, float *dq, gm_u64 grid_y)
 {
-    enum { STAGES = gm_ta_pair<PANELS>::STAGES, MADE = GM_TA_MADE<PANELS> };
+    enum { STAGES = gm_ta_pair<PANELS>::STAGES, OUT_PANELS = GM_TA_MADE<PANELS> };
     gm_ta_pair<PANELS> *stages = gm_ta_stages<PANELS, gm_ta_pair<PANELS>>();
-    const gm_ta_plane p = gm_ta_plane_of(group / gm_ta_groups<PANELS>(x.dims), x);
+    const gm_ta_plane p = gm_ta_plane_of(grid_y / gm_ta_groups<PANELS>(x.dims), x);
     constexpr bool streamed = GM_TA_STREAMED<PANELS>;
-    const gm_u32 panel = group % gm_ta_groups<PANELS>(x.dims) * MADE;
+    const gm_u32 panel = grid_y % gm_ta_groups<PANELS>(x.dims) * OUT_PANELS;
     const gm_ta_head<const gm_half> q = gm_ta_operand(x.q, x, p.batch, x.heads, p.head);
     const gm_ta_head<const gm_half> k = gm_ta_operand(x.k, x, p.batch, x.kv_heads, p.kv_head);
     const gm_ta_head<const gm_half> v = gm_ta_operand(x.v, x, p.batch, x.kv_heads, p.kv_head);
@@ -60,53 +87,56 @@ static __device__ __forceinline__ void gm_ta_grad_q(const gm_ta_args &x, float *
     const gm_ta_head<float> y = gm_ta_result(dq, x, p);
     const gm_ta_sight sight = gm_ta_sight_of(x, p);
     const gm_u32 begin = sight.begin, end = sight.end;
-    gm_u32 queries[PANELS][GM_AT_STEPS][4], outs[PANELS][GM_AT_STEPS][4];
-    float s[GM_AT_COLUMNS][4], dp[GM_AT_COLUMNS][4], chain[MADE * GM_AT_COLUMNS][4] = {}, of[2][3];
-    auto fetch = [&](gm_u32 turn, gm_u32 first) {
-        gm_ta_fetch_all<streamed ? (gm_u32)MADE : PANELS>(stages[turn].x, k, first,
-                                                          streamed ? panel : 0);
+    gm_u32 queries[PANELS][GM_AT_STEPS][4], d_outs[PANELS][GM_AT_STEPS][4];
+    float s[GM_AT_COLUMNS][4], dp[GM_AT_COLUMNS][4], acc[OUT_PANELS * GM_AT_COLUMNS][4] = {},
+                                                                      stats[2][3];
+    auto fetch = [&](gm_u32 stage, gm_u32 first) {
+        gm_ta_fetch_all<streamed ? (gm_u32)OUT_PANELS : PANELS>(stages[stage].x, k, first,
+                                                                streamed ? panel : 0);
         if constexpr (PANELS < GM_TA_WIDE)
-            gm_ta_fetch_all<PANELS>(stages[turn].y, v, first);
+            gm_ta_fetch_all<PANELS>(stages[stage].y, v, first);
     };
     gm_ta_left<PANELS>(queries, q, p.first);
     if constexpr (PANELS < GM_TA_WIDE)
-        gm_ta_left<PANELS>(outs, d_o, p.first);
+        gm_ta_left<PANELS>(d_outs, d_o, p.first);
     GM_UNROLL
     for (gm_u32 half = 0; half < 2; half++) {
         const gm_u32 query = p.first + gm_at_row(2 * half);
         const gm_u64 at = p.plane * x.t_count + (query < x.t_count ? query : 0);
-        of[half][0] = x.m[at], of[half][1] = x.l[at], of[half][2] = x.dots[at];
+        stats[half][0] = x.m[at], stats[half][1] = x.l[at], stats[half][2] = x.dots[at];
     }
-    for (gm_u32 first = begin, turn = 0; first < end; first += GM_AT_TILE, turn ^= STAGES - 1) {
-        const gm_u32 seen = gm_ta_keys_seen(sight, first);
-        const bool wanted = gm_any(seen != 0);
+    for (gm_u32 first = begin, stage = 0; first < end; first += GM_AT_TILE, stage ^= STAGES - 1) {
+        const gm_u32 mask = gm_ta_keys_seen(sight, first);
+        const bool wanted = gm_any(mask != 0);
         if (first > begin && first % GM_DOT_SEGMENT == 0)
-            gm_ta_close<MADE>(y, panel, gm_late(p.first), chain,
-                              gm_ta_is_one_segment(begin, first));
+            gm_ta_close<OUT_PANELS>(y, panel, gm_late(p.first), acc,
+                                    gm_ta_is_one_segment(begin, first));
         if constexpr (PANELS >= GM_TA_WIDE)
             gm_ta_wide_dots<PANELS>(dp, d_o, p.first, v, first, stages[0].x, wanted);
         if constexpr (streamed)
             gm_ta_wide_dots<PANELS>(s, q, p.first, k, first, stages[0].x, wanted);
-        gm_ta_next<STAGES>(first, begin, end, turn, fetch);
+        gm_ta_next<STAGES>(first, begin, end, stage, fetch);
         if (!wanted)
             continue;
-        gm_ta_scores<PANELS>(s, queries, stages[turn].x, x.scale);
+        gm_ta_scores<PANELS>(s, queries, stages[stage].x, x.scale);
         if constexpr (PANELS < GM_TA_WIDE)
-            gm_ta_dots<PANELS>(dp, outs, stages[turn].y);
+            gm_ta_dots<PANELS>(dp, d_outs, stages[stage].y);
         GM_UNROLL
         for (gm_u32 i = 0; i < 4 * GM_AT_COLUMNS; i++) {
             float &ds = dp[i / 4][i % 4];
-            const float *row = of[i % 4 / 2];
+            const float *row = stats[i % 4 / 2];
             ds = gm_ta_slope_of(s[i / 4][i % 4], ds, row[0], row[1], row[2], x.scale).ds;
-            ds = gm_ta_has(seen, i) ? ds : 0.0f;
+            ds = gm_ta_has(mask, i) ? ds : 0.0f;
         }
-        gm_ta_product<MADE>(chain, dp, stages[turn].x[streamed ? 0 : panel], seen);
+        gm_ta_product<OUT_PANELS>(acc, dp, stages[stage].x[streamed ? 0 : panel], mask);
     }
-    gm_ta_close<MADE>(y, panel, gm_late(p.first), chain, gm_ta_is_one_segment(begin, end));
+    gm_ta_close<OUT_PANELS>(y, panel, gm_late(p.first), acc, gm_ta_is_one_segment(begin, end));
 }
 
-/* ends (B, blocks of 128 keys): no query from there on sees a key of the block. A warp takes a
-   block. Group: (8 blocks, batch). */
+/* Finds the exclusive end of the queries that see each block of 128 keys, and writes it to `ends`
+   (B, blocks). With packed samples or a sliding window, the loop for dk and dv stops there. The
+   queries' first keys, `first` (B, T), need not ascend, so one warp scans all queries behind its
+   block. The grid is (sets of 8 blocks, B). */
 GM_GROUP_KERNEL(256)
 void gm_k_tensor_attention_ends(const gm_u32 *first, gm_u32 *ends, gm_u32 t_count GM_GROUP_PARAMS)
 {
@@ -116,19 +146,21 @@ void gm_k_tensor_attention_ends(const gm_u32 *first, gm_u32 *ends, gm_u32 t_coun
     gm_u32 end = after < t_count ? after : t_count;
     for (gm_u32 query = after + threadIdx.x % 32; query < t_count; query += 32)
         end = first[batch * t_count + query] < after ? query + 1 : end;
+    /* The complement of the complements' minimum is the maximum. */
     end = ~gm_ta_warp_min(~end);
     if (block < blocks && threadIdx.x % 32 == 0)
         ends[batch * blocks + block] = end;
 }
 
-/* Tiles of queries, of what comes back to their results, and of what is known of them: m, l, the
-   dots and their first keys. */
+/* A pipeline stage for dk and dv describes 64 queries. `tiles` holds their q and d_o, `known` their
+   m, l and D, and `begins` their first visible keys. */
 template <gm_u32 PANELS> struct gm_ta_queries {
     gm_ta_pair<PANELS> tiles;
     float known[3][GM_AT_TILE];
     gm_u32 begins[GM_AT_TILE];
 };
 
+/* Loads m, l, D and the first visible key of the 64 queries from `first` on into a stage. */
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_fetch_known(gm_ta_queries<PANELS> &to,
                                                          const gm_ta_args &x, const gm_ta_plane &p,
@@ -144,48 +176,50 @@ static __device__ __forceinline__ void gm_ta_fetch_known(gm_ta_queries<PANELS> &
     to.begins[threadIdx.x] = gm_ta_begin(x, p.batch, query);
 }
 
-/* The mask of the tile of queries that begins at `first`, for the keys from `block` on. */
+/* Returns the thread's mask for the tile of queries that begins at `first`, where the thread
+   block's keys begin at `key_first`. Bit i is set if the score [i / 4][i % 4] is visible. */
 static __device__ __forceinline__ gm_u32 gm_ta_queries_seen(const gm_ta_args &x,
-                                                            const gm_u32 *begins, gm_u32 block,
+                                                            const gm_u32 *begins, gm_u32 key_first,
                                                             gm_u32 first)
 {
     if (x.causal != GM_TA_FIRST && first + GM_AT_TILE <= x.t_count &&
-        (!x.causal || block + gm_at_row(2) <= first))
+        (!x.causal || key_first + gm_at_row(2) <= first))
         return ~0u;
-    gm_u32 seen = 0;
+    gm_u32 mask = 0;
     GM_UNROLL
     for (gm_u32 i = 0; i < 4 * GM_AT_COLUMNS; i++) {
-        const gm_u32 column = gm_at_column(i / 4, i % 4), key = block + gm_at_row(i % 4);
-        seen |= (gm_u32)(key >= begins[column] && (!x.causal || key <= first + column)) << i;
+        const gm_u32 column = gm_at_column(i / 4, i % 4), key = key_first + gm_at_row(i % 4);
+        mask |= (gm_u32)(key >= begins[column] && (!x.causal || key <= first + column)) << i;
     }
-    return seen;
+    return mask;
 }
 
-/* Scores of keys by queries to p, and dp to ds; +0 where masked. */
+/* Replaces s by p and dp by ds in a tile of keys by queries. Masked elements become +0. */
 static __device__ __forceinline__ void gm_ta_slopes(float s[GM_AT_COLUMNS][4],
                                                     float dp[GM_AT_COLUMNS][4],
-                                                    const float (*known)[GM_AT_TILE], gm_u32 seen,
+                                                    const float (*stats)[GM_AT_TILE], gm_u32 mask,
                                                     float scale)
 {
     GM_UNROLL
     for (gm_u32 i = 0; i < 4 * GM_AT_COLUMNS; i++) {
         const gm_u32 column = gm_at_column(i / 4, i % 4);
-        const gm_ta_slope x = gm_ta_slope_of(s[i / 4][i % 4], dp[i / 4][i % 4], known[0][column],
-                                             known[1][column], known[2][column], scale);
-        s[i / 4][i % 4] = gm_ta_has(seen, i) ? x.p : 0.0f;
-        dp[i / 4][i % 4] = gm_ta_has(seen, i) ? x.ds : 0.0f;
+        const gm_ta_slope x = gm_ta_slope_of(s[i / 4][i % 4], dp[i / 4][i % 4], stats[0][column],
+                                             stats[1][column], stats[2][column], scale);
+        s[i / 4][i % 4] = gm_ta_has(mask, i) ? x.p : 0.0f;
+        dp[i / 4][i % 4] = gm_ta_has(mask, i) ? x.ds : 0.0f;
     }
 }
 
-/* From `panel` on dk, dv or both, of every query head by itself, (B, T, H * dims); rows are keys,
-   columns queries. */
+/* Computes dk, dv or both (B, T, H * dims) for 128 keys of one query head, from `panel` on. `plane`
+   is batch * heads + head. The scores are computed transposed, as k . q^T, so that p^T and ds^T are
+   already laid out as the next matmuls' A fragments. */
 template <gm_u32 PANELS, bool DK, bool DV>
 static __device__ __forceinline__ void gm_ta_grad_of(const gm_ta_args &x, const gm_u32 *ends,
                                                      float *dk, float *dv,
                                                      gm_ta_queries<PANELS> *stages, gm_u64 plane,
                                                      gm_u32 panel)
 {
-    enum { STAGES = gm_ta_pair<PANELS>::STAGES, MADE = GM_TA_MADE<PANELS> };
+    enum { STAGES = gm_ta_pair<PANELS>::STAGES, OUT_PANELS = GM_TA_MADE<PANELS> };
     constexpr bool wide = PANELS >= GM_TA_WIDE, streamed = GM_TA_STREAMED<PANELS>;
     const gm_ta_plane p = gm_ta_plane_of(plane, x);
     const gm_ta_head<const gm_half> q = gm_ta_operand(x.q, x, p.batch, x.heads, p.head);
@@ -196,69 +230,74 @@ static __device__ __forceinline__ void gm_ta_grad_of(const gm_ta_args &x, const 
     const gm_u32 begin = x.causal ? p.first : 0;
     const gm_u32 end = x.causal == GM_TA_FIRST ? ends[p.batch * blocks + blockIdx.x] : x.t_count;
     gm_u32 keys[PANELS][GM_AT_STEPS][4], values[PANELS][GM_AT_STEPS][4];
-    float chain_k[MADE * GM_AT_COLUMNS][4] = {}, chain_v[MADE * GM_AT_COLUMNS][4] = {};
+    float acc_k[OUT_PANELS * GM_AT_COLUMNS][4] = {}, acc_v[OUT_PANELS * GM_AT_COLUMNS][4] = {};
     float s[GM_AT_COLUMNS][4], dp[GM_AT_COLUMNS][4];
-    auto fetch = [&](gm_u32 turn, gm_u32 first) {
+    auto fetch = [&](gm_u32 stage, gm_u32 first) {
         if constexpr (streamed)
-            gm_ta_fetch_all<MADE>(stages[turn].tiles.x, DK ? q : d_o, first, panel);
+            gm_ta_fetch_all<OUT_PANELS>(stages[stage].tiles.x, DK ? q : d_o, first, panel);
         else
-            gm_ta_fetch_all<PANELS>(stages[turn].tiles.x, q, first);
+            gm_ta_fetch_all<PANELS>(stages[stage].tiles.x, q, first);
         if constexpr (DK && !wide)
-            gm_ta_fetch_all<PANELS>(stages[turn].tiles.y, d_o, first);
+            gm_ta_fetch_all<PANELS>(stages[stage].tiles.y, d_o, first);
         else if constexpr (DV && !streamed)
-            gm_ta_fetch_all<MADE>(stages[turn].tiles.y, d_o, first, panel);
-        gm_ta_fetch_known(stages[turn], x, p, first);
+            gm_ta_fetch_all<OUT_PANELS>(stages[stage].tiles.y, d_o, first, panel);
+        gm_ta_fetch_known(stages[stage], x, p, first);
     };
     auto close = [&](gm_u32 at) {
         const bool is_first = gm_ta_is_one_segment(begin, at);
         if (DK)
-            gm_ta_close<MADE>(gm_ta_result(dk, x, p), panel, gm_late(p.first), chain_k, is_first);
+            gm_ta_close<OUT_PANELS>(gm_ta_result(dk, x, p), panel, gm_late(p.first), acc_k,
+                                    is_first);
         if (DV)
-            gm_ta_close<MADE>(gm_ta_result(dv, x, p), panel, gm_late(p.first), chain_v, is_first);
+            gm_ta_close<OUT_PANELS>(gm_ta_result(dv, x, p), panel, gm_late(p.first), acc_v,
+                                    is_first);
     };
     gm_at_zero(dp);
     gm_ta_left<PANELS>(keys, k, p.first);
     if constexpr (DK && !wide)
         gm_ta_left<PANELS>(values, v, p.first);
-    for (gm_u32 first = begin, turn = 0; first < end; first += GM_AT_TILE, turn ^= STAGES - 1) {
+    for (gm_u32 first = begin, stage = 0; first < end; first += GM_AT_TILE, stage ^= STAGES - 1) {
         if (first > begin && first % GM_DOT_SEGMENT == 0)
             close(first);
         if constexpr (DK && wide)
             gm_ta_wide_dots<PANELS>(dp, v, p.first, d_o, first, stages[0].tiles.x, true);
         if constexpr (streamed)
             gm_ta_wide_dots<PANELS>(s, k, p.first, q, first, stages[0].tiles.x, true);
-        gm_ta_next<STAGES>(first, begin, end, turn, fetch);
-        const gm_ta_queries<PANELS> &at = stages[turn];
-        const gm_u32 seen = gm_ta_queries_seen(x, at.begins, p.first, first);
-        if (!gm_any(seen != 0))
+        gm_ta_next<STAGES>(first, begin, end, stage, fetch);
+        const gm_ta_queries<PANELS> &at = stages[stage];
+        const gm_u32 mask = gm_ta_queries_seen(x, at.begins, p.first, first);
+        if (!gm_any(mask != 0))
             continue;
         gm_ta_scores<PANELS>(s, keys, at.tiles.x, x.scale);
         if constexpr (DK && !wide)
             gm_ta_dots<PANELS>(dp, values, at.tiles.y);
-        gm_ta_slopes(s, dp, at.known, seen, x.scale);
+        gm_ta_slopes(s, dp, at.known, mask, x.scale);
         if (DV)
-            gm_ta_product<MADE>(chain_v, s, streamed ? at.tiles.x[0] : at.tiles.y[0], seen);
+            gm_ta_product<OUT_PANELS>(acc_v, s, streamed ? at.tiles.x[0] : at.tiles.y[0], mask);
         if (DK)
-            gm_ta_product<MADE>(chain_k, dp, at.tiles.x[streamed ? 0 : panel], seen);
+            gm_ta_product<OUT_PANELS>(acc_k, dp, at.tiles.x[streamed ? 0 : panel], mask);
     }
     close(end);
 }
 
-/* Of heads of several panels: registers have no room for both dk and dv. Group: (128 keys,
-   ((batch * heads + head) * groups + which of them) * 2 + (dk ? 1 : 0)). */
+/* Gives dk and dv to separate thread blocks, because registers cannot hold both for a head of
+   several panels. blockIdx.x selects 128 keys. An odd `grid_y` computes dk and an even one dv, and
+   grid_y / 2 is numbered as in gm_ta_grad_q. */
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_grad_apart(const gm_ta_args &x, const gm_u32 *ends,
-                                                        float *dk, float *dv, gm_u64 group)
+                                                        float *dk, float *dv, gm_u64 grid_y)
 {
     gm_ta_queries<PANELS> *stages = gm_ta_stages<PANELS, gm_ta_queries<PANELS>>();
-    const gm_u64 plane = group / 2 / gm_ta_groups<PANELS>(x.dims);
-    const gm_u32 panel = group / 2 % gm_ta_groups<PANELS>(x.dims) * GM_TA_MADE<PANELS>;
-    if (group % 2 != 0)
+    const gm_u64 plane = grid_y / 2 / gm_ta_groups<PANELS>(x.dims);
+    const gm_u32 panel = grid_y / 2 % gm_ta_groups<PANELS>(x.dims) * GM_TA_MADE<PANELS>;
+    if (grid_y % 2 != 0)
         gm_ta_grad_of<PANELS, true, false>(x, ends, dk, dv, stages, plane, panel);
     else
         gm_ta_grad_of<PANELS, false, true>(x, ends, dk, dv, stages, plane, panel);
 }
 
+/* GM_TA_GRADIENT declares a kernel, and GM_TA_GIVEN collects its parameters as gm_ta_args. A
+   kernel's suffix is its largest head dimension, which is 64 where there is no suffix. */
 #define GM_TA_GRADIENT(name, ...)                                                                  \
     GM_GROUP_KERNEL(256)                                                                           \
     void gm_k_##name(const gm_half *q, const gm_half *k, const gm_half *v, const gm_half *d_o,     \
@@ -290,7 +329,7 @@ GM_TA_GRADIENT(tensor_attention_grad_q_512, float *dq)
     gm_ta_grad_q<8>(GM_TA_GIVEN, dq, GM_GROUP(1));
 }
 
-/* Group: (128 keys, batch * heads + head). */
+/* Computes dk and dv together, for heads of one panel. The grid is (sets of 128 keys, B * H). */
 GM_TA_GRADIENT(tensor_attention_grad_kv, const gm_u32 *ends, float *dk, float *dv)
 {
     gm_ta_grad_of<1, true, true>(GM_TA_GIVEN, ends, dk, dv, gm_ta_stages<1, gm_ta_queries<1>>(),

@@ -1,17 +1,31 @@
-/* Attention of the tensor profiles on tensor cores, for heads of up to 512 dimensions in whole
-   eights: the rules of kernels/attention.cl, by the tiles of attention_tile.h. Operands come in
-   bf16, as tensor.cu lays them down; the rest is f32. Matmuls go 16 terms at a time, upwards.
+/* This header holds the masks, loads and matmuls that the forward and backward passes of
+   tensor-core attention (prefix gm_ta_) share. They must give the bits of kernels/attention.cl
+   under a tensor profile, without storing the T x T scores. Operands arrive in bf16
+   (tensor_operand.h), and everything between two matmuls is f32.
 
-   A head is one, two, four or eight panels of 64 dimensions, with zeros for those it lacks. Scores
-   go over all of them. A group makes both panels of a result that has two, so that it computes each
-   score once; of four it makes one. Eight are *streamed*: their scores' operands only pass through,
-   which leaves registers for two panels of the result.
+   The tiling is that of FlashAttention-2 (attention_tile.h, prefix gm_at_). A thread block of eight
+   warps owns 128 rows, and visits the other side in tiles of 64 rows with mma.sync.m16n8k16. A
+   thread holds parts of two rows, which `half` numbers. The head dimension is a multiple of 8, and
+   is padded with zeros to PANELS panels of 64. Scores need all panels, but registers limit how many
+   panels of the output a thread block computes (OUT_PANELS). Several thread blocks then share a
+   head, and each recomputes the scores:
 
-   The mask of a tile is a word `seen` in each item: bit i is set if the item's element
-   [i / 4][i % 4] of the scores has a term. A warp skips the tiles and steps in which it has none.
-   A masked term is two zeros, of which tensor cores are given one: the weight. That is the same
-   unless the other factor is infinite or NaN. Where a partly masked step has one of those, every
-   row has a matmul of its own. */
+       dimensions   PANELS         OUT_PANELS   buffering   the block's own rows
+       up to 64     1              1            double      stay in registers
+       up to 128    2              2            double      stay in registers
+       up to 256    4 (wide)       1            single      stay in registers, for the scores
+       up to 512    8 (streamed)   2            single      are reloaded for every tile
+
+   A thread's `mask` of a tile has bit i set if its score [i / 4][i % 4] is visible. A warp skips
+   tiles, and steps of 16 terms, that are wholly masked for it.
+
+   Exactness adds three invariants:
+   - Tiles begin at multiples of 64 and are visited in ascending order, so that every mma sums the
+     same 16 positions whatever the mask.
+   - Accumulators restart at +0 at every multiple of 1,024 positions, and the sums of these segments
+     are added in order in f32.
+   - A masked term counts as 0 * 0. Zeroing its weight is enough unless the other factor is infinite
+     or NaN, for which gm_ta_mma_cut has a slow path. */
 #ifndef GM_CUDA_TENSOR_ATTENTION_TILE_H
 #define GM_CUDA_TENSOR_ATTENTION_TILE_H
 
@@ -22,32 +36,38 @@
 #include "kernels/num/exp.h"
 
 enum {
-    GM_TA_WIDE = 4, /* panels: shared memory holds so many of one operand at a time */
-    GM_TA_FIRST = 2 /* `causal` of a node that has the operand `first` */
+    /* Shared memory holds at most this many panels of one operand. */
+    GM_TA_WIDE = 4,
+    /* `causal` is 0 for no mask, 1 for a causal mask, or this value if each query also has a first
+       visible key, as with packed samples and sliding windows. */
+    GM_TA_FIRST = 2
 };
 
-/* The panels of a result that one group makes. */
+/* GM_TA_MADE is the table's OUT_PANELS, and GM_TA_STREAMED selects the table's last row. */
 template <gm_u32 PANELS>
 constexpr gm_u32 GM_TA_MADE = PANELS < GM_TA_WIDE ? PANELS : PANELS / GM_TA_WIDE;
 template <gm_u32 PANELS> constexpr bool GM_TA_STREAMED = PANELS > GM_TA_WIDE;
 
-static __device__ __forceinline__ bool gm_ta_has(gm_u32 seen, gm_u32 i)
+static __device__ __forceinline__ bool gm_ta_has(gm_u32 mask, gm_u32 i)
 {
-    return (seen >> i & 1) != 0;
+    return (mask >> i & 1) != 0;
 }
 
-/* A pair of terms, +0 in the place of those that the two lowest bits of `seen` lack. */
-static __device__ __forceinline__ gm_u32 gm_ta_keep(gm_u32 pair, gm_u32 seen)
+/* Returns a pair of bf16 values, with +0 for each whose bit among the lowest two of `mask` is
+   clear. */
+static __device__ __forceinline__ gm_u32 gm_ta_keep(gm_u32 pair, gm_u32 mask)
 {
-    return (gm_ta_has(seen, 0) ? pair & 0xffffu : 0) |
-           (gm_ta_has(seen, 1) ? pair & 0xffff0000u : 0);
+    return (gm_ta_has(mask, 0) ? pair & 0xffffu : 0) |
+           (gm_ta_has(mask, 1) ? pair & 0xffff0000u : 0);
 }
 
-/* c += a . b for a step that is partly masked; `seen` has the step's eight bits. */
+/* Computes c += a . b for a partly masked step, whose eight bits are the lowest of `mask`. One mma
+   suffices if b is finite. Otherwise 0 * infinity would leak a NaN through the mask, so each of the
+   16 rows gets its own mma, with the terms that are hidden from it zeroed in b. */
 static __device__ __forceinline__ void gm_ta_mma_cut(float c[4], const gm_u32 a[4], gm_u32 b0,
-                                                     gm_u32 b1, gm_u32 seen)
+                                                     gm_u32 b1, gm_u32 mask)
 {
-    /* One more than the exponent of an infinity or NaN carries into the place of the sign. */
+    /* Adding 1 to the exponent of an infinity or NaN carries into the sign bit. */
     const gm_u32 exponents = 0x7f807f80u, ones = 0x00800080u, signs = 0x80008000u;
     if (!gm_any(((((b0 & exponents) + ones) | ((b1 & exponents) + ones)) & signs) != 0)) {
         gm_mma(c, a, b0, b1);
@@ -58,41 +78,43 @@ static __device__ __forceinline__ void gm_ta_mma_cut(float c[4], const gm_u32 a[
     for (gm_u32 half = 0; half < 2; half++) {
         _Pragma("unroll 1") for (gm_u32 row = 0; row < 8; row++)
         {
-            /* That lane has the row's weights for the terms that this one has of b. */
-            const gm_u32 of_row = gm_lane_value(seen, 4 * row + gm_at_place()) >> 2 * half;
-            float made[4] = {before[0], before[1], before[2], before[3]};
-            gm_mma(made, a, gm_ta_keep(b0, of_row), gm_ta_keep(b1, of_row >> 4));
+            /* In the row's quad, the lane at this lane's position has the mask bits of the four
+               terms that this lane holds of b. */
+            const gm_u32 row_mask = gm_lane_value(mask, 4 * row + gm_at_place()) >> 2 * half;
+            float result[4] = {before[0], before[1], before[2], before[3]};
+            gm_mma(result, a, gm_ta_keep(b0, row_mask), gm_ta_keep(b1, row_mask >> 4));
             if (row == gm_at_group()) {
-                c[2 * half] = made[2 * half];
-                c[2 * half + 1] = made[2 * half + 1];
+                c[2 * half] = result[2 * half];
+                c[2 * half + 1] = result[2 * half + 1];
             }
         }
     }
 }
 
-/* c (16, 64 MADE) += weights (16, 64) . tiles. The weights are +0 where they are masked. */
-template <gm_u32 MADE>
-static __device__ __forceinline__ void gm_ta_product(float c[MADE * GM_AT_COLUMNS][4],
+/* Computes c (16, 64 * OUT_PANELS) += weights (16, 64) . tiles, as in P . V, with one tile for each
+   panel. The weights are rounded to bf16 here, and must be +0 where they are masked. */
+template <gm_u32 OUT_PANELS>
+static __device__ __forceinline__ void gm_ta_product(float c[OUT_PANELS * GM_AT_COLUMNS][4],
                                                      const float weights[GM_AT_COLUMNS][4],
-                                                     const gm_u32 *tiles, gm_u32 seen)
+                                                     const gm_u32 *tiles, gm_u32 mask)
 {
     gm_u32 a[GM_AT_STEPS][4];
     gm_at_result_left(a, weights);
     tiles += gm_at_below_first();
     GM_UNROLL
     for (gm_u32 step = 0; step < GM_AT_STEPS; step++) {
-        const gm_u32 of_step = seen >> 8 * step & 0xffu;
-        const bool cut = gm_any(of_step != 0xffu);
-        if (cut && !gm_any(of_step != 0))
+        const gm_u32 step_mask = mask >> 8 * step & 0xffu;
+        const bool partial = gm_any(step_mask != 0xffu);
+        if (partial && !gm_any(step_mask != 0))
             continue;
         GM_UNROLL
-        for (gm_u32 j = 0; j < MADE * GM_AT_COLUMNS; j += 2) {
+        for (gm_u32 j = 0; j < OUT_PANELS * GM_AT_COLUMNS; j += 2) {
             const gm_u32 *tile = tiles + j / GM_AT_COLUMNS * GM_AT_TILE_WORDS;
             gm_u32 b[4];
             gm_matrices_turned(b, tile + 16 * step * GM_AT_PITCH + 4 * (j % GM_AT_COLUMNS));
-            if (cut) {
-                gm_ta_mma_cut(c[j], a[step], b[0], b[1], of_step);
-                gm_ta_mma_cut(c[j + 1], a[step], b[2], b[3], of_step);
+            if (partial) {
+                gm_ta_mma_cut(c[j], a[step], b[0], b[1], step_mask);
+                gm_ta_mma_cut(c[j + 1], a[step], b[2], b[3], step_mask);
             } else {
                 gm_mma(c[j], a[step], b[0], b[1]);
                 gm_mma(c[j + 1], a[step], b[2], b[3]);
@@ -101,38 +123,45 @@ static __device__ __forceinline__ void gm_ta_product(float c[MADE * GM_AT_COLUMN
     }
 }
 
-/* total += chain, which begins anew. */
-template <gm_u32 MADE>
-static __device__ __forceinline__ void gm_ta_segment_end(float total[MADE * GM_AT_COLUMNS][4],
-                                                         float chain[MADE * GM_AT_COLUMNS][4])
+/* Ends a segment: adds the accumulators to the totals, and clears them. */
+template <gm_u32 OUT_PANELS>
+static __device__ __forceinline__ void gm_ta_segment_end(float total[OUT_PANELS * GM_AT_COLUMNS][4],
+                                                         float acc[OUT_PANELS * GM_AT_COLUMNS][4])
 {
     GM_UNROLL
-    for (gm_u32 i = 0; i < 4 * MADE * GM_AT_COLUMNS; i++) {
-        total[i / 4][i % 4] += chain[i / 4][i % 4];
-        chain[i / 4][i % 4] = 0.0f;
+    for (gm_u32 i = 0; i < 4 * OUT_PANELS * GM_AT_COLUMNS; i++) {
+        total[i / 4][i % 4] += acc[i / 4][i % 4];
+        acc[i / 4][i % 4] = 0.0f;
     }
 }
 
-/* What all kernels take. Operands are rows of whole blocks of 32 terms. */
+/* The forward and backward kernels share these arguments, for B sequences of T = t_count tokens and
+   H = `heads` query heads of `dims` dimensions. */
 struct gm_ta_args {
+    /* An operand has one row for each token, with all its heads, padded to a multiple of 32
+       elements. d_o is the output's gradient. */
     const gm_half *q, *k, *v, *d_o;
+    /* The backward pass reads each query's maximum score, its softmax denominator and its
+       sum(d_o * o), all of shape (B, H, T). */
     const float *m, *l, *dots;
-    const gm_u32 *first; /* (B, T); read only if `causal` is GM_TA_FIRST */
+    /* Each query's first visible key, of shape (B, T), is read only if `causal` is GM_TA_FIRST. */
+    const gm_u32 *first;
     gm_u32 t_count, heads, kv_heads, dims, causal;
     float scale;
 };
 
-/* One head of a tensor. */
+/* One head of a sequence is a matrix (rows, dims) with a row stride of `step` elements. */
 template <class T> struct gm_ta_head {
     T *at;
-    gm_u64 step; /* elements from row to row */
+    gm_u64 step;
     gm_u32 rows, dims;
 };
 
-/* One head of one sample, and where a block stands in it. */
+/* A plane is one query head of one sequence, numbered batch * heads + head. The thread block's 128
+   rows begin at position `first`. */
 struct gm_ta_plane {
     gm_u64 plane, batch, head, kv_head;
-    gm_u32 first; /* of the block's 128 rows */
+    gm_u32 first;
 };
 
 static __device__ __forceinline__ gm_ta_plane gm_ta_plane_of(gm_u64 plane, const gm_ta_args &x)
@@ -146,24 +175,25 @@ static __device__ __forceinline__ gm_ta_plane gm_ta_plane_of(gm_u64 plane, const
     return p;
 }
 
+/* Returns one head of a padded bf16 operand that has `heads` heads. */
 static __device__ __forceinline__ gm_ta_head<const gm_half> gm_ta_operand(const gm_half *x,
-                                                                          const gm_ta_args &of,
+                                                                          const gm_ta_args &args,
                                                                           gm_u64 batch,
                                                                           gm_u32 heads, gm_u64 head)
 {
-    const gm_u64 step = (heads * of.dims + 31) / 32 * 32;
-    return {x + batch * of.t_count * step + head * of.dims, step, of.t_count, of.dims};
+    const gm_u64 step = (heads * args.dims + 31) / 32 * 32;
+    return {x + batch * args.t_count * step + head * args.dims, step, args.t_count, args.dims};
 }
 
-/* Of a result with as many heads as there are queries'. */
-static __device__ __forceinline__ gm_ta_head<float> gm_ta_result(float *y, const gm_ta_args &of,
+/* Returns the plane's head of an unpadded f32 output (B, T, H * dims). */
+static __device__ __forceinline__ gm_ta_head<float> gm_ta_result(float *y, const gm_ta_args &args,
                                                                  const gm_ta_plane &p)
 {
-    const gm_u64 step = of.heads * of.dims;
-    return {y + p.batch * of.t_count * step + p.head * of.dims, step, of.t_count, of.dims};
+    const gm_u64 step = args.heads * args.dims;
+    return {y + p.batch * args.t_count * step + p.head * args.dims, step, args.t_count, args.dims};
 }
 
-/* How many groups make a result of one head. */
+/* Returns the number of thread blocks among which a head's output panels are divided. */
 template <gm_u32 PANELS> static __device__ __forceinline__ gm_u32 gm_ta_groups(gm_u32 dims)
 {
     enum { EACH = GM_TA_MADE<PANELS> * GM_AT_DIM };
@@ -172,7 +202,7 @@ template <gm_u32 PANELS> static __device__ __forceinline__ gm_u32 gm_ta_groups(g
 
 /* ---- masks ---- */
 
-/* The first key that a query sees; T for a query beyond the last. */
+/* Returns the first key that a query sees, or T for a query past the end, which sees none. */
 static __device__ __forceinline__ gm_u32 gm_ta_begin(const gm_ta_args &x, gm_u64 batch,
                                                      gm_u32 query)
 {
@@ -192,12 +222,16 @@ static __device__ __forceinline__ gm_u32 gm_ta_warp_min(gm_u32 x)
     return x;
 }
 
-/* The keys that queries see. */
+/* This structure holds the ranges of keys that a thread block's queries can see. */
 struct gm_ta_sight {
-    gm_u32 begin, end;           /* of all of the block's; `begin` is a multiple of a tile */
-    gm_u32 begins[2], counts[2]; /* of the item's own two */
+    /* The block's loop covers the keys [begin, end), where `begin` is a multiple of 64. */
+    gm_u32 begin, end;
+    /* Each of the thread's two queries sees counts[half] keys from begins[half] on. */
+    gm_u32 begins[2], counts[2];
 };
 
+/* Finds the visible keys. Every warp scans all 128 queries, whose first keys need not ascend, so
+   the warps agree on the loop's bounds without a barrier. */
 static __device__ __forceinline__ gm_ta_sight gm_ta_sight_of(const gm_ta_args &x,
                                                              const gm_ta_plane &p)
 {
@@ -219,43 +253,46 @@ static __device__ __forceinline__ gm_ta_sight gm_ta_sight_of(const gm_ta_args &x
     return s;
 }
 
-/* Before its first key the difference wraps around, so one comparison serves both ends. */
+/* Returns whether one of the thread's queries sees a key. The unsigned difference wraps around
+   below the range, so one comparison tests both ends. */
 static __device__ __forceinline__ bool gm_ta_sees(const gm_ta_sight &s, gm_u32 half, gm_u32 key)
 {
     return key - s.begins[half] < s.counts[half];
 }
 
-/* The mask of the tile of keys that begins at `first`. */
+/* Returns the thread's mask for the tile of keys that begins at `first`. */
 static __device__ __forceinline__ gm_u32 gm_ta_keys_seen(const gm_ta_sight &s, gm_u32 first)
 {
     const gm_u32 last = first + GM_AT_TILE - 1;
     if (gm_ta_sees(s, 0, first) && gm_ta_sees(s, 0, last) && gm_ta_sees(s, 1, first) &&
         gm_ta_sees(s, 1, last))
         return ~0u;
-    gm_u32 seen = 0;
+    gm_u32 mask = 0;
     GM_UNROLL
     for (gm_u32 i = 0; i < 4 * GM_AT_COLUMNS; i++)
-        seen |= (gm_u32)gm_ta_sees(s, i % 4 / 2, first + gm_at_column(i / 4, i % 4)) << i;
-    return seen;
+        mask |= (gm_u32)gm_ta_sees(s, i % 4 / 2, first + gm_at_column(i / 4, i % 4)) << i;
+    return mask;
 }
 
 /* ---- tiles ---- */
 
-/* Rows `first` and on of a panel; +0 where there are none. The addresses are worked out each time,
-   since no registers are left for them. */
+/* Starts a cp.async of one panel of the 64 rows from `first` on, with zeros outside the head.
+   gm_late makes the compiler recompute the addresses each time, as no registers are left for
+   them. */
 static __device__ __forceinline__ void gm_ta_fetch(gm_u32 *tile, const gm_ta_head<const gm_half> &x,
                                                    gm_u32 panel, gm_u32 first)
 {
     GM_UNROLL
-    for (gm_u32 turn = 0; turn < GM_AT_TILE * 8 / GM_AT_ITEMS; turn++) {
-        const gm_u32 i = gm_late(threadIdx.x) + turn * GM_AT_ITEMS;
+    for (gm_u32 pass = 0; pass < GM_AT_TILE * 8 / GM_AT_ITEMS; pass++) {
+        const gm_u32 i = gm_late(threadIdx.x) + pass * GM_AT_ITEMS;
         const gm_u32 row = first + i / 8, dim = GM_AT_DIM * panel + i % 8 * 8;
-        const bool there = row < x.rows && dim < x.dims;
-        gm_copy_16(tile + i / 8 * GM_AT_PITCH + i % 8 * 4, x.at + (there ? row * x.step + dim : 0),
-                   there);
+        const bool valid = row < x.rows && dim < x.dims;
+        gm_copy_16(tile + i / 8 * GM_AT_PITCH + i % 8 * 4, x.at + (valid ? row * x.step + dim : 0),
+                   valid);
     }
 }
 
+/* Starts to load PANELS consecutive panels, each into its own tile. */
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_fetch_all(gm_u32 (*tiles)[GM_AT_TILE_WORDS],
                                                        const gm_ta_head<const gm_half> &x,
@@ -266,15 +303,17 @@ static __device__ __forceinline__ void gm_ta_fetch_all(gm_u32 (*tiles)[GM_AT_TIL
         gm_ta_fetch(tiles[panel], x, panel_first + panel, first);
 }
 
-/* Tiles of two operands, which come together; of wide heads only one panel of the second. Of
-   streamed heads x takes the panels that are made, of whichever operand. */
+/* A pipeline stage holds the tiles of two operands, such as keys in x and values in y, and shared
+   memory holds STAGES stages. A wide head has room for only one panel in y. A streamed head passes
+   all its operands through x in turn. */
 template <gm_u32 PANELS> struct gm_ta_pair {
-    enum { STAGES = PANELS < GM_TA_WIDE ? 2 : 1 }; /* so many pairs fit in shared memory */
+    enum { STAGES = PANELS < GM_TA_WIDE ? 2 : 1 };
     gm_u32 x[PANELS < GM_TA_WIDE ? PANELS : (gm_u32)GM_TA_WIDE][GM_AT_TILE_WORDS];
     gm_u32 y[PANELS < GM_TA_WIDE ? PANELS : 1][GM_AT_TILE_WORDS];
 };
 
-/* Those of two panels are more than static shared memory may be. */
+/* Returns the stages in shared memory. Those of two panels exceed the static limit of 48 KiB, and
+   use dynamic shared memory. */
 template <gm_u32 PANELS, class STAGE> static __device__ __forceinline__ STAGE *gm_ta_stages()
 {
     enum { STAGES = gm_ta_pair<PANELS>::STAGES };
@@ -287,7 +326,9 @@ template <gm_u32 PANELS, class STAGE> static __device__ __forceinline__ STAGE *g
     }
 }
 
-/* A panel of the warp's rows of the block's 128, as a left operand. */
+/* Loads one panel of the warp's 16 rows straight from global memory, as A fragments. The thread
+   block's rows begin at `first`. Rows past the end read row 0, and their results are never
+   stored. */
 static __device__ __forceinline__ void gm_ta_left_panel(gm_u32 a[GM_AT_STEPS][4],
                                                         const gm_ta_head<const gm_half> &x,
                                                         gm_u32 panel, gm_u32 first)
@@ -305,6 +346,7 @@ static __device__ __forceinline__ void gm_ta_left_panel(gm_u32 a[GM_AT_STEPS][4]
     }
 }
 
+/* Loads all panels of the warp's rows as A fragments, or nothing for a streamed head. */
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_left(gm_u32 a[PANELS][GM_AT_STEPS][4],
                                                   const gm_ta_head<const gm_half> &x, gm_u32 first)
@@ -314,22 +356,24 @@ static __device__ __forceinline__ void gm_ta_left(gm_u32 a[PANELS][GM_AT_STEPS][
         gm_ta_left_panel(a[panel], x, panel, first);
 }
 
-/* What begins at `first` is in stage `turn` after this. Where there are two, the next is on its way
-   to the other one while this is computed with. */
+/* Advances the pipeline over [begin, end), so that `stage` holds the tile at `first` on return.
+   With double buffering it also starts to load the next tile into the other stage. All threads must
+   call this, even if their warp skips the tile. */
 template <gm_u32 STAGES, class FETCH>
 static __device__ __forceinline__ void gm_ta_next(gm_u32 first, gm_u32 begin, gm_u32 end,
-                                                  gm_u32 turn, const FETCH &fetch)
+                                                  gm_u32 stage, const FETCH &fetch)
 {
+    /* A single buffer can be refilled only after all warps have finished reading it. */
     if (STAGES == 1)
-        __syncthreads(); /* all have done with the last */
+        __syncthreads();
     if (STAGES == 1 || first == begin)
-        fetch(turn, first);
+        fetch(stage, first);
     gm_at_arrived();
     if (STAGES > 1 && first + GM_AT_TILE < end)
-        fetch(turn ^ 1, first + GM_AT_TILE);
+        fetch(stage ^ 1, first + GM_AT_TILE);
 }
 
-/* c = a . tiles^T over the head's dimensions */
+/* Computes c = a . tiles^T over all of the head's dimensions, which fit in one segment. */
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_dots(float c[GM_AT_COLUMNS][4],
                                                   const gm_u32 a[PANELS][GM_AT_STEPS][4],
@@ -341,31 +385,35 @@ static __device__ __forceinline__ void gm_ta_dots(float c[GM_AT_COLUMNS][4],
         gm_at_product(c, a[panel], tiles[panel]);
 }
 
-/* The rows of `left` from `block` on by those of `right` from `first` on, where neither registers
-   nor shared memory can keep them. The left one is read again every time, and the right one passes
-   through the tiles before anything else does. */
+/* Computes c = left . right^T where neither operand can stay on chip, for the thread block's rows
+   of `left` from `own_first` on and 64 rows of `right` from `first` on. `left` is reloaded from
+   global memory. `right` overwrites `tiles` four panels at a time, so this call must precede
+   gm_ta_next. All threads must call it, and a warp for which c is not `wanted` only helps to
+   load. */
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_wide_dots(
-    float c[GM_AT_COLUMNS][4], const gm_ta_head<const gm_half> &left, gm_u32 block,
+    float c[GM_AT_COLUMNS][4], const gm_ta_head<const gm_half> &left, gm_u32 own_first,
     const gm_ta_head<const gm_half> &right, gm_u32 first, gm_u32 (*tiles)[GM_AT_TILE_WORDS],
     bool wanted)
 {
     gm_at_zero(c);
     _Pragma("unroll 1") for (gm_u32 done = 0; done < PANELS; done += GM_TA_WIDE)
     {
-        __syncthreads(); /* all have done with the last */
+        /* All warps must have finished reading the tiles' previous contents. */
+        __syncthreads();
         gm_ta_fetch_all<GM_TA_WIDE>(tiles, right, first, done);
         gm_at_arrived();
         _Pragma("unroll 1") for (gm_u32 panel = 0; wanted && panel < GM_TA_WIDE; panel++)
         {
             gm_u32 a[GM_AT_STEPS][4];
-            gm_ta_left_panel(a, left, done + panel, block);
+            gm_ta_left_panel(a, left, done + panel, own_first);
             gm_at_product(c, a, tiles[panel]);
         }
     }
 }
 
-/* Of streamed heads, s has the dots already. */
+/* Computes the scores s = (a . tiles^T) * scale. For a streamed head, s must already hold the
+   products from gm_ta_wide_dots. Folding the scale into an operand would round differently. */
 template <gm_u32 PANELS>
 static __device__ __forceinline__ void gm_ta_scores(float s[GM_AT_COLUMNS][4],
                                                     const gm_u32 a[PANELS][GM_AT_STEPS][4],

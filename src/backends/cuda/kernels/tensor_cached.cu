@@ -1,12 +1,23 @@
-/* Attention over a KV cache in bf16, on tensor cores (kernels/groups/cached.h).
+/* These kernels compute attention over a bf16 KV cache (prefix gm_kv_) on tensor cores, for both
+   decoding and prefill. A token must get the bits that the training forward pass gives it.
 
-   A group's few heads would leave most of the 16 rows of mma.m16n8k16 empty. So both products are
-   transposed: the cache supplies the rows, and the heads are the 8 columns. That changes no bit,
-   since a product's factors commute. Tiles of 64 keys by 64 dimensions reach shared memory by
-   cp.async with double buffering, and each of the four warps computes 16 rows.
+   That rules out an online softmax, and splitting the sum over keys as FlashDecoding does. There
+   are three launches instead: gm_k_tensor_cached_scores stores the scores,
+   gm_k_cached_weights_lanes turns them into exp(score - maximum) and sums those weights, and
+   gm_k_tensor_cached_values multiplies them by the values.
 
-   Tiles begin at multiples of 64 keys whatever the window, because a sum's steps must be
-   those of training. What is hidden or beyond a head's end is loaded as zero, in both operands. */
+   Reading the cache bounds the speed. So a thread block serves a `group`: one token and up to eight
+   query heads that share a KV head (kernels/groups/cached.h). These heads would leave at least half
+   of the 16 rows of mma.sync.m16n8k16 empty. Both products are therefore transposed: the cache
+   supplies the rows, and the heads are the 8 columns. That changes no bit, since a term's factors
+   commute. Tiles of 64 keys by 64 dimensions reach shared memory by cp.async with double buffering,
+   and each of the four warps computes 16 rows.
+
+   Tiles begin at multiples of 64 keys whatever the window, so that every mma sums the same 16 keys
+   as in training. Hidden keys and dimensions past the head's end are loaded as zeros in both
+   operands. The head dimension must be a multiple of 8, because copies move 16 bytes.
+
+   GM_GROUP(1) is blockIdx.y plus gm_row_first, an offset with which the host splits tall grids. */
 #include "backends/cuda/kernels/mma.h"
 #include "kernels/groups/cached.h"
 
@@ -15,23 +26,24 @@ enum { GM_KV_STEPS = GM_CACHED_TILE / 16 };
 /* Four words of padding put the eight rows of an ldmatrix into different banks. */
 typedef gm_u32 gm_kv_tile[GM_CACHED_TILE][GM_CACHED_TILE / 2 + 4];
 
-/* Starts to copy the tile at (`key`, `dim`) of the keys, or of the values. */
+/* Starts to copy the tile at (`key`, `dim`). `from` points to the cache's keys or to its values. */
 GM_FN void gm_kv_fetch(gm_kv_tile tile, const gm_cached_group &group, const unsigned short *from,
                        gm_u32 key, gm_u32 dim, gm_u32 head_dim)
 {
-    const gm_u32 piece = threadIdx.x % 8;
+    const gm_u32 vector = threadIdx.x % 8;
     GM_UNROLL
     for (gm_u32 i = 0; i < GM_KV_STEPS; i++) {
         const gm_u32 row = 16 * i + threadIdx.x / 8;
-        const bool there = dim + 8 * piece < head_dim && gm_cached_sees(&group, key + row, 1);
-        gm_copy_16(&tile[row][4 * piece],
-                   there ? from + gm_cached_key_at(&group, key + row) + dim + 8 * piece : from,
-                   there);
+        const bool valid = dim + 8 * vector < head_dim && gm_cached_sees(&group, key + row, 1);
+        gm_copy_16(&tile[row][4 * vector],
+                   valid ? from + gm_cached_key_at(&group, key + row) + dim + 8 * vector : from,
+                   valid);
     }
 }
 
-/* Loads a tile's right operands: 64 terms from `first` on, of which [begin, end) exist, for the
-   lane's head. Each head has a row of `pitch` numbers. */
+/* Loads 64 terms from `first` on of the group's queries or weights, and rounds them to bf16 as B
+   fragments. Each head has a row of `pitch` floats. Terms outside [begin, end), and heads that the
+   group lacks, become zeros. */
 GM_FN void gm_kv_heads(gm_u32 b[2 * GM_KV_STEPS], const gm_cached_group &group, const float *rows,
                        gm_u64 pitch, gm_u32 first, gm_u32 begin, gm_u32 end)
 {
@@ -45,18 +57,22 @@ GM_FN void gm_kv_heads(gm_u32 b[2 * GM_KV_STEPS], const gm_cached_group &group, 
     }
 }
 
-/* The row in the tile, and the head, of element i of a lane's accumulator. */
+/* Returns the row of the thread's accumulator i within the tile: a key for the scores, and a
+   dimension for the values. */
 GM_FN gm_u32 gm_kv_row(gm_u32 i)
 {
     return threadIdx.x / 32 * 16 + threadIdx.x % 32 / 4 + i / 2 * 8;
 }
 
+/* Returns the head of the thread's accumulator i within the group. */
 GM_FN gm_u32 gm_kv_head(gm_u32 i)
 {
     return threadIdx.x % 4 * 2 + i % 2;
 }
 
-/* A head is at most one segment of the dot rule. Group: (tile of keys, gm_cached_group). */
+/* Writes (k . q) * scale for the visible keys to `scores` (tokens * heads, keys). A head has at
+   most 1,024 dimensions, so the sum is one segment of the dot rule. That rule adds it to +0, which
+   turns -0 into +0. The grid is (tiles of 64 keys, groups). */
 GM_GROUP_KERNEL(128)
 void gm_k_tensor_cached_scores(const float *q, float *scores, GM_CACHED_SHAPE,
                                float scale GM_GROUP_PARAMS)
@@ -67,32 +83,34 @@ void gm_k_tensor_cached_scores(const float *q, float *scores, GM_CACHED_SHAPE,
     const unsigned short *k = reinterpret_cast<const unsigned short *>(cache);
     const gm_u32 first = blockIdx.x * GM_CACHED_TILE;
     const gm_u32 warp = threadIdx.x / 32, lane = threadIdx.x % 32;
-    float chain[4] = {};
+    float acc[4] = {};
     if (!gm_cached_sees(&group, first, GM_CACHED_TILE))
         return;
     gm_kv_fetch(tiles[0], group, k, first, 0, head_dim);
-    for (gm_u32 dim = 0, turn = 0; dim < head_dim; dim += GM_CACHED_TILE, turn ^= 1) {
+    for (gm_u32 dim = 0, stage = 0; dim < head_dim; dim += GM_CACHED_TILE, stage ^= 1) {
         gm_u32 a[4], b[2 * GM_KV_STEPS];
         gm_kv_heads(b, group, q, head_dim, dim, 0, head_dim);
         gm_copies_await();
         __syncthreads();
         if (dim + GM_CACHED_TILE < head_dim)
-            gm_kv_fetch(tiles[turn ^ 1], group, k, first, dim + GM_CACHED_TILE, head_dim);
+            gm_kv_fetch(tiles[stage ^ 1], group, k, first, dim + GM_CACHED_TILE, head_dim);
         GM_UNROLL
         for (gm_u32 step = 0; step < GM_KV_STEPS; step++) {
-            gm_matrices(a, &tiles[turn][16 * warp + lane % 16][8 * step + lane / 16 * 4]);
-            gm_mma(chain, a, b[2 * step], b[2 * step + 1]);
+            gm_matrices(a, &tiles[stage][16 * warp + lane % 16][8 * step + lane / 16 * 4]);
+            gm_mma(acc, a, b[2 * step], b[2 * step + 1]);
         }
     }
     GM_UNROLL
     for (gm_u32 i = 0; i < 4; i++) {
         const gm_u32 key = first + gm_kv_row(i);
         if (gm_kv_head(i) < group.head_count && gm_cached_sees(&group, key, 1))
-            scores[(group.query + gm_kv_head(i)) * keys + key] = (0.0f + chain[i]) * scale;
+            scores[(group.query + gm_kv_head(i)) * keys + key] = (0.0f + acc[i]) * scale;
     }
 }
 
-/* Group: (64 dimensions, gm_cached_group). */
+/* Computes o = (weights . v) / sums. As in training, the accumulators restart at +0 at every
+   multiple of 1,024 keys, and the sums of these segments are added in order. The grid is (tiles of
+   64 dimensions, groups). */
 GM_GROUP_KERNEL(128)
 void gm_k_tensor_cached_values(const float *weights, const float *sums, float *o,
                                GM_CACHED_SHAPE GM_GROUP_PARAMS)
@@ -104,28 +122,28 @@ void gm_k_tensor_cached_values(const float *weights, const float *sums, float *o
     const gm_u32 begin = group.span.first / GM_CACHED_TILE * GM_CACHED_TILE, end = group.span.end;
     const gm_u32 dim = blockIdx.x * GM_CACHED_TILE;
     const gm_u32 warp = threadIdx.x / 32, lane = threadIdx.x % 32;
-    float total[4] = {}, chain[4] = {};
+    float total[4] = {}, acc[4] = {};
     if (begin < end)
         gm_kv_fetch(tiles[0], group, v, begin, dim, head_dim);
-    for (gm_u32 first = begin, turn = 0; first < end; first += GM_CACHED_TILE, turn ^= 1) {
+    for (gm_u32 first = begin, stage = 0; first < end; first += GM_CACHED_TILE, stage ^= 1) {
         gm_u32 a[4], b[2 * GM_KV_STEPS];
         gm_kv_heads(b, group, weights, keys, first, group.span.first, end);
         gm_copies_await();
         __syncthreads();
         if (first + GM_CACHED_TILE < end)
-            gm_kv_fetch(tiles[turn ^ 1], group, v, first + GM_CACHED_TILE, dim, head_dim);
+            gm_kv_fetch(tiles[stage ^ 1], group, v, first + GM_CACHED_TILE, dim, head_dim);
         if (first % GM_DOT_SEGMENT == 0) {
             GM_UNROLL
             for (gm_u32 i = 0; i < 4; i++) {
-                total[i] += chain[i];
-                chain[i] = 0.0f;
+                total[i] += acc[i];
+                acc[i] = 0.0f;
             }
         }
         GM_UNROLL
         for (gm_u32 step = 0; step < GM_KV_STEPS; step++) {
             const gm_u32 key = 16 * step + lane / 16 * 8 + lane % 8;
-            gm_matrices_turned(a, &tiles[turn][key][8 * warp + lane / 8 % 2 * 4]);
-            gm_mma(chain, a, b[2 * step], b[2 * step + 1]);
+            gm_matrices_turned(a, &tiles[stage][key][8 * warp + lane / 8 % 2 * 4]);
+            gm_mma(acc, a, b[2 * step], b[2 * step + 1]);
         }
     }
     GM_UNROLL
@@ -133,6 +151,6 @@ void gm_k_tensor_cached_values(const float *weights, const float *sums, float *o
         const gm_u64 query = group.query + gm_kv_head(i);
         if (gm_kv_head(i) < group.head_count && dim + gm_kv_row(i) < head_dim)
             o[query * head_dim + dim + gm_kv_row(i)] =
-                gm_cached_result(&group, total[i] + chain[i], sums[query]);
+                gm_cached_result(&group, total[i] + acc[i], sums[query]);
     }
 }

@@ -1,13 +1,26 @@
-/* Convolutions of the tensor profiles: matmuls (tensor.cu) whose right operand is an image seen
-   through windows (kernels/groups/conv.h), which is laid down here.
+/* These kernels turn a convolution or its gradients into a tensor-core matmul a (m, k) . b (k, n).
+   The prefix GM_TV_ marks the macros of the tensor-core convolution.
 
-   A term on padding is two zeros, of which tensor cores are given one. As with masks
-   (tensor_attention_tile.h) that changes nothing while the other factor is finite; rows of a that
-   have one that is not are computed again, from the terms that are there. */
+   The method is an explicit im2col rather than an implicit GEMM: gm_k_tensor_windows unfolds an
+   image into the bf16 operand b, and the ordinary matmul does the rest. Winograd and FFT methods
+   would round differently. `flags` selects the pass, and kernels/groups/conv.h maps the indices:
+
+       pass      a         image   k (terms)     n (columns)
+       forward   weights   x       (C, KH, KW)   (N, OH, OW)
+       grad_x    weights   dy      (O, KH, KW)   (N, H, W)
+       grad_w    dy        x       (N, OH, OW)   (C, KH, KW)
+
+   The tensor profiles define a term on padding as 0 * 0, but im2col can zero only the factor in b.
+   The result is the same unless the factor in a is infinite or NaN. So wherever a window can miss
+   the image, the host (src/backend/lower/lower_gpu_conv.c) also runs gm_k_tensor_conv_again, which
+   repairs such rows.
+
+   GM_GROUP(1) is blockIdx.y plus gm_row_first, an offset with which the host splits tall grids. */
 #include "backends/cuda/kernels/tensor_operand.h"
 #include "kernels/groups/conv.h"
 #include "kernels/num/products.h"
 
+/* GM_TV_SHAPE declares a convolution's shape as parameters, and GM_TV_GIVEN passes them on. */
 #define GM_TV_SHAPE                                                                                \
     gm_u32 batch, gm_u32 c_count, gm_u32 h, gm_u32 w, gm_u32 o_count, gm_u32 kh_count,             \
         gm_u32 kw_count, gm_u32 oh_count, gm_u32 ow_count, gm_u32 stride_h, gm_u32 stride_w,       \
@@ -16,18 +29,21 @@
     batch, c_count, h, w, o_count, kh_count, kw_count, oh_count, ow_count, stride_h, stride_w,     \
         pad_h, pad_w, flags
 
-/* y (columns, words) = b^T: its columns from `column_first` on, and of those the terms from
-   `term_first` on. Group: (32 columns by 64 terms, 0). */
+/* Writes a range of b's columns and terms as the bf16 operand y, which has one padded row for each
+   column. The ranges let the host limit its scratch memory. A thread block gathers 32 columns by 64
+   terms through shared memory. */
 GM_GROUP_KERNEL(256)
 void gm_k_tensor_windows(const float *image, gm_u32 *y, GM_TV_SHAPE, gm_u32 column_first,
                          gm_u32 column_count, gm_u32 term_first, gm_u32 term_count GM_GROUP_PARAMS)
 {
     __shared__ struct gm_conv c;
-    __shared__ struct gm_conv_place places[32 + 64]; /* columns, terms */
-    __shared__ gm_te_block turned;
-    const gm_u32 words = gm_te_words(term_count), across = (words + 31) / 32;
-    const gm_u32 column = blockIdx.x / across * 32, term = blockIdx.x % across * 64;
-    const bool along = (flags & GM_CONV_GRAD_W) != 0; /* terms are neighbours in the image */
+    /* The image coordinates of the 32 columns, and then of the 64 terms, are computed only once. */
+    __shared__ struct gm_conv_place places[32 + 64];
+    __shared__ gm_te_block staging;
+    const gm_u32 words = gm_te_words(term_count), k_tiles = (words + 31) / 32;
+    const gm_u32 column = blockIdx.x / k_tiles * 32, term = blockIdx.x % k_tiles * 64;
+    /* Consecutive threads follow the image's rows: along k for grad_w, and otherwise along n. */
+    const bool k_major = (flags & GM_CONV_GRAD_W) != 0;
     (void)GM_GROUP(1);
     if (threadIdx.x == 0)
         c = gm_conv(nullptr, image, nullptr, nullptr, GM_TV_GIVEN, 0, 0, 0);
@@ -43,22 +59,23 @@ void gm_k_tensor_windows(const float *image, gm_u32 *y, GM_TV_SHAPE, gm_u32 colu
     __syncthreads();
     GM_UNROLL
     for (gm_u32 at = threadIdx.x; at < 2048; at += 256) {
-        const gm_u32 d = along ? at / 64 : at % 32, k = along ? at % 64 : at / 32;
+        const gm_u32 d = k_major ? at / 64 : at % 32, k = k_major ? at % 64 : at / 32;
         const struct gm_conv_place n = places[d], t = places[32 + k];
-        turned[k][d] = gm_conv_meet(&c, t, n) ? image[t.offset + n.offset] : 0.0f;
+        staging[k][d] = gm_conv_meet(&c, t, n) ? image[t.offset + n.offset] : 0.0f;
     }
     __syncthreads();
-    gm_te_lay(y, turned, column, column_count, term / 2, words);
+    gm_te_lay(y, staging, column, column_count, term / 2, words);
 }
 
-/* Rows of y whose row of a has an infinity or NaN once it is rounded to bf16. Group: (256 columns,
-   row). */
+/* Recomputes each row of y whose row of a holds an infinity or NaN after rounding to bf16. A thread
+   computes one element with the integer emulation of profile `tc`, and leaves out the terms on
+   padding. For a finite row the kernel only scans a. The grid is (sets of 256 columns, rows). */
 GM_GROUP_KERNEL(256)
 void gm_k_tensor_conv_again(const float *a, const float *image, float *y, GM_TV_SHAPE,
                             gm_u32 tc GM_GROUP_PARAMS)
 {
     __shared__ struct gm_conv c;
-    __shared__ bool special[8]; /* by warp */
+    __shared__ bool warp_found[8];
     const gm_u32 row = (gm_u32)GM_GROUP(1), column = blockIdx.x * 256 + threadIdx.x;
     if (threadIdx.x == 0)
         c = gm_conv(a, image, nullptr, y, GM_TV_GIVEN, 0, 0, 0);
@@ -68,11 +85,11 @@ void gm_k_tensor_conv_again(const float *a, const float *image, float *y, GM_TV_
         found |= !gm_f32_is_finite(gm_tc_operand(a[gm_conv_a_offset(&c, k) + row * c.a_run]));
     found = gm_any(found);
     if (threadIdx.x % 32 == 0)
-        special[threadIdx.x / 32] = found;
+        warp_found[threadIdx.x / 32] = found;
     __syncthreads();
     GM_UNROLL
     for (gm_u32 warp = 0; warp < 8; warp++)
-        found = found || special[warp];
+        found = found || warp_found[warp];
     if (!found || column >= c.n)
         return;
     const struct gm_conv_place n = gm_conv_column(&c, column);

@@ -1,79 +1,103 @@
-/* gm_k_int8_matmul on tensor cores, with the arguments of tensor.cu's matmuls: `words` are those
-   of codes, and the last two say how many columns of y are made, and from which on.
+/* This file holds the matmul of the profile int8/1 on tensor cores (prefix gm_ti_), for sm_75 and
+   later. It computes y = a . b^T with the bits of the plain kernel gm_k_int8_matmul.
 
-   A group of 4 warps makes a tile of 128 or 64 rows and columns, a warp a quarter of it. The sums
-   of a block are complete before the next begins, so they take few registers, and go into the
-   chains at once. Local memory holds two blocks of a, and one of b, whose next is fetched as soon
-   as all warps have its last columns in their registers. */
+   Both operands arrive quantized in K blocks of 128 terms, with one f32 scale for each row and
+   block. An operand stores its int8 values ("codes") as (rows, blocks, 128), and then its scales as
+   (blocks, rows).
+
+   The method is a block-scaled GEMM with mma.sync.m16n8k32, which Turing composes of m8n8k16. A
+   thread block of 2 x 2 warps computes a tile of 128 x 128 or 64 x 64, so a warp's tile has a side
+   (WARP_TILE) of 64 or 32. A warp finishes a K block for 16 x 32 results at a time, so the int32
+   sums need few registers. Operand a has double buffering. Operand b has a single buffer, which
+   keeps the large tile within 48 KiB, and is refilled once all warps have it in registers.
+
+   The integer sums are exact, so only the f32 arithmetic needs a fixed order. K blocks enter the
+   accumulator in ascending order, as acc = fma(sum, scale_a * scale_b, acc). After each segment of
+   1,024 blocks the accumulator is added to y and restarts at +0. There is no split-K.
+
+   The kernels share GM_TE_PRODUCT (tensor_product_tile.h) and the epilogue with the bf16 matmul.
+   But the host (src/backend/lower/lower_int8.c) quantizes the weights b in slices, and launches one
+   thread block for each tile of a slice. So three parameters have other meanings here:
+   - `words` counts the 32-bit words of int8 values in a row.
+   - `segments` is the number of columns of y in the slice, and so the number of rows of b.
+   - `first` is the slice's first column in y. */
 #include "backends/cuda/kernels/tensor_product_end.h"
 #include "backends/cuda/kernels/tensor_stage.h"
 #include "kernels/num/int8.h"
 
-template <gm_u32 QUARTER>
+/* Starts to copy one K block of the tile's rows into a swizzled stage, in vectors of 16 bytes. Here
+   and below, gm_late makes the compiler recompute addresses instead of holding registers for them
+   throughout the main loop. */
+template <gm_u32 WARP_TILE>
 static __device__ __forceinline__ void gm_ti_fetch(gm_u32 *stage, const gm_te_operand &x,
                                                    gm_u32 block)
 {
-    const gm_u32 first = gm_late(threadIdx.x / 8), four = threadIdx.x % 8;
-    /* Turing copies through registers, and has no room for all at once. */
-    _Pragma("unroll 2") for (gm_u32 line = 0; line < 2 * QUARTER; line += 16)
-        gm_copy_16(stage + gm_codes_at(first + line, four),
-                   gm_te_row(x, first + line) + block * GM_INT8_WORDS + 4 * four, true);
+    const gm_u32 thread_row = gm_late(threadIdx.x / 8), vector = threadIdx.x % 8;
+    /* Turing lacks cp.async and copies through registers, so full unrolling would spill. */
+    _Pragma("unroll 2") for (gm_u32 row = 0; row < 2 * WARP_TILE; row += 16)
+        gm_copy_16(stage + gm_codes_at(thread_row + row, vector),
+                   gm_te_row(x, thread_row + row) + block * GM_INT8_WORDS + 4 * vector, true);
 }
 
-static __device__ __forceinline__ float gm_ti_scale(const gm_te_operand &x, gm_u32 line,
+/* Returns the scale of a K block in one of the tile's rows, clamped to the operand's last row. */
+static __device__ __forceinline__ float gm_ti_scale(const gm_te_operand &x, gm_u32 row,
                                                     gm_u32 block)
 {
     const gm_u32 *scales = x.at + gm_int8_scales_at(x.count, x.words / GM_INT8_WORDS, block);
-    return gm_bits_f32(scales[x.first + line < x.count ? x.first + line : x.count - 1]);
+    return gm_bits_f32(scales[x.first + row < x.count ? x.first + row : x.count - 1]);
 }
 
-template <gm_u32 QUARTER> struct gm_ti_stages {
-    gm_u32 a[2][2 * QUARTER * GM_INT8_WORDS], b[2 * QUARTER * GM_INT8_WORDS];
+template <gm_u32 WARP_TILE> struct gm_ti_stages {
+    gm_u32 a[2][2 * WARP_TILE * GM_INT8_WORDS], b[2 * WARP_TILE * GM_INT8_WORDS];
 };
 
-/* The chains take in a block, whose fetching has begun. */
-template <gm_u32 QUARTER>
-static __device__ __forceinline__ void gm_ti_block(float chain[QUARTER / 16][QUARTER / 8][4],
-                                                   gm_ti_stages<QUARTER> &stages,
+/* Accumulates one K block, and prefetches the next. The block's copy to shared memory must have
+   started. */
+template <gm_u32 WARP_TILE>
+static __device__ __forceinline__ void gm_ti_block(float acc[WARP_TILE / 16][WARP_TILE / 8][4],
+                                                   gm_ti_stages<WARP_TILE> &stages,
                                                    const gm_te_operand &a, const gm_te_operand &b,
                                                    gm_u32 block)
 {
-    const gm_u32 row = threadIdx.x / 64 * QUARTER, col = threadIdx.x / 32 % 2 * QUARTER;
+    const gm_u32 row = threadIdx.x / 64 * WARP_TILE, col = threadIdx.x / 32 % 2 * WARP_TILE;
     const bool more = (block + 1) * GM_INT8_WORDS < a.words;
-    /* A lane has the scales of one in 32 rows and columns, and hands them to those who need them.
-     */
-    float scales[QUARTER / 32], b_scales[QUARTER / 32];
+    /* A lane loads the scale of every 32nd row and column, and shuffles distribute them later. */
+    float a_scales[WARP_TILE / 32], b_scales[WARP_TILE / 32];
     GM_UNROLL
-    for (gm_u32 i = 0; i < QUARTER / 32; i++) {
-        scales[i] = gm_ti_scale(a, gm_late(row) + 32 * i + threadIdx.x % 32, block);
+    for (gm_u32 i = 0; i < WARP_TILE / 32; i++) {
+        a_scales[i] = gm_ti_scale(a, gm_late(row) + 32 * i + threadIdx.x % 32, block);
         b_scales[i] = gm_ti_scale(b, gm_late(col) + 32 * i + threadIdx.x % 32, block);
     }
     gm_copies_await();
     __syncthreads();
     if (more)
-        gm_ti_fetch<QUARTER>(stages.a[(block + 1) % 2], a, block + 1);
+        gm_ti_fetch<WARP_TILE>(stages.a[(block + 1) % 2], a, block + 1);
     GM_UNROLL
-    for (gm_u32 part = 0; part < QUARTER / 32; part++) {
+    for (gm_u32 part = 0; part < WARP_TILE / 32; part++) {
         gm_ti_columns columns;
         gm_ti_columns_read(columns, stages.b, gm_late(col) + 32 * part, b_scales[part]);
-        if (more && part + 1 == QUARTER / 32) {
+        /* Once every warp has read its last columns, the buffer of b is free. */
+        if (more && part + 1 == WARP_TILE / 32) {
             __syncthreads();
-            gm_ti_fetch<QUARTER>(stages.b, b, block + 1);
+            gm_ti_fetch<WARP_TILE>(stages.b, b, block + 1);
         }
         GM_UNROLL
-        for (gm_u32 i = 0; i < QUARTER / 16; i++)
-            gm_ti_compute(chain[i] + 4 * part, stages.a[block % 2], row + 16 * i, scales[i / 2],
+        for (gm_u32 i = 0; i < WARP_TILE / 16; i++)
+            gm_ti_compute(acc[i] + 4 * part, stages.a[block % 2], row + 16 * i, a_scales[i / 2],
                           columns);
     }
 }
 
-/* Unless the columns reach the end of y, they are whole tiles. */
-template <gm_u32 QUARTER> static __device__ __forceinline__ void gm_ti_matmul(GM_TE_PRODUCT)
+/* Computes one tile of a slice. Stores are checked only against the edges of y, so every slice but
+   the last must consist of whole tiles. */
+template <gm_u32 WARP_TILE> static __device__ __forceinline__ void gm_ti_matmul(GM_TE_PRODUCT)
 {
-    __shared__ __align__(16) gm_ti_stages<QUARTER> stages;
+    __shared__ __align__(16) gm_ti_stages<WARP_TILE> stages;
     const gm_u32 columns = segments, blocks = words / GM_INT8_WORDS;
     const struct gm_tile_place place =
-        gm_tile_place(blockIdx.x, m, columns, 2 * QUARTER, 2 * QUARTER);
+        gm_tile_place(blockIdx.x, m, columns, 2 * WARP_TILE, 2 * WARP_TILE);
+    /* Loads use `right`, which counts columns within the slice. The epilogue uses `tile.right`,
+       which counts them within y. */
     const gm_te_operand left = {a, words, place.row, m, 0},
                         right = {b, words, place.col, columns, 0};
     const gm_te_tile tile = {left,
@@ -81,26 +105,28 @@ template <gm_u32 QUARTER> static __device__ __forceinline__ void gm_ti_matmul(GM
                              {y, bias, addend, copy, hashes, m, n, (flags & GM_TE_BIAS) != 0},
                              0,
                              words};
-    float chain[QUARTER / 16][QUARTER / 8][4] = {};
+    float acc[WARP_TILE / 16][WARP_TILE / 8][4] = {};
     (void)gm_row_first;
-    gm_ti_fetch<QUARTER>(stages.a[0], left, 0);
-    gm_ti_fetch<QUARTER>(stages.b, right, 0);
+    gm_ti_fetch<WARP_TILE>(stages.a[0], left, 0);
+    gm_ti_fetch<WARP_TILE>(stages.b, right, 0);
     for (gm_u32 block = 0; block < blocks; block++) {
         if (block > 0 && block % GM_DOT_SEGMENT == 0)
-            gm_te_close<QUARTER>(chain, tile.out, gm_late(place.row + threadIdx.x / 64 * QUARTER),
-                                 gm_late(tile.right.first + threadIdx.x / 32 % 2 * QUARTER),
-                                 block == GM_DOT_SEGMENT);
-        gm_ti_block<QUARTER>(chain, stages, left, right, block);
+            gm_te_close<WARP_TILE>(acc, tile.out, gm_late(place.row + threadIdx.x / 64 * WARP_TILE),
+                                   gm_late(tile.right.first + threadIdx.x / 32 % 2 * WARP_TILE),
+                                   block == GM_DOT_SEGMENT);
+        gm_ti_block<WARP_TILE>(acc, stages, left, right, block);
     }
-    gm_te_end<QUARTER, sizeof stages>(chain, tile, blocks <= GM_DOT_SEGMENT, stages.a[0]);
+    gm_te_end<WARP_TILE, sizeof stages>(acc, tile, blocks <= GM_DOT_SEGMENT, stages.a[0]);
 }
 
+/* Computes tiles of 128 x 128, and can hash them. */
 GM_GROUP_KERNEL(128)
 void gm_k_tensor_int8_128(GM_TE_PRODUCT)
 {
     gm_ti_matmul<64>(GM_TE_GIVEN);
 }
 
+/* Computes tiles of 64 x 64, for slices whose larger tiles would not fill the GPU. */
 GM_GROUP_KERNEL(128)
 void gm_k_tensor_int8_64(GM_TE_PRODUCT)
 {

@@ -1,5 +1,18 @@
-/* Kernels that write operands for tensor cores (tensor_operand.h) as they compute them. An item has
-   four neighbours of a row of the operand, and a group 1024 elements at a time. */
+/* These kernels fuse the elementwise operations between tensor-core matmuls, which memory bandwidth
+   bounds. The prefix gm_tm_ stands for tensor map.
+
+   A kernel interprets a list of up to four operations ("stages", tensor_map.h), or else one loss
+   gradient or RoPE. A thread takes four adjacent elements of a row through the whole list in
+   registers, with vectorized loads and stores. It writes them in f32, as the next matmul's operand
+   in bf16 or int8 ("codes"), or both. Variants also sum the result's columns or hash the result.
+   The host builds the lists in src/backends/cuda/fuse/fuse_chain.c.
+
+   Fusion must change no bit. Each stage calls the same scalar function as its unfused kernel and
+   rounds to f32, so a multiplication and the next stage's addition never become an fma. Column sums
+   keep their serial order, and hashes cover the f32 values even if those are never stored. Rows of
+   a bf16 operand are padded with +0 to a multiple of 32 elements.
+
+   GM_GROUP(1) is blockIdx.y plus gm_row_first, an offset with which the host splits tall grids. */
 #include "backends/cuda/kernels/tensor_codes.h"
 #include "backends/cuda/kernels/tensor_map.h"
 #include "backends/cuda/kernels/tensor_operand.h"
@@ -8,24 +21,28 @@
 #include "kernels/groups/map.cl"
 #include "kernels/rope.cl"
 
+/* A thread's four elements begin at (`row`, `col`) of a matrix with `cols` columns. */
 struct gm_tm_place {
     gm_u64 row;
     gm_u32 col, cols;
 };
 
+/* Assigns threads to elements in row-major order, including the bf16 operand's padding. */
 static __device__ __forceinline__ gm_tm_place gm_tm_place_of(gm_u32 cols)
 {
-    const gm_u64 four = (gm_u64)blockIdx.x * 256 + threadIdx.x;
-    const gm_u32 across = gm_te_words(cols) / 2;
-    const gm_u64 row = four >> 32 == 0 ? (gm_u32)four / across : four / across; /* which is slow */
-    return {row, (gm_u32)(four - row * across) * 4, cols};
+    const gm_u64 vector = (gm_u64)blockIdx.x * 256 + threadIdx.x;
+    const gm_u32 row_vectors = gm_te_words(cols) / 2;
+    /* A 64-bit division is slow, so indices that fit in 32 bits avoid it. */
+    const gm_u64 row = vector >> 32 == 0 ? (gm_u32)vector / row_vectors : vector / row_vectors;
+    return {row, (gm_u32)(vector - row * row_vectors) * 4, cols};
 }
 
-/* `whole`: the row begins at a multiple of 16 bytes and ends at one. */
+/* Loads the thread's four elements, with +0 past the row's end. `aligned` says that the row begins
+   and ends at multiples of 16 bytes. */
 static __device__ __forceinline__ void gm_tm_read(float v[4], const float *row,
-                                                  const gm_tm_place &at, bool whole)
+                                                  const gm_tm_place &at, bool aligned)
 {
-    if (whole && at.col < at.cols) {
+    if (aligned && at.col < at.cols) {
         const gm_f4 x = *reinterpret_cast<const gm_f4 *>(row + at.col);
         v[0] = x.x, v[1] = x.y, v[2] = x.z, v[3] = x.w;
         return;
@@ -35,6 +52,7 @@ static __device__ __forceinline__ void gm_tm_read(float v[4], const float *row,
         v[j] = at.col + j < at.cols ? row[at.col + j] : 0.0f;
 }
 
+/* Stores those of the thread's four elements that lie within the row, in f32. */
 static __device__ __forceinline__ void gm_tm_write(float *row, const float v[4],
                                                    const gm_tm_place &at)
 {
@@ -49,6 +67,7 @@ static __device__ __forceinline__ void gm_tm_write(float *row, const float v[4],
     }
 }
 
+/* Stores the thread's four elements in a row of a bf16 operand. Padding becomes +0, in v too. */
 static __device__ __forceinline__ void gm_tm_lay(gm_half4 *row, float v[4], const gm_tm_place &at)
 {
     GM_UNROLL
@@ -64,6 +83,7 @@ static __device__ __forceinline__ void gm_tm_lay(gm_half4 *row, float v[4], cons
             v[j] = (value);                                                                        \
         break
 
+/* Applies one stage to v, or nothing for GM_TM_NONE. All threads take the same branch. */
 static __device__ __forceinline__ void gm_tm_apply(gm_u32 stage, float v[4], const float w[4],
                                                    float factor)
 {
@@ -81,7 +101,8 @@ static __device__ __forceinline__ void gm_tm_apply(gm_u32 stage, float v[4], con
     }
 }
 
-/* Heads are whole eights, so the item's four lie in one half of theirs. */
+/* Applies RoPE in its rotate-half form, which pairs elements i and i + dims / 2 of a head. `dims`
+   is a multiple of 8, so the thread's four elements lie in the same half. */
 static __device__ __forceinline__ void gm_tm_rope(float v[4], const gm_tm_place &at,
                                                   const float *row, const float *cosines,
                                                   const float *sines, gm_u32 positions, gm_u32 dims,
@@ -102,10 +123,11 @@ static __device__ __forceinline__ void gm_tm_rope(float v[4], const gm_tm_place 
         v[j] = gm_rope_turned(v[j], other[j], c[j], gm_bits_f32(gm_f32_bits(s[j]) ^ flip));
 }
 
-/* Up to four operations on single elements, one after the other, of the `cols` columns of x (rows,
-   x_cols) from x_first on. They become those of y (rows, y_cols) from y_first on; unless they are
-   all of y, these three numbers are whole blocks. The first of `stages` is in its lowest bits.
-   Tensors that no stage reads are null, and so may be y and its operand. */
+/* GM_TM_CHAIN declares the parameters of a list of stages, and GM_TM_GIVEN passes them on. The
+   input is `cols` columns of x (rows, x_cols) from x_first on, and the output goes to y
+   (rows, y_cols) from y_first on, which fuses slicing and concatenation. Unless all of y is
+   written, cols, y_cols and y_first are multiples of 32. The tensors w0 to w3 (rows, cols) belong
+   to the four stages, and are null if unused. Both y and its bf16 copy `operand` are optional. */
 #define GM_TM_CHAIN                                                                                \
     const float *x, const float *w0, const float *w1, const float *w2, const float *w3, float *y,  \
         gm_half4 *operand, gm_u64 rows, gm_u32 cols, gm_u32 x_cols, gm_u32 x_first, gm_u32 y_cols, \
@@ -113,7 +135,8 @@ static __device__ __forceinline__ void gm_tm_rope(float v[4], const gm_tm_place 
 #define GM_TM_GIVEN                                                                                \
     x, w0, w1, w2, w3, y, operand, rows, cols, x_cols, x_first, y_cols, y_first, stages, factor
 
-/* Leaves the item's results in v. */
+/* Loads, computes and stores the thread's four elements, and leaves the results in v. For a row
+   past the end, v stays as it was. */
 static __device__ __forceinline__ void gm_tm_run(float v[4], const gm_tm_place &at, GM_TM_CHAIN)
 {
     float w[GM_TM_STAGES][4] = {};
@@ -121,19 +144,19 @@ static __device__ __forceinline__ void gm_tm_run(float v[4], const gm_tm_place &
         return;
     gm_tm_read(v, x + at.row * x_cols + x_first, at, (cols | x_cols | x_first) % 4 == 0);
     if (stages == GM_TM_CROSS_ENTROPY_GRAD || stages == GM_TM_TOKEN_LOSSES_GRAD) {
-        const gm_u32 t = reinterpret_cast<const gm_u32 *>(w0)[at.row];
-        const float best = w1[at.row], sum = w2[at.row];
+        const gm_u32 target = reinterpret_cast<const gm_u32 *>(w0)[at.row];
+        const float row_max = w1[at.row], sum = w2[at.row];
         const float scale = w3[stages == GM_TM_TOKEN_LOSSES_GRAD ? at.row : 0];
         GM_UNROLL
         for (gm_u32 j = 0; j < 4; j++)
-            v[j] =
-                gm_cross_entropy_dx(v[j], best, sum, at.col + j == t, t == GM_LOSS_IGNORED, scale);
+            v[j] = gm_cross_entropy_dx(v[j], row_max, sum, at.col + j == target,
+                                       target == GM_LOSS_IGNORED, scale);
     } else if ((stages & 0xff) == GM_TM_ROPE) {
         const gm_u32 bits = gm_f32_bits(factor);
         gm_tm_rope(v, at, x + at.row * cols, w0, w1, stages >> GM_TM_STAGE_BITS,
                    bits & ~GM_F32_SIGN, bits & GM_F32_SIGN);
     } else {
-        /* All are asked for before the first is waited for. */
+        /* All loads are issued before the first stage runs, so that their latencies overlap. */
         const float *const tensors[GM_TM_STAGES] = {w0, w1, w2, w3};
         GM_UNROLL
         for (gm_u32 i = 0; i < GM_TM_STAGES; i++) {
@@ -150,6 +173,7 @@ static __device__ __forceinline__ void gm_tm_run(float v[4], const gm_tm_place &
         gm_tm_lay(operand + at.row * (gm_te_words(y_cols) / 2) + y_first / 4, v, at);
 }
 
+/* Runs the stages on 1,024 consecutive elements of the padded result in each thread block. */
 GM_GROUP_KERNEL(256)
 void gm_k_tensor_map(GM_TM_CHAIN GM_GROUP_PARAMS)
 {
@@ -158,7 +182,8 @@ void gm_k_tensor_map(GM_TM_CHAIN GM_GROUP_PARAMS)
     gm_tm_run(v, gm_tm_place_of(cols), GM_TM_GIVEN);
 }
 
-/* The same for all columns of a y whose operand is one of int8/1, and has no padding. */
+/* Works like gm_k_tensor_map, but writes `operand` in int8. The launch must cover all columns of y,
+   and `cols` must be a multiple of 128, so that each warp holds one quantization block. */
 GM_GROUP_KERNEL(256)
 void gm_k_tensor_map_codes(GM_TM_CHAIN GM_GROUP_PARAMS)
 {
@@ -173,35 +198,41 @@ void gm_k_tensor_map_codes(GM_TM_CHAIN GM_GROUP_PARAMS)
     gm_ti_lay<4>(codes, rows, cols, at.row, at.col / GM_INT8_BLOCK, v);
 }
 
-/* As gm_k_tensor_map, and part (segments, y_cols) as gm_k_sum_rows_columns makes it of y. A group
-   goes down its segment 32 rows at a time. Its first warp adds them up while the others fetch the
-   next. Rows beyond the last are +0, which leaves a chain as it is. Group: (32 columns, segment).
- */
+/* Runs the stages and also sums the result's columns, as a bias gradient needs. `part`
+   (segments, y_cols) receives one sum for each segment of 1,024 rows, as from
+   gm_k_sum_rows_columns, and a later kernel adds the segments. The grid is (sets of 32 columns,
+   segments).
+
+   The rows must be added one by one in ascending order, which rules out a tree reduction or
+   atomics. So the thread block computes tiles of 32 x 32 with double buffering: the first warp sums
+   one tile while the other warps start on the next. Rows past the end add +0. */
 GM_GROUP_KERNEL(256)
 void gm_k_tensor_map_sums(GM_TM_CHAIN, float *part GM_GROUP_PARAMS)
 {
-    __shared__ __align__(16) float blocks[2][32][32];
+    __shared__ __align__(16) float tiles[2][32][32];
     const gm_u32 down = threadIdx.x / 8, across = threadIdx.x % 8 * 4, col = blockIdx.x * 32;
     const gm_u64 first = GM_GROUP(1) * GM_DOT_SEGMENT;
-    float chain = 0.0f;
+    float acc = 0.0f;
     _Pragma("unroll 1") for (gm_u32 done = 0; done < GM_DOT_SEGMENT && first + done < rows;
                              done += 32)
     {
-        float(*block)[32] = blocks[done / 32 % 2];
+        float(*tile)[32] = tiles[done / 32 % 2];
         float v[4] = {};
         gm_tm_run(v, {first + done + down, col + across, cols}, GM_TM_GIVEN);
-        *reinterpret_cast<gm_f4 *>(&block[down][across]) = GM_F4(v[0], v[1], v[2], v[3]);
+        *reinterpret_cast<gm_f4 *>(&tile[down][across]) = GM_F4(v[0], v[1], v[2], v[3]);
         __syncthreads();
         if (threadIdx.x < 32) {
             GM_UNROLL
             for (gm_u32 row = 0; row < 32; row++)
-                chain += block[row][threadIdx.x];
+                acc += tile[row][threadIdx.x];
         }
     }
     if (threadIdx.x < 32 && col + threadIdx.x < cols)
-        part[GM_GROUP(1) * y_cols + y_first + col + threadIdx.x] = chain;
+        part[GM_GROUP(1) * y_cols + y_first + col + threadIdx.x] = acc;
 }
 
+/* The hashing kernels write all columns of y, so they lack y_cols and y_first. Thread block i
+   writes node `first` + i of `nodes`, and `flags` are BLAKE3's flags for its last merge. */
 #define GM_TM_HASHED                                                                               \
     const float *x, gm_u32 *nodes, gm_u64 first, gm_u32 flags, gm_u32 stages, float factor,        \
         const float *w0, const float *w1, const float *w2, const float *w3, float *y,              \
@@ -209,41 +240,48 @@ void gm_k_tensor_map_sums(GM_TM_CHAIN, float *part GM_GROUP_PARAMS)
 #define GM_TM_HASHED_GIVEN                                                                         \
     x, nodes, first, flags, stages, factor, w0, w1, w2, w3, y, operand, rows, cols, x_cols, x_first
 
-/* The same for all columns of a y that has whole blocks of them, and its nodes as
-   gm_k_hash_chunks_tree makes them. An item computes a chunk and hashes it in its registers. With
-   CODES the operand is one of int8/1, and eight items quantize a row of their chunks together. */
+/* Runs the stages and also hashes the result for the worker's commitment, with the same Merkle
+   nodes as gm_k_hash_chunks_tree. A thread computes one BLAKE3 chunk of 16 x 16 elements and hashes
+   it row by row in registers. The thread block then merges its 256 chunks. `cols` must be a
+   multiple of 32, and the result must have at least two chunks.
+
+   With CODES the operand is int8, and `cols` must be a multiple of 128. Eight adjacent threads then
+   quantize each row of their chunks together. */
 template <bool CODES> static __device__ __forceinline__ void gm_tm_hashed(GM_TM_HASHED)
 {
     __shared__ gm_u32 tree[GM_NODE_WORDS * GM_HASH_ITEMS];
     const gm_u32 across = cols / 16, y_cols = cols, y_first = 0;
-    const gm_u64 base = (gm_u64)blockIdx.x * GM_HASH_ITEMS, left = (rows + 15) / 16 * across - base;
-    const gm_u32 n = left < GM_HASH_ITEMS ? (gm_u32)left : GM_HASH_ITEMS;
+    const gm_u64 base = (gm_u64)blockIdx.x * GM_HASH_ITEMS,
+                 remaining = (rows + 15) / 16 * across - base;
+    const gm_u32 n = remaining < GM_HASH_ITEMS ? (gm_u32)remaining : GM_HASH_ITEMS;
     gm_u32 *codes = reinterpret_cast<gm_u32 *>(operand);
     if (CODES)
         operand = nullptr;
+    /* Quantizing uses shuffles, so with CODES a warp enters as a whole. */
     if ((CODES ? threadIdx.x / 32 * 32 : threadIdx.x) < n) {
         const gm_u64 chunk = base + threadIdx.x, row = chunk / across * 16;
         const gm_u32 col = (gm_u32)(chunk % across) * 16;
         gm_u32 cv[GM_NODE_WORDS], m[GM_BLOCK_WORDS] = {};
         gm_node_begin(cv);
-        /* The stages' code stands here once: four words at a time move into the block. */
-        _Pragma("unroll 1") for (gm_u32 four = 0; four < 4 * GM_CHUNK_BLOCKS; four++)
+        /* The loop stays rolled, so that the stages' code is inlined only once. The message block m
+           is a shift register, since a variable index would move it to local memory. */
+        _Pragma("unroll 1") for (gm_u32 vector = 0; vector < 4 * GM_CHUNK_BLOCKS; vector++)
         {
             float v[GM_BLOCK_WORDS] = {};
-            gm_tm_run(v, {row + four / 4, col + four % 4 * 4, cols}, GM_TM_GIVEN);
+            gm_tm_run(v, {row + vector / 4, col + vector % 4 * 4, cols}, GM_TM_GIVEN);
             GM_UNROLL
             for (gm_u32 j = 0; j < GM_BLOCK_WORDS; j++)
                 m[j] = j < 12 ? m[j % 12 + 4] : gm_f32_bits(v[j % 4]);
-            if (four % 4 != 3)
+            if (vector % 4 != 3)
                 continue;
             if (CODES) {
                 GM_UNROLL
                 for (gm_u32 j = 0; j < GM_BLOCK_WORDS; j++)
                     v[j] = gm_bits_f32(m[j]);
-                gm_ti_lay<GM_BLOCK_WORDS>(codes, rows, cols, row + four / 4, col / GM_INT8_BLOCK,
+                gm_ti_lay<GM_BLOCK_WORDS>(codes, rows, cols, row + vector / 4, col / GM_INT8_BLOCK,
                                           v);
             }
-            gm_chunk_take(cv, m, chunk, four / 4, 0);
+            gm_chunk_take(cv, m, chunk, vector / 4, 0);
         }
         gm_hash_put(tree, threadIdx.x, cv);
     }

@@ -1,27 +1,39 @@
-/* The stages of gm_k_tensor_map (tensor_map.cu), which the host that chains them names as well. */
+/* This header encodes the operations ("stages") of the fused elementwise kernels in tensor_map.cu
+   (prefix gm_tm_, for tensor map). The kernels interpret a list of stages, so fusion needs no
+   compiler at run time. The header is plain C, because the host builds those lists
+   (src/backends/cuda/fuse/fuse_chain.c). */
 #ifndef GM_CUDA_TENSOR_MAP_H
 #define GM_CUDA_TENSOR_MAP_H
 
+/* The argument `stages` holds up to four stages of 8 bits, the first in its lowest bits. A thread
+   block of gm_k_tensor_map covers 512 pairs of elements, and one of gm_k_tensor_map_sums covers 32
+   columns. */
 enum { GM_TM_STAGES = 4, GM_TM_STAGE_BITS = 8, GM_TM_GROUP_WORDS = 512, GM_TM_SUMS_COLS = 32 };
 
-/* What a stage makes of the value so far, v, and of its own tensor, w. */
+/* A stage replaces the running value v, and may read a tensor w of its own. The host tests ranges
+   of these constants, so their order matters. */
 enum gm_tm_stage {
     GM_TM_NONE,
     GM_TM_COPY,
+    /* This stage multiplies by the argument `factor`, so a list can hold it only once. */
     GM_TM_SCALE,
     GM_TM_GELU,
     GM_TM_GELU_TANH,
     GM_TM_SILU,
-    GM_TM_ADD, /* this one and all below read w */
+    /* The stages from here on read w. */
+    GM_TM_ADD,
     GM_TM_MUL,
-    GM_TM_GELU_GRAD, /* of gradients, w is x and v is dy */
+    /* For an activation's gradient, w is the activation's input and v is dy. */
+    GM_TM_GELU_GRAD,
     GM_TM_GELU_TANH_GRAD,
     GM_TM_SILU_GRAD,
-    /* These two stand alone, and the tensors of all four stages are theirs: target, m, l, dloss. */
+    /* A loss gradient must be the only stage, and v is a logit. The tensors w0 to w3 are the
+       targets, the rows' maxima, their softmax denominators, and dloss. */
     GM_TM_CROSS_ENTROPY_GRAD,
     GM_TM_TOKEN_LOSSES_GRAD,
-    /* So does this, with cosines and sines. Their rows are counted in the bits of the other stages.
-       The bits of its factor are the sign of the angle, and the size of a head. */
+    /* RoPE must be the only stage too, with the cosines in w0 and the sines in w1. The upper 24
+       bits of `stages` count these tables' rows. The sign bit of `factor` selects the inverse
+       rotation, and its other bits hold the head dimension as an integer. */
     GM_TM_ROPE,
 };
 

@@ -1,12 +1,24 @@
-/* The norms of kernels/groups/norm.cl, and their gradients, for programs on tensor cores: a result
-   leaves in f32, as an operand in bf16 (tensor_operand.h) or in codes, or as both. An RMS norm has
-   no `mean`: its rows are centred on +0, which changes no element. Group: 8 rows. */
+/* These kernels compute LayerNorm, RMSNorm and their input gradients, fused with the conversion
+   that the next tensor-core matmul needs. They write the result in f32, as a packed operand in bf16
+   or int8 ("codes"), or both. The fusion pass (src/backends/cuda/fuse/fuse.c) substitutes them for
+   the kernels of kernels/groups/norm.cl. The prefix gm_tn_ stands for tensor norm.
+
+   One warp takes one row of n elements, so a thread block takes eight rows. Warps past the last row
+   repeat that row and store the same values, because the reduction has block-wide barriers. A null
+   `mean` selects RMSNorm, whose rows are centred on +0, which changes no element.
+
+   Exactness fixes each reduction (the sum rule of docs/internals/numerics.md): lane l adds elements
+   l, l + 32, ... in order, and gm_lanes_sum combines the lanes in a fixed tree. That is the whole
+   rule only for n <= 4,096, so longer rows use other kernels. The variance takes a second pass
+   instead of Welford's algorithm, and a correctly rounded square root and division replace
+   rsqrt. */
 #include "backends/cuda/kernels/tensor_codes.h"
 #include "backends/cuda/kernels/tensor_operand.h"
 #include "kernels/groups/lanes.h"
 #include "kernels/norm.cl"
 
-/* A row of y and of its operand, either of which may be null; `element` computes one. */
+/* Writes element(i) for a whole row to y and to a bf16 operand, either of which may be null. The
+   operand's row is padded with +0 to a multiple of 32 elements. */
 template <class ELEMENT>
 static __device__ __forceinline__ void gm_tn_write(float *__restrict__ y,
                                                    gm_half *__restrict__ operand, gm_u64,
@@ -22,6 +34,8 @@ static __device__ __forceinline__ void gm_tn_write(float *__restrict__ y,
     }
 }
 
+/* Writes element(i) for a whole row to y, which may be null, and to an int8 operand. The warp
+   quantizes one block of 128 elements at a time, four in each lane. */
 template <class ELEMENT>
 static __device__ __forceinline__ void gm_tn_write(float *__restrict__ y,
                                                    gm_u32 *__restrict__ codes, gm_u64 rows,
@@ -40,14 +54,18 @@ static __device__ __forceinline__ void gm_tn_write(float *__restrict__ y,
     }
 }
 
+/* The forward pass takes x (rows, n), the weight w and, for LayerNorm, the bias b. OPERAND is
+   gm_half for bf16 and gm_u32 for int8. */
 #define GM_TN_NORM(OPERAND)                                                                        \
     const float *x, const float *w, const float *b, float *mean, float *rstd, float *y,            \
         OPERAND *operand, gm_u64 rows, gm_u32 n, float eps
 
+/* Normalizes the warp's row, and saves its mean and reciprocal standard deviation for the backward
+   pass. */
 template <class OPERAND> static __device__ __forceinline__ void gm_tn_norm(GM_TN_NORM(OPERAND))
 {
-    __shared__ __align__(16) float sets[8 * GM_LANES_PITCH];
-    float *lanes = sets + threadIdx.x / 32 * GM_LANES_PITCH;
+    __shared__ __align__(16) float partials[8 * GM_LANES_PITCH];
+    float *lanes = partials + threadIdx.x / 32 * GM_LANES_PITCH;
     const gm_u32 lane = threadIdx.x % 32;
     const gm_u64 row = gm_lanes_row(blockIdx.x, rows);
     float centre = 0.0f, squares = 0.0f;
@@ -70,32 +88,35 @@ template <class OPERAND> static __device__ __forceinline__ void gm_tn_norm(GM_TN
         rstd[row] = gm_f32_canonical(scale);
 }
 
-/* `addend`, unless it is null, has the shape of dx, lies elsewhere, and is added last. */
+/* The optional `addend`, such as the residual branch's gradient, is added last. It has the shape of
+   dx and must not overlap dx. */
 #define GM_TN_GRAD(OPERAND)                                                                        \
     const float *x, const float *w, const float *mean, const float *rstd, const float *dy,         \
         const float *addend, float *dx, OPERAND *operand, gm_u64 rows, gm_u32 n
 
+/* Computes dx = ((g - mean(g)) - h * mean(g * h)) * rstd for the warp's row, where g = dy * w and h
+   is the normalized x. RMSNorm leaves out mean(g). */
 template <class OPERAND> static __device__ __forceinline__ void gm_tn_grad(GM_TN_GRAD(OPERAND))
 {
-    __shared__ __align__(16) float sets[8 * GM_LANES_PITCH];
-    float *lanes = sets + threadIdx.x / 32 * GM_LANES_PITCH;
+    __shared__ __align__(16) float partials[8 * GM_LANES_PITCH];
+    float *lanes = partials + threadIdx.x / 32 * GM_LANES_PITCH;
     const gm_u32 lane = threadIdx.x % 32;
     const gm_u64 row = gm_lanes_row(blockIdx.x, rows);
     const float centre = mean != nullptr ? mean[row] : 0.0f, scale = rstd[row];
-    float plain = 0.0f, product = 0.0f;
+    float lane_g = 0.0f, lane_gh = 0.0f;
     x += row * n;
     dy += row * n;
     for (gm_u32 i = lane; i < n; i += 32) {
         const float g = dy[i] * w[i];
-        plain += g;
-        product = GM_FMA(g, (x[i] - centre) * scale, product);
+        lane_g += g;
+        lane_gh = GM_FMA(g, (x[i] - centre) * scale, lane_gh);
     }
-    const float sum_g = GM_DIV(gm_lanes_sum(plain, lanes, lane), (float)n);
-    const float sum_gh = GM_DIV(gm_lanes_sum(product, lanes, lane), (float)n);
+    const float mean_g = GM_DIV(gm_lanes_sum(lane_g, lanes, lane), (float)n);
+    const float mean_gh = GM_DIV(gm_lanes_sum(lane_gh, lanes, lane), (float)n);
     gm_tn_write(dx, operand, rows, row, n, [&](gm_u32 i) {
         const float v = mean != nullptr
-                            ? gm_layernorm_dx(x[i], w[i], centre, scale, dy[i], sum_g, sum_gh)
-                            : gm_rmsnorm_dx(x[i], w[i], scale, dy[i], sum_gh);
+                            ? gm_layernorm_dx(x[i], w[i], centre, scale, dy[i], mean_g, mean_gh)
+                            : gm_rmsnorm_dx(x[i], w[i], scale, dy[i], mean_gh);
         return addend != nullptr ? gm_f32_canonical(v + addend[row * n + i]) : v;
     });
 }

@@ -1,5 +1,15 @@
-/* How the sums of four warps, each with a quarter of a tile, reach the result and the trace
-   (tensor.cu, tensor_int8.cu, tensor_thin.cu). */
+/* This header is the fused epilogue of the matmuls (prefix gm_te_) whose thread block has 2 x 2
+   warps: tensor.cu, tensor_int8.cu and tensor_thin.cu. Each warp holds a square of side WARP_TILE
+   as 16 x 8 accumulator fragments of mma.sync.
+
+   A worker commits to a matmul's result by a BLAKE3 Merkle root, whose leaves are chunks of 16 x 16
+   elements (kernels/num/chunk.h). A separate hash kernel would read the whole result again. So a
+   tile of 128 x 128 hashes its 64 chunks on chip: the warps regroup their fragments by chunk in the
+   main loop's shared memory, and one thread hashes each chunk.
+
+   The hashed bytes must be those that an unfused matmul would store. They include the sums of all
+   segments of K and the bias, but not the addend, which belongs to a later operation. NaNs are
+   canonical, and elements outside the matrix are +0. */
 #ifndef GM_CUDA_TENSOR_PRODUCT_END_H
 #define GM_CUDA_TENSOR_PRODUCT_END_H
 
@@ -7,39 +17,40 @@
 #include "backends/cuda/kernels/tensor_product_tile.h"
 #include "kernels/groups/hash.cl"
 
-/* The end of a segment that is not the last; chains begin anew. */
-template <gm_u32 QUARTER>
-static __device__ __forceinline__ void gm_te_close(float chain[QUARTER / 16][QUARTER / 8][4],
+/* Ends a segment of K other than the last: adds the accumulators to the running total in y, and
+   clears them. The warp's tile begins at (`row`, `col`), and the `first` segment overwrites y. */
+template <gm_u32 WARP_TILE>
+static __device__ __forceinline__ void gm_te_close(float acc[WARP_TILE / 16][WARP_TILE / 8][4],
                                                    const gm_te_out &y, gm_u32 row, gm_u32 col,
                                                    bool first)
 {
     GM_UNROLL
-    for (gm_u32 i = 0; i < QUARTER / 16; i++) {
-        gm_te_put<QUARTER / 8>(y, row + 16 * i, col, chain[i], first, false);
+    for (gm_u32 i = 0; i < WARP_TILE / 16; i++) {
+        gm_te_put<WARP_TILE / 8>(y, row + 16 * i, col, acc[i], first, false);
         GM_UNROLL
-        for (gm_u32 j = 0; j < QUARTER / 2; j++)
-            chain[i][j / 4][j % 4] = 0.0f;
+        for (gm_u32 j = 0; j < WARP_TILE / 2; j++)
+            acc[i][j / 4][j % 4] = 0.0f;
     }
 }
 
-/* ---- hashes of the result, before it has left the multiprocessor ---- */
+/* ---- hashing on chip ---- */
 
-enum { GM_TE_CHUNKS = 8 }; /* along a tile of 128 */
+/* A tile of 128 x 128 has this many chunks along each side. */
+enum { GM_TE_CHUNKS = 8 };
 
-/* Words of local memory for eight rows of a chunk; items that read different chunks do not meet in
-   a bank. */
+/* Half a chunk, or eight rows, takes this many 32-bit words of shared memory. The four words of
+   padding avoid bank conflicts between threads that read different chunks. */
 enum { GM_TE_CHUNK_PITCH = 8 * GM_BLOCK_WORDS + 4 };
 
-/* The upper or lower eight rows of each of the warp's chunks, +0 beyond y. The warp's quarter
-   begins at `row` and `col` of y. */
-static __device__ __forceinline__ void gm_te_chunks_put(gm_u32 *local, const float sum[4][8][4],
+/* Writes the upper (`half` 0) or lower eight rows of the warp's 16 chunks to shared memory. The
+   warp's tile begins at (`row`, `col`) of y. */
+static __device__ __forceinline__ void gm_te_chunks_put(gm_u32 *smem, const float sum[4][8][4],
                                                         const gm_te_out &y, gm_u32 row, gm_u32 col,
                                                         gm_u32 half)
 {
     const gm_u32 down = threadIdx.x % 32 / 4, across = threadIdx.x % 4 * 2;
-    local +=
-        (row / 16 % GM_TE_CHUNKS * GM_TE_CHUNKS + col / 16 % GM_TE_CHUNKS) * GM_TE_CHUNK_PITCH +
-        down * GM_BLOCK_WORDS + across;
+    smem += (row / 16 % GM_TE_CHUNKS * GM_TE_CHUNKS + col / 16 % GM_TE_CHUNKS) * GM_TE_CHUNK_PITCH +
+            down * GM_BLOCK_WORDS + across;
     GM_UNROLL
     for (gm_u32 i = 0; i < 4; i++) {
         GM_UNROLL
@@ -47,39 +58,42 @@ static __device__ __forceinline__ void gm_te_chunks_put(gm_u32 *local, const flo
             gm_te_pair pair;
             GM_UNROLL
             for (gm_u32 e = 0; e < 2; e++) {
-                const bool there =
+                const bool valid =
                     row + 16 * i + 8 * half + down < y.m && col + 8 * j + across + e < y.n;
-                pair.x[e] = there ? gm_f32_canonical(sum[i][j][2 * half + e]) : 0.0f;
+                pair.x[e] = valid ? gm_f32_canonical(sum[i][j][2 * half + e]) : 0.0f;
             }
-            *reinterpret_cast<gm_te_pair *>(local + (i * GM_TE_CHUNKS + j / 2) * GM_TE_CHUNK_PITCH +
+            *reinterpret_cast<gm_te_pair *>(smem + (i * GM_TE_CHUNKS + j / 2) * GM_TE_CHUNK_PITCH +
                                             j % 2 * 8) = pair;
         }
     }
 }
 
-/* An item hashes a chunk, while the tensor cores work for the multiprocessor's other groups. The
-   stages have room for half of the tile at a time. */
-static __device__ __forceinline__ void gm_te_hash(gm_u32 *local, const float sum[4][8][4],
+/* Writes the chaining values of the tile's chunks to `hashes`. A chunk's row is one BLAKE3 block.
+   Shared memory holds only half of the tile, so there are two rounds. Meanwhile the SM's other
+   thread blocks can use the tensor cores. */
+static __device__ __forceinline__ void gm_te_hash(gm_u32 *smem, const float sum[4][8][4],
                                                   const gm_te_tile &tile, gm_u32 row, gm_u32 col)
 {
     const gm_te_out &y = tile.out;
-    /* Two warps are enough. Groups draw which two, so that all schedulers get such work. */
+    /* Two warps suffice for 64 chunks. A hash of the block index picks the pair, which spreads this
+       work over the SM's warp schedulers. */
     const gm_u32 own = threadIdx.x ^ (blockIdx.x * 0x9e3779b9u >> 31) * 64;
-    const gm_u32 down = tile.left.first / 16 + own / GM_TE_CHUNKS;
-    const gm_u32 across = tile.right.first / 16 + own % GM_TE_CHUNKS;
+    const gm_u32 chunk_row = tile.left.first / 16 + own / GM_TE_CHUNKS;
+    const gm_u32 chunk_col = tile.right.first / 16 + own % GM_TE_CHUNKS;
     const bool has_chunk =
-        own < GM_TE_CHUNKS * GM_TE_CHUNKS && 16 * down < y.m && 16 * across < y.n;
-    const gm_u64 chunk = (gm_u64)down * ((y.n + 15) / 16) + across;
+        own < GM_TE_CHUNKS * GM_TE_CHUNKS && 16 * chunk_row < y.m && 16 * chunk_col < y.n;
+    const gm_u64 chunk = (gm_u64)chunk_row * ((y.n + 15) / 16) + chunk_col;
     gm_u32 cv[GM_NODE_WORDS], m[GM_BLOCK_WORDS];
     gm_node_begin(cv);
     GM_UNROLL
     for (gm_u32 half = 0; half < 2; half++) {
-        __syncthreads(); /* all have done with what was there */
-        gm_te_chunks_put(local, sum, y, row, col, half);
+        /* The main loop, or the previous round, must have finished reading shared memory. */
+        __syncthreads();
+        gm_te_chunks_put(smem, sum, y, row, col, half);
         __syncthreads();
         _Pragma("unroll 1") for (gm_u32 block = 0; has_chunk && block < 8; block++)
         {
-            gm_hash_load(m, local + own * GM_TE_CHUNK_PITCH + block * GM_BLOCK_WORDS, 4);
+            gm_hash_load(m, smem + own * GM_TE_CHUNK_PITCH + block * GM_BLOCK_WORDS, 4);
             gm_chunk_take(cv, m, chunk, 8 * half + block, 0);
         }
     }
@@ -89,26 +103,30 @@ static __device__ __forceinline__ void gm_te_hash(gm_u32 *local, const float sum
     }
 }
 
-/* ---- the end of the last segment ---- */
+/* ---- the epilogue ---- */
 
-/* `first`: it is the only one. */
-template <gm_u32 QUARTER, gm_u32 LOCAL_BYTES>
-static __device__ __forceinline__ void gm_te_end(float chain[QUARTER / 16][QUARTER / 8][4],
-                                                 const gm_te_tile &tile, bool first, gm_u32 *local)
+/* Finishes the tile after its last segment: adds the running total and the bias, hashes, adds the
+   addend, and stores. With `one_segment`, y holds no total yet. All threads must call this, and
+   `smem` may be overwritten. gm_late keeps the compiler from computing the addresses early, when
+   they would occupy registers during the main loop or the hashing. */
+template <gm_u32 WARP_TILE, gm_u32 SMEM_BYTES>
+static __device__ __forceinline__ void gm_te_end(float acc[WARP_TILE / 16][WARP_TILE / 8][4],
+                                                 const gm_te_tile &tile, bool one_segment,
+                                                 gm_u32 *smem)
 {
-    const gm_u32 row = gm_late(tile.left.first + threadIdx.x / 64 * QUARTER);
-    const gm_u32 col = gm_late(tile.right.first + threadIdx.x / 32 % 2 * QUARTER);
+    const gm_u32 row = gm_late(tile.left.first + threadIdx.x / 64 * WARP_TILE);
+    const gm_u32 col = gm_late(tile.right.first + threadIdx.x / 32 % 2 * WARP_TILE);
     GM_UNROLL
-    for (gm_u32 i = 0; i < QUARTER / 16; i++)
-        gm_te_total<QUARTER / 8>(tile.out, row + 16 * i, col, chain[i], first, true);
-    if constexpr (2 * QUARTER == 16 * GM_TE_CHUNKS) {
-        static_assert(GM_TE_CHUNKS * GM_TE_CHUNKS * GM_TE_CHUNK_PITCH * 4 <= LOCAL_BYTES);
+    for (gm_u32 i = 0; i < WARP_TILE / 16; i++)
+        gm_te_total<WARP_TILE / 8>(tile.out, row + 16 * i, col, acc[i], one_segment, true);
+    if constexpr (2 * WARP_TILE == 16 * GM_TE_CHUNKS) {
+        static_assert(GM_TE_CHUNKS * GM_TE_CHUNKS * GM_TE_CHUNK_PITCH * 4 <= SMEM_BYTES);
         if (tile.out.hashes != nullptr)
-            gm_te_hash(local, chain, tile, row, col);
+            gm_te_hash(smem, acc, tile, row, col);
     }
     GM_UNROLL
-    for (gm_u32 i = 0; i < QUARTER / 16; i++)
-        gm_te_store<QUARTER / 8>(tile.out, gm_late(row) + 16 * i, gm_late(col), chain[i], true);
+    for (gm_u32 i = 0; i < WARP_TILE / 16; i++)
+        gm_te_store<WARP_TILE / 8>(tile.out, gm_late(row) + 16 * i, gm_late(col), acc[i], true);
 }
 
 #endif

@@ -1,4 +1,16 @@
-/* How a warp multiplies operands that stand in local memory, in bf16 and as codes of int8/1. */
+/* This header holds the warp-level inner loops of the dense and the mixture-of-experts matmuls.
+   They multiply one pipeline stage, which is a slice along K of both operands in shared memory. The
+   prefix gm_te_ marks the bf16 tensor-core matmul, and gm_ti_ the int8 one.
+
+   Fragments are loaded by ldmatrix.x4 (gm_matrices). Stages have no padding, and avoid bank
+   conflicts by an XOR swizzle of each row's 16-byte vectors. The caller must fill a stage with the
+   same swizzle, and synchronize before the whole warp calls these functions. Offsets count 32-bit
+   words.
+
+   A bf16 stage has 32 terms (values of k), or two steps of mma.sync.m16n8k16. Tensor cores truncate
+   as they accumulate, so exactness needs every accumulator to take its steps in ascending order. An
+   int8 stage is one quantization block of 128 terms, or four steps of m16n8k32. Its integer sum is
+   exact in any order, and enters the f32 accumulator by a single fma. */
 #ifndef GM_CUDA_TENSOR_STAGE_H
 #define GM_CUDA_TENSOR_STAGE_H
 
@@ -6,67 +18,74 @@
 #include "backends/cuda/kernels/tensor_operand.h"
 #include "kernels/groups/int8_codes.h"
 
-/* ---- 32 terms in bf16 ---- */
+/* ---- bf16 ---- */
 
-/* Where four words of a row begin in a stage: so that neither eight rows read at once nor those of
-   eight items that write meet in a bank. */
-static __device__ __forceinline__ gm_u32 gm_te_at(gm_u32 row, gm_u32 four)
+/* Returns the swizzled offset of one of a row's four vectors. Neither the eight rows of an ldmatrix
+   nor the writes of eight consecutive threads share a bank. */
+static __device__ __forceinline__ gm_u32 gm_te_at(gm_u32 row, gm_u32 vector)
 {
-    return row * GM_TE_WORDS + (four ^ (row / 2 % 4)) * 4;
+    return row * GM_TE_WORDS + (vector ^ (row / 2 % 4)) * 4;
 }
 
-/* The same of a turned operand, whose stage has a row of QUARTER words for each term. */
-template <gm_u32 QUARTER>
-static __device__ __forceinline__ gm_u32 gm_te_turned_at(gm_u32 term, gm_u32 four)
+/* Returns the swizzled offset of a vector in a transposed operand's stage, which has a row of
+   WARP_TILE words for each term. */
+template <gm_u32 WARP_TILE>
+static __device__ __forceinline__ gm_u32 gm_te_turned_at(gm_u32 term, gm_u32 vector)
 {
-    return term * QUARTER + (four ^ (term % 8)) * 4;
+    return term * WARP_TILE + (vector ^ (term % 8)) * 4;
 }
 
-/* Four matrices of 8 x 8 out of a stage. The lane's own begins at this row and this term. */
-template <gm_u32 QUARTER, bool TURNED>
+/* Loads four 8 x 8 matrices from a stage, with ldmatrix.trans if the operand is transposed. Lanes
+   8 * i to 8 * i + 7 pass the `row` and `term` at which matrix i begins. */
+template <gm_u32 WARP_TILE, bool TRANS>
 static __device__ __forceinline__ void gm_te_matrices(gm_u32 x[4], const gm_u32 *stage, gm_u32 row,
                                                       gm_u32 term)
 {
-    if constexpr (TURNED)
-        gm_matrices_turned(x, stage + gm_te_turned_at<QUARTER>(term + threadIdx.x % 8, row / 8));
+    if constexpr (TRANS)
+        gm_matrices_turned(x, stage + gm_te_turned_at<WARP_TILE>(term + threadIdx.x % 8, row / 8));
     else
         gm_matrices(x, stage + gm_te_at(row + threadIdx.x % 8, term / 8));
 }
 
-/* chain += a . b^T over a stage, by a warp: QUARTER rows of each, from `row` and `col` on. */
-template <gm_u32 QUARTER, bool TURNED_A, bool TURNED_B>
-static __device__ __forceinline__ void gm_te_compute(float chain[QUARTER / 16][QUARTER / 8][4],
+/* Computes acc += a . b^T over one stage, for WARP_TILE rows of a from `row` on and as many rows of
+   b from `col` on. The 16 x 8 fragment acc[i][j] lies at (16 * i, 8 * j) of the warp's tile. */
+template <gm_u32 WARP_TILE, bool TRANS_A, bool TRANS_B>
+static __device__ __forceinline__ void gm_te_compute(float acc[WARP_TILE / 16][WARP_TILE / 8][4],
                                                      const gm_u32 *a, gm_u32 row, const gm_u32 *b,
                                                      gm_u32 col)
 {
     const gm_u32 odd = threadIdx.x / 8 % 2 * 8, upper = threadIdx.x / 16 % 2 * 8;
     GM_UNROLL
     for (gm_u32 term = 0; term < 32; term += 16) {
-        gm_u32 left[QUARTER / 16][4];
+        gm_u32 left[WARP_TILE / 16][4];
         GM_UNROLL
-        for (gm_u32 i = 0; i < QUARTER / 16; i++)
-            gm_te_matrices<QUARTER, TURNED_A>(left[i], a, row + 16 * i + odd, term + upper);
+        for (gm_u32 i = 0; i < WARP_TILE / 16; i++)
+            gm_te_matrices<WARP_TILE, TRANS_A>(left[i], a, row + 16 * i + odd, term + upper);
         GM_UNROLL
-        for (gm_u32 j = 0; j < QUARTER / 16; j++) {
+        for (gm_u32 j = 0; j < WARP_TILE / 16; j++) {
             gm_u32 right[4];
-            gm_te_matrices<QUARTER, TURNED_B>(right, b, col + 16 * j + upper, term + odd);
+            gm_te_matrices<WARP_TILE, TRANS_B>(right, b, col + 16 * j + upper, term + odd);
             GM_UNROLL
-            for (gm_u32 i = 0; i < QUARTER / 16; i++) {
-                gm_mma(chain[i][2 * j], left[i], right[0], right[1]);
-                gm_mma(chain[i][2 * j + 1], left[i], right[2], right[3]);
+            for (gm_u32 i = 0; i < WARP_TILE / 16; i++) {
+                gm_mma(acc[i][2 * j], left[i], right[0], right[1]);
+                gm_mma(acc[i][2 * j + 1], left[i], right[2], right[3]);
             }
         }
     }
 }
 
-/* ---- a block of codes ---- */
+/* ---- int8 ---- */
 
-/* A block of 32 of the warp's columns. */
+/* A warp keeps one quantization block of 32 columns in registers, and reuses it for all its rows.
+   For the j-th eight columns, codes[j] holds the B fragments of the four steps, and scales[j] the
+   scales of the two columns that this lane accumulates. */
 struct gm_ti_columns {
-    gm_u32 codes[4][8]; /* for each eight, as b of mma.h for each 32 terms */
+    gm_u32 codes[4][8];
     float scales[4][2];
 };
 
+/* Loads the 32 columns from `col` on. Each lane passes the scale of column `col` + lane, and
+   shuffles distribute the scales. */
 static __device__ __forceinline__ void gm_ti_columns_read(gm_ti_columns &to, const gm_u32 *stage,
                                                           gm_u32 col, float lane_scale)
 {
@@ -80,9 +99,13 @@ static __device__ __forceinline__ void gm_ti_columns_read(gm_ti_columns &to, con
     }
 }
 
-/* 16 rows by those columns. Sums start at the bits of GM_INT8_ROUNDER, so that a subtraction makes
-   them f32: the conversion has a quarter of its rate. */
-static __device__ __forceinline__ void gm_ti_compute(float chain[4][4], const gm_u32 *stage,
+/* Accumulates one quantization block for the 16 rows from `row` on and the 32 columns of b. Each
+   lane passes the scale of row `row` / 32 * 32 + lane.
+
+   The integer sums start at the bit pattern of 1.5 * 2^23 (GM_INT8_ROUNDER), and move by less than
+   2^21. Subtracting that number as a float therefore converts them exactly, and avoids the slower
+   conversion instruction. */
+static __device__ __forceinline__ void gm_ti_compute(float acc[4][4], const gm_u32 *stage,
                                                      gm_u32 row, float lane_scale,
                                                      const gm_ti_columns &b)
 {
@@ -107,8 +130,8 @@ static __device__ __forceinline__ void gm_ti_compute(float chain[4][4], const gm
     GM_UNROLL
     for (gm_u32 e = 0; e < 16; e++) {
         const gm_u32 j = e / 4, i = e % 4;
-        chain[j][i] = gm_int8_term(chain[j][i], gm_bits_f32(sums[j][i]) - GM_INT8_ROUNDER,
-                                   scales[i / 2], b.scales[j][i % 2]);
+        acc[j][i] = gm_int8_term(acc[j][i], gm_bits_f32(sums[j][i]) - GM_INT8_ROUNDER,
+                                 scales[i / 2], b.scales[j][i % 2]);
     }
 }
 

@@ -1,29 +1,42 @@
-/* A matmul in f32 of few terms, as an adapter's second one is, beside those of int8/1. Memory
-   limits it, so it ends as they do: it hashes its result, and adds the base's to it.
+/* This file holds the thin matmul (prefix gm_tt_): an f32 product with a short K, such as the
+   second matmul of a LoRA adapter under int8/1. Memory traffic on the result bounds such a product.
+   So the kernel borrows the fused epilogue of the tensor-core matmuls, which hashes the result and
+   adds the base layer's output before anything is stored.
 
-   `words` is the number of terms, at most a segment. b is (n, terms), or turned. A group makes a
-   tile of 128, of which each warp holds a quarter as tensor cores would. */
+   The method is a SIMT GEMM, without tensor cores or double buffering. A thread block of 2 x 2
+   warps computes a tile of 128 x 128, and loads 32 terms (values of k) at a time. Each warp holds
+   64 x 64 results in the accumulator layout of mma.sync, because the epilogue expects that.
+
+   Exactness requires each result to be one sequence of fma from +0, in ascending order of k. That
+   matches the plain matmul as long as K is at most 1,024, one segment of the dot rule. The fusion
+   pass (src/backends/cuda/fuse/fuse.c) uses the kernel for K <= 128 and n >= 128. */
 #include "backends/cuda/kernels/tensor_product_end.h"
 
+/* The pitch is odd to avoid bank conflicts, and large enough for the epilogue to hash in the same
+   shared memory. */
 enum { GM_TT_SIDE = 128, GM_TT_TERMS = 32, GM_TT_PITCH = GM_TT_SIDE + 5 };
 
-/* Terms from `from` on of the tile's lines, a row for each term. */
+/* Loads up to 32 terms of the tile's 128 rows or columns ("lines") as stage[term][line]. Loads are
+   coalesced in either layout. Lines past the edge become +0, and terms past K stay unwritten. */
 static __device__ __forceinline__ void gm_tt_fetch(float stage[GM_TT_TERMS][GM_TT_PITCH],
-                                                   const gm_te_operand &x, gm_u32 from, bool turned)
+                                                   const gm_te_operand &x, gm_u32 k_first,
+                                                   bool transposed)
 {
     for (gm_u32 i = threadIdx.x; i < GM_TT_TERMS * GM_TT_SIDE; i += GM_TT_SIDE) {
-        const gm_u32 term = turned ? i / GM_TT_SIDE : i % GM_TT_TERMS;
-        const gm_u32 line = turned ? i % GM_TT_SIDE : i / GM_TT_TERMS;
-        const gm_u64 k = from + term, row = x.first + line;
+        const gm_u32 term = transposed ? i / GM_TT_SIDE : i % GM_TT_TERMS;
+        const gm_u32 line = transposed ? i % GM_TT_SIDE : i / GM_TT_TERMS;
+        const gm_u64 k = k_first + term, row = x.first + line;
         if (k < x.terms)
             stage[term][line] =
-                row < x.count ? gm_bits_f32(x.at[turned ? k * x.count + row : row * x.terms + k])
-                              : 0.0f;
+                row < x.count
+                    ? gm_bits_f32(x.at[transposed ? k * x.count + row : row * x.terms + k])
+                    : 0.0f;
     }
 }
 
-/* The chains take in one term of the tile's rows and columns. */
-static __device__ __forceinline__ void gm_tt_term(float chain[4][8][4], const float *rows,
+/* Adds the outer product of one term to the thread's accumulators, which cover 8 rows by 16
+   columns. */
+static __device__ __forceinline__ void gm_tt_term(float acc[4][8][4], const float *rows,
                                                   const float *cols)
 {
     rows += threadIdx.x / 64 * 64 + threadIdx.x % 32 / 4;
@@ -31,10 +44,13 @@ static __device__ __forceinline__ void gm_tt_term(float chain[4][8][4], const fl
     GM_UNROLL
     for (gm_u32 all = 0; all < 4 * 8 * 4; all++) {
         const gm_u32 i = all / 32, j = all / 4 % 8, e = all % 4;
-        chain[i][j][e] = GM_FMA(rows[16 * i + e / 2 * 8], cols[8 * j + e % 2], chain[i][j][e]);
+        acc[i][j][e] = GM_FMA(rows[16 * i + e / 2 * 8], cols[8 * j + e % 2], acc[i][j][e]);
     }
 }
 
+/* Computes y = a . b^T, with one thread block for each tile. The parameters are those of
+   tensor_product_tile.h, except that a and b hold unpadded f32 and `words` is K. Operand a is
+   (m, K), and b is (n, K), or (K, n) with GM_TE_TURNED_RIGHT. There is no batch and no split-K. */
 GM_GROUP_KERNEL(128)
 void gm_k_tensor_thin(GM_TE_PRODUCT)
 {
@@ -45,15 +61,15 @@ void gm_k_tensor_thin(GM_TE_PRODUCT)
                              {y, bias, addend, copy, hashes, m, n, (flags & GM_TE_BIAS) != 0},
                              0,
                              words};
-    float chain[4][8][4] = {};
+    float acc[4][8][4] = {};
     (void)segments, (void)first, (void)gm_row_first;
-    for (gm_u32 from = 0; from < words; from += GM_TT_TERMS) {
+    for (gm_u32 k_first = 0; k_first < words; k_first += GM_TT_TERMS) {
         __syncthreads();
-        gm_tt_fetch(stages[0], tile.left, from, false);
-        gm_tt_fetch(stages[1], tile.right, from, flags & GM_TE_TURNED_RIGHT);
+        gm_tt_fetch(stages[0], tile.left, k_first, false);
+        gm_tt_fetch(stages[1], tile.right, k_first, flags & GM_TE_TURNED_RIGHT);
         __syncthreads();
-        _Pragma("unroll 1") for (gm_u32 k = 0; k < GM_TT_TERMS && from + k < words; k++)
-            gm_tt_term(chain, stages[0][k], stages[1][k]);
+        _Pragma("unroll 1") for (gm_u32 k = 0; k < GM_TT_TERMS && k_first + k < words; k++)
+            gm_tt_term(acc, stages[0][k], stages[1][k]);
     }
-    gm_te_end<64, sizeof stages>(chain, tile, true, reinterpret_cast<gm_u32 *>(stages));
+    gm_te_end<64, sizeof stages>(acc, tile, true, reinterpret_cast<gm_u32 *>(stages));
 }

@@ -1,9 +1,20 @@
-/* The matmuls of tensor.cu on Hopper, whose tensor cores reach their speed only when they read
-   local memory by themselves (wgmma.h). The kernel exists in code for sm_90a alone.
+/* This file holds the bf16 matmul y = a . b^T for Hopper, whose tensor cores reach full speed only
+   through wgmma. It must give the bits of tensor.cu. The kernel exists only in code for sm_90a, and
+   the host takes its absence to mean that there is no wgmma. The prefix gm_tw_ stands for tensor
+   warpgroups.
 
-   Two warpgroups make a tile of 128 by 192, each 64 rows of it: the widest whose chains and totals
-   both fit in registers, so that y is written once however long the sum is. Of five stages of 64
-   terms one is computed with, the one before it may still be, and three are on their way. */
+   Two warpgroups of 128 threads compute a tile of 128 x 192, each 64 rows of it, with
+   wgmma.m64n192k16. A cp.async pipeline has five stages of 64 terms (values of k): one is being
+   multiplied, the previous one may still be, and three are loading. All threads both load and
+   multiply, so there is no TMA and no warp specialization. Both operands must be K-major.
+
+   Exactness requires the accumulators to restart at +0 after each segment of 1,024 terms, and the
+   segments' sums to be added in order in f32. So the wgmma queue drains at each segment's end, and
+   a thread holds 96 totals beside its 96 accumulators. That rules out the usual tile width of 256,
+   but y is written only once. Split-K may cut only between segments.
+
+   Positions along K are counted in 32-bit words, which hold two terms each. The arguments and the
+   grid are described at GM_TE_PRODUCT in tensor_product_tile.h. */
 #include "backends/cuda/kernels/tensor_product_tile.h"
 #include "backends/cuda/kernels/tensor_warpgroups.h"
 #include "backends/cuda/kernels/wgmma.h"
@@ -11,47 +22,57 @@
 #ifdef GM_WGMMA
 
 enum {
+    /* Loads run this many stages ahead. */
     GM_TW_AHEAD = GM_TW_STAGES - 2,
+    /* One wgmma consumes 16 terms. */
     GM_TW_STEP_WORDS = 8,
+    /* A warp holds this many accumulator fragments of 16 x 8. */
     GM_TW_EIGHTS = GM_TW_COLS / 8,
 };
 
-/* How tensor cores are told of rows of 128 bytes whose pieces of 16 change places by the row's
-   number modulo 8 (PTX ISA, "Matrix Descriptor Format"); all in units of 16 bytes. */
+/* Returns the wgmma descriptor of 128-byte rows in shared memory with the 128-byte swizzle (PTX
+   ISA, "Matrix Descriptor Format"). The address and both offsets are in units of 16 bytes, and the
+   stride leads from one set of eight rows to the next. */
 static __device__ __forceinline__ gm_u64 gm_tw_matrix(const gm_u32 *rows)
 {
     const gm_u64 start = (gm_local_address(rows) & 0x3ffff) / 16;
-    const gm_u64 next_piece = 1, next_eight_rows = 64, swizzle_128 = 1;
-    return start | next_piece << 16 | next_eight_rows << 32 | swizzle_128 << 62;
+    const gm_u64 leading_offset = 1, stride_offset = 64, swizzle_128 = 1;
+    return start | leading_offset << 16 | stride_offset << 32 | swizzle_128 << 62;
 }
 
-/* A row may end in the middle of a stage: steps that are all +0 leave a chain as it is. */
+/* Starts to copy 64 terms of ROWS rows into a stage, and swizzles each row's 16-byte vectors.
+   Operands are padded only to 32 terms, so a row may end within a stage. The rest is then filled
+   with zeros, which change no result. */
 template <gm_u32 ROWS>
 static __device__ __forceinline__ void gm_tw_fetch(gm_u32 *stage, const gm_te_operand &x,
                                                    gm_u32 word)
 {
-    const gm_u32 row = threadIdx.x / 8, piece = threadIdx.x % 8;
-    const bool there = word + 4 * piece < x.words;
-    stage += row * GM_TW_WORDS + (piece ^ row % 8) * 4;
+    const gm_u32 row = threadIdx.x / 8, vector = threadIdx.x % 8;
+    const bool valid = word + 4 * vector < x.words;
+    stage += row * GM_TW_WORDS + (vector ^ row % 8) * 4;
     GM_UNROLL
     for (gm_u32 down = 0; down < ROWS; down += 32)
         gm_copy_16(stage + down * GM_TW_WORDS,
-                   gm_te_row(x, row + down) + (there ? word + 4 * piece : 0), there);
+                   gm_te_row(x, row + down) + (valid ? word + 4 * vector : 0), valid);
 }
 
-/* Starts chain += a . b^T over a stage. */
-static __device__ __forceinline__ void gm_tw_compute(float chain[GM_TW_EIGHTS][4],
+/* Issues acc += a . b^T over one stage as a group of four wgmma, without waiting for them. A stage
+   holds the tile's rows of a, and then those of b. */
+static __device__ __forceinline__ void gm_tw_compute(float acc[GM_TW_EIGHTS][4],
                                                      const gm_u32 *stage, gm_u32 warpgroup)
 {
     const gm_u64 a = gm_tw_matrix(stage + warpgroup * 64 * GM_TW_WORDS);
     const gm_u64 b = gm_tw_matrix(stage + GM_TW_ROWS * GM_TW_WORDS);
-    gm_wgmma_open(chain);
+    gm_wgmma_open(acc);
     GM_UNROLL
     for (gm_u32 word = 0; word < GM_TW_WORDS; word += GM_TW_STEP_WORDS)
-        gm_wgmma(chain, a + word / 4, b + word / 4);
+        gm_wgmma(acc, a + word / 4, b + word / 4);
     gm_wgmma_close();
 }
 
+/* Computes one tile of y. The launch must provide GM_TW_LOCAL_BYTES of dynamic shared memory. The
+   kernel ignores `hashes`, since the SM has no other thread block to keep its tensor cores busy
+   during the hashing. */
 GM_GROUP_KERNEL(256)
 void gm_k_tensor_matmul_warpgroups(GM_TE_PRODUCT)
 {
@@ -62,6 +83,8 @@ void gm_k_tensor_matmul_warpgroups(GM_TE_PRODUCT)
     auto stage_of = [&](gm_u32 word) {
         return stages + word / GM_TW_WORDS % GM_TW_STAGES * GM_TW_STAGE_WORDS;
     };
+    /* The lambda commits a cp.async group even past the end of K, so that the number of groups to
+       wait for is constant. */
     auto fetch = [&](gm_u32 word) {
         if (word < tile.end) {
             gm_tw_fetch<GM_TW_ROWS>(stage_of(word), tile.left, word);
@@ -73,20 +96,22 @@ void gm_k_tensor_matmul_warpgroups(GM_TE_PRODUCT)
         fetch(tile.begin + i * GM_TW_WORDS);
     float total[GM_TW_EIGHTS][4] = {};
     for (gm_u32 word = tile.begin; word < tile.end;) {
-        float chain[GM_TW_EIGHTS][4] = {};
+        float acc[GM_TW_EIGHTS][4] = {};
         do {
             gm_copies_await_but<GM_TW_AHEAD - 1>();
             gm_copies_show();
             __syncthreads();
-            gm_tw_compute(chain, stage_of(word), warpgroup);
-            fetch(word + GM_TW_AHEAD * GM_TW_WORDS); /* where the round before the last one read */
-            gm_wgmma_await_but<1>(chain);
+            gm_tw_compute(acc, stage_of(word), warpgroup);
+            /* This copy overwrites the stage of two iterations ago. Both warpgroups waited for that
+               stage's wgmma before they reached the barrier above. */
+            fetch(word + GM_TW_AHEAD * GM_TW_WORDS);
+            gm_wgmma_await_but<1>(acc);
             word += GM_TW_WORDS;
         } while (word < tile.end && word % GM_TE_SEGMENT != 0);
-        gm_wgmma_await_but<0>(chain);
+        gm_wgmma_await_but<0>(acc);
         GM_UNROLL
         for (gm_u32 i = 0; i < 4 * GM_TW_EIGHTS; i++)
-            total[i / 4][i % 4] += chain[i / 4][i % 4];
+            total[i / 4][i % 4] += acc[i / 4][i % 4];
     }
     gm_te_put<GM_TW_EIGHTS>(tile.out, tile.left.first + threadIdx.x / 32 * 16, tile.right.first,
                             total, true, true);

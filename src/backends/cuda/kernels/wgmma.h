@@ -1,12 +1,15 @@
-/* What four warps, a warpgroup, do together on Hopper's tensor cores. GM_WGMMA says that there is
-   such a thing. Tests put their own in its place.
+/* This header wraps Hopper's asynchronous warpgroup matmul (prefix gm_wgmma), so that kernels
+   contain no PTX and tests can substitute an emulation. It defines GM_WGMMA only for sm_90a.
 
-   c (64, 192) += a (64, 16) . b (192, 16)^T in bf16 with sums in f32. Both operands stand in local
-   memory and are named by descriptors. Warp w holds rows 16 w to 16 w + 15, columns 8 j to 8 j + 7
-   in c[j] as the c of mma.h.
+   A warpgroup is four consecutive warps. One instruction computes c (64, 192) += a (64, 16) . b
+   (192, 16)^T, with bf16 operands in shared memory and f32 accumulators in registers. Warp w holds
+   rows 16 * w to 16 * w + 15, and c[j] holds columns 8 * j to 8 * j + 7 in the accumulator layout
+   of mma.sync (mma.h).
 
-   Matmuls come in sets, which are opened and closed. They are under way, one after the other,
-   until they are awaited; so long c and the operands are the tensor cores'. */
+   The whole warpgroup calls gm_wgmma_open, gm_wgmma once or more, and gm_wgmma_close, which makes
+   one group. The instructions accumulate in the order of issue, on which exactness depends. Until
+   gm_wgmma_await_but has completed a group, only wgmma may touch c, and nothing may overwrite the
+   group's operands. */
 #ifndef GM_CUDA_WGMMA_H
 #define GM_CUDA_WGMMA_H
 
@@ -15,21 +18,22 @@
 #ifdef __CUDA_ARCH_FEAT_SM90_ALL
 #define GM_WGMMA
 
-/* Its number. The exchange tells the compiler that all lanes have the same. */
+/* Returns the warpgroup's index in the thread block. The shuffle tells the compiler that the index
+   is uniform across the warp. */
 GM_FN gm_u32 gm_warpgroup()
 {
     return __shfl_sync(0xffffffffu, threadIdx.x / 128, 0);
 }
 
-/* Tensor cores have a way of their own to local memory, on which they see from now on what the item
-   has copied there. The PTX ISA asks for this fence between cp.async, which writes through the
-   generic proxy, and wgmma, which reads through the async one. */
+/* Makes the thread's completed copies to shared memory visible to wgmma. The PTX ISA asks for this
+   fence because cp.async writes through the generic proxy, and wgmma reads through the async
+   proxy. */
 GM_FN void gm_copies_show()
 {
     asm volatile("fence.proxy.async.shared::cta;" : : : "memory");
 }
 
-/* The compiler moves no use of c past here. */
+/* Keeps the compiler from moving any use of c across this point. It emits no instruction. */
 GM_FN void gm_wgmma_pin(float c[24][4])
 {
     GM_UNROLL
@@ -37,6 +41,7 @@ GM_FN void gm_wgmma_pin(float c[24][4])
         asm volatile("" : "+f"(c[i / 4][i % 4]) : : "memory");
 }
 
+/* Begins a group, by ordering earlier accesses to the accumulators before its instructions. */
 GM_FN void gm_wgmma_open(float c[24][4])
 {
     gm_wgmma_pin(c);
@@ -46,7 +51,8 @@ GM_FN void gm_wgmma_open(float c[24][4])
 #define GM_WGMMA_4(j)  "+f"(c[j][0]), "+f"(c[j][1]), "+f"(c[j][2]), "+f"(c[j][3])
 #define GM_WGMMA_16(j) GM_WGMMA_4(j), GM_WGMMA_4(j + 1), GM_WGMMA_4(j + 2), GM_WGMMA_4(j + 3)
 
-/* Behind the operands: c is added, neither is negated, neither is turned. */
+/* Issues c += a . b^T, where a and b are matrix descriptors. The five immediates say that c is
+   accumulated, and that neither operand is negated or transposed. */
 GM_FN void gm_wgmma(float c[24][4], gm_u64 a, gm_u64 b)
 {
     asm volatile("wgmma.mma_async.sync.aligned.m64n192k16.f32.bf16.bf16 "
@@ -65,14 +71,16 @@ GM_FN void gm_wgmma(float c[24][4], gm_u64 a, gm_u64 b)
                  : "memory");
 }
 
+/* Commits the instructions since the last commit as one group. */
 GM_FN void gm_wgmma_close()
 {
     asm volatile("wgmma.commit_group.sync.aligned;" : : : "memory");
 }
 
-template <int sets> static __device__ __forceinline__ void gm_wgmma_await_but(float c[24][4])
+/* Waits until all groups but the newest PENDING have completed. */
+template <int PENDING> static __device__ __forceinline__ void gm_wgmma_await_but(float c[24][4])
 {
-    asm volatile("wgmma.wait_group.sync.aligned %0;" : : "n"(sets) : "memory");
+    asm volatile("wgmma.wait_group.sync.aligned %0;" : : "n"(PENDING) : "memory");
     gm_wgmma_pin(c);
 }
 
