@@ -41,6 +41,10 @@ void gm_file_write_ahead(int fd);
 /* Takes room on the disk for what will be written there; the file's size stays. -1: there is none,
    and errno says why. Not every file system can promise it. */
 int gm_file_reserve(int fd, uint64_t offset_bytes, uint64_t size_bytes) GM_MUST_USE;
+/* Returns GM_NO_SPACE if the file's disk has less room. The reason is GM_REASON_DISK_FULL unless
+   even the empty disk would be too small. */
+enum gm_status gm_file_room_check(int fd, const char *path, uint64_t size_bytes,
+                                  struct gm_error *err) GM_MUST_USE;
 
 /* Takes the file, which is made if need be, for as long as this process lives or *fd is open.
    GM_BUSY: another has it. A file system without locks gives none: GM_OK, and *fd is -1. */

@@ -5,7 +5,6 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -103,19 +102,12 @@ static bool is_complete(struct download *download, const char *path)
 static enum gm_status room_await(const struct download *download, struct gm_error *err)
 {
     const uint64_t needed_bytes = download->file_bytes - download->next_bytes;
-    char needed[GM_TEXT_SIZE_CHARS];
-    struct statvfs disk;
-    for (uint32_t retries = 0; fstatvfs(download->fd, &disk) == 0 && disk.f_blocks != 0 &&
-                               (uint64_t)disk.f_bfree * disk.f_frsize < needed_bytes;) {
-        const bool could_fit = (uint64_t)disk.f_blocks * disk.f_frsize > download->file_bytes;
-        const enum gm_status status = gm_error_because(
-            err, could_fit ? GM_REASON_DISK_FULL : GM_REASON_NONE,
-            gm_error_set(err, GM_NO_SPACE, "%s: the disk has no room for %s of weights",
-                         download->part, gm_text_from_size(needed, needed_bytes)));
-        if (!gm_market_disk_await(download->market, status, &retries, err))
+    for (uint32_t retries = 0;;) {
+        const enum gm_status status =
+            gm_file_room_check(download->fd, download->part, needed_bytes, err);
+        if (status == GM_OK || !gm_market_disk_await(download->market, status, &retries, err))
             return status;
     }
-    return GM_OK;
 }
 
 static enum gm_status bytes_write(const struct download *download, uint64_t at_bytes,

@@ -1,6 +1,6 @@
 /* Blobs into a store, going on where an interrupted transfer ended. */
-#include "transfer/parts.h"
 #include "base/retry.h"
+#include "transfer/parts.h"
 
 static uint64_t piece_missing(void *ctx, uint64_t from)
 {
@@ -13,7 +13,7 @@ static enum gm_status piece_keep(void *ctx, uint64_t index, struct gm_bytes piec
     return gm_blob_partial_put(ctx, index, piece, err);
 }
 
-/* The store had room for all of the blob when it began, so others have filled a disk that is full. */
+/* A download begins only if it fits, so the part that is kept is not what fills a disk. */
 static bool worth_going_on(enum gm_status status)
 {
     return gm_retry_is_passing(status) || status == GM_CANCELLED || status == GM_NO_SPACE;
@@ -33,7 +33,9 @@ enum gm_status gm_transfer_get_stored(const struct gm_transfer *transfer,
                                                  blob.tree.values, blob.tree.count, &partial, err);
     if (status == GM_OK) {
         blob.ctx = partial;
-        status = gm_transfer_incoming_get(transfer, &blob, 1, err);
+        status = gm_blob_partial_room_check(partial, err);
+        if (status == GM_OK)
+            status = gm_transfer_incoming_get(transfer, &blob, 1, err);
         const enum gm_status closed = gm_blob_partial_close(partial, status == GM_OK ? err : NULL);
         if (status == GM_OK)
             status = closed;

@@ -39,6 +39,7 @@ TABLE = {
         **dict.fromkeys([*UPLOADS, "broker", "status --wait", "python wait"], "space|is full"),
     },
     "own disk full": dict.fromkeys(["fetch", "worker"], "No space|no room"),
+    "own disk small": {"worker": "no room for another"},
     "broker clock wrong": {**dict.fromkeys(CLIENTS, ""), "broker": "clock"},
     "own clock wrong": {**dict.fromkeys(CLIENTS, ""), "worker": "clock is .* ahead"},
     "own restart": {**dict.fromkeys(CLIENTS, ""), "fetch": "continues an interrupted download"},
@@ -77,7 +78,7 @@ def files_make():
         market.worker("house", "--no-segments")
         for name in ("large", "submit --state"):
             job_begin(market, name, "absent")
-        market.run("fetch", "large", "--out", "large")
+        market.run("fetch", "large", "--step", "0", "--out", "large")
         market.run("fetch", "state", "--state", "--out", "saved")
 
 
@@ -96,7 +97,7 @@ def commands_start(market, names):
         "fed submit": ["submit", *fed, "--out", "fed", *other],
         "status --wait": ["status", "awaited", "--wait"],
         "python wait": ["-c", PYTHON_WAIT],
-        "fetch": ["fetch", "large", "--out", "fetch"],
+        "fetch": ["fetch", "large", "--step", "0", "--out", "fetch"],
     }
     shutil.copytree(ROOT / "shared/saved", market.dir / "saved")
     for name in names:
@@ -221,9 +222,22 @@ def hub_check(market, trouble, cells):
     assert "comes from the broker" not in worker.log.read_text()
 
 
+def small_disk_check(market, trouble, cells):
+    """A worker does not begin a download that would only fill its owner's disk."""
+    brokers_start(market, trouble)
+    market.worker("house", "--no-segments")
+    job_begin(market, "awaited", "worker")
+    market.disk("worker", DATA_BYTES // 2)
+    market.worker("worker").says(cells["worker"])
+    assert market.links["worker"].bytes < DATA_BYTES // 8
+    market.disk_resize("worker", full=False)
+    market.run("status", "awaited", "--wait")
+
+
 def row_check(number, trouble):
     with market_make(trouble, number) as market:
-        (hub_check if "Hub" in trouble else transfers_check)(market, trouble, TABLE[trouble])
+        special = hub_check if "Hub" in trouble else small_disk_check if "small" in trouble else None
+        (special or transfers_check)(market, trouble, TABLE[trouble])
 
 
 def main():

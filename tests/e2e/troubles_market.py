@@ -126,10 +126,10 @@ class Market(contextlib.ExitStack):
             HF_HOME=str(self.dir / "empty"), **settings,
         )
 
-    def disk(self, name):
+    def disk(self, name, size=300 << 20):
         """Makes the folder a small disk of its own."""
         (self.dir / name).mkdir()
-        subprocess.run(["mount", "-t", "tmpfs", "-osize=300m", "none", self.dir / name], check=True)
+        subprocess.run(["mount", "-ttmpfs", f"-osize={size}", "none", self.dir / name], check=True)
 
     def disk_resize(self, name, full):
         def resize():

@@ -5,7 +5,7 @@
 #include "kernels/num/dot.h"
 
 enum {
-    BIAS = 1, /* as in tensor.cu */
+    BIAS = 1, /* as in tensor_product_tile.h */
     ONE_LEFT = 2,
     TURNED_LEFT = 4,
     TURNED_RIGHT = 8,

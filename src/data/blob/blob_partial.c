@@ -214,6 +214,14 @@ uint64_t gm_blob_partial_missing(struct gm_blob_partial *partial, uint64_t from)
     return i < partial->piece_count ? i : UINT64_MAX;
 }
 
+enum gm_status gm_blob_partial_room_check(struct gm_blob_partial *partial, struct gm_error *err)
+{
+    uint64_t needed_bytes = 0;
+    for (uint64_t i = 0; (i = gm_blob_partial_missing(partial, i)) != UINT64_MAX; i++)
+        needed_bytes += gm_blob_piece_bytes(partial->size_bytes, i);
+    return gm_file_room_check(partial->part_fd, partial->store->folder, needed_bytes, err);
+}
+
 enum gm_status gm_blob_partial_put(struct gm_blob_partial *partial, uint64_t index,
                                    struct gm_bytes piece, struct gm_error *err)
 {

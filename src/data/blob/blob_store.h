@@ -144,6 +144,9 @@ enum gm_status gm_blob_partial_open(struct gm_blob_store *store, const struct gm
                                     struct gm_error *err) GM_MUST_USE;
 /* The first missing piece at or after `from`, or UINT64_MAX. */
 uint64_t gm_blob_partial_missing(struct gm_blob_partial *partial, uint64_t from);
+/* Returns GM_NO_SPACE if the disk has no room for the missing pieces. */
+enum gm_status gm_blob_partial_room_check(struct gm_blob_partial *partial,
+                                          struct gm_error *err) GM_MUST_USE;
 /* Checks and keeps one piece. GM_UNTRUSTED: wrong bytes, nothing changed. */
 enum gm_status gm_blob_partial_put(struct gm_blob_partial *partial, uint64_t index,
                                    struct gm_bytes piece, struct gm_error *err) GM_MUST_USE;
