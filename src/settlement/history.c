@@ -51,6 +51,25 @@ static enum gm_status tree_take(void *ctx, const struct gm_payout_tree *tree, st
     return claims_write(day->history, day->day, tree, err);
 }
 
+/* Takes the list. Accounts on chains only grow, so it has every account of the previous one. */
+static void totals_replace(struct gm_payout_history *history, struct gm_payout_list *list)
+{
+    char name[GM_TEXT_SIZE_CHARS];
+    const bool is_before = strcmp(gm_text_from_day(name, list->day), history->since) < 0;
+    const struct gm_payout_list *previous = &history->totals;
+    size_t at = 0;
+    for (size_t i = 0; i < list->count; i++) {
+        struct gm_payout *payout = &list->list[i];
+        const bool is_known =
+            at < previous->count &&
+            gm_account_compare(&previous->list[at].account, &payout->account) == 0;
+        const uint64_t known_nano = is_known ? previous->list[at++].before_nano : 0;
+        payout->before_nano = is_before ? payout->total_nano : known_nano;
+    }
+    gm_payout_list_fini(&history->totals);
+    history->totals = *list;
+}
+
 enum gm_status gm_payout_history_add(struct gm_payout_history *history,
                                      const struct gm_tlog_books *books, struct gm_error *err)
 {
@@ -58,12 +77,16 @@ enum gm_status gm_payout_history_add(struct gm_payout_history *history,
     GM_TRY(gm_payout_list_of_books(&list, books, err));
     const enum gm_status status = gm_payout_list_trees(&list, GM_PAYOUT_CHANGED, tree_take,
                                                        &(struct day){history, list.day}, err);
-    gm_payout_list_fini(&list);
+    if (history->since != NULL)
+        totals_replace(history, &list);
+    else
+        gm_payout_list_fini(&list);
     return status;
 }
 
 void gm_payout_history_fini(struct gm_payout_history *history)
 {
+    gm_payout_list_fini(&history->totals);
     gm_mem_free(history->list);
     *history = (struct gm_payout_history){.list = NULL};
 }

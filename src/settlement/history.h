@@ -19,6 +19,10 @@ struct gm_payout_root {
 struct gm_payout_history {
     const char *claims, *dir; /* NULL: nothing is */
     bool written;
+    /* If the caller names a day in `since`, `totals` has every account on a chain at the end of
+       the last day, and each `before_nano` is the account's balance when the named day began. */
+    const char *since;
+    struct gm_payout_list totals;
     struct gm_payout_root *list;
     size_t count, capacity;
 };

@@ -38,6 +38,9 @@ enum gm_status gm_tlog_assent_add(struct gm_tlog_assent *assent, struct gm_bytes
         return gm_error_set(err, GM_UNTRUSTED,
                             "terms: %llu of the operators who had to sign them did not",
                             (unsigned long long)lacking);
+    if (!assent->has_broker)
+        assent->broker = said.broker;
+    assent->has_broker = true;
     assent->held = said.terms;
     assent->count = 0;
     return GM_OK;

@@ -7,7 +7,9 @@
 /* Begins as zeros. */
 struct gm_tlog_assent {
     struct gm_terms held; /* announced last */
-    size_t count;         /* operators who have signed what is to follow */
+    bool has_broker;
+    struct gm_key_public broker; /* the key that announced the log's first terms */
+    size_t count;                /* operators who have signed what is to follow */
     struct gm_terms_token signed_by[GM_TERMS_OPERATORS_MAX];
 };
 

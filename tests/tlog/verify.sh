@@ -47,6 +47,9 @@ expect 0 '"payouts":..*"chain":"8453"' log verify log/public --json
 root=$(sed -n 's/.*"payouts":.*"root":"\([0-9a-f]*\)".*/\1/p' said.txt)
 expect 0 'on chains' log verify log/public --claims 2026-12-25 --out claims
 grep -q "\"root\":\"0x$root\"" claims/2026-12-25/8453-*/0x02*.json || fail "the claim is not of the root $root"
+expect 0 '"total_nano":[1-9][0-9]*,"before_nano":0}' log verify log/public --since 2026-12-01 --json
+expect 0 '"before_nano":[1-9]' log verify log/public --since 2026-12-26 --json
+expect 2 'needs a day such as' log verify log/public --since 26.12.2026 --json
 expect 4 'no settlement is of 2026-12-23' log verify log/public --claims 2026-12-23 --out claims
 
 # ---- logs of one market ----

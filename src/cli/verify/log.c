@@ -50,6 +50,8 @@ static const struct gm_option log_options[] = {
      "settle does",
      NULL},
     {"--out", "DIR", "verify: the folder for --claims", "settlement"},
+    {"--since", "DAY",
+     "verify, with --json: list each payout address's total, and its total before that day", NULL},
     {"--state", "DIR", "witness, key: the folder for the witness's key and its last checkpoint",
      NULL},
     {"--follow", NULL, "witness: keep signing whenever the log grows, until stopped", NULL},

@@ -40,3 +40,24 @@ json_t *gm_log_payouts_json(const struct gm_payout_history *payouts)
     }
     return list;
 }
+
+json_t *gm_log_totals_json(const struct gm_payout_history *payouts)
+{
+    json_t *list = json_array();
+    for (size_t i = 0; i < payouts->totals.count; i++) {
+        const struct gm_payout *one = &payouts->totals.list[i];
+        char chain[GM_CHAIN_CHARS], contract[GM_CHAIN_ADDRESS_CHARS], text[GM_CHAIN_ADDRESS_CHARS];
+        struct gm_chain_contract by;
+        const uint8_t *address = gm_account_chain(&one->account, &by);
+        json_t *row = json_pack(
+            "{s:s, s:s, s:I, s:s, s:I, s:I}", "chain", gm_chain_text(chain, by.chain), "contract",
+            gm_chain_address_text(contract, by.chain, by.address), "decimals",
+            (json_int_t)by.decimals, "address", gm_chain_address_text(text, by.chain, address),
+            "total_nano", (json_int_t)one->total_nano, "before_nano", (json_int_t)one->before_nano);
+        if (json_array_append_new(list, row) != 0) { /* payments must not follow a partial list */
+            json_decref(list);
+            return NULL;
+        }
+    }
+    return list;
+}

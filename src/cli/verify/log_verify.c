@@ -1,4 +1,5 @@
 /* gradmill log verify: recomputes a transparency log's hashes, and then its balances. */
+#include <fnmatch.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
@@ -182,23 +183,27 @@ static json_t *day_json(const struct gm_tlog_replay *replay, const struct gm_tlo
 static enum gm_status json_show(const struct verify *verify, struct gm_error *err)
 {
     const struct gm_tlog_replay *replay = &verify->replay;
-    char vkey[GM_VKEY_TEXT_SIZE];
+    const struct gm_tlog_assent *assent = &replay->books.assent;
+    char vkey[GM_VKEY_TEXT_SIZE], broker[GM_KEY_HEX_SIZE];
     json_t *days = json_array();
     for (const struct gm_tlog_day *day = replay->days; day + 1 < replay->days + replay->day_count;
          day++) {
         if (!replay->has_account || day->touched > 0)
             (void)json_array_append_new(days, day_json(replay, day));
     }
-    return gm_json_print(json_pack("{s:s, s:b, s:I, s:o, s:I, s:o, s:o, s:I, s:I, s:I}", "vkey",
-                                   gm_vkey_text(vkey, &replay->vkey), "vouched", verify->vouched,
-                                   "leaves", (json_int_t)replay->checkpoint.size, "root",
-                                   gm_json_hex(replay->checkpoint.root.bytes, GM_HASH_SIZE),
-                                   "signed_unix_s", (json_int_t)replay->checkpoint.unix_s, "days",
-                                   days, "payouts", gm_log_payouts_json(&verify->payouts),
-                                   "others_noted", (json_int_t)replay->others.noted,
-                                   "others_compared", (json_int_t)replay->others.compared,
-                                   "entries_today", (json_int_t)replay->books.entries),
-                         err);
+    return gm_json_print(
+        json_pack("{s:s, s:b, s:I, s:o, s:I, s:o, s:o, s:I, s:I, s:I, s:s?, s:o}", "vkey",
+                  gm_vkey_text(vkey, &replay->vkey), "vouched", verify->vouched, "leaves",
+                  (json_int_t)replay->checkpoint.size, "root",
+                  gm_json_hex(replay->checkpoint.root.bytes, GM_HASH_SIZE), "signed_unix_s",
+                  (json_int_t)replay->checkpoint.unix_s, "days", days, "payouts",
+                  gm_log_payouts_json(&verify->payouts), "others_noted",
+                  (json_int_t)replay->others.noted, "others_compared",
+                  (json_int_t)replay->others.compared, "entries_today",
+                  (json_int_t)replay->books.entries, "broker",
+                  assent->has_broker ? gm_key_public_hex(broker, &assent->broker) : NULL, "totals",
+                  gm_log_totals_json(&verify->payouts)),
+        err);
 }
 
 /* ---- all of it ---- */
@@ -221,6 +226,11 @@ static enum gm_status options_read(const struct gm_args *args, struct verify *ve
         verify->replay.held = gm_account_make(GM_ACCOUNT_HELD, key.bytes);
     }
     verify->payouts.claims = gm_args_value(args, "--claims");
+    verify->payouts.since = gm_args_given(args, "--since");
+    if (verify->payouts.since != NULL &&
+        (!gm_args_has(args, "--json") ||
+         fnmatch("[0-9][0-9][0-9][0-9]-[01][0-9]-[0-3][0-9]", verify->payouts.since, 0) != 0))
+        return gm_error_set(err, GM_USAGE, "--since needs a day such as 2026-12-24, and --json");
     verify->payouts.dir = gm_args_value(args, "--out");
     return gm_args_has(args, "--entries")
                ? gm_tlog_entries_read(&verify->replay.entries, args->operands + 2,
