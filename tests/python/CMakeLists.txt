@@ -4,3 +4,7 @@ gm_script_test(NAME python_server SCRIPT run.sh LABELS ci
                ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:gradmill_shared> tests/python/server)
 gm_script_test(NAME python_clients SCRIPT clients.sh LABELS all docs/reference/openai-api.md
                ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:gradmill_shared>)
+gm_script_test(NAME python_solana SCRIPT run.sh LABELS ci_once
+               ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:gradmill_shared> tests/python/solana -k "not killed")
+gm_script_test(NAME python_solana_killed SCRIPT run.sh LABELS all
+               ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:gradmill_shared> tests/python/solana -k killed)

@@ -45,8 +45,9 @@ static enum gm_status claim_run(const struct gm_args *args, struct gm_error *err
     GM_TRY(gm_args_required(args, "--rpc", &url, err));
     if (file.contract.chain == GM_CHAIN_SOLANA)
         return gm_error_set(err, GM_UNSUPPORTED,
-                            "%s is a Solana claim: claim it with Jito's merkle-distributor program "
-                            "and the tree.json beside it",
+                            "%s is a Solana claim: gradmill-solana status shows what the operator "
+                            "has sent. If they fund a distributor instead, claim it with Jito's "
+                            "merkle-distributor program and the tree.json beside it",
                             args->operands[0]);
     GM_TRY(gm_contract_claim_ask(url, &file, &claimed, &data, err));
     const enum gm_status status = claim_print(args, &file, claimed, data, err);

@@ -1,5 +1,6 @@
 /* gradmill settle: turns the payouts that are due into a Merkle tree for each smart contract. */
 #include <stdio.h>
+#include <string.h>
 
 #include "api/market/options.h"
 #include "cli/buyer/broker_call.h"
@@ -21,6 +22,9 @@ static void tree_print(const gradmill_record *tree, bool json)
                  gradmill_record_text(tree, "root"), gradmill_record_text(tree, "folder"));
     if (data[0] != '\0')
         (void)printf("  to      %s\n  data    %s\n", contract, data);
+    if (strcmp(gradmill_record_text(tree, "chain"), "solana") == 0)
+        (void)printf("  Pay it with gradmill-solana once this day has ended, or fund a "
+                     "distributor, but never both.\n");
 }
 
 static enum gm_status payouts_settle(struct gm_broker_call *buyer)

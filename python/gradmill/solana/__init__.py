@@ -1,0 +1,1 @@
+"""Payouts on Solana, run as `gradmill-solana`. See docs/reference/settlement.md."""

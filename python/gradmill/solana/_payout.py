@@ -1,0 +1,97 @@
+"""What each address is owed, and the rounds of sending that bring its counter to that total."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from dataclasses import dataclass
+from typing import Any
+
+from solders.keypair import Keypair
+from solders.pubkey import Pubkey
+
+from . import _chain
+from ._chain import Token
+from ._errors import REFUSED, Failure
+from ._files import Record
+from ._rpc import Node, Outcome
+
+ROUNDS = 3
+_BATCH = 20  # few enough to pass a rate-limited node within one blockhash's life
+
+
+@dataclass
+class Debt:
+    """Amounts are in the token's smallest unit, and count from the record's first day."""
+
+    wallet: Pubkey
+    settled: int
+    paid: int = 0
+
+    @property
+    def due(self) -> int:
+        return max(self.settled - self.paid, 0)
+
+
+def log_rows(log: Any, token: Token) -> list[Any]:
+    return [x for x in log["totals"] if (x["chain"], x["contract"]) == ("solana", str(token.mint))]
+
+
+def log_amounts(log: Any, token: Token, field: str) -> dict[str, int]:
+    """Totals are rounded down as in the settlements' trees, so fractions carry over."""
+    return {
+        row["address"]: row[field] * 10**token.decimals // 10**9
+        for row in log_rows(log, token)
+        if row["decimals"] == token.decimals and row[field] > 0
+    }
+
+
+def debts_list(record: Record, token: Token, log: Any) -> list[Debt]:
+    before = log_amounts(log, token, "before_nano")
+    debts = []
+    for address, total in log_amounts(log, token, "total_nano").items():
+        # A failover can lose a settlement that a distributor has paid, and the broker then repeats
+        # it on a later day. The record still has it among the earlier ones.
+        earlier = max(before.get(address, 0), record.before.get(address, 0))
+        debts.append(Debt(Pubkey.from_string(address), max(total - earlier, 0)))
+    return debts
+
+
+@dataclass(frozen=True)
+class Payout:
+    node: Node
+    record: Record
+    token: Token
+
+    def counters_read(self, debts: list[Debt]) -> None:
+        addresses = [_chain.counter(self.record, debt.wallet).address for debt in debts]
+        for debt, address, account in zip(debts, addresses, self.node.accounts(addresses)):
+            if not _chain.counter_is_intact(self.record, account):
+                raise Failure(
+                    REFUSED,
+                    f"the counter {address} was thawed or replaced with the payer's key: give it "
+                    f"the total that {debt.wallet} was paid, and freeze it again",
+                )
+            # A lagging node must not make a payment larger than the one that was shown.
+            debt.paid = max(debt.paid, _chain.balance(account))
+
+    def send(
+        self, debts: list[Debt], payer: Keypair, rent: int, priority_lamports: int
+    ) -> Iterator[tuple[Debt, Outcome]]:
+        """Yields each debt with its last transaction. One that fails holds up no other."""
+        for at in range(0, len(debts), _BATCH):
+            batch = debts[at : at + _BATCH]
+            for rounds_left in reversed(range(ROUNDS)):
+                payments = [
+                    _chain.payment(self.record, self.token, x.wallet, x.paid, x.settled, rent)
+                    for x in batch
+                ]
+                sent = list(zip(batch, self.node.send(payments, [payer], priority_lamports)))
+                self.counters_read([debt for debt, outcome in sent if not outcome.confirmed])
+                for debt, outcome in sent:
+                    if outcome.confirmed:
+                        debt.paid = debt.settled
+                    if not debt.due or not rounds_left:
+                        yield debt, outcome
+                batch = [debt for debt in batch if debt.due]
+                if not batch:
+                    break

@@ -1,0 +1,408 @@
+"""Whatever happens on the way, each address gets what was settled, and the treasury loses that."""
+
+import io
+import itertools
+import json
+import pathlib
+import struct
+import subprocess
+import sys
+
+import pytest
+from cluster import ISSUER, MINT, PAYER, TOKEN, TOKEN_2022, failure, instruction
+from gradmill.solana import _chain
+from gradmill.solana._files import Record
+from solders import system_program
+from solders.account import Account
+from solders.keypair import Keypair
+from solders.pubkey import Pubkey
+from solders.transaction import Transaction
+
+STORED = pathlib.Path(__file__).parents[2] / "stored/solana1.json"
+A, B = (Keypair.from_seed(bytes([n]) * 32).pubkey() for n in (10, 11))
+UNIT, TREASURY = 10**6, 1000
+FIRST = {1: {A: 100}, 2: {A: 5}}
+SECOND = {**FIRST, 3: {A: 2, B: 3}}
+BOTH_PROGRAMS = pytest.mark.parametrize("program", [TOKEN, TOKEN_2022], ids=["token", "2022"])
+
+
+def begin(operator):
+    """A has been paid 5. Now 2 more are due to A, and a first payment of 3 to B."""
+    operator.record.unlink(missing_ok=True)
+    operator.cluster.fund(PAYER.pubkey(), TREASURY * UNIT)
+    operator.settle(FIRST)
+    operator("init --yes")
+    operator("pay --yes")
+    operator.settle(SECOND)
+
+
+def expect(cluster, a, b):
+    cluster.block()
+    found = [cluster.balance(wallet) for wallet in (A, B, PAYER.pubkey())]
+    assert found == [round(tokens * UNIT) for tokens in (a, b, TREASURY - a - b)]
+
+
+def once(cluster, method, trouble):
+    """The next request of this method meets `trouble`."""
+
+    def network(asked, answer):
+        if asked != method:
+            return answer()
+        cluster.heal()
+        return trouble(answer)
+
+    cluster.network = network
+
+
+@BOTH_PROGRAMS
+def test_a_real_brokers_settlements_become_tokens(operator, cluster, broker, program):
+    cluster.reset(program)
+    cluster.fund(PAYER.pubkey(), 10**12)
+    claims = sorted(broker.home.glob(f"settlement/*/solana-*/{broker.wallet}.json"))
+    first, second, third = (int(json.loads(x.read_text())["amount"]) for x in claims)
+    assert min(first, second, third) > UNIT
+    operator.log = broker.log
+    operator("init --yes", saying="fund no distributor for 2026-03-02")
+    before = json.loads(operator(f"status {broker.wallet} --json"))
+    assert before["paid"] == "0" and round(float(before["due"]) * UNIT) == second + third
+    operator("pay --yes", saying=f"paid {broker.wallet}")
+    operator("pay --yes", saying="nothing to send")
+    assert cluster.balance(broker.wallet) == second + third
+    assert json.loads(operator("status --json")) == {**before, "paid": before["due"], "due": "0"}
+
+
+def test_it_shows_amounts_and_cost_and_sends_only_after_a_yes(operator, cluster, monkeypatch):
+    operator.settle(FIRST)
+    operator("init", 9, "can never be changed")
+    assert not cluster.seen and not operator.record.exists()
+    begin(operator)
+    lamports = cluster.vm.get_balance(PAYER.pubkey())
+    shown = " ".join(operator("pay --priority-fee 0.00002", 9).split())
+    assert f"{A} 7 5 2" in shown and f"{B} 3 0 3" in shown and "sends 5 in all" in shown
+    terminal = io.StringIO("no\nyes\n")
+    terminal.isatty = lambda: True
+    monkeypatch.setattr(sys, "stdin", terminal)
+    operator("pay", 9)
+    expect(cluster, 5, 0)
+    operator("pay --priority-fee 0.00002")
+    expect(cluster, 7, 3)
+    assert f"about {(lamports - cluster.vm.get_balance(PAYER.pubkey())) / 10**9} SOL" in shown
+
+
+def killed_at(operator, line, step):
+    """Kills the command when the node has acted on that many requests. False: it ended before."""
+    count = itertools.count(1)
+
+    def network(_method, answer):
+        reply = answer()
+        return process.kill() if next(count) == step else reply
+
+    operator.cluster.network = network
+    script = "from gradmill.solana import _rpc, __main__ as m; _rpc.sleep = int; exit(m.main())"
+    process = subprocess.Popen([sys.executable, "-c", script, *operator.words(line)])
+    assert process.wait(timeout=120) in (0, -9)
+    operator.cluster.heal()
+    return process.returncode != 0
+
+
+def test_pay_can_be_killed_at_each_step(operator, cluster):
+    for step in itertools.count(1):
+        cluster.reset()
+        begin(operator)
+        if not killed_at(operator, "pay --yes", step):
+            break
+        # Another fee gives other signatures, and the killed run's transactions may still land.
+        operator("pay --yes --priority-fee 0.000001")
+        expect(cluster, 7, 3)
+    assert step > 12
+
+
+def test_init_can_be_killed_at_each_step(operator, cluster):
+    operator.settle(SECOND)
+    for step in itertools.count(1):
+        cluster.reset()
+        cluster.fund(PAYER.pubkey(), TREASURY * UNIT)
+        operator.record.unlink(missing_ok=True)
+        if not killed_at(operator, "init --yes", step):
+            break
+        operator("init --yes --priority-fee 0.000001")
+        operator("pay --yes")
+        expect(cluster, 7, 3)
+    assert step > 12
+
+
+@pytest.mark.parametrize(
+    "instead", [None, 429, 503, ["nonsense"], {"error": {"code": -32005, "message": "behind"}}]
+)
+def test_every_first_reply_can_be_lost(operator, cluster, instead):
+    begin(operator)
+    count = itertools.count()
+
+    def network(_method, answer):
+        reply = answer()
+        cluster.block()
+        return reply if next(count) % 2 else instead
+
+    cluster.network = network
+    operator("pay --yes", saying="trying again")
+    expect(cluster, 7, 3)
+
+
+def test_a_node_that_goes_away_for_good_is_reported(operator, cluster):
+    begin(operator)
+    cluster.network = lambda _method, answer: None if cluster.queue else answer()
+    operator("pay --yes", 6, "safe to run the command again")
+    cluster.heal()
+    cluster.block()
+    cluster.expire()
+    operator("pay --yes")
+    expect(cluster, 7, 3)
+
+
+@pytest.mark.parametrize("method", ["sendTransaction", "getBlockHeight"])
+def test_an_expired_blockhash_is_replaced(operator, cluster, method):
+    begin(operator)
+    cluster.seen.clear()
+    once(cluster, method, lambda answer: cluster.expire() or answer())
+    operator("pay --yes")
+    assert len({str(x.signatures[0]) for x in cluster.seen}) == 4
+    expect(cluster, 7, 3)
+
+
+def test_a_node_that_hides_landed_payments_causes_no_second_one(operator, cluster):
+    begin(operator)
+    counters = []
+
+    def network(method, answer):
+        reply = answer()
+        if method == "getSignatureStatuses":
+            cluster.expire()
+            reply["result"]["value"] = [None, None]
+            counters.append(None)
+        if method == "getMultipleAccounts" and counters:
+            reply["result"]["value"] = [None, None]
+        return reply
+
+    cluster.network = network
+    operator("pay --yes", 7, "2 of 2 payments failed")
+    expect(cluster, 7, 3)
+
+
+@BOTH_PROGRAMS
+def test_no_transaction_succeeds_when_it_is_signed_again(operator, cluster, program):
+    cluster.reset(program)
+    begin(operator)
+    operator("pay --yes")
+    operator.settle({**SECOND, 4: {A: 1, B: 1}})
+    operator("pay --yes")
+    cluster.expire()
+    assert len(cluster.seen) == 6
+    for old in cluster.seen[1:]:
+        again = Transaction([PAYER], old.message, cluster.vm.latest_blockhash())
+        assert "InstructionError" in failure(cluster.vm.send_transaction(again))["err"]
+    expect(cluster, 8, 4)
+
+
+@pytest.mark.parametrize("method", ["sendTransaction", "getBlockHeight"])
+@pytest.mark.parametrize("newer", ["neither", "first", "second"])
+def test_two_payers_at_once(operator, cluster, method, newer):
+    """The second starts after the first has read the counters, or has queued its transactions."""
+    begin(operator)
+    third = {**SECOND, 4: {A: 10, B: 10}}
+    operator.settle(third if newer == "first" else SECOND)
+
+    def second(answer):
+        operator.settle(third if newer == "second" else SECOND)
+        operator("pay --yes --priority-fee 0.000001", saying=f"paid {B}")
+        return answer()
+
+    once(cluster, method, second)
+    operator("pay --yes")
+    expect(cluster, *((7, 3) if newer == "neither" else (17, 13)))
+
+
+def test_an_empty_treasury_moves_no_counter(operator, cluster):
+    begin(operator)
+    left = (TREASURY - 5) * UNIT
+    burn = instruction(
+        TOKEN, struct.pack("<BQ", 8, left), cluster.account(PAYER.pubkey()), MINT.pubkey(), PAYER
+    )
+    once(cluster, "getLatestBlockhash", lambda answer: cluster.run([PAYER], burn) and answer())
+    operator("pay --yes", 7, "insufficient funds")
+    operator("pay --yes", 5, "has 0 of 5 tokens")
+    cluster.fund(PAYER.pubkey(), left)
+    cluster.vm.set_account(PAYER.pubkey(), Account(10**6, b"", system_program.ID))
+    operator("pay --yes", 5, "has 0.001 of")
+    cluster.vm.airdrop(PAYER.pubkey(), 10**7)
+    operator("pay --yes")
+    expect(cluster, 7, 3)
+
+
+def test_a_wallets_cleanup_cannot_reset_a_counter(operator, cluster):
+    begin(operator)
+    operator("pay --yes")
+    record = Record.read(operator.record)
+    counter, other = (_chain.counter(record, wallet).address for wallet in (A, B))
+    burn = instruction(TOKEN, struct.pack("<BQ", 8, 7 * UNIT), counter, record.counter_mint, PAYER)
+    for cleanup in (
+        burn,
+        instruction(TOKEN, b"\x09", counter, PAYER, PAYER),
+        instruction(TOKEN, struct.pack("<BQ", 3, 1), counter, other, PAYER),
+        instruction(TOKEN, b"\6\2\1" + bytes(B), counter, PAYER),
+    ):
+        assert not cluster.run([PAYER], cleanup)
+    operator("pay --yes", saying="nothing to send")
+    assert cluster.run(
+        [PAYER], instruction(TOKEN, b"\x0b", counter, record.counter_mint, PAYER), burn
+    )
+    operator("pay --yes", 7, "was thawed")
+    expect(cluster, 7, 3)
+
+
+def test_deposits_at_the_seeded_addresses_block_nothing(operator, cluster):
+    begin(operator)
+    record = Record.read(operator.record)
+    cluster.reset()
+    for address in (
+        record.counter_mint,
+        _chain.record_account(record).address,
+        _chain.counter(record, B).address,
+    ):
+        cluster.vm.airdrop(address, 10**6)
+    begin(operator)
+    operator("pay --yes")
+    expect(cluster, 7, 3)
+
+
+def test_a_frozen_recipient_holds_up_nobody_else(operator, cluster):
+    begin(operator)
+    assert cluster.run(
+        [ISSUER], instruction(TOKEN, b"\x0a", cluster.account(A), MINT.pubkey(), ISSUER)
+    )
+    operator("pay --yes", 7, f"{A} is still due")
+    expect(cluster, 5, 3)
+    assert json.loads(operator(f"status {A} --json"))["due"] == "2"
+
+
+def test_a_token_that_takes_a_fee_is_not_counted_as_paid(operator, cluster):
+    cluster.reset(TOKEN_2022, fee_bps=100)
+    cluster.fund(PAYER.pubkey(), TREASURY * UNIT)
+    operator.settle(FIRST)
+    operator("init --yes")
+    operator("pay --yes", 7, "fee")
+    expect(cluster, 0, 0)
+
+
+def test_a_settlement_that_a_failover_repeats_is_paid_once(operator, cluster):
+    begin(operator)
+    operator("pay --yes")
+    operator.settle(FIRST)
+    operator("pay --yes", saying="was paid more than this log says")
+    operator.settle({**FIRST, 4: {A: 2, B: 3 + 1}})
+    operator("pay --yes")
+    expect(cluster, 7, 4)
+    # Here the day that a distributor has paid is lost and repeated, too.
+    operator.settle({5: {A: 107 + 1, B: 4}})
+    operator("pay --yes")
+    expect(cluster, 8, 4)
+
+
+def test_a_missing_or_different_record_is_refused(operator, cluster):
+    begin(operator)
+    text = operator.record.read_text()
+    for name, value in {
+        "payer": str(B),
+        "counter_mint": str(B),
+        "first_day": "2026-03-01",
+        "before": {},
+        "broker": bytes(B).hex(),
+        "mint": str(B),
+    }.items():
+        operator.record.write_text(json.dumps({**json.loads(text), name: value}))
+        operator("pay --yes", 7, "record")
+    operator("init --yes", 7, "holds a different record")
+    for damaged in (
+        "",
+        "[]",
+        text[:-9],
+        text.replace("solana-1", "solana-2"),
+        text.replace('"broker": "', '"broker": "00'),
+    ):
+        operator.record.write_text(damaged)
+        operator("pay --yes", 3, "is not a payout record")
+    operator.record.unlink()
+    operator("pay --yes", 4, "is missing")
+    operator("init --yes --first-day 2026-03-01", 7, "first day '2026-03-02'")
+    operator("init")
+    assert operator.record.read_text() == text
+    expect(cluster, 5, 0)
+    cluster.reset()
+    for verb in "init --yes", "pay --yes", "status":
+        operator(verb, 7, "the right cluster")
+    assert not cluster.seen
+
+
+def test_a_new_payer_cannot_pay_everything_again(operator, cluster):
+    begin(operator)
+    cluster.fund(ISSUER.pubkey(), TREASURY * UNIT)
+    operator.payer_write(ISSUER)
+    operator("pay --yes", 7, f"the recorded payer is {PAYER.pubkey()}")
+    operator("init --yes --record new.json", 7, f"payer {PAYER.pubkey()}")
+    expect(cluster, 5, 0)
+
+
+def test_wrong_logs_keys_and_tokens_are_refused(operator, cluster, broker):
+    operator.settle(FIRST)
+    operator("init --yes --first-day 2026-03-04", 7, "not final yet")
+    operator(f"init --yes --key {broker.home}/buyer.key", 7, "is not the log of the broker")
+    operator("init --yes --key payer.json", 3, "not a secret key")
+    operator(f"init --yes --payer {broker.home}/buyer.key", 3, "not a keypair")
+    for text in "[1, 2]", "64", json.dumps([1] * 64):
+        pathlib.Path("payer.json").write_text(text)
+        operator("init --yes", 3, "not a keypair")
+    operator.payer_write(PAYER)
+    operator(f"init --yes --mint {PAYER.pubkey()}", 3, "not a token's mint")
+    operator("init --yes --mint 0x12", 3, "not a Solana address")
+    begin(operator)
+    operator(f"pay --yes --vkey {(broker.log / 'vkey').read_text()}", 7, "not verified")
+    tile = operator.log / "tile/entries/000.p/7"
+    tile.write_bytes(tile.read_bytes().replace(bytes(B), bytes(B)[:-1] + b"\0"))
+    operator("pay --yes", 7, "not verified")
+    operator.settle(SECOND, decimals=9)
+    operator("pay --yes", saying="9 decimals are left out")
+    pathlib.Path("payer.json").chmod(0o644)
+    operator("pay --yes", 7, "chmod 600")
+    expect(cluster, 5, 0)
+
+
+def test_dust_opens_no_account_and_fractions_carry_over(operator, cluster):
+    begin(operator)
+    dust = {A: 0.0000016, B: 0.6}
+    operator.settle({**FIRST, 3: dust})
+    operator("pay --yes", saying="wait for --minimum 1: 1")
+    expect(cluster, 5.000001, 0)
+    operator.settle({**FIRST, 3: dust, 4: dust})
+    operator("pay --yes")
+    expect(cluster, 5.000003, 1.2)
+
+
+def test_more_addresses_than_one_request_holds(operator, cluster):
+    amounts = {Keypair().pubkey(): n + 1 for n in range(105)}
+    cluster.fund(PAYER.pubkey(), sum(amounts.values()) * UNIT)
+    operator.settle({1: dict(list(amounts.items())[::2]), 2: amounts})
+    operator("init --yes")
+    operator("pay --yes")
+    assert {wallet: cluster.balance(wallet) / UNIT for wallet in amounts} == amounts
+
+
+def test_the_first_versions_record_and_counter_are_found(operator, cluster):
+    """The sample has the record's file and the accounts that `begin` left on the chain."""
+    stored = json.loads(STORED.read_text())
+    pathlib.Path("stored.json").write_text(stored["record"])
+    for address, data in stored["accounts"].items():
+        cluster.vm.set_account(
+            Pubkey.from_string(address), Account(10**7, bytes.fromhex(data), TOKEN)
+        )
+    operator.settle(SECOND)
+    operator("pay --yes --record stored.json")
+    expect(cluster, 7, 3)
