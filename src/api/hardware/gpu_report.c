@@ -181,8 +181,8 @@ static enum gm_status report_make(struct gm_gpu_report *report, struct gm_error 
     (void)json_object_set_new(report->root, "passed", json_boolean(count == 0));
     GM_TRY(file_write(report, err));
     if (count > 0)
-        return gm_error_set(err, GM_UNAVAILABLE, "%zu %s failed; please send us %.200s", count,
-                            count == 1 ? "check has" : "checks have", report->options->path);
+        return gm_error_set(err, GM_UNAVAILABLE, "%zu %s failed; please open an issue with %.200s",
+                            count, count == 1 ? "check has" : "checks have", report->options->path);
     return GM_OK;
 }
 
