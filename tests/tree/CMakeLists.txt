@@ -49,3 +49,4 @@ if(GM_SANITIZE MATCHES "undefined")
   gm_script_test(NAME tree_seeded_overflow SCRIPT seeded.sh LABELS asan
                  ARGS $<TARGET_FILE:tree_seeded> overflow "signed integer overflow")
 endif()
+gm_script_test(NAME tree_workflows SCRIPT workflows.sh LABELS all)
