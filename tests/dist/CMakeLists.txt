@@ -9,3 +9,5 @@ foreach(suite bookworm trixie)
   gm_script_test(NAME dist_package_${suite} SCRIPT package.sh ARGS ${CMAKE_BINARY_DIR}/dist ${suite})
   set_tests_properties(dist_package_${suite} PROPERTIES TIMEOUT 1200) # unpacks a whole system
 endforeach()
+gm_script_test(NAME dist_image SCRIPT image.sh ARGS ${CMAKE_BINARY_DIR}/dist $<TARGET_FILE:gradmill>)
+set_tests_properties(dist_image PROPERTIES TIMEOUT 1200)
