@@ -51,7 +51,7 @@ spec:
                   matchLabels: {app: gradmill-broker}
       containers:
         - name: broker
-          image: gradmill
+          image: registry.example.org/gradmill:0.1.0 # your copy
           command: [sh, -euc]
           args:
             - |

@@ -1,11 +1,12 @@
-# Preemptible workers (docs/guides/run-on-a-cluster.md), with the image of docker/README.md:
+# Preemptible workers (docs/guides/run-on-a-cluster.md), with your copy of the image of docker/README.md:
 #
 #   gradmill key new workers.key
 #   kubectl create secret generic gradmill --from-file=workers.key --from-file=broker.key.pub \
 #       --from-literal=broker=tcp://HOST:7700
 #   kubectl apply -f kubernetes.yaml
 #
-# Any other pod preempts them. They share the key, and each has a persistent volume.
+# Any other pod preempts them. Each has a persistent volume. A key has 16 slots, so pods 0 to 15 share workers.key.
+# For more replicas, add workers-1.key to the secret for the next 16, then workers-2.key, and so on.
 apiVersion: scheduling.k8s.io/v1
 kind: PriorityClass
 metadata:
@@ -34,15 +35,17 @@ spec:
       securityContext: {runAsNonRoot: true, runAsUser: 10001, fsGroup: 10001}
       containers:
         - name: worker
-          image: gradmill
+          image: registry.example.org/gradmill:0.1.0
           command: [sh, -euc]
-          args: # the pod's ordinal is its slot
+          args: # the pod's ordinal gives its key and its slot
             - |
+              ordinal=${HOSTNAME##*-} key=workers.key
+              [ "$ordinal" -lt 16 ] || key=workers-$((ordinal / 16)).key
               umask 077 # the mounted secret is group-readable, and gradmill refuses such a key
               rm -f own.key # fsGroup has made the previous copy group-readable too
-              cat /market/workers.key >own.key
+              cat "/market/$key" >own.key
               exec gradmill worker --key own.key --broker-key /market/broker.key.pub \
-                  --slot "${HOSTNAME##*-}" --grace 20s
+                  --slot $((ordinal % 16)) --label "$HOSTNAME" --grace 20s
           workingDir: /home/gradmill/worker
           env:
             - name: HOME
@@ -54,7 +57,7 @@ spec:
             capabilities: {drop: [ALL]}
           resources:
             requests: {cpu: "1", memory: 4Gi}
-            limits: {memory: 4Gi} # for a GPU add nvidia.com/gpu: 1, and --device all above
+            limits: {memory: 4Gi} # for a GPU add nvidia.com/gpu: 1, and --device gpus above
           volumeMounts:
             - {name: worker, mountPath: /home/gradmill/worker}
             - {name: market, mountPath: /market}

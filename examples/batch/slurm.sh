@@ -10,9 +10,10 @@
 #
 # The workers share the key. Each has its own directory, which it reuses after a requeue.
 member=${SLURM_ARRAY_TASK_ID:-0}
+label=${SLURM_ARRAY_JOB_ID:-$SLURM_JOB_ID}${SLURM_ARRAY_TASK_ID:+_$member} # as squeue and scancel name it
 
 # Only processes started by srun get SIGTERM as soon as the job is preempted.
-srun gradmill worker --slot "$member" --dir "${GRADMILL_HOME:-$HOME/gradmill}/worker-$member" \
+srun gradmill worker --slot "$member" --label "$label" --dir "${GRADMILL_HOME:-$HOME/gradmill}/worker-$member" \
     --threads "${SLURM_CPUS_PER_TASK:-1}" --exit-when-idle 30m --grace 5s "$@"
 code=$?
 

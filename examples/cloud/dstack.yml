@@ -11,12 +11,13 @@ image: registry.example.org/gradmill
 working_dir: /home/gradmill
 env:
   - INVITATION
+# dstack stops a run with SIGINT to an interactive shell, which would not pass it on, and kills it 10 seconds later.
 commands:
   - >-
-    gradmill worker --join "$INVITATION" --device all --disk 60GiB
-    --hub https://huggingface.co --priority normal --grace 20s --exit-when-idle 30m
+    exec gradmill worker --join "$INVITATION" --label "$DSTACK_RUN_NAME" --device gpus --disk 60GiB
+    --hub https://huggingface.co --priority normal --grace 8s --exit-when-idle 30m
 resources:
-  gpu: 24GB..
+  gpu: nvidia:24GB.. # the image serves no other vendor
   memory: 16GB..
   disk: 100GB..
 spot_policy: auto

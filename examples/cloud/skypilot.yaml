@@ -11,6 +11,9 @@ resources:
   memory: 16+
   disk_size: 100
   use_spot: true
+  job_recovery: # Without this, any failure on a living machine is final.
+    recover_on_exit_codes: [75] # The worker was told to leave.
+    max_restarts_on_errors: 3 # A missing GPU (exit code 5) may recur on every machine, so it has a limit.
 secrets:
   INVITATION: null
 file_mounts:
@@ -19,5 +22,5 @@ setup: |
   mkdir -p ~/gradmill
   tar -xzf ~/gradmill.tar.gz -C ~/gradmill --strip-components 1
 run: |
-  ~/gradmill/bin/gradmill worker --join "$INVITATION" --device all --disk 60GiB \
+  exec ~/gradmill/bin/gradmill worker --join "$INVITATION" --label "$SKYPILOT_MANAGED_JOB_ID" --device gpus --disk 60GiB \
       --hub https://huggingface.co --priority normal --grace 20s --exit-when-idle 30m

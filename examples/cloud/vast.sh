@@ -10,9 +10,11 @@
 set -eu
 bid=${1:?the bid in dollars an hour, and then the ids of offers}
 shift
+# shellcheck disable=SC2016 # The instance's shell expands these, and Vast sets CONTAINER_ID there.
+worker='exec gradmill worker --label "$CONTAINER_ID" "$@"'
 for offer in "$@"; do
     vastai create instance "$offer" --image "$IMAGE" --disk 100 --bid_price "$bid" --label gradmill \
-        --cancel-unavail \
-        --args worker --join "$INVITATION" --device all --disk 60GiB \
+        --cancel-unavail --entrypoint sh \
+        --args -c "$worker" sh --join "$INVITATION" --device gpus --disk 60GiB \
         --hub https://huggingface.co --priority normal --grace 20s
 done

@@ -1,7 +1,7 @@
 """The templates of examples/cloud/.
 
 cloud.py check NAME      reads one with its service's own parser, which must be installed
-cloud.py command NAME    prints the shell commands that a rented machine would run
+cloud.py command NAME    prints the shell commands that a rented machine with the id NAME-7 would run
 """
 
 import http.server
@@ -13,8 +13,16 @@ import subprocess
 import sys
 import tempfile
 import threading
+import types
 
 EXAMPLES = pathlib.Path(__file__).resolve().parents[2] / "examples" / "cloud"
+# Each service sets its variable to the id by which its own tool ends the machine.
+ID_VARIABLES = {
+    "skypilot": "SKYPILOT_MANAGED_JOB_ID",
+    "dstack": "DSTACK_RUN_NAME",
+    "vast": "CONTAINER_ID",
+    "salad": "SALAD_INSTANCE_ID",
+}
 
 
 def yaml_read(name):
@@ -30,26 +38,26 @@ def vast_run(folder, **environment):
     return subprocess.check_output(command, env={**environment, "IMAGE": "image"}, text=True)
 
 
-def vast_arguments():
-    """Those of the image's entry point."""
+def vast_command():
+    """The container's entry point and its arguments."""
     with tempfile.TemporaryDirectory() as folder:
         stand_in = pathlib.Path(folder, "vastai")
         stand_in.write_text("#!/bin/sh\nprintf '%s\\n' \"$@\"\n")
         stand_in.chmod(0o755)
         words = vast_run(folder).splitlines()
-    return words[words.index("--args") + 1 :]
+    return [words[words.index("--entrypoint") + 1], *words[words.index("--args") + 1 :]]
 
 
 def command_get(name):
     if name == "skypilot":
         task = yaml_read("skypilot.yaml")
-        return task["setup"] + "exec " + task["run"]
+        return ["bash", "-ec", task["setup"] + task["run"]]
     if name == "dstack":
-        return "exec " + yaml_read("dstack.yml")["commands"][0]
+        return ["/bin/sh", "-i", "-c", *yaml_read("dstack.yml")["commands"]]
     if name == "salad":
         group = json.loads((EXAMPLES / "salad.json").read_text())
-        return "exec " + shlex.join(group["container"]["command"])
-    return "exec " + shlex.join(["gradmill", *vast_arguments()])
+        return group["container"]["command"]
+    return vast_command()
 
 
 def request_record(send):
@@ -74,11 +82,20 @@ def request_record(send):
 
 def skypilot_check():
     import sky
+    from sky.jobs.recovery_strategy import StrategyExecutor
+    from sky.skylet.constants import MANAGED_JOB_ID_ENV_VAR
 
     pathlib.Path("gradmill.tar.gz").touch()
     secrets = [("INVITATION", os.environ["INVITATION"])]
     task = sky.Task.from_yaml_config(yaml_read("skypilot.yaml"), secrets_overrides=secrets)
     assert task.resources and all(x.use_spot for x in task.resources)
+    assert ID_VARIABLES["skypilot"] == MANAGED_JOB_ID_ENV_VAR
+    for resources in task.resources:
+        job = types.SimpleNamespace(
+            **resources.job_recovery, restart_cnt_on_failure=0, runtime_restart_cnt_on_failure=0
+        )
+        restarts = [StrategyExecutor.should_restart_on_failure(job, [x]) for x in [75, 5] * 4]
+        assert restarts == [True] * 7 + [False]
 
 
 def dstack_check():
@@ -86,13 +103,18 @@ def dstack_check():
 
     task = parse_run_configuration(yaml_read("dstack.yml"))
     assert task.type == "task" and task.idle_duration == 0 and task.resources.gpu.memory.min == 24
+    assert task.resources.gpu.vendor.value == "nvidia"
+    # With these, dstack runs the command as command_get does, and kills it 10 s after SIGINT.
+    assert task.image and task.entrypoint is None and task.shell is None
+    words = shlex.split(*task.commands)
+    assert int(words[words.index("--grace") + 1].removesuffix("s")) < 10
 
 
 def vast_check():
     tools = pathlib.Path(sys.executable).parent
     path, body = request_record(lambda url: vast_run(tools, VAST_URL=url, VAST_API_KEY="none"))
     assert "/asks/17/" in path and body["runtype"] == "args" and body["price"] == 0.2, body
-    assert body["disk"] == 100 and body["args"] == vast_arguments(), body
+    assert body["disk"] == 100 and [body["onstart"], *body["args"]] == vast_command(), body
 
 
 def salad_check():
@@ -108,4 +130,5 @@ def salad_check():
 if sys.argv[1] == "check":
     globals()[f"{sys.argv[2]}_check"]()
 else:
-    print(command_get(sys.argv[2]))
+    service = sys.argv[2]
+    print(f"exec env {ID_VARIABLES[service]}={service}-7", shlex.join(command_get(service)))

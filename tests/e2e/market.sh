@@ -428,3 +428,6 @@ diloco_write() {
 }
 
 job_says() { job_text text | grep -q -e "$1"; }
+
+# has_label TEXT: the operator's list has it. The labels of workers that share a key are joined by commas.
+has_label() { operate status --json | grep -qE "\"label\":\"([^\"]*, )?$1[\",]"; }

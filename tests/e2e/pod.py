@@ -1,4 +1,4 @@
-"""Becomes the container of a manifest's StatefulSet, as kubelet would start it: pod.py MANIFEST ROOT
+"""Becomes the container of a manifest's StatefulSet, as kubelet would start it: pod.py MANIFEST ROOT ORDINAL
 
 ROOT/secret holds the secret's entries as files, and ROOT/volume is the pod's persistent volume.
 """
@@ -15,6 +15,10 @@ spec = objects["StatefulSet"]["spec"]
 pod = spec["template"]["spec"]
 (container,) = pod["containers"]
 
+# Without a registry an image is Docker Hub's, and without a tag it is pulled at every start.
+registry, _, name = container["image"].partition("/")
+assert "." in registry and ":" in name and not name.endswith(":latest"), container["image"]
+
 # Of two brokers only one is ever Ready. Whatever waits for both waits for ever.
 if "readinessProbe" in container:
     assert "PodDisruptionBudget" not in objects, "the standby uses the budget up: drains hang"
@@ -29,7 +33,7 @@ if "fsGroup" in pod["securityContext"]:
 for path in (root / "secret").iterdir():
     path.chmod(pod["volumes"][0]["secret"]["defaultMode"])
 
-environment = {"PATH": os.environ["PATH"], "HOSTNAME": "gradmill-3"}
+environment = {"PATH": os.environ["PATH"], "HOSTNAME": f"gradmill-{sys.argv[3]}"}
 for variable in container["env"]:
     if "value" in variable:
         value = variable["value"].replace(container["workingDir"], str(root / "volume"))

@@ -1,6 +1,11 @@
 #!/bin/sh
-# The command of each template in examples/cloud/ joins a closed broker from an empty machine and does work. Each
-# machine is then lost without warning, and the job ends with the weights of the job alone.
+# The command of each template in examples/cloud/ joins a closed broker from an empty machine and works on its GPU,
+# under the machine's id. Without a GPU it fails. Each machine is then stopped as its service does it, or lost without
+# warning, and the job ends with the weights of the job alone.
+#
+#   test_cloud.sh GRADMILL [FAKE-DRIVER]
+#
+# The stand-in for CUDA's driver is slow to start. Without it, the CPU takes the GPU's place in the command.
 python=$PWD/build-hub/bin/python
 "$python" -c 'import yaml' 2>/dev/null || { echo "PyYAML is not here: scripts/install-deps --lint"; exit 77; }
 # shellcheck source=tests/e2e/market.sh
@@ -8,30 +13,53 @@ python=$PWD/build-hub/bin/python
 market_open "$(realpath "$1")"
 mkdir -p "$dir/release/bin"
 ln -s "$gradmill" "$dir/release/bin/gradmill"
-export GRADMILL_THREADS=1 CUDA_VISIBLE_DEVICES='' OCL_ICD_VENDORS=/dev/null
+export CUDA_VISIBLE_DEVICES='' OCL_ICD_VENDORS=/dev/null
+driver=${2:+$(realpath "${2%/*}")}
+if [ -n "$driver" ] && LD_LIBRARY_PATH=$driver env -u CUDA_VISIBLE_DEVICES "$gradmill" devices --no-test | grep -q 'built without CUDA kernels'; then
+    say "skipped: gradmill was built without CUDA kernels"
+    exit 77
+fi
 
-job_write job 150 2 0 64
+job_write job 60 2 0
 train_alone job
 broker_start --closed
 operate members add "$dir/requester.key.pub" --role buyer >/dev/null || fail "no buyer"
-INVITATION=$(operate invite --role worker --uses 4 2>/dev/null)
+INVITATION=$(operate invite --role worker --uses 8 2>/dev/null)
 export INVITATION
 worker_start house
 job_submit job
 
+is_listed() {
+    runs "$1" || fail "$1 has ended"
+    has_label "$1-7"
+}
 is_paid() {
     runs "$1" || fail "$1 has ended"
     ! job_over || job_submit job
     has_tokens "$1/gradmill-worker" verdict
 }
-for name in skypilot dstack vast salad; do
+boot() { cd "$dir/$name" && HOME=$PWD PATH=$dir/release/bin:$PATH exec setsid sh -ec "$command" </dev/null >"$dir/$name.log" 2>&1; }
+
+for service in skypilot:TERM dstack:INT vast:KILL salad:TERM; do
+    name=${service%:*} signal=${service#*:}
     mkdir "$dir/$name"
     tar -czf "$dir/$name/gradmill.tar.gz" -C "$dir" release
-    command=$("$python" tests/e2e/cloud.py command $name) || fail "$name has no command"
-    (cd "$dir/$name" && HOME=$PWD PATH=$dir/release/bin:$PATH exec sh -ec "$command") >"$dir/$name.log" 2>&1 &
+    command=$("$python" tests/e2e/cloud.py command "$name") || fail "$name has no command"
+    code=0
+    (boot) || code=$?
+    [ $code = 5 ] || fail "$name ends with $code on a machine without a GPU"
+    if [ -n "$driver" ]; then
+        (unset CUDA_VISIBLE_DEVICES && export LD_LIBRARY_PATH="$driver" && boot) &
+    else
+        command=$(printf %s "$command" | sed 's/--device gpus/--device cpu --threads 1/')
+        (boot) &
+    fi
     echo $! >"$dir/$name.pid"
-    until_true is_paid $name
-    finish KILL $name
+    until_true is_listed "$name"
+    until_true is_paid "$name"
+    [ "$(cat "/proc/$(pid_of "$name")/comm")" = gradmill ] || fail "$name's signal would go to a shell"
+    finish "$signal" "$name"
+    [ "$signal" = KILL ] || [ "$code" = 75 ] || fail "$name ends with $code after SIG$signal"
     say "ok: $name"
 done
 job_wait

@@ -37,7 +37,7 @@ launch() { # NAME COMMAND...
     "$@" >>"$dir/$name.log" 2>&1 &
     echo $! >"$dir/$name.pid"
 }
-pod_start() { launch "$1" "$python" tests/e2e/pod.py "$examples/$2" "$dir/$1"; }
+pod_start() { launch "$1" "$python" tests/e2e/pod.py "$examples/$2" "$dir/$1" "${3:-3}"; }
 secret_put() { printf %s "$3" >"$dir/$1/secret/$2"; } # POD KEY VALUE
 
 # job_run WORKER: a new job, which the worker does alone.
@@ -81,6 +81,13 @@ job_run pod
 finish TERM pod
 say "ok: both pods come back on their volumes"
 
+mv "$dir/pod/secret/workers.key" "$dir/pod/secret/workers-1.key"
+pod_start pod batch/kubernetes.yaml 16
+job_run pod
+until_true has_label gradmill-16
+finish TERM pod
+say "ok: the seventeenth pod works with the next key"
+
 # ---- HTCondor ----
 
 submitted() { # COMMAND [PROCESS]: its value in the submit file
@@ -100,6 +107,7 @@ stay() {
     # shellcheck disable=SC2046 # a list of arguments
     launch condor env -C "$dir/sandbox" "$examples/batch/$(submitted executable)" $(submitted arguments)
     job_run condor
+    until_true has_label 7.0
     finish TERM condor
     [ "$code" = 75 ] || fail "evicted, it ends with $code"
     for output in $outputs; do

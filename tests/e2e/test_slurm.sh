@@ -38,6 +38,7 @@ until_true running 4
 worker_start house
 job_submit job
 until_true at_work
+until_true has_label "$(squeue -h -n gradmill -o %i | head -n 1)"
 
 srun --partition=owner --ntasks=2 --job-name=owner true || fail "the owner's job ended with $?"
 # Only a worker that leaves by itself says so; one that Slurm kills after the grace time does not.
