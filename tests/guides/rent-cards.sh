@@ -13,7 +13,7 @@ be() { # MACHINE
     mkdir -p "$HOME" && cd "$HOME" || exit 1
     [ "$1" != mine ] || cp ../server/*.txt ../job.json ../config.json ../text.txt .
 }
-card=$(guide_commands "$sources/docs/guides/rent-cards.md" | sed -n '/^# On each card/{n;N;p}')
+card=$(guide_commands "$sources/docs/guides/rent-cards.md" | sed -n '/^# On each card/{n;N;s/--device gpus/--device cpu/;p}')
 cards_churn() {
     lost=$!
     until_true has_tokens card/gradmill-worker lease
@@ -24,7 +24,7 @@ cards_churn() {
     done
 }
 
-reader_follow rent-cards.md -e "s/broker.example.org/127.0.0.1/; s/0\.0\.0\.0/127.0.0.1/; s/7700/$port/" \
+reader_follow rent-cards.md -e 's/--device gpus/--device cpu/' -e "s/broker.example.org/127.0.0.1/; s/0\.0\.0\.0/127.0.0.1/; s/7700/$port/" \
     -e 's/^# On the server/be server/; s/^# On your machine/be mine/; s/^# On each card/be card/' \
     -e "s,^gradmill up,& --listen tcp://127.0.0.1:$port," -e '/ >worker.log /a cards_churn'
 
