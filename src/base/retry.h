@@ -14,8 +14,8 @@ enum gm_retry_kind {
     GM_RETRY_REQUEST, /* a request to a broker, which some transfer or person waits for */
     GM_RETRY_WORKER,  /* a worker's request for work; a whole fleet may come back at once */
     GM_RETRY_HUB,
-    GM_RETRY_DISK, /* a write to a full disk */
- GM_RETRY_UPLOAD, /* a piece for a broker whose disk is full; each attempt sends it again */
+    GM_RETRY_DISK,   /* a write to a full disk */
+    GM_RETRY_UPLOAD, /* a piece for a broker whose disk is full; each attempt sends it again */
 };
 
 /* Whether a request that has failed with this status may succeed later, unchanged. */

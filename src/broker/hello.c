@@ -5,6 +5,7 @@
 
 #include "base/plain_text.h"
 #include "broker/devices/clones.h"
+#include "broker/devices/presence.h"
 #include "broker/jobs/lease.h"
 #include "broker/jobs/upload_cap.h"
 #include "broker/schedule/ask.h"
@@ -132,7 +133,7 @@ enum gm_status gm_broker_trouble(struct gm_broker *broker, const struct gm_msg_t
                                  struct gm_broker_peer *peer)
 {
     if (trouble->leaves != 0) {
-        gm_plain_copy(peer->farewell, sizeof peer->farewell, trouble->text);
+        GM_TRY(gm_broker_presence_leave(broker, peer, trouble));
         return gm_broker_ok(broker);
     }
     text_copy(peer->trouble, sizeof peer->trouble, trouble->text);

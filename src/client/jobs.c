@@ -67,6 +67,20 @@ static enum gm_status match_add(void *ctx, const struct gm_job_view *job, struct
     return GM_OK;
 }
 
+/* A name is only known to be unique once all partitions have answered. */
+static enum gm_status matches_find(struct gm_market *market, const char *text,
+                                   struct matches *matches, struct gm_error *err)
+{
+    for (uint32_t retries = 0;; retries++) {
+        *matches = (struct matches){.count = 0};
+        const enum gm_status status = gm_market_jobs(
+            market, &(struct gm_jobs_filter){.match = text}, match_add, matches, err);
+        if (status != GM_PEER || !market->transfer.endures || !atomic_load(&market->reached))
+            return status;
+        GM_TRY(gm_market_partition_await(market, retries, err));
+    }
+}
+
 static enum gm_status ambiguous(const struct matches *matches, const char *text,
                                 struct gm_error *err)
 {
@@ -88,11 +102,10 @@ enum gm_status gm_market_job_find(struct gm_market *market, const char *text,
                                   enum gm_job_choice choice, uint8_t id[static GM_ID_BYTES],
                                   struct gm_error *err)
 {
-    struct matches matches = {.count = 0};
+    struct matches matches;
     if (gm_hex_decode(id, GM_ID_BYTES, text))
         return GM_OK;
-    GM_TRY(
-        gm_market_jobs(market, &(struct gm_jobs_filter){.match = text}, match_add, &matches, err));
+    GM_TRY(matches_find(market, text, &matches, err));
     if (matches.count == 0)
         return gm_error_set(err, GM_USAGE,
                             "\"%.64s\" is not a job's id, its first %d digits or more, or a job's "

@@ -96,20 +96,37 @@ static enum gm_status tour_ask(struct gm_market *market, struct gm_market_tour *
                                struct gm_reply *reply, struct gm_error *err)
 {
     struct gm_error other = {.text = ""};
+    bool answered = false;
     enum gm_status status = GM_NOT_FOUND;
     for (bool first = true; status == GM_NOT_FOUND && gm_market_tour_next(market, tour);
          first = false) {
         status =
             gm_transfer_ask(&market->transfer, GM_PORT_CONTROL, request, expected, reply, &other);
+        /* An enduring call is about a job, so any other refusal comes from the job's partition. */
+        const bool is_final =
+            market->transfer.endures && status != GM_OK &&
+            (status != GM_NOT_FOUND || strstr(other.text, GM_WIRE_NO_JOB) == NULL);
         if (status != GM_OK && err != NULL &&
-            (first || status != GM_NOT_FOUND || other.reason == GM_REASON_JOB_LOST))
+            (first || is_final || status != GM_NOT_FOUND || other.reason == GM_REASON_JOB_LOST))
             *err = other;
+        answered |= is_final;
     }
+    if (answered)
+        tour->missing = 0;
     if (status == GM_OK || tour->first == 0)
         return status;
     gm_client_go(market->client, tour->first); /* whose reason it is */
     GM_TRY(gm_market_tour_end(tour, err));
     return status;
+}
+
+enum gm_status gm_market_partition_await(struct gm_market *market, uint32_t retries,
+                                         struct gm_error *err)
+{
+    delay_tell(market, "no broker serves the partition that may have the job");
+    return gm_transfer_wait(&market->transfer, gm_retry_wait_ms(GM_RETRY_REQUEST, retries))
+               ? GM_OK
+               : gm_error_set(err, GM_CANCELLED, "stopped");
 }
 
 enum gm_status gm_market_ask(struct gm_market *market, const struct gm_message *request,
@@ -121,9 +138,7 @@ enum gm_status gm_market_ask(struct gm_market *market, const struct gm_message *
         const enum gm_status status = tour_ask(market, &tour, request, expected, reply, err);
         if (status == GM_OK || tour.missing == 0 || !market->transfer.endures || err == NULL)
             return status;
-        delay_tell(market, "no broker serves the partition that may have the job");
-        if (!gm_transfer_wait(&market->transfer, gm_retry_wait_ms(GM_RETRY_REQUEST, retries)))
-            return gm_error_set(err, GM_CANCELLED, "stopped");
+        GM_TRY(gm_market_partition_await(market, retries, err));
     }
 }
 
@@ -355,10 +370,10 @@ enum gm_status gm_job_view_outcome(const struct gm_job_view *view, struct gm_err
         return GM_OK;
     if (gm_job_view_has(view, GM_REASON_NAN_CLAIMED))
         return gm_error_set(err, GM_DIVERGED, "the job is %s", view->text);
-    const bool says_more =
-        view->text[0] != '\0' && strcmp(view->text, gm_job_state_name(view->state)) != 0;
-    return gm_error_set(err, status, "the job is %s after %s %llu%s%s",
-                        gm_job_state_name(view->state), gm_job_view_unit(view),
-                        (unsigned long long)view->step, says_more ? ": " : "",
-                        says_more ? view->text : "");
+    const char *state = gm_job_state_name(view->state), *more = view->text;
+    if (strcspn(more, ";") == strlen(state) && strncmp(more, state, strlen(state)) == 0)
+        more += strlen(state);
+    return gm_error_set(err, status, "the job is %s after %s %llu%s%s", state,
+                        gm_job_view_unit(view), (unsigned long long)view->step,
+                        more[0] != '\0' && more[0] != ';' ? ": " : "", more);
 }

@@ -67,6 +67,9 @@ bool gm_market_tour_next(struct gm_market *market, struct gm_market_tour *tour);
 /* GM_PEER names the partitions that were left out. */
 enum gm_status gm_market_tour_end(const struct gm_market_tour *tour,
                                   struct gm_error *err) GM_MUST_USE;
+/* Says that a partition has no broker, and waits before the next tour. */
+enum gm_status gm_market_partition_await(struct gm_market *market, uint32_t retries,
+                                         struct gm_error *err) GM_MUST_USE;
 
 /* What a job may cost; all 0: nothing. */
 struct gm_market_budget {

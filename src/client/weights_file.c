@@ -5,6 +5,7 @@
 #include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include "base/file.h"
@@ -196,20 +197,33 @@ static enum gm_status part_complete(struct download *download, const char *path,
     return gm_file_name_sync(path, err);
 }
 
+/* Writing through a link would change somebody's other file. */
+static enum gm_status part_lock(struct download *download, struct gm_error *err)
+{
+    struct stat found;
+    if (lstat(download->part, &found) == 0 && (!S_ISREG(found.st_mode) || found.st_nlink > 1) &&
+        unlink(download->part) != 0)
+        return gm_error_errno(err, errno, download->part, "cannot remove");
+    const enum gm_status status = gm_file_lock(download->part, &download->fd, err);
+    if (status == GM_BUSY)
+        return gm_error_set(err, GM_EXISTS, "%s: another fetch is writing it", download->part);
+    GM_TRY(status);
+    if (download->fd < 0 && (download->fd = open(download->part, O_RDWR | O_CLOEXEC)) < 0)
+        return gm_error_errno(err, errno, download->part, "cannot open");
+    return GM_OK;
+}
+
 static enum gm_status file_fetch(struct download *download, const char *path, struct gm_error *err)
 {
     if (snprintf(download->part, sizeof download->part, "%s.part", path) >= PATH_MAX)
         return gm_error_set(err, GM_LIMIT, "%s: the path is too long", path);
     GM_TRY(header_make(download, err));
-    if (is_complete(download, path))
-        return GM_OK;
-    GM_TRY(gm_file_lock(download->part, &download->fd, err));
-    if (download->fd < 0 && (download->fd = open(download->part, O_RDWR | O_CLOEXEC)) < 0)
-        return gm_error_errno(err, errno, download->part, "cannot open");
-    const enum gm_status status = part_complete(download, path, err);
+    const bool complete = is_complete(download, path);
+    GM_TRY(part_lock(download, err));
+    const enum gm_status status = complete ? GM_OK : part_complete(download, path, err);
     const bool resumable =
         status == GM_CANCELLED || status == GM_NO_SPACE || gm_retry_is_passing(status);
-    if (status != GM_OK && (!resumable || download->next == 0))
+    if (complete || (status != GM_OK && (!resumable || download->next == 0)))
         (void)unlink(download->part);
     (void)close(download->fd);
     return status;

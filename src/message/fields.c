@@ -62,8 +62,8 @@ static const struct gm_field hello_fields[] = {
 static const struct gm_field hello_ok_fields[] = {
     U64(hello_ok, house), U64(hello_ok, heartbeat_ms), U64(hello_ok, unix_ms),
     FLEET(U64, hello_ok, other_slot, GM_SLOTS_MAX), END};
-static const struct gm_field trouble_fields[] = {TEXT(trouble, text),
-                                                 NEWER(trouble, leaves, GM_FEATURE_POOL), END};
+static const struct gm_field trouble_fields[] = {
+    TEXT(trouble, text), NEWER(trouble, leaves, GM_FEATURE_POOL), POOL_TEXT(trouble, label), END};
 static const struct gm_field lease_ask_fields[] = {
     ID(lease_ask, request),
     U64(lease_ask, wait_ms),

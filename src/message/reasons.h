@@ -7,6 +7,7 @@
 #include "message/message.h"
 
 /* In ERROR. */
+#define GM_WIRE_NO_JOB       "no such job"
 #define GM_WIRE_JOB_LOST     "this job was lost"
 #define GM_WIRE_JOB_QUOTA    " running job"
 #define GM_WIRE_CREDITS_LACK " are available, not "

@@ -43,7 +43,8 @@ struct gm_msg_hello_ok {
 };
 struct gm_msg_trouble {
     struct gm_bytes text;
-    uint64_t leaves; /* 1: the worker exits, and the text says why */
+    uint64_t leaves;       /* 1: the worker exits, and the text says why */
+    struct gm_bytes label; /* with `leaves`: a worker without a device has sent no HELLO */
 };
 struct gm_msg_lease_ask {
     uint8_t request[GM_ID_BYTES]; /* idempotency: the same request gets the same lease */

@@ -185,7 +185,8 @@ static enum gm_status set_fetch(struct gm_data_sets *sets, const struct gm_trans
             unread = true;
             continue;
         }
-        if (!sets->part_held || gm_hash_equal(&sets->part, root)) return status;
+        if (!sets->part_held || gm_hash_equal(&sets->part, root))
+            return status;
         part_release(sets);
     }
     if (status == GM_OK)

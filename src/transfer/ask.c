@@ -76,8 +76,11 @@ enum gm_status gm_transfer_ask(const struct gm_transfer *transfer, enum gm_port 
         if (!endured && !(piece && retries == 0) && waited_ms > transfer->patience_ms)
             return status;
         const bool costly = status == GM_NO_SPACE && piece;
-const uint64_t wait_ms = gm_u64_max(gm_retry_asked_ms(GM_RETRY_REQUEST, asked_ms), gm_retry_wait_ms(costly ? GM_RETRY_UPLOAD : GM_RETRY_REQUEST, retries));
-if ((status == GM_BUSY || endured) && (costly || waited_ms >= QUIET_MS) && transfer->delayed != NULL)
+        const uint64_t wait_ms =
+            gm_u64_max(gm_retry_asked_ms(GM_RETRY_REQUEST, asked_ms),
+                       gm_retry_wait_ms(costly ? GM_RETRY_UPLOAD : GM_RETRY_REQUEST, retries));
+        if ((status == GM_BUSY || endured) && (costly || waited_ms >= QUIET_MS) &&
+            transfer->delayed != NULL)
             transfer->delayed(transfer->delayed_ctx, err->text);
         (void)gm_transfer_wait(transfer, wait_ms);
     }

@@ -113,6 +113,18 @@ Test(pool, a_draw_among_idle_keys_is_reported_as_even_although_they_have_weight)
     cr_assert_eq(gm_desk_job(&market.story.desk, market.story.job).second, GM_SECOND_EVEN);
 }
 
+Test(pool, a_draw_that_finds_no_idle_key_is_reported_as_even_too)
+{
+    pool_open(GM_PPM);
+    market.story.desk.broker->config.draws_evenly = true;
+    hello(FIRST, 0, UINT64_C(1) << 40, "");
+    hello(SECOND, 0, UINT64_C(1) << 32, "");
+    market_wait(&market, 20, NULL);
+    cr_assert(run_begin(&market, FIRST, &first));
+    market_wait(&market, 5, (const struct run *const[]){&first, NULL});
+    cr_assert_eq(gm_desk_job(&market.story.desk, market.story.job).second, GM_SECOND_EVEN);
+}
+
 /* ---- failures ---- */
 
 /* Returns how many seconds the first key waits for its next segment. */
@@ -206,6 +218,15 @@ Test(pool, the_operator_sees_label_share_and_farewell_also_after_a_restart)
     cr_assert(info.computing_ms == 30000 && info.seen_unix_ms == left_ms);
     cr_assert(info.connected_ms >= 45000 && info.connected_ms <= 62000);
     cr_assert(has_words(listed(SECOND).farewell, "went silent"));
+}
+
+Test(pool, a_worker_that_went_to_another_partition_is_not_called_silent)
+{
+    labelled_work();
+    gm_broker_peer_find(market.story.desk.broker, &market.story.desk.keys[FIRST].public_key)->sent =
+        true;
+    market_wait(&market, 60, NULL);
+    cr_assert(has_words(listed(FIRST).farewell, "another partition"));
 }
 
 Test(pool, a_buyer_gets_the_timeline_of_its_own_job_without_labels)

@@ -36,4 +36,10 @@ for command in 'status --json' 'cancel --all' offers; do
     grep -q 'no broker serves partition 1' "$dir/said.log" || fail "$command does not name the partition"
     [ "$command" = offers ] || [ "$(wc -l <"$dir/list.log")" -eq 1 ] || fail "$command does not show the other job once"
 done
+
+reachable=$("$gradmill" status --json 2>/dev/null | text_field job)
+timeout 60 "$gradmill" fetch "$reachable" --step 7 --out "$dir/none" && code=0 || code=$?
+[ "$code" -eq 4 ] || fail "a final refusal has ended with $code"
+start waiting status a --wait
+until_true grep -q 'retrying: no broker serves' "$dir/waiting.log"
 say "ok: the missing partition is named, by a broker whose address the buyer has learned"

@@ -3,6 +3,7 @@
 # interrupted and repeated, and neither replaces anything of the user's.
 # shellcheck disable=SC1091,SC2154 # what market.sh sets
 . "$(dirname "$0")/market.sh"
+stored=$(realpath "$(dirname "$0")/../stored/pool1.txz")
 market_open "$(realpath "$1")"
 export XDG_CONFIG_HOME="$dir/mine" GRADMILL_THREADS=1
 job_write job 6 2 0
@@ -26,6 +27,7 @@ refused() { # CODE TEXT ARGUMENTS
 refused 2 --heartbeat up --listen "tcp://127.0.0.1:$port" --heartbeat 1ms
 up --listen "tcp://127.0.0.1:$port" --log ledger
 workers=$(invitation 'worker --join') buyer=$(invitation join)
+[ "$(grep -c 'only on this machine' up.log)" -eq 1 ] || fail "up did not warn once of its address"
 refused 7 member submit job.json --key requester.key
 [ "$(stat -c %a gradmill-broker/up.json)" = 600 ] || fail "others can read the invitations"
 
@@ -65,6 +67,16 @@ refused 4 'has a model' submit job.json --out job
 "$gradmill" verify job >verified.txt || fail "the folder hides its job from verify"
 grep -qxF "$(head -n 1 verified.txt)" result.txt || fail "submit did not verify"
 
+mkdir again
+echo precious >other.txt
+for link in 'ln -sr' ln; do # The second time, the model is there already.
+    $link other.txt again/model.safetensors.part
+    "$gradmill" fetch job --out again || fail "fetch ended with $?"
+    [ "$(cat other.txt)" = precious ] || fail "fetch wrote through a link"
+    [ ! -e again/model.safetensors.part ] || fail "fetch left a part"
+done
+refused 4 'out has no effect' submit --state missing --out moved
+
 export XDG_CONFIG_HOME="$dir/theirs"
 "$gradmill" join "$(invitation join)" || fail "the buyer's new invitation does not work"
 cp theirs/gradmill/config.json joined.json
@@ -79,3 +91,12 @@ finish TERM up
 "$gradmill" broker check gradmill-broker --log ledger || fail "the folder is not an ordinary broker's"
 rm gradmill-broker/broker.key
 refused 4 'not its key' up
+
+mkdir stored
+tar -xJf "$stored" -C stored
+export XDG_CONFIG_HOME="$dir/stored"
+up --dir stored/broker --listen "tcp://127.0.0.1:$port"
+grep -q pool.example:7700 up.log || fail "the stored pool has lost its options"
+"$gradmill" status | grep 'label "pod-7".*it was stopped' || fail "the stored pool has lost its worker"
+"$gradmill" fetch job --out stored/model || fail "the stored pool has lost its job"
+grep -q '"timeline":{"steps":6' stored/model/job.html || fail "the stored job has lost its timeline"

@@ -26,13 +26,19 @@ kill -KILL "$(pid_of small)"
 
 worker_start broken --lie garbage --label i-0abc --exit-when-idle 8s
 until_true listed broken 'label "i-0abc".*TROUBLE: slot 0 has failed [0-9]* times in a row'
+until_true eval "ask status $job | grep -q 'rests after repeated failures'"
 ended broken
 [ "$code" -eq 0 ] || fail "the broken card has ended with $code"
 until_true listed broken 'left 20.*no useful work'
 until_true listed small 'left 20.*went silent'
 ! { ask offers && ask explain "$job" && ask status; } | grep i-0abc || fail "a buyer sees a label"
 
-operate invite --role worker --uses 2 >"$dir/invitation.txt" || fail "no invitation"
+operate invite --role worker --uses 3 >"$dir/invitation.txt" || fail "no invitation"
+! XDG_CONFIG_HOME="$dir/pod" "$gradmill" worker --join "$(cat "$dir/invitation.txt")" --dir "$dir/pod" --device gpus \
+    --label i-0def || fail "a member has worked without a GPU"
+operate status | grep 'label "i-0def".*left 20.*no GPU was found' || fail "the operator cannot see the machine without a GPU"
+operate members ban "$(key_hex small)" || fail "no ban"
+listed small 'no longer a member' || fail "the list hides a ban"
 "$gradmill" join - --name desk-1 <"$dir/invitation.txt" || fail "the first machine has not joined"
 "$gradmill" join - --name desk-2 <"$dir/invitation.txt" 2>&1 | grep 'already has the name "desk-1"' ||
     fail "two machines have become one member in silence"

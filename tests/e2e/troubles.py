@@ -226,11 +226,14 @@ def small_disk_check(market, trouble, cells):
     """A worker does not begin a download that would only fill its owner's disk."""
     brokers_start(market, trouble)
     market.worker("house", "--no-segments")
+    market.disk("worker", 2 * DATA_BYTES)
+    worker = market.worker("worker")
+    worker.says("slot 0")
+    (market.dir / "worker/film").write_bytes(bytes(3 * DATA_BYTES // 2))
     job_begin(market, "awaited", "worker")
-    market.disk("worker", DATA_BYTES // 2)
-    market.worker("worker").says(cells["worker"])
+    worker.says(cells["worker"])
     assert market.links["worker"].bytes < DATA_BYTES // 8
-    market.disk_resize("worker", full=False)
+    (market.dir / "worker/film").unlink()
     market.run("status", "awaited", "--wait")
 
 

@@ -116,6 +116,9 @@ static enum gm_status job_submit(struct gm_buyer *buyer, struct gm_error *err)
     if (state != NULL && limits.budget.second.size_bytes == 0 && gm_moved_job_had_second(state))
         gm_call_log(buyer->call, GM_LOG_WARN,
                     "this job had a named second key, but without --second this broker draws one");
+    if (state != NULL && gm_args_given(args, "--out") != NULL)
+        gm_call_log(buyer->call, GM_LOG_WARN,
+                    "--out has no effect with --state: add --wait, and then use `fetch`");
     if (gm_args_has(args, "--dry-run"))
         return job_quote(buyer, &source, state, &limits.budget, err);
     buyer->transfer.what = "sending";

@@ -289,10 +289,9 @@ static void *work_main(void *arg)
     gm_worker_pages_close(&worker->pages);
     gm_owner_close(&worker->owner);
     gm_lending_end(&worker->lending);
-    if (run->runner != NULL) {
+    if (run->runner != NULL)
         account_tell(run);
-        gm_runner_farewell(run->runner, exit_reason(run));
-    }
+    gm_runner_farewell(&worker->config, exit_reason(run));
     gm_runner_free(run->runner);
     gm_devices_close(&run->devices);
     gm_events_end(&worker->events);

@@ -1,11 +1,13 @@
 #include "broker/devices/presence.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "broker/billing/anonymous.h"
 #include "broker/devices/failures.h"
+#include "broker/state/members.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 
@@ -22,11 +24,16 @@ const struct gm_broker_presence *gm_broker_presence_of(const struct gm_broker *b
     return worker != NULL ? &worker->presence : &unknown;
 }
 
-const char *gm_broker_presence_farewell(const struct gm_broker_presence *presence)
+const char *gm_broker_presence_farewell(const struct gm_broker *broker,
+                                        const struct gm_key_public *key)
 {
+    const struct gm_broker_presence *presence = gm_broker_presence_of(broker, key);
+    const struct gm_broker_member *member = gm_broker_member_record(broker, key);
+    if (presence->seen_unix_ms != 0 && member != NULL && (member->banned || member->removed))
+        return "it is no longer a member";
     return presence->farewell[0] != '\0' || presence->seen_unix_ms == 0
                ? presence->farewell
-               : "it went silent, so it was killed, cut off or paused";
+               : "it went silent without giving a reason";
 }
 
 /* ---- one sample ---- */
@@ -112,10 +119,25 @@ static enum gm_status peer_sample(struct gm_broker *broker, struct gm_broker_pee
     }
     if (sample.greeted)
         memcpy(presence->label, sample.label, sizeof presence->label);
-    memcpy(presence->farewell, peer->farewell, sizeof presence->farewell);
+    (void)snprintf(presence->farewell, sizeof presence->farewell, "%s",
+                   peer->sent ? "it was sent to another partition" : peer->farewell);
     if (presence->seen_unix_ms == 0 || broker->paused[0] != '\0') /* the disk is full */
         return GM_OK;
     return presence_store(broker, peer, sample.connected > 0);
+}
+
+enum gm_status gm_broker_presence_leave(struct gm_broker *broker, struct gm_broker_peer *peer,
+                                        const struct gm_msg_trouble *farewell)
+{
+    /* Only the first farewell is stored at once, so that repeating it forces no writes. */
+    const bool first = peer->farewell[0] == '\0';
+    gm_plain_copy(peer->farewell, sizeof peer->farewell, farewell->text);
+    if (peer->presence.seen_unix_ms == 0) {
+        peer->presence = *gm_broker_presence_of(broker, &peer->key);
+        peer->presence.seen_unix_ms = broker->event->now.unix_ms;
+        gm_plain_copy(peer->presence.label, sizeof peer->slots[0].label, farewell->label);
+    }
+    return first ? peer_sample(broker, peer, 0) : GM_OK;
 }
 
 enum gm_status gm_broker_presence_tick(struct gm_broker *broker)

@@ -10,11 +10,15 @@
 #include "broker/state/state.h"
 
 enum gm_status gm_broker_presence_tick(struct gm_broker *broker) GM_MUST_USE;
+/* Records a worker's farewell, even if it has never offered a device. */
+enum gm_status gm_broker_presence_leave(struct gm_broker *broker, struct gm_broker_peer *peer,
+                                        const struct gm_msg_trouble *farewell) GM_MUST_USE;
 
 /* Returns zeros for a key that has never been sampled. The result lasts until the next event. */
 const struct gm_broker_presence *gm_broker_presence_of(const struct gm_broker *broker,
                                                        const struct gm_key_public *key);
 /* Returns why a key that is not connected has left, or "" if nothing is known of it. */
-const char *gm_broker_presence_farewell(const struct gm_broker_presence *presence);
+const char *gm_broker_presence_farewell(const struct gm_broker *broker,
+                                        const struct gm_key_public *key);
 
 #endif

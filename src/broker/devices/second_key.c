@@ -306,6 +306,9 @@ static void second_key_update(struct gm_broker *broker, struct gm_broker_job *jo
         second->heard_mono_ms = now_ms;
     if (loaded || !needed || is_checking(broker, &second->key))
         second->busy_mono_ms = now_ms;
+    struct gm_broker_peer *peer = gm_broker_peer_find(broker, &second->key);
+    if (peer != NULL && seconded_job(broker, job, peer) == NULL)
+        peer->second_of = job->id; /* also for a named key, and after a restart */
     if (!needed || second->choice == GM_SECOND_NAMED)
         return;
     const bool vacant = !drawn || has_failed(broker, job);
@@ -318,9 +321,8 @@ static void second_key_update(struct gm_broker *broker, struct gm_broker_job *jo
             &(struct lottery){broker, job, &job->id, {&second->key, &nobody}, false, NULL}, &tier);
     if (gm_broker_is_nobody(&key) || (drawn && tier == GM_DRAW_STRUCK))
         return;
-    second->choice = tier == GM_DRAW_WEIGHTED && second->choice != GM_SECOND_EVEN
-                         ? GM_SECOND_WEIGHTED
-                         : GM_SECOND_EVEN;
+    const bool even = broker->config.draws_evenly || second->choice == GM_SECOND_EVEN;
+    second->choice = tier == GM_DRAW_WEIGHTED && !even ? GM_SECOND_WEIGHTED : GM_SECOND_EVEN;
     second->key = key;
     gm_broker_peer_find(broker, &key)->second_of = job->id;
     second->heard_mono_ms = second->busy_mono_ms = now_ms;

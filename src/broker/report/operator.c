@@ -88,7 +88,7 @@ static enum gm_status presence_add(struct gm_broker *broker, const struct gm_key
 {
     const struct gm_broker_presence *presence = gm_broker_presence_of(broker, key);
     const bool here = info->slots > 0 || gm_broker_key_has_lease(broker, key, NULL);
-    const char *farewell = here ? "" : gm_broker_presence_farewell(presence);
+    const char *farewell = here ? "" : gm_broker_presence_farewell(broker, key);
     info->connected_ms = presence->connected_ms;
     info->computing_ms = presence->computing_ms;
     info->seen_unix_ms = presence->seen_unix_ms;

@@ -4,6 +4,7 @@
 
 #include "base/text.h"
 #include "broker/billing/budget.h"
+#include "broker/devices/failures.h"
 #include "broker/state/query.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/second_runs.h"
@@ -118,7 +119,7 @@ static const struct gm_broker_task *trusted_task(const struct gm_broker_job *job
 /* ---- the workers ---- */
 
 struct devices {
-    unsigned all, old, unwilling;
+    unsigned all, old, unwilling, resting;
 };
 
 static struct devices devices_of(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -134,6 +135,8 @@ static struct devices devices_of(const struct gm_broker *broker, const struct gm
             devices.all++;
             devices.old += old;
             devices.unwilling += !old && slot->segment_bytes == 0;
+            devices.resting +=
+                !old && slot->segment_bytes != 0 && gm_broker_slot_backs_off(slot, job, mono_ms);
         }
     }
     return devices;
@@ -156,7 +159,7 @@ void gm_broker_no_device_append(const struct gm_broker *broker, const struct gm_
                                 uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX])
 {
     const struct devices devices = devices_of(broker, job, mono_ms);
-    const unsigned others = devices.all - devices.old - devices.unwilling;
+    const unsigned others = devices.all - devices.old - devices.unwilling - devices.resting;
     const uint64_t device_bytes = gm_fit_device_bytes(&job->sizes),
                    held_bytes = gm_fit_held_bytes(job->sizes.state_bytes, job->sizes.weights_bytes);
     const uint64_t shared_bytes = GM_FIT_SHARED_PART * held_bytes;
@@ -169,6 +172,9 @@ void gm_broker_no_device_append(const struct gm_broker *broker, const struct gm_
     if (devices.unwilling > 0)
         gm_text_append(out, GM_WIRE_TEXT_MAX, "; %u connected device%s no segments",
                        devices.unwilling, devices.unwilling == 1 ? " offers" : "s offer");
+    if (devices.resting > 0)
+        gm_text_append(out, GM_WIRE_TEXT_MAX, "; %u connected device%s after repeated failures",
+                       devices.resting, devices.resting == 1 ? " rests" : "s rest");
     /* A device that has come since the job's supply was counted may well fit. */
     if (others > 0 && job->segments.supply.serial == broker->offers_serial)
         gm_text_append(out, GM_WIRE_TEXT_MAX,

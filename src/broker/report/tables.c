@@ -248,15 +248,17 @@ static void devices_add(const struct gm_broker *broker, const struct gm_key_publ
     gm_row_text(row, "trouble", troubles);
 }
 
-static void presence_add(const struct gm_broker_presence *presence, bool online, struct gm_row *row)
+static void presence_add(const struct gm_broker *broker, const struct gm_key_public *key,
+                         bool online, struct gm_row *row)
 {
+    const struct gm_broker_presence *presence = gm_broker_presence_of(broker, key);
     gm_row_text(row, "label", presence->label);
     gm_row_real(row, "computing_share",
                 presence->connected_ms == 0
                     ? NAN
                     : (double)presence->computing_ms / (double)presence->connected_ms);
     gm_row_count(row, "left_unix_ms", online ? 0 : presence->seen_unix_ms);
-    gm_row_text(row, "left_why", online ? "" : gm_broker_presence_farewell(presence));
+    gm_row_text(row, "left_why", online ? "" : gm_broker_presence_farewell(broker, key));
 }
 
 static void record_add(const struct gm_broker_worker *worker, struct gm_row *row)
@@ -309,7 +311,7 @@ void gm_broker_worker_row(const struct gm_broker *broker, const struct gm_key_pu
     gm_row_flag(row, "house", gm_broker_is_house(broker, key));
     gm_row_text(row, "banned", banned != NULL ? banned : "");
     devices_add(broker, key, mono_ms, row);
-    presence_add(gm_broker_presence_of(broker, key), online, row);
+    presence_add(broker, key, online, row);
     record_add(worker != NULL ? worker : &unknown, row);
 }
 

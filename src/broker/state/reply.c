@@ -3,6 +3,7 @@
 #include "base/text.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
+#include "message/reasons.h"
 
 enum gm_status gm_broker_ok(struct gm_broker *broker)
 {
@@ -73,10 +74,11 @@ enum gm_status gm_broker_no_job(struct gm_broker *broker)
 {
     char after[GM_TEXT_SIZE_CHARS];
     if (broker->config.job_kept_ms == 0)
-        return gm_broker_refuse(broker, GM_NOT_FOUND, "no such job");
+        return gm_broker_refuse(broker, GM_NOT_FOUND, GM_WIRE_NO_JOB);
     (void)gm_text_from_seconds(after, (double)broker->config.job_kept_ms / 1000);
     return gm_broker_out_error(broker->out, broker->event->handle, GM_NOT_FOUND, 0,
-                               "no such job; those that have ended are removed after %s", after);
+                               GM_WIRE_NO_JOB "; those that have ended are removed after %s",
+                               after);
 }
 
 const struct gm_broker_job *gm_broker_job_seen(const struct gm_broker *broker,

@@ -76,9 +76,9 @@ static void worker_print(const gradmill_record *worker, bool json)
         devices_print(gm_field_count(worker, "proven_memory_bytes"),
                       gm_field_count(worker, "proven_flops_per_s"));
     }
+    presence_print(worker);
     if (!trusted)
         pay_print(worker);
-    presence_print(worker);
     if (banned[0] != '\0')
         gm_plain_print(stdout, "; BANNED %s: %s", banned, gradmill_record_text(worker, "why"));
     if (version[0] != '\0')

@@ -73,7 +73,8 @@ static enum gm_status result_await(struct gm_broker_call *buyer, const char *sub
                        "cancel %s ends it",
                        job);
     else if (status == GM_CANCELLED)
-        gm_text_append(err->text, sizeof err->text, "; a new --id starts the job anew");
+        gm_text_append(err->text, sizeof err->text,
+                       "; a new --id (32 hex digits) starts the job anew");
     return status;
 }
 

@@ -100,7 +100,9 @@ static enum gm_status invitation_ensure(struct up *up, gradmill_broker *broker, 
                          gradmill_broker_members(context, broker, "invitations", NULL, NULL)));
     if (is_listed(gradmill_context_result(context), id))
         return invitation_keep(up, role, id, invitation_text(up, role, "line"));
-    (void)snprintf(address, sizeof address, "address=%s", up->address);
+    /* invitation_keep() writes the address. Only one invitation needs to warn of a local one. */
+    (void)snprintf(address, sizeof address, "address=%s",
+                   strcmp(role, "worker") == 0 ? up->address : "tcp://unused.invalid:1");
     (void)snprintf(roles, sizeof roles, "role=%s", role);
     const char *options[] = {address, roles, uses, "expires=1d", NULL};
     GM_TRY(gm_cli_status(up->call, gradmill_broker_invite(context, broker, options)));
@@ -163,7 +165,8 @@ static void ready_print(const struct up *up)
     if (gm_pool_option(&up->pool, "--price", NULL) != NULL)
         (void)puts("With a price, a job needs --budget, and its buyer needs `gradmill credit`.\n"
                    "`gradmill terms` says when a changed price applies.");
-    (void)puts("On strangers' cards, add --set verify.replicate=1 to have every step repeated.");
+    (void)puts(
+        "On strangers' cards, add --set verify.replicate=1: two workers then run each step.");
 }
 
 static enum gm_status pool_run(struct up *up, struct gm_error *err)

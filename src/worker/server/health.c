@@ -158,11 +158,13 @@ void gm_runner_health_check(void *ctx, struct gm_lane_job *job)
     trouble_report(runner, text, now_ms);
 }
 
-void gm_runner_farewell(struct gm_runner *runner, const char *why)
+void gm_runner_farewell(const struct gm_runner_config *config, const char *why)
 {
-    struct gm_client *client = runner->config.client;
-    const struct gm_message message = {.type = GM_MESSAGE_TROUBLE,
-                                       .trouble = {gm_message_text(why), .leaves = 1}};
+    struct gm_client *client = config->client;
+    const char *label = config->label != NULL ? config->label : "";
+    const struct gm_message message = {
+        .type = GM_MESSAGE_TROUBLE,
+        .trouble = {gm_message_text(why), .leaves = 1, .label = gm_message_text(label)}};
     struct gm_reply reply;
     if ((gm_client_features(client) & GM_FEATURE_POOL) != 0 &&
         gm_client_call(client, GM_PORT_CONTROL, &message, FAREWELL_MS, &reply, NULL) == GM_OK)

@@ -114,8 +114,9 @@ enum gm_status gm_runner_new(const struct gm_runner_config *config, struct gm_ru
    one slot refuses the key, so the first refusal ends all. GM_UNAVAILABLE: no device is left that
    this process can open again; as long as there is one, it goes on. */
 enum gm_status gm_runner_run(struct gm_runner *runner, struct gm_error *err) GM_MUST_USE;
-/* After the run: tells the operator why the worker exits, if the broker answers at once. */
-void gm_runner_farewell(struct gm_runner *runner, const char *why);
+/* Tells the operator why the worker exits, if the broker has answered before and does so at once.
+ */
+void gm_runner_farewell(const struct gm_runner_config *config, const char *why);
 /* From any thread: finish the leases and end; calls count for nothing after the first. */
 void gm_runner_drain(struct gm_runner *runner);
 /* From any thread: give a device back, or take it again: GM_WORKER_RESUME, _LAST, _SUSPEND or
