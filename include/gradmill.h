@@ -78,6 +78,10 @@ typedef gradmill_status gradmill_reward(void *user, const gradmill_record *batch
 #define GRADMILL_REWARD_NONE (-1e308) /* the answer cannot be scored, and teaches nothing */
 /* It gets the context's `user`. NULL: there is none. */
 void gradmill_context_set_reward(gradmill_context *context, gradmill_reward *reward);
+/* Has that function stand for several, which are logged by name and added up with the job's
+   "reward_weights". It then sets `count` rewards for the first name, `count` for the second, and so
+   on. The names differ, end with NULL, and are not copied. NULL: it is one again. */
+void gradmill_context_set_reward_names(gradmill_context *context, const char *const *names);
 
 /* Asks the running call to stop: training saves a checkpoint, and a worker finishes its tasks. The
    context stays cancelled, and later calls return GRADMILL_CANCELLED at once. Safe from any thread

@@ -114,10 +114,10 @@ def _partition(path: str, pattern: str) -> dict[str, str | None]:
     return {key: None if value == "__HIVE_DEFAULT_PARTITION__" else value for key, value in pairs}
 
 
-def _is_plain(value: Any) -> bool:
+def is_plain(value: Any) -> bool:
     try:
-        plain(value)
-    except TypeError:
+        json.dumps(plain(value), ensure_ascii=False).encode()
+    except (TypeError, ValueError, RecursionError):
         return False
     return True
 
@@ -125,7 +125,7 @@ def _is_plain(value: Any) -> bool:
 def _frame_rows(what: str, frame: Any) -> Iterator[Any]:
     """An index with a name is a column, as in the frame's Parquet file, if JSON can hold it."""
     named = [name for name in frame.index.names if name is not None and name not in frame.columns]
-    named = [name for name in named if _is_plain(list(frame.index.get_level_values(name)[:1]))]
+    named = [name for name in named if is_plain(list(frame.index.get_level_values(name)[:1]))]
     frame = frame.reset_index(named) if named else frame
     names = list(frame.columns)
     if len(set(names)) < len(names):

@@ -22,11 +22,12 @@ from ._progress import Progress
 _KEYWORDS = {
     "": "version name adapter objective chat_template precision profile verify",
     "model.": "base quantize",
-    "data.": "validation columns packing join",
+    "data.": "validation columns packing join chat system chat_template_kwargs",
     "train.": "steps epochs batch seq shards seed clip_norm dropout eval_every eval_batches "
     "save_every early_stopping optimizer schedule diloco",
     "train.diloco.": "replicas inner_steps",
     "train.optimizer.": "lr",
+    "objective.": "reward_weights mask_truncated",
 }
 FIELDS = {name: at + name for at, names in _KEYWORDS.items() for name in names.split()}
 FIELDS["data"] = "data.path"
@@ -46,7 +47,8 @@ _REPLACES = {
     "precision": "profile",
     "profile": "precision",
 }
-_WITH_NULLS = ("data.columns", "model.config")  # in which a null has a meaning of its own
+# In these, a null has a meaning of its own.
+_WITH_NULLS = ("data.columns", "data.chat_template_kwargs", "model.config")
 _JOB_FILE_MAX_BYTES = 1 << 20
 
 
@@ -134,11 +136,12 @@ def _setting(field: str, value: Any) -> Any:
     return result
 
 
-def _hint(keyword: str, known: Sequence[str]) -> str:
+def _hint(keyword: str, known: Sequence[str], objective: object) -> str:
     """The library knows what transformers, TRL and PEFT call our fields, so it is asked first."""
     with tempfile.NamedTemporaryFile("w", suffix=".json") as job:
         # At the top of a job file these two mean something else, so their synonyms are asked for.
-        json.dump({{"model": "model_name", "bf16": "fp16"}.get(keyword, keyword): 0}, job)
+        name = {"model": "model_name", "bf16": "fp16"}.get(keyword, keyword)
+        json.dump({name: 0, "objective": str(objective)}, job)
         job.flush()
         try:
             _library.call("train", text(job.name), options({"dry_run": True}))
@@ -167,9 +170,6 @@ class JobFile:
         verb_options: Sequence[str],
         progress: Progress,
     ) -> None:
-        known = [*FIELDS, "set", *verb_options]
-        for keyword in keywords.keys() - known:
-            raise error("USAGE", f'unknown keyword "{keyword}"{_hint(keyword, known)}')
         if path is not None and not _data.is_path(path):
             raise error("USAGE", f"job: expected a job file's path, not {type(path).__name__}")
         self._options = {k: v for k, v in keywords.items() if k in verb_options}
@@ -177,6 +177,10 @@ class JobFile:
         self.rows: Record = {}
         self._row_files: dict[str, Path] = {}
         self._job = _read(Path(path)) if path is not None else {}
+        known = [*FIELDS, "set", *verb_options]
+        for keyword in keywords.keys() - known:
+            hint = _hint(keyword, known, self._objective(keywords))
+            raise error("USAGE", f'unknown keyword "{keyword}"{hint}')
         changes = self._changes({k: v for k, v in keywords.items() if v is not None})
         self._source = Path(path) if path is not None and not (changes or self.rows) else None
         self.of_keywords = path is None
@@ -192,13 +196,24 @@ class JobFile:
         self.path = Path()
         self.files = _folder.Files(Path())
 
+    def _objective(self, given: Record) -> object:
+        objective = given.get("objective") or self._job.get("objective")
+        return objective.get("name") if isinstance(objective, Mapping) else objective
+
+    def _split_take(self, given: Record, validation: Any) -> None:
+        name, version = self._objective(given), given.get("version", self._job.get("version", 1))
+        if name == "grpo" and version == 1:
+            _library.logger.warning(
+                "the data's held-out split is not used; pass it as validation=, or set version=2"
+            )
+        elif name != "generate":
+            given["validation"] = validation
+
     def _changes(self, given: Record) -> Record:
-        objective = given.get("objective", self._job.get("objective"))
-        name = objective.get("name") if isinstance(objective, Mapping) else objective
         if "data" in given:
             given["data"], validation = _data.splits(given["data"])
-            if validation is not None and name not in ("grpo", "generate"):
-                given.setdefault("validation", validation)
+            if validation is not None and "validation" not in given:
+                self._split_take(given, validation)
         for what in ("data", "validation"):
             value = given.get(what)
             is_share = what == "validation" and isinstance(value, (numbers.Real, Mapping))

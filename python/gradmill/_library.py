@@ -14,16 +14,24 @@ import threading
 import weakref
 from collections.abc import Callable, Iterator, Mapping
 from pathlib import Path
-from typing import Any, Union
+from typing import Any, Protocol, Union
 
 from . import _terms
 from ._errors import error
 
 Record = dict[str, Any]
 Listener = Callable[[Record], object]
-Scorer = Callable[[Record], list[float]]
 Reword = Callable[[str], str]
 StrPath = Union[str, "os.PathLike[str]"]
+
+
+class Scorer(Protocol):
+    """Gives the rewards of a batch's answers: all those of its first name, and so on."""
+
+    names: list[str]
+
+    def __call__(self, batch: Record) -> list[float]: ...
+
 
 logger = logging.getLogger("gradmill")
 
@@ -187,7 +195,7 @@ class _Call:
             self._events.put(_record(_Pointer(event)))
             self._handled.get()
 
-    def _on_reward(self, _user: int, batch: int, rewards: Any, count: int) -> int:
+    def _on_reward(self, _user: int, batch: int, rewards: Any, _count: int) -> int:
         """The caller's thread computes them, where Ctrl-C and signals reach a slow function."""
         request = {"event": "reward", **_record(_Pointer(batch))}
         if not self._abandoned:
@@ -195,8 +203,8 @@ class _Call:
             self._handled.get()
         if "rewards" not in request:
             return _CANCELLED
-        for i in range(count):
-            rewards[i] = request["rewards"][i]
+        for i, reward in enumerate(request["rewards"]):
+            rewards[i] = reward
         return 0
 
     def _cancel(self) -> None:
@@ -214,7 +222,11 @@ class _Call:
             raise error("NO_MEMORY", "out of memory")
         try:
             if self.scorer is not None:
+                names = (ctypes.c_char_p * (len(self.scorer.names) + 1))(
+                    *map(text, self.scorer.names), None
+                )
                 _c.gradmill_context_set_reward(self._context, reward)
+                _c.gradmill_context_set_reward_names(self._context, names)
             if self._cancelled:
                 self._cancel()
             yield self._context

@@ -24,6 +24,7 @@ _PROMPT_FIELDS = (
     *("prompt", "messages", "input_ids", "text"),
     *("system", "tools", "functions", "chat_template_kwargs"),
 )
+_MEDIA_FIELDS = ("images", "image", "videos", "video", "audios", "audio")
 
 # What transformers calls the options of generation.
 _SAMPLING_HINTS = {
@@ -108,7 +109,7 @@ def train(
     job_file.of_keywords = of_keywords
     if reward is not None and not job_file.rewarded:
         raise error("USAGE", 'reward= needs objective="grpo"')
-    watch.scorer = None if reward is None else _reward.scorer(reward)
+    watch.scorer = None if reward is None else _reward.Scorer(reward)
     saved_before = _has_state(folder)
     try:
         job_file.write(folder, bool(settings.get("overwrite")))
@@ -158,9 +159,15 @@ def dry_run(
     **settings: Any,
 ) -> Record:
     """Checks a job and its data, and returns the steps, tokens and memory that `train` needs."""
-    settings.pop("reward", None)
-    job_file = _job.JobFile(job, settings, TRAIN_OPTIONS, Progress(progress, cancel, on_event))
-    return job_file.call_once("train", dry_run=True)
+    reward = settings.pop("reward", None)
+    watch = Progress(progress, cancel, on_event)
+    job_file = _job.JobFile(job, settings, TRAIN_OPTIONS, watch)
+    scorer = _reward.Scorer(reward) if reward is not None and job_file.rewarded else None
+    watch.scorer = scorer
+    report = job_file.call_once("train", dry_run=True)
+    if scorer is not None:
+        scorer.check(report["columns"])
+    return report
 
 
 def generate(
@@ -179,6 +186,8 @@ def generate(
     messages. With `out`, the answers go to that file too, and `resume=True` continues it.
     """
     _sampling_check(settings, ("chat", "resume", "overwrite"))
+    _encode(settings, ("columns", "chat_template_kwargs"))
+    settings.setdefault("job_version", settings.pop("version", None))
     watch = Progress(progress, cancel, on_event)
     with tempfile.TemporaryDirectory(prefix="gradmill-") as folder:
         rows = Path(folder, "prompts.jsonl")
@@ -188,7 +197,7 @@ def generate(
         else:
             settings["prompts"] = rows
             with rows.open("wb") as file:
-                given = map(_prompt_fields, _data.prompt_rows("prompts", prompts))
+                given = map(_writable, _data.prompt_rows("prompts", prompts))
                 _data.write("prompts", given, file, watch)
         watch.call(
             "generate",
@@ -200,9 +209,18 @@ def generate(
             return [json.loads(line) for line in lines]
 
 
-def _prompt_fields(row: Any) -> Any:
-    """Other columns need not be such as JSON can hold."""
-    return {k: row[k] for k in _PROMPT_FIELDS if k in row} if isinstance(row, Mapping) else row
+def _writable(row: Any) -> Any:
+    """Other columns need not be such as JSON can hold. Media are kept as a mark, to be noticed."""
+    if not isinstance(row, Mapping):
+        return row
+    marks = {name: "?" for name in _MEDIA_FIELDS if name in row}
+    return marks | {k: v for k, v in row.items() if k in _PROMPT_FIELDS or _data.is_plain(v)}
+
+
+def _encode(settings: Record, names: Sequence[str]) -> None:
+    for name in names:
+        if not isinstance(settings.get(name), (str, type(None))):
+            settings[name] = _json(name, settings[name])
 
 
 def _sampling_check(settings: Record, switches: Sequence[str]) -> None:
@@ -280,12 +298,14 @@ class Model(Closing):
         cancel: threading.Event | None = None,
         **settings: Any,
     ) -> Record:
-        """Answers a conversation, or one message of the user. The rest is as for `generate`."""
+        """Answers a conversation, or one message of the user. The rest is as for `generate`.
+
+        The result may also have "tool_calls", and "reasoning_content", which `on_reasoning` gets
+        piece by piece.
+        """
         if isinstance(messages, str):
             messages = [{"role": "user", "content": messages}]
-        for name in ("tools", "chat_template_kwargs"):
-            if not isinstance(settings.get(name), (str, type(None))):
-                settings[name] = _json(name, settings[name])
+        _encode(settings, ("tools", "chat_template_kwargs"))
         return self._answer("model_chat", _json("messages", messages), on_text, cancel, settings)
 
     def _answer(
@@ -297,8 +317,11 @@ class Model(Closing):
         settings: Record,
     ) -> Record:
         _sampling_check(settings, ("truncate",))
+        on_reasoning = settings.pop("on_reasoning", None)
 
         def hear(event: Record) -> None:
+            if on_reasoning is not None and event.get("reasoning_content"):
+                on_reasoning(event["reasoning_content"])
             if on_text is not None and event["event"] == "token" and event.get("text"):
                 on_text(event["text"])
 

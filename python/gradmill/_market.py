@@ -17,6 +17,8 @@ SUBMIT_OPTIONS = ("budget", "max_price", "redo", "workers", "second", "pay", "pr
 
 
 def _order(job: StrPath | None, settings: Record, progress: Progress) -> JobFile:
+    if "overwrite" in settings:
+        raise error("USAGE", 'unknown keyword "overwrite"; another out= starts a job anew')
     # The option is one list with commas. Repeating it would keep only the last worker.
     if isinstance(settings.get("workers"), (list, tuple)):
         settings["workers"] = ",".join(settings["workers"])
@@ -59,10 +61,13 @@ class Broker(Closing):
         order = _order(job, settings, watch)
         if reward is not None and not order.rewarded:
             raise error("USAGE", 'reward= needs objective="grpo"')
-        watch.scorer = None if reward is None else _reward.scorer(reward)
+        watch.scorer = None if reward is None else _reward.Scorer(reward)
         result = order.call_once("broker_submit", self._handle, out=out)
         watch.note_waiting(result)
-        return Job(self, result["job"], result)
+        bought = Job(self, result["job"], result)
+        if order.rewarded and out is not None:
+            bought._history, bought._rewards = watch.history, Path(out).absolute()
+        return bought
 
     def train(self, job: StrPath | None = None, *, out: StrPath, **settings: Any) -> Run:
         """Submits a job as `submit` does, waits, fetches its weights into `out` and verifies them.
@@ -144,6 +149,7 @@ class Job:
         self.submission = submission or {}
         self._job = (broker._handle, text(id))
         self._history: list[Record] = []
+        self._rewards: Path | None = None
 
     def __repr__(self) -> str:
         return f"Job({self.id!r})"
@@ -177,6 +183,7 @@ class Job:
         """Downloads the latest weights into the folder `out`."""
         folder = Path(out).expanduser().absolute()
         watch = Progress(progress, cancel, on_event)
+        settings.setdefault("rewards", self._rewards)
         result = watch.call("job_fetch", *self._job, options({**settings, "out": folder}))
         if (folder / "job.json").exists():
             logger.warning("%s had another run: its job.json and best/ are not this job's", folder)

@@ -19,13 +19,17 @@ _METRICS = {
         *("step", "loss", "learning_rate", "grad_norm", "tokens_per_s"),
         *("reward", "reward_std", "answer_tokens", "truncated"),
     ),
-    "evaluation": ("step", "loss_validation"),
+    "evaluation": (
+        *("step", "loss_validation"),
+        *("reward_validation", "answer_tokens_validation", "truncated_validation"),
+    ),
 }
-_LOSSES = ("loss", "loss_validation")
+_LOSSES = ("loss", "loss_validation", "reward_validation")
 
 
 def _metrics(event: Record) -> Record:
     metrics = {name: event.get(name) for name in _METRICS[event["event"]]}
+    metrics.update({name: value for name, value in event.items() if "/" in name})
     for name, value in (event.get("rewards") or {}).items():
         metrics[f"rewards_{name}"] = value
     return {name: value for name, value in metrics.items() if value is not None}

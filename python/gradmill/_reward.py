@@ -31,10 +31,13 @@ def _prompts(answers: Sequence[Record]) -> str:
         else ""
     )
     plural = "s" if len(numbers) > 1 else ""
-    return f"prompt{plural} {', '.join(map(str, numbers[:_PROMPTS_NAMED]))}{more}"
+    kind = "validation " if "validation" in answers[0] else ""
+    return f"{kind}prompt{plural} {', '.join(map(str, numbers[:_PROMPTS_NAMED]))}{more}"
 
 
 def _name(function: Function) -> str:
+    while isinstance(function, functools.partial) and not hasattr(function, "__name__"):
+        function = function.func
     return str(getattr(function, "__name__", type(function).__name__))
 
 
@@ -73,18 +76,27 @@ def _ignore(*_arguments: object, **_keywords: object) -> None:
     pass
 
 
+def _as_given(value: Any) -> Any:
+    """The library has integers of more than 64 bits as objects."""
+    if isinstance(value, dict):
+        if value.keys() == {"$integer"}:
+            return int(value["$integer"])
+        return {key: _as_given(item) for key, item in value.items()}
+    return [_as_given(item) for item in value] if isinstance(value, list) else value
+
+
 def _keywords(function: Function, answers: Sequence[Record], steps: int) -> Record:
     """Those of TRL's that the function takes."""
-    names = dict.fromkeys(name for answer in answers for name in answer["row"])
+    first = answers[0]
     offered: Record = {
-        name: [answer["row"].get(name) for answer in answers] for name in names
+        name: [_as_given(answer["row"][name]) for answer in answers] for name in first["row"]
     }
     offered.update(
         prompts=offered.pop("prompt"),
         completions=[answer["completion"] for answer in answers],
         completion_ids=[answer["tokens"] for answer in answers],
         trainer_state=types.SimpleNamespace(
-            global_step=answers[0]["step"] - 1, max_steps=steps
+            global_step=first["step"] - ("validation" not in first), max_steps=steps
         ),
         log_metric=_ignore,
         log_extra=_ignore,
@@ -157,24 +169,35 @@ def _numbers(function: Function, batch: Record) -> list[float | None]:
     return [_number(function, answer, value) for answer, value in zip(answers, values)]
 
 
-def scorer(reward: Reward) -> Callable[[Record], list[float]]:
-    """Several functions are added up. One that does not apply to an answer returns None for it."""
-    functions = list(reward) if isinstance(reward, (list, tuple)) else [reward]
-    callables = [function for function in functions if callable(function)]
-    if not functions or len(callables) < len(functions):
-        raise error("USAGE", "reward: expected a function, or a list of functions")
+class Scorer:
+    """The library adds the functions up. One that does not apply to an answer returns None."""
 
-    def score(batch: Record) -> list[float]:
-        columns = [_numbers(function, batch) for function in callables]
-        given = [
-            [part for part in parts if part is not None] for parts in zip(*columns)
-        ]
+    def __init__(self, reward: Reward) -> None:
+        given = list(reward) if isinstance(reward, (list, tuple)) else [reward]
+        self._functions = [function for function in given if callable(function)]
+        if not given or len(self._functions) < len(given):
+            raise error("USAGE", "reward: expected a function, or a list of functions")
+        self.names: list[str] = []
+        for number, function in enumerate(self._functions, 1):
+            name = _name(function).strip("<>")
+            while name in self.names:
+                name = f"{name}_{number}"
+            self.names.append(name)
+
+    def check(self, columns: Sequence[str]) -> None:
+        """Raises if a function needs an argument that data with these columns cannot give."""
+        answer = {"step": 1, "row": dict.fromkeys(columns), "completion": "", "tokens": []}
+        for function in self._functions:
+            _keywords(function, [answer], 1)
+
+    def __call__(self, batch: Record) -> list[float]:
+        columns = [_numbers(function, batch) for function in self._functions]
         unscored = [
-            answer for answer, parts in zip(batch["answers"], given) if not parts
+            answer
+            for answer, *parts in zip(batch["answers"], *columns)
+            if all(part is None for part in parts)
         ]
         if unscored:
             message = "step %d: answers to %s got no reward but None, and teach nothing"
             logger.warning(message, unscored[0]["step"], _prompts(unscored))
-        return [math.fsum(parts) if parts else _REWARD_NONE for parts in given]
-
-    return score
+        return [_REWARD_NONE if part is None else part for parts in columns for part in parts]

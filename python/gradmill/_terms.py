@@ -5,10 +5,10 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
-_SWITCHES = "resume overwrite merge half truncate keep wait"
+_SWITCHES = "resume overwrite merge half truncate keep wait chat"
 _VALUES = (
     "out base keep-checkpoints device threads memory host-memory reserve-memory window tokens "
-    "temperature top-k top-p seed budget max-price redo workers revision"
+    "temperature top-k top-p seed budget max-price redo workers revision rewards"
 )
 # A command that is to be typed keeps its options, and so do a leading path and what is quoted.
 _OPTION = re.compile(
@@ -69,6 +69,8 @@ def fields(message: str, known: Mapping[str, str]) -> str:
         return (found[1] or "") + _assignment(keywords, found[2], "")
 
     message = _PATH.sub(path, message.replace(" at the top level?", "?"))
+    message = message.replace(", which `generate` takes as --job-version 2", "")
+    message = message.replace(", or generate with chat=True", "")
     message = message.replace(" in the job's \"", ' in "')
     message = _IN_SECTION.sub(
         lambda at: _assignment(keywords, f"{at[3]}.{at[1]}", at[2] or ""), message

@@ -7,11 +7,11 @@ gm_library(NAME gm_api FOLDER api
   SOURCES ${CMAKE_CURRENT_BINARY_DIR}/commit.c
           args.c environment.c context.c device.c gpu_choice.c job_options.c json.c record.c
           local/event_file.c local/loss_log.c local/outdir.c
-          local/answer_json.c local/init.c local/init_draft.c local/json_lines.c local/rewards.c
+          local/answer_json.c local/init.c local/init_draft.c local/json_lines.c local/reward_call.c local/rewards.c
           local/generate.c local/generate_file.c local/merge.c local/model.c local/resume.c
           local/dry_run.c local/profile.c local/pull.c local/train.c local/train_devices.c
           market/budget.c market/buyer.c market/feed.c market/fetch.c market/job.c market/job_json.c market/quote.c
-          market/listings.c market/offers.c market/settings.c market/steer.c market/submission.c market/submit.c
+          market/feed_best.c market/listings.c market/offers.c market/settings.c market/steer.c market/submission.c market/submit.c
           market/billing.c market/join.c market/ledger.c market/members.c market/prospect.c market/terms.c
           hardware/bench.c hardware/bench_json.c hardware/bench_network.c hardware/bench_prove.c
           hardware/bench_report.c hardware/devices.c hardware/fine_tuning.c

@@ -23,6 +23,7 @@ enum { LOG_TEXT_SIZE = 2048 };
 struct gradmill_context {
     gradmill_callback *callback;
     gradmill_reward *reward;
+    const char *const *reward_names;
     void *user;
     pthread_mutex_t callback_mutex;
     locale_t c_locale;
@@ -81,6 +82,12 @@ void gradmill_context_set_reward(gradmill_context *context, gradmill_reward *rew
 {
     if (context != NULL)
         context->reward = reward;
+}
+
+void gradmill_context_set_reward_names(gradmill_context *context, const char *const *names)
+{
+    if (context != NULL)
+        context->reward_names = names;
 }
 
 void gradmill_context_cancel(gradmill_context *context)
@@ -199,6 +206,14 @@ void gm_call_event(struct gm_call *call, json_t *event)
 bool gm_call_has_reward(const struct gm_call *call)
 {
     return call->context->reward != NULL;
+}
+
+const char *const *gm_call_reward_names(const struct gm_call *call, size_t *count)
+{
+    const char *const *names = call->context->reward_names;
+    for (*count = 0; names != NULL && names[*count] != NULL;)
+        ++*count;
+    return names;
 }
 
 enum gm_status gm_call_reward(struct gm_call *call, json_t *batch, double *rewards, size_t count,

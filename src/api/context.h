@@ -37,6 +37,8 @@ void gm_call_log(struct gm_call *call, enum gm_log_level level, const char *form
 void gm_call_warn(struct gm_call *call, const struct gm_warnings *warnings);
 
 bool gm_call_has_reward(const struct gm_call *call);
+/* *count is 0 if the function has no names. */
+const char *const *gm_call_reward_names(const struct gm_call *call, size_t *count);
 /* Calls the reward function, and takes `batch`. */
 enum gm_status gm_call_reward(struct gm_call *call, json_t *batch, double *rewards, size_t count,
                               struct gm_error *err) GM_MUST_USE;

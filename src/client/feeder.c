@@ -31,13 +31,15 @@ enum gm_status gm_feeder_ask(const struct gm_feeder *feeder, uint64_t step,
     return feeds_ask(feeder, &request, out, err);
 }
 
-/* GRPO's last step has none, and the last one of a generation job may have fewer than the
-   others. */
+struct gm_rollout_batch gm_feeder_batch(const struct gm_composed *composed, uint32_t step)
+{
+    const struct gm_rollout_schedule schedule = gm_composed_schedule(composed);
+    return gm_rollout_batch_at(&schedule, step);
+}
+
 static uint32_t answer_count(const struct gm_composed *composed, uint32_t step)
 {
-    const uint64_t batch = composed->recipe.samples_per_step,
-                   all = gm_composed_answer_count(composed);
-    return (uint32_t)gm_u64_min(batch, all - gm_u64_min(all, step * batch));
+    return gm_composed_answer_count(composed, gm_feeder_batch(composed, step));
 }
 
 static uint32_t rollout_count(const struct gm_composed *composed, uint32_t step)
@@ -52,12 +54,13 @@ static void answers_read(const struct gm_composed *composed, const struct gm_rec
                          uint32_t step, struct gm_fed_answers *out)
 {
     const uint32_t task_rows = gm_feed_task_rows(&composed->recipe);
+    const struct gm_rollout_batch batch = gm_feeder_batch(composed, step);
     const uint64_t output_bytes = gm_feed_output_bytes(recipe);
     for (uint32_t i = 0; i < out->rollouts.count; i++) {
         struct gm_rollout *rollout = &out->rollouts.list[i];
-        const uint32_t number = step * composed->recipe.samples_per_step + i;
+        const uint32_t number = gm_composed_first_number(composed, batch) + i;
         const struct gm_decode_request request =
-            gm_composed_request(composed, number, &rollout->index);
+            gm_composed_request(composed, batch, i, &rollout->index);
         const uint8_t *row = out->blob.data +
                              (uint64_t)(i / task_rows) * GM_ROLLOUT_SHOWN * output_bytes +
                              (size_t)(i % task_rows) * recipe->tokens_per_sample * sizeof(uint32_t);
@@ -77,10 +80,10 @@ enum gm_status gm_feeder_answers_get(const struct gm_feeder *feeder, uint32_t st
     const struct gm_feed feed = {.rollout_count = rollout_count(composed, step)};
     const struct gm_recipe recipe = gm_feed_recipe(&composed->recipe, &feed);
     const uint32_t count = answer_count(composed, step);
-    *out =
-        (struct gm_fed_answers){.rollouts = {count, (uint32_t)composed->job->grpo.answers,
-                                             gm_mem_new(count, sizeof *out->rollouts.list)},
-                                .losses = (const float **)gm_mem_new(count, sizeof *out->losses)};
+    *out = (struct gm_fed_answers){
+        .rollouts = {count, gm_composed_group(composed, gm_feeder_batch(composed, step)),
+                     gm_mem_new(count, sizeof *out->rollouts.list)},
+        .losses = (const float **)gm_mem_new(count, sizeof *out->losses)};
     memcpy(out->name.bytes, name, GM_HASH_SIZE);
     gm_buf_init(&out->blob, gm_feed_answers_bytes(&recipe));
     if (out->rollouts.list == NULL || out->losses == NULL)
@@ -142,6 +145,7 @@ static enum gm_status prompts_write(const struct gm_composed *composed, uint32_t
                                     struct upload *upload, struct gm_error *err)
 {
     const struct gm_recipe *recipe = &composed->recipe;
+    const struct gm_rollout_batch batch = gm_feeder_batch(composed, step);
     const size_t words = gm_prompt_row_words(recipe->tokens_per_sample);
     const uint64_t size_bytes = gm_feed_prompts_bytes(recipe, &upload->feed);
     uint32_t *rows = (uint32_t *)(void *)gm_buf_extend(&upload->bytes[PROMPTS], size_bytes);
@@ -149,9 +153,9 @@ static enum gm_status prompts_write(const struct gm_composed *composed, uint32_t
         return no_memory(err);
     memset(rows, 0, size_bytes);
     for (uint32_t i = 0; i < upload->feed.rollout_count * gm_feed_task_rows(recipe); i++) {
-        const uint32_t number = step * recipe->samples_per_step + i;
+        const uint32_t number = gm_composed_first_number(composed, batch) + i;
         uint64_t index;
-        const struct gm_decode_request request = gm_composed_request(composed, number, &index);
+        const struct gm_decode_request request = gm_composed_request(composed, batch, i, &index);
         gm_prompt_row_write(&request, number, recipe->tokens_per_sample, rows + i * words);
         if (i >= answer_count(composed, step)) /* it only fills the task */
             rows[i * words + GM_PROMPT_COUNT] = 0;
@@ -169,10 +173,12 @@ static enum gm_status feed_send(const struct gm_feeder *feeder, uint32_t step,
     struct gm_msg_feeds feeds;
     size_t count = 0;
     if (rewarded != NULL) {
-        GM_TRY(rows_write(&feeder->composed->recipe, &rewarded->rollouts, upload, err));
-        upload->feed.update_count = step - 1;
-        names[count++] = (struct gm_blob_name){upload->feed.rows, upload->bytes[ROWS].size_bytes};
+        upload->feed.update_count = gm_feeder_batch(feeder->composed, step - 1).updates;
         memcpy(request.feed.after, rewarded->name.bytes, GM_ROOT_BYTES);
+    }
+    if (rewarded != NULL && gm_feeder_batch(feeder->composed, step - 1).validation == 0) {
+        GM_TRY(rows_write(&feeder->composed->recipe, &rewarded->rollouts, upload, err));
+        names[count++] = (struct gm_blob_name){upload->feed.rows, upload->bytes[ROWS].size_bytes};
     }
     if (upload->feed.rollout_count > 0) {
         GM_TRY(prompts_write(feeder->composed, step, upload, err));

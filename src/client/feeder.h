@@ -4,6 +4,7 @@
 
 #include "client/market.h"
 #include "rollout/grpo.h"
+#include "rollout/schedule.h"
 
 struct gm_feeder {
     struct gm_market *market;
@@ -15,6 +16,9 @@ struct gm_feeder {
    one. */
 enum gm_status gm_feeder_ask(const struct gm_feeder *feeder, uint64_t step,
                              struct gm_msg_feeds *out, struct gm_error *err) GM_MUST_USE;
+
+/* The batch that the broker's step samples. */
+struct gm_rollout_batch gm_feeder_batch(const struct gm_composed *composed, uint32_t step);
 
 /* The answers of one step. */
 struct gm_fed_answers {
@@ -31,7 +35,8 @@ enum gm_status gm_feeder_answers_get(const struct gm_feeder *feeder, uint32_t st
 void gm_fed_answers_fini(struct gm_fed_answers *answers);
 
 /* Appends the feed of `step`: the job's next prompts, and rows that are made from `rewarded`, the
-   answers of the step before, unless that is NULL. GM_STALE: the job does not take it now. */
+   answers of the step before, unless that is NULL or of an evaluation. GM_STALE: the job does not
+   take it now. */
 enum gm_status gm_feeder_append(const struct gm_feeder *feeder, uint32_t step,
                                 const struct gm_fed_answers *rewarded,
                                 struct gm_error *err) GM_MUST_USE;

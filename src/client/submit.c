@@ -456,7 +456,7 @@ static enum gm_status job_use(struct gm_market *market, const struct gm_job_sour
         source, outline ? GM_COMPOSE_OUTLINE : GM_COMPOSE_TRAINING, store, &composed, err);
     if (status == GM_OK) {
         if (market->tell != NULL)
-            (composed.recipe.fed == GM_FED_PROMPTS ? gm_composed_warn : gm_composed_tell)(
+            (composed.recipe.fed == GM_FED_PROMPTS ? gm_composed_warn : gm_composed_tell_marked)(
                 &composed, market->tell, market->tell_ctx);
         status = use(ctx, &composed, err);
         gm_composed_fini(&composed);

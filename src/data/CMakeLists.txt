@@ -7,6 +7,6 @@ gm_library(NAME gm_data FOLDER data
     blob/blob_room.c blob/blob_store.c blob/blob_sync.c blob/blob_table.c
     text/text_file.c text/text_record.c text/text_record_arrow.c text/text_record_fields.c text/text_record_format.c
     text/text_record_ids.c text/text_record_messages.c text/text_record_notes.c text/text_record_site.c
-    text/text_record_values.c text/text_rows.c text/text_spans.c
+    text/text_record_prompt.c text/text_record_values.c text/text_rows.c text/text_spans.c
   DEPENDS gm_base gm_trust gm_core gm_kernels gm_text
   PRIVATE PkgConfig::ZLIB)

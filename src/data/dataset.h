@@ -26,7 +26,7 @@
 
 #include "core/slice.h"
 #include "data/blob/blob_store.h"
-#include "text/model_files.h"
+#include "data/text/text_record.h"
 
 struct gm_dataset_field {
     struct gm_hash root;
@@ -94,6 +94,7 @@ struct gm_text_rules {
     /* NULL, or an object of up to 64 fields of records, each with the name that the files have for
        it, or with null if it is to be ignored. */
     const json_t *columns;
+    struct gm_record_defaults defaults;
     /* NULL, or the rows are not padded, and no two documents share one: the dataset and this
        buffer are then those of a gm_samples, in which a pair counts as two. */
     struct gm_buf *ends;
@@ -138,6 +139,8 @@ struct gm_text_facts {
     uint32_t mark_count;
     char notes[GM_TEXT_NOTES_CHARS]; /* for the user: lines that quote the data */
 };
+void gm_text_facts_length_add(struct gm_text_facts *facts, uint64_t length);
+
 /* As the others. Messages name file, line and cause. */
 enum gm_status gm_dataset_import_text(struct gm_blob_store *store, const char *pattern,
                                       const struct gm_text_rules *rules,

@@ -47,7 +47,7 @@ static void GM_PRINTF(2, 3) note_add(struct import *import, const char *format, 
                        import->rules->validation ? "validation: " : "", line);
 }
 
-static void length_count(struct gm_text_facts *facts, uint64_t length)
+void gm_text_facts_length_add(struct gm_text_facts *facts, uint64_t length)
 {
     unsigned bin = 0;
     while (bin + 1 < GM_TEXT_LENGTH_BINS && length > (uint64_t)1 << bin)
@@ -112,7 +112,7 @@ static void size_add(struct gm_sample_size *size, const struct gm_sample_tokens 
     size->longer = length > size->longer ? length : size->longer;
 }
 
-static enum gm_status size_note(struct gm_buf *sizes, const struct gm_record *record,
+static enum gm_status size_note(struct gm_buf *sizes, const struct gm_text_record *record,
                                 struct gm_error *err)
 {
     struct gm_sample_size size = {0};
@@ -167,7 +167,7 @@ static enum gm_status tokens_take(struct import *import, const struct gm_sample_
     return gm_text_rows_add(&import->rows, tokens, alone, err);
 }
 
-static bool sides_equal(const struct gm_record *pair, uint64_t room)
+static bool sides_equal(const struct gm_text_record *pair, uint64_t room)
 {
     const struct gm_buf *a = &pair->tokens.ids, *b = &pair->rejected.ids;
     const uint64_t most = room * sizeof(uint32_t);
@@ -183,7 +183,7 @@ static enum gm_status document_end(struct import *import, struct gm_error *err)
 }
 
 /* `seq` is TRL's max_length here, which counts the last target, too. */
-static enum gm_status pair_take(struct import *import, const struct gm_record *pair,
+static enum gm_status pair_take(struct import *import, const struct gm_text_record *pair,
                                 struct gm_error *err)
 {
     const uint64_t room = import->rules->seq;
@@ -199,7 +199,7 @@ static enum gm_status pair_take(struct import *import, const struct gm_record *p
 /* ---- records ---- */
 
 /* Whether "label": 0 marks a record as bad shows only when all labels have been seen. */
-static void label_note(struct import *import, const struct gm_record *record, const char *path,
+static void label_note(struct import *import, const struct gm_text_record *record, const char *path,
                        uint64_t line)
 {
     import->facts->label_classes |= record->label_class;
@@ -212,7 +212,7 @@ static void label_note(struct import *import, const struct gm_record *record, co
 static enum gm_status record_import(struct import *import, const json_t *object, const char *path,
                                     uint64_t line, struct gm_error *err)
 {
-    const struct gm_record *record;
+    const struct gm_text_record *record;
     const enum gm_status status = gm_record_reader_encode(import->reader, object, &record, err);
     if (status != GM_OK) /* Rows must not depend on how much memory there was. */
         return import->rules->discreet && status != GM_NO_MEMORY ? GM_OK : status;
@@ -226,11 +226,12 @@ static enum gm_status record_import(struct import *import, const json_t *object,
     if (import->rules->sizes != NULL)
         GM_TRY(size_note(import->rules->sizes, record, err));
     if (!import->rules->pairs) {
-        length_count(import->facts, length);
+        gm_text_facts_length_add(import->facts, length);
         GM_TRY(tokens_take(import, &record->tokens, record->kind, err));
         return document_end(import, err);
     }
-    length_count(import->facts, gm_u64_max(length, record->rejected.learned.size_bytes));
+    gm_text_facts_length_add(import->facts,
+                             gm_u64_max(length, record->rejected.learned.size_bytes));
     return pair_take(import, record, err);
 }
 
@@ -360,7 +361,7 @@ static enum gm_status plain_import(struct import *import, struct gm_text_file *f
     }
     end_add(import);
     GM_TRY(lesson_take(import, err));
-    length_count(import->facts, import->facts->tokens - tokens_before);
+    gm_text_facts_length_add(import->facts, import->facts->tokens - tokens_before);
     return document_end(import, err);
 }
 
@@ -484,6 +485,7 @@ enum gm_status gm_dataset_import_text(struct gm_blob_store *store, const char *p
                                               .vocab = rules->vocab,
                                               .columns = rules->columns,
                                               .preference = rules->pairs,
+                                              .defaults = rules->defaults,
                                               .site = rules->site || rules->discreet,
                                               .stored = rules->discreet,
                                               .as_released = rules->as_released};

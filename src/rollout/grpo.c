@@ -98,8 +98,9 @@ static bool rows_fill(const struct gm_rollouts *rollouts, uint32_t seq, uint32_t
     uint32_t placed, row_count = 0;
     for (uint32_t i = 0; i < rollouts->count; i++) {
         const struct gm_rollout *rollout = &rollouts->list[i];
-        lengths[i] = gm_grpo_advantage(rollouts, i) != 0 ? length_of(rollout) : 0;
-        all_targets += rollout->answer.count;
+        lengths[i] =
+            !rollout->masked && gm_grpo_advantage(rollouts, i) != 0 ? length_of(rollout) : 0;
+        all_targets += rollout->masked ? 0 : rollout->answer.count;
         kept_targets += lengths[i] != 0 ? rollout->answer.count : 0;
     }
     if (!gm_packing_order(lengths, rollouts->count, seq, order, &placed))

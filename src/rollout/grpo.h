@@ -16,6 +16,7 @@ struct gm_rollout {
     uint32_t prompt_count;
     struct gm_answer answer; /* without log-probabilities */
     float reward; /* NaN: it has none, so it has no advantage and is no part of its group's mean */
+    bool masked;  /* its tokens are no part of the loss, though its reward counts in its group */
 };
 
 /* Answers to one prompt are `group` neighbours. */

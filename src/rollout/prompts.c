@@ -1,17 +1,21 @@
 #include "rollout/prompts.h"
 
+#include <inttypes.h>
 #include <string.h>
 
+#include "base/text.h"
 #include "data/files.h"
 #include "data/records.h"
-#include "data/text/text_record_messages.h"
+#include "rollout/prompts_v1.h"
 #include "text/chat_json.h"
 
 struct reading {
     const struct gm_prompt_options *options;
     struct gm_prompts *out;
-    struct gm_chat_template *template; /* opened for the first conversation */
-    struct gm_buf ids;                 /* of the prompt at hand, little-endian */
+    struct gm_record_reader *reader;
+    struct gm_prompt_v1 v1;
+    uint64_t differing;         /* records that version 2 would refuse, or give other tokens */
+    struct gm_error difference; /* of the first */
 };
 
 static enum gm_status no_memory(struct gm_error *err)
@@ -27,156 +31,92 @@ static void end_add(struct gm_decode_ends *ends, uint32_t token)
 
 /* ---- one prompt ---- */
 
-static enum gm_status template_open(struct reading *r, struct gm_error *err)
-{
-    const struct gm_token_io *speech = r->options->speech;
-    const enum gm_status status = speech->kind == GM_TOKEN_IO_WORDS
-                                      ? gm_chat_template_open(&speech->voice, &r->template, err)
-                                      : GM_NOT_FOUND;
-    if (status == GM_NOT_FOUND)
-        return gm_error_set(err, GM_UNSUPPORTED,
-                            "the prompt is a conversation, and the model has no chat template");
-    GM_TRY(status);
-    r->out->turn_end = gm_chat_template_turn_end(r->template);
-    end_add(&r->out->ends[true], r->out->turn_end);
-    return GM_OK;
-}
-
-static enum gm_status conversation_encode(struct reading *r, const json_t *record, json_t *messages,
-                                          struct gm_error *err)
-{
-    if (r->template == NULL)
-        GM_TRY(template_open(r, err));
-    struct gm_conversation conversation = {.messages = json_array(), .variables = json_object()};
-    struct gm_record_messages read = {.template = r->template, .list = conversation.messages};
-    gm_buf_init(&read.learned, SIZE_MAX);
-    enum gm_status status = gm_record_messages_add(&read, messages, "user", false, err);
-    if (status == GM_OK)
-        status = gm_record_variables_get(record, conversation.variables, err);
-    if (status == GM_OK)
-        status = gm_chat_template_prompt(r->template, &conversation,
-                                         json_array_size(conversation.messages), &r->ids, err);
-    gm_buf_fini(&read.learned);
-    json_decref(conversation.messages);
-    json_decref(conversation.variables);
-    return status;
-}
-
-static enum gm_status numbers_encode(struct reading *r, const json_t *list, struct gm_error *err)
-{
-    for (size_t i = 0; i < json_array_size(list); i++) {
-        const json_t *id = json_array_get(list, i);
-        uint8_t word[sizeof(uint32_t)];
-        if (!json_is_integer(id) || json_integer_value(id) < 0 ||
-            json_integer_value(id) > UINT32_MAX)
-            return gm_error_set(err, GM_INVALID, "token %zu of the prompt is no token id", i);
-        gm_store_u32(word, (uint32_t)json_integer_value(id));
-        gm_buf_append(&r->ids, word, sizeof word);
-    }
-    return GM_OK;
-}
-
-static enum gm_status text_encode(struct reading *r, const json_t *text, struct gm_error *err)
-{
-    if (r->options->speech->kind == GM_TOKEN_IO_NUMBERS)
-        return gm_error_set(err, GM_INVALID,
-                            "the model has no tokenizer, so a prompt must be a list of token ids");
-    if (strlen(json_string_value(text)) != json_string_length(text))
-        return gm_error_set(err, GM_INVALID, "the prompt has a NUL character");
-    return gm_token_io_read(r->options->speech, json_string_value(text), &r->ids, err);
-}
-
-static bool is_conversation(const json_t *prompt)
-{
-    return json_is_object(json_array_get(prompt, 0));
-}
-
-static enum gm_status system_insert(json_t *prompt, const char *system, struct gm_error *err)
-{
-    if (system == NULL || gm_json_has_role(json_array_get(prompt, 0), "system"))
-        return GM_OK;
-    if (!is_conversation(prompt))
-        return gm_error_set(err, GM_INVALID,
-                            "a system message needs a conversation: write the prompt as messages, "
-                            "or generate with --chat");
-    if (json_array_insert_new(prompt, 0,
-                              json_pack("{ssss}", "role", "system", "content", system)) != 0)
-        return gm_error_set(err, GM_INVALID, "the system message is not valid UTF-8");
-    return GM_OK;
-}
-
-/* Moves the prompt to the field "prompt", in the form in which the model gets it. */
-static enum gm_status record_settle(const struct gm_prompt_options *options, json_t *record,
-                                    struct gm_error *err)
-{
-    static const char *const fields[] = {"prompt", "messages", "input_ids", "text"};
-    const size_t field_count = sizeof fields / sizeof *fields;
-    size_t field = 0;
-    while (field < field_count && (json_object_get(record, fields[field]) == NULL ||
-                                   json_is_null(json_object_get(record, fields[field]))))
-        field++;
-    if (field == field_count)
-        return gm_error_set(
-            err, GM_INVALID,
-            "the record has no \"prompt\", \"messages\", \"input_ids\" or \"text\"; training can "
-            "take another field with \"columns\": {\"prompt\": NAME}");
-    json_t *given = json_object_get(record, fields[field]);
-    json_t *prompt = options->chat && json_is_string(given)
-                         ? json_pack("[{sssO}]", "role", "user", "content", given)
-                         : json_copy(given);
-    const size_t count = json_array_size(prompt);
-    if (field == 1 && count > 1 && gm_json_has_role(json_array_get(prompt, count - 1), "assistant"))
-        (void)json_array_remove(prompt, count - 1);
-    if (json_object_set_new(record, "prompt", prompt) != 0)
-        return no_memory(err);
-    const json_t *own = json_object_get(record, "system");
-    return system_insert(
-        prompt, json_string_length(own) > 0 ? json_string_value(own) : options->system, err);
-}
-
-static enum gm_status tokens_keep(struct reading *r, bool chat, struct gm_error *err)
+static enum gm_status tokens_keep(struct reading *r, const struct gm_buf *ids, bool chat,
+                                  struct gm_error *err)
 {
     struct gm_prompts *out = r->out;
-    const size_t count = r->ids.size_bytes / sizeof(uint32_t);
+    const size_t count = ids->size_bytes / sizeof(uint32_t);
     const uint32_t vocab = r->options->model->vocab;
     if (count == 0)
         return gm_error_set(err, GM_INVALID, "the prompt is empty");
-    if (count >= out->positions)
-        return gm_error_set(err, GM_LIMIT,
-                            "the prompt has %zu tokens, and with its answer it may have %u", count,
-                            out->positions);
+    if (count >= out->positions && !r->options->takes_long)
+        return gm_error_set(
+            err, GM_LIMIT, "the prompt has %zu tokens, and with its answer it may have %u%s", count,
+            out->positions, r->options->long_advice != NULL ? r->options->long_advice : "");
     const struct gm_prompt prompt = {out->tokens.size_bytes / sizeof(uint32_t), (uint32_t)count,
                                      chat};
     for (size_t i = 0; i < count; i++) {
-        const uint32_t token = gm_load_u32(r->ids.data + i * sizeof token);
+        const uint32_t token = gm_load_u32(ids->data + i * sizeof token);
         if (token >= vocab)
             return gm_error_set(err, GM_INVALID, "token %zu is %u, and the model has only %u", i,
                                 token, vocab);
         gm_buf_append(&out->tokens, &token, sizeof token);
     }
     gm_buf_append(&out->list, &prompt, sizeof prompt);
-    out->longest = prompt.count > out->longest ? prompt.count : out->longest;
-    return r->ids.status == GM_OK && out->tokens.status == GM_OK && out->list.status == GM_OK
+    return ids->status == GM_OK && out->tokens.status == GM_OK && out->list.status == GM_OK
                ? GM_OK
                : no_memory(err);
 }
 
+/* A reward function may also ask for a renamed column by the name that the file has for it. */
+static enum gm_status record_keep(struct reading *r, json_t *record, json_t *prompt,
+                                  const struct gm_buf *ids, struct gm_error *err)
+{
+    const char *field;
+    json_t *value;
+    int failed = 0;
+    json_object_foreach((json_t *)r->options->columns, field, value)
+    {
+        const char *column = json_string_value(value);
+        json_t *cell = json_object_get(record, field);
+        if (column != NULL && cell != NULL && json_object_get(record, column) == NULL)
+            failed |= json_object_set(record, column, cell);
+    }
+    failed |= json_object_set(record, "prompt", prompt);
+    json_object_foreach(record, field, value) failed |=
+        json_object_set_new(r->out->columns, field, json_null());
+    return failed == 0 ? tokens_keep(r, ids, json_is_object(json_array_get(prompt, 0)), err)
+                       : no_memory(err);
+}
+
+static enum gm_status difference_note(struct reading *r, const json_t *record, struct gm_error *err)
+{
+    const struct gm_text_record *read;
+    struct gm_error why;
+    const enum gm_status status = gm_record_reader_encode(r->reader, record, &read, &why);
+    if (status == GM_NO_MEMORY)
+        return no_memory(err);
+    if (status == GM_OK && gm_bytes_equal(gm_buf_view(&read->tokens.ids), gm_buf_view(&r->v1.ids)))
+        return GM_OK;
+    if (r->differing++ == 0)
+        (void)gm_error_set(
+            &r->difference, GM_INVALID, "prompt %zu (counted from 0) would %s%s",
+            gm_prompts_count(r->out), status != GM_OK ? "be refused: " : "get other tokens",
+            status != GM_OK                                           ? why.text
+            : gm_json_is_filled(json_object_get(record, "documents")) ? ", with its documents"
+                                                                      : "");
+    return GM_OK;
+}
+
+/* A model without a tokenizer has no supervised records, so both versions are the same to it. */
 static enum gm_status record_encode(struct reading *r, json_t *record, struct gm_error *err)
 {
-    GM_TRY(record_settle(r->options, record, err));
-    json_t *prompt = json_object_get(record, "prompt");
-    r->ids.size_bytes = 0;
-    if (json_is_string(prompt))
-        GM_TRY(text_encode(r, prompt, err));
-    else if (is_conversation(prompt))
-        GM_TRY(conversation_encode(r, record, prompt, err));
-    else if (json_is_array(prompt))
-        GM_TRY(numbers_encode(r, prompt, err));
-    else
-        return gm_error_set(err, GM_INVALID,
-                            "the prompt is %s; expected a text, messages or token ids",
-                            gm_record_type_name(prompt));
-    return tokens_keep(r, is_conversation(prompt), err);
+    const enum gm_prompt_rules rules = r->options->rules;
+    const bool words = r->options->speech->kind == GM_TOKEN_IO_WORDS;
+    const struct gm_text_record *read;
+    if (rules != GM_PROMPTS_VERSION_2 || !words) {
+        const enum gm_status status = gm_prompt_v1_read(&r->v1, record, err);
+        if (status == GM_NO_MEMORY || !words)
+            GM_TRY(status);
+        const bool wrong = status == GM_OK && gm_prompt_v1_is_wrong(&r->v1, record);
+        r->out->corrected += wrong;
+        if (status == GM_OK && !wrong && words)
+            GM_TRY(difference_note(r, record, err));
+        if (status == GM_OK && (!wrong || rules == GM_PROMPTS_UNCORRECTED))
+            return record_keep(r, record, r->v1.prompt, &r->v1.ids, err);
+    }
+    GM_TRY(gm_record_reader_encode(r->reader, record, &read, err));
+    return record_keep(r, record, read->prompt, &read->tokens.ids, err);
 }
 
 /* Takes the record. */
@@ -197,16 +137,18 @@ static enum gm_status records_read(struct reading *r, struct gm_text_file *text,
 {
     struct gm_records records;
     enum gm_status status;
-    json_t *record;
+    json_t *record = NULL;
     uint64_t line;
     gm_records_init(&records, text, format, r->options->columns);
+    records.json.big_integers = true;
     do {
         status = gm_records_next(&records, &record, &line, err);
         if (status == GM_OK && record != NULL)
             status = record_add(r, record, text->file.path, line, err);
     } while (status == GM_OK && record != NULL);
-    if (status == GM_OK)
-        status = gm_records_check(&records, err);
+    /* A misspelt name in "columns" is the cause of whatever else went wrong with a record. */
+    if ((status == GM_OK || record != NULL) && gm_records_check(&records, err) != GM_OK)
+        status = GM_INVALID;
     gm_records_fini(&records);
     return status;
 }
@@ -249,8 +191,15 @@ static enum gm_status file_read(struct reading *r, const char *path, struct gm_e
     return status;
 }
 
-static void ends_begin(struct gm_prompts *out, const struct gm_prompt_options *options)
+static void prompts_begin(struct gm_prompts *out, const struct gm_prompt_options *options)
 {
+    *out = (struct gm_prompts){.records = json_array(),
+                               .columns = json_object(),
+                               .positions = options->positions,
+                               .turn_end = GM_TOKEN_NONE,
+                               .rules = options->rules};
+    gm_buf_init(&out->tokens, SIZE_MAX);
+    gm_buf_init(&out->list, SIZE_MAX);
     for (uint32_t i = 0; i < options->model->end_count; i++)
         end_add(&out->ends[false], options->model->ends[i]);
     for (uint32_t i = 0; i < options->speech->voice.stop_count; i++)
@@ -258,25 +207,68 @@ static void ends_begin(struct gm_prompts *out, const struct gm_prompt_options *o
     out->ends[true] = out->ends[false];
 }
 
+static void turn_end_find(const struct reading *r)
+{
+    struct gm_prompts *out = r->out;
+    for (size_t i = 0; i < gm_prompts_count(out) && out->turn_end == GM_TOKEN_NONE; i++) {
+        if (!gm_prompts_at(out, i)->chat)
+            continue;
+        out->turn_end = r->v1.template != NULL ? gm_chat_template_turn_end(r->v1.template)
+                                               : gm_record_reader_turn_end(r->reader);
+        end_add(&out->ends[true], out->turn_end);
+    }
+}
+
+static void warnings_add(const struct reading *r)
+{
+    struct gm_prompts *out = r->out;
+    struct gm_buf notes;
+    char *rest;
+    gm_buf_init(&notes, SIZE_MAX);
+    gm_record_reader_notes(r->reader, &notes);
+    gm_buf_append(&notes, "", 1);
+    const char *line = notes.status == GM_OK ? strtok_r((char *)notes.data, "\n", &rest) : NULL;
+    for (; line != NULL; line = strtok_r(NULL, "\n", &rest))
+        gm_warn(&out->warnings, "%s", line);
+    gm_buf_fini(&notes);
+    if (r->differing > 0)
+        gm_warn(&out->warnings,
+                "%" PRIu64 " prompt%s not read as supervised records are; with \"version\": 2, "
+                "which `generate` takes as --job-version 2, %s",
+                r->differing, r->differing == 1 ? " is" : "s are", r->difference.text);
+    if (out->corrected > 0 && out->rules == GM_PROMPTS_UNCORRECTED)
+        gm_warn(&out->warnings,
+                "an earlier release began this run, so it goes on with the solution, or with "
+                "messages as text, in %" PRIu64 " prompt%s; a new run corrects that",
+                out->corrected, gm_text_s(out->corrected));
+}
+
 enum gm_status gm_prompts_read(const char *pattern, const struct gm_prompt_options *options,
                                struct gm_prompts *out, struct gm_error *err)
 {
-    struct reading r = {.options = options, .out = out};
+    const struct gm_record_options reading = {.model = &options->speech->voice,
+                                              .vocab = options->model->vocab,
+                                              .columns = options->columns,
+                                              .prompts = true,
+                                              .defaults = options->defaults};
+    struct reading r = {.options = options, .out = out, .v1.options = options};
     struct gm_files files;
-    *out = (struct gm_prompts){
-        .records = json_array(), .positions = options->positions, .turn_end = GM_TOKEN_NONE};
-    gm_buf_init(&out->tokens, SIZE_MAX);
-    gm_buf_init(&out->list, SIZE_MAX);
-    ends_begin(out, options);
+    if (out->records == NULL)
+        prompts_begin(out, options);
+    const size_t before = gm_prompts_count(out);
     GM_TRY(gm_files_find(pattern, &files, err));
-    gm_buf_init(&r.ids, SIZE_MAX);
-    enum gm_status status = GM_OK;
+    gm_buf_init(&r.v1.ids, SIZE_MAX);
+    enum gm_status status = gm_record_reader_new(&reading, &r.reader, err);
     for (size_t i = 0; i < files.count && status == GM_OK; i++)
         status = file_read(&r, files.paths[i], err);
-    if (status == GM_OK && gm_prompts_count(out) == 0)
+    if (status == GM_OK && gm_prompts_count(out) == before)
         status = gm_error_set(err, GM_INVALID, "%s: has no prompt", pattern);
-    gm_chat_template_free(r.template);
-    gm_buf_fini(&r.ids);
+    if (status == GM_OK) {
+        turn_end_find(&r);
+        warnings_add(&r);
+    }
+    gm_record_reader_free(r.reader);
+    gm_prompt_v1_fini(&r.v1);
     gm_files_fini(&files);
     return status;
 }
@@ -284,6 +276,7 @@ enum gm_status gm_prompts_read(const char *pattern, const struct gm_prompt_optio
 void gm_prompts_fini(struct gm_prompts *prompts)
 {
     json_decref(prompts->records);
+    json_decref(prompts->columns);
     gm_buf_fini(&prompts->tokens);
     gm_buf_fini(&prompts->list);
     *prompts = (struct gm_prompts){.records = NULL};

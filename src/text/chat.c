@@ -98,7 +98,7 @@ static void say(struct gm_text_sample *out, const char *text, bool learned)
         gm_text_sample_add(out, (struct gm_bytes){(const uint8_t *)text, strlen(text)}, learned);
 }
 
-static struct gm_bytes trim(struct gm_bytes text)
+struct gm_bytes gm_chat_trim(struct gm_bytes text)
 {
     size_t from = text.size_bytes, to = 0;
     uint32_t code;
@@ -187,7 +187,7 @@ static void message_write(const struct gm_chat_format *format,
 {
     const struct around *around = &format->messages[message->role];
     const bool thinks = format->thinks && message->role == GM_ROLE_ASSISTANT;
-    struct gm_bytes text = format->trims ? trim(message->text) : message->text;
+    struct gm_bytes text = format->trims ? gm_chat_trim(message->text) : message->text;
     say(out, around->before, false);
     if (message->role == GM_ROLE_SYSTEM)
         say(out, format->system_before, false);

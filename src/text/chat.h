@@ -11,6 +11,9 @@ struct gm_chat_format;
 /* NULL: nobody here knows the template. */
 const struct gm_chat_format *gm_chat_find(struct gm_bytes template);
 
+/* The text without the white space around it. */
+struct gm_bytes gm_chat_trim(struct gm_bytes text);
+
 enum gm_role { GM_ROLE_SYSTEM, GM_ROLE_USER, GM_ROLE_ASSISTANT };
 /* False: "tool" and others, which no format here has. */
 bool gm_role_find(const char *name, enum gm_role *out);

@@ -262,6 +262,8 @@ enum gm_status gm_model_files_open_with(const char *folder, const char *adapter,
         gm_tokenizer_fit(out->tokenizer,
                          (uint32_t)json_integer_value(json_object_get(model, "vocab_size")));
         end_find(out, config, model, use);
+        out->parses = json_is_object(json_object_get(config, "response_template")) ||
+                      json_is_object(json_object_get(config, "response_schema"));
         out->spaced =
             gm_tokenizer_is_legacy(out->tokenizer) && is_rebuilt_by_transformers(config, model);
         const char *otherwise =

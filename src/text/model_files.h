@@ -19,6 +19,7 @@ struct gm_model_files {
     uint32_t stops[GM_MODEL_FILES_STOPS_MAX]; /* after one of these an answer is over */
     uint32_t stop_count;
     bool spaced; /* the tokenizer puts a space after added tokens, and transformers 5 does not */
+    bool parses; /* its config has transformers take answers apart, by a response template */
 };
 
 /* GM_NOT_FOUND: the folder has no tokenizer.json. On success call gm_model_files_close. */

@@ -411,6 +411,18 @@ bool gm_tokenizer_is_legacy(const struct gm_tokenizer *tokenizer)
     return tokenizer->prefix == GM_PREFIX_PIECE;
 }
 
+enum gm_token_strip gm_tokenizer_strip(const struct gm_tokenizer *tokenizer)
+{
+    return tokenizer->strip;
+}
+
+bool gm_tokenizer_is_fallback(const struct gm_tokenizer *tokenizer, uint32_t id)
+{
+    const struct gm_bytes text = gm_tokenizer_text(tokenizer, id);
+    return tokenizer->spaces && text.size_bytes == 1 &&
+           text.data == &tokenizer->bytes[text.data[0]];
+}
+
 bool gm_tokenizer_equal(const struct gm_tokenizer *a, const struct gm_tokenizer *b)
 {
     bool equal = a->token_count == b->token_count && a->first == b->first && a->nfc == b->nfc &&

@@ -48,6 +48,15 @@ bool gm_tokenizer_added(const struct gm_tokenizer *tokenizer, uint32_t id);
 uint32_t gm_tokenizer_find(const struct gm_tokenizer *tokenizer, const char *name);
 /* What the model wants before every text; GM_TOKEN_NONE: nothing. */
 uint32_t gm_tokenizer_first(const struct gm_tokenizer *tokenizer);
+/* What the file's decoder takes off the start of a text. */
+enum gm_token_strip {
+    GM_STRIP_NOTHING,
+    GM_STRIP_SPACE,  /* one space: the decoder Strip */
+    GM_STRIP_SPACES, /* all that the first token begins with: the decoder Metaspace */
+};
+enum gm_token_strip gm_tokenizer_strip(const struct gm_tokenizer *tokenizer);
+/* Whether the token is a byte such as <0x0A>, which stands in where the vocabulary has no other. */
+bool gm_tokenizer_is_fallback(const struct gm_tokenizer *tokenizer, uint32_t id);
 /* Whether a space is put after every added token, as in old files from SentencePiece. */
 bool gm_tokenizer_is_legacy(const struct gm_tokenizer *tokenizer);
 /* Whether both have the same tokens and split texts alike, however their files say it. */

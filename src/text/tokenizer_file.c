@@ -446,6 +446,17 @@ static enum gm_status tokens_note(struct load *load, const json_t *added)
     return GM_OK;
 }
 
+static void decoder_read(struct gm_tokenizer *t, const json_t *decoder)
+{
+    if (is(text_of(decoder, "type"), "Strip") && is(text_of(decoder, "content"), " ") &&
+        json_integer_value(json_object_get(decoder, "start")) > 0)
+        t->strip = GM_STRIP_SPACE;
+    if (is(text_of(decoder, "type"), "Metaspace") &&
+        !is(text_of(decoder, "prepend_scheme"), "never") &&
+        !json_is_false(json_object_get(decoder, "add_prefix_space")))
+        t->strip = GM_STRIP_SPACES;
+}
+
 static enum gm_status root_read(struct load *load, const json_t *root)
 {
     struct gm_tokenizer *t = load->tokenizer;
@@ -461,6 +472,9 @@ static enum gm_status root_read(struct load *load, const json_t *root)
     if (t->nfc && t->spaces)
         return refuse(load, "beside other normalizers,", "NFC");
     first_read(load, json_object_get(root, "post_processor"));
+    const json_t *decoder = json_object_get(root, "decoder");
+    decoder_read(t, decoder);
+    json_array_foreach(json_object_get(decoder, "decoders"), i, each) decoder_read(t, each);
     GM_TRY(model_read(load, json_object_get(root, "model")));
     if (gm_vocab_init(&t->added[0].names, json_array_size(added)) != GM_OK ||
         gm_vocab_init(&t->added[1].names, json_array_size(added)) != GM_OK)

@@ -45,6 +45,7 @@ struct gm_tokenizer {
                     cut out */
     bool digits; /* each is a word */
     enum gm_pretokenize cut;
+    enum gm_token_strip strip;
     bool joins_space[256]; /* a token has a space after this byte, as Gemma's "> </" */
 };
 

@@ -295,6 +295,7 @@ static void fullest_find(const struct planning *p)
         peak_raise(
             out, p->runs.sampling_bytes + (out->steady ? resident_bytes(p) : p->runs.frozen_bytes),
             p->decoding.workspace_bytes, p->decoding.other_bytes);
+    out->decoding_bytes = p->decoding.workspace_bytes + p->decoding.other_bytes;
     out->gradient_bytes = gm_exec_device_bytes(p->memory[GM_BUDGET_GRADIENT]);
     out->fits = out->peak_bytes <= out->limit_bytes;
 }

@@ -51,6 +51,7 @@ struct gm_local_memory {
     bool parks; /* DiLoCo: the outer state, but for the weights, is on the disk during a round */
     struct gm_memory_budget budget;
     struct gm_decode_shape decoding;
+    uint64_t decoding_bytes; /* beside the weights */
 };
 
 enum gm_status gm_job_memory_plan(const struct gm_memory_request *request,

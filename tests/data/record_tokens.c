@@ -22,7 +22,7 @@ static void tokens_append(const struct gm_sample_tokens *tokens, json_t *result)
 static void line_answer(struct gm_record_reader *reader, const char *line)
 {
     struct gm_error err = {0};
-    const struct gm_record *out;
+    const struct gm_text_record *out;
     json_t *record = json_loads(line, 0, NULL), *result;
     if (gm_record_reader_encode(reader, record, &out, &err) == GM_OK) {
         result = json_pack("{s:[],s:[]}", "ids", "mask");

@@ -125,7 +125,7 @@ static const char *shown(const struct place *place, const char *text)
 {
     static char out[TEXT_SIZE];
     static struct gm_error err;
-    const struct gm_record *result;
+    const struct gm_text_record *result;
     json_t *record = record_parse(text), *before = json_deep_copy(record);
     const enum gm_status status = gm_record_reader_encode(place->reader, record, &result, &err);
     cr_assert(json_equal(record, before));

@@ -11,6 +11,7 @@
 #include "data/packing.h"
 #include "data/text/text_rows.h"
 #include "rollout/grpo.h"
+#include "rollout/schedule.h"
 
 static const uint32_t prompt[] = {7, 8}, tokens[] = {1, 2, 3, 4};
 
@@ -55,6 +56,40 @@ Test(grpo, rows_hold_only_answers_with_a_gradient_and_weigh_them_by_all)
     const struct gm_rollout_metrics figures = gm_rollouts_metrics(&rollouts);
     cr_assert(figures.reward == 2.75F && figures.answer_tokens == 2.5F &&
               figures.truncated == 0.25F);
+}
+
+Test(grpo, rows_lack_a_masked_answer_whose_reward_still_counts)
+{
+    struct gm_rollout list[] = {rollout_of(1, 1), rollout_of(4, 0)};
+    struct gm_grpo_rows rows;
+    list[1].masked = true;
+    cr_assert_eq(gm_grpo_rows_make(&(struct gm_rollouts){2, 2, list}, 8, 1, &rows, NULL), GM_OK);
+    for (int i = 0; i < 8; i++)
+        cr_assert(rows.weights[i] == (i == 1 ? (float)(0.5 / (sqrt(0.5) + 1e-4)) : 0), "%d", i);
+    gm_grpo_rows_fini(&rows);
+}
+
+static void batch_expect(const struct gm_rollout_schedule *schedule, uint32_t feed,
+                         uint32_t updates, uint32_t validation)
+{
+    const struct gm_rollout_batch batch = gm_rollout_batch_at(schedule, feed);
+    cr_assert(batch.updates == updates && batch.validation == validation, "feed %u", feed);
+}
+
+Test(grpo, feeds_have_the_batches_in_the_order_of_a_local_run)
+{
+    for (uint32_t i = 0; i < 7 * 8 * 3; i++) {
+        const struct gm_rollout_schedule schedule = {1 + i % 7, 1 + i / 7 % 8, 1 + i / 56};
+        uint32_t feed = 0;
+        for (uint32_t step = 0; step <= schedule.steps; step++) {
+            const bool evaluates = step % schedule.eval_every == 0 || step == schedule.steps;
+            for (uint32_t k = 1; evaluates && k <= schedule.eval_batches; k++)
+                batch_expect(&schedule, feed++, step, k);
+            batch_expect(&schedule, feed++, step, 0);
+        }
+        cr_assert_eq(gm_rollout_feed_count(&schedule), feed - 1);
+        cr_assert_eq(gm_rollout_steps_of(&schedule, feed - 1), schedule.steps);
+    }
 }
 
 enum { STEPS = 400, BATCH = 64 };

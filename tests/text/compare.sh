@@ -1,5 +1,5 @@
 #!/bin/sh
-# Runs compare.py: compare.sh TOKENS. GM_PYTHON names another Python, such as one with transformers.
+# Runs compare.py, or SCRIPT: compare.sh PROGRAM [SCRIPT]. GM_PYTHON names another Python, such as one with transformers.
 set -eu
 python=${GM_PYTHON:-build-hub/bin/python}
 if ! "$python" -c 'import tokenizers' 2>/dev/null; then
@@ -8,4 +8,4 @@ if ! "$python" -c 'import tokenizers' 2>/dev/null; then
 fi
 folder=$(mktemp -d)
 trap 'rm -rf "$folder"' EXIT
-"$python" tests/text/compare.py "$1" "$folder"
+"$python" "tests/text/${2:-compare.py}" "$1" "$folder"

@@ -24,6 +24,10 @@ _TOKENS_DEFAULT = 1024
 NO_ROOM = ("NO_MEMORY", "LIMIT")  # the library's statuses for what does not fit
 
 
+class Reasoning(str):
+    """A piece of text that is no part of the content."""
+
+
 class StopFilter:
     """Passes text on up to a stop sequence, and holds back what may be the start of one."""
 
@@ -107,6 +111,7 @@ class Chat:
                 result = model.chat(
                     asked.messages,
                     on_text=on_text,
+                    on_reasoning=lambda piece: emit(Reasoning(piece)),
                     cancel=cancel,
                     tokens=tokens or min(_TOKENS_DEFAULT, model.info["window"]),
                     temperature=asked.temperature,
@@ -128,7 +133,10 @@ class Chat:
             "completion_tokens": written,
             "total_tokens": read + written,
         }
-        return {"reason": "stop" if stops.stopped else result["finish_reason"], "usage": usage}
+        reason = "stop" if stops.stopped else result["finish_reason"]
+        calls = [_call(n, call["function"]) for n, call in enumerate(result.get("tool_calls", []))]
+        reason = "tool_calls" if calls and reason == "stop" else reason
+        return {"reason": reason, "usage": usage, "calls": {"tool_calls": calls} if calls else {}}
 
     async def _pieces(
         self, source: str, asked: ChatRequest, request: Request
@@ -172,11 +180,20 @@ class Chat:
             return StreamingResponse(events, media_type="text/event-stream")
         *texts, end = [first, *[piece async for piece in pieces]]
         assert isinstance(end, dict)
-        message = {"role": "assistant", "content": "".join(map(str, texts)), "refusal": None}
+        content = "".join(str(text) for text in texts if not isinstance(text, Reasoning))
+        message = {"role": "assistant", "content": content, "refusal": None, **end["calls"]}
+        if reasoning := "".join(text for text in texts if isinstance(text, Reasoning)):
+            message["reasoning_content"] = reasoning
         choice = {"index": 0, "message": message, "finish_reason": end["reason"], "logprobs": None}
         return JSONResponse(
             {**head, "object": "chat.completion", "choices": [choice], "usage": end["usage"]}
         )
+
+
+def _call(index: int, function: Record) -> Record:
+    function = {**function, "arguments": json.dumps(function["arguments"])}
+    name = f"call_{secrets.token_hex(12)}"
+    return {"index": index, "id": name, "type": "function", "function": function}
 
 
 def _is_too_long(failure: gradmill.Error) -> bool:
@@ -207,18 +224,19 @@ async def _stream(
     def chunk(**fields: object) -> str:
         return f"data: {json.dumps({**head, 'object': 'chat.completion.chunk', **fields})}\n\n"
 
-    def delta(reason: str | None = None, **fields: str) -> str:
+    def delta(reason: str | None = None, **fields: object) -> str:
         return chunk(choices=[{"index": 0, "delta": fields, "finish_reason": reason}])
 
     yield delta(role="assistant", content="")
     try:
         while isinstance(piece, str):
-            yield delta(content=piece)
+            reasons = isinstance(piece, Reasoning)
+            yield delta(reasoning_content=piece) if reasons else delta(content=piece)
             piece = await rest.__anext__()
     except ApiError as failure:
         yield f"data: {json.dumps(failure.body())}\n\n"
         return
-    yield delta(piece["reason"])
+    yield delta(piece["reason"], **piece["calls"])
     if with_usage:
         yield chunk(choices=[], usage=piece["usage"])
     yield "data: [DONE]\n\n"

@@ -8,8 +8,8 @@ enum { GM_F32_DIGITS = 9 }; /* enough to tell all binary32 numbers apart */
 
 json_t *gm_json_tokens(const uint32_t *tokens, size_t count);
 /* Its text without the end token, or for a conversation a list with the assistant's message. */
-json_t *gm_json_completion(const struct gm_token_io *speech, const struct gm_answer *answer,
-                           bool chat);
+json_t *gm_json_completion(const struct gm_token_io *speech, const struct gm_prompts *prompts,
+                           size_t index, const struct gm_answer *answer);
 
 /* The answers to prompt i have the numbers from i * `answers` on. */
 struct gm_answer_origin {

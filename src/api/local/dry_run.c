@@ -5,6 +5,7 @@
 #include <stdarg.h>
 
 #include "api/job_options.h"
+#include "api/local/reward_call.h"
 #include "api/local/train_devices.h"
 #include "api/local/value.h"
 #include "base/scratch.h"
@@ -34,8 +35,8 @@ static void warning_note(void *ctx, const char *line)
 static void line_tell(void *ctx, const char *line)
 {
     const struct telling *to = ctx;
-    const bool warns = json_object_get(to->warnings, line) != NULL;
-    const char *text = warns && gm_warning_text(line) != NULL ? gm_warning_text(line) : line;
+    const bool warns = gm_warning_text(line) != NULL || json_object_get(to->warnings, line) != NULL;
+    const char *text = gm_warning_text(line) != NULL ? gm_warning_text(line) : line;
     gm_call_event(to->call, json_pack("{s:s, s:s, s:o, s:o}", "event", "log", "level",
                                       warns ? "warning" : "info", "text", gm_value_text(text),
                                       "line", gm_value_text(line)));
@@ -86,6 +87,10 @@ void gm_dry_run_tell(struct gm_call *call, const struct gm_composed *composed,
                                                        : "");
     if (memory->fits && !memory->steady)
         tell(&to, "memory is so tight that every step frees and allocates it, which costs time");
+    if (composed->prompts != NULL)
+        tell(&to, "sampling: %u answer%s at a time, in %s of that memory with their KV cache",
+             memory->decoding.rows, gm_text_s(memory->decoding.rows),
+             gm_text_from_size(total, memory->decoding_bytes));
     if (!memory->fits && composed->prompts != NULL)
         tell(&to, "sampling needs all weights and one answer's KV cache on the device");
     if (memory->fits && recompute_share(memory) >= 0.0005)
@@ -200,6 +205,57 @@ static enum gm_status text_add(json_t *report, const struct gm_composed *compose
     return status;
 }
 
+/* ---- prompts ---- */
+
+/* With the special tokens, which are what shows a chat template. */
+static json_t *prompt_json(const struct gm_token_io *speech, const struct gm_decode_request *prompt)
+{
+    struct gm_text_spans spans = {.count = 0};
+    gm_buf_init(&spans.text, SIZE_MAX);
+    for (uint32_t i = 0; i < prompt->count; i++) {
+        char id[16];
+        struct gm_bytes text = {(const uint8_t *)id, 1};
+        if (speech->kind == GM_TOKEN_IO_WORDS)
+            text = gm_tokenizer_text(speech->voice.tokenizer, prompt->tokens[i]);
+        else if (speech->kind == GM_TOKEN_IO_BYTES)
+            id[0] = (char)prompt->tokens[i];
+        else
+            text.size_bytes =
+                (size_t)snprintf(id, sizeof id, "%s%u", i > 0 ? "," : "", prompt->tokens[i]);
+        gm_buf_append(&spans.text, text.data, text.size_bytes);
+    }
+    json_t *span = span_json(&spans, &(struct gm_text_span){.size_bytes = spans.text.size_bytes,
+                                                            .tokens = prompt->count});
+    gm_buf_fini(&spans.text);
+    return span;
+}
+
+static enum gm_status prompts_add(json_t *report, const struct gm_composed *composed,
+                                  const struct gm_local_memory *memory, struct gm_error *err)
+{
+    const struct gm_job_prompts *prompts = composed->prompts;
+    json_t *samples = json_array(), *columns = json_array(), *value;
+    const char *name;
+    int failed = 0;
+    for (uint32_t i = 0; i < SAMPLES && i < prompts->split.training_count; i++) {
+        uint64_t index;
+        const struct gm_decode_request prompt =
+            gm_composed_request(composed, (struct gm_rollout_batch){0, 0},
+                                i * (uint32_t)composed->job->grpo.answers, &index);
+        failed |= json_array_append_new(
+            samples, json_pack("{s:o, s:o, s:[o]}", "sample", whole(i + 1), "index", whole(index),
+                               "spans", prompt_json(&prompts->speech, &prompt)));
+    }
+    json_object_foreach(prompts->read.columns, name, value) failed |=
+        json_array_append_new(columns, json_string(name));
+    failed |= json_object_update_new(report, text_json(composed, samples));
+    failed |=
+        json_object_update_new(report, json_pack("{s:o, s:o}", "columns", columns, "sampling_bytes",
+                                                 whole(memory->decoding_bytes)));
+    json_decref(samples);
+    return failed == 0 ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+}
+
 /* ---- the job ---- */
 
 /* NULL unless version 2 has packed the job. */
@@ -246,12 +302,13 @@ enum gm_status gm_dry_run_report(struct gm_call *call, const char *job_path,
     struct gm_local_memory least;
     struct gm_device_info info;
     device->ops->info(device, &info);
+    GM_TRY(gm_reward_weights_check(call, composed->job, err));
     GM_TRY(gm_local_memory_least(composed, device, info.host_memory_bytes, &least, err));
     json_t *report = report_json(composed, &placed->memory, least.peak_bytes);
     const enum gm_status status =
-        composed->job->data.kind == GM_DATA_TEXT && composed->prompts == NULL
-            ? text_add(report, composed, err)
-            : GM_OK;
+        composed->prompts != NULL ? prompts_add(report, composed, &placed->memory, err)
+        : composed->job->data.kind == GM_DATA_TEXT ? text_add(report, composed, err)
+                                                   : GM_OK;
     if (status != GM_OK) {
         json_decref(report);
         return status;

@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "data/text/text_record_messages.h"
+#include "text/answer_text.h"
 #include "text/chat_json.h"
 
 enum { TOKENS_MAX = 1 << 24, PROMPT_MAX = 1 << 20 };
@@ -27,8 +28,8 @@ struct generation {
     size_t dropped;    /* messages */
     uint32_t *tokens;  /* the prompt, then what was chosen */
     size_t prompt_count, count;
-    struct gm_buf text; /* of what was chosen */
-    size_t told_bytes;  /* of the text, in events */
+    struct gm_answer_text text;       /* of what was chosen */
+    size_t told_bytes[GM_PART_COUNT]; /* of its parts, in events */
 };
 
 static enum gm_status no_memory(struct gm_error *err)
@@ -203,40 +204,50 @@ static void prompt_tell(const struct generation *run)
     gm_buf_fini(&text);
 }
 
-/* The size of the text without a last character that lacks some of its bytes. */
-static size_t complete_size(struct gm_bytes text)
+static struct gm_bytes untold_take(struct generation *run, enum gm_answer_part part)
 {
-    for (size_t back = 1; back <= 3 && back <= text.size_bytes; back++) {
-        const uint8_t byte = text.data[text.size_bytes - back];
-        const size_t needs = byte >= 0xf0 ? 4 : byte >= 0xe0 ? 3 : byte >= 0xc0 ? 2 : 1;
-        if ((byte & 0xc0) != 0x80)
-            return text.size_bytes - (needs > back ? back : 0);
-    }
-    return text.size_bytes;
+    const struct gm_bytes all = gm_answer_text_part(&run->text, part);
+    const size_t from = run->told_bytes[part];
+    run->told_bytes[part] = all.size_bytes;
+    return (struct gm_bytes){all.data + from, all.size_bytes - from};
 }
 
-/* The text up to `end` is told now; the token's own bytes begin at `from`. Takes `id`. */
-static void token_tell(struct generation *run, json_t *id, size_t from, size_t end)
+/* Without a token, it tells what the decoder has held back until the end. */
+static void token_tell(struct generation *run, const uint32_t *token)
 {
-    const uint8_t *text = run->text.size_bytes > 0 ? run->text.data : (const uint8_t *)"";
-    gm_call_event(
-        run->call,
-        json_pack("{s:s, s:o*, s:o, s:o}", "event", "token", "id", id, "text",
-                  gm_json_text((const char *)text + run->told_bytes, end - run->told_bytes),
-                  "bytes", gm_json_hex(text + from, run->text.size_bytes - from)));
-    run->told_bytes = end;
+    const struct gm_bytes text = untold_take(run, GM_PART_CONTENT);
+    const struct gm_bytes reasoning = untold_take(run, GM_PART_REASONING);
+    struct gm_buf own;
+    if (token == NULL && text.size_bytes + reasoning.size_bytes == 0)
+        return;
+    gm_buf_init(&own, SIZE_MAX);
+    gm_token_io_text(&run->model->speech, token, token != NULL, &own);
+    gm_call_event(run->call,
+                  json_pack("{s:s, s:o*, s:o, s:o, s:o*}", "event", "token", "id",
+                            token != NULL ? json_integer(*token) : NULL, "text",
+                            gm_json_from_bytes(text), "bytes",
+                            gm_json_hex(own.data, own.size_bytes), "reasoning_content",
+                            reasoning.size_bytes > 0 ? gm_json_from_bytes(reasoning) : NULL));
+    gm_buf_fini(&own);
 }
 
-static json_t *result_json(const struct generation *run, const char *finish_reason)
+static json_t *answer_end(struct generation *run, const char *finish_reason)
 {
     const bool has_text = run->model->speech.kind != GM_TOKEN_IO_NUMBERS;
-    return json_pack(
-        "{s:o, s:o, s:o*, s:s, s:o*}", "prompt_tokens",
+    json_t *message = gm_answer_text_end(&run->text);
+    if (message == NULL)
+        return NULL;
+    token_tell(run, NULL);
+    json_t *result = json_pack(
+        "{s:o, s:o, s:O*, s:s, s:o*, s:O*, s:O*}", "prompt_tokens",
         gm_json_tokens(run->tokens, run->prompt_count), "tokens",
         gm_json_tokens(run->tokens + run->prompt_count, run->count - run->prompt_count), "text",
-        has_text ? gm_json_text((const char *)run->text.data, run->text.size_bytes) : NULL,
-        "finish_reason", finish_reason, "dropped",
-        run->chat ? json_integer((json_int_t)run->dropped) : NULL);
+        has_text ? json_object_get(message, "content") : NULL, "finish_reason", finish_reason,
+        "dropped", run->chat ? json_integer((json_int_t)run->dropped) : NULL, "reasoning_content",
+        json_object_get(message, "reasoning_content"), "tool_calls",
+        json_object_get(message, "tool_calls"));
+    json_decref(message);
+    return result;
 }
 
 /* ---- sampling ---- */
@@ -277,7 +288,6 @@ static enum gm_status tokens_sample(struct generation *run, struct gm_error *err
     bool stopped = false;
     uint64_t chosen = 0;
     for (; chosen < run->sampling.tokens && !atomic_load(run->call->cancelled); chosen++) {
-        const size_t from = run->text.size_bytes;
         uint32_t next;
         GM_TRY(gm_writer_next(&run->model->writer, &run->sampler, run->tokens, run->count, chosen,
                               &next, err));
@@ -285,18 +295,14 @@ static enum gm_status tokens_sample(struct generation *run, struct gm_error *err
         if (stopped)
             break;
         run->tokens[run->count++] = next;
-        gm_token_io_text(&run->model->speech, &next, 1, &run->text);
-        if (run->text.status != GM_OK)
-            return no_memory(err);
-        token_tell(run, json_integer(next), from, complete_size(gm_buf_view(&run->text)));
+        gm_answer_text_add(&run->text, next);
+        token_tell(run, &next);
     }
-    if (run->told_bytes < run->text.size_bytes)
-        token_tell(run, NULL, run->text.size_bytes, run->text.size_bytes);
     const bool cancelled = !stopped && chosen < run->sampling.tokens;
     GM_TRY(gm_call_result(run->call,
-                          result_json(run, stopped     ? "stop"
-                                           : cancelled ? "cancelled"
-                                                       : "length"),
+                          answer_end(run, stopped     ? "stop"
+                                          : cancelled ? "cancelled"
+                                                      : "length"),
                           err));
     return cancelled ? GM_CANCELLED : GM_OK;
 }
@@ -307,6 +313,9 @@ static enum gm_status generation_do(struct generation *run, struct gm_error *err
     GM_TRY(run->chat ? conversation_read(run, err) : prompt_read(run, err));
     GM_TRY(tokens_begin(run, err));
     prompt_tell(run);
+    gm_answer_text_init(&run->text, &run->model->speech,
+                        run->chat ? GM_ANSWER_CHAT : GM_ANSWER_CONTINUATION, run->tokens,
+                        run->prompt_count);
     return tokens_sample(run, err);
 }
 
@@ -319,12 +328,11 @@ static enum gm_status generation_run(struct gm_call *call, void *ctx, struct gm_
         return gm_error_set(err, GM_BUSY, "the model is in use by another call");
     run->call = call;
     gm_buf_init(&run->ids, SIZE_MAX);
-    gm_buf_init(&run->text, SIZE_MAX);
     const enum gm_status status = generation_do(run, err);
     gm_sampler_fini(&run->sampler);
     gm_mem_free(run->tokens);
     gm_buf_fini(&run->ids);
-    gm_buf_fini(&run->text);
+    gm_answer_text_fini(&run->text);
     atomic_store(&run->model->busy, false);
     return status;
 }

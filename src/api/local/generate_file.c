@@ -12,13 +12,15 @@
 #include "data/files.h"
 #include "model/job/job_profile.h"
 
-enum { ANSWERS_MAX = 1 << 16 };
+enum { ANSWERS_MAX = 1 << 16, COLUMNS_MAX = 64 };
 
 struct batch {
     const char *name, *prompts_path;
     struct gm_call *call;
     struct gm_sampling sampling;
-    uint64_t answers; /* to each prompt */
+    uint64_t answers;            /* to each prompt */
+    uint64_t version;            /* of the job file, by whose rules the prompts are read */
+    json_t *columns, *variables; /* NULL: not given */
     enum gm_profile profile;
     gradmill_model *model;
     struct gm_prompts prompts;
@@ -55,6 +57,35 @@ static bool is_among(const char *pattern, const struct stat *file)
     return found;
 }
 
+static enum gm_status object_read(const struct gm_args *args, const char *name, json_t **out,
+                                  struct gm_error *err)
+{
+    const char *text = gm_args_value(args, name);
+    *out = text != NULL ? json_loads(text, 0, NULL) : NULL;
+    return text == NULL || json_is_object(*out)
+               ? GM_OK
+               : gm_error_set(err, GM_USAGE, "%s: expected a JSON object", name);
+}
+
+static enum gm_status rules_read(struct batch *run, struct gm_error *err)
+{
+    const struct gm_args *args = &run->call->args;
+    const char *field;
+    json_t *column;
+    GM_TRY(gm_args_u64(args, "--job-version", 1, 2, &run->version, err));
+    GM_TRY(object_read(args, "--chat-template-kwargs", &run->variables, err));
+    GM_TRY(object_read(args, "--columns", &run->columns, err));
+    json_object_foreach(run->columns, field, column)
+    {
+        if (json_object_size(run->columns) > COLUMNS_MAX ||
+            (!json_is_null(column) && json_string_length(column) == 0))
+            return gm_error_set(
+                err, GM_USAGE,
+                "--columns: expected an object such as {\"instruction\": \"question\"}");
+    }
+    return GM_OK;
+}
+
 static enum gm_status options_read(struct batch *run, struct gm_error *err)
 {
     const struct gm_args *args = &run->call->args;
@@ -62,6 +93,7 @@ static enum gm_status options_read(struct batch *run, struct gm_error *err)
     const bool resume = gm_args_has(args, "--resume"), overwrite = gm_args_has(args, "--overwrite");
     struct stat info;
     GM_TRY(gm_sampling_read(args, &run->sampling, err));
+    GM_TRY(rules_read(run, err));
     GM_TRY(gm_args_u64(args, "--answers", 1, ANSWERS_MAX, &run->answers, err));
     GM_TRY(profile_read(gm_args_value(args, "--precision"), &run->profile, err));
     if (run->sampling.top != 0 || run->sampling.top_p != 1)
@@ -85,15 +117,18 @@ static enum gm_status options_read(struct batch *run, struct gm_error *err)
     return GM_OK;
 }
 
-static enum gm_status prompts_read(struct batch *run, struct gm_error *err)
+static enum gm_status prompts_read(struct batch *run, enum gm_prompt_rules rules,
+                                   struct gm_error *err)
 {
     const struct gm_args *args = &run->call->args;
-    const struct gm_prompt_options options = {.model = run->model->writer.model,
-                                              .speech = &run->model->speech,
-                                              .chat = gm_args_has(args, "--chat"),
-                                              .system = gm_args_value(args, "--system"),
-                                              .positions = run->model->writer.window,
-                                              .stop = run->call->cancelled};
+    const struct gm_prompt_options options = {
+        .model = run->model->writer.model,
+        .speech = &run->model->speech,
+        .columns = run->columns,
+        .defaults = {gm_args_has(args, "--chat"), gm_args_value(args, "--system"), run->variables},
+        .rules = rules,
+        .positions = run->model->writer.window,
+        .stop = run->call->cancelled};
     GM_TRY(gm_prompts_read(run->prompts_path, &options, &run->prompts, err));
     run->total = gm_prompts_count(&run->prompts) * run->answers;
     if (run->total > UINT32_MAX)
@@ -136,6 +171,25 @@ static enum gm_status other_run_refuse(const struct batch *run, struct gm_error 
                         run->out.path, (unsigned long long)run->out.count);
 }
 
+static bool completion_fits(const struct batch *run, const json_t *line, uint64_t number,
+                            bool stopped)
+{
+    const json_t *list = json_object_get(line, "tokens");
+    const uint32_t count = (uint32_t)json_array_size(list);
+    uint32_t *tokens = count > 0 ? gm_mem_new(count, sizeof *tokens) : NULL;
+    if (tokens == NULL)
+        return false;
+    for (uint32_t i = 0; i < count; i++)
+        tokens[i] = (uint32_t)json_integer_value(json_array_get(list, i));
+    const struct gm_answer answer = {.count = count, .tokens = tokens, .stopped = stopped};
+    json_t *completion =
+        gm_json_completion(&run->model->speech, &run->prompts, number / run->answers, &answer);
+    const bool same = json_equal(completion, json_object_get(line, "completion"));
+    json_decref(completion);
+    gm_mem_free(tokens);
+    return same;
+}
+
 static bool line_fits(const struct batch *run, const json_t *line, uint64_t number)
 {
     if (number >= run->total)
@@ -150,7 +204,9 @@ static bool line_fits(const struct batch *run, const json_t *line, uint64_t numb
            json_integer_value(json_object_get(line, "answer")) ==
                (json_int_t)(number % run->answers) &&
            json_equal(json_object_get(line, "prompt"), prompt_of(run, number)) && reason != NULL &&
-           (count == most || (count < most && strcmp(reason, "stop") == 0));
+           (count == most || (count < most && strcmp(reason, "stop") == 0)) &&
+           (run->prompts.rules != GM_PROMPTS_VERSION_1 ||
+            completion_fits(run, line, number, strcmp(reason, "stop") == 0));
 }
 
 /* The last line is made again: its log-probabilities show any change of weights or settings. */
@@ -236,16 +292,38 @@ static enum gm_status answers_make(struct batch *run, struct gm_error *err)
                               : status;
 }
 
+static enum gm_status files_open(struct batch *run, enum gm_prompt_rules rules,
+                                 struct gm_error *err)
+{
+    const char *out = gm_args_value(&run->call->args, "--out");
+    gm_prompts_fini(&run->prompts);
+    gm_json_lines_close(&run->out);
+    GM_TRY(prompts_read(run, rules, err));
+    if (out != NULL)
+        GM_TRY(gm_json_lines_open(&run->out, out, "{\"index\":", err));
+    return gm_args_has(&run->call->args, "--resume") ? earlier_read(run, err) : GM_OK;
+}
+
+/* A file with lines that only an earlier release would write is continued in its way. */
+static enum gm_status batch_begin(struct batch *run, struct gm_error *err)
+{
+    struct gm_error ignored;
+    if (run->version == 2)
+        return files_open(run, GM_PROMPTS_VERSION_2, err);
+    const enum gm_status status = files_open(run, GM_PROMPTS_VERSION_1, err);
+    if (status == GM_OK || !gm_args_has(&run->call->args, "--resume"))
+        return status;
+    return files_open(run, GM_PROMPTS_UNCORRECTED, &ignored) == GM_OK && run->last != NULL ? GM_OK
+                                                                                           : status;
+}
+
 static enum gm_status batch_do(struct batch *run, struct gm_error *err)
 {
     const char *out = gm_args_value(&run->call->args, "--out");
     GM_TRY(options_read(run, err));
     GM_TRY(gm_model_open_apart(run->call, run->name, &run->model, err));
-    GM_TRY(prompts_read(run, err));
-    if (out != NULL)
-        GM_TRY(gm_json_lines_open(&run->out, out, "{\"index\":", err));
-    if (gm_args_has(&run->call->args, "--resume"))
-        GM_TRY(earlier_read(run, err));
+    GM_TRY(batch_begin(run, err));
+    gm_call_warn(run->call, &run->prompts.warnings);
     const enum gm_status status = answers_make(run, err);
     if (status != GM_OK && status != GM_CANCELLED)
         return status;
@@ -275,6 +353,8 @@ static enum gm_status batch_run(struct gm_call *call, void *ctx, struct gm_error
     run->waiting = json_array();
     const enum gm_status status = batch_do(run, err);
     json_decref(run->waiting);
+    json_decref(run->columns);
+    json_decref(run->variables);
     json_decref(run->last);
     gm_json_lines_close(&run->out);
     gm_prompts_fini(&run->prompts);

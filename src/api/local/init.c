@@ -191,7 +191,7 @@ static enum gm_status broker_plan(struct gm_buyer *buyer, struct gm_error *err)
                                            .holds = supply_holds,
                                            .ctx = &of[native]};
     GM_TRY(gm_draft_suit(&init->draft, &target, &fit, err));
-    gm_composed_tell(&init->draft.composed, market->tell, market->tell_ctx);
+    gm_composed_tell_marked(&init->draft.composed, market->tell, market->tell_ctx);
     GM_TRY(gm_market_quote_composed(market, &init->draft.composed, 0, &budget, &quoted, err));
     json_t *quote = gm_market_quote_json(&quoted, &budget, gm_market_currency(market));
     init->result =

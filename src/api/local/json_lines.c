@@ -35,7 +35,7 @@ static bool is_cut_off(const struct gm_json_lines *lines, const char *line, size
            memcmp(line, lines->begins, gm_u64_min(size, strlen(lines->begins))) == 0;
 }
 
-enum gm_status gm_json_lines_read(struct gm_json_lines *lines, json_t **out, struct gm_error *err)
+static enum gm_status line_read(struct gm_json_lines *lines, json_t **out, struct gm_error *err)
 {
     char *line = NULL;
     size_t room = 0;
@@ -57,6 +57,39 @@ enum gm_status gm_json_lines_read(struct gm_json_lines *lines, json_t **out, str
                                         : GM_OK;
     return gm_error_set(err, GM_INVALID, "%s:%llu: is not a JSON object", lines->path,
                         (unsigned long long)lines->count);
+}
+
+enum gm_status gm_json_lines_read(struct gm_json_lines *lines, json_t **out, struct gm_error *err)
+{
+    if (lines->ahead.line == NULL || lines->appends)
+        return line_read(lines, out, err);
+    *out = lines->ahead.line;
+    lines->ahead.line = NULL;
+    lines->count++;
+    lines->size_bytes = lines->ahead.size_bytes;
+    lines->unended = lines->ahead.unended;
+    return GM_OK;
+}
+
+enum gm_status gm_json_lines_peek(struct gm_json_lines *lines, const json_t **out,
+                                  struct gm_error *err)
+{
+    const struct gm_json_lines before = *lines;
+    json_t *line;
+    GM_TRY(gm_json_lines_read(lines, &line, err));
+    json_decref(lines->ahead.line);
+    *out = lines->ahead.line = line;
+    lines->ahead.size_bytes = lines->size_bytes;
+    lines->ahead.unended = lines->unended;
+    gm_json_lines_disown(lines, &before);
+    return GM_OK;
+}
+
+void gm_json_lines_disown(struct gm_json_lines *lines, const struct gm_json_lines *before)
+{
+    lines->count = before->count;
+    lines->size_bytes = before->size_bytes;
+    lines->unended = before->unended;
 }
 
 static bool bytes_write(int fd, const char *text, size_t size, uint64_t offset_bytes)
@@ -113,4 +146,6 @@ void gm_json_lines_close(struct gm_json_lines *lines)
     if (lines->file != NULL)
         (void)fclose(lines->file);
     lines->file = NULL;
+    json_decref(lines->ahead.line);
+    lines->ahead.line = NULL;
 }

@@ -18,6 +18,11 @@ struct gm_json_lines {
     uint64_t size_bytes; /* of those */
     bool unended;        /* the last of those lacks its newline */
     bool appends;
+    struct {
+        json_t *line; /* NULL: none has been peeked at */
+        uint64_t size_bytes;
+        bool unended;
+    } ahead;
 };
 
 /* `begins` is how every line that is written will begin, or NULL to only read. A file that is
@@ -27,6 +32,11 @@ enum gm_status gm_json_lines_open(struct gm_json_lines *lines, const char *path,
 /* The next object, or NULL after the last. json_decref ends it. */
 enum gm_status gm_json_lines_read(struct gm_json_lines *lines, json_t **out,
                                   struct gm_error *err) GM_MUST_USE;
+/* The same object, but it stays the file's and is not counted until it is read. */
+enum gm_status gm_json_lines_peek(struct gm_json_lines *lines, const json_t **out,
+                                  struct gm_error *err) GM_MUST_USE;
+/* The lines that were read since this copy of `lines` was made do not count, and will be cut. */
+void gm_json_lines_disown(struct gm_json_lines *lines, const struct gm_json_lines *before);
 /* Ends the reading: the lines that were not read are lost. */
 enum gm_status gm_json_lines_cut(struct gm_json_lines *lines, struct gm_error *err) GM_MUST_USE;
 /* Cuts, if that has not been done. Numbers get `digits` significant digits. */

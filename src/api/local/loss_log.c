@@ -9,12 +9,12 @@
 #include "api/local/event_file.h"
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "hw/plot_panel.h"
-#include "rollout/grpo.h"
 #include "train/local/local_job.h"
 
-enum { LINE_SIZE = 512, WIDTH = 800, HEIGHT = 420, LEFT = 64, RIGHT = 16, TOP = 48, BOTTOM = 48 };
-enum { TICKS = 5, POINTS_MAX = 2000 };
+enum { LINE_SIZE = 4096, WIDTH = 800, HEIGHT = 420, LEFT = 64, RIGHT = 16, TOP = 48, BOTTOM = 48 };
+enum { TICKS = 5, POINTS_MAX = 2000, LEGEND_ROW = 18 };
 
 /* ---- lines ---- */
 
@@ -22,17 +22,19 @@ struct entry {
     uint32_t step;
     bool validation, rewarded;
     double loss;
+    uint32_t function; /* of the rewards, from 1; 0: their sum */
 };
 
 static bool entry_read(const char *line, struct entry *out)
 {
     json_t *object = json_loads(line, 0, NULL);
     const json_t *step = json_object_get(object, "step");
-    out->rewarded = json_object_get(object, "reward") != NULL;
+    *out = (struct entry){.rewarded = json_object_get(object, "reward") != NULL ||
+                                      json_object_get(object, "reward_validation") != NULL};
     const json_t *loss = json_object_get(object, out->rewarded ? "reward" : "loss");
     out->validation = loss == NULL;
     if (loss == NULL)
-        loss = json_object_get(object, "loss_validation");
+        loss = json_object_get(object, out->rewarded ? "reward_validation" : "loss_validation");
     const bool found = json_is_integer(step) && json_is_number(loss);
     out->step = (uint32_t)json_integer_value(step);
     out->loss = json_number_value(loss);
@@ -40,17 +42,18 @@ static bool entry_read(const char *line, struct entry *out)
     return found;
 }
 
-/* The part of the old file that stays. */
+/* The part of the old file that stays. GRPO repeats an evaluation at the step that it resumes. */
 static void old_read(struct gm_loss_log *log, uint32_t step, struct gm_buf *out)
 {
     char line[LINE_SIZE];
     struct entry entry;
     FILE *file = step == 0 ? NULL : fopen(log->path, "r");
     while (file != NULL && fgets(line, sizeof line, file) != NULL) {
-        if (!entry_read(line, &entry) || entry.step > step)
+        if (!entry_read(line, &entry) || entry.step > step ||
+            (entry.step == step && entry.rewarded && entry.validation))
             continue;
         gm_buf_append(out, line, strlen(line));
-        log->loss_start = entry.step == 0 ? (float)entry.loss : log->loss_start;
+        log->loss_start = entry.step == 0 && !entry.rewarded ? (float)entry.loss : log->loss_start;
     }
     if (file != NULL)
         (void)fclose(file);
@@ -66,7 +69,8 @@ bool gm_loss_log_is_in(const char *folder)
         return false;
     const bool read = fgets(line, sizeof line, file) != NULL;
     (void)fclose(file);
-    return read && (strstr(line, "{\"step\":0,\"loss_validation\":") == line ||
+    return read && (strstr(line, "{\"step\":0,\"reward_validation\":") == line ||
+                    strstr(line, "{\"step\":0,\"loss_validation\":") == line ||
                     (strstr(line, "{\"step\":1,\"loss\":") == line &&
                      strstr(line, ",\"tokens_per_s\":") != NULL));
 }
@@ -85,15 +89,39 @@ void gm_loss_log_open(struct gm_loss_log *log, const char *folder, uint32_t step
     log->events = gm_event_file_open(folder, step);
 }
 
-struct figure {
-    const char *field;
-    const char *tag; /* that of transformers' Trainer, where it has one */
-    float value;
-};
+static struct gm_log_figure reward_figure(const char *field, const char *tag, bool validation,
+                                          struct gm_mean mean)
+{
+    struct gm_log_figure figure = {.value = gm_mean_value(mean)};
+    (void)snprintf(figure.field, sizeof figure.field, "%s%s", field,
+                   validation ? "_validation" : "");
+    (void)snprintf(figure.tag, sizeof figure.tag, "%s/%s", validation ? "eval" : "train", tag);
+    return figure;
+}
 
-/* The first metric is a loss, without which there is no line. */
-static void line_write(const struct gm_loss_log *log, uint32_t step, const struct figure *figures,
-                       size_t count)
+size_t gm_log_reward_figures(const struct gm_reward_history *history,
+                             const struct gm_reward_point *point,
+                             struct gm_log_figure out[static GM_LOG_REWARD_FIGURES_MAX])
+{
+    size_t count = 0;
+    if (point == NULL)
+        return 0;
+    const bool held = point->validation;
+    out[count++] = reward_figure("reward", "reward", held, point->reward);
+    out[count++] =
+        reward_figure("answer_tokens", "completions/mean_length", held, point->answer_tokens);
+    out[count++] = reward_figure("truncated", "completions/clipped_ratio", held, point->truncated);
+    for (uint32_t i = 0; i < history->name_count; i++, count++) {
+        out[count] = reward_figure("rewards", "rewards", held, point->functions[i]);
+        gm_text_append(out[count].field, sizeof out->field, "/%s", history->names[i]);
+        gm_text_append(out[count].tag, sizeof out->tag, "/%s/mean", history->names[i]);
+    }
+    return count;
+}
+
+/* The first metric is a loss or a reward, without which there is no line. */
+static void line_write(const struct gm_loss_log *log, uint32_t step,
+                       const struct gm_log_figure *figures, size_t count)
 {
     if (log->file == NULL || !isfinite(figures[0].value))
         return;
@@ -111,27 +139,31 @@ static void line_write(const struct gm_loss_log *log, uint32_t step, const struc
 
 void gm_loss_log_step(const struct gm_loss_log *log, uint32_t step, struct gm_step_metrics figures)
 {
-    const struct gm_rollout_metrics r = figures.rollouts != NULL
-                                            ? *figures.rollouts
-                                            : (struct gm_rollout_metrics){NAN, NAN, NAN, NAN};
-    const struct figure all[] = {
+    enum { OWN = 5 };
+    const struct gm_reward_point *point = gm_reward_history_find(log->rewards, step, false);
+    struct gm_log_figure all[OWN + GM_LOG_REWARD_FIGURES_MAX] = {
         {"loss", "train/loss", figures.loss},
         {"learning_rate", "train/learning_rate", figures.learning_rate},
         {"grad_norm", "train/grad_norm", figures.grad_norm},
         {"tokens_per_s", "train/tokens_per_s", figures.tokens_per_s},
-        {"reward", "train/reward", r.reward},
-        {"reward_std", "train/reward_std", r.reward_std},
-        {"answer_tokens", "train/completions/mean_length", r.answer_tokens},
-        {"truncated", "train/completions/clipped_ratio", r.truncated},
+        {"reward_std", "train/reward_std", point != NULL ? figures.reward_std : NAN},
     };
-    line_write(log, step, all, sizeof all / sizeof *all);
+    line_write(log, step, all, OWN + gm_log_reward_figures(log->rewards, point, all + OWN));
+}
+
+void gm_loss_log_validation_reward(const struct gm_loss_log *log, uint32_t step)
+{
+    const struct gm_reward_point *point = gm_reward_history_find(log->rewards, step, true);
+    struct gm_log_figure all[GM_LOG_REWARD_FIGURES_MAX];
+    if (point != NULL)
+        line_write(log, step, all, gm_log_reward_figures(log->rewards, point, all));
 }
 
 void gm_loss_log_evaluation(const struct gm_loss_log *log, uint32_t step, float loss,
                             const struct gm_rewards *rewards)
 {
     const struct gm_rewards r = rewards != NULL ? *rewards : (struct gm_rewards){NAN, NAN, NAN};
-    const struct figure all[] = {
+    const struct gm_log_figure all[] = {
         {"loss_validation", "eval/loss", loss},
         {"rewards/chosen", "eval/rewards/chosen", r.chosen},
         {"rewards/rejected", "eval/rewards/rejected", r.rejected},
@@ -149,24 +181,44 @@ struct curve {
     double low, high;
     uint32_t steps;
     bool rounds;
+    const struct gm_reward_history *rewards;
+    uint32_t function_count; /* that have lines of their own */
 };
 
-static void curve_read(const char *path, struct curve *out)
+static void entry_add(struct curve *curve, struct entry entry)
+{
+    struct entry *entries =
+        isfinite(entry.loss) ? gm_mem_resize(curve->entries, curve->count + 1, sizeof entry) : NULL;
+    if (entries == NULL)
+        return;
+    curve->entries = entries;
+    entries[curve->count++] = entry;
+    curve->low = fmin(curve->low, entry.loss);
+    curve->high = fmax(curve->high, entry.loss);
+    curve->steps = entry.step > curve->steps ? entry.step : curve->steps;
+}
+
+static void curve_read(const struct gm_loss_log *log, struct curve *out)
 {
     char line[LINE_SIZE];
     struct entry entry;
-    FILE *file = fopen(path, "r");
-    *out = (struct curve){.low = INFINITY, .high = -INFINITY, .steps = 1};
+    FILE *file = fopen(log->path, "r");
+    *out = (struct curve){.low = INFINITY,
+                          .high = -INFINITY,
+                          .steps = 1,
+                          .rounds = log->rounds,
+                          .rewards = log->rewards,
+                          .function_count = log->rewards != NULL ? log->rewards->name_count : 0};
     while (file != NULL && fgets(line, sizeof line, file) != NULL) {
-        struct entry *entries;
-        if (!entry_read(line, &entry) ||
-            (entries = gm_mem_resize(out->entries, out->count + 1, sizeof entry)) == NULL)
+        if (!entry_read(line, &entry))
             continue;
-        out->entries = entries;
-        entries[out->count++] = entry;
-        out->low = fmin(out->low, entry.loss);
-        out->high = fmax(out->high, entry.loss);
-        out->steps = entry.step > out->steps ? entry.step : out->steps;
+        entry_add(out, entry);
+        const struct gm_reward_point *point =
+            gm_reward_history_find(log->rewards, entry.step, entry.validation);
+        while (point != NULL && entry.function < out->function_count) {
+            entry.loss = gm_mean_value(point->functions[entry.function++]);
+            entry_add(out, entry);
+        }
     }
     if (file != NULL)
         (void)fclose(file);
@@ -217,16 +269,17 @@ static void axes_put(struct gm_buf *out, const struct curve *curve)
                 (WIDTH + LEFT - RIGHT) / 2, HEIGHT - 10, curve->rounds ? "rounds" : "steps");
 }
 
-static void line_put(struct gm_buf *out, const struct curve *curve, bool validation,
-                     const char *colour)
+static void line_put(struct gm_buf *out, const struct curve *curve, uint32_t function,
+                     bool validation, const char *colour)
 {
-    const size_t every = curve->count / POINTS_MAX + 1;
+    const size_t every = curve->count / (1 + curve->function_count) / POINTS_MAX + 1;
     size_t seen = 0;
     gm_plot_put(out, "<path fill=\"none\" stroke=\"%s\" stroke-width=\"%s\" d=\"", colour,
                 validation ? "2.5" : "1.2");
     for (size_t i = 0; i < curve->count; i++) {
         const struct entry *entry = &curve->entries[i];
-        if (entry->validation != validation || (!validation && seen++ % every != 0))
+        if (entry->function != function || entry->validation != validation ||
+            (!validation && seen++ % every != 0))
             continue;
         gm_plot_put(out, "%c%.1f %.1f", out->data[out->size_bytes - 1] == '"' ? 'M' : 'L',
                     x_of(curve, entry->step), y_of(curve, entry->loss));
@@ -234,26 +287,46 @@ static void line_put(struct gm_buf *out, const struct curve *curve, bool validat
     gm_plot_put(out, "\"/>\n");
 }
 
+/* Their names stand below the axis. */
+static void functions_put(struct gm_buf *out, const struct curve *curve)
+{
+    static const char *const colours[] = {"#2e7d32", "#8e24aa", "#00838f",
+                                          "#c2185b", "#827717", "#5d4037"};
+    for (uint32_t i = 0; i < curve->function_count; i++) {
+        const char *colour = colours[i % (sizeof colours / sizeof *colours)];
+        gm_plot_put(out,
+                    "<text x=\"%d\" y=\"%u\" fill=\"%s\">%s</text>\n<g stroke-dasharray=\"5 3\">\n",
+                    LEFT, HEIGHT + i * LEGEND_ROW, colour, curve->rewards->names[i]);
+        line_put(out, curve, i + 1, false, colour);
+        line_put(out, curve, i + 1, true, colour);
+        gm_plot_put(out, "</g>\n");
+    }
+}
+
 static void drawing_make(struct gm_buf *out, const struct curve *curve, const char *name)
 {
     const bool rewarded = curve->count > 0 && curve->entries[0].rewarded;
+    const int height = HEIGHT + (int)curve->function_count * LEGEND_ROW;
     gm_plot_put(out,
                 "<svg xmlns=\"http://www.w3.org/2000/svg\" width=\"%d\" height=\"%d\" "
                 "viewBox=\"0 0 %d %d\">\n<title>%s</title>\n<rect width=\"100%%\" "
                 "height=\"100%%\" fill=\"#ffffff\"/>\n<g font-family=\"DejaVu Sans, Verdana, "
                 "sans-serif\" font-size=\"12\" fill=\"#333a45\">\n<text x=\"%d\" y=\"28\" "
                 "font-size=\"16\">",
-                WIDTH, HEIGHT, WIDTH, HEIGHT, rewarded ? "Reward" : "Loss", LEFT);
+                WIDTH, height, WIDTH, height, rewarded ? "Reward" : "Loss", LEFT);
     gm_plot_put_text(out, name);
     gm_plot_put(out,
                 "</text>\n"
                 "<text x=\"%d\" y=\"28\" text-anchor=\"end\" fill=\"#1f5fa8\">%s</text>\n"
                 "<text x=\"%d\" y=\"28\" text-anchor=\"end\" fill=\"#b8500f\">%s</text>\n",
                 WIDTH - RIGHT - 120, rewarded ? "reward" : "loss", WIDTH - RIGHT,
-                rewarded ? "" : "validation loss");
+                !rewarded                      ? "validation loss"
+                : curve->entries[0].validation ? "validation reward"
+                                               : "");
     axes_put(out, curve);
-    line_put(out, curve, false, "#1f5fa8");
-    line_put(out, curve, true, "#b8500f");
+    line_put(out, curve, 0, false, "#1f5fa8");
+    line_put(out, curve, 0, true, "#b8500f");
+    functions_put(out, curve);
     gm_plot_put(out, "</g>\n</svg>\n");
 }
 
@@ -267,8 +340,7 @@ void gm_loss_log_close(struct gm_loss_log *log, const char *folder, const char *
         (void)fclose(log->events);
     if (log->path == NULL)
         return;
-    curve_read(log->path, &curve);
-    curve.rounds = log->rounds;
+    curve_read(log, &curve);
     char *path = gm_path_join(folder, "loss.svg");
     gm_buf_init(&out, 1 << 20);
     if (path != NULL && curve.high > curve.low) {

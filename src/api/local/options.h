@@ -51,6 +51,9 @@
     {"--out", "FILE", "with --prompts: where the answers go; otherwise standard output", NULL},    \
     {"--answers", "N", "with --prompts: the number of answers to each prompt", "1"},               \
     {"--precision", "P", "with --prompts: f32, bf16 or a profile, as in a job", "f32"},            \
+    {"--columns", "JSON", "with --prompts: fields and their columns, as in a job", NULL},          \
+    {"--chat-template-kwargs", "JSON", "with --prompts: variables for the chat template", NULL},   \
+    {"--job-version", "N", "with --prompts: read them as this version of a job does", "1"},        \
     {"--resume", NULL, "continue an interrupted --out", NULL},                                     \
     {"--overwrite", NULL, "replace an earlier --out", NULL}
 #define GM_WINDOW_OPTION                                                                           \

@@ -1,15 +1,17 @@
 #include "api/local/rewards.h"
 
-#include <float.h>
 #include <math.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #include "api/local/answer_json.h"
+#include "api/local/loss_log.h"
+#include "api/local/reward_call.h"
 #include "api/local/value.h"
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "train/result/model_card.h"
 
 enum { OWN, GIVEN };
 enum { FLAT_STEPS = 10 };
@@ -44,6 +46,7 @@ enum gm_status gm_reward_source_open(struct gm_reward_source *source, struct gm_
                             "GRPO needs rewards: pass a function to Python's %s as "
                             "reward, or name an earlier run's rollouts.jsonl as objective.record",
                             composed->recipe.fed ? "Broker.submit" : "gradmill.train");
+    GM_TRY(gm_reward_weights_check(call, composed->job, err));
     if (record != NULL)
         GM_TRY(gm_json_lines_open(&source->given, source->paths[GIVEN], NULL, err));
     if (stat(source->paths[OWN], &own) != 0 || own.st_size == 0)
@@ -52,7 +55,8 @@ enum gm_status gm_reward_source_open(struct gm_reward_source *source, struct gm_
         own.st_ino == given.st_ino)
         return gm_error_set(err, GM_USAGE, "%s is the job's record, so --out needs another folder",
                             source->paths[OWN]);
-    if (goes_on(source) || gm_args_has(&call->args, "--overwrite"))
+    source->continues = goes_on(source);
+    if (source->continues || gm_args_has(&call->args, "--overwrite"))
         return GM_OK;
     return gm_error_set(err, GM_EXISTS,
                         "%s: exists already; --resume continues it, and --overwrite replaces it",
@@ -69,6 +73,7 @@ void gm_reward_source_close(struct gm_reward_source *source)
 {
     gm_json_lines_close(&source->own);
     gm_json_lines_close(&source->given);
+    gm_reward_history_fini(&source->history);
     gm_mem_free(source->paths[OWN]);
     gm_mem_free(source->paths[GIVEN]);
     *source = (struct gm_reward_source){.call = NULL};
@@ -96,148 +101,187 @@ void gm_reward_record_remove(const char *folder)
     gm_mem_free(path);
 }
 
-static bool is_reward(double number)
+bool gm_reward_folder_is_uncorrected(const char *folder)
 {
-    return fabs(number) <= FLT_MAX;
+    char *path = folder != NULL ? gm_path_join(folder, record_name) : NULL;
+    const bool uncorrected = gm_reward_record_is_uncorrected(path);
+    gm_mem_free(path);
+    return uncorrected;
 }
 
-static json_t *line_make(const struct gm_reward_source *source, uint32_t step,
+static json_t *line_make(const struct gm_reward_source *source, struct gm_rollout_batch batch,
                          const struct gm_rollout *rollout)
 {
     const struct gm_job_prompts *prompts = source->composed->prompts;
     const struct gm_answer *answer = &rollout->answer;
-    return json_pack("{s:I, s:I, s:o, s:s, s:o}", "step", (json_int_t)step + 1, "index",
-                     (json_int_t)rollout->index, "completion",
-                     gm_json_completion(&prompts->speech, answer,
-                                        gm_prompts_at(&prompts->read, rollout->index)->chat),
-                     "finish_reason", answer->stopped ? "stop" : "length", "tokens",
-                     gm_json_tokens(answer->tokens, answer->count));
+    const bool held = batch.validation > 0;
+    const bool versioned = prompts->read.rules != GM_PROMPTS_UNCORRECTED;
+    return json_pack(
+        "{s:I, s:o*, s:o*, s:I, s:o, s:s, s:o}", "step", (json_int_t)gm_rollout_batch_step(batch),
+        "validation", held ? json_integer(batch.validation) : NULL, "version",
+        versioned ? json_integer(GM_RECORD_VERSION) : NULL, "index",
+        (json_int_t)(rollout->index - (held ? prompts->validation_first : 0)), "completion",
+        gm_json_completion(&prompts->speech, &prompts->read, rollout->index, answer),
+        "finish_reason", answer->stopped ? "stop" : "length", "tokens",
+        gm_json_tokens(answer->tokens, answer->count));
+}
+
+static float reward_of(const json_t *line)
+{
+    const json_t *number = json_object_get(line, "reward");
+    return json_is_number(number) ? (float)json_number_value(number) : NAN;
 }
 
 /* ---- from a record ---- */
 
-static enum gm_status line_take(const struct gm_json_lines *lines, const json_t *line,
-                                const json_t *sampled, float *reward, struct gm_error *err)
+/* Places ascend in a record. */
+static uint64_t batch_place(struct gm_rollout_batch batch)
 {
-    static const char *const fields[] = {"step", "index", "tokens", "completion"};
-    const json_t *number = json_object_get(line, "reward");
+    return (uint64_t)gm_rollout_batch_step(batch) << 32 | batch.validation;
+}
+
+/* 0: the line is of no batch. */
+static uint64_t line_place(const json_t *line)
+{
+    return (uint64_t)json_integer_value(json_object_get(line, "step")) << 32 |
+           (uint32_t)json_integer_value(json_object_get(line, "validation"));
+}
+
+/* Reads the lines before the place, into `history` unless that is NULL. */
+static enum gm_status lines_skip(struct gm_json_lines *lines, uint64_t place,
+                                 struct gm_reward_history *history, struct gm_error *err)
+{
+    for (;;) {
+        const json_t *next;
+        json_t *line;
+        GM_TRY(gm_json_lines_peek(lines, &next, err));
+        if (line_place(next) == 0 || line_place(next) >= place)
+            return GM_OK;
+        if (history != NULL)
+            GM_TRY(gm_reward_history_add(history, next, err));
+        GM_TRY(gm_json_lines_read(lines, &line, err));
+        json_decref(line);
+    }
+}
+
+enum gm_status gm_reward_record_read(const char *folder, struct gm_reward_history *history,
+                                     struct gm_error *err)
+{
+    struct gm_json_lines lines = {.file = NULL};
+    char *path = gm_path_join(folder, record_name);
+    enum gm_status status =
+        path != NULL ? gm_json_lines_open(&lines, path, NULL, err) : no_memory(err);
+    if (status == GM_OK)
+        status = lines_skip(&lines, UINT64_MAX, history, err);
+    gm_json_lines_close(&lines);
+    gm_mem_free(path);
+    return status;
+}
+
+/* Copies the rewards of a recorded line to that of the same answer. */
+static enum gm_status line_take(const struct gm_json_lines *lines, const json_t *line,
+                                json_t *sampled, struct gm_error *err)
+{
+    static const char *const fields[] = {"step", "validation", "index", "tokens", "completion"};
+    json_t *number = json_object_get(line, "reward"), *named = json_object_get(line, "rewards");
     for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
-        if (!json_equal(json_object_get(line, fields[i]), json_object_get(sampled, fields[i])))
+        const json_t *was = json_object_get(line, fields[i]),
+                     *is = json_object_get(sampled, fields[i]);
+        if (was != is && !json_equal(was, is))
             return gm_error_set(err, GM_STALE,
                                 "%s:%llu: \"%s\" is not what this job samples in step %lld; the "
                                 "record is of another job, or has been changed",
                                 lines->path, (unsigned long long)lines->count, fields[i],
                                 json_integer_value(json_object_get(sampled, "step")));
     }
-    if (!json_is_null(number) && !(json_is_number(number) && is_reward(json_number_value(number))))
+    if (!json_is_null(number) &&
+        !(json_is_number(number) && gm_reward_is_valid(json_number_value(number))))
         return gm_error_set(err, GM_INVALID, "%s:%llu: has no \"reward\"", lines->path,
                             (unsigned long long)lines->count);
-    *reward = json_is_null(number) ? NAN : (float)json_number_value(number);
+    if (json_object_set_new(sampled, "reward", gm_value_number(reward_of(line))) != 0 ||
+        (named != NULL && json_object_set(sampled, "rewards", named) != 0))
+        return no_memory(err);
     return GM_OK;
 }
 
-/* Skips the lines of earlier steps. If the file ends within this step, its lines do not count. */
-static enum gm_status step_read(struct gm_json_lines *lines, const json_t *sampled,
-                                struct gm_rollouts *rollouts, bool *found, struct gm_error *err)
+/* If the file ends within this batch, its lines do not count. */
+static enum gm_status batch_read(struct gm_json_lines *lines, json_t *sampled, bool *found,
+                                 struct gm_error *err)
 {
-    const json_int_t step = json_integer_value(json_object_get(json_array_get(sampled, 0), "step"));
-    struct gm_json_lines before = *lines;
-    *found = false;
-    for (uint32_t i = 0; i < rollouts->count;) {
+    const struct gm_json_lines before = *lines;
+    enum gm_status status = GM_OK;
+    *found = true;
+    for (size_t i = 0; *found && i < json_array_size(sampled); i++) {
         json_t *line;
         GM_TRY(gm_json_lines_read(lines, &line, err));
-        if (line == NULL) {
-            *lines = before;
-            return GM_OK;
-        }
-        const json_int_t its_step = json_integer_value(json_object_get(line, "step"));
-        const bool earlier = i == 0 && its_step > 0 && its_step < step;
-        const enum gm_status status = earlier ? GM_OK
-                                              : line_take(lines, line, json_array_get(sampled, i),
-                                                          &rollouts->list[i].reward, err);
+        status = line != NULL ? line_take(lines, line, json_array_get(sampled, i), err) : GM_OK;
+        *found = line != NULL && status == GM_OK;
         json_decref(line);
-        if (status != GM_OK)
-            *lines = before;
-        GM_TRY(status);
-        before = earlier ? *lines : before;
-        i += !earlier;
     }
-    *found = true;
-    return GM_OK;
-}
-
-/* ---- from the function ---- */
-
-static json_t *batch_make(const struct gm_reward_source *source, const json_t *sampled,
-                          const struct gm_rollouts *rollouts)
-{
-    json_t *answers = json_array();
-    for (uint32_t i = 0; i < rollouts->count; i++) {
-        json_t *answer = json_copy(json_array_get(sampled, i));
-        json_t *row =
-            json_array_get(source->composed->prompts->read.records, rollouts->list[i].index);
-        if (json_array_append_new(answers, answer) != 0 ||
-            json_object_set(answer, "row", row) != 0) {
-            json_decref(answers);
-            return NULL;
-        }
-    }
-    return json_pack("{s:I, s:I, s:o}", "steps", (json_int_t)source->composed->job->train.steps,
-                     "group", (json_int_t)rollouts->group, "answers", answers);
-}
-
-static enum gm_status function_ask(const struct gm_reward_source *source, const json_t *sampled,
-                                   struct gm_rollouts *rollouts, struct gm_error *err)
-{
-    if (!gm_call_has_reward(source->call))
-        return gm_error_set(err, GM_NOT_FOUND, "%s has no further steps", source->paths[GIVEN]);
-    double *rewards = gm_mem_new(rollouts->count, sizeof *rewards);
-    if (rewards == NULL)
-        return no_memory(err);
-    for (uint32_t i = 0; i < rollouts->count; i++)
-        rewards[i] = NAN;
-    enum gm_status status = gm_call_reward(source->call, batch_make(source, sampled, rollouts),
-                                           rewards, rollouts->count, err);
-    for (uint32_t i = 0; status == GM_OK && i < rollouts->count; i++) {
-        if (rewards[i] == GRADMILL_REWARD_NONE)
-            rollouts->list[i].reward = NAN;
-        else if (is_reward(rewards[i]))
-            rollouts->list[i].reward = (float)rewards[i];
-        else
-            status = gm_error_set(err, GM_INVALID, "the reward of an answer to prompt %llu is %g",
-                                  (unsigned long long)rollouts->list[i].index, rewards[i]);
-    }
-    gm_mem_free(rewards);
+    if (!*found)
+        gm_json_lines_disown(lines, &before);
     return status;
 }
 
-/* ---- a step ---- */
+enum gm_status gm_reward_source_seek(struct gm_reward_source *source, struct gm_rollout_batch batch,
+                                     struct gm_error *err)
+{
+    if (batch_place(batch) < source->next_place) {
+        gm_json_lines_close(&source->own);
+        gm_json_lines_close(&source->given);
+        gm_reward_history_fini(&source->history);
+        if (source->paths[GIVEN] != NULL)
+            GM_TRY(gm_json_lines_open(&source->given, source->paths[GIVEN], NULL, err));
+        GM_TRY(gm_json_lines_open(&source->own, source->paths[OWN], line_begins, err));
+    }
+    source->next_place = batch_place(batch);
+    return lines_skip(&source->own, source->next_place, &source->history, err);
+}
 
-static enum gm_status rewards_find(struct gm_reward_source *source, const json_t *sampled,
-                                   struct gm_rollouts *rollouts, struct gm_error *err)
+/* ---- a batch ---- */
+
+static enum gm_status rewards_find(struct gm_reward_source *source, json_t *sampled,
+                                   const struct gm_rollouts *rollouts, struct gm_error *err)
 {
     bool found = false;
-    const enum gm_status status = step_read(&source->own, sampled, rollouts, &found, err);
+    const enum gm_status status = batch_read(&source->own, sampled, &found, err);
     if (status != GM_STALE || !source->composed->recipe.fed)
         GM_TRY(status);
     if (found)
         return GM_OK;
-    if (source->given.file != NULL)
-        GM_TRY(step_read(&source->given, sampled, rollouts, &found, err));
+    if (source->given.file != NULL) {
+        GM_TRY(lines_skip(&source->given, source->next_place, NULL, err));
+        GM_TRY(batch_read(&source->given, sampled, &found, err));
+    }
+    if (!found && !gm_call_has_reward(source->call))
+        return gm_error_set(err, GM_NOT_FOUND, "%s has no further steps", source->paths[GIVEN]);
     if (!found)
-        GM_TRY(function_ask(source, sampled, rollouts, err));
+        GM_TRY(gm_reward_call(source->call, source->composed, rollouts, sampled, err));
+    for (uint32_t i = 0; i < rollouts->count; i++)
+        GM_TRY(gm_json_lines_append(&source->own, json_array_get(sampled, i), GM_F32_DIGITS, err));
+    return GM_OK;
+}
+
+static enum gm_status batch_reward(struct gm_reward_source *source, struct gm_rollout_batch batch,
+                                   struct gm_rollouts *rollouts, json_t *sampled,
+                                   struct gm_error *err)
+{
+    for (uint32_t i = 0; i < rollouts->count; i++)
+        GM_TRY(gm_json_append(sampled, line_make(source, batch, &rollouts->list[i]), err));
+    GM_TRY(rewards_find(source, sampled, rollouts, err));
     for (uint32_t i = 0; i < rollouts->count; i++) {
-        json_t *line = json_array_get(sampled, i);
-        if (json_object_set_new(line, "reward", gm_value_number(rollouts->list[i].reward)) != 0)
-            return no_memory(err);
-        GM_TRY(gm_json_lines_append(&source->own, line, GM_F32_DIGITS, err));
+        struct gm_rollout *rollout = &rollouts->list[i];
+        rollout->reward = reward_of(json_array_get(sampled, i));
+        rollout->masked = source->composed->job->grpo.mask_truncated && !rollout->answer.stopped;
+        GM_TRY(gm_reward_history_add(&source->history, json_array_get(sampled, i), err));
     }
     return GM_OK;
 }
 
-static void gap_note(struct gm_reward_source *source, uint64_t answer_count)
+static void gap_note(struct gm_reward_source *source, uint32_t steps)
 {
-    if (source->has_gap || source->own.count == answer_count)
+    if (source->has_gap ||
+        source->history.trained_count == steps * source->composed->job->train.batch)
         return;
     source->has_gap = true;
     gm_call_log(source->call, GM_LOG_WARN,
@@ -248,77 +292,86 @@ static void gap_note(struct gm_reward_source *source, uint64_t answer_count)
 static void flatness_note(struct gm_reward_source *source, uint32_t step,
                           const struct gm_rollouts *rollouts)
 {
-    source->flat_steps = gm_rollouts_metrics(rollouts).reward_std == 0 ? source->flat_steps + 1 : 0;
-    if (source->flat_steps != gm_u64_min(FLAT_STEPS, source->composed->job->train.steps) ||
-        source->warned)
+    const struct gm_job *job = source->composed->job;
+    const struct gm_rollout_metrics figures = gm_rollouts_metrics(rollouts);
+    const bool masked = figures.truncated == 1 && job->grpo.mask_truncated;
+    source->cut_steps = figures.truncated == 1 ? source->cut_steps + 1 : 0;
+    source->flat_steps = figures.reward_std == 0 || masked ? source->flat_steps + 1 : 0;
+    if (source->flat_steps != gm_u64_min(FLAT_STEPS, job->train.steps) || source->warned)
         return;
     source->warned = true;
     gm_call_log(source->call, GM_LOG_WARN,
-                "step %u: no answer has had a better reward than the others to its prompt for %u "
-                "step%s, so GRPO learns nothing; check the reward function, and whether the task "
-                "is too hard or too easy",
-                step + 1, source->flat_steps, gm_text_s(source->flat_steps));
+                "step %u: no answer has %s for %u step%s, so GRPO learns nothing; %scheck the "
+                "reward function, and whether the task is too hard or too easy",
+                step,
+                masked ? "been in the loss" : "had a better reward than the others to its prompt",
+                source->flat_steps, gm_text_s(source->flat_steps),
+                source->cut_steps >= source->flat_steps
+                    ? "every answer was cut off, so raise \"objective.tokens\", or else "
+                    : "");
 }
 
-static enum gm_status files_rewind(struct gm_reward_source *source, struct gm_error *err)
-{
-    gm_json_lines_close(&source->own);
-    gm_json_lines_close(&source->given);
-    if (source->paths[GIVEN] != NULL)
-        GM_TRY(gm_json_lines_open(&source->given, source->paths[GIVEN], NULL, err));
-    return gm_reward_source_begin(source, err);
-}
-
-enum gm_status gm_reward_source_get(struct gm_reward_source *source, uint32_t step,
+enum gm_status gm_reward_source_get(struct gm_reward_source *source, struct gm_rollout_batch batch,
                                     struct gm_rollouts *rollouts, struct gm_error *err)
 {
-    if (step < source->next_step)
-        GM_TRY(files_rewind(source, err));
-    source->next_step = step + 1;
+    GM_TRY(gm_reward_source_seek(source, batch, err));
     json_t *sampled = json_array();
-    enum gm_status status = GM_OK;
-    for (uint32_t i = 0; status == GM_OK && i < rollouts->count; i++) {
-        if (json_array_append_new(sampled, line_make(source, step, &rollouts->list[i])) != 0)
-            status = no_memory(err);
-    }
-    if (status == GM_OK)
-        status = rewards_find(source, sampled, rollouts, err);
-    if (status == GM_OK) {
-        gap_note(source, (uint64_t)(step + 1) * rollouts->count);
-        flatness_note(source, step, rollouts);
-    }
+    const enum gm_status status = batch_reward(source, batch, rollouts, sampled, err);
     json_decref(sampled);
+    source->next_place++;
+    if (status == GM_OK && batch.validation == 0) {
+        gap_note(source, batch.updates + 1);
+        flatness_note(source, batch.updates + 1, rollouts);
+    }
     return status;
 }
 
-/* Reads the own record anew, up to its first line of an answer after `step` steps or more. */
-static enum gm_status record_seek(struct gm_reward_source *source, uint32_t step,
-                                  struct gm_error *err)
+enum gm_status gm_reward_source_retract(struct gm_reward_source *source,
+                                        struct gm_rollout_batch batch, struct gm_error *err)
 {
-    gm_json_lines_close(&source->own);
-    GM_TRY(gm_json_lines_open(&source->own, source->paths[OWN], line_begins, err));
-    for (bool earlier = true; earlier;) {
-        const struct gm_json_lines before = source->own;
-        json_t *line;
-        GM_TRY(gm_json_lines_read(&source->own, &line, err));
-        earlier = line != NULL && json_integer_value(json_object_get(line, "step")) <= step;
-        source->own = earlier ? source->own : before;
-        json_decref(line);
-    }
-    return GM_OK;
-}
-
-enum gm_status gm_reward_source_retract(struct gm_reward_source *source, uint32_t step,
-                                        struct gm_error *err)
-{
-    GM_TRY(record_seek(source, step, err));
+    GM_TRY(gm_reward_source_seek(source, batch, err));
     return gm_json_lines_cut(&source->own, err);
 }
 
-enum gm_status gm_reward_source_end(struct gm_reward_source *source, struct gm_error *err)
+enum gm_status gm_reward_source_end(struct gm_reward_source *source, uint32_t steps,
+                                    struct gm_error *err)
 {
-    const struct gm_job_train *train = &source->composed->job->train;
-    GM_TRY(record_seek(source, (uint32_t)train->steps, err));
-    gap_note(source, train->steps * train->batch);
-    return GM_OK;
+    GM_TRY(gm_reward_source_seek(source, (struct gm_rollout_batch){steps, 0}, err));
+    gap_note(source, steps);
+    return gm_json_lines_sync(&source->own, err);
+}
+
+/* ---- figures ---- */
+
+json_t *gm_reward_point_add(json_t *object, const struct gm_reward_history *history, uint32_t step,
+                            bool validation)
+{
+    const struct gm_reward_point *point = gm_reward_history_find(history, step, validation);
+    struct gm_log_figure figures[GM_LOG_REWARD_FIGURES_MAX];
+    const size_t count = gm_log_reward_figures(history, point, figures);
+    for (size_t i = 0; i < count; i++)
+        (void)json_object_set_new(object, figures[i].field, gm_value_number(figures[i].value));
+    return object;
+}
+
+json_t *gm_reward_outcome_add(json_t *object, const struct gm_reward_history *history,
+                              uint32_t step)
+{
+    const struct gm_best best = gm_run_best_reward(history);
+    if (best.step != 0)
+        (void)json_object_update_new(
+            object, json_pack("{s:o, s:I, s:o}", "reward_validation_first",
+                              gm_value_number(gm_reward_history_at(history, 0, true)), "best_step",
+                              (json_int_t)best.step, "best_reward_validation",
+                              gm_value_number(-best.loss)));
+    return gm_reward_point_add(object, history, step, true);
+}
+
+void gm_reward_evaluation_tell(const struct gm_reward_source *source, uint32_t step,
+                               uint32_t best_step, bool last)
+{
+    json_t *event =
+        json_pack("{s:s, s:I, s:n, s:b, s:b}", "event", "evaluation", "step", (json_int_t)step,
+                  "loss_validation", "best", step > 0 && step == best_step, "last", last);
+    gm_call_event(source->call, gm_reward_point_add(event, &source->history, step, true));
 }

@@ -10,6 +10,7 @@
 #include "api/context.h"
 #include "api/local/json_lines.h"
 #include "rollout/grpo.h"
+#include "rollout/reward_history.h"
 #include "train/compose/compose_prompts.h"
 
 struct gm_reward_source {
@@ -18,9 +19,12 @@ struct gm_reward_source {
     char *paths[2];
     struct gm_json_lines own, given; /* `given` may have no file */
     uint32_t flat_steps;             /* in a row, in which no answer had an advantage */
-    bool warned;                     /* of that */
-    uint32_t next_step;              /* the files stand before its lines */
-    bool has_gap;                    /* `own` has, and the user was told */
+    uint32_t cut_steps;              /* the same, in which every answer was truncated */
+    bool warned;                     /* of those */
+    uint64_t next_place; /* the files stand before the lines of the batches from here on */
+    struct gm_reward_history history; /* of the lines of `own` before those */
+    bool continues;                   /* `own` had lines when it was opened */
+    bool has_gap;                     /* `own` has, and the user was told */
 };
 
 /* Refuses a run that could not get rewards, or would destroy a record. Nothing in `folder` changes
@@ -35,17 +39,37 @@ void gm_reward_source_close(struct gm_reward_source *source); /* zeroed is allow
 
 /* Whether the folder has a file of the record's name. */
 bool gm_reward_record_exists(const char *folder);
+/* Whether that file's run has GM_PROMPTS_UNCORRECTED. `folder` may be NULL. */
+bool gm_reward_folder_is_uncorrected(const char *folder);
+/* Adds all lines of that file to the history. */
+enum gm_status gm_reward_record_read(const char *folder, struct gm_reward_history *history,
+                                     struct gm_error *err) GM_MUST_USE;
 /* Removes an earlier run's record from the folder, but no other file of that name. */
 void gm_reward_record_remove(const char *folder);
 
-/* Sets the rewards of the answers that were sampled after `step` steps, and records them. */
-enum gm_status gm_reward_source_get(struct gm_reward_source *source, uint32_t step,
+/* Goes to the batch, so that the history has all that is recorded before it. */
+enum gm_status gm_reward_source_seek(struct gm_reward_source *source, struct gm_rollout_batch batch,
+                                     struct gm_error *err) GM_MUST_USE;
+/* Sets the rewards and masks of the batch's answers, and records them. */
+enum gm_status gm_reward_source_get(struct gm_reward_source *source, struct gm_rollout_batch batch,
                                     struct gm_rollouts *rollouts, struct gm_error *err) GM_MUST_USE;
 /* Removes those, and all later ones, from the record. Nothing but closing may follow. */
-enum gm_status gm_reward_source_retract(struct gm_reward_source *source, uint32_t step,
+enum gm_status gm_reward_source_retract(struct gm_reward_source *source,
+                                        struct gm_rollout_batch batch,
                                         struct gm_error *err) GM_MUST_USE;
-/* Warns unless the record has the whole job. */
-enum gm_status gm_reward_source_end(struct gm_reward_source *source,
+/* Warns unless the record has all of so many steps. */
+enum gm_status gm_reward_source_end(struct gm_reward_source *source, uint32_t steps,
                                     struct gm_error *err) GM_MUST_USE;
+
+/* Adds a point of the history, if there is one, to an event or a result, which it returns. */
+json_t *gm_reward_point_add(json_t *object, const struct gm_reward_history *history, uint32_t step,
+                            bool validation);
+/* The same with the evaluations of a run that has ended after `step` steps. */
+json_t *gm_reward_outcome_add(json_t *object, const struct gm_reward_history *history,
+                              uint32_t step);
+
+/* Sends the event "evaluation". */
+void gm_reward_evaluation_tell(const struct gm_reward_source *source, uint32_t step,
+                               uint32_t best_step, bool last);
 
 #endif

@@ -33,6 +33,7 @@ struct train {
     struct gm_outdir dir;
     struct gm_blob_store *store;
     struct gm_composed composed;
+    struct gm_recipe evaluations; /* gm_composed_evaluations */
     struct gm_train_devices devices;
     struct gm_local *local;
     struct gm_saver saver;
@@ -55,7 +56,7 @@ static const struct gm_model *base_of(const struct train *train)
 
 static bool is_done(const struct train *train)
 {
-    return train->local->step >= gm_best_last_step(&train->composed.recipe, train->local->best);
+    return train->local->step >= gm_best_last_step(&train->evaluations, train->local->best);
 }
 
 static bool has_rounds(const struct train *train)
@@ -94,14 +95,10 @@ static bool has_rollouts(const struct train *train)
 
 static json_t *with_rollouts(const struct train *train, json_t *object)
 {
-    const struct gm_rollout_metrics *last = &train->rollouts;
-    if (has_rollouts(train) && train->local->step > train->start_step)
-        (void)json_object_update_new(
-            object, json_pack("{s:o, s:o, s:o, s:o}", "reward", gm_value_number(last->reward),
-                              "reward_std", gm_value_number(last->reward_std), "answer_tokens",
-                              gm_value_number(last->answer_tokens), "truncated",
-                              gm_value_number(last->truncated)));
-    return object;
+    if (!has_rollouts(train) || train->local->step == train->start_step)
+        return object;
+    (void)json_object_set_new(object, "reward_std", gm_value_number(train->rollouts.reward_std));
+    return gm_reward_point_add(object, &train->rewards.history, train->local->step, false);
 }
 
 /* The path of a folder in the output folder, or null if it is not there. */
@@ -181,7 +178,7 @@ static void step_tell(struct train *train, const struct gm_step_metrics *figures
         "grad_norm", gm_value_number(figures->grad_norm), "tokens_per_s",
         gm_value_number(figures->tokens_per_s), "mean_tokens_per_s", gm_value_number(mean),
         "loss_validation", gm_value_number(train->local->loss_validation), "evaluates",
-        gm_graph_evaluates(recipe, step), "last", is_done(train));
+        gm_graph_evaluates(&train->evaluations, step), "last", is_done(train));
     gm_call_event(train->call,
                   with_rollouts(train, with_rounds(train, with_real_rate(train, mean, event))));
 }
@@ -203,7 +200,7 @@ static json_t *result_json(const struct train *train, const struct gm_hash *para
         gm_value_number(local->loss_last), "loss_validation",
         gm_value_number(local->loss_validation), "best_step",
         best ? json_integer(local->best.step) : json_null(), "best_loss_validation",
-        gm_value_number(best ? local->best.loss : NAN), "best_path",
+        gm_value_number(best && !has_rollouts(train) ? local->best.loss : NAN), "best_path",
         best ? folder_json(train, "best") : json_null(), "loss_validation_first",
         gm_value_number(train->saver.loss_start), "update_kept",
         gm_value_number(train->saver.notes.update_kept), "rewards", rewards_json(&local->rewards),
@@ -261,13 +258,15 @@ static enum gm_status evaluate(struct train *train, struct gm_error *err)
     return GM_OK;
 }
 
-static enum gm_status rollouts_step(struct train *train, struct gm_error *err)
+/* Samples a batch and gets its rewards, and trains on it unless it is one of an evaluation. */
+static enum gm_status batch_run(struct train *train, uint32_t validation, struct gm_error *err)
 {
+    const struct gm_rollout_batch batch = {train->local->step, validation};
     struct gm_rollouts rollouts;
-    enum gm_status status = gm_local_rollouts_sample(train->local, &rollouts, err);
+    enum gm_status status = gm_local_rollouts_sample(train->local, batch, &rollouts, err);
     if (status == GM_OK)
-        status = gm_reward_source_get(&train->rewards, train->local->step, &rollouts, err);
-    if (status == GM_OK) {
+        status = gm_reward_source_get(&train->rewards, batch, &rollouts, err);
+    if (status == GM_OK && validation == 0) {
         train->rollouts = gm_rollouts_metrics(&rollouts);
         train->answer_tokens += (double)train->rollouts.answer_tokens * rollouts.count;
         status = gm_local_rollouts_step(train->local, &rollouts, err);
@@ -283,13 +282,13 @@ static enum gm_status step_run(struct train *train, struct gm_error *err)
     const uint32_t end = job_steps(train, local->step + 1);
     const double tokens_before = tokens_taken(train);
     const struct gm_program *update = gm_diloco_inner_programs(&train->composed.programs).update;
-    GM_TRY(has_rollouts(train) ? rollouts_step(train, err) : gm_local_step(local, err));
+    GM_TRY(has_rollouts(train) ? batch_run(train, 0, err) : gm_local_step(local, err));
     const struct gm_step_metrics figures = {
         .loss = local->loss_last,
         .learning_rate = gm_graph_learning_rate(update, end - 1),
         .grad_norm = local->grad_norm,
         .tokens_per_s = (float)per_s(tokens_taken(train) - tokens_before, begin_ns),
-        .rollouts = has_rollouts(train) ? &train->rollouts : NULL,
+        .reward_std = train->rollouts.reward_std,
     };
     gm_loss_log_step(&train->log, local->step, figures);
     step_tell(train, &figures);
@@ -322,12 +321,34 @@ static enum gm_status steps_stop(struct train *train, struct gm_error *err)
 }
 
 /* Sampling or the rewards have failed, and the state is still that before the step. */
-static enum gm_status steps_fail(struct train *train, struct gm_error *err)
+static enum gm_status steps_fail(struct train *train, bool evaluates, struct gm_error *err)
 {
     const struct gm_error why = *err;
     const bool saved = train->local->step > 0 && checkpoint_save(train, NULL) == GM_OK;
-    return gm_error_set(err, why.status, "step %u: %s%s", train->local->step + 1, why.text,
+    return gm_error_set(err, why.status, "%s %u: %s%s",
+                        evaluates ? "the evaluation after step" : "step",
+                        train->local->step + !evaluates, why.text,
                         saved && why.status != GM_STALE ? "; --resume continues from there" : "");
+}
+
+/* A run can stop in the middle of this, so it is repeated for the step that a run resumes. */
+static enum gm_status rewards_evaluate(struct train *train, struct gm_error *err)
+{
+    const struct gm_reward_history *history = &train->rewards.history;
+    const uint32_t step = train->local->step;
+    if (!has_rollouts(train) || !gm_graph_evaluates(&train->evaluations, step))
+        return GM_OK;
+    for (uint32_t i = 1; i <= gm_composed_schedule(&train->composed).eval_batches; i++) {
+        const enum gm_status status = batch_run(train, i, err);
+        if (status != GM_OK)
+            return status == GM_CANCELLED && step > 0 ? steps_stop(train, err)
+                                                      : steps_fail(train, true, err);
+    }
+    gm_loss_log_validation_reward(&train->log, step);
+    if (gm_best_add(&train->local->best, step, -gm_reward_history_at(history, step, true)))
+        GM_TRY(gm_saver_best(&train->saver, err));
+    gm_reward_evaluation_tell(&train->rewards, step, train->local->best.step, is_done(train));
+    return GM_OK;
 }
 
 /* A step's state is saved after its folders, so a run that was killed in between writes them again.
@@ -336,6 +357,7 @@ static enum gm_status steps_run(struct train *train, struct gm_error *err)
 {
     if (train->local->step == 0)
         GM_TRY(evaluate(train, err));
+    GM_TRY(rewards_evaluate(train, err));
     while (!is_done(train)) {
         const uint32_t before = train->local->step;
         const enum gm_status status = step_run(train, err);
@@ -343,10 +365,11 @@ static enum gm_status steps_run(struct train *train, struct gm_error *err)
         if (status == GM_CANCELLED && intact && (before > 0 || !has_rollouts(train)))
             return steps_stop(train, err);
         if (status != GM_OK && intact && has_rollouts(train))
-            return steps_fail(train, err);
+            return steps_fail(train, false, err);
         GM_TRY(status);
         if (folder_due(train))
             GM_TRY(folder_save(train, err));
+        GM_TRY(rewards_evaluate(train, err));
         if (atomic_load(train->call->cancelled))
             return steps_stop(train, err);
         if (checkpoint_due(train))
@@ -400,6 +423,8 @@ static enum gm_status train_prepare(struct train *train, struct gm_error *err)
     struct gm_job_source source = gm_args_job(train->args, job_path);
     source.as_released =
         gm_args_has(train->args, "--resume") && gm_resume_is_of_earlier_release(&train->dir);
+    source.uncorrected_prompts =
+        gm_args_has(train->args, "--resume") && gm_reward_folder_is_uncorrected(train->dir.path);
     source.has_rewards = true;
     GM_TRY(gm_compose_source(&source, GM_COMPOSE_OUTLINE, train->store, &train->composed, err));
     if (has_rollouts(train))
@@ -417,6 +442,7 @@ static enum gm_status train_prepare(struct train *train, struct gm_error *err)
     if (!first->memory.fits)
         return gm_local_refuse(job_path, &train->composed, first->device, &first->memory, err);
     GM_TRY(gm_composed_complete(job_path, &train->composed, err));
+    train->evaluations = gm_composed_evaluations(&train->composed);
     gm_blob_store_cancel_on(train->store, NULL); /* a cancelled run writes its checkpoint */
     GM_TRY(gm_local_new(&train->composed, first->device, &train->local, err));
     train->local->watch = (struct gm_round_watch){train->call->cancelled, inner_step_tell, train};
@@ -425,6 +451,7 @@ static enum gm_status train_prepare(struct train *train, struct gm_error *err)
                                      .scratch = train->dir.state,
                                      .keep = (uint32_t)keep,
                                      .merge = merge,
+                                     .rewards = &train->rewards.history,
                                      .half = gm_args_has(train->args, "--half")};
     GM_TRY(gm_saver_begin(&train->saver, err));
     return gm_local_spread(train->local, &train->devices.placement, gm_clock_monotonic_ns, err);
@@ -495,16 +522,19 @@ static enum gm_status train_do(struct train *train, struct gm_error *err)
     train->start_step = train->local->step;
     gm_loss_log_open(&train->log, train->dir.path, train->start_step);
     train->log.rounds = has_rounds(train);
+    train->log.rewards = &train->rewards.history;
     train->saver.loss_start = train->log.loss_start;
     status = steps_profiled(train, err);
     gm_loss_log_close(&train->log, train->dir.path, train->composed.recipe.name);
     GM_TRY(status);
     if (has_rollouts(train))
-        GM_TRY(gm_json_lines_sync(&train->rewards.own, err));
+        GM_TRY(gm_reward_source_end(&train->rewards, train->local->step, err));
     GM_TRY(gm_saver_result(&train->saver, &params, err));
     gm_call_warn(train->call, &train->saver.notes.warnings);
+    json_t *result = with_rollouts(train, with_rounds(train, result_json(train, &params)));
     return gm_call_result(
-        train->call, with_rollouts(train, with_rounds(train, result_json(train, &params))), err);
+        train->call, gm_reward_outcome_add(result, &train->rewards.history, train->local->step),
+        err);
 }
 
 static void train_fini(struct train *train, bool done)

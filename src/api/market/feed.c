@@ -8,11 +8,13 @@
 #include "api/local/answer_json.h"
 #include "api/local/rewards.h"
 #include "api/local/value.h"
-#include "api/market/submission.h"
+#include "api/market/feed_best.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/mem.h"
 #include "client/feeder.h"
+#include "client/jobs.h"
+#include "train/result/model_card.h"
 
 enum {
     POLL_MS_MIN = 20, /* between two questions: a quarter of the wait so far */
@@ -26,6 +28,7 @@ struct feeding {
     struct gm_submission submission;
     struct gm_reward_source rewards; /* of GRPO */
     uint64_t count; /* of the broker's feeds, as far as this process knows; 0: it has not asked */
+    bool stopped;   /* early, by a cancel from here; the job may take a while to close */
     uint64_t moved_ms, told_ms;
     char told[GM_WIRE_TEXT_MAX + 1];
 };
@@ -53,6 +56,29 @@ static bool trains(const struct feeding *f)
     return f->feeder.composed->recipe.fed == GM_FED_ROWS_AND_PROMPTS;
 }
 
+/* Now and then it says what the job does, which may be to wait for credits or for a worker. */
+static enum gm_status job_await(struct feeding *f, struct gm_error *err)
+{
+    struct gm_job_view view;
+    if (atomic_load(f->buyer->call->cancelled))
+        return gm_error_set(err, GM_CANCELLED, "stopped");
+    gm_clock_wait_ms(
+        (uint32_t)gm_u64_min(POLL_MS_MAX, gm_u64_max(POLL_MS_MIN, (now_ms() - f->moved_ms) / 4)));
+    if (now_ms() - f->told_ms < TELL_MS)
+        return GM_OK;
+    GM_TRY(gm_job_view_get(&f->buyer->market, f->feeder.job, &view, err));
+    f->told_ms = now_ms();
+    if (strcmp(view.text, f->told) == 0)
+        return GM_OK;
+    memcpy(f->told, view.text, sizeof f->told);
+    if (gm_job_view_has(&view, GM_REASON_WAITS))
+        gm_call_log(f->buyer->call, GM_LOG_WARN, "%s", view.text);
+    else if (!trains(f))
+        tell(f, "step %llu of %llu", (unsigned long long)view.step,
+             (unsigned long long)view.step_count);
+    return GM_OK;
+}
+
 /* ---- the folder ---- */
 
 static const char answers_name[] = "answers.jsonl";
@@ -78,9 +104,17 @@ static enum gm_status folder_open(struct feeding *f, const char *given_id, struc
         GM_TRY(gm_reward_source_open(&f->rewards, f->buyer->call, f->feeder.composed,
                                      f->submission.folder, err));
     const bool has_results =
-        gm_reward_record_exists(f->submission.folder) || folder_has(f, answers_name);
+        gm_reward_record_exists(f->submission.folder) || folder_has(f, answers_name) ||
+        (gm_composed_schedule(f->feeder.composed).eval_every != 0 && folder_has(f, "best"));
     GM_TRY(gm_submission_open(&f->submission, given_id, has_results, err));
-    return trains(f) ? gm_reward_source_begin(&f->rewards, err) : GM_OK;
+    if (!trains(f))
+        return GM_OK;
+    if (f->rewards.continues && gm_call_has_reward(f->buyer->call))
+        gm_call_log(f->buyer->call, GM_LOG_WARN,
+                    "the rewards that an earlier submit has recorded in %s stay as they are; if "
+                    "the reward function has changed, start anew with another --out",
+                    f->submission.folder);
+    return gm_reward_source_begin(&f->rewards, err);
 }
 
 /* ---- GRPO ---- */
@@ -89,29 +123,93 @@ static void step_tell(struct feeding *f, uint32_t step, const struct gm_rollouts
 {
     const struct gm_rollout_metrics figures = gm_rollouts_metrics(rollouts);
     const uint64_t steps = f->feeder.composed->job->train.steps;
-    gm_call_event(f->buyer->call,
-                  json_pack("{s:s, s:I, s:I, s:n, s:o, s:o, s:o, s:o}", "event", "step", "step",
-                            (json_int_t)step, "steps", (json_int_t)steps, "loss", "reward",
-                            gm_value_number(figures.reward), "reward_std",
-                            gm_value_number(figures.reward_std), "answer_tokens",
-                            gm_value_number(figures.answer_tokens), "truncated",
-                            gm_value_number(figures.truncated)));
+    json_t *event =
+        json_pack("{s:s, s:I, s:I, s:n, s:o}", "event", "step", "step", (json_int_t)step, "steps",
+                  (json_int_t)steps, "loss", "reward_std", gm_value_number(figures.reward_std));
+    gm_call_event(f->buyer->call, gm_reward_point_add(event, &f->rewards.history, step, false));
     if (now_ms() - f->told_ms >= TELL_MS || step == steps)
         tell(f, "step %u of %llu: reward %.4g, answers of %.1f tokens", step,
              (unsigned long long)steps, (double)figures.reward, (double)figures.answer_tokens);
+}
+
+/* Whether the broker's steps before this one end with a whole evaluation. */
+static bool is_evaluated(const struct feeding *f, uint32_t step)
+{
+    const uint32_t batches = gm_composed_schedule(f->feeder.composed).eval_batches;
+    return step > 0 && batches > 0 &&
+           gm_feeder_batch(f->feeder.composed, step - 1).validation == batches;
+}
+
+/* Whether the job ends with the history's evaluation after so many updates. */
+static bool is_last(const struct feeding *f, uint32_t updates)
+{
+    const struct gm_recipe evaluations = gm_composed_evaluations(f->feeder.composed);
+    const struct gm_reward_point *point =
+        gm_reward_history_find(&f->rewards.history, updates, true);
+    return point != NULL &&
+           point->answer_tokens.count == gm_composed_sample_counts(f->feeder.composed).evaluated &&
+           updates >= gm_best_last_step(&evaluations, gm_run_best_reward(&f->rewards.history));
+}
+
+/* A worker that gets no feed ends its segment, and so uploads its state. */
+static enum gm_status state_await(struct feeding *f, uint32_t step, const struct gm_hash *answers,
+                                  struct gm_error *err)
+{
+    for (bool first = true;; first = false) {
+        struct gm_state_view state;
+        struct gm_msg_feeds feeds;
+        const enum gm_status status =
+            gm_state_view_get(&f->buyer->market, f->feeder.job, step, &state, err);
+        if (status == GM_OK)
+            gm_state_view_fini(&state);
+        GM_TRY(gm_feeder_ask(&f->feeder, UINT64_MAX, &feeds, err));
+        if (feeds.count != step || memcmp(feeds.answers, answers->bytes, GM_ROOT_BYTES) != 0)
+            return gm_error_set(err, GM_STALE, "the answers of step %u no longer stand", step);
+        if (status != GM_NOT_FOUND || feeds.over)
+            return status;
+        if (first)
+            tell(f, "waiting for the worker to upload these weights");
+        GM_TRY(job_await(f, err));
+    }
+}
+
+/* Early stopping cancels the job, once the broker has its last weights. */
+static enum gm_status evaluation_end(struct feeding *f, uint32_t step,
+                                     const struct gm_fed_answers *answers, struct gm_error *err)
+{
+    const struct gm_reward_history *history = &f->rewards.history;
+    const uint32_t updates = gm_feeder_batch(f->feeder.composed, step).updates;
+    const uint32_t best = gm_run_best_reward(history).step;
+    const bool saves = best > 0 && best == updates, last = is_last(f, updates);
+    tell(f, "step %u: validation reward %.4g", updates,
+         (double)gm_reward_history_at(history, updates, true));
+    if (saves || last)
+        GM_TRY(state_await(f, step, &answers->name, err));
+    if (saves)
+        GM_TRY(gm_feed_best_save(&f->submission, step, history, err));
+    gm_reward_evaluation_tell(&f->rewards, updates, best, last);
+    if (step == f->feeder.composed->recipe.step_count)
+        return GM_OK;
+    f->stopped = last;
+    if (!last)
+        return gm_feeder_append(&f->feeder, step, answers, err);
+    return gm_market_job_cancel(&f->buyer->market, f->feeder.job, err);
 }
 
 /* The rewards are on the disk before the broker has anything that follows from them. */
 static enum gm_status answers_reward(struct feeding *f, uint32_t step,
                                      struct gm_fed_answers *answers, struct gm_error *err)
 {
-    const enum gm_status status =
-        gm_reward_source_get(&f->rewards, step - 1, &answers->rollouts, err);
+    const struct gm_rollout_batch batch = gm_feeder_batch(f->feeder.composed, step - 1);
+    const enum gm_status status = gm_reward_source_get(&f->rewards, batch, &answers->rollouts, err);
     if (status != GM_OK)
-        return gm_error_at(err, status, "step %u", step);
+        return gm_error_at(err, status, "step %u", gm_rollout_batch_step(batch));
     GM_TRY(gm_json_lines_sync(&f->rewards.own, err));
+    if (is_evaluated(f, step))
+        return evaluation_end(f, step, answers, err);
     GM_TRY(gm_feeder_append(&f->feeder, step, answers, err));
-    step_tell(f, step, &answers->rollouts);
+    if (batch.validation == 0)
+        step_tell(f, gm_rollout_batch_step(batch), &answers->rollouts);
     return GM_OK;
 }
 
@@ -138,33 +236,11 @@ static enum gm_status feed_next(struct feeding *f, const struct gm_msg_feeds *fe
     return status;
 }
 
-/* Now and then it says what the job does, which may be to wait for credits or for a worker. */
-static enum gm_status job_await(struct feeding *f, struct gm_error *err)
-{
-    struct gm_job_view view;
-    if (atomic_load(f->buyer->call->cancelled))
-        return gm_error_set(err, GM_CANCELLED, "stopped");
-    gm_clock_wait_ms(
-        (uint32_t)gm_u64_min(POLL_MS_MAX, gm_u64_max(POLL_MS_MIN, (now_ms() - f->moved_ms) / 4)));
-    if (now_ms() - f->told_ms < TELL_MS)
-        return GM_OK;
-    GM_TRY(gm_job_view_get(&f->buyer->market, f->feeder.job, &view, err));
-    f->told_ms = now_ms();
-    if (strcmp(view.text, f->told) == 0)
-        return GM_OK;
-    memcpy(f->told, view.text, sizeof f->told);
-    if (gm_job_view_has(&view, GM_REASON_WAITS))
-        gm_call_log(f->buyer->call, GM_LOG_WARN, "%s", view.text);
-    else if (!trains(f))
-        tell(f, "step %llu of %llu", (unsigned long long)view.step,
-             (unsigned long long)view.step_count);
-    return GM_OK;
-}
-
 /* Its rewards may differ, and only those that the broker has taken belong in a record. */
 static enum gm_status feeder_yield(struct feeding *f, struct gm_error *err)
 {
-    GM_TRY(gm_reward_source_retract(&f->rewards, (uint32_t)f->count - 1, err));
+    GM_TRY(gm_reward_source_retract(
+        &f->rewards, gm_feeder_batch(f->feeder.composed, (uint32_t)f->count - 1), err));
     return gm_error_set(err, GM_BUSY,
                         "another process has fed step %llu of this job, and has its record",
                         (unsigned long long)f->count);
@@ -196,7 +272,7 @@ static enum gm_status job_feed(struct feeding *f, struct gm_error *err)
         if (status != GM_OK && (again || (status != GM_STALE && status != GM_NOT_FOUND)))
             return status;
         failed = status != GM_OK ? feeds : (struct gm_msg_feeds){.count = UINT64_MAX};
-        f->count += status == GM_OK;
+        f->count += status == GM_OK && !f->stopped;
         f->moved_ms = now_ms();
     }
 }
@@ -287,14 +363,52 @@ static enum gm_status answers_write(struct feeding *f, const struct gm_job_view 
 
 /* ---- all of it ---- */
 
+static void outcome_tell(struct feeding *f, uint32_t updates)
+{
+    const struct gm_reward_history *history = &f->rewards.history;
+    const struct gm_run_facts run = {
+        .rewarded = true, .step = updates, .best = gm_run_best_reward(history), .rewards = history};
+    char decline[GM_RUN_DECLINE_CHARS];
+    if (gm_run_decline(&run, decline))
+        gm_call_log(f->buyer->call, GM_LOG_WARN, "%s", decline);
+    if (updates < f->feeder.composed->job->train.steps)
+        tell(f, "stopped early, after step %u; the broker shows the job as cancelled", updates);
+    if (run.best.step != 0 && gm_feed_best_is_saved(&f->submission, history))
+        tell(f, "%s/best has step %u, with a validation reward of %.4g", f->submission.folder,
+             run.best.step, (double)-run.best.loss);
+    else if (run.best.step != 0)
+        gm_call_log(f->buyer->call, GM_LOG_WARN,
+                    "step %u was the best, but %s/best does not have it; `train` with the job's "
+                    "record computes it again",
+                    run.best.step, f->submission.folder);
+}
+
+/* Nothing is fed after the last answers, so they are only scored now. A job that has stopped early
+   becomes done in the view. */
+static enum gm_status rewards_finish(struct feeding *f, struct gm_job_view *view,
+                                     struct gm_error *err)
+{
+    const uint32_t step = (uint32_t)view->step;
+    const struct gm_rollout_batch next = gm_feeder_batch(f->feeder.composed, step);
+    struct gm_msg_feeds feeds;
+    if (view->state == GM_JOB_DONE && is_evaluated(f, step)) {
+        GM_TRY(gm_feeder_ask(&f->feeder, UINT64_MAX, &feeds, err));
+        GM_TRY(feed_next(f, &feeds, err));
+    }
+    GM_TRY(gm_reward_source_seek(&f->rewards, next, err));
+    if (view->state == GM_JOB_CANCELLED && is_evaluated(f, step) && is_last(f, next.updates))
+        view->state = GM_JOB_DONE;
+    if (view->state != GM_JOB_DONE)
+        return GM_OK;
+    outcome_tell(f, next.updates);
+    return gm_reward_source_end(&f->rewards, next.updates, err);
+}
+
 static enum gm_status job_finish(struct feeding *f, struct gm_error *err)
 {
     struct gm_job_view view;
     GM_TRY(gm_job_view_get(&f->buyer->market, f->feeder.job, &view, err));
-    if (!trains(f))
-        GM_TRY(answers_write(f, &view, err));
-    else if (view.state == GM_JOB_DONE)
-        GM_TRY(gm_reward_source_end(&f->rewards, err));
+    GM_TRY(trains(f) ? rewards_finish(f, &view, err) : answers_write(f, &view, err));
     gm_buyer_doubt_tell(f->buyer, &view);
     if (view.state == GM_JOB_CANCELLED)
         return gm_error_set(err, GM_CANCELLED,

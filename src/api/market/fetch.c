@@ -1,13 +1,16 @@
 /* Downloading a job's weights or its state. */
+#include "api/market/fetch.h"
+
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
 
 #include "api/local/loss_log.h"
 #include "api/local/outdir.h"
-#include "api/market/buyer.h"
+#include "api/local/rewards.h"
 #include "api/market/job_json.h"
 #include "api/market/options.h"
+#include "api/market/submission.h"
 #include "base/file.h"
 #include "base/mem.h"
 #include "client/assurance.h"
@@ -20,11 +23,13 @@
 
 const struct gm_option gm_fetch_options[] = {GM_FETCH_OPTIONS, {NULL, NULL, NULL, NULL}};
 
-/* The first step of a GRPO job at a broker only samples. The files count updates, as `train`
-   does. */
-static uint32_t lead_of(const struct gm_fetched *fetched)
+/* Some steps of a GRPO job at a broker only sample. The files count updates, as `train` does. */
+static uint32_t updates_of(const struct gm_fetched *fetched, uint32_t steps)
 {
-    return fetched->recipe.fed ? 1 : 0;
+    if (!fetched->recipe.fed || steps == 0)
+        return steps;
+    const struct gm_rollout_schedule schedule = gm_recipe_schedule(&fetched->recipe);
+    return gm_rollout_batch_at(&schedule, steps - 1).updates;
 }
 
 /* The training loss of the step that led to the weights of `step`. */
@@ -48,30 +53,39 @@ static float learning_rate_of(const struct gm_fetched *fetched, uint32_t step)
 }
 
 /* What `train` leaves beside the model, as far as a broker records it. */
-static void log_write(const struct gm_fetched *fetched, const char *dir)
+static void log_write(const struct gm_fetched *fetched, const struct gm_reward_history *rewards,
+                      const char *dir)
 {
     struct gm_loss_log log;
     gm_loss_log_open(&log, dir, 0);
     log.rounds = gm_diloco_is_outer(&fetched->recipe);
-    const uint32_t lead = lead_of(fetched);
-    for (uint32_t step = lead; step < fetched->curve.size_bytes / GM_POINT_BYTES; step++) {
+    log.rewards = rewards;
+    gm_loss_log_validation_reward(&log, 0);
+    for (uint32_t step = 0; step < fetched->curve.size_bytes / GM_POINT_BYTES; step++) {
+        const uint32_t updates = updates_of(fetched, step + 1);
+        if (updates == updates_of(fetched, step))
+            continue;
         const struct gm_step_metrics figures = {.loss = loss_of(fetched, step + 1),
                                                 .learning_rate =
-                                                    learning_rate_of(fetched, step - lead),
+                                                    learning_rate_of(fetched, updates - 1),
                                                 .grad_norm = NAN,
-                                                .tokens_per_s = NAN};
+                                                .tokens_per_s = NAN,
+                                                .reward_std = NAN};
         gm_loss_log_evaluation(&log, step, validation_of(fetched, step), NULL);
-        gm_loss_log_step(&log, step + 1 - lead, figures);
+        gm_loss_log_step(&log, updates, figures);
+        gm_loss_log_validation_reward(&log, updates);
     }
     gm_loss_log_close(&log, dir, fetched->recipe.name);
 }
 
-static enum gm_status folder_finish(struct gm_call *call, const struct gm_fetched *fetched,
-                                    const char *dir, const struct gm_job_view *view,
-                                    struct gm_result_notes *notes, struct gm_error *err)
+/* GRPO's loss says nothing of how good the model is. */
+static struct gm_run_facts facts_of(const struct gm_fetched *fetched,
+                                    const struct gm_job_view *view,
+                                    const struct gm_reward_history *rewards,
+                                    char assurance[static GM_ASSURANCE_CHARS])
 {
-    char assurance[GM_ASSURANCE_CHARS];
-    const struct gm_run_facts facts = {
+    const bool rewarded = fetched->recipe.fed;
+    return (struct gm_run_facts){
         .name = fetched->recipe.name,
         .profile = fetched->recipe.profile,
         .doubtful = view->doubtful_steps > 0,
@@ -80,18 +94,64 @@ static enum gm_status folder_finish(struct gm_call *call, const struct gm_fetche
                        view->disputed_steps != 0 || view->second == GM_SECOND_EVEN,
         .job_hash = fetched->job_hash,
         .params = fetched->params,
-        .step = fetched->step > 0 ? fetched->step - lead_of(fetched) : 0,
-        .step_count = fetched->recipe.step_count - lead_of(fetched),
-        .rewarded = fetched->recipe.fed,
+        .step = updates_of(fetched, fetched->step),
+        .step_count = updates_of(fetched, fetched->recipe.step_count),
+        .rewarded = rewarded,
+        .rewards = rewards,
         .diloco = fetched->recipe.diloco,
-        .loss_first = loss_of(fetched, 1 + lead_of(fetched)),
-        .loss_last = loss_of(fetched, fetched->step),
+        .loss_first = rewarded ? NAN : loss_of(fetched, 1),
+        .loss_last = rewarded ? NAN : loss_of(fetched, fetched->step),
         .loss_validation = validation_of(fetched, fetched->step),
         .loss_start = validation_of(fetched, 0),
-        .best = gm_best_find(&fetched->recipe, gm_buf_view(&fetched->curve), UINT32_MAX),
-        .merge = gm_args_has(&call->args, "--merge"),
-        .half = gm_args_has(&call->args, "--half")};
-    log_write(fetched, dir);
+        .best = rewarded
+                    ? gm_run_best_reward(rewards)
+                    : gm_best_find(&fetched->recipe, gm_buf_view(&fetched->curve), UINT32_MAX)};
+}
+
+enum gm_status gm_buyer_checkpoint_fetch(struct gm_buyer *buyer,
+                                         const uint8_t id[static GM_ID_BYTES], uint32_t step,
+                                         const struct gm_reward_history *rewards, const char *dir,
+                                         struct gm_error *err)
+{
+    char assurance[GM_ASSURANCE_CHARS];
+    struct gm_fetched fetched;
+    struct gm_job_view view;
+    enum gm_status status = gm_market_fetch(&buyer->market, id, step, dir, &fetched, err);
+    if (status == GM_OK)
+        status = gm_job_view_get(&buyer->market, id, &view, err);
+    if (status == GM_OK) {
+        const struct gm_run_facts facts = facts_of(&fetched, &view, rewards, assurance);
+        status = gm_result_finish(dir, &facts, NULL, err);
+    }
+    gm_fetched_fini(&fetched);
+    return status;
+}
+
+/* A broker never sees the rewards. They only describe the weights, so `fetch` does without them. */
+static void rewards_read(struct gm_call *call, const struct gm_fetched *fetched, const char *dir,
+                         struct gm_reward_history *out)
+{
+    const char *named = gm_args_value(&call->args, "--rewards"),
+               *folder = named != NULL ? named : dir;
+    if (fetched->recipe.fed && (!gm_submission_is_of(folder, &fetched->job_hash) ||
+                                gm_reward_record_read(folder, out, NULL) != GM_OK))
+        gm_call_log(call, GM_LOG_WARN,
+                    "the log and the model card lack rewards, because %s has no record of this "
+                    "job; --rewards names the folder of its submit",
+                    folder);
+}
+
+static enum gm_status folder_finish(struct gm_call *call, const struct gm_fetched *fetched,
+                                    const char *dir, const struct gm_job_view *view,
+                                    struct gm_reward_history *rewards,
+                                    struct gm_result_notes *notes, struct gm_error *err)
+{
+    char assurance[GM_ASSURANCE_CHARS];
+    rewards_read(call, fetched, dir, rewards);
+    struct gm_run_facts facts = facts_of(fetched, view, rewards, assurance);
+    facts.merge = gm_args_has(&call->args, "--merge");
+    facts.half = gm_args_has(&call->args, "--half");
+    log_write(fetched, rewards, dir);
     GM_TRY(gm_result_finish(dir, &facts, notes, err));
     gm_call_warn(call, &notes->warnings);
     if (gm_result_files_lack_tower(dir))
@@ -167,7 +227,8 @@ static bool best_is_kept(struct gm_market *market, const uint8_t id[static GM_ID
 
 static enum gm_status result_set(struct gm_buyer *buyer, const struct gm_fetched *fetched,
                                  const char *dir, const struct gm_job_view *view,
-                                 double update_kept, struct gm_error *err)
+                                 const struct gm_reward_history *rewards, double update_kept,
+                                 struct gm_error *err)
 {
     const struct gm_best best =
         gm_best_find(&fetched->recipe, gm_buf_view(&fetched->curve), UINT32_MAX);
@@ -199,6 +260,7 @@ static enum gm_status result_set(struct gm_buyer *buyer, const struct gm_fetched
                               gm_loss_json(validation_of(fetched, 0)));
     (void)json_object_set_new(result, "update_kept", gm_loss_json((float)update_kept));
     (void)json_object_set_new(result, "state", json_string(gm_job_state_name(view->state)));
+    (void)gm_reward_outcome_add(result, rewards, updates_of(fetched, fetched->step));
     return gm_call_result(
         buyer->call,
         gm_job_money_add(gm_job_rounds_add(gm_job_assurance_add(result, view), view), view), err);
@@ -242,6 +304,7 @@ static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[sta
     struct gm_market *market = &buyer->market;
     struct gm_fetched fetched;
     struct gm_result_notes notes;
+    struct gm_reward_history rewards = {.count = 0};
     struct gm_job_view before, after; /* a doubt may arise, or be resolved, during the download */
     GM_TRY(gm_outdir_idle_check(buyer->call, dir, err));
     GM_TRY(gm_job_view_get(market, id, &before, err));
@@ -249,6 +312,10 @@ static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[sta
         return gm_error_set(
             err, GM_USAGE,
             "this job trains nothing; its answers are in the folder that its submit has as --out");
+    if (before.fed && step == GM_STATE_BEST)
+        return gm_error_set(err, GM_NOT_FOUND,
+                            "a broker does not know GRPO's rewards; with validation data, the best "
+                            "weights are in best/, in the folder of the job's submit");
     enum gm_status status = gm_market_fetch(market, id, step, dir, &fetched, err);
     if (status == GM_OK && step == UINT64_MAX)
         lag_tell(buyer->call, &before, fetched.step);
@@ -256,11 +323,12 @@ static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[sta
         status = gm_job_view_get(market, id, &after, err);
     const struct gm_job_view *worse = gm_job_view_clean(&before, NULL) != GM_OK ? &before : &after;
     if (status == GM_OK)
-        status = folder_finish(buyer->call, &fetched, dir, worse, &notes, err);
+        status = folder_finish(buyer->call, &fetched, dir, worse, &rewards, &notes, err);
     if (status == GM_OK)
         page_save(buyer, id, dir);
     if (status == GM_OK)
-        status = result_set(buyer, &fetched, dir, worse, notes.update_kept, err);
+        status = result_set(buyer, &fetched, dir, worse, &rewards, notes.update_kept, err);
+    gm_reward_history_fini(&rewards);
     gm_fetched_fini(&fetched);
     return failure_explain(&before, status, err);
 }

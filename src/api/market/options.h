@@ -37,6 +37,7 @@
     {"--out", "DIR", "the folder for model.safetensors and config.json", NULL},                    \
     {"--best", NULL, "download the weights with the lowest validation loss", NULL},                \
     {"--step", "N", "download the weights after this step, if the broker keeps them", NULL},       \
+    {"--rewards", "DIR", "of GRPO: the --out of its submit, if that is another folder", NULL},     \
     {"--merge", NULL, "merge a LoRA adapter into its base model and write the full model", NULL},  \
     {"--state", NULL,                                                                              \
      "download a full checkpoint, from which another broker can resume, instead of the weights",   \

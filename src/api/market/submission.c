@@ -85,6 +85,21 @@ static enum gm_status submission_read(struct gm_submission *submission, bool has
                : GM_OK;
 }
 
+bool gm_submission_is_of(const char *folder, const struct gm_hash *recipe)
+{
+    char hex[GM_HASH_HEX_SIZE], head[SUBMISSION_BYTES],
+        *path = gm_path_join(folder, submission_name);
+    const size_t size =
+        (size_t)snprintf(head, sizeof head, "recipe %s\n", gm_hash_hex(hex, recipe));
+    struct gm_buf text;
+    gm_buf_init(&text, SUBMISSION_BYTES);
+    const bool is_of = path != NULL && gm_file_read(path, &text, NULL) == GM_OK &&
+                       text.size_bytes > size && memcmp(text.data, head, size) == 0;
+    gm_mem_free(path);
+    gm_buf_fini(&text);
+    return is_of;
+}
+
 static bool job_runs(const struct gm_submission *submission)
 {
     struct gm_job_view view;

@@ -2,6 +2,7 @@
 #include <unistd.h>
 
 #include "api/local/outdir.h"
+#include "api/local/rewards.h"
 #include "api/market/buyer.h"
 #include "api/market/feed.h"
 #include "api/market/job_json.h"
@@ -63,6 +64,7 @@ struct submission {
     const struct gm_market_budget *budget;
     struct gm_market_sent *sent;
     bool awaited; /* the folder --out is ready for the weights, which the caller has to fetch */
+    bool misread; /* the folder may be of this job as an earlier release has read its prompts */
 };
 
 /* Weights are never replaced, not even the job's own: a broker that has removed the job would train
@@ -84,11 +86,13 @@ static enum gm_status composed_send(void *ctx, const struct gm_composed *compose
                                     struct gm_error *err)
 {
     struct submission *s = ctx;
+    const char *folder = gm_args_value(&s->buyer->call->args, "--out");
+    s->misread = composed->recipe.fed && folder != NULL && composed->prompts->read.corrected > 0 &&
+                 !gm_submission_is_of(folder, &composed->recipe_name) &&
+                 gm_pretrained_has(folder, "submission.txt");
     if (composed->recipe.fed)
         return gm_buyer_feed(s->buyer, composed, *s->budget, s->sent, err);
-    struct gm_submission recorded = {.buyer = s->buyer,
-                                     .composed = composed,
-                                     .folder = gm_args_value(&s->buyer->call->args, "--out")};
+    struct gm_submission recorded = {.buyer = s->buyer, .composed = composed, .folder = folder};
     if (recorded.folder == NULL)
         return gm_market_send(&s->buyer->market, composed, 0, s->budget, s->sent, err);
     GM_TRY(folder_check(s->buyer->call, recorded.folder, err));
@@ -106,8 +110,9 @@ static enum gm_status job_submit(struct gm_buyer *buyer, struct gm_error *err)
     struct gm_job_source source = gm_args_job(args, buyer->operand);
     struct gm_budget_options limits;
     struct gm_market_sent sent = {.needs_credits = false};
-    struct submission submission = {buyer, &limits.budget, &sent, false};
+    struct submission submission = {buyer, &limits.budget, &sent, false, false};
     source.has_rewards = source.feeds = true;
+    source.uncorrected_prompts = gm_reward_folder_is_uncorrected(gm_args_value(args, "--out"));
     if ((state != NULL) == (buyer->operand != NULL))
         return gm_error_set(err, GM_USAGE, "give either a job file or --state DIR");
     if (state != NULL && source.setting_count > 0)
@@ -120,10 +125,14 @@ static enum gm_status job_submit(struct gm_buyer *buyer, struct gm_error *err)
         return job_quote(buyer, &source, state, &limits.budget, err);
     buyer->transfer.what = "sending";
     buyer->market.transfer.endures = true; /* only from this call's first answer on */
-    const enum gm_status status =
+    enum gm_status status =
         state != NULL
             ? gm_market_give(&buyer->market, state, &limits.budget, &sent, err)
             : gm_market_compose(&buyer->market, &source, false, composed_send, &submission, err);
+    if (status == GM_EXISTS && submission.misread && !source.uncorrected_prompts) {
+        source.uncorrected_prompts = true;
+        status = gm_market_compose(&buyer->market, &source, false, composed_send, &submission, err);
+    }
     if (status == GM_REFUSED && sent.needs_credits)
         return lack_report(buyer, err);
     GM_TRY(status);

@@ -107,9 +107,12 @@ static void sample_print(const json_t *sample)
         tokens += whole(span, "tokens");
         targets += is_set(span, "learned") ? whole(span, "tokens") : 0;
     }
-    (void)printf("sample %" PRIu64 "%s%s: %" PRIu64 " tokens, %" PRIu64 " of them learned\n",
-                 whole(sample, "sample"), side != NULL ? ", " : "", side != NULL ? side : "",
-                 tokens, targets);
+    if (json_object_get(sample, "index") != NULL)
+        (void)printf("prompt %" PRIu64 ": %" PRIu64 " tokens\n", whole(sample, "index"), tokens);
+    else
+        (void)printf("sample %" PRIu64 "%s%s: %" PRIu64 " tokens, %" PRIu64 " of them learned\n",
+                     whole(sample, "sample"), side != NULL ? ", " : "", side != NULL ? side : "",
+                     tokens, targets);
     json_array_foreach(spans, i, span)
     {
         struct gm_buf room;
@@ -125,7 +128,7 @@ static void sample_print(const json_t *sample)
 
 /* ---- as text ---- */
 
-static void lengths_print(const json_t *bins)
+static void lengths_print(const json_t *bins, const char *unit)
 {
     const json_t *bin;
     uint64_t fullest = 1;
@@ -136,7 +139,7 @@ static void lengths_print(const json_t *bins)
     {
         fullest = whole(bin, "documents") > fullest ? whole(bin, "documents") : fullest;
     }
-    (void)printf("%20s  %9s\n", "length in tokens", "documents");
+    (void)printf("%20s  %9s\n", "length in tokens", unit);
     json_array_foreach(bins, i, bin)
     {
         const uint64_t count = whole(bin, "documents");
@@ -148,14 +151,21 @@ static void lengths_print(const json_t *bins)
     (void)putchar('\n');
 }
 
-static void data_print(const json_t *data)
+static void data_print(const json_t *data, bool prompts)
 {
     const json_t *samples = json_object_get(data, "samples");
     const uint64_t documents = whole(data, "documents");
     (void)putchar('\n');
     for (size_t i = 0; i < json_array_size(samples); i++)
         sample_print(json_array_get(samples, i));
-    lengths_print(json_object_get(data, "lengths"));
+    lengths_print(json_object_get(data, "lengths"), prompts ? "prompts" : "documents");
+    if (prompts) {
+        (void)printf("prompts      %" PRIu64 " for training, %" PRIu64 " for validation, %" PRIu64
+                     " skipped as too long\n",
+                     whole(data, "training_samples"), whole(data, "validation_samples"),
+                     whole(data, "dropped"));
+        return;
+    }
     (void)printf(
         "truncated    %" PRIu64 " of %" PRIu64 " document%s, %" PRIu64 " without the end mark\n",
         whole(data, "truncated"), documents, gm_text_s(documents), whole(data, "end_mark_cut"));
@@ -173,7 +183,7 @@ static void report_print(const json_t *report)
     const uint64_t shards = whole(report, "shards");
     const double flops = json_number_value(json_object_get(report, "flops"));
     if (json_object_get(report, "data") != NULL)
-        data_print(json_object_get(report, "data"));
+        data_print(json_object_get(report, "data"), json_object_get(report, "columns") != NULL);
     (void)gm_size_option(least, whole(report, "least_bytes"));
     if (whole(report, "replicas") > 0)
         (void)printf("rounds       %" PRIu64 ", on %" PRIu64
@@ -259,6 +269,8 @@ static void report_print_json(const json_t *report)
     if (whole(report, "replicas") > 0)
         (void)printf(",\"replicas\":%" PRIu64 ",\"inner_steps\":%" PRIu64,
                      whole(report, "replicas"), whole(report, "inner_steps"));
+    if (whole(report, "sampling_bytes") > 0)
+        (void)printf(",\"sampling_bytes\":%" PRIu64, whole(report, "sampling_bytes"));
     if (json_object_get(report, "packed") != NULL) {
         (void)printf(",\"real_tokens\":%" PRIu64 ",\"packed\":", whole(report, "real_tokens"));
         data_print_json(json_object_get(report, "packed"));

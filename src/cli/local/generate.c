@@ -23,6 +23,7 @@ struct generate {
     struct gm_cli_options options; /* of each answer */
     json_t *messages;
     struct gm_buf answer;
+    bool reasons; /* the last text on the terminal was reasoning */
 };
 
 /* ---- output ---- */
@@ -45,8 +46,24 @@ static void bytes_show(struct generate *run, const char *hex)
     for (; hex[0] != '\0' && gm_hex_decode(&byte, 1, (char[]){hex[0], hex[1], '\0'}); hex += 2) {
         if (!run->json)
             byte_print(run, byte);
-        gm_buf_append(&run->answer, &byte, 1);
     }
+}
+
+/* A pipe gets the answer without its reasoning. */
+static void message_show(struct generate *run, const gradmill_record *event)
+{
+    const struct gm_bytes text = gm_json_bytes(json_object_get(event->object, "text"));
+    const char *reasoning = gradmill_record_text(event, "reasoning_content");
+    gm_buf_append(&run->answer, text.data, text.size_bytes);
+    if (run->json)
+        return;
+    for (; run->terminal && *reasoning != '\0'; run->reasons = true)
+        byte_print(run, (uint8_t)*reasoning++);
+    if (run->reasons && text.size_bytes > 0)
+        (void)fputs("\n\n", stdout);
+    run->reasons &= text.size_bytes == 0;
+    for (size_t i = 0; i < text.size_bytes; i++)
+        byte_print(run, text.data[i]);
 }
 
 static void ids_print(const gradmill_record *event)
@@ -70,7 +87,10 @@ static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
         return false;
     if (!run->json && run->model->speech.kind == GM_TOKEN_IO_NUMBERS)
         ids_print(event);
-    bytes_show(run, gradmill_record_text(event, "bytes"));
+    if (run->chat)
+        message_show(run, event);
+    else
+        bytes_show(run, gradmill_record_text(event, "bytes"));
     run->amid_line = !run->json;
     (void)fflush(stdout);
     return true;
@@ -85,10 +105,12 @@ static enum gm_status answer_end(struct gm_cli_call *call, gradmill_status statu
     run->amid_line = false;
     GM_TRY(gm_cli_status(call, status));
     if (run->json)
-        return gm_json_print(json_pack("{s:O, s:O, s:O*}", "prompt_tokens",
+        return gm_json_print(json_pack("{s:O, s:O, s:O*, s:O*, s:O*}", "prompt_tokens",
                                        json_object_get(result, "prompt_tokens"), "tokens",
                                        json_object_get(result, "tokens"), "text",
-                                       json_object_get(result, "text")),
+                                       json_object_get(result, "text"), "reasoning_content",
+                                       json_object_get(result, "reasoning_content"), "tool_calls",
+                                       json_object_get(result, "tool_calls")),
                              call->err);
     (void)fputc('\n', stdout);
     (void)fflush(stdout);
@@ -124,8 +146,6 @@ static enum gm_status question_answer(struct gm_cli_call *call, struct gm_bytes 
         (size_t)gradmill_record_number(gradmill_context_result(call->context), "dropped");
     for (size_t i = 0; i < dropped; i++)
         (void)json_array_remove(run->messages, gm_args_has(call->args, "--system") ? 1 : 0);
-    run->answer.size_bytes =
-        gm_utf8_prefix(gm_buf_view(&run->answer)); /* it may end amid a character */
     return message_add(run, "assistant", gm_buf_view(&run->answer), call->err);
 }
 

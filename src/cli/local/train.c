@@ -150,6 +150,10 @@ static void result_print(const gradmill_record *result, const char *out)
                      gradmill_record_number(result, "loss_last"));
     if (!isnan(figure_of(result, "loss_validation")))
         (void)printf(", validation %.4f", gradmill_record_number(result, "loss_validation"));
+    if (!isnan(figure_of(result, "reward_validation")))
+        (void)printf(", validation %.4f -> %.4f",
+                     gradmill_record_number(result, "reward_validation_first"),
+                     gradmill_record_number(result, "reward_validation"));
     if (!isnan(figure_of(result, "rewards.accuracy")))
         (void)printf(", reward accuracy %.2f and margin %.4f",
                      gradmill_record_number(result, "rewards.accuracy"),
@@ -157,8 +161,11 @@ static void result_print(const gradmill_record *result, const char *out)
     if (gm_field_is_true(result, "stopped_early"))
         (void)printf("; stopped early, after %s %u of %u", unit, step, count_of(result, "steps"));
     if (best != 0 && best != step) {
-        (void)printf("\nbest    %s %u was better, with a validation loss of %.4f", unit, best,
-                     gradmill_record_number(result, "best_loss_validation"));
+        const bool rewarded = !isnan(figure_of(result, "best_reward_validation"));
+        (void)printf("\nbest    %s %u was better, with a validation %s of %.4f", unit, best,
+                     rewarded ? "reward" : "loss",
+                     gradmill_record_number(result, rewarded ? "best_reward_validation"
+                                                             : "best_loss_validation"));
         if (gradmill_record_text(result, "best_path")[0] != '\0')
             path_print(": ", out, "best");
     }
@@ -170,6 +177,8 @@ static void result_print(const gradmill_record *result, const char *out)
 static void result_print_json(const gradmill_record *result)
 {
     static const char *const losses[] = {"loss_first", "loss_last", "loss_validation"};
+    static const char *const rewards[] = {"reward_validation_first", "reward_validation",
+                                          "best_reward_validation"};
     (void)printf("{\"event\":\"done\",\"params\":\"%s\",\"profile\":\"%s\",\"step\":%u",
                  gradmill_record_text(result, "params"), gradmill_record_text(result, "profile"),
                  count_of(result, "step"));
@@ -180,6 +189,10 @@ static void result_print_json(const gradmill_record *result)
         gm_figure_print(losses[i], figure_of(result, losses[i]));
     gm_figure_print_best(count_of(result, "best_step"), figure_of(result, "best_loss_validation"));
     gm_figure_print("loss_validation_first", figure_of(result, "loss_validation_first"));
+    for (size_t i = 0; i < sizeof rewards / sizeof *rewards; i++) {
+        if (!isnan(figure_of(result, rewards[i])))
+            gm_figure_print(rewards[i], figure_of(result, rewards[i]));
+    }
     gm_figure_print("update_kept", figure_of(result, "update_kept"));
     (void)printf(",\"stopped_early\":%s",
                  gm_field_is_true(result, "stopped_early") ? "true" : "false");

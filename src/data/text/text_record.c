@@ -6,6 +6,7 @@
 #include "data/text/text_record_format.h"
 #include "data/text/text_record_ids.h"
 #include "data/text/text_record_messages.h"
+#include "data/text/text_record_prompt.h"
 #include "data/text/text_record_site.h"
 #include "text/chat_json.h"
 
@@ -17,7 +18,7 @@ struct gm_record_reader {
     struct gm_chat_template *template; /* opened for the first conversation */
     struct gm_text_sample sample;
     struct gm_buf prompt_ids;
-    struct gm_record record;
+    struct gm_text_record record;
     struct gm_record_notes notes;
     /* Of the record at hand: */
     bool noted[GM_NOTE_COUNT];
@@ -98,7 +99,7 @@ static enum gm_status site_encode(struct gm_record_reader *reader, const json_t 
                                   struct gm_error *err)
 {
     const struct gm_model_files *model = reader->options.model;
-    struct gm_record *out = &reader->record;
+    struct gm_text_record *out = &reader->record;
     if (!reader->options.stored)
         GM_TRY(gm_text_record_site_check(record, err));
     gm_text_sample_clear(&reader->sample);
@@ -141,7 +142,7 @@ static void pair_mask(struct gm_record_reader *reader)
 static enum gm_status text_pair_encode(struct gm_record_reader *reader,
                                        const struct gm_record_format *format, struct gm_error *err)
 {
-    struct gm_record *out = &reader->record;
+    struct gm_text_record *out = &reader->record;
     sample_set(reader, format->prompt, NULL);
     GM_TRY(text_encode(reader, false, &out->tokens, err));
     gm_buf_append(&reader->prompt_ids, out->tokens.ids.data, out->tokens.ids.size_bytes);
@@ -174,23 +175,11 @@ static enum gm_status template_need(struct gm_record_reader *reader, struct gm_e
     return GM_OK;
 }
 
-static enum gm_status system_insert(struct gm_record_messages *messages, json_t *system,
-                                    struct gm_error *err)
+static void messages_clear(struct gm_record_messages *messages)
 {
-    const json_t *first = json_array_get(messages->list, 0);
-    if (gm_json_has_role(first, "system"))
-        return json_equal(json_object_get(first, "content"), system)
-                   ? GM_OK
-                   : gm_error_set(err, GM_INVALID,
-                                  "there is a field \"system\" and a different system message; "
-                                  "remove one");
-    json_t *message = json_pack("{s:s,s:O}", "role", "system", "content", system);
-    if (json_array_insert_new(messages->list, 0, message) != 0 ||
-        gm_buf_extend(&messages->learned, 1) == NULL)
-        return no_memory(err);
-    memmove(messages->learned.data + 1, messages->learned.data, messages->learned.size_bytes - 1);
-    messages->learned.data[0] = 0;
-    return GM_OK;
+    (void)json_array_clear(messages->list);
+    messages->learned.size_bytes = 0;
+    messages->turn_end_removed = false;
 }
 
 /* Sets reader->messages to the prompt and `answer`; *answer_count of them are the answer's. */
@@ -199,9 +188,7 @@ static enum gm_status messages_set(struct gm_record_reader *reader,
                                    size_t *answer_count, struct gm_error *err)
 {
     struct gm_record_messages *messages = &reader->messages;
-    (void)json_array_clear(messages->list);
-    messages->learned.size_bytes = 0;
-    messages->turn_end_removed = false;
+    messages_clear(messages);
     if (format->prompt != NULL)
         GM_TRY(gm_record_messages_add(messages, format->prompt, "user", false, err));
     const size_t before = json_array_size(messages->list);
@@ -210,7 +197,7 @@ static enum gm_status messages_set(struct gm_record_reader *reader,
     reader->noted[GM_NOTE_TURN_END] |= messages->turn_end_removed;
     if (format->reasoning != NULL)
         GM_TRY(gm_record_reasoning_add(messages, format->reasoning, err));
-    return format->system != NULL ? system_insert(messages, format->system, err) : GM_OK;
+    return format->system != NULL ? gm_record_system_add(messages, format->system, err) : GM_OK;
 }
 
 static enum gm_status pair_answer_check(struct gm_record_reader *reader, size_t count,
@@ -319,6 +306,32 @@ static enum gm_status conversation_encode(struct gm_record_reader *reader,
     return GM_OK;
 }
 
+/* The conversation is rendered whole first, which shows what the template leaves out. */
+static enum gm_status question_encode(struct gm_record_reader *reader,
+                                      const struct gm_record_format *format, json_t *variables,
+                                      struct gm_error *err)
+{
+    struct gm_record_messages *messages = &reader->messages;
+    struct gm_text_record *out = &reader->record;
+    struct gm_conversation conversation = {
+        .messages = messages->list, .variables = variables, .unread = reader->unread};
+    GM_TRY(gm_record_prompt_make(format->prompt, &out->prompt, err));
+    messages_clear(messages);
+    GM_TRY(gm_record_messages_add(messages, out->prompt, "user", false, err));
+    if (format->system != NULL)
+        GM_TRY(gm_record_system_add(messages, format->system, err));
+    const size_t count = json_array_size(messages->list);
+    if (count > json_array_size(out->prompt) &&
+        json_array_insert_new(out->prompt, 0, json_copy(json_array_get(messages->list, 0))) != 0)
+        return no_memory(err);
+    GM_TRY(gm_record_prompt_integers_check(&conversation, err));
+    GM_TRY(gm_record_arrow_undo(variables, messages->list, true, reader->noted, err));
+    GM_TRY(gm_chat_template_write(reader->template, &conversation, &reader->sample, err));
+    reader->noted[GM_NOTE_TURN_END] = messages->turn_end_removed;
+    reader->noted[GM_NOTE_NO_STOP] = messages->turn_end.size_bytes == 0;
+    return gm_chat_template_prompt(reader->template, &conversation, count, &out->tokens.ids, err);
+}
+
 static enum gm_status variables_note(struct gm_record_reader *reader, json_t *variables,
                                      struct gm_error *err)
 {
@@ -352,13 +365,17 @@ static enum gm_status chat_encode(struct gm_record_reader *reader,
                                   const struct gm_record_format *format, struct gm_error *err)
 {
     GM_TRY(template_need(reader, err));
-    json_t *variables = json_object();
+    const json_t *defaults = reader->options.defaults.variables;
+    const bool asks = reader->options.prompts;
+    json_t *variables = defaults != NULL ? json_deep_copy(defaults) : json_object();
     enum gm_status status = variables == NULL
                                 ? no_memory(err)
                                 : gm_record_variables_get(format->source, variables, err);
     if (status == GM_OK)
         status = documents_add(reader, format->source, variables, err);
-    for (int i = 0; i < 2 && status == GM_OK && format->answers[i] != NULL; i++)
+    if (status == GM_OK && asks)
+        status = question_encode(reader, format, variables, err);
+    for (int i = 0; i < 2 && status == GM_OK && !asks && format->answers[i] != NULL; i++)
         status = conversation_encode(reader, format, variables, i, err);
     if (status == GM_OK)
         status = variables_note(reader, variables, err);
@@ -389,7 +406,8 @@ static bool bypasses_template(const struct gm_record_reader *reader,
 {
     const struct gm_model_files *model = reader->options.model;
     const struct gm_sample_tokens *tokens = &reader->record.tokens;
-    if (format->chat || !gm_record_format_reads(format, "prompt") ||
+    if (format->chat || format->prompt == NULL ||
+        !(reader->options.prompts || gm_record_format_reads(format, "prompt")) ||
         json_object_size(model->templates) == 0 ||
         strstr(json_string_value(format->prompt), "[INST]") != NULL)
         return false;
@@ -408,16 +426,18 @@ static enum gm_status notes_count(struct gm_record_reader *reader, const json_t 
 {
     const char *key;
     json_t *value;
-    reader->noted[GM_NOTE_BYPASS] = bypasses_template(reader, format);
+    const bool asks = reader->options.prompts; /* then other fields are for the reward functions */
+    reader->noted[asks ? GM_NOTE_PROMPT_BYPASS : GM_NOTE_BYPASS] =
+        bypasses_template(reader, format);
     reader->noted[GM_NOTE_RAW_TEXT] = format->kind == GM_RECORD_TEXT && has_answer(format->source);
-    reader->noted[GM_NOTE_BLANK] |= !format->chat && format->prompt != NULL &&
+    reader->noted[GM_NOTE_BLANK] |= !asks && !format->chat && format->prompt != NULL &&
                                     reader->record.tokens.ids.size_bytes > 0 &&
                                     is_blank(gm_json_bytes(format->answers[0]));
     json_object_foreach((json_t *)record, key, value)
     {
         if (gm_record_format_reads(format, key))
             reader->noted[GM_NOTE_NAN] |= is_nan(value);
-        else if (gm_json_is_filled(value))
+        else if (!asks && gm_json_is_filled(value))
             GM_TRY(gm_json_count(reader->unread,
                                  gm_record_column_name(reader->options.columns, key), err));
     }
@@ -465,6 +485,7 @@ void gm_record_reader_free(struct gm_record_reader *reader)
     gm_chat_template_free(reader->template);
     json_decref(reader->messages.list);
     json_decref(reader->unread);
+    json_decref(reader->record.prompt);
     json_decref(reader->notes.unread);
     gm_buf_fini(&reader->messages.learned);
     gm_buf_fini(&reader->prompt_ids);
@@ -474,12 +495,29 @@ void gm_record_reader_free(struct gm_record_reader *reader)
     gm_mem_free(reader);
 }
 
+static enum gm_status prompt_encode(struct gm_record_reader *reader,
+                                    const struct gm_record_format *format, struct gm_error *err)
+{
+    struct gm_text_record *out = &reader->record;
+    if (format->kind == GM_RECORD_TOKENS) {
+        GM_TRY(gm_record_ids_read(format->answers[0], reader->options.vocab, &out->tokens, err));
+        return gm_record_prompt_ids_cut(out, err);
+    }
+    if (reader->options.model->tokenizer == NULL)
+        return gm_error_set(err, GM_INVALID, "the model has no tokenizer to read such a record");
+    out->prompt = json_incref(format->prompt);
+    sample_set(reader, format->prompt, NULL);
+    return text_encode(reader, false, &out->tokens, err);
+}
+
 static enum gm_status format_encode(struct gm_record_reader *reader,
                                     const struct gm_record_format *format, struct gm_error *err)
 {
     reader->record.kind = format->kind;
     if (format->chat)
         return chat_encode(reader, format, err);
+    if (reader->options.prompts)
+        return prompt_encode(reader, format, err);
     if (format->kind == GM_RECORD_TOKENS)
         return gm_record_ids_read(format->answers[0], reader->options.vocab, &reader->record.tokens,
                                   err);
@@ -511,10 +549,12 @@ static enum gm_status record_encode(struct gm_record_reader *reader, const json_
 }
 
 enum gm_status gm_record_reader_encode(struct gm_record_reader *reader, const json_t *record,
-                                       const struct gm_record **out, struct gm_error *err)
+                                       const struct gm_text_record **out, struct gm_error *err)
 {
-    struct gm_record *result = &reader->record;
+    struct gm_text_record *result = &reader->record;
     *out = result;
+    json_decref(result->prompt);
+    result->prompt = NULL;
     gm_sample_tokens_clear(&result->tokens);
     gm_sample_tokens_clear(&result->rejected);
     GM_TRY(reader->options.site ? site_encode(reader, record, err)

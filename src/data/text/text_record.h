@@ -16,13 +16,21 @@ enum gm_record_kind {
 };
 
 /* A record's tokens with BOS and EOS, not truncated. An empty record has no tokens. */
-struct gm_record {
+struct gm_text_record {
     enum gm_record_kind kind;
     struct gm_sample_tokens tokens;   /* of a pair: the prompt and the chosen answer */
     struct gm_sample_tokens rejected; /* of a pair: the prompt and the rejected answer */
     /* It has an answer and "label": 0, which marks it as bad unless the labels are classes; it has
        a label that is neither 0 nor 1, so they are. */
     bool label_zero, label_class;
+    json_t *prompt; /* of a reader of prompts: the text, messages or ids that the tokens are of */
+};
+
+/* What a job says of all its records. */
+struct gm_record_defaults {
+    bool chat;               /* a prompt that is a string is the user's message */
+    const char *system;      /* begins the conversations that have no such message; may be NULL */
+    const json_t *variables; /* for the template, unless a record has its own value; may be NULL */
 };
 
 struct gm_record_options {
@@ -30,6 +38,8 @@ struct gm_record_options {
     uint32_t vocab;                     /* input_ids are below it; 0: the tokenizer's size */
     const json_t *columns; /* NULL, or the job's, by which the fields have been renamed */
     bool preference;       /* the objective is DPO: all records are pairs */
+    bool prompts; /* only what comes before the last answer is read, and no answer is needed */
+    struct gm_record_defaults defaults;
     bool site;        /* read as a federated site does: only built-in templates, and no notes */
     bool stored;      /* with `site`: it has taken the records in, so they are not checked again */
     bool as_released; /* as in model/job/job_source.h */
@@ -45,7 +55,7 @@ void gm_record_reader_free(struct gm_record_reader *reader); /* NULL is allowed 
 /* *out is the reader's, and valid until the next call. The message has no file and line. After a
    failure the reader can go on with the next record. */
 enum gm_status gm_record_reader_encode(struct gm_record_reader *reader, const json_t *record,
-                                       const struct gm_record **out,
+                                       const struct gm_text_record **out,
                                        struct gm_error *err) GM_MUST_USE;
 
 /* Appends what the user should know about the records so far, such as the fields that were not

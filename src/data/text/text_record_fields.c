@@ -120,7 +120,7 @@ static const char *string_among(const json_t *record, const char *const *keys)
     return *keys;
 }
 
-void gm_record_columns_guess(const json_t *record, char *out, size_t size)
+void gm_record_columns_guess(const json_t *record, bool answered, char *out, size_t size)
 {
     static const char *const questions[] = {"instruction", "prompt", "question", "query",
                                             "problem",     "input",  NULL};
@@ -129,8 +129,12 @@ void gm_record_columns_guess(const json_t *record, char *out, size_t size)
     const char *question = string_among(record, questions), *name;
     const char *answer = string_among(record, answers);
     json_t *value;
-    (void)snprintf(out, size, "{\"instruction\": \"%s\", \"output\": \"%s\"%s}",
-                   question != NULL ? question : "question", answer != NULL ? answer : "answer",
+    char output[40] = "";
+    if (answered)
+        (void)snprintf(output, sizeof output, ", \"output\": \"%s\"",
+                       answer != NULL ? answer : "answer");
+    (void)snprintf(out, size, "{\"instruction\": \"%s\"%s%s}",
+                   question != NULL ? question : "question", output,
                    has(record, "system_prompt") ? ", \"system\": \"system_prompt\"" : "");
     json_object_foreach((json_t *)record, name, value)
     {

@@ -4,6 +4,7 @@
 #include <stdio.h>
 
 #include "data/text/text_record_messages.h"
+#include "data/text/text_record_prompt.h"
 #include "data/text/text_record_values.h"
 #include "text/chat_json.h"
 
@@ -195,27 +196,36 @@ static enum gm_status objective_missing(struct gm_error *err)
                         "a preference pair, which needs \"objective\": \"dpo\" in the job");
 }
 
-static enum gm_status supervised_find(struct gm_record_format *format, const json_t *record,
-                                      bool has_template, struct gm_error *err)
+static bool has_ids(const json_t *record)
 {
     const bool masked = has(record, "labels") || has(record, "completion_mask") ||
                         has(record, "assistant_masks") || has(record, "loss_mask");
     const bool texts = has(record, "messages") || has(record, "prompt") || has(record, "text");
-    json_t **answer = &format->answers[0];
-    format->kind = GM_RECORD_ANSWER;
-    if (has(record, "input_ids") && (masked || !texts)) {
-        static const char *const keys[] = {"input_ids",       "labels",    "completion_mask",
-                                           "assistant_masks", "loss_mask", "attention_mask"};
-        format->kind = GM_RECORD_TOKENS;
-        GM_TRY(made(*answer = json_object(), err));
-        for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
-            json_t *list;
-            GM_TRY(value_take(format, record, keys[i], &list, err));
-            if (list != NULL && json_object_set_new(*answer, keys[i], list) != 0)
-                return made(NULL, err);
-        }
-        return GM_OK;
+    return has(record, "input_ids") && (masked || !texts);
+}
+
+static enum gm_status ids_take(struct gm_record_format *format, const json_t *record,
+                               struct gm_error *err)
+{
+    static const char *const keys[] = {"input_ids",       "labels",    "completion_mask",
+                                       "assistant_masks", "loss_mask", "attention_mask"};
+    format->kind = GM_RECORD_TOKENS;
+    GM_TRY(made(format->answers[0] = json_object(), err));
+    for (size_t i = 0; i < sizeof keys / sizeof *keys; i++) {
+        json_t *list;
+        GM_TRY(value_take(format, record, keys[i], &list, err));
+        if (list != NULL && json_object_set_new(format->answers[0], keys[i], list) != 0)
+            return made(NULL, err);
     }
+    return GM_OK;
+}
+
+static enum gm_status supervised_find(struct gm_record_format *format, const json_t *record,
+                                      bool has_template, struct gm_error *err)
+{
+    json_t **answer = &format->answers[0];
+    if (has_ids(record))
+        return ids_take(format, record, err);
     const json_t *messages = json_object_get(record, "messages");
     const bool completes = has(record, "prompt") && json_object_get(record, "completion") != NULL;
     if (is_pair(record) &&
@@ -247,7 +257,7 @@ static enum gm_status supervised_find(struct gm_record_format *format, const jso
             "is the answer, set \"columns\": {\"completion\": \"text\"} in \"data\", "
             "and to learn it alone, {\"prompt\": null}");
     char columns[128];
-    gm_record_columns_guess(record, columns, sizeof columns);
+    gm_record_columns_guess(record, true, columns, sizeof columns);
     return gm_record_fields_refuse(
         record,
         "\"text\", \"messages\", \"conversations\", \"prompt\" and \"completion\", "
@@ -361,7 +371,81 @@ static enum gm_status pair_find(struct gm_record_format *format, const json_t *r
     return implicit_prompt_find(format, record, has_template, err);
 }
 
+/* ---- prompts ---- */
+
+static enum gm_status prompt_take(struct gm_record_format *format, const json_t *record,
+                                  const char *key, struct gm_error *err)
+{
+    json_t *value = take(format, record, key);
+    if (json_is_number(json_array_get(value, 0))) {
+        format->kind = GM_RECORD_TOKENS;
+        return made(format->answers[0] = json_pack("{s:O}", "input_ids", value), err);
+    }
+    const json_t *answer = json_object_get(record, is_pair(record) ? "chosen" : "completion");
+    const bool encoded =
+        json_is_string(value) && gm_record_holds_messages(json_string_value(value));
+    format->chat = encoded || has(json_array_get(answer, 0), "role");
+    GM_TRY(encoded ? gm_record_list_parse(key, gm_json_bytes(value), &format->prompt, err)
+                   : text_take(format, record, key, true, &format->prompt, err));
+    format->noted[GM_NOTE_PROMPT_SOLVED] = gm_record_prompt_is_solved(record, format->prompt);
+    if (gm_record_prompt_messages(format->prompt) == json_array_size(format->prompt) ||
+        gm_record_prompt_is_answered(format->prompt, format->options->columns))
+        return GM_OK;
+    return gm_error_set(
+        err, GM_UNSUPPORTED,
+        "the prompt ends with a message of the assistant, and a begun answer cannot be continued; "
+        "if that is the solution, call the field \"messages\"");
+}
+
+/* As in TRL, "prompt" goes first: it is often added to records that have a whole conversation. */
+static enum gm_status prompt_find(struct gm_record_format *format, const json_t *record,
+                                  bool has_template, struct gm_error *err)
+{
+    char columns[128];
+    if (has(record, "prompt"))
+        return prompt_take(format, record, "prompt", err);
+    if (has_ids(record))
+        return ids_take(format, record, err);
+    if (has(record, "messages") || has(record, "conversations"))
+        return messages_take(format, record, has(record, "messages") ? "messages" : "conversations",
+                             &format->prompt, err);
+    if (has(record, "instruction") &&
+        (!has(record, "text") || has(record, "output") || has(record, "response")))
+        return alpaca_prompt_read(format, record, has_template, err);
+    if (has(record, "text"))
+        return prompt_take(format, record, "text", err);
+    if (is_pair(record))
+        return pair_find(format, record, has_template, err);
+    gm_record_columns_guess(record, false, columns, sizeof columns);
+    return gm_record_fields_refuse(
+        record,
+        "\"prompt\", \"messages\", \"conversations\", \"instruction\", \"text\" or \"input_ids\"",
+        columns, err);
+}
+
 /* ---- all formats ---- */
+
+/* A conversation keeps a system message of its own. */
+static enum gm_status defaults_apply(struct gm_record_format *format, struct gm_error *err)
+{
+    const struct gm_record_defaults *all = &format->options->defaults;
+    const json_t *first =
+        json_array_get(format->prompt != NULL ? format->prompt : format->answers[0], 0);
+    format->noted[GM_NOTE_NO_CHAT] =
+        !format->chat && (all->system != NULL || all->variables != NULL);
+    if (format->noted[GM_NOTE_NO_CHAT] && format->prompt != NULL)
+        return gm_error_set(err, GM_INVALID,
+                            "%s needs a conversation: write the prompt as messages, set \"chat\": "
+                            "true in \"data\", or generate with --chat",
+                            all->system != NULL ? "a system message" : "\"chat_template_kwargs\"");
+    if (!format->chat || all->system == NULL || format->system != NULL ||
+        gm_record_message_is_of(first, "system") || gm_json_has_role(first, "developer"))
+        return GM_OK;
+    format->system = json_string(all->system);
+    return format->system != NULL
+               ? GM_OK
+               : gm_error_set(err, GM_INVALID, "the system message is not valid UTF-8");
+}
 
 static enum gm_status system_refuse(const struct gm_record_format *format, const json_t *columns,
                                     bool has_template, struct gm_error *err)
@@ -373,7 +457,7 @@ static enum gm_status system_refuse(const struct gm_record_format *format, const
                             "\"%.40s\" is not read, because the model has no chat template; set "
                             "\"chat_template\" in the job, or \"system\" to null in \"columns\"",
                             system);
-    if (format->kind != GM_RECORD_PAIR)
+    if (format->kind != GM_RECORD_PAIR && !format->options->prompts)
         (void)snprintf(output, sizeof output, ", \"output\": \"%.40s\"",
                        gm_record_column_name(columns, "completion"));
     return gm_error_set(err, GM_UNSUPPORTED,
@@ -401,7 +485,8 @@ static enum gm_status unread_refuse(const struct gm_record_format *format, const
 {
     static const char *const media[] = {"images", "image", "videos", "video", "audios", "audio"};
     static const char *const chat[] = {"tools", "functions", "history"};
-    GM_TRY(marks_check(format, record, err));
+    if (!format->options->prompts) /* beside a prompt, a label is for the reward function */
+        GM_TRY(marks_check(format, record, err));
     if (format->kind == GM_RECORD_TEXT || format->kind == GM_RECORD_TOKENS)
         return GM_OK;
     for (size_t i = 0; i < sizeof media / sizeof *media; i++) {
@@ -444,7 +529,7 @@ enum gm_status gm_record_format_find(const json_t *record, const struct gm_recor
 {
     const bool has_template = json_object_get(options->model->templates, "default") != NULL;
     const bool preference = options->preference;
-    *out = (struct gm_record_format){.options = options};
+    *out = (struct gm_record_format){.kind = GM_RECORD_ANSWER, .options = options};
     out->noted = noted;
     if (is_data_frame(record))
         return gm_error_set(err, GM_INVALID,
@@ -452,15 +537,18 @@ enum gm_status gm_record_format_find(const json_t *record, const struct gm_recor
                             "to_json(path, orient=\"records\", lines=True)");
     GM_TRY(gm_record_fields_choose(record, options->columns, &out->chosen_fields, err));
     out->source = record = out->chosen_fields != NULL ? out->chosen_fields : record;
-    GM_TRY(preference ? pair_find(out, record, has_template, err)
-                      : supervised_find(out, record, has_template, err));
+    GM_TRY(options->prompts ? prompt_find(out, record, has_template, err)
+           : preference     ? pair_find(out, record, has_template, err)
+                            : supervised_find(out, record, has_template, err));
+    out->chat |= options->defaults.chat && out->prompt != NULL &&
+                 (options->prompts || gm_record_format_reads(out, "prompt"));
     if (!out->chat && out->prompt != NULL && gm_json_is_filled(json_object_get(record, "system")))
         return system_refuse(out, options->columns, has_template, err);
     if (out->chat) {
         out->kind = preference ? GM_RECORD_PAIR : GM_RECORD_CHAT;
         if (gm_json_is_filled(json_object_get(record, "system")))
             GM_TRY(text_take(out, record, "system", false, &out->system, err));
-        if (!preference && has(options->columns, "reasoning") &&
+        if (!preference && !options->prompts && has(options->columns, "reasoning") &&
             gm_json_is_filled(json_object_get(record, "reasoning")))
             GM_TRY(text_take(out, record, "reasoning", false, &out->reasoning, err));
     }
@@ -470,6 +558,7 @@ enum gm_status gm_record_format_find(const json_t *record, const struct gm_recor
         (void)take(out, record, "documents");
         (void)take(out, record, "chat_template_kwargs");
     }
+    GM_TRY(defaults_apply(out, err));
     return unread_refuse(out, record, err);
 }
 

@@ -174,21 +174,37 @@ static bool role_is_mentioned(const struct gm_chat_template *template, const cha
            gm_chat_template_mentions(template, twice);
 }
 
-static enum gm_status role_read(const struct gm_chat_template *template, json_t *message,
-                                struct gm_error *err)
+/* NULL: it is none of the usual ones. */
+static const char *role_name(const char *role)
 {
     static const char *const roles[][2] = {
         {"user", "user"},         {"assistant", "assistant"}, {"system", "system"},
         {"tool", "tool"},         {"human", "user"},          {"gpt", "assistant"},
         {"chatgpt", "assistant"}, {"model", "assistant"},     {"function_call", "assistant"},
         {"function", "tool"},     {"observation", "tool"},    {"function_response", "tool"}};
-    const char *role = json_string_value(json_object_get(message, "role")), *name = NULL;
+    for (size_t i = 0; role != NULL && i < sizeof roles / sizeof *roles; i++) {
+        if (strcmp(role, roles[i][0]) == 0)
+            return roles[i][1];
+    }
+    return NULL;
+}
+
+bool gm_record_message_is_of(const json_t *message, const char *role)
+{
+    const json_t *given = gm_json_field(message, "role");
+    const char *name =
+        role_name(json_string_value(given != NULL ? given : json_object_get(message, "from")));
+    return name != NULL && strcmp(name, role) == 0;
+}
+
+static enum gm_status role_read(const struct gm_chat_template *template, json_t *message,
+                                struct gm_error *err)
+{
+    const char *role = json_string_value(json_object_get(message, "role")), *name = role_name(role);
     if (role == NULL)
         return gm_error_set(err, GM_INVALID, "has no \"role\"");
     if (strcmp(role, "function_call") == 0) /* ShareGPT: the text is the call */
         GM_TRY(key_rename(message, "content", "function_call", err));
-    for (size_t i = 0; i < sizeof roles / sizeof *roles && name == NULL; i++)
-        name = strcmp(role, roles[i][0]) == 0 ? roles[i][1] : NULL;
     if (name == NULL && role_is_mentioned(template, role))
         return GM_OK;
     if (name == NULL && strcmp(role, "developer") == 0)
@@ -388,4 +404,23 @@ enum gm_status gm_record_reasoning_add(struct gm_record_messages *messages, json
                             "there is a reasoning, but the last message is no answer");
     GM_TRY(stored(json_object_set(last, "reasoning", reasoning), err));
     return reasoning_read(last, err);
+}
+
+enum gm_status gm_record_system_add(struct gm_record_messages *messages, json_t *system,
+                                    struct gm_error *err)
+{
+    const json_t *first = json_array_get(messages->list, 0);
+    if (gm_json_has_role(first, "system"))
+        return json_equal(json_object_get(first, "content"), system)
+                   ? GM_OK
+                   : gm_error_set(err, GM_INVALID,
+                                  "there is a field \"system\" and a different system message; "
+                                  "remove one");
+    json_t *message = json_pack("{s:s,s:O}", "role", "system", "content", system);
+    if (json_array_insert_new(messages->list, 0, message) != 0 ||
+        gm_buf_extend(&messages->learned, 1) == NULL)
+        return stored(1, err);
+    memmove(messages->learned.data + 1, messages->learned.data, messages->learned.size_bytes - 1);
+    messages->learned.data[0] = 0;
+    return GM_OK;
 }

@@ -20,6 +20,13 @@ enum gm_status gm_record_messages_add(struct gm_record_messages *messages, json_
                                       const char *role, bool learns,
                                       struct gm_error *err) GM_MUST_USE;
 
+/* Whether a message, in any of the formats, has this role. */
+bool gm_record_message_is_of(const json_t *message, const char *role);
+
+/* Begins the messages with this string. GM_INVALID: they have another system message. */
+enum gm_status gm_record_system_add(struct gm_record_messages *messages, json_t *system,
+                                    struct gm_error *err) GM_MUST_USE;
+
 /* Gives the last message, which must be an answer without any, this reasoning. */
 enum gm_status gm_record_reasoning_add(struct gm_record_messages *messages, json_t *reasoning,
                                        struct gm_error *err) GM_MUST_USE;

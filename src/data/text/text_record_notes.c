@@ -57,6 +57,13 @@ static const char *const sentences[GM_NOTE_COUNT] = {
     [GM_NOTE_REALS_KEPT] =
         "a tool call has an argument such as 2.0, which is learned so because \"tools\" does not "
         "describe the function. If an export made it of an integer, add \"tools\"",
+    [GM_NOTE_NO_CHAT] = "there is no conversation, so the job's system prompt and its arguments "
+                        "for the chat template are not used",
+    [GM_NOTE_PROMPT_BYPASS] =
+        "the prompt is a string without the marks of the model's chat template, and bypasses it. "
+        "To make it the user's message, set \"chat\": true in \"data\", or generate with --chat",
+    [GM_NOTE_PROMPT_SOLVED] = "the prompt ends with the record's own answer or solution. If it "
+                              "should not, name the question's column in \"columns\"",
     [GM_NOTE_LABEL_DOUBTFUL] =
         "a field such as \"label\" is 0, false or the like, and the record is learned like the "
         "others. If that marks it as bad, remove such records"};

@@ -70,6 +70,20 @@ bool gm_record_is_like_messages(const char *text)
             (has_key(text, "from") && has_key(text, "value")));
 }
 
+bool gm_record_holds_messages(const char *text)
+{
+    json_error_t end;
+    text += strspn(text, " \n");
+    const char *last = strrchr(text, ']');
+    if (!is_list_of_objects(text) || !gm_record_is_like_messages(text) || last == NULL ||
+        last[1 + strspn(last + 1, " \t\r\n")] != '\0')
+        return false;
+    json_t *list = json_loads(text, JSON_DISABLE_EOF_CHECK, &end);
+    const bool goes_on = list != NULL && text + end.position <= last;
+    json_decref(list);
+    return !goes_on;
+}
+
 /* ---- numbers ---- */
 
 json_t *gm_record_scalar_text(const json_t *value)

@@ -12,6 +12,8 @@ enum gm_status gm_record_list_parse(const char *column, struct gm_bytes text, js
                                     struct gm_error *err) GM_MUST_USE;
 /* Whether the text is one or more messages in any known format, as JSON or as Python prints it. */
 bool gm_record_is_like_messages(const char *text);
+/* Whether it is a list of them and nothing else. */
+bool gm_record_holds_messages(const char *text);
 
 /* A number or a boolean as pandas writes it into a table; NULL: no memory. */
 json_t *gm_record_scalar_text(const json_t *value) GM_MUST_USE;

@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/text.h"
 #include "hub/hub.h"
 #include "model/adapter.h"
 #include "model/config_file.h"
@@ -185,9 +186,33 @@ static enum gm_status names_choose(const struct gm_job *job, const struct gm_mod
     return GM_OK;
 }
 
-static enum gm_status modules_choose(const struct gm_job *job, const struct gm_model *base,
-                                     bool *beside, struct gm_error *err)
+/* In PEFT and Unsloth, these names also stand for the layers of routed experts. */
+static void experts_warn(struct gm_job *job)
 {
+    static const char *const layers[] = {"gate_proj",    "up_proj",      "down_proj",
+                                         "gate_up_proj", "input_linear", "output_linear"};
+    const json_t *module;
+    char names[128] = "";
+    size_t i;
+    json_array_foreach(job->adapter.modules, i, module)
+    {
+        for (size_t k = 0; json_is_string(module) && k < sizeof layers / sizeof *layers; k++) {
+            if (strcmp(json_string_value(module), layers[k]) == 0)
+                gm_text_append(names, sizeof names, "%s%s", names[0] != '\0' ? ", " : "",
+                               layers[k]);
+        }
+    }
+    if (names[0] != '\0')
+        gm_warn(&job->warnings,
+                "of the modules %s, only the dense and shared layers get an adapter: %s", names,
+                gm_model_routed_text);
+}
+
+static enum gm_status modules_choose(struct gm_job *job, const struct gm_model *base, bool *beside,
+                                     struct gm_error *err)
+{
+    if (base->has_experts)
+        experts_warn(job);
     if (job->adapter.modules != NULL)
         return names_choose(job, base, job->adapter.modules, true, beside, err);
     for (uint32_t i = 0; i < base->param_count; i++)
@@ -237,7 +262,7 @@ static enum gm_status layers_choose(const struct gm_job *job, const struct gm_mo
     return GM_OK;
 }
 
-static enum gm_status adapter_choose(const struct gm_job *job, const struct gm_model *base,
+static enum gm_status adapter_choose(struct gm_job *job, const struct gm_model *base,
                                      struct gm_adapter *out, struct gm_error *err)
 {
     GM_TRY(gm_adapter_init(out, base, err));

@@ -118,6 +118,23 @@ static enum gm_status columns_check(const struct gm_job *job, struct gm_error *e
     return GM_OK;
 }
 
+static enum gm_status chat_check(struct gm_job *job, const json_t *object, struct gm_error *err)
+{
+    static const char *const names[] = {"chat", "system", "chat_template_kwargs"};
+    const json_t *variables = job->data.chat_template_kwargs;
+    for (size_t i = 0; i < GM_FIELD_COUNT(names); i++) {
+        char path[GM_JSON_PATH_CHARS];
+        if (json_object_get(object, names[i]) != NULL && job->data.kind != GM_DATA_TEXT)
+            return gm_json_fail(job->doc, gm_json_path(path, "data", names[i]), GM_INVALID, err,
+                                "is for \"text\" alone");
+    }
+    if (variables != NULL && !json_is_object(variables))
+        return gm_json_fail(job->doc, "data.chat_template_kwargs", GM_INVALID, err,
+                            "expected an object such as {\"enable_thinking\": false}");
+    job->data.chat_template_kwargs = json_object_size(variables) > 0 ? variables : NULL;
+    return GM_OK;
+}
+
 static enum gm_status packing_check(const struct gm_job *job, const json_t *object,
                                     struct gm_error *err)
 {
@@ -174,6 +191,9 @@ static enum gm_status fields_read(struct gm_job *job, const json_t *object, stru
         GM_NODE(sets, struct gm_job_data),
         GM_NODE(columns, struct gm_job_data),
         GM_FLAG(packing, struct gm_job_data),
+        GM_FLAG(chat, struct gm_job_data),
+        GM_JOB_TEXT(system, struct gm_job_data, false),
+        GM_NODE(chat_template_kwargs, struct gm_job_data),
         json_is_object(validation) || json_is_string(validation) ? other : share,
         {.name = "join",
          .kind = GM_FIELD_CHOICE,
@@ -183,6 +203,9 @@ static enum gm_status fields_read(struct gm_job *job, const json_t *object, stru
     _Static_assert(sizeof(enum gm_data_kind) == sizeof(uint32_t), "a choice is read into an enum");
     GM_TRY(gm_json_read(job->doc, object, "data", fields, GM_FIELD_COUNT(fields), &job->data, err));
     GM_TRY(columns_check(job, err));
+    GM_TRY(chat_check(job, object, err));
+    if (job->objective == GM_OBJECTIVE_GRPO)
+        job->data.held_out = GM_HELD_OUT_SHUFFLED;
     if (job->version >= 2 && job->objective != GM_OBJECTIVE_GRPO)
         batching_choose(job, object);
     GM_TRY(packing_check(job, object, err));

@@ -22,9 +22,12 @@ struct gm_job_data {
     enum gm_held_out held_out;
     const char *validation_path; /* GM_HELD_OUT_FILES: a pattern */
     const json_t *columns;       /* TEXT: NULL, or fields and what the files call them */
-    bool packing;                /* TEXT: whole samples share rows, which "batch" counts */
-    bool batched;                /* TEXT: version 2 packs each step's samples instead */
-    uint32_t join;               /* TEXT: enum gm_text_join (data/dataset.h) */
+    bool chat;                   /* TEXT: these three are struct gm_record_defaults */
+    const char *system;
+    const json_t *chat_template_kwargs;
+    bool packing;  /* TEXT: whole samples share rows, which "batch" counts */
+    bool batched;  /* TEXT: version 2 packs each step's samples instead */
+    uint32_t join; /* TEXT: enum gm_text_join (data/dataset.h) */
 };
 
 #endif

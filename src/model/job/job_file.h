@@ -79,8 +79,10 @@ struct gm_job_grpo {
     uint64_t answers; /* to each prompt */
     uint64_t tokens;  /* of an answer at most */
     double temperature;
-    bool only_answers;  /* "objective": "generate", which trains nothing */
-    const char *record; /* a path: an earlier run's answers and rewards; NULL: none */
+    bool only_answers;            /* "objective": "generate", which trains nothing */
+    const char *record;           /* a path: an earlier run's answers and rewards; NULL: none */
+    const json_t *reward_weights; /* a number for each reward function; NULL: all are 1 */
+    bool mask_truncated;
 };
 
 struct gm_job {

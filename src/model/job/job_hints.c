@@ -12,12 +12,17 @@ static const struct hint {
 } hints[] = {
     {" objective ", "objective", NULL},
     {" chat_template chat_template_path ", "chat_template", NULL},
+    {" chat_template_kwargs ", "data.chat_template_kwargs", NULL},
+    {" enable_thinking ", "data.chat_template_kwargs", "It is {\"enable_thinking\": false}."},
+    {" system system_prompt ", "data.system", NULL},
     {" run_name ", "name", NULL},
     {" bf16 fp16 ", "precision", "Mixed precision is \"bf16\"."},
     {" beta ", "objective.beta", NULL},
     {" answers num_generations ", "objective.answers", NULL},
     {" tokens max_new_tokens max_completion_length ", "objective.tokens", NULL},
     {" temperature ", "objective.temperature", NULL},
+    {" reward_weights ", "objective.reward_weights", NULL},
+    {" mask_truncated mask_truncated_completions ", "objective.mask_truncated", NULL},
     {" reward reward_funcs ", NULL, "Python's gradmill.train takes reward functions as reward"},
     {" model_name model_name_or_path base_model_name_or_path ", "model.base", NULL},
     {" config model_init_kwargs rope_scaling ", "model.config", NULL},
@@ -86,24 +91,61 @@ static const struct hint {
     {" push_to_hub hub_model_id ", NULL, "upload the result with `hf upload`"},
 };
 
+/* These go first in a GRPO job. */
+static const struct hint grpo_hints[] = {
+    {" beta ref_model sync_ref_model kl_coef ", NULL,
+     "leave it out: GRPO has no reference model and no KL term, as in TRL's default"},
+    {" loss_type scale_rewards importance_sampling_level ", NULL,
+     "leave it out: GRPO has TRL's default loss, \"dapo\", with rewards scaled in each group"},
+    {" epsilon epsilon_high num_iterations steps_per_generation ", NULL,
+     "leave it out: answers serve one update, so nothing is clipped"},
+    {" max_prompt_length ", NULL,
+     "leave it out: \"version\": 2 skips the few prompts that are far longer than the others, or "
+     "those that do not fit \"train.seq\", which counts the answer too"},
+    {" top_p top_k min_p repetition_penalty ", NULL, "answers are sampled from all tokens"},
+    {" use_vllm vllm_mode fast_inference ", NULL, "leave it out: sampling is built in"},
+    {" num_generations_eval ", NULL, "leave it out: a held-out prompt gets one answer"},
+    {" log_completions ", NULL, "leave it out: rollouts.jsonl has every answer"},
+    {" load_best_model_at_end metric_for_best_model greater_is_better ", NULL,
+     "leave it out: the step with the highest validation reward is kept in the folder best"},
+};
+
+static const struct hint *hint_find(const struct hint *list, size_t count, const char *name)
+{
+    char word[GM_JSON_PATH_CHARS];
+    (void)snprintf(word, sizeof word, " %.100s ", name);
+    for (size_t i = 0; i < count; i++) {
+        if (strstr(list[i].names, word) != NULL)
+            return &list[i];
+    }
+    return NULL;
+}
+
+static bool is_grpo(const struct gm_json *doc)
+{
+    const json_t *objective = json_object_get(doc->root, "objective");
+    const char *name = json_string_value(
+        json_is_object(objective) ? json_object_get(objective, "name") : objective);
+    return name != NULL && strcmp(name, "grpo") == 0;
+}
+
 static enum gm_status field_check(const struct gm_json *doc, const char *section, const char *name,
                                   struct gm_error *err)
 {
-    char path[GM_JSON_PATH_CHARS], word[GM_JSON_PATH_CHARS];
-    (void)snprintf(word, sizeof word, " %.100s ", name);
+    char path[GM_JSON_PATH_CHARS];
+    const struct hint *hint = hint_find(hints, GM_FIELD_COUNT(hints), name);
+    const struct hint *own = hint_find(grpo_hints, GM_FIELD_COUNT(grpo_hints), name);
     (void)gm_json_path(path, section, name);
-    for (const struct hint *hint = hints; hint < hints + GM_FIELD_COUNT(hints); hint++) {
-        if (strstr(hint->names, word) == NULL)
-            continue;
-        if (hint->place == NULL)
-            return gm_json_fail(doc, path, GM_INVALID, err, "unknown field; %s", hint->advice);
-        if (strcmp(path, hint->place) != 0)
-            return gm_json_fail(doc, path, GM_INVALID, err,
-                                "unknown field, did you mean \"%s\"%s?%s%s", hint->place,
-                                strchr(hint->place, '.') ? "" : " at the top level",
-                                hint->advice ? " " : "", hint->advice ? hint->advice : "");
-    }
-    return GM_OK;
+    if (hint != NULL && hint->place != NULL && strcmp(path, hint->place) == 0)
+        return GM_OK;
+    hint = own != NULL && is_grpo(doc) ? own : hint;
+    if (hint == NULL)
+        return GM_OK;
+    if (hint->place == NULL)
+        return gm_json_fail(doc, path, GM_INVALID, err, "unknown field; %s", hint->advice);
+    return gm_json_fail(doc, path, GM_INVALID, err, "unknown field, did you mean \"%s\"%s?%s%s",
+                        hint->place, strchr(hint->place, '.') ? "" : " at the top level",
+                        hint->advice ? " " : "", hint->advice ? hint->advice : "");
 }
 
 static enum gm_status section_check(const struct gm_json *doc, const char *path, json_t *section,

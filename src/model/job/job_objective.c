@@ -13,9 +13,18 @@ static enum gm_status grpo_parse(struct gm_job *job, const json_t *object, struc
         GM_COUNT(tokens, struct gm_job_grpo, false, 1, TOKENS_MAX),
         GM_REAL(temperature, struct gm_job_grpo, 0.01, 100),
         GM_JOB_TEXT(record, struct gm_job_grpo, false),
+        GM_NODE(reward_weights, struct gm_job_grpo),
+        GM_FLAG(mask_truncated, struct gm_job_grpo),
     };
     job->objective = GM_OBJECTIVE_GRPO;
     job->grpo = (struct gm_job_grpo){.answers = 8, .tokens = 512, .temperature = 1};
+    const json_t *weights = json_object_get(object, "reward_weights");
+    bool numbers = weights == NULL || json_array_size(weights) > 0;
+    for (size_t i = 0; i < json_array_size(weights); i++)
+        numbers = numbers && json_is_number(json_array_get(weights, i));
+    if (!numbers)
+        return gm_json_fail(job->doc, "objective.reward_weights", GM_INVALID, err,
+                            "expected a list with a number for each reward function");
     if (json_object_get(object, "beta") != NULL)
         return gm_json_fail(job->doc, "objective.beta", GM_UNSUPPORTED, err,
                             "GRPO has no reference model, as in TRL's default; leave this out");
@@ -92,10 +101,9 @@ enum gm_status gm_job_grpo_check(const struct gm_job *job, struct gm_error *err)
                            err);
     if (job->second_first != 0)
         return grpo_refuse(job, "profile", "which samples and trains under one profile", err);
-    if (validation != NULL && !(json_is_number(validation) && json_number_value(validation) == 0))
-        return grpo_refuse(job, "data.validation",
-                           "which has no validation loss: answer held-out prompts with `generate`",
-                           err);
+    if (job->grpo.only_answers && validation != NULL &&
+        !(json_is_number(validation) && json_number_value(validation) == 0))
+        return grpo_refuse(job, "data.validation", "which answers all prompts", err);
     if (json_object_get(data, "packing") != NULL || json_object_get(data, "join") != NULL)
         return grpo_refuse(job, json_object_get(data, "join") ? "data.join" : "data.packing",
                            "which always packs its answers; leave this out", err);

@@ -15,8 +15,9 @@ struct gm_job_source {
     /* Resumes a run that an earlier release began, so its files are read as they were then: without
        the corrections that CHANGELOG.md lists under "Corrected results". */
     bool as_released;
-    bool has_rewards; /* whoever opens the job can run GRPO */
-    bool feeds;       /* it does so by feeding a job at a broker */
+    bool uncorrected_prompts; /* the same of a GRPO run's prompts and answers (rollout/prompts.h) */
+    bool has_rewards;         /* whoever opens the job can run GRPO */
+    bool feeds;               /* it does so by feeding a job at a broker */
 };
 
 /* Reads the file and applies the settings in order. GM_USAGE names one that is malformed. */

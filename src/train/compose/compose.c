@@ -11,6 +11,7 @@
 #include "model/job/job_base.h"
 #include "train/compose/compose_batches.h"
 #include "train/compose/compose_data.h"
+#include "train/compose/compose_feeds.h"
 #include "train/compose/compose_prompts.h"
 #include "train/compose/compose_sites.h"
 #include "train/compose/compose_weights.h"
@@ -176,7 +177,6 @@ static enum gm_status rounds_make(struct gm_composed *out, struct gm_error *err)
     return GM_OK;
 }
 
-/* GRPO's first answers come before any update, which takes one step more. */
 static enum gm_status feeds_prepare(struct gm_composed *out, struct gm_error *err)
 {
     const struct gm_job *job = out->job;
@@ -189,7 +189,8 @@ static enum gm_status feeds_prepare(struct gm_composed *out, struct gm_error *er
             job->doc, "train.save_every", GM_UNSUPPORTED, err,
             "a broker saves no chosen steps of a job that its buyer feeds; leave this out");
     recipe->fed = job->grpo.only_answers ? GM_FED_PROMPTS : GM_FED_ROWS_AND_PROMPTS;
-    recipe->step_count += !job->grpo.only_answers;
+    GM_TRY(gm_compose_feed_count(out, err));
+    GM_TRY(gm_compose_price_warn(out, err));
     GM_TRY(gm_train_rollout_program(out->model, &sampling, job->train.batch / job->train.shards,
                                     job->train.seq, &out->programs.evaluate, err));
     gm_program_profile_set(out->programs.evaluate, recipe->profile);
@@ -469,6 +470,13 @@ void gm_composed_fini(struct gm_composed *composed)
 struct gm_sample_counts gm_composed_sample_counts(const struct gm_composed *composed)
 {
     const struct gm_recipe *recipe = &composed->recipe;
+    const struct gm_job_train *train = &composed->job->train;
+    if (composed->prompts != NULL) {
+        const struct gm_prompt_split *split = &composed->prompts->split;
+        return (struct gm_sample_counts){
+            split->training_count, split->validation_count,
+            gm_u64_min(split->validation_count, train->eval_batches * train->batch)};
+    }
     if (composed->job->data.batched)
         return (struct gm_sample_counts){composed->text.packed, composed->batches.validation_count,
                                          composed->batches.evaluated_count};

@@ -87,7 +87,7 @@ enum gm_status gm_composed_loss_program(const struct gm_composed *composed,
                                         enum gm_profile profile, struct gm_program **out,
                                         struct gm_error *err) GM_MUST_USE;
 
-/* Samples, or rows with version 1's packing. */
+/* Samples, prompts, or rows with version 1's packing. */
 struct gm_sample_counts {
     uint64_t training, validation, evaluated;
 };

@@ -101,6 +101,12 @@ enum gm_status gm_compose_files_inherit(struct gm_composed *out, struct gm_error
 
 /* ---- importing ---- */
 
+struct gm_record_defaults gm_compose_record_defaults(const struct gm_job *job)
+{
+    return (struct gm_record_defaults){job->data.chat, job->data.system,
+                                       job->data.chat_template_kwargs};
+}
+
 static enum gm_status columns_check(const struct gm_job *job, struct gm_error *err)
 {
     const char *field;
@@ -137,6 +143,7 @@ enum gm_status gm_compose_text_import(struct gm_composed *out, const char *path,
                                         .site = job->data.kind == GM_DATA_PRIVATE,
                                         .join = (enum gm_text_join)job->data.join,
                                         .columns = job->data.columns,
+                                        .defaults = gm_compose_record_defaults(job),
                                         .ends = ends,
                                         .sizes = sizes,
                                         .validation = validation,

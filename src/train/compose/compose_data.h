@@ -13,6 +13,7 @@ enum gm_status gm_compose_files_inherit(struct gm_composed *out, struct gm_error
 /* The tokenizer and the template that the job's texts are read with. */
 enum gm_status gm_compose_files_open(const struct gm_job *job, struct gm_model_files *out,
                                      struct gm_error *err) GM_MUST_USE;
+struct gm_record_defaults gm_compose_record_defaults(const struct gm_job *job);
 /* Fills the dataset, unless it is shared with an outline. */
 enum gm_status gm_compose_data_import(struct gm_composed *out, struct gm_error *err) GM_MUST_USE;
 /* Reads text as the job says, and notes its facts. `ends` and `sizes` are those of gm_text_rules.

@@ -1,14 +1,19 @@
 #include "train/compose/compose_prompts.h"
 
 #include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
 
 #include "base/mem.h"
 #include "model/job/job_profile.h"
+#include "rollout/reward_history.h"
 #include "train/compose/compose_data.h"
 #include "trust/blake3/blake3.h"
 
 /* Small enough that a step's last shard wastes little, and large enough for a GPU's matmuls. */
 enum { SHARD_TOKENS = 1024 };
+/* By default, training samples so many times as much as the evaluations between its steps. */
+enum { TRAINING_TIMES = 5 };
 
 static enum gm_status speech_open(const struct gm_composed *composed, struct gm_token_io *out,
                                   struct gm_error *err)
@@ -18,6 +23,72 @@ static enum gm_status speech_open(const struct gm_composed *composed, struct gm_
         job->base != NULL ? gm_compose_files_open(job, &out->voice, err) : GM_NOT_FOUND;
     out->kind = gm_token_io_kind(status == GM_OK, composed->model->vocab);
     return status == GM_NOT_FOUND && job->chat_template == NULL ? GM_OK : status;
+}
+
+static enum gm_prompt_rules rules_of(const struct gm_job *job)
+{
+    char *record = job->grpo.record != NULL ? gm_job_path(job, job->grpo.record) : NULL;
+    const bool uncorrected =
+        job->source.uncorrected_prompts || gm_reward_record_is_uncorrected(record);
+    gm_mem_free(record);
+    return job->version >= 2 ? GM_PROMPTS_VERSION_2
+           : uncorrected     ? GM_PROMPTS_UNCORRECTED
+                             : GM_PROMPTS_VERSION_1;
+}
+
+static enum gm_status files_read(struct gm_job_prompts *prompts,
+                                 const struct gm_prompt_options *options, const char *training,
+                                 const char *validation, struct gm_error *err)
+{
+    GM_TRY(gm_prompts_read(training, options, &prompts->read, err));
+    if (validation == NULL)
+        return GM_OK;
+    GM_TRY(gm_dataset_files_apart(training, validation, err));
+    prompts->validation_first = gm_prompts_count(&prompts->read);
+    return gm_prompts_read(validation, options, &prompts->read, err);
+}
+
+static enum gm_status prompts_split(struct gm_composed *out, bool skips, struct gm_error *err)
+{
+    const struct gm_job *job = out->job;
+    struct gm_job_prompts *prompts = out->prompts;
+    const struct gm_prompt_split *split = &prompts->split;
+    const size_t count = gm_prompts_count(&prompts->read);
+    const bool apart = prompts->validation_first > 0;
+    const struct gm_prompt_split_rules rules = {
+        .training_end = apart ? prompts->validation_first : count,
+        .share = job->data.validation,
+        .shuffles = job->data.held_out == GM_HELD_OUT_SHUFFLED,
+        .skips_outliers = skips && job->train.seq == 0,
+        .seed = job->train.seed};
+    GM_TRY(gm_prompt_split_make(&prompts->read, &rules, &prompts->split, err));
+    if (split->training_count > 0 && (split->validation_count > 0 || !(apart || rules.share > 0)))
+        return GM_OK;
+    return gm_json_fail(job->doc, "data", GM_INVALID, err,
+                        "no prompt is left for %s: of %zu, %zu are held out, and %zu have more "
+                        "than %u tokens (\"seq\" in \"train\")",
+                        split->training_count == 0 ? "training" : "validation", count,
+                        split->validation_count, split->skipped_count, split->limit);
+}
+
+/* What the dry run shows, and the mark that the model has to write. */
+static void facts_note(struct gm_composed *out)
+{
+    const struct gm_prompts *prompts = &out->prompts->read;
+    struct gm_text_facts *facts = &out->text;
+    for (size_t i = 0; i < gm_prompts_count(prompts); i++)
+        gm_text_facts_length_add(facts, gm_prompts_at(prompts, i)->count);
+    facts->tokens = prompts->tokens.size_bytes / sizeof(uint32_t);
+    facts->dropped = out->prompts->split.skipped_count;
+    facts->turn_end = prompts->turn_end;
+    if (prompts->turn_end >= out->model->vocab || out->job->grpo.only_answers)
+        return;
+    const struct gm_bytes name =
+        gm_tokenizer_text(out->prompts->speech.voice.tokenizer, prompts->turn_end);
+    struct gm_text_mark *mark = &facts->marks[facts->mark_count++];
+    mark->id = prompts->turn_end;
+    (void)snprintf(mark->name, sizeof mark->name, "%.*s", (int)name.size_bytes,
+                   (const char *)name.data);
 }
 
 /* An answer's last token is only a target, so a row holds one token more than "seq". */
@@ -37,14 +108,33 @@ static enum gm_status prompts_read(struct gm_composed *out, struct gm_error *err
         .model = out->model,
         .speech = &prompts->speech,
         .columns = job->data.columns,
+        .defaults = gm_compose_record_defaults(job),
+        .rules = rules_of(job),
+        .long_advice = job->grpo.only_answers ? NULL : "; \"version\": 2 skips such prompts",
+        .takes_long = job->version >= 2 && !job->grpo.only_answers,
         .positions = job->train.seq != 0 ? (uint32_t)gm_u64_min(job->train.seq + 1, most) : most,
         .stop = gm_blob_store_cancelled(out->store)};
-    char *pattern = gm_compose_pattern(job, job->data.path);
-    const enum gm_status status = pattern != NULL
-                                      ? gm_prompts_read(pattern, &options, &prompts->read, err)
+    const char *held = job->data.validation_path;
+    char *training = gm_compose_pattern(job, job->data.path);
+    char *validation = held != NULL ? gm_compose_pattern(job, held) : NULL;
+    const enum gm_status status = training != NULL && (held == NULL || validation != NULL)
+                                      ? files_read(prompts, &options, training, validation, err)
                                       : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    gm_mem_free(pattern);
-    return status;
+    gm_mem_free(training);
+    gm_mem_free(validation);
+    GM_TRY(status);
+    GM_TRY(prompts_split(out, options.takes_long, err));
+    facts_note(out);
+    return GM_OK;
+}
+
+/* ---- numbers ---- */
+
+static uint64_t trained_count(const struct gm_composed *composed)
+{
+    const struct gm_job *job = composed->job;
+    return job->grpo.only_answers ? composed->prompts->split.training_count * job->grpo.answers
+                                  : job->train.steps * job->train.batch;
 }
 
 static uint64_t shards_choose(const struct gm_job_train *train)
@@ -70,26 +160,31 @@ enum gm_status gm_compose_prompts(struct gm_composed *out, struct gm_error *err)
             job->grpo.answers);
     if (out->prompts == NULL)
         GM_TRY(prompts_read(out, err));
-    const struct gm_prompts *prompts = &out->prompts->read;
-    const bool sharded =
-        json_object_get(json_object_get(job->doc->root, "train"), "shards") != NULL;
+    const struct gm_job_prompts *prompts = out->prompts;
+    const json_t *said = json_object_get(job->doc->root, "train");
+    const bool sharded = json_object_get(said, "shards") != NULL;
     if (job->grpo.only_answers && !sharded) /* idle rows are paid, too */
-        train->batch = gm_u64_min(train->batch, gm_composed_answer_count(out));
+        train->batch = gm_u64_min(train->batch, trained_count(out));
     if (train->seq == 0)
-        train->seq =
-            gm_u64_max(2, gm_u64_min(prompts->longest + job->grpo.tokens, prompts->positions)) - 1;
+        train->seq = gm_u64_max(2, gm_u64_min(prompts->split.longest + job->grpo.tokens,
+                                              prompts->read.positions)) -
+                     1;
     if (train->shards == 1 && !sharded)
         train->shards = shards_choose(train);
-    out->text.turn_end = prompts->turn_end;
     if (job->grpo.only_answers)
-        train->steps = (gm_composed_answer_count(out) + train->batch - 1) / train->batch;
-    gm_job_complete(job, gm_prompts_count(prompts) * job->grpo.answers);
+        train->steps = (trained_count(out) + train->batch - 1) / train->batch;
+    gm_job_complete(job, prompts->split.training_count * job->grpo.answers);
+    if (json_object_get(said, "eval_every") == NULL)
+        train->eval_every = gm_u64_max(
+            train->eval_every, (uint64_t)TRAINING_TIMES * gm_composed_schedule(out).eval_batches);
     if (train->steps > GM_JOB_STEPS_MAX || train->steps * train->batch > UINT32_MAX)
         return gm_json_fail(job->doc, "train", GM_LIMIT, err,
                             "a job has at most %d steps and %u answers", GM_JOB_STEPS_MAX,
                             UINT32_MAX);
     return GM_OK;
 }
+
+/* ---- slices ---- */
 
 static void word_hash(struct gm_blake3 *hasher, uint32_t word)
 {
@@ -105,53 +200,128 @@ static void list_hash(struct gm_blake3 *hasher, const uint32_t *words, uint32_t 
         word_hash(hasher, words[i]);
 }
 
-/* The temperature is in the gradient program, and the seed in the slices. */
-static struct gm_hash prompts_hash(const struct gm_prompts *prompts, const struct gm_job_grpo *grpo)
+/* What is left at its default adds nothing, so that jobs keep their hashes. */
+static void settings_hash(struct gm_blake3 *hasher, const struct gm_job_grpo *grpo)
 {
+    if (grpo->mask_truncated || grpo->reward_weights != NULL)
+        word_hash(hasher, grpo->mask_truncated);
+    for (size_t i = 0; i < json_array_size(grpo->reward_weights); i++) {
+        const double weight = json_number_value(json_array_get(grpo->reward_weights, i));
+        uint64_t bits;
+        memcpy(&bits, &weight, sizeof bits);
+        list_hash(hasher, (uint32_t[]){(uint32_t)bits, (uint32_t)(bits >> 32)}, 2);
+    }
+}
+
+/* The temperature is in the gradient program, and the seed in the slices. */
+static struct gm_slice slice_make(const struct gm_composed *composed, bool validation)
+{
+    const struct gm_job *job = composed->job;
+    const struct gm_prompt_split *split = &composed->prompts->split;
+    const size_t *indices = split->indices + (validation ? split->training_count : 0);
+    const uint64_t count = validation ? split->validation_count : split->training_count;
     struct gm_blake3 hasher;
     gm_blake3_init_derive(&hasher, "gradmill 2026-12-29 prompts 1");
-    word_hash(&hasher, (uint32_t)grpo->answers);
-    for (size_t i = 0; i < gm_prompts_count(prompts); i++) {
-        const struct gm_decode_request request =
-            gm_prompts_request(prompts, i, (uint32_t)grpo->tokens, 0, 1);
+    word_hash(&hasher, (uint32_t)(validation ? job->train.early_stopping : job->grpo.answers));
+    for (size_t i = 0; i < count; i++) {
+        const struct gm_decode_request request = gm_prompts_request(
+            &composed->prompts->read, indices[i], (uint32_t)job->grpo.tokens, 0, 1);
         list_hash(&hasher, request.tokens, request.count);
         list_hash(&hasher, request.ends->tokens, request.ends->count);
         word_hash(&hasher, request.tokens_max);
     }
-    return gm_blake3_final(&hasher);
-}
-
-void gm_compose_prompt_slices(struct gm_composed *out)
-{
-    const struct gm_job_train *train = &out->job->train;
-    const uint64_t count = gm_prompts_count(&out->prompts->read);
-    const struct gm_slice slice = {
+    settings_hash(&hasher, &job->grpo);
+    return (struct gm_slice){
         .kind = GM_SLICE_ROWS,
-        .root = prompts_hash(&out->prompts->read, &out->job->grpo),
-        .desc = gm_tensor_desc_make(GM_DTYPE_U32, 2, (uint64_t[]){count, train->seq}),
+        .root = gm_blake3_final(&hasher),
+        .desc = gm_tensor_desc_make(GM_DTYPE_U32, 2, (uint64_t[]){count, job->train.seq}),
         .samples_total = count,
         .count = 1,
-        .shuffle = !out->job->grpo.only_answers,
-        .order_seed = train->seed};
-    for (int i = 0; i < GM_RECIPE_DATA_FIELDS; i++)
-        out->recipe.train[i] = out->recipe.evaluate[i] = slice;
+        .shuffle = validation ? gm_composed_sample_counts(composed).evaluated < count
+                              : !job->grpo.only_answers,
+        .order_seed = job->train.seed};
 }
 
-uint64_t gm_composed_answer_count(const struct gm_composed *composed)
+/* No task reads these slices, so the second of the evaluation can carry its schedule to `fetch`,
+   also through a broker that knows nothing of held-out prompts. */
+void gm_compose_prompt_slices(struct gm_composed *out)
 {
-    const struct gm_job *job = composed->job;
-    return job->grpo.only_answers ? gm_prompts_count(&composed->prompts->read) * job->grpo.answers
-                                  : job->train.steps * job->train.batch;
+    const struct gm_rollout_schedule schedule = gm_composed_schedule(out);
+    struct gm_recipe *recipe = &out->recipe;
+    recipe->train[0] = recipe->train[1] = slice_make(out, false);
+    recipe->evaluate[0] = recipe->evaluate[1] =
+        schedule.eval_every != 0 ? slice_make(out, true) : recipe->train[0];
+    if (schedule.eval_every == 0)
+        return;
+    recipe->evaluate[1].position = schedule.eval_every;
+    recipe->evaluate[1].count = schedule.eval_batches;
+    recipe->patience = 0;
 }
 
-struct gm_decode_request gm_composed_request(const struct gm_composed *composed, uint32_t number,
+struct gm_rollout_schedule gm_recipe_schedule(const struct gm_recipe *recipe)
+{
+    const uint32_t every = (uint32_t)recipe->evaluate[1].position;
+    struct gm_rollout_schedule schedule = {0, every,
+                                           every != 0 ? (uint32_t)recipe->evaluate[1].count : 0};
+    schedule.steps = gm_rollout_steps_of(&schedule, recipe->step_count);
+    return schedule;
+}
+
+/* ---- batches ---- */
+
+struct gm_rollout_schedule gm_composed_schedule(const struct gm_composed *composed)
+{
+    const struct gm_job_train *train = &composed->job->train;
+    const uint64_t count = gm_composed_sample_counts(composed).evaluated;
+    return (struct gm_rollout_schedule){(uint32_t)train->steps,
+                                        count > 0 ? (uint32_t)train->eval_every : 0,
+                                        (uint32_t)((count + train->batch - 1) / train->batch)};
+}
+
+struct gm_recipe gm_composed_evaluations(const struct gm_composed *composed)
+{
+    struct gm_recipe view = composed->recipe;
+    if (composed->prompts != NULL) {
+        view.step_count = (uint32_t)composed->job->train.steps;
+        view.evaluate_every = gm_composed_schedule(composed).eval_every;
+        view.patience = (uint32_t)composed->job->train.early_stopping;
+    }
+    return view;
+}
+
+uint32_t gm_composed_first_number(const struct gm_composed *composed, struct gm_rollout_batch batch)
+{
+    return (batch.validation > 0 ? batch.validation - 1 : batch.updates) *
+           (uint32_t)composed->job->train.batch;
+}
+
+uint32_t gm_composed_answer_count(const struct gm_composed *composed, struct gm_rollout_batch batch)
+{
+    const uint64_t all = batch.validation > 0 ? gm_composed_sample_counts(composed).evaluated
+                                              : trained_count(composed);
+    return (uint32_t)gm_u64_min(composed->job->train.batch,
+                                all - gm_u64_min(all, gm_composed_first_number(composed, batch)));
+}
+
+uint32_t gm_composed_group(const struct gm_composed *composed, struct gm_rollout_batch batch)
+{
+    return batch.validation > 0 ? 1 : (uint32_t)composed->job->grpo.answers;
+}
+
+struct gm_decode_request gm_composed_request(const struct gm_composed *composed,
+                                             struct gm_rollout_batch batch, uint32_t place,
                                              uint64_t *index)
 {
-    const struct gm_job_grpo *grpo = &composed->job->grpo;
-    const uint32_t group = (uint32_t)grpo->answers;
-    *index = gm_slice_sample(&composed->recipe.train[0], number / group);
-    return gm_prompts_request(&composed->prompts->read, *index, (uint32_t)grpo->tokens,
-                              number - number % group, group);
+    const struct gm_prompt_split *split = &composed->prompts->split;
+    const uint32_t group = gm_composed_group(composed, batch);
+    const uint32_t number = gm_composed_first_number(composed, batch) + place;
+    const uint64_t at =
+        batch.validation > 0
+            ? split->training_count + gm_slice_sample(&composed->recipe.evaluate[0], number)
+            : gm_slice_sample(&composed->recipe.train[0], number / group);
+    *index = split->indices[at];
+    return gm_prompts_request(&composed->prompts->read, *index,
+                              (uint32_t)composed->job->grpo.tokens, number - number % group, group);
 }
 
 void gm_job_prompts_release(struct gm_job_prompts *prompts)
@@ -159,6 +329,7 @@ void gm_job_prompts_release(struct gm_job_prompts *prompts)
     if (prompts == NULL || --prompts->holds > 0)
         return;
     gm_prompts_fini(&prompts->read);
+    gm_mem_free(prompts->split.indices);
     gm_token_io_close(&prompts->speech);
     gm_mem_free(prompts);
 }

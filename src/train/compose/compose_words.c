@@ -31,7 +31,7 @@ static void GM_PRINTF(2, 3) say(const struct telling *to, const char *format, ..
 
 static const char *unit_of(const struct gm_job *job)
 {
-    return job->data.packing ? "rows" : "samples";
+    return job->objective == GM_OBJECTIVE_GRPO ? "prompts" : job->data.packing ? "rows" : "samples";
 }
 
 static void lengths_warn(const struct gm_text_facts *text, uint64_t seq, const struct telling *to)
@@ -78,7 +78,8 @@ static void evaluation_tell(const struct gm_composed *composed, const struct tel
 {
     const struct gm_job_train *train = &composed->job->train;
     const struct gm_sample_counts counts = gm_composed_sample_counts(composed);
-    const uint64_t batch = (train->batch - 1) / train->shards + 1;
+    const uint64_t batch =
+        composed->prompts != NULL ? train->batch : (train->batch - 1) / train->shards + 1;
     if (counts.evaluated < counts.validation && composed->job->data.kind != GM_DATA_PRIVATE)
         say(to,
             "every evaluation reads the same %" PRIu64 " of the %" PRIu64 " validation %s; "
@@ -138,12 +139,31 @@ static void gain_warn(const struct gm_composed *composed, const struct telling *
             composed->version_2_gain);
 }
 
+static void prompts_warn(const struct gm_composed *composed, const struct telling *to)
+{
+    const struct gm_prompts *prompts = &composed->prompts->read;
+    const struct gm_prompt_split *split = &composed->prompts->split;
+    gm_warnings_tell(&prompts->warnings, to->say, to->ctx);
+    if (split->skipped_count > 0)
+        say(to, GM_WARNING "%zu of %zu prompts %s skipped for having over %u tokens, %s",
+            split->skipped_count, gm_prompts_count(prompts),
+            split->skipped_count == 1 ? "is" : "are", split->limit,
+            split->has_outliers ? "four times the median; \"seq\" in \"train\" sets another limit"
+                                : "which leaves no position for an answer (\"seq\" in \"train\")");
+    if (split->longest + composed->job->grpo.tokens > prompts->positions)
+        say(to, GM_WARNING "%u positions leave the longest prompt only %u tokens for its answers",
+            prompts->positions, prompts->positions - split->longest);
+}
+
 void gm_composed_warn(const struct gm_composed *composed, void (*tell)(void *ctx, const char *line),
                       void *ctx)
 {
     const struct telling to = {tell, ctx};
     gm_warnings_tell(&composed->job->warnings, tell, ctx);
-    lengths_warn(&composed->text, composed->job->train.seq, &to);
+    if (composed->prompts != NULL)
+        prompts_warn(composed, &to);
+    else
+        lengths_warn(&composed->text, composed->job->train.seq, &to);
     validation_warn(composed, &to);
     rope_warn(composed, &to);
     batch_warn(composed, &to);
@@ -161,17 +181,18 @@ void gm_composed_warn(const struct gm_composed *composed, void (*tell)(void *ctx
 
 static void prompts_tell(const struct gm_composed *composed, const struct telling *to)
 {
-    const struct gm_prompts *prompts = &composed->prompts->read;
+    const struct gm_prompt_split *split = &composed->prompts->split;
     const struct gm_job_grpo *grpo = &composed->job->grpo;
-    const uint64_t count = gm_prompts_count(prompts),
+    const uint64_t count = split->training_count,
                    groups = composed->job->train.batch / grpo->answers;
     say(to,
         "GRPO: %" PRIu64 " prompt%s of up to %u tokens; each step samples %" PRIu64
         " answers of up to %" PRIu64 " tokens to %" PRIu64 " of them",
-        count, gm_text_s(count), prompts->longest, grpo->answers, grpo->tokens, groups);
-    if (prompts->longest + grpo->tokens > prompts->positions)
-        say(to, GM_WARNING "%u positions leave the longest prompt only %u tokens for its answers",
-            prompts->positions, prompts->positions - prompts->longest);
+        count, gm_text_s(count), split->longest, grpo->answers, grpo->tokens, groups);
+    if (split->validation_count > 0)
+        say(to, "validation: %zu more prompt%s, with one answer each, every %" PRIu64 " step%s",
+            split->validation_count, gm_text_s(split->validation_count),
+            composed->job->train.eval_every, gm_text_s(composed->job->train.eval_every));
 }
 
 static void batches_tell(const struct gm_composed *composed, const struct telling *to)
@@ -296,11 +317,9 @@ void gm_composed_tell_native(const struct gm_recipe *recipe, bool adapter, enum 
             devices, gm_profile_name(latest), int8);
 }
 
-void gm_composed_tell(const struct gm_composed *composed, void (*tell)(void *ctx, const char *line),
-                      void *ctx)
+static void job_tell(const struct gm_composed *composed, struct telling to, struct telling warn)
 {
     static const char *const schedules[] = {"constant", "linear decay", "cosine decay"};
-    const struct telling to = {tell, ctx};
     const struct gm_job_train *train = &composed->job->train;
     const struct gm_update_config *update = &train->update;
     const struct gm_recipe *recipe = &composed->recipe;
@@ -318,7 +337,7 @@ void gm_composed_tell(const struct gm_composed *composed, void (*tell)(void *ctx
         prompts_tell(composed, &to);
     else if (composed->job->data.kind == GM_DATA_TEXT)
         text_tell(composed, &to);
-    gm_composed_warn(composed, tell, ctx);
+    gm_composed_warn(composed, warn.say, warn.ctx);
     evaluation_tell(composed, &to);
     if (composed->job->base == NULL)
         return;
@@ -336,4 +355,22 @@ void gm_composed_tell(const struct gm_composed *composed, void (*tell)(void *ctx
                                       : "sample",
         gm_text_s(batch), update->optimizer.kind == GM_OPTIMIZER_ADAMW ? "adamw" : "sgd",
         update->optimizer.lr, schedules[update->schedule.kind]);
+}
+
+void gm_composed_tell(const struct gm_composed *composed, void (*tell)(void *ctx, const char *line),
+                      void *ctx)
+{
+    job_tell(composed, (struct telling){tell, ctx}, (struct telling){tell, ctx});
+}
+
+static void line_mark(void *to, const char *line)
+{
+    say(to, "%s%s", gm_warning_text(line) == NULL ? GM_WARNING : "", line);
+}
+
+void gm_composed_tell_marked(const struct gm_composed *composed,
+                             void (*tell)(void *ctx, const char *line), void *ctx)
+{
+    struct telling to = {tell, ctx};
+    job_tell(composed, to, (struct telling){line_mark, &to});
 }

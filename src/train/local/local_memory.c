@@ -12,7 +12,7 @@ static struct gm_memory_request request_of(const struct gm_composed *composed,
         return request;
     request.sampled = composed->model;
     request.sampled_keys = (uint32_t)gm_u64_min(
-        request.sampled_keys, composed->prompts->read.longest - 1 + composed->job->grpo.tokens);
+        request.sampled_keys, composed->prompts->split.longest - 1 + composed->job->grpo.tokens);
     return request;
 }
 

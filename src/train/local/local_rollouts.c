@@ -1,5 +1,6 @@
 #include "train/local/local_rollouts.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -15,7 +16,7 @@ static enum gm_status answer_keep(void *ctx, const struct gm_answer *answer, str
     if (tokens == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     memcpy(tokens, answer->tokens, answer->count * sizeof *tokens);
-    rollouts->list[answer->number % rollouts->count].answer =
+    rollouts->list[answer->number - rollouts->list[0].answer.number].answer =
         (struct gm_answer){.number = answer->number,
                            .count = answer->count,
                            .tokens = tokens,
@@ -23,19 +24,20 @@ static enum gm_status answer_keep(void *ctx, const struct gm_answer *answer, str
     return GM_OK;
 }
 
-static enum gm_status answers_make(struct gm_local *local, struct gm_decode_request *requests,
-                                   struct gm_rollouts *out, struct gm_error *err)
+static enum gm_status answers_make(struct gm_local *local, struct gm_rollout_batch batch,
+                                   struct gm_decode_request *requests, struct gm_rollouts *out,
+                                   struct gm_error *err)
 {
     const struct gm_composed *composed = local->composed;
     for (uint32_t i = 0; i < out->count; i++) {
         uint64_t index;
-        const struct gm_decode_request request =
-            gm_composed_request(composed, local->step * out->count + i, &index);
+        const struct gm_decode_request request = gm_composed_request(composed, batch, i, &index);
         if (i % out->group == 0)
             requests[i / out->group] = request;
         out->list[i] = (struct gm_rollout){
             .index = index, .prompt = request.tokens, .prompt_count = request.count};
     }
+    out->list[0].answer.number = gm_composed_first_number(composed, batch);
     const struct gm_step step = {.recipe = &composed->recipe,
                                  .programs = &composed->programs,
                                  .executor = local->executor,
@@ -50,15 +52,16 @@ static enum gm_status answers_make(struct gm_local *local, struct gm_decode_requ
     return gm_step_decode(&step, decoding, requests, out->count / out->group, err);
 }
 
-enum gm_status gm_local_rollouts_sample(struct gm_local *local, struct gm_rollouts *out,
-                                        struct gm_error *err)
+enum gm_status gm_local_rollouts_sample(struct gm_local *local, struct gm_rollout_batch batch,
+                                        struct gm_rollouts *out, struct gm_error *err)
 {
-    const struct gm_job *job = local->composed->job;
-    *out = (struct gm_rollouts){(uint32_t)job->train.batch, (uint32_t)job->grpo.answers,
-                                gm_mem_new(job->train.batch, sizeof *out->list)};
+    const uint32_t count = gm_composed_answer_count(local->composed, batch);
+    assert(batch.updates == local->step && count > 0);
+    *out = (struct gm_rollouts){count, gm_composed_group(local->composed, batch),
+                                gm_mem_new(count, sizeof *out->list)};
     struct gm_decode_request *requests = gm_mem_new(out->count / out->group, sizeof *requests);
     const enum gm_status status = out->list != NULL && requests != NULL
-                                      ? answers_make(local, requests, out, err)
+                                      ? answers_make(local, batch, requests, out, err)
                                       : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     gm_mem_free(requests);
     return status;

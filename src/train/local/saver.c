@@ -15,6 +15,7 @@
 #include "model/adapter.h"
 #include "model/json.h"
 #include "model/wrapper.h"
+#include "train/compose/compose_prompts.h"
 #include "train/result/result_files.h"
 
 enum { NAME_CHARS = 32 };
@@ -76,15 +77,18 @@ static enum gm_status name_check(const struct gm_saver *saver, const char *name,
                         saver->out, name);
 }
 
-static enum gm_status note_write(const struct gm_local *local, const char *folder, float loss,
-                                 struct gm_error *err)
+enum gm_status gm_checkpoint_note_write(const char *folder, const struct gm_hash *job,
+                                        uint32_t step, float loss, float reward,
+                                        struct gm_error *err)
 {
-    char text[256], number[32] = "null", path[PATH_MAX], hex[GM_HASH_HEX_SIZE];
+    char text[256], number[32] = "null", more[64] = "", path[PATH_MAX], hex[GM_HASH_HEX_SIZE];
     if (isfinite(loss))
         (void)snprintf(number, sizeof number, "%.9g", (double)loss);
-    const int length = snprintf(
-        text, sizeof text, "{\"gradmill_job\":\"%s\",\"step\":%u,\"loss_validation\":%s}\n",
-        gm_hash_hex(hex, &local->composed->recipe_name), local->step, number);
+    if (isfinite(reward))
+        (void)snprintf(more, sizeof more, ",\"reward_validation\":%.9g", (double)reward);
+    const int length = snprintf(text, sizeof text,
+                                "{\"gradmill_job\":\"%s\",\"step\":%u,\"loss_validation\":%s%s}\n",
+                                gm_hash_hex(hex, job), step, number, more);
     return gm_file_write(path_make(path, folder, note_file), 0644,
                          (struct gm_bytes){(const uint8_t *)text, (size_t)length}, err);
 }
@@ -145,6 +149,7 @@ static enum gm_status model_write(struct gm_saver *saver, const char *folder, bo
                                        .loss_validation = validation_loss(local),
                                        .loss_start = saver->loss_start,
                                        .best = local->best,
+                                       .rewards = saver->rewards,
                                        .merge = merge,
                                        .half = saver->half};
     GM_TRY(gm_result_finish(folder, &facts, last ? &saver->notes : NULL, err));
@@ -177,7 +182,10 @@ static enum gm_status folder_write(struct gm_saver *saver, const char *name, str
     gm_tree_remove(path_make(fresh, saver->scratch, "new"));
     GM_TRY(gm_dir_make(fresh, 0755, err));
     GM_TRY(model_write(saver, fresh, false, err));
-    GM_TRY(note_write(saver->local, fresh, validation_loss(saver->local), err));
+    GM_TRY(gm_checkpoint_note_write(fresh, &saver->local->composed->recipe_name, saver->local->step,
+                                    validation_loss(saver->local),
+                                    gm_reward_history_at(saver->rewards, saver->local->step, true),
+                                    err));
     GM_TRY(folder_remove(saver, name, fresh, err));
     gm_mem_free(saver->weights);
     saver->weights = gm_path_join(path_make(folder, saver->out, name), weights_name(saver));
@@ -304,7 +312,7 @@ enum gm_status gm_saver_clear(const struct gm_saver *saver, struct gm_warnings *
 /* Before the work, not in the middle of it. */
 static enum gm_status names_check(const struct gm_saver *saver, struct gm_error *err)
 {
-    const struct gm_recipe *recipe = &saver->local->composed->recipe;
+    const struct gm_recipe view = gm_composed_evaluations(saver->local->composed), *recipe = &view;
     enum gm_status status = recipe->evaluate_every != 0 ? name_check(saver, "best", err) : GM_OK;
     DIR *dir = recipe->save_every != 0 ? opendir(saver->out) : NULL;
     if (dir == NULL)

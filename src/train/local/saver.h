@@ -14,7 +14,8 @@ struct gm_saver {
     uint32_t keep;       /* the newest checkpoint-N that stay; 0: none is written, nor the best */
     bool merge;          /* of the result alone */
     bool half;
-    float loss_start; /* as in struct gm_run_facts */
+    float loss_start;                        /* as in struct gm_run_facts */
+    const struct gm_reward_history *rewards; /* the same */
 
     struct gm_buf files; /* as gm_result_files_write takes them */
     /* The newest weights that were written; NULL: none. */
@@ -33,6 +34,10 @@ void gm_saver_fini(struct gm_saver *saver);
    reads one of them. `kept` names the files that stay and may describe that result. */
 enum gm_status gm_saver_clear(const struct gm_saver *saver, struct gm_warnings *kept,
                               struct gm_error *err) GM_MUST_USE;
+/* Writes the checkpoint.json of a folder. Either figure of validation may be NaN. */
+enum gm_status gm_checkpoint_note_write(const char *folder, const struct gm_hash *job,
+                                        uint32_t step, float loss, float reward,
+                                        struct gm_error *err) GM_MUST_USE;
 /* The highest N of a checkpoint-N in `out`, or 0. */
 uint32_t gm_saver_newest(const struct gm_saver *saver);
 

@@ -240,7 +240,12 @@ static bool paths_shorten(json_t *value)
     bool found = text != NULL && text[0] == '/';
     if (found)
         (void)json_string_set(value, last_part(text)); /* it copies before it frees */
-    json_object_foreach(value, name, each) found = paths_shorten(each) || found;
+    json_object_foreach(value, name, each)
+    {
+        if (strcmp(name, "system") != 0 &&
+            strcmp(name, "chat_template_kwargs") != 0) /* "/no_think" */
+            found = paths_shorten(each) || found;
+    }
     json_array_foreach(value, i, each) found = paths_shorten(each) || found;
     return found;
 }
@@ -290,14 +295,45 @@ static void loss_put(struct card *card, const char *what, float loss)
         put(card, "- %s: %.4f\n", what, (double)loss);
 }
 
-/* Without validation there are only the losses of two different batches, so it takes more. */
 static bool is_rewarded(const struct gm_run_facts *run)
 {
     return run->job != NULL ? run->job->objective == GM_OBJECTIVE_GRPO : run->rewarded;
 }
 
+struct gm_best gm_run_best_reward(const struct gm_reward_history *rewards)
+{
+    struct gm_best best = {0, NAN};
+    for (size_t i = 0; rewards != NULL && i < rewards->count; i++) {
+        const struct gm_reward_point *point = &rewards->points[i];
+        if (point->validation)
+            (void)gm_best_add(&best, point->step, -gm_mean_value(point->reward));
+    }
+    return best;
+}
+
+static bool reward_decline(const struct gm_run_facts *run, char text[static GM_RUN_DECLINE_CHARS])
+{
+    double means[] = {gm_reward_history_at(run->rewards, 0, true),
+                      gm_reward_history_at(run->rewards, run->step, true)};
+    const bool validated = !isnan(means[0]) && !isnan(means[1]);
+    const bool fell =
+        validated ? means[1] < means[0] : gm_reward_history_falls(run->rewards, run->step, means);
+    char best[64] = "no step beat the start";
+    if (run->best.step != 0 && -run->best.loss > means[0])
+        (void)snprintf(best, sizeof best, "step %u beat the start", run->best.step);
+    (void)snprintf(text, GM_RUN_DECLINE_CHARS,
+                   "the model %s better before the first step: its %s reward fell from %.4g to "
+                   "%.4g, and %s; check the reward functions, or lower the learning rate",
+                   validated ? "was" : "may have been", validated ? "validation" : "training",
+                   means[0], means[1], validated ? best : "there is no validation reward to tell");
+    return fell;
+}
+
+/* Without validation there are only the losses of two different batches, so it takes more. */
 bool gm_run_decline(const struct gm_run_facts *run, char text[static GM_RUN_DECLINE_CHARS])
 {
+    if (is_rewarded(run))
+        return reward_decline(run, text);
     const bool validated = !isnan(run->loss_start) && !isnan(run->loss_validation);
     const double from = validated ? run->loss_start : run->loss_first;
     const double to = validated ? run->loss_validation : run->loss_last;
@@ -310,7 +346,21 @@ bool gm_run_decline(const struct gm_run_facts *run, char text[static GM_RUN_DECL
                    "and %s; a lower learning rate or fewer steps may help",
                    validated ? "was" : "may have been", validated ? "validation" : "training", from,
                    to, validated ? best : "there is no validation loss to tell");
-    return !is_rewarded(run) && to > (validated ? from : 1.5 * from);
+    return to > (validated ? from : 1.5 * from);
+}
+
+static void reward_put(struct card *card, const char *what, const struct gm_reward_history *rewards,
+                       uint64_t step, bool validation)
+{
+    const struct gm_reward_point *point = gm_reward_history_find(rewards, step, validation);
+    if (point == NULL || point->reward.count == 0)
+        return;
+    put(card, "- %s: %.4f\n", what, (double)gm_mean_value(point->reward));
+    for (uint32_t i = 0; i < rewards->name_count; i++) {
+        if (point->functions[i].count > 0)
+            put(card, "  - `%s`: %.4f\n", rewards->names[i],
+                (double)gm_mean_value(point->functions[i]));
+    }
 }
 
 static void training_put(struct card *card, const struct gm_run_facts *run)
@@ -334,6 +384,10 @@ static void training_put(struct card *card, const struct gm_run_facts *run)
     loss_put(card, "Last training loss", run->loss_last);
     loss_put(card, "Validation loss before training", run->loss_start);
     loss_put(card, "Validation loss", run->loss_validation);
+    reward_put(card, "First training reward", run->rewards, 1, false);
+    reward_put(card, "Last training reward", run->rewards, run->step, false);
+    reward_put(card, "Validation reward before training", run->rewards, 0, true);
+    reward_put(card, "Validation reward", run->rewards, run->step, true);
     put(card, "- Hash of the job: `%s`\n", gm_hash_hex(hex, &run->job_hash));
     put(card, "- Hash of the trained weights (`params`), before any merging or rounding: `%s`\n",
         gm_hash_hex(hex, &run->params));

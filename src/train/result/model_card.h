@@ -6,6 +6,7 @@
 
 #include "job/best.h"
 #include "model/job/job_file.h"
+#include "rollout/reward_history.h"
 #include "trust/blake3/blake3.h"
 
 /* What is known of the run that made a result. */
@@ -21,10 +22,14 @@ struct gm_run_facts {
     uint64_t step, step_count;                    /* the weights are those after `step` */
     struct gm_diloco diloco;                      /* with replicas, those two count rounds */
     float loss_first, loss_last, loss_validation; /* NAN: not known */
-    float loss_start; /* the validation loss before the first step, or NAN */
-    struct gm_best best;
-    bool merge, half; /* what is done to the weights */
+    float loss_start;    /* the validation loss before the first step, or NAN */
+    struct gm_best best; /* of GRPO, its loss is the negated validation reward */
+    const struct gm_reward_history *rewards; /* of GRPO; NULL: not known */
+    bool merge, half;                        /* what is done to the weights */
 };
+
+/* The best of the evaluations in a history, which may be NULL. */
+struct gm_best gm_run_best_reward(const struct gm_reward_history *rewards);
 
 enum { GM_RUN_DECLINE_CHARS = 256 };
 /* Whether the weights are worse than those that the run started from; `text` then says how much. */

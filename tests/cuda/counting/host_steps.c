@@ -151,7 +151,8 @@ static void plan_print(const struct gm_local_memory *memory, bool broker_fits)
 static void grpo_step(struct gm_local *local)
 {
     struct gm_rollouts rollouts;
-    must(gm_local_rollouts_sample(local, &rollouts, &err));
+    must(gm_local_rollouts_sample(local, (struct gm_rollout_batch){local->step, 0}, &rollouts,
+                                  &err));
     event_print('d');
     for (uint32_t i = 0; i < rollouts.count; i++)
         rollouts.list[i].reward = (float)(i % 2);

@@ -9,6 +9,7 @@ import socket
 import subprocess
 import types
 
+import gradmill
 import pytest
 
 SOURCES = pathlib.Path(__file__).parents[3]
@@ -136,3 +137,10 @@ def market(tmp_path_factory):
             operator=home / "broker",
             credit=lambda account, amount: command("credit", account, amount, *operator),
         )
+
+
+@pytest.fixture
+def broker(market):
+    with gradmill.Broker(market.line) as opened:
+        market.credit(opened.account()["key"], 10)
+        yield opened

@@ -11,13 +11,6 @@ import gradmill
 import pytest
 
 
-@pytest.fixture
-def broker(market):
-    with gradmill.Broker(market.line) as opened:
-        market.credit(opened.account()["key"], 10)
-        yield opened
-
-
 @contextlib.contextmanager
 def working(market):
     stop = threading.Event()

@@ -225,6 +225,7 @@ def test_a_failing_reward_loses_nothing(grpo, fault, message):
         rewards = length(completions)
         return fault(number, rewards) if 3 in number else rewards
 
+    faulty.__name__ = "length"
     with pytest.raises(gradmill.InputError, match=message):
         gradmill.train(**grpo, reward=faulty, out="out", callback=steps.append)
     rest = gradmill.train(**grpo, reward=length, out="out", resume=True)
@@ -244,6 +245,7 @@ def test_after_a_crash_recorded_rewards_are_not_asked_for_again(grpo):
         calls.append(1)
         return length(completions)
 
+    counted.__name__ = "length"
     assert gradmill.train(**grpo, reward=counted, out="out", resume=True).params == whole.params
     assert (len(calls), pathlib.Path("out/rollouts.jsonl").read_text()) == (1, record)
 
@@ -254,7 +256,7 @@ def test_after_a_crash_recorded_rewards_are_not_asked_for_again(grpo):
         ({"precision": "int8"}, "not under int8"),
         ({"profile": "fast/1"}, "not under fast/1"),
         ({"replicas": 2, "inner_steps": 2}, "newest weights"),
-        ({"validation": 0.1}, "no validation loss"),
+        ({"early_stopping": 1}, "needs validation data"),
         ({"batch": 6}, "multiple of"),
         ({"reward": None}, "GRPO needs rewards"),
         ({"objective": "sft"}, 'needs objective="grpo"'),

@@ -1,0 +1,17 @@
+/* The folder best/ of a GRPO job at a broker. Only the buyer knows which step is best, so the buyer
+   downloads it before feeding the next one. */
+#ifndef GM_API_MARKET_FEED_BEST_H
+#define GM_API_MARKET_FEED_BEST_H
+
+#include "api/local/rewards.h"
+#include "api/market/submission.h"
+
+/* Replaces best/ by the weights after the broker's `step`, which are the best of the history. */
+enum gm_status gm_feed_best_save(const struct gm_submission *submission, uint32_t step,
+                                 const struct gm_reward_history *rewards,
+                                 struct gm_error *err) GM_MUST_USE;
+/* Whether best/ has those. It may not after a job has gone back to an earlier step. */
+bool gm_feed_best_is_saved(const struct gm_submission *submission,
+                           const struct gm_reward_history *rewards);
+
+#endif

@@ -1,0 +1,14 @@
+/* Downloading a job's weights while it is fed. */
+#ifndef GM_API_MARKET_FETCH_H
+#define GM_API_MARKET_FETCH_H
+
+#include "api/market/buyer.h"
+#include "rollout/reward_history.h"
+
+/* Writes the weights after the broker's `step` as a model, without logs or warnings. */
+enum gm_status gm_buyer_checkpoint_fetch(struct gm_buyer *buyer,
+                                         const uint8_t id[static GM_ID_BYTES], uint32_t step,
+                                         const struct gm_reward_history *rewards, const char *dir,
+                                         struct gm_error *err) GM_MUST_USE;
+
+#endif

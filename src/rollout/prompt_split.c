@@ -1,0 +1,82 @@
+#include "rollout/prompt_split.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "data/held_out.h"
+
+enum { OUTLIER_TIMES = 4, OUTLIER_PART = 100, UNUSUAL_PART = 20 };
+
+static int length_compare(const void *a, const void *b)
+{
+    const uint32_t one = *(const uint32_t *)a, other = *(const uint32_t *)b;
+    return (one > other) - (one < other);
+}
+
+static size_t count_within(const uint32_t *sorted, size_t count, uint64_t limit)
+{
+    while (count > 0 && sorted[count - 1] > limit)
+        count--;
+    return count;
+}
+
+static void limit_choose(const struct gm_prompts *prompts, bool skips_outliers, uint32_t *lengths,
+                         struct gm_prompt_split *out)
+{
+    const size_t count = gm_prompts_count(prompts);
+    for (size_t i = 0; i < count; i++)
+        lengths[i] = gm_prompts_at(prompts, i)->count;
+    qsort(lengths, count, sizeof *lengths, length_compare);
+    const uint64_t far =
+        ((uint64_t)lengths[(count - 1) / 2] + lengths[count / 2]) * OUTLIER_TIMES / 2;
+    out->has_outliers = skips_outliers && far < prompts->positions &&
+                        count - count_within(lengths, count, far) <= count / OUTLIER_PART;
+    out->limit = out->has_outliers ? (uint32_t)far : prompts->positions - 1;
+    const size_t kept = count_within(lengths, count, out->limit);
+    out->skipped_count = count - kept;
+    if (kept > 0) {
+        out->longest = lengths[kept - 1];
+        out->usual = lengths[kept - 1 - (kept + UNUSUAL_PART / 2) / UNUSUAL_PART];
+    }
+}
+
+/* The draw is among all prompts, so another limit holds out the same ones. */
+static void indices_fill(const struct gm_prompts *prompts,
+                         const struct gm_prompt_split_rules *rules, bool *held,
+                         struct gm_prompt_split *out)
+{
+    const size_t count = gm_prompts_count(prompts);
+    const size_t drawn = gm_split_held_out(rules->training_end, rules->share);
+    const size_t tail = rules->training_end - (rules->shuffles ? 0 : drawn);
+    size_t at = 0;
+    memset(held + tail, true, count - tail);
+    if (rules->shuffles)
+        gm_held_out_mark(held, rules->training_end, drawn, rules->seed);
+    for (int validation = 0; validation < 2; validation++) {
+        out->training_count = at;
+        for (size_t i = 0; i < count; i++) {
+            if (held[i] == validation && gm_prompts_at(prompts, i)->count <= out->limit)
+                out->indices[at++] = i;
+        }
+    }
+    out->validation_count = at - out->training_count;
+}
+
+enum gm_status gm_prompt_split_make(const struct gm_prompts *prompts,
+                                    const struct gm_prompt_split_rules *rules,
+                                    struct gm_prompt_split *out, struct gm_error *err)
+{
+    const size_t count = gm_prompts_count(prompts);
+    uint32_t *lengths = gm_mem_new(count, sizeof *lengths);
+    bool *held = gm_mem_new(count, sizeof *held);
+    *out = (struct gm_prompt_split){.indices = gm_mem_new(count, sizeof *out->indices)};
+    const bool made = lengths != NULL && held != NULL && out->indices != NULL;
+    if (made) {
+        limit_choose(prompts, rules->skips_outliers, lengths, out);
+        indices_fill(prompts, rules, held, out);
+    }
+    gm_mem_free(lengths);
+    gm_mem_free(held);
+    return made ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+}

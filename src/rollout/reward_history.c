@@ -1,0 +1,151 @@
+#include "rollout/reward_history.h"
+
+#include <ctype.h>
+#include <math.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "base/mem.h"
+#include "text/unicode.h"
+
+bool gm_reward_record_is_uncorrected(const char *path)
+{
+    struct stat file;
+    if (path == NULL || stat(path, &file) != 0 || !S_ISREG(file.st_mode)) /* a pipe is read once */
+        return false;
+    json_t *line = json_load_file(path, JSON_DISABLE_EOF_CHECK | JSON_ALLOW_NUL, NULL);
+    const bool uncorrected =
+        json_object_get(line, "tokens") != NULL && json_object_get(line, "version") == NULL;
+    json_decref(line);
+    return uncorrected;
+}
+
+float gm_mean_value(struct gm_mean mean)
+{
+    return mean.count > 0 ? (float)(mean.sum / mean.count) : NAN;
+}
+
+static void mean_add(struct gm_mean *mean, double value)
+{
+    mean->sum += value;
+    mean->count++;
+}
+
+/* The file has enough digits to give the 32 bits back. */
+static void reward_add(struct gm_mean *mean, const json_t *reward)
+{
+    if (json_is_number(reward))
+        mean_add(mean, (float)json_number_value(reward));
+}
+
+/* GM_REWARD_NAMES_MAX: there is no room for it. */
+static uint32_t name_place(struct gm_reward_history *history, const char *given)
+{
+    char name[GM_REWARD_NAME_CHARS];
+    uint32_t at = 0;
+    (void)snprintf(name, sizeof name, "%s", given);
+    name[gm_utf8_prefix((struct gm_bytes){(const uint8_t *)name, strlen(name)})] = '\0';
+    for (char *c = name; *c != '\0'; c++) {
+        if ((uint8_t)*c < 0x80 && !isalnum((uint8_t)*c) && *c != '-')
+            *c = '_';
+    }
+    while (at < history->name_count && strcmp(history->names[at], name) != 0)
+        at++;
+    if (at == history->name_count && at < GM_REWARD_NAMES_MAX)
+        memcpy(history->names[history->name_count++], name, sizeof name);
+    return at;
+}
+
+static struct gm_reward_point *point_reach(struct gm_reward_history *history, uint32_t step,
+                                           bool validation)
+{
+    struct gm_reward_point *points = history->points;
+    const size_t count = history->count;
+    if (count > 0 && points[count - 1].step == step && points[count - 1].validation == validation)
+        return &points[count - 1];
+    if (count == history->capacity) {
+        if ((points = gm_mem_resize(points, 2 * count + 1, sizeof *points)) == NULL)
+            return NULL;
+        history->points = points;
+        history->capacity = 2 * count + 1;
+    }
+    points[history->count++] = (struct gm_reward_point){.step = step, .validation = validation};
+    return &points[count];
+}
+
+enum gm_status gm_reward_history_add(struct gm_reward_history *history, const json_t *line,
+                                     struct gm_error *err)
+{
+    const char *name, *reason = json_string_value(json_object_get(line, "finish_reason"));
+    json_t *reward;
+    struct gm_reward_point *point =
+        point_reach(history, (uint32_t)json_integer_value(json_object_get(line, "step")),
+                    json_object_get(line, "validation") != NULL);
+    if (point == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    history->trained_count += !point->validation;
+    reward_add(&point->reward, json_object_get(line, "reward"));
+    mean_add(&point->answer_tokens, (double)json_array_size(json_object_get(line, "tokens")));
+    mean_add(&point->truncated, reason != NULL && strcmp(reason, "length") == 0);
+    json_object_foreach(json_object_get(line, "rewards"), name, reward)
+    {
+        const uint32_t at = name_place(history, name);
+        if (at < GM_REWARD_NAMES_MAX)
+            reward_add(&point->functions[at], reward);
+    }
+    return GM_OK;
+}
+
+void gm_reward_history_fini(struct gm_reward_history *history)
+{
+    gm_mem_free(history->points);
+    *history = (struct gm_reward_history){.points = NULL};
+}
+
+const struct gm_reward_point *gm_reward_history_find(const struct gm_reward_history *history,
+                                                     uint64_t step, bool validation)
+{
+    const uint64_t wanted = 2 * step + validation;
+    for (size_t low = 0, high = history != NULL ? history->count : 0; low < high;) {
+        const size_t middle = low + (high - low) / 2;
+        const struct gm_reward_point *point = &history->points[middle];
+        const uint64_t key = 2 * (uint64_t)point->step + point->validation;
+        if (key == wanted)
+            return point;
+        low = key < wanted ? middle + 1 : low;
+        high = key < wanted ? high : middle;
+    }
+    return NULL;
+}
+
+float gm_reward_history_at(const struct gm_reward_history *history, uint64_t step, bool validation)
+{
+    const struct gm_reward_point *point = gm_reward_history_find(history, step, validation);
+    return point != NULL ? gm_mean_value(point->reward) : NAN;
+}
+
+/* Returns the squared standard error of the mean; infinity: too few steps have a reward. */
+static double steps_average(const struct gm_reward_history *history, uint64_t first, uint64_t count,
+                            double *mean)
+{
+    double known = 0, squares = 0;
+    *mean = 0;
+    for (uint64_t step = first; step < first + count; step++) {
+        const double reward = gm_reward_history_at(history, step, false), off = reward - *mean;
+        if (isnan(reward))
+            continue;
+        *mean += off / ++known;
+        squares += off * (reward - *mean);
+    }
+    return known > 1 ? squares / (known - 1) / known : INFINITY;
+}
+
+bool gm_reward_history_falls(const struct gm_reward_history *history, uint64_t steps,
+                             double means[2])
+{
+    const uint64_t count = gm_u64_min(steps / 2, gm_u64_max(3, steps / 4));
+    const double variance = steps_average(history, 1, count, &means[0]) +
+                            steps_average(history, steps + 1 - count, count, &means[1]);
+    return means[0] - means[1] > 3 * sqrt(variance);
+}
