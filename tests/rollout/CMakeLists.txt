@@ -13,6 +13,6 @@ if(TARGET fake_cuda)
   gm_script_test(NAME rollout_cuda SCRIPT devices.sh
                  ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:test_rollout_decode> cuda $<TARGET_FILE_DIR:fake_cuda> LABELS all devices)
 endif()
-foreach(part update sums)
+foreach(part update guide)
   gm_script_test(NAME rollout_trl_${part} SCRIPT compare_trl.sh ARGS $<TARGET_FILE:gradmill_shared> ${part} $<TARGET_FILE:gradmill> LABELS all docs/guides/train-with-rewards.md)
 endforeach()

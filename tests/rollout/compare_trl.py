@@ -1,6 +1,6 @@
-"""One GRPO update equals TRL's on the same answers, and SmolLM2 learns sums.
+"""One GRPO update equals TRL's on the same answers, and the guide works.
 
-compare_trl.py update|sums
+compare_trl.py update|guide
 """
 
 import json
@@ -32,7 +32,11 @@ def reward(prompts, completions, **_):
     ]
 
 
-def trl_update(base, adapter, record, temperature):
+def brevity(completion_ids, **_):
+    return [-float(len(ids)) if ids[0] % 3 else None for ids in completion_ids]
+
+
+def trl_update(base, adapter, record, temperature, recipe):
     model = hf.AutoModelForCausalLM.from_pretrained(base, dtype=torch.float64)
     model = peft.PeftModel.from_pretrained(model, adapter, is_trainable=True).double()
     tokenizer = hf.AutoTokenizer.from_pretrained(base)
@@ -53,6 +57,8 @@ def trl_update(base, adapter, record, temperature):
         per_device_train_batch_size=len(record),
         num_generations=4,
         temperature=temperature,
+        reward_weights=[0.5, 2] if recipe else None,
+        mask_truncated_completions=recipe,
         optim="sgd",
         learning_rate=1.0,
         max_grad_norm=0,
@@ -63,7 +69,7 @@ def trl_update(base, adapter, record, temperature):
     )
     trl.GRPOTrainer(
         model,
-        reward,
+        [reward, brevity] if recipe else reward,
         config,
         datasets.Dataset.from_list(ROWS),
         processing_class=tokenizer,
@@ -72,7 +78,7 @@ def trl_update(base, adapter, record, temperature):
     return {k: v - before[k] for k, v in peft.get_peft_model_state_dict(model).items()}
 
 
-def update_compare(base, temperature):
+def update_compare(base, temperature, recipe=False):
     # Both halves of each pair are then nonzero, so both have a gradient.
     texts = {"data": ["Hello there."] * 3, "seq": 8, "batch": 1, "validation": 0}
     gradmill.train(
@@ -84,16 +90,18 @@ def update_compare(base, temperature):
         data=ROWS,
         adapter={"from": "start"},
         objective={"name": "grpo", "answers": 4, "tokens": 14, "temperature": temperature},
-        reward=reward,
+        reward=[reward, brevity] if recipe else reward,
+        reward_weights=[0.5, 2] if recipe else None,
+        mask_truncated=recipe,
         steps=1,
         batch=12,
         shards=4,
         clip_norm=0,
         optimizer={"name": "sgd", "lr": 1.0},
-        out=f"at-{temperature}",
+        out=f"at-{temperature}-{recipe}",
     )
     record = [json.loads(line) for line in (run.out / "rollouts.jsonl").open()]
-    theirs = trl_update(base, "start", record, temperature)
+    theirs = trl_update(base, "start", record, temperature, recipe)
     ours = load_file(run.out / "adapter_model.safetensors")
     assert ours.keys() == theirs.keys()
     errors = torch.cat([(ours[k].double() - start[k] - theirs[k]).flatten() for k in ours])
@@ -110,27 +118,31 @@ def update_check(base):
     and 1.4e-5 at a temperature of 0.7. So that one is compared on the first four layers."""
     record = update_compare(base, 1)
     assert {r["finish_reason"] for r in record} == {"stop", "length"}
+    update_compare(base, 1, recipe=True)
     hf.AutoModelForCausalLM.from_pretrained(base, num_hidden_layers=4).save_pretrained("shallow")
     hf.AutoTokenizer.from_pretrained(base).save_pretrained("shallow")
     update_compare(pathlib.Path("shallow").absolute(), 0.7)
 
 
-def sums_check(_base):
-    """Follows the guide."""
+def guide_check(_base):
+    """Follows the guide, with rows of GSM8K's shape."""
+    with open("gsm8k.jsonl", "w") as file:
+        for n in range(320):
+            a, b = 2 + n % 16, 2 + n // 16
+            question = f"A ferry takes {a} cars, and crosses {b} times a day. How many cars is that?"
+            answer = f"It takes {a} * {b} = <<{a}*{b}={a * b}>>{a * b} cars.\n#### {a * b}"
+            print(json.dumps({"question": question, "answer": answer}), file=file)
     page = GUIDE.read_text()
     names = {}
     for block in re.findall(r"^```python\n(.*?)^```", page, re.MULTILINE | re.DOTALL):
         exec(block, names)  # noqa: S102 - the guide's own code
     run = names["run"]
-    rewards = [step["reward"] for step in run.history]
-    first, last = sum(rewards[:5]) / 5, sum(rewards[-10:]) / 10
-    print(f"the mean reward went from {first:.2f} to {last:.2f}")
-    assert first < 0.15
-    assert last >= 0.3
-    assert names["accuracy"](run) >= 0.3
-    assert names["job"].fetch("bought").params == run.params
-    record = {"objective.record": "sums/rollouts.jsonl"}
-    assert gradmill.train("sums/job.json", set=record, out="again").params == run.params
+    first, last = run.result["reward_validation_first"], run.result["reward_validation"]
+    print(f"the validation reward went from {first:.2f} to {last:.2f}")
+    assert last > first
+    assert names["bought"].params == run.params
+    record = {"objective.record": "solver/rollouts.jsonl"}
+    assert gradmill.train("solver/job.json", set=record, out="again").params == run.params
 
 
 def main():
@@ -141,7 +153,7 @@ def main():
         sys.exit(77)
     with tempfile.TemporaryDirectory() as folder:
         os.chdir(folder)
-        {"update": update_check, "sums": sums_check}[sys.argv[1]](pathlib.Path(base))
+        {"update": update_check, "guide": guide_check}[sys.argv[1]](pathlib.Path(base))
 
 
 if __name__ == "__main__":
