@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/json_decode.h"
+#include "base/json/json_decode.h"
 #include "trust/key.h"
 
 enum { FILE_BYTES_MAX = 64 << 10, JSON_BYTES_MAX = 4 << 20 };

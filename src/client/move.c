@@ -4,9 +4,9 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "client/account/members.h"
 #include "client/base.h"
 #include "client/market.h"
-#include "client/members.h"
 #include "client/recheck.h"
 #include "client/terms.h"
 #include "job/best.h"

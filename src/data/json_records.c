@@ -4,7 +4,7 @@
 #include <inttypes.h>
 #include <string.h>
 
-#include "base/json_decode.h"
+#include "base/json/json_decode.h"
 
 enum { RECORD_BYTES_MAX = 256 << 20 };
 

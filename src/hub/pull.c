@@ -10,7 +10,7 @@
 
 #include "base/clock.h"
 #include "base/file.h"
-#include "base/json_decode.h"
+#include "base/json/json_decode.h"
 #include "base/mem.h"
 #include "hub/cache.h"
 #include "hub/http.h"

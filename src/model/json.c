@@ -4,7 +4,7 @@
 #include <string.h>
 
 #include "base/file.h"
-#include "base/json_decode.h"
+#include "base/json/json_decode.h"
 #include "base/mem.h"
 
 enum gm_status gm_json_parse(const char *name, struct gm_bytes text, struct gm_json **out,

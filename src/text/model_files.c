@@ -4,7 +4,7 @@
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/json_decode.h"
+#include "base/json/json_decode.h"
 #include "base/mem.h"
 #include "text/chat_json.h"
 

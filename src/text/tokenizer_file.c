@@ -6,7 +6,7 @@
 #include <jansson.h>
 
 #include "base/file.h"
-#include "base/json_decode.h"
+#include "base/json/json_decode.h"
 #include "base/mem.h"
 #include "text/tokenizer_state.h"
 #include "text/unicode.h"

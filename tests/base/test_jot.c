@@ -3,7 +3,7 @@
 #include <math.h>
 #include <string.h>
 
-#include "base/json_write.h"
+#include "base/json/json_write.h"
 
 static void expect(struct gm_buf *out, const char *wanted)
 {

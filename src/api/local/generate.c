@@ -7,7 +7,7 @@
 #include "api/local/answer_json.h"
 #include "api/local/model.h"
 #include "api/local/options.h"
-#include "base/json_decode.h"
+#include "base/json/json_decode.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "data/text/text_record_messages.h"

@@ -8,7 +8,7 @@
 #include "base/clock.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "client/members.h"
+#include "client/account/members.h"
 #include "client/order.h"
 #include "client/terms.h"
 #include "settlement/contract.h"

@@ -5,7 +5,7 @@
 #include <string.h>
 
 #include "base/text.h"
-#include "client/members.h"
+#include "client/account/members.h"
 
 enum { PPM_PER_CENT = 10000 };
 

@@ -9,7 +9,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "client/members.h"
+#include "client/account/members.h"
 #include "trust/token/token_folder.h"
 #include "trust/token/token_posting.h"
 

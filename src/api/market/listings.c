@@ -4,8 +4,8 @@
 
 #include "api/market/buyer.h"
 #include "base/text.h"
-#include "client/members.h"
-#include "client/shares.h"
+#include "client/account/members.h"
+#include "client/account/shares.h"
 
 static json_int_t whole(uint64_t number)
 {

@@ -1,12 +1,12 @@
 /* The operator decides who may use a broker: invitations and members. */
-#include "client/members.h"
+#include "client/account/members.h"
 
 #include <stdio.h>
 #include <string.h>
 
 #include "api/market/buyer.h"
 #include "api/market/options.h"
-#include "base/json_decode.h"
+#include "base/json/json_decode.h"
 #include "base/text.h"
 #include "trust/random.h"
 #include "wire/address.h"

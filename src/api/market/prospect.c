@@ -4,7 +4,7 @@
 #include "api/market/buyer.h"
 #include "api/market/job_json.h"
 #include "api/market/options.h"
-#include "client/earnings.h"
+#include "client/account/earnings.h"
 #include "hw/rate.h"
 
 enum { DAY_HOURS = 24 };

@@ -4,8 +4,8 @@
 #define GM_API_MARKET_SETTINGS_H
 
 #include "api/args.h"
+#include "client/account/join.h"
 #include "client/config.h"
-#include "client/join.h"
 
 /* clang-format off */
 #define GM_MARKET_OPTIONS                                                                          \

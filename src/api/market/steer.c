@@ -5,9 +5,9 @@
 #include "api/market/options.h"
 #include "base/clock.h"
 #include "base/text.h"
+#include "client/account/shares.h"
 #include "client/order.h"
 #include "client/recheck.h"
-#include "client/shares.h"
 #include "client/terms.h"
 
 enum { POLL_MS = 200 };

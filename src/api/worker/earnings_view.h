@@ -5,7 +5,7 @@
 
 #include <jansson.h>
 
-#include "client/earnings.h"
+#include "client/account/earnings.h"
 
 /* `earned` is NULL if nothing is known. `trouble` says why the figures are missing or old; else "".
  */

@@ -2,7 +2,7 @@
 
 #include <string.h>
 
-#include "base/json_write.h"
+#include "base/json/json_write.h"
 #include "base/text.h"
 #include "broker/billing/terms.h"
 #include "broker/report/curve.h"

@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-#include "base/json_write.h"
+#include "base/json/json_write.h"
 #include "base/mem.h"
 #include "broker/devices/presence.h"
 #include "broker/report/tables.h"

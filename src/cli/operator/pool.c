@@ -8,7 +8,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/text.h"
-#include "client/join.h"
+#include "client/account/join.h"
 #include "trust/random.h"
 
 enum { NAME_CHARS = 32, TOKEN_BYTES = 16 };

@@ -2,7 +2,7 @@
 
 #include <stdio.h>
 
-#include "base/json_decode.h"
+#include "base/json/json_decode.h"
 #include "text/chat_json.h"
 
 /* For Jansson's results, and several of them joined by `|`. */

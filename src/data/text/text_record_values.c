@@ -5,7 +5,7 @@
 #include <stdlib.h>
 #include <strings.h>
 
-#include "base/json_decode.h"
+#include "base/json/json_decode.h"
 #include "text/chat_json.h"
 
 /* ---- lists ---- */

@@ -4,7 +4,7 @@
 
 #include <jansson.h>
 
-#include "base/json_decode.h"
+#include "base/json/json_decode.h"
 #include "base/mem.h"
 #include "model/safetensors/safetensors.h"
 #include "model/safetensors/safetensors_types.h"

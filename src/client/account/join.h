@@ -1,9 +1,9 @@
 /* The line by which people name a broker: "broker KEY at tcp://HOST:7700", which it prints when it
    is ready, followed in an invitation by "invitation CODE". */
-#ifndef GM_CLIENT_JOIN_H
-#define GM_CLIENT_JOIN_H
+#ifndef GM_CLIENT_ACCOUNT_JOIN_H
+#define GM_CLIENT_ACCOUNT_JOIN_H
 
-#include "client/members.h"
+#include "client/account/members.h"
 #include "wire/address.h"
 
 struct gm_join_line {

@@ -1,6 +1,6 @@
 /* Fair share, priorities and quotas, as a buyer or the operator asks about them. */
-#ifndef GM_CLIENT_SHARES_H
-#define GM_CLIENT_SHARES_H
+#ifndef GM_CLIENT_ACCOUNT_SHARES_H
+#define GM_CLIENT_ACCOUNT_SHARES_H
 
 #include "client/market.h"
 

@@ -1,6 +1,6 @@
 /* Joining a broker with an invitation, and the operator's requests about members. */
-#ifndef GM_CLIENT_MEMBERS_H
-#define GM_CLIENT_MEMBERS_H
+#ifndef GM_CLIENT_ACCOUNT_MEMBERS_H
+#define GM_CLIENT_ACCOUNT_MEMBERS_H
 
 #include "client/market.h"
 #include "message/member.h"

@@ -1,6 +1,6 @@
 /* What a key has earned, as the broker's ledger has it: the sum over all partitions. */
-#ifndef GM_CLIENT_EARNINGS_H
-#define GM_CLIENT_EARNINGS_H
+#ifndef GM_CLIENT_ACCOUNT_EARNINGS_H
+#define GM_CLIENT_ACCOUNT_EARNINGS_H
 
 #include "base/money.h"
 #include "client/market.h"

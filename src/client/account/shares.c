@@ -1,4 +1,4 @@
-#include "client/shares.h"
+#include "client/account/shares.h"
 
 #include <string.h>
 

@@ -7,7 +7,7 @@
 
 #include <jansson.h>
 
-#include "base/json_limit.h"
+#include "base/json/json_limit.h"
 
 /* `flags` are Jansson's. On failure *out is NULL, `err` has the cause without a place, and *line
    the line of the text, from 1. */

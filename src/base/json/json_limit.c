@@ -1,4 +1,4 @@
-#include "base/json_limit.h"
+#include "base/json/json_limit.h"
 
 #include "base/text.h"
 

@@ -1,11 +1,11 @@
-#include "client/members.h"
+#include "client/account/members.h"
 
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
 #include "base/file.h"
-#include "base/json_decode.h"
+#include "base/json/json_decode.h"
 #include "base/mem.h"
 
 #define WORKERS_FILE "job.workers"

@@ -1,4 +1,4 @@
-#include "client/join.h"
+#include "client/account/join.h"
 
 #include <limits.h>
 #include <stdio.h>

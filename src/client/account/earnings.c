@@ -1,4 +1,4 @@
-#include "client/earnings.h"
+#include "client/account/earnings.h"
 
 #include <stdio.h>
 #include <string.h>
