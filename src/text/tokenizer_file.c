@@ -457,6 +457,21 @@ static void decoder_read(struct gm_tokenizer *t, const json_t *decoder)
         t->strip = GM_STRIP_SPACES;
 }
 
+/* Format 2.0 writes these parts differently, so a BOS token or a leading space would get lost. */
+static enum gm_status version_check(struct load *load, const json_t *root)
+{
+    static const char *const parts[] = {"piece_normalizer", "pre_tokenizer", "post_processor"};
+    const char *version = text_of(root, "version");
+    for (size_t i = 0; is(version, "2.0") && i < sizeof parts / sizeof *parts; i++) {
+        if (json_is_object(json_object_get(root, parts[i])))
+            return refuse(
+                load,
+                "use the model's original file, because the format of tokenizers 1.x, version",
+                version);
+    }
+    return GM_OK;
+}
+
 static enum gm_status root_read(struct load *load, const json_t *root)
 {
     struct gm_tokenizer *t = load->tokenizer;
@@ -464,6 +479,7 @@ static enum gm_status root_read(struct load *load, const json_t *root)
     const json_t *each;
     size_t i;
     t->first = GM_TOKEN_NONE;
+    GM_TRY(version_check(load, root));
     GM_TRY(normalizer_read(load, json_object_get(root, "normalizer")));
     GM_TRY(pre_tokenizer_read(load, json_object_get(root, "pre_tokenizer")));
     if (t->spaces && t->cut != GM_PRETOKENIZE_NONE && t->cut != GM_PRETOKENIZE_EVERY_SPACE)

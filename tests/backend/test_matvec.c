@@ -103,8 +103,8 @@ Test(matvec, products_of_every_type_of_weights)
     static const enum gm_dtype types[] = {GM_DTYPE_F32, GM_DTYPE_BF16, GM_DTYPE_F16, GM_DTYPE_NF4,
                                           GM_DTYPE_Q8};
     /* m, n, k: whole tiles and parts, odd k, several segments, several items and strips. */
-    static const uint64_t shapes[][3] = {{1, 1, 1},     {1, 64, 128}, {1, 70, 1057}, {1, 33, 2112},
-                                         {1, 1100, 95}, {2, 32, 64},  {5, 35, 1091}, {64, 33, 67}};
+    static const uint64_t shapes[][3] = {{1, 1, 1},     {1, 64, 128}, {1, 70, 1057},  {1, 33, 2112},
+                                         {1, 1100, 95}, {2, 32, 64},  {15, 35, 1091}, {64, 33, 67}};
     struct devices devices;
     devices_open(&devices);
     for (uint64_t seed = 0; seed < 120; seed++) {

@@ -204,6 +204,8 @@ Test(tokenizer, refuses_by_name_what_it_does_not_have)
         {"{\"model\":{\"type\":\"BPE\",\"vocab\":{\"a\":0},\"merges\":[\"a b\"]}}",
          "merge 0 is not of the vocabulary"},
         {"{\"model\":{\"type\":\"BPE\",\"vocab\":{\"a\":-1},\"merges\":[]}}", ""},
+        {"{\"version\":\"2.0\",\"post_processor\":{\"single\":[{\"ids\":[1]}]}}",
+         "the format of tokenizers 1.x"},
         {"[]", "expected an object"},
         {"{\"model\":", "not valid JSON"},
     };

@@ -179,6 +179,58 @@ static GM_INLINE void tile_multiply(enum gm_dtype dtype, const struct tile *tile
                 GM_FMA(x[v * stride], gm_bits_f32(tile->words[cols / 2][i] << 16), chains[v][i]);
 }
 
+#ifdef __AVX512F__
+enum { WIDE_LANES = 16, WIDE_PARTS = ROWS / WIDE_LANES, WIDE_VECTORS = 8 };
+
+/* Does what tile_multiply does, for up to WIDE_VECTORS vectors and a whole tile of bf16 pairs. */
+static GM_INLINE void tile_multiply_wide(enum gm_dtype dtype, const struct tile *tile,
+                                         const float *x, size_t stride, size_t count,
+                                         struct ahead ahead, float (*chains)[ROWS])
+{
+    const __m512i upper = _mm512_set1_epi32(~0xffff);
+    __m512 sums[WIDE_VECTORS * WIDE_PARTS];
+#pragma GCC unroll 16
+    for (size_t i = 0; i < count * WIDE_PARTS; i++)
+        sums[i] = _mm512_loadu_ps(&chains[i / WIDE_PARTS][i % WIDE_PARTS * WIDE_LANES]);
+    for (size_t word = 0; word < WORDS; word++, x += 2) {
+        ahead_fetch(dtype, ahead, WORDS + word);
+#pragma GCC unroll 16
+        for (size_t i = 0; i < count * WIDE_PARTS; i++) {
+            const float *terms = x + i / WIDE_PARTS * stride;
+            const __m512i bits = _mm512_load_si512(&tile->words[word][i % WIDE_PARTS * WIDE_LANES]);
+            const __m512 even = _mm512_castsi512_ps(_mm512_slli_epi32(bits, 16));
+            const __m512 odd = _mm512_castsi512_ps(_mm512_and_si512(bits, upper));
+            sums[i] = _mm512_fmadd_ps(_mm512_set1_ps(terms[0]), even, sums[i]);
+            sums[i] = _mm512_fmadd_ps(_mm512_set1_ps(terms[1]), odd, sums[i]);
+        }
+    }
+#pragma GCC unroll 16
+    for (size_t i = 0; i < count * WIDE_PARTS; i++)
+        _mm512_storeu_ps(&chains[i / WIDE_PARTS][i % WIDE_PARTS * WIDE_LANES], sums[i]);
+}
+#endif
+
+/* Few vectors are bound by memory bandwidth, where AVX-512 gains nothing. A batch is bound by
+ * arithmetic, and gains by its wider registers and by unpacking each weight less often. */
+static GM_INLINE void tile_multiply_all(enum gm_dtype dtype, const struct tile *tile, size_t cols,
+                                        const float *x, size_t stride, size_t count,
+                                        struct ahead ahead, float (*chains)[ROWS])
+{
+    size_t v = 0;
+#ifdef __AVX512F__
+    const bool wide = has_pairs(dtype) && cols == tile_cols(dtype);
+    for (; wide && v + WIDE_VECTORS <= count; v += WIDE_VECTORS)
+        tile_multiply_wide(dtype, tile, x + v * stride, stride, WIDE_VECTORS, ahead, chains + v);
+    for (; wide && v + WIDE_VECTORS / 2 <= count; v += WIDE_VECTORS / 2)
+        tile_multiply_wide(dtype, tile, x + v * stride, stride, WIDE_VECTORS / 2, ahead,
+                           chains + v);
+#endif
+    for (; v + 2 <= count; v += 2)
+        tile_multiply(dtype, tile, cols, x + v * stride, stride, 2, ahead, chains + v);
+    if (v < count)
+        tile_multiply(dtype, tile, cols, x + v * stride, stride, 1, ahead, chains + v);
+}
+
 /* A band by `count` vectors. `next` is the one that this thread will probably read after it, or
    NULL. */
 static GM_INLINE void band_multiply_as(enum gm_dtype dtype, const struct band *band,
@@ -199,11 +251,7 @@ static GM_INLINE void band_multiply_as(enum gm_dtype dtype, const struct band *b
             const struct ahead ahead = ahead_of(dtype, band, next, k, &tile);
             tile_fill(dtype, from + bytes_of(dtype, k), matrix->row_bytes, row_count, cols, ahead,
                       &tile);
-            for (size_t v = 0; v + 1 < count; v += 2)
-                tile_multiply(dtype, &tile, cols, x + v * all + k, all, 2, ahead, chains + v);
-            if (count % 2 != 0)
-                tile_multiply(dtype, &tile, cols, x + (count - 1) * all + k, all, 1, ahead,
-                              chains + count - 1);
+            tile_multiply_all(dtype, &tile, cols, x + k, all, count, ahead, chains);
         }
         for (size_t v = 0; v < count; v++)
             for (size_t i = 0; i < ROWS; i++)
