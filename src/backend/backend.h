@@ -82,7 +82,8 @@ struct gm_device {
     const atomic_bool *stop;
     struct gm_device_pulse *pulse; /* NULL: nobody looks; likewise set between runs */
     /* Called once, and then cleared, when the next run of backend/exec.h has been enqueued. It may
-       read buffers that the run does not write. Likewise set between runs. */
+       read buffers that the run does not write, and fill those that it does not use. Likewise set
+       between runs. */
     struct gm_device_task meanwhile;
     /* What the device is offered for, and why not for more: set by gm_device_open, which tests it.
      */
@@ -155,7 +156,21 @@ struct gm_backend { /* static const, one per folder in src/backends */
                            struct gm_error *err);
 };
 
-struct gm_device_ops { /* every pointer is mandatory; the registry asserts them */
+/* Copies without the CPU, for a backend whose devices can all reach each other's host buffers. */
+struct gm_dma_ops {
+    void *(*bytes)(struct gm_buffer *host_buffer);
+    /* Copies whole buffers of one device, at least one, to or from such bytes, where each takes
+       gm_dma_stride_bytes. It blocks, but does not wait for a run that uses other buffers. */
+    enum gm_status (*copy)(struct gm_buffer *const *buffers, uint32_t count, void *bytes,
+                           bool to_host, struct gm_error *err);
+};
+
+static inline uint64_t gm_dma_stride_bytes(uint64_t size_bytes)
+{
+    return (size_bytes + GM_PLAN_ALIGN_BYTES - 1) / GM_PLAN_ALIGN_BYTES * GM_PLAN_ALIGN_BYTES;
+}
+
+struct gm_device_ops { /* every function is mandatory; the registry asserts them */
     void (*close)(struct gm_device *device);
     void (*info)(const struct gm_device *device, struct gm_device_info *out);
 
@@ -188,6 +203,7 @@ struct gm_device_ops { /* every pointer is mandatory; the registry asserts them 
     /* The bytes in host memory, valid until the buffer is freed; NULL where the host cannot see
        them. Lets a CPU hash and upload without a copy. */
     const void *(*host)(struct gm_buffer *buffer);
+    const struct gm_dma_ops *dma; /* NULL: the backend has none */
 
     /* Whether the operation runs here. */
     bool (*supports)(const struct gm_device *device, const struct gm_node *node);

@@ -291,6 +291,8 @@ static enum gm_status after(struct gm_run *run, struct gm_task_result *out, stru
     case GM_LIE_TRUNCATED:
         return outputs_change(run, out, err);
     case GM_LIE_TOKEN:
+    case GM_LIE_SHARD:
+    case GM_LIE_CARD:
         return answers_echo(run, out, err);
     case GM_LIE_GARBAGE:
         for (uint64_t i = 0; i < out->record_count; i++) {

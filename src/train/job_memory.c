@@ -46,7 +46,8 @@ struct gm_memory_request gm_memory_request_make(const struct gm_recipe *recipe,
                                       info.memory_bytes,
                                       info.host_memory_bytes,
                                       NULL,
-                                      recipe->tokens_per_sample};
+                                      recipe->tokens_per_sample,
+                                      false};
 }
 
 /* ---- sums ---- */
@@ -324,10 +325,11 @@ static enum gm_status planning_begin(struct planning *p, bool parks, struct gm_e
             err, GM_UNSUPPORTED,
             "the job is federated, so its data stays at its sites: submit it to their broker");
     GM_TRY(gm_job_runs_list(p->request, parks, &p->runs, err));
-    p->pool_bytes = pool_bytes(&p->runs);
+    p->pool_bytes = pool_bytes(&p->runs) + (p->request->spread ? p->runs.result_bytes : 0);
     *p->out = (struct gm_local_memory){
         .limit_bytes = p->request->limit_bytes,
         .result_bytes = p->runs.result_bytes,
+        .spare_result = p->request->spread,
         .parks = parks,
         .budget = {.tensor_bytes = p->pool_bytes + p->runs.frozen_bytes,
                    .programs = {[GM_BUDGET_GRADIENT].name = recipe->gradient_program,
@@ -366,6 +368,13 @@ enum gm_status gm_job_memory_plan(const struct gm_memory_request *request,
 {
     const enum layout first = request->device->graph_node_bytes != 0 ? WITH_GRAPHS : WITHOUT_GRAPHS;
     GM_TRY(job_plan(request, first, false, out, err));
+    /* Hiding the copies between devices is not worth moving anything else in every step. */
+    if (request->spread &&
+        (!out->steady || out->host_bytes > 0 || gm_diloco_is_outer(request->recipe))) {
+        struct gm_memory_request alone = *request;
+        alone.spread = false;
+        return gm_job_memory_plan(&alone, out, err);
+    }
     const bool tight = !out->steady || out->recompute_flops > 0 || out->host_bytes > 0;
     return tight && can_park(request) ? job_plan(request, first, true, out, err) : GM_OK;
 }

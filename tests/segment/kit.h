@@ -57,6 +57,7 @@ struct kit_worker {
     uint32_t copy_every; /* 0: every step */
     struct gm_segment segment;
     struct gm_local_memory memory;
+    struct gm_data_parallel *group; /* NULL: none */
     struct gm_engine *engine;
     struct gm_held_step *held[KIT_HELD]; /* by step */
     struct gm_hash before[KIT_HELD];

@@ -225,3 +225,46 @@ const void *gm_cuda_buffer_host(struct gm_buffer *buffer)
     (void)buffer;
     return NULL;
 }
+
+/* ---- between devices: with unified addressing, memory is pinned for every context ---- */
+
+static void *dma_bytes(struct gm_buffer *host_buffer)
+{
+    return gm_cuda_buffer_of(host_buffer)->pinned;
+}
+
+static enum gm_status dma_start(struct gm_cuda_device *device, struct gm_cuda_buffer *buffer,
+                                void *bytes, bool to_host, struct gm_error *err)
+{
+    const size_t size_bytes = (size_t)buffer->base.size_bytes;
+    struct CUstream_st *stream = device->copies.stream;
+    /* A tensor shares the host buffer of an offloaded weight that happens to have its bytes. */
+    if (buffer->base.host || size_bytes == 0)
+        return to_host ? gm_cuda_buffer_read(&buffer->base, 0, bytes, size_bytes, err)
+                       : gm_cuda_buffer_write(&buffer->base, 0, bytes, size_bytes, err);
+    GM_TRY(gm_cuda_await(device, &device->copies, &device->compute,
+                         to_host ? buffer->changed : buffer->used, err));
+    if (to_host)
+        GM_CU_TRY(err, device, cuMemcpyDtoHAsync_v2, bytes, buffer->address, size_bytes, stream);
+    else
+        GM_CU_TRY(err, device, cuMemcpyHtoDAsync_v2, buffer->address, bytes, size_bytes, stream);
+    return GM_OK;
+}
+
+/* It waits for the copies, also after a failure, so the buffers need no mark. */
+static enum gm_status dma_copy(struct gm_buffer *const *buffers, uint32_t count, void *bytes,
+                               bool to_host, struct gm_error *err)
+{
+    struct gm_cuda_device *device = gm_cuda_device_of(buffers[0]->device);
+    enum gm_status status = GM_OK;
+    unsigned char *at = bytes;
+    GM_TRY(gm_cuda_enter(device, err));
+    for (uint32_t i = 0; status == GM_OK && i < count; i++) {
+        status = dma_start(device, gm_cuda_buffer_of(buffers[i]), at, to_host, err);
+        at += gm_dma_stride_bytes(buffers[i]->size_bytes);
+    }
+    GM_CU_TRY(err, device, cuStreamSynchronize, device->copies.stream);
+    return status;
+}
+
+const struct gm_dma_ops gm_cuda_dma = {dma_bytes, dma_copy};

@@ -39,6 +39,7 @@ static const struct gm_device_ops CUDA_DEVICE_OPS = {
     .copy = gm_cuda_buffer_copy,
     .finite = gm_cuda_buffers_finite,
     .host = gm_cuda_buffer_host,
+    .dma = &gm_cuda_dma,
     .supports = cuda_supports,
     .prepare = gm_cuda_prepare,
     .prepared_free = gm_cuda_prepared_free,

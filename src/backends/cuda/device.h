@@ -227,6 +227,7 @@ enum gm_status gm_cuda_buffer_copy(struct gm_buffer *target, uint64_t offset_byt
 enum gm_status gm_cuda_buffers_finite(struct gm_buffer *const *buffers, uint32_t count,
                                       bool *finite, struct gm_error *err);
 const void *gm_cuda_buffer_host(struct gm_buffer *buffer);
+extern const struct gm_dma_ops gm_cuda_dma;
 
 enum gm_status gm_cuda_prepare(struct gm_device *device, const struct gm_plan *plan,
                                enum gm_profile profile, struct gm_buffer *workspace,

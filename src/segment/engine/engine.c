@@ -190,6 +190,21 @@ static void attestation_begin(struct gm_attestation *next, const struct gm_engin
     (void)snprintf(next->version, sizeof next->version, "%s", config->version);
 }
 
+void gm_engine_executor_prepare(struct gm_executor *executor, const struct gm_local_memory *memory,
+                                const struct gm_segment *segment)
+{
+    gm_executor_set_budget(executor, &memory->budget);
+    /* Audits are rare, and run the step again anyway. */
+    gm_executor_set_keeping(executor, false);
+    gm_executor_set_tracing(executor, !segment->untraced);
+}
+
+void gm_engine_executor_restore(struct gm_executor *executor)
+{
+    gm_executor_set_budget(executor, NULL);
+    gm_executor_set_tracing(executor, true);
+}
+
 static enum gm_status engine_init(struct gm_engine *engine, struct gm_state_copy *start,
                                   struct gm_error *err)
 {
@@ -208,10 +223,7 @@ static enum gm_status engine_init(struct gm_engine *engine, struct gm_state_copy
                                             .state = gm_state_root(engine->state, count)};
     attestation_begin(&engine->next, config);
     engine->decoder.shape = config->memory->decoding;
-    gm_executor_set_budget(config->executor, &config->memory->budget);
-    /* Audits are rare, and run the step again anyway. */
-    gm_executor_set_keeping(config->executor, false);
-    gm_executor_set_tracing(config->executor, !config->segment->untraced);
+    gm_engine_executor_prepare(config->executor, config->memory, config->segment);
     if (gm_diloco_is_inner(recipe))
         return gm_engine_round_begin(engine, err);
     if (start != NULL && gm_state_copy_count(start) == count &&
@@ -245,8 +257,7 @@ void gm_engine_free(struct gm_engine *engine)
     if (engine->on_device)
         gm_engine_release(engine, engine->state, engine->count);
     gm_decode_device_clear(&engine->decoder);
-    gm_executor_set_budget(engine->config.executor, NULL);
-    gm_executor_set_tracing(engine->config.executor, true);
+    gm_engine_executor_restore(engine->config.executor);
     gm_state_copy_free(engine->copy);
     gm_state_copy_free(engine->newest);
     gm_state_copy_free(engine->weights);
@@ -439,8 +450,10 @@ enum gm_status gm_engine_step(struct gm_engine *engine, struct gm_held_step **ou
     struct gm_held_step *step = step_new(engine);
     if (step == NULL)
         return no_memory(err);
+    const struct gm_attestation before = engine->next;
     const enum gm_status status = step_run(engine, step, err);
     if (status != GM_OK) {
+        engine->next = before; /* another try continues the chain of attestations */
         gm_held_step_free(step);
         return status;
     }

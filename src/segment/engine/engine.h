@@ -1,5 +1,5 @@
-/* Runs the steps of a segment on one device, with the same bits as `train`, and makes the evidence
-   for queries about them. It knows nothing of the broker or the network.
+/* Runs the steps of a segment on one device or a group, with the same bits as `train`, and makes
+   the evidence for queries about them. It knows nothing of the broker or the network.
 
    Threads: an engine belongs to its executor's thread. State copies and held steps are immutable;
    any thread may read and free them, also after the engine is gone. */
@@ -11,7 +11,7 @@
 #include "drill/lie.h"
 #include "segment/engine/kept_weights.h"
 #include "segment/query.h"
-#include "train/job_memory.h"
+#include "train/parallel/data_parallel.h"
 
 /* What it points to must outlive the engine. */
 struct gm_engine_config {
@@ -22,6 +22,9 @@ struct gm_engine_config {
     const struct gm_segment *segment;
     struct gm_kept_weights *weights; /* needed for DiLoCo; the round's weights are left there */
     const struct gm_model *model;    /* needed for decoding, in a fed job */
+    /* Devices that compute shards and answers, with the executor's as the main one; may be NULL.
+       Members may come and go between calls. */
+    struct gm_data_parallel *group;
 
     const struct gm_key *key;
     struct gm_hash audience; /* thumbprint of the broker */
@@ -33,6 +36,13 @@ struct gm_engine_config {
     uint32_t copy_every;     /* steps between copies of the state; 0: by their measured times */
     enum gm_lie lie;         /* the same as was given to gm_lie_set, if any */
 };
+
+/* Sets an executor's budget and tracing for a segment. The engine does so for its own, and the
+   caller for the group's other members. */
+void gm_engine_executor_prepare(struct gm_executor *executor, const struct gm_local_memory *memory,
+                                const struct gm_segment *segment);
+/* Undoes that, for single tasks. */
+void gm_engine_executor_restore(struct gm_executor *executor);
 
 struct gm_engine;
 

@@ -5,7 +5,6 @@
 #include "base/mem.h"
 #include "rollout/prompt_rows.h"
 #include "segment/engine/state.h"
-#include "train/generate/executor_decode.h"
 
 static enum gm_status no_memory(struct gm_error *err)
 {
@@ -127,7 +126,8 @@ static enum gm_status answers_decode(struct gm_engine *engine, const struct gm_s
                                          .kept = &engine->decoder};
     if (d->request_count == 0)
         return GM_OK;
-    GM_TRY(gm_step_decode(step, decoding, d->requests, d->request_count, err));
+    GM_TRY(
+        gm_data_parallel_decode(config->group, step, decoding, d->requests, d->request_count, err));
     if (config->lie == GM_LIE_TOKEN)
         token_alter(d);
     return GM_OK;

@@ -23,14 +23,20 @@ static enum gm_status task_ran(void *ctx, struct gm_task_id id, const struct gm_
     return gm_engine_stop_check(pass->engine, err);
 }
 
-/* Under the fault `lie`, the executor lies about the tasks of the second step from now on; or about
-   those of the first, if a replica has no other. */
-static void faults_set(const struct gm_engine_pass *pass, enum gm_lie lie, enum gm_lie told)
+/* Faults are injected in the second step, or in the first if a replica has no other. */
+static bool is_faulty_step(const struct gm_engine_pass *pass)
 {
     const struct gm_engine_config *config = &pass->engine->config;
     const uint32_t first = config->segment->first;
-    if (config->lie == lie && pass->step == first + !gm_segment_packs(config->recipe, first))
-        gm_lie_set(config->executor, told);
+    return pass->step == first + !gm_segment_packs(config->recipe, first);
+}
+
+/* Under the fault `lie`, the step's executor tells `told` about that step's tasks from now on. */
+static void faults_set(const struct gm_step *step, enum gm_lie lie, enum gm_lie told)
+{
+    const struct gm_engine_pass *pass = step->ctx;
+    if (pass->engine->config.lie == lie && is_faulty_step(pass))
+        gm_lie_set(step->executor, told);
 }
 
 void gm_engine_faults(const struct gm_engine *engine, enum gm_task_kind kind, bool begins)
@@ -45,26 +51,75 @@ void gm_engine_faults(const struct gm_engine *engine, enum gm_task_kind kind, bo
         gm_lie_set(executor, begins ? GM_LIE_NONE : lie);
 }
 
-static enum gm_status shard_run(void *ctx, uint32_t shard, struct gm_task_result *out,
+/* Runs in the thread of the step's device. */
+static enum gm_status shard_compute(const struct gm_step *step, uint32_t shard,
+                                    struct gm_task_result *out, struct gm_error *err)
+{
+    const struct gm_engine_pass *pass = step->ctx;
+    const struct gm_engine_config *config = &pass->engine->config;
+    const bool forges = config->lie == GM_LIE_SHARD && shard == 1;
+    GM_TRY(gm_engine_stop_check(pass->engine, err));
+    if (config->lie == GM_LIE_CARD && step->executor != config->executor && is_faulty_step(pass))
+        return gm_error_set(err, GM_UNAVAILABLE, "--lie card makes this device fail");
+    faults_set(step, GM_LIE_GRADIENT, shard == 0 ? GM_LIE_ELEMENT : GM_LIE_NONE);
+    if (forges)
+        gm_lie_set(step->executor, GM_LIE_SCALED);
+    const enum gm_status status = gm_step_gradient(step, shard, out, err);
+    if (forges)
+        gm_lie_set(step->executor, GM_LIE_NONE);
+    faults_set(step, GM_LIE_GRADIENT, GM_LIE_NONE);
+    return status;
+}
+
+static enum gm_status shard_run(void *step, uint32_t shard, struct gm_task_result *out,
                                 struct gm_error *err)
 {
-    const struct gm_step *step = ctx;
-    faults_set(step->ctx, GM_LIE_GRADIENT, shard == 0 ? GM_LIE_ELEMENT : GM_LIE_NONE);
-    const enum gm_status status =
-        gm_step_task(step, (struct gm_task_id){GM_TASK_GRADIENT, step->number, 0, shard},
-                     step->state, step->recipe->param_count, out, err);
-    faults_set(step->ctx, GM_LIE_GRADIENT, GM_LIE_NONE);
+    return shard_compute(step, shard, out, err);
+}
+
+/* A group's results are attested in the order of the shards, as one device's are. Evidence is read
+   from the main device's last run, so a shard that a query asks about runs once more there. */
+static enum gm_status shard_arrived(const struct gm_step *step, uint32_t shard,
+                                    struct gm_task_result *result, struct gm_error *err)
+{
+    const struct gm_engine_pass *pass = step->ctx;
+    const struct gm_task_id id = {GM_TASK_GRADIENT, step->number, 0, shard};
+    struct gm_task task;
+    if (pass->query != NULL &&
+        gm_engine_is_asked(pass->query, gm_segment_task_index(pass->recipe, pass->step, id))) {
+        gm_task_result_drop(step->executor, result);
+        return shard_compute(step, shard, result, err);
+    }
+    enum gm_status status = gm_graph_task(step->recipe, step->programs, id, step->state,
+                                          step->recipe->param_count, &task);
+    if (status != GM_OK)
+        return gm_error_set(err, status, "segment: not enough memory");
+    status = task_ran(step->ctx, id, &task, result, err);
+    gm_task_fini(&task);
     return status;
+}
+
+/* A disputed step is traced even if it holds NaN, which only the main device does. */
+static enum gm_status shards_reduce(struct gm_step *step, struct gm_step_results *out,
+                                    struct gm_error *err)
+{
+    const struct gm_engine_pass *pass = step->ctx;
+    const struct gm_engine_config *config = &pass->engine->config;
+    const struct gm_parallel_shards shards = {shard_compute, shard_arrived};
+    return gm_data_parallel_is_spread(config->group) &&
+                   !gm_segment_disputes(config->segment, pass->step)
+               ? gm_data_parallel_reduce(config->group, step, shards, out, err)
+               : gm_step_reduce(step, shard_run, step, out, err);
 }
 
 static enum gm_status update_run(struct gm_step *step, struct gm_task_result *out,
                                  struct gm_error *err)
 {
     struct gm_step_results reduced;
-    GM_TRY(gm_step_reduce(step, shard_run, step, &reduced, err));
-    faults_set(step->ctx, GM_LIE_UPDATE, GM_LIE_SCALED);
+    GM_TRY(shards_reduce(step, &reduced, err));
+    faults_set(step, GM_LIE_UPDATE, GM_LIE_SCALED);
     const enum gm_status status = gm_step_update(step, &reduced, out, err);
-    faults_set(step->ctx, GM_LIE_UPDATE, GM_LIE_NONE);
+    faults_set(step, GM_LIE_UPDATE, GM_LIE_NONE);
     gm_step_results_drop(&reduced, step->executor);
     return status;
 }

@@ -46,20 +46,11 @@ enum gm_status gm_local_new(const struct gm_composed *composed, struct gm_device
     return GM_OK;
 }
 
-enum gm_status gm_local_spread(struct gm_local *local, const struct gm_placement *placement,
-                               uint64_t (*now_ns)(void), struct gm_error *err)
-{
-    assert(local->parallel == NULL);
-    if (placement->used_count < 2)
-        return GM_OK;
-    return gm_data_parallel_new(local->composed, placement, now_ns, &local->parallel, err);
-}
-
 void gm_local_free(struct gm_local *local)
 {
     if (local == NULL)
         return;
-    gm_data_parallel_free(local->parallel);
+    gm_local_spread_free(local);
     gm_decode_device_clear(&local->decoder);
     gm_executor_free(local->executor);
     if (local->rewards_program != NULL)
@@ -214,8 +205,10 @@ static enum gm_status shards_reduce(struct gm_local *local, struct gm_step_resul
                                     struct gm_error *err)
 {
     const struct gm_step step = step_of(local);
-    return local->parallel != NULL ? gm_data_parallel_reduce(local->parallel, &step, out, err)
-                                   : gm_step_reduce(&step, shard_run, local, out, err);
+    const struct gm_parallel_shards shards = {.compute = gm_step_gradient};
+    return local->parallel != NULL
+               ? gm_data_parallel_reduce(local->parallel, &step, shards, out, err)
+               : gm_step_reduce(&step, shard_run, local, out, err);
 }
 
 static enum gm_status tensor_park(struct gm_local *local, uint32_t index, struct gm_error *err)

@@ -8,7 +8,8 @@
 
 #include "executor/executor.h"
 #include "job/best.h"
-#include "train/local/data_parallel.h"
+#include "train/local/placement.h"
+#include "train/parallel/data_parallel.h"
 
 /* Of DPO: means over the validation pairs, and the share of them whose chosen answer has the higher
    reward. NaN: not known. */
@@ -31,7 +32,8 @@ struct gm_local {
     struct gm_blob_store *store;        /* not owned: programs, data, given weights, checkpoints */
     struct gm_device *device;           /* not owned */
     struct gm_executor *executor;
-    struct gm_data_parallel *parallel; /* NULL: there is one device */
+    struct gm_data_parallel *parallel;  /* NULL: there is one device */
+    struct gm_parallel_member *members; /* of `parallel`, and then one without an executor */
     struct gm_local_memory memory;
     struct gm_decode_device decoder; /* of GRPO */
     uint32_t step;                   /* the state is the one before this step */
@@ -53,8 +55,9 @@ struct gm_local {
 /* The state is empty until _start or _resume. */
 enum gm_status gm_local_new(const struct gm_composed *composed, struct gm_device *device,
                             struct gm_local **out, struct gm_error *err) GM_MUST_USE;
-/* From now on the placement's other devices compute shards too; its main device is the job's own.
-   The placement must outlive the job. `now_ns` is a monotonic clock. */
+/* Lets the placement's other devices compute shards and answers too, before the job has a state.
+   Its main device is the job's own. The placement must outlive the job. `now_ns` is a monotonic
+   clock. */
 enum gm_status gm_local_spread(struct gm_local *local, const struct gm_placement *placement,
                                uint64_t (*now_ns)(void), struct gm_error *err) GM_MUST_USE;
 void gm_local_free(struct gm_local *local); /* NULL is allowed */
@@ -87,6 +90,9 @@ enum gm_status gm_local_resume(struct gm_local *local, const char *path,
 /* The parameters as a canonical safetensors file, and its BLAKE3. */
 enum gm_status gm_local_write_model(struct gm_local *local, const char *path, struct gm_hash *name,
                                     struct gm_error *err) GM_MUST_USE;
+
+/* Inside this folder: undoes gm_local_spread, also one that failed. */
+void gm_local_spread_free(struct gm_local *local);
 
 /* Inside this folder: puts what _start and _resume need besides a state on the device. */
 enum gm_status gm_local_frozen_load(struct gm_local *local, struct gm_error *err) GM_MUST_USE;

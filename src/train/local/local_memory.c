@@ -8,7 +8,7 @@ static struct gm_memory_request request_of(const struct gm_composed *composed,
 {
     struct gm_memory_request request =
         gm_memory_request_make(&composed->recipe, &composed->programs, device, role);
-    if (composed->prompts == NULL || role != GM_MEMORY_MAIN)
+    if (composed->prompts == NULL)
         return request;
     request.sampled = composed->model;
     request.sampled_keys = (uint32_t)gm_u64_min(
@@ -23,11 +23,16 @@ enum gm_status gm_local_memory(const struct gm_composed *composed, const struct 
     return gm_job_memory_plan(&request, out, err);
 }
 
-enum gm_status gm_local_memory_shards(const struct gm_composed *composed,
-                                      const struct gm_device *device, struct gm_local_memory *out,
-                                      struct gm_error *err)
+enum gm_status gm_local_memory_spread(const struct gm_composed *composed,
+                                      const struct gm_device *device, enum gm_memory_role role,
+                                      struct gm_local_memory *out, struct gm_error *err)
 {
-    const struct gm_memory_request request = request_of(composed, device, GM_MEMORY_SHARDS);
+    struct gm_memory_request request = request_of(composed, device, role);
+    request.spread = device->kernel_at != NULL; /* a CPU copies nothing while it computes */
+    GM_TRY(gm_job_memory_plan(&request, out, err));
+    if (out->fits || role == GM_MEMORY_MAIN || request.sampled == NULL)
+        return GM_OK;
+    request.sampled = NULL;
     return gm_job_memory_plan(&request, out, err);
 }
 

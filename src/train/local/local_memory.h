@@ -10,9 +10,11 @@
 enum gm_status gm_local_memory(const struct gm_composed *composed, const struct gm_device *device,
                                struct gm_local_memory *out, struct gm_error *err) GM_MUST_USE;
 
-/* The same for a device that only computes shards for another (data_parallel.h). */
-enum gm_status gm_local_memory_shards(const struct gm_composed *composed,
-                                      const struct gm_device *device, struct gm_local_memory *out,
+/* The same for one of several devices (data_parallel.h). One that has room for shards, but not for
+ * sampling, leaves that to the others. */
+enum gm_status gm_local_memory_spread(const struct gm_composed *composed,
+                                      const struct gm_device *device, enum gm_memory_role role,
+                                      struct gm_local_memory *out,
                                       struct gm_error *err) GM_MUST_USE;
 
 /* The lowest limit in which the job runs on such a device, given so much host memory. */

@@ -5,7 +5,6 @@
 
 #include "base/mem.h"
 #include "train/compose/compose_prompts.h"
-#include "train/generate/executor_decode.h"
 
 /* ---- sampling ---- */
 
@@ -49,7 +48,8 @@ static enum gm_status answers_make(struct gm_local *local, struct gm_rollout_bat
                                          .answered = answer_keep,
                                          .ctx = out,
                                          .kept = &local->decoder};
-    return gm_step_decode(&step, decoding, requests, out->count / out->group, err);
+    return gm_data_parallel_decode(local->parallel, &step, decoding, requests,
+                                   out->count / out->group, err);
 }
 
 enum gm_status gm_local_rollouts_sample(struct gm_local *local, struct gm_rollout_batch batch,

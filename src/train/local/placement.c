@@ -57,10 +57,14 @@ enum gm_status gm_placement_choose(struct gm_placement *placement,
         placed->role = GM_PLACED_SPARE;
         if (placement->used_count == composed->recipe.shard_count)
             continue;
-        GM_TRY(gm_local_memory_shards(composed, placed->device, &placed->memory, err));
+        GM_TRY(gm_local_memory_spread(composed, placed->device, GM_MEMORY_SHARDS, &placed->memory,
+                                      err));
         placed->role = placed->memory.fits ? GM_PLACED_SHARDS : GM_PLACED_TOO_SMALL;
         if (placed->memory.fits)
             promote(placement->devices, i, placement->used_count++);
     }
-    return GM_OK;
+    struct gm_placed *first = &placement->devices[0];
+    return placement->used_count < 2 ? GM_OK
+                                     : gm_local_memory_spread(composed, first->device,
+                                                              GM_MEMORY_MAIN, &first->memory, err);
 }

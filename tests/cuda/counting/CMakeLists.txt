@@ -2,6 +2,7 @@
 add_library(counting_cuda SHARED driver.c)
 set_target_properties(counting_cuda PROPERTIES PREFIX "" SUFFIX "" OUTPUT_NAME libcuda.so.1 C_VISIBILITY_PRESET default)
 target_compile_options(counting_cuda PRIVATE -Wall -Wextra -Werror)
+target_compile_definitions(counting_cuda PRIVATE _POSIX_C_SOURCE=200809L)
 target_include_directories(counting_cuda PRIVATE $<TARGET_PROPERTY:gm_cuda,INTERFACE_INCLUDE_DIRECTORIES>)
 
 gm_program(NAME cuda_host_steps SOURCES host_steps.c ../image_fake.c

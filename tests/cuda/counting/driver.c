@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 #include "backends/cuda/api/api_driver.h"
 #include "counting.h"
@@ -13,14 +14,25 @@ enum {
     SMALL_BYTES = 4096,
 };
 
-static struct counting_card card;
-static uint64_t sizes[ALLOCATIONS_MAX], allocation_count = 1024; /* above the host's addresses */
-static uint64_t fault_words; /* the address that was last filled with ones */
-static uint64_t *capture;    /* a graph is the number of its nodes */
+static const double COPY_S = 3e-6; /* for each copy, beside its bytes */
 
-struct counting_card *counting_card(void)
+static struct context {
+    struct counting_card card;
+    uint64_t fault_words; /* the address that was last filled with ones */
+} contexts[COUNTING_CARDS_MAX];
+static _Thread_local struct context *context = contexts;
+static _Thread_local uint64_t *capture; /* a graph is the number of its nodes */
+static uint64_t sizes[ALLOCATIONS_MAX];
+static _Atomic uint64_t allocation_count = 1024; /* above the host's addresses */
+
+struct counting_card *counting_card(int ordinal)
 {
-    return &card;
+    return &contexts[ordinal].card;
+}
+
+struct counting_card *counting_current(void)
+{
+    return &context->card;
 }
 
 /* ---- calls without an effect; they declare only the arguments that they use ---- */
@@ -38,31 +50,18 @@ struct counting_card *counting_card(void)
     }
 
 IGNORED(cuInit)
-IGNORED(cuCtxSetCurrent)
 IGNORED(cuDevicePrimaryCtxSetFlags_v2)
 IGNORED(cuDevicePrimaryCtxRelease_v2)
 IGNORED(cuModuleUnload)
 IGNORED(cuFuncSetAttribute)
 IGNORED(cuMemsetD8Async)
 IGNORED(cuMemcpyAsync)
-IGNORED(cuMemcpyHtoDAsync_v2)
 IGNORED(cuMemcpy2DAsync_v2)
-IGNORED(cuStreamDestroy_v2)
-IGNORED(cuStreamSynchronize)
-IGNORED(cuStreamWaitEvent)
-IGNORED(cuEventDestroy_v2)
-IGNORED(cuEventRecord)
-IGNORED(cuEventSynchronize)
 GIVES(cuDriverGetVersion, int *, 13000)
-GIVES(cuDeviceGetCount, int *, 1)
-GIVES(cuDeviceGet, int *, 0)
 GIVES(cuDeviceGetName, char *, '\0')
 GIVES(cuDeviceGetPCIBusId, char *, '\0')
-GIVES(cuDeviceTotalMem_v2, size_t *, card.memory_bytes)
-GIVES(cuDevicePrimaryCtxRetain, void **, &card)
-GIVES(cuModuleLoadData, void **, &card)
-GIVES(cuStreamCreate, void **, &card)
-GIVES(cuEventCreate, void **, &card)
+GIVES(cuDeviceTotalMem_v2, size_t *, context->card.memory_bytes)
+GIVES(cuModuleLoadData, void **, contexts)
 
 unsigned cuGetErrorName(unsigned code, const char **name)
 {
@@ -70,9 +69,9 @@ unsigned cuGetErrorName(unsigned code, const char **name)
     return GM_CUDA_SUCCESS;
 }
 
-unsigned cuDeviceGetUuid_v2(void *uuid)
+unsigned cuDeviceGetUuid_v2(void *uuid, int ordinal)
 {
-    memset(uuid, 1, 16);
+    memset(uuid, 1 + ordinal, 16);
     return GM_CUDA_SUCCESS;
 }
 
@@ -96,6 +95,110 @@ unsigned cuModuleGetFunction(void **function, void *module, const char *name)
     return GM_CUDA_SUCCESS;
 }
 
+/* ---- cards ---- */
+
+unsigned cuDeviceGetCount(int *count)
+{
+    for (*count = 0; *count < COUNTING_CARDS_MAX && contexts[*count].card.memory_bytes > 0;)
+        ++*count;
+    return GM_CUDA_SUCCESS;
+}
+
+unsigned cuDeviceGet(int *device, int ordinal)
+{
+    *device = ordinal;
+    return GM_CUDA_SUCCESS;
+}
+
+unsigned cuDevicePrimaryCtxRetain(struct context **out, int ordinal)
+{
+    *out = &contexts[ordinal];
+    return GM_CUDA_SUCCESS;
+}
+
+unsigned cuCtxSetCurrent(struct context *current)
+{
+    context = current != NULL ? current : contexts;
+    return GM_CUDA_SUCCESS;
+}
+
+/* ---- time: a stream or an event is the second in which its work ends ---- */
+
+static double now_s(void)
+{
+    struct timespec now;
+    (void)clock_gettime(CLOCK_MONOTONIC, &now);
+    return (double)now.tv_sec + (double)now.tv_nsec / 1e9;
+}
+
+static void work_add(double *stream, double seconds)
+{
+    const double begin_s = seconds > 0 ? now_s() : 0;
+    *stream = (*stream > begin_s ? *stream : begin_s) + seconds;
+}
+
+static void copy_add(double *stream, size_t size_bytes)
+{
+    context->card.calls.copied_bytes += size_bytes;
+    if (context->card.bus_bytes_per_s > 0)
+        work_add(stream, COPY_S + (double)size_bytes / context->card.bus_bytes_per_s);
+}
+
+static void launch_add(double *stream)
+{
+    work_add(stream, context->card.launch_s);
+    context->card.launch_s = 0;
+}
+
+unsigned cuEventCreate(double **event)
+{
+    *event = calloc(1, sizeof **event);
+    return *event != NULL ? GM_CUDA_SUCCESS : GM_CUDA_ERROR_OUT_OF_MEMORY;
+}
+
+unsigned cuEventDestroy_v2(double *event)
+{
+    free(event);
+    return GM_CUDA_SUCCESS;
+}
+
+unsigned cuEventRecord(double *event, const double *stream)
+{
+    *event = *stream;
+    return GM_CUDA_SUCCESS;
+}
+
+unsigned cuEventSynchronize(const double *event)
+{
+    const time_t seconds = (time_t)*event;
+    const struct timespec until = {seconds, (long)((*event - (double)seconds) * 1e9)};
+    context->card.calls.waits++;
+    if (*event > 0 && *event > now_s())
+        (void)clock_nanosleep(CLOCK_MONOTONIC, TIMER_ABSTIME, &until, NULL);
+    return GM_CUDA_SUCCESS;
+}
+
+unsigned cuStreamCreate(double **stream)
+{
+    return cuEventCreate(stream);
+}
+
+unsigned cuStreamDestroy_v2(double *stream)
+{
+    return cuEventDestroy_v2(stream);
+}
+
+unsigned cuStreamSynchronize(const double *stream)
+{
+    return cuEventSynchronize(stream);
+}
+
+unsigned cuStreamWaitEvent(double *stream, const double *event)
+{
+    *stream = *stream > *event ? *stream : *event;
+    return GM_CUDA_SUCCESS;
+}
+
 /* ---- memory ---- */
 
 static uint64_t rounded(uint64_t size_bytes)
@@ -106,34 +209,35 @@ static uint64_t rounded(uint64_t size_bytes)
 
 static bool memory_take(uint64_t size_bytes)
 {
-    if (card.used_bytes + rounded(size_bytes) > card.memory_bytes)
+    if (context->card.used_bytes + rounded(size_bytes) > context->card.memory_bytes)
         return false;
-    card.used_bytes += rounded(size_bytes);
-    card.asked_bytes += size_bytes;
+    context->card.used_bytes += rounded(size_bytes);
+    context->card.asked_bytes += size_bytes;
     return true;
 }
 
 static void memory_return(uint64_t size_bytes)
 {
-    card.used_bytes -= rounded(size_bytes);
-    card.asked_bytes -= size_bytes;
+    context->card.used_bytes -= rounded(size_bytes);
+    context->card.asked_bytes -= size_bytes;
 }
 
 unsigned cuMemGetInfo_v2(size_t *free_bytes, size_t *total_bytes)
 {
-    *free_bytes = card.memory_bytes - card.used_bytes;
-    *total_bytes = card.memory_bytes;
+    *free_bytes = context->card.memory_bytes - context->card.used_bytes;
+    *total_bytes = context->card.memory_bytes;
     return GM_CUDA_SUCCESS;
 }
 
 /* No address comes twice, so a graph is replayed only if its buffers have stayed. */
 unsigned cuMemAlloc_v2(uint64_t *address, size_t size_bytes)
 {
-    card.calls.allocations++;
-    if (allocation_count == ALLOCATIONS_MAX || !memory_take(size_bytes))
+    context->card.calls.allocations++;
+    const uint64_t number = allocation_count++;
+    if (number >= ALLOCATIONS_MAX || !memory_take(size_bytes))
         return GM_CUDA_ERROR_OUT_OF_MEMORY;
-    sizes[allocation_count] = size_bytes;
-    *address = allocation_count++ << ADDRESS_BITS;
+    sizes[number] = size_bytes;
+    *address = number << ADDRESS_BITS;
     return GM_CUDA_SUCCESS;
 }
 
@@ -145,7 +249,7 @@ unsigned cuMemFree_v2(uint64_t address)
 
 unsigned cuMemAllocHost_v2(void **pinned, size_t size_bytes)
 {
-    card.calls.allocations++;
+    context->card.calls.allocations++;
     *pinned = calloc(size_bytes, 1);
     return *pinned != NULL ? GM_CUDA_SUCCESS : GM_CUDA_ERROR_OUT_OF_MEMORY;
 }
@@ -158,23 +262,36 @@ unsigned cuMemFreeHost(void *pinned)
 
 unsigned cuMemsetD32Async(uint64_t address)
 {
-    fault_words = address;
+    context->fault_words = address;
+    return GM_CUDA_SUCCESS;
+}
+
+unsigned cuMemcpyHtoDAsync_v2(uint64_t target, const void *source, size_t size_bytes,
+                              double *stream)
+{
+    (void)target, (void)source;
+    copy_add(stream, size_bytes);
     return GM_CUDA_SUCCESS;
 }
 
 /* Kernels find no fault, and losses and tokens are zeros. */
-unsigned cuMemcpyDtoHAsync_v2(void *target, uint64_t source, size_t size_bytes)
+unsigned cuMemcpyDtoHAsync_v2(void *target, uint64_t source, size_t size_bytes, double *stream)
 {
+    copy_add(stream, size_bytes);
     if (size_bytes <= SMALL_BYTES)
-        memset(target, source == fault_words ? 0xff : 0, size_bytes);
+        memset(target, source == context->fault_words ? 0xff : 0, size_bytes);
     return GM_CUDA_SUCCESS;
 }
 
 /* ---- launches and graphs ---- */
 
-unsigned cuLaunchKernel(void)
+unsigned cuLaunchKernel(void *function, unsigned gx, unsigned gy, unsigned gz, unsigned bx,
+                        unsigned by, unsigned bz, unsigned shared_bytes, double *stream)
 {
-    *(capture != NULL ? capture : &card.calls.launched) += 1;
+    (void)function, (void)gx, (void)gy, (void)gz, (void)bx, (void)by, (void)bz, (void)shared_bytes;
+    if (capture == NULL)
+        launch_add(stream);
+    *(capture != NULL ? capture : &context->card.calls.launched) += 1;
     return GM_CUDA_SUCCESS;
 }
 
@@ -187,7 +304,7 @@ unsigned cuStreamBeginCapture_v2(void)
 unsigned cuStreamEndCapture(void *stream, uint64_t **graph)
 {
     (void)stream;
-    card.calls.captured += *capture;
+    context->card.calls.captured += *capture;
     *graph = capture;
     capture = NULL;
     return GM_CUDA_SUCCESS;
@@ -201,22 +318,23 @@ unsigned cuGraphDestroy(uint64_t *graph)
 
 unsigned cuGraphInstantiateWithFlags(uint64_t *executable, const uint64_t *graph)
 {
-    if (!memory_take(*graph * card.node_bytes))
+    if (!memory_take(*graph * context->card.node_bytes))
         return GM_CUDA_ERROR_OUT_OF_MEMORY;
-    card.graph_bytes += *graph * card.node_bytes;
+    context->card.graph_bytes += *graph * context->card.node_bytes;
     *executable = *graph;
     return GM_CUDA_SUCCESS;
 }
 
 unsigned cuGraphExecDestroy(uint64_t executable)
 {
-    memory_return(executable * card.node_bytes);
-    card.graph_bytes -= executable * card.node_bytes;
+    memory_return(executable * context->card.node_bytes);
+    context->card.graph_bytes -= executable * context->card.node_bytes;
     return GM_CUDA_SUCCESS;
 }
 
-unsigned cuGraphLaunch(uint64_t executable)
+unsigned cuGraphLaunch(uint64_t executable, double *stream)
 {
-    card.calls.replayed += executable;
+    launch_add(stream);
+    context->card.calls.replayed += executable;
     return GM_CUDA_SUCCESS;
 }

@@ -2,9 +2,11 @@
    which only config.json exists. It prints JSON lines: the plan, and then what each event cost.
 
    cuda_host_steps JOB STORE train|segments EVENTS FREE_MIB LATER_FREE_MIB NODE_BYTES
+                   CARDS GRADIENT_MS UPDATE_MS BUS_BYTES_PER_S
 
    EVENTS has a letter for each: s is a step, e an evaluation in `train`, and a an audit's rerun of
-   the last step of a segment. The free memory changes once the device is open. */
+   the last step of a segment. The free memory changes once the device is open. The last three
+   numbers give work a duration, and may be 0. A reduction takes as long as an update. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,6 +14,8 @@
 #include <time.h>
 
 #include "backend/registry.h"
+#include "base/clock.h"
+#include "base/mem.h"
 #include "counting.h"
 #include "rules/fit.h"
 #include "segment/engine/engine.h"
@@ -36,24 +40,57 @@ static double cpu_ms(void)
     return (double)now.tv_sec * 1e3 + (double)now.tv_nsec / 1e6;
 }
 
+static struct gm_placement cards;
+static double gradient_s, update_s;
+
 static struct event {
-    uint64_t plans, loaded_bytes;
+    _Atomic uint64_t plans, loaded_bytes;
+    uint64_t begin_ns;
     double begin_ms;
     double copy_ms; /* of the state to the host, which a step does while the GPU computes */
 } event;
 
+/* Returns the calls of all cards since the last event, and those of the idlest in `least`. */
+static struct counting_calls calls_take(uint64_t *least)
+{
+    struct counting_calls sum = {0};
+    *least = UINT64_MAX;
+    for (int i = 0; i < (int)cards.count; i++) {
+        struct counting_calls *calls = &counting_card(i)->calls;
+        sum.allocations += calls->allocations;
+        sum.launched += calls->launched;
+        sum.captured += calls->captured;
+        sum.replayed += calls->replayed;
+        sum.copied_bytes += calls->copied_bytes;
+        sum.waits += calls->waits;
+        *least = gm_u64_min(*least, calls->launched + calls->replayed);
+        *calls = (struct counting_calls){0};
+    }
+    return sum;
+}
+
+/* "ms" is the main thread's CPU time, and the memory is the first card's. */
 static void event_print(char letter)
 {
-    struct counting_card *card = counting_card();
+    const struct counting_card *card = counting_card(0);
+    uint64_t least;
+    const struct counting_calls calls = calls_take(&least);
     printf("{\"event\": \"%c\", \"ms\": %.1f, \"copy_ms\": %.1f, \"plans\": %" PRIu64
            ", \"loaded_bytes\": %" PRIu64 ", \"allocations\": %" PRIu64 ", \"launched\": %" PRIu64
            ", \"captured\": %" PRIu64 ", \"replayed\": %" PRIu64 ", \"bytes\": %" PRIu64
-           ", \"graph_bytes\": %" PRIu64 "}\n",
+           ", \"graph_bytes\": %" PRIu64 ", \"least_kernels\": %" PRIu64
+           ", \"copied_bytes\": %" PRIu64 ", \"waits\": %" PRIu64 ", \"wall_ms\": %.1f}\n",
            letter, cpu_ms() - event.begin_ms - event.copy_ms, event.copy_ms, event.plans,
-           event.loaded_bytes, card->calls.allocations, card->calls.launched, card->calls.captured,
-           card->calls.replayed, card->asked_bytes, card->graph_bytes);
-    card->calls = (struct counting_calls){0};
-    event = (struct event){.begin_ms = cpu_ms()};
+           event.loaded_bytes, calls.allocations, calls.launched, calls.captured, calls.replayed,
+           card->asked_bytes, card->graph_bytes, least, calls.copied_bytes, calls.waits,
+           (double)(gm_clock_monotonic_ns() - event.begin_ns) / 1e6);
+    event = (struct event){.begin_ms = cpu_ms(), .begin_ns = gm_clock_monotonic_ns()};
+}
+
+/* Where gradients take no time, the clock stands still, so that every card gets a shard. */
+static uint64_t scheduler_ns(void)
+{
+    return gradient_s > 0 ? gm_clock_monotonic_ns() : 1;
 }
 
 /* ---- in place of tensors' bytes, through the linker's --wrap ---- */
@@ -63,8 +100,8 @@ static void event_print(char letter)
     __typeof__(name) __real_##name, __wrap_##name;                                                 \
     enum gm_status __wrap_##name
 
-static struct gm_hash running_task;
-static uint64_t root_count;
+static _Thread_local struct gm_hash running_task;
+static _Thread_local uint64_t root_count;
 
 WRAP(gm_plan_nearest)
 (const struct gm_program *program, enum gm_trace trace, struct gm_plan_limits limits,
@@ -96,6 +133,12 @@ WRAP(gm_exec_run)
  struct gm_buffer *const *outputs, uint32_t *bad_output, struct gm_error *error)
 {
     root_count = gm_exec_state(exec).plan->record_count;
+    const struct gm_program *program = gm_exec_state(exec).plan->program;
+    counting_current()->launch_s = update_s;
+    for (uint32_t i = 0; i < program->input_count; i++) {
+        if (program->inputs[i].frozen)
+            counting_current()->launch_s = gradient_s;
+    }
     return __real_gm_exec_run(exec, args, inputs, outputs, bad_output, error);
 }
 
@@ -164,6 +207,9 @@ static void train(const struct gm_composed *job, struct gm_device *device, const
 {
     struct gm_local *local;
     must(gm_local_new(job, device, &local, &err));
+    if (cards.count > 1)
+        must(gm_placement_choose(&cards, job, &err));
+    must(gm_local_spread(local, &cards, scheduler_ns, &err));
     plan_print(&local->memory, false);
     must(gm_local_start(local, &err));
     for (; *events != '\0'; event_print(*events++)) {
@@ -200,13 +246,40 @@ static void audit(struct gm_engine *engine, const struct gm_held_step *step,
     gm_buf_fini(&evidence);
 }
 
+static struct gm_parallel_member members[COUNTING_CARDS_MAX];
+
+static void group_open(const struct gm_composed *job, struct gm_engine_config *config)
+{
+    const struct gm_task_source source = gm_local_source(job);
+    struct gm_parallel_member *list[COUNTING_CARDS_MAX];
+    for (uint32_t i = 0; i < cards.count; i++) {
+        list[i] = &members[i];
+        members[i].memory = config->memory;
+        must(gm_executor_new(cards.devices[i].device, &source, true, &members[i].executor, &err));
+        gm_engine_executor_prepare(members[i].executor, config->memory, config->segment);
+    }
+    must(gm_data_parallel_new(scheduler_ns, &config->group, &err));
+    gm_data_parallel_set(config->group, list, cards.count);
+    config->executor = members[0].executor;
+}
+
+static void group_close(struct gm_data_parallel *group)
+{
+    gm_data_parallel_free(group);
+    for (uint32_t i = 0; i < cards.count; i++) {
+        struct gm_executor *executor = members[i].executor;
+        gm_parallel_member_fini(&members[i]);
+        gm_executor_free(executor);
+    }
+}
+
 static void segment_run(const struct gm_composed *job, struct gm_device *device, const char *events)
 {
     static struct gm_hash state[GM_RECIPE_TENSORS_MAX];
     static const struct gm_key key;
-    const struct gm_memory_request request =
+    struct gm_memory_request request =
         gm_memory_request_make(&job->recipe, &job->programs, device, GM_MEMORY_SEGMENTS);
-    const struct gm_task_source source = gm_local_source(job);
+    request.spread = cards.count > 1;
     const struct gm_segment segment = {.count = (uint32_t)strlen(events),
                                        .audit_ppm = 50000,
                                        .state_count = job->recipe.state_count,
@@ -226,7 +299,7 @@ static void segment_run(const struct gm_composed *job, struct gm_device *device,
         state[i] = gm_blake3((uint32_t[]){i, 0, 0}, 3 * sizeof i);
     must(gm_job_memory_plan(&request, &memory, &err));
     plan_print(&memory, broker_fits(&request));
-    must(gm_executor_new(device, &source, true, &config.executor, &err));
+    group_open(job, &config);
     must(gm_engine_new(&config, NULL, &engine, &err));
     for (; *events != '\0'; event_print(*events++)) {
         if (*events == 'a') {
@@ -238,31 +311,49 @@ static void segment_run(const struct gm_composed *job, struct gm_device *device,
     }
     gm_held_step_free(last);
     gm_engine_free(engine);
-    gm_executor_free(config.executor);
+    group_close(config.group);
+}
+
+static void cards_open(char **argv)
+{
+    static struct gm_device_list list;
+    static struct gm_device_ops ops;
+    const struct gm_backend *cuda = gm_backend_find("cuda");
+    const struct gm_device_options options = {.host_memory_bytes = UINT64_C(16) << 30};
+    cards.count = (uint32_t)gm_u64_min(strtoull(argv[8], NULL, 10), COUNTING_CARDS_MAX);
+    for (int i = 0; i < (int)cards.count; i++)
+        *counting_card(i) =
+            (struct counting_card){.memory_bytes = strtoull(argv[5], NULL, 10) << 20,
+                                   .node_bytes = strtoull(argv[7], NULL, 10),
+                                   .bus_bytes_per_s = strtod(argv[11], NULL)};
+    must(cuda->probe(&list, &err));
+    for (int i = 0; i < (int)cards.count; i++) {
+        struct gm_device **device = &cards.devices[i].device;
+        must(cuda->open(&list.devices[i], &options, device, &err));
+        counting_card(i)->memory_bytes = strtoull(argv[6], NULL, 10) << 20;
+        ops = *(*device)->ops;
+        ops.roots = roots_invent;
+        (*device)->ops = &ops;
+    }
 }
 
 int main(int argc, char **argv)
 {
-    static struct gm_device_list list;
-    const struct gm_backend *cuda = gm_backend_find("cuda");
-    const struct gm_device_options options = {.host_memory_bytes = UINT64_C(16) << 30};
-    struct gm_device *device;
     struct gm_blob_store *store;
     struct gm_composed job;
-    if (argc != 8)
+    uint64_t used_bytes = 0;
+    if (argc != 12)
         return 2;
-    counting_card()->memory_bytes = strtoull(argv[5], NULL, 10) << 20;
-    counting_card()->node_bytes = strtoull(argv[7], NULL, 10);
-    must(cuda->probe(&list, &err));
-    must(cuda->open(list.devices, &options, &device, &err));
-    counting_card()->memory_bytes = strtoull(argv[6], NULL, 10) << 20;
-    struct gm_device_ops ops = *device->ops;
-    ops.roots = roots_invent;
-    device->ops = &ops;
+    cards_open(argv);
+    gradient_s = strtod(argv[9], NULL) / 1000;
+    update_s = strtod(argv[10], NULL) / 1000;
     must(gm_blob_store_open(argv[2], 0, &store, &err));
     must(gm_compose_source(&(struct gm_job_source){.path = argv[1], .has_rewards = true},
                            GM_COMPOSE_OUTLINE, store, &job, &err));
-    (strcmp(argv[3], "train") == 0 ? train : segment_run)(&job, device, argv[4]);
-    ops.close(device);
-    return counting_card()->used_bytes != 0;
+    (strcmp(argv[3], "train") == 0 ? train : segment_run)(&job, cards.devices[0].device, argv[4]);
+    for (int i = 0; i < (int)cards.count; i++) {
+        cards.devices[i].device->ops->close(cards.devices[i].device);
+        used_bytes += counting_card(i)->used_bytes;
+    }
+    return used_bytes != 0;
 }

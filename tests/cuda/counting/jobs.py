@@ -29,6 +29,8 @@ class Job:
     model: str = "llama"
     taken_mib: int = 0  # by another program, once the device is open
     node_bytes: int = 10 << 10  # of a graph; the backend expects this much
+    cards: int = 1
+    times: tuple[float, float, float] = (0, 0, 0)  # a gradient's and an update's milliseconds, and the bus's bytes a second
 
 
 def job_write(job: Job, folder: pathlib.Path) -> None:
@@ -50,6 +52,6 @@ def job_run(program: str, job: Job, events: str) -> list[dict[str, typing.Any]]:
     """Returns the plan, and then a record for each event. In GRPO, each step's sampling comes before it as event d."""
     with tempfile.TemporaryDirectory() as folder:
         job_write(job, pathlib.Path(folder))
-        numbers = FREE_MIB[job.card_gb], FREE_MIB[job.card_gb] - job.taken_mib, job.node_bytes
+        numbers = FREE_MIB[job.card_gb], FREE_MIB[job.card_gb] - job.taken_mib, job.node_bytes, job.cards, *job.times
         command = [program, f"{folder}/job.json", f"{folder}/blobs", job.mode.replace("grpo", "train"), events, *map(str, numbers)]
         return [json.loads(line) for line in subprocess.run(command, check=True, text=True, stdout=subprocess.PIPE).stdout.splitlines()]

@@ -1,4 +1,4 @@
-#include "train/local/shard_scheduler.h"
+#include "train/parallel/shard_scheduler.h"
 
 #include <assert.h>
 
@@ -8,6 +8,9 @@ enum {
     RETRY_PACES = 64,
     /* Nothing is added while device 0 computes, and another device stalls after two results. */
     ADDER_SLOWER_MAX = 2,
+    /* Bids within this part of a shard's time are a tie, which the first device wins. Equal devices
+       then take turns in a fixed order, so every step finds the buffers and graphs of the last. */
+    TIE_PART = 8,
 };
 
 static uint32_t kind_of(const struct gm_shard_scheduler *scheduler, uint32_t shard)
@@ -57,8 +60,10 @@ static void assign(struct gm_shard_scheduler *scheduler, uint64_t now_ns)
     uint64_t lowest = UINT64_MAX;
     for (uint32_t i = 0; i < scheduler->device_count; i++) {
         const uint64_t bid = bid_of(scheduler, i, kind, now_ns);
-        best = bid < lowest ? i : best;
-        lowest = bid < lowest ? bid : lowest;
+        if (bid < lowest && lowest - bid > scheduler->devices[i].paces[kind].shard_ns / TIE_PART) {
+            best = i;
+            lowest = bid;
+        }
     }
     assert(lowest != UINT64_MAX);
     struct gm_shard_scheduler_device *device = &scheduler->devices[best];

@@ -1,0 +1,131 @@
+/* Samples a step's answers on several devices. An answer does not depend on the batch that it is
+   decoded in, so any division gives the same tokens. */
+#include "base/mem.h"
+#include "train/generate/executor_decode.h"
+#include "train/parallel/state.h"
+
+/* One member's answers. */
+struct share {
+    struct gm_data_parallel *all;
+    struct gm_parallel_member *member;
+    const struct gm_step *step;
+    const struct gm_decoding *decoding;
+    struct gm_decode_request *requests;
+    size_t count;
+    pthread_t thread;
+    bool started;
+    enum gm_status status;
+    struct gm_error error;
+};
+
+/* Shares are equal, so a CPU beside a GPU, or a GPU that has to emulate the profile, would only
+   delay the step. */
+static bool samples(const struct gm_parallel_member *member, const struct gm_step *step)
+{
+    const struct gm_device *first = gm_executor_device(step->executor),
+                           *own = gm_executor_device(member->executor);
+    const enum gm_profile profile = step->recipe->profile;
+    return own == first ||
+           (member->memory->decoding.rows > 0 && own->kernel_at == first->kernel_at &&
+            (own->native == profile || first->native != profile || !gm_profile_is_tensor(profile)));
+}
+
+/* Gives the share the answers from `begin` to before `end`, counted through all requests. Those to
+   one prompt mostly stay together, and so share its KV cache. */
+static void share_cut(struct share *share, const struct gm_decode_request *requests, uint64_t begin,
+                      uint64_t end)
+{
+    for (uint64_t at = 0; at < end; at += requests++->answer_count) {
+        const uint64_t low = gm_u64_max(begin, at);
+        const uint64_t high = gm_u64_min(end, at + requests->answer_count);
+        if (low >= high)
+            continue;
+        struct gm_decode_request *part = &share->requests[share->count++];
+        *part = *requests;
+        part->first_number += (uint32_t)(low - at);
+        part->answer_count = (uint32_t)(high - low);
+    }
+}
+
+static enum gm_status answer_pass(void *ctx, const struct gm_answer *answer, struct gm_error *err)
+{
+    const struct share *share = ctx;
+    (void)pthread_mutex_lock(&share->all->lock);
+    const enum gm_status status = share->decoding->answered(share->decoding->ctx, answer, err);
+    (void)pthread_mutex_unlock(&share->all->lock);
+    return status;
+}
+
+static void share_decode(struct share *share)
+{
+    struct gm_parallel_member *member = share->member;
+    struct gm_decoding decoding = *share->decoding;
+    struct gm_step step = *share->step;
+    if (member->executor != step.executor)
+        decoding.kept = &member->decoder;
+    if (member->decoder.shape.rows == 0)
+        member->decoder.shape = member->memory->decoding;
+    decoding.answered = answer_pass;
+    decoding.ctx = share;
+    step.executor = member->executor;
+    enum gm_status status = gm_parallel_params_receive(share->all, member, &share->error);
+    if (status == GM_OK)
+        status = gm_step_decode(&step, decoding, share->requests, share->count, &share->error);
+    share->status = gm_parallel_member_check(member, status, &share->error);
+}
+
+static void *share_main(void *arg)
+{
+    struct share *share = arg;
+    gm_guest_enter(share->member->guest);
+    share_decode(share);
+    return NULL;
+}
+
+static enum gm_status shares_decode(struct share *shares, uint32_t count, struct gm_error *err)
+{
+    enum gm_status status = GM_OK;
+    for (uint32_t i = 1; i < count; i++)
+        shares[i].started = pthread_create(&shares[i].thread, NULL, share_main, &shares[i]) == 0;
+    for (uint32_t i = 0; i < count; i++) {
+        if (shares[i].started)
+            (void)pthread_join(shares[i].thread, NULL);
+        else
+            share_decode(&shares[i]);
+        if (status == GM_OK && shares[i].status != GM_OK)
+            status = gm_error_set(err, shares[i].status, "%s", shares[i].error.text);
+    }
+    return status;
+}
+
+enum gm_status gm_data_parallel_decode(struct gm_data_parallel *all, const struct gm_step *step,
+                                       struct gm_decoding decoding,
+                                       const struct gm_decode_request *requests, size_t count,
+                                       struct gm_error *err)
+{
+    if (!gm_data_parallel_is_spread(all))
+        return gm_step_decode(step, decoding, requests, count, err);
+    GM_TRY(gm_parallel_params_send(all, step, err));
+    /* Each cut divides at most one request in two. */
+    struct share *shares =
+        gm_mem_new(1, all->count * sizeof *shares + (count + all->count) * sizeof *requests);
+    if (shares == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    struct gm_decode_request *parts = (struct gm_decode_request *)&shares[all->count];
+    uint64_t answers = 0;
+    uint32_t used = 0;
+    for (size_t i = 0; i < count; i++)
+        answers += requests[i].answer_count;
+    for (uint32_t i = 0; i < all->count && used < answers; i++) {
+        if (samples(all->members[i], step))
+            shares[used++] = (struct share){
+                .all = all, .member = all->members[i], .step = step, .decoding = &decoding};
+    }
+    for (uint32_t i = 0; i < used; parts += shares[i++].count) {
+        shares[i].requests = parts;
+        share_cut(&shares[i], requests, answers * i / used, answers * (i + 1) / used);
+    }
+    const enum gm_status status = shares_decode(shares, used, err);
+    gm_mem_free(shares);
+    return status;
+}
