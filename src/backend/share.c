@@ -9,6 +9,12 @@ bool gm_device_is_processor(const struct gm_device_info *device)
     return device->cpu_again || strcmp(device->backend, "cpu") == 0;
 }
 
+bool gm_device_is_like(const struct gm_device_info *a, const struct gm_device_info *b)
+{
+    return strcmp(a->backend, b->backend) == 0 && strcmp(a->name, b->name) == 0 &&
+           strcmp(a->driver, b->driver) == 0;
+}
+
 static uint64_t memory_share(const struct gm_device_info *const *devices, uint32_t count,
                              uint32_t index, uint64_t memory_bytes)
 {

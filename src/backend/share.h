@@ -7,6 +7,9 @@
 /* It is the machine's own processor, through whichever backend. */
 bool gm_device_is_processor(const struct gm_device_info *device);
 
+/* Whether they are the same model under the same driver, and so can share a step evenly. */
+bool gm_device_is_like(const struct gm_device_info *a, const struct gm_device_info *b);
+
 /* The options for device `index` of `count`. Memory is divided in proportion to what each has; no
    limit stays none. Threads are the processor's alone: all that `all` says, or, where it leaves the
    number open and other devices work beside it, one less for each of these, which feeds it, but at

@@ -49,6 +49,11 @@ static uint8_t root_tag(const struct gm_hash *root)
     return tag_of(gm_load_u64(root->bytes));
 }
 
+static size_t hint_of(uint64_t key)
+{
+    return (size_t)(key * 0x9e3779b97f4a7c15U >> (64 - GM_CACHE_HINT_BITS));
+}
+
 static bool may_go(const struct gm_cached_tensor *place)
 {
     return place->state == GM_CACHED_SPARE ||
@@ -60,7 +65,9 @@ static void tags_update(struct gm_tensor_cache *cache, const struct gm_cached_te
 {
     const size_t i = (size_t)(place - cache->places);
     const bool named = place->state == GM_CACHED_TENSOR || place->state == GM_CACHED_SPOILED;
-    cache->keys[i] = named ? root_tag(&place->root) : tag_of((uintptr_t)place->buffer);
+    const uint64_t key = named ? gm_load_u64(place->root.bytes) : (uintptr_t)place->buffer;
+    cache->keys[i] = tag_of(key);
+    cache->hints[hint_of(key)] = (uint16_t)i;
     cache->sizes[i] = may_go(place)                     ? tag_of(place->buffer->size_bytes)
                       : place->state == GM_CACHED_EMPTY ? TAG_EMPTY
                                                         : TAG_BUSY;
@@ -87,6 +94,13 @@ static struct gm_cached_tensor *tagged(const struct gm_tensor_cache *cache, cons
 
 /* Tensors of different shapes may share a root: a root names the bytes of the tiles. Without `desc`
    any will do. */
+static bool place_has(const struct gm_cached_tensor *place, enum gm_cached_state state,
+                      const struct gm_hash *root, const struct gm_tensor_desc *desc)
+{
+    return place->state == state && gm_hash_equal(&place->root, root) &&
+           (desc == NULL || gm_tensor_desc_equal(&place->desc, desc));
+}
+
 static struct gm_cached_tensor *find_in_state(struct gm_tensor_cache *cache,
                                               enum gm_cached_state state,
                                               const struct gm_hash *root,
@@ -95,8 +109,7 @@ static struct gm_cached_tensor *find_in_state(struct gm_tensor_cache *cache,
     const uint8_t tag = root_tag(root);
     struct gm_cached_tensor *place = NULL;
     while ((place = tagged(cache, cache->keys, tag, place)) != NULL) {
-        if (place->state == state && gm_hash_equal(&place->root, root) &&
-            (desc == NULL || gm_tensor_desc_equal(&place->desc, desc)))
+        if (place_has(place, state, root, desc))
             break;
     }
     return place;
@@ -112,6 +125,9 @@ struct gm_cached_tensor *gm_tensor_cache_find(struct gm_tensor_cache *cache,
                                               const struct gm_hash *root,
                                               const struct gm_tensor_desc *desc)
 {
+    const size_t hint = cache->hints[hint_of(gm_load_u64(root->bytes))];
+    if (hint < cache->count && place_has(&cache->places[hint], GM_CACHED_TENSOR, root, desc))
+        return &cache->places[hint];
     return find_in_state(cache, GM_CACHED_TENSOR, root, desc);
 }
 
@@ -247,11 +263,11 @@ static struct gm_cached_tensor *lent_find(struct gm_tensor_cache *cache,
                                           const struct gm_buffer *buffer)
 {
     const uint8_t tag = tag_of((uintptr_t)buffer);
-    struct gm_cached_tensor *place = NULL;
-    do {
-        place = tagged(cache, cache->keys, tag, place);
+    struct gm_cached_tensor *place = &cache->places[cache->hints[hint_of((uintptr_t)buffer)]];
+    for (const struct gm_cached_tensor *after = NULL; place->buffer != buffer; after = place) {
+        place = tagged(cache, cache->keys, tag, after);
         assert(place != NULL);
-    } while (place->buffer != buffer);
+    }
     assert(place->state == GM_CACHED_LENT);
     return place;
 }

@@ -29,6 +29,8 @@ struct gm_cached_tensor {
     uint64_t frozen_in; /* the last task on data that read it as a frozen tensor; 0: none */
 };
 
+enum { GM_CACHE_HINT_BITS = 15 };
+
 struct gm_tensor_cache {
     struct gm_device *device;
     struct gm_cached_tensor *places; /* a buffer keeps its place for life */
@@ -44,6 +46,9 @@ struct gm_tensor_cache {
     /* A job has thousands of tensors, so places are searched by memchr in two arrays of one byte
        for each: a hash of what it is found by, and one of its size if it can be given away. */
     uint8_t *keys, *sizes;
+    /* The place that last had a key with this hash, which saves most of the searches that succeed.
+       A hint may be wrong, so a place's number may be cut off. */
+    uint16_t hints[1 << GM_CACHE_HINT_BITS];
 };
 
 void gm_tensor_cache_init(struct gm_tensor_cache *cache, struct gm_device *device);

@@ -21,6 +21,7 @@ enum {
     SCALARS_BYTES = 1024, /* for losses and counts, whose number peaks at other moments */
     LAUNCHES_PER_NODE = 2,
     ROUNDS_MAX = 3,
+    SPARE_PART = 16, /* of the memory, at most, for results that travel between devices */
 };
 
 struct planning {
@@ -47,7 +48,7 @@ struct gm_memory_request gm_memory_request_make(const struct gm_recipe *recipe,
                                       info.host_memory_bytes,
                                       NULL,
                                       recipe->tokens_per_sample,
-                                      false};
+                                      1};
 }
 
 /* ---- sums ---- */
@@ -96,6 +97,19 @@ static uint64_t pool_bytes(const struct gm_job_runs *runs)
     if (evaluation->program != NULL)
         bytes += 2 * (evaluation->own_bytes - runs->params_bytes);
     return bytes + SCALARS_BYTES;
+}
+
+/* A GPU sends its last result while it computes the next. The main one receives a result of each
+   other device meanwhile, of which the pool holds one reduction's operands anyway. */
+static uint32_t spare_results(const struct planning *p)
+{
+    const struct gm_memory_request *request = p->request;
+    const uint32_t count = request->device_count, fanin = gm_graph_fanin(request->recipe);
+    if (count < 2 || request->device->kernel_at == NULL || gm_diloco_is_outer(request->recipe))
+        return 0;
+    const uint32_t beyond = request->role != GM_MEMORY_SHARDS && count > fanin ? count - fanin : 0;
+    return (uint32_t)gm_u64_min(1 + beyond,
+                                request->limit_bytes / SPARE_PART / p->runs.result_bytes);
 }
 
 /* Estimates one graph of each program for each place that a result can have in the pool. */
@@ -325,11 +339,11 @@ static enum gm_status planning_begin(struct planning *p, bool parks, struct gm_e
             err, GM_UNSUPPORTED,
             "the job is federated, so its data stays at its sites: submit it to their broker");
     GM_TRY(gm_job_runs_list(p->request, parks, &p->runs, err));
-    p->pool_bytes = pool_bytes(&p->runs) + (p->request->spread ? p->runs.result_bytes : 0);
+    p->pool_bytes = pool_bytes(&p->runs) + spare_results(p) * p->runs.result_bytes;
     *p->out = (struct gm_local_memory){
         .limit_bytes = p->request->limit_bytes,
         .result_bytes = p->runs.result_bytes,
-        .spare_result = p->request->spread,
+        .spare_results = spare_results(p),
         .parks = parks,
         .budget = {.tensor_bytes = p->pool_bytes + p->runs.frozen_bytes,
                    .programs = {[GM_BUDGET_GRADIENT].name = recipe->gradient_program,
@@ -369,10 +383,9 @@ enum gm_status gm_job_memory_plan(const struct gm_memory_request *request,
     const enum layout first = request->device->graph_node_bytes != 0 ? WITH_GRAPHS : WITHOUT_GRAPHS;
     GM_TRY(job_plan(request, first, false, out, err));
     /* Hiding the copies between devices is not worth moving anything else in every step. */
-    if (request->spread &&
-        (!out->steady || out->host_bytes > 0 || gm_diloco_is_outer(request->recipe))) {
+    if (out->spare_results > 0 && (!out->steady || out->host_bytes > 0)) {
         struct gm_memory_request alone = *request;
-        alone.spread = false;
+        alone.device_count = 1;
         return gm_job_memory_plan(&alone, out, err);
     }
     const bool tight = !out->steady || out->recompute_flops > 0 || out->host_bytes > 0;

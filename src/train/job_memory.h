@@ -22,7 +22,7 @@ struct gm_memory_request {
     uint64_t limit_bytes, host_bytes;
     const struct gm_model *sampled; /* NULL: the device samples no answers */
     uint32_t sampled_keys;          /* of the longest prompt with its answer */
-    bool spread;                    /* other devices compute shards of the same steps */
+    uint32_t device_count;          /* that share the shards of a step */
 };
 
 /* Returns a request with the device's own limits. */
@@ -49,7 +49,7 @@ struct gm_local_memory {
     uint64_t step_flops;      /* of the gradient tasks of one step of the job file */
     uint64_t recompute_flops; /* beyond these */
     bool frozen_stay;         /* the device has room for all frozen weights during every task */
-    bool spare_result;        /* the pool has room for a result that travels beside a shard */
+    uint32_t spare_results;   /* more that the pool has room for, which travel beside a shard */
     bool parks; /* DiLoCo: the outer state, but for the weights, is on the disk during a round */
     struct gm_memory_budget budget;
     struct gm_decode_shape decoding;

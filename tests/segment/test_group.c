@@ -34,7 +34,7 @@ static void group_begin(enum gm_lie lie, bool overlaps)
         kit_worker_open(&cards[i], &job, 1, lie);
     MUST(gm_data_parallel_new(stopped_ns, &worker->group, &kit_err));
     kit_begin(worker, (struct gm_segment){.count = KIT_STEPS, .audit_ppm = GM_PPM}, NULL);
-    worker->memory.spare_result = overlaps;
+    worker->memory.spare_results = overlaps ? 2 : 0;
     for (int i = 0; i < CARDS; i++) {
         cards[i].device->kernel_at = overlaps ? no_kernel : NULL;
         members[i] =

@@ -12,6 +12,7 @@
 #include "api/local/train_devices.h"
 #include "api/market/buyer.h"
 #include "api/market/quote.h"
+#include "backend/share.h"
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/scratch.h"
@@ -44,25 +45,38 @@ static enum gm_status device_holds(const void *device, const struct gm_composed 
     return GM_OK;
 }
 
+static uint32_t equal_cards_count(const struct gm_device_info *card)
+{
+    struct gm_device_list list = {0};
+    uint32_t count = 0;
+    (void)!gm_backend_probe(card->backend, &list, NULL);
+    for (uint32_t i = 0; i < list.count; i++)
+        count += gm_device_is_like(card, &list.devices[i]);
+    return count;
+}
+
+/* `named`: options have chosen the devices, so the machine's other cards do not count. */
 static enum gm_status device_suit(struct gm_draft *draft, const struct gm_devices *devices,
-                                  enum gm_draft_fit *fit, struct gm_error *err)
+                                  bool named, enum gm_draft_fit *fit, struct gm_error *err)
 {
     const struct gm_device *device = devices->devices[0];
     const bool has_int8 =
         device->int8 == GM_INT8_MMA || (device->int8 == GM_INT8_DOTS && devices->infos[0].discrete);
-    const struct gm_draft_target target = {.name = devices->infos[0].name,
-                                           .native = device->native,
-                                           .int8_gains =
-                                               has_int8 && !gm_profile_is_tensor(device->native),
-                                           .holds = device_holds,
-                                           .ctx = device};
+    const struct gm_draft_target target = {
+        .name = devices->infos[0].name,
+        .native = device->native,
+        .int8_gains = has_int8 && !gm_profile_is_tensor(device->native),
+        .card_count = named ? devices->count : equal_cards_count(devices->infos),
+        .cards_hint = named ? NULL : "with train --device all",
+        .holds = device_holds,
+        .ctx = device};
     return gm_draft_suit(draft, &target, fit, err);
 }
 
 static enum gm_status gpu_trial(void *draft, struct gm_devices *one, struct gm_error *err)
 {
     enum gm_draft_fit fit;
-    GM_TRY(device_suit(draft, one, &fit, err));
+    GM_TRY(device_suit(draft, one, false, &fit, err));
     return fit == GM_DRAFT_TOO_LARGE
                ? gm_error_set(err, GM_LIMIT, "the job does not fit its memory")
                : GM_OK;
@@ -80,18 +94,20 @@ static enum gm_status device_choose(struct init *init, struct gm_devices *device
     if (devices->count > 0)
         return GM_OK;
     GM_TRY(gm_devices_for_training(args, notes, GM_PROFILE_EXACT, devices, err));
-    return device_suit(&init->draft, devices, &fit, err);
+    return device_suit(&init->draft, devices, true, &fit, err);
 }
 
 static enum gm_status seconds_estimate(const struct gm_composed *composed,
-                                       const struct gm_placed *placed, double *out,
+                                       const struct gm_placement *placement, double *out,
                                        struct gm_error *err)
 {
     const struct gm_recipe *recipe = &composed->recipe;
+    const struct gm_placed *placed = &placement->devices[0];
+    const double rounds = ceil(recipe->shard_count / fmax(1, placement->used_count));
     const double step_flops = (double)(placed->memory.step_flops + placed->memory.recompute_flops);
     uint64_t rate;
     GM_TRY(gm_hw_rate_measure(placed->device, recipe->profile, &rate, err));
-    double flops = step_flops * (double)composed->job->train.steps;
+    double flops = step_flops * (double)composed->job->train.steps * rounds / recipe->shard_count;
     if (recipe->evaluate_every > 0)
         flops += (double)gm_program_operations(composed->programs.evaluate) *
                  (1 + ceil((double)recipe->step_count / recipe->evaluate_every));
@@ -112,7 +128,7 @@ static enum gm_status machine_plan(struct init *init, struct gm_train_devices *d
         gm_dry_run_report(init->call, init->draft.path, composed, placed, &report, err);
     init->result = json_pack("{s:o*}", "dry_run", report);
     GM_TRY(status);
-    GM_TRY(seconds_estimate(composed, placed, &seconds, err));
+    GM_TRY(seconds_estimate(composed, &devices->placement, &seconds, err));
     (void)json_object_set_new(init->result, "seconds", json_real(seconds));
     return GM_OK;
 }

@@ -7,8 +7,10 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "api/local/init_shards.h"
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "data/record_survey.h"
 #include "model/pretrained.h"
 #include "train/compose/compose_data.h"
@@ -187,6 +189,37 @@ static enum gm_status draft_try(struct gm_draft *draft, const struct gm_draft_ta
     return target->holds(target->ctx, &draft->composed, fit, err);
 }
 
+static enum gm_status shards_choose(struct gm_draft *draft, const struct gm_draft_target *target,
+                                    enum gm_draft_fit *fit, struct gm_error *err)
+{
+    const struct gm_job *job = draft->composed.job;
+    struct gm_init_shards choice;
+    char reason[GM_ERROR_TEXT_SIZE] = "";
+    if (target->card_count < 2 || !job->train.shards_open || job->train.diloco.outer.replicas > 0)
+        return GM_OK;
+    GM_TRY(gm_init_shards_choose(&draft->composed, target->card_count, &choice, err));
+    if (choice.batch_for_all == 0)
+        gm_text_append(reason, sizeof reason, "%u, so that %u cards can share each step",
+                       choice.shards, target->card_count);
+    else
+        gm_text_append(reason, sizeof reason,
+                       "%u, because more would raise the samples in a step; --set train.batch=%u "
+                       "would use all %u cards",
+                       choice.shards, choice.batch_for_all, target->card_count);
+    if (target->cards_hint != NULL)
+        gm_text_append(reason, sizeof reason, " (%s)", target->cards_hint);
+    if (json_object_set_new(draft->choices, "shards", json_string(reason)) != 0)
+        return no_memory(err);
+    if (choice.shards == job->train.shards)
+        return GM_OK;
+    /* The default of the batch depends on the shards, so it is written too. */
+    json_t *more = json_pack("{s:{s:I, s:I}}", "train", "batch", (json_int_t)job->train.batch,
+                             "shards", (json_int_t)choice.shards);
+    const int failed = json_object_update_recursive(draft->job, more);
+    json_decref(more);
+    return failed == 0 ? draft_try(draft, target, fit, err) : no_memory(err);
+}
+
 enum gm_status gm_draft_suit(struct gm_draft *draft, const struct gm_draft_target *target,
                              enum gm_draft_fit *fit, struct gm_error *err)
 {
@@ -198,6 +231,7 @@ enum gm_status gm_draft_suit(struct gm_draft *draft, const struct gm_draft_targe
     GM_TRY(adapter_choose(draft, err));
     GM_TRY(precision_choose(draft, target, err));
     GM_TRY(draft_try(draft, target, fit, err));
+    GM_TRY(shards_choose(draft, target, fit, err));
     const struct gm_model *base = draft->composed.model->base;
     if (*fit == GM_DRAFT_FITS || base == NULL || gm_model_is_quantized(base))
         return GM_OK;

@@ -25,6 +25,8 @@ struct gm_draft_target {
     bool remote;            /* they are a broker's */
     enum gm_profile native; /* as in gm_device */
     bool int8_gains;        /* int8 would be much faster there */
+    uint32_t card_count;    /* that could share a step; 0 or 1: one device */
+    const char *cards_hint; /* how to use them, if that takes an option; may be NULL */
     enum gm_status (*holds)(const void *ctx, const struct gm_composed *composed,
                             enum gm_draft_fit *out, struct gm_error *err);
     const void *ctx;

@@ -25,10 +25,11 @@ enum gm_status gm_local_memory(const struct gm_composed *composed, const struct 
 
 enum gm_status gm_local_memory_spread(const struct gm_composed *composed,
                                       const struct gm_device *device, enum gm_memory_role role,
-                                      struct gm_local_memory *out, struct gm_error *err)
+                                      uint32_t device_count, struct gm_local_memory *out,
+                                      struct gm_error *err)
 {
     struct gm_memory_request request = request_of(composed, device, role);
-    request.spread = device->kernel_at != NULL; /* a CPU copies nothing while it computes */
+    request.device_count = device_count;
     GM_TRY(gm_job_memory_plan(&request, out, err));
     if (out->fits || role == GM_MEMORY_MAIN || request.sampled == NULL)
         return GM_OK;

@@ -14,7 +14,7 @@ enum gm_status gm_local_memory(const struct gm_composed *composed, const struct 
  * sampling, leaves that to the others. */
 enum gm_status gm_local_memory_spread(const struct gm_composed *composed,
                                       const struct gm_device *device, enum gm_memory_role role,
-                                      struct gm_local_memory *out,
+                                      uint32_t device_count, struct gm_local_memory *out,
                                       struct gm_error *err) GM_MUST_USE;
 
 /* The lowest limit in which the job runs on such a device, given so much host memory. */

@@ -57,14 +57,15 @@ enum gm_status gm_placement_choose(struct gm_placement *placement,
         placed->role = GM_PLACED_SPARE;
         if (placement->used_count == composed->recipe.shard_count)
             continue;
-        GM_TRY(gm_local_memory_spread(composed, placed->device, GM_MEMORY_SHARDS, &placed->memory,
-                                      err));
+        GM_TRY(gm_local_memory_spread(composed, placed->device, GM_MEMORY_SHARDS, placement->count,
+                                      &placed->memory, err));
         placed->role = placed->memory.fits ? GM_PLACED_SHARDS : GM_PLACED_TOO_SMALL;
         if (placed->memory.fits)
             promote(placement->devices, i, placement->used_count++);
     }
     struct gm_placed *first = &placement->devices[0];
-    return placement->used_count < 2 ? GM_OK
-                                     : gm_local_memory_spread(composed, first->device,
-                                                              GM_MEMORY_MAIN, &first->memory, err);
+    return placement->used_count < 2
+               ? GM_OK
+               : gm_local_memory_spread(composed, first->device, GM_MEMORY_MAIN,
+                                        placement->used_count, &first->memory, err);
 }

@@ -121,5 +121,4 @@ void gm_shard_scheduler_finish(struct gm_shard_scheduler *scheduler, uint32_t sh
     pace->measured_ns = now_ns;
     device->pending--;
     device->free_ns = now_ns + device->pending * pace->shard_ns;
-    device->finished++;
 }

@@ -21,7 +21,6 @@ struct gm_shard_scheduler_device {
     uint32_t next;                           /* it has taken all of its shards before this one */
     uint32_t pending;                        /* assigned to it and not finished */
     uint64_t free_ns;                        /* when it should have finished these */
-    uint64_t finished;                       /* shards of all steps */
 };
 
 /* Device 0 also adds the results. Set the first four fields, and zero the rest. */

@@ -6,6 +6,8 @@
 #include "base/mem.h"
 #include "train/parallel/state.h"
 
+enum { AHEAD_MAX = 16 };
+
 struct outcome {
     enum gm_status status;
     struct gm_error error;
@@ -34,14 +36,13 @@ struct spread {
     /* These belong to the main thread. */
     uint32_t received; /* the results of the shards before this one have reached the main device */
     uint32_t ahead_end;
-    struct gm_task_result ahead[GM_RECIPE_FANIN]; /* those of them that the tree has not taken */
+    struct gm_task_result ahead[AHEAD_MAX]; /* those of them that the tree has not taken */
     struct lane lanes[];
 };
 
-/* A CPU would make the copies before its next shard, and not beside it. */
 static bool overlaps(const struct gm_parallel_member *member)
 {
-    return member->memory->spare_result && gm_executor_device(member->executor)->kernel_at != NULL;
+    return member->memory->spare_results > 0;
 }
 
 static void full_set(struct lane *lane, bool full)
@@ -170,7 +171,7 @@ static enum gm_status outcome_receive(struct lane *lane, struct gm_error *err)
     if (lane->packed)
         GM_TRY(gm_tensor_block_unpack(&lane->member->block, spread->step->executor,
                                       &outcome->result, err));
-    spread->ahead[spread->received++ % GM_RECIPE_FANIN] = outcome->result;
+    spread->ahead[spread->received++ % AHEAD_MAX] = outcome->result;
     outcome->result = (struct gm_task_result){0};
     lane->packed = false;
     full_set(lane, false);
@@ -196,8 +197,8 @@ static void ahead_receive(void *ctx)
     }
 }
 
-/* Only the operands of the next reduction come ahead, since the plan has room for all of these. A
-   result of the main device before its turn is one more, and waits on the host if it must. */
+/* The plan has room for the operands of the next reduction, and for its spare results. One of these
+   is the main device's own before its turn, which waits on the host if there is none. */
 static void own_compute(struct spread *spread, uint32_t shard)
 {
     struct lane *lane = &spread->lanes[0];
@@ -206,11 +207,13 @@ static void own_compute(struct spread *spread, uint32_t shard)
     struct gm_device_task receiving = {NULL, spread};
     if (early && overlaps(lane->member)) {
         receiving.call = ahead_receive;
+        const uint32_t fanin = gm_graph_fanin(spread->step->recipe);
+        const uint32_t room = fanin - spread->received % fanin + memory->spare_results - 1;
         spread->ahead_end =
-            (uint32_t)gm_u64_min(shard, (spread->received / GM_RECIPE_FANIN + 1) * GM_RECIPE_FANIN);
+            (uint32_t)gm_u64_min(shard, spread->received + gm_u64_min(room, AHEAD_MAX));
     }
     shard_compute(lane, shard, receiving, &lane->outcome);
-    if (!early || memory->spare_result ||
+    if (!early || overlaps(lane->member) ||
         memory->peak_bytes + memory->result_bytes <= memory->limit_bytes)
         full_set(lane, true);
     else
@@ -245,7 +248,7 @@ static enum gm_status shard_fetch(void *ctx, uint32_t shard, struct gm_task_resu
                                   struct gm_error *err)
 {
     struct spread *spread = ctx;
-    struct gm_task_result *result = &spread->ahead[shard % GM_RECIPE_FANIN];
+    struct gm_task_result *result = &spread->ahead[shard % AHEAD_MAX];
     assert(shard <= spread->received);
     while (shard == spread->received)
         GM_TRY(main_advance(spread, err));
@@ -273,7 +276,7 @@ static void spread_end(struct spread *spread, uint32_t lane_count)
         else
             gm_task_result_drop(lane->member->executor, &lane->outcome.result);
     }
-    for (int i = 0; i < GM_RECIPE_FANIN; i++)
+    for (int i = 0; i < AHEAD_MAX; i++)
         gm_task_result_drop(spread->step->executor, &spread->ahead[i]);
 }
 

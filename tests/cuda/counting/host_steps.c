@@ -279,7 +279,7 @@ static void segment_run(const struct gm_composed *job, struct gm_device *device,
     static const struct gm_key key;
     struct gm_memory_request request =
         gm_memory_request_make(&job->recipe, &job->programs, device, GM_MEMORY_SEGMENTS);
-    request.spread = cards.count > 1;
+    request.device_count = cards.count;
     const struct gm_segment segment = {.count = (uint32_t)strlen(events),
                                        .audit_ppm = 50000,
                                        .state_count = job->recipe.state_count,

@@ -13,6 +13,7 @@ CASES = {
         Job("grpo", 12, 48, 1024),
         Job("train", 16, 8, 2048, "int8"),
         Job("segments", 16, 1, 2048, "int8"),
+        Job("train", 12, 2, 1024, cards=2),
     ],
     "others": [
         Job("train", 8, 1, 2048),
@@ -29,6 +30,10 @@ CASES = {
         Job("grpo", 16, 8, 1024, "f32"),
         Job("grpo", 24, 48, 1024, model="qwen3.5"),
         Job("grpo", 24, 8, 1024, model="qwen3-moe"),
+        Job("train", 24, 16, 2048, cards=8, times=(300, 0, 0)),
+        Job("segments", 12, 8, 2048, cards=4, times=(300, 0, 0)),
+        Job("segments", 8, 2, 2048, cards=2),
+        Job("grpo", 24, 8, 1024, cards=4),
         # The driver refuses graphs, and then allocations, that the plan has counted on.
         Job("train", 12, 8, 2048, node_bytes=64 << 10),
         Job("segments", 12, 2, 2048, taken_mib=1500),
@@ -37,6 +42,14 @@ CASES = {
 # The first events, and those that must be steady. A segment evaluates by itself.
 EVENTS = {"train": ("esssses", "sess"), "grpo": ("sss", "ss"), "segments": ("s" * 9, "sasssss")}
 GRAPH_BYTES_MAX = 200 << 20  # of one program
+
+
+def cards_check(job, plan, steady):
+    """Which card computes a shard is a race, so a graph may be captured late."""
+    assert all(record["least_kernels"] > 5000 for record in steady if record["event"] in "sd")
+    assert steady[-1]["bytes"] <= min(1.02 * plan["peak_bytes"], plan["limit_bytes"])
+    # The host waits for a pinned block once, and not for each of its 448 tensors.
+    assert plan["host_bytes"] or min(record["waits"] for record in steady if record["event"] == "s") < 20 * job.shards
 
 
 def job_check(program, job):
@@ -49,6 +62,9 @@ def job_check(program, job):
     for record in steady:
         assert record["plans"] == record["allocations"] == record["loaded_bytes"] == 0, record
     last = steady[-1]
+    if job.cards > 1:
+        cards_check(job, plan, steady)
+        return
     assert last["captured"] == 0 and last["launched"] + last["replayed"] > 5000 * job.shards
     if job.taken_mib or job.node_bytes != Job.node_bytes:
         return

@@ -241,8 +241,8 @@ unsigned cuDeviceGetName(char *name, int size, int device)
 {
     check_device(device);
     const char *part = getenv("GM_FAKE_CUDA_PART");
-    snprintf(name, (size_t)size, "Fake %d%s%s", device, part != NULL ? " MIG " : "",
-             part != NULL ? part : "");
+    snprintf(name, (size_t)size, "Fake %d%s%s", getenv("GM_FAKE_CUDA_ALIKE") != NULL ? 0 : device,
+             part != NULL ? " MIG " : "", part != NULL ? part : "");
     return 0;
 }
 

@@ -8,6 +8,7 @@
      kernels as late as possible), or a seed for any order. Only events order two streams, so lazy
      shows a kernel that does not wait for a copy, and copies shows the reverse
    - GM_FAKE_CUDA_DEVICES: number of devices, 1
+   - GM_FAKE_CUDA_ALIKE: all devices have one name, as cards of one model do
    - GM_FAKE_CUDA_VERSION: of the driver, 13000
    - GM_FAKE_CUDA_MEMORY: bytes of a device, 4 GiB
    - GM_FAKE_CUDA_CAPABILITY: what it can, 90 for 9.0
