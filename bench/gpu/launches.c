@@ -23,7 +23,7 @@ static void launch_print(const struct traffic_launch *launch)
            launch->flops);
 }
 
-/* `size` is a gradient's tokens, the operands of an update, or the context of 64 answers. */
+/* `size` is a gradient's tokens, the operands of a sum, or the context of 64 answers. */
 static enum gm_status program_make(const char *kind, uint32_t size, enum gm_profile profile,
                                    struct gm_program **out)
 {
@@ -45,6 +45,8 @@ static enum gm_status program_make(const char *kind, uint32_t size, enum gm_prof
         status = gm_train_grad_program(model, 1, size, out, NULL);
     if (strcmp(kind, "update") == 0)
         status = gm_train_update_program(model, &update, size, out, NULL);
+    if (strcmp(kind, "reduction") == 0)
+        status = gm_train_reduce_program(model, size, out, NULL);
     if (strcmp(kind, "decoding") == 0)
         status = gm_decode_program(model, &decoding, out, NULL);
     gm_model_free(model);
@@ -58,7 +60,7 @@ int main(int argc, char **argv)
     if (argc != 6 || !gm_profile_find(argv[1], &profile) ||
         program_make(argv[4], (uint32_t)strtoul(argv[5], NULL, 10), profile, &program) != GM_OK) {
         (void)fputs("usage: bench_launches PROFILE untraced|traced|audited GB "
-                    "gradient|update|decoding SIZE\n",
+                    "gradient|reduction|update|decoding SIZE\n",
                     stderr);
         return 2;
     }

@@ -1,5 +1,5 @@
 #!/bin/sh
-# init takes the bf16 that is native to a GPU, and only names int8: init_cuda.sh GRADMILL FAKE-FOLDER
+# init takes the bf16 that is native to a GPU, only names int8, and adds shards for equal cards: init_cuda.sh GRADMILL FAKE-FOLDER
 set -eu
 # shellcheck source=tests/cli/lib.sh
 . tests/cli/lib.sh
@@ -11,3 +11,12 @@ PYTHONPATH=$sources/tests/cli python3 -B -c 'import tiny_chat; tiny_chat.model("
 GM_FAKE_CUDA_CAPABILITY=86 expect 0 'profile  *tensor24/2' init base data.jsonl --out ampere.json
 ! grep int8 said.txt || fail "int8 is named beside native bf16"
 GM_FAKE_CUDA_CAPABILITY=75 expect 0 'precision  *f32, .*"int8" would be much faster' init base data.jsonl --out turing.json
+
+# Equal cards get shards, unless each shard's room for the longest sample would raise the batch.
+export GM_FAKE_CUDA_CAPABILITY=61 GM_FAKE_CUDA_DEVICES=4 GM_FAKE_CUDA_ALIKE=1
+for _ in $(seq 20); do cat data.jsonl; done >many.jsonl
+expect 0 'shards  *4, so that 4 cards can share each step' init base many.jsonl --out four.json
+grep -q '"shards": 4' four.json || fail "the shards are not in the file"
+expect 0 'shards  *2, because .*train.batch=4 would use all 4 cards' init base many.jsonl --out two.json --set train.batch=2
+! grep 'forces larger steps' said.txt || fail "the steps have more samples"
+expect 0 'shards  *4, so that' init base many.jsonl --out advised.json --set train.batch=4

@@ -5,7 +5,7 @@
 #include "backend/registry.h"
 #include "base/clock.h"
 #include "bench_job.h"
-#include "train/local/local_job.h"
+#include "train/local/local_rollouts.h"
 
 enum { DEVICES_MAX = 3, STEPS = 4 };
 
@@ -13,7 +13,7 @@ enum { DEVICES_MAX = 3, STEPS = 4 };
 struct spy {
     struct gm_device_ops ops; /* first, so that a device's operations lead here */
     const struct gm_device_ops *own;
-    uint64_t written_bytes;
+    uint64_t written_bytes, run_count;
     bool slow, lost, diverges;
 };
 
@@ -39,7 +39,8 @@ static enum gm_status spy_write(struct gm_buffer *target, uint64_t offset_bytes,
 static enum gm_status spy_run(struct gm_prepared *prepared, struct gm_buffer *const *inputs,
                               struct gm_buffer *const *outputs, struct gm_error *err)
 {
-    const struct spy *spy = spy_of(prepared->device);
+    struct spy *spy = spy_of(prepared->device);
+    spy->run_count++;
     if (spy->slow)
         gm_clock_wait_ms(20);
     if (spy->lost)
@@ -254,5 +255,50 @@ Test(replicas, frozen_weights_go_to_each_device_once)
     }
     finish_as(&rig, &job, &expected);
     gm_composed_fini(&lora);
+    bench_job_close(&job);
+}
+
+/* Rewards depend on the tokens, so the hash shows any other answer. */
+static struct gm_hash grpo_hash(struct bench_job *job, const struct gm_composed *grpo,
+                                uint32_t count)
+{
+    struct rig rig;
+    struct gm_error err = {.status = GM_OK};
+    rig_open(&rig, grpo, count, NULL);
+    while (rig.local->step < STEPS) {
+        struct gm_rollouts rollouts;
+        rig.spies[count - 1].run_count = 0;
+        cr_assert_eq(gm_local_rollouts_sample(rig.local, &rollouts, &err), GM_OK, "%s", err.text);
+        cr_assert_gt(rig.spies[count - 1].run_count, 0);
+        for (uint32_t i = 0; i < rollouts.count; i++)
+            rollouts.list[i].reward = (float)rollouts.list[i].answer.tokens[0];
+        cr_assert_eq(gm_local_rollouts_step(rig.local, &rollouts, &err), GM_OK, "%s", err.text);
+        gm_local_rollouts_fini(&rollouts);
+    }
+    return rig_finish(&rig, job);
+}
+
+/* Three devices divide eight answers, and so split both prompts' groups. */
+Test(replicas, all_devices_sample_and_give_the_answers_of_one)
+{
+    static const char text[] =
+        "{\"name\": \"grpo\", \"model\": {\"base\": \".\"}, \"adapter\": {\"rank\": 1},"
+        " \"objective\": {\"name\": \"grpo\", \"answers\": 4, \"tokens\": 4},"
+        " \"data\": {\"kind\": \"text\", \"path\": \"prompts.jsonl\"},"
+        " \"train\": {\"steps\": 9, \"batch\": 8, \"seq\": 8, \"shards\": 8, \"dropout\": 0}}";
+    static const char prompts[] = "{\"prompt\": [1, 2, 3]}\n{\"prompt\": [4, 5]}\n";
+    struct bench_job job;
+    struct gm_composed grpo;
+    struct gm_error err = {.status = GM_OK};
+    bench_job_open(&job, 1);
+    (void)hash_alone(&job, &job.composed);
+    gm_folder_write(&job.folder, "prompts.jsonl", prompts, sizeof prompts - 1);
+    const struct gm_job_source source = {
+        .path = gm_folder_path(&job.folder, "grpo.json"), .text = text, .has_rewards = true};
+    cr_assert_eq(gm_compose_source(&source, GM_COMPOSE_TRAINING, job.store, &grpo, &err), GM_OK,
+                 "%s", err.text);
+    const struct gm_hash one = grpo_hash(&job, &grpo, 1), three = grpo_hash(&job, &grpo, 3);
+    cr_assert(gm_hash_equal(&one, &three));
+    gm_composed_fini(&grpo);
     bench_job_close(&job);
 }

@@ -2,11 +2,11 @@
    which only config.json exists. It prints JSON lines: the plan, and then what each event cost.
 
    cuda_host_steps JOB STORE train|segments EVENTS FREE_MIB LATER_FREE_MIB NODE_BYTES
-                   CARDS GRADIENT_MS UPDATE_MS BUS_BYTES_PER_S
+                   CARDS GRADIENT_MS REDUCTION_MS UPDATE_MS BUS_BYTES_PER_S
 
    EVENTS has a letter for each: s is a step, e an evaluation in `train`, and a an audit's rerun of
-   the last step of a segment. The free memory changes once the device is open. The last three
-   numbers give work a duration, and may be 0. A reduction takes as long as an update. */
+   the last step of a segment. The free memory changes once the device is open. The last four
+   numbers give work a duration, and may be 0. */
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -41,7 +41,8 @@ static double cpu_ms(void)
 }
 
 static struct gm_placement cards;
-static double gradient_s, update_s;
+static double gradient_s, reduction_s, update_s;
+static uint32_t state_count;
 
 static struct event {
     _Atomic uint64_t plans, loaded_bytes;
@@ -134,7 +135,7 @@ WRAP(gm_exec_run)
 {
     root_count = gm_exec_state(exec).plan->record_count;
     const struct gm_program *program = gm_exec_state(exec).plan->program;
-    counting_current()->launch_s = update_s;
+    counting_current()->launch_s = program->output_count > state_count ? update_s : reduction_s;
     for (uint32_t i = 0; i < program->input_count; i++) {
         if (program->inputs[i].frozen)
             counting_current()->launch_s = gradient_s;
@@ -325,7 +326,7 @@ static void cards_open(char **argv)
         *counting_card(i) =
             (struct counting_card){.memory_bytes = strtoull(argv[5], NULL, 10) << 20,
                                    .node_bytes = strtoull(argv[7], NULL, 10),
-                                   .bus_bytes_per_s = strtod(argv[11], NULL)};
+                                   .bus_bytes_per_s = strtod(argv[12], NULL)};
     must(cuda->probe(&list, &err));
     for (int i = 0; i < (int)cards.count; i++) {
         struct gm_device **device = &cards.devices[i].device;
@@ -342,14 +343,16 @@ int main(int argc, char **argv)
     struct gm_blob_store *store;
     struct gm_composed job;
     uint64_t used_bytes = 0;
-    if (argc != 12)
+    if (argc != 13)
         return 2;
     cards_open(argv);
     gradient_s = strtod(argv[9], NULL) / 1000;
-    update_s = strtod(argv[10], NULL) / 1000;
+    reduction_s = strtod(argv[10], NULL) / 1000;
+    update_s = strtod(argv[11], NULL) / 1000;
     must(gm_blob_store_open(argv[2], 0, &store, &err));
     must(gm_compose_source(&(struct gm_job_source){.path = argv[1], .has_rewards = true},
                            GM_COMPOSE_OUTLINE, store, &job, &err));
+    state_count = job.recipe.state_count;
     (strcmp(argv[3], "train") == 0 ? train : segment_run)(&job, cards.devices[0].device, argv[4]);
     for (int i = 0; i < (int)cards.count; i++) {
         cards.devices[i].device->ops->close(cards.devices[i].device);

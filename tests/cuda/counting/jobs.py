@@ -30,7 +30,7 @@ class Job:
     taken_mib: int = 0  # by another program, once the device is open
     node_bytes: int = 10 << 10  # of a graph; the backend expects this much
     cards: int = 1
-    times: tuple[float, float, float] = (0, 0, 0)  # a gradient's and an update's milliseconds, and the bus's bytes a second
+    times: tuple[float, ...] = (0, 0, 0, 0)  # the milliseconds of a gradient, a reduction and an update, and the bus's bytes a second
 
 
 def job_write(job: Job, folder: pathlib.Path) -> None:

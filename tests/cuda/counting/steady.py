@@ -30,8 +30,8 @@ CASES = {
         Job("grpo", 16, 8, 1024, "f32"),
         Job("grpo", 24, 48, 1024, model="qwen3.5"),
         Job("grpo", 24, 8, 1024, model="qwen3-moe"),
-        Job("train", 24, 16, 2048, cards=8, times=(300, 0, 0)),
-        Job("segments", 12, 8, 2048, cards=4, times=(300, 0, 0)),
+        Job("train", 24, 16, 2048, cards=8, times=(300, 0, 0, 0)),
+        Job("segments", 12, 8, 2048, cards=4, times=(300, 0, 0, 0)),
         Job("segments", 8, 2, 2048, cards=2),
         Job("grpo", 24, 8, 1024, cards=4),
         # The driver refuses graphs, and then allocations, that the plan has counted on.
