@@ -219,6 +219,8 @@ static enum gm_status frozen_read(void *ctx, const struct gm_input *input,
             return GM_OK;
         source->strange = true; /* a model is here as a whole, or not at all */
     }
+    if (!kept && source->fetches_no_base)
+        return gm_error_set(err, GM_NOT_FOUND, "the cache does not hold the whole base (--disk)");
     if (source->data == NULL)
         return gm_task_source_tensor(&memory, root, &input->desc, sink, err);
     enum gm_status status = gm_task_source_tensor(&disk, root, &input->desc, sink, err);

@@ -31,6 +31,7 @@ struct gm_market_source {
     struct gm_data_sets *data;      /* not owned; NULL: none are read */
     struct gm_source_models models; /* `read` NULL: nobody looks for them */
     bool strange;                   /* the task's model is not in them */
+    bool fetches_no_base;           /* frozen weights that are not on this machine are not found */
     struct gm_buf small;            /* blobs that came in company: u32 size, bytes */
     struct gm_source_blob *ahead;   /* where they are in `small` */
     size_t ahead_count;
