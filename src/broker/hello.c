@@ -123,6 +123,7 @@ enum gm_status gm_broker_slot_ask(struct gm_broker *broker, const struct gm_msg_
     slot->host_memory_bytes = ask->host_memory_bytes;
     slot->price_min = ask->price_min;
     slot->slot_first = ask->slot_first;
+    slot->group = ask->group;
     slot->profiles = ask->profiles;
     slot->features = broker->event->features;
     slot->operations = gm_broker_operations(ask);

@@ -106,6 +106,21 @@ static double step_ms(const struct view *view, const struct gm_estimate_device *
     return 1000 * compute_s(device, (double)view->job->sizes.cost.step_flops);
 }
 
+static struct gm_group_step group_step(const struct view *view,
+                                       const struct gm_estimate_device *device)
+{
+    return gm_group_step_make(&view->job->recipe, &view->job->sizes, (double)device->flops_per_s);
+}
+
+/* The plan of a DiLoCo job gives each device replicas of its own, and counts on no group. */
+static double gain_of(const struct view *view, const struct gm_estimate_device *device)
+{
+    if (device->group_devices < 2 || gm_diloco_is_outer(&view->job->recipe))
+        return 1;
+    const struct gm_group_step step = group_step(view, device);
+    return gm_group_gain(&step, gm_group_size(&step, device->group_devices, INFINITY));
+}
+
 uint32_t gm_estimate_audit_ppm(const struct view *view, const struct gm_estimate_device *device)
 {
     const uint64_t evidence_bytes = (uint64_t)view->job->audit.bytes;
@@ -118,7 +133,8 @@ double gm_estimate_audit_s(const struct view *view, const struct gm_estimate_dev
 {
     const struct gm_estimate_job *job = view->job;
     return traced_s(view, device,
-                    1.75 * job->gradient_flops + (double)job->sizes.cost.step_flops / 4) +
+                    1.75 * job->gradient_flops +
+                        (double)job->sizes.cost.step_flops / gain_of(view, device) / 4) +
            (2 * gm_speed_copy_ms(job->sizes.state_bytes) + job->audit.ms) / 1000;
 }
 
@@ -144,7 +160,7 @@ double gm_estimate_segment_s(const struct view *view, const struct gm_estimate_d
                              double steps, double audits)
 {
     const struct gm_estimate_job *job = view->job;
-    const double flops = (double)job->sizes.cost.step_flops;
+    const double flops = (double)job->sizes.cost.step_flops / gain_of(view, device);
     const double step_s = device->trusted && knows_twins(view, device)
                               ? compute_s(device, flops)
                               : traced_s(view, device, flops) +
@@ -155,14 +171,19 @@ double gm_estimate_segment_s(const struct view *view, const struct gm_estimate_d
 
 /* ---- segments, and the choice ---- */
 
-/* The fastest device that takes segments; a provider's if that is not much slower. NULL: none. */
+/* The fastest device that takes segments; a provider's if that is not much slower. Only an
+ * established key is preferred for its group. NULL: none. */
 static const struct gm_estimate_device *trainer_find(const struct view *view)
 {
     const struct gm_estimate_device *best = NULL;
     double best_rate = -1;
     for (size_t i = 0; i < view->market->device_count; i++) {
         const struct gm_estimate_device *device = &view->market->devices[i];
-        const double rate = (double)device->flops_per_s / (device->trusted ? 2 : 1);
+        const bool established =
+            (double)device->verified_flops >= GM_AUDIT_PROBATION * view->job->gradient_flops;
+        const double rate = (double)device->flops_per_s * (device->trusted ? 0.5
+                                                           : established   ? gain_of(view, device)
+                                                                           : 1);
         if (rate > best_rate && gm_estimate_takes_segments(view, device)) {
             best = device;
             best_rate = rate;
@@ -215,7 +236,7 @@ static struct segments segments_cut(const struct view *view,
         steps = gm_length_steps(&(struct gm_length_facts){
             .recipe = &job->recipe,
             .segment_ms = view->market->segment_ms,
-            .step_ms = step_ms(view, trainer),
+            .step_ms = step_ms(view, trainer) / gain_of(view, trainer),
             .upload_ms = 1000 * up_s,
             .first = first,
             .end_max = gm_length_end_max(&job->recipe, first, job->recipe.step_count, checked),
@@ -237,7 +258,7 @@ static struct segments segments_cut(const struct view *view,
 
 /* A whole segment is replayed or not, so a job of few segments does not cost the mean. This takes
    the median number of replays. */
-static struct plan segments_plan(const struct view *view, const struct gm_estimate_device *trainer)
+static struct plan trainer_plan(const struct view *view, const struct gm_estimate_device *trainer)
 {
     const struct gm_estimate_job *job = view->job;
     const struct gm_recipe *recipe = &job->recipe;
@@ -271,13 +292,36 @@ static struct plan segments_plan(const struct view *view, const struct gm_estima
                         .in_segments = true,
                         .lacks_second = twins && !trainer->trusted && second == NULL};
     if (second != NULL && replays > 0 && twins && knows_twins(view, second))
-        plan.seconds = fmax(plan.seconds, fetch_s(view, second) + compute_s(second, flops));
+        plan.seconds = fmax(plan.seconds, fetch_s(view, second) +
+                                              compute_s(second, flops) / gain_of(view, second));
     else if (second != NULL && replays > 0)
         plan.seconds =
-            fmax(plan.seconds, work_s / count + traced_s(view, second, plan.checks_flops));
+            fmax(plan.seconds, work_s / count + traced_s(view, second, plan.checks_flops) /
+                                                    gain_of(view, second));
     plan.flops = flops + plan.checks_flops + job->trusted_init_flops;
     for (size_t i = 0; i < view->market->device_count; i++)
         plan.device_count += gm_estimate_takes_segments(view, &view->market->devices[i]);
+    return plan;
+}
+
+/* The trainer uses as many of its group's devices as a twin keeps up with. */
+static struct plan segments_plan(const struct view *view, const struct gm_estimate_device *trainer)
+{
+    const struct gm_recipe *recipe = &view->job->recipe;
+    const struct gm_estimate_device *twin = recipe->replicate_ppm == GM_PPM && !trainer->trusted
+                                                ? gm_estimate_replayer_find(view, trainer, 0)
+                                                : NULL;
+    const double gain_max =
+        twin == NULL ? INFINITY
+                     : gm_group_gain_beside((double)trainer->flops_per_s,
+                                            (double)twin->flops_per_s * gain_of(view, twin));
+    const struct gm_group_step step = group_step(view, trainer);
+    const struct gm_group_use use =
+        gm_group_use_make(recipe, &step, trainer->group_devices, gain_max);
+    struct gm_estimate_device limited = *trainer;
+    limited.group_devices = use.used;
+    struct plan plan = trainer_plan(view, &limited);
+    plan.group = use;
     return plan;
 }
 
@@ -295,6 +339,7 @@ static struct plan plan_choose(const struct view *view)
             .uploads_slowly = !gm_estimate_takes_shards(view, device),
             .fits_segments = gm_estimate_takes_segments(view, device),
             .flops_per_s = (double)device->flops_per_s,
+            .gain = gain_of(view, device),
             .upload_ms = 1000 * upload_s(view, device, job->sizes.upload_bytes[GM_TASK_GRADIENT])};
         gm_mode_capacity_add(&capacity, &job->sizes, &described);
     }
@@ -419,6 +464,7 @@ struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
     quote.checks_nano = plan.checks_flops * nano_per_flop;
     quote.device_count = plan.device_count;
     quote.in_segments = plan.in_segments;
+    quote.group = plan.group;
     quote.lacks_second = plan.lacks_second;
     quote.lacks_trusted =
         plan.lacks_trusted || (plan.device_count > 0 && !plan.in_segments && plan.seconds == 0);

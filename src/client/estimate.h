@@ -6,6 +6,7 @@
 
 #include "message/billing.h"
 #include "rules/audit.h"
+#include "rules/group.h"
 #include "rules/mode.h"
 
 /* A job, reduced to the numbers that decide its cost. */
@@ -44,6 +45,7 @@ struct gm_estimate_device {
     bool trusted;
     uint64_t features, profiles, memory_bytes, host_bytes, segment_bytes, price_min;
     uint64_t flops_per_s, up_bytes_per_s, verified_flops;
+    uint32_t group_devices; /* that can share a segment, this one included; 0: one */
     struct gm_op_set operations;
 };
 
@@ -76,6 +78,7 @@ struct gm_estimate {
     bool lacks_trusted;    /* the job would run in shards, and no trusted worker is able to */
     bool lacks_second;     /* it needs two keys, and only one can run it */
     bool in_segments;
+    struct gm_group_use group; /* of the worker that would run its segments */
     uint64_t held_bytes; /* of a fed job: the host memory that a worker must offer to segments */
     bool fed;            /* its feeds are not known yet, and are taken to be the largest */
     bool stops_early;    /* the job may end before its last step, and then costs less */

@@ -86,6 +86,7 @@ struct plan {
     uint32_t slow_count; /* more devices, which could run a replica and would not get one */
     double audits;       /* of one replica */
     bool in_segments;
+    struct gm_group_use group;
     bool lacks_trusted; /* for the outer step */
     bool lacks_second;
 };

@@ -136,6 +136,8 @@ static enum gm_status supply_get(struct gm_market *market, const struct gm_estim
     supply->device_count = said->rows.size_bytes / GM_SUPPLY_ROW_BYTES;
     for (size_t i = 0; i < supply->device_count; i++)
         supply->devices[i] = device_read(said->rows.data + i * GM_SUPPLY_ROW_BYTES);
+    for (size_t i = 0; i < said->group_devices.size_bytes; i++)
+        supply->devices[i].group_devices = said->group_devices.data[i];
     out->price_moves = said->price_moves != 0;
     out->device_count = said->device_count;
     out->small_disk_count = said->small_disk_count;

@@ -50,8 +50,9 @@ struct gm_msg_supply {
     uint64_t segment_ms;
     uint64_t small_disk_count;
     uint64_t jobs_running;
-    uint64_t device_count; /* of all that are connected and admitted */
-    struct gm_bytes rows;  /* as many as fit, trusted ones first */
+    uint64_t device_count;         /* of all that are connected and admitted */
+    struct gm_bytes rows;          /* as many as fit, trusted ones first */
+    struct gm_bytes group_devices; /* a byte for each row, as in OFFER; or empty */
 };
 struct gm_msg_credit {
     uint8_t request[GM_ID_BYTES]; /* idempotency */

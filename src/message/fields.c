@@ -16,6 +16,7 @@
 #define FLEET(kind, message, member, max) FIELD(kind, message, member, max, 1, GM_FEATURE_FLEET)
 #define POOL_TEXT(message, member)                                                                 \
     FIELD(TEXT, message, member, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_POOL)
+#define DEVICES(message, member) FIELD(U64, message, member, GM_SLOTS_MAX, 1, GM_FEATURE_GROUPS)
 #define NATIVE(message)                                                                            \
     {                                                                                              \
         GM_FIELD_U64, "native", AT(message, native), GM_NATIVE_MAX, 1, GM_FEATURE_NATIVE,          \
@@ -83,6 +84,7 @@ static const struct gm_field lease_ask_fields[] = {
     NEWER(lease_ask, disk_bytes, GM_FEATURE_FLEET),
     FIELD(BYTES, lease_ask, models, GM_MODELS_MAX *GM_ROOT_BYTES, GM_ROOT_BYTES, GM_FEATURE_FLEET),
     FLEET(U64, lease_ask, has_hub, 1),
+    NEWER(lease_ask, group, GM_FEATURE_GROUPS),
     END};
 static const struct gm_field lease_fields[] = {
     BYTES(lease, token, TOKEN_MAX),
@@ -99,6 +101,7 @@ static const struct gm_field lease_fields[] = {
     NEWER(lease, segment, GM_FEATURE_SEGMENTS),
     FLEET(EXACT, lease, model, GM_ROOT_BYTES),
     FLEET(EXACT, lease, manifest, GM_ROOT_BYTES),
+    DEVICES(lease, devices_max),
     END};
 static const struct gm_field lease_none_fields[] = {
     U64(lease_none, retry_ms),
@@ -130,6 +133,7 @@ static const struct gm_field commit_fields[] = {ID(commit, lease),
                                                 BYTES(commit, steps, LONG_MAX / 2),
                                                 BYTES(commit, token, TOKEN_MAX),
                                                 BYTES(commit, results, LONG_MAX / 4),
+                                                DEVICES(commit, devices),
                                                 END};
 static const struct gm_field committed_fields[] = {
     U64(committed, count),
@@ -139,6 +143,7 @@ static const struct gm_field committed_fields[] = {
     UP_TO(committed, more, 1),
     FIELD(BYTES, committed, feed, GM_FEED_BYTES, GM_FEED_BYTES, GM_FEATURE_FEEDS),
     FIELD(BYTES, committed, answers, GM_ROOT_BYTES, GM_ROOT_BYTES, GM_FEATURE_FEEDS),
+    DEVICES(committed, devices_max),
     END};
 static const struct gm_field evidence_fields[] = {ID(evidence, lease), U64(evidence, query),
                                                   ROOT(evidence, root), U64(evidence, size_bytes),
@@ -302,6 +307,7 @@ static const struct gm_field supply_fields[] = {
     U64(supply, device_count),
     LIST(supply, rows, GM_SUPPLY_ROW_BYTES, GM_SUPPLY_ROWS *GM_SUPPLY_ROW_BYTES),
     NEWER(supply, small_disk_count, GM_FEATURE_FLEET),
+    FIELD(BYTES, supply, group_devices, GM_SUPPLY_ROWS, 1, GM_FEATURE_GROUPS),
     END};
 static const struct gm_field credit_fields[] = {
     ID(credit, request), FIELD(EXACT, credit, key, GM_KEY_BYTES, 1, 0),
@@ -390,6 +396,7 @@ static const struct gm_field offer_fields[] = {
     FIELD(TEXT, offer, member, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_MEMBERS),
     NEWER(offer, lora_step_us, GM_FEATURE_LORA),
     NEWER(offer, qlora_step_us, GM_FEATURE_LORA),
+    DEVICES(offer, group_devices),
     END};
 static const struct gm_field job_audit_ask_fields[] = {ID(job_audit_ask, job), END};
 static const struct gm_field job_audit_fields[] = {

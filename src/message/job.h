@@ -177,6 +177,7 @@ struct gm_msg_offer {
     uint64_t host_memory_bytes;           /* as LEASE_ASK said */
     struct gm_bytes member;               /* text: the name of its key; may be empty */
     uint64_t lora_step_us, qlora_step_us; /* as HELLO said */
+    uint64_t group_devices;               /* that can share a segment, this one included; 0: one */
 };
 struct gm_msg_job_audit_ask {
     uint8_t job[GM_ID_BYTES];

@@ -66,6 +66,7 @@ struct gm_msg_lease_ask {
     uint64_t disk_bytes;    /* that its cache can hold; 0: neither this nor `models` is said */
     struct gm_bytes models; /* the bases that it holds, as LEASE has named them */
     uint64_t has_hub;
+    uint64_t group; /* the key's slots with this number can share a segment; 0: none can */
 };
 struct gm_msg_lease {
     struct gm_bytes token; /* lease token, trust/token/token.h */
@@ -87,6 +88,7 @@ struct gm_msg_lease {
     /* Of a job with frozen weights: the root of the first, by which its base is known, and that of
        its manifest, if it has one. Otherwise all zero. */
     uint8_t model[GM_ROOT_BYTES], manifest[GM_ROOT_BYTES];
+    uint64_t devices_max; /* that the segment may use; 0: one */
 };
 struct gm_msg_lease_none {
     uint64_t retry_ms;
@@ -147,6 +149,7 @@ struct gm_msg_commit {
     /* With the segment's first step: the attestations of its first GM_COMMIT_RESULTS_MAX gradients,
        as CBOR byte strings one after the other. The buyer can recompute those. */
     struct gm_bytes results;
+    uint64_t devices; /* that computed its newest step; 0: one */
 };
 enum { GM_COMMIT_RESULTS_MAX = 64 };
 struct gm_msg_committed {
@@ -158,6 +161,7 @@ struct gm_msg_committed {
     /* Of a fed job: the feed of the step after `count`, or empty while there is none. A run that
        checks another one also gets the blob of that one's answers. */
     struct gm_bytes feed, answers;
+    uint64_t devices_max; /* as in LEASE, from now on */
 };
 struct gm_msg_evidence {
     uint8_t lease[GM_ID_BYTES];

@@ -21,6 +21,8 @@ void gm_mode_capacity_add(struct gm_mode_capacity *capacity, const struct gm_job
     if (device->fits_segments) {
         capacity->segment_devices++;
         capacity->segment_flops_per_s = fmax(capacity->segment_flops_per_s, rate);
+        capacity->group_flops_per_s =
+            fmax(capacity->group_flops_per_s, rate * fmax(1, device->gain));
     }
     if (!device->fits_shards)
         return;
@@ -54,7 +56,7 @@ bool gm_mode_is_replayable(const struct gm_mode_capacity *capacity, uint64_t lea
 
 static bool segments_are_faster(const struct gm_mode_facts *facts)
 {
-    const double rate = facts->capacity->segment_flops_per_s;
+    const double rate = facts->capacity->group_flops_per_s;
     const double alone_ms = rate == 0 ? 0 : (double)facts->sizes->cost.step_flops * 1000 / rate;
     const double shards_ms = gm_mode_shards_ms(facts->capacity, facts->recipe);
     if (facts->in_segments)

@@ -40,6 +40,7 @@ struct gm_mode_device {
     bool uploads_slowly; /* and so gets no shards */
     bool fits_segments;
     double flops_per_s, upload_ms; /* the latter of a gradient; 0: unknown */
+    double gain;                   /* of its group in segments (group.h); 0: it has none */
 };
 
 /* What all of them can do for one job. It begins as zeros. */
@@ -47,6 +48,7 @@ struct gm_mode_capacity {
     uint32_t shard_devices, segment_devices;
     double sum_ms, per_ms; /* of the time that each takes for a shard, and of its reciprocal */
     double shard_flops_per_s, segment_flops_per_s; /* of the fastest device for each */
+    double group_flops_per_s;                      /* of the fastest device or group, in segments */
     bool has_trusted;
     bool trusted_fits;
     double trusted_ms; /* for a shard, of the fastest trusted device that fits */

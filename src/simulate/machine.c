@@ -57,6 +57,7 @@ static uint64_t transfer(struct gm_market_sim *sim, struct gm_machine *machine,
 {
     if (machine->trusted || bytes == 0)
         return 1;
+    machine = gm_machine_host(sim, machine);
     const bool up = shared == &sim->line_in;
     struct gm_line *own = up ? &machine->up : &machine->down;
     (void)line_use(own, sim->now_ms,
@@ -89,16 +90,17 @@ uint64_t gm_machine_base_fetch(struct gm_market_sim *sim, struct gm_machine *mac
 {
     const uint64_t model = UINT64_C(1)
                            << ((size_t)(job - sim->jobs) / sim->options.copy_count % 64);
+    uint64_t *models = &gm_machine_host(sim, machine)->models;
     uint64_t base_bytes = 0;
-    for (uint32_t i = 0; i < program->input_count && (machine->models & model) == 0; i++) {
+    for (uint32_t i = 0; i < program->input_count && (*models & model) == 0; i++) {
         if (program->inputs[i].frozen)
             base_bytes += gm_tensor_size_bytes(&program->inputs[i].desc);
     }
     if (base_bytes == 0)
         return 0;
     const uint64_t base_ms = gm_machine_download_bulk(sim, machine, base_bytes);
-    if (machine->models == 0)
+    if (*models == 0)
         machine->job_since_ms = sim->now_ms + base_ms;
-    machine->models |= model;
+    *models |= model;
     return base_ms;
 }

@@ -83,7 +83,10 @@ static double fed_step_ms(const struct gm_sim_segment *segment, const struct gm_
     const double decodes = segment->terms.purpose == GM_SEGMENT_TRAIN
                                ? (double)cost->decode_flops / (double)cost->rollout_flops
                                : 0;
-    return (feed->shard_count > 0 ? times->step_ms - idle * times->shard_ms : 0) +
+    return (feed->shard_count > 0
+                ? times->step_ms - idle * times->shard_ms -
+                      gm_simulate_group_saved_ms(segment, times, feed->shard_count)
+                : 0) +
            feed->rollout_count * (times->evaluate_ms + decodes * segment->times[false].evaluate_ms);
 }
 
@@ -99,8 +102,8 @@ static double step_ms(const struct gm_market_sim *sim, const struct gm_sim_segme
         return times->evaluate_ms;
     const int evaluations =
         (step == 0 && gm_graph_evaluates(recipe, 0)) + gm_graph_evaluates(recipe, step + 1);
-    return times->step_ms + evaluations * times->evaluate_ms +
-           (gm_segment_packs(recipe, step) ? times->pack_ms : 0);
+    return times->step_ms - gm_simulate_group_saved_ms(segment, times, recipe->shard_count) +
+           evaluations * times->evaluate_ms + (gm_segment_packs(recipe, step) ? times->pack_ms : 0);
 }
 
 static struct gm_sim_times times_find(const struct gm_machine *machine,
@@ -245,6 +248,7 @@ static enum gm_status step_begin(struct gm_market_sim *sim, uint32_t index,
         segment->terms.audit_ppm != 0 || gm_segment_disputes(&segment->terms, segment->step);
     const double hold_ms =
         gm_speed_hold_ms(job->state_bytes, segment->times[true].step_ms, job->inner.shard_count);
+    fetch_ms += gm_simulate_group_borrow(sim, machine, segment);
     const double ms = step_ms(sim, segment, segment->step) +
                       (held ? hold_ms / copy_every(segment, segment->step) : 0);
     metrics_of(sim, segment)->device_s += ms / 1000;
@@ -362,6 +366,8 @@ static void step_end(struct gm_market_sim *sim, uint32_t index)
         .commit = commit,
         .roots = {segment->state->bytes, segment->root_count * sizeof *segment->state},
         .results = gm_buf_view(&segment->results),
+        .device_count =
+            machine->claimed_devices != 0 ? machine->claimed_devices : segment->device_count,
         .held_bytes = trains ? segment->job->state_bytes : 0,
         .busy_ns = (uint64_t)(step_ms(sim, segment, step) * 1e6)};
     machine->state = commit.state;
@@ -417,11 +423,16 @@ static enum gm_status evidence_begin(struct gm_market_sim *sim, uint32_t index,
         return answers_begin(sim, index, query->step);
     GM_TRY(gm_simulate_evidence_cost(sim, job, query, &cost, err));
     struct gm_task_id alone;
+    /* In a group, the challenged gradient runs once more on the first device. */
+    const double saved_ms =
+        gm_simulate_group_saved_ms(segment, &segment->times[true], recipe.shard_count);
+    const double whole_ms = segment->times[true].step_ms - saved_ms;
+    const double again_ms = saved_ms > 0 ? segment->times[true].shard_ms : 0;
     double ms =
         2 * gm_speed_copy_ms(job->state_bytes) + gm_speed_answer_ms(&cost) +
-        (query->step % copy_every(segment, query->step)) * segment->times[true].step_ms +
+        (query->step % copy_every(segment, query->step)) * whole_ms +
         (gm_query_gradient_alone(query, &recipe, &alone) ? task_ms(machine, job, alone, true)
-         : gm_segment_trains(&recipe, query->step)       ? segment->times[true].step_ms
+         : gm_segment_trains(&recipe, query->step)       ? whole_ms + again_ms
                                                          : 0);
     for (uint32_t i = 0; i < query->challenge_count; i++) {
         const struct gm_task_id id =
@@ -525,6 +536,7 @@ enum gm_status gm_simulate_segment_outcome(struct gm_market_sim *sim,
 {
     struct gm_simulate_worker *hand = hand_of(sim, moment->hand);
     struct gm_sim_segment *segment = &hand->segment;
+    bool repeats;
     event->kind = GM_WORKER_TICK;
     if (segment->job == NULL || segment->number != moment->number)
         return GM_OK;
@@ -544,6 +556,9 @@ enum gm_status gm_simulate_segment_outcome(struct gm_market_sim *sim,
             event->status = GM_NOT_FOUND;
             return GM_OK;
         }
+        GM_TRY(gm_simulate_group_step_end(sim, machine_of(sim, moment->hand), &repeats));
+        if (repeats)
+            return step_begin(sim, moment->hand, &segment->input);
         step_end(sim, moment->hand);
         event->kind = GM_WORKER_STEP_DONE;
         event->stepped = &segment->stepped;

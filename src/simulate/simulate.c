@@ -337,7 +337,8 @@ static struct gm_estimate_device device_describe(const struct gm_market_sim *sim
 {
     const struct gm_machine *machine = &sim->machines[index];
     struct gm_estimate_device device = {
-        .owner = index,
+        .owner = index - machine->slot,
+        .group_devices = sim->options.groups ? sim->options.slot_count : 1,
         .trusted = machine->trusted,
         .features = machine->features,
         .profiles = GM_PROFILES_ALL,

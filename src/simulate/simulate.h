@@ -26,6 +26,7 @@ struct gm_simulate_options {
     uint64_t seed;
     uint32_t worker_count, house_count; /* keys */
     uint32_t slot_count;                /* devices of each; 0: 1 */
+    bool groups;                        /* those share a link, a disk and segments */
     uint32_t partition_count;           /* 0: one broker, alone */
     /* Of a worker on average: half of them have less, down to a quarter, and half up to four times
        as much. */

@@ -71,6 +71,7 @@ struct gm_sim_segment {
     struct gm_buf results;                /* as COMMIT has them */
     struct gm_step_input input;           /* of the running step */
     struct gm_buf answers;                /* the name of those of each step */
+    uint32_t device_count;                /* of the running step */
     bool starved, sends_state;
     uint64_t state_left_bytes, evidence_left_bytes;
     struct gm_worker_opened opened;
@@ -191,6 +192,11 @@ struct gm_machine {
     struct gm_hash state;   /* the root of the one that a segment left on the device */
     const struct gm_sim_job *weights_job; /* whose weights it has fetched last... */
     uint32_t weights_step;                /* ...and of which step */
+    uint32_t lead;                        /* as in worker/group.h */
+    struct gm_machine *borrower;          /* whose step it computes now; NULL: none */
+    const struct gm_sim_job *loaded;      /* whose base is on the device */
+    bool lost_member;                     /* its running step has to be repeated */
+    uint32_t claimed_devices;             /* what its commits say; 0: the truth */
     struct gm_worker_turn turn;
     struct gm_simulate_worker hands[2];
 };
@@ -269,6 +275,7 @@ struct gm_market_sim {
     struct gm_buf draws;       /* what evidence has cost so far */
     uint64_t busy_ms, checking_ms, beats, waits, waited_ms;
     uint64_t evasions, device_losses, moves;
+    uint64_t group_steps, recalls, member_losses;
     uint64_t honest_ends; /* of workers that ended by themselves, and are no liars */
     uint64_t starved;     /* segments that could not fetch what their live lease names */
 };
@@ -428,7 +435,7 @@ enum gm_status gm_simulate_jobs_feed(struct gm_market_sim *sim, struct gm_error 
 enum gm_status gm_simulate_workers_start(struct gm_market_sim *sim, size_t machine,
                                          struct gm_error *err) GM_MUST_USE;
 void gm_simulate_workers_stop(struct gm_market_sim *sim, size_t machine);
-/* Tells both of the machine's hands, if it runs. */
+/* Tells both of the machine's hands, if it runs. A failure is the loss of its device. */
 enum gm_status gm_simulate_workers_tell(struct gm_market_sim *sim, size_t machine,
                                         enum gm_worker_event_kind kind,
                                         struct gm_error *err) GM_MUST_USE;
@@ -458,6 +465,21 @@ enum gm_status gm_simulate_task_outcome(struct gm_market_sim *sim,
 /* The program of a task of this job, or NULL. */
 const struct gm_program *gm_simulate_program_of(const struct gm_simulate_job *job,
                                                 const struct gm_task *task);
+
+/* ---- a key's devices on one segment (groups.c) ---- */
+/* The device that stands for this one's link and disk. */
+struct gm_machine *gm_machine_host(const struct gm_market_sim *sim, struct gm_machine *machine);
+/* Sets the segment's `device_count`, and returns the time that new members need to begin. */
+uint64_t gm_simulate_group_borrow(struct gm_market_sim *sim, struct gm_machine *lead,
+                                  struct gm_sim_segment *segment);
+/* What those devices save of a step with so many shards. */
+double gm_simulate_group_saved_ms(const struct gm_sim_segment *segment,
+                                  const struct gm_sim_times *times, uint32_t shard_count);
+void gm_simulate_group_return(const struct gm_market_sim *sim, struct gm_machine *lead);
+/* The same after a step, under which members may have been lost or recalled. */
+enum gm_status gm_simulate_group_step_end(struct gm_market_sim *sim, struct gm_machine *lead,
+                                          bool *repeats) GM_MUST_USE;
+void gm_simulate_group_recall(struct gm_market_sim *sim, struct gm_machine *device);
 
 /* ---- the rounds of DiLoCo (rounds.c) ---- */
 /* Brings the segment's weights to the machine, and gives the time until its first step can begin.

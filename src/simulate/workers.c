@@ -71,6 +71,7 @@ enum gm_status gm_simulate_workers_start(struct gm_market_sim *sim, size_t index
     struct gm_machine *machine = &sim->machines[index];
     machine->free = machine->lost = false;
     machine->wakes_ms = 0;
+    gm_simulate_group_recall(sim, machine);
     for (uint32_t i = 0; i < 2; i++) {
         const struct gm_worker_config config = {.key = &machine->key,
                                                 .broker = sim->key.public_key,
@@ -78,6 +79,7 @@ enum gm_status gm_simulate_workers_start(struct gm_market_sim *sim, size_t index
                                                 .version = "simulated",
                                                 .slot = machine->slot,
                                                 .offer = offer_of(sim, index),
+                                                .group = sim->options.groups,
                                                 .wait_ms = ASK_WAIT_MS,
                                                 .sites = sites_of(sim, index),
                                                 .second = i != 0};
@@ -98,6 +100,7 @@ void gm_simulate_work_end(struct gm_market_sim *sim, struct gm_machine *machine)
     if (machine->busy_since_ms != 0 && !machine->trusted)
         sim->busy_ms += sim->now_ms - machine->busy_since_ms;
     machine->busy_since_ms = 0;
+    gm_simulate_group_return(sim, machine);
 }
 
 void gm_simulate_workers_stop(struct gm_market_sim *sim, size_t index)
@@ -112,7 +115,8 @@ void gm_simulate_workers_stop(struct gm_market_sim *sim, size_t index)
     }
     gm_simulate_work_end(sim, machine);
     machine->state = (struct gm_hash){{0}};
-    machine->round.job = machine->weights_job = NULL;
+    machine->round.job = machine->weights_job = machine->loaded = NULL;
+    gm_simulate_group_recall(sim, machine);
     gm_simulate_job_join(sim, machine, NULL);
     gm_line_cut(&machine->device, sim->now_ms);
     gm_line_cut(&machine->up, sim->now_ms);
@@ -251,6 +255,8 @@ static enum gm_status actions_take(struct gm_market_sim *sim, uint32_t index,
     GM_TRY(questions_send(sim, index, actions));
     if (actions->run || (actions->upload && !hand->copied && !actions->segment.active))
         GM_TRY(device_check(machine, index, err));
+    if (actions->run)
+        gm_simulate_group_recall(sim, machine);
     GM_TRY(gm_simulate_segment_act(sim, index, actions, err));
     GM_TRY(gm_simulate_task_act(sim, index, actions, err));
     if (actions->reopen)
@@ -318,8 +324,10 @@ enum gm_status gm_simulate_workers_tell(struct gm_market_sim *sim, size_t machin
                                         enum gm_worker_event_kind kind, struct gm_error *err)
 {
     for (uint32_t i = 0; i < 2 && sim->machines[machine].hands[i].worker != NULL; i++)
-        GM_TRY(hand_step(sim, (uint32_t)machine * 2 + i, &(struct gm_worker_event){.kind = kind},
-                         err));
+        GM_TRY(hand_step(
+            sim, (uint32_t)machine * 2 + i,
+            &(struct gm_worker_event){.kind = kind, .status = GM_UNAVAILABLE, .text = "simulated"},
+            err));
     return turn_give(sim, machine, err);
 }
 

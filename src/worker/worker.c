@@ -14,6 +14,10 @@ enum {
     REOPEN_TRIES_MAX = 60,
     LOSSES_MAX = 20, /* in a row */
     FAILED_MS = 250, /* doubled by every task that fails in a row */
+    /* A device that is lent gives up its weights, so it first waits for its own job to go on. The
+       next segment comes at once, but the next shard may wait for a whole step. */
+    AFTER_SEGMENT_MS = 2000,
+    AFTER_TASK_MS = 60000,
 };
 
 /* ---- life ---- */
@@ -527,6 +531,9 @@ void gm_worker_step(struct gm_worker *worker, const struct gm_worker_event *even
         worker->due_ms = event->due_ms;
     if (late_lease(worker, event, out) || worker->phase == GM_WORKER_ENDED)
         return;
+    if (gm_worker_lease_held(worker))
+        worker->turn.idle_from_ms =
+            worker->now_ms + (worker->segment.active ? AFTER_SEGMENT_MS : AFTER_TASK_MS);
     const bool old = event_is_old(worker, event);
     if (!old && worker->config.proof != NULL)
         gm_worker_proof_note(worker, event);

@@ -62,6 +62,7 @@ struct gm_worker_turn {
     struct gm_hash previous;
     uint8_t continues[GM_ID_BYTES]; /* the segment whose last state the device holds, or zero */
     uint64_t segments_from_ms;      /* it asks for none before then: one did not fit its memory */
+    uint64_t idle_from_ms; /* it is not lent to another slot's segment before then (group.h) */
     struct gm_worker_pace pace;
     uint32_t other_slot;    /* as HELLO_OK has said it; 0: it has the one that it asked for */
     bool crowded;           /* it has none, because clones use all the slots of its key */
@@ -88,6 +89,7 @@ struct gm_worker_config {
     uint32_t slot;        /* of the key: which of its devices this decides for... */
     uint32_t slot_first;  /* ...and which is the worker's first */
     struct gm_worker_offer offer;
+    uint64_t group;                 /* as LEASE_ASK has it */
     uint64_t wait_ms;               /* how long a lease request may wait at the broker */
     uint64_t price_min;             /* nano-credits for a TFLOPS-hour: no task for less */
     uint64_t upload_bytes_per_s;    /* as LEASE_ASK has it */

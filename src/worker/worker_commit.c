@@ -62,6 +62,7 @@ void gm_worker_commit_advance(struct gm_worker *worker, bool urgent,
         }
         commit->steps = gm_buf_view(&segment->commits);
         commit->token = gm_buf_view(&segment->token);
+        commit->devices = segment->device_count;
         if (segment->stored == 0)
             commit->results = gm_buf_view(&segment->results);
     }
@@ -199,6 +200,7 @@ static enum gm_status committed_take(struct gm_worker *worker, const struct gm_m
     GM_TRY(steps_store(segment, (uint32_t)reply->count, err));
     memcpy(segment->nonce, reply->nonce, sizeof nonce);
     feed_take(segment, reply);
+    segment->devices_max = (uint32_t)reply->devices_max;
     segment->finished = segment->finished || reply->finish != 0;
     segment->ending = segment->ending || segment->finished;
     segment->more = segment->more && reply->more != 0;

@@ -64,6 +64,7 @@ void gm_worker_ask_lease(struct gm_worker *worker)
     worker->ask.lease_ask.price_min = worker->config.price_min;
     worker->ask.lease_ask.paid_only = worker->config.paid_only;
     worker->ask.lease_ask.upload_bytes_per_s = worker->config.upload_bytes_per_s;
+    worker->ask.lease_ask.group = worker->config.group;
     worker->ask.lease_ask.sites = worker->config.sites;
     struct gm_op_set known = {{0}};
     gm_op_set_add_known(&known);
@@ -180,7 +181,11 @@ enum gm_status gm_worker_lease_take(struct gm_worker *worker, const struct gm_ms
     worker->by_processor = message->by_processor != 0 && worker->turn.house;
     worker->late = (struct gm_worker_outputs){message->late_first, message->late_count};
     memset(worker->turn.continues, 0, GM_ID_BYTES);
-    return message->segment != 0 ? gm_worker_segment_take(worker, err) : GM_OK;
+    if (message->segment == 0)
+        return GM_OK;
+    GM_TRY(gm_worker_segment_take(worker, err));
+    worker->segment.devices_max = (uint32_t)message->devices_max;
+    return GM_OK;
 }
 
 enum gm_status gm_worker_receipt_check(const struct gm_worker *worker, struct gm_bytes token,

@@ -149,6 +149,7 @@ static void stepped(struct gm_worker *worker, const struct gm_worker_event *even
         gm_segment_uploads(&segment->terms, segment->opened.recipe, segment->head.count);
     segment->step_bytes = step->held_bytes;
     segment->busy_ns += step->busy_ns;
+    segment->device_count = step->device_count;
     worker->failed_tasks = 0;
     if (gm_worker_in_replica(worker) && gm_worker_pace_measure(worker, event->now_ns) &&
         !gm_worker_pace_suffices(worker))

@@ -35,6 +35,7 @@ struct gm_worker_stepped {
     struct gm_bytes results; /* of the segment's first step: as COMMIT has them */
     uint64_t held_bytes;     /* of host memory, for its input state */
     uint64_t busy_ns;
+    uint32_t device_count; /* that computed it */
 };
 
 struct gm_worker_segment_actions {

@@ -49,9 +49,10 @@ struct gm_worker_segment {
     bool finished;     /* the broker wants no more steps */
     bool too_slow;     /* the replica would not be whole by the worker's due_ms */
     bool diverged;
-    bool uploads;                /* there is a state or a result to send */
-    struct gm_segment_head head; /* of the steps that were computed */
-    uint64_t step_bytes;         /* that one step's input holds */
+    bool uploads;                       /* there is a state or a result to send */
+    struct gm_segment_head head;        /* of the steps that were computed */
+    uint64_t step_bytes;                /* that one step's input holds */
+    uint32_t devices_max, device_count; /* that the broker allows; that computed the last step */
     uint64_t first_ns, busy_ns;
     uint64_t stepped_ns, longest_ns; /* of a replica: when its last step ended; the slowest one */
 

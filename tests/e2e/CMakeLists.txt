@@ -111,10 +111,12 @@ e2e_story(audits LABELS ci_once)
 e2e_story(tensor LABELS ci_once)
 e2e_story(cards LABELS ci_once)
 e2e_story(backends LABELS ci_once opencl devices)
+gm_script_test(NAME e2e_groups_opencl SCRIPT test_groups.sh ARGS $<TARGET_FILE:gradmill> LABELS e2e all opencl devices)
 if(TARGET fake_cuda)
   gm_script_test(NAME e2e_cloud_cuda SCRIPT test_cloud.sh LABELS e2e all devices
                  ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:fake_cuda>)
   e2e_story(cuda HELPER fake_cuda LABELS ci_once devices)
+  e2e_story(groups HELPER fake_cuda LABELS ci_once devices)
   gm_script_test(NAME e2e_experts_devices SCRIPT test_experts.sh LABELS e2e all opencl devices
                  ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:random_base> $<TARGET_FILE:fake_cuda>)
 endif()

@@ -30,6 +30,7 @@ void gm_sim_machines_cast(struct gm_sim *sim)
         machine->colludes = machine->liar && options->colludes;
         machine->shuns_disputes = machine->liar && options->shuns_disputes;
         machine->profiles = profiles_of(sim, machine);
+        machine->claimed_devices = machine->liar && options->groups ? GM_SLOTS_MAX : 0;
         machine->flops_per_s = 1 + (uint64_t)(unit_ms / (double)work_ms);
         machine->claimed_flops_per_s =
             (options->segments ? 1 + flops * 1000 / work_ms : options->flops_per_s) *

@@ -43,6 +43,7 @@ enum {
     X(CLEAN_FED, "clean fed jobs whose answers were compared")                                     \
     X(FEED_REPEATED, "feeds that were sent again")                                                 \
     X(REPORT, "reports of confirmed steps compared with signatures")                               \
+    X(GROUP_STEP, "steps that a group of devices computed")                                        \
     X(PAID_TWIN, "honest twins found paid")                                                        \
     X(MOVE, "moves of a worker to another partition")                                              \
     X(TRANSFER, "transfers of credits between partitions")                                         \
@@ -51,6 +52,8 @@ enum {
     X(RETRY_RESTORED, "commands repeated across a restore or failover")                            \
     X(FAILOVER_FORK, "markets in which a standby forked the ledger")                               \
     X(BLOBS_MISSING, "failovers with missing blobs")                                               \
+    X(RECALL, "devices that left a group in mid-step")                                             \
+    X(MEMBER_LOST, "devices that were lost in a group")                                            \
     X(LEDGER_LOST, "losses of ledger.db")                                                          \
     X(RESUBMIT, "lost jobs submitted again")                                                       \
     X(CAUGHT_LATER, "such jobs that had finished before it was caught")                            \

@@ -1,8 +1,9 @@
 /* Quotes a job, runs it in the simulated market, and prints both as a row of a table:
      quoted JOB WORKERS GFLOPS UP_MBIT HOUSE_GFLOPS HOUSE_GIB auto|always|never SEEDS [TIME]
-   The workers are new, equal, and have 24 GiB. It fails if the quote is more than a tenth from the
-   median cost, if a run costs more than the suggested budget, or if the mode is not the broker's.
-   With TIME, the quoted duration must also be within so many percent of the median.
+   The workers are new, equal, and have 24 GiB. WORKERS may be "2x4", for four cards each. It fails
+   if the quote is more than a tenth from the median cost, if a run costs more than the suggested
+   budget, or if the mode is not the broker's. With TIME, the quoted duration must also be within so
+   many percent of the median.
  */
 #include <math.h>
 #include <stdio.h>
@@ -23,25 +24,28 @@ static uint64_t number(const char *text)
 
 static struct gm_simulate_options options_read(char **argv)
 {
-    return (struct gm_simulate_options){.worker_count = (uint32_t)number(argv[2]),
-                                        .house_count = 1,
-                                        .flops_per_s = number(argv[3]) * GIGA,
-                                        .up_bytes_per_s = number(argv[4]) * 125000,
-                                        .down_bytes_per_s = number(argv[4]) * 125000 * 5,
-                                        .identical = true,
-                                        .memory_bytes = UINT64_C(24) << 30,
-                                        .segment_bytes = UINT64_C(16) << 30,
-                                        .trusted_flops_per_s = number(argv[5]) * GIGA,
-                                        .trusted_memory_bytes = number(argv[6]) << 30,
-                                        .copy_count = 1,
-                                        .segments =
-                                            strcmp(argv[7], "always") == 0  ? GM_SEGMENTS_ALWAYS
-                                            : strcmp(argv[7], "never") == 0 ? GM_SEGMENTS_NEVER
-                                                                            : GM_SEGMENTS_AUTO,
-                                        .segment_ms = 600000,
-                                        .broker_bytes_per_s = 1250000000,
-                                        .price = UINT64_C(1000000) * GIGA / number(argv[3]),
-                                        .limit_ms = UINT64_C(7) * 24 * 3600000};
+    const char *cards = strchr(argv[2], 'x');
+    return (struct gm_simulate_options){
+        .worker_count = (uint32_t)number(argv[2]),
+        .house_count = 1,
+        .slot_count = cards != NULL ? (uint32_t)number(cards + 1) : 1,
+        .groups = cards != NULL,
+        .flops_per_s = number(argv[3]) * GIGA,
+        .up_bytes_per_s = number(argv[4]) * 125000,
+        .down_bytes_per_s = number(argv[4]) * 125000 * 5,
+        .identical = true,
+        .memory_bytes = UINT64_C(24) << 30,
+        .segment_bytes = UINT64_C(16) << 30,
+        .trusted_flops_per_s = number(argv[5]) * GIGA,
+        .trusted_memory_bytes = number(argv[6]) << 30,
+        .copy_count = 1,
+        .segments = strcmp(argv[7], "always") == 0  ? GM_SEGMENTS_ALWAYS
+                    : strcmp(argv[7], "never") == 0 ? GM_SEGMENTS_NEVER
+                                                    : GM_SEGMENTS_AUTO,
+        .segment_ms = 600000,
+        .broker_bytes_per_s = 1250000000,
+        .price = UINT64_C(1000000) * GIGA / number(argv[3]),
+        .limit_ms = UINT64_C(7) * 24 * 3600000};
 }
 
 static int doubles_compare(const void *a, const void *b)

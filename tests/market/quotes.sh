@@ -37,6 +37,7 @@ row 'adapter, validation every 2 steps' "$adapter" '"steps": 30, "batch": 2, "sh
 row 'full training behind 20 Mbit/s' "$whole" '"steps": 200, "batch": 4, "shards": 4' 1 1000 20 10 24 auto
 within=25 # the trusted worker is ten times as slow, so the quote must count on the other provider
 row 'adapter, segments under two keys' "$adapter"', "verify": { "replicate": 1 }' '"steps": 50, "batch": 2, "shards": 2' 2 100 20 10 24 always
+row 'adapter, segments on four cards' "$adapter" '"steps": 100, "batch": 8, "shards": 8' 1x4 100 20 1 24 always
 within=
 [ -n "$all" ] || exit "$failed"
 row 'full training, 60 steps, 4 providers' "$whole" '"steps": 60, "batch": 8, "shards": 4' 4 100 1000 100 24 auto

@@ -141,6 +141,7 @@ static struct gm_simulate_options market_options(const struct gm_sim_options *op
         .worker_count = (uint32_t)options->worker_count,
         .house_count = (uint32_t)options->house_count,
         .slot_count = options->slot_count,
+        .groups = options->groups,
         .partition_count = options->partition_count,
         .up_bytes_per_s = plenty,
         .down_bytes_per_s = plenty,

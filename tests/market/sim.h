@@ -45,6 +45,7 @@ struct gm_sim_options {
     uint64_t seed;
     size_t house_count, worker_count; /* keys */
     uint32_t slot_count;              /* devices of each; 0: 1 */
+    bool groups;                      /* those share segments */
     /* Not every slot offers everything: of each key's slots the first is exact only, the second
        fast only, but for house workers, the third both, and so on. */
     bool mixed;

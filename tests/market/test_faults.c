@@ -23,6 +23,7 @@ enum {
     CALM_FROM_MS = 120 * 1000,  /* every restart renews the deadlines, so restarts must end */
     QUIET_SECONDS = 3,
     SITES = 3,
+    GROUPS_EVERY = 7, /* seeds, of which two have keys with several devices */
     SPARE_SEEDS = 16,
     LONG_RUN = 200, /* seeds, in which the rare events happen too */
 };
@@ -332,6 +333,11 @@ static struct gm_sim_options market_draw(struct story *story, struct gm_lab *lab
     options.twice_ppm = 30000 * below(&state, 2);
     options.loss_ppm = below(&state, 4) == 0 ? 10000 : 0;
     options.kill_ppm = below(&state, 4) == 0 ? 10000 : 0;
+    if (options.segments && seed % GROUPS_EVERY < 2) {
+        options.groups = true;
+        options.slot_count = 2 + below(&state, 3);
+        options.gone_ppm = 30000 * below(&state, 2);
+    }
     story->cancels = below(&state, 2);
     story->third_waits = below(&state, 2) == 0;
     for (size_t i = 0; i < story->part_count; i++) {
@@ -397,6 +403,9 @@ static void market_judge(struct story *story)
     GM_FAULTS_CHECK(&story->parts->faults, llabs(sent_nano) <= forked_nano,
                     "ledger: %lld nano-credits are lost between partitions", (long long)sent_nano);
     story->parts->faults.counts[GM_FAULTS_MOVE] += story->sim->market.moves;
+    story->parts->faults.counts[GM_FAULTS_GROUP_STEP] += story->sim->market.group_steps;
+    story->parts->faults.counts[GM_FAULTS_RECALL] += story->sim->market.recalls;
+    story->parts->faults.counts[GM_FAULTS_MEMBER_LOST] += story->sim->market.member_losses;
 }
 
 static void market_try(uint64_t seed, uint64_t *counts)

@@ -137,12 +137,14 @@ static enum gm_status machine_plan(struct init *init, struct gm_train_devices *d
 
 /* The devices that compute a profile without emulation. */
 struct supply {
-    double flops_per_s;    /* of all, in f32 */
-    uint64_t memory_bytes; /* of the largest */
+    double flops_per_s;     /* of all, in f32 */
+    uint64_t memory_bytes;  /* of the largest */
+    uint32_t group_devices; /* of the largest group */
 };
 
-static void supply_add(struct supply *supply, const uint8_t *row)
+static void supply_add(struct supply *supply, const uint8_t *row, uint8_t group_devices)
 {
+    supply->group_devices = (uint32_t)gm_u64_max(supply->group_devices, group_devices);
     supply->flops_per_s += 1 + (double)gm_load_u64(row + sizeof(uint64_t) * GM_SUPPLY_FLOPS_PER_S);
     supply->memory_bytes = gm_u64_max(supply->memory_bytes,
                                       gm_load_u64(row + sizeof(uint64_t) * GM_SUPPLY_MEMORY_BYTES));
@@ -155,13 +157,16 @@ static enum gm_status supply_ask(struct gm_market *market, struct supply by_prof
     GM_TRY(gm_market_ask(market, &(struct gm_message){.type = GM_MESSAGE_SUPPLY_ASK},
                          GM_MESSAGE_SUPPLY, &reply, err));
     const struct gm_bytes rows = reply.message.supply.rows;
+    const struct gm_bytes groups = reply.message.supply.group_devices;
     for (size_t at = 0; at + GM_SUPPLY_ROW_BYTES <= rows.size_bytes; at += GM_SUPPLY_ROW_BYTES) {
         const uint64_t profiles =
             gm_load_u64(rows.data + at + sizeof(uint64_t) * GM_SUPPLY_PROFILES);
         const uint64_t native = (profiles >> GM_SUPPLY_NATIVE_SHIFT) - 1;
-        supply_add(&by_profile[GM_PROFILE_EXACT], rows.data + at);
+        const size_t row = at / GM_SUPPLY_ROW_BYTES;
+        const uint8_t group = row < groups.size_bytes ? groups.data[row] : 1;
+        supply_add(&by_profile[GM_PROFILE_EXACT], rows.data + at, group);
         if (native == GM_PROFILE_TENSOR24 || native == GM_PROFILE_TENSOR25)
-            supply_add(&by_profile[native], rows.data + at);
+            supply_add(&by_profile[native], rows.data + at, group);
     }
     gm_reply_fini(&reply);
     if (by_profile[GM_PROFILE_EXACT].memory_bytes == 0)
@@ -204,6 +209,7 @@ static enum gm_status broker_plan(struct gm_buyer *buyer, struct gm_error *err)
                                            .native = native,
                                            .int8_gains = of[most].flops_per_s > 0 &&
                                                          1.5 * of[most].flops_per_s < all,
+                                           .card_count = of[native].group_devices,
                                            .holds = supply_holds,
                                            .ctx = &of[native]};
     GM_TRY(gm_draft_suit(&init->draft, &target, &fit, err));

@@ -99,6 +99,9 @@ static json_t *offer_json(const struct gm_msg_offer *offer, const char *currency
         (void)json_object_set_new(
             object, "member",
             gm_json_text((const char *)offer->member.data, offer->member.size_bytes));
+    if (object != NULL && offer->group_devices > 1)
+        (void)json_object_set_new(object, "group_devices",
+                                  json_integer((json_int_t)offer->group_devices));
     if (object != NULL && offer->native != 0)
         (void)json_object_set_new(object, "native",
                                   json_string(gm_profile_name((enum gm_profile)offer->native)));

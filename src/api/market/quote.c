@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "job/cost.h"
 
-enum { NOTES_MAX = 10 };
+enum { NOTES_MAX = 12 };
 
 /* What the figures alone do not say. */
 struct notes {
@@ -87,6 +87,13 @@ static void notes_make(const struct gm_market_quote *quoted, const struct gm_mar
 {
     const struct gm_estimate *quote = &quoted->quote;
     devices_note(quoted, notes);
+    if (quote->group.offered > 1) {
+        char *note = notes->at[notes->count];
+        NOTE(notes, "The job would use %u of a worker's %u equal devices", quote->group.used,
+             quote->group.offered);
+        gm_group_advice_append(&quote->group, note);
+        gm_text_append(note, GM_WIRE_TEXT_MAX, ".");
+    }
     if (quote->stops_early)
         NOTE(notes, "The figures are for all steps. With early stopping they are an upper bound.");
     if (quote->fed)
@@ -237,7 +244,7 @@ static json_t *quote_json(const struct gm_market_quote *quoted, const char *curr
         (void)json_array_append_new(list, gm_json_text(notes->at[i], strlen(notes->at[i])));
     return json_pack(
         "{s:s, s:o, s:o, s:o, s:s, s:s, s:s, s:s, s:b, s:b, s:o, s:o, s:s, s:I, s:s, s:o, s:o,"
-        " s:o, s:o, s:o, s:o}",
+        " s:o, s:o, s:o, s:o, s:I}",
         "event", "quote", "cost", amount_json(quote->cost_nano), "cost_high",
         amount_json(quote->cost_high_nano), "verification", amount_json(quote->checks_nano),
         "budget", gm_text_from_credits(budget, quote->budget_nano), "balance",
@@ -251,7 +258,8 @@ static json_t *quote_json(const struct gm_market_quote *quoted, const char *curr
         gm_advice_json(&quoted->advice), "cost_one_key",
         quoted->checkable ? amount_json(choice_of(quoted, false)->cost_nano) : json_null(),
         "cost_two_keys",
-        quoted->checkable ? amount_json(choice_of(quoted, true)->cost_nano) : json_null());
+        quoted->checkable ? amount_json(choice_of(quoted, true)->cost_nano) : json_null(),
+        "group_devices", (json_int_t)(quote->group.used > 1 ? quote->group.used : 1));
 }
 
 json_t *gm_market_quote_json(const struct gm_market_quote *quoted,

@@ -7,6 +7,7 @@
 #include "broker/billing/pay.h"
 #include "broker/billing/terms.h"
 #include "broker/devices/fit.h"
+#include "broker/devices/groups.h"
 #include "broker/devices/rate.h"
 #include "broker/devices/second_key.h"
 #include "broker/devices/uplink.h"
@@ -180,6 +181,7 @@ static struct gm_mode_device device_describe(const struct gm_broker *broker,
         .trusted = request->house,
         .fits_shards = !is_lacking(lack),
         .fits_the_rest = request->house && runs_all_tasks(broker, job, request),
+        .gain = gm_broker_group_gain(broker, job, request),
         .uploads_slowly = lack == GM_BROKER_LACKS_LINE,
         .fits_segments =
             gm_segment_suits(&job->recipe) && gm_broker_segment_fits(broker, job, request),
@@ -240,6 +242,8 @@ static void eligible_add(const struct gm_broker *broker, struct gm_broker_job *j
     }
     supply->idle_rate = fmax(supply->idle_rate, rate);
     supply->established_count += proven;
+    const double gain = proven ? gm_broker_group_gain(broker, job, request) : 1;
+    supply->group_rate = fmax(supply->group_rate, gain > 1 ? rate * gain : 0);
 }
 
 static void supply_update(struct gm_broker *broker, struct gm_broker_job *job)

@@ -8,6 +8,7 @@
 #include "broker/billing/terms.h"
 #include "broker/devices/disk_turns.h"
 #include "broker/devices/fit.h"
+#include "broker/devices/groups.h"
 #include "broker/jobs/job.h"
 #include "broker/jobs/segment_end.h"
 #include "broker/jobs/unanswered.h"
@@ -96,6 +97,8 @@ enum gm_status gm_broker_lease_reply(struct gm_broker *broker, const struct gm_b
     const struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
     struct gm_message reply = {.type = GM_MESSAGE_LEASE};
     reply.lease.segment = lease->segment != NULL;
+    if (lease->segment != NULL)
+        reply.lease.devices_max = gm_broker_run_devices_max(broker, lease->segment);
     reply.lease.chain_size = lease->chain.size;
     reply.lease.chain_steps = lease->chain.steps;
     reply.lease.by_processor = lease->by_processor;

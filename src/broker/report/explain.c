@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "broker/devices/choice.h"
 #include "broker/devices/fit.h"
+#include "broker/devices/groups.h"
 #include "broker/devices/second_key.h"
 #include "broker/members/admitted.h"
 #include "broker/report/overview.h"
@@ -240,6 +241,8 @@ static void slot_tell(const struct gm_broker *broker, const struct gm_broker_pee
         return;
     }
     gm_broker_idle_text(broker, &request, text);
+    if (gm_broker_group_is_at_work(broker, peer, number))
+        gm_text_append(text, sizeof text, "; its group of equal devices is computing a segment");
     say(out, "slot %u: %s", number, text);
 }
 

@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "broker/devices/groups.h"
 #include "broker/report/tables.h"
 #include "broker/state/devices.h"
 #include "broker/state/proven.h"
@@ -77,6 +78,7 @@ enum gm_status gm_broker_offer_ask(struct gm_broker *broker, const struct gm_msg
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &peer->key);
     memcpy(offer->key, peer->key.bytes, GM_KEY_BYTES);
     offer->slot = number;
+    offer->group_devices = gm_broker_group_count(broker, peer, number);
     offer->profiles = said.figures.profiles;
     offer->native = said.figures.native;
     offer->memory_bytes = said.figures.memory_bytes;

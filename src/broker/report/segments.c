@@ -5,6 +5,7 @@
 
 #include "base/text.h"
 #include "broker/devices/choice.h"
+#include "broker/devices/groups.h"
 #include "broker/devices/second_key.h"
 #include "broker/jobs/job.h"
 #include "broker/report/rounds.h"
@@ -67,6 +68,21 @@ static const char *name_of(const struct gm_broker_job *job, const struct gm_brok
     return out;
 }
 
+static void group_append(const struct gm_broker *broker, const struct gm_broker_job *job,
+                         const struct gm_broker_segment *run, char out[static GM_WIRE_TEXT_MAX])
+{
+    const struct gm_broker_lease *lease = run->lease;
+    const uint32_t offered =
+        gm_broker_group_count(broker, gm_broker_peer_find(broker, &lease->key), lease->slot);
+    if (offered < 2 || run->device_count == 0 || lease->state != GM_BROKER_LEASE_LIVE ||
+        run->plan.purpose == GM_SEGMENT_DISPUTE)
+        return;
+    const struct gm_group_use use = gm_broker_run_use(broker, job, run, offered);
+    gm_text_append(out, GM_WIRE_TEXT_MAX, "; it uses %u of its worker's %u equal devices",
+                   run->device_count, offered);
+    gm_group_advice_append(&use, out);
+}
+
 void gm_broker_segment_text(const struct gm_broker *broker, const struct gm_broker_job *job,
                             const struct gm_broker_segment *segment,
                             char out[static GM_WIRE_TEXT_MAX])
@@ -78,6 +94,7 @@ void gm_broker_segment_text(const struct gm_broker *broker, const struct gm_brok
         name_of(job, segment, name), gm_broker_segment_done(segment), plan->count,
         gm_text_s(plan->count), (unsigned long long)segment->audits, gm_text_s(segment->audits),
         segment->query_count, stage_of(broker, job, segment));
+    group_append(broker, job, segment, out);
 }
 
 bool gm_broker_segments_text(const struct gm_broker *broker, const struct gm_broker_job *job,

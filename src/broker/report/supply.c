@@ -4,12 +4,17 @@
 
 #include "broker/devices/choice.h"
 #include "broker/devices/fit.h"
+#include "broker/devices/groups.h"
 #include "broker/devices/rate.h"
 #include "broker/devices/uplink.h"
 #include "broker/members/admitted.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
+
+enum {
+    ROWS_BYTES = GM_SUPPLY_ROWS * GM_SUPPLY_ROW_BYTES
+}; /* the sizes of the groups follow them */
 
 /* As the choice between shards and segments counts it. */
 static uint64_t up_bytes_per_s(const struct gm_broker *broker, const struct gm_broker_peer *peer,
@@ -82,6 +87,8 @@ static void rows_add(const struct gm_broker *broker, const struct gm_msg_supply_
                 continue;
             row_write(broker, ask, i, slot, rows + out->rows.size_bytes);
             out->rows.size_bytes += GM_SUPPLY_ROW_BYTES;
+            rows[ROWS_BYTES + out->group_devices.size_bytes++] =
+                (uint8_t)gm_broker_group_count(broker, peer, slot);
         }
     }
 }
@@ -98,7 +105,7 @@ enum gm_status gm_broker_supply_ask(struct gm_broker *broker, const struct gm_ms
     if (refused)
         return GM_OK;
     const struct gm_broker_job job = {.workers = {(uint8_t *)workers.data, workers.size_bytes}};
-    uint8_t *rows = gm_broker_out_room(broker->out, (size_t)GM_SUPPLY_ROWS * GM_SUPPLY_ROW_BYTES);
+    uint8_t *rows = gm_broker_out_room(broker->out, ROWS_BYTES + GM_SUPPLY_ROWS);
     if (rows == NULL)
         return GM_NO_MEMORY;
     reply.supply = (struct gm_msg_supply){
@@ -109,7 +116,8 @@ enum gm_status gm_broker_supply_ask(struct gm_broker *broker, const struct gm_ms
         .segments = config->segments,
         .segment_ms = config->segment_ms,
         .jobs_running = gm_broker_jobs_running(broker),
-        .rows = {rows, 0}};
+        .rows = {rows, 0},
+        .group_devices = {rows + ROWS_BYTES, 0}};
     rows_add(broker, ask, &job, true, rows, &reply.supply);
     rows_add(broker, ask, &job, false, rows, &reply.supply);
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);

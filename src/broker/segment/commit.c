@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "broker/devices/choice.h"
+#include "broker/devices/groups.h"
 #include "broker/devices/uplink.h"
 #include "broker/jobs/blob_grants.h"
 #include "broker/jobs/lease.h"
@@ -193,7 +194,7 @@ static enum gm_status steps_take(struct gm_broker *broker, struct gm_broker_job 
     return GM_OK;
 }
 
-/* From its first commit on, because the downloads come before that. */
+/* From its first commit on, because the downloads come before that. A pace is one device's. */
 static void pace_note(struct gm_broker *broker, struct gm_broker_job *job,
                       struct gm_broker_segment *segment)
 {
@@ -203,11 +204,14 @@ static void pace_note(struct gm_broker *broker, struct gm_broker_job *job,
         job->segments.progress_mono_ms = now;
     if (leads(job, segment))
         job->step_mono_ms = now;
+    const double passed_ms = (double)(now - segment->stepped_mono_ms);
+    segment->stepped_mono_ms = now;
     if (segment->paced_mono_ms == 0) {
         segment->paced_mono_ms = now;
         segment->paced_count = gm_broker_segment_done(segment);
         return;
     }
+    segment->saved_ms += passed_ms * (gm_broker_run_gain(broker, job, segment) - 1);
     if (took_ms < PACE_MS || job->recipe.fed) /* whose time is partly its buyer's */
         return;
     /* The first steps are mostly audited, and say little about the others. But a short replica has
@@ -217,7 +221,7 @@ static void pace_note(struct gm_broker *broker, struct gm_broker_job *job,
         gm_broker_pace_note(broker, job, segment->lease,
                             gm_segment_flops(gm_broker_segment_recipe(job), job->sizes.cost,
                                              segment->plan.first + segment->paced_count, count),
-                            (double)took_ms);
+                            (double)took_ms + segment->saved_ms);
     if (leads(job, segment))
         job->timing.tokens_per_s =
             (uint64_t)((double)job->recipe.samples_per_step * job->recipe.tokens_per_sample *
@@ -244,6 +248,7 @@ static enum gm_status committed_reply(struct gm_broker *broker,
     struct gm_buf queries;
     said->count = gm_broker_segment_done(segment);
     said->finish = segment->finish;
+    said->devices_max = gm_broker_run_devices_max(broker, segment);
     said->more = segment->plan.purpose == GM_SEGMENT_DISPUTE && !segment->finish;
     gm_broker_nonce(broker, segment, gm_broker_segment_done(segment), said->nonce);
     GM_TRY(input_tell(broker, segment, said));
@@ -274,6 +279,7 @@ static enum gm_status commit_take(struct gm_broker *broker, struct gm_broker_job
         return GM_OK;
     if (before == 0 && leads(job, segment))
         GM_TRY(gm_broker_text_set(&segment->results, commit->results));
+    segment->device_count = (uint32_t)commit->devices;
     pace_note(broker, job, segment);
     /* Two runs that differ are told at once. */
     segment->contradicted |= gm_broker_run_contradicted(job, segment);

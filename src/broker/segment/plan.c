@@ -8,6 +8,7 @@
 #include "broker/devices/choice.h"
 #include "broker/devices/disk_turns.h"
 #include "broker/devices/fit.h"
+#include "broker/devices/groups.h"
 #include "broker/devices/rate.h"
 #include "broker/devices/second_key.h"
 #include "broker/devices/siblings.h"
@@ -93,7 +94,8 @@ static uint32_t steps_wanted(const struct gm_broker *broker, const struct gm_bro
     return gm_length_steps(
         &(struct gm_length_facts){.recipe = &job->recipe,
                                   .segment_ms = broker->config.segment_ms,
-                                  .step_ms = step_ms(broker, job, &request->key, request->slot),
+                                  .step_ms = step_ms(broker, job, &request->key, request->slot) /
+                                             gm_broker_group_gain(broker, job, request),
                                   .upload_ms = gm_broker_segment_upload_ms(
                                       broker, &request->key, request->slot, job->sizes.state_bytes),
                                   .first = first,
@@ -234,11 +236,13 @@ static bool keeps_stalling(const struct gm_broker_job *job, const struct gm_key_
 
 /* A slot that waits for work, and is not the twin, is twice as fast, and its download of the base
    would not outlast the job. One that has not run this model is compared by the benchmarks of both,
-   as few jobs reach those. */
+   as few jobs reach those. The slot's own group counts with `gain`, but no group displaces anybody.
+ */
 static bool is_outrun(const struct gm_broker *broker, const struct gm_broker_job *job,
-                      const struct gm_key_public *key, uint32_t slot, bool by_established)
+                      const struct gm_key_public *key, uint32_t slot, double gain,
+                      bool by_established)
 {
-    const double rate = gm_broker_pace(broker, job, key, slot);
+    const double rate = gain * gm_broker_pace(broker, job, key, slot);
     const double nominal = (double)gm_broker_rate_claimed(broker, key, slot, job->recipe.profile);
     const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
     const uint32_t next = tip == NULL ? job->step : tip->plan.first + gm_broker_segment_done(tip);
@@ -307,7 +311,11 @@ static bool stands_back(const struct gm_broker *broker, const struct gm_broker_j
     if (keeps_stalling(job, &request->key) && supply->capacity.segment_devices > 1 &&
         waited_ms < 6 * broker->config.heartbeat_ms)
         return true;
-    return is_outrun(broker, job, &request->key, request->slot, stalls > 0);
+    const double gain = established ? gm_broker_group_gain(broker, job, request) : 1;
+    if (stalls == 0 && waited_ms < broker->config.heartbeat_ms &&
+        supply->group_rate > 1.5 * gain * gm_broker_pace(broker, job, &request->key, request->slot))
+        return true;
+    return is_outrun(broker, job, &request->key, request->slot, gain, stalls > 0);
 }
 
 /* Audits of the segments that are still being delivered count, as this one falls with them. */
@@ -334,7 +342,8 @@ static bool may_continue(const struct gm_broker *broker, const struct gm_broker_
            tip->lease->state != GM_BROKER_LEASE_LIVE && !tip->diverged &&
            !gm_broker_job_repeats(job) && end < gm_broker_loss_curve_last_step(job, end) &&
            !is_wanted_by_provider(broker, job, request) &&
-           !is_outrun(broker, job, &request->key, request->slot, true);
+           !is_outrun(broker, job, &request->key, request->slot,
+                      gm_broker_run_gain(broker, job, tip), true);
 }
 
 static bool train_offer(const struct gm_broker *broker, struct gm_broker_job *job,
@@ -553,8 +562,7 @@ bool gm_broker_segment_yields(const struct gm_broker *broker, const struct gm_br
     if (job->recheck.closing)
         return !trails_twin(job, segment);
     if (segment->plan.purpose == GM_SEGMENT_REPLAY)
-        return ran_ms >
-               2 * gm_fit_replay_ms(broker->config.segment_ms) + broker->config.lease_ms_min;
+        return ran_ms > gm_broker_replay_ms_max(broker, job, segment);
     if (!gm_broker_unit(job)->divisible)
         return false;
     /* Zeros from a forged state are not paid, and the worker may have been given that state. */
@@ -562,5 +570,6 @@ bool gm_broker_segment_yields(const struct gm_broker *broker, const struct gm_br
             job->segments.supply.capacity.segment_devices > 1 && job->workers.size_bytes == 0) ||
            has_dispute_due(broker, lease) || ran_ms > longest_ms + longest_ms / 2 ||
            gm_broker_job_wanted_step(job) != job->step ||
-           is_outrun(broker, job, &lease->key, lease->slot, true);
+           is_outrun(broker, job, &lease->key, lease->slot,
+                     gm_broker_run_gain(broker, job, segment), true);
 }

@@ -1,5 +1,7 @@
 #include "broker/segment/second_plan.h"
 
+#include <math.h>
+
 #include "broker/devices/choice.h"
 #include "broker/devices/second_key.h"
 #include "broker/devices/siblings.h"
@@ -10,6 +12,8 @@
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "rules/fit.h"
+#include "rules/group.h"
+#include "rules/length.h"
 
 bool gm_broker_knows_twins(const struct gm_broker *broker, const struct gm_broker_parked *request)
 {
@@ -136,6 +140,23 @@ bool gm_broker_second_offer(const struct gm_broker *broker, struct gm_broker_job
     out->plan.untraced = (twin || request->house) && !older && !is_superseded(job, segment) &&
                          gm_broker_knows_twins(broker, request);
     return segment->adopted || out->plan.untraced;
+}
+
+/* A group's segment has more steps, and one device must have the time to check them all. */
+uint64_t gm_broker_replay_ms_max(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                 const struct gm_broker_segment *second)
+{
+    const struct gm_broker_segment *first = gm_broker_segment_find(broker, &second->checks);
+    const uint64_t longest_ms = gm_length_longest_ms(broker->config.segment_ms);
+    const double rate =
+        first != NULL ? gm_broker_pace(broker, job, &first->lease->key, first->lease->slot) : 0;
+    const double alone_ms =
+        rate > 0 ? (double)gm_broker_segment_flops(job, second) * 1000 / rate : 0;
+    const uint32_t devices =
+        gm_group_trim(gm_broker_segment_recipe(job)->shard_count, GM_SLOTS_MAX);
+    const double times = fmin(fmax(1, alone_ms / (double)longest_ms), devices);
+    return (uint64_t)(2 * times * (double)gm_fit_replay_ms(broker->config.segment_ms)) +
+           broker->config.lease_ms_min;
 }
 
 /* ---- reruns ---- */

@@ -16,4 +16,8 @@ bool gm_broker_rerun_offer(const struct gm_broker *broker, struct gm_broker_job 
 /* Whether the slot's worker can leave the trace out. */
 bool gm_broker_knows_twins(const struct gm_broker *broker, const struct gm_broker_parked *request);
 
+/* Returns the time after which a second run is told to finish. */
+uint64_t gm_broker_replay_ms_max(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                 const struct gm_broker_segment *second);
+
 #endif

@@ -86,6 +86,7 @@ struct gm_broker_slot {
     uint64_t memory_bytes;       /* that it last asked with */
     uint64_t host_memory_bytes;  /* the same */
     uint64_t segment_bytes;      /* the same */
+    uint64_t group;              /* the same */
     uint64_t disk_bytes;         /* the same */
     bool paid_only, has_hub;     /* the same */
     uint64_t profiles;           /* the same; a set (message/message.h) */

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "broker/devices/groups.h"
 #include "broker/devices/rate.h"
 #include "broker/state/proven.h"
 #include "broker/state/query.h"
@@ -111,6 +112,9 @@ enum gm_status gm_broker_prove_again(struct gm_broker *broker,
     struct gm_broker_slot *slot = &peer->slots[request->slot];
     const struct gm_broker_proven *proven = gm_broker_proven_find(worker, slot->device);
     if (!may_be_asked(broker, request, slot, proven))
+        return GM_OK;
+    /* A lent device would begin late, and prove too little. Its chance grows meanwhile. */
+    if (!ready && gm_broker_group_is_at_work(broker, peer, request->slot))
         return GM_OK;
     const bool doubted = proven != NULL && slot->flops_claimed / 2 > proven->flops_per_s;
     const uint32_t doubts = doubted ? slot->again.doubts + 1 : 0;

@@ -29,6 +29,7 @@ static void offer_print(const gradmill_record *offer, bool json)
     const unsigned long long host_bytes = gm_field_count(offer, "host_memory_bytes");
     const unsigned long long done = gm_field_count(offer, "tasks_done");
     const unsigned long long leases = done + gm_field_count(offer, "tasks_dropped");
+    const unsigned long long group = gm_field_count(offer, "group_devices");
     const uint64_t price = gm_field_nano(offer, "price_min");
     if (json) {
         gm_record_print(offer);
@@ -45,6 +46,9 @@ static void offer_print(const gradmill_record *offer, bool json)
         (void)printf("; %s of host memory", gm_text_from_size(memory, host_bytes));
     if (native[0] != '\0')
         (void)printf("; %s natively", native);
+    if (group > 1)
+        (void)printf("; one of %llu equal devices, which share a job of at least as many shards",
+                     group);
     if (price != 0)
         (void)printf("; minimum price %s per TFLOPS-hour",
                      GM_MONEY(price, gradmill_record_text(offer, "currency")));

@@ -24,18 +24,20 @@ const char gm_slot_hung_text[] = "the device does not respond; it is opened agai
 static bool slot_hangs(struct gm_slot *slot, uint64_t now_ms)
 {
     const uint64_t job = atomic_load(&slot->job);
-    const struct gm_watchdog_sight sight = {.now_ms = now_ms,
-                                            .held = gm_guest_is_held(slot->guest),
-                                            .job = job,
-                                            .stopped =
-                                                atomic_load(&slot->hands[job % GM_HANDS].stop),
-                                            .run = atomic_load(&slot->pulse.run),
-                                            .usual_ms = atomic_load(&slot->pulse.usual_ms)};
+    const bool lent = gm_slot_user(slot) != slot->number;
+    const struct gm_watchdog_sight sight = {
+        .now_ms = now_ms,
+        .held = gm_guest_is_held(slot->guest),
+        .job = lent ? UINT64_MAX : job,
+        .stopped = !lent && atomic_load(&slot->hands[job % GM_HANDS].stop),
+        .run = atomic_load(&slot->pulse.run),
+        .usual_ms = atomic_load(&slot->pulse.usual_ms)};
     return gm_watchdog_look(&slot->watchdog, &sight);
 }
 
 /* A hung device is a lost one: its lease goes back, and the job that opens it again waits for the
-   thread that is stuck. Nothing that the worker has given out has the number 0. */
+   thread that is stuck. So do the devices that share its step. Nothing that the worker has given
+   out has the number 0. */
 void gm_runner_health_tick(struct gm_runner *runner, uint64_t now_ms)
 {
     struct gm_error hung;
@@ -45,8 +47,12 @@ void gm_runner_health_tick(struct gm_runner *runner, uint64_t now_ms)
         if (!slot_hangs(slot, now_ms) || known)
             continue;
         (void)gm_error_set(&hung, GM_UNAVAILABLE, "%s", gm_slot_hung_text);
-        for (int hand = 0; hand < GM_HANDS; hand++)
-            gm_hand_fail(&slot->hands[hand], GM_WORKER_ANSWER_FAILED, 0, hung.status, &hung);
+        for (uint32_t hand = 0; hand < runner->config.slot_count * GM_HANDS; hand++) {
+            struct gm_slot *other = &runner->slots[hand / GM_HANDS];
+            if (gm_slot_user(other) == gm_slot_user(slot))
+                gm_hand_fail(&other->hands[hand % GM_HANDS], GM_WORKER_ANSWER_FAILED, 0,
+                             hung.status, &hung);
+        }
     }
     if (runner->config.store == NULL || now_ms < runner->health.checked_ms + CHECK_MS)
         return;

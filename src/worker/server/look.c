@@ -72,7 +72,8 @@ void gm_runner_look_note(struct gm_runner *runner)
         look->runs[i] = gm_worker_run(worker);
         look->in_replica = look->in_replica || gm_worker_in_replica(worker);
         look->downloads[i] = atomic_load(&runner->bases.awaited[i]);
-        look->phases[i] = gm_worker_phase(worker);
+        look->phases[i] =
+            gm_slot_user(&runner->slots[i]) != i ? GM_WORKER_RUNNING : gm_worker_phase(worker);
         memcpy(look->hindrances[i], gm_worker_hindrance(worker), GM_WORKER_HINDRANCE_SIZE);
     }
     look->download_bytes = atomic_load(&runner->bases.download_bytes);

@@ -253,6 +253,7 @@ enum gm_status gm_runner_run(struct gm_runner *runner, struct gm_error *err)
         GM_TRY(time_tell(runner, err));
         for (uint32_t i = 0; i < runner->config.slot_count; i++)
             slot_rest(&runner->slots[i]);
+        gm_runner_groups_update(runner);
         gm_runner_look_note(runner);
     }
     unsettled_keep(runner);
@@ -305,6 +306,7 @@ static enum gm_status parts_make(struct gm_runner *runner, struct gm_error *err)
     gm_keep_begin(runner);
     unsettled_load(runner);
     gm_runner_bases_init(runner);
+    gm_runner_groups_init(runner);
     if (config->store != NULL)
         gm_runner_health_check(runner, NULL); /* the first request says what the disk can hold */
     if (gm_lane_start(&runner->health.lane, gm_runner_health_check, runner) != GM_OK)
@@ -342,6 +344,8 @@ void gm_runner_free(struct gm_runner *runner)
     for (uint32_t i = 0; i < count * GM_HANDS; i++)
         gm_hand_stop(&runner->slots[i / GM_HANDS].hands[i % GM_HANDS]);
     gm_client_stop(runner->config.client); /* an idle worker waits at the broker for a lease */
+    for (uint32_t i = 0; i < count; i++)   /* a lead may still use the devices of other slots */
+        gm_lane_stop(&runner->slots[i].work_lane);
     for (uint32_t i = 0; i < count; i++)
         gm_slot_fini(&runner->slots[i]);
     gm_lane_stop(&runner->health.lane);

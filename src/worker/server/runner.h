@@ -1,8 +1,8 @@
 /* A worker at work: carries out what gm_worker_step decides, with a broker, devices, a folder and
-   threads. Each device is a slot of its own, and no slot waits for another. Threads: one for the
-   decisions of all slots, and seven for each: the work itself, and for both who take turns at the
-   device questions, with uploads between them, heartbeats, and the evidence of segments.
-   One more checks the worker's health. */
+   threads. Each device is a slot of its own, and idle ones join the segments of others (group.h).
+   Threads: one for the decisions of all slots, and seven for each: the work itself, and for both
+   who take turns at the device questions, with uploads between them, heartbeats, and the evidence
+   of segments. One more checks the worker's health. */
 #ifndef GM_WORKER_SERVER_RUNNER_H
 #define GM_WORKER_SERVER_RUNNER_H
 

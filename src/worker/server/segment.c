@@ -27,6 +27,39 @@ static uint64_t inputs_bytes(const struct gm_program *program, uint32_t count)
     return bytes;
 }
 
+struct gm_memory_request gm_slot_memory_request(const struct gm_slot *slot,
+                                                const struct gm_device *device, uint64_t held_bytes)
+{
+    const struct gm_slot_segment *segment = &slot->segment;
+    struct gm_memory_request request =
+        gm_memory_request_make(&segment->recipe, &segment->programs, device, GM_MEMORY_SEGMENTS);
+    struct gm_device_info info;
+    device->ops->info(device, &info);
+    uint64_t *shared_bytes = info.discrete ? &request.host_bytes : &request.limit_bytes;
+    *shared_bytes -= gm_u64_min(held_bytes, *shared_bytes);
+    if (segment->model != NULL && gm_feed_cost(request.recipe, request.programs).decode_flops != 0)
+        request.sampled = segment->model;
+    request.device_count = gm_slot_group_size(slot);
+    return request;
+}
+
+/* A lead has a block for the parameters, and one for a result that its device has no room for. */
+static void group_room_take(struct gm_slot *slot)
+{
+    struct gm_slot_segment *segment = &slot->segment;
+    const uint64_t bytes =
+        (segment->memory.spare_results > 0 ? 1 : 2) * segment->memory.result_bytes;
+    segment->has_group_room = gm_slot_group_size(slot) > 1 && bytes <= segment->spare_bytes;
+    if (segment->has_group_room) {
+        segment->taken_bytes += bytes;
+        segment->spare_bytes -= bytes;
+    } else if (gm_slot_group_size(slot) > 1) {
+        gm_log(slot->runner->config.log, GM_LOG_WARN,
+               "this job runs on one device, because the limit on host memory leaves no room to "
+               "pass its gradients on");
+    }
+}
+
 /* Tasks share the host's memory with the held states, and `need_bytes` is their part. If they
    cannot leave room for the states, they are planned for the whole limit. On a CPU only a gradient
    task with two states beside it counts then, since the rest of a step is brief. */
@@ -34,19 +67,14 @@ static enum gm_status memory_plan(struct gm_slot *slot, const struct gm_device_i
                                   uint64_t state_bytes, uint64_t held_bytes, uint64_t *need_bytes,
                                   struct gm_error *err)
 {
-    struct gm_slot_segment *segment = &slot->segment;
-    struct gm_local_memory *memory = &segment->memory;
-    struct gm_memory_request request = gm_memory_request_make(
-        &segment->recipe, &segment->programs, gm_slot_device(slot), GM_MEMORY_SEGMENTS);
-    uint64_t *shared_bytes = info->discrete ? &request.host_bytes : &request.limit_bytes;
-    *shared_bytes -= gm_u64_min(held_bytes, *shared_bytes);
-    if (segment->model != NULL && gm_feed_cost(request.recipe, request.programs).decode_flops != 0)
-        request.sampled = segment->model;
+    struct gm_local_memory *memory = &slot->segment.memory;
+    struct gm_memory_request request =
+        gm_slot_memory_request(slot, gm_slot_device(slot), held_bytes);
     GM_TRY(gm_job_memory_plan(&request, memory, err));
     *need_bytes = info->discrete ? memory->host_bytes : memory->peak_bytes;
     if (memory->fits)
         return GM_OK;
-    *shared_bytes = info->discrete ? info->host_memory_bytes : info->memory_bytes;
+    request = gm_slot_memory_request(slot, gm_slot_device(slot), 0);
     GM_TRY(gm_job_memory_plan(&request, memory, err));
     *need_bytes = info->discrete ? memory->host_bytes : memory->gradient_bytes + 2 * state_bytes;
     return GM_OK;
@@ -75,6 +103,7 @@ static enum gm_status room_check(struct gm_slot *slot, struct gm_error *err)
     const uint64_t used_bytes = segment->taken_bytes + gm_fit_held_bytes(state_bytes, 0);
     if (used_bytes <= offered_bytes) {
         segment->spare_bytes = offered_bytes - used_bytes;
+        group_room_take(slot);
         return GM_OK;
     }
     return gm_error_set(
@@ -106,8 +135,10 @@ void gm_slot_segment_close(struct gm_slot_segment *segment)
     segment->freed = 0;
 }
 
-static void job_drop(struct gm_slot_segment *segment)
+static void job_drop(struct gm_slot *slot)
 {
+    struct gm_slot_segment *segment = &slot->segment;
+    gm_slot_group_drop(slot);
     gm_recipe_programs_fini(&segment->job_programs);
     gm_recipe_fini(&segment->job);
     gm_model_free(segment->model);
@@ -116,10 +147,11 @@ static void job_drop(struct gm_slot_segment *segment)
     segment->name = (struct gm_hash){{0}};
 }
 
-void gm_slot_segment_drop(struct gm_slot_segment *segment)
+void gm_slot_segment_drop(struct gm_slot *slot)
 {
+    struct gm_slot_segment *segment = &slot->segment;
     gm_slot_segment_close(segment);
-    job_drop(segment);
+    job_drop(slot);
     gm_state_copy_free(segment->last);
     segment->last = NULL;
     (void)gm_kept_weights_trim(&segment->weights, NULL, 0);
@@ -145,9 +177,10 @@ void gm_slot_segment_yield(struct gm_slot *slot, const struct gm_task *task)
     struct gm_slot_segment *segment = &slot->segment;
     gm_state_copy_free(segment->last);
     segment->last = NULL;
+    gm_slot_group_drop(slot);
     if (gm_kept_weights_trim(&segment->weights, NULL, UINT64_MAX) == 0 ||
         gm_kept_weights_trim(&segment->weights, NULL, room_beside(slot, task)) == 0)
-        job_drop(segment);
+        job_drop(slot);
     gm_task_result_drop(slot->executor, &segment->outer);
 }
 
@@ -205,13 +238,13 @@ static enum gm_status job_load(struct gm_slot *slot, struct gm_error *err)
     struct fetch fetch = {.transfer = &slot->transfer};
     if (segment->programs.update != NULL && gm_hash_equal(&segment->name, &segment->terms.recipe))
         return GM_OK;
-    job_drop(segment);
+    job_drop(slot);
     const enum gm_status status = job_fetch(slot, &fetch, err);
     gm_buf_fini(&fetch.bytes);
     if (status == GM_OK)
         segment->name = segment->terms.recipe;
     else
-        job_drop(segment);
+        job_drop(slot);
     return status;
 }
 
@@ -222,6 +255,7 @@ static enum gm_status engine_make(struct gm_slot *slot, struct gm_bytes lease_to
     struct gm_slot_segment *segment = &slot->segment;
     struct gm_lease_token lease;
     GM_TRY(gm_lease_token_open(&lease, lease_token, err));
+    GM_TRY(gm_slot_group_open(slot, err));
     struct gm_engine_config config = {.executor = slot->executor,
                                       .recipe = &segment->recipe,
                                       .programs = &segment->programs,
@@ -229,6 +263,7 @@ static enum gm_status engine_make(struct gm_slot *slot, struct gm_bytes lease_to
                                       .segment = &segment->terms,
                                       .weights = &segment->weights,
                                       .model = segment->model,
+                                      .group = slot->group.all,
                                       .key = runner->key,
                                       .audience = gm_key_thumbprint(&runner->broker),
                                       .software = "gradmill",
@@ -295,7 +330,11 @@ enum gm_status gm_slot_segment_step(struct gm_slot *slot, const struct gm_lane_j
     steps_free(segment, job->segment.keep_step);
     if (segment->recipe.fed)
         GM_TRY(gm_engine_feed(segment->engine, &job->segment.input, err));
-    const enum gm_status status = gm_engine_step(segment->engine, &step, err);
+    enum gm_status status;
+    do {
+        gm_slot_group_borrow(slot);
+        status = gm_engine_step(segment->engine, &step, err);
+    } while (gm_slot_group_return(slot, status));
     gm_kept_weights_touch(&segment->weights, &segment->name, gm_clock_monotonic_ns());
     if (status != GM_OK && status != GM_DIVERGED)
         return status;
@@ -312,6 +351,7 @@ enum gm_status gm_slot_segment_step(struct gm_slot *slot, const struct gm_lane_j
                   gm_engine_root_count(segment->engine) * sizeof(struct gm_hash)},
         .results = gm_buf_view(&segment->results),
         .held_bytes = gm_held_step_size_bytes(step),
+        .device_count = slot->group.count,
         .busy_ns = gm_clock_monotonic_ns() - start_ns};
     return GM_OK;
 }
@@ -331,12 +371,17 @@ enum gm_status gm_slot_segment_evidence(struct gm_slot *slot, const struct gm_la
     const struct gm_held_step *step = segment->held[query.step - segment->terms.first];
     assert(step != NULL);
     gm_buf_init(&bytes, GM_SEGMENT_EVIDENCE_MAX);
-    const enum gm_status status =
-        gm_engine_evidence(segment->engine, step, &query, &bytes, &faulty, err);
+    enum gm_status status;
+    do {
+        gm_slot_group_borrow(slot);
+        status = gm_engine_evidence(segment->engine, step, &query, &bytes, &faulty, err);
+    } while (gm_slot_group_return(slot, status) && !faulty);
     if (status != GM_OK) {
         gm_buf_fini(&bytes);
-        if (faulty)
+        if (faulty) {
             notice->event.kind = GM_WORKER_ANSWER_SICK;
+            gm_slot_group_fault(slot);
+        }
         const bool leaves = slot->lie == GM_LIE_LEAVE || slot->lie == GM_LIE_SELECTIVE;
         return leaves ? gm_error_set(err, GM_CANCELLED, "left") : status;
     }

@@ -39,6 +39,8 @@ static void cache_tell(struct gm_runner *runner, struct gm_msg_lease_ask *ask,
                        struct gm_hash models[static GM_MODELS_MAX])
 {
     ask->disk_bytes = atomic_load(&runner->health.room_bytes);
+    if (atomic_load(&runner->groups_failed))
+        ask->group = 0;
     ask->has_hub = runner->config.hub.endpoint != NULL;
     ask->models =
         (struct gm_bytes){models->bytes, gm_runner_bases_held(runner, models) * sizeof *models};
@@ -140,6 +142,7 @@ static void device_give(struct gm_hand *hand, struct gm_lane_job job)
 {
     job.hand = hand->number;
     job.serial = ++hand->given;
+    gm_slot_recall(hand->slot);
     gm_lane_give(&hand->slot->work_lane, job);
 }
 
@@ -176,6 +179,8 @@ static void step_abandon(struct gm_hand *hand)
 {
     atomic_store(&hand->abandoned, hand->given);
     atomic_store(&hand->abandon, true);
+    if (hand->in_segment && !hand->copied)
+        gm_slot_group_stop(hand->slot);
 }
 
 void gm_hand_stop(struct gm_hand *hand)
@@ -319,6 +324,7 @@ void gm_hand_step(struct gm_hand *hand, struct gm_worker_event *event,
 void gm_slot_rest(struct gm_slot *slot)
 {
     memset(slot->turn.continues, 0, GM_ID_BYTES);
+    gm_slot_recall(slot);
     gm_lane_give(&slot->work_lane, (struct gm_lane_job){.kind = GM_LANE_REST});
 }
 
@@ -345,6 +351,7 @@ static enum gm_status hand_init(struct gm_slot *slot, uint32_t number, struct gm
         .slot = config->slot_first + slot->number,
         .slot_first = config->slot_first,
         .offer = gm_slot_offer(slot),
+        .group = slot->group.number,
         .wait_ms = LEASE_WAIT_MS,
         .price_min = config->price_min,
         .upload_bytes_per_s = config->upload_bytes_per_s / config->slot_count,

@@ -8,6 +8,7 @@
 #include "source/market_source.h"
 #include "trust/merkle/tile.h"
 #include "trust/token/token_folder.h"
+#include "worker/server/group.h"
 #include "worker/server/lane.h"
 #include "worker/server/runner.h"
 #include "worker/watchdog.h"
@@ -66,6 +67,7 @@ struct gm_slot_segment {
     struct gm_kept_weights weights; /* of any job; any thread's */
     uint64_t spare_bytes;       /* what the job's segments leave of the memory offered for them */
     uint64_t taken_bytes;       /* of the memory offered for segments, by its tasks and weights */
+    bool has_group_room;        /* those include the blocks of a group's lead */
     struct gm_state_copy *last; /* the state after the last segment; NULL: none */
 
     /* A trusted worker's last outer step stays on the device while it runs that job's segments, if
@@ -119,8 +121,7 @@ struct gm_slot_program {
     struct gm_program *program; /* NULL: none */
 };
 
-/* One device at work. What is its work lane's is touched by no other thread while that lane runs.
- */
+/* One device at work. Other threads touch what is its work lane's only under `group.lock`. */
 struct gm_slot {
     struct gm_runner *runner;
     uint32_t number;
@@ -157,6 +158,7 @@ struct gm_slot {
     uint64_t run_count;     /* tasks begun */
     struct gm_slot_program admitted[GM_SLOT_PROGRAMS]; /* the last used first (admit.c) */
     struct gm_slot_segment segment;
+    struct gm_slot_group group;
     struct gm_lane work_lane;
 };
 
@@ -205,6 +207,7 @@ struct gm_runner {
     struct gm_runner_bases bases;
     struct gm_runner_health health;
     _Atomic(uint64_t) due_ms;
+    atomic_bool groups_failed; /* one has given a wrong result, so no more are formed */
 
     pthread_mutex_t lock; /* guards what follows */
     pthread_cond_t wake;
@@ -317,9 +320,13 @@ enum gm_status gm_slot_segment_finish(struct gm_slot *slot, const struct gm_lane
                                       struct gm_notice *notice, struct gm_error *err) GM_MUST_USE;
 void gm_slot_segment_close(struct gm_slot_segment *segment);
 /* The same, and what stays for the next one goes, too. */
-void gm_slot_segment_drop(struct gm_slot_segment *segment);
+void gm_slot_segment_drop(struct gm_slot *slot);
 /* Before a task: only the weights of DiLoCo stay, as far as the task leaves room for them. */
 void gm_slot_segment_yield(struct gm_slot *slot, const struct gm_task *task);
+/* Asks for the plan of the slot's job on a device, beside so much that is held in host memory. */
+struct gm_memory_request gm_slot_memory_request(const struct gm_slot *slot,
+                                                const struct gm_device *device,
+                                                uint64_t held_bytes);
 /* The host memory that a device's owner leaves for segments. */
 uint64_t gm_slot_segment_bytes(const struct gm_device_info *info);
 

@@ -225,7 +225,7 @@ enum gm_status gm_slot_rehearse(struct gm_slot *slot, const struct gm_capacity_s
 /* Whatever the executor held was on the device, and went with it. */
 void gm_slot_executor_drop(struct gm_slot *slot)
 {
-    gm_slot_segment_drop(&slot->segment);
+    gm_slot_segment_drop(slot);
     if (slot->executor != NULL) {
         gm_task_result_drop(slot->executor, &slot->result);
         gm_task_result_drop(slot->executor, &slot->segment.outer);
@@ -348,9 +348,8 @@ static void flag_arm(atomic_bool *flag, const _Atomic uint64_t *stopped, uint64_
         atomic_store(flag, true);
 }
 
-void gm_slot_work(void *ctx, struct gm_lane_job *job)
+static void job_take(struct gm_slot *slot, struct gm_lane_job *job)
 {
-    struct gm_slot *slot = ctx;
     struct gm_hand *hand = &slot->hands[job->hand];
     struct gm_error err = {.status = GM_OK};
     struct gm_notice notice = {
@@ -380,4 +379,14 @@ void gm_slot_work(void *ctx, struct gm_lane_job *job)
         gm_runner_notify(slot->runner, &notice);
     else
         gm_hand_fail(hand, notice.event.kind, job->number, status, &err);
+}
+
+void gm_slot_work(void *ctx, struct gm_lane_job *job)
+{
+    struct gm_slot *slot = ctx;
+    (void)pthread_mutex_lock(&slot->group.lock);
+    if (slot->group.all == NULL) /* it may have been lent */
+        gm_slot_group_drop(slot);
+    job_take(slot, job);
+    (void)pthread_mutex_unlock(&slot->group.lock);
 }

@@ -143,6 +143,9 @@ struct gm_broker_segment {
     bool unreliable;              /* a replica whose slot did not deliver its last one */
     uint32_t paced_count;         /* steps at `paced_mono_ms`, from which its rate is measured */
     uint64_t paced_mono_ms;       /* 0: it has not committed yet */
+    uint32_t device_count;        /* as its last commit has said */
+    uint64_t stepped_mono_ms;     /* when that came */
+    double saved_ms;              /* by further devices, since `paced_mono_ms` */
     uint64_t waits_mono_ms;       /* since when for a second run, or for the other side */
     uint64_t unfed_ms;            /* that it has waited for its job's buyer, in all */
     uint64_t unfed_mono_ms;       /* up to when that is counted; 0: it does not wait */
@@ -222,6 +225,7 @@ struct gm_broker_segmenting {
         double proven_rate, proven_idle_rate;    /* the same of established or trusted ones */
         double idle_rate;                        /* of the untrusted ones that have no segment */
         double holder_rate, trusted_holder_rate; /* of the idle, established ones with the base */
+        double group_rate;         /* of the fastest idle, established provider's group */
         double trusted_step_ms;    /* until a trusted one would have delivered a step; 0: none */
         uint64_t eligible_mono_ms; /* when there was one last */
     } supply;

@@ -1,0 +1,154 @@
+#include "broker/devices/groups.h"
+
+#include <math.h>
+
+#include "broker/devices/choice.h"
+#include "broker/state/query.h"
+#include "broker/state/segment/second_runs.h"
+#include "broker/state/segment/unit.h"
+#include "broker/state/table.h"
+
+enum { ASK_MS = 30000 }; /* within which an idle slot asks again */
+
+/* ---- who is in a group ---- */
+
+/* A group must not seem smaller between the answer to one request and the next request. */
+static bool is_connected(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                         uint32_t slot)
+{
+    return peer->slots[slot].there &&
+           (peer->heard_mono_ms < peer->slots[slot].heard_mono_ms + ASK_MS ||
+            gm_broker_slot_heard(broker, peer, slot, peer->heard_mono_ms));
+}
+
+static bool is_in_group(const struct gm_broker_peer *peer, uint32_t slot, uint32_t other)
+{
+    return peer->slots[slot].group != 0 && peer->slots[other].group == peer->slots[slot].group;
+}
+
+uint32_t gm_broker_group_count(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                               uint32_t slot)
+{
+    uint32_t count = 1;
+    for (uint32_t other = 0; peer != NULL && other < GM_SLOTS_MAX; other++)
+        count +=
+            other != slot && is_in_group(peer, slot, other) && is_connected(broker, peer, other);
+    return count;
+}
+
+/* Counts the segments that the other slots of the group run on at least so many devices. */
+static uint32_t runs_count(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                           uint32_t slot, uint32_t devices)
+{
+    const struct gm_broker_leases own = gm_broker_leases_of(broker, &peer->key);
+    uint32_t count = 0;
+    for (size_t i = 0; i < own.count; i++) {
+        const struct gm_broker_lease *lease = own.at[i];
+        count += lease->segment != NULL && lease->state == GM_BROKER_LEASE_LIVE &&
+                 lease->segment->device_count >= devices && lease->slot != slot &&
+                 is_in_group(peer, slot, lease->slot);
+    }
+    return count;
+}
+
+bool gm_broker_group_is_at_work(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                                uint32_t slot)
+{
+    return runs_count(broker, peer, slot, 2) > 0;
+}
+
+/* ---- gains ---- */
+
+/* A worker divides its devices evenly among its segments. */
+static double slot_gain(const struct gm_broker *broker, const struct gm_broker_job *job,
+                        const struct gm_broker_peer *peer, uint32_t slot, double gain_max)
+{
+    const uint32_t devices =
+        gm_broker_group_count(broker, peer, slot) / (1 + runs_count(broker, peer, slot, 0));
+    const struct gm_group_step step = gm_group_step_make(
+        &job->recipe, &job->sizes, gm_broker_pace(broker, job, &peer->key, slot));
+    return gm_group_gain(&step, gm_group_size(&step, devices, gain_max));
+}
+
+/* The key that computes the job's steps a second time, as far as that is known. */
+static const struct gm_key_public *twin_key(const struct gm_broker_job *job,
+                                            const struct gm_key_public *first)
+{
+    for (size_t i = job->segments.count; i-- > 0;) {
+        const struct gm_broker_segment *run = job->segments.at[i];
+        if (run->plan.purpose == GM_SEGMENT_REPLAY && !gm_key_public_equal(&run->lease->key, first))
+            return &run->lease->key;
+    }
+    return gm_key_public_equal(&job->segments.second.key, first) ? &job->segments.supply.awaited
+                                                                 : &job->segments.second.key;
+}
+
+/* The most that a slot should gain as the job's first worker. */
+static double gain_max(const struct gm_broker *broker, const struct gm_broker_job *job,
+                       const struct gm_key_public *key, uint32_t slot)
+{
+    if (job->recipe.replicate_ppm != GM_PPM || !gm_broker_unit(job)->chained ||
+        gm_broker_is_house(broker, key))
+        return INFINITY;
+    const struct gm_broker_peer *twin = gm_broker_peer_find(broker, twin_key(job, key));
+    double twin_rate = 0;
+    for (uint32_t i = 0; twin != NULL && i < GM_SLOTS_MAX; i++) {
+        if (is_connected(broker, twin, i))
+            twin_rate = fmax(twin_rate, gm_broker_pace(broker, job, &twin->key, i) *
+                                            slot_gain(broker, job, twin, i, INFINITY));
+    }
+    return gm_group_gain_beside(gm_broker_pace(broker, job, key, slot), twin_rate);
+}
+
+double gm_broker_group_gain(const struct gm_broker *broker, const struct gm_broker_job *job,
+                            const struct gm_broker_parked *request)
+{
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
+    if (peer == NULL || peer->slots[request->slot].group == 0)
+        return 1;
+    return slot_gain(broker, job, peer, request->slot,
+                     gain_max(broker, job, &request->key, request->slot));
+}
+
+/* ---- a run ---- */
+
+static struct gm_group_step run_step(const struct gm_broker *broker,
+                                     const struct gm_broker_job *job,
+                                     const struct gm_broker_segment *run)
+{
+    return gm_group_step_make(&job->recipe, &job->sizes,
+                              gm_broker_pace(broker, job, &run->lease->key, run->lease->slot));
+}
+
+double gm_broker_run_gain(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          const struct gm_broker_segment *run)
+{
+    if (run == NULL || run->device_count < 2)
+        return 1;
+    const struct gm_group_step step = run_step(broker, job, run);
+    return gm_group_gain(&step, run->device_count);
+}
+
+struct gm_group_use gm_broker_run_use(const struct gm_broker *broker,
+                                      const struct gm_broker_job *job,
+                                      const struct gm_broker_segment *run, uint32_t offered)
+{
+    const struct gm_group_step step = run_step(broker, job, run);
+    return gm_group_use_make(&job->recipe, &step, offered,
+                             run->plan.purpose == GM_SEGMENT_TRAIN
+                                 ? gain_max(broker, job, &run->lease->key, run->lease->slot)
+                                 : INFINITY);
+}
+
+/* A dispute must not depend on more than one device. Nobody audits a trusted worker, so a device
+   that was found wrong there must not compute under another slot's lease. */
+uint32_t gm_broker_run_devices_max(const struct gm_broker *broker,
+                                   const struct gm_broker_segment *run)
+{
+    const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &run->lease->key);
+    bool alone = peer == NULL || run->plan.purpose == GM_SEGMENT_DISPUTE;
+    for (uint32_t i = 0; !alone && i < GM_SLOTS_MAX; i++)
+        alone = peer->slots[i].sick;
+    const struct gm_broker_job *job = gm_broker_job_find(broker, &run->lease->job);
+    return alone ? 1 : gm_broker_run_use(broker, job, run, GM_SLOTS_MAX).used;
+}

@@ -1,0 +1,34 @@
+/* A worker's equal devices on one segment (docs/internals/segments.md#groups).
+
+   The broker reserves no device for a group, and stores nothing about one. Each device goes on
+   asking for work of its own, and its worker lends it to a segment for as long as there is none. So
+   the broker only says how many devices a segment may use, and plans its length for them. */
+#ifndef GM_BROKER_DEVICES_GROUPS_H
+#define GM_BROKER_DEVICES_GROUPS_H
+
+#include "broker/state/state.h"
+#include "rules/group.h"
+
+/* Returns the number of connected devices in the slot's group, busy or not: at least 1. */
+uint32_t gm_broker_group_count(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                               uint32_t slot);
+/* Whether the slot's group computes a segment on more than one device. */
+bool gm_broker_group_is_at_work(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                                uint32_t slot);
+
+/* Returns what the slot's idle devices are expected to gain, if it carries the job on now. */
+double gm_broker_group_gain(const struct gm_broker *broker, const struct gm_broker_job *job,
+                            const struct gm_broker_parked *request);
+/* Returns what the run gains by the devices that its worker says it uses. A measured rate is
+   divided by this, so a key that overstates them only makes its device seem slower. */
+double gm_broker_run_gain(const struct gm_broker *broker, const struct gm_broker_job *job,
+                          const struct gm_broker_segment *run);
+/* Returns what the run may make of so many devices. */
+struct gm_group_use gm_broker_run_use(const struct gm_broker *broker,
+                                      const struct gm_broker_job *job,
+                                      const struct gm_broker_segment *run, uint32_t offered);
+/* Returns the most devices that it may use now. */
+uint32_t gm_broker_run_devices_max(const struct gm_broker *broker,
+                                   const struct gm_broker_segment *run);
+
+#endif

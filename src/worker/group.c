@@ -1,0 +1,46 @@
+#include "worker/group.h"
+
+#include <assert.h>
+
+#include "worker/worker_state.h"
+
+/* A device that the broker has rested may be faulty. */
+static bool is_idle(const struct gm_worker *worker, uint64_t now_ms)
+{
+    return worker->has_turn && !gm_worker_lease_held(worker) && !worker->lost &&
+           !worker->suspended && !worker->draining && worker->phase != GM_WORKER_ENDED &&
+           worker->turn.void_since_ms == 0 && now_ms >= worker->turn.idle_from_ms;
+}
+
+struct gm_group_slot gm_group_slot_make(const struct gm_worker *first,
+                                        const struct gm_worker *second, uint32_t lead,
+                                        uint64_t now_ms)
+{
+    const struct gm_worker *worker = second->has_turn ? second : first;
+    return (struct gm_group_slot){
+        .group = worker->config.group,
+        .devices_max = worker->phase == GM_WORKER_RUNNING ? worker->segment.devices_max : 0,
+        .idle = is_idle(worker, now_ms),
+        .lead = lead};
+}
+
+void gm_group_assign(struct gm_group_slot *slots, uint32_t count)
+{
+    uint32_t lent[GM_SLOTS_MAX + 1] = {0}; /* by lead */
+    assert(count <= GM_SLOTS_MAX);
+    for (struct gm_group_slot *slot = slots; slot < slots + count; slot++) {
+        if (slot->lead != GM_GROUP_NO_LEAD &&
+            (!slot->idle || lent[slot->lead] + 1 >= slots[slot->lead].devices_max))
+            slot->lead = GM_GROUP_NO_LEAD;
+        lent[slot->lead]++;
+    }
+    for (struct gm_group_slot *slot = slots; slot < slots + count; slot++) {
+        lent[slot->lead]--;
+        for (uint32_t i = 0; slot->idle && slot->group != 0 && i < count; i++) {
+            if (slots[i].group == slot->group && lent[i] + 1 < slots[i].devices_max &&
+                (slot->lead == GM_GROUP_NO_LEAD || lent[i] < lent[slot->lead]))
+                slot->lead = i;
+        }
+        lent[slot->lead]++;
+    }
+}

@@ -1,0 +1,204 @@
+/* A key's equal devices on one segment (docs/internals/segments.md#groups). */
+#include "gm_test.h"
+
+#include <math.h>
+#include <string.h>
+
+#include "broker/devices/choice.h"
+#include "broker/report/segments.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/table.h"
+#include "broker/state/trust.h"
+#include "rules/group.h"
+#include "sim_state.h"
+#include "worker/group.h"
+
+enum { CARDS = 4, STEPS = 60, LIMIT_MS = 3600 * 1000, NONE = GM_GROUP_NO_LEAD };
+
+/* ---- the rules ---- */
+
+Test(groups, a_job_takes_only_the_devices_that_shorten_its_steps)
+{
+    const struct gm_group_step large = {.shard_count = 16, .shard_ms = 700, .copy_ms = 17};
+    const struct gm_group_step small = {.shard_count = 4, .shard_ms = 20, .copy_ms = 50};
+    char advice[GM_WIRE_TEXT_MAX] = "";
+    cr_assert_eq(gm_group_size(&large, 8, INFINITY), 8);
+    cr_assert_eq(gm_group_size(&large, 5, INFINITY), 4); /* five need four rounds too */
+    cr_assert_eq(gm_group_size(&large, 8, gm_group_gain_beside(1, 2)), 2);
+    cr_assert_eq(gm_group_size(&large, 8, gm_group_gain_beside(1, 0)), 1);
+    const struct gm_group_use use = gm_group_use_make(&(struct gm_recipe){0}, &small, 4, INFINITY);
+    gm_group_advice_append(&use, advice);
+    cr_assert_eq(use.used, 1);
+    cr_assert_not_null(strstr(advice, "a larger \"batch\" would"));
+}
+
+static void leads_expect(struct gm_group_slot *slots, const uint32_t leads[static 5])
+{
+    gm_group_assign(slots, 5);
+    for (int i = 0; i < 5; i++)
+        cr_assert_eq(slots[i].lead, leads[i], "slot %d", i);
+}
+
+Test(groups, idle_devices_are_divided_evenly_among_the_segments_of_their_group)
+{
+    struct gm_group_slot slots[] = {{1, 8, false, NONE},
+                                    {1, 0, true, NONE},
+                                    {1, 0, true, NONE},
+                                    {1, 0, true, NONE},
+                                    {2, 0, true, NONE}};
+    leads_expect(slots, (uint32_t[]){NONE, 0, 0, 0, NONE});
+    slots[1] = (struct gm_group_slot){1, 8, false, 0};
+    leads_expect(slots, (uint32_t[]){NONE, NONE, 1, 0, NONE});
+    slots[3].idle = false;
+    leads_expect(slots, (uint32_t[]){NONE, NONE, 1, NONE, NONE});
+    slots[0].devices_max = slots[1].devices_max = 1;
+    leads_expect(slots, (uint32_t[]){NONE, NONE, NONE, NONE, NONE});
+}
+
+/* ---- markets ---- */
+
+struct story {
+    uint32_t shards;
+    uint32_t cards[2]; /* of two established keys; 0: it is away */
+    bool twins, old_broker;
+    uint32_t claimed_devices;
+};
+
+static struct gm_lab jobs[2];
+static struct seen {
+    uint32_t devices_max;
+    double pace_max;
+    char text[GM_WIRE_TEXT_MAX]; /* of the first job's last segment at work */
+    uint64_t ms, earned;
+    double weight;
+} seen;
+
+static void advance(struct gm_sim *sim)
+{
+    enum gm_simulate_event_kind kind;
+    GM_SIM_MUST(sim, gm_simulate_advance(&sim->market, &kind, &err));
+    cr_assert_lt(sim->market.now_ms, LIMIT_MS);
+}
+
+static void device_cast(struct gm_sim *sim, const struct story *story, size_t index)
+{
+    struct gm_machine *machine = &sim->market.machines[index];
+    struct gm_broker_worker *worker;
+    gm_simulate_workers_stop(&sim->market, index);
+    if (machine->slot >= (machine->trusted ? 1 : story->cards[index / CARDS - 1]))
+        return;
+    machine->segment_bytes *= !machine->trusted;
+    machine->features &= story->old_broker ? ~GM_FEATURE_GROUPS : UINT64_MAX;
+    machine->claimed_devices = story->claimed_devices;
+    GM_SIM_MUST(sim, gm_simulate_workers_start(&sim->market, index, &err));
+    cr_assert_eq(gm_broker_worker_get(sim->at->broker, &machine->key.public_key, &worker), GM_OK);
+    gm_broker_trust_add(worker, 100 * sim->market.jobs->cost.step_flops);
+}
+
+static struct gm_sim *market_open(struct story story)
+{
+    for (int i = 0; i < 2; i++)
+        gm_lab_init(&jobs[i], &(struct gm_lab_options){.name = i == 0 ? "first" : "second",
+                                                       .step_count = STEPS,
+                                                       .shard_count = story.shards,
+                                                       .shard_samples = 32,
+                                                       .checkpoint_every = 10,
+                                                       .replicate_ppm = story.twins ? GM_PPM : 0,
+                                                       .given = true,
+                                                       .diverge_step = UINT32_MAX});
+    struct gm_sim_options options = gm_sim_calm(jobs, 2, 1);
+    options.segments = options.groups = options.unsubmitted = true;
+    options.worker_count = 2;
+    options.slot_count = CARDS;
+    options.check_every = 256;
+    options.rebuild_every = 0;
+    struct gm_sim *sim = gm_sim_new(&options);
+    sim->at->broker->config.segment_ms = LIMIT_MS; /* a pace is measured over 32 steps */
+    for (size_t i = 0; i < sim->market.machine_count; i++)
+        device_cast(sim, &story, i);
+    while (sim->market.now_ms < 2000)
+        advance(sim);
+    gm_sim_submit(sim, 0);
+    seen = (struct seen){0};
+    return sim;
+}
+
+static void run_to(struct gm_sim *sim, uint32_t step)
+{
+    const struct gm_broker_job *job = gm_sim_job(sim, 0);
+    for (; !gm_broker_job_over(job) && gm_broker_job_progress(job) < step; advance(sim)) {
+        const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
+        if (tip == NULL || tip->lease->state != GM_BROKER_LEASE_LIVE ||
+            gm_broker_segment_done(tip) < 2)
+            continue;
+        const struct gm_broker *broker = gm_sim_broker(sim);
+        seen.devices_max = (uint32_t)fmax(seen.devices_max, tip->device_count);
+        if (gm_broker_pace_known(broker, job, &tip->lease->key, tip->lease->slot))
+            seen.pace_max = fmax(seen.pace_max,
+                                 gm_broker_pace(broker, job, &tip->lease->key, tip->lease->slot));
+        gm_broker_segment_text(broker, job, tip, seen.text);
+    }
+}
+
+static struct seen market_finish(struct gm_sim *sim)
+{
+    const struct gm_key_public *key = &sim->market.machines[CARDS].key.public_key;
+    run_to(sim, UINT32_MAX);
+    gm_sim_expect_alone(sim, 0, jobs, GM_JOB_DONE, STEPS, 1);
+    seen.ms = gm_sim_now_ms(sim);
+    seen.weight = gm_broker_weight(gm_broker_worker_find(gm_sim_broker(sim), key),
+                                   gm_simulate_broker_now(sim->at).unix_ms);
+    seen.earned = gm_sim_earned(sim, 1);
+    cr_assert(seen.devices_max > 1 || sim->market.group_steps == 0 || jobs->options.replicate_ppm);
+    gm_sim_free(sim);
+    for (int i = 0; i < 2; i++)
+        gm_lab_fini(&jobs[i]);
+    return seen;
+}
+
+#define TOLD(...) market_finish(market_open((struct story){__VA_ARGS__}))
+
+Test(groups, cards_make_a_job_faster_and_give_a_key_no_more_pay_weight_or_pace)
+{
+    const struct seen one = TOLD(.shards = 8, .cards = {1});
+    const struct seen four = TOLD(.shards = 8, .cards = {CARDS});
+    const struct seen boaster = TOLD(.shards = 8, .cards = {1}, .claimed_devices = 8);
+    cr_assert_eq(four.devices_max, CARDS);
+    cr_assert_lt(2 * four.ms, one.ms);
+    cr_assert(one.earned > 0 && four.earned == one.earned);
+    cr_assert(one.weight > 0 && four.weight == one.weight && boaster.weight == one.weight);
+    cr_assert(four.pace_max > one.pace_max / 2 && four.pace_max < 1.1 * one.pace_max);
+    cr_assert_lt(boaster.pace_max, one.pace_max);
+    cr_assert_eq(TOLD(.shards = 8, .cards = {CARDS}, .old_broker = true).devices_max, 0);
+}
+
+Test(groups, a_job_goes_to_a_group_and_takes_what_its_shards_and_its_twin_can_use)
+{
+    cr_assert_eq(TOLD(.shards = 2, .cards = {1, CARDS}).devices_max, 2);
+    cr_assert_not_null(strstr(seen.text, "2 of its worker's 4 equal devices; \"shards\": 4 in"));
+    cr_assert_eq(TOLD(.shards = 4, .cards = {CARDS, CARDS}, .twins = true).devices_max, CARDS);
+    struct gm_sim *sim = market_open((struct story){.shards = 4, .cards = {CARDS}, .twins = true});
+    run_to(sim, 2);
+    cr_assert_eq(sim->market.group_steps, 0);
+    for (size_t i = (size_t)2 * CARDS; i < 2 * CARDS + 2; i++) {
+        /* Most of this job's time is hashing, which a twin saves. */
+        sim->market.machines[i].flops_per_s = sim->market.machines[i].claimed_flops_per_s;
+        device_cast(sim, &(struct story){.cards = {CARDS, 2}}, i);
+    }
+    run_to(sim, 20);
+    cr_assert_eq(seen.devices_max, 2);
+    cr_assert_not_null(strstr(seen.text, "with a faster second key it would use 4"));
+    (void)market_finish(sim);
+}
+
+Test(groups, a_new_job_does_not_wait_for_a_lent_device)
+{
+    struct gm_sim *sim = market_open((struct story){.shards = 8, .cards = {CARDS}});
+    run_to(sim, 10);
+    cr_assert_eq(seen.devices_max, CARDS);
+    gm_sim_submit(sim, 1);
+    run_to(sim, 20);
+    for (size_t i = 0; i < 2; i++)
+        cr_assert_eq(gm_broker_segment_tip(gm_sim_job(sim, i))->device_count, 2);
+    (void)market_finish(sim);
+}
