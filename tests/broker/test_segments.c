@@ -531,7 +531,7 @@ Test(segments, a_worker_is_told_what_it_lacks)
     work_ask(SECOND, 16, 1 << 30);
     cr_assert(market_explains_key(&market, SECOND, "need more device memory"));
     work_ask(SECOND, 1 << 30, 1 << 30);
-    cr_assert(market_explains_key(&market, SECOND, "uses one device at a time"));
+    cr_assert(market_explains_key(&market, SECOND, "uses one worker at a time"));
 }
 
 Test(segments, fast_jobs_stay_on_shards)

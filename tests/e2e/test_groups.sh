@@ -74,6 +74,21 @@ job_wait
 rm -rf "$dir/fetched"
 same_params "a group that gave devices back"
 ! logged busy 'leaves the segment\|wrong result' || fail "a device that was needed elsewhere counts as failed"
+
+# The devices also share the sampling of a fed job, whose answers must be those of its record.
+cp -r "$(dirname "$0")/../stored/rollouts1" "$dir/fed"
+sed -i 's/"batch": 64,/& "shards": 4,/; s/"tokens": 3/&, "record": "rollouts.jsonl"/' "$dir/fed/job.json"
+mkdir "$dir/alone-fed"
+train_alone fed/job
+before=$(grep -c "runs on $count devices" "$dir/busy.log")
+fed_on_all() {
+    rm -rf "$dir/fetched" "$dir/feeder"
+    job=$(ask submit "$dir/fed/job.json" --out "$dir/feeder" --json | text_field job)
+    same_params "a fed job"
+    [ "$(grep -c "runs on $count devices" "$dir/busy.log")" -gt "$before" ]
+}
+until_true fed_on_all
+! logged busy 'leaves the segment' || fail "a device has failed to sample"
 worker_leave busy
 
 # Every step is saved, so each is a segment and is audited. An audit draws the second shard by chance.

@@ -266,7 +266,7 @@ void gm_broker_idle_text(const struct gm_broker *broker, const struct gm_broker_
         else if (least_bytes == UINT64_MAX && gm_broker_segment_tip(job) != NULL &&
                  gm_broker_unit(job)->chained)
             snprintf(out, GM_WIRE_TEXT_MAX,
-                     "no task is ready; a job that runs in segments uses one device at a time");
+                     "no task is ready; a job that runs in segments uses one worker at a time");
         for (int kind = 0; !job->segments.chosen && kind <= GM_TASK_EVALUATE; kind++) {
             const uint64_t bytes =
                 job->sizes.memory[kind].least_bytes; /* 0: there is no such task */
