@@ -138,7 +138,7 @@ struct gm_faults_buyer {
 struct gm_faults_lease {
     uint8_t id[GM_ID_BYTES], nonce[GM_TOKEN_NONCE_BYTES];
     const struct gm_machine *holder;
-uint32_t life; /* of its process */
+    uint32_t life; /* of its process */
     size_t key, job;
     struct gm_hash task, program;
     uint64_t taint;                  /* of its inputs */

@@ -122,7 +122,8 @@ static void lease_observe(struct gm_faults *faults, const struct gm_broker_reply
     const struct gm_machine *holder =
         &market->machines[market->waiters[reply->handle - GM_SIM_CLIENT_HANDLE - 1].hand / 2];
     lease = &faults->leases[faults->lease_count++];
-    *lease = (struct gm_faults_lease){.holder = holder, .life = holder->hands[0].life,
+    *lease = (struct gm_faults_lease){.holder = holder,
+                                      .life = holder->hands[0].life,
                                       .key = gm_sim_key_of(faults->sim, holder),
                                       .job = (size_t)(job - faults->jobs),
                                       .task = token.task,
@@ -234,8 +235,8 @@ static void result_observe(struct gm_faults *faults, const struct gm_message *re
     lease->late |= request->type == GM_MESSAGE_RELEASE || sim->market.now_ms >= lease->due_ms ||
                    sim->market.now_ms - lease->heard_ms > 3 * sim->at->config.heartbeat_ms;
     /* The network can repeat a request after its process was killed. */
-lease->late |= lease->life != lease->holder->hands[0].life;
-if (request->type == GM_MESSAGE_HEARTBEAT || request->type == GM_MESSAGE_ATTEST ||
+    lease->late |= lease->life != lease->holder->hands[0].life;
+    if (request->type == GM_MESSAGE_HEARTBEAT || request->type == GM_MESSAGE_ATTEST ||
         request->type == GM_MESSAGE_COMMIT)
         lease->heard_ms = sim->market.now_ms;
     if (reply->type == GM_MESSAGE_COMMITTED)

@@ -8,7 +8,7 @@
 
 #include <pthread.h>
 
-#include "train/parallel/data_parallel.h"
+#include "segment/engine/engine.h"
 #include "worker/group.h"
 
 struct gm_runner;

@@ -41,14 +41,18 @@ CASES = {
 }
 # The first events, and those that must be steady. A segment evaluates by itself.
 EVENTS = {"train": ("esssses", "sess"), "grpo": ("sss", "ss"), "segments": ("s" * 9, "sasssss")}
+RESULT_TENSORS = 450
 GRAPH_BYTES_MAX = 200 << 20  # of one program
 
 
 def cards_check(job, plan, steady):
-    """Which card computes a shard is a race, so a graph may be captured late."""
-    assert all(record["least_kernels"] > 5000 for record in steady if record["event"] in "sd")
+    """Which card computes a shard is a race, so a spare place in a pool may first be used late, and so may a graph."""
+    assert all(record["plans"] == record["loaded_bytes"] == 0 for record in steady)
+    assert sum(record["allocations"] for record in steady) <= RESULT_TENSORS * (job.cards - 1) * (job.shards > job.cards)
+    for event in {record["event"] for record in steady} & set("sd"):
+        assert any(record["least_kernels"] > 5000 for record in steady if record["event"] == event)
     assert steady[-1]["bytes"] <= min(1.02 * plan["peak_bytes"], plan["limit_bytes"])
-    # The host waits for a pinned block once, and not for each of its 448 tensors.
+    # The host waits for a pinned block once, and not for each of its tensors.
     assert plan["host_bytes"] or min(record["waits"] for record in steady if record["event"] == "s") < 20 * job.shards
 
 
@@ -59,12 +63,12 @@ def job_check(program, job):
     assert plan["fits"] and plan["steady"]
     assert plan["broker_fits"] or job.mode != "segments"
     steady = records[len(first) * len(records) // len(first + later):]
-    for record in steady:
-        assert record["plans"] == record["allocations"] == record["loaded_bytes"] == 0, record
-    last = steady[-1]
     if job.cards > 1:
         cards_check(job, plan, steady)
         return
+    for record in steady:
+        assert record["plans"] == record["allocations"] == record["loaded_bytes"] == 0, record
+    last = steady[-1]
     assert last["captured"] == 0 and last["launched"] + last["replayed"] > 5000 * job.shards
     if job.taken_mib or job.node_bytes != Job.node_bytes:
         return
