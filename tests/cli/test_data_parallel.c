@@ -266,9 +266,11 @@ static struct gm_hash grpo_hash(struct bench_job *job, const struct gm_composed 
     struct gm_error err = {.status = GM_OK};
     rig_open(&rig, grpo, count, NULL);
     while (rig.local->step < STEPS) {
+        const struct gm_rollout_batch batch = {.updates = rig.local->step};
         struct gm_rollouts rollouts;
         rig.spies[count - 1].run_count = 0;
-        cr_assert_eq(gm_local_rollouts_sample(rig.local, &rollouts, &err), GM_OK, "%s", err.text);
+        cr_assert_eq(gm_local_rollouts_sample(rig.local, batch, &rollouts, &err), GM_OK, "%s",
+                     err.text);
         cr_assert_gt(rig.spies[count - 1].run_count, 0);
         for (uint32_t i = 0; i < rollouts.count; i++)
             rollouts.list[i].reward = (float)rollouts.list[i].answer.tokens[0];
