@@ -167,6 +167,7 @@ def dry_run(
     report = job_file.call_once("train", dry_run=True)
     if scorer is not None:
         scorer.check(report["columns"])
+        scorer.warn_of_gaps(report)
     return report
 
 

@@ -61,7 +61,7 @@ class Broker(Closing):
         order = _order(job, settings, watch)
         if reward is not None and not order.rewarded:
             raise error("USAGE", 'reward= needs objective="grpo"')
-        watch.scorer = None if reward is None else _reward.Scorer(reward)
+        watch.scorer = None if reward is None else _reward.Scorer(reward, "the same call")
         result = order.call_once("broker_submit", self._handle, out=out)
         watch.note_waiting(result)
         bought = Job(self, result["job"], result)
@@ -168,7 +168,8 @@ class Job:
     ) -> Record:
         """Returns the status once the job is done. Ctrl-C and `cancel` leave the job running."""
         watch = Progress(progress, cancel, on_event, callback)
-        self._history = watch.history
+        if not any("reward_validation" in m for m in self._history):  # A broker lacks those.
+            self._history = watch.history
         return watch.call("job_watch", *self._job)
 
     def fetch(

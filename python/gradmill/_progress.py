@@ -35,6 +35,10 @@ def _metrics(event: Record) -> Record:
     return {name: value for name, value in metrics.items() if value is not None}
 
 
+def _rollout_place(metrics: Record) -> tuple[int, bool]:
+    return metrics["step"], "truncated_validation" in metrics
+
+
 def _unit(event: Record) -> str:
     return "round" if event.get("replicas") else "step"
 
@@ -117,6 +121,9 @@ class Progress:
         kind = event["event"]
         if kind in _METRICS:
             metrics = _metrics(event)
+            if metrics.keys() & {"truncated", "truncated_validation"}:  # A fed job can go back.
+                while self.history and _rollout_place(self.history[-1]) >= _rollout_place(metrics):
+                    self.history.pop()
             self.history.append(metrics)
             shown = ("reward", "answer_tokens") if "reward" in metrics else _LOSSES
             self._losses.update({name: metrics[name] for name in shown if name in metrics})

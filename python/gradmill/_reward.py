@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import functools
 import inspect
+import itertools
 import math
 import os
 import threading
@@ -41,12 +43,11 @@ def _name(function: Function) -> str:
     return str(getattr(function, "__name__", type(function).__name__))
 
 
-def _failure(function: Function, answers: Sequence[Record], what: str) -> Error:
+def _failure(function: Function, batch: Record, answers: Sequence[Record], what: str) -> Error:
     return error(
         "INVALID",
         f"step {answers[0]['step']}, {_prompts(answers)} (counted from 0): the reward function "
-        f"{_name(function)} {what}; nothing is lost: train with resume=True, or the same submit, "
-        "continues with this step",
+        f"{_name(function)} {what}; nothing is lost: {batch['remedy']} continues with this step",
     )
 
 
@@ -137,7 +138,7 @@ def _culprit(function: Function, batch: Record) -> Sequence[Record]:
     return answers
 
 
-def _number(function: Function, answer: Record, value: Any) -> float | None:
+def _number(function: Function, batch: Record, answer: Record, value: Any) -> float | None:
     if value is None:
         return None
     try:
@@ -146,7 +147,7 @@ def _number(function: Function, answer: Record, value: Any) -> float | None:
         number = math.nan
     if not abs(number) <= _F32_MAX:
         raise _failure(
-            function, [answer], f"returned {value!r:.80}, which is no finite number"
+            function, batch, [answer], f"returned {value!r:.80}, which is no finite number"
         )
     return number
 
@@ -162,17 +163,19 @@ def _numbers(function: Function, batch: Record) -> list[float | None]:
         values = list(result) if is_list else None
     except Exception as cause:
         what = f"raised {type(cause).__name__}: {cause}"
-        raise _failure(function, _culprit(function, batch), what) from cause
+        raise _failure(function, batch, _culprit(function, batch), what) from cause
     if values is None or len(values) != len(answers):
         got = f"{result!r:.80}" if values is None else f"{len(values)} rewards"
-        raise _failure(function, answers, f"returned {got} for {len(answers)} answers")
-    return [_number(function, answer, value) for answer, value in zip(answers, values)]
+        raise _failure(function, batch, answers, f"returned {got} for {len(answers)} answers")
+    return [_number(function, batch, answer, value) for answer, value in zip(answers, values)]
 
 
 class Scorer:
     """The library adds the functions up. One that does not apply to an answer returns None."""
 
-    def __init__(self, reward: Reward) -> None:
+    def __init__(self, reward: Reward, remedy: str = "train with resume=True") -> None:
+        self._remedy = remedy
+        self._gaps_told = False
         given = list(reward) if isinstance(reward, (list, tuple)) else [reward]
         self._functions = [function for function in given if callable(function)]
         if not given or len(self._functions) < len(given):
@@ -190,7 +193,19 @@ class Scorer:
         for function in self._functions:
             _keywords(function, [answer], 1)
 
+    def warn_of_gaps(self, report: Record) -> None:
+        """Warns once of the columns that a function names and the validation data lacks."""
+        lacking = () if self._gaps_told else report.get("validation_lacks", ())
+        self._gaps_told = True
+        for function, column in itertools.product(self._functions, lacking):
+            with contextlib.suppress(TypeError, ValueError):  # A builtin may have no signature.
+                if column in inspect.signature(function).parameters:
+                    message = 'the validation data has no column "%s", so %s gets None for it'
+                    logger.warning(message, column, _name(function))
+
     def __call__(self, batch: Record) -> list[float]:
+        self.warn_of_gaps(batch)
+        batch = {**batch, "remedy": self._remedy}
         columns = [_numbers(function, batch) for function in self._functions]
         unscored = [
             answer

@@ -312,6 +312,8 @@ static enum gm_status request(struct gm_broker *broker, struct gm_broker_peer *p
         return gm_broker_state_ask(broker, &message->state_ask);
     case GM_MESSAGE_FEED:
         return gm_broker_feed(broker, &message->feed);
+    case GM_MESSAGE_FEED_HALT:
+        return gm_broker_feed_halt(broker, &message->feed_halt);
     case GM_MESSAGE_FEEDS_ASK:
         return gm_broker_feeds_ask(broker, &message->feeds_ask);
     case GM_MESSAGE_JOB_AUDIT_ASK:

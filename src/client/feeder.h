@@ -41,4 +41,10 @@ enum gm_status gm_feeder_append(const struct gm_feeder *feeder, uint32_t step,
                                 const struct gm_fed_answers *rewarded,
                                 struct gm_error *err) GM_MUST_USE;
 
+/* Ends the job before `step`, or else only asks for the weights there, which an older broker is not
+   told. It fails with GM_STALE unless `answers` are the job's last ones. */
+enum gm_status gm_feeder_halt(const struct gm_feeder *feeder, uint32_t step,
+                              const struct gm_hash *answers, bool ends_job,
+                              struct gm_error *err) GM_MUST_USE;
+
 #endif

@@ -261,6 +261,9 @@ const char *gm_market_broker_lacks(const struct gm_composed *composed, uint64_t 
         lacks = "version 2 of the job file";
     if (gm_diloco_is_outer(recipe) && (features & GM_FEATURE_DILOCO) == 0)
         lacks = "train.diloco";
+    if (recipe->fed && composed->job != NULL && composed->job->train.early_stopping != 0 &&
+        (features & GM_FEATURE_HALT) == 0)
+        lacks = "stopping GRPO early (train.early_stopping)";
     if (recipe->fed && (features & GM_FEATURE_FEEDS) == 0)
         lacks = "rollouts";
     return lacks;

@@ -54,6 +54,7 @@ enum gm_feature {
 #define GM_FEATURE_FEEDS    (UINT64_C(1) << 44) /* jobs that their buyers feed (job/feed.h) */
 #define GM_FEATURE_EVIDENCE (UINT64_C(1) << 45) /* who confirmed steps; twins' states; held pay */
 #define GM_FEATURE_POOL     (UINT64_C(1) << 46) /* labels, departures, back-off, and a job's page */
-#define GM_FEATURES_ALL     ((UINT64_C(1) << 47) - 1)
+#define GM_FEATURE_HALT     (UINT64_C(1) << 51) /* a buyer may send FEED_HALT */
+#define GM_FEATURES_ALL     ((UINT64_C(1) << 52) - 1)
 
 #endif

@@ -212,6 +212,9 @@ static const struct gm_field job_listed_fields[] = {
 static const struct gm_field feed_fields[] = {ID(feed, job), U64(feed, step),
                                               FIELD(EXACT, feed, feed, GM_FEED_BYTES, 1, 0),
                                               ROOT(feed, after), END};
+static const struct gm_field feed_halt_fields[] = {ID(feed_halt, job), U64(feed_halt, step),
+                                                   ROOT(feed_halt, after),
+                                                   UP_TO(feed_halt, ends_job, 1), END};
 static const struct gm_field feeds_ask_fields[] = {ID(feeds_ask, job), U64(feeds_ask, step), END};
 static const struct gm_field feeds_fields[] = {U64(feeds, count), ROOT(feeds, answers),
                                                UP_TO(feeds, wanted, 1), UP_TO(feeds, over, 1), END};

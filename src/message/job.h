@@ -229,6 +229,14 @@ struct gm_msg_feed {
     /* The answers to the step before, if it was made from them; else zeros. */
     uint8_t after[GM_ROOT_BYTES];
 };
+/* The buyer sends this in place of the feed of `step`, and may repeat it. It ends the running
+   segment, so that the weights are uploaded; a segment that has just begun ignores that. */
+struct gm_msg_feed_halt {
+    uint8_t job[GM_ID_BYTES];
+    uint64_t step;
+    uint8_t after[GM_ROOT_BYTES]; /* These are the answers to the step before. */
+    uint64_t ends_job; /* If this is 1, the job ends here unless those answers are replaced. */
+};
 struct gm_msg_feeds_ask {
     uint8_t job[GM_ID_BYTES];
     uint64_t step; /* whose answers are wanted; beyond the last feed: those of the last */

@@ -1,16 +1,21 @@
-/* Which rows of a KV cache are in use. A run of rows is free again once nobody holds it. Pure. */
+/* Under continuous batching, sequences enter and leave the KV cache in any order, so its rows need
+   an allocator. A row holds the keys and values of one token.
+
+   This allocator hands out runs of consecutive rows by first fit. It counts the references to each
+   run, because all answers to a prompt share the prompt's rows. Runs never overlap or move, and a
+   run is free once its last reference is released. The code is pure and touches no device. */
 #ifndef GM_ROLLOUT_CACHE_ROWS_H
 #define GM_ROLLOUT_CACHE_ROWS_H
 
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Sequences that are decoded at a time. Up to here GPUs decode quantized weights inside the matmul.
- */
+/* At most this many sequences are decoded at a time. Up to this batch size, GPUs dequantize weights
+   inside the matmul. */
 enum { GM_DECODE_SLOTS_MAX = 64 };
 
 struct gm_cache_run {
-    uint32_t first, count; /* an empty one needs no rows */
+    uint32_t first, count; /* An empty run needs no rows. */
 };
 
 struct gm_cache_rows {
@@ -19,10 +24,10 @@ struct gm_cache_rows {
     struct gm_cache_held {
         struct gm_cache_run run;
         uint32_t holds;
-    } held[2 * GM_DECODE_SLOTS_MAX + 1]; /* ascending */
+    } held[2 * GM_DECODE_SLOTS_MAX + 1]; /* The runs are sorted by their first row. */
 };
 
-/* The first gap that is large enough, held once. False: there is none. */
+/* Allocates a run with one reference, or returns false if no gap is large enough. */
 bool gm_cache_rows_take(struct gm_cache_rows *rows, uint32_t count, struct gm_cache_run *out);
 void gm_cache_rows_hold(struct gm_cache_rows *rows, struct gm_cache_run run);
 void gm_cache_rows_release(struct gm_cache_rows *rows, struct gm_cache_run run);

@@ -1,8 +1,13 @@
-/* Samples answers to many prompts, with continuous batching: when an answer ends, the next one
-   takes its place. Answers to one prompt share its keys and values.
+/* GRPO and batch generation need answers to many prompts, and the answers differ in length, so a
+   fixed batch would mostly wait for its longest one.
 
-   An answer depends on the weights, the profile, its prompt, the temperature, the seed and its own
-   number, and on nothing else. Its log-probabilities have the bits of the training forward pass. */
+   The decoder therefore uses continuous batching. It prefills a prompt into the KV cache, where the
+   answers to that prompt share it. Each decode step then samples one token for every running
+   answer, and when an answer ends, the next one takes its slot.
+
+   An answer depends only on the weights, the numeric profile, its prompt, the temperature, the seed
+   and its own number, and never on the batch or the device. Its log-probabilities have the same
+   bits as those of the training forward pass. */
 #ifndef GM_ROLLOUT_DECODE_H
 #define GM_ROLLOUT_DECODE_H
 
@@ -18,46 +23,49 @@ struct gm_decode_ends {
 bool gm_decode_is_end(const struct gm_decode_ends *ends, uint32_t token);
 
 struct gm_decode_request {
-    const uint32_t *tokens; /* of the prompt: at least one, each below the vocabulary */
+    const uint32_t *tokens; /* The prompt has at least one token, and all are in the vocabulary. */
     uint32_t count;
-    uint32_t tokens_max; /* of an answer: at least 1, and within the model's kept_positions */
+    /* This limit of an answer is at least 1, and within the model's kept_positions. */
+    uint32_t tokens_max;
     const struct gm_decode_ends *ends;
-    uint32_t first_number, answer_count; /* at least one answer */
+    uint32_t first_number, answer_count; /* A request has at least one answer. */
 };
 
-/* Valid during the call that gets it. */
+/* An answer's arrays are valid only during the callback that receives it. */
 struct gm_answer {
     uint32_t number;
     uint32_t count;
     const uint32_t *tokens;
-    const float *logprobs; /* the model's own, whatever the temperature */
-    bool stopped;          /* its last token is an end token */
+    const float *logprobs; /* These are taken at temperature 1. */
+    bool stopped;          /* The last token is an end token. */
 };
 
 struct gm_decoding {
     struct gm_device *device;
-    const struct gm_model *model;     /* of tokens */
-    struct gm_buffer *const *weights; /* gm_model_value_count of them */
+    const struct gm_model *model;     /* It must be a language model. */
+    struct gm_buffer *const *weights; /* There are gm_model_value_count buffers. */
     enum gm_profile profile;
-    float temperature; /* 0: the likeliest token */
+    float temperature; /* At 0, decoding is greedy. */
     uint64_t seed;
-    uint32_t slots_max;      /* answers at a time; 0: as many as fit, up to 64 */
-    const atomic_bool *stop; /* ends it with GM_CANCELLED; may be NULL */
-    /* Called in the order in which answers end. Its failure ends the decoding. */
+    uint32_t slots_max;      /* This limits the batch; 0 takes as many answers as fit, up to 64. */
+    const atomic_bool *stop; /* This optional flag ends decoding with GM_CANCELLED. */
+    /* This callback gets the answers in the order in which they end. Its failure ends decoding. */
     enum gm_status (*answered)(void *ctx, const struct gm_answer *answer, struct gm_error *err);
     void *ctx;
-    /* Stays prepared from call to call, all of which have the same model, profile, temperature and
-       seed. Its owner sets its workspace and a shape that suits all requests. NULL: this call takes
-       its own memory, and frees it again. */
+    /* This device state stays prepared across calls with the same model, profile, temperature and
+       seed. Its owner sets the workspace and a shape that suits all requests. If it is NULL, the
+       call allocates and frees its own memory. */
     struct gm_decode_device *kept;
-    /* Asked before a smaller batch is tried. False or NULL: nothing can leave the device. */
+    /* This optional callback is asked to free device memory before a smaller batch is tried. It
+       returns false if it cannot. */
     bool (*make_room)(void *room_ctx);
     void *room_ctx;
 };
 
-/* GM_UNSUPPORTED, with the reason: no answers are sampled under it. */
+/* Fails with GM_UNSUPPORTED and a reason if the profile cannot sample answers. */
 enum gm_status gm_decode_profile_check(enum gm_profile profile, struct gm_error *err) GM_MUST_USE;
-/* GM_LIMIT: not even one answer fits the device. GM_DIVERGED: the model gives NaN. */
+/* Samples all answers. It fails with GM_LIMIT if not even one answer fits the device, and with
+   GM_DIVERGED if the model gives NaN. */
 enum gm_status gm_decode(const struct gm_decoding *decoding,
                          const struct gm_decode_request *requests, size_t count,
                          struct gm_error *err) GM_MUST_USE;

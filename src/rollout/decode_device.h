@@ -1,10 +1,12 @@
-/* The device's part of decoding: the KV cache, the states of recurrent layers, and programs for
-   batches of several sizes, which are planned when they are first needed.
+/* The batch size changes at almost every step of continuous batching, but a program has fixed
+   shapes, and sampling has to share the device's memory with training.
 
-   Nearly all of its memory lies in a workspace, first the programs' arena and then the cache and
-   the states. Training may use the same workspace between two rounds of sampling, which leaves
-   plans, addresses and graphs valid. Nothing relies on what the workspace holds when a round
-   begins. */
+   This module therefore keeps prefill and sampling programs for a few batch sizes, plans each at
+   its first use, and pads a batch with idle rows. Nearly all of its memory lies in one workspace:
+   first the programs' arena, and then the KV cache and the states of recurrent layers.
+
+   Training may overwrite the workspace between two rounds of sampling. Plans, addresses and graphs
+   stay valid, and no round relies on what the workspace holds when it begins. */
 #ifndef GM_ROLLOUT_DECODE_DEVICE_H
 #define GM_ROLLOUT_DECODE_DEVICE_H
 
@@ -14,7 +16,7 @@
 
 enum { GM_DECODE_ROWS_MAX = 256, GM_DECODE_SIZES = 12 };
 
-/* The inputs of one run, and its results. Rows from `count` on are made idle. */
+/* A batch holds the inputs and results of one forward pass. Rows from `count` on are made idle. */
 struct gm_decode_batch {
     uint32_t count;
     uint32_t ids[GM_DECODE_ROWS_MAX], positions[GM_DECODE_ROWS_MAX];
@@ -29,21 +31,22 @@ struct gm_decode_run {
     struct gm_buffer *inputs[GM_DECODE_INPUTS], *results[GM_DECODE_RESULTS];
 };
 
-/* The buffers of the prefill programs or of the sampling ones, in a program's order. */
+/* All prefill programs share one such set of buffers, and all sampling programs another. */
 struct gm_decode_buffers {
     struct gm_buffer **inputs, **outputs;
 };
 
-/* The caller sets the first three, and zeroes the rest. */
+/* The caller sets the first three fields, and zeroes the rest. */
 struct gm_decode_device {
     struct gm_workspace *workspace;
     const struct gm_model *model;
-    struct gm_decode_shape shape; /* `rows`: the most that are sampled at a time */
+    struct gm_decode_shape shape; /* Its `rows` is the largest sampling batch. */
 
     struct gm_workspace_user user;
-    struct gm_decode_run runs[2][GM_DECODE_SIZES]; /* by whether they sample, and their size */
+    /* The first index is 0 for prefill and 1 for sampling, and the second is the size. */
+    struct gm_decode_run runs[2][GM_DECODE_SIZES];
     struct gm_decode_buffers buffers[2];
-    struct gm_buffer *views[8 * GM_MODEL_LAYERS_MAX]; /* all that those have in the workspace */
+    struct gm_buffer *views[8 * GM_MODEL_LAYERS_MAX]; /* These are the buffers in the workspace. */
     uint32_t view_count;
 };
 
@@ -55,18 +58,19 @@ struct gm_decode_memory {
 enum gm_status gm_decode_fit(const struct gm_device *device, const struct gm_model *model,
                              uint64_t limit_bytes, struct gm_decode_shape *shape,
                              struct gm_decode_memory *out, struct gm_error *err) GM_MUST_USE;
-/* The last resort, since it makes prompts slow. Returns false if a batch has one token already. */
+/* Halves the prefill batch, which is the last resort because it makes prefill slow. It returns
+   false if the batch has one token already. */
 bool gm_decode_prefill_halve(struct gm_decode_shape *shape);
 
-/* Begins a round of sampling with gm_model_value_count weights, which must outlast the round.
-   GM_LIMIT or GM_NO_MEMORY: it does not fit. */
+/* Begins a round of sampling with gm_model_value_count weights, which must outlast the round. It
+   fails with GM_LIMIT or GM_NO_MEMORY if the shape does not fit. */
 enum gm_status gm_decode_device_begin(struct gm_decode_device *d, struct gm_buffer *const *weights,
                                       struct gm_error *err) GM_MUST_USE;
 /* Frees all but the workspace. Another round may follow, also with another shape. */
 void gm_decode_device_clear(struct gm_decode_device *d);
 
 void gm_decode_row_idle(struct gm_decode_batch *batch, uint32_t row);
-/* How many of `count` tokens should fill the cache next, so that few rows are idle. */
+/* Returns how many of `count` tokens to prefill next, so that few rows are idle. */
 uint32_t gm_decode_fill_count(const struct gm_decode_device *d, uint64_t count);
 /* Returns the size of the smallest batch with at least so many rows. */
 uint32_t gm_decode_batch_rows(uint32_t count);

@@ -1,7 +1,12 @@
-/* The program that takes one token in each of its rows, of any sequences, through a model.
+/* A training program reads whole sequences, but decoding has to extend many sequences by one token
+   each without computing their past again.
 
-   A recurrent (stateful) layer needs the tokens of a sequence in order. So the prefill program of
-   such a model takes consecutive tokens of one prompt, and has a single state. */
+   This module builds the forward pass for that. Each row has one token, its position, and the spans
+   of the KV cache that it attends to, so rows may belong to any sequences. A prefill program only
+   fills the cache, and a sampling program also computes logits and draws the next tokens.
+
+   A recurrent (stateful) layer needs the tokens of a sequence in order. The prefill program of such
+   a model therefore takes consecutive tokens of one prompt, and has a single state. */
 #ifndef GM_ROLLOUT_DECODE_PROGRAM_H
 #define GM_ROLLOUT_DECODE_PROGRAM_H
 
@@ -9,17 +14,17 @@
 
 struct gm_decode_shape {
     enum gm_profile profile;
-    uint32_t rows;             /* tokens at a time */
-    uint32_t cache_rows;       /* tokens whose keys and values are kept */
-    uint32_t keys;             /* of the longest sequence */
-    uint32_t prefill_rows_max; /* a power of two, where memory is short; 0: no limit */
-    bool samples;              /* otherwise it is a prefill, which computes no logits */
+    uint32_t rows;             /* A batch has this many tokens. */
+    uint32_t cache_rows;       /* The KV cache holds this many tokens. */
+    uint32_t keys;             /* The longest sequence has this many tokens. */
+    uint32_t prefill_rows_max; /* This power of two limits a prefill batch, unless it is 0. */
+    bool samples;              /* If this is false, the program is a prefill. */
     float temperature;
     uint64_t seed;
 };
 
-/* Inputs of u32 that follow the model's values, with so many words for each row. After them come
-   the two parts of each stateful layer's state, in which row i belongs to row i of the batch. */
+/* These u32 inputs follow the model's weights, with gm_decode_input_words words for each row. After
+   them come the two parts of each stateful layer's state, whose rows are those of the batch. */
 enum gm_decode_input { GM_DECODE_IDS, GM_DECODE_POSITIONS, GM_DECODE_SPANS, GM_DECODE_DRAWS };
 enum { GM_DECODE_INPUTS = 4 };
 extern const uint32_t gm_decode_input_words[GM_DECODE_INPUTS];

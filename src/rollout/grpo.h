@@ -1,9 +1,13 @@
-/* From a step's answers and their rewards to the rows that GRPO trains on. Pure.
+/* Group Relative Policy Optimization (GRPO) learns from rewards without a value model. It samples a
+   group of answers to each prompt, and makes those likelier that beat their group's mean. This
+   module turns rewarded answers into packed training rows with a weight for each token:
 
      advantage = (reward - mean of its group) / (standard deviation of its group + 1e-4)
      loss = sum of advantage * token's loss over all answers' tokens / number of those tokens
 
-   The deviation is that of a sample, by n - 1. This is the gradient of TRL's default loss. */
+   The variance divides by n - 1, and the gradient equals that of TRL's default loss. A prompt's
+   tokens are never in the loss. The code is pure, so the same rewards give the same rows
+   anywhere. */
 #ifndef GM_ROLLOUT_GRPO_H
 #define GM_ROLLOUT_GRPO_H
 
@@ -11,29 +15,30 @@
 #include "rollout/decode.h"
 
 struct gm_rollout {
-    uint64_t index; /* of its prompt */
+    uint64_t index; /* This is the index of the prompt. */
     const uint32_t *prompt;
     uint32_t prompt_count;
-    struct gm_answer answer; /* without log-probabilities */
-    float reward; /* NaN: it has none, so it has no advantage and is no part of its group's mean */
-    bool masked;  /* its tokens are no part of the loss, though its reward counts in its group */
+    struct gm_answer answer; /* It has no log-probabilities. */
+    /* An answer whose reward is NaN has no advantage, and is no part of its group's mean. */
+    float reward;
+    bool masked; /* A masked answer is left out of the loss, but its reward counts in its group. */
 };
 
-/* Answers to one prompt are `group` neighbours. */
+/* The `group` answers to one prompt are adjacent in the list. */
 struct gm_rollouts {
     uint32_t count, group;
     struct gm_rollout *list;
 };
 
 struct gm_rollout_metrics {
-    float reward;        /* the mean; NaN: no answer has one */
-    float reward_std;    /* the mean of the groups' standard deviations */
-    float answer_tokens; /* the mean length */
-    float truncated;     /* the share of the answers that have no end token */
+    float reward;        /* This is the mean, or NaN if no answer has a reward. */
+    float reward_std;    /* This is the mean of the groups' standard deviations. */
+    float answer_tokens; /* This is the mean length. */
+    float truncated;     /* This share of the answers has no end token. */
 };
 
-/* Packed rows (data/packing.h). An answer whose advantage is 0 has no gradient and is left out. The
-   update divides by the targets that are left, so the weights make up for the others. */
+/* The rows are packed as in data/packing.h. An answer whose advantage is 0 has no gradient and is
+   left out. The update divides by the remaining targets, so the weights make up for the others. */
 struct gm_grpo_rows {
     uint32_t count;
     uint32_t *x, *y;
@@ -43,8 +48,8 @@ struct gm_grpo_rows {
 double gm_grpo_advantage(const struct gm_rollouts *rollouts, uint32_t number);
 struct gm_rollout_metrics gm_rollouts_metrics(const struct gm_rollouts *rollouts);
 
-/* The count is a multiple of `multiple`, and at least that. Every prompt and its answer, without
-   the last token, must fit `seq`. gm_grpo_rows_fini follows in any case. */
+/* Makes a positive multiple of `multiple` rows. Every prompt with its answer, less the last token,
+   must fit `seq`. The caller calls gm_grpo_rows_fini even after a failure. */
 enum gm_status gm_grpo_rows_make(const struct gm_rollouts *rollouts, uint32_t seq,
                                  uint32_t multiple, struct gm_grpo_rows *out,
                                  struct gm_error *err) GM_MUST_USE;

@@ -1,5 +1,10 @@
-/* Prompts and their answers in the tensors of a rollout task (kernels/num/prompt_row.h). A row of
-   answers has `seq` words, and word t is the token that was sampled after position t. Pure. */
+/* A worker samples for a buyer in a rollout task, whose inputs and outputs must be tensors of fixed
+   shape so that they can be hashed and audited.
+
+   This module converts between decode requests and the rows of those tensors. A prompt row has a
+   header and the prompt's tokens (kernels/num/prompt_row.h), and asks for one answer. An answer row
+   has `seq` words, of which word t is the token that was sampled after position t. Rows come from
+   other machines, so the readers check their tokens. The code is pure. */
 #ifndef GM_ROLLOUT_PROMPT_ROWS_H
 #define GM_ROLLOUT_PROMPT_ROWS_H
 
@@ -11,23 +16,22 @@ static inline size_t gm_prompt_row_words(uint32_t seq)
     return (size_t)GM_PROMPT_HEAD + seq + 1;
 }
 
-/* For the answer with this number. The prompt and its longest answer have at most seq + 1
-   tokens. */
+/* Writes the row that asks for the answer with this number. The prompt and its longest answer have
+   at most seq + 1 tokens. */
 void gm_prompt_row_write(const struct gm_decode_request *request, uint32_t number, uint32_t seq,
                          uint32_t *row);
 
-/* What bounds the answers of a rollout program. */
+/* These limits bound the answers of a rollout program. */
 struct gm_prompt_limits {
     uint32_t seq, vocab, tokens_max;
 };
-/* The request that a row stands for, as the operation answer_rows reads it. It points into the row
-   and to `ends`. False: nothing is sampled there, or the prompt has a token that the model
-   lacks. */
+/* Reads a row as the operation answer_rows does. The request points into the row and to `ends`. It
+   returns false if the row is idle, or has a token that the model lacks. */
 bool gm_prompt_row_read(const uint32_t *row, const struct gm_prompt_limits *limits,
                         struct gm_decode_ends *ends, struct gm_decode_request *out);
 
-/* The answer in a row of chosen tokens, to which it points; it has no log-probabilities. False
-   tokens may give an empty one. */
+/* Returns the answer in a row of chosen tokens. It points into the row, has no log-probabilities,
+   and may be empty if the tokens are forged. */
 struct gm_answer gm_prompt_row_answer(const struct gm_decode_request *request, uint32_t number,
                                       uint32_t vocab, const uint32_t *chosen);
 

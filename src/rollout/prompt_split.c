@@ -61,6 +61,7 @@ static void indices_fill(const struct gm_prompts *prompts,
         }
     }
     out->validation_count = at - out->training_count;
+    out->skipped_validation_count = count - rules->training_end + drawn - out->validation_count;
 }
 
 enum gm_status gm_prompt_split_make(const struct gm_prompts *prompts,

@@ -6,6 +6,8 @@
 #include "base/text.h"
 #include "data/files.h"
 #include "data/records.h"
+#include "data/text/text_record_messages.h"
+#include "data/text/text_record_prompt.h"
 #include "rollout/prompts_v1.h"
 #include "text/chat_json.h"
 
@@ -58,13 +60,30 @@ static enum gm_status tokens_keep(struct reading *r, const struct gm_buf *ids, b
                : no_memory(err);
 }
 
+/* Reward functions get "role" and "content". Earlier releases passed on a list without an answer as
+   it was, so such a list also keeps ShareGPT's keys. */
+static int roles_standardize(const struct reading *r, const json_t *record, json_t *prompt)
+{
+    const json_t *given =
+        gm_json_field(record, gm_json_field(record, "prompt") != NULL ? "prompt" : "messages");
+    const bool keeps_keys =
+        json_is_array(given) && gm_record_prompt_messages(given) == json_array_size(given);
+    int failed = 0;
+    if (!r->options->rewarded || (prompt == r->v1.prompt && r->options->defaults.system == NULL))
+        return 0;
+    for (size_t i = 0; json_is_object(json_array_get(prompt, i)); i++)
+        failed |= json_array_set_new(
+            prompt, i, gm_record_message_standardize(json_array_get(prompt, i), keeps_keys));
+    return failed;
+}
+
 /* A reward function may also ask for a renamed column by the name that the file has for it. */
 static enum gm_status record_keep(struct reading *r, json_t *record, json_t *prompt,
                                   const struct gm_buf *ids, struct gm_error *err)
 {
     const char *field;
     json_t *value;
-    int failed = 0;
+    int failed = roles_standardize(r, record, prompt);
     json_object_foreach((json_t *)r->options->columns, field, value)
     {
         const char *column = json_string_value(value);

@@ -1,5 +1,9 @@
-/* How version 1 of the job file reads a prompt: it is the first of the fields "prompt", "messages",
-   "input_ids" and "text". Hashes depend on every detail of this. */
+/* A job file of version 1 must keep its hash, which covers the tokens of its prompts, although
+   version 2 reads prompts differently.
+
+   This module preserves the older reader, which takes the first of the fields "prompt", "messages",
+   "input_ids" and "text". Its tokens must never change. It also recognizes the records that it
+   misreads, so that the caller can give those to the newer reader. */
 #ifndef GM_ROLLOUT_PROMPTS_V1_H
 #define GM_ROLLOUT_PROMPTS_V1_H
 
@@ -9,14 +13,14 @@
 /* The caller sets the options and initializes the buffer; the rest is zero. */
 struct gm_prompt_v1 {
     const struct gm_prompt_options *options;
-    struct gm_chat_template *template; /* opened for the first conversation */
-    json_t *prompt;                    /* of the last record */
-    struct gm_buf ids;                 /* of that, little-endian */
+    struct gm_chat_template *template; /* It is opened for the first conversation. */
+    json_t *prompt;                    /* This is the last record's prompt. */
+    struct gm_buf ids;                 /* These are its tokens, in little-endian order. */
 };
 
 enum gm_status gm_prompt_v1_read(struct gm_prompt_v1 *r, const json_t *record,
                                  struct gm_error *err) GM_MUST_USE;
-/* Of the record that was just read: its prompt has the solution, or is a list read as text. */
+/* Returns whether the prompt that was just read has the solution, or is a list read as text. */
 bool gm_prompt_v1_is_wrong(const struct gm_prompt_v1 *r, const json_t *record);
 void gm_prompt_v1_fini(struct gm_prompt_v1 *r);
 

@@ -1,5 +1,9 @@
-/* The order in which GRPO samples batches of answers: one before each update, and those of an
-   evaluation at the start, at intervals and at the end. To a broker, each batch is a step. Pure. */
+/* A GRPO run counts optimizer updates, but a broker counts feeds: to it, every batch of sampled
+   answers is a step, even one of an evaluation. This module converts between the two counts.
+
+   A run samples one batch before each update. With held-out prompts, it also samples `eval_batches`
+   batches at the start, after every `eval_every` updates and at the end. The order is a pure
+   function of the schedule, so `train`, `submit` and `fetch` agree on it. */
 #ifndef GM_ROLLOUT_SCHEDULE_H
 #define GM_ROLLOUT_SCHEDULE_H
 
@@ -8,12 +12,12 @@
 
 struct gm_rollout_schedule {
     uint32_t steps;
-    uint32_t eval_every, eval_batches; /* 0: no prompts are held out */
+    uint32_t eval_every, eval_batches; /* Both are 0 if no prompts are held out. */
 };
 
 struct gm_rollout_batch {
-    uint32_t updates;    /* that the weights have had */
-    uint32_t validation; /* which batch of an evaluation it is, from 1; 0: it is trained on */
+    uint32_t updates;    /* The weights have had this many updates. */
+    uint32_t validation; /* An evaluation's batches count from 1, and a training batch has 0. */
 };
 
 /* Training steps count from 1, and an evaluation has the number of the step before it. */
@@ -22,11 +26,12 @@ static inline uint32_t gm_rollout_batch_step(struct gm_rollout_batch batch)
     return batch.updates + (batch.validation == 0);
 }
 
-/* The steps at a broker. Without evaluations, the last update has a step that samples nothing. */
+/* Returns the broker's number of steps. Without evaluations, the last update has a step that
+   samples nothing. */
 uint64_t gm_rollout_feed_count(const struct gm_rollout_schedule *schedule);
-/* The `steps` that give so many feeds, with the schedule's evaluations. */
+/* Returns the `steps` that give so many feeds, with the schedule's evaluations. */
 uint32_t gm_rollout_steps_of(const struct gm_rollout_schedule *schedule, uint32_t feed_count);
-/* After the last batch comes the one that a further step would train on. */
+/* Returns the batch that a feed samples. Beyond the end, that is the batch of one more update. */
 struct gm_rollout_batch gm_rollout_batch_at(const struct gm_rollout_schedule *schedule,
                                             uint32_t feed);
 

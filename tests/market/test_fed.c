@@ -192,3 +192,86 @@ Test(fed, the_steps_that_follow_from_false_tokens_count_against_redo)
         market_close(sim);
     }
 }
+
+static struct gm_message halt_make(struct gm_message feed, bool ends_job)
+{
+    struct gm_message halt = {.type = GM_MESSAGE_FEED_HALT,
+                              .feed_halt = {.step = feed.feed.step, .ends_job = ends_job}};
+    memcpy(halt.feed_halt.job, feed.feed.job, GM_ID_BYTES);
+    memcpy(halt.feed_halt.after, feed.feed.after, GM_ROOT_BYTES);
+    return halt;
+}
+
+Test(fed, a_buyer_ends_its_job_in_a_segment_or_after_it)
+{
+    for (uint64_t variant = 0; variant < 4; variant++) {
+        struct gm_sim *sim = market_open((struct gm_lab_fed){.steps = 8, .shards = 1});
+        const struct gm_key *owner = &sim->market.requester;
+        (void)feed_append(sim);
+        const struct gm_message old = feed_append(sim), next = feed_make(sim);
+        struct gm_message end = halt_make(next, true), wrong = end;
+        wrong.feed_halt.after[0] ^= 1;
+        run_for(sim, variant / 2 * 120000);
+        cr_assert_eq(feed_send(sim, &sim->market.machines[1].key, end), GM_NOT_FOUND);
+        cr_assert_eq(feed_send(sim, owner, wrong), GM_STALE);
+        cr_assert_eq(feed_send(sim, owner, halt_make(old, true)), GM_STALE);
+        cr_assert_eq(feed_send(sim, owner, end), GM_OK);
+        if (variant % 2 == 1)
+            GM_SIM_MUST(sim, gm_simulate_broker_start(sim->at, &err));
+        cr_assert_eq(feed_send(sim, owner, next), GM_STALE);
+        cr_assert(gm_sim_run(sim, variant == 0 ? gm_sim_now_ms(sim) + 20000 : LIMIT_MS));
+        gm_sim_expect_alone(sim, 0, &lab, GM_JOB_DONE, 2, variant);
+        cr_assert_eq(feed_send(sim, owner, end), GM_OK);
+        market_close(sim);
+    }
+}
+
+Test(fed, a_buyer_gets_the_weights_of_a_segment_that_is_old_enough)
+{
+    struct gm_sim *sim = market_open((struct gm_lab_fed){.steps = 8, .shards = 3});
+    (void)feed_append(sim);
+    (void)feed_append(sim);
+    const struct gm_message halt = halt_make(feed_make(sim), false);
+    const struct gm_broker_segment *tip = gm_broker_segment_tip(gm_sim_job(sim, 0));
+    for (; !tip->finish; run_for(sim, tip->finish ? 0 : 10))
+        cr_assert_eq(feed_send(sim, &sim->market.requester, halt), GM_OK);
+    cr_assert_gt(gm_sim_now_ms(sim), 30000);
+    cr_assert_lt(tip->unfed_ms, 30000);
+    sim->options.unfed = false;
+    cr_assert(gm_sim_run(sim, LIMIT_MS));
+    gm_sim_expect_alone(sim, 0, &lab, GM_JOB_DONE, 9, 1);
+    market_close(sim);
+}
+
+Test(fed, an_end_waits_for_the_twins_and_goes_with_false_answers)
+{
+    uint32_t withdrawn[2] = {0};
+    for (uint64_t seed = 1; seed <= 24; seed++) {
+        const uint32_t last = seed % 2 == 0 ? 1 : 4;
+        uint32_t ends = 0;
+        gm_lab_fed_init(&lab, &(struct gm_lab_fed){.steps = 8, .shards = 1, .twins = true});
+        struct gm_sim_options options = gm_sim_calm(&lab, 1, seed);
+        options.segments = options.unfed = true;
+        options.liar_count = 1;
+        options.misconduct = GM_FORGES_TOKENS;
+        options.forged_ppm = GM_PPM;
+        struct gm_sim *sim = gm_sim_new(&options);
+        const struct gm_key *owner = &sim->market.requester;
+        for (const struct gm_broker_job *job = gm_sim_job(sim, 0); !gm_broker_job_over(job);
+             run_for(sim, 100)) {
+            struct gm_message feed;
+            cr_assert_lt(gm_sim_now_ms(sim), LIMIT_MS);
+            GM_SIM_MUST(sim, gm_simulate_feed_next(sim->at, &owner->public_key, sim->market.jobs,
+                                                   job->id.bytes, &feed, &err));
+            if (feed.type != GM_MESSAGE_FEED)
+                continue;
+            const bool stops = feed.feed.step == last;
+            cr_assert_eq(feed_send(sim, owner, stops ? halt_make(feed, true) : feed), GM_OK);
+            ends += stops;
+        }
+        gm_sim_expect_alone(sim, 0, &lab, GM_JOB_DONE, last, seed);
+        withdrawn[seed % 2] += ends > 1;
+        market_close(sim);
+    }
+    cr_assert(withdrawn[0] > 0 && withdrawn[1] > 0);
+}

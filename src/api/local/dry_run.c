@@ -250,8 +250,9 @@ static enum gm_status prompts_add(json_t *report, const struct gm_composed *comp
         json_array_append_new(columns, json_string(name));
     failed |= json_object_update_new(report, text_json(composed, samples));
     failed |=
-        json_object_update_new(report, json_pack("{s:o, s:o}", "columns", columns, "sampling_bytes",
-                                                 whole(memory->decoding_bytes)));
+        json_object_update_new(report, json_pack("{s:o, s:O*, s:o}", "columns", columns,
+                                                 "validation_lacks", prompts->validation_lacks,
+                                                 "sampling_bytes", whole(memory->decoding_bytes)));
     json_decref(samples);
     return failed == 0 ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }

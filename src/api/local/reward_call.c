@@ -1,5 +1,8 @@
 #include "api/local/reward_call.h"
 
+#include <float.h>
+#include <string.h>
+
 #include "base/mem.h"
 #include "base/text.h"
 
@@ -26,6 +29,41 @@ enum gm_status gm_reward_weights_check(const struct gm_call *call, const struct 
                         count, gm_text_s(count));
 }
 
+static double weight_at(const json_t *weights, size_t index)
+{
+    return weights != NULL ? json_number_value(json_array_get(weights, index)) : 1;
+}
+
+/* The recorded parts are rounded to 32 bits, so their sum is only close to the recorded one. */
+enum gm_status gm_reward_line_check(const struct gm_call *call, const struct gm_job *job,
+                                    const json_t *line, struct gm_error *err)
+{
+    const json_t *weights = job->grpo.reward_weights, *part;
+    const double recorded = json_number_value(json_object_get(line, "reward"));
+    size_t count, at = 0;
+    const char *name, *const *names = gm_call_reward_names(call, &count);
+    double sum = 0, slack = FLT_MIN;
+    json_object_foreach(json_object_get(line, "rewards"), name, part)
+    {
+        const double weight = weight_at(weights, at++);
+        for (size_t i = 0; i < count; i++) {
+            if (strcmp(names[i], name) == 0 && weight_at(weights, i) != weight)
+                return gm_error_set(err, GM_INVALID,
+                                    "the reward function %s was number %zu, and has another weight "
+                                    "as number %zu; keep the order of the functions",
+                                    name, at, i + 1);
+        }
+        sum += weight * json_number_value(part);
+        slack += fabs(weight) * (2 * FLT_EPSILON * fabs(json_number_value(part)) + FLT_MIN);
+    }
+    if (at == 0 || fabs(sum - recorded) <= slack)
+        return GM_OK;
+    return gm_error_set(err, GM_INVALID,
+                        "the reward is %.9g, but this job's objective.reward_weights give %.9g; "
+                        "the record was made with other weights, or has been changed",
+                        recorded, sum);
+}
+
 /* Every row has all columns of the data, whichever prompts the batch has. */
 static json_t *batch_make(const struct gm_composed *composed, const struct gm_rollouts *rollouts,
                           const json_t *lines)
@@ -41,9 +79,11 @@ static json_t *batch_make(const struct gm_composed *composed, const struct gm_ro
         failed |= json_array_append_new(answers, answer);
     }
     json_t *batch =
-        failed != 0 ? NULL
-                    : json_pack("{s:I, s:I, s:O}", "steps", (json_int_t)composed->job->train.steps,
-                                "group", (json_int_t)rollouts->group, "answers", answers);
+        failed != 0
+            ? NULL
+            : json_pack("{s:I, s:I, s:O, s:O*}", "steps", (json_int_t)composed->job->train.steps,
+                        "group", (json_int_t)rollouts->group, "answers", answers,
+                        "validation_lacks", composed->prompts->validation_lacks);
     json_decref(answers);
     return batch;
 }
@@ -74,8 +114,7 @@ static enum gm_status line_reward(const struct gm_call *call, const json_t *weig
         GM_TRY(reward_check(line, rewards[i * stride], err));
         if (rewards[i * stride] == GRADMILL_REWARD_NONE)
             continue;
-        const double part = rewards[i * stride] *
-                            (weights != NULL ? json_number_value(json_array_get(weights, i)) : 1);
+        const double part = rewards[i * stride] * weight_at(weights, i);
         const double next = sum + part;
         lost += fabs(sum) >= fabs(part) ? sum - next + part : part - next + sum;
         sum = next;

@@ -22,4 +22,9 @@ enum gm_status gm_reward_call(struct gm_call *call, const struct gm_composed *co
                               const struct gm_rollouts *rollouts, json_t *lines,
                               struct gm_error *err) GM_MUST_USE;
 
+/* Refuses a recorded line whose "reward" is not the job's weighted sum of its "rewards", or whose
+   functions the caller has in an order that gives them other weights. */
+enum gm_status gm_reward_line_check(const struct gm_call *call, const struct gm_job *job,
+                                    const json_t *line, struct gm_error *err) GM_MUST_USE;
+
 #endif

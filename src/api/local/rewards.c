@@ -11,6 +11,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "model/pretrained.h"
 #include "train/result/model_card.h"
 
 enum { OWN, GIVEN };
@@ -28,6 +29,49 @@ static bool goes_on(const struct gm_reward_source *source)
     return source->composed->recipe.fed || gm_args_has(&source->call->args, "--resume");
 }
 
+struct gm_best gm_reward_best_read(const char *folder)
+{
+    struct gm_json *note = gm_json_find(folder, "best/checkpoint.json");
+    const json_t *reward = note != NULL ? json_object_get(note->root, "reward_validation") : NULL;
+    struct gm_best best = {0, NAN};
+    if (json_is_number(reward))
+        best = (struct gm_best){(uint32_t)json_integer_value(json_object_get(note->root, "step")),
+                                -(float)json_number_value(reward)};
+    gm_json_free(note);
+    return best;
+}
+
+static void saved_note(struct gm_reward_history *history, struct gm_best best)
+{
+    history->saved_step = best.step;
+    history->saved_reward = -best.loss;
+}
+
+static enum gm_status line_check(const struct gm_reward_source *source,
+                                 const struct gm_json_lines *lines, const json_t *line,
+                                 struct gm_error *err)
+{
+    const enum gm_status status =
+        gm_reward_line_check(source->call, source->composed->job, line, err);
+    return status == GM_OK
+               ? GM_OK
+               : gm_error_at(err, status, "%s:%llu", lines->path, (unsigned long long)lines->count);
+}
+
+/* This check comes before anything is trained or paid. It leaves damaged lines to the run. */
+static enum gm_status own_check(const struct gm_reward_source *source, struct gm_error *err)
+{
+    struct gm_json_lines lines = {.file = NULL};
+    json_t *line;
+    enum gm_status status = gm_json_lines_open(&lines, source->paths[OWN], NULL, err);
+    while (status == GM_OK && gm_json_lines_read(&lines, &line, NULL) == GM_OK && line != NULL) {
+        status = line_check(source, &lines, line, err);
+        json_decref(line);
+    }
+    gm_json_lines_close(&lines);
+    return status;
+}
+
 enum gm_status gm_reward_source_open(struct gm_reward_source *source, struct gm_call *call,
                                      const struct gm_composed *composed, const char *folder,
                                      struct gm_error *err)
@@ -37,6 +81,7 @@ enum gm_status gm_reward_source_open(struct gm_reward_source *source, struct gm_
     *source = (struct gm_reward_source){
         .call = call,
         .composed = composed,
+        .folder = folder,
         .paths = {gm_path_join(folder, record_name),
                   record != NULL ? gm_job_path(composed->job, record) : NULL}};
     if (source->paths[OWN] == NULL || (record != NULL && source->paths[GIVEN] == NULL))
@@ -56,7 +101,9 @@ enum gm_status gm_reward_source_open(struct gm_reward_source *source, struct gm_
         return gm_error_set(err, GM_USAGE, "%s is the job's record, so --out needs another folder",
                             source->paths[OWN]);
     source->continues = goes_on(source);
-    if (source->continues || gm_args_has(&call->args, "--overwrite"))
+    if (source->continues)
+        return own_check(source, err);
+    if (gm_args_has(&call->args, "--overwrite"))
         return GM_OK;
     return gm_error_set(err, GM_EXISTS,
                         "%s: exists already; --resume continues it, and --overwrite replaces it",
@@ -66,6 +113,7 @@ enum gm_status gm_reward_source_open(struct gm_reward_source *source, struct gm_
 enum gm_status gm_reward_source_begin(struct gm_reward_source *source, struct gm_error *err)
 {
     GM_TRY(gm_json_lines_open(&source->own, source->paths[OWN], line_begins, err));
+    saved_note(&source->history, gm_reward_best_read(source->folder));
     return goes_on(source) ? GM_OK : gm_json_lines_cut(&source->own, err);
 }
 
@@ -82,7 +130,8 @@ void gm_reward_source_close(struct gm_reward_source *source)
 bool gm_reward_record_exists(const char *folder)
 {
     char *path = gm_path_join(folder, record_name);
-    const bool exists = path != NULL && access(path, F_OK) == 0;
+    struct stat file;
+    const bool exists = path != NULL && stat(path, &file) == 0 && file.st_size > 0;
     gm_mem_free(path);
     return exists;
 }
@@ -173,13 +222,15 @@ enum gm_status gm_reward_record_read(const char *folder, struct gm_reward_histor
         path != NULL ? gm_json_lines_open(&lines, path, NULL, err) : no_memory(err);
     if (status == GM_OK)
         status = lines_skip(&lines, UINT64_MAX, history, err);
+    saved_note(history, gm_reward_best_read(folder));
     gm_json_lines_close(&lines);
     gm_mem_free(path);
     return status;
 }
 
 /* Copies the rewards of a recorded line to that of the same answer. */
-static enum gm_status line_take(const struct gm_json_lines *lines, const json_t *line,
+static enum gm_status line_take(const struct gm_reward_source *source,
+                                const struct gm_json_lines *lines, const json_t *line,
                                 json_t *sampled, struct gm_error *err)
 {
     static const char *const fields[] = {"step", "validation", "index", "tokens", "completion"};
@@ -198,6 +249,7 @@ static enum gm_status line_take(const struct gm_json_lines *lines, const json_t 
         !(json_is_number(number) && gm_reward_is_valid(json_number_value(number))))
         return gm_error_set(err, GM_INVALID, "%s:%llu: has no \"reward\"", lines->path,
                             (unsigned long long)lines->count);
+    GM_TRY(line_check(source, lines, line, err));
     if (json_object_set_new(sampled, "reward", gm_value_number(reward_of(line))) != 0 ||
         (named != NULL && json_object_set(sampled, "rewards", named) != 0))
         return no_memory(err);
@@ -205,8 +257,8 @@ static enum gm_status line_take(const struct gm_json_lines *lines, const json_t 
 }
 
 /* If the file ends within this batch, its lines do not count. */
-static enum gm_status batch_read(struct gm_json_lines *lines, json_t *sampled, bool *found,
-                                 struct gm_error *err)
+static enum gm_status batch_read(const struct gm_reward_source *source, struct gm_json_lines *lines,
+                                 json_t *sampled, bool *found, struct gm_error *err)
 {
     const struct gm_json_lines before = *lines;
     enum gm_status status = GM_OK;
@@ -214,7 +266,8 @@ static enum gm_status batch_read(struct gm_json_lines *lines, json_t *sampled, b
     for (size_t i = 0; *found && i < json_array_size(sampled); i++) {
         json_t *line;
         GM_TRY(gm_json_lines_read(lines, &line, err));
-        status = line != NULL ? line_take(lines, line, json_array_get(sampled, i), err) : GM_OK;
+        status =
+            line != NULL ? line_take(source, lines, line, json_array_get(sampled, i), err) : GM_OK;
         *found = line != NULL && status == GM_OK;
         json_decref(line);
     }
@@ -230,6 +283,7 @@ enum gm_status gm_reward_source_seek(struct gm_reward_source *source, struct gm_
         gm_json_lines_close(&source->own);
         gm_json_lines_close(&source->given);
         gm_reward_history_fini(&source->history);
+        saved_note(&source->history, gm_reward_best_read(source->folder));
         if (source->paths[GIVEN] != NULL)
             GM_TRY(gm_json_lines_open(&source->given, source->paths[GIVEN], NULL, err));
         GM_TRY(gm_json_lines_open(&source->own, source->paths[OWN], line_begins, err));
@@ -238,20 +292,28 @@ enum gm_status gm_reward_source_seek(struct gm_reward_source *source, struct gm_
     return lines_skip(&source->own, source->next_place, &source->history, err);
 }
 
+enum gm_status gm_reward_source_resume(struct gm_reward_source *source, uint32_t step,
+                                       struct gm_best best, struct gm_error *err)
+{
+    GM_TRY(gm_reward_source_begin(source, err));
+    saved_note(&source->history, best);
+    return gm_reward_source_seek(source, (struct gm_rollout_batch){step, 1}, err);
+}
+
 /* ---- a batch ---- */
 
 static enum gm_status rewards_find(struct gm_reward_source *source, json_t *sampled,
                                    const struct gm_rollouts *rollouts, struct gm_error *err)
 {
     bool found = false;
-    const enum gm_status status = batch_read(&source->own, sampled, &found, err);
+    const enum gm_status status = batch_read(source, &source->own, sampled, &found, err);
     if (status != GM_STALE || !source->composed->recipe.fed)
         GM_TRY(status);
     if (found)
         return GM_OK;
     if (source->given.file != NULL) {
         GM_TRY(lines_skip(&source->given, source->next_place, NULL, err));
-        GM_TRY(batch_read(&source->given, sampled, &found, err));
+        GM_TRY(batch_read(source, &source->given, sampled, &found, err));
     }
     if (!found && !gm_call_has_reward(source->call))
         return gm_error_set(err, GM_NOT_FOUND, "%s has no further steps", source->paths[GIVEN]);
@@ -342,6 +404,16 @@ enum gm_status gm_reward_source_end(struct gm_reward_source *source, uint32_t st
 }
 
 /* ---- figures ---- */
+
+uint32_t gm_reward_last_step(const struct gm_reward_source *source, struct gm_best best)
+{
+    struct gm_recipe view = gm_composed_evaluations(source->composed);
+    const struct gm_reward_point *points = source->history.points;
+    for (size_t i = source->history.count;
+         view.patience != 0 && i-- > 0 && points[i].step > best.step;)
+        view.patience += points[i].validation && points[i].reward.count == 0;
+    return gm_best_last_step(&view, best);
+}
 
 json_t *gm_reward_point_add(json_t *object, const struct gm_reward_history *history, uint32_t step,
                             bool validation)

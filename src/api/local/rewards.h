@@ -9,6 +9,7 @@
 
 #include "api/context.h"
 #include "api/local/json_lines.h"
+#include "job/best.h"
 #include "rollout/grpo.h"
 #include "rollout/reward_history.h"
 #include "train/compose/compose_prompts.h"
@@ -16,6 +17,7 @@
 struct gm_reward_source {
     struct gm_call *call;
     const struct gm_composed *composed;
+    const char *folder;
     char *paths[2];
     struct gm_json_lines own, given; /* `given` may have no file */
     uint32_t flat_steps;             /* in a row, in which no answer had an advantage */
@@ -37,15 +39,24 @@ enum gm_status gm_reward_source_begin(struct gm_reward_source *source,
                                       struct gm_error *err) GM_MUST_USE;
 void gm_reward_source_close(struct gm_reward_source *source); /* zeroed is allowed */
 
-/* Whether the folder has a file of the record's name. */
+/* Whether the folder has a file of the record's name. The empty one that a refused submit leaves
+   does not count. */
 bool gm_reward_record_exists(const char *folder);
 /* Whether that file's run has GM_PROMPTS_UNCORRECTED. `folder` may be NULL. */
 bool gm_reward_folder_is_uncorrected(const char *folder);
 /* Adds all lines of that file to the history. */
 enum gm_status gm_reward_record_read(const char *folder, struct gm_reward_history *history,
                                      struct gm_error *err) GM_MUST_USE;
+/* Returns the step of the folder's best/, or step 0, with its negated reward as the loss. */
+struct gm_best gm_reward_best_read(const char *folder);
 /* Removes an earlier run's record from the folder, but no other file of that name. */
 void gm_reward_record_remove(const char *folder);
+
+/* Begins a local run, and reads its record up to `step`. The state of that step knows `best`. */
+enum gm_status gm_reward_source_resume(struct gm_reward_source *source, uint32_t step,
+                                       struct gm_best best, struct gm_error *err) GM_MUST_USE;
+/* Returns gm_best_last_step, for which evaluations without any reward do not count. */
+uint32_t gm_reward_last_step(const struct gm_reward_source *source, struct gm_best best);
 
 /* Goes to the batch, so that the history has all that is recorded before it. */
 enum gm_status gm_reward_source_seek(struct gm_reward_source *source, struct gm_rollout_batch batch,

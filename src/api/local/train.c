@@ -56,6 +56,8 @@ static const struct gm_model *base_of(const struct train *train)
 
 static bool is_done(const struct train *train)
 {
+    if (train->composed.prompts != NULL)
+        return train->local->step >= gm_reward_last_step(&train->rewards, train->local->best);
     return train->local->step >= gm_best_last_step(&train->evaluations, train->local->best);
 }
 
@@ -515,7 +517,8 @@ static enum gm_status train_do(struct train *train, struct gm_error *err)
         GM_TRY(earlier_remove(train, err));
     GM_TRY(gm_resume_begin(train->call, &train->dir, &train->saver, err));
     if (has_rollouts(train))
-        GM_TRY(gm_reward_source_begin(&train->rewards, err));
+        GM_TRY(
+            gm_reward_source_resume(&train->rewards, train->local->step, train->local->best, err));
     gm_blob_store_sweep(train->store);
     train->start_ns = gm_clock_monotonic_ns();
     train->saved_ns = train->start_ns;

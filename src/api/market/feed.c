@@ -28,7 +28,8 @@ struct feeding {
     struct gm_submission submission;
     struct gm_reward_source rewards; /* of GRPO */
     uint64_t count; /* of the broker's feeds, as far as this process knows; 0: it has not asked */
-    bool stopped;   /* early, by a cancel from here; the job may take a while to close */
+    bool stopped;   /* The last request has ended the job early, and a rollback may undo that. */
+    bool over;      /* The job has ended, and its last answers are only scored. */
     uint64_t moved_ms, told_ms;
     char told[GM_WIRE_TEXT_MAX + 1];
 };
@@ -143,15 +144,14 @@ static bool is_evaluated(const struct feeding *f, uint32_t step)
 /* Whether the job ends with the history's evaluation after so many updates. */
 static bool is_last(const struct feeding *f, uint32_t updates)
 {
-    const struct gm_recipe evaluations = gm_composed_evaluations(f->feeder.composed);
     const struct gm_reward_point *point =
         gm_reward_history_find(&f->rewards.history, updates, true);
     return point != NULL &&
            point->answer_tokens.count == gm_composed_sample_counts(f->feeder.composed).evaluated &&
-           updates >= gm_best_last_step(&evaluations, gm_run_best_reward(&f->rewards.history));
+           updates >= gm_reward_last_step(&f->rewards, gm_run_best_reward(&f->rewards.history));
 }
 
-/* A worker that gets no feed ends its segment, and so uploads its state. */
+/* A worker uploads its state when its segment ends, which at an older broker takes a timeout. */
 static enum gm_status state_await(struct feeding *f, uint32_t step, const struct gm_hash *answers,
                                   struct gm_error *err)
 {
@@ -169,11 +169,11 @@ static enum gm_status state_await(struct feeding *f, uint32_t step, const struct
             return status;
         if (first)
             tell(f, "waiting for the worker to upload these weights");
+        GM_TRY(gm_feeder_halt(&f->feeder, step, answers, false, err));
         GM_TRY(job_await(f, err));
     }
 }
 
-/* Early stopping cancels the job, once the broker has its last weights. */
 static enum gm_status evaluation_end(struct feeding *f, uint32_t step,
                                      const struct gm_fed_answers *answers, struct gm_error *err)
 {
@@ -183,17 +183,19 @@ static enum gm_status evaluation_end(struct feeding *f, uint32_t step,
     const bool saves = best > 0 && best == updates, last = is_last(f, updates);
     tell(f, "step %u: validation reward %.4g", updates,
          (double)gm_reward_history_at(history, updates, true));
-    if (saves || last)
+    if (updates > 0 && !saves)
+        gm_feed_best_withdraw(&f->submission, history);
+    if (saves)
         GM_TRY(state_await(f, step, &answers->name, err));
     if (saves)
         GM_TRY(gm_feed_best_save(&f->submission, step, history, err));
     gm_reward_evaluation_tell(&f->rewards, updates, best, last);
-    if (step == f->feeder.composed->recipe.step_count)
+    if (f->over)
         return GM_OK;
     f->stopped = last;
     if (!last)
         return gm_feeder_append(&f->feeder, step, answers, err);
-    return gm_market_job_cancel(&f->buyer->market, f->feeder.job, err);
+    return gm_feeder_halt(&f->feeder, step, &answers->name, true, err);
 }
 
 /* The rewards are on the disk before the broker has anything that follows from them. */
@@ -221,13 +223,39 @@ static bool has_answers(const struct gm_msg_feeds *feeds)
     return memcmp(feeds->answers, none, sizeof none) != 0;
 }
 
+/* If the record has lost the batches of an evaluation before that of `step`, they are scored again,
+   because a part of the held-out prompts must not choose the best step. */
+static enum gm_status evaluation_recover(struct feeding *f, uint32_t step, struct gm_error *err)
+{
+    const struct gm_composed *composed = f->feeder.composed;
+    const struct gm_rollout_batch batch = gm_feeder_batch(composed, step);
+    GM_TRY(gm_reward_source_seek(&f->rewards, batch, err));
+    if (gm_reward_history_find(&f->rewards.history, batch.updates, true) != NULL)
+        return GM_OK;
+    for (uint32_t earlier = step + 1 - batch.validation; earlier < step; earlier++) {
+        struct gm_msg_feeds feeds;
+        struct gm_fed_answers answers;
+        GM_TRY(gm_feeder_ask(&f->feeder, earlier, &feeds, err));
+        enum gm_status status =
+            gm_feeder_answers_get(&f->feeder, earlier, feeds.answers, &answers, err);
+        if (status == GM_OK)
+            status = gm_reward_source_get(&f->rewards, gm_feeder_batch(composed, earlier),
+                                          &answers.rollouts, err);
+        gm_fed_answers_fini(&answers);
+        GM_TRY(status);
+    }
+    return GM_OK;
+}
+
 static enum gm_status feed_next(struct feeding *f, const struct gm_msg_feeds *feeds,
                                 struct gm_error *err)
 {
     const uint32_t step = (uint32_t)feeds->count;
     struct gm_fed_answers answers;
+    f->stopped = false;
     if (!trains(f) || step == 0)
         return gm_feeder_append(&f->feeder, step, NULL, err);
+    GM_TRY(evaluation_recover(f, step - 1, err));
     enum gm_status status =
         gm_feeder_answers_get(&f->feeder, step - 1, feeds->answers, &answers, err);
     if (status == GM_OK)
@@ -369,11 +397,11 @@ static void outcome_tell(struct feeding *f, uint32_t updates)
     const struct gm_run_facts run = {
         .rewarded = true, .step = updates, .best = gm_run_best_reward(history), .rewards = history};
     char decline[GM_RUN_DECLINE_CHARS];
-    if (gm_run_decline(&run, decline))
-        gm_call_log(f->buyer->call, GM_LOG_WARN, "%s", decline);
+    if (gm_run_decline(&run, decline)) /* The warning is left to `fetch`, which follows. */
+        tell(f, "%s", decline);
     if (updates < f->feeder.composed->job->train.steps)
-        tell(f, "stopped early, after step %u; the broker shows the job as cancelled", updates);
-    if (run.best.step != 0 && gm_feed_best_is_saved(&f->submission, history))
+        tell(f, "stopped early, after step %u", updates);
+    if (run.best.step != 0 && gm_feed_best_is_saved(f->submission.folder, history))
         tell(f, "%s/best has step %u, with a validation reward of %.4g", f->submission.folder,
              run.best.step, (double)-run.best.loss);
     else if (run.best.step != 0)
@@ -383,21 +411,19 @@ static void outcome_tell(struct feeding *f, uint32_t updates)
                     run.best.step, f->submission.folder);
 }
 
-/* Nothing is fed after the last answers, so they are only scored now. A job that has stopped early
-   becomes done in the view. */
-static enum gm_status rewards_finish(struct feeding *f, struct gm_job_view *view,
+/* Nothing is fed after the last answers, so they are scored now unless they ended the job. */
+static enum gm_status rewards_finish(struct feeding *f, const struct gm_job_view *view,
                                      struct gm_error *err)
 {
     const uint32_t step = (uint32_t)view->step;
     const struct gm_rollout_batch next = gm_feeder_batch(f->feeder.composed, step);
     struct gm_msg_feeds feeds;
-    if (view->state == GM_JOB_DONE && is_evaluated(f, step)) {
+    f->over = true;
+    if (view->state == GM_JOB_DONE && is_evaluated(f, step) && !f->stopped) {
         GM_TRY(gm_feeder_ask(&f->feeder, UINT64_MAX, &feeds, err));
         GM_TRY(feed_next(f, &feeds, err));
     }
     GM_TRY(gm_reward_source_seek(&f->rewards, next, err));
-    if (view->state == GM_JOB_CANCELLED && is_evaluated(f, step) && is_last(f, next.updates))
-        view->state = GM_JOB_DONE;
     if (view->state != GM_JOB_DONE)
         return GM_OK;
     outcome_tell(f, next.updates);

@@ -42,15 +42,20 @@ enum gm_status gm_feed_best_save(const struct gm_submission *submission, uint32_
     return gm_file_name_sync(path, err);
 }
 
-bool gm_feed_best_is_saved(const struct gm_submission *submission,
+bool gm_feed_best_is_saved(const char *folder, const struct gm_reward_history *rewards)
+{
+    const struct gm_best best = gm_run_best_reward(rewards), saved = gm_reward_best_read(folder);
+    return saved.step != 0 && saved.step == best.step && saved.loss == best.loss;
+}
+
+void gm_feed_best_withdraw(const struct gm_submission *submission,
                            const struct gm_reward_history *rewards)
 {
     char path[PATH_MAX];
-    const struct gm_best best = gm_run_best_reward(rewards);
-    struct gm_json *note = gm_json_find(path_make(path, submission, "best"), "checkpoint.json");
-    const bool saved =
-        note != NULL && json_integer_value(json_object_get(note->root, "step")) == best.step &&
-        (float)json_number_value(json_object_get(note->root, "reward_validation")) == -best.loss;
-    gm_json_free(note);
-    return saved;
+    if (gm_reward_best_read(submission->folder).step == 0 ||
+        gm_feed_best_is_saved(submission->folder, rewards))
+        return;
+    gm_tree_remove(path_make(path, submission, "best"));
+    gm_call_log(submission->buyer->call, GM_LOG_WARN,
+                "%s was removed, because the job has gone back to before its step", path);
 }

@@ -11,7 +11,9 @@ enum gm_status gm_feed_best_save(const struct gm_submission *submission, uint32_
                                  const struct gm_reward_history *rewards,
                                  struct gm_error *err) GM_MUST_USE;
 /* Whether best/ has those. It may not after a job has gone back to an earlier step. */
-bool gm_feed_best_is_saved(const struct gm_submission *submission,
+bool gm_feed_best_is_saved(const char *folder, const struct gm_reward_history *rewards);
+/* Removes a best/ that has other weights than those, since they may be forged. */
+void gm_feed_best_withdraw(const struct gm_submission *submission,
                            const struct gm_reward_history *rewards);
 
 #endif

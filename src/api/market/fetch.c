@@ -8,6 +8,7 @@
 #include "api/local/loss_log.h"
 #include "api/local/outdir.h"
 #include "api/local/rewards.h"
+#include "api/market/feed_best.h"
 #include "api/market/job_json.h"
 #include "api/market/options.h"
 #include "api/market/submission.h"
@@ -127,13 +128,18 @@ enum gm_status gm_buyer_checkpoint_fetch(struct gm_buyer *buyer,
     return status;
 }
 
+static const char *rewards_folder(const struct gm_call *call, const char *dir)
+{
+    const char *named = gm_args_value(&call->args, "--rewards");
+    return named != NULL ? named : dir;
+}
+
 /* A broker never sees the rewards. They only describe the weights, so `fetch` does without them. */
 static void rewards_read(struct gm_call *call, const struct gm_fetched *fetched, const char *dir,
-                         struct gm_reward_history *out)
+                         const uint8_t job[static GM_ID_BYTES], struct gm_reward_history *out)
 {
-    const char *named = gm_args_value(&call->args, "--rewards"),
-               *folder = named != NULL ? named : dir;
-    if (fetched->recipe.fed && (!gm_submission_is_of(folder, &fetched->job_hash) ||
+    const char *folder = rewards_folder(call, dir);
+    if (fetched->recipe.fed && (!gm_submission_is_of(folder, &fetched->job_hash, job) ||
                                 gm_reward_record_read(folder, out, NULL) != GM_OK))
         gm_call_log(call, GM_LOG_WARN,
                     "the log and the model card lack rewards, because %s has no record of this "
@@ -147,7 +153,7 @@ static enum gm_status folder_finish(struct gm_call *call, const struct gm_fetche
                                     struct gm_result_notes *notes, struct gm_error *err)
 {
     char assurance[GM_ASSURANCE_CHARS];
-    rewards_read(call, fetched, dir, rewards);
+    rewards_read(call, fetched, dir, view->job, rewards);
     struct gm_run_facts facts = facts_of(fetched, view, rewards, assurance);
     facts.merge = gm_args_has(&call->args, "--merge");
     facts.half = gm_args_has(&call->args, "--half");
@@ -225,6 +231,23 @@ static bool best_is_kept(struct gm_market *market, const uint8_t id[static GM_ID
     return state.step == step;
 }
 
+/* With held-out prompts the result counts updates, as `train` does. Without them it keeps the
+   broker's count, which released programs expect. */
+static void held_out_add(json_t *result, const struct gm_fetched *fetched,
+                         const struct gm_job_view *view, const char *folder,
+                         const struct gm_reward_history *rewards)
+{
+    if (!fetched->recipe.fed || gm_recipe_schedule(&fetched->recipe).eval_every == 0)
+        return;
+    char *best = gm_feed_best_is_saved(folder, rewards) ? gm_path_join(folder, "best") : NULL;
+    (void)json_object_update_new(
+        result,
+        json_pack("{s:I, s:b, s:o}", "step", (json_int_t)updates_of(fetched, fetched->step),
+                  "stopped_early", view->state == GM_JOB_DONE && view->step < view->step_count,
+                  "best_path", best != NULL ? gm_text_json(best) : json_null()));
+    gm_mem_free(best);
+}
+
 static enum gm_status result_set(struct gm_buyer *buyer, const struct gm_fetched *fetched,
                                  const char *dir, const struct gm_job_view *view,
                                  const struct gm_reward_history *rewards, double update_kept,
@@ -260,6 +283,7 @@ static enum gm_status result_set(struct gm_buyer *buyer, const struct gm_fetched
                               gm_loss_json(validation_of(fetched, 0)));
     (void)json_object_set_new(result, "update_kept", gm_loss_json((float)update_kept));
     (void)json_object_set_new(result, "state", json_string(gm_job_state_name(view->state)));
+    held_out_add(result, fetched, view, rewards_folder(buyer->call, dir), rewards);
     (void)gm_reward_outcome_add(result, rewards, updates_of(fetched, fetched->step));
     return gm_call_result(
         buyer->call,

@@ -85,12 +85,14 @@ static enum gm_status submission_read(struct gm_submission *submission, bool has
                : GM_OK;
 }
 
-bool gm_submission_is_of(const char *folder, const struct gm_hash *recipe)
+bool gm_submission_is_of(const char *folder, const struct gm_hash *recipe, const uint8_t *job)
 {
-    char hex[GM_HASH_HEX_SIZE], head[SUBMISSION_BYTES],
-        *path = gm_path_join(folder, submission_name);
+    char hex[GM_HASH_HEX_SIZE], id[GM_JOB_HEX_SIZE] = "", head[SUBMISSION_BYTES],
+                                *path = gm_path_join(folder, submission_name);
+    if (job != NULL)
+        gm_hex_encode(id, job, GM_ID_BYTES);
     const size_t size =
-        (size_t)snprintf(head, sizeof head, "recipe %s\n", gm_hash_hex(hex, recipe));
+        (size_t)snprintf(head, sizeof head, "recipe %s\njob %s", gm_hash_hex(hex, recipe), id);
     struct gm_buf text;
     gm_buf_init(&text, SUBMISSION_BYTES);
     const bool is_of = path != NULL && gm_file_read(path, &text, NULL) == GM_OK &&

@@ -23,8 +23,8 @@ struct gm_submission {
    job. GM_EXISTS: the file is another job's, or the folder `has_results` without one. */
 enum gm_status gm_submission_open(struct gm_submission *submission, const char *given_id,
                                   bool has_results, struct gm_error *err) GM_MUST_USE;
-/* Whether the folder has the file, of a job with this recipe. */
-bool gm_submission_is_of(const char *folder, const struct gm_hash *recipe);
+/* Whether the folder has the file, of a job with this recipe and, unless it is NULL, this id. */
+bool gm_submission_is_of(const char *folder, const struct gm_hash *recipe, const uint8_t *job);
 /* Submits the job, or attaches to it. */
 enum gm_status gm_submission_send(struct gm_submission *submission, struct gm_market_budget budget,
                                   struct gm_market_sent *sent, struct gm_error *err) GM_MUST_USE;

@@ -88,7 +88,7 @@ static enum gm_status composed_send(void *ctx, const struct gm_composed *compose
     struct submission *s = ctx;
     const char *folder = gm_args_value(&s->buyer->call->args, "--out");
     s->misread = composed->recipe.fed && folder != NULL && composed->prompts->read.corrected > 0 &&
-                 !gm_submission_is_of(folder, &composed->recipe_name) &&
+                 !gm_submission_is_of(folder, &composed->recipe_name, NULL) &&
                  gm_pretrained_has(folder, "submission.txt");
     if (composed->recipe.fed)
         return gm_buyer_feed(s->buyer, composed, *s->budget, s->sent, err);

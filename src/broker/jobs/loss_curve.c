@@ -5,6 +5,7 @@
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/segment/doubt.h"
+#include "broker/state/segment/feeds.h"
 #include "job/best.h"
 
 enum { ANSWER_BYTES = 48 << 10 };
@@ -48,7 +49,7 @@ uint32_t gm_broker_loss_curve_last_step(const struct gm_broker_job *job, uint32_
 {
     const struct gm_recipe *recipe = &job->recipe;
     return recipe->patience == 0
-               ? recipe->step_count
+               ? gm_broker_feeds_end(job)
                : gm_best_last_step(recipe,
                                    gm_best_find(recipe, gm_buf_view(&job->losses.curve), step));
 }

@@ -48,6 +48,7 @@ static const struct rule rules[] = {
     [GM_MESSAGE_STATE_ASK] = {.who = BUYER},
     [GM_MESSAGE_JOB_AUDIT_ASK] = {.who = BUYER},
     [GM_MESSAGE_FEED] = {.who = BUYER},
+    [GM_MESSAGE_FEED_HALT] = {.who = BUYER},
     [GM_MESSAGE_FEEDS_ASK] = {.who = BUYER},
     [GM_MESSAGE_KEPT_ASK] = {.who = BUYER},
     [GM_MESSAGE_RESULT_ASK] = {.who = BUYER},

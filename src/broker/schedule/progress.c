@@ -12,6 +12,7 @@
 #include "broker/state/query.h"
 #include "broker/state/segment/disputes.h"
 #include "broker/state/segment/doubt.h"
+#include "broker/state/segment/feeds.h"
 
 static const uint64_t STOPPED_MAX_MS = (uint64_t)30 * 24 * 3600 * 1000;
 
@@ -47,7 +48,10 @@ static enum gm_status job_finish(struct gm_broker *broker, struct gm_broker_job 
     if (job->step > 0 && gm_broker_loss_curve_empty_rounds(job, &last) == job->step)
         return gm_broker_job_end(broker, job, GM_JOB_FAILED, "nothing was trained");
     const bool early = gm_broker_job_head(job) < job->recipe.step_count;
-    const char *text = early ? "stopped early, because the validation loss no longer fell" : "done";
+    const char *text = !early ? "done"
+                       : job->recipe.fed
+                           ? "stopped early by its buyer"
+                           : "stopped early, because the validation loss no longer fell";
     if (job->recheck.outcome == GM_JOB_DONE) /* a recheck may have moved its end */
         snprintf(job->text, sizeof job->text, "%s", text);
     return gm_broker_job_end(broker, job, GM_JOB_DONE, text);
@@ -65,7 +69,7 @@ static bool recheck_gives_up(const struct gm_broker *broker, const struct gm_bro
 static bool end_is_undecided(const struct gm_broker_job *job)
 {
     return job->recheck.outcome == GM_JOB_DONE && !gm_broker_job_repeats(job) &&
-           job->step < job->recipe.step_count && !gm_broker_loss_curve_evaluated(job, job->step);
+           job->step < gm_broker_feeds_end(job) && !gm_broker_loss_curve_evaluated(job, job->step);
 }
 
 enum gm_status gm_broker_job_settle(struct gm_broker *broker, struct gm_broker_job *job)

@@ -35,7 +35,7 @@ static struct gm_broker_job *fed_job(struct gm_broker *broker, const uint8_t id[
 static bool wants_feed(const struct gm_broker_job *job)
 {
     return !gm_broker_job_over(job) && !job->recheck.closing && !job->broken &&
-           job->feed_count < job->recipe.step_count &&
+           job->feed_count < gm_broker_feeds_end(job) &&
            job->feed_count < (size_t)gm_broker_job_progress(job) + GM_FEED_AHEAD_MAX;
 }
 
@@ -114,6 +114,50 @@ enum gm_status gm_broker_feed(struct gm_broker *broker, const struct gm_msg_feed
     return feeds_reply(broker, job, UINT64_MAX);
 }
 
+/* The job then finishes as it does after the recipe's last step, once all checks have ended. */
+static enum gm_status end_set(struct gm_broker *broker, struct gm_broker_job *job,
+                              struct gm_broker_feed *last)
+{
+    last->ends_job = job->touched = broker->out->sweep = true;
+    gm_broker_feed_touch(job, last);
+    for (size_t i = job->task_count; i-- > 0;) {
+        if (job->tasks[i]->id.step > last->step)
+            GM_TRY(gm_broker_task_void(broker, job, job->tasks[i]));
+    }
+    return GM_OK;
+}
+
+/* Uploads are not paid, so a segment lasts at least as long as one that is never fed. */
+static void segment_halt(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    struct gm_broker_segment *tip = gm_broker_segment_tip(job);
+    if (tip == NULL || tip->lease->state != GM_BROKER_LEASE_LIVE || tip->finish ||
+        !gm_broker_feed_awaited(job) ||
+        !gm_length_waits_too_long(broker->event->now.mono_ms - tip->waits_mono_ms, 0))
+        return;
+    tip->finish = true;
+    gm_broker_segment_extend(broker, job, tip);
+}
+
+enum gm_status gm_broker_feed_halt(struct gm_broker *broker, const struct gm_msg_feed_halt *halt)
+{
+    enum gm_status status;
+    struct gm_broker_job *job = fed_job(broker, halt->job, &status);
+    if (job == NULL)
+        return status;
+    struct gm_broker_feed *last = gm_broker_feed_find(job, halt->step - 1);
+    if (last == NULL || halt->step != job->feed_count || !gm_broker_fed_has_answers(&last->at) ||
+        memcmp(halt->after, last->at.blob.bytes, GM_ROOT_BYTES) != 0)
+        return gm_broker_refuse(broker, GM_STALE, "these are not the job's last answers");
+    if (!halt->ends_job)
+        segment_halt(broker, job);
+    else if (wants_feed(job))
+        GM_TRY(end_set(broker, job, last));
+    else if (halt->step != gm_broker_feeds_end(job))
+        return gm_broker_refuse(broker, GM_STALE, "the job cannot be ended now");
+    return feeds_reply(broker, job, UINT64_MAX);
+}
+
 /* ---- the next step ---- */
 
 /* Its last step has other answers than those from which the later feeds may have been made. */
@@ -156,7 +200,7 @@ void gm_broker_feed_offer(struct gm_broker *broker, struct gm_broker_job *job,
             origin == NULL || step < origin->plan.first || step >= gm_broker_segment_end(origin);
         if (!segment->finish)
             segment->next = gm_broker_segment_fed(origin, step);
-    } else if (departs(job, segment)) {
+    } else if (departs(job, segment) || step >= gm_broker_feeds_end(job)) {
         segment->finish = true;
     } else if (step < job->feed_count) {
         segment->next.fed.feed = job->feeds[step]->at.fed.feed;
@@ -242,6 +286,7 @@ enum gm_status gm_broker_feeds_adopt(struct gm_broker *broker, struct gm_broker_
     }
     if (!replaced)
         return GM_OK;
+    job->feeds[end - 1]->ends_job = false;
     GM_TRY(gm_broker_out_line(
         broker->out, GM_LOG_WARN,
         "job %s: step %u has other answers than before, so its later feeds are dropped",

@@ -6,6 +6,8 @@
 #include "broker/state/segment/feeds.h"
 
 enum gm_status gm_broker_feed(struct gm_broker *broker, const struct gm_msg_feed *feed) GM_MUST_USE;
+enum gm_status gm_broker_feed_halt(struct gm_broker *broker,
+                                   const struct gm_msg_feed_halt *halt) GM_MUST_USE;
 enum gm_status gm_broker_feeds_ask(struct gm_broker *broker,
                                    const struct gm_msg_feeds_ask *ask) GM_MUST_USE;
 

@@ -421,6 +421,25 @@ static bool bypasses_template(const struct gm_record_reader *reader,
     return true;
 }
 
+/* A string may have been through the chat template before it got into the file. */
+static void marks_note(struct gm_record_reader *reader, const struct gm_record_format *format)
+{
+    if (!json_is_string(format->prompt) || reader->noted[GM_NOTE_PROMPT_BYPASS] ||
+        !(format->chat ? reader->options.defaults.chat : reader->options.prompts) ||
+        json_object_size(reader->options.model->templates) == 0 ||
+        template_need(reader, NULL) != GM_OK)
+        return;
+    const struct gm_bytes text = gm_chat_trim(gm_json_bytes(format->prompt)),
+                          end = reader->messages.turn_end;
+    for (size_t at = 0; end.size_bytes > 0 && at + end.size_bytes <= text.size_bytes; at++) {
+        if ((format->chat || at + end.size_bytes == text.size_bytes) &&
+            memcmp(text.data + at, end.data, end.size_bytes) == 0)
+            reader->noted[format->chat ? GM_NOTE_TEMPLATE_TWICE : GM_NOTE_PROMPT_ENDED] = true;
+    }
+    reader->noted[GM_NOTE_TEMPLATE_TWICE] |=
+        format->chat && strstr(json_string_value(format->prompt), "[/INST]") != NULL;
+}
+
 static enum gm_status notes_count(struct gm_record_reader *reader, const json_t *record,
                                   const struct gm_record_format *format, struct gm_error *err)
 {
@@ -429,6 +448,7 @@ static enum gm_status notes_count(struct gm_record_reader *reader, const json_t 
     const bool asks = reader->options.prompts; /* then other fields are for the reward functions */
     reader->noted[asks ? GM_NOTE_PROMPT_BYPASS : GM_NOTE_BYPASS] =
         bypasses_template(reader, format);
+    marks_note(reader, format);
     reader->noted[GM_NOTE_RAW_TEXT] = format->kind == GM_RECORD_TEXT && has_answer(format->source);
     reader->noted[GM_NOTE_BLANK] |= !asks && !format->chat && format->prompt != NULL &&
                                     reader->record.tokens.ids.size_bytes > 0 &&

@@ -433,11 +433,17 @@ static enum gm_status defaults_apply(struct gm_record_format *format, struct gm_
         json_array_get(format->prompt != NULL ? format->prompt : format->answers[0], 0);
     format->noted[GM_NOTE_NO_CHAT] =
         !format->chat && (all->system != NULL || all->variables != NULL);
+    const bool implicit = format->kind == GM_RECORD_PAIR && !format->options->prompts &&
+                          !gm_record_format_reads(format, "prompt");
+    const char *advice =
+        implicit    ? "write \"chosen\" and \"rejected\" as messages, or give the pair a \"prompt\""
+        : all->chat ? "write the prompt as messages"
+                    : "write the prompt as messages, set \"chat\": true in \"data\", or generate "
+                      "with --chat";
     if (format->noted[GM_NOTE_NO_CHAT] && format->prompt != NULL)
-        return gm_error_set(err, GM_INVALID,
-                            "%s needs a conversation: write the prompt as messages, set \"chat\": "
-                            "true in \"data\", or generate with --chat",
-                            all->system != NULL ? "a system message" : "\"chat_template_kwargs\"");
+        return gm_error_set(err, GM_INVALID, "%s needs a conversation: %s",
+                            all->system != NULL ? "a system message" : "\"chat_template_kwargs\"",
+                            advice);
     if (!format->chat || all->system == NULL || format->system != NULL ||
         gm_record_message_is_of(first, "system") || gm_json_has_role(first, "developer"))
         return GM_OK;

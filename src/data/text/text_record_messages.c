@@ -82,7 +82,8 @@ static enum gm_status tools_add(const json_t *record, const char *key, json_t *t
 enum gm_status gm_record_variables_get(const json_t *record, json_t *variables,
                                        struct gm_error *err)
 {
-    json_t *tools = json_array(), *more = NULL;
+    const char *key;
+    json_t *tools = json_array(), *more = NULL, *value;
     enum gm_status status = tools_add(record, "tools", tools, err);
     if (status == GM_OK)
         status = tools_add(record, "functions", tools, err);
@@ -90,8 +91,14 @@ enum gm_status gm_record_variables_get(const json_t *record, json_t *variables,
         status = stored(json_object_set(variables, "tools", tools), err);
     if (status == GM_OK)
         status = gm_record_json_get(record, "chat_template_kwargs", JSON_OBJECT, &more, err);
-    if (status == GM_OK && more != NULL)
-        status = stored(json_object_update(variables, more), err);
+    json_object_foreach(more, key, value)
+    {
+        /* Arrow fills the keys of other records with nulls, which must not hide the job's values.
+         */
+        const json_t *known = json_object_get(variables, key);
+        if (status == GM_OK && (!json_is_null(value) || known == NULL || known == tools))
+            status = stored(json_object_set(variables, key, value), err);
+    }
     json_decref(tools);
     json_decref(more);
     return status;
@@ -195,6 +202,28 @@ bool gm_record_message_is_of(const json_t *message, const char *role)
     const char *name =
         role_name(json_string_value(given != NULL ? given : json_object_get(message, "from")));
     return name != NULL && strcmp(name, role) == 0;
+}
+
+json_t *gm_record_message_standardize(json_t *message, bool keeps_keys)
+{
+    json_t *from = gm_json_field(message, "from"), *value = gm_json_field(message, "value");
+    const char *role = role_name(json_string_value(from));
+    json_t *copy = json_copy(message);
+    int failed = 0;
+    if (from == NULL || gm_json_field(message, "role") != NULL)
+        return copy;
+    failed |=
+        json_object_set_new(copy, "role", role != NULL ? json_string(role) : json_incref(from));
+    if (value != NULL && gm_json_field(message, "content") == NULL)
+        failed |= json_object_set(copy, "content", value);
+    if (!keeps_keys) {
+        (void)json_object_del(copy, "from");
+        (void)json_object_del(copy, "value");
+    }
+    if (failed == 0)
+        return copy;
+    json_decref(copy);
+    return NULL;
 }
 
 static enum gm_status role_read(const struct gm_chat_template *template, json_t *message,

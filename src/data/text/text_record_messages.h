@@ -22,6 +22,9 @@ enum gm_status gm_record_messages_add(struct gm_record_messages *messages, json_
 
 /* Whether a message, in any of the formats, has this role. */
 bool gm_record_message_is_of(const json_t *message, const char *role);
+/* Returns a copy with "role" and "content" in place of ShareGPT's keys, or beside them. It returns
+   NULL if memory is short. */
+json_t *gm_record_message_standardize(json_t *message, bool keeps_keys);
 
 /* Begins the messages with this string. GM_INVALID: they have another system message. */
 enum gm_status gm_record_system_add(struct gm_record_messages *messages, json_t *system,

@@ -64,6 +64,11 @@ static const char *const sentences[GM_NOTE_COUNT] = {
         "To make it the user's message, set \"chat\": true in \"data\", or generate with --chat",
     [GM_NOTE_PROMPT_SOLVED] = "the prompt ends with the record's own answer or solution. If it "
                               "should not, name the question's column in \"columns\"",
+    [GM_NOTE_PROMPT_ENDED] =
+        "the prompt ends with the end-of-turn token, so it may contain its solution. Give the "
+        "conversation as \"messages\", or cut the text before its last answer",
+    [GM_NOTE_TEMPLATE_TWICE] = "the prompt has the marks of the chat template already, so the "
+                               "template is applied twice. Leave out \"chat\" for such prompts",
     [GM_NOTE_LABEL_DOUBTFUL] =
         "a field such as \"label\" is 0, false or the like, and the record is learned like the "
         "others. If that marks it as bad, remove such records"};

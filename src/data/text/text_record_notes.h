@@ -28,6 +28,8 @@ enum gm_record_note {
     GM_NOTE_NO_CHAT,
     GM_NOTE_PROMPT_BYPASS,
     GM_NOTE_PROMPT_SOLVED,
+    GM_NOTE_PROMPT_ENDED,
+    GM_NOTE_TEMPLATE_TWICE,
     GM_NOTE_LABEL_ZERO, /* these two have no sentence: see struct gm_text_record */
     GM_NOTE_LABEL_CLASS,
     GM_NOTE_COUNT

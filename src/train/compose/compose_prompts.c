@@ -36,6 +36,24 @@ static enum gm_prompt_rules rules_of(const struct gm_job *job)
                              : GM_PROMPTS_VERSION_1;
 }
 
+static enum gm_status lacks_find(struct gm_job_prompts *prompts, struct gm_error *err)
+{
+    const char *name;
+    json_t *value, *left = json_copy(prompts->read.columns);
+    int failed = left == NULL || (prompts->validation_lacks = json_array()) == NULL;
+    for (size_t i = prompts->validation_first; i < gm_prompts_count(&prompts->read); i++) {
+        json_object_foreach(json_array_get(prompts->read.records, i), name, value)
+        {
+            if (!json_is_null(value))
+                (void)json_object_del(left, name);
+        }
+    }
+    json_object_foreach(left, name, value) failed |=
+        json_array_append_new(prompts->validation_lacks, json_string(name));
+    json_decref(left);
+    return failed == 0 ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+}
+
 static enum gm_status files_read(struct gm_job_prompts *prompts,
                                  const struct gm_prompt_options *options, const char *training,
                                  const char *validation, struct gm_error *err)
@@ -45,7 +63,8 @@ static enum gm_status files_read(struct gm_job_prompts *prompts,
         return GM_OK;
     GM_TRY(gm_dataset_files_apart(training, validation, err));
     prompts->validation_first = gm_prompts_count(&prompts->read);
-    return gm_prompts_read(validation, options, &prompts->read, err);
+    GM_TRY(gm_prompts_read(validation, options, &prompts->read, err));
+    return lacks_find(prompts, err);
 }
 
 static enum gm_status prompts_split(struct gm_composed *out, bool skips, struct gm_error *err)
@@ -111,6 +130,7 @@ static enum gm_status prompts_read(struct gm_composed *out, struct gm_error *err
         .defaults = gm_compose_record_defaults(job),
         .rules = rules_of(job),
         .long_advice = job->grpo.only_answers ? NULL : "; \"version\": 2 skips such prompts",
+        .rewarded = !job->grpo.only_answers,
         .takes_long = job->version >= 2 && !job->grpo.only_answers,
         .positions = job->train.seq != 0 ? (uint32_t)gm_u64_min(job->train.seq + 1, most) : most,
         .stop = gm_blob_store_cancelled(out->store)};
@@ -329,6 +349,7 @@ void gm_job_prompts_release(struct gm_job_prompts *prompts)
     if (prompts == NULL || --prompts->holds > 0)
         return;
     gm_prompts_fini(&prompts->read);
+    json_decref(prompts->validation_lacks);
     gm_mem_free(prompts->split.indices);
     gm_token_io_close(&prompts->speech);
     gm_mem_free(prompts);

@@ -13,7 +13,8 @@ struct gm_job_prompts {
     uint32_t holds;
     struct gm_token_io speech;
     struct gm_prompts read;
-    size_t validation_first; /* of the prompts of validation files; 0: there are none */
+    size_t validation_first;  /* of the prompts of validation files; 0: there are none */
+    json_t *validation_lacks; /* This list, or NULL, has the columns that validation lacks. */
     struct gm_prompt_split split;
 };
 

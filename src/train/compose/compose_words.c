@@ -144,10 +144,14 @@ static void prompts_warn(const struct gm_composed *composed, const struct tellin
     const struct gm_prompts *prompts = &composed->prompts->read;
     const struct gm_prompt_split *split = &composed->prompts->split;
     gm_warnings_tell(&prompts->warnings, to->say, to->ctx);
+    char held[64] = "";
+    if (split->validation_count > 0)
+        (void)snprintf(held, sizeof held, " (%zu of them held out)",
+                       split->skipped_validation_count);
     if (split->skipped_count > 0)
-        say(to, GM_WARNING "%zu of %zu prompts %s skipped for having over %u tokens, %s",
+        say(to, GM_WARNING "%zu of %zu prompts %s skipped for having over %u tokens%s, %s",
             split->skipped_count, gm_prompts_count(prompts),
-            split->skipped_count == 1 ? "is" : "are", split->limit,
+            split->skipped_count == 1 ? "is" : "are", split->limit, held,
             split->has_outliers ? "four times the median; \"seq\" in \"train\" sets another limit"
                                 : "which leaves no position for an answer (\"seq\" in \"train\")");
     if (split->longest + composed->job->grpo.tokens > prompts->positions)

@@ -303,8 +303,12 @@ static bool is_rewarded(const struct gm_run_facts *run)
 struct gm_best gm_run_best_reward(const struct gm_reward_history *rewards)
 {
     struct gm_best best = {0, NAN};
+    const bool lost =
+        rewards != NULL && gm_reward_history_find(rewards, rewards->saved_step, true) == NULL;
     for (size_t i = 0; rewards != NULL && i < rewards->count; i++) {
         const struct gm_reward_point *point = &rewards->points[i];
+        if (lost && point->step > rewards->saved_step)
+            (void)gm_best_add(&best, rewards->saved_step, -rewards->saved_reward);
         if (point->validation)
             (void)gm_best_add(&best, point->step, -gm_mean_value(point->reward));
     }
@@ -406,8 +410,10 @@ static void training_put(struct card *card, const struct gm_run_facts *run)
     if (run->job != NULL)
         job_put(card, run->job);
     else
-        put(card, "These weights were fetched from a broker, which does not keep the job file. "
-                  "Save the file that was submitted as `job.json`.\n");
+        put(card,
+            "These weights were fetched from a broker, which does not keep the job file. "
+            "In the command below, `job.json` is the buyer's own job file, which is not in this "
+            "folder. For a job from Python, pass the same settings to `gradmill.train`.\n");
     if (replays)
         put(card, "\nThe rewards come from the run's `rollouts.jsonl`, which belongs beside that "
                   "file.\n");

@@ -216,3 +216,42 @@ def test_stored_runs_go_on_as_their_build_read_them(version, caplog):
     pathlib.Path("begun.jsonl").write_text(answers[: len(answers) // 2])
     gradmill.generate("base", "data.jsonl", tokens=24, out="begun.jsonl", resume=True)
     assert pathlib.Path("begun.jsonl").read_text() == answers
+
+
+@pytest.mark.parametrize("version", [1, 2])
+def test_a_prompt_that_is_templated_already_is_pointed_out(tiny, caplog, version):
+    prompt(tiny, {"text": ASKED}, version=version)
+    prompt(tiny, {"text": "Fog?"}, version=version, chat=True)
+    assert "its solution" not in caplog.text and "twice" not in caplog.text
+    prompt(tiny, {"text": f"{ASKED}4<|im_end|>\n"}, version=version)
+    assert "may contain its solution" in caplog.text
+    prompt(tiny, {"prompt": ASKED}, version=version, chat=True)
+    assert "applied twice" in caplog.text
+
+
+def test_nulls_do_not_hide_the_arguments_of_the_job(tiny):
+    row = {"prompt": FOG, "chat_template_kwargs": {"mood": None, "other": 1}}
+    assert prompt(tiny, row, chat_template_kwargs={"mood": "glad"}) == "glad" + ASKED
+
+
+@pytest.mark.parametrize(
+    ("row", "settings", "expected"),
+    [
+        ({"conversations": SHARED}, {"system": "Hi"}, [said("system", "Hi"), *FOG]),
+        ({"prompt": SHARED[:1]}, {}, SHARED[:1]),
+        ({"prompt": SHARED[:1]}, {"version": 2}, [SHARED[0] | FOG[0]]),
+    ],
+)
+def test_reward_functions_get_roles_and_contents(tiny, row, settings, expected):
+    def check(prompts):
+        assert prompts == [expected] * 2
+        return [0, 1]
+
+    job = {"base": tiny, "data": [row], "objective": GRPO, "steps": 1, "batch": 2}
+    gradmill.train(**job, **settings, reward=check, out="out")
+
+
+def test_a_pair_without_a_prompt_gets_advice_that_helps(tiny):
+    pair = {"chosen": "Fog? yes", "rejected": "Fog? no"}
+    with pytest.raises(gradmill.InputError, match="give the pair a"):
+        spans(tiny, pair, objective="dpo", adapter={}, chat=True, system="Hi")

@@ -176,9 +176,108 @@ def test_a_broker_gives_the_same_best_step(market, broker, held, length, caplog)
     assert timeless("fed/log.jsonl") == timeless("local/log.jsonl", "grad_norm", "reward_std")
     assert f"Steps: {run.step} of {held['steps']}" in pathlib.Path("fed/README.md").read_text()
     assert "has changed" not in caplog.text and "goes back" not in caplog.text
-    again = broker.submit(**held | {"reward": [peak, first]}, budget=1, out="fed").fetch("other")
+    assert (bought.step, bought.result["stopped_early"]) == (run.step, run.result["stopped_early"])
+    assert weights(bought.result["best_path"]) == weights("local/best")
+    assert [m["step"] for m in bought.history] == [m["step"] for m in run.history]
+    job = broker.submit(**held, budget=1, out="fed")
+    assert job.wait()["state"] == "done"
+    again = job.fetch("other")
     assert "if the reward function has changed, start anew with another out=" in caplog.text
     assert again.params == run.params and lines("other/log.jsonl") == lines("fed/log.jsonl")
+    assert "the buyer's own job file" in pathlib.Path("other/README.md").read_text()
+    note = pathlib.Path("fed/submission.txt")
+    note.write_text(note.read_text().replace(job.id, job.id[::-1]))
+    assert job.fetch("foreign").result["best_step"] is None
+
+
+def failing_at(step):
+    def failing(answer, trainer_state):
+        return [] if trainer_state.global_step == step else peak(answer, trainer_state)
+
+    failing.__name__ = "peak"
+    return {"reward": [first, failing]}
+
+
+def test_the_best_step_outlasts_a_lost_record(market, broker, held):
+    held |= {"early_stopping": 2}
+    with shifts(market) as on_event:
+        for train, more, advice in (
+            (gradmill.train, {"out": "local", "resume": True}, "lost: train with resume=True c"),
+            (broker.train, {"out": "fed", "budget": 1, "on_event": on_event}, "lost: the same c"),
+        ):
+            with pytest.raises(gradmill.InputError, match=advice):
+                train(**held | failing_at(3), **more)
+            best = weights(more["out"] + "/best")
+            for _ in range(2):  # The second time, the fed job is at its last batch.
+                pathlib.Path(more["out"], "rollouts.jsonl").unlink()
+                run = train(**held, **more)
+                assert (run.step, run.result["best_step"]) == (6, 2)
+                assert weights(run.result["best_path"]) == best
+                assert sum(r["step"] == 6 and "validation" in r for r in record_of(run)) == 5
+                if "resume" in more:
+                    break
+
+
+def record_of(run):
+    return lines(run.out / "rollouts.jsonl")
+
+
+def test_a_fed_run_forgets_an_abandoned_best_step_and_warns_once(market, broker, held, caplog):
+    def falling(answer, trainer_state):
+        step = trainer_state.global_step
+        if step == 1:
+            pathlib.Path("fed/best").mkdir()
+            pathlib.Path("fed/best/checkpoint.json").write_text('{"step":8,"reward_validation":9}')
+        if step == 3:
+            assert not pathlib.Path("fed/best").exists()
+        return [None if step == 2 else -step] * len(answer)
+
+    held |= {"reward": falling, "reward_weights": None, "steps": 4, "early_stopping": 1}
+    with pytest.raises(gradmill.Error):  # A refusal leaves the folder free.
+        broker.train(**held, budget=10**6, out="fed")
+    with shifts(market) as on_event:
+        assert broker.train(**held, budget=1, out="fed", on_event=on_event).step == 4
+    assert caplog.text.count("better before") == 1
+
+
+def test_the_history_drops_steps_that_were_rolled_back():
+    watch = gradmill._progress.Progress(False, None, None)
+    for step in (1, 2, 3, 2):
+        watch._hear({"event": "step", "step": step, "steps": 9, "truncated": 0})
+        watch._hear({"event": "evaluation", "step": step, "truncated_validation": 0})
+    assert [m["step"] for m in watch.history] == [1, 1, 2, 2]
+
+
+def test_a_record_keeps_its_weights_and_their_order(held):
+    with pytest.raises(gradmill.InputError):
+        gradmill.train(**held | failing_at(1), out="out")
+    with pytest.raises(gradmill.InputError, match="keep the order"):
+        gradmill.train(**held | {"reward": [peak, first]}, out="out", resume=True)
+    held["objective"]["record"] = str(pathlib.Path("out/rollouts.jsonl").absolute())
+    with pytest.raises(gradmill.InputError, match="jsonl:1: .*made with other weights"):
+        gradmill.train(**held | {"reward_weights": [9, 0]}, out="replay")
+
+
+def test_evaluations_without_rewards_do_not_stop_a_run(held):
+    failures = [5]
+
+    def gappy(answer, trainer_state):
+        if trainer_state.global_step in failures:
+            return failures.clear()
+        return [None if trainer_state.global_step == 4 else 1] * len(answer)
+
+    held |= {"reward": gappy, "reward_weights": None, "early_stopping": 1, "out": "out"}
+    with pytest.raises(gradmill.InputError):
+        gradmill.train(**held)
+    assert gradmill.train(**held, resume=True).step == 6
+
+
+def test_gaps_in_the_validation_data_are_named(grpo, caplog):
+    grpo |= {"validation": [{"question": "1"}, {"question": "x " * 99}], "steps": 1}
+    gradmill.dry_run(**grpo)
+    gradmill.train(**grpo, out="out")
+    assert caplog.text.count('no column "answer", so peak gets None') == 2
+    assert "(1 of them held out)" in caplog.text
 
 
 @pytest.mark.parametrize("name", ["grpo", "generate"])

@@ -58,12 +58,18 @@ void gm_broker_feeds_fini(struct gm_broker_job *job)
     gm_mem_free((void *)job->feeds);
 }
 
+uint32_t gm_broker_feeds_end(const struct gm_broker_job *job)
+{
+    const struct gm_broker_feed *last = gm_broker_feed_find(job, job->feed_count - 1);
+    return last != NULL && last->ends_job ? last->step + 1 : job->recipe.step_count;
+}
+
 bool gm_broker_feed_awaited(const struct gm_broker_job *job)
 {
     const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
     const uint32_t next = tip != NULL ? gm_broker_segment_end(tip) : job->step;
     if (!job->recipe.fed || gm_broker_job_over(job) || next < job->feed_count ||
-        next >= job->recipe.step_count)
+        next >= gm_broker_feeds_end(job))
         return false;
     const struct gm_broker_feed *last = gm_broker_feed_find(job, (uint64_t)next - 1);
     return last == NULL || last->at.fed.feed.rollout_count == 0 ||
@@ -169,6 +175,7 @@ const struct gm_schema_type gm_broker_fed_type = {fed_put, fed_read};
 const struct gm_schema_field gm_broker_feed_fields[] = {
     GM_SCHEMA_FIELD(struct gm_broker_feed, 0, at, &gm_broker_fed_type),
     GM_SCHEMA_FIELD(struct gm_broker_feed, 1, adopted, &gm_schema_bit),
+    GM_SCHEMA_FIELD(struct gm_broker_feed, 2, ends_job, &gm_schema_bit, .optional = true),
     GM_SCHEMA_END,
 };
 

@@ -12,6 +12,7 @@ struct gm_broker_feed {
     struct gm_broker_mark mark;
     struct gm_broker_fed_step at; /* all but the feed are zeros until answers have arrived */
     bool adopted;                 /* the job has gone on from a segment with this step */
+    bool ends_job;                /* The buyer has ended the job because of these answers. */
 };
 
 /* ---- a job's ---- */
@@ -25,6 +26,9 @@ void gm_broker_feed_touch(struct gm_broker_job *job, struct gm_broker_feed *feed
 enum gm_status gm_broker_feeds_drop(struct gm_broker *broker, struct gm_broker_job *job,
                                     uint32_t step) GM_MUST_USE;
 void gm_broker_feeds_fini(struct gm_broker_job *job);
+/* Returns the number of steps after which the job ends: the recipe's, unless its buyer has ended it
+   earlier. That end is stored with the last feed, so whatever drops feeds withdraws it. */
+uint32_t gm_broker_feeds_end(const struct gm_broker_job *job);
 /* Whether a running job can do nothing until its buyer feeds it. */
 bool gm_broker_feed_awaited(const struct gm_broker_job *job);
 
