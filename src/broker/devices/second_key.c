@@ -116,7 +116,7 @@ static const struct gm_broker_id *leased_job(const struct gm_broker *broker,
 /* Whether a device of the peer is left for the job, and keeps up with this benchmark. A second key
    is idle between two of its runs, but one of its devices is still spoken for. */
 static bool has_free_device(const struct gm_broker *broker, const struct gm_broker_job *job,
-                            const struct gm_broker_peer *peer, double first_flops_per_s)
+                            const struct gm_broker_peer *peer, double first_claimed)
 {
     const struct gm_broker_job *seconded = seconded_job(broker, job, peer);
     uint32_t free_count = 0;
@@ -130,8 +130,7 @@ static bool has_free_device(const struct gm_broker *broker, const struct gm_brok
             (double)gm_broker_rate_claimed(broker, &peer->key, slot, job->recipe.profile);
         if (leased != NULL && seconded != NULL && gm_broker_id_equal(leased, &seconded->id))
             seconded = NULL;
-        free_count += leased == NULL &&
-                      (claimed == 0 || gm_fit_keeps_up(claimed, first_flops_per_s)) &&
+        free_count += leased == NULL && (claimed == 0 || gm_fit_keeps_up(claimed, first_claimed)) &&
                       gm_broker_slot_can_run(broker, job, &request) &&
                       gm_broker_slot_keeps_up(broker, job, &request);
     }
