@@ -1,9 +1,13 @@
-/* When a provider's machine may work: its owner's limits, and the owner's commands meanwhile. A
-   pure function of state, event and time; whoever reads clocks, sensors and sockets stands in
-   server/.
+/* Decides when a worker may compute, from its owner's limits and commands.
 
-   Computing stops at once. The task and the memory are kept for a minute, as most interruptions are
-   short, and then given back. What cannot be read is never guessed: a limit that needs it holds. */
+   The owner must get the machine back at once, yet a short interruption should not lose paid work.
+   So computing stops immediately, while the lease and its memory are kept for a minute and only
+   then given back. Heat and power are limited by such breaks too. A stopped worker may still
+   answer the audits of its finished steps after that minute, except during such a break.
+
+   The decision is a pure state machine that turns an event and readings into an order;
+   server/keeper.h supplies clocks and sensors. A missing reading is never guessed: a limit that
+   needs it stops the work. A decision to exit is final. Points in time are monotonic. */
 #ifndef GM_LIMITS_LIMITS_H
 #define GM_LIMITS_LIMITS_H
 
@@ -11,96 +15,103 @@
 
 enum { GM_LIMITS_WHY_SIZE = 160 };
 
-/* Zero: that limit is off. */
+/* A limit that is zero is off. */
 struct gm_limits {
-    uint64_t idle_ms; /* nobody has touched the machine for so long */
+    uint64_t idle_ms; /* Work requires this long without user input. */
     bool scheduled;
     struct gm_hours hours;
-    bool mains;             /* not on battery */
-    bool gpu_alone;         /* not while another program computes on the GPU */
-    int64_t temperature_mc; /* of the device */
-    uint64_t power_mw;      /* of all devices, on average */
-    uint64_t end_ms;        /* monotonic: the worker is over by then */
-    uint64_t workless_ms;   /* it ends after so long without a task */
-    uint64_t grace_ms; /* how long it may take to end when it is told to; 0: as the task does */
+    bool mains;             /* Work stops on battery. */
+    bool gpu_alone;         /* Work stops while another program computes on the GPU. */
+    int64_t temperature_mc; /* A device takes a break above this many millidegrees Celsius. */
+    uint64_t power_mw;      /* This caps the moving average of all devices' total power. */
+    uint64_t end_ms;        /* The worker must have exited by this time. */
+    uint64_t workless_ms;   /* The worker exits after this long without a task. */
+    uint64_t grace_ms;      /* The worker must exit this soon after LEAVE. */
 };
 
 enum gm_limits_answer { GM_LIMITS_UNKNOWN, GM_LIMITS_NO, GM_LIMITS_YES };
 
-/* The machine and the worker, as they are now. */
+/* The readings describe the machine and the worker at one moment. */
 struct gm_limits_readings {
-    uint64_t now_ms;                 /* monotonic */
-    uint32_t week_s;                 /* local time, since Monday's 0:00 */
-    enum gm_limits_answer untouched; /* YES: for quiet_ms; NO: somebody is there */
+    uint64_t now_ms;
+    uint32_t week_s; /* This is the local time since Monday 0:00. */
+    /* YES means that the last input was `quiet_ms` ago, and NO that somebody may be present. */
+    enum gm_limits_answer untouched;
     uint64_t quiet_ms;
-    enum gm_limits_answer battery; /* it runs on it */
-    enum gm_limits_answer others;  /* compute on the GPU */
-    bool in_wsl;                   /* so `untouched` and `others` know nothing of Windows */
+    enum gm_limits_answer battery; /* The machine runs on battery. */
+    enum gm_limits_answer others;  /* Other programs compute on the GPU. */
+    bool in_wsl;                   /* Under WSL, `untouched` and `others` cannot see Windows. */
     bool has_temperature, has_power;
     int64_t temperature_mc;
     uint64_t power_mw;
-    uint64_t lease_ms;    /* what a lease takes here, at most, as far as is known */
-    uint64_t leased_ms;   /* for how long the one that runs has run; 0: none does */
-    uint64_t workless_ms; /* since the last one */
-    bool has_steps;       /* of a segment, which are lost unless their audits are answered */
-    bool in_replica;      /* the segment counts only when it is whole, so LAST does not end it */
-    char traffic[GM_LIMITS_WHY_SIZE]; /* why the cap on traffic allows no new lease; "": it does */
+    uint64_t lease_ms;    /* A lease is expected to take at most this long. */
+    uint64_t leased_ms;   /* This is the age of the current lease, or 0 without one. */
+    uint64_t workless_ms; /* The worker has been without work for this long. */
+    bool has_steps;       /* A segment has steps that are lost unless their audits are answered. */
+    /* The segment is a DiLoCo replica, which counts only when it is whole, so LAST does not end
+       it. */
+    bool in_replica;
+    /* This text says why the traffic cap allows no new lease, and is otherwise empty. */
+    char traffic[GM_LIMITS_WHY_SIZE];
 };
 
 enum gm_limits_event_kind {
-    GM_LIMITS_LOOK,      /* time passed */
-    GM_LIMITS_PAUSE,     /* the owner wants the machine: for_ms, 0 until further notice */
-    GM_LIMITS_GIVE_BACK, /* and its memory, now */
-    GM_LIMITS_CONTINUE, /* ends GIVE_BACK, but no pause: systemd says it whenever it stops a service
-                         */
-    GM_LIMITS_RESUME,   /* ends both */
-    GM_LIMITS_FINISH,   /* end after the task that runs */
-    GM_LIMITS_LEAVE,    /* the same, told by who will end the process after the grace */
+    GM_LIMITS_LOOK,      /* Only time has passed. */
+    GM_LIMITS_PAUSE,     /* The owner pauses the work. */
+    GM_LIMITS_GIVE_BACK, /* The owner wants the lease and its memory released now. */
+    /* This ends GIVE_BACK but not a pause, because systemd sends it whenever it stops a service. */
+    GM_LIMITS_CONTINUE,
+    GM_LIMITS_RESUME, /* This ends both GIVE_BACK and a pause. */
+    GM_LIMITS_FINISH, /* The worker is to exit after its current task. */
+    GM_LIMITS_LEAVE,  /* This is like FINISH, but the sender kills the process after the grace. */
 };
 
 struct gm_limits_event {
     enum gm_limits_event_kind kind;
-    uint64_t for_ms; /* PAUSE */
+    uint64_t for_ms; /* A PAUSE lasts this long, or with 0 until RESUME. */
 };
 
-/* What happens to leases. */
+/* An order treats leases in one of these ways, from the mildest to the strictest. */
 enum gm_limits_word {
-    GM_LIMITS_WORK,
-    GM_LIMITS_LAST, /* the one that is held is kept; no other is asked for */
-    GM_LIMITS_REST, /* it goes back, or what came of it is answered for first */
-    GM_LIMITS_GONE, /* it goes back, whatever is lost */
+    GM_LIMITS_WORK, /* The worker asks for leases. */
+    GM_LIMITS_LAST, /* The worker keeps its lease, but asks for no other. */
+    GM_LIMITS_REST, /* The worker gives its lease back, but first answers for finished work. */
+    GM_LIMITS_GONE, /* The worker gives its lease back, even if work is lost. */
 };
 
 struct gm_limits_order {
-    bool still; /* nothing computes */
+    bool still; /* Computing must stop. */
     enum gm_limits_word word;
-    bool end;                     /* the worker ends as soon as it has no lease */
-    const char *end_why;          /* a static text for the operator; NULL unless it ends */
-    bool preempted;               /* somebody else wants its place, and it may be started again */
-    bool workless;                /* it ends because it has had no task for so long */
-    uint32_t rests_percent;       /* how much slower than it could it works, to keep cool */
-    uint64_t due_ms;              /* monotonic: a replica must be whole by then; 0: no limit */
-    char why[GM_LIMITS_WHY_SIZE]; /* it does not work, or not as fast as it could; "": it does */
+    bool end;               /* The worker exits as soon as it has no lease. */
+    const char *end_why;    /* This static text explains `end`, and is otherwise NULL. */
+    bool preempted;         /* The exit is a preemption, so a restart may follow. */
+    bool workless;          /* The worker exits for lack of tasks. */
+    uint32_t rests_percent; /* Breaks for heat and power take this share of the time. */
+    uint64_t due_ms;        /* A replica must be whole by this time, unless it is 0. */
+    /* This text says why work is stopped or throttled, and is otherwise empty. */
+    char why[GM_LIMITS_WHY_SIZE];
 };
 
-/* Zeroed, but for the limits: nothing has happened yet. */
+/* The initial state is all zeros, except for `limits`. */
 struct gm_limits_state {
     struct gm_limits limits;
     bool paused;
-    uint64_t paused_until_ms; /* 0: for good */
+    uint64_t paused_until_ms; /* With 0, the pause lasts until RESUME. */
     bool given_back;
     bool ending, preempted, workless;
     const char *end_why;
-    uint64_t end_ms; /* by when that has to be over; 0: it has time */
-    bool stopped;    /* a limit holds, since: */
+    uint64_t end_ms; /* The grace period ends at this time, unless it is 0. */
+    bool stopped;    /* A limit or a pause has held since `stopped_ms`. */
     uint64_t stopped_ms;
-    bool hot;                       /* and not yet cooler again */
-    uint64_t power_mw, power_at_ms; /* the mean, and when it was taken */
-    uint64_t looked_ms;             /* the last time */
-    int64_t rests_ppm;              /* of its working time go into breaks for heat and power... */
-    uint32_t rests_percent;         /* ...as it was ordered last */
+    /* The device has exceeded its temperature limit, and is not yet 3 degrees below that limit. */
+    bool hot;
+    uint64_t power_mw, power_at_ms; /* These are the moving average and its last update. */
+    uint64_t looked_ms;             /* The previous step ran at this time. */
+    int64_t rests_ppm;              /* This is the moving average of the share of breaks. */
+    uint32_t rests_percent;         /* The reported share follows in steps of at least 10. */
 };
 
+/* Applies the event and the readings to the state, and writes the order that now holds. */
 void gm_limits_step(struct gm_limits_state *state, const struct gm_limits_event *event,
                     const struct gm_limits_readings *readings, struct gm_limits_order *out);
 

@@ -1,5 +1,8 @@
-/* Which jobs a worker takes, by a table that its owner wrote. The first line that fits decides;
-   what fits none is taken:
+/* Lets an owner choose which jobs the worker takes.
+
+   The policy is a text file with one rule per line: an action, and conditions that must all hold.
+   The first matching rule decides, and an offer that matches none is taken. `take` accepts, `leave`
+   declines, and `ask` defers to a command, which the caller runs. One bad rule fails the file.
 
        leave profile=fast/1
        take  owner=5b1e
@@ -23,14 +26,14 @@ enum {
 enum gm_policy_word { GM_POLICY_TAKE, GM_POLICY_LEAVE, GM_POLICY_ASK };
 
 struct gm_policy_line {
-    uint32_t number; /* in the file, from 1 */
+    uint32_t number; /* Lines of the file count from 1. */
     enum gm_policy_word word;
-    uint64_t price_min, price_max; /* nano-credits for a TFLOPS-hour */
+    uint64_t price_min, price_max; /* Prices are in nano-credits per TFLOPS-hour. */
     uint64_t minutes_min, minutes_max;
-    char profile[GM_POLICY_PROFILE_SIZE]; /* "": any */
-    char job[GM_POLICY_JOB_SIZE];         /* hex digits, the first or all; "": any */
-    char owner[GM_POLICY_OWNER_SIZE];     /* likewise */
-    char command[GM_POLICY_COMMAND_SIZE]; /* ASK: a program, found as a shell finds it */
+    char profile[GM_POLICY_PROFILE_SIZE]; /* An empty name matches any profile. */
+    char job[GM_POLICY_JOB_SIZE];         /* The job's id must begin with these hex digits. */
+    char owner[GM_POLICY_OWNER_SIZE];     /* The buyer's key must begin with these hex digits. */
+    char command[GM_POLICY_COMMAND_SIZE]; /* ASK runs this program, found as in a shell. */
 };
 
 struct gm_policy {
@@ -38,20 +41,20 @@ struct gm_policy {
     struct gm_policy_line lines[GM_POLICY_LINES_MAX];
 };
 
-/* What is offered. */
+/* A deal describes the lease that the broker offers. */
 struct gm_policy_deal {
     uint64_t price;
-    uint64_t minutes; /* until the task's deadline, which leaves eight times what it should take */
+    /* The task's deadline is this far away, which allows eight times its expected duration. */
+    uint64_t minutes;
     char profile[GM_POLICY_PROFILE_SIZE];
-    char job[GM_POLICY_JOB_SIZE]; /* hex digits */
-    char
-        owner[GM_POLICY_OWNER_SIZE]; /* likewise, of the buyer's key; "": the broker does not say */
+    char job[GM_POLICY_JOB_SIZE];     /* The job's id is in hex. */
+    char owner[GM_POLICY_OWNER_SIZE]; /* The buyer's key is in hex, or empty if unknown. */
 };
 
-/* `what` names the text in messages: the file's name. */
+/* Parses a policy. `what` is the file's name, for error messages. */
 enum gm_status gm_policy_parse(const char *what, struct gm_bytes text, struct gm_policy *out,
                                struct gm_error *err) GM_MUST_USE;
-/* The line that decides; NULL: none does, and it is taken. */
+/* Returns the first rule that matches the deal, or NULL, which means that the deal is taken. */
 const struct gm_policy_line *gm_policy_find(const struct gm_policy *policy,
                                             const struct gm_policy_deal *deal);
 

@@ -1,58 +1,70 @@
-/* A provider's caps on traffic: their units, the billing month, and when they stop the worker. */
+/* Keeps a worker within the data cap of its internet connection.
+
+   Traffic is counted as an internet provider bills it: per month, in both directions, and with 5 %
+   added to the payload for TCP/IP. The worker stops asking for leases when too little is left.
+   After three leases in a row that did not fit, it waits an hour for smaller jobs.
+
+   These functions read no clock and do no I/O; server/meter.h measures and stores the counts. In
+   the parsers, `what` names the option for error messages. */
 #ifndef GM_LIMITS_TRAFFIC_H
 #define GM_LIMITS_TRAFFIC_H
 
 #include "limits/limits.h"
 
-/* Zero: that cap is off. */
+/* A cap that is zero is off. */
 struct gm_traffic_caps {
     uint64_t upload_bytes_per_s, download_bytes_per_s;
-    uint64_t month_bytes; /* up and down together */
-    uint32_t reset_day;   /* 1 to 31; a shorter month resets on its last day */
+    uint64_t month_bytes; /* Uploads and downloads count together. */
+    uint32_t reset_day;   /* The day is 1 to 31. A shorter month resets on its last day. */
 };
 
-/* "20Mbit", "2.5 MB/s", "2MiB", "50Mbps", or 0. */
+/* Parses a rate such as "20Mbit", "2.5 MB/s", "2MiB" or "50Mbps". It must be 0 or at least 256
+   kbit/s. */
 enum gm_status gm_traffic_rate_parse(const char *what, const char *text, uint64_t *out_bytes_per_s,
                                      struct gm_error *err) GM_MUST_USE;
-/* "500GB", "1.2 TB", "100GiB", or 0. */
+/* Parses a size such as "500GB", "1.2 TB", "100GiB" or "0". */
 enum gm_status gm_traffic_size_parse(const char *what, const char *text, uint64_t *out_bytes,
                                      struct gm_error *err) GM_MUST_USE;
-/* In decimal units, as internet providers count: "1.20 TB", "20.0 Mbit/s". Return `out`. */
+/* The next two functions write decimal units, as in "1.20 TB" or "20.0 Mbit/s", and return
+   `out`. */
 enum { GM_TRAFFIC_CHARS = 32 };
 char *gm_traffic_size_text(char out[static GM_TRAFFIC_CHARS], uint64_t bytes);
 char *gm_traffic_rate_text(char out[static GM_TRAFFIC_CHARS], uint64_t bytes_per_s);
-/* "2027-01-01", in UTC. */
+/* Writes the date in UTC, as in "2027-01-01", and returns `out`. */
 char *gm_traffic_day_text(char out[static GM_TRAFFIC_CHARS], uint64_t unix_s);
 
-/* The traffic of a billing month, which begins at midnight UTC. */
+/* This is the billed traffic of one billing month, which begins at midnight UTC. */
 struct gm_traffic_month {
-    uint64_t counted_s; /* Unix time of the last count */
+    uint64_t counted_s; /* The last count was made at this Unix time. */
     uint64_t up_bytes, down_bytes;
 };
-/* When the month that has this time ends. */
+/* Returns the Unix time at which the billing month that contains `unix_s` ends. */
 uint64_t gm_traffic_reset_s(uint32_t reset_day, uint64_t unix_s);
-/* Begins a new month first, if it is time. A clock that is set back never does. */
+/* Adds billed bytes, after starting a new month if one is due. Setting the clock back does not
+   clear the counts. */
 void gm_traffic_count(struct gm_traffic_month *month, uint32_t reset_day, uint64_t unix_s,
                       uint64_t up_bytes, uint64_t down_bytes);
-/* Payload as it is billed: with packet headers and acknowledgements. */
+/* Returns the billed size of a payload, which includes packet headers and acknowledgements. */
 uint64_t gm_traffic_billed_bytes(uint64_t bytes);
-/* The payload that the cap still allows; UINT64_MAX without a cap. */
+/* Returns how much payload the cap still allows, or UINT64_MAX without a cap. */
 uint64_t gm_traffic_left_bytes(const struct gm_traffic_caps *caps,
                                const struct gm_traffic_month *month);
 
-/* What the worker's leases need. */
+/* The demand is the payload that the worker's leases need. */
 struct gm_traffic_demand {
-    uint64_t least_bytes; /* with less, the running segments must end and nothing new can begin */
-    /* Leases that did not fit since the last one that did; what the last of them needed, and its
-       age. */
+    uint64_t least_bytes; /* With less left, running segments must end and no lease can begin. */
+    /* This many leases in a row did not fit the cap. The last of them needed `declined_bytes`, and
+       was declined `declined_ms` ago. */
     uint32_t declined_count;
     uint64_t declined_bytes, declined_ms;
 };
+/* Whether `declined_count` includes a lease of the last hour. */
 bool gm_traffic_has_declined(const struct gm_traffic_demand *demand);
-/* Whether so many leases in a row did not fit that it rests; and that count after one more. */
+/* Whether at least three leases in a row were declined, the last within the hour. */
 bool gm_traffic_declines(const struct gm_traffic_demand *demand);
+/* Returns `declined_count` after one more declined lease. A gap of an hour starts a new series. */
 uint32_t gm_traffic_declined_count(const struct gm_traffic_demand *demand);
-/* Whether the worker must not ask for a lease now, and why; else `why` is empty. */
+/* Whether the cap forbids asking for a lease now. `why` receives the reason, or else "". */
 bool gm_traffic_holds(const struct gm_traffic_caps *caps, const struct gm_traffic_month *month,
                       const struct gm_traffic_demand *demand, char why[static GM_LIMITS_WHY_SIZE]);
 

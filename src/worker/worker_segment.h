@@ -1,7 +1,12 @@
 /* The part of a worker's events and actions that concerns segments (segment/segment.h).
 
-   A segment begins as a task does, with `run`; `segment.active` says what it is. The driver then
-   serves three channels. Each has one thing under way at a time, and each action has one outcome:
+   A segment is a lease for many training steps. The broker may audit a step after the worker has
+   committed to it, and the device should not wait for that. So each step's input stays in host
+   memory until no audit can need it, while computing, commits and uploads overlap. The worker's
+   state machine only decides; its driver performs the actions and reports outcomes as events.
+
+   A segment begins with the action `run`, like a task, but with `segment.active` set. The driver
+   then serves three channels. Each has at most one action in flight, which has one outcome:
 
      device     run                 -> SEGMENT_OPENED
                 segment.step        -> STEP_DONE
@@ -11,50 +16,51 @@
      evidence   segment.tell        -> EVIDENCE_REPLY
                 segment.upload      -> EVIDENCE_SENT
 
-   The outcomes on the device and evidence channels carry `segment.number`. The end is a task's too:
-   ATTEST, `upload` -> UPLOAD_FREE, `upload` -> UPLOAD_DONE, UPLOADED. The evidence channel goes on
-   meanwhile. */
+   The outcomes on the device and evidence channels carry `segment.number`. A segment also ends like
+   a task: ATTEST, `upload` -> UPLOAD_FREE, `upload` -> UPLOAD_DONE, UPLOADED. The evidence channel
+   goes on meanwhile, and UPLOADED waits until all evidence is delivered. */
 #ifndef GM_WORKER_WORKER_SEGMENT_H
 #define GM_WORKER_WORKER_SEGMENT_H
 
 #include "message/message.h"
 #include "segment/query.h"
 
-/* The first state is on the device. */
+/* SEGMENT_OPENED reports that the segment's initial state is on the device. */
 struct gm_worker_opened {
-    /* Of DiLoCo, the inner one. It must live for as long as the worker is RUNNING. */
+    /* The recipe must live while the worker is RUNNING. Under DiLoCo it is the inner recipe. */
     const struct gm_recipe *recipe;
     struct gm_segment_cost cost;
 };
 
-/* What came of a step. The views live for the call. */
+/* STEP_DONE reports a step's result. The byte views need to live only during the call. */
 struct gm_worker_stepped {
-    bool diverged; /* then nothing else is set */
+    bool diverged; /* If the step has diverged, no other field is set. */
     struct gm_step_commit commit;
-    struct gm_bytes roots;   /* gm_manifest_roots_after, 32 bytes each */
-    struct gm_bytes results; /* of the segment's first step: as COMMIT has them */
-    uint64_t held_bytes;     /* of host memory, for its input state */
+    struct gm_bytes roots;   /* These hashes of 32 bytes come from gm_manifest_roots_after. */
+    struct gm_bytes results; /* The first step's results are encoded as in COMMIT. */
+    uint64_t held_bytes;     /* The step's input state takes this much host memory. */
     uint64_t busy_ns;
-    uint32_t device_count; /* that computed it */
+    uint32_t device_count; /* This many devices computed the step. */
 };
 
+/* These actions are instructions to the driver. */
 struct gm_worker_segment_actions {
-    bool active;     /* the lease is a segment; once it is not, free all that is held for it */
-    uint64_t number; /* the same from `run` to the end */
+    bool active;     /* The lease is a segment. Once this is false, free the segment's memory. */
+    uint64_t number; /* The number identifies the segment from `run` to its end. */
 
-    bool step;                  /* run the next step, and hold its input */
-    struct gm_step_input input; /* of `step`, in a fed job */
-    bool abandon; /* interrupt the running step; it ends with STEP_DONE or TASK_FAILED */
-    const struct gm_query *query; /* make its evidence, and hold that; NULL: none */
+    bool step;                  /* Run the next step, and keep its input state. */
+    struct gm_step_input input; /* In a job whose data is fed step by step, `step` uses this. */
+    bool abandon; /* Interrupt the running step, which ends with STEP_DONE or TASK_FAILED. */
+    const struct gm_query *query; /* Compute and keep the evidence for this query, unless NULL. */
 
-    const struct gm_message *tell; /* an EVIDENCE to send; NULL: none */
-    bool upload;                   /* send the evidence for the query `upload_query` */
+    const struct gm_message *tell; /* Send this EVIDENCE message, unless NULL. */
+    bool upload;                   /* Upload the evidence for the query `upload_query`. */
     uint32_t upload_query;
-    bool state; /* of the other `upload`: the last state or the replica's result is sent */
+    bool state; /* The lease's final upload includes the last state or the replica's result. */
 
-    /* These only grow. */
-    uint32_t keep_step;  /* free the inputs of the job's steps before this one */
-    uint32_t keep_query; /* free the evidence for the queries before this one */
+    /* The next two bounds never decrease during a segment. */
+    uint32_t keep_step;  /* Free the inputs of the job's steps before this one. */
+    uint32_t keep_query; /* Free the evidence for the queries before this one. */
 };
 
 #endif

@@ -11,6 +11,7 @@
 
 #include "broker/state/state.h"
 
+/* Whether the job must wait, because it would evict a job that is still using its turn. */
 bool gm_broker_disk_is_taken(const struct gm_broker *broker, const struct gm_broker_job *job,
                              const struct gm_broker_parked *request);
 /* Records that the request has got a lease of the job. */

@@ -1,17 +1,24 @@
-/* How fast a slot computes, as it claims and as it has shown. */
+/* Estimates the throughput of a slot, which is one device of a key.
+
+   Scheduling needs a device's speed, but a worker can claim any figure. The broker has three
+   sources: the benchmark that the worker claims, the rate that it has proven in a timed challenge,
+   and the rate that it has shown on real tasks. Rates are in FLOP/s under one numeric profile, and
+   0 always means unknown. */
 #ifndef GM_BROKER_DEVICES_RATE_H
 #define GM_BROKER_DEVICES_RATE_H
 
 #include "broker/state/state.h"
 
-/* Where it stands what the slot has shown under this profile; 0: nothing yet. */
+/* Returns the field of the worker's record that holds the slot's shown rate for the profile. */
 uint64_t *gm_broker_shown(struct gm_broker_worker *worker, uint32_t slot, enum gm_profile profile);
-/* What the slot claims, or has proven if that is less; 0: unknown. */
+/* Returns the claimed rate, scaled to the profile. A proof caps the claim for the exact profile,
+   for int8 and for native tensor cores, but not for other profiles or for emulation. */
 uint64_t gm_broker_rate_claimed(const struct gm_broker *broker, const struct gm_key_public *key,
                                 uint32_t slot, enum gm_profile profile);
-/* What the slot has shown under this profile, in floating-point operations per second; what it
-   claims, or has proven, when that is less: a slot may have another device since its worker was
-   started anew. 0: unknown. */
+/* Returns the rate to plan with. That is the lower of the shown and claimed rates that are known,
+   because a restarted worker may have another device in the slot. For tensor profiles and int8 a
+   shown rate always wins, and until there is one, int8 counts half its claim. The private profile
+   has no rate. */
 uint64_t gm_broker_rate(const struct gm_broker *broker, const struct gm_key_public *key,
                         uint32_t slot, enum gm_profile profile);
 

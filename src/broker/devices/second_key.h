@@ -1,38 +1,51 @@
-/* Who checks another key's work (docs/internals/segments.md#the-second-key). */
+/* Chooses who checks another key's work (docs/internals/segments.md#the-second-key).
+
+   Repeating a segment proves nothing if a cheat can volunteer for it under another key. So the
+   broker draws checkers by a lottery (rules/draw.h) whose lots come from its secret key. A job that
+   runs all work twice keeps one checker, its second key, until that key fails or stays away, or
+   under --draw even is busy with other jobs. A claim that a step yields NaN goes to a drawn panel
+   of keys that are past probation.
+
+   No key is drawn to check its own segment, and a second key that the buyer named is never
+   replaced. After a restart, draws wait up to three heartbeats for known keys to return, so that
+   connecting first does not win. */
 #ifndef GM_BROKER_DEVICES_SECOND_KEY_H
 #define GM_BROKER_DEVICES_SECOND_KEY_H
 
 #include "broker/state/state.h"
 
-/* With so many, a key comes last in the job's draws, and is replaced as its second key. */
+/* A strike is a failure as a job's checker. With GM_BROKER_STRIKES_MAX strikes, a key comes last in
+   the job's draws, and is replaced as its second key. */
 enum {
     GM_BROKER_STRIKES_MAX = 2,
-    GM_BROKER_STRIKES_OUT = 1 << 20, /* it has lost a dispute, and gets no second run at all */
+    GM_BROKER_STRIKES_OUT = 1 << 20, /* The key has lost a dispute, and gets no second run. */
 };
 
 /* Draws the job's second key if it needs one, and the checker of each segment that waits for a
    second run. */
 void gm_broker_checkers_update(struct gm_broker *broker, struct gm_broker_job *job);
-/* Draws the keys that test an open claim of NaN, and confirms it once they all agree. */
+/* Draws the panel for an open claim of NaN. An uncontested claim is confirmed once another key has
+   reproduced it, and the remaining testers have agreed or run out of time. */
 void gm_broker_panel_update(const struct gm_broker *broker, struct gm_broker_job *job);
-/* The key has failed in a second run or a dispute of the job; a count of 0 clears its strikes. */
+/* Adds `count` strikes for a failed second run or dispute. A count of 0 clears the key's
+   strikes. */
 void gm_broker_strike(struct gm_broker_job *job, const struct gm_key_public *key, uint32_t count);
-/* How long a drawn key may take to begin, as it may have to finish a segment of its own first. */
+/* Returns how long a drawn key may take to begin, as it may have its own segment to finish. */
 uint64_t gm_broker_second_wait_ms(const struct gm_broker *broker);
-/* Whether the key may run the step of which others say that it diverges. */
+/* Whether the key may run the step that another key claims to yield NaN. */
 bool gm_broker_may_test_claim(const struct gm_broker *broker, const struct gm_broker_job *job,
                               const struct gm_key_public *key);
 
-/* How long a drawn second key may be away before another one is drawn. */
+/* Returns how long a drawn second key may be away before another one is drawn. */
 uint64_t gm_broker_second_away_ms(const struct gm_broker *broker, const struct gm_broker_job *job);
-/* It is connected, with a device that can compute for the job. */
+/* Whether the key has a connected device that can run the job, and is not struck out. */
 bool gm_broker_key_can_run(const struct gm_broker *broker, const struct gm_broker_job *job,
                            const struct gm_key_public *key);
 
 /* Whether the key could run the job, but other jobs have all its devices that would keep up. */
 bool gm_broker_key_serves_others(const struct gm_broker *broker, const struct gm_broker_job *job,
                                  const struct gm_key_public *key);
-/* Whether that is so, and the broker therefore prefers other keys (--draw even). */
+/* Whether the key serves other jobs, and --draw even therefore prefers other keys. */
 bool gm_broker_draw_skips(const struct gm_broker *broker, const struct gm_broker_job *job,
                           const struct gm_key_public *key);
 

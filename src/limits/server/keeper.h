@@ -1,5 +1,12 @@
-/* Enforces a provider's limits: it reads the sensors, decides by limits/limits.h, and says what is
-   to happen to computation and leases. A thread of its own; all calls from any other. */
+/* The keeper is the monitor that enforces an owner's limits.
+
+   The rules in limits/limits.h are pure, so something must feed them. The keeper's thread takes
+   readings every 200 ms, or every second while computing is stopped, and passes the resulting
+   orders to callbacks. Each device has its own state, so a hot card does not stop the others, but
+   power is summed over all devices.
+
+   Any thread may call these functions. Callbacks run one at a time under the keeper's lock, on its
+   thread or on a caller's, and must not call the keeper. */
 #ifndef GM_LIMITS_SERVER_KEEPER_H
 #define GM_LIMITS_SERVER_KEEPER_H
 
@@ -10,12 +17,15 @@
 
 struct gm_keeper_config {
     struct gm_limits limits;
-    const char *root; /* "", or a test's folder in place of "/"; not owned, nor is the log */
+    /* Sensor paths begin with `root`, which is "" except in tests. `root` and `log` are
+       borrowed. */
+    const char *root;
     const struct gm_log *log;
-    /* Fills in what the readings has of leases. */
+    /* Adds the worker's leases and traffic to the sensor readings. */
     void (*look)(void *ctx, struct gm_limits_readings *readings);
-    /* Told every time, also when nothing is new. The first is for the worker as a whole, which
-       works while any device does; the second follows for each device, and may be NULL. */
+    /* These callbacks receive every order, even an unchanged one. `order` is for the whole worker,
+       which works while any device does. `device_order` follows for each device, and may be
+       NULL. */
     void (*order)(void *ctx, const struct gm_limits_order *order);
     void (*device_order)(void *ctx, uint32_t device, const struct gm_limits_order *order);
     void *ctx;
@@ -23,23 +33,26 @@ struct gm_keeper_config {
 
 struct gm_keeper;
 
-/* Seconds since Monday's 0:00, by the clock on the wall. */
+/* Converts a Unix time to seconds since Monday 0:00 in local time. */
 uint32_t gm_keeper_week_s(uint64_t unix_s);
 
-/* The first order has been given when it returns. */
+/* Starts the keeper, and delivers the first order before returning. */
 enum gm_status gm_keeper_start(const struct gm_keeper_config *config, struct gm_keeper **out,
                                struct gm_error *err) GM_MUST_USE;
-/* Heat, power and who else computes are read of these. Until then there is nothing to read. They
-   are numbered from 0 as they come. `name` is for the log, and is not owned. */
+/* Adds a device whose temperature, power and other users are monitored. Devices are numbered from 0
+   in the order of these calls. `name` is borrowed for the log. */
 enum gm_status gm_keeper_watch(struct gm_keeper *keeper, const struct gm_device_info *device,
                                const char *name, struct gm_error *err) GM_MUST_USE;
-/* The owner speaks; what follows has been ordered when it returns. */
+/* These two functions apply an owner's command to all devices or to one, and deliver the resulting
+   orders before returning. */
 void gm_keeper_tell(struct gm_keeper *keeper, struct gm_limits_event event);
 void gm_keeper_tell_device(struct gm_keeper *keeper, uint32_t device, struct gm_limits_event event);
+/* Copies the latest order for one device. */
 void gm_keeper_device_order(struct gm_keeper *keeper, uint32_t device, struct gm_limits_order *out);
 /* Returns what the sensors of a watched device say, as of the last second. */
 struct gm_sensors_reading gm_keeper_device_read(struct gm_keeper *keeper, uint32_t device);
-void gm_keeper_order(struct gm_keeper *keeper, struct gm_limits_order *out); /* the last one */
-void gm_keeper_stop(struct gm_keeper *keeper);                               /* NULL is allowed */
+/* Copies the latest order for the whole worker. */
+void gm_keeper_order(struct gm_keeper *keeper, struct gm_limits_order *out);
+void gm_keeper_stop(struct gm_keeper *keeper); /* `keeper` may be NULL. */
 
 #endif

@@ -1,4 +1,6 @@
-/* A few numbers that outlive the process: one line of text, which is replaced atomically. */
+/* Stores a few counters that must survive a restart. The file is one line of at most
+   GM_NUMBERS_FILE_MAX decimal numbers. It is replaced atomically, so a crash leaves either the old
+   line or the new one. */
 #ifndef GM_LIMITS_SERVER_NUMBERS_FILE_H
 #define GM_LIMITS_SERVER_NUMBERS_FILE_H
 
@@ -8,7 +10,8 @@ enum { GM_NUMBERS_FILE_MAX = 4 };
 
 enum gm_status gm_numbers_file_write(const char *path, const uint64_t *numbers, size_t count,
                                      struct gm_error *err) GM_MUST_USE;
-/* GM_NOT_FOUND: there is no file. GM_INVALID: it does not hold so many numbers. */
+/* Returns GM_NOT_FOUND if there is no file, and GM_INVALID unless the line holds exactly `count`
+   numbers of at most UINT64_MAX / 4. */
 enum gm_status gm_numbers_file_read(const char *path, uint64_t *numbers, size_t count,
                                     struct gm_error *err) GM_MUST_USE;
 

@@ -1,5 +1,9 @@
-/* The work that a worker has had accepted since it started, counted from the tokens that it keeps.
-   What it is paid for that is in the broker's ledger alone. Any thread may call these functions. */
+/* Counts the work that the broker has accepted since the worker started.
+
+   The facts are in two signed tokens: the worker's attestation gives a lease's operations and
+   device time, and the broker's later verdict accepts the lease. A ring of recent leases joins the
+   two, and a lease counts only once while it is in the ring. The pay itself is in the broker's
+   ledger alone. Any thread may call these functions. */
 #ifndef GM_WORKER_SERVER_EARNINGS_H
 #define GM_WORKER_SERVER_EARNINGS_H
 
@@ -9,29 +13,31 @@
 
 enum { GM_EARNINGS_OPEN_MAX = 1024 };
 
-/* A lease that may still be accepted. */
+/* An entry of the ring describes one recent lease. */
 struct gm_earnings_lease {
     uint8_t lease[GM_TOKEN_ID_BYTES];
     uint64_t operations, busy_ns;
-    bool accepted; /* a verdict may come twice */
+    bool accepted; /* The lease is counted, so a repeated verdict is ignored. */
 };
 
 struct gm_earnings_sum {
-    uint64_t accepted;            /* tasks */
-    uint64_t earlier;             /* of them, those whose lease is not known, as after a restart */
-    uint64_t operations, busy_ns; /* of these tasks; the time is the device's */
+    uint64_t accepted; /* This many leases were accepted. */
+    /* This many of the accepted leases were not in the ring, as after a restart. They add no
+       operations or time. */
+    uint64_t earlier;
+    uint64_t operations, busy_ns; /* These sum the accepted operations and device time. */
 };
 
 struct gm_earnings {
     pthread_mutex_t lock;
     struct gm_earnings_sum sum;
-    struct gm_earnings_lease open[GM_EARNINGS_OPEN_MAX]; /* the newest, in a ring */
-    uint64_t open_count;                                 /* ever */
+    struct gm_earnings_lease open[GM_EARNINGS_OPEN_MAX]; /* A new lease replaces the oldest. */
+    uint64_t open_count; /* This many leases have ever entered the ring. */
 };
 
-/* Nothing has to be released afterwards. */
+/* Initializes the counters, which need no cleanup. */
 void gm_earnings_init(struct gm_earnings *earnings);
-/* Takes tokens in the order in which they came; an invalid one counts for nothing. */
+/* Counts a signed token, or ignores an invalid one. Tokens must be added in order of arrival. */
 void gm_earnings_add(struct gm_earnings *earnings, struct gm_bytes token);
 struct gm_earnings_sum gm_earnings_sum(struct gm_earnings *earnings);
 
