@@ -11,6 +11,8 @@ from pathlib import Path
 
 from ._errors import CANCELLED, NO_FILE, Failure
 
+_FEE_MAX_SOL = Decimal("0.01")
+
 
 def day(text: str) -> str:
     return date.fromisoformat(text).isoformat()
@@ -20,6 +22,20 @@ def amount(text: str) -> Decimal:
     if not re.fullmatch(r"[0-9]{1,10}(\.[0-9]{1,9})?", text):
         raise ValueError(text)
     return Decimal(text)
+
+
+def fee(text: str) -> Decimal:
+    if amount(text) > _FEE_MAX_SOL:
+        raise argparse.ArgumentTypeError(
+            f"the unit is SOL for each transaction, not lamports, and the limit is {_FEE_MAX_SOL}"
+        )
+    return amount(text)
+
+
+def file(text: str) -> Path:
+    if re.match(r"https?://", text):
+        raise argparse.ArgumentTypeError("this takes a file, not a URL: download it first")
+    return Path(text)
 
 
 def url(text: str) -> str:
@@ -43,12 +59,12 @@ def parse(words: list[str] | None) -> argparse.Namespace:
         add("--log", required=True, metavar="DIR", help="the transparency log, or its URL")
         add("--vkey", required=verb is not status, help="the log's key, from a trusted source")
         add("--rpc", required=True, type=url, metavar="URL", help="a JSON-RPC endpoint")
-        add("--record", type=Path, default="settlement/solana.json", metavar="FILE",
+        add("--record", type=file, default="settlement/solana.json", metavar="FILE",
             help="the file that init writes (%(default)s)")
     for add in init.add_argument, pay.add_argument:
         add("--payer", required=True, type=Path, metavar="FILE",
             help="the keypair, from solana-keygen, that holds the tokens and pays the fees")
-        add("--priority-fee", type=amount, default="0", metavar="SOL",
+        add("--priority-fee", type=fee, default="0", metavar="SOL",
             help="what each transaction offers beyond the base fee (%(default)s)")
         add("--yes", action="store_true", help="send without asking")
     add = init.add_argument
@@ -56,6 +72,10 @@ def parse(words: list[str] | None) -> argparse.Namespace:
     add("--mint", required=True, help="the token, as in the broker's --pays-on")
     add("--first-day", required=True, type=day, metavar="DAY",
         help="the first day whose settlement is paid this way, such as 2026-12-24")
+    add("--count-lost", type=day, action="append", default=[], metavar="DAY",
+        help="an earlier day that a distributor has paid and the log has lost; may be repeated")
+    pay.add_argument("--overpaid", type=amount, default="0", metavar="TOKENS",
+                     help="pay although exactly this much was paid that the log does not explain")
     pay.add_argument("--minimum", type=amount, default="1", metavar="TOKENS",
                      help="a smaller payment waits if it needs a new account (%(default)s)")
     status.add_argument("address", nargs="?", help="show only this payout address")

@@ -8,6 +8,7 @@ atomic transaction that does a compare-and-swap on the counter and transfers the
 The invariants are:
 - A counter equals the sum of the payments to its address. It only grows, so a transaction that
   was built on an old value can never succeed, however late it arrives.
+- The counter mint's supply is the sum of the counters, and so all that was ever paid.
 - A counter is frozen between transactions, so a wallet cannot burn, move or close it.
 - A broker has one record for each token. Its address depends on the broker's key and not on the
   payer's, so a new payer, whose counters would all be empty, finds the old record.
@@ -37,7 +38,7 @@ _MEMO = Pubkey.from_string("MemoSq4gqABAXKb96qnH8TysNcWxMyWCqXgDLGmfcHr")
 
 # The token programs' account sizes, field offsets and instruction tags.
 MINT_BYTES, ACCOUNT_BYTES, MULTISIG_BYTES = 82, 165, 355
-_DECIMALS_AT, _AMOUNT_AT, _STATE_AT, _SIGNERS_AT, _FROZEN = 44, 64, 108, 3, 2
+_SUPPLY_AT, _DECIMALS_AT, _AMOUNT_AT, _STATE_AT, _SIGNERS_AT, _FROZEN = 36, 44, 64, 108, 3, 2
 _MINT_TO, _BURN, _CLOSE, _FREEZE, _THAW, _TRANSFER_CHECKED = 7, 8, 9, 10, 11, 12
 _INITIALIZE_ACCOUNT, _INITIALIZE_MULTISIG, _INITIALIZE_MINT = 18, 19, 20
 _TRANSFER_CHECKED_WITH_FEE, _CREATE_IDEMPOTENT = bytes([26, 1]), bytes([1])
@@ -51,6 +52,10 @@ def _write(address: Pubkey, is_signer: bool = False) -> AccountMeta:
     return AccountMeta(address, is_signer, is_writable=True)
 
 
+def is_token_owned(account: Account) -> bool:
+    return account.owner in (TOKEN, _TOKEN_2022)
+
+
 @dataclass(frozen=True)
 class Token:
     mint: Pubkey
@@ -61,7 +66,7 @@ class Token:
     def parse(mint: Pubkey, account: Account) -> Token:
         # An account with extensions has its type after the first 165 bytes, and a mint's is 1.
         is_mint = len(account.data) == MINT_BYTES or account.data[ACCOUNT_BYTES:][:1] == b"\1"
-        if account.owner not in (TOKEN, _TOKEN_2022) or not is_mint:
+        if not is_token_owned(account) or not is_mint:
             raise Failure(INVALID, f"{mint} is not a token's mint on this cluster")
         return Token(mint, account.owner, account.data[_DECIMALS_AT])
 
@@ -138,6 +143,10 @@ def record_check(record: Record, account: Account) -> None:
 def balance(account: Account) -> int:
     """Returns a token account's amount, or 0 if it does not exist."""
     return int.from_bytes(account.data[_AMOUNT_AT:][:8], "little")
+
+
+def supply(mint: Account) -> int:
+    return int.from_bytes(mint.data[_SUPPLY_AT:][:8], "little")
 
 
 def counter_is_intact(record: Record, account: Account) -> bool:

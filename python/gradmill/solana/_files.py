@@ -1,4 +1,4 @@
-"""What the payout reads outside the chain: keys, the transparency log and the record."""
+"""What the payout reads outside the chain: keys, the transparency log, claims and the record."""
 
 from __future__ import annotations
 
@@ -44,6 +44,8 @@ def payer_read(path: Path) -> Keypair:
 
 def broker_read(path: Path) -> Keypair:
     """Gradmill's keys are Ed25519 keys, as Solana's are."""
+    if path.is_file() and path.read_bytes().startswith(b"gradmill-public-key-"):
+        raise Failure(INVALID, f"{path} is a public key: --key takes the broker's secret key")
     try:
         seed = _secret_read(path).decode().partition("gradmill-secret-key-1")[2]
         return Keypair.from_seed(bytes.fromhex(seed))
@@ -65,6 +67,32 @@ def log_verify(log: str, vkey: str | None, first_day: str) -> Any:
     if done.returncode != 0:
         raise Failure(max(done.returncode, 1), f"the log was not verified: {done.stderr.strip()}")
     return json.loads(done.stdout)
+
+
+@dataclass(frozen=True)
+class Claim:
+    """What one settlement has added for one address, as `gradmill settle` wrote it."""
+
+    day: str
+    root: str
+    address: str
+    decimals: int
+    amount: int
+
+
+def claims_read(folder: Path, mint: Pubkey, before_day: str) -> list[Claim]:
+    claims = []
+    for path in sorted(folder.glob(f"????-??-??/solana-{mint}/*.json")):
+        day = path.parents[1].name
+        if path.name == "tree.json" or day >= before_day:
+            continue
+        try:
+            x = json.loads(path.read_bytes())
+            root, address = str(x["root"]).removeprefix("0x"), Pubkey.from_string(x["address"])
+            claims.append(Claim(day, root, str(address), int(x["decimals"]), int(x["amount"])))
+        except (ValueError, TypeError, KeyError) as cause:
+            raise Failure(INVALID, f"{path} is not a settlement's claim: {cause!r}") from None
+    return claims
 
 
 @dataclass(frozen=True)
@@ -106,6 +134,7 @@ class Record:
                 **{n: Pubkey.from_string(fields[n]) for n in ("payer", "mint", "counter_mint")},
             )
         except FileNotFoundError:
-            raise Failure(NO_FILE, f"{path} is missing: the operator's init writes it") from None
+            raise Failure(NO_FILE, f"{path} is missing: fetch the copy that the operator has "
+                                   "published, or as the operator run init") from None
         except (ValueError, TypeError, KeyError) as cause:
             raise Failure(INVALID, f"{path} is not a payout record: {cause!r}") from None

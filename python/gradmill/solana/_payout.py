@@ -12,7 +12,7 @@ from solders.pubkey import Pubkey
 from . import _chain
 from ._chain import Token
 from ._errors import REFUSED, Failure
-from ._files import Record
+from ._files import Claim, Record
 from ._rpc import Node, Outcome
 
 ROUNDS = 3
@@ -26,6 +26,7 @@ class Debt:
     wallet: Pubkey
     settled: int
     paid: int = 0
+    earlier: int = 0  # what was settled before that day, and is left to distributors
 
     @property
     def due(self) -> int:
@@ -52,8 +53,24 @@ def debts_list(record: Record, token: Token, log: Any) -> list[Debt]:
         # A failover can lose a settlement that a distributor has paid, and the broker then repeats
         # it on a later day. The record still has it among the earlier ones.
         earlier = max(before.get(address, 0), record.before.get(address, 0))
-        debts.append(Debt(Pubkey.from_string(address), max(total - earlier, 0)))
+        debts.append(Debt(Pubkey.from_string(address), max(total - earlier, 0), earlier=earlier))
     return debts
+
+
+def claims_lost(claims: list[Claim], token: Token, log: Any) -> list[Claim]:
+    known = {(x["day"], x["root"]) for x in log["payouts"] if x["contract"] == str(token.mint)}
+    return [x for x in claims if x.decimals == token.decimals and (x.day, x.root) not in known]
+
+
+def overpaid(record: Record, token: Token, log: Any, debts: list[Debt], supply: int) -> int:
+    """Returns what the payer and the distributors have paid beyond each address's total.
+
+    The counter mint's supply includes addresses that the log has forgotten. What is still due to
+    one address explains no payment to another.
+    """
+    totals = log_amounts(log, token, "total_nano")
+    distributed = sum(max(n - totals.get(address, 0), 0) for address, n in record.before.items())
+    return distributed + max(supply - sum(min(x.paid, x.settled) for x in debts), 0)
 
 
 @dataclass(frozen=True)

@@ -5,7 +5,8 @@ from __future__ import annotations
 import json
 import sys
 from argparse import Namespace
-from datetime import date
+from dataclasses import dataclass
+from datetime import date, timedelta
 from decimal import Decimal
 from typing import Any
 
@@ -14,12 +15,16 @@ from solders.pubkey import Pubkey
 from . import _chain
 from ._chain import Token
 from ._errors import CANCELLED, NO_FUNDS, PEER, REFUSED, Failure
-from ._files import Record, address_parse, broker_read, log_verify, payer_read
-from ._payout import ROUNDS, Debt, Payout, debts_list, log_amounts, log_rows
+from ._files import Record, address_parse, broker_read, claims_read, log_verify, payer_read
+from ._payout import ROUNDS, Debt, Payout, claims_lost, debts_list, log_amounts, log_rows, overpaid
 from ._rpc import Node
 
 _SOL_DECIMALS, _SIGNATURE_LAMPORTS = 9, 5000
 _UNCONFIRMED = "it was not confirmed in time; a --priority-fee may help"
+_RESTORING = (
+    "Keep using the file that was published: init repeats it only from the same options, and "
+    "only if the log has lost no settlement before the first day"
+)
 
 
 def _text(units: int, decimals: int = _SOL_DECIMALS) -> str:
@@ -50,10 +55,42 @@ def _log_read(options: Namespace, broker: Pubkey, token: Token, first_day: str) 
         raise Failure(REFUSED, f"{options.log} is not the log of the broker {bytes(broker).hex()}")
     if not log["vouched"]:
         _warn("the log is not authenticated; --vkey names the key that you trust")
-    for decimals in {row["decimals"] for row in log_rows(log, token)} - {token.decimals}:
-        _warn(f"settlements with {decimals} decimals are left out, since the token has "
-              f"{token.decimals}: correct the broker's --pays-on, and pay those by hand")
+    for row in log_rows(log, token):
+        left_nano = row["total_nano"] - row["before_nano"]
+        if row["decimals"] != token.decimals and left_nano:
+            _warn(f"settlements with {row['decimals']} decimals are left out, since the token has "
+                  f"{token.decimals}: correct the broker's --pays-on, and pay {_text(left_nano)} "
+                  f"to {row['address']} by hand, once")
     return log
+
+
+def _final_check(log: Any, first_day: str) -> None:
+    advice = f"settle on {first_day} or later, and run this once that day has ended (UTC)"
+    if log["days"]:
+        last = log["days"][-1]["day"]
+        following = str(date.fromisoformat(last) + timedelta(days=1))
+        if first_day <= following:
+            return
+        advice += (f". The log omits idle days: if nothing was settled after {last}, you can give "
+                   f"--first-day {following} now")
+    raise Failure(REFUSED, f"the log's totals before {first_day} are not final yet: {advice}")
+
+
+def _before(options: Namespace, token: Token, log: Any) -> tuple[dict[str, int], list[str]]:
+    """Returns the totals before the first day, and the lost days that they do not include."""
+    folder, before = options.record.parent, log_amounts(log, token, "before_nano")
+    claims = claims_read(folder, token.mint, options.first_day)
+    if before and not claims:
+        _warn(f"the earlier settlements are not in {folder}, so a lost one would go unnoticed")
+    lost = claims_lost(claims, token, log)
+    days, counted = {claim.day for claim in lost}, set(options.count_lost)
+    if counted - days:
+        raise Failure(REFUSED, f"{folder} has no settlement of {min(counted - days)} that is "
+                               "before the first day and that the log has lost")
+    for claim in lost:
+        if claim.day in counted:
+            before[claim.address] = before.get(claim.address, 0) + claim.amount
+    return before, sorted(days - counted)
 
 
 def init(options: Namespace) -> None:
@@ -62,22 +99,27 @@ def init(options: Namespace) -> None:
     payer, broker = (key.pubkey() for key in keys)
     token = Token.parse(mint, *node.accounts([mint]))
     log = _log_read(options, broker, token, first_day)
-    ended = [date.fromisoformat(x["day"]) for x in log["days"]]
-    if not ended or (date.fromisoformat(first_day) - ended[-1]).days > 1:
-        raise Failure(REFUSED, f"the log's totals before {first_day} are not final yet: run this "
-                               "once the day of the first settlement has ended")
+    _final_check(log, first_day)
     counter_mint = _chain.counter_mint(payer, broker, mint).address
-    before = log_amounts(log, token, "before_nano")
+    before, lost_days = _before(options, token, log)
     record = Record(broker, payer, mint, counter_mint, first_day, before)
     address = _chain.record_account(record).address
     if options.record.exists() and Record.read(options.record) != record:
-        raise Failure(REFUSED, f"{options.record} holds a different record")
+        raise Failure(REFUSED, f"{options.record} holds a different record. {_RESTORING}")
     options.record.parent.mkdir(parents=True, exist_ok=True)
     _warn(f"fund no distributor for {first_day} or a later day: it would be paid twice")
 
     # The chain comes first, so a file without a record on the chain always means a wrong cluster.
     (stored,) = node.accounts([address])
     if not stored.data and not options.record.exists():
+        if lost_days:  # Only the operator knows which distributors were funded.
+            raise Failure(
+                REFUSED,
+                f"{options.record.parent} has settlements that the log has lost, which could be "
+                f"paid twice: {', '.join(lost_days)}. Give --count-lost DAY for each whose "
+                "distributor was funded. Move its folder away instead if it was not, or if the "
+                "broker repeated it before the first day and you funded only one of the two",
+            )
         settled = sum(debt.settled for debt in debts_list(record, token, log))
         print(f"This can never be changed: {payer} pays the settlements of the broker "
               f"{log['broker']} in the token {mint}, from {first_day} on.\n"
@@ -93,19 +135,38 @@ def init(options: Namespace) -> None:
                 break
         else:
             raise Failure(PEER, f"the record is not stored: {outcome.refusal or _UNCONFIRMED}")
-    _chain.record_check(record, stored)
+    try:
+        _chain.record_check(record, stored)
+    except Failure as cause:
+        raise Failure(REFUSED, f"{cause}. {_RESTORING}" if stored.data else str(cause)) from None
     record.write(options.record)
     print(f"The record is in the account {address} and in {options.record}. Publish that file.")
 
 
-def _open(options: Namespace, only: Pubkey | None = None) -> tuple[Payout, list[Debt]]:
+@dataclass(frozen=True)
+class _Books:
+    payout: Payout
+    log: Any
+    debts: list[Debt]
+    supply: int  # read before the log and the counters, so another payer cannot put it ahead
+
+    def overpaid(self, supply: int) -> int:
+        return overpaid(self.payout.record, self.payout.token, self.log, self.debts, supply)
+
+
+def _open(options: Namespace, only: Pubkey | None = None) -> _Books:
     node, record = Node(options.rpc), Record.read(options.record)
-    stored, mint = node.accounts([_chain.record_account(record).address, record.mint])
+    stored, mint, counter_mint = node.accounts(
+        [_chain.record_account(record).address, record.mint, record.counter_mint]
+    )
     _chain.record_check(record, stored)
     payout = Payout(node, record, Token.parse(record.mint, mint))
     log = _log_read(options, record.broker, payout.token, record.first_day)
     debts = debts_list(record, payout.token, log)
     if only is not None:
+        if all(row["address"] != str(only) for row in log_rows(log, payout.token)):
+            _warn(f"the log has no settlement for {only} in this token: compare the address with "
+                  "the one that gradmill account shows")
         debts = [debt for debt in debts if debt.wallet == only] or [Debt(only, 0)]
     payout.counters_read(debts)
     for debt in debts:
@@ -115,7 +176,40 @@ def _open(options: Namespace, only: Pubkey | None = None) -> tuple[Payout, list[
     if not getattr(options, "json", False):
         print(f"Settlements in {record.mint} from {record.first_day} to the log's last ended day, "
               f"{log['days'][-1]['day'] if log['days'] else 'none'}:")
-    return payout, debts
+    return _Books(payout, log, debts, _chain.supply(counter_mint))
+
+
+def _overpaid_check(books: _Books, acknowledged: Decimal) -> None:
+    payout = books.payout
+    if books.overpaid(books.supply):
+        payout.counters_read(books.debts)  # They may have come from a node that lags.
+    least = books.overpaid(books.supply)
+    if not least:
+        return
+    # The two bounds are equal unless another payer has paid since the supply was first read.
+    most = books.overpaid(_chain.supply(*payout.node.accounts([payout.record.counter_mint])))
+    if not least <= acknowledged.scaleb(payout.token.decimals) <= max(least, most):
+        amount = _text(least, payout.token.decimals)
+        _show([debt for debt in books.debts if debt.paid != debt.settled], payout.token)
+        raise Failure(
+            REFUSED,
+            f"nothing was sent: {amount} tokens were paid that this log does not explain. If it "
+            "is an old copy, use the current one. If it has lost a settlement, the same work may "
+            f"be due again at another address; to pay all the same, give --overpaid {amount}",
+        )
+
+
+def _payable(node: Node, debts: list[Debt], token: Token) -> list[Debt]:
+    """Returns the debts that are due, and warns of those whose tokens would be stranded."""
+    due, payable = [debt for debt in debts if debt.due], []
+    for debt, account in zip(due, node.accounts([debt.wallet for debt in due])):
+        if _chain.is_token_owned(account):
+            _warn(f"{_text(debt.due, token.decimals)} for {debt.wallet} is held back: a token "
+                  "program owns that address, as it does a mint or a token account. The provider "
+                  "must register a wallet's address")
+        else:
+            payable.append(debt)
+    return payable
 
 
 def _show(debts: list[Debt], token: Token, as_json: bool = False) -> None:
@@ -128,17 +222,29 @@ def _show(debts: list[Debt], token: Token, as_json: bool = False) -> None:
 
 
 def status(options: Namespace) -> None:
-    payout, debts = _open(options, address_parse(options.address) if options.address else None)
-    _show(debts, payout.token, options.json)
+    books = _open(options, address_parse(options.address) if options.address else None)
+    payout, token = books.payout, books.payout.token
+    _show(books.debts, token, options.json)
+    _payable(payout.node, books.debts, token)
+    if not options.address and (excess := books.overpaid(books.supply)):
+        _warn(f"{_text(excess, token.decimals)} tokens were paid that this log does not explain")
+    if options.json:
+        return
+    if earlier := sum(debt.earlier for debt in books.debts):
+        print(f"Another {_text(earlier, token.decimals)} was settled before "
+              f"{payout.record.first_day}, and is left to distributors.")
+    print("Today's settlement shows only once the day has ended (UTC).")
 
 
 def pay(options: Namespace) -> None:
     key = payer_read(options.payer)
-    payout, debts = _open(options)
+    books = _open(options)
+    payout = books.payout
     node, token, payer = payout.node, payout.token, payout.record.payer
     if key.pubkey() != payer:
         raise Failure(REFUSED, f"the recorded payer is {payer}, not {key.pubkey()}")
-    debts = [debt for debt in debts if debt.due]
+    _overpaid_check(books, options.overpaid)
+    debts = _payable(node, books.debts, token)
     wallets = [payer, *(debt.wallet for debt in debts)]
     treasury, *targets = node.accounts([token.account(wallet) for wallet in wallets])
 

@@ -4,6 +4,7 @@ import io
 import itertools
 import json
 import pathlib
+import shutil
 import struct
 import subprocess
 import sys
@@ -297,7 +298,7 @@ def test_a_settlement_that_a_failover_repeats_is_paid_once(operator, cluster):
     begin(operator)
     operator("pay --yes")
     operator.settle(FIRST)
-    operator("pay --yes", saying="was paid more than this log says")
+    operator("pay --yes", 7, "was paid more than this log says")
     operator.settle({**FIRST, 4: {A: 2, B: 3 + 1}})
     operator("pay --yes")
     expect(cluster, 7, 4)
@@ -369,7 +370,7 @@ def test_wrong_logs_keys_and_tokens_are_refused(operator, cluster, broker):
     tile.write_bytes(tile.read_bytes().replace(bytes(B), bytes(B)[:-1] + b"\0"))
     operator("pay --yes", 7, "not verified")
     operator.settle(SECOND, decimals=9)
-    operator("pay --yes", saying="9 decimals are left out")
+    operator("pay --yes", 7, "9 decimals are left out")
     pathlib.Path("payer.json").chmod(0o644)
     operator("pay --yes", 7, "chmod 600")
     expect(cluster, 5, 0)
@@ -406,3 +407,106 @@ def test_the_first_versions_record_and_counter_are_found(operator, cluster):
     operator.settle(SECOND)
     operator("pay --yes --record stored.json")
     expect(cluster, 7, 3)
+
+
+@pytest.mark.parametrize(
+    "kept, lost", [({1: {A: 100}, 2: {A: 1}}, 4), ({1: {A: 100}}, 5), ({}, 105)]
+)
+def test_a_lost_settlement_that_moves_to_another_address_stops_pay(operator, cluster, kept, lost):
+    begin(operator)
+    operator.settle({**kept, 3: {B: lost}})
+    operator("status", saying=f" {lost} tokens were paid that this log does not explain")
+    for wrong in "", f"--overpaid {lost - 1}", f"--overpaid {lost}.000001":
+        operator(f"pay --yes {wrong}", 7, f"give --overpaid {lost}\n")
+    expect(cluster, 5, 0)
+    operator(f"pay --yes --overpaid {lost}")
+    expect(cluster, 5, lost)
+
+
+@pytest.mark.parametrize("read", [1, 2, 3])
+@pytest.mark.parametrize("lost", [0, 5])
+def test_a_payer_between_two_reads_raises_no_alarm(operator, cluster, read, lost):
+    begin(operator)
+    operator.settle({1: {A: 100}, 3: {B: 3}} if lost else SECOND)
+    count, line = itertools.count(1), f"pay --yes --overpaid {lost}"
+
+    def network(method, answer):
+        if method == "getMultipleAccounts" and next(count) == read:
+            if not lost and read > 1:  # The second payer has a newer log, too.
+                operator.settle({**SECOND, 4: {B: 1}})
+            operator(f"{line} --priority-fee 0.000001", saying=f"paid {B}")
+        return answer()
+
+    cluster.network = network
+    operator(line)
+    expect(cluster, *((5, 3) if lost else (7, 3 + (read > 1))))
+
+
+def test_init_finds_a_distributors_day_that_the_log_has_lost(operator, cluster, broker):
+    shutil.copytree(broker.home / "settlement", "settlement")
+    (claim,) = operator.record.parent.glob(f"2026-03-01/*/{broker.wallet}.json")
+    cluster.fund(PAYER.pubkey(), 10**12)
+    operator.settle({2: {broker.wallet: int(json.loads(claim.read_text())["amount"]) / UNIT + 2}})
+    whole = f"--log {broker.log} --vkey {(broker.log / 'vkey').read_text()}"
+    operator(f"init {whole} --first-day 2026-03-04", 9, "can never be changed")
+    operator(f"init {whole} --count-lost 2026-03-01", 7, "has no settlement of 2026-03-01")
+    operator("init --yes", 7, "paid twice: 2026-03-01.")
+    assert not cluster.seen
+    operator("init --yes --count-lost 2026-03-01")
+    operator("pay --yes")
+    assert cluster.balance(broker.wallet) == 2 * UNIT
+    claim.write_text("{}")
+    operator("init", 3, "is not a settlement's claim")
+
+
+def test_init_says_why_it_cannot_restore_the_record(operator):
+    begin(operator)
+    operator.settle({2: {A: 105}})
+    operator("init", 7, "the file that was published")
+    operator.record.unlink()
+    operator("init", 7, "the file that was published")
+
+
+@BOTH_PROGRAMS
+def test_mints_and_token_accounts_are_held_back(operator, cluster, program):
+    cluster.reset(program)
+    begin(operator)
+    operator.settle({**SECOND, 4: {MINT.pubkey(): 8, cluster.account(A): 9}})
+    operator("pay --yes", saying=f"8 for {MINT.pubkey()} is held back")
+    operator(f"status {cluster.account(A)}", saying="is held back")
+    expect(cluster, 7, 3)
+
+
+def test_wrong_decimals_name_what_is_left_out(operator):
+    operator.settle(SECOND, decimals=9)
+    operator("init --yes", saying=f"pay 7 to {A} by hand")
+    operator("pay --yes", saying=f"pay 3 to {B} by hand")
+
+
+def test_status_says_what_it_does_not_count(operator):
+    begin(operator)
+    operator(f"status {ISSUER.pubkey()}", saying="the log has no settlement for")
+    operator(f"status {A}", saying="100 was settled before 2026-03-02")
+    assert "before" not in operator(f"status {B}", saying="only once the day has ended")
+
+
+@pytest.mark.parametrize(
+    "option, cause",
+    [("--priority-fee 0.011", "unit is SOL"), ("--record http://127.0.0.1/x", "not a URL")],
+)
+def test_a_mistaken_option_names_the_cause(operator, capsys, option, cause):
+    operator.settle(FIRST)
+    with pytest.raises(SystemExit, match="2"):
+        operator(f"pay {option}")
+    assert cause in capsys.readouterr().err
+
+
+def test_a_public_key_is_named_as_such(operator, broker):
+    operator.settle(FIRST)
+    operator(f"init --key {broker.home}/buyer.key.pub", 3, "is a public key")
+
+
+def test_init_after_idle_days_offers_a_first_day(operator):
+    operator.settle(FIRST)
+    operator("init --first-day 2026-03-09", 7, "give --first-day 2026-03-03")
+    operator("init --yes --first-day 2026-03-03")
