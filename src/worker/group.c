@@ -44,3 +44,16 @@ void gm_group_assign(struct gm_group_slot *slots, uint32_t count)
         lent[slot->lead]++;
     }
 }
+
+/* Leaving costs the running step, so a short break is awaited, and a device stays out for long. */
+bool gm_group_breaks_note(struct gm_group_breaks *breaks, bool delays, uint64_t now_ms)
+{
+    enum { AWAITED_MS = 3000, BENCHED_MS = 300000 };
+    if (!delays)
+        breaks->since_ms = 0;
+    else if (breaks->since_ms == 0)
+        breaks->since_ms = now_ms;
+    else if (now_ms - breaks->since_ms >= AWAITED_MS)
+        breaks->benched_until_ms = now_ms + BENCHED_MS;
+    return now_ms < breaks->benched_until_ms;
+}

@@ -22,4 +22,14 @@ struct gm_group_slot gm_group_slot_make(const struct gm_worker *first,
    another segment has at least two devices fewer. */
 void gm_group_assign(struct gm_group_slot *slots, uint32_t count);
 
+/* A lent device's breaks for heat. It begins as zeros. */
+struct gm_group_breaks {
+    uint64_t since_ms; /* 0: it delays no step */
+    uint64_t benched_until_ms;
+};
+
+/* Notes whether the device's break delays a step, and returns whether it must stay out of groups.
+ */
+bool gm_group_breaks_note(struct gm_group_breaks *breaks, bool delays, uint64_t now_ms);
+
 #endif

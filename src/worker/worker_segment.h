@@ -17,8 +17,9 @@
                 segment.upload      -> EVIDENCE_SENT
 
    The outcomes on the device and evidence channels carry `segment.number`. A segment also ends like
-   a task: ATTEST, `upload` -> UPLOAD_FREE, `upload` -> UPLOAD_DONE, UPLOADED. The evidence channel
-   goes on meanwhile, and UPLOADED waits until all evidence is delivered. */
+   a task: the worker sends ATTEST, a first `upload` frees the device (event UPLOAD_FREE), a second
+   one sends the rest (UPLOAD_DONE), and the worker sends UPLOADED. The evidence channel goes on
+   meanwhile, and UPLOADED waits until all evidence is delivered. */
 #ifndef GM_WORKER_WORKER_SEGMENT_H
 #define GM_WORKER_WORKER_SEGMENT_H
 

@@ -5,10 +5,13 @@
 #include <string.h>
 
 #include "broker/devices/choice.h"
+#include "broker/devices/groups.h"
+#include "broker/devices/presence.h"
 #include "broker/report/segments.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
+#include "rules/fit.h"
 #include "rules/group.h"
 #include "sim_state.h"
 #include "worker/group.h"
@@ -53,6 +56,17 @@ Test(groups, idle_devices_are_divided_evenly_among_the_segments_of_their_group)
     leads_expect(slots, (uint32_t[]){NONE, NONE, 1, NONE, NONE});
     slots[0].devices_max = slots[1].devices_max = 1;
     leads_expect(slots, (uint32_t[]){NONE, NONE, NONE, NONE, NONE});
+}
+
+Test(groups, a_hot_device_is_awaited_briefly_and_then_stays_out)
+{
+    struct gm_group_breaks breaks = {0};
+    cr_assert(!gm_group_breaks_note(&breaks, true, 1000) &&
+              !gm_group_breaks_note(&breaks, false, 3000));
+    cr_assert(!gm_group_breaks_note(&breaks, true, 5000) &&
+              gm_group_breaks_note(&breaks, true, 8000));
+    cr_assert(gm_group_breaks_note(&breaks, false, 300000) &&
+              !gm_group_breaks_note(&breaks, false, 308000));
 }
 
 /* ---- markets ---- */
@@ -200,5 +214,36 @@ Test(groups, a_new_job_does_not_wait_for_a_lent_device)
     run_to(sim, 20);
     for (size_t i = 0; i < 2; i++)
         cr_assert_eq(gm_broker_segment_tip(gm_sim_job(sim, i))->device_count, 2);
+    (void)market_finish(sim);
+}
+
+Test(groups, devices_that_a_key_claims_and_does_not_use_are_not_planned_with)
+{
+    for (uint32_t used = 1; used <= CARDS; used += CARDS - 1) {
+        struct gm_sim *sim =
+            market_open((struct story){.shards = 8, .cards = {CARDS}, .claimed_devices = used});
+        run_to(sim, 10);
+        const struct gm_broker_job *job = gm_sim_job(sim, 0);
+        const struct gm_broker_lease *lease = gm_broker_segment_tip(job)->lease;
+        const struct gm_broker_parked request = {.key = lease->key, .slot = lease->slot};
+        cr_assert_eq(gm_broker_group_gain(gm_sim_broker(sim), job, &request) > 1, used > 1);
+        seen.devices_max = CARDS;
+        (void)market_finish(sim);
+    }
+}
+
+Test(groups, lent_devices_count_as_computing_and_a_slow_checker_still_qualifies)
+{
+    struct gm_sim *sim = market_open((struct story){.shards = 8, .cards = {CARDS}});
+    run_to(sim, STEPS - 10);
+    const struct gm_broker *broker = gm_sim_broker(sim);
+    const struct gm_broker_job *job = gm_sim_job(sim, 0);
+    const struct gm_broker_segment *tip = gm_broker_segment_tip(job);
+    const struct gm_broker_presence *presence = gm_broker_presence_of(broker, &tip->lease->key);
+    cr_assert_gt(2 * presence->computing_ms, presence->connected_ms);
+    const double alone_rate =
+        1000 * (double)gm_broker_segment_flops(job, tip) / (double)gm_fit_replay_ms(LIMIT_MS);
+    cr_assert(gm_broker_replay_fits(broker, job, tip, alone_rate / 2));
+    cr_assert(!gm_broker_replay_fits(broker, job, tip, alone_rate / (CARDS + 1)));
     (void)market_finish(sim);
 }

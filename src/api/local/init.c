@@ -67,7 +67,7 @@ static enum gm_status device_suit(struct gm_draft *draft, const struct gm_device
         .native = device->native,
         .int8_gains = has_int8 && !gm_profile_is_tensor(device->native),
         .card_count = named ? devices->count : equal_cards_count(devices->infos),
-        .cards_hint = named ? NULL : "with train --device all",
+        .cards_hint = named ? NULL : "with train --device gpus",
         .holds = device_holds,
         .ctx = device};
     return gm_draft_suit(draft, &target, fit, err);

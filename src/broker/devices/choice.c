@@ -147,9 +147,12 @@ bool gm_broker_replay_fits(const struct gm_broker *broker, const struct gm_broke
                            const struct gm_broker_segment *segment, double flops_per_s)
 {
     const struct gm_broker_lease *lease = segment->lease;
+    /* A group's segment is longer, and must not escape a checker that could replay one device's. */
+    const double flops =
+        (double)gm_broker_segment_flops(job, segment) / gm_broker_run_gain(broker, job, segment);
     return flops_per_s >= 0 &&
-           gm_fit_replay(flops_per_s, gm_broker_pace(broker, job, &lease->key, lease->slot),
-                         (double)gm_broker_segment_flops(job, segment), broker->config.segment_ms);
+           gm_fit_replay(flops_per_s, gm_broker_pace(broker, job, &lease->key, lease->slot), flops,
+                         broker->config.segment_ms);
 }
 
 /* ---- all slots ---- */

@@ -1,12 +1,13 @@
 /* Chooses whether a job runs in shards or in segments.
 
    In shards, many workers share each step and upload their gradients. In a segment, one worker runs
-   many steps alone. Which is faster depends on who is connected. So the broker sums up the speed,
-   bandwidth and fit of all slots (a slot is one device of a key) as the job's supply, and the pure
-   rules in rules/mode.h and rules/fit.h decide from that.
+   many steps alone. Which is faster depends on who is connected. So the broker sums up the speed
+   and bandwidth of all suitable slots (a slot is one device of a key) as the job's supply, and the
+   pure rules in rules/mode.h and rules/fit.h decide from that.
 
    A new choice never interrupts work: an open segment, or a step whose shards have begun, keeps its
-   mode. Prices are in nano-credits per TFLOPS-hour. */
+   mode. The other functions give the facts behind the choice, which the planning of segments uses
+   too. Prices are in nano-credits per TFLOPS-hour. */
 #ifndef GM_BROKER_DEVICES_CHOICE_H
 #define GM_BROKER_DEVICES_CHOICE_H
 

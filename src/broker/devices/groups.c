@@ -59,12 +59,26 @@ bool gm_broker_group_is_at_work(const struct gm_broker *broker, const struct gm_
 
 /* ---- gains ---- */
 
-/* A worker divides its devices evenly among its segments. */
+static bool has_faulty_device(const struct gm_broker_peer *peer)
+{
+    for (uint32_t i = 0; i < GM_SLOTS_MAX; i++) {
+        if (peer->slots[i].sick)
+            return true;
+    }
+    return false;
+}
+
+/* A worker divides its devices evenly among its segments. Those that it has claimed and then not
+ * used do not count. */
 static double slot_gain(const struct gm_broker *broker, const struct gm_broker_job *job,
                         const struct gm_broker_peer *peer, uint32_t slot, double gain_max)
 {
-    const uint32_t devices =
+    uint32_t devices =
         gm_broker_group_count(broker, peer, slot) / (1 + runs_count(broker, peer, slot, 0));
+    if (peer->group_shown != 0 && peer->group_shown < devices)
+        devices = peer->group_shown;
+    if (has_faulty_device(peer))
+        return 1;
     const struct gm_group_step step = gm_group_step_make(
         &job->recipe, &job->sizes, gm_broker_pace(broker, job, &peer->key, slot));
     return gm_group_gain(&step, gm_group_size(&step, devices, gain_max));
@@ -146,9 +160,22 @@ uint32_t gm_broker_run_devices_max(const struct gm_broker *broker,
                                    const struct gm_broker_segment *run)
 {
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &run->lease->key);
-    bool alone = peer == NULL || run->plan.purpose == GM_SEGMENT_DISPUTE;
-    for (uint32_t i = 0; !alone && i < GM_SLOTS_MAX; i++)
-        alone = peer->slots[i].sick;
+    const bool alone =
+        peer == NULL || run->plan.purpose == GM_SEGMENT_DISPUTE || has_faulty_device(peer);
     const struct gm_broker_job *job = gm_broker_job_find(broker, &run->lease->job);
     return alone ? 1 : gm_broker_run_use(broker, job, run, GM_SLOTS_MAX).used;
+}
+
+/* A segment's first step may load the base, and then runs on one device. */
+void gm_broker_run_devices_note(struct gm_broker *broker, struct gm_broker_segment *run,
+                                uint32_t devices)
+{
+    struct gm_broker_peer *peer = gm_broker_peer_find(broker, &run->lease->key);
+    run->device_count = devices;
+    if (peer == NULL || peer->slots[run->lease->slot].group == 0 || gm_broker_segment_done(run) < 2)
+        return;
+    const uint32_t allowed = gm_broker_run_devices_max(broker, run),
+                   used = devices > 0 ? devices : 1;
+    if (allowed > 1)
+        peer->group_shown = used < allowed ? used : 0;
 }

@@ -1,5 +1,6 @@
 #include "broker/devices/presence.h"
 
+#include <math.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -38,18 +39,21 @@ const char *gm_broker_presence_farewell(const struct gm_broker *broker,
 
 /* ---- one sample ---- */
 
-/* Until its first step, a segment mostly downloads. */
-static bool slot_computes(const struct gm_broker *broker, const struct gm_broker_peer *peer,
-                          uint32_t slot)
+/* Returns how many devices compute the slot's lease. Until its first step, a segment mostly
+ * downloads. */
+static uint32_t computing_count(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                                uint32_t slot)
 {
     const struct gm_broker_leases own = gm_broker_leases_of(broker, &peer->key);
     for (size_t i = 0; i < own.count && !gm_broker_slot_keeps_failing(&peer->slots[slot]); i++) {
         const struct gm_broker_lease *lease = own.at[i];
         if (lease->slot == slot && lease->state == GM_BROKER_LEASE_LIVE &&
             (lease->segment == NULL || gm_broker_segment_done(lease->segment) > 0))
-            return true;
+            return lease->segment != NULL && lease->segment->device_count > 1
+                       ? lease->segment->device_count
+                       : 1;
     }
-    return false;
+    return 0;
 }
 
 /* Devices count by their speed, so an idle CPU beside a busy GPU hardly lowers the share. */
@@ -71,7 +75,7 @@ static struct sample sample_take(const struct gm_broker *broker, const struct gm
             continue;
         const double speed = (double)slot->flops_claimed + 1;
         sample.connected += speed;
-        sample.computing += slot_computes(broker, peer, i) ? speed : 0;
+        sample.computing += computing_count(broker, peer, i) * speed;
         sample.greeted |= slot->greeted;
         if (slot->label[0] == '\0' || strcmp(slot->label, last) == 0)
             continue;
@@ -115,7 +119,7 @@ static enum gm_status peer_sample(struct gm_broker *broker, struct gm_broker_pee
         presence->seen_unix_ms = now.unix_ms - (now.mono_ms - peer->heard_mono_ms);
         presence->connected_ms += passed_ms;
         presence->computing_ms +=
-            (uint64_t)((double)passed_ms * (sample.computing / sample.connected));
+            (uint64_t)((double)passed_ms * fmin(1, sample.computing / sample.connected));
     }
     if (sample.greeted)
         memcpy(presence->label, sample.label, sizeof presence->label);

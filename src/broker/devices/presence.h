@@ -2,8 +2,9 @@
    has computed, when it was last connected, and why it left.
 
    The broker samples its connected keys every second. It copies the result into a key's stored
-   record only every ten minutes and when the key leaves, so a crash loses at most that much. All of
-   this is for the operator's reports: no decision depends on it, and no buyer sees it. */
+   record only every ten minutes and when the key leaves or changes its label, so a crash loses at
+   most that much. All of this is for the operator's reports: no decision depends on it, and no
+   buyer sees it. */
 #ifndef GM_BROKER_DEVICES_PRESENCE_H
 #define GM_BROKER_DEVICES_PRESENCE_H
 

@@ -2,9 +2,9 @@
 
    Repeating a segment proves nothing if a cheat can volunteer for it under another key. So the
    broker draws checkers by a lottery (rules/draw.h) whose lots come from its secret key. A job that
-   runs all work twice keeps one checker, its second key, until that key fails or stays away, or
-   under --draw even is busy with other jobs. A claim that a step yields NaN goes to a drawn panel
-   of keys that are past probation.
+   runs all work twice keeps one checker, its second key, until that key fails or stays away, or,
+   under the option "--draw even" for rented cards, is busy with other jobs. A claim that a step
+   yields NaN goes to a drawn panel of keys that are past probation.
 
    No key is drawn to check its own segment, and a second key that the buyer named is never
    replaced. After a restart, draws wait up to three heartbeats for known keys to return, so that

@@ -279,7 +279,7 @@ static enum gm_status commit_take(struct gm_broker *broker, struct gm_broker_job
         return GM_OK;
     if (before == 0 && leads(job, segment))
         GM_TRY(gm_broker_text_set(&segment->results, commit->results));
-    segment->device_count = (uint32_t)commit->devices;
+    gm_broker_run_devices_note(broker, segment, (uint32_t)commit->devices);
     pace_note(broker, job, segment);
     /* Two runs that differ are told at once. */
     segment->contradicted |= gm_broker_run_contradicted(job, segment);

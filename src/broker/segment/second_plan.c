@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "broker/devices/choice.h"
+#include "broker/devices/groups.h"
 #include "broker/devices/second_key.h"
 #include "broker/devices/siblings.h"
 #include "broker/segment/diloco_plan.h"
@@ -154,7 +155,8 @@ uint64_t gm_broker_replay_ms_max(const struct gm_broker *broker, const struct gm
         rate > 0 ? (double)gm_broker_segment_flops(job, second) * 1000 / rate : 0;
     const uint32_t devices =
         gm_group_trim(gm_broker_segment_recipe(job)->shard_count, GM_SLOTS_MAX);
-    const double times = fmin(fmax(1, alone_ms / (double)longest_ms), devices);
+    const double times =
+        fmin(fmax(gm_broker_run_gain(broker, job, first), alone_ms / (double)longest_ms), devices);
     return (uint64_t)(2 * times * (double)gm_fit_replay_ms(broker->config.segment_ms)) +
            broker->config.lease_ms_min;
 }

@@ -145,6 +145,7 @@ struct gm_broker_peer {
     uint64_t trouble_mono_ms;             /* ...then */
     char farewell[GM_BROKER_REASON_SIZE]; /* why it said that it exits, if it has not asked since */
     struct gm_broker_presence presence;   /* newer than that of its stored record */
+    uint32_t group_shown;                 /* devices of its last step, if more were allowed */
     struct gm_broker_id second_of;        /* the job that drew it last as its second key */
     struct gm_broker_slot slots[GM_SLOTS_MAX];
     struct gm_hash models[GM_BROKER_MODELS]; /* that it computed beside (fit.h), the newest first */

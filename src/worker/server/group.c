@@ -48,6 +48,18 @@ void gm_runner_groups_init(struct gm_runner *runner)
     }
 }
 
+static bool is_paused(const struct gm_slot *slot)
+{
+    return slot->told != GM_WORKER_RESUME && gm_guest_is_held(slot->guest);
+}
+
+bool gm_slot_is_stranded(const struct gm_slot *slot)
+{
+    const uint32_t user = gm_slot_user(slot);
+    return user != slot->number && !gm_guest_is_held(slot->guest) &&
+           is_paused(&slot->runner->slots[user]);
+}
+
 void gm_runner_groups_update(struct gm_runner *runner)
 {
     const uint64_t now_ms = gm_clock_monotonic_ns() / 1000000;
@@ -55,11 +67,15 @@ void gm_runner_groups_update(struct gm_runner *runner)
     struct gm_group_slot slots[GM_SLOTS_MAX];
     for (uint32_t i = 0; i < count; i++) {
         struct gm_slot *slot = &runner->slots[i];
-        if (slot->told != GM_WORKER_RESUME && gm_guest_is_held(slot->guest))
+        const bool delays = gm_guest_is_held(slot->guest) &&
+                            !gm_guest_is_held(runner->slots[gm_slot_user(slot)].guest);
+        const bool benched =
+            gm_group_breaks_note(&slot->group.breaks, delays && !is_paused(slot), now_ms);
+        if (is_paused(slot) || benched)
             gm_slot_recall(slot); /* or its paused shard would hold the others up */
         slots[i] = gm_group_slot_make(slot->hands[0].worker, slot->hands[1].worker,
                                       atomic_load(&slot->group.lead), now_ms);
-        slots[i].idle &= !atomic_load(&runner->groups_failed);
+        slots[i].idle &= !benched && !atomic_load(&runner->groups_failed);
     }
     gm_group_assign(slots, count);
     for (uint32_t i = 0; i < count; i++)
@@ -216,6 +232,7 @@ void gm_slot_group_borrow(struct gm_slot *lead)
     uint32_t wanted = 1, count = 1;
     if (group->all == NULL)
         return;
+    gm_guest_wait(&lead->hand->abandon); /* a lead that may not compute borrows nothing */
     for (uint32_t i = 0; group->has_base && i < config->slot_count; i++)
         wanted += is_assigned(lead, &slots[i]);
     wanted = gm_group_trim(lead->segment.recipe.shard_count, wanted);

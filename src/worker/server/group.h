@@ -20,8 +20,10 @@ struct gm_slot_group {
     _Atomic uint32_t borrower; /* the lead that has its device now, or GM_GROUP_NO_LEAD */
     atomic_bool recalled;      /* stops what the borrower runs there */
 
+    struct gm_group_breaks breaks; /* belongs to the deciding thread */
+
     /* Its work lane holds this during each job, and a borrower during each step. It guards all that
-       is said to be the work lane's, and what follows. */
+           is said to be the work lane's, and what follows. */
     pthread_mutex_t lock;
     struct gm_parallel_member member; /* without an executor while it is in no group */
     struct gm_hash job;               /* the recipe for which it was last lent */
@@ -42,6 +44,8 @@ void gm_runner_groups_init(struct gm_runner *runner);
 void gm_runner_groups_update(struct gm_runner *runner);
 /* Takes the device back from any lead. Due before its work lane gets a job. */
 void gm_slot_recall(struct gm_slot *slot);
+/* Whether a paused lead has the device in mid-step, so that it could not begin a lease. */
+bool gm_slot_is_stranded(const struct gm_slot *slot);
 /* Stops what runs on the devices that the slot has borrowed. */
 void gm_slot_group_stop(struct gm_slot *lead);
 /* The slot whose step runs on this one's device, or the slot itself. */

@@ -53,7 +53,8 @@ static bool word_take(struct gm_runner *runner, struct word *out)
         struct gm_slot *slot = &runner->slots[i];
         /* A worker that ends has no use for the base that it is still downloading. */
         const bool in_vain = runner->drain_told && atomic_load(&runner->bases.awaited[i]);
-        const bool rests = (runner->full || in_vain) && slot->wanted != GM_WORKER_LEAVE;
+        const bool rests = (runner->full || in_vain || gm_slot_is_stranded(slot)) &&
+                           slot->wanted != GM_WORKER_LEAVE;
         *out = (struct word){rests ? GM_WORKER_SUSPEND : slot->wanted, i};
         if (out->kind != slot->told) {
             slot->told = out->kind;
