@@ -46,6 +46,7 @@ static struct gm_sim *market_open(const struct gm_sim_options *options, double h
 {
     struct gm_sim *sim = gm_sim_new(options);
     struct gm_broker *broker = sim->at->broker;
+    broker->config.draws_evenly = false; /* these bounds are promised only for the weighted draw */
     sim->market.machines->segment_bytes = 0;
     gm_simulate_workers_stop(&sim->market, 0);
     GM_SIM_MUST(sim, gm_simulate_workers_start(&sim->market, 0, &err));
