@@ -28,7 +28,7 @@ Test(job_reports, a_second_key_protects_only_what_it_confirmed)
         .step = 24, .stored_steps = 24, .single_steps = 1, .second = GM_SECOND_WEIGHTED};
     cr_assert(says(view, "can install any weights") && says(view, "forge what it confirmed"));
     view.second = GM_SECOND_EVEN;
-    cr_assert(says(view, "could forge any step"));
+    cr_assert(says(view, "One host may hold both keys, and could then forge any step"));
 }
 
 Test(job_reports, the_report_says_what_is_known_and_nothing_about_no_step)
