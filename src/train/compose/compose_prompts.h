@@ -23,7 +23,7 @@ enum gm_status gm_compose_prompts(struct gm_composed *out, struct gm_error *err)
 void gm_compose_prompt_slices(struct gm_composed *out);
 
 struct gm_rollout_schedule gm_composed_schedule(const struct gm_composed *composed);
-/* The same of a GRPO job at a broker, whose file is not at hand. */
+/* Returns the schedule of a GRPO job at a broker, whose job file is not at hand. */
 struct gm_rollout_schedule gm_recipe_schedule(const struct gm_recipe *recipe);
 /* A view of any job's recipe for job/best.h and gm_graph_evaluates. GRPO's evaluations are not in
    the recipe itself, because they are no tasks of its graph. */
