@@ -92,8 +92,10 @@ static enum gm_status log_begin(struct gm_tlog_writer *writer, const char *key_p
     const bool is_old = tiles == NULL || access(tiles, F_OK) == 0;
     gm_mem_free(tiles);
     if (is_old)
-        return gm_error_set(err, GM_NOT_FOUND, "%s: gone, but %s has what it signed", key_path,
-                            writer->folder);
+        return gm_error_set(err, GM_NOT_FOUND,
+                            "%s: gone, but %s has what it signed: restore the key from a backup, "
+                            "or move that folder aside to publish the log under a new key",
+                            key_path, writer->folder);
     GM_TRY(gm_key_generate(&writer->key, err));
     gm_vkey_make_named(&writer->vkey, GM_VKEY_LOG, &writer->key.public_key);
     GM_TRY(gm_tlog_vkey_write(writer->folder, &writer->vkey, err));

@@ -213,3 +213,45 @@ Test(second, the_log_of_another_broker_is_refused)
     gm_desk_fini(&desk);
     gm_folder_free(&folder);
 }
+
+/* A backup was restored without the log folder and has run on. Then the old folder is put back. */
+Test(second, two_histories_are_never_mixed)
+{
+    for (uint8_t count = 1; count <= 3; count++) { /* The new one is shorter, as long, or longer. */
+        struct gm_desk desk;
+        struct gm_broker_ledger_mirror second;
+        const struct gm_folder folder = gm_folder_new();
+        struct gm_error err = {.text = ""};
+        uint64_t signed_count, stored_count, next;
+        bool restored;
+        gm_desk_init(&desk);
+        credit(&desk, 1);
+        struct gm_store *lost = desk.store, *backup = copy_of(desk.store);
+        credit(&desk, 2);
+        credit(&desk, 3);
+        second_open(&second, folder.path, &desk, &restored);
+        gm_broker_ledger_mirror_close(&second);
+        cr_assert_eq(gm_broker_ledger_next(lost, &signed_count, NULL), GM_OK);
+
+        desk.store = backup;
+        gm_desk_restart(&desk);
+        for (uint8_t i = 0; i < count; i++)
+            credit(&desk, 10 + i);
+        cr_assert_eq(gm_broker_ledger_next(backup, &stored_count, NULL), GM_OK);
+        cr_assert_eq(gm_broker_dry_run(backup, folder.path, &desk.config, &err), GM_UNTRUSTED);
+        cr_assert_eq(
+            gm_broker_ledger_mirror_open(&second, folder.path, backup, &quiet, &restored, &err),
+            GM_UNTRUSTED);
+        cr_assert_not_null(strstr(err.text, "different histories"), "%s", err.text);
+        gm_broker_ledger_mirror_close(&second);
+
+        struct count published = log_read(folder.path);
+        cr_assert_eq(published.leaves, signed_count);
+        cr_assert_eq(gm_broker_ledger_next(backup, &next, NULL), GM_OK);
+        cr_assert_eq(next, stored_count);
+        gm_tlog_books_fini(&published.books);
+        gm_store_close(lost);
+        gm_desk_fini(&desk);
+        gm_folder_free(&folder);
+    }
+}

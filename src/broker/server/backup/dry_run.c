@@ -25,7 +25,8 @@ static enum gm_status log_size_read(const char *folder, uint64_t *size, struct g
     return status == GM_NOT_FOUND ? GM_OK : status;
 }
 
-static enum gm_status mirror_merge(const char *folder, struct gm_store *copy, struct gm_error *err)
+static enum gm_status mirror_merge(const char *folder, struct gm_store *state,
+                                   struct gm_store *copy, struct gm_error *err)
 {
     struct gm_store *mirror = NULL;
     bool copied;
@@ -36,18 +37,21 @@ static enum gm_status mirror_merge(const char *folder, struct gm_store *copy, st
     gm_mem_free(path);
     if (status != GM_OK)
         return status == GM_NOT_FOUND ? GM_OK : status;
-    status = gm_broker_ledger_copy(mirror, copy, true, &copied, err);
+    status = gm_broker_history_check(state, mirror, folder, err);
+    if (status == GM_OK)
+        status = gm_broker_ledger_copy(mirror, copy, true, &copied, err);
     gm_store_close(mirror);
     return status;
 }
 
 /* The log is read first, because a running broker signs only what the mirror already has. */
-static enum gm_status ledger_merge(const char *folder, struct gm_store *copy, struct gm_error *err)
+static enum gm_status ledger_merge(const char *folder, struct gm_store *state,
+                                   struct gm_store *copy, struct gm_error *err)
 {
     uint64_t size = 0;
     uint64_t next = 0;
     GM_TRY(log_size_read(folder, &size, err));
-    GM_TRY(mirror_merge(folder, copy, err));
+    GM_TRY(mirror_merge(folder, state, copy, err));
     GM_TRY(gm_broker_ledger_next(copy, &next, err));
     if (size <= next)
         return GM_OK;
@@ -109,7 +113,7 @@ enum gm_status gm_broker_dry_run(struct gm_store *state, const char *log_folder,
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     enum gm_status status = gm_store_scan(state, entry_copy, copy, err);
     if (status == GM_OK && log_folder != NULL)
-        status = ledger_merge(log_folder, copy, err);
+        status = ledger_merge(log_folder, state, copy, err);
     if (status == GM_OK)
         status = broker_start(copy, rules, err);
     gm_store_close(copy);

@@ -16,51 +16,7 @@
 #include "broker/state/records/codec.h"
 #include "trust/cbor/cbor.h"
 #include "trust/random.h"
-#include "trust/sha256.h"
 #include "trust/token/token_posting.h"
-
-/* ---- where the histories part ---- */
-
-static enum gm_status entry_get(struct gm_store *store, struct gm_entry_key key,
-                                gm_store_visit *visit, void *ctx, struct gm_error *err)
-{
-    struct gm_entry_key after = key;
-    after.bytes[after.size_bytes++] = 0;
-    return gm_store_range(store, &key, &after, visit, ctx, err);
-}
-
-struct mark {
-    bool there;
-    bool posting; /* has a nonce, so that two histories never share one by chance */
-    struct gm_hash hash;
-};
-
-static enum gm_status mark_visit(void *ctx, const struct gm_entry *entry, struct gm_error *err)
-{
-    (void)err;
-    *(struct mark *)ctx = (struct mark){true, gm_token_kind_of(entry->value) == GM_TOKEN_POSTING,
-                                        gm_sha256(&entry->value, 1)};
-    return GM_OK;
-}
-
-/* The first place of the log where the two differ; `end`, the length of `copy`, if none does. */
-static enum gm_status fork_find(struct gm_store *store, struct gm_store *copy, uint64_t end,
-                                uint64_t *out, struct gm_error *err)
-{
-    uint64_t next;
-    GM_TRY(gm_broker_ledger_next(store, &next, err));
-    *out = end;
-    for (uint64_t number = next < end ? next : end; number-- > 0;) {
-        struct mark ours = {.there = false}, theirs = {.there = false};
-        GM_TRY(entry_get(store, gm_broker_log_key(number), mark_visit, &ours, err));
-        GM_TRY(entry_get(copy, gm_broker_log_key(number), mark_visit, &theirs, err));
-        if (ours.there && theirs.there && !gm_hash_equal(&ours.hash, &theirs.hash))
-            *out = number;
-        else if (ours.posting)
-            break;
-    }
-    return GM_OK;
-}
 
 /* ---- the operator's credits ---- */
 
@@ -124,7 +80,7 @@ static enum gm_status credit_restore(struct gm_broker_runner *runner, struct gm_
         memcpy(key.bytes, party.data, sizeof key.bytes);
     memcpy(message.credit.key, key.bytes, sizeof key.bytes);
     /* A transfer between partitions has no request. */
-    GM_TRY(entry_get(copy, gm_broker_order_key(posting->number), request_visit, &message, err));
+    GM_TRY(gm_store_get(copy, gm_broker_order_key(posting->number), request_visit, &message, err));
     if (message.type == GM_MESSAGE_CREDIT)
         GM_TRY(request_repeat(runner, &message, &done, err));
     gm_log(runner->config.log, done ? GM_LOG_WARN : GM_LOG_ERROR,
@@ -140,7 +96,7 @@ static enum gm_status credits_restore(struct gm_broker_runner *runner, struct gm
 {
     for (uint64_t number = first; number < end; number++) {
         struct gm_posting_token posting = {.move_count = 0};
-        GM_TRY(entry_get(copy, gm_broker_log_key(number), posting_visit, &posting, err));
+        GM_TRY(gm_store_get(copy, gm_broker_log_key(number), posting_visit, &posting, err));
         if (posting.kind == GM_POSTING_CREDIT || posting.kind == GM_POSTING_DEBIT)
             GM_TRY(credit_restore(runner, copy, &posting, err));
         else if (posting.kind == GM_POSTING_SETTLE)
@@ -211,7 +167,7 @@ enum gm_status gm_broker_fork_resolve(struct gm_broker_runner *runner, bool *cha
     if (copy != NULL)
         status = gm_broker_ledger_next(copy, &end, err);
     if (status == GM_OK && end > 0)
-        status = fork_find(runner->store, copy, end, &first, err);
+        status = gm_broker_fork_find(runner->store, copy, &first, err);
     const bool found = status == GM_OK && first < end;
     if (found && first == 0)
         status = gm_error_set(err, GM_UNTRUSTED,

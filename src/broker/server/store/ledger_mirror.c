@@ -238,6 +238,7 @@ static enum gm_status places_level(struct gm_broker_ledger_mirror *second, struc
         status = files_protect(path, err);
     gm_mem_free(path);
     GM_TRY(status);
+    GM_TRY(gm_broker_history_check(store, second->store, second->folder, err));
     GM_TRY(gm_broker_members_merge(store, second->store, &members, err));
     GM_TRY(gm_broker_ledger_copy(second->store, store, true, restored, err));
     *restored = *restored || members;

@@ -28,7 +28,7 @@ struct gm_broker_ledger_mirror {
 };
 
 /* Opens the folder, and brings the two places level: `store` is the broker's, which may be read
-   anew when *restored is true. GM_UNTRUSTED: the transparency log tells of another history. */
+   anew when *restored is true. GM_UNTRUSTED: the folder holds another history. */
 enum gm_status gm_broker_ledger_mirror_open(struct gm_broker_ledger_mirror *second,
                                             const char *folder, struct gm_store *store,
                                             const struct gm_log *log, bool *restored,
@@ -61,6 +61,15 @@ enum gm_status gm_broker_bans_merge(struct gm_store *store, struct gm_store *cop
    replace the other. *changed: `store` has taken some. */
 enum gm_status gm_broker_members_merge(struct gm_store *store, struct gm_store *copy, bool *changed,
                                        struct gm_error *err) GM_MUST_USE;
+/* Finds the first entry of the log in which two stores differ. There is none if one of them is only
+   an older copy of the other. */
+#define GM_BROKER_NO_FORK UINT64_MAX
+enum gm_status gm_broker_fork_find(struct gm_store *store, struct gm_store *copy, uint64_t *out,
+                                   struct gm_error *err) GM_MUST_USE;
+/* Returns GM_UNTRUSTED if there is such an entry, because a copy in either direction would mix two
+   histories. `folder` holds the ledger.db that is open as `copy`. */
+enum gm_status gm_broker_history_check(struct gm_store *store, struct gm_store *copy,
+                                       const char *folder, struct gm_error *err) GM_MUST_USE;
 /* Of a store: the next place in the log. */
 enum gm_status gm_broker_ledger_next(struct gm_store *store, uint64_t *out,
                                      struct gm_error *err) GM_MUST_USE;

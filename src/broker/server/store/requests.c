@@ -31,12 +31,9 @@ static enum gm_status record_find(void *ctx, const struct gm_entry_key *key, uin
 {
     struct gm_store **store = ctx;
     struct lookup lookup = {.found = false};
-    struct gm_entry_key after = *key;
-    after.bytes[after.size_bytes++] = 0;
-    const enum gm_status status = gm_store_range(*store, key, &after, lookup_visit, &lookup, NULL);
+    const enum gm_status status = gm_store_get(*store, *key, lookup_visit, &lookup, NULL);
     /* The first read after a failover of the database finds the connection broken. */
-    GM_TRY(status == GM_IO ? gm_store_range(*store, key, &after, lookup_visit, &lookup, NULL)
-                           : status);
+    GM_TRY(status == GM_IO ? gm_store_get(*store, *key, lookup_visit, &lookup, NULL) : status);
     memcpy(record, lookup.record, GM_BROKER_REQUEST_BYTES);
     *found = lookup.found;
     return GM_OK;

@@ -105,6 +105,17 @@ static inline enum gm_status GM_MUST_USE gm_store_range(struct gm_store *store,
     return store->ops->scan(store, from, to, visit, ctx, err);
 }
 
+/* Visits the entry with this key, if there is one. */
+static inline enum gm_status GM_MUST_USE gm_store_get(struct gm_store *store,
+                                                      struct gm_entry_key key,
+                                                      gm_store_visit *visit, void *ctx,
+                                                      struct gm_error *err)
+{
+    struct gm_entry_key after = key;
+    after.bytes[after.size_bytes++] = 0;
+    return gm_store_range(store, &key, &after, visit, ctx, err);
+}
+
 /* Everything that a broker is loaded from. */
 static inline enum gm_status GM_MUST_USE gm_store_scan(struct gm_store *store,
                                                        gm_store_visit *visit, void *ctx,
