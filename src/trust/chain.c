@@ -183,3 +183,13 @@ enum gm_status gm_chain_contract_parse(const char *text, struct gm_chain_contrac
     return gm_text_u64("decimals", second + contract_chars + 1, 0,
                        gm_chain_decimals_max(out->chain), &out->decimals, err);
 }
+
+char *gm_chain_contract_text(char out[GM_CHAIN_CONTRACT_CHARS],
+                             const struct gm_chain_contract *contract)
+{
+    char chain[GM_CHAIN_CHARS], address[GM_CHAIN_ADDRESS_CHARS];
+    (void)snprintf(
+        out, GM_CHAIN_CONTRACT_CHARS, "%s:%s:%" PRIu64, gm_chain_text(chain, contract->chain),
+        gm_chain_address_text(address, contract->chain, contract->address), contract->decimals);
+    return out;
+}

@@ -10,6 +10,7 @@ enum {
     GM_CHAIN_ADDRESS_MAX = 32,
     GM_CHAIN_ADDRESS_CHARS = 45,
     GM_CHAIN_CHARS = 21,
+    GM_CHAIN_CONTRACT_CHARS = GM_CHAIN_CHARS + GM_CHAIN_ADDRESS_CHARS + 21,
 };
 
 /* A smart contract through which a broker pays out. */
@@ -39,5 +40,7 @@ char *gm_chain_address_text(char out[GM_CHAIN_ADDRESS_CHARS], uint64_t chain,
 /* "8453:0x...:6": chain, contract, and the token's decimals. */
 enum gm_status gm_chain_contract_parse(const char *text, struct gm_chain_contract *out,
                                        struct gm_error *err) GM_MUST_USE;
+char *gm_chain_contract_text(char out[GM_CHAIN_CONTRACT_CHARS],
+                             const struct gm_chain_contract *contract);
 
 #endif

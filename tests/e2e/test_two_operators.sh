@@ -14,18 +14,21 @@ ends() {
 }
 sign() { "$gradmill" terms --sign --broker "$address" --broker-key "$dir/broker.key.pub" --key "$@"; }
 
+old_token=solana:EPjFWdd5AufqSSqeM2qN1xzybapC8G4wEGGkZwyTDt1v:6 new_token=solana:So11111111111111111111111111111111111111112:9
 for name in one two; do key_make $name; done
 operators="--operator $dir/one.key.pub --operator $dir/two.key.pub --operators-needed 2"
 # shellcheck disable=SC2086 # the words are options
-broker_start --price 1 $operators
+broker_start --price 1 $operators --pays-on $old_token
 finish TERM broker
 # shellcheck disable=SC2086
-broker_start --price 2 $operators
+broker_start --price 2 $operators --pays-on $new_token
 ask terms --json | grep -q '"next":null,"signatures_lacking":2,.*"proposed":{"kind"' || fail "nothing is proposed"
 sign "$dir/one.key" | tail -n 1 | grep -qx signed || fail "the first operator cannot sign"
 sign "$dir/two.key" --json | grep -q '"signed":true' || fail "the second is not told that it has signed"
 announced() { ask terms | grep -q '^next .*: 2 credits per TFLOPS-hour'; }
 until_true announced
+ask terms | grep -q "^payouts  on chain $old_token " || fail "the terms do not name the token"
+ask terms | grep -q "payouts will be on chain $new_token " || fail "the change of the token is not announced"
 sign "$dir/one.key" --json | grep -q '"signed":false' || fail "a signature is claimed, although nothing is proposed"
 
 # An invitation cannot be shown again.

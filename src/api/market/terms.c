@@ -9,6 +9,16 @@
 
 const struct gm_option gm_terms_options[] = {GM_TERMS_OPTIONS, {NULL, NULL, NULL, NULL}};
 
+static json_t *contracts_json(const struct gm_terms *terms)
+{
+    char text[GM_CHAIN_CONTRACT_CHARS];
+    json_t *contracts = json_array();
+    for (size_t i = 0; i < terms->contract_count; i++)
+        (void)json_array_append_new(
+            contracts, json_string(gm_chain_contract_text(text, &terms->contracts[i])));
+    return contracts;
+}
+
 static json_t *rules_json(const struct gm_terms *terms)
 {
     char chain[GM_CHAIN_CHARS];
@@ -16,23 +26,24 @@ static json_t *rules_json(const struct gm_terms *terms)
     for (size_t i = 0; i < terms->contract_count; i++)
         (void)json_array_append_new(chains,
                                     json_string(gm_chain_text(chain, terms->contracts[i].chain)));
-    return json_pack("{s:I, s:I, s:I, s:I, s:o, s:I, s:I}", "escrow_days",
+    return json_pack("{s:I, s:I, s:I, s:I, s:o, s:I, s:I, s:o}", "escrow_days",
                      (json_int_t)terms->held_days, "replay_first", (json_int_t)terms->replay_first,
                      "second_run_ppm", (json_int_t)terms->replica_ppm, "rebate_ppm",
                      (json_int_t)gm_terms_rebate_ppm(terms->stake_ppm, terms->burn_ppm), "chains",
                      chains, "operators", (json_int_t)terms->operator_count, "operators_needed",
-                     (json_int_t)terms->needed);
+                     (json_int_t)terms->needed, "pays_on", contracts_json(terms));
 }
 
 static json_t *terms_json(const struct gm_market_terms *terms, const char *currency,
                           uint64_t lacking)
 {
     json_t *next = !terms->has_next ? NULL
-                                    : json_pack("{s:I, s:o, s:I, s:o}", "from_unix_s",
+                                    : json_pack("{s:I, s:o, s:I, s:o, s:o}", "from_unix_s",
                                                 (json_int_t)terms->next.from_s, "price",
                                                 gm_credits_json(terms->next.terms.price), "fee_ppm",
                                                 (json_int_t)terms->next.terms.fee_ppm, "currency",
-                                                gm_text_json(terms->next.terms.currency));
+                                                gm_text_json(terms->next.terms.currency), "pays_on",
+                                                contracts_json(&terms->next.terms));
     return json_pack(
         "{s:o, s:o, s:I, s:o?, s:o, s:o?, s:I, s:o?}", "price", gm_credits_json(terms->price),
         "currency", gm_text_json(currency), "fee_ppm", (json_int_t)terms->fee_ppm, "price_moves",

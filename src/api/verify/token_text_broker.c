@@ -163,12 +163,8 @@ enum gm_status gm_token_text_terms(struct gm_token_text *out, struct gm_bytes to
         gm_fact_number(out, "demand_ppm", said.terms.demand_ppm);
     }
     for (size_t i = 0; i < said.terms.contract_count; i++) {
-        const struct gm_chain_contract *contract = &said.terms.contracts[i];
-        char chain[GM_CHAIN_CHARS], payer[GM_CHAIN_ADDRESS_CHARS], text[GM_TOKEN_FACT_SIZE];
-        (void)snprintf(text, sizeof text, "%s:%s:%" PRIu64, gm_chain_text(chain, contract->chain),
-                       gm_chain_address_text(payer, contract->chain, contract->address),
-                       contract->decimals);
-        gm_fact_text(out, contracts[i], text);
+        char text[GM_CHAIN_CONTRACT_CHARS];
+        gm_fact_text(out, contracts[i], gm_chain_contract_text(text, &said.terms.contracts[i]));
     }
     gm_fact_time(out, "issued", said.issued_s);
     if (said.from_s == 0)

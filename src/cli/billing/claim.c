@@ -67,7 +67,8 @@ const struct gm_verb gm_verb_claim = {
              .summary = "show what an address can claim, and the transaction for it",
              .details = "FILE is the claim file that the operator's settlement wrote for the "
                         "address. Any wallet can send the printed transaction to the smart "
-                        "contract; it pays the address, whoever sends it.",
+                        "contract; it pays the address, whoever sends it. For Solana, use "
+                        "gradmill-solana status.",
              .options = claim_options,
              .operands_min = 1,
              .operands_max = 1},

@@ -48,7 +48,8 @@ const struct gm_verb gm_verb_settle = {
              .details = "Once a day, this moves the available credits of keys that named a payout "
                         "address out of the ledger, and writes what each address may claim. It "
                         "then prints the transaction that posts the Merkle root to the smart "
-                        "contract; any wallet can send it. See docs/reference/settlement.md.",
+                        "contract; any wallet can send it. On Solana, gradmill-solana pays "
+                        "instead. See docs/reference/settlement.md.",
              .options = settle_options},
     .passed = gm_settle_options,
     .at_broker = payouts_settle,

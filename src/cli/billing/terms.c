@@ -14,9 +14,15 @@ static double per_cent(const gradmill_record *record, const char *ppm)
     return gradmill_record_number(record, ppm) / 10000;
 }
 
+static void payouts_print(const char *label, const json_t *contracts)
+{
+    for (size_t i = 0; i < json_array_size(contracts); i++)
+        (void)printf("%s on chain %s (gradmill payout)\n", label,
+                     json_string_value(json_array_get(contracts, i)));
+}
+
 static void rules_print(const gradmill_record *rules)
 {
-    const json_t *chains = json_object_get(rules->object, "chains");
     (void)printf("escrow   pay is held for up to %llu days, and a proven lie forfeits it\n"
                  "checks   jobs pay for recomputing a new provider's first %llu results, and then "
                  "at least %g %%\n",
@@ -26,12 +32,24 @@ static void rules_print(const gradmill_record *rules)
         (void)printf("stake    brings back up to %g %% of the fee, and a proven lie slashes it "
                      "(gradmill bond)\n",
                      per_cent(rules, "rebate_ppm"));
-    for (size_t i = 0; i < json_array_size(chains); i++)
-        (void)printf("payouts  on chain %s (gradmill payout)\n",
-                     json_string_value(json_array_get(chains, i)));
+    payouts_print("payouts ", json_object_get(rules->object, "pays_on"));
     if (gm_field_count(rules, "operators_needed") > 0)
         (void)printf("changes  need the signatures of %llu of %llu operators\n",
                      gm_field_count(rules, "operators_needed"), gm_field_count(rules, "operators"));
+}
+
+static void next_print(const gradmill_record *next, const gradmill_record *rules)
+{
+    const json_t *contracts = json_object_get(next->object, "pays_on");
+    char when[GM_TEXT_TIME_CHARS];
+    (void)printf("next     new terms apply from %s: %s per TFLOPS-hour, and a fee of %g %%\n",
+                 gm_text_from_time(when, gm_field_count(next, "from_unix_s")),
+                 GM_FIELD_MONEY(next, "price"), per_cent(next, "fee_ppm"));
+    if (json_equal(contracts, json_object_get(rules->object, "pays_on")))
+        return;
+    if (json_array_size(contracts) == 0)
+        (void)printf("         there will be no payouts on a chain\n");
+    payouts_print("         payouts will be", contracts);
 }
 
 static void terms_print(const gradmill_record *terms)
@@ -40,7 +58,6 @@ static void terms_print(const gradmill_record *terms)
     const gradmill_record rules = gm_field_record(terms, "rules"),
                           next = gm_field_record(terms, "next");
     const uint64_t price = gm_field_nano(terms, "price");
-    char when[GM_TEXT_TIME_CHARS];
     if (price == 0) {
         (void)printf("price    none: jobs cost nothing here, and providers are not paid\n");
     } else {
@@ -58,9 +75,7 @@ static void terms_print(const gradmill_record *terms)
         gm_plain_print(stdout, "credits  %s\n", gradmill_record_text(terms, "credits_help"));
     }
     if (next.object != NULL)
-        (void)printf("next     new terms apply from %s: %s per TFLOPS-hour, and a fee of %g %%\n",
-                     gm_text_from_time(when, gm_field_count(&next, "from_unix_s")),
-                     GM_FIELD_MONEY(&next, "price"), per_cent(&next, "fee_ppm"));
+        next_print(&next, &rules);
 }
 
 static enum gm_status terms_show(struct gm_broker_call *buyer)
