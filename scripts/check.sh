@@ -157,6 +157,8 @@ check() {
     # What scripts/install-deps fetches where the machine has none.
     PATH=$PATH:/usr/local/cuda/bin:/opt/cuda/bin:$PWD/build-nvcc/cuda/bin
     unset GM_TRIALS
+    # Many container images set this. Packages are installed uncompiled, so every test would compile them again.
+    unset PYTHONDONTWRITEBYTECODE
     case $#:${1:-} in
         0:) check_quick ;;
         1:--landing) check_landing ;;
