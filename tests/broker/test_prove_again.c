@@ -3,6 +3,7 @@
 
 #include <string.h>
 
+#include "broker/devices/rate.h"
 #include "broker/verify/prove_again.h"
 #include "prover.h"
 
@@ -25,6 +26,22 @@ static const struct gm_message *work_ask(struct prover *p, uint8_t request, uint
 {
     gm_desk_tick(&p->desk, after_ms);
     return gm_desk_lease(&p->desk, GM_DESK_WORKER, request);
+}
+
+Test(prove_again, a_proof_caps_the_claim_for_an_emulated_profile)
+{
+    struct prover p;
+    worker_init(&p);
+    const uint64_t proven = prover_rate(&p, PROVER_DEVICE);
+    const struct gm_key_public *key = &prover_key(&p)->public_key;
+    prover_greet(&p, 0, PROVER_DEVICE, proven);
+    const uint64_t honest = gm_broker_rate_claimed(p.desk.broker, key, 0, GM_PROFILE_TENSOR25);
+    cr_assert_gt(honest, 0);
+    for (uint64_t times = 10; times <= 100000; times *= 10) {
+        prover_greet(&p, 0, PROVER_DEVICE, times * proven);
+        cr_assert_leq(gm_broker_rate_claimed(p.desk.broker, key, 0, GM_PROFILE_TENSOR25), honest);
+    }
+    prover_fini(&p);
 }
 
 Test(prove_again, not_now_costs_nothing_whenever_it_is_said)

@@ -51,8 +51,9 @@ uint64_t gm_broker_rate_claimed(const struct gm_broker *broker, const struct gm_
         return f32_per_s / (f32_per_s < GPU_FLOPS_PER_S ? INT8_CPU : 1);
     if (!gm_profile_is_tensor(profile))
         return profile == GM_PROFILE_EXACT ? f32_per_s : claimed;
+    const bool is_gpu = claimed >= GPU_FLOPS_PER_S || f32_per_s >= GPU_FLOPS_PER_S;
     if (peer->slots[slot].native != profile)
-        return claimed / (claimed < GPU_FLOPS_PER_S ? EMULATION_CPU : EMULATION_GPU);
+        return f32_per_s / (is_gpu ? EMULATION_GPU : EMULATION_CPU);
     return cores_rate(&peer->slots[slot], proven, f32_per_s);
 }
 

@@ -11,8 +11,8 @@
 
 /* Returns the field of the worker's record that holds the slot's shown rate for the profile. */
 uint64_t *gm_broker_shown(struct gm_broker_worker *worker, uint32_t slot, enum gm_profile profile);
-/* Returns the claimed rate, scaled to the profile. A proof caps the claim for the exact profile,
-   for int8 and for native tensor cores, but not for other profiles or for emulation. */
+/* Returns the claimed rate, scaled to the profile. A proof caps the claim for every bitwise
+   reproducible profile. */
 uint64_t gm_broker_rate_claimed(const struct gm_broker *broker, const struct gm_key_public *key,
                                 uint32_t slot, enum gm_profile profile);
 /* Returns the rate to plan with. That is the lower of the shown and claimed rates that are known,
