@@ -40,7 +40,7 @@ sources="$cpu/int8.c $cpu/fuse.c $cpu/buffer.c $cpu/cpu.c $cpu/finite.c $cpu/gem
          $cpu/gemm/gemm_micro_neon.c $cpu/gemm/gemm_micro_scalar.c $cpu/gemm/gemm_pack.c $cpu/launch.c
          $cpu/level/levels.c $cpu/memory.c $cpu/prepared.c $cpu/selftest.c $cpu/trace.c
          src/backend/exec.c src/backend/fusion.c $work/registry.c src/backend/lower/*.c src/backend/select.c src/backend/share.c
-         src/backend/selftest/*.c $work/random.c
+         src/backend/selftest/*.c src/backend/exec_plan.c src/backend/workspace.c $work/random.c
          src/core/autodiff.c src/core/builder.c src/core/check.c src/core/commit*.c src/core/finish.c src/core/op.c
          src/core/plan*.c src/core/profile.c src/core/program.c src/core/quant.c src/core/tensor.c src/core/ops/*.c
          src/base/bytes.c src/base/clock.c src/base/cpu.c src/base/fpmode.c src/base/guest.c src/base/mem.c src/base/status.c src/base/text.c
