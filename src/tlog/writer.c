@@ -142,6 +142,18 @@ static enum gm_status log_resume(struct gm_tlog_writer *writer, struct gm_error 
     return GM_OK;
 }
 
+static enum gm_status log_open(struct gm_tlog_writer *writer, const char *key_path,
+                               struct gm_error *err)
+{
+    GM_TRY(gm_dir_make(writer->folder, 0755, err));
+    const enum gm_status status = gm_key_load(&writer->key, key_path, err);
+    if (status == GM_NOT_FOUND)
+        return log_begin(writer, key_path, err);
+    GM_TRY(status);
+    gm_vkey_make_named(&writer->vkey, GM_VKEY_LOG, &writer->key.public_key);
+    return log_resume(writer, err);
+}
+
 enum gm_status gm_tlog_writer_open(const char *dir, struct gm_tlog_writer **out,
                                    struct gm_error *err)
 {
@@ -151,17 +163,10 @@ enum gm_status gm_tlog_writer_open(const char *dir, struct gm_tlog_writer **out,
     char *key_path = gm_path_join(dir, "log.key");
     gm_buf_init(&writer->bundle, GM_TLOG_BUNDLE_BYTES_MAX);
     writer->folder = gm_path_join(dir, "public");
-    enum gm_status status = key_path != NULL && writer->folder != NULL
-                                ? gm_dir_make(writer->folder, 0755, err)
-                                : gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", dir);
-    if (status == GM_OK)
-        status = gm_key_load(&writer->key, key_path, err);
-    if (status == GM_NOT_FOUND) {
-        status = log_begin(writer, key_path, err);
-    } else if (status == GM_OK) {
-        gm_vkey_make_named(&writer->vkey, GM_VKEY_LOG, &writer->key.public_key);
-        status = log_resume(writer, err);
-    }
+    const enum gm_status status =
+        key_path != NULL && writer->folder != NULL
+            ? log_open(writer, key_path, err)
+            : gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", dir);
     gm_mem_free(key_path);
     if (status != GM_OK) {
         gm_tlog_writer_close(writer);
