@@ -98,6 +98,8 @@ market_close() {
 # Sets $now_s. It starts no process, since every poll asks.
 clock_read() { IFS=. read -r now_s _ </proc/uptime; }
 
+deadline_start() { clock_read && deadline_s=$((now_s + patience_s)); }
+
 late() { clock_read && [ "$now_s" -ge "$deadline_s" ]; }
 
 # until_true CONDITION...: tries the command until it succeeds. Asking a broker takes a process and a handshake, so a
@@ -117,8 +119,7 @@ market_open() {
     dir=$(mktemp -d "${TMPDIR:-/tmp}/gradmill-e2e-XXXXXX")
     trap market_close EXIT
     trap 'exit 1' INT TERM HUP
-    clock_read
-    deadline_s=$((now_s + patience_s))
+    deadline_start
     port_draw
     key_make broker
     key_make house

@@ -6,7 +6,6 @@
 #   pip.sh PROGRAM wheel|git
 [ "$2" != wheel ] || [ -x build-wheel-tools/bin/auditwheel ] || exit 77
 [ "$2" != git ] || git rev-parse HEAD >/dev/null || exit 77
-GM_E2E_PATIENCE_S=1700
 # shellcheck source=tests/guides/reader.sh
 . tests/guides/reader.sh
 reader_open "$1"
@@ -36,6 +35,7 @@ else
     [ "$("$sources/scripts/cuda-here")" != -DGM_CUDA=OFF ] || ! grep 'the CUDA kernels' "$dir/pip.log" ||
         fail "pip compiled for GPUs that are not here"
 fi
+deadline_start # compiling can take longer than the whole story may
 gradmill=$dir/venv/bin/gradmill
 readelf -h "$gradmill" >/dev/null || fail "the program on the PATH is not the binary itself"
 [ "$("$gradmill" --version)" = "$("$built" --version)" ] || fail "the installed program has another version"
