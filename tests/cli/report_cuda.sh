@@ -67,6 +67,7 @@ done <<END
 75 hash_chunks_tree mlp
 75 row_losses bands
 75 cached_tile_values decoding
+75 cached_values decoding
 89 tensor_cached_scores decoding
 75 cached_scores_tc decoding
 75 int8_codes_tile matmul

@@ -17,6 +17,7 @@ enum {
     MANY_UNITS = 1024,
     NATIVE = GM_PROFILE_END, /* stands for the profile of the device's tensor cores */
     GOLDEN = 1 << GM_CONFORMANCE_GOLDEN,
+    ROOTS = 1 << GM_CONFORMANCE_ROOTS,
     DECODING = 1 << GM_CONFORMANCE_DECODING,
     PRODUCTS = 1 << GM_CONFORMANCE_OPERATIONS | 1 << GM_CONFORMANCE_FUSIONS,
 };
@@ -41,7 +42,7 @@ static const struct pass PASSES[] = {
     {", small tiles", GM_PROFILE_EXACT, PRODUCTS, MANY_UNITS, NULL, GM_WARPGROUPS_NEVER},
     {", wgmma", NATIVE, PRODUCTS, ONE_UNIT, NULL, GM_WARPGROUPS_ALWAYS},
     {.name = "", .profile = GM_PROFILE_FAST},
-    {", --level plain", GM_PROFILE_EXACT, GOLDEN | 1 << GM_CONFORMANCE_ROOTS, 0, "plain", 0},
+    {", --level plain", GM_PROFILE_EXACT, GOLDEN | ROOTS | DECODING, 0, "plain", 0},
     {", --level plain", GM_PROFILE_INT8, GOLDEN, 0, "plain", 0},
     {", --level plain", GM_PROFILE_TENSOR24, GOLDEN | DECODING, 0, "plain", 0},
     {", --level plain", GM_PROFILE_TENSOR25, GOLDEN | DECODING, 0, "plain", 0},
