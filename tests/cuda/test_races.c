@@ -6,6 +6,7 @@
 #include "backend/selftest/selftest.h"
 #include "backend/tuning.h"
 #include "conformance/case.h"
+#include "conformance/conformance.h"
 #include "gm_test.h"
 #include "kit.h"
 
@@ -97,6 +98,28 @@ static void run_nf4(struct gm_device *device)
     gm_program_free(program);
 }
 
+static void result_check(void *ctx, uint32_t subject, const struct gm_conformance_result *result)
+{
+    (void)ctx, (void)subject;
+    cr_assert(result->passed, "%s", result->text);
+}
+
+/* Attention over a KV cache is not among the cases of single operations. */
+static void run_decoding(struct gm_device *device)
+{
+    const struct gm_conformance_options options = {
+        .profile = GM_PROFILE_EXACT, .seed = 1, .part_set = 1 << GM_CONFORMANCE_DECODING};
+    const struct gm_conformance_calls calls = {.report = result_check};
+    struct gm_conformance_subject subject = {.device = device};
+    struct gm_device *cpu;
+    struct gm_error err = {0};
+    cr_assert_eq(gm_device_open("cpu", &(struct gm_device_options){.thread_count = 1}, &cpu, &err),
+                 GM_OK, "%s", err.text);
+    cr_assert_eq(gm_conformance_run(cpu, &subject, 1, &options, &calls, &err), GM_OK, "%s",
+                 err.text);
+    cpu->ops->close(cpu);
+}
+
 Test(cuda_races, every_kernel_that_shares_memory)
 {
     static const char *const kernels[] = {
@@ -123,6 +146,7 @@ Test(cuda_races, every_kernel_that_shares_memory)
         cr_assert_eq(gm_selftest_case(device, GM_PROFILE_INT8, index, 1,
                                       &(struct gm_selftest_difference){0}, &err),
                      GM_OK, "%s", err.text);
+    run_decoding(device);
     cr_assert_str_eq(device->reason, "");
     size_t idle = 0;
     for (size_t i = 0; i < sizeof kernels / sizeof *kernels; i++) {
