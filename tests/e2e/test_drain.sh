@@ -6,7 +6,8 @@ market_open "$1"
 
 waits_for_work() { grep -q '"event":"ready"' "$dir/$1.log" && grep -q . "$dir/$1.log"; }
 
-broker_start
+# No lease may expire only because the machine is busy.
+broker_start --heartbeat 3s
 worker_start house
 worker_start idle --json
 
@@ -28,6 +29,8 @@ until_true holds_lease a
 finish TERM a
 [ "$code" -eq 0 ] || fail "a busy worker ended with $code"
 grep -q 'drained' "$dir/a.log" || fail "a busy worker did not say that it drained"
+operate explain "$dir/a.key.pub" >"$dir/explained.log" || fail "the broker does not know the worker"
+! grep -q 'works on' "$dir/explained.log" || fail "a drained worker still holds its lease"
 ! grep -q 'its worker sends no heartbeat' "$dir/broker.log" || fail "a drained worker left its lease behind"
 say "ok: a busy worker finishes its lease or gives it back"
 
