@@ -199,6 +199,9 @@ function(gm_test_labels name labels)
                        ENVIRONMENT "${GM_TEST_ENVIRONMENT}")
   if("all" IN_LIST labels) # these take minutes each, and four of them may share two slow cores
     set_tests_properties(${name} PROPERTIES TIMEOUT 3600)
+    if(GM_SANITIZE) # a story runs up to ten times as long, which its usual deadline does not allow for
+      set_property(TEST ${name} APPEND PROPERTY ENVIRONMENT GM_E2E_PATIENCE_S=3300)
+    endif()
   endif()
   # ctest starts the costly tests first, so that no core waits for the last one.
   if("opencl" IN_LIST labels OR "all" IN_LIST labels)
