@@ -17,7 +17,7 @@ enum {
     PAUSE_MS_MAX = 50,           /* a pause is never cancelled, so closing waits for it */
     STALLED_MS = 1000,
     PONG_NUMBER = 1,     /* without the request bit, so it is no frame's */
-    CLOSE_NUMBER = 2,    /* likewise */
+    CLOSE_NUMBER = 2,    /* likewise; the link ends once this Close or HTTP refusal is sent */
     UNPACED_BYTES = 512, /* at first: a broker waits only seconds for the handshake */
 };
 
@@ -27,7 +27,7 @@ static const uint32_t request_bit = 0x80000000u;
 /* Bytes on their way out. */
 struct parcel {
     struct parcel *next;
-    uint32_t number; /* 0: the greeting, or HTTP */
+    uint32_t number; /* 0: the greeting, or the HTTP upgrade */
     size_t size_bytes;
     uint8_t bytes[];
 };
@@ -45,19 +45,19 @@ struct gm_link {
     bool paced;
     struct gm_websocket *websocket; /* NULL: plain TCP; settled before anything is sent */
     struct gm_error failure;        /* of that */
-    atomic_bool refusing;           /* the link ends when all is sent */
 
     /* Of what comes in: touched by one callback at a time. */
     enum part part;
     uint8_t head[HEAD_BYTES];
     uint8_t *frame;
     size_t want_bytes, have_bytes; /* of the part */
+    bool refusing;                 /* further input is discarded */
 
     /* Guards what follows, and is held while I/O is begun: once a stream is closed nothing that is
        begun on it ends. */
     pthread_mutex_t lock;
     bool closed;
-    bool leaving; /* a Close is queued, and nothing may follow it */
+    bool leaving; /* the last parcel is queued, and nothing may follow it */
     uint64_t moved_ms;
     int running; /* of reading and writing; the one that ends last tells */
     struct parcel *first, **end;
@@ -67,7 +67,7 @@ struct gm_link {
 };
 
 static void parcel_forget(struct gm_link *link, uint32_t number);
-static bool text_send(struct gm_link *link, const char *text);
+static bool text_send(struct gm_link *link, uint32_t number, const char *text);
 static bool data_send(struct gm_link *link, uint32_t number, struct gm_bytes head,
                       struct gm_bytes body);
 
@@ -229,7 +229,8 @@ static bool websocket_take(struct gm_link *link, uint8_t *bytes, size_t *size_by
     }
     if (input.response != NULL) {
         link->refusing = !websocket->open;
-        going = text_send(link, input.response) && (going || link->refusing);
+        going = text_send(link, link->refusing ? CLOSE_NUMBER : 0, input.response) &&
+                (going || link->refusing);
     }
     if (going && !was_open && websocket->open && link->side != GM_LINK_REPLIES)
         going = greeting_send(link);
@@ -328,7 +329,7 @@ static void write_done(void *arg, size_t size_bytes)
 {
     struct gm_link *link = arg;
     (void)pthread_mutex_lock(&link->lock);
-    const bool last = link->first->number == CLOSE_NUMBER || (link->refusing && !link->leaving);
+    const bool last = link->first->number == CLOSE_NUMBER;
     const bool refused = last && link->sent_bytes + size_bytes == link->first->size_bytes;
     if (size_bytes == 0 || refused || link->closed) {
         direction_end(link);
@@ -383,9 +384,9 @@ static struct parcel *parcel_new(uint32_t number, size_t size_bytes)
     return parcel;
 }
 
-static bool text_send(struct gm_link *link, const char *text)
+static bool text_send(struct gm_link *link, uint32_t number, const char *text)
 {
-    struct parcel *parcel = parcel_new(0, strlen(text));
+    struct parcel *parcel = parcel_new(number, strlen(text));
     if (parcel != NULL)
         memcpy(parcel->bytes, text, parcel->size_bytes);
     return parcel_send(link, parcel);
@@ -535,7 +536,7 @@ enum gm_status gm_link_ask(struct gm_link *link, const char *address)
     gm_random_fill(nonce, sizeof nonce);
     gm_upgrade_request(address, gm_base64_encode(link->websocket->key, nonce, sizeof nonce),
                        request);
-    return text_send(link, request) ? GM_OK : GM_NO_MEMORY;
+    return text_send(link, 0, request) ? GM_OK : GM_NO_MEMORY;
 }
 
 void gm_link_start(struct gm_link *link)
