@@ -5,6 +5,7 @@ set(GM_TESTS AUTO CACHE STRING "build the tests: AUTO (where Criterion is found)
 set_property(CACHE GM_TESTS PROPERTY STRINGS AUTO ON OFF)
 option(GM_BENCH "build the benchmarks" OFF)
 option(GM_PORTABLE "link for machines with an older glibc and none of our packages" OFF)
+option(GM_WERROR "make warnings fatal, as .ci/run and ./run check --all do" OFF)
 option(GM_FUZZ "build the libFuzzer targets (needs clang)" OFF)
 set(GM_SANITIZE "" CACHE STRING "sanitizers to build with: '', 'address,undefined' or 'thread'")
 

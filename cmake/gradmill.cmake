@@ -38,16 +38,16 @@ endif()
 find_package(PkgConfig) # needs.cmake says what is missing
 find_package(Threads REQUIRED)
 
+# Every compiler warns of something else, and that must not stop a user's build.
+set(GM_WARNINGS -Wall -Wextra $<$<BOOL:${GM_WERROR}>:-Werror>)
+
 add_library(gm_options INTERFACE)
 # -ffp-contract=off: the numeric profile fuses only where fma is written.
 target_compile_options(gm_options INTERFACE
-  -Wall -Wextra -Wpedantic -Werror -Wshadow -Wstrict-prototypes -Wmissing-prototypes
+  ${GM_WARNINGS} -Wpedantic -Wshadow -Wstrict-prototypes -Wmissing-prototypes
   -ffp-contract=off -fno-math-errno -fno-strict-aliasing -fvisibility=hidden -pipe)
 target_compile_definitions(gm_options INTERFACE _POSIX_C_SOURCE=200809L _DEFAULT_SOURCE)
 target_link_libraries(gm_options INTERFACE Threads::Threads m)
-if(SKBUILD) # a newer compiler's warning must not fail `pip install`
-  target_compile_options(gm_options INTERFACE -Wno-error)
-endif()
 if(GM_FUZZ)
   if(NOT CMAKE_C_COMPILER_ID STREQUAL "Clang")
     message(FATAL_ERROR "GM_FUZZ needs clang: set CC=clang")
@@ -55,9 +55,6 @@ if(GM_FUZZ)
   set(GM_SANITIZE "fuzzer-no-link,address,undefined")
 endif()
 if(GM_SANITIZE)
-  # Instrumented code hides from gcc what it knew, and it warns of what cannot be. The ordinary build
-  # is the one that must be free of warnings.
-  target_compile_options(gm_options INTERFACE -Wno-error)
   # Below -O2 gcc leaves out vzeroupper; on some processors every scalar instruction that follows a
   # kernel then takes a hundred times as long.
   target_compile_options(gm_options INTERFACE $<$<C_COMPILER_ID:GNU>:-fexpensive-optimizations>)

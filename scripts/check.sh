@@ -38,9 +38,10 @@ check_ordinary() { # NAME CHOICE [CMAKE OPTIONS]
     ordinary_name=$1 ordinary_choice=$2
     shift 2
     # shellcheck disable=SC2086 # options
-    suite "$ordinary_name" build all "$ordinary_choice" -DGM_TESTS=ON -DGM_BENCH=ON $one_gpu "$@"
+    suite "$ordinary_name" build all "$ordinary_choice" -DGM_TESTS=ON -DGM_BENCH=ON -DGM_WERROR=ON $one_gpu "$@"
 }
 
+# Warnings are not fatal here: instrumented code hides from gcc what it knew, and it warns of what cannot be.
 check_sanitized() { # TARGET CHOICE TRIALS
     # Sanitizers end a program that opens Intel's OpenCL driver.
     ctest_launcher="env GM_TRIALS=$3 OCL_ICD_VENDORS=${OCL_ICD_VENDORS:-pocl.icd}"
@@ -70,7 +71,8 @@ check_quick() {
     prepare --tests
     logs_begin
     trials_shorten
-    suite "quick tests" build quick "-LE ^(all|long|lint|ci|ci_once)$" -DGM_TESTS=ON -DGM_BENCH=OFF -DGM_CUDA=OFF
+    suite "quick tests" build quick "-LE ^(all|long|lint|ci|ci_once)$" -DGM_TESTS=ON -DGM_BENCH=OFF -DGM_CUDA=OFF \
+        -DGM_WERROR=OFF
 }
 
 tracked_sums() { git ls-files -z 2>/dev/null | xargs -0 -r cksum 2>/dev/null || true; }
@@ -100,7 +102,7 @@ check_archive() {
     # kernels are those of the ordinary build, which nvcc takes minutes for.
     rm -rf build-dist/dist
     # shellcheck disable=SC2086
-    suite "release archive" build-dist dist "" -DGM_TESTS=OFF -DGM_PORTABLE=ON $one_gpu \
+    suite "release archive" build-dist dist "" -DGM_TESTS=OFF -DGM_PORTABLE=ON -DGM_WERROR=ON $one_gpu \
         -DGM_CUDA_FATBIN="$PWD/build/src/backends/cuda/kernels.fatbin"
 }
 

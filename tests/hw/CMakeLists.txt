@@ -20,7 +20,7 @@ if(TARGET hw_nvml)
   add_library(hw_fake_nvml SHARED fake_nvml.c)
   set_target_properties(hw_fake_nvml PROPERTIES PREFIX "" SUFFIX "" OUTPUT_NAME libnvidia-ml.so.1
     LIBRARY_OUTPUT_DIRECTORY ${folder})
-  target_compile_options(hw_fake_nvml PRIVATE -Wall -Wextra -Werror -fvisibility=hidden)
+  target_compile_options(hw_fake_nvml PRIVATE ${GM_WARNINGS} -fvisibility=hidden)
   target_include_directories(hw_fake_nvml PRIVATE
     $<TARGET_PROPERTY:gm_hw,INTERFACE_INCLUDE_DIRECTORIES>)
   add_dependencies(hw_nvml hw_fake_nvml)

@@ -65,13 +65,18 @@ if(GM_CUDA_TOOLKIT VERSION_GREATER_EQUAL 13.0)
   set(compress --compress-mode=size)
 endif()
 
+set(warnings)
+if(GM_WERROR)
+  set(warnings -Werror all-warnings)
+endif()
+
 # -fmad=false: the numeric profile fuses only where fma is written.
 set(fatbin ${GM_CUDA_FATBIN})
 if(NOT fatbin)
   set(fatbin ${CMAKE_CURRENT_BINARY_DIR}/kernels.fatbin)
   add_custom_command(OUTPUT ${fatbin}
     COMMAND sh ${PROJECT_SOURCE_DIR}/cmake/compile-cached.sh "${GM_CHECK_CACHE}" ${fatbin}
-      ${GM_NVCC} -fatbin -std=c++17 -O3 -fmad=false -Werror all-warnings --threads 2 ${compress}
+      ${GM_NVCC} -fatbin -std=c++17 -O3 -fmad=false ${warnings} --threads 2 ${compress}
       ${GM_CUDA_CODE} -I ${CMAKE_BINARY_DIR}/include/gm_kernels -I ${CMAKE_BINARY_DIR}/include/gm_cuda
       ${CMAKE_CURRENT_BINARY_DIR}/kernels.cu
     DEPENDS ${CMAKE_CURRENT_BINARY_DIR}/kernels.cu ${text_files} ${kernel_headers}

@@ -1,7 +1,7 @@
 # Whole jobs of 8B on a driver that only counts (counting.h).
 add_library(counting_cuda SHARED driver.c)
 set_target_properties(counting_cuda PROPERTIES PREFIX "" SUFFIX "" OUTPUT_NAME libcuda.so.1 C_VISIBILITY_PRESET default)
-target_compile_options(counting_cuda PRIVATE -Wall -Wextra -Werror)
+target_compile_options(counting_cuda PRIVATE ${GM_WARNINGS})
 target_compile_definitions(counting_cuda PRIVATE _POSIX_C_SOURCE=200809L)
 target_include_directories(counting_cuda PRIVATE $<TARGET_PROPERTY:gm_cuda,INTERFACE_INCLUDE_DIRECTORIES>)
 

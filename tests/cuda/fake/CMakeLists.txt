@@ -3,7 +3,7 @@
 set(folder ${CMAKE_CURRENT_BINARY_DIR}/lib)
 set(GM_FAKE_CUDA_FOLDER ${folder} PARENT_SCOPE)
 # Jumps between stacks are what fortified ones refuse.
-set(warnings -Wall -Wextra -Werror -fvisibility=hidden -U_FORTIFY_SOURCE)
+set(warnings ${GM_WARNINGS} -fvisibility=hidden -U_FORTIFY_SOURCE)
 
 file(GLOB texts CONFIGURE_DEPENDS RELATIVE ${PROJECT_SOURCE_DIR}
   ${PROJECT_SOURCE_DIR}/kernels/*.cl ${PROJECT_SOURCE_DIR}/kernels/groups/*.cl)
