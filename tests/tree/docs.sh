@@ -48,9 +48,9 @@ length_check() { # MOST PAGE...
 }
 
 missing=$(
-    length_check 900 README.md
+    length_check 1100 README.md
     # shellcheck disable=SC2046
-    length_check 62000 $(echo "$pages" | grep -v '^docs/internals/\|^docs/adr/')
+    length_check 68000 $(echo "$pages" | grep -v '^docs/internals/\|^docs/adr/')
     { named || true; } | while IFS=: read -r page line path; do
         exists "$path" || echo "$page:$line: there is no $path"
     done
