@@ -61,6 +61,7 @@ GM_VECTOR_KERNEL void gm_k_vector_attention(
     GM_GLOBAL float *o, GM_GLOBAL float *m, GM_GLOBAL float *l, GM_GLOBAL float *strips,
     gm_u64 strip, gm_u64 work, GM_VECTOR_ATTENTION_PARAMS GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     struct gm_vector_attention s = {GM_VECTOR_ATTENTION_GIVEN};
     gm_u64 tiles = gm_vector_attention_tiles(&s);
     gm_u64 per_item = (work + get_num_groups(0) - 1) / get_num_groups(0);

@@ -90,6 +90,7 @@ GM_VECTOR_KERNEL void gm_k_vector_attention_grad_q(
     GM_GLOBAL const float *l, GM_GLOBAL const float *dots, GM_GLOBAL float *dq,
     GM_GLOBAL float *strips, gm_u64 strip, gm_u64 work, GM_VECTOR_ATTENTION_PARAMS GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     struct gm_vector_attention s = {GM_VECTOR_ATTENTION_GIVEN};
     gm_u64 tiles = gm_vector_attention_tiles(&s);
     gm_u64 per_item = (work + get_num_groups(0) - 1) / get_num_groups(0);
@@ -219,6 +220,7 @@ GM_VECTOR_KERNEL void gm_k_vector_attention_grad_kv(
     GM_GLOBAL float *dk, GM_GLOBAL float *dv, GM_GLOBAL float *strips, gm_u64 strip, gm_u64 work,
     GM_VECTOR_ATTENTION_PARAMS GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     struct gm_vector_attention s = {GM_VECTOR_ATTENTION_GIVEN};
     gm_u64 tiles = gm_vector_attention_tiles(&s);
     gm_u64 per_item = (work + get_num_groups(0) - 1) / get_num_groups(0);

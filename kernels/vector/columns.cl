@@ -10,6 +10,7 @@
 GM_VECTOR_KERNEL void gm_k_vector_sum_rows(GM_GLOBAL const float *x, GM_GLOBAL float *part,
                                            gm_u64 rows, gm_u64 n GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     gm_u64 column = GM_GROUP(0) * GM_VECTOR_COLUMN_BLOCK;
     gm_u64 end = n - column < GM_VECTOR_COLUMN_BLOCK ? n : column + GM_VECTOR_COLUMN_BLOCK;
     gm_u64 first = GM_GROUP(1) * GM_DOT_SEGMENT;
@@ -62,6 +63,7 @@ GM_VECTOR_KERNEL void gm_k_vector_layernorm_grad_w(GM_GLOBAL const float *x,
                                                    GM_GLOBAL float *part_w, GM_GLOBAL float *part_b,
                                                    gm_u64 rows, gm_u64 n GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     gm_u64 column = GM_GROUP(0) * GM_VECTOR_COLUMN_BLOCK;
     gm_u64 end = n - column < GM_VECTOR_COLUMN_BLOCK ? n : column + GM_VECTOR_COLUMN_BLOCK;
     gm_u64 first = GM_GROUP(1) * GM_DOT_SEGMENT;

@@ -14,6 +14,7 @@ GM_VECTOR_KERNEL void gm_k_vector_conv_weights(GM_GLOBAL const float *weight,
                                                gm_u64 c_count, gm_u64 kernel_size,
                                                gm_u32 turned GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     gm_u64 line_count = turned ? c_count : o_count;
     gm_u64 terms = (turned ? o_count : c_count) * kernel_size;
     gm_u64 first = GM_GROUP(1) * GM_VECTOR_CONV_TERMS;
@@ -131,6 +132,7 @@ GM_VECTOR_KERNEL void gm_k_vector_conv(GM_GLOBAL const float *panels, GM_GLOBAL 
                                        gm_u64 kw_count, gm_u64 stride_h, gm_u64 stride_w,
                                        gm_u64 pad_h, gm_u64 pad_w, gm_u32 turned GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     struct gm_vector_conv s = {source,   c_count,  h,        w,     target_h, target_w, kh_count,
                                kw_count, stride_h, stride_w, pad_h, pad_w,    turned};
     gm_u64 terms = c_count * kh_count * kw_count;

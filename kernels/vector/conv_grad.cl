@@ -130,6 +130,7 @@ GM_VECTOR_KERNEL void gm_k_vector_conv_grad_w(GM_GLOBAL const float *x, GM_GLOBA
                                               gm_u64 ow_count, gm_u64 stride_h, gm_u64 stride_w,
                                               gm_u64 pad_h, gm_u64 pad_w GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     struct gm_vector_conv s = {x,        c_count,  h,        w,     oh_count, ow_count, kh_count,
                                kw_count, stride_h, stride_w, pad_h, pad_w,    0};
     gm_u64 taps = c_count * kh_count * kw_count;

@@ -142,6 +142,7 @@ GM_VECTOR_KERNEL void gm_k_vector_hash_chunks(GM_GLOBAL const gm_u32 *x, GM_GLOB
                                               gm_u64 columns, gm_u32 span,
                                               gm_u32 flags GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     gm_u32 own[GM_HASH_SPAN_MAX * GM_NODE_WORDS];
     struct gm_vector_hash_batch batch;
     gm_u64 base = GM_GROUP(0) * span;
@@ -162,6 +163,7 @@ GM_VECTOR_KERNEL void gm_k_vector_hash_parents(GM_GLOBAL const gm_u32 *nodes,
                                                GM_GLOBAL gm_u32 *parents, gm_u64 first,
                                                gm_u64 node_count, gm_u32 flags GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     gm_u32 own[GM_HASH_NODES * GM_NODE_WORDS];
     gm_u64 base = GM_GROUP(0) * GM_HASH_NODES;
     gm_u32 n = node_count - base < GM_HASH_NODES ? (gm_u32)(node_count - base) : GM_HASH_NODES;

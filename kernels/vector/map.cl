@@ -35,18 +35,21 @@
 GM_VECTOR_KERNEL void gm_k_vector_add(GM_GLOBAL const float *a, GM_GLOBAL const float *b,
                                       GM_GLOBAL float *y, gm_u64 count GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     GM_VECTOR_MAP(y, a[i] + b[i]);
 }
 
 GM_VECTOR_KERNEL void gm_k_vector_mul(GM_GLOBAL const float *a, GM_GLOBAL const float *b,
                                       GM_GLOBAL float *y, gm_u64 count GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     GM_VECTOR_MAP(y, a[i] * b[i]);
 }
 
 GM_VECTOR_KERNEL void gm_k_vector_scale_by(GM_GLOBAL const float *x, GM_GLOBAL const float *factor,
                                            GM_GLOBAL float *y, gm_u64 count GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     float by = factor[0];
     GM_VECTOR_MAP(y, x[i] * by);
 }
@@ -54,30 +57,35 @@ GM_VECTOR_KERNEL void gm_k_vector_scale_by(GM_GLOBAL const float *x, GM_GLOBAL c
 GM_VECTOR_KERNEL void gm_k_vector_relu(GM_GLOBAL const float *x, GM_GLOBAL float *y,
                                        gm_u64 count GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     GM_VECTOR_MAP(y, gm_f32_relu(x[i]));
 }
 
 GM_VECTOR_KERNEL void gm_k_vector_relu_grad(GM_GLOBAL const float *x, GM_GLOBAL const float *dy,
                                             GM_GLOBAL float *dx, gm_u64 count GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     GM_VECTOR_MAP(dx, gm_f32_relu_grad(x[i], dy[i]));
 }
 
 GM_VECTOR_KERNEL void gm_k_vector_gelu(GM_GLOBAL const float *x, GM_GLOBAL float *y,
                                        gm_u64 count GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     GM_VECTOR_MAP(y, gm_f32_gelu(x[i]));
 }
 
 GM_VECTOR_KERNEL void gm_k_vector_gelu_grad(GM_GLOBAL const float *x, GM_GLOBAL const float *dy,
                                             GM_GLOBAL float *dx, gm_u64 count GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     GM_VECTOR_MAP(dx, dy[i] * gm_f32_gelu_grad(x[i]));
 }
 
 GM_VECTOR_KERNEL void gm_k_vector_gelu_tanh(GM_GLOBAL const float *x, GM_GLOBAL float *y,
                                             gm_u64 count GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     GM_VECTOR_MAP(y, gm_f32_gelu_tanh(x[i]));
 }
 
@@ -85,18 +93,21 @@ GM_VECTOR_KERNEL void gm_k_vector_gelu_tanh_grad(GM_GLOBAL const float *x,
                                                  GM_GLOBAL const float *dy, GM_GLOBAL float *dx,
                                                  gm_u64 count GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     GM_VECTOR_MAP(dx, dy[i] * gm_f32_gelu_tanh_grad(x[i]));
 }
 
 GM_VECTOR_KERNEL void gm_k_vector_silu(GM_GLOBAL const float *x, GM_GLOBAL float *y,
                                        gm_u64 count GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     GM_VECTOR_MAP(y, gm_f32_silu(x[i]));
 }
 
 GM_VECTOR_KERNEL void gm_k_vector_silu_grad(GM_GLOBAL const float *x, GM_GLOBAL const float *dy,
                                             GM_GLOBAL float *dx, gm_u64 count GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     GM_VECTOR_MAP(dx, dy[i] * gm_f32_silu_grad(x[i]));
 }
 

@@ -155,6 +155,7 @@ GM_VECTOR_KERNEL void gm_k_vector_matmul(GM_GLOBAL const float *a, GM_GLOBAL con
                                          gm_u64 tile_base, gm_u64 panel_base, gm_u64 panel_count,
                                          gm_u32 flags GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     gm_u64 blocks = (panel_count + panels - 1) / panels;
     gm_u64 batch = GM_GROUP(1) / blocks;
     gm_u64 panel_first = GM_GROUP(1) % blocks * panels + panel_base;

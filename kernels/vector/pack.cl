@@ -16,6 +16,7 @@ GM_VECTOR_KERNEL void gm_k_vector_pack_rows(GM_GLOBAL const float *x, GM_GLOBAL 
                                             gm_u64 k_stride, gm_u64 size,
                                             gm_u64 width GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     gm_u64 panel_count = (line_count + width - 1) / width;
     gm_u64 first = GM_GROUP(0) * GM_VECTOR_PACK_ROWS;
     gm_u64 last = k_count - first < GM_VECTOR_PACK_ROWS ? k_count : first + GM_VECTOR_PACK_ROWS;
@@ -45,6 +46,7 @@ GM_VECTOR_KERNEL void gm_k_vector_pack_lines(GM_GLOBAL const float *x, GM_GLOBAL
                                              gm_u64 line_stride, gm_u64 inner, gm_u64 inner_size,
                                              gm_u64 size, gm_u64 width GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     gm_u64 panel_count = (line_count + width - 1) / width;
     gm_u64 blocks = (k_count + GM_VECTOR_PACK_TERMS - 1) / GM_VECTOR_PACK_TERMS;
     gm_u64 t = GM_GROUP(1) / blocks;

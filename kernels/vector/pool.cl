@@ -11,6 +11,7 @@ GM_VECTOR_KERNEL void gm_k_vector_max_pool2d(GM_GLOBAL const float *x, GM_GLOBAL
                                              gm_u64 stride_w, gm_u64 oh_count,
                                              gm_u64 ow_count GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     x += GM_GROUP(0) * h * w;
     y += GM_GROUP(0) * oh_count * ow_count;
     index += GM_GROUP(0) * oh_count * ow_count;
@@ -41,6 +42,7 @@ GM_VECTOR_KERNEL void gm_k_vector_max_pool2d_grad(GM_GLOBAL const gm_u32 *index,
                                                   gm_u64 kernel_w, gm_u64 stride_h, gm_u64 stride_w,
                                                   gm_u64 oh_count, gm_u64 ow_count GM_GROUP_PARAMS)
 {
+    GM_VECTOR_ENTER();
     index += GM_GROUP(0) * oh_count * ow_count;
     dy += GM_GROUP(0) * oh_count * ow_count;
     dx += GM_GROUP(0) * h * w;

@@ -22,6 +22,14 @@
 
 #define GM_VECTOR_KERNEL GM_GROUP_KERNEL(1)
 
+/* Every such kernel begins with this test, which is never true. PoCL puts barriers of its own into
+   loops that all items reach. Where the code between two barriers branches, PoCL 7 runs it for the
+   first item and then at least once for the others, even if there are none. What a kernel changes
+   in place would so be changed twice. Loops behind a test of the item's number get no barriers. */
+#define GM_VECTOR_ENTER()                                                                          \
+    if (GM_LOCAL_ID != 0)                                                                          \
+    return
+
 /* Columns of a tile, and of a packed panel of the right operand. */
 #define GM_VECTOR_COLUMNS (GM_VECTOR_WIDTH * GM_VECTOR_COUNT)
 
