@@ -174,6 +174,54 @@ Test(selftest, a_nan_is_a_wrong_answer_and_no_fault)
     cr_assert_str_eq(reason, "exact-f32/1: the start-up test of comparison gave different bits");
 }
 
+static enum gm_status wrong_roots(struct gm_prepared *prepared, struct gm_hash *out,
+                                  struct gm_error *err)
+{
+    GM_TRY(liar.honest->roots(prepared, out, err));
+    out->bytes[GM_HASH_SIZE - 1] ^= 1;
+    return GM_OK;
+}
+
+static enum gm_status wrong_value(struct gm_prepared *prepared, gm_value value,
+                                  uint64_t offset_bytes, void *target, uint64_t size_bytes,
+                                  struct gm_error *err)
+{
+    GM_TRY(liar.honest->value_read(prepared, value, offset_bytes, target, size_bytes, err));
+    ((uint8_t *)target)[size_bytes - 1] ^= 1;
+    return GM_OK;
+}
+
+static enum gm_status always_finite(struct gm_buffer *const *buffers, uint32_t count, bool *finite,
+                                    struct gm_error *err)
+{
+    (void)buffers, (void)count, (void)err;
+    *finite = true;
+    return GM_OK;
+}
+
+static void refusal_expect(struct gm_device *device, const char *text)
+{
+    struct gm_error err = {0};
+    cr_assert_eq(gm_selftest_apply(device, &err), GM_OK, "%s", err.text);
+    cr_assert(!device->profiles[GM_PROFILE_EXACT], "%s", text);
+    cr_assert_not_null(strstr(device->reason, text), "%s", device->reason);
+    device->ops->close(device);
+}
+
+Test(selftest, whatever_a_worker_signs_is_tested)
+{
+    struct gm_device *device = liar_open(0, NULL);
+    liar.ops.roots = wrong_roots;
+    refusal_expect(device, "test of hashing gave");
+    device = liar_open(0, NULL);
+    liar.ops.value_read = wrong_value;
+    refusal_expect(device, "test of reading for audits gave");
+    device = liar_open(0, NULL);
+    liar.ops.finite = always_finite;
+    refusal_expect(device, "test of the check for NaN gave");
+    refusal_expect(liar_open(GM_OP_ATTENTION_GRAD, last_bit), "test of gradient of attention gave");
+}
+
 static void zero(uint32_t *word)
 {
     *word = 0;

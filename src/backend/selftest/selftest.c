@@ -85,6 +85,13 @@ static enum gm_status input_write(struct gm_device *device, const struct gm_self
 
 /* ---- one program for all ---- */
 
+static struct gm_tensor_desc planned_desc(const struct gm_selftest_answer *answer)
+{
+    return answer->dim_count > 0
+               ? gm_tensor_desc_make(GM_DTYPE_U32, answer->dim_count, answer->dims)
+               : input_desc(&answer->inputs[0]);
+}
+
 static enum gm_status program_build(struct gm_program **out, struct gm_error *err)
 {
     struct gm_builder *builder = gm_builder_new();
@@ -102,7 +109,7 @@ static enum gm_status program_build(struct gm_program **out, struct gm_error *er
         const gm_value first =
             gm_op_find(answer->op)->planned
                 ? gm_builder_planned(builder, answer->op, input_count(answer), inputs,
-                                     answer->attrs, input_desc(&answer->inputs[0]))
+                                     answer->attrs, planned_desc(answer))
                 : gm_builder_node(builder, answer->op, input_count(answer), inputs, answer->attrs,
                                   answer->dim_count, answer->dims);
         for (uint32_t j = 0; j < gm_op_find(answer->op)->output_count; j++) {
@@ -163,6 +170,16 @@ static void run_fini(struct run *run)
 
 /* ---- answers ---- */
 
+void gm_selftest_report_fail(struct gm_selftest_report *report, const char *name)
+{
+    for (uint32_t i = 0; i < report->failed_count; i++) {
+        if (strcmp(report->failed[i], name) == 0)
+            return;
+    }
+    assert(report->failed_count < GM_SELFTEST_ANSWERS_MAX);
+    report->failed[report->failed_count++] = name;
+}
+
 /* The digest of `count` outputs of the program from `first`, one after the other. */
 static enum gm_status outputs_digest(struct run *run, uint32_t first, uint32_t count,
                                      uint64_t *digest, struct gm_error *err)
@@ -195,7 +212,7 @@ static enum gm_status answers_compare(struct run *run, struct gm_selftest_report
         GM_TRY(outputs_digest(run, first, count, &digest, err));
         first += count;
         if (digest != gm_selftest_answers[i].expected)
-            out->failed[out->failed_count++] = gm_selftest_answers[i].name;
+            gm_selftest_report_fail(out, gm_selftest_answers[i].name);
     }
     out->answer_count = gm_selftest_answer_count;
     return GM_OK;
@@ -214,7 +231,7 @@ enum gm_status gm_selftest_run(struct gm_device *device, struct gm_selftest_repo
     if (status == GM_OK || status == GM_DIVERGED) /* NaN is an answer, and a wrong one */
         status = answers_compare(&run, out, err);
     run_fini(&run);
-    return status;
+    return status == GM_OK ? gm_selftest_roots_run(device, out, err) : status;
 }
 
 void gm_device_reason_add(struct gm_device *device, const char *format, ...)
@@ -234,6 +251,7 @@ enum gm_status gm_selftest_apply(struct gm_device *device, struct gm_error *err)
     GM_TRY(gm_selftest_fast_apply(device, err));
     if (!device->profiles[GM_PROFILE_EXACT])
         return GM_OK;
+    const size_t reason_length = strlen(device->reason);
     GM_TRY(gm_selftest_tensor_apply(device, err));
     GM_TRY(gm_selftest_int8_apply(device, err));
     enum gm_status status = gm_selftest_run(device, &report, err);
@@ -242,6 +260,8 @@ enum gm_status gm_selftest_apply(struct gm_device *device, struct gm_error *err)
     if (report.failed_count == 0)
         return GM_OK;
     device->profiles[GM_PROFILE_EXACT] = false;
+    /* Tensor cores were compared with kernels that are wrong, which says nothing about them. */
+    device->reason[reason_length] = '\0';
     char names[GM_DEVICE_REASON_SIZE - 80] = "";
     for (size_t i = 0, at = 0; i < report.failed_count && at < sizeof names; i++)
         at += (size_t)snprintf(names + at, sizeof names - at, "%s%s", i > 0 ? ", " : "",

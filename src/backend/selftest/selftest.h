@@ -5,7 +5,7 @@
 
 #include "backend/backend.h"
 
-enum { GM_SELFTEST_ANSWERS_MAX = 40, GM_SELFTEST_BYTES = 4 << 20 };
+enum { GM_SELFTEST_ANSWERS_MAX = 64, GM_SELFTEST_BYTES = 4 << 20 };
 
 struct gm_selftest_report {
     uint32_t answer_count;
@@ -13,16 +13,22 @@ struct gm_selftest_report {
     const char *failed[GM_SELFTEST_ANSWERS_MAX]; /* "division", in the order of the tests */
 };
 
-/* Runs one small program through backend/exec.h: subnormals, sums, products, division, square root,
-   fma, a dot of 5000 elements, and every function of kernels/num/ that devices compute. Needs at
-   most GM_SELFTEST_BYTES of the device's memory, and milliseconds once the kernels are built. Other
-   statuses than GM_OK: it could not be run. */
+/* Adds a static name to the failed ones, unless it is among them. */
+void gm_selftest_report_fail(struct gm_selftest_report *report, const char *name);
+
+/* Runs small programs through backend/exec.h: subnormals, sums, products, division, square root,
+   fma, a dot of 5000 elements, every function of kernels/num/ that devices compute, the layers of a
+   transformer, and hashing. Needs at most GM_SELFTEST_BYTES of the device's memory, and
+   milliseconds once the kernels are built. Other statuses than GM_OK: it could not be run. */
 enum gm_status gm_selftest_run(struct gm_device *device, struct gm_selftest_report *out,
                                struct gm_error *err) GM_MUST_USE;
+/* The part of it that tests traces. It adds to the report. */
+enum gm_status gm_selftest_roots_run(struct gm_device *device, struct gm_selftest_report *report,
+                                     struct gm_error *err) GM_MUST_USE;
 
-/* The same, and what follows from it: a device that misses an answer is not offered for profile
-   exact-f32/1 any more, and its reason names the answer. One that was not offered for it before is
-   left as it is. Tests fast/1 and tensor cores first, as below. */
+/* gm_selftest_run, and what follows from it: a device that misses an answer is not offered for
+   profile exact-f32/1 any more, and its reason names the answer. One that was not offered for it
+   before is left as it is. Tests fast/1 and tensor cores first, as below. */
 enum gm_status gm_selftest_apply(struct gm_device *device, struct gm_error *err) GM_MUST_USE;
 
 /* A device that has kernels for fast/1 alone (fast_apart) runs each of them once. If the gradients

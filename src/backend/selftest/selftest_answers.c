@@ -20,6 +20,15 @@ enum {
         .rank = 1, .dims = {n}, .limit = below                                                     \
     }
 
+#define MATRIX(rows, columns)                                                                      \
+    {                                                                                              \
+        .rank = 2, .dims = {rows, columns}, .span = 2, .centre = 126                               \
+    }
+#define SEQUENCE(rows, columns)                                                                    \
+    {                                                                                              \
+        .rank = 3, .dims = {1, rows, columns}, .span = 2, .centre = 126                            \
+    }
+
 /* Three tokens with two heads of 24, whose spans are any words below 90. */
 #define CACHED(type)                                                                               \
     .op = GM_OP_ATTENTION_CACHED, .attrs = {2, 1, ONE, 0, 90},                                     \
@@ -214,6 +223,61 @@ const struct gm_selftest_answer gm_selftest_answers[] = {
      .expected = UINT64_C(0xa0e751d2ad47e426),
      CACHED(GM_DTYPE_BF16),
      .tc = GM_TC_25},
+    {.name = "hashing in bands",
+     .expected = UINT64_C(0x9ec733dbfdbf87ac),
+     .op = GM_OP_CHUNK_VALUES,
+     .inputs = {MATRIX(19, 40)},
+     .attrs = {5},
+     .dim_count = 2,
+     .dims = {6, 8}},
+    {.name = "hashing in bands",
+     .expected = UINT64_C(0xf1301c2323032482),
+     .op = GM_OP_TREE_ROOT,
+     .inputs = {{.rank = 2, .dims = {67, 8}, .limit = UINT32_MAX}},
+     .dim_count = 1,
+     .dims = {8}},
+    {.name = "embedding",
+     .expected = UINT64_C(0xd752d1d70285e560),
+     .op = GM_OP_EMBEDDING,
+     .inputs = {MATRIX(11, 40), INDICES(19, 11)}},
+    {.name = "gradient of embedding",
+     .expected = UINT64_C(0xb0805efb1c1aad53),
+     .op = GM_OP_EMBEDDING_GRAD,
+     .inputs = {INDICES(19, 11), MATRIX(19, 40)},
+     .attrs = {11}},
+    {.name = "rope",
+     .expected = UINT64_C(0xb99870d9e16b2cc9),
+     .op = GM_OP_ROPE,
+     .inputs = {SEQUENCE(9, 32), MATRIX(9, 8), MATRIX(9, 8)},
+     .attrs = {16, 0}},
+    {.name = "attention",
+     .expected = UINT64_C(0xbd138693b2809f17),
+     .op = GM_OP_ATTENTION,
+     .inputs = {SEQUENCE(19, 128), SEQUENCE(19, 64), SEQUENCE(19, 64)},
+     .attrs = {2, 1, 1, TENTH}},
+    {.name = "gradient of attention",
+     .expected = UINT64_C(0x8b9d0dea360ffaaa),
+     .op = GM_OP_ATTENTION_GRAD,
+     .inputs = {SEQUENCE(19, 128),
+                SEQUENCE(19, 64),
+                SEQUENCE(19, 64),
+                SEQUENCE(19, 128),
+                {.rank = 3, .dims = {1, 2, 19}, .span = 1, .centre = 130, .positive = true},
+                {.rank = 3, .dims = {1, 2, 19}, .span = 1, .centre = 128, .positive = true},
+                SEQUENCE(19, 128)},
+     .attrs = {2, 1, 1, TENTH}},
+    {.name = "gradient of rmsnorm",
+     .expected = UINT64_C(0x8ac800f06bba6779),
+     .op = GM_OP_RMSNORM_GRAD_X,
+     .inputs = {MATRIX(5, 72), VECTOR(72, 1, 127), VECTOR(5, 1, 127), MATRIX(5, 72)}},
+    {.name = "gradient of cross-entropy",
+     .expected = UINT64_C(0x59d3e76c914d0788),
+     .op = GM_OP_CROSS_ENTROPY_GRAD,
+     .inputs = {MATRIX(5, 72),
+                INDICES(5, 72),
+                {.rank = 1, .dims = {5}, .span = 1, .centre = 129, .positive = true},
+                {.rank = 1, .dims = {5}, .span = 1, .centre = 128, .positive = true},
+                VECTOR(1, 1, 127)}},
 };
 
 const uint32_t gm_selftest_answer_count = sizeof gm_selftest_answers / sizeof *gm_selftest_answers;

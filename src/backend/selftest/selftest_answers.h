@@ -5,7 +5,7 @@
 
 #include "core/program.h"
 
-enum { GM_SELFTEST_INPUTS_MAX = 6 };
+enum { GM_SELFTEST_INPUTS_MAX = 7 };
 
 struct gm_selftest_input {
     uint32_t rank; /* 0: there is none */
@@ -25,6 +25,7 @@ struct gm_selftest_answer {
     uint64_t attrs[GM_OP_ATTRS_MAX];
     uint8_t tc; /* as in struct gm_node */
     bool int8;  /* likewise */
+    /* The output of a planned operation is u32 of this shape, or else like its first input. */
     uint32_t dim_count;
     uint64_t dims[GM_RANK_MAX];
 };
