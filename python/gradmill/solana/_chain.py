@@ -20,7 +20,7 @@ from __future__ import annotations
 
 import hashlib
 import struct
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from solders import system_program
 from solders.account import Account
@@ -43,6 +43,11 @@ _MINT_TO, _BURN, _CLOSE, _FREEZE, _THAW, _TRANSFER_CHECKED = 7, 8, 9, 10, 11, 12
 _INITIALIZE_ACCOUNT, _INITIALIZE_MULTISIG, _INITIALIZE_MINT = 18, 19, 20
 _TRANSFER_CHECKED_WITH_FEE, _CREATE_IDEMPOTENT = bytes([26, 1]), bytes([1])
 
+# Token-2022's extensions of a mint, and the bytes of the extension that each adds to its accounts.
+_TRANSFER_FEE, _DEFAULT_STATE, _NON_TRANSFERABLE, _TRANSFER_HOOK, _PAUSABLE = 1, 6, 9, 14, 26
+_ADDED_BYTES = {_TRANSFER_FEE: 8, _NON_TRANSFERABLE: 0, _TRANSFER_HOOK: 1, _PAUSABLE: 0}
+_HEADER = struct.Struct("<HH")  # an extension's type and length
+
 
 def _read(address: Pubkey) -> AccountMeta:
     return AccountMeta(address, is_signer=False, is_writable=False)
@@ -56,11 +61,20 @@ def is_token_owned(account: Account) -> bool:
     return account.owner in (TOKEN, _TOKEN_2022)
 
 
+def _extensions(mint: Account) -> dict[int, bytes]:
+    found, rest = {}, mint.data[ACCOUNT_BYTES + 1 :]
+    while len(rest) >= _HEADER.size:
+        kind, length = _HEADER.unpack_from(rest)
+        found[kind], rest = rest[_HEADER.size :][:length], rest[_HEADER.size + length :]
+    return found
+
+
 @dataclass(frozen=True)
 class Token:
     mint: Pubkey
     program: Pubkey
     decimals: int
+    extensions: dict[int, bytes] = field(default_factory=dict)
 
     @staticmethod
     def parse(mint: Pubkey, account: Account) -> Token:
@@ -68,7 +82,30 @@ class Token:
         is_mint = len(account.data) == MINT_BYTES or account.data[ACCOUNT_BYTES:][:1] == b"\1"
         if not is_token_owned(account) or not is_mint:
             raise Failure(INVALID, f"{mint} is not a token's mint on this cluster")
-        return Token(mint, account.owner, account.data[_DECIMALS_AT])
+        return Token(mint, account.owner, account.data[_DECIMALS_AT], _extensions(account))
+
+    @property
+    def obstacle(self) -> str:
+        """Says why a payment to a new provider would fail, or is "" if it would not."""
+        # The newer of its two fees comes last, as a maximum and a rate.
+        fee = self.extensions.get(_TRANSFER_FEE, b"")
+        # An authority's key precedes the hook's program, and the flag of a pause.
+        obstacles = {
+            "has a transfer fee": any(fee[-10:-2]) and any(fee[-2:]),
+            "is not transferable": _NON_TRANSFERABLE in self.extensions,
+            "has a transfer hook": any(self.extensions.get(_TRANSFER_HOOK, b"")[32:]),
+            "is paused": any(self.extensions.get(_PAUSABLE, b"")[32:]),
+            "freezes new accounts": self.extensions.get(_DEFAULT_STATE) == bytes([_FROZEN]),
+        }
+        return " and ".join(text for text, holds in obstacles.items() if holds)
+
+    @property
+    def account_bytes(self) -> int:
+        """Under Token-2022, each associated account has a type and the extension ImmutableOwner."""
+        if self.program == TOKEN:
+            return ACCOUNT_BYTES
+        added = [0, *(size for kind, size in _ADDED_BYTES.items() if kind in self.extensions)]
+        return ACCOUNT_BYTES + 1 + sum(_HEADER.size + size for size in added)
 
     def account(self, wallet: Pubkey) -> Pubkey:
         return get_associated_token_address(wallet, self.mint, self.program)

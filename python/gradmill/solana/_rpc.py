@@ -32,8 +32,11 @@ T = TypeVar("T")
 _CONFIRMED = {"commitment": "confirmed"}
 _PAUSES_S = (0, 1, 2, 4, 8, 16)  # before each try of a request
 _POLLS = 180  # one a second; a blockhash expires after about a minute
-_ACCOUNTS_MAX = 100  # the limit of getMultipleAccounts
+_RESEND_POLLS = 4
+_ACCOUNTS_MAX = 100  # the limit of getMultipleAccounts; some providers allow fewer
+_TOO_MANY = (-32602, -32615)  # what Solana's validator and QuickNode then answer
 _PREFLIGHT_FAILED = -32002
+_UNKNOWN_BLOCKHASH = '"BlockhashNotFound"'
 _COMPUTE_UNITS = 200_000
 
 
@@ -42,6 +45,19 @@ class Outcome:
     signature: str
     confirmed: bool = False
     refusal: str = ""  # why it failed; with neither, its fate is unknown
+    rejection: str = ""  # the node's latest objection, if it has forwarded no copy
+
+    @property
+    def reason(self) -> str:
+        """Says why it is not confirmed."""
+        if self.rejection == _UNKNOWN_BLOCKHASH and not self.refusal:
+            return "the node lags behind (BlockhashNotFound); another --rpc may help"
+        late = "it was not confirmed in time; a --priority-fee may help"
+        return self.refusal or self.rejection or late
+
+
+class _TooLarge(Failure):
+    """The node may accept a smaller request."""
 
 
 class _Rejected(Exception):
@@ -63,9 +79,17 @@ def _statuses(result: Any) -> list[tuple[bool, Any]]:
     ]
 
 
+def _explanation(cause: urllib.error.HTTPError) -> str:
+    try:
+        return f": {json.load(cause)['error']['message']!r:.300}"
+    except (OSError, http.client.HTTPException, ValueError, TypeError, LookupError):
+        return ""
+
+
 class Node:
     def __init__(self, url: str) -> None:
         self._url = url  # It often holds an API key, so no message names it.
+        self._accounts_max = _ACCOUNTS_MAX
 
     def _call(self, method: str, parse: Callable[[Any], T], *params: object) -> T:
         body = json.dumps({"jsonrpc": "2.0", "id": 1, "method": method, "params": params}).encode()
@@ -85,10 +109,13 @@ class Node:
                 if method == "sendTransaction" and error["code"] == _PREFLIGHT_FAILED:
                     raise _Rejected(error["data"]["err"], error["data"]["logs"] or [])
                 why = f"the node says {error['message']!r}"
+                if method == "getMultipleAccounts" and error["code"] in _TOO_MANY:
+                    raise _TooLarge(PEER, f"{method}: {why}")
             except urllib.error.HTTPError as cause:
-                why = f"the node answers with HTTP {cause.code}"
+                why = f"the node answers with HTTP {cause.code}{_explanation(cause)}"
                 if cause.code < 500 and cause.code not in (408, 429):
-                    break
+                    kind = _TooLarge if cause.code == 413 else Failure
+                    raise kind(PEER, f"{method}: {why}") from None
             except (OSError, http.client.HTTPException) as cause:
                 why = f"the node does not answer ({cause})"
             except (ValueError, TypeError, LookupError, OverflowError):
@@ -97,16 +124,25 @@ class Node:
 
     def accounts(self, addresses: list[Pubkey]) -> list[Account]:
         """An account that does not exist has no data and no lamports."""
-        found = []
-        for at in range(0, len(addresses), _ACCOUNTS_MAX):
-            found += self._call(
-                "getMultipleAccounts",
-                lambda result: [_account(value) for value in result["value"]],
-                [str(address) for address in addresses[at : at + _ACCOUNTS_MAX]],
-                {"encoding": "base64", **_CONFIRMED},
-            )
-        if len(found) != len(addresses):
-            raise Failure(PEER, f"the node returns {len(found)} of {len(addresses)} accounts")
+        found: list[Account] = []
+        while batch := addresses[len(found) : len(found) + self._accounts_max]:
+            try:
+                found += self._accounts(batch)
+            except _TooLarge:
+                if len(batch) == 1:
+                    raise
+                self._accounts_max = (len(batch) + 1) // 2
+        return found
+
+    def _accounts(self, batch: list[Pubkey]) -> list[Account]:
+        found = self._call(
+            "getMultipleAccounts",
+            lambda result: [_account(value) for value in result["value"]],
+            [str(address) for address in batch],
+            {"encoding": "base64", **_CONFIRMED},
+        )
+        if len(found) != len(batch):
+            raise Failure(PEER, f"the node returns {len(found)} of {len(batch)} accounts")
         return found
 
     def rent(self, size_bytes: int) -> int:
@@ -124,36 +160,46 @@ class Node:
         )
         price = set_compute_unit_price(priority_lamports * 10**6 // _COMPUTE_UNITS)
         budget, payer = [set_compute_unit_limit(_COMPUTE_UNITS), price], keys[0].pubkey()
-        outcomes = [
-            self._submit(Transaction.new_signed_with_payer(budget + one, payer, keys, blockhash))
-            for one in transactions
-        ]
-        for _ in range(_POLLS):
+        sent = []
+        for instructions in transactions:
+            signed = Transaction.new_signed_with_payer(budget + instructions, payer, keys, blockhash)
+            outcome = Outcome(str(signed.signatures[0]), rejection=self._submit(signed))
+            if outcome.rejection != _UNKNOWN_BLOCKHASH:
+                outcome.refusal = outcome.rejection
+            sent.append((signed, outcome))
+        self._await(sent, last_height)
+        return [outcome for _, outcome in sent]
+
+    def _await(self, sent: list[tuple[Transaction, Outcome]], last_height: int) -> None:
+        """A node may drop a transaction, or not know its blockhash yet, so it is sent again."""
+        for poll in range(1, _POLLS + 1):
             # This pause comes first so that a lagging node can catch up after a refusal.
             sleep(1)
-            pending = [x for x in outcomes if not x.confirmed and not x.refusal]
-            if not pending:
-                break
+            sent = [(signed, x) for signed, x in sent if not x.confirmed and not x.refusal]
+            if not sent:
+                return
             expired = self._call("getBlockHeight", int, _CONFIRMED) > last_height
-            statuses = self._call("getSignatureStatuses", _statuses, [x.signature for x in pending])
-            for outcome, (landed, error) in zip(pending, statuses):
+            statuses = self._call("getSignatureStatuses", _statuses, [x.signature for _, x in sent])
+            for (signed, outcome), (landed, error) in zip(sent, statuses):
                 outcome.confirmed = landed and error is None
                 outcome.refusal = json.dumps(error) if landed and error is not None else ""
+                if not landed and not expired and poll % _RESEND_POLLS == 0:
+                    rejection = self._submit(signed)
+                    # Once a copy is under way, only the chain can tell its fate.
+                    outcome.rejection = outcome.rejection and rejection
             if expired or all(landed for landed, _ in statuses):
-                break
-        return outcomes
+                return
 
-    def _submit(self, transaction: Transaction) -> Outcome:
-        outcome = Outcome(str(transaction.signatures[0]))
+    def _submit(self, transaction: Transaction) -> str:
+        """Returns why the node has not forwarded the transaction, or "" if it has."""
         encoded = base64.b64encode(bytes(transaction)).decode()
         options = {"encoding": "base64", "preflightCommitment": "confirmed"}
         try:
             self._call("sendTransaction", str, encoded, options)
         except _Rejected as rejected:
             error, logs = rejected.args
-            # After a lost reply, these two do not tell what became of the first copy.
-            if error not in ("AlreadyProcessed", "BlockhashNotFound"):
+            if error != "AlreadyProcessed":
                 # The program that failed has explained itself in the last line that was logged.
                 said = [line for line in logs if line.startswith("Program log: ")]
-                outcome.refusal = " ".join(map(json.dumps, [error, *said[-1:]]))
-        return outcome
+                return " ".join(map(json.dumps, [error, *said[-1:]]))
+        return ""

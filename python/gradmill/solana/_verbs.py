@@ -20,7 +20,6 @@ from ._payout import ROUNDS, Debt, Payout, claims_lost, debts_list, log_amounts,
 from ._rpc import Node
 
 _SOL_DECIMALS, _SIGNATURE_LAMPORTS = 9, 5000
-_UNCONFIRMED = "it was not confirmed in time; a --priority-fee may help"
 _RESTORING = (
     "Keep using the file that was published: init repeats it only from the same options, and "
     "only if the log has lost no settlement before the first day"
@@ -112,6 +111,8 @@ def init(options: Namespace) -> None:
     # The chain comes first, so a file without a record on the chain always means a wrong cluster.
     (stored,) = node.accounts([address])
     if not stored.data and not options.record.exists():
+        if token.obstacle:
+            raise Failure(REFUSED, f"payments in {mint} would fail: the token {token.obstacle}")
         if lost_days:  # Only the operator knows which distributors were funded.
             raise Failure(
                 REFUSED,
@@ -134,7 +135,7 @@ def init(options: Namespace) -> None:
             if stored.data:
                 break
         else:
-            raise Failure(PEER, f"the record is not stored: {outcome.refusal or _UNCONFIRMED}")
+            raise Failure(PEER, f"the record is not stored: {outcome.reason}")
     try:
         _chain.record_check(record, stored)
     except Failure as cause:
@@ -248,10 +249,14 @@ def pay(options: Namespace) -> None:
     wallets = [payer, *(debt.wallet for debt in debts)]
     treasury, *targets = node.accounts([token.account(wallet) for wallet in wallets])
 
+    rent, token_rent = node.rent(_chain.ACCOUNT_BYTES), node.rent(token.account_bytes)
+    rents = {
+        debt.wallet: (0 if debt.paid else rent) + (0 if target.data else token_rent)
+        for debt, target in zip(debts, targets)
+    }
     # A recipient can close a token account and keep its rent, so dust must not open accounts.
-    opens = {x.wallet: (not x.paid) + (not target.data) for x, target in zip(debts, targets)}
     minimum = options.minimum.scaleb(token.decimals)
-    chosen = [debt for debt in debts if debt.due >= minimum or not opens[debt.wallet]]
+    chosen = [debt for debt in debts if debt.due >= minimum or not rents[debt.wallet]]
     _show(chosen, token)
     if len(chosen) < len(debts):
         print(f"Payments that wait for --minimum {options.minimum}: {len(debts) - len(chosen)}.")
@@ -263,16 +268,15 @@ def pay(options: Namespace) -> None:
     if has < total:
         raise Failure(NO_FUNDS, f"nothing was sent: {payer} has {_text(has, token.decimals)} of "
                                 f"{_text(total, token.decimals)} tokens")
-    rent = node.rent(_chain.ACCOUNT_BYTES)
     priority = int(options.priority_fee.scaleb(_SOL_DECIMALS))
-    cost = sum(opens[debt.wallet] * rent + _SIGNATURE_LAMPORTS + priority for debt in chosen)
+    cost = sum(rents[debt.wallet] + _SIGNATURE_LAMPORTS + priority for debt in chosen)
     _confirm(options, node, payer, cost)
 
     failed = []
     for debt, outcome in payout.send(chosen, key, rent, priority):
         if debt.due:
             failed.append(outcome)
-            _warn(f"the payment to {debt.wallet} is still due: {outcome.refusal or _UNCONFIRMED}")
+            _warn(f"the payment to {debt.wallet} is still due: {outcome.reason}")
         else:
             proof = outcome.signature if outcome.confirmed else "as its counter shows"
             print(f"paid {debt.wallet} {proof}", flush=True)

@@ -72,7 +72,8 @@ class Handler(http.server.BaseHTTPRequestHandler):
         if isinstance(reply, int):
             self.send_error(reply)
         elif reply is not None:
-            self.send_response(200)
+            status, reply = reply if isinstance(reply, tuple) else (200, reply)
+            self.send_response(status)
             self.end_headers()
             self.wfile.write(json.dumps(reply).encode())
 
@@ -89,28 +90,31 @@ class Cluster:
         self.url = f"http://127.0.0.1:{self.server.server_port}/?key=SECRET"
         threading.Thread(target=self.server.serve_forever, args=(0.01,), daemon=True).start()
 
-    def reset(self, program=TOKEN, fee_bps=0):
-        """A new chain with a token of six decimals, of which the payer has none."""
+    def reset(self, program=TOKEN, extensions=()):
+        """A new chain with a token of six decimals, of which the payer has none.
+
+        An extension is its size and the instruction that initializes it.
+        """
         self.vm, self.program = LiteSVM(), program
         self.height, self.last_valid, self.queue, self.seen, self.landed = 1, 151, [], [], {}
         self.heal()
         for key in PAYER, ISSUER:
             self.vm.airdrop(key.pubkey(), 10**10)
         mint = MINT.pubkey()
-        space = {"lamports": 10**8, "space": 278 if fee_bps else 82, "owner": program}
-        fee = instruction(program, struct.pack("<4BHQ", 26, 0, 0, 0, fee_bps, 10**9), mint)
+        size = 166 + sum(4 + size for size, _ in extensions) if extensions else 82
+        space = {"lamports": 10**8, "space": size, "owner": program}
         issuer = bytes(ISSUER.pubkey())
         assert self.run(
             [ISSUER, MINT],
             system_program.create_account(
                 {"from_pubkey": ISSUER.pubkey(), "to_pubkey": mint, **space}
             ),
-            *([fee] if fee_bps else []),
+            *(instruction(program, data, mint) for _, data in extensions),
             instruction(program, bytes([20, 6]) + issuer + b"\1" + issuer, mint),
         )
 
     def heal(self):
-        # A test's own network returns the reply, an HTTP status, or None to close the connection.
+        # A test's own network returns the reply, an HTTP status, both, or None to hang up.
         self.network = lambda _method, answer: answer()
 
     def run(self, keys, *instructions):

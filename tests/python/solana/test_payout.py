@@ -4,6 +4,7 @@ import io
 import itertools
 import json
 import pathlib
+import re
 import shutil
 import struct
 import subprocess
@@ -285,13 +286,99 @@ def test_a_frozen_recipient_holds_up_nobody_else(operator, cluster):
     assert json.loads(operator(f"status {A} --json"))["due"] == "2"
 
 
-def test_a_token_that_takes_a_fee_is_not_counted_as_paid(operator, cluster):
-    cluster.reset(TOKEN_2022, fee_bps=100)
+def fee(bps):
+    return 108, struct.pack("<4BHQ", 26, 0, 0, 0, bps, 10**9)
+
+
+def hook(program):
+    return 64, bytes([36, 0]) + bytes(ISSUER.pubkey()) + program
+
+
+PAUSABLE = 33, bytes([44, 0]) + bytes(ISSUER.pubkey())
+
+
+def test_a_token_that_later_takes_a_fee_is_not_counted_as_paid(operator, cluster):
+    cluster.reset(TOKEN_2022, [fee(100)])
+    with_fee = cluster.vm.get_account(MINT.pubkey())
+    cluster.reset(TOKEN_2022, [fee(0)])
     cluster.fund(PAYER.pubkey(), TREASURY * UNIT)
     operator.settle(FIRST)
     operator("init --yes")
+    cluster.vm.set_account(MINT.pubkey(), with_fee)
     operator("pay --yes", 7, "fee")
     expect(cluster, 0, 0)
+    operator.record.unlink()
+    operator("init --yes")  # A lost record is still restored.
+
+
+@pytest.mark.parametrize(
+    ("extension", "saying"),
+    [
+        (fee(100), "has a transfer fee"),
+        ((0, bytes([32])), "is not transferable"),
+        (hook(bytes(B)), "has a transfer hook"),
+        ((1, bytes([28, 0, 2])), "freezes new accounts"),
+        (PAUSABLE, "is paused"),
+    ],
+)
+def test_init_refuses_a_token_that_cannot_be_sent(operator, cluster, extension, saying):
+    cluster.reset(TOKEN_2022, [extension])
+    if extension is PAUSABLE:
+        assert cluster.run([ISSUER], instruction(TOKEN_2022, bytes([44, 1]), MINT.pubkey(), ISSUER))
+    operator.settle(FIRST)
+    operator("init --yes", 7, saying)
+    assert not cluster.seen and not operator.record.exists()
+
+
+@pytest.mark.parametrize("extensions", [[], [fee(0), hook(bytes(32)), PAUSABLE]])
+def test_pay_spends_the_sol_that_it_announces(operator, cluster, extensions):
+    cluster.reset(TOKEN_2022, extensions)
+    begin(operator)
+    before = cluster.vm.get_balance(PAYER.pubkey())
+    (announced,) = re.findall(r"about ([\d.]+) SOL", operator("pay --yes"))
+    expect(cluster, 7, 3)
+    assert before - cluster.vm.get_balance(PAYER.pubkey()) == round(float(announced) * 10**9)
+
+
+def lag(cluster, blocks):
+    """The node's preflight learns each blockhash so many blocks late."""
+
+    def network(method, answer):
+        if method == "sendTransaction" and cluster.height < cluster.last_valid - 150 + blocks:
+            data = {"err": "BlockhashNotFound", "logs": []}
+            return {"error": {"code": -32002, "message": "Blockhash not found", "data": data}}
+        return answer()
+
+    cluster.network = network
+
+
+def test_a_lagging_node_gets_the_same_transaction_again(operator, cluster):
+    begin(operator)
+    lag(cluster, 1000)
+    operator("pay --yes", 6, "lags behind (BlockhashNotFound)")
+    lag(cluster, 2)
+    start = cluster.height
+    operator("pay --yes")
+    assert cluster.height - start < 10
+    expect(cluster, 7, 3)
+
+
+@pytest.mark.parametrize(("status", "code"), [(413, -32615), (200, -32602)])
+def test_a_node_that_allows_few_addresses_is_asked_for_few(operator, cluster, status, code):
+    def network(method, answer):
+        reply = answer()
+        if method == "getMultipleAccounts" and len(reply["result"]["value"]) > limit:
+            return status, {"error": {"code": code, "message": f"limited to a {limit} range"}}
+        return reply
+
+    begin(operator)
+    owed = {Keypair().pubkey(): n for n in range(1, 14)}
+    operator.settle({**FIRST, 3: owed})
+    cluster.network, limit = network, 5
+    operator("pay --yes")
+    assert {wallet: cluster.balance(wallet) / UNIT for wallet in owed} == owed
+    limit = 0
+    operator("status", 6, "limited to a 0 range")
 
 
 def test_a_settlement_that_a_failover_repeats_is_paid_once(operator, cluster):
