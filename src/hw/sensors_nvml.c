@@ -3,7 +3,6 @@
 #include <dlfcn.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 #include "base/library.h"
 #include "base/mem.h"
@@ -133,7 +132,8 @@ static uint64_t throttle_of(unsigned long long reasons)
     return out;
 }
 
-/* More than the list holds are others in any case. */
+/* One of the processes is this one, which has the device open. Its id would not tell which: in a
+   container, drivers report the host's ids. More than the list holds are others in any case. */
 static void others_read(const struct nvml_sensors *sensors, struct gm_sensors_reading *out)
 {
     struct process list[PROCESSES_MAX];
@@ -143,8 +143,8 @@ static void others_read(const struct nvml_sensors *sensors, struct gm_sensors_re
     const unsigned status = sensors->nvml.processes(sensors->device, &count, list);
     out->has_others = status == SUCCESS || status == INSUFFICIENT_SIZE;
     out->others = status == INSUFFICIENT_SIZE;
-    for (unsigned i = 0; status == SUCCESS && i < count; i++)
-        out->others += list[i].pid != (unsigned)getpid();
+    if (status == SUCCESS && count > 0)
+        out->others = count - 1;
 }
 
 /* The figures of the whole GPU would be wrong for a part of it. */

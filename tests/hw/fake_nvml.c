@@ -85,11 +85,11 @@ unsigned nvmlDeviceGetCurrentClocksThrottleReasons(void *device, unsigned long l
     return device == &the_device ? SUCCESS : NOT_FOUND;
 }
 
-/* Whoever asks, and somebody else. */
+/* Whoever asks, under another id as in a container, and somebody else. */
 unsigned nvmlDeviceGetComputeRunningProcesses_v3(void *device, unsigned *count,
                                                  struct process *list)
 {
-    list[0] = (struct process){.pid = (unsigned)getpid()};
+    list[0] = (struct process){.pid = (unsigned)getpid() + 1};
     list[1] = (struct process){.pid = 1};
     *count = 2;
     return device == &the_device ? SUCCESS : NOT_FOUND;
