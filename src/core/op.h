@@ -77,7 +77,9 @@ struct gm_op_desc {
     /* Checks inputs and attributes, writes the outputs' descriptions. Call it by gm_op_infer. */
     enum gm_status (*infer)(const struct gm_op_call *call, struct gm_tensor_desc *outputs,
                             struct gm_error *err);
-    /* Floating-point operations, for prices and audits; never 0 for a call that computes. */
+    /* Floating-point operations, for prices and audits; never 0 for a call that computes.
+       Version 2 of the job file chooses its packing by them, so a changed formula changes trained
+       weights. tests/model/test_released.c pins them. */
     uint64_t (*flops)(const struct gm_op_call *call, const struct gm_tensor_desc *outputs);
     /* Adds the gradient's operations (core/autodiff.h). NULL: not differentiable; an operation
        whose output has a gradient and that has no rule is an error of the program. */

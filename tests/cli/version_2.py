@@ -110,6 +110,12 @@ def test_it_learns_as_well_for_less():
     assert "version" not in plan("version=1")[1]
 
 
+def test_packed_pairs_keep_their_hash():
+    job(PAIRS, {"batch": 8, "shards": 2, "seq": 160}, objective="dpo")
+    result, _ = train()
+    assert result["params"] == "4d8becf187ea130e7d62b077f22b232888af2ed15fcdf7eae26184f321f45aaa"
+
+
 def test_whole_samples_come_before_the_batch():
     tiny.model("long", max_position_embeddings=8192)
     rows = [{"prompt": "?", "completion": "x" * n} for n in [*range(50, 250), 2200, 5000]]

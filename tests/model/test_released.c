@@ -1,11 +1,12 @@
 /* Jobs are known by the hashes of their programs, so the programs of released families never
-   change. Each hash covers the gradient, evaluation, logits and next-token programs, of the whole
-   model and of an adapter, as the release before the shared decoder built them. */
+   change. Nor do their FLOP counts, by which version 2 of the job file chooses its packing. Each
+   hash covers the whole model and an adapter. */
 #include "gm_test.h"
 
 #include <stdio.h>
 #include <string.h>
 
+#include "families.h"
 #include "model/adapter.h"
 #include "model/programs/train_programs.h"
 #include "run.h"
@@ -34,6 +35,8 @@ static const struct {
     {"{\"model_type\":\"smollm3\"," SHAPE ",\"no_rope_layer_interval\":2}", "8aef8be09ec4328a"},
 };
 
+typedef void describer(const struct gm_model *model, struct gm_buf *all);
+
 static void programs_append(const struct gm_model *model, struct gm_buf *all)
 {
     struct gm_error err = {0};
@@ -50,7 +53,61 @@ static void programs_append(const struct gm_model *model, struct gm_buf *all)
     }
 }
 
-static void hash_find(const char *config, char hex[17])
+static void program_take(struct gm_program *program, struct gm_buf *all)
+{
+    cr_assert_eq(gm_program_encode(program, all), GM_OK);
+    gm_program_free(program);
+}
+
+static void objectives_append(const struct gm_model *model, struct gm_buf *all)
+{
+    const struct gm_dpo dpo = {.beta = 0.1, .reference_copy = true};
+    const struct gm_rollout_sampling sampling = {.seed = 1, .temperature = 0.5f, .tokens = 4};
+    struct gm_error err = {0};
+    struct gm_program *p;
+    programs_append(model, all);
+    run_check(gm_train_loss_program(model, &dpo, GM_LOSS_WITH_GRADIENTS, 2, 16, &p, &err), &err);
+    program_take(p, all);
+    run_check(gm_train_weighted_program(model, 0.5, 2, 16, &p, &err), &err);
+    program_take(p, all);
+    if (gm_train_rollout_program(model, &sampling, 2, 16, &p, &err) == GM_OK)
+        program_take(p, all);
+}
+
+/* The shapes are those from which train/compose/compose_batches.c reads its costs. */
+static void packed_append(const struct gm_model *model, struct gm_buf *all)
+{
+    const struct gm_dpo dpo = {.beta = 0.1, .reference_copy = true};
+    struct gm_error err = {0};
+    struct gm_program *program;
+    for (uint32_t pairs = 0; pairs < 2; pairs++) {
+        const struct gm_packed_shape shapes[] = {{4, 128, GM_PACKED_BLOCK, pairs, 1},
+                                                 {2, 256, GM_PACKED_BLOCK, pairs, 1},
+                                                 {4, 128, 2 * GM_PACKED_BLOCK, pairs, 1}};
+        for (size_t i = 0; i < sizeof shapes / sizeof *shapes; i++) {
+            run_check(gm_train_packed_program(model, pairs > 0 ? &dpo : NULL,
+                                              GM_LOSS_WITH_GRADIENTS, &shapes[i], &program, &err),
+                      &err);
+            const uint64_t flops = gm_program_operations(program);
+            gm_buf_append(all, &flops, sizeof flops);
+            program_take(program, all);
+        }
+    }
+}
+
+static void arrays_append(const struct gm_model *model, struct gm_buf *all)
+{
+    struct gm_error err = {0};
+    struct gm_program *program;
+    if (model->base != NULL) /* These models take no adapter. */
+        return;
+    run_check(gm_train_grad_program(model, 2, 0, &program, &err), &err);
+    program_take(program, all);
+    run_check(gm_train_init_program(model, GM_OPTIMIZER_SGD, false, &program, &err), &err);
+    program_take(program, all);
+}
+
+static void hash_expect(const char *config, describer *describe, const char *expected)
 {
     struct gm_error err = {0};
     struct gm_json *doc;
@@ -63,9 +120,12 @@ static void hash_find(const char *config, char hex[17])
         &err);
     run_check(gm_model_new(doc, true, &base, &err), &err);
     gm_json_free(doc);
-    programs_append(base, &all);
+    const bool only_adapts = strstr(config, "_experts") != NULL; /* Experts have no gradient. */
+    if (!only_adapts)
+        describe(base, &all);
     gm_model_leave_padding_out(base);
-    programs_append(base, &all);
+    if (!only_adapts)
+        describe(base, &all);
     run_check(gm_adapter_init(&adapter, base, &err), &err);
     adapter.rank = 2;
     adapter.alpha = 3;
@@ -73,11 +133,13 @@ static void hash_find(const char *config, char hex[17])
         adapter.beside[i] =
             gm_adapter_fits(base, &base->params[i]) || gm_adapter_is_end(base, &base->params[i]);
     run_check(gm_model_adapt(base, &adapter, NULL, &adapted, &err), &err);
-    programs_append(adapted, &all);
+    describe(adapted, &all);
     uint64_t hash = 0xcbf29ce484222325; /* FNV-1a */
     for (size_t i = 0; i < all.size_bytes; i++)
         hash = (hash ^ all.data[i]) * 0x100000001b3;
-    (void)snprintf(hex, 17, "%016llx", (unsigned long long)hash);
+    char hex[17];
+    (void)snprintf(hex, sizeof hex, "%016llx", (unsigned long long)hash);
+    cr_expect_str_eq(hex, expected, "%s, and not %s: %s", hex, expected, config);
     gm_buf_fini(&all);
     gm_adapter_fini(&adapter);
     gm_model_free(adapted);
@@ -85,9 +147,53 @@ static void hash_find(const char *config, char hex[17])
 
 Test(released, families_keep_their_programs_to_the_byte)
 {
-    for (size_t i = 0; i < sizeof released / sizeof *released; i++) {
-        char hex[17];
-        hash_find(released[i].config, hex);
-        cr_expect_str_eq(hex, released[i].hash, "%zu has %s", i, hex);
-    }
+    for (size_t i = 0; i < sizeof released / sizeof *released; i++)
+        hash_expect(released[i].config, programs_append, released[i].hash);
+}
+
+/* In the order of families.h. */
+static const struct {
+    const char *objectives, *packed;
+} pinned[] = {
+    {"9d37b90721abd06a", "dd24a5aed3593ea8"}, /* gpt2 */
+    {"1cc33a6f34403707", "77ebf6540aeb836c"}, /* llama */
+    {"af58d9613f2835d3", "44ff605e9855d183"}, /* mistral */
+    {"53ff6cb12cde23b5", "ebdbec3f64a61de4"}, /* qwen2 */
+    {"f3cc966156d70e28", "9ecceac539f65e8c"}, /* qwen3 */
+    {"4fc3efd959335bfc", "12ae88d73fe4be72"}, /* smollm3 */
+    {"b6518573dd8c3407", "ff9dbb0fac38277f"}, /* gemma3_text */
+    {"335025ebb637818a", "259ade4723e22091"}, /* gemma3 */
+    {"79a40928ca184f34", "fb318d56702ec0f6"}, /* phi3 */
+    {"31011c17cb45d25c", "33f3c7966ea98b50"}, /* olmo2 */
+    {"7a50dd68b06aa781", "09f1a3ac1ee00808"}, /* olmo3 */
+    {"9ba13dbd9df63406", "f1f3a0f2464bc41c"}, /* granite */
+    {"4d6a4cbcd6ed5799", "3517bedc9a3015df"}, /* qwen3_5_text */
+    {"283d34e45b26b02d", "27fef9b746106dd1"}, /* qwen3_5 */
+    {"7445dd10c7be1258", "a71d78ceb55f2cd0"}, /* granitemoe */
+    {"6a5abb845cb85099", "9a7be7eb9c8a58b5"}, /* qwen3_moe */
+    {"34be2d4908ea1dfe", "247b86fe7e6dc9c2"}, /* qwen3_5_moe_text */
+    {"2a3a0d521ba84d67", "804b96770368b35e"}, /* gemma4_text with experts */
+    {"921c05b8cda7af04", "43518fb7ad0be7bf"}, /* gemma4_text with shared layers */
+};
+_Static_assert(sizeof pinned / sizeof *pinned == FAMILY_CONFIGS, "every family is pinned");
+
+Test(released, every_family_keeps_the_programs_of_its_objectives)
+{
+    for (size_t i = 0; i < FAMILY_CONFIGS; i++)
+        hash_expect(family_configs[i], objectives_append, pinned[i].objectives);
+}
+
+Test(released, every_family_keeps_its_packed_programs_and_their_costs)
+{
+    for (size_t i = 0; i < FAMILY_CONFIGS; i++)
+        hash_expect(family_configs[i], packed_append, pinned[i].packed);
+}
+
+Test(released, models_of_arrays_keep_their_programs)
+{
+    hash_expect("{\"model_type\":\"gradmill-mlp\",\"inputs\":2,\"hidden\":[5,4],\"outputs\":3}",
+                arrays_append, "f27ea5a6973dc24f");
+    hash_expect("{\"model_type\":\"gradmill-convnet\",\"input\":[1,8,8],\"channels\":[2,3],"
+                "\"kernel\":3,\"pool\":2,\"hidden\":[5],\"outputs\":4}",
+                arrays_append, "72ed4b43f1be180b");
 }
