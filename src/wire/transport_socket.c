@@ -26,6 +26,13 @@ static uint16_t port_of(int fd, bool far)
     return at.ss_family == AF_INET6 ? ntohs(((struct sockaddr_in6 *)&at)->sin6_port) : 0;
 }
 
+static bool listens(int fd)
+{
+    int on = 0;
+    socklen_t size = sizeof on;
+    return getsockopt(fd, SOL_SOCKET, SO_ACCEPTCONN, &on, &size) == 0 && on != 0;
+}
+
 /* Among all that this process has: nng does not say. No two connections of a dialer's process have
    both ports alike. */
 static int socket_find(uint16_t near_port, uint16_t far_port)
@@ -35,7 +42,8 @@ static int socket_find(uint16_t near_port, uint16_t far_port)
     int found = -1;
     while (found < 0 && own != NULL && (at = readdir(own)) != NULL) {
         const int fd = (int)strtol(at->d_name, NULL, 10);
-        if (port_of(fd, false) == near_port && port_of(fd, true) == far_port)
+        if (port_of(fd, false) == near_port && port_of(fd, true) == far_port &&
+            (far_port != 0 || listens(fd)))
             found = fd;
     }
     if (own != NULL)

@@ -1,7 +1,10 @@
 #include "net.h"
 
+#include <netinet/in.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include "base/mem.h"
 #include "gm_test.h"
@@ -151,6 +154,37 @@ static void server_start(struct net *net, const char *address)
     cr_assert_eq(status, GM_OK, "%s", err.text);
 }
 
+/* A socket that is bound and never listens. The kernel hands its port to nobody who asks for a
+   free one, but our server may bind it by number. Returns -1 if the port is taken. */
+static int port_reserve(uint16_t *port)
+{
+    const int on = 1, fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons(*port)};
+    socklen_t size = sizeof address;
+    cr_assert_ge(fd, 0);
+    if (bind(fd, (struct sockaddr *)&address, size) != 0) {
+        (void)close(fd);
+        return -1;
+    }
+    cr_assert_eq(setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on), 0);
+    cr_assert_eq(getsockname(fd, (struct sockaddr *)&address, &size), 0);
+    *port = ntohs(address.sin_port);
+    return fd;
+}
+
+static uint16_t ports_reserve(struct net *net)
+{
+    for (;;) {
+        uint16_t port = 0;
+        net->reserved[0] = port_reserve(&port);
+        cr_assert_ge(net->reserved[0], 0);
+        net->reserved[1] = port < UINT16_MAX ? port_reserve(&(uint16_t){port + 1}) : -1;
+        if (net->reserved[1] >= 0)
+            return port;
+        (void)close(net->reserved[0]);
+    }
+}
+
 void net_open(struct net *net)
 {
     *net = (struct net){0};
@@ -158,9 +192,8 @@ void net_open(struct net *net)
     gm_key_from_seed(&net->worker, (const uint8_t[GM_KEY_SIZE]){2});
     cr_assert_eq(pthread_mutex_init(&net->lock, NULL), 0);
     cr_assert_eq(pthread_cond_init(&net->heard_one, NULL), 0);
-    server_start(net, "tcp://127.0.0.1:0");
-    (void)snprintf(net->address, sizeof net->address, "tcp://127.0.0.1:%u",
-                   gm_server_port(net->server, GM_PORT_CONTROL));
+    (void)snprintf(net->address, sizeof net->address, "tcp://127.0.0.1:%u", ports_reserve(net));
+    server_start(net, net->address);
 }
 
 void net_shut(struct net *net)
@@ -183,6 +216,8 @@ void net_close(struct net *net)
 {
     if (net->server != NULL)
         net_shut(net);
+    (void)close(net->reserved[0]);
+    (void)close(net->reserved[1]);
     (void)pthread_cond_destroy(&net->heard_one);
     (void)pthread_mutex_destroy(&net->lock);
 }

@@ -19,6 +19,7 @@ struct net {
     struct gm_key key;
     struct gm_key worker;
     char address[NET_ADDRESS_CHARS];
+    int reserved[2]; /* These sockets keep its ports from other tests while it is shut. */
     struct gm_server *server;
     size_t connections_max;  /* from net_reopen on... */
     uint64_t open_bytes_max; /* (0: plenty) */
