@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/gpu_presence.h"
 #include "backend/share.h"
 #include "base/mem.h"
 #include "base/text.h"
@@ -54,6 +55,13 @@ void gm_device_note(struct gm_device_notes notes, const char *format, ...)
     (void)vsnprintf(text, sizeof text, format, arguments);
     va_end(arguments);
     notes.tell(notes.ctx, text);
+}
+
+void gm_device_missing_tell(struct gm_device_notes notes, const struct gm_device_list *list)
+{
+    struct gm_error why;
+    if (gm_gpu_is_missing("", list, &why))
+        gm_device_note(notes, "%s", why.text);
 }
 
 /* ---- which ---- */
@@ -172,6 +180,8 @@ static enum gm_status choice_read(const struct gm_args *args, struct choice *cho
         GM_TRY(gm_backend_probe_all(&choice->list, NULL, err));
     if (device == NULL)
         return choice_add_name(choice, backend, err);
+    if (backend == NULL && strcmp(device, "all") == 0)
+        gm_device_missing_tell(choice->notes, &choice->list);
     bool flags = false;
     for (size_t i = 0; i < args->repeat_count; i++) {
         if (strcmp(args->repeats[i].name, "--device") != 0)

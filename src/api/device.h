@@ -42,6 +42,8 @@ struct gm_device_notes {
 };
 
 void gm_device_note(struct gm_device_notes notes, const char *format, ...) GM_PRINTF(2, 3);
+/* Says why a GPU of this machine is not in the list of all backends' devices, if one is not. */
+void gm_device_missing_tell(struct gm_device_notes notes, const struct gm_device_list *list);
 /* Notes become the call's "log" events. */
 struct gm_device_notes gm_call_device_notes(struct gm_call *call);
 /* The same, marked for callers that hide "info": a GPU that was chosen, passed over, or is slow. */

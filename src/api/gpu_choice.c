@@ -1,15 +1,15 @@
 #include "api/gpu_choice.h"
 
-#include <glob.h>
 #include <string.h>
 
+#include "api/gpu_presence.h"
 #include "backend/share.h"
 #include "base/mem.h"
 #include "base/text.h"
 
 enum { PIECE_BYTES = 64 << 20, PIECES_MAX = 4096 };
 
-bool gm_gpu_choice_is_open(const struct gm_args *args)
+static bool choice_is_open(const struct gm_args *args)
 {
     static const struct gm_option options[] = {GM_DEVICE_OPTIONS};
     for (size_t i = 0; i < sizeof options / sizeof *options; i++) {
@@ -21,43 +21,53 @@ bool gm_gpu_choice_is_open(const struct gm_args *args)
     return true;
 }
 
-/* Loading OpenCL's drivers takes a moment, which a machine without any GPU is spared. */
-static bool has_gpu_node(void)
+static bool is_cuda(const struct gm_device_info *info)
 {
-    static const char *const patterns[] = {"/dev/dri/renderD*", "/dev/nvidia0", "/dev/dxg"};
-    bool found = false;
-    for (size_t i = 0; i < sizeof patterns / sizeof *patterns && !found; i++) {
-        glob_t nodes;
-        found = glob(patterns[i], GLOB_NOSORT, NULL, &nodes) == 0;
-        globfree(&nodes);
-    }
-    return found;
+    return strcmp(info->backend, "cuda") == 0;
 }
 
-/* The best first: CUDA lists the fastest first. An integrated GPU behind OpenCL is seldom faster
-   than the CPU beside it, and is left out. */
+/* Only CUDA reaches tensor cores. */
+static bool is_faster(const struct gm_device_info *a, const struct gm_device_info *b)
+{
+    return is_cuda(a) != is_cuda(b) ? is_cuda(a) : a->speed_rank > b->speed_rank;
+}
+
+/* Lists the GPUs with the fastest first, and says why one that no backend offers is missing. */
 static uint32_t gpus_find(struct gm_device_notes notes, struct gm_device_list *list,
                           const struct gm_device_info *out[static GM_DEVICES_MAX])
 {
     uint32_t count = 0;
-    struct gm_error why;
-    if (gm_backend_probe("cuda", list, &why) == GM_UNSUPPORTED) /* there is a driver */
-        gm_device_note(notes, "%s", why.text);
-    if (has_gpu_node())
+    (void)!gm_backend_probe("cuda", list, NULL);
+    /* Loading OpenCL's drivers takes a moment, which a machine without any GPU is spared. */
+    if (gm_gpu_node_exists(""))
         (void)!gm_backend_probe("opencl", list, NULL);
+    gm_device_missing_tell(notes, list);
     for (uint32_t i = 0; i < list->count; i++) {
         const struct gm_device_info *info = &list->devices[i];
-        const bool cuda = strcmp(info->backend, "cuda") == 0;
-        if (gm_device_is_processor(info) || !(cuda || info->discrete))
+        if (gm_device_is_processor(info))
             continue;
         uint32_t at = count++;
-        for (; !cuda && at > 0 && strcmp(out[at - 1]->backend, info->backend) == 0 &&
-               out[at - 1]->memory_bytes < info->memory_bytes;
-             at--)
+        for (; at > 0 && is_faster(info, out[at - 1]); at--)
             out[at] = out[at - 1];
         out[at] = info;
     }
     return count;
+}
+
+/* A card that two backends offer is named only where it first occurs. */
+static void idle_note(struct gm_device_notes notes, const struct gm_device_list *list,
+                      const struct gm_device_info *const *gpus, uint32_t index,
+                      struct gm_gpu_idle idle)
+{
+    char label[GM_DEVICE_LABEL_CHARS];
+    for (uint32_t i = 0; i < index; i++) {
+        if (gm_device_same(gpus[i], gpus[index]))
+            return;
+    }
+    gm_device_label(label, list, gpus[index]);
+    gm_device_note(notes, "%s, %s, stays idle: %s--device %s %s it (%s)", label, gpus[index]->name,
+                   idle.command != NULL ? idle.command : "", label, idle.lends ? "lends" : "uses",
+                   idle.why);
 }
 
 /* Otherwise the job or the model is at fault, and would fail on the CPU, too. */
@@ -71,6 +81,8 @@ static enum gm_status gpu_try(const struct gm_args *args, struct gm_device_notes
                               const struct gm_device_list *list, const struct gm_device_info *info,
                               struct gm_devices *out, struct gm_error *err)
 {
+    if (info->speed_rank == 0)
+        return gm_error_set(err, GM_UNSUPPORTED, "an integrated GPU is seldom faster than the CPU");
     GM_TRY(gm_devices_one(args, notes, list, info, out, err));
     if (out->devices[0]->profiles[GM_PROFILE_EXACT])
         return GM_OK;
@@ -86,8 +98,13 @@ enum gm_status gm_gpu_choose(const struct gm_args *args, struct gm_device_notes 
 {
     struct gm_device_list list = {0};
     const struct gm_device_info *gpus[GM_DEVICES_MAX];
-    const uint32_t count = gpus_find(notes, &list, gpus);
     out->count = 0;
+    if (!choice_is_open(args)) {
+        const char *why = "options for threads or memory make the CPU the default";
+        gm_gpu_idle_tell(args, notes, (struct gm_gpu_idle){.why = why});
+        return GM_OK;
+    }
+    const uint32_t count = gpus_find(notes, &list, gpus);
     for (uint32_t i = 0; i < count; i++) {
         char label[GM_DEVICE_LABEL_CHARS];
         struct gm_error why;
@@ -101,6 +118,9 @@ enum gm_status gm_gpu_choose(const struct gm_args *args, struct gm_device_notes 
             const char *reason = gpu->native != gpu->cores ? gpu->reason : "";
             gm_device_note(notes, "on %s, %s (--device cpu takes the CPU instead)%s%s", label,
                            gpus[i]->name, reason[0] != '\0' ? "; not for " : "", reason);
+            for (uint32_t other = i + 1; other < count; other++)
+                idle_note(notes, &list, gpus, other,
+                          (struct gm_gpu_idle){.why = "the default is one GPU, the fastest"});
             return GM_OK;
         }
         gm_devices_close(out);
@@ -112,23 +132,16 @@ enum gm_status gm_gpu_choose(const struct gm_args *args, struct gm_device_notes 
     return GM_OK;
 }
 
-void gm_gpu_idle_tell(const struct gm_args *args, struct gm_device_notes notes, const char *does)
+void gm_gpu_idle_tell(const struct gm_args *args, struct gm_device_notes notes,
+                      struct gm_gpu_idle idle)
 {
     struct gm_device_list list = {0};
     const struct gm_device_info *gpus[GM_DEVICES_MAX];
-    const uint32_t count = gm_args_has(args, "--device") || gm_args_has(args, "--backend")
-                               ? 0
-                               : gpus_find(notes, &list, gpus);
-    for (uint32_t i = 0; i < count; i++) {
-        char label[GM_DEVICE_LABEL_CHARS];
-        uint32_t first = 0;
-        while (first < i && !gm_device_same(gpus[first], gpus[i]))
-            first++;
-        gm_device_label(label, &list, gpus[i]);
-        if (first == i)
-            gm_device_note(notes, "%s, %s, stays idle: --device %s %s", label, gpus[i]->name, label,
-                           does);
-    }
+    if (args != NULL && (gm_args_has(args, "--device") || gm_args_has(args, "--backend")))
+        return;
+    const uint32_t count = gpus_find(notes, &list, gpus);
+    for (uint32_t i = 0; i < count; i++)
+        idle_note(notes, &list, gpus, i, idle);
 }
 
 static uint64_t pinnable_bytes(struct gm_device *device, uint64_t size_bytes)

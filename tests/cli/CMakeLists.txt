@@ -34,10 +34,17 @@ endif()
 if(TARGET fake_cuda)
   gm_script_test(NAME cli_devices_cuda SCRIPT devices_cuda.sh
     ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS all devices)
-  foreach(part faults whole)
-    gm_script_test(NAME cli_report_cuda_${part} SCRIPT report_cuda.sh
-      ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> ${part} LABELS all devices)
-  endforeach()
+  gm_script_test(NAME cli_report_cuda_faults SCRIPT report_cuda.sh
+    ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> faults LABELS all devices)
+  gm_script_test(NAME cli_report_cuda_whole SCRIPT report_cuda.sh
+    ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> whole LABELS ci_once devices)
+  if(TEST cli_report_cuda_whole) # the report ends after ten minutes, so it needs a core
+    set_tests_properties(cli_report_cuda_whole PROPERTIES PROCESSORS 2)
+  endif()
+  gm_script_test(NAME cli_notebook SCRIPT notebook.sh
+    ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS all devices)
+  gm_script_test(NAME cli_unused_gpu SCRIPT unused_gpu.sh
+    ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS ci_once devices)
   gm_script_test(NAME cli_defaults_cuda SCRIPT defaults_cuda.sh
     ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> $<TARGET_FILE:gradmill_shared> LABELS ci_once devices)
   gm_script_test(NAME cli_init_cuda SCRIPT init_cuda.sh

@@ -17,7 +17,9 @@ assert $1" || { cat said.txt; fail "not true of the report: $1"; }
 
 if [ "$3" = whole ]; then
     # The stand-in would need more than ten minutes. With kernels that do nothing it shows which are launched.
-    for capability in 75 89 90; do
+    capabilities="75 89 90"
+    [ -z "${GM_TRIALS:-}" ] || capabilities=90 # Hopper has every kernel
+    for capability in $capabilities; do
         GM_FAKE_CUDA_CAPABILITY=$capability GM_FAKE_CUDA_IDLE=1 expect 5 'checks have failed' selftest --report report.json
         holds "len(d['kernels']) > 150 and 'not run' not in {k['verdict'] for k in d['kernels'].values()}"
     done

@@ -117,6 +117,7 @@ if(TARGET fake_cuda)
   gm_script_test(NAME e2e_cloud_cuda SCRIPT test_cloud.sh LABELS e2e all devices
                  ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:fake_cuda>)
   e2e_story(cuda HELPER fake_cuda LABELS ci_once devices)
+  e2e_story(cuda_faults HELPER fake_cuda LABELS ci_once devices)
   e2e_story(groups HELPER fake_cuda LABELS ci_once devices)
   gm_script_test(NAME e2e_experts_devices SCRIPT test_experts.sh LABELS e2e all opencl devices
                  ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:random_base> $<TARGET_FILE:fake_cuda>)

@@ -89,8 +89,7 @@ static enum gm_status device_choose(struct init *init, struct gm_devices *device
     const struct gm_args *args = &init->call->args;
     const struct gm_device_notes notes = gm_call_device_notices(init->call);
     enum gm_draft_fit fit;
-    if (gm_gpu_choice_is_open(args))
-        GM_TRY(gm_gpu_choose(args, notes, gpu_trial, &init->draft, devices, err));
+    GM_TRY(gm_gpu_choose(args, notes, gpu_trial, &init->draft, devices, err));
     if (devices->count > 0)
         return GM_OK;
     GM_TRY(gm_devices_for_training(args, notes, GM_PROFILE_EXACT, devices, err));

@@ -61,10 +61,7 @@ static enum gm_status model_load(struct gm_call *call, const struct opening *ope
         .call = call, .name = name, .apart = opening->apart, .writer = writer};
     struct gm_devices gpu = {.count = 0};
     GM_TRY(gm_args_u64(args, "--window", 0, UINT32_MAX, &loading.window, err));
-    if (gm_gpu_choice_is_open(args))
-        GM_TRY(gm_gpu_choose(args, gm_call_device_notices(call), gpu_trial, &loading, &gpu, err));
-    else
-        gm_gpu_idle_tell(args, gm_call_device_notices(call), "uses it");
+    GM_TRY(gm_gpu_choose(args, gm_call_device_notices(call), gpu_trial, &loading, &gpu, err));
     if (gpu.count > 0) {
         model->device = gpu.devices[0];
     } else {

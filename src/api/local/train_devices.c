@@ -139,10 +139,11 @@ enum gm_status gm_train_devices_open(struct gm_train_devices *devices, struct gm
     struct placing placing = {placement, composed, gm_call_device_notices(call)};
     const enum gm_profile profile = composed->recipe.profile;
     opened->count = 0;
-    if (gm_profile_is_exact(profile) && gm_gpu_choice_is_open(&call->args))
+    if (gm_profile_is_exact(profile))
         GM_TRY(gm_gpu_choose(&call->args, placing.notes, gpu_trial, &placing, opened, err));
     else
-        gm_gpu_idle_tell(&call->args, placing.notes, "uses it");
+        gm_gpu_idle_tell(&call->args, placing.notes,
+                         (struct gm_gpu_idle){.why = "the result of fast/1 depends on the device"});
     if (opened->count > 0)
         return GM_OK;
     *placement = (struct gm_placement){.count = 0};

@@ -1,5 +1,6 @@
 /* What this machine's devices would earn at a broker. */
 
+#include "api/gpu_choice.h"
 #include "api/hardware/fine_tuning.h"
 #include "api/market/buyer.h"
 #include "api/market/job_json.h"
@@ -99,6 +100,7 @@ static enum gm_status price_run(struct gm_call *call, void *ctx, struct gm_error
     struct gm_devices devices;
     (void)ctx;
     GM_TRY(prospect_get(call, &prospect, err));
+    gm_gpu_idle_tell(&call->args, gm_call_device_notices(call), GM_GPU_IDLE_BY_DEFAULT);
     GM_TRY(gm_devices_from_args(&call->args, gm_call_device_notes(call), &devices, err));
     const enum gm_status status = devices_price(call, &prospect, &devices, err);
     gm_devices_close(&devices);

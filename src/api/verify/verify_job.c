@@ -1,7 +1,7 @@
 /* How a job's results were checked, and on request the buyer's own replays. */
 #include <string.h>
 
-#include "api/device.h"
+#include "api/gpu_choice.h"
 #include "api/job_options.h"
 #include "api/market/buyer.h"
 #include "api/market/job_json.h"
@@ -78,6 +78,8 @@ static enum gm_status redo_some(struct gm_buyer *buyer, const uint8_t *id,
                                 struct gm_error *err)
 {
     struct gm_device *device;
+    gm_gpu_idle_tell(&buyer->call->args, gm_call_device_notices(buyer->call),
+                     GM_GPU_IDLE_BY_DEFAULT);
     GM_TRY(
         gm_device_from_args(&buyer->call->args, gm_call_device_notes(buyer->call), &device, err));
     enum gm_status status = gm_redo_run(&buyer->market, id, device, recipe, count, out, err);

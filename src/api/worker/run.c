@@ -117,7 +117,7 @@ static enum gm_status slot_fill(struct run *run, uint32_t number, struct gm_erro
     if (slot->flops_per_s == 0)
         GM_TRY(slot_measure(slot, err));
     bool named = strncmp(info.id, info.backend, strlen(info.backend)) == 0; /* "opencl:0.0" */
-    (void)snprintf(slot->name, sizeof slot->name, "%s%s%s", named ? "" : info.backend,
+    (void)snprintf(slot->name, sizeof slot->name, "%.15s%s%.63s", named ? "" : info.backend,
                    named ? "" : " ", info.id);
     return GM_OK;
 }
@@ -148,7 +148,8 @@ static enum gm_status devices_open(struct run *run, struct gm_error *err)
         return gm_error_set(err, GM_USAGE,
                             "--device: %u devices from slot %u on, a key has %d slots",
                             run->devices.count, first, GM_SLOTS_MAX);
-    gm_gpu_idle_tell(&run->worker->args, gm_call_device_notes(run->call), "lends it");
+    gm_gpu_idle_tell(&run->worker->args, gm_call_device_notes(run->call),
+                     (struct gm_gpu_idle){.why = "no GPU is lent unasked", .lends = true});
     missing_gpu_tell(run);
     for (uint32_t i = 0; i < run->devices.count; i++) {
         bool lowered;

@@ -1,6 +1,7 @@
 /* NVIDIA's devices as a backend. */
 #include "backends/cuda/cuda.h"
 
+#include <stdlib.h>
 #include <string.h>
 
 #include "backends/cuda/api/api_nvml.h"
@@ -21,6 +22,15 @@ static void last_place(struct gm_device_list *list, uint32_t first)
     list->devices[at] = info;
 }
 
+/* The driver lists its fastest card first, unless it is told to go by address. It promises nothing
+   about the others, so their multiprocessors decide. */
+static uint64_t speed_rank(const struct gm_device_info *info, int ordinal)
+{
+    const char *order = getenv("CUDA_DEVICE_ORDER");
+    const bool by_address = order != NULL && strcmp(order, "PCI_BUS_ID") == 0;
+    return ordinal == 0 && !by_address ? UINT64_MAX : info->thread_count;
+}
+
 static enum gm_status list_devices(const struct gm_cuda_driver *driver, struct gm_device_list *list,
                                    struct gm_error *err)
 {
@@ -30,7 +40,9 @@ static enum gm_status list_devices(const struct gm_cuda_driver *driver, struct g
     GM_TRY(gm_cuda_device_count(driver, &count, err));
     gm_cuda_driver_version(version, sizeof version);
     for (int i = 0; i < count && list->count < GM_DEVICES_MAX; i++) {
-        GM_TRY(gm_cuda_describe(driver, i, version, &list->devices[list->count], err));
+        struct gm_device_info *info = &list->devices[list->count];
+        GM_TRY(gm_cuda_describe(driver, i, version, info, err));
+        info->speed_rank = speed_rank(info, i);
         list->count++;
         last_place(list, first);
     }
@@ -49,7 +61,9 @@ static enum gm_status cuda_probe(struct gm_device_list *list, struct gm_error *e
     if (gm_cuda_image().data == NULL)
         return gm_error_set(
             err, GM_UNSUPPORTED,
-            "cuda: there is a driver, but this binary was built without CUDA kernels");
+            "cuda: there is a driver, but this binary was built without CUDA kernels; "
+            "./run build in the sources fetches nvcc or says what to install, and a pip install "
+            "after that finds it too");
     return list_devices(&driver, list, err);
 }
 

@@ -211,8 +211,10 @@ static void host_memory_find(const struct asking *a, struct gm_opencl_found *fou
 {
     const bool intel = extends(a, "cl_intel_mem_force_host_memory");
     found->host_flags = intel ? GM_CL_MEM_FORCE_HOST_MEMORY_INTEL : GM_CL_MEM_ALLOC_HOST_PTR;
-    found->info.discrete = !found->cpu && u32_of(a, GM_CL_DEVICE_HOST_UNIFIED_MEMORY) == 0 &&
-                           (intel || extends(a, "cl_amd_device_attribute_query"));
+    const bool card = !found->cpu && u32_of(a, GM_CL_DEVICE_HOST_UNIFIED_MEMORY) == 0;
+    found->info.discrete = card && (intel || extends(a, "cl_amd_device_attribute_query"));
+    /* OpenCL reports no speed, and each vendor counts its compute units differently. */
+    found->info.speed_rank = card ? found->info.memory_bytes : 0;
 }
 
 static void abilities_find(const struct asking *a, struct gm_opencl_found *found)

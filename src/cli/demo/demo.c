@@ -10,6 +10,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/gpu_choice.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/text.h"
@@ -351,11 +352,19 @@ static enum gm_status market_tell(struct story *story, struct gm_error *err)
     return status;
 }
 
+static void note_tell(void *story, const char *text)
+{
+    tell(story, text);
+}
+
 static enum gm_status story_tell(struct story *story, const char *folder, struct gm_error *err)
 {
     GM_TRY(gm_stop_start(&story->stop, (struct gm_stop_calls){.ctx = NULL}, err));
     story->stopping = true;
     story->demo.stop = &story->stop.asked;
+    gm_gpu_idle_tell(
+        NULL, (struct gm_device_notes){note_tell, story},
+        (struct gm_gpu_idle){.why = "the demo runs on the CPU", .command = "gradmill train "});
     GM_TRY(gm_demo_stage(&story->demo, folder, err));
     enum gm_status status = gm_demo_start(&story->demo, err);
     if (status == GM_OK)

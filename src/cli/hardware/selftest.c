@@ -3,6 +3,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "api/gpu_presence.h"
 #include "api/hardware/gpu_report.h"
 #include "backend/registry.h"
 #include "base/clock.h"
@@ -74,6 +75,9 @@ static enum gm_status devices_choose(struct selftest *test, struct gm_error *err
     }
     if (!named && gm_args_has(test->args, "--device"))
         return names_add(test, gm_args_value(test->args, "--device"), err);
+    struct gm_error why;
+    if (!named && backend == NULL && gm_gpu_is_missing("", &test->list, &why))
+        (void)fprintf(stderr, "gradmill selftest: %s\n", why.text);
     if (gm_args_has(test->args, "--report")) /* it has a choice of its own */
         return GM_OK;
     for (uint32_t i = 0; !named && i < test->list.count; i++)

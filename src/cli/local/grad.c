@@ -4,7 +4,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "api/device.h"
+#include "api/gpu_choice.h"
 #include "api/job_options.h"
 #include "base/plain_text.h"
 #include "base/scratch.h"
@@ -131,8 +131,9 @@ static enum gm_status grad_do(struct grad *grad, const char *scratch, struct gm_
             err, GM_USAGE, "--batch-out needs a row for each sample; add --set data.packing=false");
     gm_composed_warn(&grad->composed, line_say, NULL);
     GM_TRY(gm_args_u64(grad->args, "--step", 0, grad->composed.recipe.step_count - 1, &step, err));
-    GM_TRY(gm_device_from_args(grad->args, (struct gm_device_notes){note_print, NULL},
-                               &grad->device, err));
+    const struct gm_device_notes notes = {note_print, NULL};
+    gm_gpu_idle_tell(grad->args, notes, GM_GPU_IDLE_BY_DEFAULT);
+    GM_TRY(gm_device_from_args(grad->args, notes, &grad->device, err));
     GM_TRY(gm_local_new(&grad->composed, grad->device, &grad->local, err));
     GM_TRY(gm_local_start(grad->local, err));
     grad->local->step = (uint32_t)step;

@@ -175,6 +175,7 @@ unsigned cuInit(unsigned flags)
         fake.fail_launch = number_of("GM_FAKE_CUDA_FAIL_LAUNCH", 0);
         fake.deaf = (unsigned)number_of("GM_FAKE_CUDA_DEAF", 0);
         fake.fail_code = (unsigned)number_of("GM_FAKE_CUDA_FAIL_CODE", 700);
+        fake.fail_file = getenv("GM_FAKE_CUDA_FAIL_FILE");
         fake.wrong = getenv("GM_FAKE_CUDA_WRONG");
         fake.occupied_bytes = number_of("GM_FAKE_CUDA_OCCUPIED", 0);
         fake.idle = number_of("GM_FAKE_CUDA_IDLE", 0) != 0;
@@ -185,7 +186,8 @@ unsigned cuInit(unsigned flags)
         fake.started = true;
     }
     pthread_mutex_unlock(&fake_mutex);
-    return fake.device_count == 0 ? GM_CUDA_ERROR_NO_DEVICE : 0;
+    return fake.device_count == 0 ? GM_CUDA_ERROR_NO_DEVICE
+                                  : (unsigned)number_of("GM_FAKE_CUDA_INIT_CODE", 0);
 }
 
 unsigned cuGetErrorName(unsigned code, const char **name)
@@ -204,6 +206,7 @@ unsigned cuGetErrorName(unsigned code, const char **name)
         {700, "CUDA_ERROR_ILLEGAL_ADDRESS"},
         {702, "CUDA_ERROR_LAUNCH_TIMEOUT"},
         {719, "CUDA_ERROR_LAUNCH_FAILED"},
+        {803, "CUDA_ERROR_SYSTEM_DRIVER_MISMATCH"},
         {810, "CUDA_ERROR_MPS_CLIENT_TERMINATED"},
     };
     for (size_t i = 0; i < sizeof names / sizeof *names; i++) {

@@ -22,6 +22,9 @@
    - GM_FAKE_CUDA_WATCHDOG: it drives a display, and is lost in a launch of more blocks than this
    - GM_FAKE_CUDA_PART: it is this part of a GPU, "1g.5gb"
    - GM_FAKE_CUDA_FAIL_LAUNCH: the kernel with this number (from 1) ends in GM_FAKE_CUDA_FAIL_CODE
+   - GM_FAKE_CUDA_FAIL_FILE: so does the first kernel after this file appears, and all devices fail
+     with it, as cuda.h says of "any further CUDA work" in the process
+   - GM_FAKE_CUDA_INIT_CODE: cuInit fails with this code
    - GM_FAKE_CUDA_FAIL_CODE: 700; after codes like it the device is lost to this process for good
    - GM_FAKE_CUDA_DEAF: how many barriers, the first of a kernel's first block, order nothing for
      who looks for races (order.h)
@@ -193,7 +196,7 @@ struct fake_state {
     uint64_t fail_launch;
     unsigned fail_code;
     unsigned deaf;
-    const char *wrong;
+    const char *wrong, *fail_file;
     uint64_t occupied_bytes, pinnable_bytes, watchdog_blocks;
     bool spills, idle;
     unsigned sticky[FAKE_DEVICES_MAX]; /* what every call to the device's context returns */

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include "fake.h"
 
@@ -17,6 +18,10 @@ static void fault_if_due(int device)
     fake.kernels++;
     if (fake.kernels == fake.fail_launch)
         fake.sticky[device] = fake.fail_code;
+    if (fake.fail_file == NULL || access(fake.fail_file, F_OK) != 0)
+        return;
+    for (int other = 0; other < FAKE_DEVICES_MAX; other++)
+        fake.sticky[other] = fake.fail_code;
 }
 
 /* What a kernel has written is known only by comparing. Both halves of a word may be numbers. */

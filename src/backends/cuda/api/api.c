@@ -66,8 +66,10 @@ enum gm_status gm_cuda_driver_load(struct gm_cuda_driver *driver, struct gm_erro
     if (code == GM_CUDA_ERROR_NO_DEVICE)
         return gm_error_set(err, GM_NOT_FOUND, "cuda: the driver finds no device");
     if (code != GM_CUDA_SUCCESS)
-        return gm_error_set(err, GM_UNAVAILABLE, "cuda: the driver does not start: %s",
-                            gm_cuda_code_name(driver, code));
+        return gm_error_set(
+            err, GM_UNAVAILABLE, "cuda: the driver does not start: %s%s",
+            gm_cuda_code_name(driver, code),
+            code == GM_CUDA_ERROR_SYSTEM_DRIVER_MISMATCH ? "; if it was upgraded, reboot" : "");
     return GM_OK;
 }
 

@@ -1,0 +1,99 @@
+/* GPUs that no backend offers, on machines made of a few files. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <sys/stat.h>
+
+#include "api/gpu_presence.h"
+#include "gm_test.h"
+
+enum { PATHS_MAX = 16, PATH_CHARS = 128 };
+
+static char root[] = "/tmp/gradmill-presence-XXXXXX";
+static char made[PATHS_MAX][PATH_CHARS];
+static int made_count;
+
+/* Without a text, it makes a folder. */
+static void put(const char *name, const char *text)
+{
+    cr_assert_lt(made_count, PATHS_MAX);
+    char *path = made[made_count++];
+    (void)snprintf(path, PATH_CHARS, "%s/%s", root, name);
+    if (text == NULL) {
+        cr_assert_eq(mkdir(path, 0700), 0);
+        return;
+    }
+    FILE *file = fopen(path, "w");
+    cr_assert(file != NULL && fputs(text, file) >= 0 && fclose(file) == 0);
+}
+
+static void machine_make(void)
+{
+    static const char *const folders[] = {"dev",
+                                          "sys",
+                                          "sys/bus",
+                                          "sys/bus/pci",
+                                          "sys/bus/pci/devices",
+                                          "sys/bus/pci/devices/0000:01:00.0"};
+    cr_assert_not_null(mkdtemp(root));
+    for (size_t i = 0; i < sizeof folders / sizeof *folders; i++)
+        put(folders[i], NULL);
+    /* No card has this number, so a real one stays out of the test. */
+    cr_assert_eq(setenv("CUDA_VISIBLE_DEVICES", "99", 1), 0);
+    cr_assert_eq(unsetenv("OCL_ICD_VENDORS"), 0);
+}
+
+static void machine_remove(void)
+{
+    while (made_count > 0)
+        (void)remove(made[--made_count]);
+    (void)remove(root);
+}
+
+TestSuite(presence, .init = machine_make, .fini = machine_remove);
+
+static void pci_put(const char *kind, const char *vendor)
+{
+    put("sys/bus/pci/devices/0000:01:00.0/class", kind);
+    put("sys/bus/pci/devices/0000:01:00.0/vendor", vendor);
+}
+
+/* `backend` offers a GPU, unless it is NULL. */
+static bool says(const char *backend, const char *text)
+{
+    struct gm_device_list list = {.count = backend != NULL};
+    struct gm_error why;
+    (void)snprintf(list.devices[0].backend, sizeof list.devices[0].backend, "%s",
+                   backend != NULL ? backend : "");
+    return gm_gpu_is_missing(root, &list, &why) && strstr(why.text, text) != NULL;
+}
+
+Test(presence, a_container_may_have_only_the_second_card)
+{
+    put("dev/nvidiactl", "");
+    cr_assert(!gm_gpu_node_exists(root));
+    put("dev/nvidia1", "");
+    cr_assert(gm_gpu_node_exists(root));
+    cr_assert(says(NULL, "--gpus all"));
+}
+
+Test(presence, a_card_without_its_driver_is_named_unless_the_user_hides_it)
+{
+    pci_put("0x030200\n", "0x10de\n");
+    cr_assert(says(NULL, "NVIDIA's driver") && says("opencl", "NVIDIA's driver"));
+    cr_assert(!says("cuda", ""));
+    cr_assert_eq(setenv("CUDA_VISIBLE_DEVICES", "", 1), 0);
+    cr_assert(!says(NULL, ""));
+    pci_put("0x030000\n", "0x1002\n");
+    cr_assert(says(NULL, "an AMD GPU") && !says("opencl", ""));
+    cr_assert_eq(setenv("OCL_ICD_VENDORS", "/dev/null", 1), 0);
+    cr_assert(!says(NULL, ""));
+}
+
+Test(presence, a_bridge_or_the_display_adapter_of_a_server_is_no_gpu)
+{
+    pci_put("0x060400\n", "0x8086\n");
+    cr_assert(!says(NULL, ""));
+    pci_put("0x030000\n", "0x1a03\n");
+    cr_assert(!says(NULL, ""));
+}
