@@ -23,12 +23,18 @@ if(GM_TESTS STREQUAL "AUTO" AND NOT GM_SANITIZE MATCHES "thread" AND NOT GM_FUZZ
 endif()
 
 # `pip install .` builds for this machine alone, unless it is told otherwise. All architectures take half an hour.
-if(SKBUILD AND NOT GM_PORTABLE AND NOT DEFINED GM_CUDA_ARCHITECTURES)
-  execute_process(COMMAND sh ${PROJECT_SOURCE_DIR}/scripts/cuda-here OUTPUT_VARIABLE here OUTPUT_STRIP_TRAILING_WHITESPACE)
+if(SKBUILD AND NOT GM_PORTABLE AND NOT DEFINED GM_CUDA_ARCHITECTURES AND NOT GM_CUDA STREQUAL "OFF")
+  execute_process(COMMAND ${CMAKE_COMMAND} -E env "GM_NVCC=${GM_NVCC}" sh ${PROJECT_SOURCE_DIR}/scripts/cuda-here
+    OUTPUT_VARIABLE here OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_VARIABLE advice)
+  if(advice)
+    message(WARNING "${advice}")
+    # pip hides the output of a build that succeeds.
+    execute_process(COMMAND sh -c "printf '\\n%s' \"$0\" >/dev/tty" "${advice}" ERROR_QUIET)
+  endif()
   if(here MATCHES "ARCHITECTURES=(.*)")
     set(GM_CUDA_ARCHITECTURES "${CMAKE_MATCH_1}" CACHE STRING "those of this machine")
   else()
-    set(GM_CUDA OFF CACHE STRING "this machine has no NVIDIA GPU")
+    set(GM_CUDA OFF CACHE STRING "this machine has no NVIDIA GPU, or no nvcc for it")
   endif()
 endif()
 

@@ -21,8 +21,11 @@ key=$({
 
 kept=$cache/kernels/$key
 if [ -f "$kept" ]; then
+    echo kernel_hit >>"${CCACHE_STATSLOG:-/dev/null}"
+    touch -c "$kept" || true # only what is no longer used expires
     exec cp "$kept" "$output"
 fi
+echo kernel_miss >>"${CCACHE_STATSLOG:-/dev/null}"
 "$compiler" $phase "$@" -o "$output"
 # A cache that cannot be written costs only time.
 { mkdir -p "$cache/kernels" && cp "$output" "$kept.$$" && mv "$kept.$$" "$kept"; } || rm -f "$kept.$$" || true

@@ -1,3 +1,15 @@
+# Sets GM_NVCC, unless the user has. A build for this machine takes one that suits its driver and cards.
+function(gm_nvcc_find)
+  if(NOT GM_NVCC AND NOT GM_PORTABLE AND NOT GM_CUDA STREQUAL "OFF")
+    execute_process(COMMAND sh ${PROJECT_SOURCE_DIR}/scripts/cuda-here --nvcc
+      OUTPUT_VARIABLE suitable OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
+    get_filename_component(folder "${suitable}" DIRECTORY)
+    find_program(GM_NVCC nvcc PATHS ${folder} NO_DEFAULT_PATH)
+  endif()
+  find_program(GM_NVCC nvcc HINTS /usr/local/cuda/bin /opt/cuda/bin)
+  mark_as_advanced(GM_NVCC)
+endfunction()
+
 # Sets GM_CUDA_TOOLKIT to nvcc's version, and GM_CUDA_CODE to its options for GM_CUDA_ARCHITECTURES: machine code for
 # each, and PTX of the newest, which a driver compiles for later GPUs. Empty if nvcc serves none of them.
 function(gm_cuda_code_choose)

@@ -48,6 +48,10 @@ target_compile_options(gm_options INTERFACE
   -ffp-contract=off -fno-math-errno -fno-strict-aliasing -fvisibility=hidden -pipe)
 target_compile_definitions(gm_options INTERFACE _POSIX_C_SOURCE=200809L _DEFAULT_SOURCE)
 target_link_libraries(gm_options INTERFACE Threads::Threads m)
+# Where gcc 11 specializes a function, it checks an array parameter's size against the wrong argument.
+if(CMAKE_C_COMPILER_ID STREQUAL "GNU" AND CMAKE_C_COMPILER_VERSION VERSION_LESS 12)
+  target_compile_options(gm_options INTERFACE -Wno-stringop-overflow -Wno-stringop-overread)
+endif()
 if(GM_FUZZ)
   if(NOT CMAKE_C_COMPILER_ID STREQUAL "Clang")
     message(FATAL_ERROR "GM_FUZZ needs clang: set CC=clang")
@@ -161,7 +165,7 @@ set(GM_TEST_ENVIRONMENT
 add_custom_target(quick)
 add_custom_target(landing)
 add_dependencies(landing quick)
-set(GM_TEST_PARTS devices peers market release)
+set(GM_TEST_PARTS devices peers market toolchains release)
 
 # gm_command_test(NAME name COMMAND program args... [LABELS...] [ENVIRONMENT A=B...]) registers every kind of test.
 # The program may be a target. The targets that the command names are built for the checks that run the test.

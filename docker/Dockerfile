@@ -10,7 +10,7 @@ FROM nvidia/cuda:12.9.1-devel-ubuntu24.04 AS cuda
 
 FROM debian:12-slim AS build
 WORKDIR /src
-COPY scripts/install-deps scripts/install-deps
+COPY scripts/install-deps scripts/nvcc.sh scripts/
 RUN --mount=type=bind,from=cuda,source=/usr/local/cuda-12.9,target=/usr/local/cuda \
     scripts/install-deps --dist
 COPY . .

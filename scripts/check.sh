@@ -4,29 +4,45 @@
 # shellcheck source=scripts/suite.sh
 . scripts/suite.sh
 
-parts="devices market peers sanitizers release"
+parts="devices market peers sanitizers toolchains release"
 asan=-DGM_SANITIZE=address,undefined
 tsan=-DGM_SANITIZE=thread
 asan_ahead=
 tsan_ahead=
-gpus_here=$(scripts/cuda-here | sed -n 's/.*ARCHITECTURES=/;/p')
-# Hopper has every kernel, so it is enough for the tests, beside this machine's GPUs. ./run dist compiles for all.
-one_gpu="-DGM_CUDA=ON -UGM_NVCC -UGM_CUDA_PTX -DGM_CUDA_ARCHITECTURES=90$gpus_here"
 
 # What the compilers and PoCL make is kept outside the clone, so a fresh clone of a small change compiles little.
 caches_use() {
     export GM_CHECK_CACHE="${GM_CHECK_CACHE:-${XDG_CACHE_HOME:-${HOME:-$PWD/build}/.cache}/gradmill-check}"
     mkdir -p "$GM_CHECK_CACHE" || { GM_CHECK_CACHE=build/cache && echo "so the cache is in $GM_CHECK_CACHE"; }
     GM_CHECK_CACHE=$(realpath -m "$GM_CHECK_CACHE")
+    mkdir -p build
+    export CCACHE_STATSLOG="$PWD/build/cache.log" # cmake/compile-cached.sh writes to it too
+    : >"$CCACHE_STATSLOG"
     command -v ccache >/dev/null 2>&1 || return 0
     export CMAKE_C_COMPILER_LAUNCHER=ccache CMAKE_CXX_COMPILER_LAUNCHER=ccache CCACHE_DIR="$GM_CHECK_CACHE/ccache"
     # In depend mode a miss costs no extra run of the preprocessor.
     export CCACHE_BASEDIR="$PWD" CCACHE_NOHASHDIR=1 CCACHE_DEPEND=1
 }
 
+caches_report() {
+    say "the cache in $GM_CHECK_CACHE"
+    command -v ccache >/dev/null 2>&1 || echo "ccache is not installed"
+    awk 'function tell(what, hits, misses) {
+            if (hits + misses > 0) printf "%7d %%  hits: %d of %d %s\n", 100 * hits / (hits + misses), hits, hits + misses, what
+        }
+        { n[$0]++ }
+        END {
+            tell("C and C++ files", n["direct_cache_hit"] + n["preprocessed_cache_hit"], n["cache_miss"])
+            tell("kernel files", n["kernel_hit"], n["kernel_miss"])
+        }' "$CCACHE_STATSLOG"
+}
+
 prepare() { # OPTION-OF-INSTALL-DEPS
     stage installing scripts/install-deps "$1"
     caches_use
+    gpus_here=$(scripts/cuda-here 2>/dev/null | sed -n 's/.*ARCHITECTURES=/;/p')
+    # Hopper has every kernel, so it is enough for the tests, beside this machine's GPUs. ./run dist compiles for all.
+    one_gpu="-DGM_CUDA=ON -UGM_NVCC -UGM_CUDA_PTX -DGM_CUDA_ARCHITECTURES=90$gpus_here"
 }
 
 # Randomized tests take fewer seeds, and only the tests labelled "opencl" see OpenCL's drivers, which compile for minutes.
@@ -71,6 +87,7 @@ check_quick() {
     prepare --tests
     logs_begin
     trials_shorten
+    export CUDA_VISIBLE_DEVICES= # this build has no kernels, which every command would point out
     suite "quick tests" build quick "-LE ^(all|long|lint|ci|ci_once)$" -DGM_TESTS=ON -DGM_BENCH=OFF -DGM_CUDA=OFF \
         -DGM_WERROR=OFF
 }
@@ -169,5 +186,6 @@ check() {
         1:--help | 1:-h) usage && return ;;
         *) usage_fail "check takes --all [PART...], --landing or --long, not \"$*\"" ;;
     esac
+    caches_report
     suites_report $(($(date +%s) - started))
 }

@@ -20,14 +20,33 @@ jobs:
       GIT_CONFIG_COUNT: 1
       GIT_CONFIG_KEY_0: safe.directory
       GIT_CONFIG_VALUE_0: "*"
+      GM_CHECK_CACHE: /var/cache/gradmill-check
     steps:
       - uses: actions/checkout@v5
         with:
           fetch-depth: 0 # the linters read what has changed since an earlier commit
           persist-credentials: false
+      - uses: actions/cache@v4
+        with:
+          path: ${{ env.GM_CHECK_CACHE }}
+          key: check-${{ github.sha }}
+          restore-keys: check-
       - run: ./run check --landing
       - uses: actions/upload-artifact@v6
         if: failure()
         with:
           name: logs
           path: build/check/
+  ubuntu: # The README's two commands, as a user with sudo runs them.
+    strategy:
+      fail-fast: false
+      matrix:
+        system: [ubuntu-22.04, ubuntu-24.04]
+    runs-on: ${{ matrix.system }}
+    timeout-minutes: 45
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - run: ./run demo
+      - run: ./run check

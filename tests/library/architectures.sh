@@ -13,7 +13,8 @@ mkdir "$work/bin"
 
 # expect "CAPABILITIES OF THE GPUS" "WHAT NVCC IS TOLD" [OPTIONS]: as pip's build backend calls CMake.
 expect() {
-    printf '#!/bin/sh\nprintf "%%s\\n" %s\n[ -n "%s" ]\n' "$1" "$1" >"$work/bin/nvidia-smi"
+    # shellcheck disable=SC2016
+    printf '#!/bin/sh\n[ "${1#*=}" = compute_cap ] || exec echo 580.1\nprintf "%%s\\n" %s\n[ -n "%s" ]\n' "$1" "$1" >"$work/bin/nvidia-smi"
     chmod +x "$work/bin/nvidia-smi"
     gpus=$1 wanted=$2
     shift 2
@@ -33,6 +34,7 @@ expect "8.6 7.5 8.6" "sm_75 sm_86 compute_86"
 newest=$(echo "$known" | tail -n 1)
 expect "99.0" "sm_$newest* compute_$newest" # its driver compiles the PTX
 expect "2.0" ""
+grep -q "Install NVIDIA.s CUDA toolkit" "$work/log" || fail "the user is not told what to install"
 expect "" "sm_80 compute_80" -DGM_CUDA_ARCHITECTURES=80
 expect "8.9" "" -DGM_CUDA=OFF
 expect "8.9" "sm_75 sm_80 sm_86 sm_89 sm_90* compute_*" -DGM_PORTABLE=ON

@@ -78,6 +78,14 @@ expect 0 broker market
 said 'failed earlier on the same sources: broker'
 expect 0 "broker guide links" market
 
+# The hit rate, from what compilers log meanwhile.
+cat >>CMakeLists.txt <<'END'
+file(WRITE $ENV{CCACHE_STATSLOG} "# a.c\ndirect_cache_hit\n# b.c\ncache_miss\ndirect_cache_miss\nkernel_hit\n")
+END
+expect 0 kernel devices
+said ' 50 %  hits: 1 of 2 C and C++ files'
+said '100 %  hits: 1 of 1 kernel files'
+
 ! ./run check "--all market" >"$work/said" 2>&1 || fail "two words in one argument were taken"
 said 'check takes'
 

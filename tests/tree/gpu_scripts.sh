@@ -6,6 +6,7 @@ tree=$(mktemp -d)
 trap 'rm -rf "$tree"' EXIT
 mkdir -p "$tree/bin" "$tree/scripts" "$tree/bench/gpu" "$tree/bench/results"
 cp scripts/gpu-check scripts/cuda-here "$tree/scripts/"
+sed 's,/usr/local/cuda,/none,; s,/opt/cuda,/none,; s,/usr/lib/wsl,/none,' scripts/nvcc.sh >"$tree/scripts/nvcc.sh"
 cp bench/gpu/run bench/gpu/ratios.awk "$tree/bench/gpu/"
 
 # program_new PATH BODY
@@ -35,8 +36,8 @@ program_new bin/nvidia-smi 'exit 9'
 run_expect 77 'no NVIDIA GPU' bench/gpu/run
 [ ! -e "$tree/calls" ] || fail "something was done without a GPU"
 
-program_new bin/nvidia-smi 'case $1 in *compute_cap*) printf "9.0\n9.0\n" ;; *) echo "NVIDIA H200, 580.1, 1980 MHz, 700 W" ;; esac'
-program_new bin/nvcc ''
+program_new bin/nvidia-smi 'case $1 in *compute_cap*) printf "9.0\n9.0\n" ;; *=driver*) echo 580.1 ;; *) echo "NVIDIA H200, 580.1, 1980 MHz, 700 W" ;; esac'
+program_new bin/nvcc 'case $1 in --version) echo "release 13.0" ;; *) printf "sm_100\nsm_75\n" ;; esac'
 program_new build-gpu/src/cli/gradmill 'case "$*" in
 devices) echo "cuda:0: NVIDIA H200 MIG 1g.18gb (sm_90), 16.0 GiB, 16 units"; exit ;;
 *--bench*) ;;
@@ -95,10 +96,15 @@ run_expect 0 'tried through OpenCL' scripts/gpu-check
 called 'cmake -S . -B build-gpu .*-DGM_CUDA=OFF$'
 
 # nvcc 13 no longer compiles for Volta, which OpenCL still serves.
-program_new bin/nvidia-smi 'echo 7.0'
-program_new bin/nvcc 'printf "sm_100\nsm_75\n"'
+program_new bin/nvidia-smi 'case $1 in *compute_cap*) echo 7.0 ;; *) echo 580.1 ;; esac'
+program_new bin/uname 'echo 6.8.0-45-generic'
 program_new build-gpu/src/cli/gradmill ''
 rm -f "$tree/calls"
 run_expect 0 'tried through OpenCL' scripts/gpu-check
 called 'cmake -S . -B build-gpu .*-DGM_CUDA=OFF$'
+# Under WSL2 it does not, so nothing is built.
+program_new bin/uname 'echo 5.15.167.4-microsoft-standard-WSL2'
+rm "$tree/calls"
+run_expect 5 'WSL2 has no OpenCL' scripts/gpu-check
+! grep -q cmake "$tree/calls" || fail "the user waits for a build that cannot use the GPU"
 echo "both: as described"

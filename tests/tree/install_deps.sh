@@ -12,7 +12,7 @@ command_new() {
     printf '#!/bin/sh\n%s\n' "$2" >"$machine/$1"
     chmod +x "$machine/$1"
 }
-for tool in sh sed mktemp rm cat printf env; do
+for tool in sh sed mktemp rm cat printf env dirname grep; do
     ln -s "$(command -v $tool)" "$machine/$tool"
 done
 
@@ -33,7 +33,16 @@ run_expect() {
     grep -q -- "$text" "$machine/said" || fail "not said: $text"
 }
 
-run_expect 1 "no Debian system" --check
+run_expect 1 "cannot do without: gcc cmake ninja-build pkgconf libsodium-dev"
+for tool in cc cmake ninja; do command_new $tool ''; done
+command_new pkg-config '[ $1 != hwloc ]'
+mkdir -p "$machine/include/nng" && : >"$machine/include/nng/nng.h"
+export CMAKE_PREFIX_PATH="$machine"
+run_expect 1 "cannot do without: libhwloc-dev $" --check
+command_new pkg-config ''
+run_expect 0 "by their Debian names.* libnng-dev .* libmicrohttpd-dev" --tests
+run_expect 0 "so it goes on"
+rm "$machine/cc" "$machine/pkg-config"
 
 state=$machine/state
 command_new dpkg-query "[ -e $state/\$4 ] || exit 1; echo installed"
@@ -56,6 +65,8 @@ run_expect 0 "installing (without recommended packages): gcc"
 grep -q 'apt-get .*update' "$machine/calls" || fail "a machine without package lists needs them"
 grep -q 'apt-get .*install -y --no-install-recommends gcc' "$machine/calls" || fail "not installed"
 
+[ -e "$state/libmicrohttpd-dev" ] || fail "the demo would have no status page"
+
 rm "$machine/calls"
 run_expect 0 "everything is installed"
 run_expect 0 "everything is installed" --check
@@ -69,8 +80,10 @@ run_expect 0 "recommended packages): libnng-dev"
 grep -q sudo "$machine/calls" || fail "sudo was not used"
 if grep -q update "$machine/calls"; then fail "lists that know the package are not fetched again"; fi
 
-rm "$state/libcbor-dev"
 command_new apt-get 'echo "E: no network"; exit 100'
+rm "$state/libmicrohttpd-dev"
+run_expect 0 "so it goes on"
+rm "$state/libcbor-dev"
 run_expect 1 "E: no network"
 run_expect 1 "apt-get update failed"
 echo "install-deps: as described"

@@ -10,8 +10,7 @@ set(GM_CUDA_FATBIN "" CACHE FILEPATH
   "the kernels as another build of this tree compiled them for the same architectures; empty: compile them")
 
 include(cuda)
-find_program(GM_NVCC nvcc HINTS /usr/local/cuda/bin /opt/cuda/bin)
-mark_as_advanced(GM_NVCC)
+gm_nvcc_find()
 set(GM_CUDA_CODE)
 if(GM_NVCC AND (GM_CUDA STREQUAL "ON" OR (GM_CUDA STREQUAL "AUTO" AND NOT GM_SANITIZE AND NOT GM_FUZZ)))
   gm_cuda_code_choose()

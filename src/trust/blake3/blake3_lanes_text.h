@@ -2,7 +2,7 @@
    the name GM_LANES_HASH, which hashes GM_GROUPS * GM_LANES inputs at once. Two groups where the
    registers hold the state of both: a single one waits for its own results (measured with 16 lanes:
    8.5 GB/s with one group, 11.7 with two, from the second cache). Vector types are those of gcc and
-   clang, so that no level needs intrinsics of its own; loops are written plainly and unrolled by
+   clang, so that a level needs few intrinsics of its own; loops are written plainly and unrolled by
    the compiler (-O3). */
 #include <string.h>
 
@@ -24,19 +24,25 @@ typedef uint32_t lanes __attribute__((vector_size(4 * GM_LANES)));
 #define PASTE(a, b)  a##b
 #define LIST_NAME(n) PASTE(LIST_, n)
 
+/* gcc has clang's builtin only since version 12. */
+#ifdef __clang__
+#define SHUFFLE(a, b, ...) __builtin_shufflevector(a, b, __VA_ARGS__)
+#else
+#define SHUFFLE(a, b, ...) __builtin_shuffle(a, b, (lanes){__VA_ARGS__})
+#endif
+
 #define BUTTERFLY(rows, count, d)                                                                  \
     for (int i = 0; i < (count); i++) {                                                            \
         if ((i & (d)) == 0) {                                                                      \
             lanes low = (rows)[i], high = (rows)[i + (d)];                                         \
-            (rows)[i] = __builtin_shufflevector(low, high, LIST_NAME(GM_LANES)(LOW, d, 0));        \
-            (rows)[i + (d)] = __builtin_shufflevector(low, high, LIST_NAME(GM_LANES)(HIGH, d, 0)); \
+            (rows)[i] = SHUFFLE(low, high, LIST_NAME(GM_LANES)(LOW, d, 0));                        \
+            (rows)[i + (d)] = SHUFFLE(low, high, LIST_NAME(GM_LANES)(HIGH, d, 0));                 \
         }                                                                                          \
     }
 
 /* words[w] = word w of the block of every lane: squares of words, (lane, word) -> (word, lane). */
 #if GM_LANES == 8
-typedef uint32_t half_lanes __attribute__((vector_size(16), aligned(1), may_alias));
-#define SAME(k, d) (k)
+#include <immintrin.h>
 
 /* Rows i and i + 4 are loaded side by side, which saves the butterfly over halves of a vector: the
    one that is dear. */
@@ -45,9 +51,8 @@ static inline void load_block(lanes words[16], const uint8_t *const at[GM_LANES]
     for (int first = 0; first < 16; first += 4) {
         lanes *rows = words + first;
         for (int i = 0; i < 4; i++)
-            rows[i] = __builtin_shufflevector(*(const half_lanes *)(at[i] + 4 * first),
-                                              *(const half_lanes *)(at[i + 4] + 4 * first),
-                                              LIST_8(SAME, 0, 0));
+            rows[i] = (lanes)_mm256_loadu2_m128i((const void *)(at[i + 4] + 4 * first),
+                                                 (const void *)(at[i] + 4 * first));
         BUTTERFLY(rows, 4, 1)
         BUTTERFLY(rows, 4, 2)
     }

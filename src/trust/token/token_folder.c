@@ -187,7 +187,7 @@ enum gm_status gm_token_writer_add(struct gm_token_writer *writer, struct gm_byt
     }
     if (put == (ssize_t)token.size_bytes)
         error_number = errno;
-    (void)ftruncate(writer->fd, (off_t)writer->size_bytes);
+    (void)!ftruncate(writer->fd, (off_t)writer->size_bytes);
     return gm_error_errno(err, error_number, writer->path, "cannot write");
 }
 
@@ -195,7 +195,7 @@ void gm_token_writer_close(struct gm_token_writer *writer)
 {
     if (writer->path == NULL)
         return;
-    (void)ftruncate(writer->fd, (off_t)writer->size_bytes); /* what was reserved */
+    (void)!ftruncate(writer->fd, (off_t)writer->size_bytes); /* what was reserved */
     if (writer->size_bytes == 0 && file_is_there(writer))
         (void)unlink(writer->path);
     (void)close(writer->fd);

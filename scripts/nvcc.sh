@@ -1,0 +1,83 @@
+# shellcheck shell=sh
+# Which nvcc suits this machine's NVIDIA driver and cards. The script that reads this one sets $root to the clone.
+
+# Under sudo, WSL2's folder is not in PATH.
+gpus_ask() { # FIELD
+    PATH=$PATH:/usr/lib/wsl/lib nvidia-smi --query-gpu="$1" --format=csv,noheader 2>/dev/null
+}
+
+# Sets $capabilities ("75;89"), the newest of them as $card, $driver (550), and $driver_cuda, the newest major version
+# of nvcc whose kernels that driver loads. Fails if nvidia-smi shows no GPU.
+gpus_read() {
+    answer=$(gpus_ask compute_cap) || return 1
+    capabilities=$(echo "$answer" | tr -d '. \r' | grep -x '[0-9][0-9]*' | sort -nu | paste -sd ';' -)
+    card=${capabilities##*;}
+    driver=$(gpus_ask driver_version | sed -n '1s/^\([0-9]*\).*/\1/p')
+    driver_cuda=$((${driver:-0} >= 580 ? 13 : ${driver:-0} >= 525 ? 12 : 11))
+    [ -n "$card" ]
+}
+
+nvcc_major() { "$1" --version 2>/dev/null | sed -n 's/.*release \([0-9]*\).*/\1/p'; }
+
+# Even an empty file includes the toolkit's headers, which refuse a g++ or a glibc that is too new for them.
+nvcc_try() (
+    trial=$(mktemp -d)
+    trap 'rm -rf "$trial"' EXIT
+    : >"$trial/empty.cu"
+    "$1" -std=c++17 -ptx "$trial/empty.cu" -o "$trial/empty.ptx"
+)
+
+# Prints what is wrong with an nvcc, if anything. A card that is too new for it is served by PTX.
+nvcc_fault() { # NVCC
+    major=$(nvcc_major "$1")
+    oldest=$("$1" --list-gpu-code 2>/dev/null | tr -cd '0-9\n' | sort -n | head -n 1)
+    if [ -z "$major" ] || [ -z "$oldest" ]; then
+        echo "$1 is broken, or older than CUDA 11.1."
+    elif [ "$major" -gt "$driver_cuda" ]; then
+        echo "$1 is of CUDA $major, which is too new for driver $driver."
+    elif [ "$card" -lt "$oldest" ]; then
+        echo "$1 compiles for sm_$oldest and later, but the GPU is sm_$card."
+    elif ! said=$(nvcc_try "$1" 2>&1); then
+        echo "$1 does not work with this machine's g++; NVCC_CCBIN can name another one. It says:"
+        echo "$said" | grep -m 1 -i 'error\|fatal' || echo "$said"
+    fi
+}
+
+# The machine's own come first, and then those that scripts/install-deps has fetched. CMake passes on its GM_NVCC.
+nvccs_list() {
+    for candidate in "${GM_NVCC:-}" "$(command -v nvcc)" /usr/local/cuda*/bin/nvcc /opt/cuda/bin/nvcc \
+        "${root:?}/build-nvcc/cuda/bin/nvcc" "$root/build-nvcc-12/bin/nvcc"; do
+        [ ! -x "$candidate" ] || echo "$(cd "${candidate%/*}" && pwd -P)/nvcc"
+    done | awk '!seen[$0]++'
+}
+
+nvcc_find() { # OLDEST-MAJOR-VERSION
+    nvccs_list | while read -r candidate; do
+        if [ -z "$(nvcc_fault "$candidate")" ] && [ "$(nvcc_major "$candidate")" -ge "$1" ]; then
+            echo "$candidate"
+            break
+        fi
+    done | grep .
+}
+
+# The major version to install. nvcc 13 has dropped the cards before Turing, and 12 those before Maxwell.
+nvcc_wanted() {
+    card_cuda=$((card >= 75 ? 13 : card >= 50 ? 12 : 11))
+    echo $((card_cuda < driver_cuda ? card_cuda : driver_cuda))
+}
+
+nvcc_advice() {
+    echo "Gradmill is built without CUDA kernels, because no nvcc here suits driver $driver and a GPU of sm_$card."
+    nvccs_list | while read -r candidate; do nvcc_fault "$candidate"; done
+    echo "Install NVIDIA's CUDA toolkit $(nvcc_wanted) (https://developer.nvidia.com/cuda-toolkit-archive), and build again."
+    case $(nvcc_wanted) in
+        13) echo "Or let scripts/install-deps --gpu fetch nvcc from PyPI." ;;
+        12) echo "Or install micromamba or conda, and let scripts/install-deps --gpu fetch nvcc from conda-forge." ;;
+    esac
+    if [ "$card" -ge 75 ] && [ "$driver_cuda" -lt 13 ]; then
+        echo "Or upgrade the driver to 580 or later, and let scripts/install-deps --gpu fetch nvcc from PyPI."
+    fi
+    ! in_wsl || echo "WSL2 has no OpenCL for NVIDIA's cards, so the GPU cannot be used until then."
+}
+
+in_wsl() { uname -r | grep -qi microsoft; }

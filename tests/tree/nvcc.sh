@@ -1,0 +1,69 @@
+#!/bin/sh
+# Which nvcc is taken or fetched for a driver and a card, on a machine of fake commands. toolchain_ubuntu22 fetches
+# a real one.
+# shellcheck disable=SC2016 # the commands' own variables
+set -eu
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+mkdir "$work/bin" "$work/a clone"
+cp -R scripts "$work/a clone/"
+cd "$work/a clone"
+sed -i 's,/usr/local/cuda,/none,; s,/opt/cuda,/none,; s,/usr/lib/wsl,/none,' scripts/nvcc.sh scripts/install-deps
+for tool in awk cat cp dirname grep head ln mkdir mktemp paste realpath rm sed sort tr uname; do
+    ln -s "$(command -v $tool)" "$work/bin/"
+done
+
+command_new() { # NAME BODY
+    printf '#!/bin/sh\n%s\n' "$2" >"$work/bin/$1"
+    chmod +x "$work/bin/$1"
+}
+
+nvcc_new() { # NAME VERSION OLDEST-ARCHITECTURE [WHAT-COMPILING-DOES]
+    command_new "$1" "case \$1 in
+        --version) echo 'Cuda compilation tools, release $2, V$2.86' ;;
+        --list-gpu-code) printf 'sm_100\nsm_$3\n' ;;
+        *) ${4:-} ;;
+    esac"
+}
+
+expect() { # DRIVER "CAPABILITIES" PATTERN
+    command_new nvidia-smi "case \$1 in *compute_cap) printf '%s\n' $2 ;; *) echo $1.54.15 ;; esac"
+    rm -rf build-*
+    env -i PATH="$work/bin" scripts/install-deps --gpu >said 2>&1 || { cat said && exit 1; }
+    env -i PATH="$work/bin" scripts/cuda-here --nvcc >>said 2>&1 || true
+    grep -q -e "$3" said || { cat said && echo "FAILED: driver $1 with $2: expected \"$3\"" && exit 1; }
+}
+
+command_new dpkg-query 'echo installed'
+command_new apt-get 'exit 1'
+nvcc_new from-pypi 13.0 75
+nvcc_new from-conda 12.9 50
+command_new python3 'mkdir -p "$3/bin" && cp "${0%/*}/pip" "$3/bin/"'
+command_new pip 'to=${0%/bin/pip}/lib/python3.10/site-packages/nvidia/cu13/bin; mkdir -p "$to" && cp "$PATH/from-pypi" "$to/nvcc"'
+
+expect 580 8.9 'a clone/build-nvcc/.*/nvcc$'
+expect 580 "6.1 12.0" 'build-nvcc/.*/nvcc$'
+expect 550 8.9 'install micromamba or conda'
+expect 550 8.9 'upgrade the driver to 580'
+command_new conda 'mkdir -p "$5/bin" && cp "$PATH/from-conda" "$5/bin/nvcc"'
+expect 550 8.9 'build-nvcc-12/bin/nvcc$'
+expect 580 7.0 'build-nvcc-12/bin/nvcc$'
+expect 515 8.6 'CUDA toolkit 11'
+
+# The machine's own is taken if it suits.
+nvcc_new nvcc 12.4 50
+expect 580 8.9 "${work##*/}/bin/nvcc$"
+[ ! -e build-nvcc ]
+nvcc_new nvcc 13.0 75
+expect 550 8.9 'build-nvcc-12/bin/nvcc$'
+expect 515 8.6 'CUDA 13, which is too new for driver 515'
+nvcc_new nvcc 11.5 35
+expect 580 8.6 'build-nvcc/.*/nvcc$'
+expect 515 8.6 "${work##*/}/bin/nvcc$"
+nvcc_new nvcc 12.0 50 'echo "#error -- unsupported GNU version!"; exit 1'
+expect 580 8.9 'build-nvcc/.*/nvcc$'
+
+# A failed download leaves a build for the CPU.
+command_new pip 'exit 1'
+expect 580 8.9 'unsupported GNU version'
+[ "$(env -i PATH="$work/bin" scripts/cuda-here 2>/dev/null)" = -DGM_CUDA=OFF ]
