@@ -15,6 +15,7 @@
 #include "broker/billing/stake.h"
 #include "broker/billing/terms.h"
 #include "broker/devices/choice.h"
+#include "broker/devices/machines.h"
 #include "broker/devices/presence.h"
 #include "broker/devices/sites.h"
 #include "broker/flush.h"
@@ -221,6 +222,9 @@ static enum gm_status worker_request(struct gm_broker *broker, const struct gm_m
         return gm_broker_slot_ask(broker, &message->lease_ask, peer);
     case GM_MESSAGE_TROUBLE:
         return gm_broker_trouble(broker, &message->trouble, peer);
+    case GM_MESSAGE_PRESENCE:
+        gm_broker_machine_note(broker, peer, &message->presence);
+        return gm_broker_ok(broker);
     case GM_MESSAGE_PROVE_ASK:
         return gm_broker_prove_ask(broker, &message->prove_ask);
     case GM_MESSAGE_HEARTBEAT:
@@ -385,7 +389,7 @@ static void peers_trim(struct gm_broker *broker)
     size_t kept = 0;
     for (size_t i = 0; i < broker->peer_count; i++) {
         struct gm_broker_peer *peer = broker->peers[i];
-        if (now > peer->heard_mono_ms && now - peer->heard_mono_ms > long_ms)
+        if (now > peer->alive_mono_ms && now - peer->alive_mono_ms > long_ms)
             gm_broker_peer_free(peer);
         else
             broker->peers[kept++] = peer;
@@ -399,9 +403,12 @@ static enum gm_status peer_note(struct gm_broker *broker, struct gm_broker_peer 
     if (broker->peer_count >= broker->peers_trim_at)
         peers_trim(broker);
     GM_TRY(gm_broker_peer_get(broker, &broker->event->peer, out));
+    (*out)->alive_mono_ms = broker->event->now.mono_ms;
+    (*out)->features = broker->event->features;
+    if (broker->event->message->type == GM_MESSAGE_PRESENCE)
+        return GM_OK; /* no job may wait for a worker that is only alive */
     (*out)->heard_mono_ms = broker->event->now.mono_ms;
     (*out)->sent = false;
-    (*out)->features = broker->event->features;
     if ((*out)->house)
         broker->house_mono_ms = broker->event->now.mono_ms;
     return GM_OK;

@@ -101,16 +101,19 @@ static bool wsl_holds(const struct gm_limits_state *state,
 }
 
 static bool hours_hold(const struct gm_limits_state *state,
-                       const struct gm_limits_readings *readings, char *why)
+                       const struct gm_limits_readings *readings, struct gm_limits_order *out)
 {
     char wait[GM_TEXT_SIZE_CHARS];
     bool open = true;
     uint32_t minutes = 0;
     if (state->limits.scheduled)
         minutes = gm_hours_minutes(&state->limits.hours, readings->week_s / 60, &open);
-    if (!open)
-        because(why, "outside its hours, for %s", gm_text_from_seconds(wait, (double)minutes * 60));
-    return !open;
+    if (open)
+        return false;
+    because(out->why, "outside its hours, for %s",
+            gm_text_from_seconds(wait, (double)minutes * 60));
+    out->cause = GM_LIMITS_FOR_HOURS;
+    return true;
 }
 
 static bool answer_holds(bool limit, enum gm_limits_answer answer, const char *yes,
@@ -123,14 +126,15 @@ static bool answer_holds(bool limit, enum gm_limits_answer answer, const char *y
 }
 
 static bool stops(const struct gm_limits_state *state, const struct gm_limits_readings *readings,
-                  char *why)
+                  struct gm_limits_order *out)
 {
     const struct gm_limits *limits = &state->limits;
+    char *why = out->why;
     if (state->paused) {
         because(why, "paused by its owner");
         return true;
     }
-    return wsl_holds(state, readings, why) || hours_hold(state, readings, why) ||
+    return wsl_holds(state, readings, why) || hours_hold(state, readings, out) ||
            idle_holds(state, readings, why) ||
            answer_holds(limits->temperature_mc != 0 && !readings->has_temperature,
                         GM_LIMITS_UNKNOWN, "", "cannot read the devices' temperature", why) ||
@@ -269,7 +273,7 @@ void gm_limits_step(struct gm_limits_state *state, const struct gm_limits_event 
 {
     *out = (struct gm_limits_order){.word = GM_LIMITS_WORK};
     heard(state, event, readings->now_ms);
-    const bool stopped = stops(state, readings, out->why);
+    const bool stopped = stops(state, readings, out);
     const bool hot = too_hot(state, readings, out->why);
     const bool breaks = too_strong(state, readings, out->why) || hot;
     pace_note(state, readings->now_ms, !stopped && (breaks || readings->leased_ms != 0), breaks);
@@ -279,6 +283,8 @@ void gm_limits_step(struct gm_limits_state *state, const struct gm_limits_event 
         state->stopped_ms = readings->now_ms;
     state->stopped = out->still;
     const bool closes = !has_time(readings, open_for_ms(state, readings));
+    if (!stopped && (breaks || closes))
+        out->cause = breaks ? GM_LIMITS_FOR_BREAK : GM_LIMITS_FOR_HOURS;
     if (closes)
         because(out->why, "its hours end before another task would");
     const bool capped = readings->traffic[0] != '\0';

@@ -79,6 +79,8 @@ enum gm_limits_word {
     GM_LIMITS_GONE, /* The worker gives its lease back, even if work is lost. */
 };
 
+enum gm_limits_cause { GM_LIMITS_FOR_OWNER, GM_LIMITS_FOR_HOURS, GM_LIMITS_FOR_BREAK };
+
 struct gm_limits_order {
     bool still; /* Computing must stop. */
     enum gm_limits_word word;
@@ -90,6 +92,7 @@ struct gm_limits_order {
     uint64_t due_ms;        /* A replica must be whole by this time, unless it is 0. */
     /* This text says why work is stopped or throttled, and is otherwise empty. */
     char why[GM_LIMITS_WHY_SIZE];
+    enum gm_limits_cause cause; /* This is the kind of reason that `why` gives. */
 };
 
 /* The initial state is all zeros, except for `limits`. */

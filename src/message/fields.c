@@ -16,6 +16,8 @@
 #define FLEET(kind, message, member, max) FIELD(kind, message, member, max, 1, GM_FEATURE_FLEET)
 #define POOL_TEXT(message, member)                                                                 \
     FIELD(TEXT, message, member, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_POOL)
+#define PRESENCE(kind, message, member, max)                                                       \
+    FIELD(kind, message, member, max, 1, GM_FEATURE_PRESENCE)
 #define DEVICES(message, member) FIELD(U64, message, member, GM_SLOTS_MAX, 1, GM_FEATURE_GROUPS)
 #define NATIVE(message)                                                                            \
     {                                                                                              \
@@ -64,7 +66,12 @@ static const struct gm_field hello_ok_fields[] = {
     U64(hello_ok, house), U64(hello_ok, heartbeat_ms), U64(hello_ok, unix_ms),
     FLEET(U64, hello_ok, other_slot, GM_SLOTS_MAX), END};
 static const struct gm_field trouble_fields[] = {
-    TEXT(trouble, text), NEWER(trouble, leaves, GM_FEATURE_POOL), POOL_TEXT(trouble, label), END};
+    TEXT(trouble, text), NEWER(trouble, leaves, GM_FEATURE_POOL), POOL_TEXT(trouble, label),
+    NEWER(trouble, machine, GM_FEATURE_PRESENCE), END};
+static const struct gm_field presence_fields[] = {
+    U64(presence, machine), TEXT(presence, label),
+    U64(presence, next_ms), FIELD(EXACT, presence, slots, GM_SLOTS_MAX, 1, 0),
+    TEXT(presence, why),    END};
 static const struct gm_field lease_ask_fields[] = {
     ID(lease_ask, request),
     U64(lease_ask, wait_ms),
@@ -162,6 +169,7 @@ static const struct gm_field submit_fields[] = {
     FLEET(EXACT, submit, manifest, GM_ROOT_BYTES),
     NEWER(submit, trial_bytes, GM_FEATURE_FLEET),
     POOL_TEXT(submit, base),
+    NEWER(submit, real_ppm, GM_FEATURE_PRESENCE),
     END};
 static const struct gm_field submitted_fields[] = {
     ID(submitted, job), FIELD(TEXT, submitted, warning, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_SEGMENTS),
@@ -208,6 +216,7 @@ static const struct gm_field job_info_fields[] = {
     NEWER(job_info, unrecorded_steps, GM_FEATURE_EVIDENCE),
     NEWER(job_info, contestable, GM_FEATURE_EVIDENCE),
     NEWER(job_info, working, GM_FEATURE_POOL),
+    NEWER(job_info, real_ppm, GM_FEATURE_PRESENCE),
     END};
 static const struct gm_field job_list_fields[] = {
     FIELD(TEXT, job_list, match, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_MEMBERS),
@@ -281,6 +290,7 @@ static const struct gm_field worker_info_fields[] = {
     NEWER(worker_info, computing_ms, GM_FEATURE_POOL),
     NEWER(worker_info, seen_unix_ms, GM_FEATURE_POOL),
     NEWER(worker_info, dropped, GM_FEATURE_POOL),
+    PRESENCE(BYTES, worker_info, machines, GM_LISTING_BYTES_MAX),
     END};
 static const struct gm_field terms_ask_fields[] = {END};
 static const struct gm_field terms_fields[] = {
@@ -400,6 +410,7 @@ static const struct gm_field offer_fields[] = {
     NEWER(offer, lora_step_us, GM_FEATURE_LORA),
     NEWER(offer, qlora_step_us, GM_FEATURE_LORA),
     DEVICES(offer, group_devices),
+    PRESENCE(U64, offer, activity, GM_ACTIVITY_GONE),
     END};
 static const struct gm_field job_audit_ask_fields[] = {ID(job_audit_ask, job), END};
 static const struct gm_field job_audit_fields[] = {

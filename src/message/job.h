@@ -26,6 +26,7 @@ struct gm_msg_submit {
        uploading, and a refusal is the one that would follow the upload. */
     uint64_t trial_bytes;
     struct gm_bytes base; /* text: the name of its base model, for its page */
+    uint64_t real_ppm;    /* the share of its tokens that are not padding; 0: unknown */
 };
 struct gm_msg_submitted {
     uint8_t job[GM_ID_BYTES];
@@ -80,6 +81,7 @@ struct gm_msg_job_info {
         unrecorded_steps; /* message/assurance.h */
     uint64_t contestable; /* 1: a claim of NaN has ended it, which a recheck can overturn */
     uint64_t working;     /* keys that hold a lease of this job */
+    uint64_t real_ppm;    /* as in SUBMIT */
 };
 enum { GM_JOBS_LISTED_MAX = 2048, GM_JOB_PREFIX_DIGITS_MIN = 4 };
 /* Whether the text is the job's name or the start of its id in hex. An empty one is neither. */
@@ -135,6 +137,7 @@ struct gm_msg_worker_info {
     struct gm_bytes label, farewell;  /* texts; the second is empty while the worker is here */
     uint64_t connected_ms, computing_ms, seen_unix_ms; /* broker/devices/presence.h */
     uint64_t dropped;                                  /* leases that ended without a result */
+    struct gm_bytes machines; /* JSON: "activity", "activity_why" and "machines" of /v1/workers */
 };
 
 struct gm_msg_curve_ask {
@@ -178,6 +181,7 @@ struct gm_msg_offer {
     struct gm_bytes member;               /* text: the name of its key; may be empty */
     uint64_t lora_step_us, qlora_step_us; /* as HELLO said */
     uint64_t group_devices;               /* that can share a segment, this one included; 0: one */
+    uint64_t activity;                    /* enum gm_activity */
 };
 struct gm_msg_job_audit_ask {
     uint8_t job[GM_ID_BYTES];
@@ -191,7 +195,7 @@ struct gm_msg_job_audit {
     uint64_t full_sets; /* of them, those of every record */
     uint64_t tiles;     /* recomputed in them */
     uint64_t replays;   /* whole results that a house worker gave again */
-    uint64_t replicas;  /* whole results that another operator's worker gave again */
+    uint64_t replicas;  /* whole results that a second key gave again */
     uint64_t wrong;     /* results proven wrong, by tile, replay or replica */
     uint64_t silent;    /* challenges without a valid answer */
     /* What chance looked at, of results that counted without a replay: docs/internals/audits.md. */

@@ -107,6 +107,8 @@ static enum gm_status field_put(struct gm_buf *out, const struct gm_field *field
 static uint64_t message_since(enum gm_message_type type)
 {
     enum { MEMBERS_FIRST = 84, QUOTES_FIRST = 100, FLEET_FIRST = 110 }; /* in message.def */
+    if (type == GM_MESSAGE_PRESENCE)
+        return GM_FEATURE_PRESENCE;
     if ((int)type >= FLEET_FIRST)
         return GM_FEATURE_FLEET;
     if ((int)type >= MEMBERS_FIRST)

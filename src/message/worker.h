@@ -2,6 +2,7 @@
 #ifndef GM_MESSAGE_WORKER_H
 #define GM_MESSAGE_WORKER_H
 
+#include "message/activity.h"
 #include "message/limits.h"
 
 enum gm_release_reason {
@@ -45,6 +46,15 @@ struct gm_msg_trouble {
     struct gm_bytes text;
     uint64_t leaves;       /* 1: the worker exits, and the text says why */
     struct gm_bytes label; /* with `leaves`: a worker without a device has sent no HELLO */
+    uint64_t machine;      /* with `leaves`: as in PRESENCE */
+};
+enum { GM_PRESENCE_MS_MAX = 60000 };
+struct gm_msg_presence {
+    uint64_t machine; /* drawn by the process, and not 0 */
+    struct gm_bytes label;
+    uint64_t next_ms;            /* the next report comes within this time */
+    uint8_t slots[GM_SLOTS_MAX]; /* enum gm_activity; UNKNOWN where the slot is not its own */
+    struct gm_bytes why;         /* text: what keeps its devices from computing */
 };
 struct gm_msg_lease_ask {
     uint8_t request[GM_ID_BYTES]; /* idempotency: the same request gets the same lease */

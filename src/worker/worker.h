@@ -245,6 +245,8 @@ void gm_worker_free(struct gm_worker *worker);
 void gm_worker_step(struct gm_worker *worker, const struct gm_worker_event *event,
                     struct gm_worker_actions *out);
 enum gm_worker_phase gm_worker_phase(const struct gm_worker *worker);
+/* Returns the slot under which the broker knows the device. */
+uint32_t gm_worker_slot(const struct gm_worker *worker);
 
 /* Why its last request brought no task: the broker's reason, or why there was no answer; or "". */
 const char *gm_worker_hindrance(const struct gm_worker *worker);

@@ -23,6 +23,11 @@ static uint32_t slot_or(const struct gm_worker *worker, uint32_t own)
     return worker->turn.other_slot != 0 ? worker->turn.other_slot - 1 : own;
 }
 
+uint32_t gm_worker_slot(const struct gm_worker *worker)
+{
+    return slot_or(worker, worker->config.slot);
+}
+
 void gm_worker_ask_hello(struct gm_worker *worker)
 {
     worker->turn.rests_percent = worker->rests_percent;
@@ -33,7 +38,7 @@ void gm_worker_ask_hello(struct gm_worker *worker)
         .memory_bytes = worker->turn.offer.memory_bytes,
         .flops_per_s = with_rests_per_s(worker, worker->turn.offer.flops_per_s),
         .native_flops_per_s = with_rests_per_s(worker, worker->turn.offer.native_flops_per_s),
-        .slot = slot_or(worker, worker->config.slot),
+        .slot = gm_worker_slot(worker),
         .version = gm_message_text(worker->config.build != NULL ? worker->config.build : ""),
         .label = gm_message_text(worker->config.label != NULL ? worker->config.label : ""),
         .profiles = worker->turn.offer.profiles,
@@ -57,7 +62,7 @@ void gm_worker_ask_lease(struct gm_worker *worker)
     if (worker->now_ms >= worker->turn.segments_from_ms)
         worker->ask.lease_ask.segment_bytes = worker->turn.offer.segment_bytes;
     memcpy(worker->ask.lease_ask.continues, worker->turn.continues, GM_ID_BYTES);
-    worker->ask.lease_ask.slot = slot_or(worker, worker->config.slot);
+    worker->ask.lease_ask.slot = gm_worker_slot(worker);
     worker->ask.lease_ask.slot_first = slot_or(worker, worker->config.slot_first);
     memcpy(worker->ask.lease_ask.instance, worker->turn.instance, GM_ID_BYTES);
     worker->ask.lease_ask.profiles = worker->turn.offer.profiles;

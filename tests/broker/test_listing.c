@@ -94,7 +94,7 @@ static const char *names(struct gm_listing_query query)
     size_t length = 0;
     gm_buf_init(&out, SIZE_MAX);
     const enum gm_status status =
-        gm_listing_write(&(struct gm_listing){4, row_get, NULL}, &query, &out);
+        gm_listing_write(&(struct gm_listing){4, row_get, NULL, NULL}, &query, &out);
     found[0] = '\0';
     for (const char *at = text_take(&out); (at = strstr(at, "\"name\":\"")) != NULL;) {
         at += strlen("\"name\":\"");
@@ -105,7 +105,7 @@ static const char *names(struct gm_listing_query query)
 }
 
 #define NAMES_ARE(wanted, ...)                                                                     \
-    cr_assert(strcmp(names((struct gm_listing_query){__VA_ARGS__}), wanted) == 0)
+    cr_assert(strcmp(names((struct gm_listing_query){__VA_ARGS__, false}), wanted) == 0)
 
 Test(listing, rows_sort_as_people_expect)
 {

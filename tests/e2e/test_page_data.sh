@@ -14,7 +14,7 @@ operate credit "$dir/requester.key.pub" 5 >/dev/null || fail "no credits"
 worker_start house
 worker_start a
 # The speed of LoRA steps is not stored: the worker says it again.
-offered() { ask offers --json | sed 's/"tokens_per_s":[^,]*,//g' >"$dir/$1.offers" && [ -s "$dir/$1.offers" ]; }
+offered() { ask offers --json | sed 's/"tokens_per_s":[^,]*,//g; s/,"activity":"[a-z]*"//' >"$dir/$1.offers" && [ -s "$dir/$1.offers" ]; }
 until_true offered before
 job=$(ask submit "$dir/first.json" --budget 1 --json | text_field job)
 [ -n "$job" ] || fail "no job was submitted"

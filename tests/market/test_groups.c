@@ -150,7 +150,7 @@ static void run_to(struct gm_sim *sim, uint32_t step)
         if (gm_broker_pace_known(broker, job, &tip->lease->key, tip->lease->slot))
             seen.pace_max = fmax(seen.pace_max,
                                  gm_broker_pace(broker, job, &tip->lease->key, tip->lease->slot));
-        gm_broker_segment_text(broker, job, tip, seen.text);
+        gm_broker_segment_text(broker, job, tip, tip->lease->heard_mono_ms, seen.text);
     }
 }
 

@@ -3,6 +3,7 @@
 #include <sys/stat.h>
 
 #include "api/market/buyer.h"
+#include "base/json/json_decode.h"
 #include "base/text.h"
 #include "client/account/members.h"
 #include "client/account/shares.h"
@@ -59,6 +60,22 @@ static json_t *presence_json(const struct gm_msg_worker_info *info)
                      "tasks_dropped", (json_int_t)info->dropped);
 }
 
+/* An older broker says nothing about machines. */
+static void machines_add(json_t *worker, struct gm_bytes json)
+{
+    static const char *const fields[] = {"activity", "activity_why", "machines"};
+    enum { DECODED_BYTES_MAX = 1 << 20 };
+    struct gm_error err;
+    json_t *said;
+    int line;
+    if (json.size_bytes == 0 ||
+        gm_json_decode(json, 0, DECODED_BYTES_MAX, &said, &line, &err) != GM_OK)
+        return;
+    for (size_t i = 0; i < sizeof fields / sizeof *fields; i++)
+        (void)json_object_set(worker, fields[i], json_object_get(said, fields[i]));
+    json_decref(said);
+}
+
 static json_t *worker_json(const struct gm_msg_worker_info *info)
 {
     char when[GM_TEXT_TIME_CHARS];
@@ -77,6 +94,7 @@ static json_t *worker_json(const struct gm_msg_worker_info *info)
         gm_json_text((const char *)info->version.data, info->version.size_bytes), "trouble",
         gm_json_text((const char *)info->trouble.data, info->trouble.size_bytes));
     (void)json_object_update_new(worker, presence_json(info));
+    machines_add(worker, info->machines);
     return worker;
 }
 

@@ -102,6 +102,9 @@ static json_t *offer_json(const struct gm_msg_offer *offer, const char *currency
     if (object != NULL && offer->group_devices > 1)
         (void)json_object_set_new(object, "group_devices",
                                   json_integer((json_int_t)offer->group_devices));
+    if (object != NULL && offer->activity != GM_ACTIVITY_UNKNOWN)
+        (void)json_object_set_new(object, "activity",
+                                  json_string(gm_activity_name((enum gm_activity)offer->activity)));
     if (object != NULL && offer->native != 0)
         (void)json_object_set_new(object, "native",
                                   json_string(gm_profile_name((enum gm_profile)offer->native)));

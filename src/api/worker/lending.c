@@ -148,6 +148,8 @@ static void order_carry_out(void *ctx, const struct gm_limits_order *order)
     atomic_store(&lending->ending, order->end);
     if (order->end && lending->awaited != NULL)
         gm_client_stop(lending->awaited);
+    if (lending->presence != NULL)
+        gm_presence_tick(lending->presence, lending->runner, order);
     if (lending->runner != NULL) {
         gm_runner_due(lending->runner, order->due_ms);
         if (order->end)
@@ -168,6 +170,7 @@ static void device_order_carry_out(void *ctx, uint32_t device, const struct gm_l
     (void)pthread_mutex_lock(&lending->lock);
     atomic_store(&lending->device_guests[device].held, order->still && !lending->ended);
     if (lending->runner != NULL) {
+        gm_runner_halt_note(lending->runner, device, order);
         gm_runner_tell(lending->runner, device, words[order->word]);
         gm_runner_pace(lending->runner, device, order->rests_percent);
     }
@@ -199,6 +202,13 @@ void gm_lending_await(struct gm_lending *lending, struct gm_client *client)
     (void)pthread_mutex_unlock(&lending->lock);
 }
 
+void gm_lending_report(struct gm_lending *lending, struct gm_presence *presence)
+{
+    (void)pthread_mutex_lock(&lending->lock);
+    lending->presence = presence;
+    (void)pthread_mutex_unlock(&lending->lock);
+}
+
 enum gm_status gm_lending_join(struct gm_lending *lending, struct gm_runner *runner,
                                const struct gm_runner_slot *slots, uint32_t count,
                                struct gm_error *err)
@@ -219,6 +229,7 @@ void gm_lending_end(struct gm_lending *lending)
 {
     (void)pthread_mutex_lock(&lending->lock);
     lending->runner = NULL;
+    lending->presence = NULL;
     lending->ended = true;
     atomic_store(&lending->guest.held, false);
     for (int i = 0; i < GM_SLOTS_MAX; i++)

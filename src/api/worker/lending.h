@@ -9,6 +9,7 @@
 #include "base/guest.h"
 #include "limits/server/keeper.h"
 #include "limits/server/meter.h"
+#include "worker/server/presence.h"
 #include "worker/server/runner.h"
 
 /* clang-format off */
@@ -46,7 +47,8 @@ struct gm_lending {
     pthread_mutex_t lock; /* guards what follows; it has to be initialized */
     struct gm_client *awaited;
     uint64_t awaited_ns;
-    struct gm_runner *runner; /* NULL: not yet, or no more */
+    struct gm_runner *runner;     /* NULL: not yet, or no more */
+    struct gm_presence *presence; /* NULL until the key may work at its broker */
     bool ended;
 };
 
@@ -69,5 +71,7 @@ bool gm_lending_look(struct gm_lending *lending, struct gm_runner_look *out);
 void gm_lending_tell(struct gm_lending *lending, enum gm_limits_event_kind kind, uint64_t for_ms);
 /* For gm_runner_config; `ctx` is the lending. */
 uint64_t gm_lending_traffic_left(void *ctx);
+/* From now until the end, the orders also drive these reports. */
+void gm_lending_report(struct gm_lending *lending, struct gm_presence *presence);
 
 #endif

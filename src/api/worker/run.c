@@ -32,6 +32,7 @@ struct run {
     struct gm_devices devices;
     struct gm_runner_slot slots[GM_SLOTS_MAX];
     struct gm_runner *runner;
+    struct gm_presence *presence;
     struct account account;
     enum gm_status status;
     struct gm_error *err;
@@ -266,6 +267,10 @@ static enum gm_status work(struct run *run, struct gm_error *err)
         if (status != GM_OK)
             return status == GM_CANCELLED ? gm_owner_result(&worker->owner, err) : status;
     }
+    run->presence = gm_presence_new(&worker->config);
+    if (run->presence == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "cannot start a thread");
+    gm_lending_report(&worker->lending, run->presence);
     GM_TRY(devices_open(run, err));
     GM_TRY(runner_make(run, err));
     GM_TRY(gm_runner_run(run->runner, err));
@@ -294,6 +299,7 @@ static void *work_main(void *arg)
         account_tell(run);
     gm_runner_farewell(&worker->config, exit_reason(run));
     gm_runner_free(run->runner);
+    gm_presence_free(run->presence);
     gm_devices_close(&run->devices);
     gm_events_end(&worker->events);
     return NULL;

@@ -127,11 +127,11 @@ json_t *gm_owner_slots_view(struct gm_owner *owner, const struct gm_limits_order
                             : look.downloads[i] ? download_text(download, &look)
                                                 : "";
         json_t *why = hindrance_view(owner, strcmp(own.why, whole->why) != 0 ? own.why : waits);
-        json_t *slot =
-            json_pack("{s:I, s:s, s:s, s:I, s:I, s:o}", "slot", (json_int_t)owner->slot_first + i,
-                      "device", owner->slots[i].name, "does", does, "flops_per_s",
-                      (json_int_t)owner->slots[i].flops_per_s, "segment_steps",
-                      (json_int_t)look.steps[i], "why", why);
+        json_t *slot = json_pack(
+            "{s:I, s:s, s:s, s:I, s:I, s:o, s:s}", "slot", (json_int_t)owner->slot_first + i,
+            "device", owner->slots[i].name, "does", does, "flops_per_s",
+            (json_int_t)owner->slots[i].flops_per_s, "segment_steps", (json_int_t)look.steps[i],
+            "why", why, "activity", gm_activity_name(look.activities[i]));
         segment_add(slot, &look.segments[i]);
         sensors_add(slot, gm_keeper_device_read(owner->lending->keeper, i));
         (void)json_array_append_new(slots, replica_add(slot, look.runs[i]));

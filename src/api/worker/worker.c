@@ -9,6 +9,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/text.h"
+#include "trust/random.h"
 
 const struct gm_option gm_worker_options[] = {
     GM_WORKER_OPTIONS,
@@ -65,6 +66,8 @@ static enum gm_status config_make(gradmill_worker *worker, struct gm_error *err)
 {
     uint64_t slot_first;
     GM_TRY(gm_args_u64(&worker->args, "--slot", 0, GM_SLOTS_MAX - 1, &slot_first, err));
+    uint8_t machine[sizeof(uint64_t)];
+    gm_random_fill(machine, sizeof machine);
     worker->config = (struct gm_runner_config){
         .key = &worker->keys.key,
         .client = worker->keys.client,
@@ -75,6 +78,7 @@ static enum gm_status config_make(gradmill_worker *worker, struct gm_error *err)
         .version = GM_VERSION,
         .build = worker->build,
         .label = gm_args_value(&worker->args, "--label"),
+        .machine = gm_load_u64(machine) | 1,
         .folder = worker->keys.folder,
         .hub = {.endpoint = gm_args_value(&worker->args, "--hub"), .proxy = worker->keys.proxy},
         .segments = !gm_args_has(&worker->args, "--no-segments"),

@@ -8,8 +8,7 @@
 #include "base/text.h"
 #include "broker/billing/anonymous.h"
 #include "broker/devices/failures.h"
-#include "broker/state/members.h"
-#include "broker/state/query.h"
+#include "broker/devices/machines.h"
 #include "broker/state/table.h"
 
 enum { SAMPLE_MS = 1000, STORE_MS = 600000 };
@@ -23,18 +22,6 @@ const struct gm_broker_presence *gm_broker_presence_of(const struct gm_broker *b
     if (peer != NULL && peer->presence.seen_unix_ms != 0)
         return &peer->presence;
     return worker != NULL ? &worker->presence : &unknown;
-}
-
-const char *gm_broker_presence_farewell(const struct gm_broker *broker,
-                                        const struct gm_key_public *key)
-{
-    const struct gm_broker_presence *presence = gm_broker_presence_of(broker, key);
-    const struct gm_broker_member *member = gm_broker_member_record(broker, key);
-    if (presence->seen_unix_ms != 0 && member != NULL && (member->banned || member->removed))
-        return "it is no longer a member";
-    return presence->farewell[0] != '\0' || presence->seen_unix_ms == 0
-               ? presence->farewell
-               : "it went silent without giving a reason";
 }
 
 /* ---- one sample ---- */
@@ -59,6 +46,7 @@ static uint32_t computing_count(const struct gm_broker *broker, const struct gm_
 /* Devices count by their speed, so an idle CPU beside a busy GPU hardly lowers the share. */
 struct sample {
     double connected, computing;
+    bool here;
     bool greeted; /* A worker that was busy while the broker restarted has not said its label. */
     char label[GM_BROKER_LABELS_SIZE];
 };
@@ -66,22 +54,27 @@ struct sample {
 static struct sample sample_take(const struct gm_broker *broker, const struct gm_broker_peer *peer)
 {
     struct sample sample = {.label = ""};
+    const uint64_t now_ms = broker->event->now.mono_ms;
+    const struct gm_broker_machines machines = gm_broker_machines_of(broker, &peer->key, now_ms);
     const char *last = "";
     for (uint32_t i = 0; i < GM_SLOTS_MAX; i++) {
-        const struct gm_broker_slot *slot = &peer->slots[i];
-        const uint64_t now_ms = broker->event->now.mono_ms;
-        if (!gm_broker_slot_heard(broker, peer, i, now_ms) &&
-            !(slot->heard_mono_ms != 0 && gm_broker_slot_is_at_work(broker, peer, i, now_ms)))
+        if (!gm_broker_device_state(broker, peer, i, now_ms).online)
             continue;
-        const double speed = (double)slot->flops_claimed + 1;
+        const double speed = (double)peer->slots[i].flops_claimed + 1;
         sample.connected += speed;
         sample.computing += computing_count(broker, peer, i) * speed;
-        sample.greeted |= slot->greeted;
-        if (slot->label[0] == '\0' || strcmp(slot->label, last) == 0)
+        sample.greeted |= peer->slots[i].greeted;
+    }
+    sample.here = machines.whole.activity != GM_ACTIVITY_GONE;
+    for (size_t i = 0; i < machines.count; i++) {
+        const char *label = machines.at[i].label;
+        if (machines.at[i].activity == GM_ACTIVITY_GONE || label[0] == '\0' ||
+            strcmp(label, last) == 0)
             continue;
         gm_text_append(sample.label, sizeof sample.label, "%s%s", last[0] != '\0' ? ", " : "",
-                       slot->label);
-        last = slot->label;
+                       label);
+        sample.greeted = true;
+        last = label;
     }
     gm_plain_text(sample.label);
     return sample;
@@ -100,7 +93,8 @@ static enum gm_status presence_store(struct gm_broker *broker, struct gm_broker_
     GM_TRY(gm_broker_worker_get(broker, &peer->key, &worker));
     const struct gm_broker_presence *stored = &worker->presence;
     if (strcmp(now->label, stored->label) == 0 && strcmp(now->farewell, stored->farewell) == 0 &&
-        now->connected_ms - stored->connected_ms < (connected ? STORE_MS : 1))
+        now->connected_ms - stored->connected_ms < (connected ? STORE_MS : 1) &&
+        (connected || now->seen_unix_ms == stored->seen_unix_ms))
         return GM_OK;
     worker->presence = *now;
     gm_broker_mark_set(&worker->mark);
@@ -113,10 +107,12 @@ static enum gm_status peer_sample(struct gm_broker *broker, struct gm_broker_pee
     const struct sample sample = sample_take(broker, peer);
     const struct gm_broker_time now = broker->event->now;
     struct gm_broker_presence *presence = &peer->presence;
-    if (sample.connected > 0) {
+    if (sample.here) {
         if (presence->seen_unix_ms == 0)
             *presence = *gm_broker_presence_of(broker, &peer->key);
-        presence->seen_unix_ms = now.unix_ms - (now.mono_ms - peer->heard_mono_ms);
+        presence->seen_unix_ms = now.unix_ms - (now.mono_ms - peer->alive_mono_ms);
+    }
+    if (sample.connected > 0) {
         presence->connected_ms += passed_ms;
         presence->computing_ms +=
             (uint64_t)((double)passed_ms * fmin(1, sample.computing / sample.connected));
@@ -127,7 +123,7 @@ static enum gm_status peer_sample(struct gm_broker *broker, struct gm_broker_pee
                    peer->sent ? "it was sent to another partition" : peer->farewell);
     if (presence->seen_unix_ms == 0 || broker->paused[0] != '\0') /* the disk is full */
         return GM_OK;
-    return presence_store(broker, peer, sample.connected > 0);
+    return presence_store(broker, peer, sample.here);
 }
 
 enum gm_status gm_broker_presence_leave(struct gm_broker *broker, struct gm_broker_peer *peer,
@@ -135,18 +131,31 @@ enum gm_status gm_broker_presence_leave(struct gm_broker *broker, struct gm_brok
 {
     /* Only the first farewell is stored at once, so that repeating it forces no writes. */
     const bool first = peer->farewell[0] == '\0';
+    gm_broker_machine_leave(broker, peer, farewell);
     gm_plain_copy(peer->farewell, sizeof peer->farewell, farewell->text);
     if (peer->presence.seen_unix_ms == 0) {
         peer->presence = *gm_broker_presence_of(broker, &peer->key);
-        peer->presence.seen_unix_ms = broker->event->now.unix_ms;
         gm_plain_copy(peer->presence.label, sizeof peer->slots[0].label, farewell->label);
     }
+    if (first || peer->presence.seen_unix_ms == 0)
+        peer->presence.seen_unix_ms = broker->event->now.unix_ms;
     return first ? peer_sample(broker, peer, 0) : GM_OK;
+}
+
+/* A device must not seem gone between the answer to a long request and its next request. */
+static void parked_note(struct gm_broker *broker)
+{
+    for (size_t i = 0; i < broker->parked_count; i++) {
+        struct gm_broker_peer *peer = gm_broker_peer_find(broker, &broker->parked[i].key);
+        if (peer != NULL)
+            peer->slots[broker->parked[i].slot].parked_mono_ms = broker->event->now.mono_ms;
+    }
 }
 
 enum gm_status gm_broker_presence_tick(struct gm_broker *broker)
 {
     const uint64_t passed_ms = broker->event->now.mono_ms - broker->presence_mono_ms;
+    parked_note(broker);
     if (passed_ms < SAMPLE_MS)
         return GM_OK;
     broker->presence_mono_ms += passed_ms;

@@ -18,8 +18,5 @@ enum gm_status gm_broker_presence_leave(struct gm_broker *broker, struct gm_brok
 /* Returns zeros for a key that has never been sampled. The result lasts until the next event. */
 const struct gm_broker_presence *gm_broker_presence_of(const struct gm_broker *broker,
                                                        const struct gm_key_public *key);
-/* Returns why a key that is not connected has left, or "" if nothing is known of it. */
-const char *gm_broker_presence_farewell(const struct gm_broker *broker,
-                                        const struct gm_key_public *key);
 
 #endif

@@ -198,8 +198,9 @@ static bool keys_return(const struct gm_broker *broker)
         return false;
     for (size_t i = 0; i < broker->worker_count; i++) {
         const struct gm_broker_worker *worker = broker->workers[i];
+        const struct gm_broker_peer *peer = gm_broker_peer_find(broker, &worker->key);
         if (!worker->banned && gm_broker_weight(worker, now.unix_ms) > 0 &&
-            gm_broker_peer_find(broker, &worker->key) == NULL)
+            (peer == NULL || peer->heard_mono_ms < broker->loaded_mono_ms))
             return true;
     }
     return false;

@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/json/json_write.h"
+#include "broker/devices/presence.h"
 #include "broker/members/names.h"
 #include "broker/members/records.h"
 #include "broker/state/mail.h"
@@ -29,6 +30,7 @@ static void member_write(const struct gm_broker *broker, size_t at, struct gm_bu
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &member->key);
     gm_json_write_hex(out, "key", member->key.bytes, GM_KEY_SIZE);
     gm_json_write_text(out, "name", member->name);
+    gm_json_write_text(out, "label", gm_broker_presence_of(broker, &member->key)->label);
     gm_json_write_text(out, "state",
                        member->banned    ? "banned"
                        : member->removed ? "removed"

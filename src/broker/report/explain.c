@@ -9,6 +9,7 @@
 #include "broker/devices/choice.h"
 #include "broker/devices/fit.h"
 #include "broker/devices/groups.h"
+#include "broker/devices/machines.h"
 #include "broker/devices/second_key.h"
 #include "broker/members/admitted.h"
 #include "broker/report/overview.h"
@@ -100,7 +101,7 @@ static void segments_tell(const struct gm_broker *broker, const struct gm_broker
     say(out, "%s", text);
     const size_t shown = gm_broker_is_diloco(job) ? REPLICA_LINES_MAX : SLOW_LINES_MAX;
     for (size_t i = 0; i < job->segments.count && i < shown; i++) {
-        gm_broker_segment_text(broker, job, job->segments.at[i], text);
+        gm_broker_segment_text(broker, job, job->segments.at[i], broker->event->now.mono_ms, text);
         say(out, "key %s, %s", gm_key_public_hex(hex, &job->segments.at[i]->lease->key), text);
     }
     if (job->segments.count > shown)
@@ -208,7 +209,7 @@ static void lease_tell(const struct gm_broker *broker, const struct gm_broker_le
         gm_key_public_hex(hex, &lease->key), ago(when, now.unix_ms, lease->granted_unix_ms));
     if (lease->segment != NULL)
         gm_broker_segment_text(broker, gm_broker_job_find(broker, &lease->job), lease->segment,
-                               text);
+                               broker->event->now.mono_ms, text);
     say(out, "%s", lease->segment != NULL ? text : verdict_text(lease));
     if (gm_broker_unanswered(lease))
         say(out, "a trusted worker's replay of the task will show whether the result was wrong");
@@ -228,6 +229,9 @@ static void slot_tell(const struct gm_broker *broker, const struct gm_broker_pee
     const uint64_t now = broker->event->now.mono_ms;
     char text[GM_WIRE_TEXT_MAX], when[GM_TEXT_SIZE_CHARS];
     const struct gm_broker_parked request = gm_broker_slot_request(peer, number);
+    const struct gm_machine_state state = gm_broker_device_state(broker, peer, number, now);
+    if (state.activity > GM_ACTIVITY_IDLE)
+        say(out, "slot %u is %s: %s", number, gm_activity_name(state.activity), state.why);
     for (size_t i = 0; i < broker->lease_count; i++) {
         const struct gm_broker_lease *lease = broker->leases[i];
         if (!gm_broker_lease_open(lease) || lease->slot != number ||
@@ -236,10 +240,12 @@ static void slot_tell(const struct gm_broker *broker, const struct gm_broker_pee
         say(out, "slot %u works on %s", number, work_text(broker, lease, text));
         return;
     }
-    if (!gm_broker_slot_heard(broker, peer, number, now)) {
+    if (state.activity == GM_ACTIVITY_GONE)
         say(out, "slot %u was last heard %s ago", number, ago(when, now, slot->heard_mono_ms));
+    else if (state.activity == GM_ACTIVITY_IDLE && !state.online)
+        say(out, "slot %u is idle, and does not ask for work", number);
+    if (!state.online)
         return;
-    }
     gm_broker_idle_text(broker, &request, text);
     if (gm_broker_group_is_at_work(broker, peer, number))
         gm_text_append(text, sizeof text, "; its group of equal devices is computing a segment");
@@ -263,7 +269,7 @@ static void own_segments_tell(const struct gm_broker *broker, const struct gm_ke
                  job->segments.supply.lacks_second && gm_broker_second_wanted(broker, job, segment);
         if (count++ >= SLOW_LINES_MAX)
             continue;
-        gm_broker_segment_text(broker, job, segment, text);
+        gm_broker_segment_text(broker, job, segment, broker->event->now.mono_ms, text);
         say(out, "%s", text);
     }
     if (count > SLOW_LINES_MAX)
@@ -297,7 +303,9 @@ static void worker_tell(const struct gm_broker *broker, const struct gm_key_publ
             "it left an audit challenge unanswered, or a job ended while its result was "
             "contested: all its pay stays in escrow until a trusted worker has replayed that task");
     for (uint32_t i = 0; peer != NULL && i < GM_SLOTS_MAX; i++) {
-        if (peer->slots[i].there)
+        if (peer->slots[i].there ||
+            gm_broker_device_state(broker, peer, i, broker->event->now.mono_ms).activity !=
+                GM_ACTIVITY_GONE)
             slot_tell(broker, peer, i, out);
     }
     own_segments_tell(broker, key, out);

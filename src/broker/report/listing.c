@@ -22,7 +22,7 @@ static struct gm_cell *cell_add(struct gm_row *row, const char *name, enum gm_ce
 void gm_row_begin(struct gm_row *row, const char *state, uint64_t rank)
 {
     row->cell_count = row->text_bytes = 0;
-    row->state = state;
+    row->state = row->activity = state;
     row->rank = rank;
     gm_row_text(row, "state", state);
 }
@@ -204,8 +204,9 @@ static enum gm_status rows_select(const struct gm_listing *listing,
         selection->total++;
         if (!row_matches(&row, query->filter))
             continue;
-        state_count(selection, row.state);
-        if (query->state[0] != '\0' && strcmp(query->state, row.state) != 0)
+        const char *state = query->by_activity ? row.activity : row.state;
+        state_count(selection, state);
+        if (query->state[0] != '\0' && strcmp(query->state, state) != 0)
             continue;
         struct place *place = &selection->places[selection->matched++];
         *place =
@@ -236,6 +237,8 @@ static void page_write(const struct gm_listing *listing, const struct gm_listing
         (void)listing->row_get(listing->ctx, selection->places[i].at, &row);
         gm_json_write_open(out, NULL, '{');
         gm_row_write(&row, out);
+        if (listing->more_write != NULL)
+            listing->more_write(listing->ctx, selection->places[i].at, out);
         gm_json_write_close(out, '}');
     }
     gm_json_write_close(out, ']');

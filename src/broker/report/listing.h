@@ -26,8 +26,9 @@ struct gm_row {
         double real;
     } cells[GM_ROW_CELLS];
     size_t cell_count;
-    const char *state; /* static */
-    uint64_t rank;     /* the order when none is asked for, and among equals */
+    const char *state;    /* static */
+    const char *activity; /* a finer state, where the table has one */
+    uint64_t rank;        /* the order when none is asked for, and among equals */
     char texts[GM_ROW_TEXT_BYTES];
     size_t text_bytes;
 };
@@ -54,6 +55,7 @@ struct gm_listing_query {
     const char *sort; /* a cell's name */
     bool descending;
     uint64_t offset, limit;
+    bool by_activity; /* `state` and the counts of states refer to the rows' activities */
 };
 
 struct gm_listing {
@@ -61,6 +63,8 @@ struct gm_listing {
     /* False: there is no row at this place. */
     bool (*row_get)(const void *ctx, size_t at, struct gm_row *row);
     const void *ctx;
+    /* Adds fields that are no cells to a row that is written. It may be NULL. */
+    void (*more_write)(const void *ctx, size_t at, struct gm_buf *out);
 };
 
 /* Writes {"total", "states", "matched", "offset", "rows"}. An offset past the end gives the last

@@ -4,6 +4,7 @@
 
 #include "base/buf_print.h"
 #include "broker/billing/terms.h"
+#include "broker/devices/machines.h"
 #include "broker/report/overview.h"
 #include "broker/report/tables.h"
 #include "broker/state/checks/alarm.h"
@@ -172,11 +173,9 @@ static void counts_put(const struct gm_broker *broker, struct gm_buf *out)
 static void census_put(const struct gm_broker_census *census, struct gm_buf *out)
 {
     figure(out, "gradmill_jobs_running", "gauge", "Running jobs.", (double)census->jobs_running);
-    figure(out, "gradmill_workers", "gauge",
-           "Untrusted workers with a device that was heard in the last minute.",
+    figure(out, "gradmill_workers", "gauge", "Untrusted workers with a device that takes work.",
            (double)census->workers);
-    figure(out, "gradmill_house_workers", "gauge",
-           "Trusted workers with a device that was heard in the last minute.",
+    figure(out, "gradmill_house_workers", "gauge", "Trusted workers with a device that takes work.",
            (double)census->trusted_workers);
     figure(out, "gradmill_devices", "gauge", "Devices of both kinds of worker.",
            (double)census->devices);
@@ -185,6 +184,23 @@ static void census_put(const struct gm_broker_census *census, struct gm_buf *out
     family(out, "gradmill_members", "gauge", "Members with each role. One may have both.");
     gm_buf_print(out, "gradmill_members{role=\"worker\"} %" PRIu64 "\n", census->worker_members);
     gm_buf_print(out, "gradmill_members{role=\"buyer\"} %" PRIu64 "\n", census->buyer_members);
+}
+
+static void machines_put(const struct gm_broker *broker, uint64_t mono_ms, struct gm_buf *out)
+{
+    uint64_t counts[GM_ACTIVITY_GONE + 1] = {0};
+    for (size_t i = 0; i < gm_broker_worker_places(broker); i++) {
+        const struct gm_key_public *key = gm_broker_worker_at(broker, i, mono_ms);
+        if (key == NULL)
+            continue;
+        const struct gm_broker_machines all = gm_broker_machines_of(broker, key, mono_ms);
+        for (size_t j = 0; j < all.count; j++)
+            counts[all.at[j].activity]++;
+    }
+    family(out, "gradmill_machines", "gauge", "Listed worker processes, by what they are doing.");
+    for (enum gm_activity i = GM_ACTIVITY_COMPUTING; i <= GM_ACTIVITY_GONE; i++)
+        gm_buf_print(out, "gradmill_machines{activity=\"%s\"} %" PRIu64 "\n", gm_activity_name(i),
+                     counts[i]);
 }
 
 static uint64_t checks_due(const struct gm_broker *broker)
@@ -207,6 +223,7 @@ void gm_broker_metrics(const struct gm_broker *broker, struct gm_broker_time now
     const struct gm_broker_census census = gm_broker_census_take(broker, now.mono_ms);
     counts_put(broker, out);
     census_put(&census, out);
+    machines_put(broker, now.mono_ms, out);
     figure(out, "gradmill_audit_queue", "gauge",
            "Answers to audits that have arrived and are not checked yet.",
            (double)checks_due(broker));

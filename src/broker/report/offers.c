@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "broker/devices/groups.h"
+#include "broker/devices/machines.h"
 #include "broker/report/tables.h"
 #include "broker/state/devices.h"
 #include "broker/state/proven.h"
@@ -26,16 +27,6 @@ static bool is_offered(const struct gm_broker *broker, const struct gm_broker_pe
            (member == NULL || (!member->banned && !(member->removed && broker->roster.closed)));
 }
 
-/* A device that has been busy since before a restart has only sent heartbeats. */
-static bool is_heard(const struct gm_broker *broker, const struct gm_broker_peer *peer,
-                     uint32_t number, struct gm_broker_description *said)
-{
-    const uint64_t now = broker->event->now.mono_ms;
-    return gm_broker_device_describe(broker, peer, number, said) &&
-           (now <= peer->slots[number].heard_mono_ms + 3 * broker->config.heartbeat_ms ||
-            gm_broker_slot_heard(broker, peer, number, now));
-}
-
 static const struct gm_broker_peer *next_find(const struct gm_broker *broker,
                                               const struct gm_msg_offer_ask *ask, uint32_t *slot,
                                               struct gm_broker_description *said)
@@ -46,7 +37,7 @@ static const struct gm_broker_peer *next_find(const struct gm_broker *broker,
             continue;
         for (*slot = 0; *slot < GM_SLOTS_MAX; ++*slot) {
             if (compare(&peer->key, *slot, ask->key, ask->slot) > 0 &&
-                is_heard(broker, peer, *slot, said))
+                gm_broker_device_online(broker, peer, *slot, broker->event->now.mono_ms, said))
                 return peer;
         }
     }
@@ -78,6 +69,8 @@ enum gm_status gm_broker_offer_ask(struct gm_broker *broker, const struct gm_msg
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &peer->key);
     memcpy(offer->key, peer->key.bytes, GM_KEY_BYTES);
     offer->slot = number;
+    offer->activity =
+        gm_broker_device_state(broker, peer, number, broker->event->now.mono_ms).activity;
     offer->group_devices = gm_broker_group_count(broker, peer, number);
     offer->profiles = said.figures.profiles;
     offer->native = said.figures.native;

@@ -3,6 +3,8 @@
 
 #include <string.h>
 
+#include "base/json/json_write.h"
+#include "broker/devices/machines.h"
 #include "broker/devices/presence.h"
 #include "broker/report/tables.h"
 #include "broker/state/query.h"
@@ -13,27 +15,13 @@ static bool is_operator(const struct gm_broker *broker, const struct gm_key_publ
     return gm_key_public_equal(&broker->config.key->public_key, key);
 }
 
-static uint64_t slots_heard(const struct gm_broker *broker, const struct gm_broker_peer *peer)
-{
-    uint64_t heard = 0;
-    for (uint32_t i = 0; i < GM_SLOTS_MAX; i++)
-        heard += gm_broker_slot_heard(broker, peer, i, broker->event->now.mono_ms);
-    return heard;
-}
-
-static bool is_here(const struct gm_broker *broker, const struct gm_broker_peer *peer)
-{
-    return slots_heard(broker, peer) > 0 ||
-           gm_broker_worker_trouble(peer, broker->event->now.mono_ms)[0] != '\0';
-}
-
 uint64_t gm_broker_workers_known(const struct gm_broker *broker)
 {
     uint64_t known = broker->worker_count;
     if (!is_operator(broker, &broker->event->peer))
         return 0;
     for (size_t i = 0; i < broker->peer_count; i++)
-        known += is_here(broker, broker->peers[i]) &&
+        known += gm_broker_worker_is_here(broker, broker->peers[i], broker->event->now.mono_ms) &&
                  gm_broker_worker_find(broker, &broker->peers[i]->key) == NULL;
     return known;
 }
@@ -55,8 +43,11 @@ static const struct gm_key_public *key_after(const struct gm_broker *broker,
     for (size_t i = 0; i < broker->worker_count; i++)
         nearer_take(&nearest, &broker->workers[i]->key, after);
     for (size_t i = 0; i < broker->peer_count; i++) {
-        if (is_here(broker, broker->peers[i]))
+        if (memcmp(broker->peers[i]->key.bytes, after, GM_KEY_BYTES) > 0 &&
+            gm_broker_worker_is_here(broker, broker->peers[i], broker->event->now.mono_ms)) {
             nearer_take(&nearest, &broker->peers[i]->key, after);
+            break; /* peers are sorted by key */
+        }
     }
     return nearest;
 }
@@ -64,12 +55,13 @@ static const struct gm_key_public *key_after(const struct gm_broker *broker,
 static void offer_add(const struct gm_broker *broker, const struct gm_broker_peer *peer,
                       struct gm_msg_worker_info *info)
 {
-    info->slots = slots_heard(broker, peer);
+    struct gm_broker_description said;
     for (uint32_t i = 0; i < GM_SLOTS_MAX; i++) {
-        if (!gm_broker_slot_heard(broker, peer, i, broker->event->now.mono_ms))
+        if (!gm_broker_device_online(broker, peer, i, broker->event->now.mono_ms, &said))
             continue;
-        info->memory_bytes += peer->slots[i].memory_bytes;
-        info->flops_per_s += peer->slots[i].flops_claimed;
+        info->slots++;
+        info->memory_bytes += said.figures.memory_bytes;
+        info->flops_per_s += said.figures.flops_claimed;
     }
 }
 
@@ -83,12 +75,30 @@ static void record_add(const struct gm_broker_worker *worker, struct gm_msg_work
     info->dropped = worker->dropped;
 }
 
+static enum gm_status machines_add(struct gm_broker *broker, const struct gm_broker_machines *all,
+                                   struct gm_msg_worker_info *info)
+{
+    struct gm_buf json;
+    gm_buf_init(&json, GM_LISTING_BYTES_MAX);
+    gm_json_write_open(&json, NULL, '{');
+    gm_broker_activity_write(&all->whole, &json);
+    gm_broker_machines_write(all, &json);
+    gm_json_write_close(&json, '}');
+    const enum gm_status status =
+        json.status != GM_OK ? json.status
+                             : gm_broker_out_copy(broker->out, gm_buf_view(&json), &info->machines);
+    gm_buf_fini(&json);
+    return status;
+}
+
 static enum gm_status presence_add(struct gm_broker *broker, const struct gm_key_public *key,
                                    struct gm_msg_worker_info *info)
 {
     const struct gm_broker_presence *presence = gm_broker_presence_of(broker, key);
-    const bool here = info->slots > 0 || gm_broker_key_has_lease(broker, key, NULL);
-    const char *farewell = here ? "" : gm_broker_presence_farewell(broker, key);
+    const struct gm_broker_machines all =
+        gm_broker_machines_of(broker, key, broker->event->now.mono_ms);
+    const char *farewell = all.whole.activity == GM_ACTIVITY_GONE ? all.whole.why : "";
+    GM_TRY(machines_add(broker, &all, info));
     info->connected_ms = presence->connected_ms;
     info->computing_ms = presence->computing_ms;
     info->seen_unix_ms = presence->seen_unix_ms;
@@ -114,7 +124,7 @@ enum gm_status gm_broker_worker_ask(struct gm_broker *broker, const struct gm_ms
     char versions[GM_BROKER_VERSIONS_SIZE];
     char trouble[GM_WIRE_TEXT_MAX];
     gm_broker_worker_troubles(peer, broker->event->now.mono_ms, trouble);
-    gm_broker_worker_versions(peer, broker->event->now.mono_ms, versions);
+    gm_broker_worker_versions(broker, peer, broker->event->now.mono_ms, versions);
     GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(versions), &info->version));
     GM_TRY(gm_broker_out_copy(broker->out, gm_message_text(trouble), &info->trouble));
     if (peer != NULL)

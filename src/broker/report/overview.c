@@ -107,11 +107,13 @@ static void worker_put(const struct gm_broker *broker, const struct gm_key_publi
                        uint64_t now, struct gm_buf *out)
 {
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
+    const struct gm_broker_machines machines = gm_broker_machines_of(broker, key, now);
     struct gm_broker_description said;
     struct gm_row row;
     gm_broker_worker_row(broker, key, now, &row);
     gm_json_write_open(out, NULL, '{');
     gm_row_write(&row, out);
+    gm_broker_machines_write(&machines, out);
     gm_json_write_open(out, "names", '[');
     for (uint32_t i = 0; i < GM_SLOTS_MAX; i++) {
         if (gm_broker_device_online(broker, peer, i, now, &said))

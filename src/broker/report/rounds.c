@@ -5,6 +5,7 @@
 #include "base/text.h"
 #include "broker/billing/budget.h"
 #include "broker/devices/failures.h"
+#include "broker/devices/machines.h"
 #include "broker/state/query.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/second_runs.h"
@@ -129,7 +130,8 @@ static struct devices devices_of(const struct gm_broker *broker, const struct gm
     for (size_t i = 0; i < broker->peer_count; i++) {
         for (uint32_t number = 0; number < GM_SLOTS_MAX; number++) {
             const struct gm_broker_slot *slot = &broker->peers[i]->slots[number];
-            if (!gm_broker_slot_heard(broker, broker->peers[i], number, mono_ms) || !slot->asked)
+            if (!gm_broker_device_is_offered(broker, broker->peers[i], number, mono_ms) ||
+                !slot->asked)
                 continue;
             const bool old = gm_broker_is_diloco(job) && (slot->features & GM_FEATURE_DILOCO) == 0;
             devices.all++;

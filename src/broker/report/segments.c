@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "broker/devices/choice.h"
 #include "broker/devices/groups.h"
+#include "broker/devices/machines.h"
 #include "broker/devices/second_key.h"
 #include "broker/jobs/job.h"
 #include "broker/report/rounds.h"
@@ -18,9 +19,12 @@
 #include "job/best.h"
 
 static const char *stage_of(const struct gm_broker *broker, const struct gm_broker_job *job,
-                            const struct gm_broker_segment *segment)
+                            const struct gm_broker_segment *segment, uint64_t mono_ms)
 {
     const enum gm_broker_run_phase phase = gm_broker_run_phase(job, segment);
+    if (phase == GM_BROKER_RUN_COMPUTING &&
+        gm_broker_lease_halt(broker, segment->lease, mono_ms) != NULL)
+        return "standing still";
     if (phase == GM_BROKER_RUN_COMPUTING)
         return segment->finish                        ? "told to finish"
                : gm_broker_segment_done(segment) == 0 ? "fetching its inputs, or in its first step"
@@ -84,7 +88,7 @@ static void group_append(const struct gm_broker *broker, const struct gm_broker_
 }
 
 void gm_broker_segment_text(const struct gm_broker *broker, const struct gm_broker_job *job,
-                            const struct gm_broker_segment *segment,
+                            const struct gm_broker_segment *segment, uint64_t mono_ms,
                             char out[static GM_WIRE_TEXT_MAX])
 {
     const struct gm_segment *plan = &segment->plan;
@@ -93,7 +97,7 @@ void gm_broker_segment_text(const struct gm_broker *broker, const struct gm_brok
         out, GM_WIRE_TEXT_MAX, "%s: %u of %u step%s committed, %llu audit%s passed, %zu open; %s",
         name_of(job, segment, name), gm_broker_segment_done(segment), plan->count,
         gm_text_s(plan->count), (unsigned long long)segment->audits, gm_text_s(segment->audits),
-        segment->query_count, stage_of(broker, job, segment));
+        segment->query_count, stage_of(broker, job, segment, mono_ms));
     group_append(broker, job, segment, out);
 }
 
@@ -116,11 +120,11 @@ bool gm_broker_segments_text(const struct gm_broker *broker, const struct gm_bro
     }
     if (tip != NULL && job->recipe.fed == GM_FED_PROMPTS)
         (void)snprintf(state, sizeof state, "%s; the answers of %u step%s are stored",
-                       stage_of(broker, job, tip), job->step, gm_text_s(job->step));
+                       stage_of(broker, job, tip, mono_ms), job->step, gm_text_s(job->step));
     else if (tip != NULL)
         (void)snprintf(state, sizeof state, "%s; the %sweights of step %u are stored",
-                       stage_of(broker, job, tip), gm_broker_job_repeats(job) ? "recheck's " : "",
-                       job->step);
+                       stage_of(broker, job, tip, mono_ms),
+                       gm_broker_job_repeats(job) ? "recheck's " : "", job->step);
     else if (!gm_broker_job_stops(job))
         (void)snprintf(state, sizeof state, "waits for a worker%s to go on from step %u",
                        gm_broker_twin_at(job, job->step) != NULL ? " other than the twin" : "",

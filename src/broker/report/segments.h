@@ -12,7 +12,7 @@ bool gm_broker_second_append(const struct gm_broker *broker, const struct gm_bro
                              char out[static GM_WIRE_TEXT_MAX]);
 /* One sentence about a segment, without its key. */
 void gm_broker_segment_text(const struct gm_broker *broker, const struct gm_broker_job *job,
-                            const struct gm_broker_segment *segment,
+                            const struct gm_broker_segment *segment, uint64_t mono_ms,
                             char out[static GM_WIRE_TEXT_MAX]);
 
 #endif

@@ -10,6 +10,7 @@
 #include "broker/billing/budget.h"
 #include "broker/devices/choice.h"
 #include "broker/devices/fit.h"
+#include "broker/devices/machines.h"
 #include "broker/devices/sites.h"
 #include "broker/jobs/job.h"
 #include "broker/jobs/loss_curve.h"
@@ -34,7 +35,7 @@ static uint64_t peer_heard(const struct gm_broker *broker, const struct gm_broke
     uint64_t count = 0;
     for (uint32_t i = 0; i < GM_SLOTS_MAX; i++) {
         const uint64_t first = peer->slots[i].slot_first;
-        if (known[first] || !gm_broker_slot_heard(broker, peer, i, mono_ms))
+        if (known[first] || !gm_broker_device_is_offered(broker, peer, i, mono_ms))
             continue;
         known[first] = true;
         count++;
@@ -140,7 +141,7 @@ static struct offers offers_of(const struct gm_broker *broker, const struct gm_b
     for (size_t i = 0; i < broker->peer_count; i++) {
         const struct gm_broker_peer *peer = broker->peers[i];
         for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++) {
-            if (!gm_broker_slot_heard(broker, peer, slot, mono_ms))
+            if (!gm_broker_device_is_offered(broker, peer, slot, mono_ms))
                 continue;
             for (int house = 0; house <= peer->house; house++)
                 slot_offers(&peer->slots[slot], job, house, &offers);
@@ -305,6 +306,22 @@ static bool work_tell(const struct gm_broker *broker, const struct gm_broker_job
     return job->loaded && job->recipe.site_count > 0 && tally.ready > 0;
 }
 
+/* The reason is left out, since it may tell a buyer when somebody is at home. */
+static void halt_append(const struct gm_broker *broker, const struct gm_broker_job *job,
+                        uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX])
+{
+    const char *halt = NULL;
+    for (size_t i = 0; i < broker->lease_count && halt == NULL; i++) {
+        const struct gm_broker_lease *lease = broker->leases[i];
+        if (lease->state == GM_BROKER_LEASE_LIVE && gm_broker_id_equal(&lease->job, &job->id))
+            halt = gm_broker_lease_halt(broker, lease, mono_ms);
+    }
+    if (halt != NULL)
+        gm_text_append(out, GM_WIRE_TEXT_MAX,
+                       "; a device that holds its work is %s, and gives it back after a minute",
+                       halt);
+}
+
 /* Returns the set of reasons. */
 static uint64_t standing_text(const struct gm_broker *broker, const struct gm_broker_job *job,
                               uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX])
@@ -341,6 +358,7 @@ static uint64_t standing_text(const struct gm_broker *broker, const struct gm_br
     }
     if (broker->paused[0] == '\0') {
         const bool lacks_workers = work_tell(broker, job, mono_ms, out);
+        halt_append(broker, job, mono_ms, out);
         return gm_broker_second_append(broker, job, out) || lacks_workers ? waits : 0;
     }
     snprintf(out, GM_WIRE_TEXT_MAX, GM_JOB_PAUSED_TEXT "%.400s", broker->paused);
@@ -389,7 +407,7 @@ static void disks_append(const struct gm_broker *broker, const struct gm_broker_
         const struct gm_broker_peer *peer = broker->peers[i];
         for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++)
             count += !gm_broker_disk_holds(peer->slots[slot].disk_bytes, job->sizes.data_bytes) &&
-                     gm_broker_slot_heard(broker, peer, slot, mono_ms);
+                     gm_broker_device_is_offered(broker, peer, slot, mono_ms);
     }
     if (count > 0)
         snprintf(out + length, GM_WIRE_TEXT_MAX - length,

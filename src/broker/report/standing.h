@@ -4,7 +4,7 @@
 
 #include "broker/state/state.h"
 
-/* Workers with a device that was heard within three heartbeats, or waits for a task. */
+/* Counts the workers with a device that takes work. */
 uint64_t gm_broker_workers_heard(const struct gm_broker *broker, uint64_t mono_ms);
 /* What the job does or waits for, as a sentence. Returns the same as a set of reasons. */
 uint64_t gm_broker_job_text(const struct gm_broker *broker, const struct gm_broker_job *job,

@@ -5,6 +5,7 @@
 #include "broker/devices/choice.h"
 #include "broker/devices/fit.h"
 #include "broker/devices/groups.h"
+#include "broker/devices/machines.h"
 #include "broker/devices/rate.h"
 #include "broker/devices/uplink.h"
 #include "broker/members/admitted.h"
@@ -77,7 +78,7 @@ static void rows_add(const struct gm_broker *broker, const struct gm_msg_supply_
             continue;
         for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++) {
             if (!peer->slots[slot].asked ||
-                !gm_broker_slot_heard(broker, peer, slot, broker->event->now.mono_ms))
+                !gm_broker_device_is_offered(broker, peer, slot, broker->event->now.mono_ms))
                 continue;
             out->device_count++;
             const bool holds = gm_broker_disk_holds(peer->slots[slot].disk_bytes, ask->disk_bytes);

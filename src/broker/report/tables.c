@@ -10,6 +10,7 @@
 #include "base/text.h"
 #include "broker/billing/budget.h"
 #include "broker/devices/failures.h"
+#include "broker/devices/machines.h"
 #include "broker/devices/presence.h"
 #include "broker/devices/rate.h"
 #include "broker/jobs/loss_curve.h"
@@ -22,11 +23,7 @@
 #include "broker/state/table.h"
 #include "kernels/dialect.h"
 
-enum {
-    ONLINE_MS = 60000,
-    TROUBLE_MS = 12000,
-    DEVICES_TEXT_SIZE = GM_SLOTS_MAX * (GM_BROKER_DEVICE_NAME_SIZE + 8)
-};
+enum { TROUBLE_MS = 12000, DEVICES_TEXT_SIZE = GM_SLOTS_MAX * (GM_BROKER_DEVICE_NAME_SIZE + 8) };
 
 struct source {
     const struct gm_broker *broker;
@@ -128,8 +125,7 @@ static bool job_get(const void *ctx, size_t at, struct gm_row *row)
 bool gm_broker_device_online(const struct gm_broker *broker, const struct gm_broker_peer *peer,
                              uint32_t slot, uint64_t mono_ms, struct gm_broker_description *out)
 {
-    return peer != NULL && mono_ms < peer->slots[slot].heard_mono_ms + ONLINE_MS &&
-           (peer->farewell[0] == '\0' || gm_broker_slot_heard(broker, peer, slot, mono_ms)) &&
+    return gm_broker_device_state(broker, peer, slot, mono_ms).online &&
            gm_broker_device_describe(broker, peer, slot, out);
 }
 
@@ -160,19 +156,45 @@ void gm_broker_worker_troubles(const struct gm_broker_peer *peer, uint64_t mono_
     }
 }
 
-void gm_broker_worker_versions(const struct gm_broker_peer *peer, uint64_t mono_ms,
-                               char out[static GM_BROKER_VERSIONS_SIZE])
+void gm_broker_worker_versions(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                               uint64_t mono_ms, char out[static GM_BROKER_VERSIONS_SIZE])
 {
     out[0] = '\0';
     for (uint32_t i = 0; peer != NULL && i < GM_SLOTS_MAX; i++) {
         const struct gm_broker_slot *slot = &peer->slots[i];
         const char *version = (slot->features & GM_FEATURE_FLEET) != 0 ? slot->version : "older";
         const size_t length = strlen(out);
-        if (slot->there && mono_ms < slot->heard_mono_ms + ONLINE_MS &&
+        if (slot->there &&
+            gm_broker_device_state(broker, peer, i, mono_ms).activity != GM_ACTIVITY_GONE &&
             strstr(out, version) == NULL)
             (void)snprintf(out + length, GM_BROKER_VERSIONS_SIZE - length, "%s%s",
                            length > 0 ? ", " : "", version);
     }
+}
+
+bool gm_broker_worker_is_here(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                              uint64_t mono_ms)
+{
+    return gm_broker_machines_of(broker, &peer->key, mono_ms).whole.activity != GM_ACTIVITY_GONE ||
+           gm_broker_worker_trouble(peer, mono_ms)[0] != '\0';
+}
+
+void gm_broker_activity_write(const struct gm_machine_state *state, struct gm_buf *out)
+{
+    gm_json_write_text(out, "activity", gm_activity_name(state->activity));
+    gm_json_write_text(out, "activity_why", state->why);
+}
+
+void gm_broker_machines_write(const struct gm_broker_machines *all, struct gm_buf *out)
+{
+    gm_json_write_open(out, "machines", '[');
+    for (size_t i = 0; i < all->count; i++) {
+        gm_json_write_open(out, NULL, '{');
+        gm_json_write_text(out, "label", all->at[i].label);
+        gm_broker_activity_write(&all->at[i], out);
+        gm_json_write_close(out, '}');
+    }
+    gm_json_write_close(out, ']');
 }
 
 size_t gm_broker_worker_places(const struct gm_broker *broker)
@@ -187,8 +209,7 @@ const struct gm_key_public *gm_broker_worker_at(const struct gm_broker *broker, 
         return &broker->workers[at]->key;
     const struct gm_broker_peer *peer = broker->peers[at - broker->worker_count];
     const bool listed = gm_broker_worker_find(broker, &peer->key) == NULL &&
-                        (devices_online(broker, peer, mono_ms) > 0 ||
-                         gm_broker_worker_trouble(peer, mono_ms)[0] != '\0');
+                        gm_broker_worker_is_here(broker, peer, mono_ms);
     return listed ? &peer->key : NULL;
 }
 
@@ -241,7 +262,7 @@ static void devices_add(const struct gm_broker *broker, const struct gm_key_publ
     gm_row_count(row, "job_flops_per_s", job_flops_per_s);
     gm_row_credits(row, "price_min", price_min);
     char *versions = gm_row_room(row, GM_BROKER_VERSIONS_SIZE);
-    gm_broker_worker_versions(peer, mono_ms, versions);
+    gm_broker_worker_versions(broker, peer, mono_ms, versions);
     gm_row_text(row, "version", versions);
     char *troubles = gm_row_room(row, GM_WIRE_TEXT_MAX);
     gm_broker_worker_troubles(peer, mono_ms, troubles);
@@ -249,16 +270,19 @@ static void devices_add(const struct gm_broker *broker, const struct gm_key_publ
 }
 
 static void presence_add(const struct gm_broker *broker, const struct gm_key_public *key,
-                         bool online, struct gm_row *row)
+                         const struct gm_machine_state *state, struct gm_row *row)
 {
+    const bool gone = state->activity == GM_ACTIVITY_GONE;
     const struct gm_broker_presence *presence = gm_broker_presence_of(broker, key);
     gm_row_text(row, "label", presence->label);
     gm_row_real(row, "computing_share",
                 presence->connected_ms == 0
                     ? NAN
                     : (double)presence->computing_ms / (double)presence->connected_ms);
-    gm_row_count(row, "left_unix_ms", online ? 0 : presence->seen_unix_ms);
-    gm_row_text(row, "left_why", online ? "" : gm_broker_presence_farewell(broker, key));
+    gm_row_count(row, "left_unix_ms", gone ? presence->seen_unix_ms : 0);
+    gm_row_text(row, "left_why", gone ? state->why : "");
+    gm_row_text(row, "activity", gm_activity_name(state->activity));
+    gm_row_text(row, "activity_why", state->why);
 }
 
 static void record_add(const struct gm_broker_worker *worker, struct gm_row *row)
@@ -298,20 +322,23 @@ void gm_broker_worker_row(const struct gm_broker *broker, const struct gm_key_pu
     if (worker != NULL && worker->banned)
         banned = worker->why;
     const bool online = devices_online(broker, gm_broker_peer_find(broker, key), mono_ms) > 0;
+    const struct gm_machine_state state = gm_broker_machines_of(broker, key, mono_ms).whole;
     /* Busy and idle workers rank alike, so that rows do not change places with every task. */
     if (banned != NULL)
         gm_row_begin(row, "banned", 1);
     else if (!online)
-        gm_row_begin(row, "offline", 2);
+        gm_row_begin(row, "offline", state.activity == GM_ACTIVITY_GONE ? 2 : 0);
     else
         gm_row_begin(row, gm_broker_key_has_lease(broker, key, NULL) ? "busy" : "idle", 0);
+    if (banned == NULL)
+        row->activity = gm_activity_name(state.activity);
     gm_row_id(row, "key", key->bytes, GM_KEY_SIZE);
     gm_row_text(row, "name", member != NULL ? member->name : "");
     gm_row_text(row, "groups", member != NULL ? member->groups : "");
     gm_row_flag(row, "house", gm_broker_is_house(broker, key));
     gm_row_text(row, "banned", banned != NULL ? banned : "");
     devices_add(broker, key, mono_ms, row);
-    presence_add(broker, key, online, row);
+    presence_add(broker, key, &state, row);
     record_add(worker != NULL ? worker : &unknown, row);
 }
 
@@ -322,6 +349,14 @@ static bool worker_get(const void *ctx, size_t at, struct gm_row *row)
     if (key != NULL)
         gm_broker_worker_row(source->broker, key, source->mono_ms, row);
     return key != NULL;
+}
+
+static void worker_more(const void *ctx, size_t at, struct gm_buf *out)
+{
+    const struct source *source = ctx;
+    const struct gm_broker_machines all = gm_broker_machines_of(
+        source->broker, gm_broker_worker_at(source->broker, at, source->mono_ms), source->mono_ms);
+    gm_broker_machines_write(&all, out);
 }
 
 /* ---- buyers and members ---- */
@@ -364,11 +399,12 @@ static bool buyer_get(const void *ctx, size_t at, struct gm_row *row)
 static bool member_get(const void *ctx, size_t at, struct gm_row *row)
 {
     static const char *const roles[] = {"", "worker", "buyer", "worker, buyer"};
-    const struct gm_broker_member *member =
-        ((const struct source *)ctx)->broker->roster.members[at];
+    const struct gm_broker *broker = ((const struct source *)ctx)->broker;
+    const struct gm_broker_member *member = broker->roster.members[at];
     gm_row_begin(row, member->banned ? "banned" : "active", member->joined_unix_ms);
     gm_row_id(row, "key", member->key.bytes, GM_KEY_SIZE);
     gm_row_text(row, "name", member->name);
+    gm_row_text(row, "label", gm_broker_presence_of(broker, &member->key)->label);
     gm_row_text(row, "roles", roles[member->roles & GM_ROLES_ALL]);
     gm_row_text(row, "groups", member->groups);
     gm_row_count(row, "joined_unix_ms", member->joined_unix_ms);
@@ -388,7 +424,7 @@ static enum gm_status buyers_write(struct source *source, const struct gm_listin
         source->usage_flops += source->broker->buyers.at[i]->usage.flops;
     qsort(source->by_owner, count, sizeof(void *), owner_compare);
     const enum gm_status status =
-        gm_listing_write(&(struct gm_listing){count, buyer_get, source}, query, out);
+        gm_listing_write(&(struct gm_listing){count, buyer_get, source, NULL}, query, out);
     gm_mem_free(source->by_owner);
     return status;
 }
@@ -402,11 +438,12 @@ enum gm_status gm_broker_table_write(const struct gm_broker *broker, uint64_t mo
     if (strcmp(name, "buyers") == 0)
         return buyers_write(&source, query, out);
     if (strcmp(name, "jobs") == 0)
-        listing = (struct gm_listing){broker->job_count, job_get, &source};
+        listing = (struct gm_listing){broker->job_count, job_get, &source, NULL};
     else if (strcmp(name, "workers") == 0)
-        listing = (struct gm_listing){gm_broker_worker_places(broker), worker_get, &source};
+        listing =
+            (struct gm_listing){gm_broker_worker_places(broker), worker_get, &source, worker_more};
     else if (strcmp(name, "members") == 0)
-        listing = (struct gm_listing){broker->roster.member_count, member_get, &source};
+        listing = (struct gm_listing){broker->roster.member_count, member_get, &source, NULL};
     else
         return GM_NOT_FOUND;
     return gm_listing_write(&listing, query, out);

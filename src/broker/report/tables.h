@@ -3,6 +3,7 @@
 #ifndef GM_BROKER_REPORT_TABLES_H
 #define GM_BROKER_REPORT_TABLES_H
 
+#include "broker/devices/machines.h"
 #include "broker/report/listing.h"
 #include "broker/state/devices.h"
 
@@ -24,15 +25,21 @@ const char *gm_broker_key_name(const struct gm_broker *broker, const struct gm_k
 size_t gm_broker_worker_places(const struct gm_broker *broker);
 const struct gm_key_public *gm_broker_worker_at(const struct gm_broker *broker, size_t at,
                                                 uint64_t mono_ms);
-/* Whether the device was heard in the last minute. `peer` may be NULL. */
+/* Whether the key has a machine that is not gone, or reports a trouble. */
+bool gm_broker_worker_is_here(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                              uint64_t mono_ms);
+/* These two write "activity" and "activity_why", and "machines", into an open object. */
+void gm_broker_activity_write(const struct gm_machine_state *state, struct gm_buf *out);
+void gm_broker_machines_write(const struct gm_broker_machines *all, struct gm_buf *out);
+/* Whether the device takes work, and what it offers. `peer` may be NULL. */
 bool gm_broker_device_online(const struct gm_broker *broker, const struct gm_broker_peer *peer,
                              uint32_t slot, uint64_t mono_ms, struct gm_broker_description *out);
 /* What a worker has reported lately; "": nothing. `peer` may be NULL, here and below. */
 const char *gm_broker_worker_trouble(const struct gm_broker_peer *peer, uint64_t mono_ms);
-/* The versions of its devices that are online, each once. */
+/* The versions of its devices that are not gone, each once. */
 enum { GM_BROKER_VERSIONS_SIZE = 3 * GM_BROKER_VERSION_SIZE };
-void gm_broker_worker_versions(const struct gm_broker_peer *peer, uint64_t mono_ms,
-                               char out[static GM_BROKER_VERSIONS_SIZE]);
+void gm_broker_worker_versions(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                               uint64_t mono_ms, char out[static GM_BROKER_VERSIONS_SIZE]);
 
 /* Whether the key holds an open lease of the job, or with NULL of any job. */
 bool gm_broker_key_has_lease(const struct gm_broker *broker, const struct gm_key_public *key,

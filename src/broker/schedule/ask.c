@@ -270,6 +270,7 @@ static bool is_native(const struct gm_broker *broker, const struct gm_broker_par
 static bool brings_none(const struct gm_broker_event *event)
 {
     return event->kind == GM_BROKER_REQUEST && (event->message->type == GM_MESSAGE_HEARTBEAT ||
+                                                event->message->type == GM_MESSAGE_PRESENCE ||
                                                 event->message->type == GM_MESSAGE_LEASE_ASK);
 }
 

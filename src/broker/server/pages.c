@@ -81,6 +81,8 @@ static enum gm_status table_write(const struct gm_broker *broker, const char *na
                                      .state = gm_http_argument(answer, "state"),
                                      .sort = sort + (sort[0] == '-'),
                                      .descending = sort[0] == '-',
+                                     .by_activity =
+                                         strcmp(gm_http_argument(answer, "by"), "activity") == 0,
                                      .limit = GM_LISTING_ROWS_DEFAULT};
     GM_TRY(number_read(answer, "offset", 0, UINT32_MAX, &query.offset, err));
     GM_TRY(number_read(answer, "limit", 1, GM_LISTING_ROWS_MAX, &query.limit, err));

@@ -212,6 +212,7 @@ struct gm_broker_job {
     } base;
     /* These three are for reports, and are empty in a job that an earlier release has taken. */
     char base_name[GM_WIRE_TEXT_MAX / 2];
+    uint64_t real_ppm; /* as in SUBMIT; not stored */
     uint64_t submitted_unix_ms, ended_unix_ms;
     struct gm_broker_text payees;      /* keys that are paid for work that nobody checks */
     struct gm_broker_text workers;     /* who may compute it (members.h); empty: anybody */

@@ -111,7 +111,7 @@ bool gm_broker_key_is_new(const struct gm_broker *broker, const struct gm_key_pu
     return verified / flops < broker->config.replay_first;
 }
 
-static bool is_recent(const struct gm_broker *broker, uint64_t heard_mono_ms, uint64_t mono_ms)
+bool gm_broker_is_recent(const struct gm_broker *broker, uint64_t heard_mono_ms, uint64_t mono_ms)
 {
     return mono_ms <= heard_mono_ms + 3 * broker->config.heartbeat_ms;
 }
@@ -123,7 +123,8 @@ bool gm_broker_slot_is_at_work(const struct gm_broker *broker, const struct gm_b
     for (size_t i = 0; i < own.count; i++) {
         const struct gm_broker_lease *lease = own.at[i];
         if (lease->slot == number && lease->role != GM_BROKER_PROOF &&
-            gm_broker_lease_open(lease) && is_recent(broker, lease->heard_mono_ms, mono_ms))
+            gm_broker_lease_open(lease) &&
+            gm_broker_is_recent(broker, lease->heard_mono_ms, mono_ms))
             return true;
     }
     for (size_t i = 0; i < broker->parked_count; i++) {
@@ -139,7 +140,7 @@ bool gm_broker_slot_heard(const struct gm_broker *broker, const struct gm_broker
                           uint32_t number, uint64_t mono_ms)
 {
     const struct gm_broker_slot *slot = &peer->slots[number];
-    return slot->there && (is_recent(broker, slot->heard_mono_ms, mono_ms) ||
+    return slot->there && (gm_broker_is_recent(broker, slot->heard_mono_ms, mono_ms) ||
                            gm_broker_slot_is_at_work(broker, peer, number, mono_ms));
 }
 

@@ -41,6 +41,8 @@ bool gm_broker_unanswered_key(const struct gm_broker *broker, const struct gm_ke
 /* The key has not verified work for config.replay_first tasks of this size. */
 bool gm_broker_key_is_new(const struct gm_broker *broker, const struct gm_key_public *key,
                           uint64_t flops);
+/* Whether a silence since that time is still within what the broker tolerates. */
+bool gm_broker_is_recent(const struct gm_broker *broker, uint64_t heard_mono_ms, uint64_t mono_ms);
 /* Whether the device waits for a task, or has a lease whose heartbeats are not overdue. */
 bool gm_broker_slot_is_at_work(const struct gm_broker *broker, const struct gm_broker_peer *peer,
                                uint32_t number, uint64_t mono_ms);

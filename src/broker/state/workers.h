@@ -66,6 +66,7 @@ struct gm_broker_slot {
     bool greeted; /* said hello to this process */
     bool sick;    /* of a trusted worker's: its device was found wrong since it said hello */
     uint64_t heard_mono_ms;
+    uint64_t parked_mono_ms; /* when it was last seen to wait for a lease */
     struct gm_broker_again {
         uint64_t chance_mono_ms;   /* when it could have been challenged last; 0: not yet */
         struct gm_broker_id lease; /* of the last time */
@@ -131,6 +132,15 @@ struct gm_broker_slot {
 
 enum { GM_BROKER_MODELS = GM_MODELS_MAX };
 
+/* What a worker process has last said of itself (devices/machines.h). */
+struct gm_broker_machine {
+    uint64_t id;
+    uint64_t due_mono_ms; /* when its next report is due, or when it left */
+    bool left;
+    uint8_t slots[GM_SLOTS_MAX]; /* as in PRESENCE */
+    char label[GM_BROKER_LABEL_SIZE], why[GM_BROKER_REASON_SIZE];
+};
+
 /* What is known of a peer while this process runs. */
 struct gm_broker_peer {
     struct gm_key_public key;
@@ -149,6 +159,9 @@ struct gm_broker_peer {
     struct gm_broker_id second_of;        /* the job that drew it last as its second key */
     struct gm_broker_slot slots[GM_SLOTS_MAX];
     struct gm_hash models[GM_BROKER_MODELS]; /* that it computed beside (fit.h), the newest first */
+    uint64_t alive_mono_ms;                  /* as heard_mono_ms, but PRESENCE counts too */
+    size_t machine_count;
+    struct gm_broker_machine machines[GM_SLOTS_MAX];
 };
 
 struct gm_broker_staged {

@@ -55,6 +55,8 @@ static void offer_print(const gradmill_record *offer, bool json)
     if (leases != 0)
         (void)printf("; completed %.1f %% of %llu tasks", 100.0 * (double)done / (double)leases,
                      leases);
+    if (gradmill_record_text(offer, "activity")[0] != '\0')
+        (void)printf("; %s", gradmill_record_text(offer, "activity"));
     (void)putchar('\n');
     gm_fine_tuning_print(offer, "claimed for ");
     sites_print(json_object_get(offer->object, "data_sets"));

@@ -1,6 +1,7 @@
 /* gradmill status: jobs on a broker, or one of them. */
 #include <math.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "base/plain_text.h"
 #include "base/text.h"
@@ -35,6 +36,24 @@ static void pay_print(const gradmill_record *worker)
     (void)printf(", void %s", gm_text_from_count(count, gm_field_count(worker, "void_flops")));
 }
 
+static void activity_print(const char *before, const gradmill_record *machine)
+{
+    const char *why = gradmill_record_text(machine, "activity_why");
+    gm_plain_print(stdout, "%s%s", before, gradmill_record_text(machine, "activity"));
+    if (why[0] != '\0')
+        gm_plain_print(stdout, " (%s)", why);
+}
+
+static void machines_print(const gradmill_record *worker)
+{
+    const size_t count = json_array_size(json_object_get(worker->object, "machines"));
+    for (size_t i = 0; count > 1 && i < count; i++) {
+        const gradmill_record machine = gm_field_item(worker, "machines", i);
+        gm_plain_print(stdout, "; machine \"%s\"", gradmill_record_text(&machine, "label"));
+        activity_print(" is ", &machine);
+    }
+}
+
 static void presence_print(const gradmill_record *worker)
 {
     const char *label = gradmill_record_text(worker, "label");
@@ -57,6 +76,8 @@ static void worker_print(const gradmill_record *worker, bool json)
     const char *version = gradmill_record_text(worker, "version");
     const char *banned = gradmill_record_text(worker, "banned");
     const unsigned long long devices = gm_field_count(worker, "devices");
+    const char *activity = gradmill_record_text(worker, "activity");
+    const bool here = activity[0] != '\0' && strcmp(activity, "gone") != 0;
     const bool trusted = gradmill_record_number(worker, "house") == 1;
     if (json) {
         gm_record_print(worker);
@@ -65,7 +86,7 @@ static void worker_print(const gradmill_record *worker, bool json)
     (void)printf("%s  %-7s  ", gradmill_record_text(worker, "worker"),
                  trusted ? "trusted" : "worker");
     if (devices == 0) {
-        (void)printf("%s", trouble[0] != '\0' ? "takes no work" : "offline");
+        (void)printf("%s", here || trouble[0] != '\0' ? "takes no work" : "offline");
     } else {
         (void)printf("%llu device%s: ", devices, gm_text_s(devices));
         devices_print(gm_field_count(worker, "memory_bytes"),
@@ -76,7 +97,10 @@ static void worker_print(const gradmill_record *worker, bool json)
         devices_print(gm_field_count(worker, "proven_memory_bytes"),
                       gm_field_count(worker, "proven_flops_per_s"));
     }
+    if (here)
+        activity_print("; ", worker);
     presence_print(worker);
+    machines_print(worker);
     if (!trusted)
         pay_print(worker);
     if (banned[0] != '\0')

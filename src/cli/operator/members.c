@@ -44,7 +44,7 @@ static const char *cell_of(const json_t *row, const char *field, char out[static
 struct column {
     const char *heading, *field;
 };
-enum { COLUMNS_MAX = 10 };
+enum { COLUMNS_MAX = 11 };
 static const struct column member_columns[COLUMNS_MAX] = {{"NAME", "name"},
                                                           {"KEY", "key"},
                                                           {"STATE", "state"},
@@ -53,7 +53,8 @@ static const struct column member_columns[COLUMNS_MAX] = {{"NAME", "name"},
                                                           {"WEIGHT", "weight"},
                                                           {"JOBS", "max_jobs"},
                                                           {"STAGED", "max_staged_bytes"},
-                                                          {"REQUESTS", "max_requests_per_s"}};
+                                                          {"REQUESTS", "max_requests_per_s"},
+                                                          {"LABEL", "label"}};
 static const struct column invitation_columns[COLUMNS_MAX] = {
     {"ID", "id"},         {"STATE", "state"}, {"NAME", "name"}, {"ROLES", "roles"},
     {"GROUPS", "groups"}, {"USED", "used"},   {"USES", "uses"}, {"EXPIRES", "expires"}};

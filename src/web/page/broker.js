@@ -1,6 +1,6 @@
 /* The broker's page. Everything after the '#' of its address says what it shows, so that every view can be linked. */
 import { swatch } from "./chart.js";
-import { TABLES, isPaid, ownerLink, setbackNote, stateOf, workerName } from "./columns.js";
+import { TABLES, isPaid, machineNotes, ownerLink, setbackNote, stateOf, workerName } from "./columns.js";
 import { badge, facts, follow, html, load, panel, render, soft } from "./dom.js";
 import { dateTime, loss, memory, metric, money, percent, plural, shortKey, whole } from "./format.js";
 import { jobView, lossDraw, lossPanel, lossSeries, unitOf, zoomOf } from "./job.js";
@@ -142,7 +142,8 @@ async function workerPage({ id }) {
   const name = workerName(worker), figure = (value, unit) => value > 0 && metric(value, unit);
   return (summary) => ({
     title: name,
-    content: [title("workers", name, " ", badge(worker.state), " ", worker.house && badge("trusted")),
+    content: [title("workers", name, " ", badge(stateOf(worker)), " ", worker.house && badge("trusted")),
+      machineNotes(worker),
       panel("Details", facts("facts", [
         ["Member", worker.label && worker.name],
         ["Computing", worker.computing_share !== null && percent(worker.computing_share), "of the time that it was connected"],

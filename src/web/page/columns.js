@@ -12,10 +12,18 @@ const number = (title, field, text, kind = "wide") =>
 const lossColumn = (title, field, kind) =>
   ({ title, field, kind: `number ${kind}`, cell: (job) => (job[field] === null ? soft(NONE) : loss(job[field])) });
 export const stateOf = (row) =>
-  row.waits_for_budget ? "unfunded" : row.state === "done" && row.doubtful_steps > 0 ? "doubtful" : row.state;
+  row.waits_for_budget ? "unfunded" : row.state === "done" && row.doubtful_steps > 0 ? "doubtful" :
+    row.state === "banned" ? row.state : row.activity ?? row.state;
+const labelColumn = { title: "Label", field: "label", kind: "wide owner",
+  cell: ({ label }) => html("span", { class: "clip", title: label }, label || soft(NONE)) };
 const stateColumn = (kind) => ({ title: "State", field: "state", kind, cell: (row) => badge(stateOf(row)) });
 
 export const workerName = (worker) => worker.label || worker.name || shortKey(worker.key);
+const machineText = ({ label, activity, activity_why: why }) => `${label || "A machine"} is ${activity}${why && `: ${why}`}`;
+/* The badge speaks for a single machine, and a key that has left has a note of its own. */
+export const machineNotes = ({ machines, activity, activity_why: why }) =>
+  (machines.length > 1 ? machines.map(machineText) : activity !== "gone" && why ? [why] : [])
+    .map((text) => html("div", { class: "soft setback" }, text));
 export const ownerLink = (job) => keyLink(`#/jobs?filter=${job.owner.slice(0, 16)}`, job.owner_name, job.owner);
 export const progressBar = (job) =>
   html("progress", { class: job.state, max: 1, value: job.progress, "aria-label": "Progress" });
@@ -51,7 +59,8 @@ const jobs = (summary, picker) => ({
 });
 
 const workers = (summary) => ({
-  name: "workers", key: "key", states: ["busy", "idle", "offline", "banned"], hint: "Name, label, GPU or key",
+  name: "workers", key: "key", states: ["computing", "idle", "resting", "paused", "off-hours", "gone", "banned"],
+  hint: "Name, label, GPU or key",
   empty: note("No workers yet", summary.closed ? ["Invite one with ", code("gradmill invite --role worker")] :
     ["Start one with ", code("gradmill worker")], "."),
   columns: [
@@ -59,10 +68,10 @@ const workers = (summary) => ({
       html("div", { class: "beside" }, keyLink(`#/workers/${worker.key}`, worker.name, worker.key),
         worker.house && badge("trusted")), below([worker.label, worker.hardware].filter(Boolean).join(" · ")),
       worker.left_why && html("div", { class: "soft setback" }, `Left ${dateTime(worker.left_unix_ms)}: ${worker.left_why}`),
+      machineNotes(worker),
       worker.trouble && html("div", { class: "trouble setback" }, worker.trouble)] },
-    { title: "Label", field: "label", kind: "wide owner",
-      cell: ({ label }) => html("span", { class: "clip", title: label }, label || soft(NONE)) },
-    stateColumn(""),
+    labelColumn,
+    { ...stateColumn(""), field: "activity" },
     { title: "Devices", field: "hardware", kind: "wide main",
       cell: ({ hardware }) => html("span", { class: "clip", title: hardware }, hardware || soft(NONE)) },
     { title: "Version", field: "version", kind: "wide extra", cell: ({ version }) => version || soft(NONE) },
@@ -95,12 +104,13 @@ const buyers = (summary) => ({
 });
 
 const members = () => ({
-  name: "members", key: "key", states: ["active", "banned"], hint: "Name, role or group",
+  name: "members", key: "key", states: ["active", "banned"], hint: "Name, label, role or group",
   empty: note("No members yet", "Invite somebody with ", code("gradmill invite"), "."),
   columns: [
     { title: "Member", field: "name", kind: "main", cell: (member) =>
       [html("span", { class: "clip" }, member.name || shortKey(member.key)), below(member.roles)] },
     { title: "Key", field: "key", kind: "wide", cell: ({ key }) => html("span", { class: "key soft" }, shortKey(key)) },
+    labelColumn,
     stateColumn(""),
     { title: "Roles", field: "roles", kind: "wide", cell: (member) => member.roles },
     { title: "Groups", field: "groups", kind: "wide main",

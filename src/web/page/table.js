@@ -7,7 +7,7 @@ const ROWS = 25;
 /* The request for the rows that `query` selects. */
 export function tablePath(name, query) {
   const given = ["filter", "state", "sort", "offset"].filter((key) => query.has(key));
-  return `v1/${name}?${new URLSearchParams([["limit", ROWS], ...given.map((key) => [key, query.get(key)])])}`;
+  return `v1/${name}?${new URLSearchParams([["limit", ROWS], ["by", "activity"], ...given.map((key) => [key, query.get(key)])])}`;
 }
 
 function stateButtons(table, data, query, change) {

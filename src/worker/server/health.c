@@ -168,9 +168,10 @@ void gm_runner_farewell(const struct gm_runner_config *config, const char *why)
 {
     struct gm_client *client = config->client;
     const char *label = config->label != NULL ? config->label : "";
-    const struct gm_message message = {
-        .type = GM_MESSAGE_TROUBLE,
-        .trouble = {gm_message_text(why), .leaves = 1, .label = gm_message_text(label)}};
+    const struct gm_message message = {.type = GM_MESSAGE_TROUBLE,
+                                       .trouble = {gm_message_text(why), .leaves = 1,
+                                                   .label = gm_message_text(label),
+                                                   .machine = config->machine}};
     struct gm_reply reply;
     if ((gm_client_features(client) & GM_FEATURE_POOL) != 0 &&
         gm_client_call(client, GM_PORT_CONTROL, &message, FAREWELL_MS, &reply, NULL) == GM_OK)

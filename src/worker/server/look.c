@@ -79,6 +79,7 @@ void gm_runner_look_note(struct gm_runner *runner)
     look->download_bytes = atomic_load(&runner->bases.download_bytes);
     look->received_bytes = atomic_load(&runner->bases.received_bytes);
     gm_runner_demand_note(runner);
+    gm_runner_activities_note(runner);
     gm_runner_health_note(runner);
 
     (void)pthread_mutex_unlock(&runner->lock);

@@ -11,6 +11,7 @@
 #include "drill/lie.h"
 #include "federated/site.h"
 #include "hub/hub.h"
+#include "limits/limits.h"
 #include "limits/traffic.h"
 #include "source/market_source.h"
 #include "worker/worker.h"
@@ -55,6 +56,7 @@ struct gm_runner_config {
     const char *receipts; /* folder for lease, receipt and verdict tokens; NULL: not kept */
     const struct gm_log *log;
     const char *version, *build, *label; /* worker/worker.h */
+    uint64_t machine;                    /* names the process in PRESENCE */
     bool segments;                       /* it takes leases for many steps */
     enum gm_lie lie;                     /* a drill */
     uint64_t lie_after;                  /* this many tasks of a slot, which are honest */
@@ -94,7 +96,10 @@ struct gm_runner_look {
     bool in_replica;                         /* gm_worker_in_replica holds at some slot */
     struct gm_traffic_demand demand;         /* under a cap on traffic */
     bool hung[GM_SLOTS_MAX];
-    bool rested[GM_SLOTS_MAX]; /* by the broker, because the device keeps failing */
+    enum gm_activity activities[GM_SLOTS_MAX];
+    uint32_t broker_slots[GM_SLOTS_MAX]; /* the numbers by which the broker knows the devices */
+    char halts[GM_WIRE_TEXT_MAX];        /* why devices are neither computing nor idle */
+    bool rested[GM_SLOTS_MAX];           /* by the broker, because the device keeps failing */
     struct gm_worker_running segments[GM_SLOTS_MAX];
     char hub_wait[GM_WORKER_HINDRANCE_SIZE]; /* why a download waits for the Hub, or "" */
     bool downloads[GM_SLOTS_MAX];            /* its lease waits for a base from the Hub... */
@@ -122,6 +127,9 @@ void gm_runner_drain(struct gm_runner *runner);
 /* From any thread: give a device back, or take it again: GM_WORKER_RESUME, _LAST, _SUSPEND or
    _LEAVE. Slots are counted from 0 here. */
 void gm_runner_tell(struct gm_runner *runner, uint32_t slot, enum gm_worker_event_kind word);
+/* From any thread: records whether and why the owner's limits halt the device, for reports. */
+void gm_runner_halt_note(struct gm_runner *runner, uint32_t slot,
+                         const struct gm_limits_order *order);
 /* From any thread: the device rests for this share of its time, to keep cool. */
 void gm_runner_pace(struct gm_runner *runner, uint32_t slot, uint32_t rests_percent);
 /* From any thread: a replica must be whole by this monotonic time; 0: no limit. */

@@ -133,6 +133,7 @@ struct gm_slot {
     uint64_t worked_ns;               /* the same: when it last held a lease that was not void */
     enum gm_worker_event_kind told;   /* the same: RESUME, LAST, SUSPEND or LEAVE, of the owner */
     enum gm_worker_event_kind wanted; /* under the runner's lock: what it is to be told */
+    struct gm_limits_order order;     /* under the runner's lock: why */
     _Atomic uint32_t rests_percent;
     const struct gm_guest *guest;
     struct gm_watchdog watchdog; /* the deciding thread's; it reads the next two */
@@ -235,6 +236,9 @@ void gm_runner_health_tick(struct gm_runner *runner, uint64_t now_ms);
 void gm_runner_health_note(struct gm_runner *runner);
 void gm_runner_health_check(void *runner, struct gm_lane_job *job);
 void gm_runner_greeted(struct gm_runner *runner, uint64_t broker_unix_ms); /* any thread's */
+
+/* Updates the activities in the look (presence.c). The deciding thread calls it under the lock. */
+void gm_runner_activities_note(struct gm_runner *runner);
 
 /* Bases (base.c). The first roots of those that are here; from any thread. */
 void gm_runner_bases_init(struct gm_runner *runner);

@@ -1,0 +1,158 @@
+/* Every report gives a machine's true state, also without work and where machines share a key. */
+#include "gm_test.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "broker/report/overview.h"
+#include "broker/report/tables.h"
+#include "broker/state/table.h"
+#include "segment_story.h"
+
+static struct market market;
+static struct gm_desk *const desk = &market.story.desk;
+static struct run run;
+
+static void machines_open(void)
+{
+    const struct gm_lab_options options = market_options(21);
+    market_open(&market, &options, 0);
+    market_establish(&market, FIRST, 0);
+    market_wait(&market, 60, NULL); /* the trusted worker has left */
+}
+
+static void machines_close(void)
+{
+    story_fini(&market.story);
+}
+
+TestSuite(machines, .init = machines_open, .fini = machines_close);
+
+static void report(uint64_t machine, uint32_t slot, enum gm_activity activity, const char *why)
+{
+    struct gm_message message = {.type = GM_MESSAGE_PRESENCE,
+                                 .presence = {.machine = machine,
+                                              .label = gm_message_text(slot == 0 ? "desk" : "rack"),
+                                              .next_ms = 5000,
+                                              .why = gm_message_text(why)}};
+    message.presence.slots[slot] = (uint8_t)activity;
+    cr_assert_eq(market_ask(&market, FIRST, &message)->type, GM_MESSAGE_OK);
+}
+
+static bool has_words(struct gm_bytes bytes, const char *words)
+{
+    static char text[1 << 15];
+    (void)snprintf(text, sizeof text, "%.*s", (int)bytes.size_bytes, (const char *)bytes.data);
+    return strstr(text, words) != NULL;
+}
+
+static struct gm_msg_worker_info listed(void)
+{
+    struct gm_message ask = {.type = GM_MESSAGE_WORKER_ASK};
+    memcpy(ask.worker_ask.after, desk->keys[FIRST].public_key.bytes, GM_KEY_BYTES / 2);
+    return market_ask(&market, OPERATOR, &ask)->worker_info;
+}
+
+static struct gm_broker_machines machines(void)
+{
+    return gm_broker_machines_of(desk->broker, &desk->keys[FIRST].public_key, desk->now_ms);
+}
+
+/* The operator's list, the page, the metrics, the offers and the job must agree. */
+static void expect(enum gm_activity activity, const char *why, bool online)
+{
+    const char *name = gm_activity_name(activity);
+    const bool gone = activity == GM_ACTIVITY_GONE;
+    const struct gm_listing_query query = {"", name, "", .by_activity = true, .limit = 9};
+    char words[256];
+    struct gm_buf page;
+    gm_buf_init(&page, SIZE_MAX);
+    cr_assert_eq(gm_broker_table_write(desk->broker, desk->now_ms, "workers", &query, &page),
+                 GM_OK);
+    gm_broker_metrics(desk->broker, (struct gm_broker_time){.mono_ms = desk->now_ms}, &page);
+    (void)snprintf(words, sizeof words, "\"activity\":\"%s\",\"activity_why\":\"%s", name, why);
+    cr_assert(has_words(listed().machines, words) && has_words(gm_buf_view(&page), words), "%s",
+              words);
+    cr_assert(listed().slots == online && (listed().farewell.size_bytes > 0) == gone);
+    (void)snprintf(words, sizeof words, "gradmill_machines{activity=\"%s\"} %d\n", name, 1 + gone);
+    cr_assert(has_words(gm_buf_view(&page), words), "%s", words);
+    cr_assert_eq(has_words(gm_buf_view(&page), "\ngradmill_devices 1\n"), online);
+    gm_buf_fini(&page);
+    const struct gm_message offers = {.type = GM_MESSAGE_OFFER_ASK};
+    cr_assert_eq(market_ask(&market, BUYER, &offers)->offer.activity, online ? activity : 0);
+    cr_assert_eq(gm_desk_job(desk, market.story.job).workers, online);
+}
+
+Test(machines, an_older_worker_stays_idle_between_two_long_requests)
+{
+    const struct gm_message ask = {
+        .type = GM_MESSAGE_LEASE_ASK,
+        .lease_ask = {.wait_ms = 30000, .memory_bytes = 1, .profiles = GM_PROFILES_ALL}};
+    cr_assert_null(gm_desk_ask(desk, FIRST, &ask));
+    for (int second = 0; second < 32; second++) {
+        gm_desk_tick(desk, 1000);
+        expect(GM_ACTIVITY_IDLE, "", true);
+    }
+    cr_assert_eq(desk->broker->parked_count, 0);
+    market_wait(&market, 20, NULL);
+    expect(GM_ACTIVITY_GONE, "it went silent", false);
+}
+
+Test(machines, a_machine_without_work_is_here_for_as_long_as_it_reports)
+{
+    for (int i = 0; i < 200; i++) {
+        if (i == 180)
+            gm_desk_restart(desk);
+        report(1, 0, GM_ACTIVITY_OFF_HOURS, "until\x1b morning");
+        market_wait(&market, 5, NULL);
+        expect(GM_ACTIVITY_OFF_HOURS, "until? morning", false);
+    }
+    const uint64_t last_ms = desk->unix_ms - 5000;
+    cr_assert_eq(gm_broker_peer_find(desk->broker, &desk->keys[FIRST].public_key)->heard_mono_ms,
+                 0);
+    market_wait(&market, 30, NULL);
+    expect(GM_ACTIVITY_GONE, "it went silent", false);
+    gm_desk_restart(desk);
+    cr_assert(listed().seen_unix_ms == last_ms && has_words(listed().label, "desk"));
+}
+
+Test(machines, a_job_says_that_its_device_is_paused_and_keeps_the_reason_from_the_buyer)
+{
+    cr_assert(run_begin(&market, FIRST, &run));
+    run_commit(&market, &run, 1);
+    report(1, 0, GM_ACTIVITY_IDLE, "");
+    expect(GM_ACTIVITY_COMPUTING, "", true);
+    report(1, 0, GM_ACTIVITY_RESTING, "cooling down");
+    expect(GM_ACTIVITY_RESTING, "cooling down", true);
+    report(1, 0, GM_ACTIVITY_PAUSED, "somebody is here");
+    expect(GM_ACTIVITY_PAUSED, "somebody is here", false);
+    const struct gm_bytes text = gm_desk_job(desk, market.story.job).text;
+    cr_assert(has_words(text, "holds its work is paused") && !has_words(text, "computing"));
+    cr_assert(market_explains(&market, "standing still") && !market_explains(&market, "somebody"));
+    cr_assert(market_explains_key(&market, FIRST, "slot 0 is paused: somebody is here"));
+}
+
+Test(machines, each_machine_of_a_key_has_its_own_state_and_a_restart_keeps_its_place)
+{
+    const struct gm_message farewell = {
+        .type = GM_MESSAGE_TROUBLE,
+        .trouble = {gm_message_text("it was stopped"), .leaves = 1, .machine = 1}};
+    report(1, 0, GM_ACTIVITY_IDLE, "");
+    report(2, 1, GM_ACTIVITY_PAUSED, "on battery");
+    market_ask(&market, FIRST, &farewell);
+    report(1, 0, GM_ACTIVITY_IDLE, ""); /* it was on its way */
+    expect(GM_ACTIVITY_PAUSED, "on battery", false);
+    cr_assert(has_words(listed().machines,
+                        "\"desk\",\"activity\":\"gone\",\"activity_why\":\"it was stopped"));
+    report(3, 0, GM_ACTIVITY_IDLE, "");
+    cr_assert(machines().count == 2 && machines().whole.activity == GM_ACTIVITY_IDLE);
+}
+
+Test(machines, reports_can_neither_claim_work_nor_fill_the_memory)
+{
+    for (uint32_t machine = 1; machine < 256; machine++)
+        report(machine, machine % GM_SLOTS_MAX, (enum gm_activity)machine, "");
+    report(256, 0, GM_ACTIVITY_COMPUTING, "");
+    cr_assert(machines().count == GM_SLOTS_MAX && machines().whole.activity == GM_ACTIVITY_IDLE);
+    cr_assert_eq(listed().slots, 0);
+}
