@@ -1,9 +1,11 @@
 #include "hw/place.h"
 
 #include <hwloc.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/text.h"
 
 struct gm_hw_machine {
     hwloc_topology_t topology;
@@ -20,6 +22,8 @@ enum gm_status gm_hw_machine_new(struct gm_hw_machine **out, struct gm_error *er
     }
     if (hwloc_topology_set_io_types_filter(machine->topology, HWLOC_TYPE_FILTER_KEEP_IMPORTANT) !=
             0 ||
+        hwloc_topology_set_type_filter(machine->topology, HWLOC_OBJ_OS_DEVICE,
+                                       HWLOC_TYPE_FILTER_KEEP_NONE) != 0 ||
         hwloc_topology_load(machine->topology) != 0) {
         gm_hw_machine_free(machine);
         return gm_error_set(err, GM_UNAVAILABLE, "hwloc cannot read the machine's topology");
@@ -82,13 +86,29 @@ struct gm_hw_place gm_hw_place_of(const struct gm_hw_machine *machine, const cha
     return place;
 }
 
-/* What a network calls the machine is nobody's business; the values are ours to write over. */
-static void name_hide(hwloc_obj_t machine)
+/* These describe a kind of hardware. Others of hwloc's notes identify one machine or its user, as
+   host names, MAC addresses, serial numbers, asset tags and control groups do. */
+static const char chosen_notes[] = "Architecture CPUVendor CPUModel CPUFamilyNumber CPUModelNumber "
+                                   "CPUStepping CPUImplementer CPUArchitecture CPUVariant CPUPart "
+                                   "CPURevision Inclusive PCIVendor PCIDevice";
+
+/* hwloc 2 has no function that removes a note, so its own tools edit the list like this. */
+static void notes_choose(hwloc_topology_t topology, hwloc_obj_t object)
 {
-    for (unsigned i = 0; i < machine->infos_count; i++) {
-        if (strcmp(machine->infos[i].name, "HostName") == 0)
-            machine->infos[i].value[0] = '\0';
+    unsigned kept = 0;
+    for (unsigned i = 0; i < object->infos_count; i++) {
+        if (gm_text_word_find(chosen_notes, object->infos[i].name) != NULL) {
+            object->infos[kept++] = object->infos[i];
+        } else {
+            free(object->infos[i].name);
+            free(object->infos[i].value);
+        }
     }
+    object->infos_count = kept;
+    free(object->name);
+    object->name = NULL;
+    for (hwloc_obj_t child = NULL; (child = hwloc_get_next_child(topology, object, child)) != NULL;)
+        notes_choose(topology, child);
 }
 
 enum gm_status gm_hw_machine_xml(struct gm_hw_machine *machine, struct gm_buf *out,
@@ -96,7 +116,7 @@ enum gm_status gm_hw_machine_xml(struct gm_hw_machine *machine, struct gm_buf *o
 {
     char *xml = NULL;
     int length = 0;
-    name_hide(hwloc_get_root_obj(machine->topology));
+    notes_choose(machine->topology, hwloc_get_root_obj(machine->topology));
     if (hwloc_topology_export_xmlbuffer(machine->topology, &xml, &length, 0) != 0)
         return gm_error_set(err, GM_NO_MEMORY, "hwloc cannot write the machine's topology");
     gm_buf_append(out, xml, strnlen(xml, (size_t)length));

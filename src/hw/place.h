@@ -24,8 +24,8 @@ uint32_t gm_hw_machine_numa_nodes(const struct gm_hw_machine *machine);
    machine that hides its buses. */
 struct gm_hw_place gm_hw_place_of(const struct gm_hw_machine *machine, const char *pci);
 
-/* The whole topology as hwloc's XML, which lstopo -i reads; the machine's name is left out. Into
-   `out`. */
+/* The whole topology as hwloc's XML, which lstopo -i reads, appended to `out`. It has no
+   names, addresses or serial numbers. */
 enum gm_status gm_hw_machine_xml(struct gm_hw_machine *machine, struct gm_buf *out,
                                  struct gm_error *err) GM_MUST_USE;
 

@@ -1,6 +1,7 @@
 /* Where a device sits, on a machine from a file with two packages: one GPU beside the second, and
    one beside neither. */
 #include <stdlib.h>
+#include <string.h>
 
 #include "gm_test.h"
 #include "hw/place.h"
@@ -41,4 +42,19 @@ Test(place, this_machine_has_a_package_and_no_device_nowhere)
     }
     gm_hw_machine_free(machine);
     gm_hw_machine_free(NULL);
+}
+
+Test(place, the_topology_describes_hardware_and_identifies_nobody)
+{
+    struct gm_buf xml;
+    cr_assert_eq(setenv("HWLOC_XMLFILE", GM_TEST_MACHINE, 1), 0);
+    struct gm_hw_machine *machine = machine_open();
+    gm_buf_init(&xml, SIZE_MAX);
+    cr_assert_eq(gm_hw_machine_xml(machine, &xml, NULL), GM_OK);
+    gm_buf_append(&xml, "", 1);
+    const char *text = (const char *)xml.data;
+    cr_assert(strstr(text, "private") == NULL, "%s", text);
+    cr_assert(strstr(text, "Xeon") != NULL && strstr(text, "[10de:2330]") != NULL, "%s", text);
+    gm_buf_fini(&xml);
+    gm_hw_machine_free(machine);
 }
