@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "api/environment.h"
+#include "api/forms.h"
 #include "api/version.h"
 #include "base/plain_text.h"
 #include "cli/buyer/broker_call.h"
@@ -76,11 +77,12 @@ static int verb_run(const struct gm_verb *verb, int argc, char **argv)
         gm_args_help(&verb->text, args.help_all, stdout);
         return 0;
     }
-    if (status == GM_OK)
+    if (status == GM_OK) {
         gm_environment_tell(&args, warning_print, &args);
-    if (status == GM_OK)
+        gm_forms_tell(&args, verb->form != NULL ? verb->form(&args) : "", warning_print, &args);
         status = verb->run != NULL ? verb->run(&args, &err)
                                    : gm_broker_call_run(&args, verb->passed, verb->at_broker, &err);
+    }
     if (status == GM_USAGE)
         gm_environment_blame(&args, &err);
     if (status != GM_OK)

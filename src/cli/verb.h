@@ -14,6 +14,8 @@ struct gm_verb {
     /* Instead of `run`: the arguments of gm_broker_call_run (cli/buyer/broker_call.h). */
     const struct gm_option *passed;
     enum gm_status (*at_broker)(struct gm_broker_call *buyer);
+    /* Names the command's form for api/forms.h, if its options do not show it. It may be NULL. */
+    const char *(*form)(const struct gm_args *args);
 };
 
 #define GM_VERB_GROUP(heading)

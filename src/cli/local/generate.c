@@ -9,6 +9,7 @@
 #include "base/plain_text.h"
 #include "base/utf8.h"
 #include "cli/call.h"
+#include "cli/fields.h"
 #include "cli/json_print.h"
 #include "cli/local/generate_file.h"
 #include "cli/verb.h"
@@ -113,8 +114,7 @@ static enum gm_status answer_end(struct gm_cli_call *call, gradmill_status statu
                                        json_object_get(result, "tool_calls")),
                              call->err);
     (void)fputc('\n', stdout);
-    (void)fflush(stdout);
-    return GM_OK;
+    return gm_stdout_flush(call->err);
 }
 
 /* ---- a chat ---- */

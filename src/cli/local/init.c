@@ -80,9 +80,19 @@ static enum gm_status broker_work(struct gm_broker_call *buyer)
     return job_write(&buyer->call, buyer->broker);
 }
 
+static bool is_for_broker(const struct gm_args *args)
+{
+    return gm_args_has(args, "--for-broker") || gm_args_given(args, "--broker") != NULL;
+}
+
+static const char *init_form(const struct gm_args *args)
+{
+    return is_for_broker(args) ? "for a broker" : "for this machine";
+}
+
 static enum gm_status init_run(const struct gm_args *args, struct gm_error *err)
 {
-    if (gm_args_has(args, "--for-broker") || gm_args_given(args, "--broker") != NULL)
+    if (is_for_broker(args))
         return gm_broker_call_run(args, gm_init_options, broker_work, err);
     struct gm_cli_call call = {.args = args, .show = line_show};
     return gm_cli_call_run(&call, gm_init_options, machine_work, err);
@@ -109,4 +119,5 @@ const struct gm_verb gm_verb_init = {
              .operands_min = 2,
              .operands_max = 2},
     .run = init_run,
+    .form = init_form,
 };
