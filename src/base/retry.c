@@ -15,6 +15,7 @@ static const struct {
     [GM_RETRY_CONNECT] = {50, 3000, 0},      [GM_RETRY_REQUEST] = {50, 2000, 30000},
     [GM_RETRY_WORKER] = {200, 10000, 60000}, [GM_RETRY_HUB] = {1000, 30000, HUB_PATIENCE_MS_MAX},
     [GM_RETRY_DISK] = {250, 5000, 0},        [GM_RETRY_UPLOAD] = {15000, 120000, 0},
+    [GM_RETRY_REDO] = {1000, 120000, 0},
 };
 
 bool gm_retry_is_passing(enum gm_status status)

@@ -16,6 +16,7 @@ enum gm_retry_kind {
     GM_RETRY_HUB,
     GM_RETRY_DISK,   /* a write to a full disk */
     GM_RETRY_UPLOAD, /* a piece for a broker whose disk is full; each attempt sends it again */
+    GM_RETRY_REDO,   /* work that has filled a disk; each attempt may fill it again */
 };
 
 /* Whether a request that has failed with this status may succeed later, unchanged. */

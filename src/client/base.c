@@ -7,6 +7,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/retry.h"
 #include "base/text.h"
 #include "derive/derive.h"
 #include "train/compose/compose.h"
@@ -113,14 +114,23 @@ static bool is_stopped(void *ctx)
     return market->transfer.stop != NULL && atomic_load(market->transfer.stop);
 }
 
-/* Workers may have a Hub even if the broker has none, or no room for the files. They are not told
-   the name of a private model. */
-static bool workers_may_derive(struct gm_market *market, const struct gm_hub_model *model,
-                               enum gm_status at_broker)
+/* Workers may have a Hub even if the broker has none, or no room for the files. */
+void gm_market_base_disclose(struct gm_market *market, const struct gm_composed *composed,
+                             struct gm_market_base *base)
 {
-    return at_broker == GM_OK ||
-           (at_broker != GM_UNTRUSTED && at_broker != GM_REFUSED &&
-            gm_hub_is_public(model, &(struct gm_hub_watch){.stopped = is_stopped, .ctx = market}));
+    static const struct gm_hash none;
+    const struct gm_hub_watch watch = {.stopped = is_stopped, .ctx = market};
+    struct gm_error why;
+    if (gm_hash_equal(&base->withheld, &none))
+        return;
+    const enum gm_status status = gm_hub_public_check(&composed->base.model, &watch, &why);
+    if (status == GM_OK)
+        base->manifest = base->withheld;
+    else if (gm_retry_is_passing(status) && composed->recipe.frozen_count > 0)
+        tell(market,
+             "workers get this job's base from the broker, because the Hub does not say "
+             "whether it is public: %s",
+             why.text);
 }
 
 /* A download by a worker would tell the Hub who takes part in the job. */
@@ -156,8 +166,10 @@ enum gm_status gm_market_base_offer(struct gm_market *market, const struct gm_co
             return gm_error_set(err, status, "stopped");
         out->derived = status == GM_OK;
         out->config_derived = out->derived && config_offer(market, composed);
-        if (workers_may_derive(market, &base->model, status))
+        if (out->derived)
             out->manifest = manifest;
+        else if (status != GM_UNTRUSTED && status != GM_REFUSED)
+            out->withheld = manifest;
         obstacle = why.text;
     }
     if (out->derived)

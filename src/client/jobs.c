@@ -3,6 +3,10 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/file.h"
+#include "base/mem.h"
+#include "base/warnings.h"
+
 /* An older broker ignores the filter. */
 static bool job_passes(const struct gm_jobs_filter *filter, const struct gm_job_view *job)
 {
@@ -47,7 +51,7 @@ enum gm_status gm_market_jobs(struct gm_market *market, const struct gm_jobs_fil
     return gm_market_tour_end(&tour, err);
 }
 
-enum { SHOWN_MAX = 4, SHORT_ID_BYTES = 4 };
+enum { SHOWN_MAX = 4, SHORT_ID_BYTES = 4, SUBMISSION_BYTES_MAX = 4096 };
 
 struct matches {
     size_t count, running_count;
@@ -98,6 +102,22 @@ static enum gm_status ambiguous(const struct matches *matches, const char *text,
                         text, matches->count, list);
 }
 
+bool gm_job_of_folder(const char *folder, uint8_t id[static GM_ID_BYTES])
+{
+    static const uint8_t none[GM_ID_BYTES];
+    const size_t job_at = strlen("recipe \njob ") + GM_HASH_HEX_SIZE - 1;
+    char hex[GM_JOB_HEX_SIZE] = "", *path = gm_path_join(folder, GM_SUBMISSION_FILE);
+    struct gm_buf text;
+    gm_buf_init(&text, SUBMISSION_BYTES_MAX);
+    if (folder[0] != '\0' && path != NULL && gm_file_read(path, &text, NULL) == GM_OK &&
+        text.size_bytes >= job_at + sizeof hex)
+        memcpy(hex, text.data + job_at, sizeof hex - 1);
+    gm_buf_fini(&text);
+    gm_mem_free(path);
+    return gm_hex_decode(id, GM_ID_BYTES, hex) && memcmp(id, none, sizeof none) != 0;
+}
+
+/* A name that picks one job goes before a folder, so that it means the same in every directory. */
 enum gm_status gm_market_job_find(struct gm_market *market, const char *text,
                                   enum gm_job_choice choice, uint8_t id[static GM_ID_BYTES],
                                   struct gm_error *err)
@@ -105,16 +125,23 @@ enum gm_status gm_market_job_find(struct gm_market *market, const char *text,
     struct matches matches;
     if (gm_hex_decode(id, GM_ID_BYTES, text))
         return GM_OK;
+    const bool is_folder = gm_job_of_folder(text, id);
+    if (is_folder && (text[0] == '/' || text[0] == '.'))
+        return GM_OK;
     GM_TRY(matches_find(market, text, &matches, err));
-    if (matches.count == 0)
+    const bool running = choice == GM_JOB_ONLY_RUNNING && matches.running_count == 1;
+    if (matches.count == 0 && !is_folder)
         return gm_error_set(err, GM_USAGE,
                             "\"%.64s\" is not a job's id, its first %d digits or more, or a job's "
-                            "name (gradmill status lists your jobs)",
+                            "name or folder (gradmill status lists your jobs)",
                             text, GM_JOB_PREFIX_DIGITS_MIN);
-    const bool running = choice == GM_JOB_ONLY_RUNNING && matches.running_count == 1;
-    if (matches.count > 1 && !running)
-        return ambiguous(&matches, text, err);
-    memcpy(id, running ? matches.running : matches.newest[0].job, GM_ID_BYTES);
+    if (matches.count != 1 && !running)
+        return is_folder ? GM_OK : ambiguous(&matches, text, err);
+    const uint8_t *named = running ? matches.running : matches.newest[0].job;
+    if (is_folder && memcmp(id, named, GM_ID_BYTES) != 0 && market->tell != NULL)
+        market->tell(market->tell_ctx, GM_WARNING "the folder of this name belongs to another job; "
+                                                  "to mean that one, begin the name with ./");
+    memcpy(id, named, GM_ID_BYTES);
     return GM_OK;
 }
 

@@ -24,8 +24,14 @@ enum gm_job_choice {
     GM_JOB_ONLY_RUNNING /* the running one, if only one is running */
 };
 
-/* `text` is an id, the start of one, or a name. GM_USAGE: it matches no job, or several, which
-   the message lists. A whole id is taken without asking the broker. */
+/* The file in which `submit --out` records its job (api/market/submission.h). */
+#define GM_SUBMISSION_FILE "submission.txt"
+
+/* Returns false unless the folder has that file, and a broker has accepted its job. */
+bool gm_job_of_folder(const char *folder, uint8_t id[static GM_ID_BYTES]);
+
+/* `text` is an id, the start of one, a name, or else such a folder. GM_USAGE: it matches no job, or
+   several, which the message lists. A whole id is taken without asking the broker. */
 enum gm_status gm_market_job_find(struct gm_market *market, const char *text,
                                   enum gm_job_choice choice, uint8_t id[static GM_ID_BYTES],
                                   struct gm_error *err) GM_MUST_USE;

@@ -30,14 +30,39 @@ static void delay_tell(void *ctx, const char *why)
     market->tell(market->tell_ctx, text);
 }
 
+static bool trouble_await(struct gm_market *market, enum gm_retry_kind kind, uint32_t *retries,
+                          const struct gm_error *err)
+{
+    delay_tell(market, err->text);
+    return gm_transfer_wait(&market->transfer, gm_retry_wait_ms(kind, (*retries)++));
+}
+
+static bool endures_disk(const struct gm_market *market, enum gm_status status,
+                         const struct gm_error *err)
+{
+    return market->transfer.endures && status == GM_NO_SPACE && err != NULL &&
+           err->reason == GM_REASON_DISK_FULL;
+}
+
 bool gm_market_disk_await(struct gm_market *market, enum gm_status status, uint32_t *retries,
                           const struct gm_error *err)
 {
-    if (!market->transfer.endures || status != GM_NO_SPACE || err == NULL ||
-        err->reason != GM_REASON_DISK_FULL)
-        return false;
-    delay_tell(market, err->text);
-    return gm_transfer_wait(&market->transfer, gm_retry_wait_ms(GM_RETRY_DISK, (*retries)++));
+    return endures_disk(market, status, err) && trouble_await(market, GM_RETRY_DISK, retries, err);
+}
+
+bool gm_market_redo_await(struct gm_market *market, enum gm_status status, uint32_t *retries,
+                          const struct gm_error *err)
+{
+    return endures_disk(market, status, err) && trouble_await(market, GM_RETRY_REDO, retries, err);
+}
+
+bool gm_market_place_await(struct gm_market *market, enum gm_status status, uint32_t *retries,
+                           const struct gm_error *err)
+{
+    return market->queues && err != NULL &&
+           (status == GM_BUSY ||
+            (status == GM_REFUSED && err->reason == GM_REASON_TOO_MANY_JOBS)) &&
+           trouble_await(market, GM_RETRY_REQUEST, retries, err);
 }
 
 enum gm_status gm_market_dial(struct gm_market *market, struct gm_error *err)

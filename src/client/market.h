@@ -23,6 +23,7 @@ struct gm_market {
     atomic_bool reached;         /* as gm_transfer has it */
     bool
         attends; /* the caller stays for the job's result, so even its booking outlasts an outage */
+    bool queues; /* a submit waits while the broker or the key has too many running jobs */
     struct gm_client *client;
     struct gm_s3_direct *bypass;
     struct gm_transfer transfer;
@@ -43,6 +44,12 @@ enum gm_status gm_market_connect(const char *address, const struct gm_key_public
    true. `retries` counts the waits, from 0. */
 bool gm_market_disk_await(struct gm_market *market, enum gm_status status, uint32_t *retries,
                           const struct gm_error *err);
+/* The same with longer waits, for work that begins anew. */
+bool gm_market_redo_await(struct gm_market *market, enum gm_status status, uint32_t *retries,
+                          const struct gm_error *err);
+/* The same if a market that `queues` has no place for another job. */
+bool gm_market_place_await(struct gm_market *market, enum gm_status status, uint32_t *retries,
+                           const struct gm_error *err);
 void gm_market_close(struct gm_market *market);
 
 /* A job's id as 32 hex digits. */
@@ -124,9 +131,10 @@ const char *gm_market_broker_lacks(const struct gm_composed *composed, uint64_t 
    it names. GM_EXISTS: a job is there already; what an interrupted call left is gone on with. */
 enum gm_status gm_market_take(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
                               const char *dir, uint64_t *step, struct gm_error *err) GM_MUST_USE;
-/* Gives it to a broker, which goes on from there. */
-enum gm_status gm_market_give(struct gm_market *market, const char *dir,
-                              const struct gm_market_budget *budget, struct gm_market_sent *sent,
+/* Reads such a folder as a job that goes on from `first_step`, and calls `use`. */
+typedef enum gm_status gm_market_moved_fn(void *ctx, const struct gm_composed *composed,
+                                          uint32_t first_step, struct gm_error *err);
+enum gm_status gm_market_give(const char *dir, gm_market_moved_fn *use, void *ctx,
                               struct gm_error *err) GM_MUST_USE;
 
 /* What JOB_INFO says, copied out. */

@@ -310,15 +310,13 @@ static enum gm_status program_bytes(void *ctx, const struct gm_hash *name, struc
 
 /* The job is quoted if `sent` is NULL. */
 struct giving {
-    const struct gm_market_budget *budget;
-    struct gm_market_sent *sent;
-    struct gm_market_quote *quoted;
+    gm_market_moved_fn *use;
+    void *ctx;
 };
 
 /* As if it had been composed here, with the state in place of the recipe. */
-static enum gm_status job_give(struct gm_market *market, struct gm_composed *composed,
-                               const struct gm_move *move, const struct giving *giving,
-                               struct gm_error *err)
+static enum gm_status job_give(struct gm_composed *composed, const struct gm_move *move,
+                               const struct giving *giving, struct gm_error *err)
 {
     struct gm_buf names;
     struct programs programs = {.store = composed->store};
@@ -337,10 +335,7 @@ static enum gm_status job_give(struct gm_market *market, struct gm_composed *com
         const uint32_t step = move->step < composed->recipe.step_count
                                   ? (uint32_t)move->step
                                   : composed->recipe.step_count;
-        status = giving->sent != NULL
-                     ? gm_market_send(market, composed, step, giving->budget, giving->sent, err)
-                     : gm_market_quote_composed(market, composed, step, giving->budget,
-                                                giving->quoted, err);
+        status = giving->use(giving->ctx, composed, step, err);
         if (status == GM_INVALID)
             (void)gm_error_at(err, status, "this broker may be too old to resume a job");
         gm_recipe_programs_fini(&composed->programs);
@@ -350,8 +345,8 @@ static enum gm_status job_give(struct gm_market *market, struct gm_composed *com
     return status;
 }
 
-static enum gm_status folder_give(struct gm_market *market, const struct folder *folder,
-                                  const struct giving *giving, struct gm_error *err)
+static enum gm_status folder_give(const struct folder *folder, const struct giving *giving,
+                                  struct gm_error *err)
 {
     struct gm_composed composed = {.store = folder->store};
     struct gm_buf bytes;
@@ -366,7 +361,7 @@ static enum gm_status folder_give(struct gm_market *market, const struct folder 
         status = gm_blob_store_put(folder->store, gm_buf_view(&bytes), &composed.recipe_name, err);
         if (status == GM_OK) {
             gm_market_base_load(folder->dir, &composed.base);
-            status = job_give(market, &composed, &move, giving, err);
+            status = job_give(&composed, &move, giving, err);
             gm_base_manifest_fini(&composed.base);
             gm_blob_store_release(folder->store, &composed.recipe_name);
         }
@@ -376,8 +371,8 @@ static enum gm_status folder_give(struct gm_market *market, const struct folder 
     return status;
 }
 
-static enum gm_status dir_give(struct gm_market *market, const char *dir,
-                               const struct giving *giving, struct gm_error *err)
+enum gm_status gm_market_give(const char *dir, gm_market_moved_fn *use, void *ctx,
+                              struct gm_error *err)
 {
     struct folder folder;
     char *file = gm_path_join(dir, "job.state");
@@ -387,21 +382,27 @@ static enum gm_status dir_give(struct gm_market *market, const char *dir,
         return gm_error_set(err, GM_NOT_FOUND, "%s: no job was fetched there with --state", dir);
     enum gm_status status = folder_open(&folder, dir, err);
     if (status == GM_OK)
-        status = folder_give(market, &folder, giving, err);
+        status = folder_give(&folder, &(struct giving){use, ctx}, err);
     folder_close(&folder);
     return status;
 }
 
-enum gm_status gm_market_give(struct gm_market *market, const char *dir,
-                              const struct gm_market_budget *budget, struct gm_market_sent *sent,
-                              struct gm_error *err)
+struct quoting {
+    struct gm_market *market;
+    const struct gm_market_budget *budget;
+    struct gm_market_quote *out;
+};
+
+static enum gm_status state_quote(void *ctx, const struct gm_composed *composed,
+                                  uint32_t first_step, struct gm_error *err)
 {
-    return dir_give(market, dir, &(struct giving){budget, sent, NULL}, err);
+    const struct quoting *q = ctx;
+    return gm_market_quote_composed(q->market, composed, first_step, q->budget, q->out, err);
 }
 
 enum gm_status gm_market_quote_state(struct gm_market *market, const char *dir,
                                      const struct gm_market_budget *budget,
                                      struct gm_market_quote *out, struct gm_error *err)
 {
-    return dir_give(market, dir, &(struct giving){budget, NULL, out}, err);
+    return gm_market_give(dir, state_quote, &(struct quoting){market, budget, out}, err);
 }

@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/scratch.h"
 #include "base/text.h"
+#include "base/warnings.h"
 #include "client/account/members.h"
 #include "client/base.h"
 #include "client/market.h"
@@ -393,11 +394,27 @@ static enum gm_status job_deliver(struct gm_market *market, const struct gm_comp
         GM_TRY(job_try(market, composed, budget, err));
     GM_TRY(gm_market_base_offer(market, composed, budget->workers.size_bytes != 0, &base, err));
     GM_TRY(blobs_send(market, composed, &base, err));
+    gm_market_base_disclose(market, composed, &base);
     const enum gm_status status = recipe_submit(market, composed, budget, order, &base, sent, err);
     if (status != GM_NOT_FOUND || !base.derived)
         return status;
     GM_TRY(blobs_send(market, composed, &(struct gm_market_base){.derived = false}, err));
     return recipe_submit(market, composed, budget, order, &base, sent, err);
+}
+
+/* Another job can take the free place during the upload, and a broker keeps blobs without a job
+   only for an hour, so each attempt begins at the start. It keeps its order's id and partition. */
+static enum gm_status job_queue(struct gm_market *market, const struct gm_composed *composed,
+                                const struct gm_market_budget *budget, const struct gm_order *order,
+                                struct gm_market_sent *sent, struct gm_error *err)
+{
+    for (uint32_t retries = 0, partition_count;;) {
+        const enum gm_status status = job_deliver(market, composed, budget, order, sent, err);
+        const uint32_t partition = gm_client_partition(market->client, &partition_count);
+        if (!gm_market_place_await(market, status, &retries, err))
+            return status;
+        gm_client_pin(market->client, partition);
+    }
 }
 
 enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed *composed,
@@ -413,6 +430,10 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
          gm_market_quote_make(market, composed, first_step, budget, &quoted, NULL) == GM_OK) &&
         market->tell != NULL)
         cost_tell(market, &composed->recipe, &quoted);
+    if (budget->payees.size_bytes > 0 && gm_profile_is_exact(composed->recipe.profile) &&
+        market->tell != NULL)
+        market->tell(market->tell_ctx,
+                     GM_WARNING "--pay has no effect on a job that can be verified");
     GM_TRY(gm_order_begin(market, &order, err));
     GM_TRY(broker_check(market, composed, err));
     if (budget->priority != 0 && (gm_client_features(market->client) & GM_FEATURE_MEMBERS) == 0)
@@ -425,7 +446,7 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
     const struct gm_market_base none = {.derived = false};
     const enum gm_status status =
         order.repeated ? recipe_submit(market, composed, budget, &order, &none, sent, err)
-                       : job_deliver(market, composed, budget, &order, sent, err);
+                       : job_queue(market, composed, budget, &order, sent, err);
     GM_TRY(refusal_explain(market, &quoted, budget->nano, sent, status, err));
     if (order.repeated && job_lacks_blobs(market, sent->id))
         GM_TRY(job_deliver(market, composed, budget, &order, sent, err));

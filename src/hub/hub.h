@@ -75,7 +75,10 @@ enum gm_status gm_hub_pull_part(const struct gm_hub_source *source,
                                 const struct gm_hub_model *model, const char *file,
                                 const struct gm_hub_watch *watch, char **folder,
                                 struct gm_error *err) GM_MUST_USE;
-/* Whether the user's own Hub gives this commit to anybody. Only `stopped` of the watch is used. */
-bool gm_hub_is_public(const struct gm_hub_model *model, const struct gm_hub_watch *watch);
+/* Succeeds if the user's own Hub gives this commit to anybody, or is away but gave it to an earlier
+   pull without a token. Only `stopped` of the watch is used. */
+enum gm_status gm_hub_public_check(const struct gm_hub_model *model,
+                                   const struct gm_hub_watch *watch,
+                                   struct gm_error *err) GM_MUST_USE;
 
 #endif

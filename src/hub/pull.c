@@ -1,5 +1,6 @@
 /* Fetching a model: what there is of it, then the bytes, then the names by which it is found. */
 #include <errno.h>
+#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -12,6 +13,7 @@
 #include "base/file.h"
 #include "base/json/json_decode.h"
 #include "base/mem.h"
+#include "base/retry.h"
 #include "hub/cache.h"
 #include "hub/http.h"
 #include "hub/hub.h"
@@ -384,6 +386,28 @@ static enum gm_status revision_write(const struct pull *pull, const char *revisi
     return status;
 }
 
+/* An empty file in the model's folder records that a commit was pulled without a token. */
+static char *public_mark_path(const char *name, const char *commit)
+{
+    char *folder, file[GM_HUB_WORD_SIZE + sizeof ".public-"];
+    if (gm_hub_model_folder(name, &folder, NULL) != GM_OK)
+        return NULL;
+    (void)snprintf(file, sizeof file, ".public-%s", commit);
+    char *path = gm_path_join(folder, file);
+    gm_mem_free(folder);
+    return path;
+}
+
+/* The pull is good without the mark, as in a cache that cannot be written. */
+static void public_mark(const struct pull *pull)
+{
+    char *path = public_mark_path(pull->name, pull->revision);
+    const int fd = path != NULL ? open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0644) : -1;
+    if (fd >= 0)
+        (void)close(fd);
+    gm_mem_free(path);
+}
+
 static enum gm_status pull_do(struct pull *pull, const char *revision, struct gm_error *err)
 {
     GM_TRY(gm_hub_http_open(&pull->http, pull->source, pull->watch, err));
@@ -398,6 +422,8 @@ static enum gm_status pull_do(struct pull *pull, const char *revision, struct gm
         GM_TRY(pull->file != NULL ? file_find(pull, pull->file, err) : weights_find(pull, err));
     }
     GM_TRY(files_get(pull, err));
+    if (pull->source == NULL && pull->http.login.token[0] == '\0')
+        public_mark(pull);
     return revision_write(pull, revision, err);
 }
 
@@ -438,19 +464,25 @@ enum gm_status gm_hub_pull_part(const struct gm_hub_source *source,
     return pull_run(source, model, file, watch, folder, err);
 }
 
-bool gm_hub_is_public(const struct gm_hub_model *model, const struct gm_hub_watch *watch)
+enum gm_status gm_hub_public_check(const struct gm_hub_model *model,
+                                   const struct gm_hub_watch *watch, struct gm_error *err)
 {
     const struct gm_hub_source anonymous = {.endpoint = getenv("HF_ENDPOINT")};
-    struct gm_error err;
     struct pull *pull = gm_mem_new(1, sizeof *pull);
     if (pull == NULL)
-        return false;
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     pull->name = model->name;
     pull->source = &anonymous;
     (void)snprintf(pull->revision, sizeof pull->revision, "%s", model->revision);
-    const bool found = gm_hub_http_open(&pull->http, &anonymous, watch, &err) == GM_OK &&
-                       file_find(pull, CONFIG, &err) == GM_OK;
+    enum gm_status status = gm_hub_http_open(&pull->http, &anonymous, watch, err);
+    if (status == GM_OK)
+        status = file_find(pull, CONFIG, err);
     gm_hub_http_close(&pull->http);
     gm_mem_free(pull);
-    return found;
+    char *mark =
+        gm_retry_is_passing(status) ? public_mark_path(model->name, model->revision) : NULL;
+    if (mark != NULL && access(mark, F_OK) == 0)
+        status = GM_OK;
+    gm_mem_free(mark);
+    return status;
 }

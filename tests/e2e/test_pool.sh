@@ -75,7 +75,6 @@ for link in 'ln -sr' ln; do # The second time, the model is there already.
     [ "$(cat other.txt)" = precious ] || fail "fetch wrote through a link"
     [ ! -e again/model.safetensors.part ] || fail "fetch left a part"
 done
-refused 4 'out has no effect' submit --state missing --out moved
 
 export XDG_CONFIG_HOME="$dir/theirs"
 "$gradmill" join "$(invitation join)" || fail "the buyer's new invitation does not work"

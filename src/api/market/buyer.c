@@ -15,7 +15,13 @@ enum { TRANSFER_EVERY_NS = 100 * 1000 * 1000 };
 struct gradmill_broker {
     struct gm_market_settings settings;
     atomic_bool reached; /* it has answered some call */
+    bool queues;
 };
+
+void gm_buyer_queue(gradmill_broker *broker)
+{
+    broker->queues = true;
+}
 
 const struct gm_market_settings *gm_buyer_settings(const gradmill_broker *broker)
 {
@@ -124,6 +130,7 @@ enum gm_status gm_buyer_serve(struct gm_buyer *buyer, const struct gm_market_set
 {
     struct gm_market *market = &buyer->market;
     *market = gm_market_of(settings);
+    market->queues = buyer->queues;
     market->tell = tell;
     market->expect = transfer_expect;
     market->tell_ctx = market->expect_ctx = buyer;
@@ -153,6 +160,7 @@ static enum gm_status request_serve(struct gm_call *call, void *ctx, struct gm_e
         return gm_error_set(err, GM_USAGE, "the broker is NULL");
     if (request->value == NULL)
         return gm_error_set(err, GM_USAGE, "an argument is NULL");
+    buyer.queues = request->broker->queues;
     buyer.reached = atomic_load(&request->broker->reached);
     const enum gm_status status =
         gm_buyer_serve(&buyer, &request->broker->settings, request->work, err);

@@ -15,6 +15,7 @@ struct gm_buyer {
     const char *value;   /* what the job is given: credits, or a priority */
     void *ctx;
     bool reached; /* the broker has answered an earlier call on the same handle */
+    bool queues;
     struct {
         pthread_mutex_t mutex;
         const char *what; /* "sending"; NULL: there are no "transfer" events */
@@ -25,6 +26,9 @@ struct gm_buyer {
 typedef enum gm_status gm_buyer_fn(struct gm_buyer *buyer, struct gm_error *err);
 
 const struct gm_market_settings *gm_buyer_settings(const gradmill_broker *broker);
+/* Lets the handle's submits wait for a place among the running jobs. Otherwise they fail with
+   "too_many_jobs", by which programs keep a queue of their own. */
+void gm_buyer_queue(gradmill_broker *broker);
 /* Dials, works and hangs up. `buyer` has its call, and whatever else `work` reads. */
 enum gm_status gm_buyer_serve(struct gm_buyer *buyer, const struct gm_market_settings *settings,
                               gm_buyer_fn *work, struct gm_error *err) GM_MUST_USE;

@@ -139,6 +139,8 @@ static void rewards_read(struct gm_call *call, const struct gm_fetched *fetched,
                          const uint8_t job[static GM_ID_BYTES], struct gm_reward_history *out)
 {
     const char *folder = rewards_folder(call, dir);
+    if (!fetched->recipe.fed && gm_args_has(&call->args, "--rewards"))
+        gm_call_log(call, GM_LOG_WARN, "--rewards has no effect on a job without rewards");
     if (fetched->recipe.fed && (!gm_submission_is_of(folder, &fetched->job_hash, job) ||
                                 gm_reward_record_read(folder, out, NULL) != GM_OK))
         gm_call_log(call, GM_LOG_WARN,
@@ -196,12 +198,7 @@ static enum gm_status job_take(struct gm_buyer *buyer, const uint8_t id[static G
     uint64_t step;
     struct gm_job_view view;
     GM_TRY(gm_job_view_get(market, id, &view, err));
-    enum gm_status status;
-    uint32_t retries = 0;
-    do
-        status = gm_market_take(market, id, dir, &step, err);
-    while (gm_market_disk_await(market, status, &retries, err));
-    GM_TRY(failure_explain(&view, status, err));
+    GM_TRY(failure_explain(&view, gm_market_take(market, id, dir, &step, err), err));
     lag_tell(buyer->call, &view, step);
     GM_TRY(gm_job_view_get(market, id, &view, err));
     const bool before_doubt = view.doubtful_steps > 0 && step <= view.clean_step;
@@ -301,9 +298,12 @@ static enum gm_status page_write(struct gm_market *market, const uint8_t id[stat
     gm_buf_init(&page, SIZE_MAX);
     gm_page_report_write(reply.message.page.json, &page);
     gm_reply_fini(&reply);
-    const enum gm_status status = page.status == GM_OK
-                                      ? gm_file_write(path, 0644, gm_buf_view(&page), err)
+    enum gm_status status;
+    uint32_t retries = 0;
+    do
+        status = page.status == GM_OK ? gm_file_write(path, 0644, gm_buf_view(&page), err)
                                       : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    while (gm_market_disk_await(market, status, &retries, err));
     gm_buf_fini(&page);
     return status;
 }
@@ -373,7 +373,13 @@ static enum gm_status job_fetch(struct gm_buyer *buyer, struct gm_error *err)
     if (numbered)
         GM_TRY(gm_args_u64(args, "--step", 0, INT32_MAX, &step, err));
     buyer->transfer.what = "fetching";
-    return state ? job_take(buyer, id, dir, err) : weights_fetch(buyer, id, step, dir, err);
+    buyer->market.attends = gm_job_of_folder(dir, (uint8_t[GM_ID_BYTES]){0});
+    enum gm_status status;
+    uint32_t retries = 0;
+    do
+        status = state ? job_take(buyer, id, dir, err) : weights_fetch(buyer, id, step, dir, err);
+    while (gm_market_redo_await(&buyer->market, status, &retries, err));
+    return status;
 }
 
 gradmill_status gradmill_job_fetch(gradmill_context *context, gradmill_broker *broker,

@@ -1,4 +1,6 @@
 /* Listing, watching and cancelling jobs. */
+#include "api/market/job.h"
+
 #include <math.h>
 #include <stdio.h>
 #include <string.h>
@@ -185,6 +187,79 @@ gradmill_status gradmill_job_watch(gradmill_context *context, gradmill_broker *b
     return gm_buyer_run(context, broker, "status", NULL, NULL, job, job_watch);
 }
 
+/* ---- watching all jobs ---- */
+
+/* Maps each job's id to whether it has yet to be watched. */
+struct sweep {
+    json_t *pending;
+    bool begun; /* a job that is found from now on counts even if it has ended */
+};
+
+static enum gm_status sweep_add(void *ctx, const struct gm_job_view *job, struct gm_error *err)
+{
+    const struct sweep *sweep = ctx;
+    char hex[GM_JOB_HEX_SIZE];
+    gm_hex_encode(hex, job->job, GM_ID_BYTES);
+    if (json_object_get(sweep->pending, hex) != NULL)
+        return GM_OK;
+    const bool pending = sweep->begun || job->state == GM_JOB_RUNNING || job->rechecking;
+    return json_object_set_new(sweep->pending, hex, json_boolean(pending)) == 0
+               ? GM_OK
+               : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+}
+
+/* A list has only the newest jobs, so the running ones are asked for by themselves too. */
+static enum gm_status sweep_list(struct gm_market *market, struct sweep *sweep,
+                                 struct gm_error *err)
+{
+    for (uint32_t retries = 0;; retries++) {
+        enum gm_status status = gm_market_jobs(market, &(struct gm_jobs_filter){.running = true},
+                                               sweep_add, sweep, err);
+        if (status == GM_OK)
+            status = gm_market_jobs(market, &(struct gm_jobs_filter){0}, sweep_add, sweep, err);
+        if (status != GM_PEER || !atomic_load(&market->reached))
+            return status;
+        GM_TRY(gm_market_partition_await(market, retries, err));
+    }
+}
+
+static enum gm_status sweep_watch(struct gm_buyer *buyer, struct sweep *sweep, struct gm_error *err)
+{
+    struct gm_error first = {.status = GM_OK};
+    json_t *pending;
+    for (bool watched = true; watched; sweep->begun = true) {
+        GM_TRY(sweep_list(&buyer->market, sweep, err));
+        watched = false;
+        json_object_foreach(sweep->pending, buyer->operand, pending)
+        {
+            if (!json_is_true(pending))
+                continue;
+            gm_call_log(buyer->call, GM_LOG_INFO, "waits for job %s", buyer->operand);
+            const enum gm_status status = job_watch(buyer, err);
+            if (status != GM_OK && first.status == GM_OK)
+                (void)gm_error_set(&first, status, "%s: %s", buyer->operand, err->text);
+            (void)json_object_set_new(sweep->pending, buyer->operand, json_false());
+            watched = true;
+        }
+    }
+    *err = first;
+    return first.status;
+}
+
+static enum gm_status jobs_watch(struct gm_buyer *buyer, struct gm_error *err)
+{
+    struct sweep sweep = {.pending = json_object()};
+    gm_buyer_endure(buyer);
+    const enum gm_status status = sweep_watch(buyer, &sweep, err);
+    json_decref(sweep.pending);
+    return status;
+}
+
+gradmill_status gm_jobs_watch(gradmill_context *context, gradmill_broker *broker)
+{
+    return gm_buyer_run(context, broker, "status", NULL, NULL, NULL, jobs_watch);
+}
+
 /* ---- cancelling ---- */
 
 /* The job is cancelled whatever happens here, so a failure only leaves the view as it was. */
@@ -256,11 +331,19 @@ static enum gm_status all_cancel(struct gm_buyer *buyer, struct gm_error *err)
 {
     const struct gm_jobs_filter filter = {.match = buyer->operand, .running = true, .own = true};
     struct cancelling all = {.buyer = buyer};
+    uint8_t id[GM_ID_BYTES];
     size_t before;
     do { /* a list has a greatest length */
         before = all.count;
         GM_TRY(gm_market_jobs(&buyer->market, &filter, listed_cancel, &all, err));
     } while (all.count - before >= GM_JOBS_LISTED_MAX);
+    if (all.count == 0 && buyer->operand != NULL && gm_job_of_folder(buyer->operand, id)) {
+        char hex[GM_JOB_HEX_SIZE];
+        struct gm_jobs_filter by_id = filter;
+        gm_hex_encode(hex, id, sizeof id);
+        by_id.match = hex;
+        GM_TRY(gm_market_jobs(&buyer->market, &by_id, listed_cancel, &all, err));
+    }
     if (all.funded)
         gm_call_log(buyer->call, GM_LOG_INFO,
                     "tasks that are under way are still delivered and paid for, so a job's cost "

@@ -151,6 +151,8 @@ static enum gm_status what_read(struct gm_market *market, const char *text,
     if (gm_hex_decode(out, GM_ID_BYTES, text))
         return GM_OK;
     const enum gm_status status = gm_market_key_find(market, text, &key, err);
+    if (status != GM_OK && gm_job_of_folder(text, out))
+        return gm_market_job_find(market, text, GM_JOB_ONLY_RUNNING, out, err);
     struct stat file; /* a fed job's folder often has its name */
     const bool folder = stat(text, &file) == 0 && S_ISDIR(file.st_mode);
     if ((status == GM_NOT_FOUND || (status != GM_OK && folder)) && strchr(text, '/') == NULL &&

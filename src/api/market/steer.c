@@ -86,6 +86,7 @@ static enum gm_status choice_read(const struct gm_args *args, struct gm_recheck_
 static enum gm_status recheck_wait(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES],
                                    bool contests, struct gm_job_view *view, struct gm_error *err)
 {
+    gm_buyer_endure(buyer);
     for (bool told = false; (contests || view->rechecking) && !gm_job_view_rests(view);) {
         const bool waits = gm_job_view_has(view, GM_REASON_WAITS);
         if (waits && !told)

@@ -5,15 +5,27 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "train/result/model_card.h"
 #include "trust/random.h"
 
 enum { SUBMISSION_BYTES = 128 + GM_ORDER_NAME_MAX };
 
-static const char submission_name[] = "submission.txt";
+static const char submission_name[] = GM_SUBMISSION_FILE;
 
 static enum gm_status no_memory(struct gm_error *err)
 {
     return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+}
+
+static enum gm_status text_write(const struct gm_submission *submission, const char *name,
+                                 const char *text, struct gm_error *err)
+{
+    char *path = gm_path_join(submission->folder, name);
+    const struct gm_bytes bytes = {(const uint8_t *)text, strlen(text)};
+    const enum gm_status status =
+        path != NULL ? gm_file_write(path, 0644, bytes, err) : no_memory(err);
+    gm_mem_free(path);
+    return status;
 }
 
 /* The id comes last, as it is the user's text. */
@@ -21,15 +33,21 @@ static enum gm_status submission_write(const struct gm_submission *submission, s
 {
     char recipe[GM_HASH_HEX_SIZE], job[GM_JOB_HEX_SIZE], text[SUBMISSION_BYTES];
     gm_hex_encode(job, submission->job, GM_ID_BYTES);
-    const int length =
-        snprintf(text, sizeof text, "recipe %s\njob %s\nid %s\n",
-                 gm_hash_hex(recipe, &submission->composed->recipe_name), job, submission->id);
-    char *path = gm_path_join(submission->folder, submission_name);
+    (void)snprintf(text, sizeof text, "recipe %s\njob %s\nid %s\n",
+                   gm_hash_hex(recipe, &submission->composed->recipe_name), job, submission->id);
+    return text_write(submission, submission_name, text, err);
+}
+
+/* A broker has only the recipe, so the settings after --set would otherwise be lost. */
+static enum gm_status settings_write(const struct gm_submission *submission, struct gm_error *err)
+{
+    bool shortened;
+    if (submission->composed->job == NULL)
+        return GM_OK;
+    char *text = gm_model_card_job(submission->composed->job, &shortened);
     const enum gm_status status =
-        path == NULL ? no_memory(err)
-                     : gm_file_write(path, 0644,
-                                     (struct gm_bytes){(const uint8_t *)text, (size_t)length}, err);
-    gm_mem_free(path);
+        text != NULL ? text_write(submission, "submitted-job.json", text, err) : no_memory(err);
+    gm_mem_free(text);
     return status;
 }
 
@@ -138,11 +156,12 @@ enum gm_status gm_submission_send(struct gm_submission *submission, struct gm_ma
     market->attends = true;
     budget.id = budget.id != NULL ? budget.id : submission->id;
     const enum gm_status status =
-        gm_market_send(market, submission->composed, 0, &budget, sent, err);
+        gm_market_send(market, submission->composed, submission->first_step, &budget, sent, err);
     submission->buyer->transfer.what = NULL;
     if (status == GM_OK) {
         memcpy(submission->job, sent->id, GM_ID_BYTES);
-        return submission_write(submission, err);
+        GM_TRY(submission_write(submission, err));
+        return settings_write(submission, err);
     }
     if (submission->is_new && status != GM_CANCELLED && err->reason != GM_REASON_OUTCOME_UNKNOWN)
         submission_remove(submission);

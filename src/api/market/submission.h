@@ -8,11 +8,12 @@
 #include "client/order.h"
 #include "train/compose/compose.h"
 
-/* The caller sets the first three. */
+/* The caller sets the first four. */
 struct gm_submission {
     struct gm_buyer *buyer;
     const struct gm_composed *composed;
     const char *folder;
+    uint32_t first_step; /* 0 unless the job comes from another broker */
 
     char id[GM_ORDER_NAME_MAX + 1];
     uint8_t job[GM_ID_BYTES]; /* zeros until the broker has named it */

@@ -82,6 +82,23 @@ static enum gm_status folder_check(struct gm_call *call, const char *folder, str
     return gm_outdir_idle_check(call, folder, err);
 }
 
+static enum gm_status job_send(void *ctx, const struct gm_composed *composed, uint32_t first_step,
+                               struct gm_error *err)
+{
+    struct submission *s = ctx;
+    struct gm_submission recorded = {.buyer = s->buyer,
+                                     .composed = composed,
+                                     .folder = gm_args_value(&s->buyer->call->args, "--out"),
+                                     .first_step = first_step};
+    if (recorded.folder == NULL)
+        return gm_market_send(&s->buyer->market, composed, first_step, s->budget, s->sent, err);
+    GM_TRY(folder_check(s->buyer->call, recorded.folder, err));
+    GM_TRY(gm_submission_open(&recorded, s->budget->id,
+                              gm_pretrained_has(recorded.folder, "config.json"), err));
+    s->awaited = true;
+    return gm_submission_send(&recorded, *s->budget, s->sent, err);
+}
+
 static enum gm_status composed_send(void *ctx, const struct gm_composed *composed,
                                     struct gm_error *err)
 {
@@ -89,17 +106,21 @@ static enum gm_status composed_send(void *ctx, const struct gm_composed *compose
     const char *folder = gm_args_value(&s->buyer->call->args, "--out");
     s->misread = composed->recipe.fed && folder != NULL && composed->prompts->read.corrected > 0 &&
                  !gm_submission_is_of(folder, &composed->recipe_name, NULL) &&
-                 gm_pretrained_has(folder, "submission.txt");
+                 gm_pretrained_has(folder, GM_SUBMISSION_FILE);
     if (composed->recipe.fed)
         return gm_buyer_feed(s->buyer, composed, *s->budget, s->sent, err);
-    struct gm_submission recorded = {.buyer = s->buyer, .composed = composed, .folder = folder};
-    if (recorded.folder == NULL)
-        return gm_market_send(&s->buyer->market, composed, 0, s->budget, s->sent, err);
-    GM_TRY(folder_check(s->buyer->call, recorded.folder, err));
-    GM_TRY(gm_submission_open(&recorded, s->budget->id,
-                              gm_pretrained_has(recorded.folder, "config.json"), err));
-    s->awaited = true;
-    return gm_submission_send(&recorded, *s->budget, s->sent, err);
+    return job_send(s, composed, 0, err);
+}
+
+static enum gm_status source_send(struct submission *s, struct gm_job_source *source,
+                                  struct gm_error *err)
+{
+    struct gm_market *market = &s->buyer->market;
+    const enum gm_status status = gm_market_compose(market, source, false, composed_send, s, err);
+    if (status != GM_EXISTS || !s->misread || source->uncorrected_prompts)
+        return status;
+    source->uncorrected_prompts = true;
+    return gm_market_compose(market, source, false, composed_send, s, err);
 }
 
 static enum gm_status job_submit(struct gm_buyer *buyer, struct gm_error *err)
@@ -121,21 +142,17 @@ static enum gm_status job_submit(struct gm_buyer *buyer, struct gm_error *err)
     if (state != NULL && limits.budget.second.size_bytes == 0 && gm_moved_job_had_second(state))
         gm_call_log(buyer->call, GM_LOG_WARN,
                     "this job had a named second key, but without --second this broker draws one");
-    if (state != NULL && gm_args_given(args, "--out") != NULL)
-        gm_call_log(buyer->call, GM_LOG_WARN,
-                    "--out has no effect with --state: add --wait, and then use `fetch`");
     if (gm_args_has(args, "--dry-run"))
         return job_quote(buyer, &source, state, &limits.budget, err);
     buyer->transfer.what = "sending";
     buyer->market.transfer.endures = true; /* only from this call's first answer on */
-    enum gm_status status =
-        state != NULL
-            ? gm_market_give(&buyer->market, state, &limits.budget, &sent, err)
-            : gm_market_compose(&buyer->market, &source, false, composed_send, &submission, err);
-    if (status == GM_EXISTS && submission.misread && !source.uncorrected_prompts) {
-        source.uncorrected_prompts = true;
-        status = gm_market_compose(&buyer->market, &source, false, composed_send, &submission, err);
-    }
+    enum gm_status status;
+    uint32_t retries = 0;
+    do /* the folder's record leads a repetition to the same job */
+        status = state != NULL ? gm_market_give(state, job_send, &submission, err)
+                               : source_send(&submission, &source, err);
+    while (gm_args_has(args, "--out") &&
+           gm_market_redo_await(&buyer->market, status, &retries, err));
     if (status == GM_REFUSED && sent.needs_credits)
         return lack_report(buyer, err);
     GM_TRY(status);

@@ -122,6 +122,8 @@ static enum gm_status status_show(struct gm_broker_call *buyer)
 {
     struct gm_cli_call *call = &buyer->call;
     if (buyer->operand == NULL) {
+        if (gm_args_has(call->args, "--wait"))
+            GM_TRY(gm_watch_all(buyer));
         GM_TRY(jobs_show(buyer));
         return buyer->is_operator ? workers_show(buyer) : GM_OK;
     }
@@ -134,14 +136,18 @@ static enum gm_status status_show(struct gm_broker_call *buyer)
 
 static enum gm_status status_run(const struct gm_args *args, struct gm_error *err)
 {
-    if (gm_args_has(args, "--worker"))
-        return gm_owner_show(args, err);
-    return gm_broker_call_run(args, NULL, status_show, err);
+    if (!gm_args_has(args, "--worker"))
+        return gm_broker_call_run(args, NULL, status_show, err);
+    if (gm_args_has(args, "--wait"))
+        return gm_error_set(err, GM_USAGE, "--worker shows no job, so it cannot --wait for one");
+    if (args->operand_count > 0)
+        (void)fputs("gradmill status: warning: JOB has no effect with --worker\n", stderr);
+    return gm_owner_show(args, err);
 }
 
 static const struct gm_option status_options[] = {
     GM_MARKET_OPTIONS,
-    {"--wait", NULL, "show progress until the job ends", NULL},
+    {"--wait", NULL, "show progress until the job ends, or without JOB until all jobs have", NULL},
     {"--worker", NULL, "show the worker on this machine instead, as gradmill top does", NULL},
     {"--dir", "DIR", "the folder of that worker", NULL},
     {"--json", NULL, "print one JSON object per job and per worker", NULL},

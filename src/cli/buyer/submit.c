@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/market/buyer.h"
 #include "api/market/options.h"
 #include "api/market/settings.h"
 #include "base/plain_text.h"
@@ -49,9 +50,11 @@ static void submitted_print(const gradmill_record *sent)
 static enum gm_status result_get(struct gm_broker_call *buyer, const char *job)
 {
     struct gm_cli_call *call = &buyer->call;
+    static const struct gm_option out_only[] = {{"--out", "DIR", "", NULL},
+                                                {NULL, NULL, NULL, NULL}};
     struct gm_cli_options options;
     GM_TRY(gm_watch(buyer, job, true));
-    enum gm_status status = gm_cli_options_pick(&options, call->args, gm_fetch_options, call->err);
+    enum gm_status status = gm_cli_options_pick(&options, call->args, out_only, call->err);
     if (status == GM_OK)
         status = gm_cli_weights_fetch(buyer, job, options.list, false);
     gm_cli_options_fini(&options);
@@ -82,6 +85,7 @@ static enum gm_status job_submit(struct gm_broker_call *buyer, const struct gm_s
 {
     struct gm_cli_call *call = &buyer->call;
     buyer->transfer = "sending";
+    gm_buyer_queue(buyer->broker);
     GM_TRY(gm_broker_call_status(buyer, gradmill_broker_submit(call->context, buyer->broker,
                                                                buyer->operand, call->options)));
     const gradmill_record *sent = gradmill_context_result(call->context);
@@ -138,8 +142,7 @@ const struct gm_verb gm_verb_submit = {
              .usage = "JOB | --state DIR [options]",
              .summary = "submit a training job to a broker",
              .details = "Prints the job's id and profile. Only the key that submits a job may "
-                        "cancel it or fetch "
-                        "its weights.",
+                        "fetch its weights.",
              .options = submit_options,
              .operands_min = 0,
              .operands_max = 1},

@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/market/job.h"
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "cli/progress.h"
@@ -69,6 +70,8 @@ static bool watch_show(struct gm_cli_call *call, const gradmill_record *event)
 {
     struct watch *watch = call->ctx;
     if (gm_event_is(event, "status")) {
+        if (watch->ended) /* the next job of several */
+            gm_progress_init(&watch->progress, 0, false);
         gm_record_fini(&watch->job);
         watch->job.object = json_incref(event->object);
     } else if (!gm_event_is(event, "tick")) {
@@ -93,6 +96,19 @@ enum gm_status gm_watch(struct gm_broker_call *buyer, const char *job, bool cost
         gm_job_print(&watch.job, buyer->json);
     else if (!buyer->json)
         gm_job_cost_print(&watch.job);
+    gm_record_fini(&watch.job);
+    return gm_cli_status(&buyer->call, status);
+}
+
+enum gm_status gm_watch_all(struct gm_broker_call *buyer)
+{
+    struct watch watch = {.cost_only = false};
+    gm_progress_init(&watch.progress, 0, false);
+    buyer->call.show = buyer->json ? NULL : watch_show; /* progress as JSON names no job */
+    buyer->call.ctx = &watch;
+    const gradmill_status status = gm_jobs_watch(buyer->call.context, buyer->broker);
+    buyer->call.show = NULL;
+    buyer->call.ctx = NULL;
     gm_record_fini(&watch.job);
     return gm_cli_status(&buyer->call, status);
 }

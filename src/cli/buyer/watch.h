@@ -8,6 +8,8 @@
 /* Shows progress until the job neither runs nor is being rechecked, then prints its
    status, or only its cost. GM_OK for a job that is done, else why it ended. */
 enum gm_status gm_watch(struct gm_broker_call *buyer, const char *job, bool cost_only) GM_MUST_USE;
+/* Shows the progress of one job after another, until none is running. */
+enum gm_status gm_watch_all(struct gm_broker_call *buyer) GM_MUST_USE;
 
 /* These print on standard output. */
 

@@ -9,6 +9,7 @@
 #include "cli/fields.h"
 #include "cli/verb.h"
 #include "cli/verify/verify_print.h"
+#include "client/jobs.h"
 #include "model/pretrained.h"
 
 /* A fetched model is often named after its job, and has no tokens. */
@@ -25,9 +26,18 @@ static bool names_job(const struct gm_args *args)
     uint8_t id[GM_ID_BYTES];
     const bool asked =
         gm_args_given(args, "--replay") != NULL || gm_args_given(args, "--job") != NULL;
+    if (gm_job_of_folder(operand, id))
+        return true;
     return (asked || access(operand, F_OK) != 0 || has_model(operand)) &&
            (gm_hex_decode(id, sizeof id, operand) ||
             (strpbrk(operand, "./") == NULL && gm_market_named(args)));
+}
+
+static const char *verify_form(const struct gm_args *args)
+{
+    if (names_job(args))
+        return "for a job";
+    return gm_pretrained_has(args->operands[0], ".") ? "for a folder of tokens" : "for a file";
 }
 
 /* What is valid but not trusted is printed too. */
@@ -60,6 +70,10 @@ enum gm_status gm_cli_job_verify(struct gm_broker_call *buyer, const char *job,
 
 static enum gm_status job_verify(struct gm_broker_call *buyer)
 {
+    if (has_model(buyer->operand))
+        (void)fputs(
+            "gradmill verify: this checks the job at its broker, and not the folder's files\n",
+            stderr);
     return gm_cli_job_verify(buyer, buyer->operand, buyer->call.options);
 }
 
@@ -114,4 +128,5 @@ const struct gm_verb gm_verb_verify = {
              .operands_min = 1,
              .operands_max = 1},
     .run = verify_run,
+    .form = verify_form,
 };

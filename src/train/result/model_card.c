@@ -265,13 +265,21 @@ static char *job_dump(const json_t *root)
     return text;
 }
 
-static void job_put(struct card *card, const struct gm_job *job)
+char *gm_model_card_job(const struct gm_job *job, bool *shortened)
 {
     json_t *root = json_deep_copy(job->doc->root);
     if (job->train.batch_open) /* the default, unlike a number, gives way to a small dataset */
         (void)json_object_del(json_object_get(root, "train"), "batch");
-    const bool shortened = paths_shorten(root);
+    *shortened = paths_shorten(root);
     char *text = job_dump(root);
+    json_decref(root);
+    return text;
+}
+
+static void job_put(struct card *card, const struct gm_job *job)
+{
+    bool shortened;
+    char *text = gm_model_card_job(job, &shortened);
     if (text == NULL)
         card->text.status = GM_NO_MEMORY;
     put(card, "Save this as `job.json`, with the same data and base model in the places that it "
@@ -286,7 +294,6 @@ static void job_put(struct card *card, const struct gm_job *job)
     gm_buf_append(&card->text, text, text == NULL ? 0 : strlen(text));
     put(card, "\n```\n");
     gm_mem_free(text);
-    json_decref(root);
 }
 
 static void loss_put(struct card *card, const char *what, float loss)

@@ -1,0 +1,39 @@
+#!/bin/sh
+# `submit --out` outlasts a full disk at each of its files, and pays for one job. It needs root, for a small disk.
+if [ "${2:-}" != inside ]; then
+    unshare --mount true 2>/dev/null || exit 77
+    exec unshare --mount sh "$0" "$1" inside
+fi
+# shellcheck source=tests/e2e/market.sh
+. "$(dirname "$0")/market.sh"
+market_open "$1"
+job_write job 2 1 0
+train_alone job
+broker_start
+worker_start house
+mkdir "$dir/small"
+mount -t tmpfs -o size=4k tmpfs "$dir/small" || exit 77
+mounted=$dir/small
+echo full >"$mounted/other"
+
+waits_for() { # PATTERN
+    runs submit || fail "submit did not wait for $1"
+    grep -q "retrying: .*$1" "$dir/submit.log"
+}
+enlarge() { mount -o "remount,size=$1k" "$mounted"; }
+
+start submit submit "$dir/job.json" --out "$mounted/model" --broker "$address" --broker-key "$dir/broker.key.pub" \
+    --key "$dir/requester.key"
+until_true waits_for submission.txt
+enlarge 24 # less than the weights alone
+until_true waits_for 'no room for another'
+enlarge $(($(du -sk "$mounted" | cut -f 1) + $(wc -c <"$dir/alone-job/model.safetensors") / 1024 + 4))
+until_true waits_for README.md
+enlarge 1024
+finish 0 submit
+[ "$code" -eq 0 ] || fail "submit ended with $code"
+cmp "$dir/alone-job/model.safetensors" "$mounted/model/model.safetensors" || fail "the weights differ"
+for file in README.md log.jsonl loss.svg job.html; do
+    [ -s "$mounted/model/$file" ] || fail "the result lacks $file"
+done
+[ "$(ask status --json | wc -l)" -eq 1 ] || fail "the job was submitted twice"
