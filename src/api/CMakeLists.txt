@@ -20,7 +20,7 @@ gm_library(NAME gm_api FOLDER api
           verify/token_text.c verify/token_text_broker.c verify/token_text_facts.c
           verify/token_text_json.c verify/token_text_worker.c verify/verify.c verify/verify_fraud.c
           verify/job_checks.c verify/verify_job.c verify/verify_papers.c verify/verify_report.c
-          dir_lock.c http_options.c price_hook.c
+          dir_lock.c http_options.c price_hook.c pool/pool.c pool/rules.c
           worker/earnings_feed.c worker/earnings_view.c worker/events.c worker/folder.c
           worker/job_policy.c worker/join.c worker/lending.c worker/owner.c worker/slots_view.c worker/pages.c
           worker/run.c worker/worker.c

@@ -181,6 +181,11 @@ bool gm_args_has(const struct gm_args *args, const char *name)
     return gm_args_value(args, name) != NULL;
 }
 
+bool gm_args_chosen(const struct gm_args *args, const char *name)
+{
+    return args->from_environment[option_known(args, name)] || gm_args_given(args, name) != NULL;
+}
+
 enum gm_status gm_args_u64(const struct gm_args *args, const char *name, uint64_t min, uint64_t max,
                            uint64_t *out, struct gm_error *err)
 {

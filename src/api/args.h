@@ -57,6 +57,8 @@ const struct gm_option *gm_option_find(const struct gm_option *table, const char
 /* The option must be in the table. */
 const char *gm_args_value(const struct gm_args *args, const char *name);
 bool gm_args_has(const struct gm_args *args, const char *name);
+/* Whether the command line or a variable has set it, rather than its default. */
+bool gm_args_chosen(const struct gm_args *args, const char *name);
 /* Only from the command line: each value in turn, from *at = 0 until NULL; or the last, or NULL. */
 const char *gm_args_next(const struct gm_args *args, const char *name, size_t *at);
 const char *gm_args_given(const struct gm_args *args, const char *name);

@@ -1,6 +1,5 @@
 #include "api/forms.h"
 
-#include <assert.h>
 #include <ctype.h>
 #include <string.h>
 
@@ -60,11 +59,7 @@ static bool has_mark(const struct gm_args *args, const char *mark)
     if (mark[0] != '-')
         return args->operand_count > 0 &&
                (isupper((unsigned char)mark[0]) || strcmp(args->operands[0], mark) == 0);
-    const struct gm_option *option =
-        gm_option_find(args->text->options, mark + 2, strlen(mark + 2));
-    assert(option != NULL);
-    return gm_args_given(args, mark) != NULL ||
-           args->from_environment[option - args->text->options];
+    return gm_args_chosen(args, mark);
 }
 
 /* Finds the first of the form's marks that the command has. */

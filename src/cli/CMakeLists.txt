@@ -15,7 +15,7 @@ gm_program(NAME gradmill
           local/init.c local/merge.c
           local/pull.c local/train.c local/stoppable.c
           operator/broker.c operator/broker_backup.c operator/members.c operator/segment_options.c operator/simulate.c
-          operator/pool.c operator/pool_processes.c operator/up.c
+          operator/pool_processes.c operator/up.c
           provider/control_client.c provider/data.c
           provider/pause.c provider/top.c
           provider/worker_folder.c hardware/price_broker.c

@@ -6,6 +6,8 @@
 
 #include "api/market/buyer.h"
 #include "api/market/options.h"
+#include "api/pool/pool.h"
+#include "api/pool/rules.h"
 #include "base/json/json_decode.h"
 #include "base/text.h"
 #include "trust/random.h"
@@ -190,8 +192,7 @@ static enum gm_status address_check(struct gm_call *call, const char *list, stru
         list = gm_address_first(list, address);
         GM_TRY(gm_address_split(address, host, port, err));
     }
-    if (strncmp(host, "127.", 4) == 0 || strcmp(host, "localhost") == 0 ||
-        strcmp(host, "::1") == 0 || strcmp(host, "0.0.0.0") == 0)
+    if (gm_reach_of(address) == GM_REACH_MACHINE)
         gm_call_log(call, GM_LOG_INFO,
                     "%s works only on this machine; --address names the broker as others reach it",
                     address);
@@ -207,7 +208,10 @@ static enum gm_status invitation_make(struct gm_buyer *buyer, struct gm_error *e
     struct traits traits;
     char key[GM_KEY_HEX_SIZE], code[2 * GM_INVITATION_CODE_BYTES + 1], line[2 * GM_ADDRESSES_CHARS];
     const char *address = gm_args_value(args, "--address");
-    char known[GM_ADDRESSES_CHARS];
+    char known[GM_ADDRESSES_CHARS], published[GM_ADDRESSES_CHARS];
+    if (address == NULL && gm_reach_of(market->address) == GM_REACH_MACHINE &&
+        gm_pool_address_find(&market->broker, published))
+        address = published;
     GM_TRY(traits_read(args, &traits, err));
     GM_TRY(gm_args_u64(args, "--uses", 1, 1000000, &invite->uses, err));
     GM_TRY(gm_args_duration(args, "--expires", &invite->valid_ms, err));

@@ -75,8 +75,8 @@
     {"--group", "GROUP", "a group that it joins; may be given several times", NULL},               \
     {"--uses", "N", "how many keys may use the invitation", "1"},                                  \
     {"--expires", "TIME", "how long it can be used", "7d"},                                        \
-    {"--address", "ADDRESS", "the broker's address as the invited reach it (default: --broker)",   \
-     NULL}
+    {"--address", "ADDRESS", "the broker's address as the invited reach it (default: that of your "\
+     "pool, or --broker)", NULL}
 #define GM_MEMBERS_OPTIONS                                                                         \
     {"--name", "NAME", "the member's name; none removes it", NULL},                                \
     {"--role", "ROLE", "worker, buyer or worker,buyer (default for a new member: both)", NULL},    \

@@ -120,7 +120,7 @@ static enum gm_status invitation_show(struct gm_broker_call *buyer)
     if (buyer->json)
         gm_record_print(&invitation);
     else
-        (void)printf("gradmill join '%s'\n", gradmill_record_text(&invitation, "line"));
+        (void)printf("echo '%s' | gradmill join -\n", gradmill_record_text(&invitation, "line"));
     return listing_end(listing, call->err);
 }
 

@@ -9,7 +9,7 @@
 #include "base/text.h"
 #include "web/http.h"
 
-enum { POLL_MS = 100, RESTART_MS = 5000, LINE_CHARS = 2048 };
+enum { POLL_MS = 100, LINE_CHARS = 2048 };
 
 /* ---- the broker's log ---- */
 
@@ -56,6 +56,8 @@ static void warnings_show(const struct gm_pool_processes *p)
         const char *warning = strstr(line, mark);
         if (warning != NULL)
             gm_plain_print(stderr, "gradmill up: warning: %s\n", warning + strlen(mark));
+        else if (strstr(line, "gradmill broker: warning: --") == line)
+            gm_plain_print(stderr, "gradmill up%s\n", strchr(line, ':'));
     }
     (void)fclose(log);
 }
@@ -126,7 +128,7 @@ static void remembered_add(struct command *command, const struct gm_pool *pool)
 static enum gm_status broker_start(struct gm_pool_processes *p, struct gm_error *err)
 {
     const struct gm_pool *pool = p->pool;
-    char key[PATH_MAX], token[PATH_MAX], log[PATH_MAX];
+    char key[PATH_MAX], token[PATH_MAX], log[PATH_MAX], http[GM_ADDRESS_CHARS];
     struct command command = {{"broker", "--closed", "--one-port", "--json"}, 4};
     struct stat info;
     option_add(&command, "--dir", pool->folder);
@@ -141,6 +143,14 @@ static enum gm_status broker_start(struct gm_pool_processes *p, struct gm_error 
         option_add(&command, "--http-token", gm_pool_path(pool, "page.token", token));
     }
     remembered_add(&command, pool);
+    /* After a restart, it keeps the ports that the system chose at first. */
+    if (p->listening[0] != '\0')
+        option_add(&command, "--listen", p->listening);
+    if (p->page[0] != '\0') {
+        const char *host = p->page + strlen("http://");
+        (void)snprintf(http, sizeof http, "%.*s", (int)strcspn(host, "/"), host);
+        option_add(&command, "--http", http);
+    }
     if (command.count > GM_CHILD_ARGS_MAX)
         return gm_error_set(err, GM_USAGE, "too many options, with those of %s/up.json",
                             pool->folder);
@@ -192,20 +202,35 @@ enum gm_status gm_pool_start(struct gm_pool_processes *processes, struct gm_erro
 
 /* ---- running ---- */
 
+/* Notices that a process has ended, and returns whether it is time to start it again. */
+static bool restart_is_due(const struct gm_pool_processes *p, struct gm_child *child,
+                           struct gm_restart *restart, uint64_t now_ms)
+{
+    const bool is_broker = child == &p->broker;
+    if (child->pid == 0)
+        return now_ms >= restart->due_ms;
+    if (gm_child_runs(child) || (is_broker && !gm_restart_helps(child->code)))
+        return false;
+    gm_restart_plan(restart, now_ms);
+    gm_plain_print(
+        stderr, "gradmill up: the %s has ended with code %d, and is started again; see %s/%s.log\n",
+        is_broker ? "broker" : "trusted worker", child->code, p->pool->folder,
+        is_broker ? "broker" : "trusted");
+    return false;
+}
+
 enum gm_status gm_pool_supervise(struct gm_pool_processes *processes, struct gm_error *err)
 {
-    for (uint64_t down_ms = 0; !atomic_load(processes->stop); gm_clock_wait_ms(POLL_MS)) {
-        if (!gm_child_runs(&processes->broker))
-            return processes->broker.code == 0 ? GM_OK : broker_error(processes, err);
-        if (gm_child_runs(&processes->worker))
-            continue;
-        if (down_ms == 0)
-            gm_plain_print(stderr,
-                           "gradmill up: the trusted worker has ended with code %d, and is started "
-                           "again; see %s/trusted.log\n",
-                           processes->worker.code, processes->pool->folder);
-        down_ms = (down_ms + POLL_MS) % RESTART_MS;
-        if (down_ms == 0)
+    struct gm_child *broker = &processes->broker;
+    for (; !atomic_load(processes->stop); gm_clock_wait_ms(POLL_MS)) {
+        const uint64_t now_ms = gm_clock_monotonic_ns() / 1000000;
+        if (restart_is_due(processes, broker, &processes->broker_restart, now_ms))
+            GM_TRY(broker_start(processes, err));
+        if (broker->pid == 0 && !gm_restart_helps(broker->code))
+            return broker->code == 0 ? GM_OK : broker_error(processes, err);
+        if (broker->pid == 0)
+            atomic_store(&processes->broker_down_ms, now_ms);
+        if (restart_is_due(processes, &processes->worker, &processes->worker_restart, now_ms))
             GM_TRY(worker_start(processes, err));
     }
     return GM_OK;

@@ -3,11 +3,9 @@
 #ifndef GM_CLI_OPERATOR_POOL_PROCESSES_H
 #define GM_CLI_OPERATOR_POOL_PROCESSES_H
 
+#include "api/pool/pool.h"
+#include "api/pool/rules.h"
 #include "cli/demo/children.h"
-#include "cli/operator/pool.h"
-#include "wire/address.h"
-
-#define GM_POOL_LISTEN "tcp://0.0.0.0:7700"
 
 /* The caller sets the first two, and zeroes the rest. */
 struct gm_pool_processes {
@@ -15,6 +13,9 @@ struct gm_pool_processes {
     const atomic_bool *stop;
 
     struct gm_child broker, worker;
+    struct gm_restart broker_restart, worker_restart;
+    _Atomic uint64_t
+        broker_down_ms;   /* when it was last seen down, on the monotonic clock; 0: never */
     long log_start_bytes; /* where this run begins in the broker's log */
     char listening[GM_ADDRESS_CHARS], page[GM_ADDRESS_CHARS]; /* as the broker reports them */
     bool everywhere;                                          /* it listens on all interfaces */
@@ -23,7 +24,7 @@ struct gm_pool_processes {
 
 /* Returns once the broker listens, or with the broker's own error. */
 enum gm_status gm_pool_start(struct gm_pool_processes *processes, struct gm_error *err) GM_MUST_USE;
-/* Returns when `stop` is set or the broker has ended. A worker that ends is started again. */
+/* Restarts either process, until `stop` is set or the broker has ended for good. */
 enum gm_status gm_pool_supervise(struct gm_pool_processes *processes,
                                  struct gm_error *err) GM_MUST_USE;
 /* Stops whatever runs, and waits for it. */

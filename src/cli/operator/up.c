@@ -3,8 +3,10 @@
 #include <unistd.h>
 
 #include "api/http_options.h"
+#include "base/clock.h"
 #include "base/plain_text.h"
 #include "base/text.h"
+#include "cli/fields.h"
 #include "cli/json_print.h"
 #include "cli/local/stoppable.h"
 #include "cli/operator/pool_processes.h"
@@ -12,6 +14,8 @@
 #include "cli/operator/segment_options.h"
 #include "cli/verb.h"
 #include "client/config.h"
+
+enum { NAP_MS = 50, ROSTER_MS = 1000, RECONNECT_MS = 15000 };
 
 struct up {
     struct gm_cli_call *call;
@@ -21,6 +25,9 @@ struct up {
     char address[GM_ADDRESSES_CHARS];          /* at which other machines reach the broker */
     char page[GM_ADDRESS_CHARS + GM_HTTP_TOKEN_SIZE + sizeof "?token="];
     bool joined;
+    gradmill_broker *broker;
+    gradmill_context *roster_context;
+    atomic_bool ending;
 };
 
 /* ---- addresses ---- */
@@ -35,8 +42,29 @@ static enum gm_status address_choose(struct up *up, struct gm_error *err)
     else
         gm_text_append(up->address, sizeof up->address, "%s",
                        given != NULL ? given : up->processes.listening);
+    if (strpbrk(up->address, "' \t\n") != NULL) /* it goes between quotes in a command */
+        return gm_error_set(err, GM_USAGE, "--address: expected tcp://HOST:PORT");
     const enum gm_status status = gm_address_list_check(up->address, err);
     return status == GM_OK ? GM_OK : gm_error_at(err, status, "--address");
+}
+
+static void address_warn(const struct up *up)
+{
+    const enum gm_reach reach = gm_reach_of(up->address);
+    const bool hidden =
+        !up->processes.everywhere && gm_reach_of(up->processes.listening) == GM_REACH_MACHINE;
+    if (reach != GM_REACH_ANYWHERE)
+        gm_plain_print(
+            stderr,
+            "gradmill up: warning: %s %s; other machines need a public --address, a VPN or a "
+            "tunnel (docs/reference/broker.md)\n",
+            up->address,
+            reach == GM_REACH_MACHINE ? "works only on this machine"
+                                      : "is unlikely to work outside this network");
+    if (reach != GM_REACH_MACHINE && hidden && !gm_address_is_websocket(up->address))
+        gm_plain_print(stderr,
+                       "gradmill up: warning: %s works only if something forwards it to %s\n",
+                       up->address, up->processes.listening);
 }
 
 /* A token of the user's own is not printed. */
@@ -63,26 +91,24 @@ static const char *invitation_text(const struct up *up, const char *role, const 
     return text != NULL ? text : "";
 }
 
-static bool is_listed(const gradmill_record *listing, const char *id)
+static const char *invitation_expiry(const struct up *up, const char *role,
+                                     char out[static GM_TEXT_TIME_CHARS])
 {
-    const json_t *rows = json_object_get(listing->object, "rows");
-    for (size_t i = 0; i < json_array_size(rows); i++) {
-        const gradmill_record row = {.object = json_array_get(rows, i)};
-        if (strcmp(gradmill_record_text(&row, "id"), id) == 0)
-            return true;
-    }
-    return false;
+    const gradmill_record kept = {.object = json_object_get(up->pool.invitations, role)};
+    return gm_text_from_time(out, gm_field_count(&kept, "expires"));
 }
 
 /* An invitation's secret holds at any address, so the line is written anew with today's. */
-static enum gm_status invitation_keep(struct up *up, const char *role, const char *id,
+static enum gm_status invitation_keep(struct up *up, const char *role, const gradmill_record *row,
                                       const char *line)
 {
     const char *secret = strstr(line, " invitation ");
-    json_t *kept = secret == NULL ? NULL
-                                  : json_pack("{s:s, s:o}", "id", id, "line",
-                                              json_sprintf("broker %s at %s%s", up->pool.broker_key,
-                                                           up->address, secret));
+    json_t *kept = secret == NULL
+                       ? NULL
+                       : json_pack("{s:s, s:I, s:o}", "id", gradmill_record_text(row, "id"),
+                                   "expires", (json_int_t)gm_field_count(row, "expires"), "line",
+                                   json_sprintf("broker %s at %s%s", up->pool.broker_key,
+                                                up->address, secret));
     if (json_object_set_new(up->pool.invitations, role, kept) != 0)
         return gm_error_set(up->call->err, GM_INVALID,
                             "%s/up.json: the %s's invitation has no secret", up->pool.folder, role);
@@ -90,38 +116,34 @@ static enum gm_status invitation_keep(struct up *up, const char *role, const cha
 }
 
 /* The last run's invitation is used for as long as it is open, so that restarts add none. */
-static enum gm_status invitation_ensure(struct up *up, gradmill_broker *broker, const char *role,
-                                        const char *uses)
+static enum gm_status invitation_ensure(struct up *up, const char *role, const char *uses,
+                                        const char *expires)
 {
     gradmill_context *context = up->call->context;
-    char address[sizeof up->address + sizeof "address="], roles[sizeof "role=worker"];
-    const char *id = invitation_text(up, role, "id");
+    char roles[sizeof "role=worker"];
     GM_TRY(gm_cli_status(up->call,
-                         gradmill_broker_members(context, broker, "invitations", NULL, NULL)));
-    if (is_listed(gradmill_context_result(context), id))
-        return invitation_keep(up, role, id, invitation_text(up, role, "line"));
-    /* invitation_keep() writes the address. Only one invitation needs to warn of a local one. */
-    (void)snprintf(address, sizeof address, "address=%s",
-                   strcmp(role, "worker") == 0 ? up->address : "tcp://unused.invalid:1");
+                         gradmill_broker_members(context, up->broker, "invitations", NULL, NULL)));
+    const gradmill_record *listing = gradmill_context_result(context);
+    for (size_t i = 0; i < gradmill_record_count(listing, "rows"); i++) {
+        const gradmill_record row = gm_field_item(listing, "rows", i);
+        if (strcmp(gradmill_record_text(&row, "id"), invitation_text(up, role, "id")) == 0)
+            return invitation_keep(up, role, &row, invitation_text(up, role, "line"));
+    }
     (void)snprintf(roles, sizeof roles, "role=%s", role);
-    const char *options[] = {address, roles, uses, "expires=1d", NULL};
-    GM_TRY(gm_cli_status(up->call, gradmill_broker_invite(context, broker, options)));
-    const gradmill_record *made = gradmill_context_result(context);
-    return invitation_keep(up, role, gradmill_record_text(made, "rows.0.id"),
-                           gradmill_record_text(made, "rows.0.line"));
+    const char *options[] = {"address=tcp://unused.invalid:1", roles, uses, expires, NULL};
+    GM_TRY(gm_cli_status(up->call, gradmill_broker_invite(context, up->broker, options)));
+    const gradmill_record made = gm_field_item(gradmill_context_result(context), "rows", 0);
+    return invitation_keep(up, role, &made, gradmill_record_text(&made, "line"));
 }
 
+/* A cloud starts each replacement with the line of the first card, so that must outlast a job. */
 static enum gm_status invitations_ensure(struct up *up)
 {
-    gradmill_broker *broker;
     const char *options[] = {up->key_option, "proxy=none", NULL};
-    GM_TRY(gm_cli_status(
-        up->call, gradmill_broker_open(up->call->context, up->processes.line, options, &broker)));
-    enum gm_status status = invitation_ensure(up, broker, "worker", "uses=100");
-    if (status == GM_OK)
-        status = invitation_ensure(up, broker, "buyer", "uses=1");
-    gradmill_broker_close(broker);
-    return status;
+    GM_TRY(gm_cli_status(up->call, gradmill_broker_open(up->call->context, up->processes.line,
+                                                        options, &up->broker)));
+    GM_TRY(invitation_ensure(up, "worker", "uses=100", "expires=30d"));
+    return invitation_ensure(up, "buyer", "uses=1", "expires=1d");
 }
 
 /* An earlier `join` stays, unless it is this pool's own. The pool also runs without a home. */
@@ -138,10 +160,89 @@ static bool operator_join(struct up *up)
            gradmill_join(up->call->context, up->processes.line, options) == GRADMILL_OK;
 }
 
+/* ---- arrivals and departures ---- */
+
+static void change_print(void *ctx, const struct gm_roster_change *change)
+{
+    const struct up *up = ctx;
+    char now[GM_TEXT_TIME_CHARS];
+    if (strcmp(change->key, up->pool.trusted_key) != 0)
+        gm_plain_print(
+            stderr, "%s worker %.16s%s%s has %s%s%s\n", gm_text_from_time(now, gm_clock_unix_s()),
+            change->key, change->label[0] != '\0' ? " " : "", change->label,
+            change->arrived ? "arrived" : "left", change->why[0] != '\0' ? ": " : "", change->why);
+}
+
+/* Workers that have not yet found a restarted broker have not left. */
+static bool workers_reconnect(const struct up *up)
+{
+    const uint64_t down_ms = atomic_load(&up->processes.broker_down_ms);
+    return down_ms != 0 && gm_clock_monotonic_ns() / 1000000 < down_ms + RECONNECT_MS;
+}
+
+/* A list takes a request for each worker, so a large pool is asked less often. */
+static void *roster_main(void *arg)
+{
+    struct up *up = arg;
+    json_t *before = NULL;
+    for (uint64_t waited_ms = 0; !atomic_load(&up->ending); gm_clock_wait_ms(NAP_MS)) {
+        waited_ms += NAP_MS;
+        if (waited_ms < ROSTER_MS + NAP_MS * json_array_size(before))
+            continue;
+        waited_ms = 0;
+        if (gradmill_broker_workers(up->roster_context, up->broker) != GRADMILL_OK ||
+            workers_reconnect(up))
+            continue;
+        json_t *after =
+            json_object_get(gradmill_context_result(up->roster_context)->object, "workers");
+        gm_roster_compare(before, after, change_print, up);
+        json_decref(before);
+        before = json_incref(after);
+    }
+    json_decref(before);
+    return NULL;
+}
+
+/* The roster has a thread of its own, since asking a dead broker must not delay its restart. */
+static enum gm_status pool_attend(struct up *up, struct gm_error *err)
+{
+    pthread_t roster;
+    up->roster_context = gradmill_context_new(NULL, NULL);
+    if (up->roster_context == NULL || pthread_create(&roster, NULL, roster_main, up) != 0)
+        return gm_error_set(err, GM_NO_MEMORY, "cannot start a thread");
+    const enum gm_status status = gm_pool_supervise(&up->processes, err);
+    atomic_store(&up->ending, true);
+    gradmill_context_cancel(up->roster_context);
+    (void)pthread_join(roster, NULL);
+    return status;
+}
+
 /* ---- the verb ---- */
 
+static enum gm_status pool_open(struct up *up, struct gm_error *err)
+{
+    static const char *const notes[] = {
+        [GM_POOL_RESUMED] = "no --dir names a new pool, so this resumes yours",
+        [GM_POOL_BESIDE] = "this begins a new pool, with other keys and members than yours",
+        [GM_POOL_REPLACED] = "warning: this new pool has other keys but the same port, and so will "
+                             "end the workers of your pool",
+    };
+    const struct gm_args *args = up->call->args;
+    char own[PATH_MAX];
+    const enum gm_pool_choice choice = gm_pool_choose(args, own);
+    GM_TRY(gm_pool_open(&up->pool, choice == GM_POOL_RESUMED ? own : gm_args_value(args, "--dir"),
+                        args, err));
+    if (choice != GM_POOL_GIVEN)
+        gm_plain_print(stderr, "gradmill up: %s in %s\n", notes[choice], own);
+    if (up->pool.changes[0] != '\0')
+        gm_plain_print(stderr, "gradmill up: this changes %s\n", up->pool.changes);
+    return GM_OK;
+}
+
+/* Other users can read a command's arguments, so invitations go by a variable or a pipe. */
 static void ready_print(const struct up *up)
 {
+    char expiry[GM_TEXT_TIME_CHARS];
     const char *hub = gm_pool_option(&up->pool, "--hub", NULL);
     gm_plain_print(stdout, "The broker serves only those you invite, on one port%s: %s\n",
                    up->processes.everywhere ? " that is open to the network" : "",
@@ -149,13 +250,15 @@ static void ready_print(const struct up *up)
     gm_plain_print(stdout, "Its keys, state and logs are in %s\n", up->pool.folder);
     gm_plain_print(stdout, "Status page: %s\n",
                    up->page[0] != '\0' ? up->page : "none, because libmicrohttpd is not installed");
-    (void)puts("\nOn each of up to 100 workers (invitations last a day):");
-    gm_plain_print(stdout, "  gradmill worker --join '%s' --device all%s%s\n",
+    (void)printf("\nOn each of up to 100 workers, until %s:\n",
+                 invitation_expiry(up, "worker", expiry));
+    gm_plain_print(stdout, "  GRADMILL_JOIN='%s' gradmill worker --device all%s%s\n",
                    invitation_text(up, "worker", "line"), hub != NULL ? " --hub " : "",
                    hub != NULL ? hub : "");
     (void)puts("Add --label NAME to tell them apart in gradmill status.");
-    (void)puts("\nFor one buyer on another machine:");
-    gm_plain_print(stdout, "  gradmill join '%s'\n", invitation_text(up, "buyer", "line"));
+    (void)printf("\nFor one buyer on another machine, until %s (gradmill invite admits more):\n",
+                 invitation_expiry(up, "buyer", expiry));
+    gm_plain_print(stdout, "  echo '%s' | gradmill join -\n", invitation_text(up, "buyer", "line"));
     if (!up->joined) {
         (void)puts("\nYour remembered broker was left as it is. To replace it with this one:");
         gm_plain_print(stdout, "  gradmill join '%s' --key '%s/broker.key'\n", up->processes.line,
@@ -171,7 +274,7 @@ static void ready_print(const struct up *up)
 
 static enum gm_status pool_run(struct up *up, struct gm_error *err)
 {
-    GM_TRY(gm_pool_open(&up->pool, up->call->args, err));
+    GM_TRY(pool_open(up, err));
     gm_text_append(up->key_option, sizeof up->key_option, "key=%s/broker.key", up->pool.folder);
     GM_TRY(gm_pool_start(&up->processes, err));
     GM_TRY(address_choose(up, err));
@@ -179,6 +282,8 @@ static enum gm_status pool_run(struct up *up, struct gm_error *err)
     GM_TRY(invitations_ensure(up));
     GM_TRY(gm_pool_save(&up->pool, err)); /* only options that have worked are remembered */
     up->joined = operator_join(up);
+    gm_pool_remember(&up->pool);
+    address_warn(up);
     if (gm_args_has(up->call->args, "--json"))
         GM_TRY(gm_json_print(json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b}", "event", "ready",
                                        "address", up->address, "key", up->pool.broker_key, "page",
@@ -189,7 +294,7 @@ static enum gm_status pool_run(struct up *up, struct gm_error *err)
     else
         ready_print(up);
     (void)fflush(stdout);
-    return gm_pool_supervise(&up->processes, err);
+    return pool_attend(up, err);
 }
 
 static enum gm_status up_work(struct gm_cli_call *call)
@@ -200,7 +305,9 @@ static enum gm_status up_work(struct gm_cli_call *call)
     const enum gm_status status = pool_run(&up, call->err);
     gm_pool_stop(&up.processes);
     gm_stop_end(&stop);
-    json_decref(up.pool.record);
+    gradmill_context_free(up.roster_context);
+    gradmill_broker_close(up.broker);
+    gm_pool_close(&up.pool);
     return status;
 }
 
@@ -225,8 +332,8 @@ const struct gm_verb gm_verb_up = {
              .summary = "start a pool of your own, and print the lines that join it",
              .details =
                  "Runs a closed broker with its trusted worker and status page until Ctrl-C, and "
-                 "makes you its operator. The next run in the same --dir keeps the keys, jobs, "
-                 "members and options. To drop an option, remove it from up.json there.",
+                 "makes you its operator. The next run, from any directory, keeps the keys, jobs, "
+                 "members and options. To drop an option, remove it from up.json in --dir.",
              .options = up_options},
     .run = up_run,
 };
