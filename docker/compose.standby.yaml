@@ -26,10 +26,10 @@ services:
       keys: {condition: service_completed_successfully}
       database: {condition: service_healthy}
       bucket: {condition: service_healthy}
-    environment: {<<: *bucket, AWS_ENDPOINT_URL: "http://bucket:8333"}
+    environment: {<<: *bucket, AWS_ENDPOINT_URL: "http://bucket:8333", PGPASSWORD: gradmill}
     command: >
       broker --key own.key --house house.pub --listen tcp://0.0.0.0:7700 --one-port --dir first --standby
-      --store postgres://gradmill:gradmill@database/gradmill --blobs s3://gradmill/blobs
+      --store postgres://gradmill@database/gradmill --blobs s3://gradmill/blobs
 
   second:
     <<: *broker
@@ -42,7 +42,7 @@ services:
     working_dir: /home/gradmill/broker
     command: >
       broker --key own.key --house house.pub --listen tcp://0.0.0.0:7700 --one-port --dir second --standby
-      --store postgres://gradmill:gradmill@database/gradmill --blobs s3://gradmill/blobs
+      --store postgres://gradmill@database/gradmill --blobs s3://gradmill/blobs
 
   house:
     command: worker --key own.key --broker tcp://broker:7700,tcp://second:7700 --broker-key broker.pub

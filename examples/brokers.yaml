@@ -2,11 +2,11 @@
 # PostgreSQL database and S3 bucket, the image of docker/README.md, and a trusted worker that you run with house.key:
 #
 #   gradmill key new broker.key && gradmill key new house.key
-#   kubectl create secret generic gradmill-brokers --from-file=broker.key --from-file=broker.key.pub \
-#       --from-file=house.key --from-file=house.key.pub \
-#       --from-literal=store=postgres://gradmill:PASSWORD@HOST/gradmill --from-literal=blobs=s3://BUCKET/blobs \
-#       --from-literal=AWS_ACCESS_KEY_ID=... --from-literal=AWS_SECRET_ACCESS_KEY=... \
-#       --from-literal=AWS_REGION=eu-central-1    # for a store other than AWS also AWS_ENDPOINT_URL=https://HOST
+#   mkdir -m 700 secrets && cp broker.key* house.key* secrets
+#   printf %s postgres://gradmill:PASSWORD@HOST/gradmill >secrets/store
+#   printf %s s3://BUCKET/blobs >secrets/blobs
+#   printf %s ... >secrets/AWS_ACCESS_KEY_ID    # likewise AWS_SECRET_ACCESS_KEY, AWS_REGION and any AWS_ENDPOINT_URL
+#   kubectl create secret generic gradmill-brokers --from-file=secrets
 #   kubectl apply -f brokers.yaml
 #
 # Only the active broker listens, so the service routes to it: --broker tcp://gradmill-broker:7700
@@ -60,10 +60,10 @@ spec:
               cat /market/broker.key >own.key
               [ ! -e state/log/log.key ] || chmod 600 state/log/log.key
               exec gradmill broker --key own.key --house /market/house.key.pub --listen tcp://0.0.0.0:7700 \
-                  --dir state --store "$STORE" --blobs "$BLOBS" --standby --one-port
+                  --dir state --blobs "$BLOBS" --standby --one-port
           workingDir: /home/gradmill/broker
           env:
-            - name: STORE
+            - name: GRADMILL_STORE # an option would show its password in the process list
               valueFrom: {secretKeyRef: {name: gradmill-brokers, key: store}}
             - name: BLOBS
               valueFrom: {secretKeyRef: {name: gradmill-brokers, key: blobs}}

@@ -14,7 +14,8 @@ env:
 # dstack stops a run with SIGINT to an interactive shell, which would not pass it on, and kills it 10 seconds later.
 commands:
   - >-
-    exec gradmill worker --join "$INVITATION" --label "$DSTACK_RUN_NAME" --device gpus --disk 60GiB
+    export GRADMILL_JOIN="$INVITATION" &&
+    exec gradmill worker --label "$DSTACK_RUN_NAME" --device gpus --disk 60GiB
     --hub https://huggingface.co --priority normal --grace 8s --exit-when-idle 30m
 resources:
   gpu: nvidia:24GB.. # the image serves no other vendor

@@ -22,5 +22,6 @@ setup: |
   mkdir -p ~/gradmill
   tar -xzf ~/gradmill.tar.gz -C ~/gradmill --strip-components 1
 run: |
-  exec ~/gradmill/bin/gradmill worker --join "$INVITATION" --label "$SKYPILOT_MANAGED_JOB_ID" --device gpus --disk 60GiB \
+  export GRADMILL_JOIN="$INVITATION"
+  exec ~/gradmill/bin/gradmill worker --label "$SKYPILOT_MANAGED_JOB_ID" --device gpus --disk 60GiB \
       --hub https://huggingface.co --priority normal --grace 20s --exit-when-idle 30m

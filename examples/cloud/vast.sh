@@ -7,14 +7,16 @@
 #   vastai destroy instances ID...
 #
 # An instance costs money until it is destroyed, even after its worker has exited.
+# vastai takes variables only as arguments, so other users of this machine can see the invitation while it runs.
 set -eu
 bid=${1:?the bid in dollars an hour, and then the ids of offers}
 shift
+line=$(printf '%s\n' "$INVITATION" | cut -d "'" -f 2) # without any command around it
 # shellcheck disable=SC2016 # The instance's shell expands these, and Vast sets CONTAINER_ID there.
 worker='exec gradmill worker --label "$CONTAINER_ID" "$@"'
 for offer in "$@"; do
     vastai create instance "$offer" --image "$IMAGE" --disk 100 --bid_price "$bid" --label gradmill \
-        --cancel-unavail --entrypoint sh \
-        --args -c "$worker" sh --join "$INVITATION" --device gpus --disk 60GiB \
+        --cancel-unavail --env "-e GRADMILL_JOIN='$line'" --entrypoint sh \
+        --args -c "$worker" sh --device gpus --disk 60GiB \
         --hub https://huggingface.co --priority normal --grace 20s
 done

@@ -39,13 +39,15 @@ def vast_run(folder, **environment):
 
 
 def vast_command():
-    """The container's entry point and its arguments."""
+    """The container's variable, its entry point and its arguments."""
     with tempfile.TemporaryDirectory() as folder:
         stand_in = pathlib.Path(folder, "vastai")
         stand_in.write_text("#!/bin/sh\nprintf '%s\\n' \"$@\"\n")
         stand_in.chmod(0o755)
         words = vast_run(folder).splitlines()
-    return [words[words.index("--entrypoint") + 1], *words[words.index("--args") + 1 :]]
+    _, variable = shlex.split(words[words.index("--env") + 1])
+    entry_point = words[words.index("--entrypoint") + 1]
+    return [variable, entry_point, *words[words.index("--args") + 1 :]]
 
 
 def command_get(name):
@@ -114,7 +116,9 @@ def vast_check():
     tools = pathlib.Path(sys.executable).parent
     path, body = request_record(lambda url: vast_run(tools, VAST_URL=url, VAST_API_KEY="none"))
     assert "/asks/17/" in path and body["runtype"] == "args" and body["price"] == 0.2, body
-    assert body["disk"] == 100 and [body["onstart"], *body["args"]] == vast_command(), body
+    variable = f"GRADMILL_JOIN={body['env']['GRADMILL_JOIN']}"
+    assert body["disk"] == 100, body
+    assert [variable, body["onstart"], *body["args"]] == vast_command(), body
 
 
 def salad_check():

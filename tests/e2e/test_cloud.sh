@@ -58,6 +58,7 @@ for service in skypilot:TERM dstack:INT vast:KILL salad:TERM; do
     until_true is_listed "$name"
     until_true is_paid "$name"
     [ "$(cat "/proc/$(pid_of "$name")/comm")" = gradmill ] || fail "$name's signal would go to a shell"
+    ! grep -q invitation "/proc/$(pid_of "$name")/cmdline" || fail "$name shows its invitation in the process list"
     finish "$signal" "$name"
     [ "$signal" = KILL ] || [ "$code" = 75 ] || fail "$name ends with $code after SIG$signal"
     say "ok: $name"

@@ -16,11 +16,12 @@ cat >"$dir/bin/gradmill" <<END
 export GRADMILL_PRIORITY=normal
 [ "\$1" = broker ] || exec "$gradmill" "\$@"
 env >"$dir/environment"
+unset GRADMILL_STORE
 skip=
 for word in "\$@"; do
     shift
     case \$skip\$word in
-    --store | --blobs | --listen) skip=skip ;;
+    --blobs | --listen) skip=skip ;;
     --standby | skip*) skip= ;;
     *) set -- "\$@" "\$word" ;;
     esac
@@ -73,7 +74,7 @@ secret_put broker AWS_REGION eu-central-1
 secret_put broker AWS_ENDPOINT_URL http://127.0.0.1:9
 pod_start broker brokers.yaml
 until_true broker_ready
-for line in AWS_REGION=eu-central-1 AWS_ENDPOINT_URL=http://127.0.0.1:9; do
+for line in GRADMILL_STORE=unused AWS_REGION=eu-central-1 AWS_ENDPOINT_URL=http://127.0.0.1:9; do
     grep -qx $line "$dir/environment" || fail "the broker is not given $line"
 done
 pod_start pod batch/kubernetes.yaml
