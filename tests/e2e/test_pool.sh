@@ -15,7 +15,7 @@ up() { # OPTIONS
     start up up "$@"
     until_true grep -q 'verify.replicate=1' "$dir/up.log"
 }
-invitation() { sed -n "s/^  gradmill $1 '\(.* invitation [^']*\)'.*/\1/p" "$dir/up.log"; } # COMMAND
+invitation() { grep " invitation .* gradmill $1" "$dir/up.log" | cut -d "'" -f 2; } # VERB
 refused() { # CODE TEXT ARGUMENTS
     wanted=$1 text=$2 code=0
     shift 2
@@ -26,7 +26,7 @@ refused() { # CODE TEXT ARGUMENTS
 
 refused 2 --heartbeat up --listen "tcp://127.0.0.1:$port" --heartbeat 1ms
 up --listen "tcp://127.0.0.1:$port" --log ledger
-workers=$(invitation 'worker --join') buyer=$(invitation join)
+workers=$(invitation worker) buyer=$(invitation join)
 [ "$(grep -c 'only on this machine' up.log)" -eq 1 ] || fail "up did not warn once of its address"
 refused 7 member submit job.json --key requester.key
 [ "$(stat -c %a gradmill-broker/up.json)" = 600 ] || fail "others can read the invitations"
@@ -55,7 +55,7 @@ cd alone-job || exit 1
 up --dir ../gradmill-broker
 cd ..
 [ ! -e alone-job/ledger ] || fail "a remembered path has moved"
-[ "$(invitation 'worker --join')" = "$workers" ] || fail "the key, the port or the open invitation has changed"
+[ "$(invitation worker)" = "$workers" ] || fail "the key, the port or the open invitation has changed"
 refused 7 revoked join "$buyer" --key requester.key
 
 start card worker --join "$workers" --dir card
@@ -82,7 +82,7 @@ cp theirs/gradmill/config.json joined.json
 finish TERM card
 finish TERM up
 up --address "tcp://localhost:$port" --price 1
-[ "$(invitation 'worker --join')" = "$(echo "$workers" | sed s/127.0.0.1/localhost/)" ] || fail "a new address made another invitation"
+[ "$(invitation worker)" = "$(echo "$workers" | sed s/127.0.0.1/localhost/)" ] || fail "a new address made another invitation"
 grep -q 'warning: ledger.db' up.log || fail "up hides its broker's warnings"
 cmp joined.json theirs/gradmill/config.json || fail "up replaced an earlier join"
 grep -q 'left as it is' up.log || fail "up did not say that it has not joined"

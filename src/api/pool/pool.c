@@ -236,7 +236,7 @@ enum gm_pool_choice gm_pool_choose(const struct gm_args *args, char own[static P
 {
     struct gm_pool pool;
     if (realpath(gm_args_value(args, "--dir"), pool.folder) != NULL &&
-        has_file(&pool, "broker.key"))
+        (has_file(&pool, "broker.key") || has_file(&pool, "state.db")))
         return GM_POOL_GIVEN;
     const bool found = own_read(&pool);
     const bool clash = ports_clash(gm_args_value(args, "--listen"),
