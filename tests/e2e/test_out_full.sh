@@ -9,7 +9,7 @@ fi
 market_open "$1"
 job_write job 2 1 0
 train_alone job
-broker_start
+broker_start --segments never
 worker_start house
 mkdir "$dir/small"
 mount -t tmpfs -o size=4k tmpfs "$dir/small" || exit 77
@@ -21,9 +21,9 @@ waits_for() { # PATTERN
     grep -q "retrying: .*$1" "$dir/submit.log"
 }
 enlarge() { mount -o "remount,size=$1k" "$mounted"; }
+submit() { start submit submit "$@" --broker "$address" --broker-key "$dir/broker.key.pub" --key "$dir/requester.key"; }
 
-start submit submit "$dir/job.json" --out "$mounted/model" --broker "$address" --broker-key "$dir/broker.key.pub" \
-    --key "$dir/requester.key"
+submit "$dir/job.json" --out "$mounted/model"
 until_true waits_for submission.txt
 enlarge 24 # less than the weights alone
 until_true waits_for 'no room for another'
@@ -37,3 +37,18 @@ for file in README.md log.jsonl loss.svg job.html; do
     [ -s "$mounted/model/$file" ] || fail "the result lacks $file"
 done
 [ "$(ask status --json | wc -l)" -eq 1 ] || fail "the job was submitted twice"
+
+# A fed job writes while it runs. The disk fills after its submission, since no step can be made before.
+finish TERM house
+finish TERM broker
+broker_start --segments always
+rm "$dir/submit.log"
+submit "$(dirname "$0")/../stored/rollouts1/job.json" --set objective.record=rollouts.jsonl --out "$mounted/fed"
+until_true test -e "$mounted/fed/submitted-job.json"
+cat /dev/zero >"$mounted/other" 2>/dev/null
+worker_start house
+until_true waits_for 'No space'
+rm "$mounted/other"
+finish 0 submit
+[ "$code" -eq 0 ] || fail "the fed submit ended with $code"
+[ "$(ask status --json | wc -l)" -eq 2 ] || fail "the fed job was submitted twice"

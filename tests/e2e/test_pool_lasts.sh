@@ -59,7 +59,7 @@ until_true up_says 'desk has left: .*stopped'
 up --dir other --listen "$address"
 up_says "will end the workers of your pool in $dir/gradmill-broker" || fail "a new pool takes the port in silence"
 finish TERM up
-broker_start
+broker_start --open
 finish TERM broker
 cp -p broker.key broker
 up --dir broker --listen "$address"
