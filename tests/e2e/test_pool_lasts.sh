@@ -45,6 +45,11 @@ echo $! >card.pid
 until_true up_says 'desk has arrived'
 tr '\0' ' ' <"/proc/$(pid_of card)/cmdline" >arguments.txt
 grep -v invitation arguments.txt | grep -q 'gradmill worker' || fail "the process list shows: $(cat arguments.txt)"
+"$gradmill" pause --dir gradmill-worker || fail "the worker does not pause"
+until_true sh -c 'gradmill status | grep -q paused'
+! up_says 'has left' || fail "a paused worker has left"
+finish TERM card
+until_true up_says 'desk has left: .*stopped'
 
 read -r broker _ <"/proc/$(pid_of up)/task/$(pid_of up)/children"
 kill -KILL "$broker"
@@ -52,9 +57,6 @@ until_true up_says 'the broker has ended with code 137, and is started again'
 gradmill submit job.json --out model || fail "the pool did not outlive its broker"
 cmp alone-job/model.safetensors model/model.safetensors || fail "the pool gave other weights"
 [ "$(grep '"event":"ready"' gradmill-broker/broker.log | tail -n 2 | uniq | wc -l)" -eq 1 ] || fail "a port has moved"
-until_true sh -c 'gradmill status --json | grep -q "\"label\":\"desk\",\"activity\":\"idle\""'
-finish TERM card
-until_true up_says 'desk has left: .*stopped'
 
 up --dir other --listen "$address"
 up_says "will end the workers of your pool in $dir/gradmill-broker" || fail "a new pool takes the port in silence"
