@@ -316,13 +316,6 @@ enum gm_status gm_broker_second_close(struct gm_broker *broker, struct gm_broker
         return gm_broker_segment_void(broker, job, second, "it has no step");
     if (gm_broker_is_twin(job, second) && is_refuted(job, second))
         return gm_broker_segment_void(broker, job, second, "the job's steps differ from it");
-    struct gm_broker_lease *first = gm_broker_lease_find(broker, &second->checks);
-    if (first != NULL && first->segment != NULL &&
-        gm_broker_is_house(broker, &second->lease->key) &&
-        gm_broker_segment_done(second) < second->plan.count) {
-        first->segment->part_paid = true;
-        gm_broker_mark_set(&first->mark);
-    }
     return gm_broker_segment_pay(broker, job, second);
 }
 

@@ -398,6 +398,17 @@ static bool may_hand_over(const struct gm_broker *broker, const struct gm_broker
            (broker->event->features & GM_FEATURE_EVIDENCE) != 0;
 }
 
+/* The next replay can be leased as soon as this one is attested, which is before it is paid. */
+static void partial_replay_note(const struct gm_broker *broker, const struct gm_broker_segment *run)
+{
+    struct gm_broker_segment *first = gm_broker_segment_find(broker, &run->checks);
+    if (first == NULL || !gm_broker_is_house(broker, &run->lease->key) ||
+        gm_broker_segment_done(run) == run->plan.count)
+        return;
+    first->part_paid = true;
+    gm_broker_mark_set(&first->lease->mark);
+}
+
 enum gm_status gm_broker_segment_attest(struct gm_broker *broker, struct gm_broker_segment *segment,
                                         const struct gm_msg_attest *attest)
 {
@@ -419,6 +430,7 @@ enum gm_status gm_broker_segment_attest(struct gm_broker *broker, struct gm_brok
     lease->upload_mono_ms = broker->event->now.mono_ms;
     segment->diverged = diverged;
     segment->sent_bytes = 0;
+    partial_replay_note(broker, segment);
     segment->hands_over =
         may_hand_over(broker, job, segment) &&
         attest->roots.size_bytes == (size_t)job->recipe.state_count * GM_ROOT_BYTES;
