@@ -14,6 +14,7 @@
 #include "broker/billing/settle.h"
 #include "broker/billing/stake.h"
 #include "broker/billing/terms.h"
+#include "broker/defaults.h"
 #include "broker/devices/choice.h"
 #include "broker/devices/machines.h"
 #include "broker/devices/presence.h"
@@ -59,7 +60,6 @@
 #include "broker/verify/audit.h"
 #include "broker/verify/prove.h"
 #include "broker/verify/result.h"
-#include "rules/audit.h"
 
 enum { PEERS_MAX = 4096 };
 
@@ -67,37 +67,38 @@ void gm_broker_config_init(struct gm_broker_config *config)
 {
     *config = (struct gm_broker_config){
         .currency = "credits",
-        .notice_ms = (uint64_t)24 * 3600 * 1000,
-        .keep_checkpoints = 2,
-        .recheck_checkpoints = 20,
-        .replay_first = 10,
-        .audit_samples = GM_AUDIT_SAMPLES_DEFAULT,
+        .notice_ms = (uint64_t)GM_DEFAULT_NOTICE_DAYS * GM_DAY_MS,
+        .keep_checkpoints = GM_DEFAULT_KEEP_CHECKPOINTS,
+        .recheck_checkpoints = GM_DEFAULT_RECHECK_CHECKPOINTS,
+        .replay_first = GM_DEFAULT_REPLAY_FIRST,
+        .audit_samples = GM_DEFAULT_AUDIT_SAMPLES,
         .audit_full_every = 20,
         .audit_whole_every = 100,
         .replica_ppm_min = 10000,
-        .prove_every_ms = 24 * 3600000,
-        .segment_ms = 600000,
+        .prove_every_ms = (uint64_t)GM_DEFAULT_PROVE_EVERY_DAYS * GM_DAY_MS,
+        .segment_ms = (uint64_t)GM_DEFAULT_SEGMENT_MINUTES * 60000,
         .dispute_ms = (uint64_t)7 * GM_DAY_MS,
         .checks_max = 64,
         .past_max = 64,
         .leases_per_slot = 4,
         .parked_max = 2048,
         .leases_kept = 1024,
-        .jobs_max = 1024,
-        .quotas = {.jobs = 256,
-                   .deposit_nano = 1000000000,
-                   .unfunded_jobs = 8,
-                   .unfunded_bytes = (uint64_t)24 << 30,
+        .jobs_max = GM_DEFAULT_MAX_JOBS,
+        .quotas = {.jobs = GM_DEFAULT_KEY_JOBS,
+                   .requests_per_s = GM_DEFAULT_KEY_REQUESTS_PER_S,
+                   .deposit_nano = GM_DEFAULT_DEPOSIT_CREDITS * GM_CREDIT_NANO,
+                   .unfunded_jobs = GM_DEFAULT_UNFUNDED_JOBS,
+                   .unfunded_bytes = (uint64_t)GM_DEFAULT_UNFUNDED_STAGED_GIB << 30,
                    .base_bytes_per_day = (uint64_t)256 << 30,
-                   .half_life_ms = (uint64_t)7 * 24 * 3600 * 1000},
-        .heartbeat_ms = 5000,
+                   .half_life_ms = (uint64_t)GM_DEFAULT_HALF_LIFE_DAYS * GM_DAY_MS},
+        .heartbeat_ms = (uint64_t)GM_DEFAULT_HEARTBEAT_S * 1000,
         .lease_ms_min = GM_MODE_LEASE_MS_DEFAULT,
         .lease_ms_unknown = 3600000,
         .upload_ms = 600000,
         .stage_ms = 3600000,
-        .stage_bytes_max = (uint64_t)64 << 30,
-        .stage_bytes_total_max = (uint64_t)256 << 30,
-        .job_kept_ms = (uint64_t)7 * 24 * 3600 * 1000,
+        .stage_bytes_max = (uint64_t)GM_DEFAULT_KEY_STAGED_GIB << 30,
+        .stage_bytes_total_max = (uint64_t)GM_DEFAULT_MAX_STAGED_GIB << 30,
+        .job_kept_ms = (uint64_t)GM_DEFAULT_KEEP_JOBS_DAYS * GM_DAY_MS,
     };
 }
 
@@ -385,7 +386,7 @@ enum gm_status gm_broker_look(struct gm_broker *broker, const struct gm_broker_e
 static void peers_trim(struct gm_broker *broker)
 {
     uint64_t now = broker->event->now.mono_ms;
-    uint64_t long_ms = 120 * broker->config.heartbeat_ms;
+    uint64_t long_ms = GM_BROKER_FORGOTTEN_HEARTBEATS * broker->config.heartbeat_ms;
     size_t kept = 0;
     for (size_t i = 0; i < broker->peer_count; i++) {
         struct gm_broker_peer *peer = broker->peers[i];

@@ -142,6 +142,17 @@ struct gm_broker_notice {
 /* What docs/internals/market.md says; key, house and blobs are left empty. */
 void gm_broker_config_init(struct gm_broker_config *config);
 
+enum {
+    GM_BROKER_SILENT_HEARTBEATS = 3,      /* after these a worker counts as gone */
+    GM_BROKER_FORGOTTEN_HEARTBEATS = 120, /* after these the broker forgets its devices */
+};
+
+/* Every worker that is there speaks within this time. */
+static inline uint64_t gm_broker_silence_ms(const struct gm_broker_config *config)
+{
+    return GM_BROKER_SILENT_HEARTBEATS * config->heartbeat_ms;
+}
+
 /* Deadlines follow `mono_ms`, which never jumps; `unix_ms` is what people and tokens see, and what
    bridges a restart. */
 struct gm_broker_time {

@@ -6,8 +6,9 @@
 #include "job/recipe.h"
 #include "trust/token/token_challenge.h"
 
+#define GM_AUDIT_SAMPLES_DEFAULT 8 /* the operator's --audit-samples */
+
 enum {
-    GM_AUDIT_SAMPLES_DEFAULT = 8, /* the operator's --audit-samples */
     GM_AUDIT_PROBATION = 4,       /* every step of a new key is audited, until it has this trust */
     GM_AUDIT_NEWCOMERS_PART = 10, /* of a budget may go into replays of new keys' shards */
 };

@@ -36,8 +36,8 @@ void gm_simulate_broker_init(struct gm_sim_broker *at, struct gm_market_sim *sim
     config->segments = sim->options.segments;
     config->segment_ms = sim->options.segment_ms;
     config->draws_evenly = sim->options.draws_evenly;
-    config->quotas.jobs = config->jobs_max;
-    config->heartbeat_ms = 10000;
+    config->quotas.jobs = config->jobs_max; /* one key submits all jobs, in the same instant */
+    config->quotas.requests_per_s = 0;
     config->prove_every_ms = 0; /* every claim is true */
     config->blobs = gm_simulate_blobs(at);
     config->requests = gm_store_requests(&at->store);

@@ -233,7 +233,7 @@ static void result_observe(struct gm_faults *faults, const struct gm_message *re
                       (reply->type == GM_MESSAGE_HEARTBEAT_OK && reply->heartbeat_ok.live == 0) ||
                       verdict == GM_VERDICT_VOID || verdict == GM_VERDICT_REJECTED;
     lease->late |= request->type == GM_MESSAGE_RELEASE || sim->market.now_ms >= lease->due_ms ||
-                   sim->market.now_ms - lease->heard_ms > 3 * sim->at->config.heartbeat_ms;
+                   sim->market.now_ms - lease->heard_ms > gm_broker_silence_ms(&sim->at->config);
     /* The network can repeat a request after its process was killed. */
     lease->late |= lease->life != lease->holder->hands[0].life;
     if (request->type == GM_MESSAGE_HEARTBEAT || request->type == GM_MESSAGE_ATTEST ||

@@ -11,6 +11,7 @@
 #include <string.h>
 
 #include "base/scratch.h"
+#include "broker/defaults.h"
 #include "client/estimate.h"
 #include "simulate/simulate.h"
 #include "train/compose/compose.h"
@@ -42,7 +43,7 @@ static struct gm_simulate_options options_read(char **argv)
         .segments = strcmp(argv[7], "always") == 0  ? GM_SEGMENTS_ALWAYS
                     : strcmp(argv[7], "never") == 0 ? GM_SEGMENTS_NEVER
                                                     : GM_SEGMENTS_AUTO,
-        .segment_ms = 600000,
+        .segment_ms = GM_DEFAULT_SEGMENT_MINUTES * UINT64_C(60000),
         .broker_bytes_per_s = 1250000000,
         .price = UINT64_C(1000000) * GIGA / number(argv[3]),
         .limit_ms = UINT64_C(7) * 24 * 3600000};

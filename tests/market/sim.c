@@ -114,7 +114,6 @@ static void config_set(const struct gm_sim_options *options, struct gm_broker_co
 {
     struct gm_broker_config usual;
     gm_broker_config_init(&usual);
-    config->heartbeat_ms = usual.heartbeat_ms;
     config->quotas = usual.quotas;
     config->leases_kept = 64;
     config->dispute_ms = DISPUTE_MS;

@@ -337,7 +337,7 @@ bool gm_broker_claim_pauses(const struct gm_broker *broker, const struct gm_brok
            gm_broker_divergence_claimed(job) && all->claim == GM_BROKER_CLAIM_OPEN && all->chosen &&
            all->supply.mono_ms != 0 && all->supply.claim_testers == 0 &&
            gm_broker_segment_tip(job) == NULL && gm_broker_job_wanted_step(job) == job->step &&
-           mono_ms >= job->step_mono_ms + 3 * broker->config.heartbeat_ms;
+           mono_ms >= job->step_mono_ms + gm_broker_silence_ms(&broker->config);
 }
 
 /* ---- for people ---- */

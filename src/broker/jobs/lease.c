@@ -140,7 +140,7 @@ static uint64_t left_with(const struct gm_broker *broker, const struct gm_broker
         return 0;
     /* Nobody waits for a proof, so its worker need not say that it lives. */
     if (lease->role != GM_BROKER_PROOF && mono_ms > lease->heard_mono_ms &&
-        mono_ms - lease->heard_mono_ms > 3 * broker->config.heartbeat_ms + late_ms)
+        mono_ms - lease->heard_mono_ms > gm_broker_silence_ms(&broker->config) + late_ms)
         return 0;
     int64_t until = lease->granted_mono_ms + (int64_t)(lease->length_ms + late_ms);
     return until > (int64_t)mono_ms ? (uint64_t)(until - (int64_t)mono_ms) : 0;

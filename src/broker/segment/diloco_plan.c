@@ -92,7 +92,7 @@ void gm_broker_diloco_progress(const struct gm_broker *broker, const struct gm_b
     }
     const double ms = PATIENCE_STEPS * step_ms(broker, job, lease->task, &lease->key, lease->slot) +
                       2 * gm_broker_segment_upload_ms(broker, &lease->key, lease->slot, bytes);
-    segment->due_mono_ms = broker->event->now.mono_ms + 3 * broker->config.heartbeat_ms +
+    segment->due_mono_ms = broker->event->now.mono_ms + gm_broker_silence_ms(&broker->config) +
                            (ms < UINT32_MAX ? (uint64_t)ms : UINT32_MAX);
 }
 
@@ -134,7 +134,8 @@ static bool is_late(const struct gm_broker *broker, const struct gm_broker_job *
                     const struct gm_broker_segment *run, const struct gm_broker_parked *request)
 {
     const struct gm_broker_lease *lease = run->lease;
-    const uint64_t now = broker->event->now.mono_ms, grace_ms = 3 * broker->config.heartbeat_ms;
+    const uint64_t now = broker->event->now.mono_ms,
+                   grace_ms = gm_broker_silence_ms(&broker->config);
     const uint64_t due_ms = run->due_mono_ms != 0
                                 ? run->due_mono_ms
                                 : broker->loaded_mono_ms + broker->config.lease_ms_min;
@@ -192,7 +193,7 @@ static bool trusted_may_run(const struct gm_broker *broker, const struct gm_brok
         broker->index.active_count > 1)
         return false;
     if (gm_fit_keeps_up(supply->idle_rate, rate) && supply->idle_rate > 0 &&
-        waited_ms < 3 * broker->config.heartbeat_ms)
+        waited_ms < gm_broker_silence_ms(&broker->config))
         return false;
     return gm_fit_keeps_up(rate, supply->capacity.segment_flops_per_s) ||
            job->segments.stalls >= GM_BROKER_STALLS_MAX ||

@@ -1,6 +1,5 @@
 #include "broker/segment/plan.h"
 
-#include <assert.h>
 #include <math.h>
 
 #include "base/mem.h"
@@ -14,7 +13,6 @@
 #include "broker/devices/siblings.h"
 #include "broker/devices/uplink.h"
 #include "broker/jobs/job.h"
-#include "broker/jobs/lease.h"
 #include "broker/jobs/loss_curve.h"
 #include "broker/jobs/share.h"
 #include "broker/segment/deadline.h"
@@ -29,15 +27,15 @@
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
-#include "broker/state/tokens.h"
 #include "rules/fit.h"
 #include "rules/length.h"
-#include "trust/blake3/blake3.h"
 
 enum {
     UNPAID_MAX = 16, /* segments of a job, which may wait for their replays for long */
     QUOTA_PART = 4,  /* of the broker's blob storage, for their states */
 };
+
+static const double GROUP_TIMES = 1.5; /* a group has to be so much faster to go first */
 
 /* 0: unknown. */
 static double step_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -279,43 +277,72 @@ static bool holder_is_sooner(const struct gm_broker *broker, const struct gm_bro
     const double steps = gm_broker_loss_curve_last_step(job, job->step) - job->step;
     const double own_ms = steps * step_ms(broker, job, &request->key, request->slot);
     const double lost_ms =
-        download_loss_ms(broker, job, request) - 3.0 * (double)broker->config.heartbeat_ms;
+        download_loss_ms(broker, job, request) - (double)gm_broker_silence_ms(&broker->config);
     const double work = steps * (double)job->sizes.cost.step_flops * 1000;
     return lost_ms > 0 && (work < supply->trusted_holder_rate * lost_ms ||
                            work < supply->holder_rate * (lost_ms + own_ms));
 }
 
-/* For a while, others who are here have the first claim. */
+/* A preferred slot may first have to finish a task, and to report it. */
+static uint64_t long_wait_ms(const struct gm_broker *broker)
+{
+    return 2 * gm_broker_silence_ms(&broker->config);
+}
+
+/* After a segment has come to nothing, keys that are more likely to deliver go first. */
+static bool yields_after_stall(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               const struct gm_key_public *key, uint64_t waited_ms)
+{
+    const struct gm_broker_segmenting *all = &job->segments;
+    const bool proven_there = all->stalls >= GM_BROKER_STALLS_MAX
+                                  ? all->supply.proven_rate >= 0
+                                  : all->supply.established_count > 0;
+    /* New keys cost nothing, so an attacker could stall the job with one after another. */
+    if (!gm_broker_is_established(broker, job, key) && proven_there &&
+        waited_ms < gm_broker_second_wait_ms(broker))
+        return true;
+    if (all->supply.capacity.segment_devices <= 1)
+        return false;
+    /* The key that has just failed is free first, and would otherwise always get the job again. */
+    if (gm_key_public_equal(key, &all->losers[0]) &&
+        waited_ms < gm_broker_silence_ms(&broker->config))
+        return true;
+    /* Keys that fail in turns wait longer than one that has failed once. */
+    return keeps_stalling(job, key) && waited_ms < long_wait_ms(broker);
+}
+
+/* Whether the slot leaves the job's next segment to a better one. That one may never ask, so each
+   rule ends after a while, unless it rests on a request that is waiting. */
 static bool stands_back(const struct gm_broker *broker, const struct gm_broker_job *job,
                         const struct gm_broker_parked *request)
 {
-    const struct gm_broker_job_supply *supply = &job->segments.supply;
     const uint64_t waited_ms = broker->event->now.mono_ms - job->step_mono_ms;
-    const bool established = gm_broker_is_established(broker, job, &request->key);
+    const bool fresh = waited_ms<broker->config.heartbeat_ms, stalled = job->segments.stalls> 0;
+    /* The providers are waiting for this slot, so it must not wait for them. */
     if (request->house && is_left_to_trusted(broker, job))
         return false;
-    if (is_wanted_by_provider(broker, job, request) && waited_ms < 3 * broker->config.heartbeat_ms)
+    /* A trusted worker stays free for the work that nobody else may do. */
+    if (is_wanted_by_provider(broker, job, request) &&
+        waited_ms < gm_broker_silence_ms(&broker->config))
         return true;
-    if (waited_ms < broker->config.heartbeat_ms && gm_broker_draw_skips(broker, job, &request->key))
+    /* Under even draws, another job would have to wait for this key. */
+    if (fresh && gm_broker_draw_skips(broker, job, &request->key))
         return true;
-    if (waited_ms < 6 * broker->config.heartbeat_ms && holder_is_sooner(broker, job, request))
+    /* Downloading a large base can take longer than the job. */
+    if (waited_ms < long_wait_ms(broker) && holder_is_sooner(broker, job, request))
         return true;
-    const uint32_t stalls = job->segments.stalls;
-    const bool proven_there =
-        stalls >= GM_BROKER_STALLS_MAX ? supply->proven_rate >= 0 : supply->established_count > 0;
-    if (stalls > 0 && !established && proven_there && waited_ms < gm_broker_second_wait_ms(broker))
+    if (stalled && yields_after_stall(broker, job, &request->key, waited_ms))
         return true;
-    if (stalls > 0 && gm_key_public_equal(&request->key, &job->segments.losers[0]) &&
-        supply->capacity.segment_devices > 1 && waited_ms < 3 * broker->config.heartbeat_ms)
+    const double gain = gm_broker_is_established(broker, job, &request->key)
+                            ? gm_broker_group_gain(broker, job, request)
+                            : 1;
+    /* A group displaces nobody later, so a faster one has to get the job now. */
+    if (fresh && !stalled &&
+        job->segments.supply.group_rate >
+            GROUP_TIMES * gain * gm_broker_pace(broker, job, &request->key, request->slot))
         return true;
-    if (keeps_stalling(job, &request->key) && supply->capacity.segment_devices > 1 &&
-        waited_ms < 6 * broker->config.heartbeat_ms)
-        return true;
-    const double gain = established ? gm_broker_group_gain(broker, job, request) : 1;
-    if (stalls == 0 && waited_ms < broker->config.heartbeat_ms &&
-        supply->group_rate > 1.5 * gain * gm_broker_pace(broker, job, &request->key, request->slot))
-        return true;
-    return is_outrun(broker, job, &request->key, request->slot, gain, stalls > 0);
+    /* The job runs on one slot at a time, and so only as fast as that slot. */
+    return is_outrun(broker, job, &request->key, request->slot, gain, stalled);
 }
 
 /* Audits of the segments that are still being delivered count, as this one falls with them. */
@@ -453,50 +480,6 @@ struct gm_broker_segment_offer gm_broker_segment_pick(const struct gm_broker *br
         }
     }
     return best;
-}
-
-/* ---- the lease ---- */
-
-enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
-                                       const struct gm_broker_segment_offer *offer,
-                                       const struct gm_broker_parked *request)
-{
-    struct gm_broker_job *job = offer->job;
-    const struct gm_segment *plan = &offer->plan;
-    struct gm_broker_lease *lease;
-    struct gm_broker_segment *segment;
-    assert(plan->count > 0 && plan->count <= GM_SEGMENT_STEPS_MAX);
-    assert(plan->purpose == GM_SEGMENT_TRAIN || offer->other != NULL);
-    GM_TRY(gm_broker_lease_begin(broker, job, request, &lease));
-    lease->role = GM_BROKER_SEGMENT;
-    lease->task = gm_broker_unit(job)->segment_task(job, plan->first);
-    lease->price = offer->price;
-    GM_TRY(gm_broker_segment_add(job, lease, &segment));
-    GM_TRY(gm_broker_segment_plan_copy(segment, plan));
-    segment->side = offer->side;
-    if (plan->purpose == GM_SEGMENT_DISPUTE)
-        segment->answers = offer->other->lease->id;
-    else if (plan->purpose == GM_SEGMENT_REPLAY)
-        segment->checks = offer->other->lease->id;
-    else if (offer->other != NULL)
-        segment->follows = offer->other->lease->id;
-    if (plan->purpose == GM_SEGMENT_TRAIN && job->recipe.replicate_ppm == GM_PPM && !request->house)
-        segment->second = GM_BROKER_SECOND_REQUIRED;
-    if (segment->second == GM_BROKER_SECOND_REQUIRED)
-        job->segments.supply.mono_ms = 0; /* its twin is drawn now */
-    segment->waits_mono_ms = broker->event->now.mono_ms;
-    lease->task_name = gm_blake3(segment->encoding.data, segment->encoding.size_bytes);
-    lease->inputs_root = gm_state_root(plan->state, plan->state_count);
-    gm_broker_segment_extend(broker, job, segment);
-    if (gm_broker_is_diloco(job) && plan->purpose == GM_SEGMENT_TRAIN)
-        gm_broker_diloco_begin(broker, job, segment);
-    gm_broker_segment_touch(job, segment);
-    gm_broker_model_note(gm_broker_peer_find(broker, &request->key), job, GM_TASK_GRADIENT);
-    gm_broker_share_charge(broker, job, lease, gm_broker_segment_flops(job, segment));
-    const struct gm_broker_work work = {
-        .name = &job->recipe_root, .profile = job->recipe.profile, .steps = plan->count};
-    GM_TRY(gm_broker_sign_lease(broker, &work, lease, 0));
-    return gm_broker_lease_reply(broker, lease, request->handle);
 }
 
 /* ---- ending early ---- */

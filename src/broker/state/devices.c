@@ -8,8 +8,6 @@
 #include "broker/state/table.h"
 #include "trust/cbor/schema.h"
 
-enum { AWAITED_HEARTBEATS = 120 }; /* after a restart; as long as a silent peer is remembered */
-
 struct gm_broker_device {
     struct gm_entry_key key; /* the worker's key, then the slot */
     struct gm_broker_description said;
@@ -176,7 +174,8 @@ enum gm_status gm_broker_devices_tick(struct gm_broker *broker)
         return GM_OK;
     for (size_t i = 0; i < broker->peer_count; i++)
         GM_TRY(peer_store(broker, broker->peers[i]));
-    if (now <= broker->loaded_mono_ms + AWAITED_HEARTBEATS * broker->config.heartbeat_ms)
+    if (now <=
+        broker->loaded_mono_ms + GM_BROKER_FORGOTTEN_HEARTBEATS * broker->config.heartbeat_ms)
         return GM_OK;
     for (size_t i = broker->device_count; i-- > 0;) {
         struct gm_broker_device *device = broker->devices[i];

@@ -113,7 +113,7 @@ bool gm_broker_key_is_new(const struct gm_broker *broker, const struct gm_key_pu
 
 bool gm_broker_is_recent(const struct gm_broker *broker, uint64_t heard_mono_ms, uint64_t mono_ms)
 {
-    return mono_ms <= heard_mono_ms + 3 * broker->config.heartbeat_ms;
+    return mono_ms <= heard_mono_ms + gm_broker_silence_ms(&broker->config);
 }
 
 bool gm_broker_slot_is_at_work(const struct gm_broker *broker, const struct gm_broker_peer *peer,

@@ -4,23 +4,31 @@
 
 #include "api/args.h"
 #include "broker/broker.h"
+#include "broker/defaults.h"
 
 /* clang-format off */
 #define GM_QUOTA_OPTIONS                                                                           \
-    {"--max-jobs", "N", "the most jobs that run at once", "1024"},                                 \
-    {"--max-staged", "SIZE", "the space for all uploads for submissions", "256GiB"},               \
-    {"--key-jobs", "N", "the quota of running jobs for each key", "256"},                          \
-    {"--key-staged", "SIZE", "the quota of uploads for submissions for each key", "64GiB"},        \
+    {"--max-jobs", "N", "the most jobs that run at once",                                          \
+     GM_DEFAULT_TEXT(MAX_JOBS, "")},                                                               \
+    {"--max-staged", "SIZE", "the space for all uploads for submissions",                          \
+     GM_DEFAULT_TEXT(MAX_STAGED_GIB, "GiB")},                                                      \
+    {"--key-jobs", "N", "the quota of running jobs for each key",                                  \
+     GM_DEFAULT_TEXT(KEY_JOBS, "")},                                                               \
+    {"--key-staged", "SIZE", "the quota of uploads for submissions for each key",                  \
+     GM_DEFAULT_TEXT(KEY_STAGED_GIB, "GiB")},                                                      \
     {"--key-requests", "N",                                                                        \
      "the quota of requests a second for each key, apart from workers' tasks; 0: no limit",        \
-     "500"},                                                                                       \
+     GM_DEFAULT_TEXT(KEY_REQUESTS_PER_S, "")},                                                     \
     {"--deposit", "CREDITS",                                                                       \
      "with --price: a key with less is unfunded, and each such amount that a key has earns it "    \
      "the next two quotas once; 0: credits make no difference",                                    \
-     "1"},                                                                                         \
-    {"--unfunded-jobs", "N", "the quota of running jobs for an unfunded key", "8"},                \
-    {"--unfunded-staged", "SIZE", "the quota of uploads for an unfunded key", "24GiB"},            \
-    {"--share-half-life", "TIME", "the time in which a buyer's usage halves, for fair share", "7d"}
+     GM_DEFAULT_TEXT(DEPOSIT_CREDITS, "")},                                                        \
+    {"--unfunded-jobs", "N", "the quota of running jobs for an unfunded key",                      \
+     GM_DEFAULT_TEXT(UNFUNDED_JOBS, "")},                                                          \
+    {"--unfunded-staged", "SIZE", "the quota of uploads for an unfunded key",                      \
+     GM_DEFAULT_TEXT(UNFUNDED_STAGED_GIB, "GiB")},                                                 \
+    {"--share-half-life", "TIME", "the time in which a buyer's usage halves, for fair share",      \
+     GM_DEFAULT_TEXT(HALF_LIFE_DAYS, "d")}
 /* clang-format on */
 
 /* It also reads --disk. */

@@ -6,6 +6,7 @@
 #include "api/job_options.h"
 #include "base/scratch.h"
 #include "base/text.h"
+#include "broker/defaults.h"
 #include "cli/json_print.h"
 #include "cli/operator/segment_options.h"
 #include "cli/stop.h"
@@ -326,7 +327,8 @@ static const struct gm_option simulate_options[] = {
     {"--copies", "N", "submit each job so many times, with different seeds", "1"},
     {"--segments", "WHEN", "when jobs run in segments: auto, always or never", "auto"},
     GM_DRAW_OPTION,
-    {"--segment-time", "TIME", "the least length of a segment, from 100ms to 1h", "10m"},
+    {"--segment-time", "TIME", "the least length of a segment, from 100ms to 1h",
+     GM_DEFAULT_TEXT(SEGMENT_MINUTES, "m")},
     {"--house", "N", "the number of trusted workers, which run next to the broker", "1"},
     {"--house-gflops", "N", "a trusted worker's throughput", "10000"},
     {"--house-memory", "SIZE", "a trusted worker's memory", "1TiB"},
