@@ -52,6 +52,7 @@
 #include "broker/segment/commit.h"
 #include "broker/segment/feed.h"
 #include "broker/segment/settle.h"
+#include "broker/state/absence.h"
 #include "broker/state/checks/alarm.h"
 #include "broker/state/devices.h"
 #include "broker/state/escrow.h"
@@ -206,6 +207,7 @@ enum gm_status gm_broker_load_finish(struct gm_broker *broker, struct gm_broker_
         }
     }
     broker->house_mono_ms = broker->loaded_mono_ms = broker->presence_mono_ms = now.mono_ms;
+    broker->absence.suspended_ms = now.suspended_ms;
     broker->checks_wanted = true;
     broker->partitions.resumed = broker->ledger.book.next > 0;
     return gm_broker_buyers_refresh(broker, now.unix_ms);
@@ -494,6 +496,7 @@ enum gm_status gm_broker_step(struct gm_broker *broker, const struct gm_broker_e
     broker->event = event;
     broker->out = out;
     broker->drawn = 0;
+    GM_TRY(gm_broker_suspension_note(broker));
     GM_TRY(reconcile(broker));
     if (broker->config.price != 0 && broker->ledger.book.terms.size_bytes == 0)
         GM_TRY(gm_broker_terms_tick(broker)); /* every lease names them */

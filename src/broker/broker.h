@@ -153,11 +153,12 @@ static inline uint64_t gm_broker_silence_ms(const struct gm_broker_config *confi
     return GM_BROKER_SILENT_HEARTBEATS * config->heartbeat_ms;
 }
 
-/* Deadlines follow `mono_ms`, which never jumps; `unix_ms` is what people and tokens see, and what
-   bridges a restart. */
+/* Deadlines follow `mono_ms`, which never jumps, and stands still while the broker is suspended
+   (clock.h). `unix_ms` is what people and tokens see, and what bridges a restart. */
 struct gm_broker_time {
     uint64_t mono_ms;
     uint64_t unix_ms;
+    uint64_t suspended_ms; /* all that `mono_ms` has left out */
 };
 
 enum gm_broker_event_kind {

@@ -6,6 +6,7 @@
 #include "broker/jobs/lease.h"
 #include "broker/jobs/segment_end.h"
 #include "broker/jobs/upload_cap.h"
+#include "broker/state/absence.h"
 #include "broker/state/checks/alarm.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
@@ -33,7 +34,8 @@ enum gm_status gm_broker_heartbeat(struct gm_broker *broker,
     struct gm_broker_lease *lease = lease_of(broker, heartbeat->lease);
     uint64_t now = broker->event->now.mono_ms;
     if (lease != NULL && gm_broker_lease_open(lease)) {
-        GM_TRY(gm_alarm_beat(broker, lease, now - lease->heard_mono_ms));
+        if (!gm_broker_was_absent(broker, (int64_t)lease->heard_mono_ms))
+            GM_TRY(gm_alarm_beat(broker, lease, now - lease->heard_mono_ms));
         peer->slots[lease->slot].heard_mono_ms = now;
         lease->heard_mono_ms = now; /* late, but nobody else has been given the task yet */
         reply.heartbeat_ok.deadline_ms = gm_broker_lease_left_ms(broker, lease, now);

@@ -107,6 +107,8 @@ enum gm_status gm_simulate_blob_take(const struct gm_machine *machine,
                                      const struct gm_hash *root, uint64_t size_bytes)
 {
     struct gm_sim_broker *at = machine->at;
+    if (at->sim->now_ms < at->wakes_ms || at->sim->now_ms < at->online_ms)
+        return GM_TIMEOUT;
     const enum gm_status status =
         gm_broker_may_write(at->broker, &machine->key.public_key, root, size_bytes, hand->lease);
     (void)gm_broker_blob_uploaded(at->broker, &machine->key.public_key, root);

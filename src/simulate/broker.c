@@ -19,8 +19,10 @@ enum { FIRST_HANDLE = GM_SIM_CLIENT_HANDLE + 1 };
 struct gm_broker_time gm_simulate_broker_now(const struct gm_sim_broker *at)
 {
     const struct gm_market_sim *sim = at->sim;
-    return (struct gm_broker_time){sim->now_ms + at->mono_shift_ms,
-                                   sim->start_unix_ms + sim->now_ms + (uint64_t)sim->unix_shift_ms};
+    return (struct gm_broker_time){
+        .mono_ms = sim->now_ms + at->mono_shift_ms - at->clock.suspended_ms,
+        .unix_ms = sim->start_unix_ms + sim->now_ms + (uint64_t)sim->unix_shift_ms,
+        .suspended_ms = at->clock.suspended_ms};
 }
 
 void gm_simulate_broker_init(struct gm_sim_broker *at, struct gm_market_sim *sim)
@@ -112,7 +114,7 @@ static enum gm_status reply_send(struct gm_sim_broker *at, const struct gm_broke
     struct gm_waiter *waiter = &sim->waiters[place];
     waiter->at = NULL;
     sim->waiter_next = place < sim->waiter_next ? place : sim->waiter_next;
-    if (gm_simulate_random_chance(sim, sim->options.loss_ppm))
+    if (sim->now_ms < at->online_ms || gm_simulate_random_chance(sim, sim->options.loss_ppm))
         return GM_OK;
     gm_buf_init(&bytes, GM_WIRE_BYTES_MAX);
     const enum gm_status status =
@@ -246,6 +248,7 @@ enum gm_status gm_simulate_broker_event(struct gm_sim_broker *at, struct gm_brok
                                         struct gm_error *err)
 {
     struct gm_market_sim *sim = at->sim;
+    gm_broker_clock_read(&at->clock, sim->now_ms);
     event->now = gm_simulate_broker_now(at);
     gm_simulate_random_bytes(sim, event->random, sizeof event->random);
     gm_broker_out_reset(&at->decided);

@@ -54,6 +54,17 @@ enum gm_status gm_simulate_event_put(struct gm_market_sim *sim, uint64_t after_m
     return status;
 }
 
+enum gm_status gm_simulate_event_postpone(struct gm_market_sim *sim,
+                                          struct gm_simulate_event moment, uint64_t until_ms)
+{
+    struct gm_buf copy;
+    gm_buf_init(&copy, GM_WIRE_BYTES_MAX);
+    gm_buf_append(&copy, moment.bytes, moment.size_bytes);
+    GM_TRY(copy.status);
+    moment.bytes = copy.data;
+    return gm_simulate_event_put(sim, until_ms - sim->now_ms, &moment);
+}
+
 bool gm_simulate_event_next(struct gm_market_sim *sim, struct gm_simulate_event *out)
 {
     const bool there = gm_event_queue_next(&sim->agenda, out);

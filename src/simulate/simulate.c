@@ -176,6 +176,8 @@ static enum gm_status second_pass(struct gm_market_sim *sim, const struct gm_sim
 {
     GM_TRY(gm_simulate_event_put(sim, SECOND_MS, moment));
     for (struct gm_sim_broker *at = sim->brokers; at < sim->brokers + sim->broker_count; at++) {
+        if (sim->now_ms < at->wakes_ms)
+            continue;
         GM_TRY(broker_trouble(at, err));
         GM_TRY(
             gm_simulate_broker_event(at, &(struct gm_broker_event){.kind = GM_BROKER_TICK}, err));
@@ -188,6 +190,10 @@ static enum gm_status second_pass(struct gm_market_sim *sim, const struct gm_sim
 static enum gm_status moment_take(struct gm_market_sim *sim, const struct gm_simulate_event *moment,
                                   struct gm_error *err)
 {
+    if (moment->kind == GM_SIMULATE_EVENT_TO_BROKER && sim->now_ms < moment->at->online_ms)
+        return GM_OK;
+    if (moment->at != NULL && sim->now_ms < moment->at->wakes_ms)
+        return gm_simulate_event_postpone(sim, *moment, moment->at->wakes_ms);
     switch (moment->kind) {
     case GM_SIMULATE_EVENT_TO_BROKER:
         return gm_simulate_broker_receive(moment, err);

@@ -3,6 +3,7 @@
 #ifndef GM_SIMULATE_STATE_H
 #define GM_SIMULATE_STATE_H
 
+#include "broker/clock.h"
 #include "broker/server/store/store.h"
 #include "broker/state/state.h"
 #include "data/blob/blob_table.h"
@@ -223,6 +224,9 @@ struct gm_sim_broker {
     uint64_t swept_ms;
     uint32_t life;          /* counts its starts */
     uint64_t mono_shift_ms; /* of its machine's clock */
+    struct gm_broker_clock clock;
+    uint64_t wakes_ms;  /* it is suspended until then, and requests queue up */
+    uint64_t online_ms; /* its network is down until then, and requests are lost */
     uint64_t full_until_ms;
     uint64_t checkers_free_ms[GM_SIM_CHECKERS]; /* when each thread has done its checks */
     bool paused;
@@ -309,6 +313,10 @@ uint64_t gm_simulate_random_about(struct gm_market_sim *sim, uint64_t middle);
 /* Takes moment->bytes over, whatever it returns. */
 enum gm_status gm_simulate_event_put(struct gm_market_sim *sim, uint64_t after_ms,
                                      const struct gm_simulate_event *moment) GM_MUST_USE;
+/* Puts a copy of an event that has been taken, for a later time. */
+enum gm_status gm_simulate_event_postpone(struct gm_market_sim *sim,
+                                          struct gm_simulate_event moment,
+                                          uint64_t until_ms) GM_MUST_USE;
 bool gm_simulate_event_next(struct gm_market_sim *sim, struct gm_simulate_event *out);
 
 /* ---- the jobs, and what counts of the workers' time (jobs.c) ---- */

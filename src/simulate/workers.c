@@ -331,18 +331,6 @@ enum gm_status gm_simulate_workers_tell(struct gm_market_sim *sim, size_t machin
     return turn_give(sim, machine, err);
 }
 
-/* What happens to a machine while it sleeps happens when it wakes. */
-static enum gm_status postpone(struct gm_market_sim *sim, struct gm_simulate_event moment)
-{
-    struct gm_buf copy;
-    gm_buf_init(&copy, GM_WIRE_BYTES_MAX);
-    gm_buf_append(&copy, moment.bytes, moment.size_bytes);
-    GM_TRY(copy.status);
-    moment.bytes = copy.data;
-    return gm_simulate_event_put(sim, sim->machines[moment.hand / 2].wakes_ms - sim->now_ms,
-                                 &moment);
-}
-
 static void lease_note(struct gm_market_sim *sim, const struct gm_simulate_event *moment)
 {
     struct gm_simulate_worker *hand = hand_of(sim, moment->hand);
@@ -408,7 +396,7 @@ enum gm_status gm_simulate_workers_moment(struct gm_market_sim *sim,
     if (hand->worker == NULL || moment->life != hand->life)
         return GM_OK;
     if (sim->now_ms < sim->machines[moment->hand / 2].wakes_ms)
-        return postpone(sim, *moment);
+        return gm_simulate_event_postpone(sim, *moment, sim->machines[moment->hand / 2].wakes_ms);
     if (!answer_take(hand, moment))
         return GM_OK;
     GM_TRY(event_make(sim, moment, &message, &offer, &event, err));

@@ -61,7 +61,7 @@ static enum gm_status load_visit(void *ctx, const struct gm_entry *entry, struct
 void gm_desk_restart(struct gm_desk *desk)
 {
     struct gm_error err = {.text = ""};
-    struct gm_broker_time now = {desk->now_ms, desk->unix_ms};
+    struct gm_broker_time now = {desk->now_ms, desk->unix_ms, desk->suspended_ms};
     enum gm_status status;
     do {
         gm_broker_free(desk->broker);
@@ -119,7 +119,7 @@ void gm_desk_fini(struct gm_desk *desk)
 void gm_desk_event(struct gm_desk *desk, struct gm_broker_event *event)
 {
     gm_broker_out_reset(&desk->out);
-    event->now = (struct gm_broker_time){desk->now_ms, desk->unix_ms};
+    event->now = (struct gm_broker_time){desk->now_ms, desk->unix_ms, desk->suspended_ms};
     event->handle = ++desk->handle;
     event->features = desk->features;
     event->random[0] = (uint8_t)desk->handle;

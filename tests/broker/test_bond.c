@@ -217,7 +217,7 @@ static void tick_expect_fault(const char *text)
     struct gm_desk *desk = &payday.story.desk;
     const uint64_t month_ms = 30 * (uint64_t)GM_DAY_MS;
     const struct gm_broker_event event = {
-        .kind = GM_BROKER_TICK, .now = {desk->now_ms + month_ms, desk->unix_ms + month_ms}};
+        .kind = GM_BROKER_TICK, .now = {desk->now_ms + month_ms, desk->unix_ms + month_ms, 0}};
     gm_broker_out_reset(&desk->out);
     cr_assert_eq(gm_broker_step(desk->broker, &event, &desk->out), GM_INTERNAL);
     cr_assert_str_eq(desk->out.err.text, text);

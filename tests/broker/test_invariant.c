@@ -49,7 +49,7 @@ static enum gm_status all_step(struct scene *scene)
 {
     struct gm_desk *desk = &scene->story.desk;
     const struct gm_broker_event tick = {.kind = GM_BROKER_TICK,
-                                         .now = {desk->now_ms, desk->unix_ms}};
+                                         .now = {desk->now_ms, desk->unix_ms, 0}};
     scene->job->dirty = true;
     for (size_t i = 0; i < scene->job->task_count; i++)
         gm_broker_mark_set(&scene->job->tasks[i]->mark);

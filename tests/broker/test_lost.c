@@ -266,7 +266,7 @@ Test(lost, a_ban_reaches_a_job_whose_recipe_was_missing_at_the_time)
 {
     struct story story;
     const struct gm_hash root = paused_init(&story, RECIPE);
-    const struct gm_broker_event event = {.now = {story.desk.now_ms, story.desk.unix_ms}};
+    const struct gm_broker_event event = {.now = {story.desk.now_ms, story.desk.unix_ms, 0}};
     const struct gm_task_id first = {GM_TASK_GRADIENT, 2, 0, 0};
     gm_broker_out_reset(&story.desk.out);
     story.desk.broker->event = &event;

@@ -18,7 +18,7 @@ static const struct gm_lab_options usual = {.seed = 1,
 /* Which job a slot of the worker's would get something of now. */
 static const struct gm_broker_job *picked(struct gm_desk *desk)
 {
-    const struct gm_broker_event event = {.now = {desk->now_ms, desk->unix_ms}};
+    const struct gm_broker_event event = {.now = {desk->now_ms, desk->unix_ms, 0}};
     struct gm_broker_parked request = {.key = desk->keys[GM_DESK_WORKER].public_key,
                                        .profiles = GM_PROFILES_ALL,
                                        .memory_bytes = UINT64_MAX};

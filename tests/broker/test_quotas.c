@@ -396,7 +396,7 @@ Test(quotas, requests_are_throttled_but_not_a_workers_heartbeats)
         cr_assert_neq(ask(worker, &list)->type, GM_MESSAGE_ERROR);
     expect_refusal(ask(worker, &list), GM_BUSY, "2 requests a second");
     const struct gm_broker_event look = {.kind = GM_BROKER_REQUEST,
-                                         .now = {desk.now_ms, desk.unix_ms},
+                                         .now = {desk.now_ms, desk.unix_ms, 0},
                                          .handle = 1,
                                          .peer = key_of(worker),
                                          .message = &list};

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "broker/state/absence.h"
 #include "broker/state/list.h"
 #include "broker/state/members.h"
 #include "broker/state/table.h"
@@ -79,7 +80,8 @@ static bool is_late(const struct gm_broker *broker, const struct gm_broker_job *
     const uint64_t since_ms = gm_u64_max(begun_ms, level > 0 ? job->federation.site_mono_ms : 0);
     if (level > 0 && away)
         return true; /* it has just not come */
-    return broker->event->now.mono_ms - since_ms >= (away ? SITE_AWAY_WAIT_MS : SITE_WAIT_MS);
+    return gm_broker_listened_ms(broker, (int64_t)since_ms, broker->event->now.mono_ms) >=
+           (away ? SITE_AWAY_WAIT_MS : SITE_WAIT_MS);
 }
 
 static bool stands_in(const struct gm_broker *broker, const struct gm_broker_job *job,

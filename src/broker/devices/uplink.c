@@ -2,6 +2,7 @@
 
 #include "base/mem.h"
 #include "broker/devices/rate.h"
+#include "broker/state/absence.h"
 #include "broker/state/table.h"
 #include "rules/fit.h"
 
@@ -23,7 +24,8 @@ void gm_broker_uplink_note(struct gm_broker *broker, const struct gm_broker_leas
 {
     struct gm_broker_peer *peer = gm_broker_peer_find(broker, &lease->key);
     uint64_t now = broker->event->now.mono_ms;
-    if (peer == NULL || lease->upload_mono_ms == 0 || now < lease->upload_mono_ms)
+    if (peer == NULL || lease->upload_mono_ms == 0 || now < lease->upload_mono_ms ||
+        gm_broker_was_absent(broker, (int64_t)lease->upload_mono_ms))
         return;
     struct gm_broker_slot *slot = &peer->slots[lease->slot];
     /* A slot sends one result after the other: until then this one waited for the one before. */

@@ -12,6 +12,7 @@
 #include "broker/jobs/job.h"
 #include "broker/jobs/segment_end.h"
 #include "broker/jobs/unanswered.h"
+#include "broker/state/absence.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/segment/doubt.h"
@@ -139,8 +140,9 @@ static uint64_t left_with(const struct gm_broker *broker, const struct gm_broker
     if (trusted_work(lease) && !gm_broker_is_house(broker, &lease->key))
         return 0;
     /* Nobody waits for a proof, so its worker need not say that it lives. */
-    if (lease->role != GM_BROKER_PROOF && mono_ms > lease->heard_mono_ms &&
-        mono_ms - lease->heard_mono_ms > gm_broker_silence_ms(&broker->config) + late_ms)
+    if (lease->role != GM_BROKER_PROOF &&
+        gm_broker_listened_ms(broker, (int64_t)lease->heard_mono_ms, mono_ms) >
+            gm_broker_silence_ms(&broker->config) + late_ms)
         return 0;
     int64_t until = lease->granted_mono_ms + (int64_t)(lease->length_ms + late_ms);
     return until > (int64_t)mono_ms ? (uint64_t)(until - (int64_t)mono_ms) : 0;

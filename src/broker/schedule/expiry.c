@@ -15,7 +15,7 @@
 enum gm_status gm_broker_lease_expire(struct gm_broker *broker, struct gm_broker_lease *lease)
 {
     uint64_t now = broker->event->now.mono_ms;
-    bool silent = now - lease->heard_mono_ms > gm_broker_silence_ms(&broker->config);
+    bool silent = !gm_broker_is_recent(broker, lease->heard_mono_ms, now);
     const char *why = silent ? "its worker sends no heartbeat" : "its deadline has passed";
     if (!silent && lease->role == GM_BROKER_RESULT)
         gm_broker_uplink_note(

@@ -17,6 +17,7 @@
 #include "broker/segment/feed.h"
 #include "broker/segment/query.h"
 #include "broker/segment/settle.h"
+#include "broker/state/absence.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/segment/disputes.h"
@@ -206,7 +207,9 @@ static void pace_note(struct gm_broker *broker, struct gm_broker_job *job,
         job->step_mono_ms = now;
     const double passed_ms = (double)(now - segment->stepped_mono_ms);
     segment->stepped_mono_ms = now;
-    if (segment->paced_mono_ms == 0) {
+    if (segment->paced_mono_ms == 0 ||
+        gm_broker_was_absent(broker, (int64_t)segment->paced_mono_ms)) {
+        segment->saved_ms = 0;
         segment->paced_mono_ms = now;
         segment->paced_count = gm_broker_segment_done(segment);
         return;

@@ -8,6 +8,7 @@
 #include "broker/devices/uplink.h"
 #include "broker/jobs/upload_cap.h"
 #include "broker/segment/diloco_plan.h"
+#include "broker/state/absence.h"
 #include "broker/state/query.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
@@ -96,7 +97,8 @@ bool gm_broker_segment_late(const struct gm_broker *broker, const struct gm_brok
     const int64_t since_ms =
         lease->granted_here ? lease->granted_mono_ms : (int64_t)broker->loaded_mono_ms;
     const double took_ms =
-        (double)((int64_t)broker->event->now.mono_ms - since_ms) - (double)segment->unfed_ms;
+        (double)gm_broker_listened_ms(broker, since_ms, broker->event->now.mono_ms) -
+        (double)segment->unfed_ms;
     if (segment->plan.purpose != GM_SEGMENT_TRAIN || !gm_broker_unit(job)->chained ||
         segment->plan.first != job->step || !gm_broker_lease_open(lease) ||
         supply->proven_rate < 0 || gm_broker_is_established(broker, job, &lease->key))

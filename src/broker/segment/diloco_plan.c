@@ -8,6 +8,8 @@
 #include "broker/devices/second_key.h"
 #include "broker/jobs/job.h"
 #include "broker/segment/deadline.h"
+#include "broker/state/absence.h"
+#include "broker/state/query.h"
 #include "broker/state/segment/disputes.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/table.h"
@@ -120,7 +122,8 @@ static double left_ms(const struct gm_broker *broker, const struct gm_broker_job
 {
     const struct gm_broker_lease *lease = run->lease;
     const uint32_t done = gm_broker_segment_done(run), paced = done - run->paced_count;
-    const double took_ms = (double)(broker->event->now.mono_ms - run->paced_mono_ms) -
+    const double took_ms = (double)gm_broker_listened_ms(broker, (int64_t)run->paced_mono_ms,
+                                                         broker->event->now.mono_ms) -
                            (double)broker->config.heartbeat_ms;
     double ms = step_ms(broker, job, lease->task, &lease->key, lease->slot);
     if (run->paced_mono_ms != 0 && (paced >= PACED_STEPS || 2 * took_ms > other_ms))
@@ -141,7 +144,8 @@ static bool is_late(const struct gm_broker *broker, const struct gm_broker_job *
                                 : broker->loaded_mono_ms + broker->config.lease_ms_min;
     if (lease->state == GM_BROKER_LEASE_DONE)
         return false;
-    if (run->unreliable || now > due_ms || now > lease->heard_mono_ms + grace_ms)
+    if (run->unreliable || gm_broker_listened_ms(broker, (int64_t)due_ms, now) > 0 ||
+        !gm_broker_is_recent(broker, lease->heard_mono_ms, now))
         return true;
     const double other_ms = whole_ms(broker, job, lease->task, request);
     return left_ms(broker, job, run, other_ms) > 1.5 * other_ms + (double)grace_ms;
@@ -157,7 +161,7 @@ bool gm_broker_diloco_loser_stalls(const struct gm_broker *broker,
         return false;
     const uint64_t ran_ms =
         (uint64_t)((int64_t)segment->due_mono_ms - segment->lease->granted_mono_ms);
-    return now - segment->due_mono_ms >
+    return gm_broker_listened_ms(broker, (int64_t)segment->due_mono_ms, now) >
            PATIENCE_STEPS * ran_ms / (gm_broker_segment_done(segment) + 1);
 }
 

@@ -252,6 +252,7 @@ static enum gm_status threads_start(struct gm_broker_runner *runner, struct gm_e
                                 : runner->thread_count == 1 ? gm_broker_status_thread
                                 : runner->thread_count == 2 ? gm_broker_rescan_thread
                                 : runner->thread_count == 3 ? gm_broker_base_thread
+                                : runner->thread_count == 4 ? gm_broker_clock_thread
                                                             : gm_broker_blob_thread;
         if (pthread_create(&runner->threads[runner->thread_count], NULL, body, runner) != 0)
             return gm_error_set(err, GM_NO_MEMORY, "cannot start a broker thread");

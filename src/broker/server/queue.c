@@ -13,11 +13,6 @@ uint64_t gm_broker_now_ms(void)
     return gm_clock_monotonic_ns() / 1000000;
 }
 
-struct gm_broker_time gm_broker_time_now(void)
-{
-    return (struct gm_broker_time){gm_broker_now_ms(), gm_clock_unix_s() * 1000};
-}
-
 void gm_broker_queue_init(struct gm_broker_queue *queue)
 {
     memset(queue, 0, sizeof *queue);

@@ -237,7 +237,8 @@ static enum gm_status batch_step(struct gm_broker_runner *runner, struct gm_brok
         status = calls_step(runner, list, true);
     uint64_t now_ms = gm_broker_now_ms();
     atomic_store(&runner->alive_ms, now_ms);
-    bool due = now_ms >= runner->tick_ms || gm_broker_wait_ms(runner->broker, now_ms) == 0;
+    bool due = now_ms >= runner->tick_ms ||
+               gm_broker_wait_ms(runner->broker, gm_broker_time_now().mono_ms) == 0;
     if (status == GM_OK && due) {
         runner->tick_ms = now_ms + tick_wait_ms(runner);
         status = tick(runner, now_ms);
@@ -450,7 +451,7 @@ static enum gm_status partitions_look(struct gm_broker_runner *runner, struct gm
     if (runner->mailbox == NULL)
         return GM_OK;
     (void)pthread_mutex_lock(&runner->core);
-    gm_broker_notice_make(runner->broker, gm_broker_now_ms(), &notices[own - 1]);
+    gm_broker_notice_make(runner->broker, gm_broker_time_now().mono_ms, &notices[own - 1]);
     (void)pthread_mutex_unlock(&runner->core);
     log_text_read(runner, notices[own - 1].log);
     const struct gm_broker_notice told = notices[own - 1];
@@ -503,7 +504,7 @@ enum gm_status gm_broker_runner_run(struct gm_broker_runner *runner, struct gm_e
     while (status == GM_OK && !atomic_load(&runner->stopped)) {
         uint64_t now_ms = gm_broker_now_ms();
         uint64_t wait_ms = runner->tick_ms > now_ms ? runner->tick_ms - now_ms : 0;
-        uint64_t parked_ms = gm_broker_wait_ms(runner->broker, now_ms);
+        uint64_t parked_ms = gm_broker_wait_ms(runner->broker, gm_broker_time_now().mono_ms);
         struct gm_broker_call *list = gm_broker_queue_take(
             &runner->control, BATCH_MAX, parked_ms < wait_ms ? parked_ms : wait_ms);
         status = batch_run(runner, list, err);

@@ -23,7 +23,7 @@
 enum {
     GM_BROKER_BLOB_THREADS = 4,
     GM_BROKER_THREADS =
-        GM_BROKER_BLOB_THREADS + 4, /* for syncing, status reads, rescans and bases */
+        GM_BROKER_BLOB_THREADS + 5, /* for syncing, status reads, rescans, bases and the clock */
     GM_BROKER_OPEN_BYTES_MAX = 256 << 20,
     GM_BROKER_FULL_RETRY_MS = 5000,
     GM_BROKER_IDLE_MS = 60000, /* a thread without work looks around so often */
@@ -221,13 +221,15 @@ void gm_broker_turn_away(struct gm_broker_runner *runner, struct gm_request *req
                          enum gm_status status, const struct gm_error *err);
 
 /* Threads' bodies, until their queues are closed: for the blob port, for syncing blobs
-   (blobs/sync_thread.c), for status reads (status_reads.c) and for missing blobs. */
+   (blobs/sync_thread.c), for status reads (status_reads.c), for missing blobs and for the clock. */
 void *gm_broker_blob_thread(void *runner);
 void *gm_broker_sync_thread(void *runner);
 void *gm_broker_status_thread(void *runner);
 void *gm_broker_rescan_thread(void *runner);
+void *gm_broker_clock_thread(void *runner);
 /* Closes uploads that nobody went on with. Their pieces stay. */
 void gm_broker_arrivals_close(struct gm_broker_runner *runner, uint64_t unused_since_ms);
+/* The first counts suspensions too, so the functions of broker.h must get the second. */
 uint64_t gm_broker_now_ms(void);
 struct gm_broker_time gm_broker_time_now(void);
 

@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "broker/state/absence.h"
 #include "broker/state/segment/disputes.h"
 #include "broker/state/table.h"
 #include "trust/blake3/blake3.h"
@@ -113,7 +114,8 @@ bool gm_broker_key_is_new(const struct gm_broker *broker, const struct gm_key_pu
 
 bool gm_broker_is_recent(const struct gm_broker *broker, uint64_t heard_mono_ms, uint64_t mono_ms)
 {
-    return mono_ms <= heard_mono_ms + gm_broker_silence_ms(&broker->config);
+    return gm_broker_listened_ms(broker, (int64_t)heard_mono_ms, mono_ms) <=
+           gm_broker_silence_ms(&broker->config);
 }
 
 bool gm_broker_slot_is_at_work(const struct gm_broker *broker, const struct gm_broker_peer *peer,

@@ -56,6 +56,10 @@ struct gm_broker {
     struct gm_broker_partitions partitions;
     bool reconciled; /* jobs agree with the ledger and the bans */
     struct gm_broker_missing missing;
+    struct gm_broker_absence {
+        uint64_t from_mono_ms, until_mono_ms; /* the latest excused span; zeros: none */
+        uint64_t suspended_ms;                /* as the last event's time had it */
+    } absence;                                /* absence.h */
     struct gm_broker_alarms alarms;
     struct gm_broker_counts counts;
     struct gm_broker_uploads uploads;

@@ -249,10 +249,10 @@ enum gm_status gm_broker_prove_attest(struct gm_broker *broker, struct gm_broker
     struct gm_program *program;
     struct gm_broker_work work;
     if (!lease->granted_here) {
-        GM_TRY(gm_broker_lease_end(broker, lease, "the broker was restarted"));
+        GM_TRY(gm_broker_lease_void(broker, &lease->id));
         return gm_broker_refuse(broker, GM_STALE,
-                                "the broker was restarted since it gave the nonce and cannot say "
-                                "how long this took: ask for another proof");
+                                "the broker was restarted or suspended since it gave the nonce "
+                                "and cannot say how long this took: ask for another proof");
     }
     GM_TRY(gm_broker_capacity_work(lease, &name, &program, &work));
     enum gm_status status = attestation_take(broker, lease, &work, attest);

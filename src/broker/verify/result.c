@@ -13,6 +13,7 @@
 #include "broker/jobs/lease.h"
 #include "broker/jobs/upload_cap.h"
 #include "broker/segment/commit.h"
+#include "broker/state/absence.h"
 #include "broker/state/checks/alarm.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
@@ -33,7 +34,7 @@ static enum gm_status rate_note(struct gm_broker *broker, const struct gm_broker
 {
     struct gm_broker_worker *worker;
     const enum gm_profile profile = gm_graph_task_profile(&job->recipe, lease->task);
-    if (profile == GM_PROFILE_PRIVATE)
+    if (profile == GM_PROFILE_PRIVATE || gm_broker_was_absent(broker, lease->granted_mono_ms))
         return GM_OK;
     GM_TRY(gm_broker_worker_get(broker, &lease->key, &worker));
     uint64_t flops = gm_graph_flops(&job->recipe, &job->programs, lease->task);

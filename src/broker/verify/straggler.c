@@ -2,6 +2,7 @@
 
 #include <math.h>
 
+#include "base/mem.h"
 #include "broker/billing/budget.h"
 #include "broker/billing/settle.h"
 #include "broker/billing/terms.h"
@@ -9,6 +10,7 @@
 #include "broker/jobs/job.h"
 #include "broker/jobs/lease.h"
 #include "broker/jobs/unanswered.h"
+#include "broker/state/absence.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
 #include "broker/state/segment/doubt.h"
@@ -28,15 +30,16 @@ enum {
 
 static uint64_t age_ms(const struct gm_broker *broker, const struct gm_broker_lease *lease)
 {
-    const int64_t age = (int64_t)broker->event->now.mono_ms - lease->granted_mono_ms;
-    return age > 0 ? (uint64_t)age : 1;
+    return gm_u64_max(
+        1, gm_broker_listened_ms(broker, lease->granted_mono_ms, broker->event->now.mono_ms));
 }
 
 /* It falls fast and rises slowly, so that a stranger cannot make stalls look usual. */
 void gm_broker_duration_note(const struct gm_broker *broker, struct gm_broker_job *job,
                              const struct gm_broker_lease *lease)
 {
-    if (lease->task.kind != GM_TASK_GRADIENT)
+    if (lease->task.kind != GM_TASK_GRADIENT ||
+        gm_broker_was_absent(broker, lease->granted_mono_ms))
         return;
     const uint64_t took_ms = age_ms(broker, lease);
     const uint64_t mean_ms = (job->timing.usual_ms + took_ms) / 2;

@@ -185,8 +185,8 @@ static enum gm_status fetch_charge(const struct work *work, uint64_t size_bytes,
 {
     struct gm_broker_runner *runner = work->runner;
     (void)pthread_mutex_lock(&runner->core);
-    const enum gm_status status = gm_broker_base_fetch(runner->broker, &work->order->key,
-                                                       size_bytes, gm_broker_now_ms(), err);
+    const enum gm_status status = gm_broker_base_fetch(
+        runner->broker, &work->order->key, size_bytes, gm_broker_time_now().mono_ms, err);
     (void)pthread_mutex_unlock(&runner->core);
     return status;
 }

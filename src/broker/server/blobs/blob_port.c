@@ -43,8 +43,9 @@ static bool sendable(struct gm_broker_runner *runner, struct gm_request *request
 {
     struct gm_error err;
     (void)pthread_mutex_lock(&runner->core);
-    const enum gm_status status = gm_broker_base_send(runner->broker, gm_request_peer(request),
-                                                      root, size_bytes, gm_broker_now_ms(), &err);
+    const enum gm_status status =
+        gm_broker_base_send(runner->broker, gm_request_peer(request), root, size_bytes,
+                            gm_broker_time_now().mono_ms, &err);
     (void)pthread_mutex_unlock(&runner->core);
     if (status != GM_OK)
         gm_request_refuse(request, status, 0, err.text);

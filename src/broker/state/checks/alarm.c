@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "broker/state/absence.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
@@ -176,7 +177,7 @@ static enum gm_status own_clock_look(struct gm_broker *broker)
 {
     struct gm_broker_alarms *all = &broker->alarms;
     const struct gm_broker_time now = broker->event->now;
-    const int64_t apart_ms = (int64_t)now.unix_ms - (int64_t)now.mono_ms;
+    const int64_t apart_ms = (int64_t)now.unix_ms - (int64_t)(now.mono_ms + now.suspended_ms);
     const int64_t jump_ms = all->looked ? apart_ms - all->apart_ms : 0;
     all->apart_ms = apart_ms;
     all->looked = true;
@@ -212,7 +213,7 @@ enum gm_status gm_alarm_work(struct gm_broker *broker, const struct gm_broker_le
     struct gm_broker_peer *peer = gm_broker_peer_find(broker, &lease->key);
     double usual;
     GM_TRY(own_clock_look(broker));
-    if (peer == NULL)
+    if (peer == NULL || gm_broker_was_absent(broker, lease->granted_mono_ms))
         return GM_OK;
     struct gm_broker_habits *habits = &peer->slots[lease->slot].habits;
     const double ahead_s = (double)issued_s - (double)broker->event->now.unix_ms / 1000;

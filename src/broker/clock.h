@@ -1,0 +1,25 @@
+/* A clock that stands still while its process does, as under SIGSTOP or in a laptop's sleep.
+
+   Its owner reads it at least every GM_BROKER_CLOCK_WATCH_MS, from a thread that waits for nothing
+   else. A much longer gap between two readings is then a suspension, which neither a flood of
+   requests nor a slow disk can imitate. */
+#ifndef GM_BROKER_CLOCK_H
+#define GM_BROKER_CLOCK_H
+
+#include <stdint.h>
+
+enum { GM_BROKER_CLOCK_WATCH_MS = 500, GM_BROKER_CLOCK_GAP_MS = 2000 };
+
+struct gm_broker_clock {
+    uint64_t read_ms;      /* the last reading of the system's clock; 0: there is none */
+    uint64_t suspended_ms; /* by so much this clock is behind */
+};
+
+static inline void gm_broker_clock_read(struct gm_broker_clock *clock, uint64_t system_ms)
+{
+    if (clock->read_ms != 0 && system_ms > clock->read_ms + GM_BROKER_CLOCK_GAP_MS)
+        clock->suspended_ms += system_ms - clock->read_ms - GM_BROKER_CLOCK_WATCH_MS;
+    clock->read_ms = system_ms;
+}
+
+#endif

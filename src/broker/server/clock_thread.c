@@ -1,0 +1,45 @@
+/* The clock of the broker's decisions (broker/clock.h). A suspension stops the whole process, so
+   all of its runners share one. */
+#include "base/clock.h"
+#include "broker/clock.h"
+#include "broker/server/state.h"
+
+static struct {
+    pthread_mutex_t lock;
+    struct gm_broker_clock clock;
+    int watcher_count; /* without a watcher, a gap between readings means nothing */
+} process = {.lock = PTHREAD_MUTEX_INITIALIZER};
+
+struct gm_broker_time gm_broker_time_now(void)
+{
+    (void)pthread_mutex_lock(&process.lock);
+    const uint64_t system_ms = gm_broker_now_ms();
+    if (process.watcher_count > 0)
+        gm_broker_clock_read(&process.clock, system_ms);
+    const struct gm_broker_time now = {.mono_ms = system_ms - process.clock.suspended_ms,
+                                       .unix_ms = gm_clock_unix_s() * 1000,
+                                       .suspended_ms = process.clock.suspended_ms};
+    (void)pthread_mutex_unlock(&process.lock);
+    return now;
+}
+
+static void watchers_add(int count)
+{
+    (void)pthread_mutex_lock(&process.lock);
+    process.watcher_count += count;
+    if (process.watcher_count == 0)
+        process.clock.read_ms = 0;
+    (void)pthread_mutex_unlock(&process.lock);
+}
+
+void *gm_broker_clock_thread(void *context)
+{
+    struct gm_broker_runner *runner = context;
+    watchers_add(1);
+    while (!atomic_load(&runner->stopped)) {
+        (void)gm_broker_time_now();
+        (void)gm_broker_queue_take(&runner->rescans, 1, GM_BROKER_CLOCK_WATCH_MS);
+    }
+    watchers_add(-1);
+    return NULL;
+}
