@@ -266,8 +266,9 @@ static enum gm_status decisions_apply(struct gm_broker *broker, struct gm_broker
         GM_TRY(budget_renew(broker, job, gm_broker_budget_lack_nano(broker, job)));
     /* A job that was closing still holds the pay of the results that it waits for. Nothing is paid
        while a restore is reconciled, so its delivered segments are settled right afterwards. */
-    if (gm_broker_balance(broker, account_of(&job->id)) == 0 || !job->loaded ||
-        (!unpaid && !job->recheck.closing && job->segments.count == 0))
+    const bool pays =
+        (unpaid || job->recheck.closing) && gm_broker_balance(broker, account_of(&job->id)) != 0;
+    if (!job->loaded || (!pays && job->segments.count == 0))
         return gm_broker_job_end(broker, job, GM_JOB_CANCELLED, "cancelled");
     if (!job->recheck.closing) {
         gm_broker_job_closing_begin(job);

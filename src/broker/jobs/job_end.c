@@ -15,7 +15,6 @@
 #include "broker/state/records/record.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/provenance.h"
-#include "broker/state/segment/second_runs.h"
 #include "broker/state/table.h"
 
 const struct gm_broker_task *gm_broker_job_diverged(const struct gm_broker_job *job)
@@ -103,31 +102,39 @@ enum gm_status gm_broker_tasks_close(struct gm_broker *broker, struct gm_broker_
     return GM_OK;
 }
 
-/* A stranger works on the task for pay, or has delivered and waits for the audit. */
-static bool pay_awaited(const struct gm_broker *broker, const struct gm_broker_task *task)
+/* An update completes a step. Any other task is awaited only for the pay of a stranger, who works
+   on it or has delivered and waits for the audit. */
+static bool is_awaited(const struct gm_broker *broker, const struct gm_broker_task *task)
 {
-    if (task->state == GM_BROKER_READY)
+    const struct gm_broker_lease *lease =
+        task->state == GM_BROKER_READY ? NULL : gm_broker_lease_find(broker, &task->lease);
+    if (lease == NULL)
         return false;
-    const struct gm_broker_lease *lease = gm_broker_lease_find(broker, &task->lease);
-    return lease != NULL && lease->price != 0 && !gm_broker_is_house(broker, &lease->key) &&
+    if (task->id.kind == GM_TASK_UPDATE)
+        return gm_broker_lease_open(lease);
+    return lease->price != 0 && !gm_broker_is_house(broker, &lease->key) &&
            (gm_broker_lease_open(lease) || gm_broker_audit_open(lease) ||
             task->replica == GM_BROKER_REPLICA_RUNNING);
 }
 
-bool gm_broker_job_pay_awaited(const struct gm_broker *broker, const struct gm_broker_job *job)
+bool gm_broker_job_awaits_tasks(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
-    for (size_t i = 0; !job->broken && i < job->segments.count; i++) {
-        const struct gm_broker_segment *segment = job->segments.at[i];
-        if ((segment->lease->price != 0 || gm_broker_run_contradicted(job, segment)) &&
-            segment->plan.purpose != GM_SEGMENT_DISPUTE &&
-            (gm_broker_lease_open(segment->lease) || segment->query_count > 0))
-            return true;
-    }
     for (size_t i = 0; !job->broken && i < job->task_count; i++) {
-        if (pay_awaited(broker, job->tasks[i]))
+        if (is_awaited(broker, job->tasks[i]))
             return true;
     }
     return false;
+}
+
+bool gm_broker_job_awaits_work(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    for (size_t i = 0; !job->broken && i < job->segments.count; i++) {
+        const struct gm_broker_segment *segment = job->segments.at[i];
+        if (segment->plan.purpose != GM_SEGMENT_DISPUTE &&
+            (gm_broker_lease_open(segment->lease) || segment->query_count > 0))
+            return true;
+    }
+    return gm_broker_job_awaits_tasks(broker, job);
 }
 
 void gm_broker_job_closing_begin(struct gm_broker_job *job)
@@ -144,7 +151,7 @@ enum gm_status gm_broker_job_cancel(struct gm_broker *broker, struct gm_broker_j
 {
     if (job->recheck.closing)
         return GM_OK;
-    if (!gm_broker_job_pay_awaited(broker, job))
+    if (!gm_broker_job_awaits_work(broker, job))
         return gm_broker_job_end(broker, job, GM_JOB_CANCELLED, "cancelled");
     gm_broker_job_closing_begin(job);
     return gm_broker_budget_close(broker, job);

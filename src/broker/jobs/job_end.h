@@ -10,16 +10,19 @@
 enum gm_status gm_broker_job_end(struct gm_broker *broker, struct gm_broker_job *job,
                                  enum gm_job_state state, const char *text) GM_MUST_USE;
 
-/* Ends a running job for its buyer at once. Paid work that is under way may still be delivered. */
+/* Ends a running job for its buyer at once. Work that is under way may still be delivered. */
 enum gm_status gm_broker_job_cancel(struct gm_broker *broker,
                                     struct gm_broker_job *job) GM_MUST_USE;
-bool gm_broker_job_pay_awaited(const struct gm_broker *broker, const struct gm_broker_job *job);
+/* Whether ending the job now would lose steps, checks of them, or somebody's pay. */
+bool gm_broker_job_awaits_work(const struct gm_broker *broker, const struct gm_broker_job *job);
+/* The same, apart from its segments. */
+bool gm_broker_job_awaits_tasks(const struct gm_broker *broker, const struct gm_broker_job *job);
 /* The accepted result that shows that the running step diverges, or NULL. */
 const struct gm_broker_task *gm_broker_job_diverged(const struct gm_broker_job *job);
 /* Removes the tasks from this step on, and pays for their results that have passed a check. */
 enum gm_status gm_broker_tasks_close(struct gm_broker *broker, struct gm_broker_job *job,
                                      uint32_t step) GM_MUST_USE;
-/* It is shown as cancelled, and runs only until the paid work under way has ended. */
+/* It is shown as cancelled, and runs only until the work under way has ended. */
 void gm_broker_job_closing_begin(struct gm_broker_job *job);
 
 #endif

@@ -81,7 +81,7 @@ enum gm_status gm_broker_job_settle(struct gm_broker *broker, struct gm_broker_j
     if (job->state != GM_JOB_RUNNING)
         return GM_OK;
     if (job->recheck.closing)
-        return gm_broker_job_pay_awaited(broker, job)
+        return gm_broker_job_awaits_work(broker, job)
                    ? GM_OK
                    : gm_broker_job_end(broker, job, GM_JOB_CANCELLED, "");
     if (job->broken)

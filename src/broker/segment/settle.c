@@ -261,7 +261,7 @@ static enum gm_status job_tick(struct gm_broker *broker, struct gm_broker_job *j
     if (all->chosen && !all->supply.replayable && gm_broker_may_use_shards(job) &&
         all->supply.capacity.segment_devices > 0 && !job->recheck.closing &&
         gm_broker_kept_find(job, job->step) != NULL && gm_broker_shards_begun(job) &&
-        !(patient && gm_broker_job_pay_awaited(broker, job))) {
+        !(patient && gm_broker_job_awaits_work(broker, job))) {
         GM_TRY(gm_broker_tasks_close(broker, job, job->step));
         GM_TRY(gm_broker_job_fill(job));
     }

@@ -115,7 +115,7 @@ struct gm_broker_provenance {
 /* A job that has ended for its buyer may still run. Numbers are stable. */
 enum gm_broker_closing {
     GM_BROKER_CLOSING_NOT = 0,
-    GM_BROKER_CLOSING_FOR_PAY = 1,      /* until the paid work under way has ended */
+    GM_BROKER_CLOSING_FOR_PAY = 1,      /* until the work under way has ended */
     GM_BROKER_CLOSING_FOR_DISPUTES = 2, /* nothing else is left of it */
 };
 
