@@ -143,6 +143,8 @@ static enum gm_status lease_unprice(struct gm_broker *broker, struct gm_broker_l
 {
     if (gm_broker_lease_open(lease))
         return gm_broker_lease_end(broker, lease, "the broker was restored from a backup");
+    if (lease->verdict == GM_VERDICT_VOID || lease->verdict == GM_VERDICT_REJECTED)
+        return GM_OK; /* it earns nothing, and must not pass for one that was kept */
     lease->price = 0;
     gm_broker_mark_set(&lease->mark);
     return GM_OK;
@@ -211,6 +213,8 @@ static enum gm_status job_balance(struct gm_broker *broker, struct gm_broker_job
 {
     uint64_t lost = 0;
     GM_TRY(loss_note(broker, job, history));
+    if (history->kept != 0)
+        GM_TRY(gm_broker_budget_spend(broker, job, history->kept));
     for (size_t i = 0; i < history->forfeit_count; i++) {
         uint64_t nano = 0;
         GM_TRY(gm_broker_forfeit_lost(broker, job, &history->forfeits[i], &nano));
@@ -343,7 +347,7 @@ static enum gm_status orphan_posting_add(void *ctx, const struct gm_posting_toke
 {
     struct orphan *orphan = ctx;
     return memcmp(posting->job, orphan->job.bytes, GM_ID_BYTES) == 0
-               ? gm_broker_histories_add(&orphan->histories, posting)
+               ? gm_broker_histories_add(&orphan->histories, posting, false)
                : GM_OK;
 }
 
@@ -473,20 +477,21 @@ static enum gm_status recent_add(void *ctx, const struct gm_posting_token *posti
         GM_TRY(lease_unprice(recent->broker, lease));
     if (posting->kind == GM_POSTING_PAY)
         GM_TRY(gm_broker_dispute_records_unprice(recent->broker, id));
-    return gm_broker_histories_add(&recent->histories, posting);
+    return gm_broker_histories_add(&recent->histories, posting,
+                                   gm_broker_pay_is_kept(recent->broker, posting));
 }
 
 static enum gm_status all_reconcile(struct gm_broker *broker, struct recent *recent)
 {
     if (!broker->restored.pending) /* earlier versions left budgets of lost jobs behind */
         return orphans_refund(broker, &recent->histories);
-    GM_TRY(gm_broker_postings_read(broker, GM_BROKER_PARTY_ALL, broker->restored.next, recent_add,
-                                   recent));
     /* Their workers may know nonces of steps that this broker has not seen. */
     for (size_t i = 0; i < broker->lease_count; i++) {
         if (broker->leases[i]->segment != NULL && gm_broker_lease_open(broker->leases[i]))
             GM_TRY(lease_unprice(broker, broker->leases[i]));
     }
+    GM_TRY(gm_broker_postings_read(broker, GM_BROKER_PARTY_ALL, broker->restored.next, recent_add,
+                                   recent));
     GM_TRY(orphans_refund(broker, &recent->histories));
     GM_TRY(jobs_reconcile(broker, &recent->histories));
     broker->restored.pending = false;

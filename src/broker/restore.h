@@ -1,6 +1,6 @@
 /* Money after a restore. The ledger comes back whole, but jobs are as old as the backup: work that
-   was paid since then is lost. The operator's account refunds it, so that the buyer pays for it
-   once. docs/reference/broker.md. Internal to this folder. */
+   was delivered since then is lost. The operator's account refunds it, so that the buyer pays for
+   it once. docs/reference/broker.md. Internal to this folder. */
 #ifndef GM_BROKER_RESTORE_H
 #define GM_BROKER_RESTORE_H
 

@@ -48,6 +48,19 @@ enum gm_status gm_broker_postings_read(const struct gm_broker *broker, struct gm
     return status == GM_CANCELLED ? GM_OK : status;
 }
 
+bool gm_broker_lease_is_kept(const struct gm_broker_lease *lease)
+{
+    return lease->role == GM_BROKER_SEGMENT && lease->state == GM_BROKER_LEASE_DONE &&
+           lease->price == 0;
+}
+
+bool gm_broker_pay_is_kept(const struct gm_broker *broker, const struct gm_posting_token *posting)
+{
+    const struct gm_broker_id id = gm_broker_id_of(posting->lease);
+    const struct gm_broker_lease *lease = gm_broker_lease_find(broker, &id);
+    return posting->kind == GM_POSTING_PAY && lease != NULL && gm_broker_lease_is_kept(lease);
+}
+
 /* ---- sums by job ---- */
 
 static int compare_history(const void *key, const void *element)
@@ -94,7 +107,7 @@ static enum gm_status forfeit_add(struct gm_broker_history *history,
 }
 
 enum gm_status gm_broker_histories_add(struct gm_broker_histories *histories,
-                                       const struct gm_posting_token *posting)
+                                       const struct gm_posting_token *posting, bool kept)
 {
     static const uint8_t none[GM_ID_BYTES];
     const struct gm_posting_move *move = &posting->moves[0];
@@ -125,6 +138,7 @@ enum gm_status gm_broker_histories_add(struct gm_broker_histories *histories,
     default:
         history->forfeiting = false;
         *(strcmp(posting->note, GM_BROKER_NOTE_BACK) == 0 ? &history->taken_back
+          : kept                                          ? &history->kept
                                                           : &history->paid) += move->nano;
         return GM_OK;
     }
@@ -153,6 +167,7 @@ void gm_broker_histories_fini(struct gm_broker_histories *histories)
 /* ---- forfeits ---- */
 
 struct lost_pay {
+    const struct gm_broker *broker;
     const struct gm_broker_job *job;
     const struct gm_broker_forfeit *forfeit;
     uint64_t nano;
@@ -179,6 +194,7 @@ static enum gm_status lost_pay_add(void *ctx, const struct gm_posting_token *pos
         memcmp(posting->moves[0].from.bytes + 1, lost->forfeit->key.bytes, GM_KEY_SIZE) == 0)
         lost->nano = 0;
     if (posting->kind == GM_POSTING_PAY && is_lost(lost->job, posting->number) &&
+        !gm_broker_pay_is_kept(lost->broker, posting) &&
         posting->issued_s + held_s >= lost->forfeit->issued_s)
         lost->nano += posting->moves[0].nano;
     return GM_OK;
@@ -188,7 +204,7 @@ enum gm_status gm_broker_forfeit_lost(const struct gm_broker *broker,
                                       const struct gm_broker_job *job,
                                       const struct gm_broker_forfeit *forfeit, uint64_t *nano)
 {
-    struct lost_pay lost = {job, forfeit, 0};
+    struct lost_pay lost = {broker, job, forfeit, 0};
     uint64_t first = UINT64_MAX;
     for (size_t i = 0; i < GM_BROKER_LOST_NUMBERS && job->lost[i + 1] != 0; i += 2)
         first = job->lost[i];

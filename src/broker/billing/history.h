@@ -26,7 +26,8 @@ struct gm_broker_forfeit {
 struct gm_broker_history {
     struct gm_broker_id job;
     uint64_t given;       /* by the owner */
-    uint64_t paid;        /* for work */
+    uint64_t paid;        /* for work, apart from `kept` */
+    uint64_t kept;        /* for segments that the backup has */
     uint64_t refunded;    /* by the operator */
     uint64_t taken_back;  /* of such refunds */
     uint64_t amends;      /* from liars' stakes */
@@ -55,9 +56,15 @@ enum gm_status gm_broker_postings_read(const struct gm_broker *broker, struct gm
                                        uint64_t first, gm_broker_posting_visit *visit,
                                        void *ctx) GM_MUST_USE;
 
+/* Whether a segment was delivered before a backup and paid after it. The job keeps its steps, so
+   that pay is not refunded. Such a lease is known by the price that the restore has taken off. */
+bool gm_broker_lease_is_kept(const struct gm_broker_lease *lease);
+bool gm_broker_pay_is_kept(const struct gm_broker *broker, const struct gm_posting_token *posting);
+
 /* Adds a posting to the history of the job that it names, if any. */
 enum gm_status gm_broker_histories_add(struct gm_broker_histories *histories,
-                                       const struct gm_posting_token *posting) GM_MUST_USE;
+                                       const struct gm_posting_token *posting,
+                                       bool kept) GM_MUST_USE;
 /* An empty history for a job without postings. */
 const struct gm_broker_history *gm_broker_history_find(const struct gm_broker_histories *histories,
                                                        const struct gm_broker_id *job);

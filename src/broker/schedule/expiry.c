@@ -3,6 +3,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "broker/billing/history.h"
 #include "broker/devices/failures.h"
 #include "broker/devices/uplink.h"
 #include "broker/jobs/lease.h"
@@ -47,6 +48,8 @@ static bool lease_used(const struct gm_broker *broker, const struct gm_broker_le
     const struct gm_broker_task *task = job == NULL ? NULL : gm_broker_task_find(job, lease->task);
     if (gm_broker_unanswered(lease))
         return true;
+    if (job != NULL && job->restore.lost_nano != 0 && gm_broker_lease_is_kept(lease))
+        return true; /* a forfeit of its pay belongs to the buyer */
     if (task == NULL || task->state == GM_BROKER_READY)
         return false;
     return gm_broker_id_equal(&task->lease, &lease->id) ||
