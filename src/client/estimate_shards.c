@@ -52,6 +52,21 @@ struct team {
     double providers;
 };
 
+/* A trusted worker that would hold up every step leaves the shards to this provider. */
+static void slow_trusted_drop(const struct view *view, const struct gm_estimate_device *provider,
+                              struct team *team)
+{
+    const struct gm_estimate_job *job = view->job;
+    const double fast_s = compute_s(provider, job->gradient_flops) +
+                          upload_s(view, provider, job->sizes.upload_bytes[GM_TASK_GRADIENT]);
+    for (size_t i = 0; i < view->market->device_count; i++) {
+        const struct gm_estimate_device *device = &view->market->devices[i];
+        if (device->trusted && gm_fit_holds_up(1000 * compute_s(device, job->gradient_flops), 1,
+                                               1000 * fast_s, job->recipe.shard_count))
+            team->has[i] = false;
+    }
+}
+
 /* A provider whose results come too late is left out of the job. With shards to spare it takes a
    second one, whose upload waits for the first. */
 static struct team team_make(const struct view *view, bool with_providers)
@@ -66,6 +81,10 @@ static struct team team_make(const struct view *view, bool with_providers)
             gm_estimate_takes_shards(view, device) &&
             (device->trusted || shard_s(view, device) + uploads * result_s(view, device) < late_s);
         team.providers += team.has[i] && !device->trusted;
+    }
+    for (size_t i = 0; i < count; i++) {
+        if (team.has[i] && !view->market->devices[i].trusted)
+            slow_trusted_drop(view, &view->market->devices[i], &team);
     }
     return team;
 }

@@ -13,6 +13,7 @@ enum {
     BACKUP_LEASE_PART = 4,  /* ...and at least this part of the shortest lease */
     STEP_S_MAX = 1800,      /* a step cannot be cut short, so a CPU must not hold a job for hours */
     SLOWEST_PART = 4,       /* of the speed of the device whose place it takes */
+    HANDOVER_MS = 2000,     /* about what it costs to move work to another device */
 };
 
 /* ---- shards ---- */
@@ -47,6 +48,12 @@ bool gm_fit_upload_is_too_long(double upload_ms, double compute_ms)
 double gm_fit_backup_after_ms(double usual_ms, uint64_t lease_ms)
 {
     return fmax(BACKUP_TIMES * usual_ms, (double)lease_ms / BACKUP_LEASE_PART);
+}
+
+bool gm_fit_holds_up(double slow_ms, double slow_shards, double fast_ms, double fast_shards)
+{
+    return fast_ms > 0 && slow_ms > SLOWEST_PART * fast_ms &&
+           slow_shards * slow_ms > fast_shards * fast_ms + HANDOVER_MS;
 }
 
 /* ---- segments ---- */

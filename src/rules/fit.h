@@ -32,6 +32,9 @@ bool gm_fit_upload_is_too_long(double upload_ms, double compute_ms);
 /* After this time a trusted worker computes a provider's shard too. `usual_ms` is what the job's
    shards take, and `lease_ms` the shortest lease. */
 double gm_fit_backup_after_ms(double usual_ms, uint64_t lease_ms);
+/* Whether a much slower device would still be computing its shards well after a fast one has done
+   its own. The times are for one shard; 0: unknown. */
+bool gm_fit_holds_up(double slow_ms, double slow_shards, double fast_ms, double fast_shards);
 
 /* ---- segments ---- */
 

@@ -3,6 +3,7 @@
 #include <math.h>
 #include <stdio.h>
 
+#include "base/mem.h"
 #include "broker/billing/budget.h"
 #include "broker/billing/pay.h"
 #include "broker/billing/terms.h"
@@ -116,6 +117,21 @@ void gm_broker_pace_note(struct gm_broker *broker, const struct gm_broker_job *j
     if (peer != NULL && took_ms > 0)
         peer->slots[lease->slot].pace =
             (struct gm_broker_pace){job->recipe.gradient_program, (double)flops * 1000 / took_ms};
+}
+
+double gm_broker_provider_shard_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                   const struct gm_broker_parked *request)
+{
+    const uint64_t flops = gm_u64_max(1, job->sizes.flops[GM_TASK_GRADIENT]);
+    const double rate = gm_broker_pace(broker, job, &request->key, request->slot);
+    if (request->house || rate == 0 || gm_broker_segment_price(broker, job) < request->price_min ||
+        gm_broker_unpaid_declined(broker, job, request) ||
+        (gm_profile_is_exact(job->recipe.profile) &&
+         gm_broker_key_is_new(broker, &request->key, flops)))
+        return 0;
+    return (double)flops * 1000 / rate +
+           gm_broker_upload_ms(broker, &request->key, request->slot,
+                               job->sizes.upload_bytes[GM_TASK_GRADIENT]);
 }
 
 /* ---- second runs ---- */
@@ -249,6 +265,16 @@ static void eligible_add(const struct gm_broker *broker, struct gm_broker_job *j
     supply->group_rate = fmax(supply->group_rate, gain > 1 ? rate * gain : 0);
 }
 
+static void provider_add(const struct gm_broker *broker, struct gm_broker_job *job,
+                         const struct gm_broker_parked *request)
+{
+    double *least_ms = &job->segments.supply.provider_shard_ms;
+    const double ms = gm_broker_provider_shard_ms(broker, job, request);
+    if (ms > 0 && (*least_ms == 0 || ms < *least_ms) && !has_segment(broker, request) &&
+        gm_broker_lacks(broker, job, GM_TASK_GRADIENT, request) == GM_BROKER_LACKS_NOTHING)
+        *least_ms = ms;
+}
+
 static void supply_update(struct gm_broker *broker, struct gm_broker_job *job)
 {
     const uint64_t now = broker->event->now.mono_ms;
@@ -272,6 +298,7 @@ static void supply_update(struct gm_broker *broker, struct gm_broker_job *job)
             const struct gm_broker_parked request = gm_broker_slot_request(peer, slot);
             const struct gm_mode_device device = device_describe(broker, job, &request);
             gm_mode_capacity_add(capacity, &job->sizes, &device);
+            provider_add(broker, job, &request);
             if (device.fits_segments)
                 eligible_add(broker, job, &request, device.flops_per_s);
         }

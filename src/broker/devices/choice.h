@@ -61,6 +61,10 @@ bool gm_broker_pace_known(const struct gm_broker *broker, const struct gm_broker
 /* Records that the lease's device computed `flops` operations in `took_ms`. */
 void gm_broker_pace_note(struct gm_broker *broker, const struct gm_broker_job *job,
                          const struct gm_broker_lease *lease, uint64_t flops, double took_ms);
+/* The time in which a provider delivers a shard that counts without a replay. 0: it does not, or
+   its speed is unknown. */
+double gm_broker_provider_shard_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
+                                   const struct gm_broker_parked *request);
 
 /* Writes one sentence that names the job's mode and the reason for it. */
 void gm_broker_choice_text(const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX]);

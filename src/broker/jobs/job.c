@@ -165,6 +165,7 @@ static enum gm_status step_begin(struct gm_broker *broker, struct gm_broker_job 
     job->touched = true;
     job->dirty = true;
     job->failure[0] = '\0';
+    job->takeover.shard_count = 0;
     job->step_mono_ms = broker->event->now.mono_ms;
     if (fresh && gm_graph_evaluates(&job->recipe, job->step))
         GM_TRY(task_ensure(job, evaluation_of(job)));

@@ -8,6 +8,7 @@
 #include "broker/jobs/job.h"
 #include "broker/jobs/lease.h"
 #include "broker/jobs/share.h"
+#include "broker/jobs/takeover.h"
 #include "broker/schedule/expiry.h"
 #include "broker/schedule/pick.h"
 #include "broker/state/reply.h"
@@ -110,8 +111,10 @@ enum gm_status gm_broker_grant(struct gm_broker *broker, const struct gm_broker_
     const bool by_processor = cpu_is_due(broker, offer, request);
     const uint64_t price = gm_broker_price_for(
         broker, job, offer->task, backup ? GM_BROKER_RESULT : offer->role, &request->key);
-    /* A worker whose answer for the task's result is late has now lost the task. */
-    if (offer->role == GM_BROKER_RESULT && offer->task->state != GM_BROKER_READY)
+    /* A slow trusted worker, or one whose answer for its result is late, now loses the task. */
+    if (offer->role == GM_BROKER_RESULT && offer->task->state == GM_BROKER_LEASED)
+        GM_TRY(gm_broker_take_over(broker, job, offer->task));
+    else if (offer->role == GM_BROKER_RESULT && offer->task->state != GM_BROKER_READY)
         GM_TRY(gm_broker_lease_expire(broker, gm_broker_lease_find(broker, &offer->task->lease)));
     GM_TRY(gm_broker_lease_begin(broker, job, request, &lease));
     lease->by_processor = by_processor;

@@ -13,6 +13,7 @@
 #include "broker/jobs/job_end.h"
 #include "broker/jobs/lease.h"
 #include "broker/jobs/share.h"
+#include "broker/jobs/takeover.h"
 #include "broker/state/query.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/provenance.h"
@@ -33,7 +34,7 @@ enum {
 
 /* The order in which tasks are given; REPLICA is for untrusted workers, GRADIENT and LATE are for
    all, and the rest is for house workers. OWED are no job's tasks any more; of LATE ones a result
-   is there, and the answer for it may still come. */
+   is there, and the answer for it may still come, or a slow trusted worker is computing one. */
 enum urgency { CHAIN, REPLAY, EVALUATION, OWED, REPLICA, GRADIENT, LATE, BACKUP, URGENCY_COUNT };
 
 static enum urgency urgency_of(enum gm_task_kind kind)
@@ -203,7 +204,8 @@ static bool task_due(const struct gm_broker *broker, const struct gm_broker_job 
                (gm_key_public_equal(&request->key, &job->segments.second.key) ||
                 is_drawn(broker, task, &request->key));
     case LATE:
-        return answer_late(broker, task) && !gm_key_public_equal(&task->key, &request->key);
+        return (answer_late(broker, task) && !gm_key_public_equal(&task->key, &request->key)) ||
+               gm_broker_may_take_over(broker, job, task, request);
     case BACKUP:
         return gm_broker_backup_due(broker, job, task, request);
     default:
@@ -289,6 +291,8 @@ static struct gm_broker_task *job_pick(const struct gm_broker *broker,
     if (found == NULL ||
         (urgency != REPLAY && urgency != REPLICA && found != gm_broker_job_behind(job) &&
          gm_broker_job_diverged(job) != NULL))
+        return NULL;
+    if (urgency == GRADIENT && gm_broker_shards_withheld(broker, job, request))
         return NULL;
     if (is_bound(job, urgency, request) ? !gm_broker_slot_keeps_up(broker, job, request)
                                         : gm_broker_disk_is_taken(broker, job, request))

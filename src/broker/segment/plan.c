@@ -260,6 +260,16 @@ static bool is_outrun(const struct gm_broker *broker, const struct gm_broker_job
     return false;
 }
 
+/* A new key takes a job from a slower worker only if the operator has admitted it, and only while
+   the job's segments succeed. */
+static bool is_displaced(const struct gm_broker *broker, const struct gm_broker_job *job,
+                         const struct gm_broker_segment *segment, uint32_t slot)
+{
+    return is_outrun(broker, job, &segment->lease->key, slot,
+                     gm_broker_run_gain(broker, job, segment),
+                     !broker->roster.closed || job->segments.stalls > 0);
+}
+
 static bool is_wanted_by_provider(const struct gm_broker *broker, const struct gm_broker_job *job,
                                   const struct gm_broker_parked *request)
 {
@@ -369,8 +379,7 @@ static bool may_continue(const struct gm_broker *broker, const struct gm_broker_
            tip->lease->state != GM_BROKER_LEASE_LIVE && !tip->diverged &&
            !gm_broker_job_repeats(job) && end < gm_broker_loss_curve_last_step(job, end) &&
            !is_wanted_by_provider(broker, job, request) &&
-           !is_outrun(broker, job, &request->key, request->slot,
-                      gm_broker_run_gain(broker, job, tip), true);
+           !is_displaced(broker, job, tip, request->slot);
 }
 
 static bool train_offer(const struct gm_broker *broker, struct gm_broker_job *job,
@@ -553,6 +562,5 @@ bool gm_broker_segment_yields(const struct gm_broker *broker, const struct gm_br
             job->segments.supply.capacity.segment_devices > 1 && job->workers.size_bytes == 0) ||
            has_dispute_due(broker, lease) || ran_ms > longest_ms + longest_ms / 2 ||
            gm_broker_job_wanted_step(job) != job->step ||
-           is_outrun(broker, job, &lease->key, lease->slot,
-                     gm_broker_run_gain(broker, job, segment), true);
+           is_displaced(broker, job, segment, lease->slot);
 }

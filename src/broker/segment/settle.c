@@ -5,11 +5,11 @@
 #include "base/mem.h"
 #include "broker/devices/choice.h"
 #include "broker/jobs/job.h"
-#include "broker/jobs/job_end.h"
 #include "broker/jobs/kept_results.h"
 #include "broker/jobs/lost_disputes.h"
 #include "broker/jobs/recheck.h"
 #include "broker/jobs/segment_end.h"
+#include "broker/jobs/takeover.h"
 #include "broker/segment/deadline.h"
 #include "broker/segment/diloco_plan.h"
 #include "broker/segment/diloco_settle.h"
@@ -134,6 +134,7 @@ static enum gm_status steps_adopt(struct gm_broker *broker, struct gm_broker_job
     const bool contradicts =
         repeated && changed && !gm_broker_provenance_is(job, GM_BROKER_STEPS_STALE, job->step);
     gm_broker_claim_forget(job);
+    job->takeover.step_count = 0;
     if (contradicts)
         GM_TRY(gm_broker_recheck_rewind(broker, job, end - 1));
     if (changed && job->segments.zeros_step > segment->plan.first)
@@ -254,17 +255,7 @@ static enum gm_status job_tick(struct gm_broker *broker, struct gm_broker_job *j
 {
     struct gm_broker_segmenting *all = &job->segments;
     GM_TRY(choice_log(broker, job));
-    /* Shards that only a trusted worker could confirm would wait for ever. Those under way get
-       some time to earn their pay first. */
-    const bool patient =
-        broker->event->now.mono_ms - job->step_mono_ms < broker->config.lease_ms_min;
-    if (all->chosen && !all->supply.replayable && gm_broker_may_use_shards(job) &&
-        all->supply.capacity.segment_devices > 0 && !job->recheck.closing &&
-        gm_broker_kept_find(job, job->step) != NULL && gm_broker_shards_begun(job) &&
-        !(patient && gm_broker_job_awaits_work(broker, job))) {
-        GM_TRY(gm_broker_tasks_close(broker, job, job->step));
-        GM_TRY(gm_broker_job_fill(job));
-    }
+    GM_TRY(gm_broker_takeover_tick(broker, job));
     job->touched |= all->count > 0 || gm_broker_divergence_claimed(job);
     for (size_t i = 0; i < all->count; i++) {
         struct gm_broker_segment *segment = all->at[i];

@@ -261,6 +261,12 @@ struct gm_broker_job {
         uint32_t slot;
     } maker;
 
+    /* What fast devices have taken from slow ones in this process (jobs/takeover.h). */
+    struct gm_broker_takeover {
+        uint32_t step_count;  /* given up since a segment was last adopted */
+        uint32_t shard_count; /* taken in the running step */
+    } takeover;
+
     /* Why its progress has gone back, until it is at `step` again; of this process. */
     struct gm_broker_setback {
         uint32_t step; /* 0 after a restore: a backup does not know how far the job came */

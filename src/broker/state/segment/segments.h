@@ -213,6 +213,7 @@ struct gm_broker_segmenting {
         enum gm_mode mode;
         double shards_ms, alone_ms; /* of a step, as expected; 0: unknown */
         bool replayable;            /* a trusted worker can replay a shard in good time */
+        double provider_shard_ms;   /* the least gm_broker_provider_shard_ms; 0: none has one */
         /* Of the slots that can run its segments. */
         uint32_t established_count; /* idle ones of established, untrusted keys */
         uint32_t others;            /* those that are not `suspect` */

@@ -1,0 +1,122 @@
+#include "broker/jobs/takeover.h"
+
+#include <math.h>
+
+#include "broker/devices/choice.h"
+#include "broker/jobs/job.h"
+#include "broker/jobs/job_end.h"
+#include "broker/state/segment/doubt.h"
+#include "broker/state/segment/second_runs.h"
+#include "broker/state/segment/unit.h"
+#include "broker/state/table.h"
+#include "rules/fit.h"
+
+/* Otherwise a provider could take work and drop it for ever. A member's card may just have paused.
+ */
+static uint32_t attempts_max(const struct gm_broker *broker)
+{
+    enum { CLOSED_ATTEMPTS = 4 };
+    return broker->roster.closed ? CLOSED_ATTEMPTS : 1;
+}
+
+static uint32_t shards_left(const struct gm_broker_job *job)
+{
+    uint32_t count = 0;
+    for (size_t i = 0; i < job->task_count; i++) {
+        const struct gm_broker_task *task = job->tasks[i];
+        count += task->id.kind == GM_TASK_GRADIENT && task->state != GM_BROKER_ACCEPTED;
+    }
+    return count;
+}
+
+/* The time of one shard at this rate; 0: unknown. */
+static double shard_ms(const struct gm_broker_job *job, double flops_per_s)
+{
+    return flops_per_s > 0 ? (double)job->sizes.flops[GM_TASK_GRADIENT] * 1000 / flops_per_s : 0;
+}
+
+/* ---- a whole step ---- */
+
+static bool segment_waits(const struct gm_broker_job *job)
+{
+    return job->segments.chosen && gm_broker_may_use_shards(job) && !job->recheck.closing &&
+           job->segments.supply.capacity.segment_devices > 0 &&
+           gm_broker_kept_find(job, job->step) != NULL && gm_broker_shards_begun(job);
+}
+
+/* The trusted worker may have to compute or replay every shard that is left. A step that checks
+   somebody is not given up. */
+static bool segment_is_sooner(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    const struct gm_broker_job_supply *supply = &job->segments.supply;
+    return job->takeover.step_count < attempts_max(broker) && !gm_broker_job_repeats(job) &&
+           gm_broker_twin_at(job, job->step) == NULL && gm_broker_job_diverged(job) == NULL &&
+           gm_fit_holds_up(supply->capacity.trusted_ms, shards_left(job),
+                           shard_ms(job, supply->idle_rate), job->recipe.shard_count);
+}
+
+/* Shards that no trusted worker can confirm would wait for ever. In either case, those under way
+   get time to earn their pay first. */
+static bool gives_step_up(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    if (job->segments.supply.replayable)
+        return segment_is_sooner(broker, job) && !gm_broker_job_awaits_tasks(broker, job);
+    return broker->event->now.mono_ms - job->step_mono_ms >= broker->config.lease_ms_min ||
+           !gm_broker_job_awaits_work(broker, job);
+}
+
+enum gm_status gm_broker_takeover_tick(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    const struct gm_task_id evaluation = {GM_TASK_EVALUATE, job->step, 0, 0};
+    struct gm_broker_task *task;
+    if (!segment_waits(job) || !gives_step_up(broker, job))
+        return GM_OK;
+    /* A segment does not evaluate the state that it begins with. */
+    const bool evaluates =
+        job->segments.supply.replayable && gm_broker_task_find(job, evaluation) != NULL;
+    job->takeover.step_count++;
+    GM_TRY(gm_broker_tasks_close(broker, job, job->step));
+    if (evaluates)
+        GM_TRY(gm_broker_task_add(job, evaluation, &task));
+    return gm_broker_job_fill(job);
+}
+
+/* ---- single shards ---- */
+
+/* In an open market, no provider loses work through the speed that another one claims. A slot waits
+   no longer than it would have computed. */
+bool gm_broker_shards_withheld(const struct gm_broker *broker, const struct gm_broker_job *job,
+                               const struct gm_broker_parked *request)
+{
+    if (!request->house && segment_waits(job) && segment_is_sooner(broker, job))
+        return true;
+    if (!request->house && !broker->roster.closed)
+        return false;
+    const double own_ms = shard_ms(job, gm_broker_pace(broker, job, &request->key, request->slot));
+    return (double)(broker->event->now.mono_ms - job->step_mono_ms) < own_ms &&
+           gm_fit_holds_up(own_ms, 1, job->segments.supply.provider_shard_ms, shards_left(job));
+}
+
+bool gm_broker_may_take_over(const struct gm_broker *broker, const struct gm_broker_job *job,
+                             const struct gm_broker_task *task,
+                             const struct gm_broker_parked *request)
+{
+    if (task->state != GM_BROKER_LEASED || task->id.kind != GM_TASK_GRADIENT ||
+        job->takeover.shard_count >= attempts_max(broker) || gm_broker_job_repeats(job))
+        return false;
+    const struct gm_broker_lease *lease = gm_broker_lease_find(broker, &task->lease);
+    if (!gm_broker_is_house(broker, &lease->key))
+        return false;
+    const double slow_ms = shard_ms(job, gm_broker_pace(broker, job, &lease->key, lease->slot));
+    const double ran_ms = (double)((int64_t)broker->event->now.mono_ms - lease->granted_mono_ms);
+    /* A shard that is overdue is expected to be as late again. */
+    return slow_ms > 0 && gm_fit_holds_up(slow_ms, fabs(1 - ran_ms / slow_ms),
+                                          gm_broker_provider_shard_ms(broker, job, request), 1);
+}
+
+enum gm_status gm_broker_take_over(struct gm_broker *broker, struct gm_broker_job *job,
+                                   struct gm_broker_task *task)
+{
+    job->takeover.shard_count++;
+    return gm_broker_job_reset(broker, job, task);
+}
