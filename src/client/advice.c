@@ -114,7 +114,7 @@ struct gm_advice gm_advice_make(const struct gm_estimate_job *job,
     const struct gm_recipe *recipe = &job->recipe;
     struct gm_advice advice = {.verdict = GM_ADVICE_NONE};
     if (gm_diloco_is_outer(recipe) || job->first_step != 0 || !gm_segment_suits(recipe) ||
-        recipe->second_first != 0 || recipe->fed)
+        recipe->second_first != 0 || recipe->fed || market->segments == GM_SEGMENTS_NEVER)
         return advice;
     advice.verdict = (market->features & GM_FEATURE_DILOCO) == 0
                          ? GM_ADVICE_OLD_BROKER

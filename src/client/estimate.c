@@ -42,6 +42,7 @@ enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
     *out = (struct gm_estimate_job){
         .recipe = *recipe,
         .first_step = first_step,
+        .initialises = initialises,
         .unpaid = !gm_profile_is_exact(recipe->profile),
         .sizes = sizes,
         .gradient_flops = fmax(1, (double)sizes.flops[GM_TASK_GRADIENT]),
@@ -405,6 +406,17 @@ static struct plan plan_make(const struct view *view)
     return plan.device_count > 0 ? plan : plan_assume(view->job, view->market);
 }
 
+/* Only a trusted worker makes a job's initial state, in whatever mode the steps run. */
+static bool can_begin(const struct view *view)
+{
+    bool can = !view->job->initialises;
+    for (size_t i = 0; i < view->market->device_count; i++) {
+        const struct gm_estimate_device *device = &view->market->devices[i];
+        can = can || (device->trusted && holds(view, device, GM_TASK_INIT));
+    }
+    return can;
+}
+
 /* To two digits, so that it is easy to type. */
 static uint64_t round_up(double nano)
 {
@@ -445,6 +457,8 @@ struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
         .alone_bytes = job->sizes.memory[GM_TASK_GRADIENT].least_bytes,
         .held_bytes = job->recipe.fed ? gm_fit_held_bytes(job->sizes.state_bytes, 0) : 0,
         .fed = job->recipe.fed,
+        .lacks_segments = market->segments == GM_SEGMENTS_NEVER &&
+                          (job->recipe.fed || gm_diloco_is_outer(&job->recipe)),
         .stops_early = job->recipe.patience != 0};
     /* The broker rounds what it sets aside for each task up to a whole nano-credit. */
     if (market->price != 0)
@@ -466,9 +480,12 @@ struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
     quote.in_segments = plan.in_segments;
     quote.group = plan.group;
     quote.lacks_second = plan.lacks_second;
-    quote.lacks_trusted =
-        plan.lacks_trusted || (plan.device_count > 0 && !plan.in_segments && plan.seconds == 0);
-    quote.seconds = quote.has_trusted && rated ? plan.seconds : 0;
+    quote.lacks_trusted = plan.lacks_trusted ||
+                          !can_begin(&(struct view){job, market, false, HUGE_VAL}) ||
+                          (plan.device_count > 0 && !plan.in_segments && plan.seconds == 0);
+    const bool starts =
+        quote.has_trusted && !quote.lacks_trusted && !quote.lacks_segments && plan.device_count > 0;
+    quote.seconds = starts && rated ? plan.seconds : 0;
     quote.seconds_high = quote.seconds > 0 ? fmax(quote.seconds, slow.seconds) : 0;
     if (gm_diloco_is_outer(&job->recipe))
         rounds_describe(job, &plan, &quote);

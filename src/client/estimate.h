@@ -13,7 +13,8 @@
 struct gm_estimate_job {
     struct gm_recipe recipe; /* a shallow copy */
     uint32_t first_step;
-    bool unpaid; /* providers get nothing for its gradients, which cannot be verified */
+    bool initialises; /* a trusted worker has to make its first state */
+    bool unpaid;      /* providers get nothing for its gradients, which cannot be verified */
     struct gm_job_sizes sizes;
     double gradient_flops;
     double traced_bytes_per_flop; /* that a worker hashes during a step */
@@ -75,8 +76,9 @@ struct gm_estimate {
     uint32_t device_count; /* that can compute the job; 0: the cost assumes established ones */
     uint32_t old_count;    /* whose workers are too old for it */
     bool has_trusted;      /* a trusted worker is there, without which no job starts */
-    bool lacks_trusted;    /* the job would run in shards, and no trusted worker is able to */
+    bool lacks_trusted;    /* no trusted worker can run the tasks that only they may */
     bool lacks_second;     /* it needs two keys, and only one can run it */
+    bool lacks_segments;   /* it cannot run in shards, and the broker allows nothing else */
     bool in_segments;
     struct gm_group_use group; /* of the worker that would run its segments */
     uint64_t held_bytes; /* of a fed job: the host memory that a worker must offer to segments */

@@ -34,6 +34,9 @@ static void devices_note(const struct gm_market_quote *quoted, struct notes *not
     if (!quoted->knows_devices)
         NOTE(notes, "The broker is too old to describe its devices. The cost assumes established "
                     "providers, and the time is unknown.");
+    else if (quote->lacks_segments)
+        NOTE(notes,
+             "The broker would refuse this job, because its operator has turned segments off.");
     else if (quoted->at_sites)
         NOTE(notes,
              "The sites compute the gradients. They are not paid, and their speed is unknown.");
