@@ -190,11 +190,19 @@ static bool entrant_get(const void *ctx, size_t index, struct gm_draw_entrant *o
             !gm_key_public_among(&peer->key, supply->panel, supply->panel_count));
 }
 
+/* Workers that have lost their broker try again only every ten seconds. */
+static bool has_just_started(const struct gm_broker *broker)
+{
+    enum { RETURN_HEARTBEATS = 8 };
+    return broker->event->now.mono_ms - broker->loaded_mono_ms <
+           RETURN_HEARTBEATS * broker->config.heartbeat_ms;
+}
+
 /* After a start, whoever connects first would win. */
 static bool keys_return(const struct gm_broker *broker)
 {
     const struct gm_broker_time now = broker->event->now;
-    if (now.mono_ms - broker->loaded_mono_ms >= gm_broker_silence_ms(&broker->config))
+    if (!has_just_started(broker))
         return false;
     for (size_t i = 0; i < broker->worker_count; i++) {
         const struct gm_broker_worker *worker = broker->workers[i];
@@ -404,7 +412,7 @@ static bool panel_agrees(const struct gm_broker *broker, const struct gm_broker_
     const uint64_t now_ms = broker->event->now.mono_ms;
     if (job->segments.nan_contested || !has_repeated_claim(job, NULL))
         return false;
-    if (now_ms - broker->loaded_mono_ms < gm_broker_silence_ms(&broker->config))
+    if (has_just_started(broker))
         return false; /* honest keys may not have connected again */
     return !claim_awaits_somebody(broker, job) ||
            now_ms - job->step_mono_ms > gm_broker_second_wait_ms(broker);

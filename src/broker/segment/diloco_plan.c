@@ -21,6 +21,8 @@ enum {
     PATIENCE_STEPS = 4, /* without a commit */
     AUDIT_STEPS = 2,    /* that an audit may take */
     PACED_STEPS = 4,    /* after which a run's own speed is known */
+    /* A run may be this much later than expected before the buyer pays for a second one. */
+    GRACE_HEARTBEATS = 15,
 };
 
 /* ---- how long a slot takes ---- */
@@ -94,7 +96,8 @@ void gm_broker_diloco_progress(const struct gm_broker *broker, const struct gm_b
     }
     const double ms = PATIENCE_STEPS * step_ms(broker, job, lease->task, &lease->key, lease->slot) +
                       2 * gm_broker_segment_upload_ms(broker, &lease->key, lease->slot, bytes);
-    segment->due_mono_ms = broker->event->now.mono_ms + gm_broker_silence_ms(&broker->config) +
+    segment->due_mono_ms = broker->event->now.mono_ms +
+                           GRACE_HEARTBEATS * broker->config.heartbeat_ms +
                            (ms < UINT32_MAX ? (uint64_t)ms : UINT32_MAX);
 }
 
@@ -138,7 +141,7 @@ static bool is_late(const struct gm_broker *broker, const struct gm_broker_job *
 {
     const struct gm_broker_lease *lease = run->lease;
     const uint64_t now = broker->event->now.mono_ms,
-                   grace_ms = gm_broker_silence_ms(&broker->config);
+                   grace_ms = GRACE_HEARTBEATS * broker->config.heartbeat_ms;
     const uint64_t due_ms = run->due_mono_ms != 0
                                 ? run->due_mono_ms
                                 : broker->loaded_mono_ms + broker->config.lease_ms_min;
