@@ -37,10 +37,10 @@ static void both_begin(void)
 
 static void job_finish(int a, int b)
 {
-    for (int i = 0; i < 99 && (info().state == GM_JOB_RUNNING || info().rechecking); i++) {
+    for (int i = 0; i < 199 && (info().state == GM_JOB_RUNNING || info().rechecking); i++) {
         run_all(&market, a);
         run_all(&market, b);
-        market_wait(&market, 10, NULL);
+        market_wait(&market, 5, NULL);
     }
     const struct gm_msg_job_info end = info();
     cr_assert(end.state == GM_JOB_DONE && end.confirmed_steps == STEPS, "%d confirmed: %.*s",

@@ -98,9 +98,9 @@ Test(pool, a_twin_goes_to_the_fast_device_of_its_key)
 Test(pool, the_slow_device_gets_it_once_the_fast_one_is_gone)
 {
     two_devices_open();
-    market_wait(&market, 10, (const struct run *const[]){&first, NULL});
+    market_wait(&market, 4, (const struct run *const[]){&first, NULL});
     cr_assert_eq(slot_ask(SECOND, CPU)->type, GM_MESSAGE_LEASE_NONE);
-    market_wait(&market, 10, (const struct run *const[]){&first, NULL});
+    market_wait(&market, 4, (const struct run *const[]){&first, NULL});
     cr_assert_eq(slot_ask(SECOND, CPU)->type, GM_MESSAGE_LEASE);
 }
 
@@ -131,9 +131,9 @@ Test(pool, a_draw_that_finds_no_idle_key_is_reported_as_even_too)
 static uint64_t segment_await(void)
 {
     uint64_t seconds = 0;
-    for (; !run_begin(&market, FIRST, &first); seconds += 5) {
+    for (; !run_begin(&market, FIRST, &first); seconds += 2) {
         cr_assert_lt(seconds, 1000);
-        market_wait(&market, 5, NULL);
+        market_wait(&market, 2, NULL);
     }
     return seconds;
 }
@@ -156,7 +156,7 @@ static bool may_run_other_job(void)
 
 Test(pool, a_broken_card_rests_longer_each_time_and_one_result_clears_it)
 {
-    static const uint64_t waits_s[] = {0, 0, 0, 15, 30, 60, 120, 240, 480, 480};
+    static const uint64_t waits_s[] = {0, 0, 0, 6, 12, 24, 48, 96, 192, 192};
     const struct gm_lab_options options = market_options(STEPS);
     market_open(&market, &options, 0);
     for (size_t i = 0; i < sizeof waits_s / sizeof *waits_s; i++) {
@@ -165,7 +165,7 @@ Test(pool, a_broken_card_rests_longer_each_time_and_one_result_clears_it)
         hello(FIRST, 0, 0, ""); /* a worker that has opened its device again stays at rest */
     }
     const struct gm_msg_lease_none none = slot_ask(FIRST, 0)->lease_none;
-    cr_assert(none.void_ms >= 1425000 && has_words(none.reason, "failed 10 times in a row"));
+    cr_assert(none.void_ms >= 570000 && has_words(none.reason, "failed 10 times in a row"));
     cr_assert(has_words(listed(FIRST).trouble, "slot 0 has failed 10 times"));
     cr_assert(listed(FIRST).dropped == 10 && !may_run_other_job());
     segment_await();
@@ -184,7 +184,7 @@ Test(pool, a_job_that_nobody_can_run_keeps_no_card_from_other_jobs)
         cr_assert_eq(market_ask(&market, FIRST, &release)->type, GM_MESSAGE_OK);
     }
     cr_assert(may_run_other_job());
-    cr_assert_eq(segment_await(), 120);
+    cr_assert_eq(segment_await(), 48);
 }
 
 /* ---- what people see ---- */
@@ -193,7 +193,7 @@ static void labelled_work(void)
 {
     pool_open(GM_PPM);
     hello(FIRST, 0, 0, "pod-7\x1b[2J");
-    market_wait(&market, 15, NULL);
+    market_wait(&market, 5, NULL);
     cr_assert(run_begin(&market, FIRST, &first));
     run_commit(&market, &first, 1);
     run_answer(&market, &first);
@@ -216,7 +216,7 @@ Test(pool, the_operator_sees_label_share_and_farewell_also_after_a_restart)
     const struct gm_msg_worker_info info = listed(FIRST);
     cr_assert(has_words(info.label, "pod-7?[2J") && has_words(info.farewell, "preempted"));
     cr_assert(info.computing_ms == 30000 && info.seen_unix_ms == left_ms);
-    cr_assert(info.connected_ms >= 45000 && info.connected_ms <= 62000);
+    cr_assert(info.connected_ms >= 35000 && info.connected_ms <= 42000);
     cr_assert(has_words(listed(SECOND).farewell, "went silent"));
 }
 
@@ -238,5 +238,5 @@ Test(pool, a_buyer_gets_the_timeline_of_its_own_job_without_labels)
     const struct gm_bytes page = market_ask(&market, BUYER, &ask)->page.json;
     cr_assert(has_words(page, "\"computed\":[[0,20]],\"confirmed\":[]"));
     cr_assert(has_words(page, "\"computed\":[],\"confirmed\":[[0,20]]"));
-    cr_assert(has_words(page, "\"seconds\":45") && !has_words(page, "pod-7"));
+    cr_assert(has_words(page, "\"seconds\":35") && !has_words(page, "pod-7"));
 }

@@ -475,9 +475,9 @@ Test(segments, a_fast_link_keeps_shards_and_a_slow_one_does_not)
     cr_assert(
         market_explains(&market, "in shards, because segments would not save both 30 s and half"));
     cr_assert(market_explains(&market, "with 691 of 700 steps left"));
-    cr_assert(shard_step(12000, 1 << 30));
-    const bool second = shard_step(12000, 1 << 30);
-    cr_assert(!second || !shard_step(12000, 1 << 30));
+    cr_assert(shard_step(5000, 1 << 30));
+    const bool second = shard_step(5000, 1 << 30);
+    cr_assert(!second || !shard_step(5000, 1 << 30));
     cr_assert(market_explains(&market, "it runs in segments, because shards would be slower"));
 }
 
@@ -512,7 +512,7 @@ Test(segments, older_workers_get_shards_and_the_buyer_is_warned)
     uint8_t job[GM_ID_BYTES];
     auto_open(GM_PROFILE_EXACT);
     for (int i = 0; i < 9; i++)
-        cr_assert(shard_step(12000, 0));
+        cr_assert(shard_step(5000, 0));
     cr_assert(market_explains(&market, "no connected worker can run its segments"));
     gm_desk_submit(&market.story.desk, &market.story.lab, job);
     cr_assert_gt(market.story.desk.out.replies[0].message.submitted.warning.size_bytes, 0);
@@ -538,7 +538,7 @@ Test(segments, fast_jobs_stay_on_shards)
 {
     auto_open(GM_PROFILE_FAST);
     for (int i = 0; i < 5; i++)
-        cr_assert(shard_step(12000, 1 << 30));
+        cr_assert(shard_step(5000, 1 << 30));
     cr_assert(market_explains(&market, "segments need an exact profile"));
 }
 

@@ -123,7 +123,7 @@ static void leave(struct story *story, enum exit how)
     } else {
         while (!owes(story)) {
             beat(story);
-            gm_desk_tick(desk, 10000);
+            gm_desk_tick(desk, desk->config.heartbeat_ms);
         }
     }
 }

@@ -160,9 +160,22 @@ static double expect_part(struct contest contest, double wanted)
     return at_work;
 }
 
+/* The same on average, where one run varies by several points. */
+static double expect_mean_part(struct contest contest, double wanted)
+{
+    enum { SEEDS = 3 };
+    double part = 0, at_work = 0, one;
+    for (seed = 1; seed <= SEEDS; seed++) {
+        part += single_part(contest, &one) / SEEDS;
+        at_work += one / SEEDS;
+    }
+    cr_assert_float_eq(part, wanted, 0.05);
+    return at_work;
+}
+
 Test(shares, shards)
 {
-    cr_assert_gt(expect_part((struct contest){32, 32, 0, 0, 2, 1, false, 20, 0}, 0.5), 0.9);
+    cr_assert_gt(expect_mean_part((struct contest){32, 32, 0, 0, 2, 1, false, 20, 0}, 0.5), 0.9);
 }
 
 Test(shares, two_shards)
@@ -217,17 +230,13 @@ Test(shares, segments)
 
 Test(shares, segments_on_two_workers)
 {
-    (void)expect_part((struct contest){32, 32, 0, 0, 2, 0.02, true, 120, 0}, 0.5);
+    (void)expect_mean_part((struct contest){32, 32, 0, 0, 2, 0.02, true, 120, 0}, 0.5);
 }
 
 Test(shares, weights_in_shards)
 {
     (void)expect_part((struct contest){32, 32, 3, 1, 2, 1, false, 20, 0}, 0.25);
-    /* With one worker, a single stall moves the part by several points. */
-    double at_work, sum = 0;
-    for (seed = 1; seed <= 3; seed++)
-        sum += single_part((struct contest){32, 32, 1, 3, 1, 0.2, false, 30, 0}, &at_work);
-    cr_assert_float_eq(sum / 3, 0.75, 0.05);
+    (void)expect_mean_part((struct contest){32, 32, 1, 3, 1, 0.2, false, 30, 0}, 0.75);
 }
 
 Test(shares, weights_in_segments)
