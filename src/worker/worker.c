@@ -5,10 +5,10 @@
 
 #include "base/mem.h"
 #include "base/plain_text.h"
+#include "message/heartbeat.h"
 #include "worker/worker_state.h"
 
 enum {
-    HEARTBEAT_MS_DEFAULT = 2000,
     REOPEN_TRIES = 6, /* to open a lost device, before it is tried less often */
     REOPEN_MS_LATER = 60000,
     REOPEN_TRIES_MAX = 60,
@@ -32,7 +32,7 @@ struct gm_worker *gm_worker_new(const struct gm_worker_config *config)
     worker->next = GM_WORKER_GREETING;
     worker->has_turn = !config->second;
     worker->turn.offer = config->offer;
-    worker->turn.heartbeat_ms = HEARTBEAT_MS_DEFAULT;
+    worker->turn.heartbeat_ms = (uint64_t)GM_DEFAULT_HEARTBEAT_S * 1000;
     worker->config.unsettled = (struct gm_bytes){.size_bytes = 0};
     for (size_t i = 0; i + GM_ID_BYTES <= config->unsettled.size_bytes; i += GM_ID_BYTES)
         gm_worker_pending_add(worker, config->unsettled.data + i);
@@ -133,6 +133,14 @@ static void task_failed(struct gm_worker *worker, const struct gm_worker_event *
     }
     if (gm_worker_segment_survives(worker, event, out))
         return;
+    /* The inputs did not come because the broker is away, and it keeps the lease meanwhile. */
+    if (gm_retry_is_passing(event->status) && worker->beat_missed && !worker->draining &&
+        !worker->suspended && worker->segment.opened.recipe == NULL) {
+        gm_worker_say(worker, out, event->text);
+        gm_worker_enter(worker, GM_WORKER_RUNNING, event, out);
+        worker->beat_missed = false;
+        return;
+    }
     if (event->declined || (worker->command != NULL && event->status == GM_REFUSED)) {
         gm_worker_deal_leave(worker, event->text, event, out);
         return;
@@ -288,6 +296,7 @@ static void heartbeat_answered(struct gm_worker *worker, const struct gm_worker_
                                struct gm_worker_actions *out)
 {
     worker->beating = false;
+    worker->beat_missed = event->message == NULL;
     bool same = memcmp(worker->beat_lease, worker->lease.lease, GM_ID_BYTES) == 0;
     if (event->message == NULL || !gm_worker_lease_held(worker) || !same)
         return;

@@ -95,6 +95,7 @@ struct gm_worker {
 
     uint64_t beat_ms;                /* when the last one went out */
     bool beating;                    /* one is on its way */
+    bool beat_missed;                /* the last one got no answer */
     uint8_t beat_lease[GM_ID_BYTES]; /* what it was sent for: its answer says nothing of another */
 
     bool asking; /* `request` waits for its lease and must be asked again */

@@ -295,6 +295,27 @@ Test(worker, a_task_that_fails_is_given_back_with_the_reason)
 }
 
 /* As when there is no disk for its data: the broker is not asked for the next one at once. */
+Test(worker, keeps_a_lease_whose_inputs_do_not_come_while_the_broker_is_away)
+{
+    struct gm_worker_event failed = {
+        .kind = GM_WORKER_TASK_FAILED, .status = GM_TIMEOUT, .text = "no answer"};
+    struct stage stage;
+    stage_open(&stage);
+    greeted(&stage);
+    leased(&stage, 1);
+    failed.number = stage.did.number;
+    beats(&stage);
+    step(&stage, (struct gm_worker_event){.kind = GM_WORKER_HEARTBEAT_REPLY});
+    step(&stage, failed);
+    cr_assert(stage.did.run && stage.did.ask == NULL);
+    failed.number = stage.did.number;
+    beats(&stage);
+    heartbeat_answer(&stage, 1);
+    step(&stage, failed);
+    asks(&stage, GM_MESSAGE_RELEASE);
+    stage_close(&stage);
+}
+
 Test(worker, the_more_tasks_fail_in_a_row_the_later_it_asks_for_another)
 {
     struct stage stage;
