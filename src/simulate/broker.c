@@ -257,7 +257,9 @@ enum gm_status gm_simulate_broker_event(struct gm_sim_broker *at, struct gm_brok
         at->broker, event, &at->decided);
     if (status != GM_OK)
         return gm_error_set(err, status, "the broker stopped: %s", at->decided.err.text);
-    const bool dies = gm_simulate_random_fault(sim, sim->options.faults.crash_ppm);
+    /* A new process could not know that it has no network yet. */
+    const bool dies = sim->now_ms >= at->online_ms &&
+                      gm_simulate_random_fault(sim, sim->options.faults.crash_ppm);
     if (!dies || gm_simulate_random_chance(sim, HALF_PPM))
         GM_TRY(decision_store(at, event, err));
     if (!dies)

@@ -174,6 +174,7 @@ struct gm_machine {
     struct gm_sim_broker *at; /* to which it is connected */
     uint64_t moved_ms;        /* when it went there */
     uint64_t wakes_ms;        /* it sleeps until then */
+    uint64_t resumes_ms;      /* if it is suspended, its owner needs it until then */
     bool trusted, liar, free, lost;
     enum gm_misconduct misconduct;
     uint32_t forged_ppm;

@@ -366,9 +366,11 @@ static enum gm_status event_make(struct gm_market_sim *sim, const struct gm_simu
         return GM_OK;
     case GM_SIMULATE_EVENT_TICK:
         hand->ticks = false;
-        event->kind = moment->number == 0                                    ? GM_WORKER_START
-                      : gm_worker_phase(hand->worker) == GM_WORKER_SUSPENDED ? GM_WORKER_RESUME
-                                                                             : GM_WORKER_TICK;
+        event->kind = moment->number == 0 ? GM_WORKER_START
+                      : gm_worker_phase(hand->worker) == GM_WORKER_SUSPENDED &&
+                              sim->now_ms >= machine->resumes_ms
+                          ? GM_WORKER_RESUME
+                          : GM_WORKER_TICK;
         return GM_OK;
     case GM_SIMULATE_EVENT_REOPENED:
         machine->lost = gm_simulate_random_chance(sim, GM_PPM / 2);

@@ -4,7 +4,7 @@ target_link_options(gm_signatures INTERFACE LINKER:--wrap=crypto_sign_detached L
 gm_test(NAME market_signatures SOURCES test_signatures.c DEPENDS gm_market_kit)
 
 # A job to train (lab), what is stored of it, and markets of src/simulate under checks (sim).
-add_library(gm_market_kit STATIC blobs.c check.c conduct.c lab.c lab_alone.c lab_rounds.c purse.c sim.c step.c story.c)
+add_library(gm_market_kit STATIC blobs.c check.c conduct.c lab.c lab_alone.c lab_rounds.c pool.c purse.c sim.c step.c story.c)
 target_link_libraries(gm_market_kit PUBLIC gm_signatures gm_test_kit gm_worker gm_broker_server gm_simulate gm_model gm_train)
 
 gm_test(NAME market SOURCES test_market.c DEPENDS gm_market_kit)
@@ -19,6 +19,7 @@ gm_test(NAME market_advice SOURCES test_advice.c DEPENDS gm_market_kit gm_client
 gm_test(NAME market_diloco SOURCES test_diloco.c rounds.c DEPENDS gm_market_kit LABELS ci)
 gm_test(NAME market_groups SOURCES test_groups.c DEPENDS gm_market_kit)
 gm_test(NAME market_fed SOURCES test_fed.c DEPENDS gm_market_kit)
+gm_test(NAME market_pool SOURCES test_pool.c DEPENDS gm_market_kit gm_client)
 gm_test(NAME market_adversary SOURCES test_adversary.c DEPENDS gm_market_kit LABELS ci_once)
 gm_test(NAME market_restore SOURCES test_restore.c backups.c DEPENDS gm_market_kit LABELS ci_once)
 gm_test(NAME market_random SOURCES test_random.c DEPENDS gm_market_kit LABELS ci)
@@ -29,6 +30,7 @@ if(TARGET market_faults) # the server's loading code reads the simulated clock
 endif()
 if(NOT GM_SANITIZE)
   gm_script_test(NAME market_faults_all SCRIPT new_seeds.sh ARGS $<TARGET_FILE:market_faults> 1000 LABELS all)
+  gm_script_test(NAME market_pool_all SCRIPT new_seeds.sh ARGS $<TARGET_FILE:market_pool> 200 LABELS all)
   # Its dispute is about a segment that was paid before a restore.
   gm_command_test(NAME market_faults_rerun COMMAND market_faults ENVIRONMENT GM_MARKETS=1 GM_MARKETS_FROM=475)
   gm_command_test(NAME market_diloco_all COMMAND market_diloco LABELS all ENVIRONMENT GM_MARKETS=60)

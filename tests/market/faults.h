@@ -66,6 +66,10 @@ enum {
     X(BUYER_DIED, "deaths of a buyer that was feeding")                                            \
     X(FEEDS_DROPPED, "times that a job lost or dropped feeds")                                     \
     X(TOKENS_CAUGHT, "clean fed jobs that had got false tokens")                                   \
+    X(POOL, "markets that were the pool of up")                                                    \
+    X(SUSPENSION, "suspensions of the broker")                                                     \
+    X(FED_STOPPED, "clean fed jobs that their buyer had stopped early")                            \
+    X(KEPT_PAID, "segments that a restore kept although they were paid after its backup")          \
     X(UNPAID_LOST, "exception: unjudged results lost with the state")                              \
     X(UNPAID_FOLLOWER, "exception: segments that fell with their worker's previous one")           \
     X(UNPAID_ZEROS, "exception: unpaid zeros from a forged state")                                 \
@@ -131,6 +135,7 @@ struct gm_faults_buyer {
     bool gave_up; /* it cancels instead */
     bool content; /* all of its jobs had ended when it last looked */
     uint64_t redo_ppm;
+    uint32_t stop_step;     /* it ends its fed job before this step; 0: it does not */
     uint64_t dead_until_ms; /* it feeds nothing before then */
     uint64_t recheck; /* its choice about doubtful steps; 0: it raises --redo where that helps */
 };
@@ -154,7 +159,7 @@ struct gm_faults_lease {
     bool claims_nan;      /* its worker said that a step diverges */
     uint32_t zeros_count; /* of its audits that found mostly zeros */
     uint32_t pay_count;
-    uint64_t pay_nano;
+    uint64_t pay_nano, paid; /* the amount, and its moment */
 };
 
 enum gm_faults_note_kind {
@@ -273,6 +278,8 @@ bool gm_faults_clients_content(const struct gm_faults *faults);
 
 /* ---- the oracle (faults_oracle.c, faults_ledger.c) ---- */
 void gm_faults_observe(struct gm_faults *faults, const struct gm_broker_event *event);
+/* Nobody can reach the broker for so long from now on, which makes no worker late. */
+void gm_faults_absence_note(struct gm_faults *faults, uint64_t away_ms);
 void gm_faults_branch(struct gm_faults *faults, uint64_t from, bool forks);
 bool gm_faults_is_ancestor(const struct gm_faults *faults, uint64_t moment, uint64_t later);
 /* Whether the broker's state descends from that moment. */

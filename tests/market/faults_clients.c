@@ -90,6 +90,10 @@ static void buyer_make(struct gm_faults *faults, struct gm_faults_buyer *buyer)
     gm_key_from_seed(&buyer->key, seed);
     buyer->redo_ppm = GM_REDO_PPM / 2 * gm_faults_below(faults, 3);
     buyer->recheck = gm_faults_below(faults, GM_RECHECK_KEEP + 1);
+    const struct gm_recipe *recipe = &faults->sim->options.labs[buyer - faults->buyers].recipe;
+    if (recipe->fed && gm_faults_below(faults, 2) == 0)
+        buyer->stop_step = (uint32_t)gm_faults_below(faults, recipe->step_count);
+    gm_sim_admit(faults->sim, &buyer->key, GM_ROLE_BUYER);
     credit_add(faults, &buyer->key, FUNDS_NANO, false);
 }
 
@@ -160,7 +164,7 @@ static uint64_t budget_draw(struct gm_faults *faults, size_t buyer)
     const uint64_t flops = (uint64_t)gm_cost_job_flops(&lab->recipe, &lab->programs);
     uint64_t rest = 0;
     const uint64_t nano = gm_cost_nano(flops, faults->sim->options.price, &rest);
-    return amount_mark(faults, nano / 2 + gm_faults_below(faults, nano * 3 / 2));
+    return nano == 0 ? 0 : amount_mark(faults, nano / 2 + gm_faults_below(faults, nano * 3 / 2));
 }
 
 static void submit_add(struct gm_faults *faults, size_t buyer)
@@ -237,6 +241,19 @@ static void feed_send(struct gm_faults *faults, const struct gm_faults_job *job,
                     (const char *)reply->error.text.data);
 }
 
+/* In place of the feed for this step, as after an evaluation that shows no gain. */
+static void job_stop(struct gm_faults *faults, const struct gm_faults_job *job, uint64_t step)
+{
+    struct gm_message ask = {.type = GM_MESSAGE_FEEDS_ASK, .feeds_ask.step = UINT64_MAX};
+    struct gm_message halt = {.type = GM_MESSAGE_FEED_HALT,
+                              .feed_halt = {.step = step, .ends_job = 1}};
+    memcpy(ask.feeds_ask.job, job->id, GM_ID_BYTES);
+    memcpy(halt.feed_halt.job, job->id, GM_ID_BYTES);
+    const struct gm_message *reply = gm_sim_ask(faults->sim, &faults->buyers[job->buyer].key, &ask);
+    memcpy(halt.feed_halt.after, reply->feeds.answers, GM_ROOT_BYTES);
+    feed_send(faults, job, &halt);
+}
+
 /* Its buyer dies now and then, for up to two minutes, and old feeds arrive once more. */
 static void job_feed(struct gm_faults *faults, struct gm_faults_job *job)
 {
@@ -258,6 +275,10 @@ static void job_feed(struct gm_faults *faults, struct gm_faults_job *job)
     if (gm_faults_below(faults, 16) == 0) {
         buyer->dead_until_ms = sim->market.now_ms + gm_faults_below(faults, 120000);
         faults->counts[GM_FAULTS_BUYER_DIED]++;
+        return;
+    }
+    if (buyer->stop_step != 0 && feed.feed.step == buyer->stop_step) {
+        job_stop(faults, job, feed.feed.step);
         return;
     }
     faults->counts[GM_FAULTS_FEEDS_DROPPED] += feed.feed.step < job->fed[0].feed.step;

@@ -147,7 +147,8 @@ void gm_faults_invariants_check(struct gm_faults *faults)
         GM_FAULTS_CHECK(faults, info->state == GM_JOB_DONE || faults->jobs[i].cancelled != 0,
                         "progress: job %zu has ended in state %d", i, (int)info->state);
         GM_FAULTS_CHECK(faults, info->disputes == 0, "progress: job %zu is still in dispute", i);
-        steps_check(faults, i, info->step);
+        if (!faults->sim->options.pool)
+            steps_check(faults, i, info->step);
         words_check(faults, i, info->stored_steps);
         gm_faults_report_check(faults, &faults->jobs[i], info);
     }

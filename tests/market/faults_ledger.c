@@ -129,7 +129,7 @@ static int64_t commands_check(struct reading *reading)
                 bookings_count(reading, message->credit.out ? GM_POSTING_DEBIT : GM_POSTING_CREDIT,
                                message->credit.nano);
             issued_nano += (int64_t)(count * message->credit.nano) * (message->credit.out ? -1 : 1);
-        } else if (message->type == GM_MESSAGE_SUBMIT) {
+        } else if (message->type == GM_MESSAGE_SUBMIT && message->submit.budget_nano != 0) {
             count = bookings_count(reading, GM_POSTING_BUDGET, message->submit.budget_nano);
         } else if (message->type == GM_MESSAGE_BUDGET && message->budget.nano != 0) {
             count = bookings_count(reading, GM_POSTING_BUDGET, message->budget.nano);

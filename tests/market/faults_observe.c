@@ -209,6 +209,17 @@ static void note_add(struct gm_faults *faults, enum gm_faults_note_kind kind,
            lease->lied ? ", a lie" : "");
 }
 
+void gm_faults_absence_note(struct gm_faults *faults, uint64_t away_ms)
+{
+    gm_log(&faults->log, GM_LOG_INFO, "== the broker is away for %llu ms",
+           (unsigned long long)away_ms);
+    faults->counts[GM_FAULTS_SUSPENSION]++;
+    for (size_t i = 0; i < faults->lease_count; i++) {
+        faults->leases[i].due_ms += away_ms;
+        faults->leases[i].heard_ms += away_ms;
+    }
+}
+
 /* Each of these messages begins with its lease's id. */
 static bool is_about_lease(enum gm_message_type type)
 {

@@ -118,9 +118,11 @@ static void weights_compare(struct gm_faults *faults, size_t index)
     if (!done && reply->type == GM_MESSAGE_ERROR) /* cancelled before it had weights */
         return;
     const struct gm_msg_state_info *state = &reply->state_info;
+    const uint32_t stop = faults->buyers[job->buyer].stop_step;
+    faults->counts[GM_FAULTS_FED_STOPPED] += done && stop != 0;
     GM_FAULTS_CHECK(faults,
                     reply->type == GM_MESSAGE_STATE_INFO &&
-                        (!done || state->step == gm_lab_last_step(lab)),
+                        (!done || state->step == (stop != 0 ? stop : gm_lab_last_step(lab))),
                     "weights: job %zu is done without its last step's weights", index);
     struct gm_hash *alone = calloc(lab->recipe.state_count, sizeof *alone);
     if (lab->recipe.site_count == 0)
@@ -267,6 +269,8 @@ void gm_faults_pay_check(struct gm_faults *faults)
             continue;
         GM_FAULTS_CHECK(faults, lease != NULL && lease->pay_count++ == 0,
                         "pay: posting %zu pays for no lease, or for one that was paid", i);
+        lease->pay_nano = posting->moves[0].nano;
+        lease->paid = faults->postings[i].moment;
         const struct gm_account held =
             gm_account_make(GM_ACCOUNT_HELD, lease->holder->key.public_key.bytes);
         /* Fractions of a nano-credit are carried over. */
@@ -275,7 +279,7 @@ void gm_faults_pay_check(struct gm_faults *faults)
                             posting->moves[0].nano - lease_nano(lease, lease->price) <= 1,
                         "pay: posting %zu is not what its lease promised", i);
     }
-    for (size_t i = 0; i < faults->lease_count; i++) {
+    for (size_t i = 0; !faults->sim->options.pool && i < faults->lease_count; i++) {
         const struct gm_faults_lease *lease = &faults->leases[i];
         /* Sites train for their own sake, and a rerun in a dispute is paid only to its winner. */
         if (lease->holder->trusted || lease->holder->liar ||
@@ -479,6 +483,28 @@ static int64_t cost_nano(const struct gm_faults *faults, const struct gm_faults_
     return sum;
 }
 
+/* The pay for honest segments that no restore has taken from the job, less what liars' stakes have
+   paid in the buyer's place. */
+static int64_t kept_nano(struct gm_faults *faults, size_t job)
+{
+    int64_t sum = 0;
+    for (size_t i = 0; i < faults->lease_count; i++) {
+        const struct gm_faults_lease *lease = &faults->leases[i];
+        if (lease->job != job || lease->purpose != GM_SEGMENT_TRAIN || lease->holder->liar ||
+            gm_faults_noted(faults, lease, GM_FAULTS_DELIVERED, true) == 0)
+            continue;
+        sum += (int64_t)lease->pay_nano;
+        faults->counts[GM_FAULTS_KEPT_PAID] += !gm_faults_survives(faults, lease->paid);
+    }
+    for (size_t i = 0; i < faults->posting_count; i++) {
+        const struct gm_posting_token *posting = &faults->postings[i].token;
+        if (posting->kind == GM_POSTING_AMENDS &&
+            memcmp(posting->job, faults->jobs[job].id, GM_ID_BYTES) == 0)
+            sum -= (int64_t)posting->moves[0].nano;
+    }
+    return sum;
+}
+
 void gm_faults_cost_check(struct gm_faults *faults)
 {
     for (size_t i = 0; i < faults->job_count; i++) {
@@ -493,6 +519,10 @@ void gm_faults_cost_check(struct gm_faults *faults)
                                        : liar_replicas_nano(faults, i) +
                                              disputes_nano(faults, i, once) +
                                              orphan_twins_nano(faults, i);
+        const int64_t kept = kept_nano(faults, i);
+        GM_FAULTS_CHECK(faults, lost || cost >= kept,
+                        "cost: job %zu cost %lld, but keeps segments that were paid %lld", i,
+                        (long long)cost, (long long)kept);
         faults->counts[GM_FAULTS_REPLICA_OF_LIAR] += cost > (int64_t)(once + redo);
         GM_FAULTS_CHECK(faults, cost <= (int64_t)(once + redo + replicas),
                         "cost: job %zu%s cost %lld, but its work is worth %llu and --redo %llu", i,

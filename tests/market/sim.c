@@ -187,6 +187,8 @@ static void market_make(struct gm_sim *sim)
     for (size_t i = 0; i < market->broker_count; i++)
         config_set(options, &market->brokers[i].config);
     gm_sim_machines_cast(sim);
+    if (options->pool)
+        gm_sim_pool_make(sim);
 }
 
 struct gm_sim *gm_sim_new(const struct gm_sim_options *options)
@@ -198,12 +200,15 @@ struct gm_sim *gm_sim_new(const struct gm_sim_options *options)
     for (size_t i = 0; i < sim->market.broker_count; i++)
         GM_SIM_MUST(sim, gm_simulate_broker_start(&sim->market.brokers[i], &err));
     sim->at = sim->market.brokers;
+    gm_sim_admit(sim, &sim->market.requester, GM_ROLE_BUYER);
     if (options->hooks == NULL && options->price != 0)
         gm_sim_credit(sim);
     for (size_t i = 0; options->hooks == NULL && !options->unsubmitted && i < options->lab_count;
          i++)
         gm_sim_submit(sim, i);
     GM_SIM_MUST(sim, gm_simulate_begin(&sim->market, &err));
+    if (options->pool)
+        gm_sim_pool_begin(sim);
     return sim;
 }
 
@@ -220,6 +225,10 @@ void gm_sim_free(struct gm_sim *sim)
 static void second_pass(struct gm_sim *sim)
 {
     struct gm_market_sim *market = &sim->market;
+    if (gm_sim_broker_is_away(sim))
+        return;
+    if (sim->options.pool)
+        gm_sim_pool_disturb(sim);
     if (gm_sim_chance(sim, sim->options.clock_ppm)) {
         market->unix_shift_ms -= sim->clock_error_ms;
         sim->clock_error_ms = (int64_t)(gm_sim_random(sim) % 20000000) - 10000000;

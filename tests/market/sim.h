@@ -51,6 +51,8 @@ struct gm_sim_options {
     bool mixed;
     uint32_t partition_count; /* 0: one broker, alone */
     bool segments;            /* the workers take them, and the broker gives them where it can */
+    bool pool;                /* gm_sim_pool_choose */
+    uint32_t pause_ppm;       /* chance per second that a card of a pool pauses, for minutes */
     size_t liar_count;        /* the last of the workers */
     enum gm_sim_lie lie;
     enum gm_misconduct misconduct; /* in segments... */
@@ -99,6 +101,11 @@ struct gm_sim_options {
 /* A calm market of one house and three workers, and a stormy one. */
 struct gm_sim_options gm_sim_calm(struct gm_lab *labs, size_t count, uint64_t seed);
 struct gm_sim_options gm_sim_stormy(struct gm_lab *labs, size_t count, uint64_t seed);
+/* Makes it the pool of `gradmill up`: closed, free, with even draws and a trusted CPU that takes no
+   segments. The cards are 100 times as fast, come late, and pause. */
+void gm_sim_pool_choose(struct gm_sim_options *options);
+/* The value of an environment variable. */
+uint64_t gm_sim_number(const char *variable, uint64_t otherwise);
 /* Until its jobs have ended, and the house has compared all that it had to; asserts that they do.
  */
 struct gm_sim *gm_sim_run_to_end(const struct gm_sim_options *options);

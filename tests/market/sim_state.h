@@ -75,6 +75,17 @@ void gm_sim_task_conduct(void *ctx, uint32_t hand, const struct gm_task *task, b
 /* Once a second. */
 void gm_sim_workers_disturb(struct gm_sim *sim);
 
+/* ---- pools, and brokers that sleep (pool.c) ---- */
+/* Before the broker starts, once the workers have, and once a second. */
+void gm_sim_pool_make(struct gm_sim *sim);
+void gm_sim_pool_begin(struct gm_sim *sim);
+void gm_sim_pool_disturb(struct gm_sim *sim);
+/* Makes the key a member, if the market is a pool. */
+void gm_sim_admit(struct gm_sim *sim, const struct gm_key *key, uint64_t roles);
+/* Suspends the only broker, and returns for how many milliseconds nobody can reach it. */
+uint64_t gm_sim_broker_suspend(struct gm_sim *sim);
+bool gm_sim_broker_is_away(const struct gm_sim *sim);
+
 /* ---- credits (purse.c) ---- */
 /* Gives the requester more than it will need. */
 void gm_sim_credit(struct gm_sim *sim);

@@ -68,6 +68,12 @@ void gm_sim_expect_alone(const struct gm_sim *sim, size_t index, const struct gm
     free(alone);
 }
 
+uint64_t gm_sim_number(const char *variable, uint64_t otherwise)
+{
+    const char *value = getenv(variable);
+    return value == NULL ? otherwise : strtoull(value, NULL, 10);
+}
+
 /* Of the story that this process tells. */
 static uint64_t seeds_all, seeds_tried;
 

@@ -24,6 +24,7 @@ enum {
     QUIET_SECONDS = 3,
     SITES = 3,
     GROUPS_EVERY = 7, /* seeds, of which two have keys with several devices */
+    POOL_EVERY = 11,  /* seeds, of which two are the pool of up unless they need more */
     SPARE_SEEDS = 16,
     LONG_RUN = 200, /* seeds, in which the rare events happen too */
 };
@@ -45,7 +46,7 @@ struct story {
     struct gm_story_hooks hooks;
     struct part parts[GM_SIM_PARTITIONS_MAX];
     size_t part_count;
-    uint32_t cancels;
+    uint32_t cancels, suspensions;
     bool third_waits;    /* the third job is submitted once the first has finished */
     uint32_t subtle_for; /* lies that audits miss, before the liar tells one that they find */
     enum gm_sim_lie blatant;
@@ -87,7 +88,8 @@ static void start(struct gm_sim *sim)
         story_of(sim)->sim = faults->sim = sim;
         faults->at = sim->at;
         sim->at->config.price_moves = false;
-        sim->at->config.replay_first = 2; /* trust within a short job */
+        if (!sim->options.pool)
+            sim->at->config.replay_first = 2; /* trust within a short job */
         sim->at->config.burn_ppm = sim->at->config.stake_ppm = 300000;
         sim->market.unix_shift_ms = MIDNIGHT_MS - (int64_t)(sim->options.seed * 7919 % 40000);
     }
@@ -213,6 +215,10 @@ static void second(struct gm_sim *sim)
         quiet = quiet && busy_with(&story->parts[i]) == NULL;
     }
     story->quiet_seconds = quiet ? story->quiet_seconds + 1 : 0;
+    if (!quiet && story->suspensions > 0 && one_in(sim, 12)) {
+        gm_faults_absence_note(faults_at(sim), gm_sim_broker_suspend(sim));
+        story->suspensions--;
+    }
 }
 
 static bool is_over(const struct gm_sim *sim)
@@ -345,6 +351,9 @@ static struct gm_sim_options market_draw(struct story *story, struct gm_lab *lab
         story->parts[i].restores = below(&state, 4);
         story->parts[i].failovers = below(&state, 3);
     }
+    story->suspensions = story->part_count == 1 && below(&state, 3) == 0 ? 2 : 0;
+    if (story->part_count == 1 && mode != FEDERATED && seed % POOL_EVERY < 2)
+        gm_sim_pool_choose(&options);
     return options;
 }
 
@@ -402,6 +411,7 @@ static void market_judge(struct story *story)
     story->parts->faults.counts[GM_FAULTS_TRANSFER_FORK] += sent_nano != 0;
     GM_FAULTS_CHECK(&story->parts->faults, llabs(sent_nano) <= forked_nano,
                     "ledger: %lld nano-credits are lost between partitions", (long long)sent_nano);
+    story->parts->faults.counts[GM_FAULTS_POOL] += story->sim->options.pool;
     story->parts->faults.counts[GM_FAULTS_MOVE] += story->sim->market.moves;
     story->parts->faults.counts[GM_FAULTS_GROUP_STEP] += story->sim->market.group_steps;
     story->parts->faults.counts[GM_FAULTS_RECALL] += story->sim->market.recalls;
@@ -431,7 +441,7 @@ static void market_try(uint64_t seed, uint64_t *counts)
     sim->market.forges_zeros = seed % (2 * FED) == FED + SEGMENTS;
     for (size_t i = 0; i < story->part_count; i++)
         gm_faults_clients_open(partition_enter(story, i), &story->parts->faults);
-    if (!gm_sim_run_until(sim, LIMIT_MS, is_over))
+    if (!gm_sim_run_until(sim, LIMIT_MS + story->suspensions * UINT64_C(3600000), is_over))
         stall_tell(story);
     market_judge(story);
     replay[0] = '\0';
@@ -443,12 +453,6 @@ static void market_try(uint64_t seed, uint64_t *counts)
     free(story);
     for (size_t i = 0; i < GM_FAULTS_BUYERS; i++)
         gm_lab_fini(&labs[i]);
-}
-
-static uint64_t number_of(const char *variable, uint64_t otherwise)
-{
-    const char *value = getenv(variable);
-    return value == NULL ? otherwise : strtoull(value, NULL, 10);
 }
 
 /* The first event before `end` that has not happened, or `end`. */
@@ -468,8 +472,8 @@ Test(market_faults, no_restore_lie_or_retry_costs_an_honest_party)
 #undef X
     };
     uint64_t counts[GM_FAULTS_EVENT_COUNT] = {0};
-    uint64_t seed = number_of("GM_MARKETS_FROM", 1);
-    const uint64_t count = number_of("GM_MARKETS", gm_trials_few() ? 8 : 24);
+    uint64_t seed = gm_sim_number("GM_MARKETS_FROM", 1);
+    const uint64_t count = gm_sim_number("GM_MARKETS", gm_trials_few() ? 8 : 24);
     const uint64_t end = seed + count;
     const size_t due = count == 1         ? 0
                        : count < LONG_RUN ? GM_FAULTS_RESTORE_BRANCH
