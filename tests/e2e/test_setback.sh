@@ -44,8 +44,9 @@ until_true made_up
 job_at "$shown" || fail "the reason is gone before the steps are made up for"
 
 until_true stopped_ahead b
-ask cancel "$job" 2>&1 | grep -q "because it ended before those weights were uploaded" || fail "cancel does not say what it lost"
+ask cancel "$job" 2>&1 | grep -q "$why\|are still on a worker" || fail "cancel does not say what is missing"
+until_true job_says "$why"
 until_true grep -q "the job is cancelled after step" "$dir/watch.log"
 finish TERM broker
 broker_start --segments always
-[ "$(ask status "$job" | grep -o "because it ended before those weights" | wc -l)" -eq 1 ] || fail "after a restart: $(ask status "$job")"
+[ "$(ask status "$job" | grep -o "$why" | wc -l)" -eq 1 ] || fail "after a restart: $(ask status "$job")"

@@ -262,7 +262,8 @@ gradmill_status gm_jobs_watch(gradmill_context *context, gradmill_broker *broker
 
 /* ---- cancelling ---- */
 
-/* The job is cancelled whatever happens here, so a failure only leaves the view as it was. */
+/* Waits a little for the refund and for the last steps' weights. The job is cancelled whatever
+ * happens here, so a failure only leaves the view as it was. */
 static void refund_wait(struct gm_market *market, struct gm_job_view *view)
 {
     for (unsigned waited_ms = 0;; waited_ms += POLL_MS) {
@@ -272,7 +273,8 @@ static void refund_wait(struct gm_market *market, struct gm_job_view *view)
             *view = now;
         if (status == GM_NOT_FOUND)
             view->left_nano = 0;
-        if (status != GM_OK || view->left_nano == 0 || waited_ms >= REFUND_MS)
+        const bool closed = view->left_nano == 0 && view->stored_steps == view->step;
+        if (status != GM_OK || closed || waited_ms >= REFUND_MS)
             return;
         gm_clock_wait_ms(POLL_MS);
     }
@@ -301,6 +303,11 @@ static enum gm_status job_cancel(struct gm_buyer *buyer, struct gm_error *err)
     const struct gm_job_view before = view;
     refund_wait(&buyer->market, &view);
     setback_tell(buyer->call, &before, &view);
+    if (view.stored_steps < view.step)
+        gm_call_log(buyer->call, GM_LOG_WARN,
+                    "the weights of step %llu are still on a worker: keep it running until it has "
+                    "uploaded them",
+                    (unsigned long long)view.step);
     gm_buyer_unsettled_tell(buyer, &view);
     json_t *result = gm_job_view_json(&view);
     (void)json_object_set_new(result, "was", json_string(was));

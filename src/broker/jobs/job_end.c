@@ -179,6 +179,7 @@ enum gm_status gm_broker_job_end(struct gm_broker *broker, struct gm_broker_job 
         GM_TRY(gm_broker_segments_close(broker, job, 0));
         return job_leave(broker, job);
     }
+    const bool waited = job->recheck.closing == GM_BROKER_CLOSING_FOR_PAY;
     const bool behind = gm_broker_job_behind(job) != NULL;
     const uint32_t progress = gm_broker_job_progress(job);
     if (job->recheck.outcome == 0)
@@ -191,12 +192,13 @@ enum gm_status gm_broker_job_end(struct gm_broker *broker, struct gm_broker_job 
     job->budget.stopped_unix_ms = 0;
     job->dirty = true;
     GM_TRY(gm_broker_tasks_close(broker, job, 0));
-    if (behind || gm_broker_job_progress(job) < progress) {
+    const bool loses = behind || gm_broker_job_progress(job) < progress;
+    if (loses)
         gm_broker_setback_note(job, "it ended before those weights were uploaded");
-        const size_t length = strlen(job->text); /* which is stored, unlike the note */
-        if (job->setback.step != 0 && strstr(job->text, job->setback.why) == NULL)
-            snprintf(job->text + length, sizeof job->text - length, "; %s", job->setback.why);
-    }
+    /* The text is stored, unlike the note. */
+    if ((loses || (waited && gm_broker_job_progress(job) < job->setback.step)) &&
+        job->setback.step != 0 && strstr(job->text, job->setback.why) == NULL)
+        gm_text_append(job->text, sizeof job->text, "; %s", job->setback.why);
     if (behind) /* what is kept is whole */
         GM_TRY(gm_broker_job_step_back(broker, job));
     if (gm_broker_job_repeats(job))
