@@ -186,6 +186,32 @@ static void restore(struct gm_store *backup)
     cr_assert_eq(info().doubtful_steps, LONG);
 }
 
+/* The backup has a segment that waits for its twin, and the cancellation pays for it. */
+Test(evidence, a_restore_refunds_no_steps_that_the_buyer_keeps)
+{
+    struct gm_desk *desk = &market.story.desk;
+    both_begin();
+    operator_credit();
+    run_deliver(&market, &first);
+    struct gm_store *backup = gm_desk_store_copy(desk);
+    const uint64_t before_nano = info().cost_nano;
+    market_cancel(&market);
+    run_deliver(&market, &twin);
+    cr_assert_eq(info().cost_nano, before_nano + 2 * pay(LONG));
+    desk->config.books = (struct gm_broker_books){backup, gm_broker_ledger_query};
+    desk->config.leases_kept = 0;
+    cr_assert_eq(gm_broker_restored_mark(backup, NULL), GM_OK);
+    store_replace(backup);
+    cr_assert(info().state == GM_JOB_CANCELLED && info().stored_steps == LONG);
+    cr_assert_eq(info().cost_nano, before_nano + pay(LONG));
+    cr_assert_eq(market_job(&market)->restore.lost_nano, pay(LONG), "the twin is lost");
+    market_wait(&market, 5, NULL);
+    market_convict(&market, FIRST);
+    cr_assert_eq(market_job(&market)->budget.repaid_nano +
+                     market_job(&market)->budget.returned_nano,
+                 pay(LONG), "the forfeit goes to who has paid");
+}
+
 static void recheck_decides(int liar, int honest)
 {
     restore(dispute_open(liar));

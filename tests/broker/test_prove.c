@@ -54,6 +54,17 @@ Test(prove, a_chain_that_is_found_right_proves_a_rate_to_the_broker_and_to_other
     prover_fini(&p);
 }
 
+Test(prove, a_suspension_of_the_broker_gives_a_device_no_time_for_free)
+{
+    struct prover p;
+    prover_init(&p);
+    prover_take(&p, 1);
+    p.desk.suspended_ms = 60000;
+    prover_compute(&p, p.task.seed);
+    prover_expect_error(prover_attest(&p), GM_STALE);
+    prover_fini(&p);
+}
+
 Test(prove, a_tensor_profile_has_a_rate_of_its_own)
 {
     struct prover p;
