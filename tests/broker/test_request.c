@@ -151,7 +151,7 @@ Test(request, a_key_has_a_daily_quota_of_ids)
     payday_open(&payday, &(struct gm_broker_config){.burn_ppm = 1, .stake_ppm = 1}, 4);
     payday_work(&payday, GM_DESK_WORKER, 1);
     for (uint64_t id = 1; id <= GM_BROKER_REQUESTS_PER_DAY; id++) {
-        desk->now_ms += 10; /* within its quota of requests */
+        desk->now_ms += 100; /* within its quota of requests */
         cr_assert_eq(bond(0, true, id), GM_OK);
     }
     gm_desk_restart(desk);

@@ -105,5 +105,7 @@ worker_start forger --lie gradient
 until_true is_banned
 until_true disputes_are 0
 [ "$(account_of b earned)" != "$earned" ] || fail "the winner of the dispute was not paid"
-"$gradmill" verify "$dir"/broker/fraud/*.fraud >/dev/null || fail "the dispute left no fraud proof"
+for proof in "$dir"/broker/fraud/*.fraud; do
+    "$gradmill" verify "$proof" >/dev/null || fail "the dispute left no fraud proof"
+done
 say "ok: a dispute outlives its job"
