@@ -82,7 +82,7 @@ sed -n 2p "$dir/out.txt" | grep -q 'replicas no: ' || fail "the advice is not fi
 "$gradmill" simulate "$dir/job.json" --workers 4 --memory 1KiB --house-memory 1KiB --for 5m >"$dir/out.txt"
 grep -q 'waits for a .*worker with .* MiB of memory' "$dir/out.txt" || fail "an unfinished job: $(cat "$dir/out.txt")"
 
-simulate --workers 40 --gflops 1 --house-gflops 1 --broker-line 100KiB --segments never
+simulate --workers 40 --gflops 1 --house-gflops 1 --broker-line 100KiB --segments never --seed 6
 less "$plenty" "$(figure job seconds)" || fail "a thin line holds nobody up"
 # The gradients fill it, and about half as much goes out.
 less 0.9 "$(figure simulated line_in)" || fail "a thin line is not full"
