@@ -14,7 +14,9 @@ enum gm_status gm_market_recheck(struct gm_market *market, const uint8_t id[stat
     GM_TRY(gm_job_view_get(market, id, &view, err));
     if ((gm_client_features(market->client) & GM_FEATURE_RECHECK) == 0)
         return gm_error_set(err, GM_UNSUPPORTED, "this broker is too old to recheck jobs");
-    *needed = view.doubtful_steps > 0 || (view.contestable && !choice->keep);
+    const bool disputed =
+        view.disputed_steps > 0 && (gm_client_features(market->client) & GM_FEATURE_PRESENCE) != 0;
+    *needed = view.doubtful_steps > 0 || ((view.contestable || disputed) && !choice->keep);
     if (!*needed)
         return GM_OK;
     request.budget = (struct gm_msg_budget){
@@ -27,24 +29,37 @@ enum gm_status gm_market_recheck(struct gm_market *market, const uint8_t id[stat
     return gm_order_book(market, &order, &request, request.budget.request, err);
 }
 
+static const char *remedy_of(const struct gm_job_view *view)
+{
+    const bool has_checkpoint = view->clean_step < view->stored_steps;
+    if (view->rechecking)
+        return "a recheck is under way, and gradmill recheck --wait funds and awaits it";
+    if (view->doubtful_steps == 0)
+        return "gradmill recheck clears that if a trusted worker or two keys take part";
+    if (has_checkpoint && view->state != GM_JOB_FAILED)
+        return "gradmill recheck recomputes what is in doubt";
+    return view->state == GM_JOB_RUNNING
+               ? "the recomputed steps wait for a second key"
+               : "the broker can no longer recheck the job, so submit it again";
+}
+
 enum gm_status gm_job_view_clean(const struct gm_job_view *view, struct gm_error *err)
 {
     if (view->disputed_steps > 0 && !gm_job_view_has(view, GM_REASON_WEIGHTS_WRONG))
         return gm_error_set(err, GM_UNTRUSTED,
                             "the weights depend on %llu disputed %s%s: two keys have signed "
-                            "different results, and nothing proves yet which is right",
+                            "different results, and nothing proves yet which is right; %s",
                             (unsigned long long)view->disputed_steps, gm_job_view_unit(view),
-                            view->disputed_steps == 1 ? "" : "s");
+                            view->disputed_steps == 1 ? "" : "s", remedy_of(view));
     if (view->doubtful_steps == 0)
         return GM_OK;
     if (gm_job_view_has(view, GM_REASON_WEIGHTS_WRONG))
         return gm_error_set(err, GM_UNTRUSTED,
                             "the weights are wrong: a recheck has proved a step wrong that they "
                             "depend on; %s",
-                            view->rechecking ? "it has not replaced them yet"
-                                             : "gradmill recheck recomputes the steps after it");
-    return gm_error_set(
-        err, GM_UNTRUSTED,
-        "the weights are doubtful: they depend on unverified results of a key that "
-        "cheated or was contradicted; gradmill recheck recomputes what is in doubt");
+                            remedy_of(view));
+    return gm_error_set(err, GM_UNTRUSTED,
+                        "the weights are doubtful: they depend on unverified results of a key that "
+                        "cheated or was contradicted; %s",
+                        remedy_of(view));
 }

@@ -62,10 +62,11 @@ static void second_add(const struct gm_assurance *known, char *out)
     else if (known->second != GM_SECOND_NONE && known->single == known->stored)
         gm_text_append(out, GM_ASSURANCE_CHARS, "No second key has confirmed any result.\n");
     else if (known->second == GM_SECOND_WEIGHTED)
-        gm_text_append(out, GM_ASSURANCE_CHARS,
-                       "The second key was drawn by verified work; only its owner could forge what "
-                       "it confirmed.\n"
-                       "A trusted worker may stand in for it, and such runs count as replays.\n");
+        gm_text_append(
+            out, GM_ASSURANCE_CHARS,
+            "The second key was drawn by verified work; only with that key could anybody forge "
+            "what it confirmed.\n"
+            "A trusted worker may stand in for it, and such runs count as replays.\n");
     else if (known->second == GM_SECOND_EVEN)
         gm_text_append(
             out, GM_ASSURANCE_CHARS,

@@ -1,6 +1,8 @@
 /* Two established keys try to end or stall a sound job, and no trusted worker is there. */
 #include "gm_test.h"
 
+#include <string.h>
+
 #include "segment_story.h"
 
 enum { STEPS = 12, CLAIMED = 2 };
@@ -96,6 +98,66 @@ Test(claims, claimants_that_stay_away_lose_their_trust_and_delay_no_step)
     cr_assert_eq(story_standing(&market.story, FIRST).verified_flops, 0);
     cr_assert_eq(story_standing(&market.story, SECOND).verified_flops, 0);
     cr_assert_eq(market_earned(&market, THIRD), market_flops(&market, CLAIMED, STEPS - CLAIMED));
+}
+
+/* The job is done, and only the third key vouches for the step that the absent keys dispute. */
+static void claimants_vanish(void)
+{
+    open_with(0);
+    two_keys_claim(CLAIMED, true);
+    third_refutes();
+    expect_right_end();
+    cr_assert(info().disputed_steps == 1 && info().doubtful_steps == 0);
+}
+
+static void recheck_run(int who, int beside)
+{
+    cr_assert_eq(market_recheck(&market), GM_MESSAGE_OK);
+    gm_desk_restart(&market.story.desk);
+    for (int i = 0; i < 200 && info().rechecking; i++) {
+        run_all(&market, who);
+        run_all(&market, beside);
+        market_wait(&market, 5, NULL);
+    }
+    cr_assert(!info().rechecking && info().doubtful_steps == 0 && market_is_right(&market));
+}
+
+Test(claims, a_trusted_recheck_clears_the_step_of_absent_claimants_and_costs_nobody_their_pay)
+{
+    claimants_vanish();
+    market_ban(&market, FIRST);
+    recheck_run(HOUSE, HOUSE);
+    cr_assert(info().disputed_steps == 0 && info().trusted_steps >= 1);
+    market_sleep(&market, 15);
+    cr_assert_eq(market_earned(&market, THIRD), market_flops(&market, CLAIMED, STEPS - CLAIMED));
+}
+
+Test(claims, a_recheck_by_one_key_clears_nothing_and_can_be_repeated_with_two)
+{
+    claimants_vanish();
+    recheck_run(THIRD, THIRD);
+    cr_assert_eq(info().disputed_steps, 1);
+    market_establish(&market, FOURTH, 1);
+    recheck_run(THIRD, FOURTH);
+    cr_assert_eq(info().disputed_steps, 0);
+}
+
+Test(claims, two_keys_clear_it_although_a_further_claim_waits_for_its_turn)
+{
+    claimants_vanish();
+    market_establish(&market, FOURTH, 1);
+    recheck_run(THIRD, FOURTH);
+    cr_assert_eq(info().disputed_steps, 0);
+}
+
+Test(claims, a_recheck_that_is_refused_leaves_no_doubt_behind)
+{
+    struct gm_message ask = {.type = GM_MESSAGE_BUDGET,
+                             .budget = {.request = {77}, .nano = 1, .recheck = GM_RECHECK_PAY}};
+    claimants_vanish();
+    memcpy(ask.budget.job, market.story.job, GM_ID_BYTES);
+    story_expect_error(market_ask(&market, BUYER, &ask), GM_REFUSED);
+    cr_assert(info().disputed_steps == 1 && info().doubtful_steps == 0 && !info().rechecking);
 }
 
 Test(claims, a_trusted_worker_that_arrives_refutes_them_in_shards)

@@ -4,7 +4,9 @@
 #include <string.h>
 
 #include "broker/report/rounds.h"
+#include "broker/report/timeline.h"
 #include "client/assurance.h"
+#include "client/recheck.h"
 #include "segment_story.h"
 
 static bool says(struct gm_job_view view, const char *words)
@@ -68,4 +70,55 @@ Test(job_reports, a_device_is_called_too_small_only_after_it_was_compared_with_t
     cr_assert_not(run_begin(&market, SECOND, &run));
     cr_assert_not(a_device_is_blamed(&market));
     story_fini(&market.story);
+}
+
+/* Returns the timeline of one step, whose shards and update these keys have computed. */
+static const char *timeline_of(int shards_by)
+{
+    static char text[4096];
+    struct story story;
+    struct gm_buf json;
+    story_init(&story, 0);
+    struct gm_desk *desk = &story.desk;
+    for (uint8_t request = 50; gm_desk_job(desk, story.job).step == 0; request++) {
+        const bool shard = gm_desk_lease(desk, shards_by, request)->type == GM_MESSAGE_LEASE;
+        gm_desk_work(desk, shard ? shards_by : HOUSE, &story.lab, request);
+    }
+    cr_assert_eq(gm_desk_job(desk, story.job).trusted_steps, shards_by == HOUSE);
+    gm_buf_init(&json, sizeof text - 1);
+    gm_broker_timeline_write(desk->broker, desk->broker->jobs[0], false, &json);
+    memcpy(text, json.data, json.size_bytes);
+    text[json.size_bytes] = '\0';
+    gm_buf_fini(&json);
+    story_fini(&story);
+    return text;
+}
+
+Test(job_reports, an_update_alone_gives_a_trusted_worker_no_step_in_the_timeline)
+{
+    const char *text = timeline_of(FIRST);
+    cr_assert(strstr(text, "\"computed_steps\":1") && !strstr(text, "\"trusted\":true"), "%s",
+              text);
+    cr_assert(strstr(timeline_of(HOUSE), "\"trusted\":true,\"banned\":false,\"computed_steps\":1"));
+}
+
+static bool advises(struct gm_job_view view, const char *words)
+{
+    struct gm_error err;
+    return gm_job_view_clean(&view, &err) == GM_UNTRUSTED && strstr(err.text, words) != NULL;
+}
+
+Test(job_reports, weights_that_fail_verification_come_with_the_remedy_that_can_work)
+{
+    struct gm_job_view view = {
+        .state = GM_JOB_DONE, .stored_steps = 8, .clean_step = 8, .disputed_steps = 1};
+    cr_assert(advises(view, "gradmill recheck"));
+    view.doubtful_steps = 1;
+    cr_assert(advises(view, "submit it again") && !advises(view, "gradmill recheck"));
+    view.state = GM_JOB_RUNNING;
+    cr_assert(advises(view, "wait for a second key"));
+    view.clean_step = 4;
+    cr_assert(advises(view, "gradmill recheck"));
+    view.rechecking = true;
+    cr_assert(advises(view, "under way"));
 }

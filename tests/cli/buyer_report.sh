@@ -25,11 +25,13 @@ lacks '^wrong tasks\|^wrong work\|^audits'
 expect 0 'bounds say nothing of the steps in segments' verify "0105$zeros"
 says '^tasks  *5 results'
 says '^wrong work'
-expect 0 'replayed: a forged one is found, unless both keys have one owner' verify "0200$zeros"
+expect 0 'replayed: a forged one is found, unless the two keys collude' verify "0200$zeros"
 lacks '%'
-expect 0 'other steps here ran on trusted workers$' verify "010001${zeros#00}"
-expect 0 'other steps here ran in shards (below) or on trusted' verify "010501${zeros#00}"
-expect 0 '^checks  *none were needed: trusted workers ran all' verify "000001${zeros#00}"
+# Only the record says what trusted workers ran. A fourth byte asks for one in which they ran it all.
+expect 0 "leaves out the job's other steps" verify "010501${zeros#00}"
+lacks 'on trusted workers\|operator\|owner'
+expect 0 '^checks  *none to report' verify "000001${zeros#00}"
+expect 0 '^checks  *none were needed: trusted workers ran all' verify "00000101${zeros#0000}"
 expect 0 '^checks  *none to report' verify "0000$zeros"
 lacks 'segments\|forged\|no bound\|^tasks'
 expect 0 '"forged_step_found":0.25,"wrong_step_found":0.26[45]' verify "0100$zeros" --json

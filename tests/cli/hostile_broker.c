@@ -56,6 +56,8 @@ static void reply_fill(const struct gm_message *request, struct gm_bytes token,
         if (request->job_ask.job[2] == 1 && request->job_ask.job[GM_ID_BYTES - 1] == 0) {
             reply->job_info.state = GM_JOB_DONE;
             reply->job_info.step = reply->job_info.step_count = 2000;
+            if (request->job_ask.job[3] == 1)
+                reply->job_info.stored_steps = reply->job_info.trusted_steps = 2000;
         }
         break;
     case GM_MESSAGE_JOB_AUDIT_ASK:

@@ -8,6 +8,8 @@
 #include <string.h>
 
 #include "broker/server/store/ledger_mirror.h"
+#include "broker/state/segment/disputes.h"
+#include "broker/state/segment/doubt.h"
 #include "broker/state/segment/phase.h"
 #include "broker/state/table.h"
 #include "job/best.h"
@@ -84,12 +86,16 @@ static enum gm_status blow_strike(struct telling *telling, struct gm_market_sim 
         return buyer_send(sim, &cancel, err);
     GM_TRY(gm_simulate_broker_leave(sim, machine, err));
     gm_simulate_workers_stop(sim, machine);
-    return blow == GM_ROUNDS_SILENCE ? GM_OK : gm_simulate_workers_start(sim, machine, err);
+    return blow == GM_ROUNDS_SILENCE || blow == GM_ROUNDS_ABSCOND
+               ? GM_OK
+               : gm_simulate_workers_start(sim, machine, err);
 }
 
 static bool moment_has_come(const struct telling *telling, const struct gm_market_sim *sim,
                             const struct gm_broker_job *job)
 {
+    if (telling->story.moment == GM_ROUNDS_AT_CLAIM)
+        return job->segments.count > 0 && job->segments.at[job->segments.count - 1]->is_claim;
     if (telling->story.moment != GM_ROUNDS_IN_CONTEST)
         return telling->story.moment == GM_ROUNDS_AT_ONCE || telling->replaced;
     for (size_t i = 0; i < job->segments.count; i++) {
@@ -240,6 +246,12 @@ static enum gm_status watch(void *ctx, struct gm_market_sim *sim, struct gm_erro
         GM_TRY(blow_strike(telling, sim, err));
     if (story->blow == GM_ROUNDS_INTERRUPT && !telling->reopened && job->state == GM_JOB_CANCELLED)
         GM_TRY(recheck_ask(telling, sim, err));
+    if (story->blow == GM_ROUNDS_ABSCOND && gm_broker_job_over(job)) {
+        *(telling->reopened ? &telling->end.disputed_after : &telling->end.disputed_before) =
+            gm_broker_disputed(sim->brokers->broker, job).steps;
+        if (!telling->reopened)
+            GM_TRY(recheck_ask(telling, sim, err));
+    }
     end_note(telling, sim, gm_simulate_broker_job(sim, 0));
     telling->decisions = sim->out->decisions;
     return GM_OK;

@@ -25,12 +25,14 @@ enum gm_rounds_blow {
     GM_ROUNDS_RESTORE, /* of a backup from two thirds of that time */
     GM_ROUNDS_CANCEL,
     GM_ROUNDS_INTERRUPT, /* the job is cancelled, and its buyer then pays for a recheck */
+    GM_ROUNDS_ABSCOND, /* the first worker goes for good, and the buyer rechecks what it disputes */
 };
 
 /* When the blow falls, once `blow_event` has passed. */
 enum gm_rounds_moment {
     GM_ROUNDS_AT_ONCE,
     GM_ROUNDS_IN_CONTEST,     /* the first worker's replay has contradicted an evaluation */
+    GM_ROUNDS_AT_CLAIM,       /* an established key has claimed NaN */
     GM_ROUNDS_AT_REPLACEMENT, /* a recheck has just given a round other weights */
 };
 
@@ -57,6 +59,7 @@ struct gm_rounds_story {
 struct gm_rounds_end {
     enum gm_job_state state;
     uint32_t round, doubtful_rounds, refills;
+    uint32_t disputed_before, disputed_after; /* rounds, when that recheck begins and ends */
     bool right; /* its newest state is the one that it has alone after so many rounds */
     uint32_t losses_missing, losses_forged; /* validation losses, up to its newest round */
     uint32_t losses_stale; /* that stayed on record when their weights were replaced */

@@ -168,7 +168,7 @@ static void choices_write(FILE *out, const struct gm_market_quote *quoted, const
     static const char *const labels[] = {"one key ", "two keys"};
     static const char *const texts[] = {
         "audits make skipping work unprofitable, but one forged step can install any weights",
-        "with \"verify\": {\"replicate\": 1}, only the second key's owner can forge a step"};
+        "with \"verify\": {\"replicate\": 1}, nobody can forge a step without the second key"};
     for (int twins = 0; quoted->checkable && twins <= 1; twins++) {
         const bool priced = quoted->terms.price != 0;
         (void)fprintf(out, "%s %s%s%s%s\n", labels[twins],

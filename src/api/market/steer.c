@@ -111,8 +111,11 @@ static enum gm_status recheck_order(struct gm_buyer *buyer, struct gm_error *err
     const bool contests = view.contestable;
     GM_TRY(gm_market_recheck(&buyer->market, id, &choice, &needed, err));
     if (!needed)
-        gm_call_log(buyer->call, GM_LOG_INFO,
-                    "no step of the job is in doubt, so there is nothing to recheck");
+        gm_call_log(
+            buyer->call, GM_LOG_INFO, "%s",
+            view.disputed_steps > 0 && !choice.keep
+                ? "this broker is too old to recheck disputed steps: wait for the dispute's end"
+                : "no step of the job is in doubt, so there is nothing to recheck");
     GM_TRY(gm_job_view_get(&buyer->market, id, &view, err));
     if (wait)
         GM_TRY(recheck_wait(buyer, id, contests, &view, err));
@@ -120,8 +123,8 @@ static enum gm_status recheck_order(struct gm_buyer *buyer, struct gm_error *err
     if (wait && contests)
         GM_TRY(gm_job_view_outcome(&view, err));
     const enum gm_status status = wait ? gm_job_view_clean(&view, err) : GM_OK;
-    return status == GM_OK
-               ? GM_OK
+    return status == GM_OK || view.clean_step >= view.stored_steps
+               ? status
                : gm_error_at(err, status, "the recheck's budget ran out, or it was stopped");
 }
 

@@ -73,7 +73,7 @@ static void sabotage_print(FILE *out, const struct gm_msg_job_audit *audit,
     if (audit->segment_replayed >= audit->segment_steps) {
         (void)fprintf(out,
                       "sabotage    all of these steps were replayed: a forged one is found, unless "
-                      "both keys have one owner\n%s",
+                      "the two keys collude\n%s",
                       others
                           ? "            the first line also counts steps that are in dispute, or "
                             "whose replay is not on record\n"
@@ -83,7 +83,7 @@ static void sabotage_print(FILE *out, const struct gm_msg_job_audit *audit,
     (void)fprintf(
         out,
         "sabotage    the chance that one forged step is found is at least\n"
-        "            %.3g %% for a subtle forgery, unless both keys have one owner\n"
+        "            %.3g %% for a subtle forgery, unless the two keys collude\n"
         "            %.3g %% if that step's whole new state is wrong\n"
         "            nothing is claimed of steps that were neither audited nor replayed\n",
         found_percent(audit, 0), found_percent(audit, 1));
@@ -108,15 +108,12 @@ static void segments_print(FILE *out, const struct gm_job_view *view,
         (unsigned long long)audit->segment_steps, view->replicas != 0 ? "inner " : "",
         gm_text_s(audit->segment_steps), (unsigned long long)audit->segment_audits,
         (unsigned long long)audit->segment_replayed, (unsigned long long)audit->segment_unreplayed);
-    const uint64_t moved =
-        view->moved_steps * (view->replicas == 0 ? 1 : view->replicas * view->inner_steps);
-    if (audit->segment_steps + moved < steps_done(view))
-        (void)fprintf(out, "            the job's other steps here ran %son trusted workers%s\n",
-                      audit->results > 0 ? "in shards (below) or " : "",
-                      view->state == GM_JOB_RUNNING ? ", or their segment has not arrived yet"
-                                                    : "");
+    if (audit->segment_steps < steps_done(view))
+        (void)fprintf(out,
+                      "            this leaves out the job's other steps: see \"keys\" above\n");
     /* An older broker does not say whether there are any. */
-    if (audit->segment_steps < steps_done(view) && (moved > 0 || view->single_steps == UINT64_MAX))
+    if (audit->segment_steps < steps_done(view) &&
+        (view->moved_steps > 0 || view->single_steps == UINT64_MAX))
         (void)fprintf(
             out, "            steps that came with the state of a moved job are not covered\n");
     sabotage_print(out, audit, view);
@@ -132,10 +129,9 @@ static const char *no_checks_text(const struct gm_job_view *view)
     if (strcmp(view->profile, gm_profile_name(GM_PROFILE_FAST)) == 0 ||
         strcmp(view->profile, gm_profile_name(GM_PROFILE_PRIVATE)) == 0)
         return "none: gradients cannot be checked under this job's profile";
-    if (view->state == GM_JOB_DONE)
+    if (view->trusted_steps > 0 && view->trusted_steps + view->moved_steps == view->step)
         return "none were needed: trusted workers ran all of its steps at this broker";
-    return "none to report: no untrusted worker has delivered a result or a whole segment, and "
-           "trusted workers need no checks";
+    return "none to report: the broker has counted no result or segment of an untrusted key";
 }
 
 static void shards_print(FILE *out, const struct gm_msg_job_audit *audit)
@@ -150,7 +146,7 @@ static void shards_print(FILE *out, const struct gm_msg_job_audit *audit)
                   (unsigned long long)audit->tiles, gm_text_s(audit->tiles));
     (void)fprintf(out, "replays     %llu result%s recomputed by trusted workers\n",
                   (unsigned long long)audit->replays, gm_text_s(audit->replays));
-    (void)fprintf(out, "second runs %llu result%s recomputed by another operator's worker\n",
+    (void)fprintf(out, "second runs %llu result%s recomputed by a second key\n",
                   (unsigned long long)audit->replicas, gm_text_s(audit->replicas));
 }
 
@@ -183,6 +179,8 @@ static void checks_print(FILE *out, const struct gm_job_checks *checks)
     }
     if (shards && segments)
         (void)fprintf(out, "            these two bounds say nothing of the steps in segments\n");
+    if ((shards || segments) && checks->view.doubtful_steps + checks->view.disputed_steps > 0)
+        (void)fprintf(out, "            these figures do not cover doubtful or disputed steps\n");
     if (checks->view.doubtful_steps > 0)
         gm_plain_print(out, "DOUBTFUL    %s\n", checks->view.text);
     else if (checks->view.disputes > 0)

@@ -14,6 +14,9 @@
 
 enum { REDO_MAX = 1 << 20 };
 
+/* The broker sees no fault in what the buyer's own replay refutes, so it would recheck nothing. */
+#define REDO_REMEDY "if gradmill selftest passes here, train the job yourself or at another broker"
+
 const struct gm_option gm_verify_job_options[] = {
     GM_VERIFY_JOB_OPTIONS, GM_SET_OPTION, GM_DEVICE_OPTIONS, {NULL, NULL, NULL, NULL}};
 
@@ -214,11 +217,16 @@ static enum gm_status job_verify(struct gm_buyer *buyer, struct gm_error *err)
         GM_TRY(redo_some(buyer, id, job_path != NULL ? &recipe : NULL, count, &checks.redo, err));
     GM_TRY(gm_call_result(buyer->call, checks_json(&checks), err));
     if (checks.redo.right != checks.redo.drawn)
-        return gm_error_set(err, GM_UNTRUSTED, "%llu of %llu results are not right: %s",
+        return gm_error_set(err, GM_UNTRUSTED, "%llu of %llu results are not right: %s; %s",
                             (unsigned long long)(checks.redo.drawn - checks.redo.right),
-                            (unsigned long long)checks.redo.drawn, checks.redo.wrong);
+                            (unsigned long long)checks.redo.drawn, checks.redo.wrong,
+                            checks.redo.right + checks.redo.gone == checks.redo.drawn
+                                ? "verify again when the job has ended, and distrust a broker that "
+                                  "still withholds them"
+                                : REDO_REMEDY);
     if (checks.redo.weights == GM_REDO_OTHERS)
-        return gm_error_set(err, GM_UNTRUSTED, "the job's weights are not what its last %s gives",
+        return gm_error_set(err, GM_UNTRUSTED,
+                            "the job's weights are not what its last %s gives; " REDO_REMEDY,
                             gm_job_view_unit(&checks.view));
     return gm_job_view_clean(&checks.view, err);
 }

@@ -77,8 +77,10 @@ uint32_t gm_broker_past_newest(const struct gm_broker_job *job)
 static uint64_t steps_replayed(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     const struct gm_assurance known = gm_broker_assurance(broker, job);
-    return gm_u64_min(job->segments.replayed,
-                      known.rounds ? job->segments.steps : known.repeated + known.unrecorded);
+    /* A round that rests on one key has at least one inner step without a replay. */
+    const uint64_t unconfirmed = gm_u64_min(known.single - known.moved, job->segments.steps);
+    return gm_u64_min(job->segments.replayed, known.rounds ? job->segments.steps - unconfirmed
+                                                           : known.repeated + known.unrecorded);
 }
 
 enum gm_status gm_broker_job_audit_ask(struct gm_broker *broker,

@@ -14,10 +14,12 @@
 #include "broker/jobs/job_end.h"
 #include "broker/jobs/job_open.h"
 #include "broker/jobs/kept_results.h"
+#include "broker/jobs/segment_end.h"
 #include "broker/state/query.h"
 #include "broker/state/records/record.h"
 #include "broker/state/reply.h"
 #include "broker/state/segment/assurance.h"
+#include "broker/state/segment/disputes.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/provenance.h"
 #include "broker/state/segment/unit.h"
@@ -220,6 +222,36 @@ bool gm_broker_recheck_knows(const struct gm_broker *broker, const struct gm_mov
     return false;
 }
 
+/* ---- disputed steps ---- */
+
+/* An absent key holds a dispute open for a week, so the buyer may have its steps recomputed. That
+   decides nothing about the dispute or its pay. */
+static enum gm_status disputed_mark(struct gm_broker_job *job, bool doubtful)
+{
+    for (size_t i = 0; i < job->segments.count; i++) {
+        const struct gm_broker_segment *run = job->segments.at[i];
+        if (!gm_broker_taints_weights(job, run))
+            continue;
+        const uint32_t first = gm_broker_segment_step(run);
+        const uint32_t end = gm_broker_unit(job)->chained ? gm_broker_segment_end(run) : first + 1;
+        for (uint32_t step = first; step < end; step++)
+            GM_TRY(doubtful ? gm_broker_provenance_doubt(job, step, false)
+                            : gm_broker_provenance_undoubt(job, step));
+    }
+    return GM_OK;
+}
+
+/* The record does not tell a round's replicas apart, so a disputed one has to be replaced. */
+static enum gm_status disputed_recompute(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    GM_TRY(disputed_mark(job, true));
+    for (size_t i = 0; !gm_broker_unit(job)->chained && i < job->segments.count; i++) {
+        if (gm_broker_taints_weights(job, job->segments.at[i]))
+            GM_TRY(gm_broker_segment_doubt(broker, job, job->segments.at[i]));
+    }
+    return GM_OK;
+}
+
 /* ---- the buyer ---- */
 
 static const char *refusal(const struct gm_broker *broker, struct gm_broker_job *job,
@@ -234,7 +266,8 @@ static const char *refusal(const struct gm_broker *broker, struct gm_broker_job 
         return "blobs of the job are missing: ask again when they are back";
     if (choice == GM_RECHECK_PAY && gm_broker_job_over(job) &&
         !(can_reopen(job) && programs_read(broker, job)))
-        return "the checkpoints or files that a recheck needs are no longer kept";
+        return "the checkpoints or files that a recheck needs are no longer kept: submit the job "
+               "again";
     return NULL;
 }
 
@@ -273,23 +306,38 @@ static enum gm_status recheck_fund(struct gm_broker *broker, struct gm_broker_jo
                                GM_MONEY(least_nano, broker->config.currency));
 }
 
+/* Replies unless the request is granted. Checkpoints and cost follow from the doubtful steps, so
+   disputed ones are marked for the decision, and a refusal takes that back. */
+static enum gm_status request_decide(struct gm_broker *broker, struct gm_broker_job *job,
+                                     const struct gm_msg_budget *ask, bool *granted)
+{
+    const bool pays = ask->recheck == GM_RECHECK_PAY, marks = pays && !gm_broker_job_doubtful(job);
+    if (marks)
+        GM_TRY(disputed_mark(job, true));
+    const char *why = refusal(broker, job, ask->recheck);
+    *granted = why == NULL;
+    if (why != NULL)
+        GM_TRY(gm_broker_refuse(broker, GM_REFUSED, why));
+    else if (pays)
+        GM_TRY(recheck_fund(broker, job, ask->nano, granted));
+    if (*granted)
+        return pays ? disputed_recompute(broker, job) : GM_OK;
+    return marks ? disputed_mark(job, false) : GM_OK;
+}
+
 enum gm_status gm_broker_recheck_ask(struct gm_broker *broker, const struct gm_msg_budget *ask)
 {
     const struct gm_broker_id id = gm_broker_id_of(ask->job);
     struct gm_broker_job *job = gm_broker_job_find(broker, &id);
-    bool answered, funded = true;
+    bool answered, granted;
     GM_TRY(
         gm_broker_request_replay(broker, &(struct gm_message){.type = GM_MESSAGE_OK}, &answered));
     if (answered)
         return GM_OK;
     if (job == NULL || !gm_key_public_equal(&job->owner, &broker->event->peer))
         return gm_broker_no_job(broker);
-    const char *why = refusal(broker, job, ask->recheck);
-    if (why != NULL)
-        return gm_broker_refuse(broker, GM_REFUSED, why);
-    if (ask->recheck == GM_RECHECK_PAY)
-        GM_TRY(recheck_fund(broker, job, ask->nano, &funded));
-    if (!funded)
+    GM_TRY(request_decide(broker, job, ask, &granted));
+    if (!granted)
         return GM_OK;
     job->recheck.choice = ask->recheck;
     job->segments.nan_contested |= ask->recheck == GM_RECHECK_PAY && gm_broker_ended_by_claim(job);

@@ -24,7 +24,7 @@ bool gm_broker_recheck_awaits_replays(const struct gm_broker_job *job);
 /* Moves the job to the step at which it has to go on, once no work is under way. */
 enum gm_status gm_broker_recheck_settle(struct gm_broker *broker,
                                         struct gm_broker_job *job) GM_MUST_USE;
-/* Serves BUDGET with a choice about the job's doubtful steps. */
+/* Serves BUDGET with a choice about the job's doubtful or disputed steps. */
 enum gm_status gm_broker_recheck_ask(struct gm_broker *broker,
                                      const struct gm_msg_budget *ask) GM_MUST_USE;
 /* Whether the peer of the event is too old to be told that the state after `step` steps is in

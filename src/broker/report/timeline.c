@@ -7,6 +7,7 @@
 #include "broker/devices/presence.h"
 #include "broker/report/tables.h"
 #include "broker/state/query.h"
+#include "broker/state/segment/assurance.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/table.h"
 
@@ -50,17 +51,37 @@ static void steps_add(const struct timeline *timeline, struct row *row, enum dee
     }
 }
 
-static void block_add(struct timeline *timeline, const struct gm_broker_provenance *block)
+static uint64_t untrusted_steps(const struct gm_broker *broker,
+                                const struct gm_broker_provenance *block)
 {
+    uint64_t steps = 0;
+    for (size_t i = 0; i < block->author_count; i++)
+        steps |=
+            gm_broker_is_house(broker, &block->authors[i].key) ? 0 : block->authors[i].computed;
+    return steps;
+}
+
+/* A bar must not promise more than the assurance record. In shards, a trusted worker applies every
+   update, which says nothing about the gradients in it. */
+static void block_add(const struct gm_broker *broker, const struct gm_broker_job *job,
+                      const struct gm_broker_provenance *block, struct timeline *timeline)
+{
+    const struct gm_broker_assured assured = gm_broker_block_assured(broker, job, block);
     const uint64_t first = (uint64_t)block->number * GM_BROKER_PROVENANCE_STEPS;
+    const uint64_t untrusted = untrusted_steps(broker, block);
     uint64_t sets[KEYS_MAX + 1][DEEDS] = {{0}};
     for (size_t i = 0; i < block->author_count; i++) {
         const struct gm_broker_author *author = &block->authors[i];
-        const uint64_t confirmed = author->confirmed | author->confirmed_part;
-        if ((author->computed | confirmed) == 0)
+        uint64_t computed = author->computed;
+        uint64_t confirmed = (author->confirmed | author->confirmed_part) & assured.sound;
+        if (gm_broker_is_house(broker, &author->key)) {
+            confirmed = (confirmed | computed) & assured.trusted & untrusted;
+            computed &= assured.trusted & ~untrusted;
+        }
+        if ((computed | confirmed) == 0)
             continue;
         uint64_t *own = sets[row_find(timeline, &author->key)];
-        own[COMPUTED] |= author->computed;
+        own[COMPUTED] |= computed;
         own[CONFIRMED] |= confirmed;
     }
     for (size_t i = 0; i < timeline->row_count; i++) {
@@ -106,7 +127,7 @@ void gm_broker_timeline_write(const struct gm_broker *broker, const struct gm_br
     struct timeline timeline = {.step_count = gm_broker_job_head(job)};
     timeline.cell_steps = gm_u64_max(1, (timeline.step_count + CELLS - 1) / CELLS);
     for (size_t i = 0; i < job->provenance_count; i++)
-        block_add(&timeline, job->provenance[i]);
+        block_add(broker, job, job->provenance[i], &timeline);
     gm_json_write_open(out, "timeline", '{');
     gm_json_write_u64(out, "steps", timeline.step_count);
     gm_json_write_u64(out, "resolution", timeline.cell_steps);

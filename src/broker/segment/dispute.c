@@ -78,13 +78,26 @@ static enum gm_status both_ask(struct gm_broker *broker, struct gm_broker_job *j
     return GM_OK;
 }
 
+/* Or each waiting claim would taint one recheck. It gets its turn against the first run. */
+static bool spares_recheck(const struct gm_broker_job *job, const struct gm_broker_segment *segment,
+                           const struct gm_broker_segment *second)
+{
+    for (size_t i = 0; second->is_claim && segment->rechecks && i < job->segments.count; i++) {
+        const struct gm_broker_segment *first = job->segments.at[i];
+        if (gm_broker_overlap(first, second).differs && gm_broker_dispute_of(job, first) != NULL)
+            return true;
+    }
+    return false;
+}
+
 enum gm_status gm_broker_difference_note(struct gm_broker *broker, struct gm_broker_job *job,
                                          struct gm_broker_segment *segment,
                                          struct gm_broker_segment *second, bool *changed)
 {
     if (second->dispute.phase == GM_BROKER_DISPUTE_UNSTAGED)
         GM_TRY(gm_broker_dispute_end(broker, job, second, GM_BROKER_NEITHER));
-    if (!gm_broker_disputes(second) && gm_broker_dispute_of(job, segment) == NULL) {
+    if (!gm_broker_disputes(second) && gm_broker_dispute_of(job, segment) == NULL &&
+        !spares_recheck(job, segment, second)) {
         *changed = true;
         second->checks = segment->lease->id;
         if (segment->second == GM_BROKER_SECOND_DRAWN) /* the job's end does not wait for it */

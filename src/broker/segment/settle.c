@@ -20,6 +20,7 @@
 #include "broker/segment/replay.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
+#include "broker/state/segment/disputes.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/phase.h"
 #include "broker/state/segment/provenance.h"
@@ -84,6 +85,20 @@ static bool is_contradicted(const struct gm_broker_job *job,
     return false;
 }
 
+/* The buyer has paid to clear disputed steps, which one untrusted key cannot do. */
+static bool repeats_disputed(const struct gm_broker_job *job,
+                             const struct gm_broker_segment *segment)
+{
+    for (size_t i = 0; job->recheck.choice == GM_RECHECK_PAY && i < job->segments.count; i++) {
+        const struct gm_broker_segment *other = job->segments.at[i];
+        if (other->plan.first < gm_broker_segment_end(segment) &&
+            segment->plan.first < gm_broker_segment_end(other) &&
+            gm_broker_taints_weights(job, other))
+            return true;
+    }
+    return false;
+}
+
 static void checks_note(struct gm_broker *broker, struct gm_broker_job *job,
                         struct gm_broker_segment *segment, bool changed, bool replayed)
 {
@@ -112,7 +127,7 @@ static void checks_note(struct gm_broker *broker, struct gm_broker_job *job,
                         segment->audits * job->sizes.audit_flops);
     gm_broker_draw(broker, drawn, sizeof drawn);
     if (segment->second == GM_BROKER_SECOND_NONE &&
-        (replayed || is_contradicted(job, segment) ||
+        (replayed || is_contradicted(job, segment) || repeats_disputed(job, segment) ||
          gm_broker_lost_dispute_awaits(broker, segment) ||
          gm_load_u64(drawn) % GM_PPM <
              gm_u64_max(job->recipe.replay_ppm + job->recipe.replicate_ppm,

@@ -76,7 +76,8 @@ function timelinePanel({ steps, resolution, rows }, unit, linked) {
     html("div", { class: "lane", "data-key": "axis" }, html("div", { class: "wide" }),
       html("div", { class: "tools" }, soft(`${unit} 1`), soft(`${unit} ${whole(steps)}`))),
     html("div", { class: "legend", "data-key": "legend" }, DEEDS.map((deed) => html("span", {}, swatch(deed), deed.name))),
-    html("p", { class: "soft hint" }, `A key has a bar wherever it did any part of a ${unit}. Spot checks are not shown.`),
+    html("p", { class: "soft hint" }, `An untrusted key has a bar wherever it computed any part of a ${unit}. ` +
+      `Trusted work and confirmations show only where they cover the whole ${unit}. Spot checks are not shown.`),
     resolution > 1 && html("p", { class: "soft hint" }, `The bars are rounded out to ${plural(resolution, unit)}.`));
 }
 

@@ -85,6 +85,23 @@ bool gm_broker_step_is_trusted(const struct gm_broker *broker, const struct gm_b
     return false;
 }
 
+static struct gm_broker_assured assured_of(const struct gm_broker_job *job, uint32_t first,
+                                           struct gm_broker_standing_steps steps)
+{
+    const uint64_t here = steps_before(first, gm_broker_job_head(job)) &
+                          ~steps_before(first, job->segments.moved_steps);
+    const uint64_t sound = here & ~steps.single & ~steps.doubtful,
+                   trusted = here & trusted_of(steps);
+    return (struct gm_broker_assured){here, sound, trusted, sound & steps.confirmed & ~trusted};
+}
+
+struct gm_broker_assured gm_broker_block_assured(const struct gm_broker *broker,
+                                                 const struct gm_broker_job *job,
+                                                 const struct gm_broker_provenance *block)
+{
+    return assured_of(job, block->number * STEPS, block_weigh(broker, job, block));
+}
+
 struct gm_assurance gm_broker_assurance(const struct gm_broker *broker,
                                         const struct gm_broker_job *job)
 {
@@ -104,16 +121,13 @@ struct gm_assurance gm_broker_assurance(const struct gm_broker *broker,
     for (size_t i = 0; i < job->provenance_count; i++) {
         const uint32_t first = job->provenance[i]->number * STEPS;
         const struct gm_broker_standing_steps steps = block_weigh(broker, job, job->provenance[i]);
-        const uint64_t here = steps_before(first, head) & ~steps_before(first, moved);
-        const uint64_t sound = here & ~steps.single & ~steps.doubtful;
-        const uint64_t trusted = here & trusted_of(steps);
-        const uint64_t confirmed = sound & steps.confirmed & ~trusted;
+        const struct gm_broker_assured are = assured_of(job, first, steps);
         known.doubtful += count(steps.doubtful);
-        known.single += count(here & steps.single);
-        known.trusted += count(trusted);
-        known.confirmed += count(confirmed);
-        known.repeated += count(sound & steps.repeated);
-        known.unrecorded -= count((here & ~sound) | trusted | confirmed);
+        known.single += count(are.here & steps.single);
+        known.trusted += count(are.trusted);
+        known.confirmed += count(are.confirmed);
+        known.repeated += count(are.sound & steps.repeated);
+        known.unrecorded -= count((are.here & ~are.sound) | are.trusted | are.confirmed);
     }
     return known;
 }

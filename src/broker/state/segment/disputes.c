@@ -1,6 +1,7 @@
 #include "broker/state/segment/disputes.h"
 
 #include "broker/state/query.h"
+#include "broker/state/segment/doubt.h"
 #include "broker/state/segment/phase.h"
 #include "broker/state/segment/provenance.h"
 #include "broker/state/segment/second_runs.h"
@@ -143,7 +144,13 @@ static uint32_t steps_disputed(const struct gm_broker_job *job,
     return gm_broker_unit(job)->chained
                ? gm_broker_provenance_count(job, GM_BROKER_STEPS_SINGLE, segment->plan.first,
                                             gm_broker_segment_end(segment))
-               : segment->lease->task.kind == GM_TASK_GRADIENT;
+               : segment->lease->task.kind == GM_TASK_GRADIENT &&
+                     gm_broker_segment_step(segment) < gm_broker_job_head(job);
+}
+
+bool gm_broker_taints_weights(const struct gm_broker_job *job, const struct gm_broker_segment *run)
+{
+    return job->loaded && gm_broker_dispute_of(job, run) != NULL && steps_disputed(job, run) > 0;
 }
 
 struct gm_broker_disputed gm_broker_disputed(const struct gm_broker *broker,

@@ -46,6 +46,9 @@ bool gm_broker_survives_move(const struct gm_broker_job *job, const struct gm_br
 /* Some run has to end before the job can. */
 bool gm_broker_runs_awaited(const struct gm_broker_job *job);
 
+/* Whether the run is a disputed segment with unconfirmed steps on which the weights depend. */
+bool gm_broker_taints_weights(const struct gm_broker_job *job, const struct gm_broker_segment *run);
+
 struct gm_broker_disputed {
     uint32_t disputes;   /* that are open */
     uint32_t steps;      /* of their segments, that are in the weights and nobody has confirmed */
