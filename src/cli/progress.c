@@ -180,7 +180,8 @@ static void figures_add(struct line *line, const struct gm_progress *progress,
     if (!isnan(figures->loss_validation))
         part_add(line, "validation %.4f", (double)figures->loss_validation);
     if (figures->tokens_per_s > 0)
-        part_add(line, "%.0f tokens/s", figures->tokens_per_s);
+        part_add(line, "%.0f tokens/s%s", figures->tokens_per_s,
+                 figures->padded ? " with padding" : "");
     if (figures->workers > 0)
         part_add(line, "%u worker%s", figures->workers, gm_text_s(figures->workers));
     note_add(line, figures->note);

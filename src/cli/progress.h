@@ -45,6 +45,7 @@ struct gm_progress_figures {
     float loss;    /* NaN: not known */
     float loss_validation;
     double tokens_per_s;
+    bool padded;                 /* that rate counts padding too */
     float reward, answer_tokens; /* of GRPO, shown in place of the loss; else a length of 0 */
     uint32_t workers;            /* 0: not a market */
     const char *note;            /* NULL: none */

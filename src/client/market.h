@@ -143,7 +143,7 @@ struct gm_job_view {
     char name[256];
     uint64_t state, step, step_count;
     float loss_first, loss_last, loss_validation; /* NaN: not known */
-    uint64_t tokens_per_s, workers, working, reissued, rejected, rewinds;
+    uint64_t tokens_per_s, real_ppm, workers, working, reissued, rejected, rewinds;
     char text[GM_WIRE_TEXT_MAX + 1], setback[GM_WIRE_TEXT_MAX + 1];
     char shortfall[GM_WIRE_TEXT_MAX + 1];
     char profile[32];

@@ -101,7 +101,7 @@ if(NOT GM_SANITIZE AND NOT GM_PORTABLE) # a library is preloaded, to stand befor
   e2e_story(hung_device HELPER e2e_hang LABELS all opencl devices)
 endif()
 e2e_story(rented LABELS ci_once)
-e2e_story(machines LABELS all)
+e2e_story(machines LABELS ci_once)
 if(NOT GM_SANITIZE)
   add_library(e2e_wrong_clock MODULE wrong_clock.c)
   target_compile_definitions(e2e_wrong_clock PRIVATE _GNU_SOURCE)

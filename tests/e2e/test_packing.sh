@@ -21,6 +21,8 @@ until_true grep -q "key $(key_hex liar) is banned" "$dir/broker.log"
 worker_start a
 job_wait
 same_params "packed rows beside a liar"
+grep -q '"real_token_share":0\.[0-9]' "$dir/fetched/job.html" || fail "the page's rates count padding"
+ask status "$job" --json | grep -q '"real_tokens_per_s"' || fail "the status has no rate without padding"
 
 for name in liar a house broker; do # the next broker knows of no ban
     finish TERM $name

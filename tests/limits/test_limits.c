@@ -66,6 +66,18 @@ Test(limits, without_limits_nothing_that_is_seen_or_unknown_keeps_it_from_work)
     works(&day);
 }
 
+Test(limits, the_kind_of_a_halt_is_that_of_the_reason_given)
+{
+    struct day day = day_new((struct gm_limits){.scheduled = true, .temperature_mc = 30000});
+    cr_assert_eq(gm_hours_parse("", "Mon 11:00-13:00", &day.state.limits.hours, NULL), GM_OK);
+    pass(&day, 1);
+    cr_assert(day.order.cause == GM_LIMITS_FOR_BREAK && strstr(day.order.why, "cooling"));
+    pass(&day, 90 * MINUTE_MS);
+    cr_assert(day.order.cause == GM_LIMITS_FOR_HOURS && strstr(day.order.why, "its hours"));
+    say(&day, GM_LIMITS_PAUSE, 0);
+    cr_assert(day.order.cause == GM_LIMITS_FOR_OWNER && strstr(day.order.why, "paused"));
+}
+
 Test(limits, a_key_stops_it_at_once_and_the_task_is_kept_for_a_minute)
 {
     struct day day = day_new((struct gm_limits){.idle_ms = 5 * MINUTE_MS});

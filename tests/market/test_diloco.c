@@ -205,11 +205,17 @@ Test(diloco, a_recheck_clears_the_round_of_an_absent_claimant)
 {
     uint32_t disputed = 0;
     for (uint64_t seed = 1; seed <= 3; seed++) {
-        const struct gm_rounds_end end = gm_rounds_tell(
-            STORY(.seed = seed, .replicas = 2, .worker_count = 2, .steps = 60, .forged_ppm = 50000,
-                  .workers = {LIAR(GM_CLAIMS_DIVERGENCE)}, .blow = GM_ROUNDS_ABSCOND,
-                  .moment = GM_ROUNDS_AT_CLAIM, .limit_ms = 1800000));
-        cr_assert(end.state == GM_JOB_DONE && end.rewinds == 0);
+        const struct gm_rounds_end end =
+            gm_rounds_tell(&(struct gm_rounds_story){.seed = seed,
+                                                     .replicas = 2,
+                                                     .worker_count = 2,
+                                                     .steps = 60,
+                                                     .forged_ppm = 50000,
+                                                     .workers = {LIAR(GM_CLAIMS_DIVERGENCE)},
+                                                     .blow = GM_ROUNDS_ABSCOND,
+                                                     .moment = GM_ROUNDS_AT_CLAIM,
+                                                     .limit_ms = 1800000});
+        cr_assert(end.round == 10 && end.rewinds == 0);
         cr_assert(end.disputed_after == 0 && end.doubtful_rounds == 0);
         disputed += end.disputed_before;
     }

@@ -88,6 +88,10 @@ json_t *gm_job_view_json(const struct gm_job_view *view)
         gm_text_json(stuck ? view->text : ""), "needs_credits",
         gm_job_view_has(view, GM_REASON_NEEDS_CREDITS), "needs_owner", needs_owner, "setback",
         gm_text_json(view->setback), "waits", gm_job_view_has(view, GM_REASON_WAITS));
+    if (view->real_ppm != 0)
+        (void)json_object_set_new(
+            object, "real_tokens_per_s",
+            json_real((double)view->tokens_per_s * (double)view->real_ppm / GM_PPM));
     (void)json_object_set_new(object, "working", json_integer((json_int_t)view->working));
     (void)json_object_set_new(object, "nan_claimed",
                               json_boolean(gm_job_view_has(view, GM_REASON_NAN_CLAIMED)));

@@ -95,6 +95,7 @@ void gm_broker_job_row(const struct gm_broker *broker, const struct gm_broker_jo
     gm_row_real(row, "loss", gm_bits_f32(gm_broker_loss_newest(job)));
     gm_row_real(row, "loss_validation", gm_bits_f32(gm_broker_loss_curve_validation(job)));
     gm_row_count(row, "tokens_per_s", gm_broker_job_over(job) ? 0 : job->timing.tokens_per_s);
+    gm_row_real(row, "real_token_share", job->real_ppm == 0 ? NAN : (double)job->real_ppm / GM_PPM);
     gm_row_count(row, "seconds_left", seconds_left(job));
     gm_row_count(row, "reissued", job->reissued);
     gm_row_count(row, "rejected", job->rejected);

@@ -233,6 +233,7 @@ static void base_name(const struct gm_broker *broker, struct gm_broker_job *job,
 {
     struct gm_hash manifest;
     gm_plain_copy(job->base_name, sizeof job->base_name, submit->base);
+    job->real_ppm = submit->real_ppm <= GM_PPM ? submit->real_ppm : 0;
     memcpy(manifest.bytes, submit->manifest, GM_HASH_SIZE);
     if (job->recipe.frozen_count > 0 && job->recipe.site_count == 0 &&
         job->workers.size_bytes == 0 && gm_broker_may_name(broker, &manifest) &&

@@ -43,11 +43,14 @@ static void progress_show(struct watch *watch)
         gm_plain_print(stderr, "%s\n", text);
     }
     watch->stuck = stuck;
+    const bool padded =
+        watch->progress.json || json_object_get(job->object, "real_tokens_per_s") == NULL;
     struct gm_progress_figures figures = {
         .step = (uint32_t)gm_field_count(job, "step"),
         .loss = (float)gradmill_record_number(job, "loss_last"),
         .loss_validation = (float)gradmill_record_number(job, "loss_validation"),
-        .tokens_per_s = gradmill_record_number(job, "tokens_per_s"),
+        .tokens_per_s = gradmill_record_number(job, padded ? "tokens_per_s" : "real_tokens_per_s"),
+        .padded = padded,
         .workers = (uint32_t)gm_field_count(job, "workers"),
         .setback = gradmill_record_text(job, "setback"),
         .stopped = !is_running(job),
@@ -150,9 +153,10 @@ static void job_print_json(const gradmill_record *job)
                     "loss_validation tokens_per_s workers reissued rejected rewinds doubtful_steps "
                     "rechecking text budget left");
     gm_job_cost_print_fields(job);
-    gm_fields_print(job, "kept_until setback waits waiting needs_credits needs_owner nan_claimed "
-                         "single_steps disputes disputed_steps second_key assurance "
-                         "confirmed_steps trusted_steps unrecorded_steps working");
+    gm_fields_print(job,
+                    "kept_until setback waits waiting needs_credits needs_owner nan_claimed "
+                    "single_steps disputes disputed_steps second_key assurance "
+                    "confirmed_steps trusted_steps unrecorded_steps working real_tokens_per_s");
     (void)printf("}\n");
 }
 

@@ -89,6 +89,7 @@ const assuranceNote = (job) => job.assurance !== "" && html("p", { class: "soft"
 export function jobView(job, { query, change, currency, owner, linked }) {
   const series = lossSeries(job, 0, query, false), unit = unitOf([job]).toLowerCase();
   const count = (value) => value > 0 && whole(value);
+  const share = job.real_token_share ?? 1, mean = share * job.mean_tokens_per_s, now = Math.round(share * job.tokens_per_s);
   return {
     content: [assuranceNote(job),
       facts("tiles", [
@@ -101,8 +102,8 @@ export function jobView(job, { query, change, currency, owner, linked }) {
       timelinePanel(job.timeline, unit, linked),
       panel("Details", facts("facts", [["Base model", job.base],
         job.seconds > 0 && ["Duration", duration(Math.ceil(job.seconds)), `submitted ${dateTime(job.submitted_unix_ms)}`],
-        ["Tokens per second", job.mean_tokens_per_s > 0 ? significant(job.mean_tokens_per_s, 3) : count(job.tokens_per_s),
-          job.mean_tokens_per_s > 0 && `on average${job.tokens_per_s > 0 ? `, and ${whole(job.tokens_per_s)} now` : ""}`],
+        [`Tokens per second${job.real_token_share ? "" : ", with padding"}`, mean > 0 ? significant(mean, 3) : count(now),
+          mean > 0 && `on average${now > 0 ? `, and ${whole(now)} now` : ""}`],
         ["Owner", owner], ["ID", html("span", { class: "key" }, job.id)],
         ["Profile", job.profile], ["Replicas", count(job.replicas)], ["Inner steps per round", count(job.inner_steps)],
         ["Tasks reissued", count(job.reissued)], ["Results rejected", count(job.rejected)], ["Rewinds", count(job.rewinds)],
