@@ -6,7 +6,7 @@ market_open "$1"
 listed() { operate status | grep -q -e "$1"; }
 job_write job 1000000 1 0
 segments=always
-broker_start
+broker_start --segment-time 1h
 worker_start house --no-segments
 worker_start desk --label desk-1
 operate members add "$dir/desk.key.pub" --role worker || fail "no member"
