@@ -308,7 +308,6 @@ static enum gm_status program_bytes(void *ctx, const struct gm_hash *name, struc
     return GM_OK;
 }
 
-/* The job is quoted if `sent` is NULL. */
 struct giving {
     gm_market_moved_fn *use;
     void *ctx;

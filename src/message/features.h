@@ -56,8 +56,8 @@ enum gm_feature {
 #define GM_FEATURE_POOL     (UINT64_C(1) << 46) /* labels, departures, back-off, and a job's page */
 #define GM_FEATURE_GROUPS   (UINT64_C(1) << 47) /* a worker's equal devices share a segment */
 #define GM_FEATURE_HALT     (UINT64_C(1) << 48) /* a buyer may send FEED_HALT */
-#define GM_FEATURE_PRESENCE (UINT64_C(1) << 49) /* machines' states; padding; disputes' rechecks   \
-                                                 */
-#define GM_FEATURES_ALL ((UINT64_C(1) << 50) - 1)
+/* Machines report their states, jobs their padding, and disputed steps can be rechecked. */
+#define GM_FEATURE_PRESENCE (UINT64_C(1) << 49)
+#define GM_FEATURES_ALL     ((UINT64_C(1) << 50) - 1)
 
 #endif

@@ -132,6 +132,18 @@ Test(machines, a_job_says_that_its_device_is_paused_and_keeps_the_reason_from_th
     cr_assert(market_explains_key(&market, FIRST, "slot 0 is paused: somebody is here"));
 }
 
+Test(machines, a_machine_that_leaves_before_its_first_report_is_listed_once_with_its_reason)
+{
+    const struct gm_message farewell = {
+        .type = GM_MESSAGE_TROUBLE,
+        .trouble = {gm_message_text("it was stopped"), .leaves = 1, .machine = 1}};
+    gm_desk_restart(desk);
+    cr_assert(run_begin(&market, FIRST, &run));
+    market_ask(&market, FIRST, &farewell);
+    cr_assert(machines().count == 1 && machines().whole.activity == GM_ACTIVITY_GONE);
+    cr_assert_str_eq(machines().at[0].why, "it was stopped");
+}
+
 Test(machines, each_machine_of_a_key_has_its_own_state_and_a_restart_keeps_its_place)
 {
     const struct gm_message farewell = {

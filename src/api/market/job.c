@@ -263,7 +263,7 @@ gradmill_status gm_jobs_watch(gradmill_context *context, gradmill_broker *broker
 /* ---- cancelling ---- */
 
 /* Waits a little for the refund and for the last steps' weights. The job is cancelled whatever
- * happens here, so a failure only leaves the view as it was. */
+   happens here, so a failure only leaves the view as it was. */
 static void refund_wait(struct gm_market *market, struct gm_job_view *view)
 {
     for (unsigned waited_ms = 0;; waited_ms += POLL_MS) {

@@ -133,6 +133,13 @@ static void reported_add(const struct gm_broker *broker, const struct gm_broker_
     }
 }
 
+static bool is_unreported(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                          uint32_t slot, uint64_t mono_ms)
+{
+    return (peer->slots[slot].there || peer->slots[slot].heard_mono_ms != 0) &&
+           machine_at(broker, peer, slot, mono_ms) == NULL;
+}
+
 /* The devices of one worker name the same first slot. */
 static void unreported_add(const struct gm_broker *broker, const struct gm_broker_peer *peer,
                            uint64_t mono_ms, struct gm_broker_machines *out)
@@ -140,8 +147,7 @@ static void unreported_add(const struct gm_broker *broker, const struct gm_broke
     struct gm_machine_state *by_first[GM_SLOTS_MAX] = {NULL};
     for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++) {
         struct gm_machine_state **state = &by_first[peer->slots[slot].slot_first];
-        if ((!peer->slots[slot].there && peer->slots[slot].heard_mono_ms == 0) ||
-            machine_at(broker, peer, slot, mono_ms) != NULL)
+        if (!is_unreported(broker, peer, slot, mono_ms))
             continue;
         if (*state == NULL)
             *state = &out->at[out->count++];
@@ -238,12 +244,29 @@ void gm_broker_machine_note(const struct gm_broker *broker, struct gm_broker_pee
     earlier_runs_forget(broker, peer, *machine);
 }
 
+/* Just after the broker's restart, a machine may leave before its first report. It takes the
+   unreported devices along, and any that are another's come back when they are next heard. */
+static void unreported_adopt(const struct gm_broker *broker, const struct gm_broker_peer *peer,
+                             struct gm_broker_machine *machine)
+{
+    static const uint8_t none[GM_SLOTS_MAX];
+    if (memcmp(machine->slots, none, sizeof none) != 0)
+        return;
+    for (uint32_t i = 0; i < GM_SLOTS_MAX; i++) {
+        const struct gm_broker_slot *slot = &peer->slots[i];
+        if (is_unreported(broker, peer, i, broker->event->now.mono_ms) &&
+            (!slot->greeted || strcmp(slot->label, machine->label) == 0))
+            machine->slots[i] = GM_ACTIVITY_GONE;
+    }
+}
+
 void gm_broker_machine_leave(const struct gm_broker *broker, struct gm_broker_peer *peer,
                              const struct gm_msg_trouble *farewell)
 {
     if (farewell->machine == 0)
         return;
     struct gm_broker_machine *machine = machine_get(peer, farewell->machine, farewell->label);
+    unreported_adopt(broker, peer, machine);
     machine->left = true;
     machine->due_mono_ms = broker->event->now.mono_ms;
     gm_plain_copy(machine->why, sizeof machine->why, farewell->text);

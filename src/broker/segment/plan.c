@@ -327,7 +327,8 @@ static bool stands_back(const struct gm_broker *broker, const struct gm_broker_j
                         const struct gm_broker_parked *request)
 {
     const uint64_t waited_ms = broker->event->now.mono_ms - job->step_mono_ms;
-    const bool fresh = waited_ms<broker->config.heartbeat_ms, stalled = job->segments.stalls> 0;
+    const bool fresh = waited_ms < broker->config.heartbeat_ms;
+    const bool stalled = job->segments.stalls > 0;
     /* The providers are waiting for this slot, so it must not wait for them. */
     if (request->house && is_left_to_trusted(broker, job))
         return false;

@@ -28,8 +28,7 @@ const struct gm_verb gm_verb_recheck = {
              .summary = "recompute the steps of a job that a cheating worker took part in",
              .details =
                  "For a running or finished job whose weights status calls doubtful or disputed; "
-                 "status "
-                 "also says what the recheck costs. If a step proves wrong, all later steps "
+                 "status also says what the recheck costs. If a step proves wrong, all later steps "
                  "are recomputed too. What is left of the budget returns to your account "
                  "when the job ends. It also resumes a job that workers' claims of NaN have ended.",
              .options = recheck_options,

@@ -14,9 +14,8 @@ struct gm_pool_processes {
 
     struct gm_child broker, worker;
     struct gm_restart broker_restart, worker_restart;
-    _Atomic uint64_t
-        broker_down_ms;   /* when it was last seen down, on the monotonic clock; 0: never */
-    long log_start_bytes; /* where this run begins in the broker's log */
+    _Atomic uint64_t broker_down_ms; /* when it was last seen down (monotonic); 0: never */
+    long log_start_bytes;            /* where this run begins in the broker's log */
     char listening[GM_ADDRESS_CHARS], page[GM_ADDRESS_CHARS]; /* as the broker reports them */
     bool everywhere;                                          /* it listens on all interfaces */
     char line[2 * GM_ADDRESS_CHARS];                          /* by which this machine joins it */

@@ -2,6 +2,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "api/gpu_choice.h"
 #include "api/http_options.h"
 #include "base/clock.h"
 #include "base/plain_text.h"
@@ -272,6 +273,12 @@ static void ready_print(const struct up *up)
         "On strangers' cards, add --set verify.replicate=1: two workers then run each step.");
 }
 
+static void note_print(void *ctx, const char *text)
+{
+    (void)ctx;
+    gm_plain_print(stderr, "gradmill up: %s\n", text);
+}
+
 static enum gm_status pool_run(struct up *up, struct gm_error *err)
 {
     GM_TRY(pool_open(up, err));
@@ -284,6 +291,9 @@ static enum gm_status pool_run(struct up *up, struct gm_error *err)
     up->joined = operator_join(up);
     gm_pool_remember(&up->pool);
     address_warn(up);
+    gm_gpu_idle_tell(NULL, (struct gm_device_notes){note_print, NULL},
+                     (struct gm_gpu_idle){"the pool's own worker takes the CPU", "gradmill worker ",
+                                          .lends = true});
     if (gm_args_has(up->call->args, "--json"))
         GM_TRY(gm_json_print(json_pack("{s:s, s:s, s:s, s:s, s:s, s:s, s:b}", "event", "ready",
                                        "address", up->address, "key", up->pool.broker_key, "page",
