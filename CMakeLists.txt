@@ -36,6 +36,8 @@ if(SKBUILD AND NOT GM_PORTABLE AND NOT DEFINED GM_CUDA_ARCHITECTURES AND NOT GM_
   else()
     set(GM_CUDA OFF CACHE STRING "this machine has no NVIDIA GPU, or no nvcc for it")
   endif()
+elseif(SKBUILD AND GM_CUDA_ARCHITECTURES)
+  set(GM_CUDA ON CACHE STRING "the user has named architectures, and pip would hide a warning")
 endif()
 
 # In the order of the arrows: a folder may link only what stands above it.

@@ -6,7 +6,7 @@ function(gm_nvcc_find)
     get_filename_component(folder "${suitable}" DIRECTORY)
     find_program(GM_NVCC nvcc PATHS ${folder} NO_DEFAULT_PATH)
   endif()
-  find_program(GM_NVCC nvcc HINTS /usr/local/cuda/bin /opt/cuda/bin)
+  find_program(GM_NVCC nvcc HINTS /usr/local/cuda/bin /opt/cuda/bin PATHS ${PROJECT_SOURCE_DIR}/build-nvcc/cuda/bin)
   mark_as_advanced(GM_NVCC)
 endfunction()
 

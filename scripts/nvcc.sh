@@ -6,15 +6,22 @@ gpus_ask() { # FIELD
     PATH=$PATH:/usr/lib/wsl/lib nvidia-smi --query-gpu="$1" --format=csv,noheader 2>/dev/null
 }
 
-# Sets $capabilities ("75;89"), the newest of them as $card, $driver (550), and $driver_cuda, the newest major version
-# of nvcc whose kernels that driver loads. Fails if nvidia-smi shows no GPU.
+# Sets $capabilities ("75;89"), $driver (550), and $driver_cuda, the newest major version of nvcc whose kernels that
+# driver loads. The functions below serve $card and newer ones; it begins as the oldest. Fails if there is no GPU.
 gpus_read() {
     answer=$(gpus_ask compute_cap) || return 1
     capabilities=$(echo "$answer" | tr -d '. \r' | grep -x '[0-9][0-9]*' | sort -nu | paste -sd ';' -)
-    card=${capabilities##*;}
+    card=${capabilities%%;*}
     driver=$(gpus_ask driver_version | sed -n '1s/^\([0-9]*\).*/\1/p')
     driver_cuda=$((${driver:-0} >= 580 ? 13 : ${driver:-0} >= 525 ? 12 : 11))
     [ -n "$card" ]
+}
+
+# Gives up on $card, so that an old display card does not keep the others from CUDA. Fails if it is the newest.
+card_drop() {
+    [ "$card" != "${capabilities##*;}" ] || return 1
+    card=${capabilities#*"$card;"}
+    card=${card%%;*}
 }
 
 nvcc_major() { "$1" --version 2>/dev/null | sed -n 's/.*release \([0-9]*\).*/\1/p'; }
@@ -38,7 +45,7 @@ nvcc_fault() { # NVCC
     elif [ "$card" -lt "$oldest" ]; then
         echo "$1 compiles for sm_$oldest and later, but the GPU is sm_$card."
     elif ! said=$(nvcc_try "$1" 2>&1); then
-        echo "$1 does not work with this machine's g++; NVCC_CCBIN can name another one. It says:"
+        echo "$1 needs a g++ that it supports: install one, or name it in NVCC_CCBIN. nvcc says:"
         echo "$said" | grep -m 1 -i 'error\|fatal' || echo "$said"
     fi
 }
@@ -67,8 +74,11 @@ nvcc_wanted() {
 }
 
 nvcc_advice() {
-    echo "Gradmill is built without CUDA kernels, because no nvcc here suits driver $driver and a GPU of sm_$card."
-    nvccs_list | while read -r candidate; do nvcc_fault "$candidate"; done
+    echo "Gradmill is built without CUDA kernels for the GPU of sm_$card, because no nvcc here suits it and driver $driver."
+    ! in_wsl || echo "WSL2 has no OpenCL for NVIDIA's cards, so that GPU cannot be used."
+    faults=$(nvccs_list | while read -r candidate; do nvcc_fault "$candidate"; done)
+    [ -z "$faults" ] || echo "$faults"
+    case $faults in *NVCC_CCBIN*) return ;; esac
     echo "Install NVIDIA's CUDA toolkit $(nvcc_wanted) (https://developer.nvidia.com/cuda-toolkit-archive), and build again."
     case $(nvcc_wanted) in
         13) echo "Or let scripts/install-deps --gpu fetch nvcc from PyPI." ;;
@@ -77,7 +87,6 @@ nvcc_advice() {
     if [ "$card" -ge 75 ] && [ "$driver_cuda" -lt 13 ]; then
         echo "Or upgrade the driver to 580 or later, and let scripts/install-deps --gpu fetch nvcc from PyPI."
     fi
-    ! in_wsl || echo "WSL2 has no OpenCL for NVIDIA's cards, so the GPU cannot be used until then."
 }
 
 in_wsl() { uname -r | grep -qi microsoft; }

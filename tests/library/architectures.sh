@@ -37,4 +37,8 @@ expect "2.0" ""
 grep -q "Install NVIDIA.s CUDA toolkit" "$work/log" || fail "the user is not told what to install"
 expect "" "sm_80 compute_80" -DGM_CUDA_ARCHITECTURES=80
 expect "8.9" "" -DGM_CUDA=OFF
+# By hand, cuda-here undoes what an earlier driver has left in the cache.
+# shellcheck disable=SC2046
+expect "8.9" "sm_89 compute_89" -DGM_CUDA=OFF -DGM_NVCC=/bin/false $(scripts/cuda-here)
+! (expect "" "" -DGM_CUDA_ARCHITECTURES=80 -DGM_NVCC=/bin/false) >/dev/null 2>&1 || fail "kernels that were asked for are left out"
 expect "8.9" "sm_75 sm_80 sm_86 sm_89 sm_90* compute_*" -DGM_PORTABLE=ON

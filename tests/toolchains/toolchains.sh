@@ -47,7 +47,7 @@ use_ubuntu24() {
     ubuntu_gcc_make 3
 }
 
-# Fedora and Arch, with the packages that docs/reference/install.md names.
+# Fedora and Arch, with the newest of the packages that docs/reference/install.md names.
 use_newest() {
     environment_make env gcc gxx binutils cmake ninja pkg-config nng libsodium libhwloc libxml2-devel sqlite jansson \
         libcbor zlib pocl-cpu=7

@@ -106,5 +106,7 @@ called 'cmake -S . -B build-gpu .*-DGM_CUDA=OFF$'
 program_new bin/uname 'echo 5.15.167.4-microsoft-standard-WSL2'
 rm "$tree/calls"
 run_expect 5 'WSL2 has no OpenCL' scripts/gpu-check
+program_new bin/nvidia-smi 'echo Driver/library version mismatch; exit 18'
+run_expect 5 'version mismatch' scripts/gpu-check
 ! grep -q cmake "$tree/calls" || fail "the user waits for a build that cannot use the GPU"
 echo "both: as described"

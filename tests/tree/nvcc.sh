@@ -29,6 +29,7 @@ nvcc_new() { # NAME VERSION OLDEST-ARCHITECTURE [WHAT-COMPILING-DOES]
 expect() { # DRIVER "CAPABILITIES" PATTERN
     command_new nvidia-smi "case \$1 in *compute_cap) printf '%s\n' $2 ;; *) echo $1.54.15 ;; esac"
     rm -rf build-*
+    mkdir -p build-nvcc/half-made
     env -i PATH="$work/bin" scripts/install-deps --gpu >said 2>&1 || { cat said && exit 1; }
     env -i PATH="$work/bin" scripts/cuda-here --nvcc >>said 2>&1 || true
     grep -q -e "$3" said || { cat said && echo "FAILED: driver $1 with $2: expected \"$3\"" && exit 1; }
@@ -38,22 +39,25 @@ command_new dpkg-query 'echo installed'
 command_new apt-get 'exit 1'
 nvcc_new from-pypi 13.0 75
 nvcc_new from-conda 12.9 50
-command_new python3 'mkdir -p "$3/bin" && cp "${0%/*}/pip" "$3/bin/"'
+command_new python3 '[ ! -e "$3/half-made" ] && mkdir -p "$3/bin" && cp "${0%/*}/pip" "$3/bin/"'
 command_new pip 'to=${0%/bin/pip}/lib/python3.10/site-packages/nvidia/cu13/bin; mkdir -p "$to" && cp "$PATH/from-pypi" "$to/nvcc"'
 
 expect 580 8.9 'a clone/build-nvcc/.*/nvcc$'
 expect 580 "6.1 12.0" 'build-nvcc/.*/nvcc$'
+expect 580 "6.1 12.0" 'without CUDA kernels for the GPU of sm_61'
 expect 550 8.9 'install micromamba or conda'
 expect 550 8.9 'upgrade the driver to 580'
 command_new conda 'mkdir -p "$5/bin" && cp "$PATH/from-conda" "$5/bin/nvcc"'
 expect 550 8.9 'build-nvcc-12/bin/nvcc$'
 expect 580 7.0 'build-nvcc-12/bin/nvcc$'
+expect 580 "8.6 6.1" 'build-nvcc-12/bin/nvcc$'
+expect 580 "8.6 3.5" 'build-nvcc/.*/nvcc$'
 expect 515 8.6 'CUDA toolkit 11'
 
 # The machine's own is taken if it suits.
 nvcc_new nvcc 12.4 50
 expect 580 8.9 "${work##*/}/bin/nvcc$"
-[ ! -e build-nvcc ]
+[ ! -e build-nvcc/installed ]
 nvcc_new nvcc 13.0 75
 expect 550 8.9 'build-nvcc-12/bin/nvcc$'
 expect 515 8.6 'CUDA 13, which is too new for driver 515'
@@ -66,4 +70,5 @@ expect 580 8.9 'build-nvcc/.*/nvcc$'
 # A failed download leaves a build for the CPU.
 command_new pip 'exit 1'
 expect 580 8.9 'unsupported GNU version'
+! grep 'CUDA toolkit' said || exit 1 # another toolkit would bring no g++
 [ "$(env -i PATH="$work/bin" scripts/cuda-here 2>/dev/null)" = -DGM_CUDA=OFF ]

@@ -16,7 +16,8 @@ if(GM_NVCC AND (GM_CUDA STREQUAL "ON" OR (GM_CUDA STREQUAL "AUTO" AND NOT GM_SAN
   gm_cuda_code_choose()
 endif()
 if(GM_CUDA STREQUAL "ON" AND NOT GM_CUDA_CODE)
-  message(FATAL_ERROR "GM_CUDA=ON needs an nvcc that compiles for ${GM_CUDA_ARCHITECTURES}; none was found")
+  message(FATAL_ERROR "GM_CUDA=ON needs an nvcc that compiles for ${GM_CUDA_ARCHITECTURES}; none was found. "
+    "scripts/install-deps --cuda fetches nvcc 13, whose kernels need driver 580.")
 endif()
 
 gm_library(NAME gm_cuda FOLDER backends/cuda

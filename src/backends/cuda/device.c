@@ -152,7 +152,8 @@ static enum gm_status load_kernels(struct gm_cuda_device *device, struct gm_erro
     if (gm_cuda_status(code) == GM_UNSUPPORTED)
         return gm_error_set(
             err, GM_UNSUPPORTED,
-            "cuda: device %s (%s) with driver %s does not take the kernels that CUDA %s made: %s",
+            "cuda: device %s (%s) with driver %s does not take the kernels that CUDA %s made: %s; "
+            "./run build on this machine makes ones that suit it",
             device->info.id, device->info.name, device->info.driver, image.toolkit,
             gm_cuda_code_name(&device->driver, code));
     GM_TRY(gm_cuda_check(device, code, "cuModuleLoadData", err));
