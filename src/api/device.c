@@ -60,6 +60,8 @@ void gm_device_note(struct gm_device_notes notes, const char *format, ...)
 void gm_device_missing_tell(struct gm_device_notes notes, const struct gm_device_list *list)
 {
     struct gm_error why;
+    if (notes.tell == note_log)
+        notes = gm_call_device_notices(notes.ctx);
     if (gm_gpu_is_missing("", list, &why))
         gm_device_note(notes, "%s", why.text);
 }
@@ -408,6 +410,30 @@ enum gm_status gm_devices_reopen(struct gm_devices *devices, uint32_t index, str
     GM_TRY(gm_device_open_info(&devices->infos[index], &devices->options[index], &device, err));
     devices->devices[index] = device;
     return GM_OK;
+}
+
+enum gm_status gm_devices_drop_failed(struct gm_devices *devices, struct gm_device_notes notes,
+                                      struct gm_error *err)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < devices->count; i++) {
+        struct gm_device *device = devices->devices[i];
+        if (!device->profiles[GM_PROFILE_EXACT] && !device->profiles[GM_PROFILE_FAST]) {
+            gm_device_note(notes, "%s is left out, because it has failed its start-up test",
+                           devices->labels[i]);
+            one_close(devices, i);
+            continue;
+        }
+        memmove(devices->labels[kept], devices->labels[i], sizeof *devices->labels);
+        devices->infos[kept] = devices->infos[i];
+        devices->options[kept] = devices->options[i];
+        devices->devices[kept++] = device;
+    }
+    devices->count = kept;
+    return kept > 0 ? GM_OK
+                    : gm_error_set(err, GM_UNSUPPORTED,
+                                   "no device has passed its start-up test; gradmill selftest "
+                                   "--report FILE finds the kernels");
 }
 
 void gm_devices_close(struct gm_devices *devices)

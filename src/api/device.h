@@ -83,6 +83,9 @@ enum gm_status gm_devices_one(const struct gm_args *args, struct gm_device_notes
    tried again. Several threads at once, each for a device of its own. */
 enum gm_status gm_devices_reopen(struct gm_devices *devices, uint32_t index,
                                  struct gm_error *err) GM_MUST_USE;
+/* Closes and removes the devices that are offered for no profile, and fails if none is left. */
+enum gm_status gm_devices_drop_failed(struct gm_devices *devices, struct gm_device_notes notes,
+                                      struct gm_error *err) GM_MUST_USE;
 /* Zeroed is allowed. */
 void gm_devices_close(struct gm_devices *devices);
 

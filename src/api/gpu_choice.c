@@ -115,12 +115,15 @@ enum gm_status gm_gpu_choose(const struct gm_args *args, struct gm_device_notes 
         gm_device_label(label, &list, gpus[i]);
         if (status == GM_OK) {
             const struct gm_device *gpu = out->devices[0];
-            const char *reason = gpu->native != gpu->cores ? gpu->reason : "";
+            const bool slowed = gpu->native != gpu->cores ||
+                                strstr(gpu->reason, gm_profile_name(GM_PROFILE_INT8)) != NULL;
+            const char *reason = slowed ? gpu->reason : "";
             gm_device_note(notes, "on %s, %s (--device cpu takes the CPU instead)%s%s", label,
                            gpus[i]->name, reason[0] != '\0' ? "; not for " : "", reason);
             for (uint32_t other = i + 1; other < count; other++)
                 idle_note(notes, &list, gpus, other,
-                          (struct gm_gpu_idle){.why = "the default is one GPU, the fastest"});
+                          (struct gm_gpu_idle){
+                              .why = "the default is one GPU; train --device gpus uses all"});
             return GM_OK;
         }
         gm_devices_close(out);

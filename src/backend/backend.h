@@ -102,6 +102,8 @@ struct gm_device {
     enum gm_profile cores;
     bool has_warpgroups;
     enum gm_int8_way int8_most;
+    struct gm_tuning
+        *tuning;          /* The start-up test steers a GPU through its tiles. A CPU has none. */
     const char *compiler; /* of its kernels, where that is not the driver; else NULL */
     /* A device that records runs as graphs takes this much memory for each launch in one. Graphs
        use what is left of the memory limit, up to a GM_GRAPH_PART of it. 0: it has no graphs. */

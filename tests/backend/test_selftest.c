@@ -138,7 +138,8 @@ Test(selftest, the_reason_names_the_answer_that_was_wrong)
         {GM_OP_DIV, "division"},
         {GM_OP_RMSNORM, "square root"},
         {GM_OP_MATMUL,
-         "fma, dot of 5000 elements, matmuls of tensor24/1, f16 weights, matmuls of int8/1"},
+         "fma, dot of 5000 elements, matmuls of tensor24/1, f16 weights, matmuls of int8/1, "
+         "tiled matmuls"},
         {GM_OP_SILU, "exp"},
         {GM_OP_GELU, "erf"},
         {GM_OP_GELU_TANH, "tanh"},

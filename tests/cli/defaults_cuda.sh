@@ -79,6 +79,8 @@ said 'stays idle: device="cuda:0" uses it'
 said '25 to 60 times'
 GM_FAKE_CUDA_FAIL_LAUNCH=5 in_python 'gradmill.Model("python")'
 said 'is not used: .*the CPU takes its place'
+GM_FAKE_CUDA_INIT_CODE=803 in_python 'gradmill.dry_run("job.json", device="all")'
+said 'the driver does not start'
 
 # worker_until PATTERN OPTION...: what a worker says as it starts.
 worker_until() {

@@ -34,7 +34,7 @@ said '^GPU: [0-9a-f]\{64\}$'
 said 'The weights are the same'
 
 # The start-up test does not run this kernel.
-! with GM_FAKE_CUDA_WRONG=gm_k_scale_fours cells_run || said 'a failure'
+! with GM_FAKE_CUDA_WRONG=gm_k_reciprocal_count cells_run || said 'a failure'
 said 'AssertionError: The weights differ'
 ! with GM_FAKE_CUDA_DEVICES=0 cells_run || fail "the CPU was compared with itself"
 said 'downloaded a report that has passed: False'

@@ -36,8 +36,10 @@ unset GM_FAKE_CUDA_INIT_CODE
 GM_FAKE_CUDA_DEVICES=2 expect 0 'on cuda:1, Fake 0' train job.json --dry-run
 grep -q 'cuda:0, Fake 1.* stays idle' said.txt || fail "the other card is not named"
 
-for kernel in hash_chunks_tree hash_parents_tree hash_band_chunks hash_parents; do
-    GM_FAKE_CUDA_WRONG=gm_k_$kernel expect 0 'is not used: .*test of hashing.*the CPU takes its place' \
+for kernel in hash_chunks_tree hash_parents_tree hash_band_chunks hash_parents matmul_32_nt matmul_64_tn matmul_128_nn \
+    attention_tile_grad_kv_128; do
+    GM_FAKE_CUDA_WRONG=gm_k_$kernel expect 0 'is not used: .*start-up test of.*the CPU takes its place' \
         train job.json --out trained --overwrite
     grep -q "$expected" said.txt || fail "$kernel: the CPU has given another hash"
 done
+GM_FAKE_CUDA_CAPABILITY=75 GM_FAKE_CUDA_WRONG=gm_k_tensor_map_hashes expect 0 'on cuda:0, .*int8/1' train job.json --dry-run

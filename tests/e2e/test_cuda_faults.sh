@@ -34,9 +34,11 @@ until_true has_ended cards
 finish 0 cards
 [ "$code" -eq 5 ] || fail "the worker has ended with $code"
 grep -q CUDA_ERROR_ILLEGAL_ADDRESS "$dir/cards.log" || fail "the worker does not name the error"
-worker_start cpu
+export GM_FAKE_CUDA_WRONG=gm_k_hash_parents_tree GM_FAKE_CUDA_FAIL_FILE=
+worker_start mixed --device cuda:0,cpu
 job_wait
 same_params "after a sticky error"
+grep -q 'cuda:0 is left out' "$dir/mixed.log" || fail "a faulty card beside a sound CPU is not named"
 [ "$(job_number rejected)" -eq 0 ] || fail "a result was rejected"
 until_true has_ended wrong
 finish 0 wrong

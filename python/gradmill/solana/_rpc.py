@@ -172,6 +172,7 @@ class Node:
 
     def _await(self, sent: list[tuple[Transaction, Outcome]], last_height: int) -> None:
         """A node may drop a transaction, or not know its blockhash yet, so it is sent again."""
+        resends = True
         for poll in range(1, _POLLS + 1):
             # This pause comes first so that a lagging node can catch up after a refusal.
             sleep(1)
@@ -183,12 +184,20 @@ class Node:
             for (signed, outcome), (landed, error) in zip(sent, statuses):
                 outcome.confirmed = landed and error is None
                 outcome.refusal = json.dumps(error) if landed and error is not None else ""
-                if not landed and not expired and poll % _RESEND_POLLS == 0:
-                    rejection = self._submit(signed)
-                    # Once a copy is under way, only the chain can tell its fate.
-                    outcome.rejection = outcome.rejection and rejection
+                if resends and not landed and not expired and poll % _RESEND_POLLS == 0:
+                    resends = self._resend(signed, outcome)
             if expired or all(landed for landed, _ in statuses):
                 return
+
+    def _resend(self, transaction: Transaction, outcome: Outcome) -> bool:
+        """Returns whether the node still takes copies. The earlier ones may land in any case."""
+        try:
+            rejection = self._submit(transaction)
+        except Failure:
+            return False
+        # Once a copy is under way, only the chain can tell its fate.
+        outcome.rejection = outcome.rejection and rejection
+        return True
 
     def _submit(self, transaction: Transaction) -> str:
         """Returns why the node has not forwarded the transaction, or "" if it has."""

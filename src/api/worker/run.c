@@ -149,9 +149,10 @@ static enum gm_status devices_open(struct run *run, struct gm_error *err)
         return gm_error_set(err, GM_USAGE,
                             "--device: %u devices from slot %u on, a key has %d slots",
                             run->devices.count, first, GM_SLOTS_MAX);
-    gm_gpu_idle_tell(&run->worker->args, gm_call_device_notes(run->call),
+    gm_gpu_idle_tell(&run->worker->args, gm_call_device_notices(run->call),
                      (struct gm_gpu_idle){.why = "no GPU is lent unasked", .lends = true});
     missing_gpu_tell(run);
+    GM_TRY(gm_devices_drop_failed(&run->devices, gm_call_device_notices(run->call), err));
     for (uint32_t i = 0; i < run->devices.count; i++) {
         bool lowered;
         GM_TRY(gm_gpu_pinning_try(&run->devices, i, PINNING_TRIED_BYTES,

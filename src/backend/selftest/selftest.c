@@ -92,12 +92,12 @@ static struct gm_tensor_desc planned_desc(const struct gm_selftest_answer *answe
                : input_desc(&answer->inputs[0]);
 }
 
-static enum gm_status program_build(struct gm_program **out, struct gm_error *err)
+static enum gm_status program_build(uint32_t from, struct gm_program **out, struct gm_error *err)
 {
     struct gm_builder *builder = gm_builder_new();
     if (builder == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    for (uint32_t i = 0; i < gm_selftest_answer_count; i++) {
+    for (uint32_t i = from; i < gm_selftest_answer_count; i++) {
         const struct gm_selftest_answer *answer = &gm_selftest_answers[i];
         gm_value inputs[GM_SELFTEST_INPUTS_MAX];
         char name[32];
@@ -118,8 +118,8 @@ static enum gm_status program_build(struct gm_program **out, struct gm_error *er
         }
     }
     GM_TRY(gm_builder_finish(builder, out, err));
-    for (uint32_t i = 0; i < gm_selftest_answer_count; i++) {
-        struct gm_node *node = &(*out)->nodes[i];
+    for (uint32_t i = from; i < gm_selftest_answer_count; i++) {
+        struct gm_node *node = &(*out)->nodes[i - from];
         node->tc = gm_selftest_answers[i].tc;
         node->int8 = gm_selftest_answers[i].int8;
     }
@@ -128,6 +128,7 @@ static enum gm_status program_build(struct gm_program **out, struct gm_error *er
 
 struct run {
     struct gm_device *device;
+    uint32_t from; /* the first of the answers that it runs */
     struct gm_program *program;
     struct gm_exec *exec;
     struct gm_buffer **inputs;
@@ -137,14 +138,14 @@ struct run {
 static enum gm_status run_make(struct run *run, struct gm_error *err)
 {
     struct gm_device *device = run->device;
-    GM_TRY(program_build(&run->program, err));
+    GM_TRY(program_build(run->from, &run->program, err));
     GM_TRY(gm_exec_new(device, run->program, GM_PROFILE_EXACT, GM_TRACE_NONE, &run->exec, err));
     run->inputs = gm_mem_new(run->program->input_count, sizeof(struct gm_buffer *));
     run->outputs = gm_mem_new(run->program->output_count, sizeof(struct gm_buffer *));
     if (run->inputs == NULL || run->outputs == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     uint32_t at = 0;
-    for (uint32_t i = 0; i < gm_selftest_answer_count; i++) {
+    for (uint32_t i = run->from; i < gm_selftest_answer_count; i++) {
         for (uint32_t k = 0; k < input_count(&gm_selftest_answers[i]); k++, at++)
             GM_TRY(input_write(device, &gm_selftest_answers[i].inputs[k], 8 * i + k,
                                &run->inputs[at], err));
@@ -206,7 +207,7 @@ static enum gm_status answers_compare(struct run *run, struct gm_selftest_report
                                       struct gm_error *err)
 {
     uint32_t first = 0;
-    for (uint32_t i = 0; i < gm_selftest_answer_count; i++) {
+    for (uint32_t i = run->from; i < gm_selftest_answer_count; i++) {
         uint32_t count = gm_op_find(gm_selftest_answers[i].op)->output_count;
         uint64_t digest = 0;
         GM_TRY(outputs_digest(run, first, count, &digest, err));
@@ -218,20 +219,46 @@ static enum gm_status answers_compare(struct run *run, struct gm_selftest_report
     return GM_OK;
 }
 
-enum gm_status gm_selftest_run(struct gm_device *device, struct gm_selftest_report *out,
-                               struct gm_error *err)
+static enum gm_status answers_run(struct gm_device *device, uint32_t from,
+                                  struct gm_selftest_report *out, struct gm_error *err)
 {
-    assert(gm_selftest_answer_count <= GM_SELFTEST_ANSWERS_MAX);
-    struct run run = {.device = device};
+    struct run run = {.device = device, .from = from};
     const struct gm_exec_args args = {.iterations = 1};
-    *out = (struct gm_selftest_report){0};
     enum gm_status status = run_make(&run, err);
     if (status == GM_OK)
         status = gm_exec_run(run.exec, &args, run.inputs, run.outputs, NULL, err);
     if (status == GM_OK || status == GM_DIVERGED) /* NaN is an answer, and a wrong one */
         status = answers_compare(&run, out, err);
     run_fini(&run);
-    return status == GM_OK ? gm_selftest_roots_run(device, out, err) : status;
+    return status;
+}
+
+/* A GPU takes large tiles only for matmuls that are too large to test here, unless it is told that
+   they are much faster. */
+static enum gm_status tiles_run(struct gm_device *device, struct gm_selftest_report *out,
+                                struct gm_error *err)
+{
+    if (device->tuning == NULL || device->tuning->kind != GM_TUNING_GPU)
+        return GM_OK;
+    const struct gm_tuning_gpu own = device->tuning->gpu;
+    enum gm_status status = GM_OK;
+    for (uint32_t tile = 0; status == GM_OK && tile < GM_TUNING_TILES; tile++) {
+        device->tuning->gpu.tile_rate[tile] = UINT32_MAX;
+        status = answers_run(device, gm_selftest_answer_count - GM_SELFTEST_TILED_COUNT, out, err);
+        device->tuning->gpu = own;
+    }
+    return status;
+}
+
+enum gm_status gm_selftest_run(struct gm_device *device, struct gm_selftest_report *out,
+                               struct gm_error *err)
+{
+    *out = (struct gm_selftest_report){0};
+    /* A device that cannot run a tile turns to its plain kernels, which are then the ones to test.
+     */
+    GM_TRY(tiles_run(device, out, err));
+    GM_TRY(answers_run(device, 0, out, err));
+    return gm_selftest_roots_run(device, out, err);
 }
 
 void gm_device_reason_add(struct gm_device *device, const char *format, ...)

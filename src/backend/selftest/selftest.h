@@ -5,7 +5,7 @@
 
 #include "backend/backend.h"
 
-enum { GM_SELFTEST_ANSWERS_MAX = 64, GM_SELFTEST_BYTES = 4 << 20 };
+enum { GM_SELFTEST_ANSWERS_MAX = 80, GM_SELFTEST_BYTES = 4 << 20 };
 
 struct gm_selftest_report {
     uint32_t answer_count;

@@ -29,6 +29,23 @@ enum {
         .rank = 3, .dims = {1, rows, columns}, .span = 2, .centre = 126                            \
     }
 
+#define POSITIVE(n, middle)                                                                        \
+    {                                                                                              \
+        .rank = 1, .dims = {n}, .span = 1, .centre = middle, .positive = true                      \
+    }
+
+/* Two query heads share their keys and values. */
+#define HEADS(size) SEQUENCE(19, UINT64_C(2) * (size)), SEQUENCE(19, size), SEQUENCE(19, size)
+#define PER_QUERY(middle)                                                                          \
+    {                                                                                              \
+        .rank = 3, .dims = {1, 2, 19}, .span = 1, .centre = middle, .positive = true               \
+    }
+#define ATTENTION(size) .op = GM_OP_ATTENTION, .attrs = {2, 1, 1, TENTH}, .inputs = {HEADS(size)}
+#define ATTENTION_GRAD(size)                                                                       \
+    .op = GM_OP_ATTENTION_GRAD, .attrs = {2, 1, 1, TENTH},                                         \
+    .inputs = {HEADS(size), SEQUENCE(19, UINT64_C(2) * (size)), PER_QUERY(130), PER_QUERY(128),    \
+               SEQUENCE(19, UINT64_C(2) * (size))}
+
 /* Three tokens with two heads of 24, whose spans are any words below 90. */
 #define CACHED(type)                                                                               \
     .op = GM_OP_ATTENTION_CACHED, .attrs = {2, 1, ONE, 0, 90},                                     \
@@ -250,22 +267,8 @@ const struct gm_selftest_answer gm_selftest_answers[] = {
      .op = GM_OP_ROPE,
      .inputs = {SEQUENCE(9, 32), MATRIX(9, 8), MATRIX(9, 8)},
      .attrs = {16, 0}},
-    {.name = "attention",
-     .expected = UINT64_C(0xbd138693b2809f17),
-     .op = GM_OP_ATTENTION,
-     .inputs = {SEQUENCE(19, 128), SEQUENCE(19, 64), SEQUENCE(19, 64)},
-     .attrs = {2, 1, 1, TENTH}},
-    {.name = "gradient of attention",
-     .expected = UINT64_C(0x8b9d0dea360ffaaa),
-     .op = GM_OP_ATTENTION_GRAD,
-     .inputs = {SEQUENCE(19, 128),
-                SEQUENCE(19, 64),
-                SEQUENCE(19, 64),
-                SEQUENCE(19, 128),
-                {.rank = 3, .dims = {1, 2, 19}, .span = 1, .centre = 130, .positive = true},
-                {.rank = 3, .dims = {1, 2, 19}, .span = 1, .centre = 128, .positive = true},
-                SEQUENCE(19, 128)},
-     .attrs = {2, 1, 1, TENTH}},
+    {.name = "attention", .expected = UINT64_C(0xbd138693b2809f17), ATTENTION(64)},
+    {.name = "gradient of attention", .expected = UINT64_C(0x8b9d0dea360ffaaa), ATTENTION_GRAD(64)},
     {.name = "gradient of rmsnorm",
      .expected = UINT64_C(0x8ac800f06bba6779),
      .op = GM_OP_RMSNORM_GRAD_X,
@@ -273,11 +276,79 @@ const struct gm_selftest_answer gm_selftest_answers[] = {
     {.name = "gradient of cross-entropy",
      .expected = UINT64_C(0x59d3e76c914d0788),
      .op = GM_OP_CROSS_ENTROPY_GRAD,
-     .inputs = {MATRIX(5, 72),
-                INDICES(5, 72),
-                {.rank = 1, .dims = {5}, .span = 1, .centre = 129, .positive = true},
-                {.rank = 1, .dims = {5}, .span = 1, .centre = 128, .positive = true},
+     .inputs = {MATRIX(5, 72), INDICES(5, 72), POSITIVE(5, 129), POSITIVE(5, 128),
                 VECTOR(1, 1, 127)}},
+    {.name = "attention", .expected = UINT64_C(0xb09cc5eafc546cae), ATTENTION(128)},
+    {.name = "gradient of attention",
+     .expected = UINT64_C(0xf6c5b60949c2dfdc),
+     ATTENTION_GRAD(128)},
+    {.name = "gradient of rmsnorm",
+     .expected = UINT64_C(0x9952afb91e6dfa76),
+     .op = GM_OP_RMSNORM_GRAD_W,
+     .inputs = {MATRIX(5, 72), VECTOR(5, 1, 127), MATRIX(5, 72)}},
+    {.name = "layernorm",
+     .expected = UINT64_C(0xaa8587c772fb2a77),
+     .op = GM_OP_LAYERNORM,
+     .inputs = {MATRIX(5, 72), VECTOR(72, 1, 127), VECTOR(72, 1, 127)},
+     .attrs = {TINY}},
+    {.name = "gradient of layernorm",
+     .expected = UINT64_C(0xeed1aab4bfd3906e),
+     .op = GM_OP_LAYERNORM_GRAD_X,
+     .inputs = {MATRIX(5, 72), VECTOR(72, 1, 127), VECTOR(5, 1, 127), VECTOR(5, 1, 127),
+                MATRIX(5, 72)}},
+    {.name = "gradient of layernorm",
+     .expected = UINT64_C(0xc1eb919094301e95),
+     .op = GM_OP_LAYERNORM_GRAD_W,
+     .inputs = {MATRIX(5, 72), VECTOR(5, 1, 127), VECTOR(5, 1, 127), MATRIX(5, 72)}},
+    {.name = "bias",
+     .expected = UINT64_C(0xf639aaebda7243d3),
+     .op = GM_OP_ADD_ROW,
+     .inputs = {MATRIX(5, 72), VECTOR(72, 1, 127)}},
+    {.name = "gradient of bias",
+     .expected = UINT64_C(0xe781bf0ea1000d11),
+     .op = GM_OP_SUM_ROWS,
+     .inputs = {MATRIX(5, 72)}},
+    {.name = "scaling",
+     .expected = UINT64_C(0x36f4dd3ad28dd3ff),
+     .op = GM_OP_SCALE,
+     .inputs = {MATRIX(5, 72)},
+     .attrs = {TENTH}},
+    {.name = "scaling",
+     .expected = UINT64_C(0x04cf1a165f825788),
+     .op = GM_OP_SCALE_BY,
+     .inputs = {MATRIX(5, 72), POSITIVE(1, 127)}},
+    {.name = "clipping",
+     .expected = UINT64_C(0x397b31bf49a791fb),
+     .op = GM_OP_SUM_SQUARES,
+     .inputs = {MATRIX(5, 72)}},
+    {.name = "clipping",
+     .expected = UINT64_C(0x14cc96a8f452e09a),
+     .op = GM_OP_CLIP_FACTOR,
+     .inputs = {POSITIVE(1, 130)},
+     .attrs = {ONE}},
+    {.name = "packing",
+     .expected = UINT64_C(0x6885e0ea164365b3),
+     .op = GM_OP_UNPACK,
+     .inputs = {{.rank = 2, .dims = {2, 40}, .limit = UINT32_MAX}}},
+    {.name = "packing",
+     .expected = UINT64_C(0xee014888897fa21d),
+     .op = GM_OP_FIRST_KEYS,
+     .inputs = {{.rank = 2, .dims = {2, 40}, .limit = 9}},
+     .attrs = {4}},
+    {.name = "tiled matmuls",
+     .expected = UINT64_C(0xf6285eb54c77c02d),
+     .op = GM_OP_MATMUL,
+     .inputs = {MATRIX(70, 20), MATRIX(20, 132)}},
+    {.name = "tiled matmuls",
+     .expected = UINT64_C(0xd7ee9417ce7974be),
+     .op = GM_OP_MATMUL,
+     .inputs = {MATRIX(70, 20), MATRIX(132, 20)},
+     .attrs = {0, 1}},
+    {.name = "tiled matmuls",
+     .expected = UINT64_C(0x427a9dba3ff41885),
+     .op = GM_OP_MATMUL,
+     .inputs = {MATRIX(20, 70), MATRIX(20, 132)},
+     .attrs = {1, 0}},
 };
 
 const uint32_t gm_selftest_answer_count = sizeof gm_selftest_answers / sizeof *gm_selftest_answers;

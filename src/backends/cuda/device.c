@@ -282,6 +282,7 @@ enum gm_status gm_cuda_open(const struct gm_device_info *info,
         return gm_error_set(err, GM_NO_MEMORY, "cuda: no memory for the device's record");
     device->base.ops = &CUDA_DEVICE_OPS;
     device->base.kernel_at = kernel_at;
+    device->base.tuning = &device->tuning;
     device->base.compiler = gm_cuda_image().toolkit;
     enum gm_status status = start(device, info, options, err);
     /* A context that is lost from the start is so for as long as the process lives. */

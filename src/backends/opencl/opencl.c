@@ -270,6 +270,7 @@ static enum gm_status opencl_open(const struct gm_device_info *info,
         return gm_error_set(err, GM_NO_MEMORY, "opencl: no memory for the device's record");
     d->base.ops = &OPENCL_DEVICE_OPS;
     d->base.kernel_at = kernel_at;
+    d->base.tuning = &d->tuning;
     enum gm_status status = set_up(d, info->id, options, err);
     if (status != GM_OK) {
         opencl_close(&d->base);

@@ -363,6 +363,23 @@ def test_a_lagging_node_gets_the_same_transaction_again(operator, cluster):
     expect(cluster, 7, 3)
 
 
+def test_a_node_that_takes_no_second_copy_fails_no_payment(operator, cluster):
+    def network(method, answer):
+        asked.append(method)
+        if method == "sendTransaction" and asked.count(method) > 2:
+            return 429
+        reply = answer()
+        if method == "getSignatureStatuses" and asked.count(method) < 10:
+            reply["result"]["value"] = [None, None]
+        return reply
+
+    begin(operator)
+    cluster.network, asked = network, []
+    operator("pay --yes", 0, f"paid {B}")
+    assert asked.count("sendTransaction") > 2
+    expect(cluster, 7, 3)
+
+
 @pytest.mark.parametrize(("status", "code"), [(413, -32615), (200, -32602)])
 def test_a_node_that_allows_few_addresses_is_asked_for_few(operator, cluster, status, code):
     def network(method, answer):
