@@ -212,6 +212,9 @@ function(gm_test_labels name labels)
   endif()
   if("opencl" IN_LIST labels AND NOT GM_SANITIZE) # .ci/run hides the drivers from all others
     set_tests_properties(${name} PROPERTIES ENVIRONMENT_MODIFICATION OCL_ICD_VENDORS=unset:)
+    if(NOT "all" IN_LIST labels) # side by side, each would compile the kernels that the cache is about to have
+      set_tests_properties(${name} PROPERTIES RESOURCE_LOCK pocl_cache)
+    endif()
   endif()
   if(ARGN AND NOT ";${labels};" MATCHES ";(all|long|lint);")
     if(";${labels};" MATCHES ";ci(_once)?;")

@@ -5,6 +5,7 @@ script=$PWD/cmake/compile-cached.sh
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 cd "$work"
+unset CCACHE_STATSLOG # these are no part of the check's hit rate
 cat >compiler <<END
 #!/bin/sh
 [ "\$1" != -S ] || echo >>"$work/compiled"

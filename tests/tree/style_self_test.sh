@@ -40,7 +40,7 @@ docs=$(dirname "$style")/docs.sh
 printf '# A `b`, c\nSee `src/good.h`, `src/*.c`, [this](src/good.c) and [above](#a-b-c).\n' >"$root/README.md"
 sh "$docs" "$root"
 # shellcheck disable=SC2016
-for text in '`src/gone.h`' '[that](src/gone.h)' '[there](#gone)' "$(seq 901)"; do
+for text in '`src/gone.h`' '[that](src/gone.h)' '[there](#gone)' "$(seq 1101)"; do
     echo "$text" >"$root/README.md"
     if sh "$docs" "$root" >/dev/null; then
         echo "self-test: not found: $text"
