@@ -66,7 +66,7 @@ static const struct gm_message *hello(uint8_t instance)
 }
 
 /* The second process repeats its HELLO until it has a slot. */
-static uint64_t rival_slot(bool first_lives)
+static uint64_t rival_slot(uint64_t first_heard_ms)
 {
     cr_assert_eq(hello(1)->hello_ok.other_slot, 0);
     cr_assert(is_leased(GM_DESK_WORKER, (struct gm_msg_lease_ask){.instance = {1}}));
@@ -76,7 +76,7 @@ static uint64_t rival_slot(bool first_lives)
         if (reply->type == GM_MESSAGE_HELLO_OK)
             return reply->hello_ok.other_slot;
         gm_desk_tick(&desk, 500);
-        if (first_lives)
+        if (waited_ms < first_heard_ms)
             (void)ask(GM_DESK_WORKER, (struct gm_msg_lease_ask){.instance = {1}});
     }
     cr_assert_fail("it never got a slot");
@@ -85,12 +85,17 @@ static uint64_t rival_slot(bool first_lives)
 
 Test(fleet, a_clone_gets_another_slot)
 {
-    cr_assert_eq(rival_slot(true), GM_SLOTS_MAX);
+    cr_assert_eq(rival_slot(UINT64_MAX), GM_SLOTS_MAX);
 }
 
 Test(fleet, a_worker_that_was_killed_gets_its_own_slot_back)
 {
-    cr_assert_eq(rival_slot(false), 0);
+    cr_assert_eq(rival_slot(0), 0);
+}
+
+Test(fleet, late_words_of_a_killed_worker_make_no_clone_of_its_successor)
+{
+    cr_assert_eq(rival_slot(2 * desk.config.heartbeat_ms), 0);
 }
 
 Test(fleet, a_disk_must_hold_the_data)

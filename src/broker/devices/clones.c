@@ -42,7 +42,7 @@ enum gm_status gm_broker_slot_assign(const struct gm_broker *broker, struct gm_b
         slot->rival.first_mono_ms = now;
     slot->rival.last_mono_ms = now;
     /* The last words of a process that was killed may arrive after those of its successor. */
-    if (slot->heard_mono_ms <= slot->rival.first_mono_ms + broker->config.heartbeat_ms)
+    if (slot->heard_mono_ms <= slot->rival.first_mono_ms + gm_broker_silence_ms(&broker->config))
         return gm_error_set(err, GM_BUSY,
                             "waiting to see whether the last worker with this key in slot %u is "
                             "still running",
