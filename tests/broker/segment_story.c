@@ -302,6 +302,13 @@ static void head_sign(const struct market *market, const struct run *run, bool d
     cr_assert_eq(gm_attestation_sign(&said, &market->story.desk.keys[run->who], out, NULL), GM_OK);
 }
 
+static uint32_t validation_of(const struct market *market, const struct run *run, uint32_t step)
+{
+    if (!gm_graph_evaluates(&market->story.lab.recipe, step))
+        return GM_STEP_NO_LOSS;
+    return 1000 + market->forged_loss[run->who] + (uint32_t)abs((int)step - (int)market->best_step);
+}
+
 /* Every task's attestation is the text "result". */
 static void step_add(const struct market *market, struct run *run, struct gm_buf *steps)
 {
@@ -314,8 +321,7 @@ static void step_add(const struct market *market, struct run *run, struct gm_buf
     const struct gm_step_commit commit = {
         .state = gm_state_root(run->state, run->plan.state_count),
         .loss = step,
-        .validation = {1000, 1000 + market->forged_loss[run->who] +
-                                 (uint32_t)abs((int)step + 1 - (int)market->best_step)},
+        .validation = {step == 0 ? 1000 : GM_STEP_NO_LOSS, validation_of(market, run, step + 1)},
         .task_count = gm_segment_task_count(&market->story.lab.recipe, step),
         .attestations = names};
     gm_step_commit_encode(&commit, steps);

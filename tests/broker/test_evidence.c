@@ -251,6 +251,29 @@ Test(evidence, a_decided_dispute_that_returns_and_is_lost_again_does_not_pay_its
     cr_assert_eq(market_earned(&market, FIRST), pay(LONG));
 }
 
+Test(evidence, a_lost_dispute_is_decided_by_a_backup_that_has_the_step_confirmed)
+{
+    struct gm_desk *desk = &market.story.desk;
+    both_begin();
+    struct gm_store *begun = gm_desk_store_copy(desk);
+    cr_assert_eq(gm_broker_restored_mark(begun, NULL), GM_OK);
+    run_deliver(&market, &first);
+    run_deliver(&market, &twin);
+    struct gm_store *confirmed = gm_desk_store_copy(desk);
+    store_replace(begun);
+    market.forged[SECOND] = FORGED;
+    cr_assert(run_await(&market, FIRST, &first));
+    run_deliver(&market, &first);
+    cr_assert(run_await(&market, SECOND, &twin));
+    run_deliver(&market, &twin);
+    cr_assert_eq(info().disputes, 1);
+    store_replace(confirmed);
+    operator_credit();
+    market_sleep(&market, 8);
+    cr_assert_eq(market_earned(&market, FIRST), 2 * pay(LONG));
+    cr_assert_eq(market_earned(&market, SECOND), pay(LONG));
+}
+
 Test(evidence, a_cancelled_job_stays_doubtful_and_its_lost_dispute_waits_a_week)
 {
     struct gm_store *backup = dispute_open(FIRST);

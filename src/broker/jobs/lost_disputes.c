@@ -1,6 +1,7 @@
 #include "broker/jobs/lost_disputes.h"
 
 #include "broker/billing/pay.h"
+#include "broker/jobs/loss_curve.h"
 #include "broker/jobs/segment_end.h"
 #include "broker/state/query.h"
 #include "broker/state/segment/dispute_records.h"
@@ -101,6 +102,21 @@ enum gm_status gm_broker_lost_disputes_judge(struct gm_broker *broker,
     return GM_OK;
 }
 
+/* A backup from another history may have the step already, and then no recheck will come. */
+static bool is_upheld_by_job(const struct gm_broker *broker,
+                             const struct gm_broker_dispute_record *record)
+{
+    const struct gm_broker_job *job = gm_broker_job_find(broker, &record->job);
+    const uint32_t step = record->step;
+    if (job == NULL || step >= job->step || gm_broker_job_doubtful(job) ||
+        (job->task_count > 0 && job->tasks[0]->id.step <= step) ||
+        gm_broker_provenance_is(job, GM_BROKER_STEPS_SINGLE, step))
+        return false;
+    const struct gm_hash output =
+        gm_broker_recorded_output(job, step, gm_broker_loss_curve_at(job, step));
+    return gm_hash_equal(&output, &record->output);
+}
+
 static bool is_banned(const struct gm_broker *broker, const struct gm_broker_disputant *party)
 {
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &party->key);
@@ -120,6 +136,10 @@ static bool is_given_up(const struct gm_broker *broker,
 static enum gm_status record_tick(struct gm_broker *broker, struct gm_broker_dispute_record *record)
 {
     bool owes = false;
+    if (record->phase == GM_BROKER_RECORD_LOST && is_upheld_by_job(broker, record)) {
+        record->parties[GM_BROKER_CHALLENGER].price = 0;
+        GM_TRY(gm_broker_dispute_record_enter(broker, record, GM_BROKER_RECORD_ENDED));
+    }
     if (record->phase == GM_BROKER_RECORD_LOST && is_given_up(broker, record))
         GM_TRY(gm_broker_dispute_record_enter(broker, record, GM_BROKER_RECORD_ENDED));
     if (record->phase != GM_BROKER_RECORD_ENDED)

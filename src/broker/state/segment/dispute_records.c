@@ -6,8 +6,10 @@
 #include "broker/state/records/record.h"
 #include "broker/state/segment/feeds.h"
 #include "broker/state/segment/phase.h"
+#include "broker/state/segment/provenance.h"
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/table.h"
+#include "job/best.h"
 #include "trust/blake3/blake3.h"
 #include "trust/cbor/schema.h"
 
@@ -104,15 +106,32 @@ struct gm_hash gm_broker_step_input(const struct gm_broker_segment *run, uint32_
     return gm_blake3(bytes, sizeof bytes);
 }
 
+static struct gm_hash output_hash(struct gm_hash state, struct gm_hash results,
+                                  const uint8_t *losses)
+{
+    struct gm_hash parts[3] = {state, results};
+    if (losses != NULL)
+        memcpy(parts[2].bytes, losses, GM_BROKER_LOSSES_BYTES);
+    return gm_blake3(parts, sizeof parts);
+}
+
 struct gm_hash gm_broker_step_output(const struct gm_broker_segment *run, uint32_t step)
 {
-    struct gm_hash parts[3] = {*gm_broker_segment_state(run, step + 1),
-                               gm_broker_segment_fed(run, step).fed.results};
-    if (run->losses.size_bytes > 0)
-        memcpy(parts[2].bytes,
-               run->losses.data + (size_t)(step - run->plan.first) * GM_BROKER_LOSSES_BYTES,
-               GM_BROKER_LOSSES_BYTES);
-    return gm_blake3(parts, sizeof parts);
+    const size_t at = (size_t)(step - run->plan.first) * GM_BROKER_LOSSES_BYTES;
+    return output_hash(*gm_broker_segment_state(run, step + 1),
+                       gm_broker_segment_fed(run, step).fed.results,
+                       run->losses.size_bytes > 0 ? run->losses.data + at : NULL);
+}
+
+struct gm_hash gm_broker_recorded_output(const struct gm_broker_job *job, uint32_t step,
+                                         uint32_t loss)
+{
+    const struct gm_bytes curve = gm_buf_view(&job->losses.curve);
+    uint8_t losses[GM_BROKER_LOSSES_BYTES];
+    gm_store_u32(losses, loss);
+    gm_store_u32(losses + 4, step == 0 ? gm_best_loss_bits(curve, 0) : GM_STEP_NO_LOSS);
+    gm_store_u32(losses + 8, gm_best_loss_bits(curve, step + 1));
+    return output_hash(gm_broker_provenance_root(job, step), (struct gm_hash){{0}}, losses);
 }
 
 static bool is_about(const struct gm_broker_dispute_record *record,

@@ -31,6 +31,9 @@ struct gm_broker_dispute_record {
 /* Hashes of what one of the run's committed steps has read, and of what it gave. */
 struct gm_hash gm_broker_step_input(const struct gm_broker_segment *run, uint32_t step);
 struct gm_hash gm_broker_step_output(const struct gm_broker_segment *run, uint32_t step);
+/* The latter for a step that an ordinary job has on record, with this training loss. */
+struct gm_hash gm_broker_recorded_output(const struct gm_broker_job *job, uint32_t step,
+                                         uint32_t loss);
 
 /* Adding or dropping a record moves the others in memory. */
 enum gm_status gm_broker_dispute_record_open(

@@ -292,6 +292,13 @@ struct gm_broker_doubted gm_broker_provenance_distrust(const struct gm_broker *b
 
 /* ---- questions ---- */
 
+struct gm_hash gm_broker_provenance_root(const struct gm_broker_job *job, uint32_t step)
+{
+    int found;
+    const size_t at = block_place(job, step, &found);
+    return found ? job->provenance[at]->roots[step % STEPS] : (struct gm_hash){{0}};
+}
+
 /* Earlier releases recorded no roots, but their checkpoints tell some. */
 bool gm_broker_provenance_gave(const struct gm_broker_job *job, uint32_t step,
                                const struct gm_hash *root)

@@ -59,6 +59,8 @@ struct gm_broker_doubted gm_broker_provenance_distrust(const struct gm_broker *b
 /* Whether the step on record used a result of this key. */
 bool gm_broker_provenance_by(const struct gm_broker_job *job, uint32_t step,
                              const struct gm_key_public *key);
+/* The root of the state after the step; zeros: unknown. */
+struct gm_hash gm_broker_provenance_root(const struct gm_broker_job *job, uint32_t step);
 bool gm_broker_provenance_gave(const struct gm_broker_job *job, uint32_t step,
                                const struct gm_hash *root);
 
