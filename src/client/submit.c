@@ -340,7 +340,8 @@ static enum gm_status recipe_submit(struct gm_market *market, const struct gm_co
     request.submit.workers = budget->workers;
     request.submit.second = budget->second;
     request.submit.base = base_name(composed);
-    if (!composed->recipe.fed) /* its rows do not exist yet */
+    /* A job that moves has no job file, and a fed one no rows yet. */
+    if (composed->job != NULL && !composed->recipe.fed)
         request.submit.real_ppm = (uint64_t)(gm_composed_real_share(composed) * GM_PPM);
     GM_TRY(gm_order_send(market, order, &request, GM_MESSAGE_SUBMITTED, &reply, err));
     const struct gm_bytes warning = reply.message.submitted.warning;
