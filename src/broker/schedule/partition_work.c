@@ -28,6 +28,13 @@ static uint64_t trusted_count(const struct gm_broker *broker, uint64_t now_ms)
     return count;
 }
 
+/* Any key would do as its second one, except those that are here. */
+static bool lacks_other_key(const struct gm_broker_job *job)
+{
+    return job->state == GM_JOB_RUNNING && job->segments.supply.lacks_second &&
+           gm_broker_is_nobody(&job->segments.supply.awaited);
+}
+
 void gm_broker_notice_make(struct gm_broker *broker, uint64_t mono_ms, struct gm_broker_notice *out)
 {
     struct gm_broker_wants wants = {0, 0};
@@ -54,6 +61,8 @@ void gm_broker_notice_make(struct gm_broker *broker, uint64_t mono_ms, struct gm
         uint64_t *want = broker->parked[i].house ? &wants.trusted : &wants.workers;
         *want -= *want > 0;
     }
+    for (size_t i = 0; i < broker->index.active_count; i++)
+        wants.workers += lacks_other_key(broker->index.active[i]);
     /* What waits twice in a row is not about to be taken. */
     out->waiting = gm_u64_min(wants.workers, broker->partitions.wants.workers);
     out->waiting_trusted = gm_u64_min(wants.trusted, broker->partitions.wants.trusted);
