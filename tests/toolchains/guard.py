@@ -2,8 +2,9 @@
 
 guard.py SOURCES BUILD
 
-A whole build would take minutes. So this leaves out the optimizer and the files' other
-instruction levels, and tells glibc's headers that the optimizer is on.
+A whole build would take minutes, so this leaves out the optimizer, and compiles each file for
+one instruction level. Fortification needs the optimizer, but its warnings come from glibc's
+macro __wur, which can be defined without it.
 """
 
 import json
@@ -19,18 +20,17 @@ SOURCES, BUILD = sys.argv[1:]
 # Debian 13 has no gcc 11.
 GCC = shutil.which("gcc-11") or shutil.which("gcc-12") or sys.exit("gcc-11 is not installed")
 LAUNCHER = os.environ.get("CMAKE_C_COMPILER_LAUNCHER", "").split()
-FLAGS = ["-O0", "-g0", "-D__OPTIMIZE__", "-D_FORTIFY_SOURCE=2", "-Wformat-security", "-Werror"]
+FLAGS = ["-O0", "-g0", "-D__wur=__attribute__((__warn_unused_result__))", "-Wformat-security"]
+FALSE_ALARMS = ["-Wno-format-truncation", "-Wno-stringop-overflow", "-Wno-stringop-overread"]
 
 
 def complaints(words):
-    # gcc finds unused results only after parsing. x86's intrinsics need the real optimizer.
-    vectors = ["-U__OPTIMIZE__"] if any(word.startswith("-m") for word in words) else []
     output = ["-MD", "-MF", "guard.d", "-o", "guard.o"]
     done = subprocess.run(
-        [*LAUNCHER, GCC, *words, *FLAGS, *vectors, "-Wno-format-truncation", *output],
+        [*LAUNCHER, GCC, *words, *FLAGS, "-Werror", *FALSE_ALARMS, *output],
         cwd=BUILD, capture_output=True, text=True, check=False,
     )
-    return done.stderr or "no message" if done.returncode else ""
+    return (done.stderr or "no message") if done.returncode else ""
 
 
 def planted(text):
