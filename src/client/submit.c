@@ -177,6 +177,9 @@ static enum gm_status refusal_explain(struct gm_market *market,
     if (!sent->needs_credits || err == NULL)
         return status;
     const struct gm_error why = *err;
+    if (quoted->terms.price == 0)
+        return gm_error_set(err, status, "%s; this broker has no price, so leave out --budget",
+                            why.text);
     return gm_error_set(err, status, "%s; to get credits: %s", why.text, quoted->terms.help);
 }
 

@@ -68,3 +68,16 @@ Test(pool, machines_with_one_key_and_label_come_and_go_singly)
     }
     json_decref(before);
 }
+
+Test(pool, a_machine_whose_label_becomes_known_has_neither_left_nor_arrived)
+{
+    char told[TOLD_CHARS] = "";
+    json_t *lists[2];
+    for (int i = 0; i < 2; i++)
+        lists[i] = json_pack("[{s:s, s:[{s:s, s:s}]}]", "worker", "a", "machines", "label",
+                             i == 0 ? "" : "pc", "activity", "idle");
+    gm_roster_compare(lists[0], lists[1], change_note, told);
+    cr_assert_str_eq(told, "");
+    json_decref(lists[0]);
+    json_decref(lists[1]);
+}

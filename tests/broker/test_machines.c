@@ -144,6 +144,32 @@ Test(machines, a_machine_that_leaves_before_its_first_report_is_listed_once_with
     cr_assert_str_eq(machines().at[0].why, "it was stopped");
 }
 
+Test(machines, a_restarted_broker_knows_when_it_heard_a_paused_machine_and_awaits_its_report)
+{
+    for (int i = 0; i < 300; i++) {
+        report(1, 0, GM_ACTIVITY_PAUSED, "on battery");
+        market_wait(&market, 5, NULL);
+    }
+    gm_desk_restart(desk);
+    cr_assert_gt(listed().seen_unix_ms + 610000, desk->unix_ms);
+    cr_assert(has_words(listed().farewell, "yet to report"));
+    market_wait(&market, 61, NULL);
+    cr_assert(has_words(listed().farewell, "went silent"));
+}
+
+Test(machines, after_a_restart_a_machine_with_the_same_key_does_not_end_the_running_segment)
+{
+    static struct run other;
+    cr_assert(run_begin(&market, FIRST, &run));
+    run_commit(&market, &run, 1);
+    gm_desk_restart(desk);
+    market_wait(&market, 20, (const struct run *[]){&run, NULL});
+    cr_assert(!run_begin(&market, FIRST, &other));
+    cr_assert_eq(gm_desk_job(desk, market.story.job).step, 1);
+    market_wait(&market, 30, NULL);
+    cr_assert_eq(gm_desk_job(desk, market.story.job).step, 0, "a silent one still ends");
+}
+
 Test(machines, each_machine_of_a_key_has_its_own_state_and_a_restart_keeps_its_place)
 {
     const struct gm_message farewell = {

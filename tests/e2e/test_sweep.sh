@@ -63,3 +63,14 @@ until_true job_says 'go on from step 0'
 "$gradmill" fetch "$job" --state --out saved || fail "no state was fetched"
 "$gradmill" submit --state saved --workers any --out moved || fail "the moved job ended with $?"
 cmp run2/model.safetensors moved/model.safetensors || fail "--state ignores --out"
+
+"$gradmill" fetch run3 --out moved 2>&1 | grep -q 'no longer stands for it' || fail "a folder is overwritten in silence"
+"$gradmill" verify ./moved 2>&1 | grep -q 'is no folder of submit' || fail "verify speaks of another job than the folder's"
+
+# A fetch does not overtake the upload of a cancelled job's last steps.
+job=$("$gradmill" submit job.json --set train.steps=1000000 --json | text_field job)
+until_true job_at 10
+shown=$at
+"$gradmill" cancel --all || fail "cancel --all ended with $?"
+"$gradmill" fetch "$job" --out last --json >last.json || fail "fetch ended with $?"
+[ "$(number_field step <last.json)" -ge "$shown" ] || fail "fetch has fewer than $shown steps: $(cat last.json)"

@@ -341,6 +341,8 @@ static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[sta
                             "a broker does not know GRPO's rewards; with validation data, the best "
                             "weights are in best/, in the folder of the job's submit");
     enum gm_status status = gm_market_fetch(market, id, step, dir, &fetched, err);
+    if (status == GM_OK)
+        status = gm_submission_displace(buyer->call, dir, id, err);
     if (status == GM_OK && step == UINT64_MAX)
         lag_tell(buyer->call, &before, fetched.step);
     if (status == GM_OK)
@@ -355,6 +357,25 @@ static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[sta
     gm_reward_history_fini(&rewards);
     gm_fetched_fini(&fetched);
     return failure_explain(&before, status, err);
+}
+
+/* A cancelled job's last segment takes minutes over a home connection. Its lease bounds the wait.
+ */
+static enum gm_status upload_await(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES],
+                                   struct gm_error *err)
+{
+    enum { POLL_MS = 250 };
+    struct gm_job_view view;
+    for (bool told = false;; told = true) {
+        GM_TRY(gm_job_view_get(&buyer->market, id, &view, err));
+        if (view.state != GM_JOB_CANCELLED || view.rechecking || view.working == 0 ||
+            view.stored_steps >= view.step)
+            return GM_OK;
+        if (!told)
+            gm_call_log(buyer->call, GM_LOG_INFO, "waits for a worker to upload the last weights");
+        if (!gm_transfer_wait(&buyer->market.transfer, POLL_MS))
+            return gm_error_set(err, GM_CANCELLED, "stopped");
+    }
 }
 
 static enum gm_status job_fetch(struct gm_buyer *buyer, struct gm_error *err)
@@ -372,6 +393,8 @@ static enum gm_status job_fetch(struct gm_buyer *buyer, struct gm_error *err)
         return gm_error_set(err, GM_USAGE, "give only one of --best, --step and --state");
     if (numbered)
         GM_TRY(gm_args_u64(args, "--step", 0, INT32_MAX, &step, err));
+    if (!numbered)
+        GM_TRY(upload_await(buyer, id, err));
     buyer->transfer.what = "fetching";
     buyer->market.attends = gm_job_of_folder(dir, (uint8_t[GM_ID_BYTES]){0});
     enum gm_status status;

@@ -264,9 +264,9 @@ gradmill_status gm_jobs_watch(gradmill_context *context, gradmill_broker *broker
 
 /* Waits a little for the refund and for the last steps' weights. The job is cancelled whatever
    happens here, so a failure only leaves the view as it was. */
-static void refund_wait(struct gm_market *market, struct gm_job_view *view)
+static void closing_wait(struct gm_market *market, struct gm_job_view *view, unsigned *waited_ms)
 {
-    for (unsigned waited_ms = 0;; waited_ms += POLL_MS) {
+    for (;; *waited_ms += POLL_MS) {
         struct gm_job_view now;
         const enum gm_status status = gm_job_view_get(market, view->job, &now, NULL);
         if (status == GM_OK)
@@ -274,10 +274,23 @@ static void refund_wait(struct gm_market *market, struct gm_job_view *view)
         if (status == GM_NOT_FOUND)
             view->left_nano = 0;
         const bool closed = view->left_nano == 0 && view->stored_steps == view->step;
-        if (status != GM_OK || closed || waited_ms >= REFUND_MS)
+        if (status != GM_OK || closed || *waited_ms >= REFUND_MS)
             return;
         gm_clock_wait_ms(POLL_MS);
     }
+}
+
+/* Several jobs share `waited_ms`, so that the wait does not grow with their number. */
+static void cancel_follow(struct gm_buyer *buyer, struct gm_job_view *view, unsigned *waited_ms)
+{
+    const struct gm_job_view before = *view;
+    closing_wait(&buyer->market, view, waited_ms);
+    setback_tell(buyer->call, &before, view);
+    if (view->stored_steps < view->step)
+        gm_call_log(buyer->call, GM_LOG_WARN,
+                    "the weights of step %llu are still on a worker: keep it running until it has "
+                    "uploaded them",
+                    (unsigned long long)view->step);
 }
 
 static enum gm_status cancel_send(struct gm_buyer *buyer, const struct gm_job_view *view,
@@ -300,14 +313,7 @@ static enum gm_status job_cancel(struct gm_buyer *buyer, struct gm_error *err)
     const char *was = gm_job_state_name(view.state);
     if (view.state == GM_JOB_RUNNING)
         view.state = GM_JOB_CANCELLED;
-    const struct gm_job_view before = view;
-    refund_wait(&buyer->market, &view);
-    setback_tell(buyer->call, &before, &view);
-    if (view.stored_steps < view.step)
-        gm_call_log(buyer->call, GM_LOG_WARN,
-                    "the weights of step %llu are still on a worker: keep it running until it has "
-                    "uploaded them",
-                    (unsigned long long)view.step);
+    cancel_follow(buyer, &view, &(unsigned){0});
     gm_buyer_unsettled_tell(buyer, &view);
     json_t *result = gm_job_view_json(&view);
     (void)json_object_set_new(result, "was", json_string(was));
@@ -323,7 +329,8 @@ gradmill_status gradmill_job_cancel(gradmill_context *context, gradmill_broker *
 struct cancelling {
     struct gm_buyer *buyer;
     size_t count;
-    bool funded; /* a job had credits left */
+    bool funded;         /* a job had credits left */
+    struct gm_buf begun; /* the views of the jobs that have steps to lose */
 };
 
 static enum gm_status listed_cancel(void *ctx, const struct gm_job_view *job, struct gm_error *err)
@@ -331,26 +338,42 @@ static enum gm_status listed_cancel(void *ctx, const struct gm_job_view *job, st
     struct cancelling *all = ctx;
     all->count++;
     all->funded |= job->left_nano != 0;
+    if (job->step > 0)
+        gm_buf_append(&all->begun, job, sizeof *job);
     return cancel_send(all->buyer, job, err);
 }
 
-static enum gm_status all_cancel(struct gm_buyer *buyer, struct gm_error *err)
+static enum gm_status matches_cancel(struct gm_buyer *buyer, struct cancelling *all,
+                                     struct gm_error *err)
 {
     const struct gm_jobs_filter filter = {.match = buyer->operand, .running = true, .own = true};
-    struct cancelling all = {.buyer = buyer};
     uint8_t id[GM_ID_BYTES];
     size_t before;
     do { /* a list has a greatest length */
-        before = all.count;
-        GM_TRY(gm_market_jobs(&buyer->market, &filter, listed_cancel, &all, err));
-    } while (all.count - before >= GM_JOBS_LISTED_MAX);
-    if (all.count == 0 && buyer->operand != NULL && gm_job_of_folder(buyer->operand, id)) {
+        before = all->count;
+        GM_TRY(gm_market_jobs(&buyer->market, &filter, listed_cancel, all, err));
+    } while (all->count - before >= GM_JOBS_LISTED_MAX);
+    if (all->count == 0 && buyer->operand != NULL && gm_job_of_folder(buyer->operand, id)) {
         char hex[GM_JOB_HEX_SIZE];
         struct gm_jobs_filter by_id = filter;
         gm_hex_encode(hex, id, sizeof id);
         by_id.match = hex;
-        GM_TRY(gm_market_jobs(&buyer->market, &by_id, listed_cancel, &all, err));
+        GM_TRY(gm_market_jobs(&buyer->market, &by_id, listed_cancel, all, err));
     }
+    return GM_OK;
+}
+
+static enum gm_status all_cancel(struct gm_buyer *buyer, struct gm_error *err)
+{
+    struct cancelling all = {.buyer = buyer};
+    unsigned waited_ms = 0;
+    gm_buf_init(&all.begun, SIZE_MAX);
+    const enum gm_status status = matches_cancel(buyer, &all, err);
+    struct gm_job_view *views = (void *)all.begun.data;
+    for (size_t i = 0; status == GM_OK && i < all.begun.size_bytes / sizeof *views; i++)
+        cancel_follow(buyer, &views[i], &waited_ms);
+    gm_buf_fini(&all.begun);
+    GM_TRY(status);
     if (all.funded)
         gm_call_log(buyer->call, GM_LOG_INFO,
                     "tasks that are under way are still delivered and paid for, so a job's cost "

@@ -1,5 +1,7 @@
 #include "api/market/submission.h"
 
+#include <errno.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -10,7 +12,7 @@
 
 enum { SUBMISSION_BYTES = 128 + GM_ORDER_NAME_MAX };
 
-static const char submission_name[] = GM_SUBMISSION_FILE;
+static const char submission_name[] = GM_SUBMISSION_FILE, settings_name[] = "submitted-job.json";
 
 static enum gm_status no_memory(struct gm_error *err)
 {
@@ -46,7 +48,7 @@ static enum gm_status settings_write(const struct gm_submission *submission, str
         return GM_OK;
     char *text = gm_model_card_job(submission->composed->job, &shortened);
     const enum gm_status status =
-        text != NULL ? text_write(submission, "submitted-job.json", text, err) : no_memory(err);
+        text != NULL ? text_write(submission, settings_name, text, err) : no_memory(err);
     gm_mem_free(text);
     return status;
 }
@@ -181,4 +183,28 @@ enum gm_status gm_submission_send(struct gm_submission *submission, struct gm_ma
                 "gradmill budget %s AMOUNT",
                 hex);
     return GM_OK;
+}
+
+static enum gm_status file_retire(const char *folder, const char *name, struct gm_error *err)
+{
+    char path[PATH_MAX], old[PATH_MAX + sizeof ".old"];
+    (void)snprintf(path, sizeof path, "%s/%s", folder, name);
+    (void)snprintf(old, sizeof old, "%s.old", path);
+    return rename(path, old) == 0 || errno == ENOENT
+               ? GM_OK
+               : gm_error_errno(err, errno, path, "cannot rename");
+}
+
+enum gm_status gm_submission_displace(struct gm_call *call, const char *folder,
+                                      const uint8_t job[static GM_ID_BYTES], struct gm_error *err)
+{
+    uint8_t named[GM_ID_BYTES];
+    char hex[GM_JOB_HEX_SIZE];
+    if (!gm_job_of_folder(folder, named) || memcmp(named, job, sizeof named) == 0)
+        return GM_OK;
+    gm_hex_encode(hex, named, sizeof named);
+    gm_call_log(call, GM_LOG_WARN, "%s was the folder of job %s, and no longer stands for it",
+                folder, hex);
+    GM_TRY(file_retire(folder, settings_name, err));
+    return file_retire(folder, submission_name, err);
 }

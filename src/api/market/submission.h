@@ -26,6 +26,10 @@ enum gm_status gm_submission_open(struct gm_submission *submission, const char *
                                   bool has_results, struct gm_error *err) GM_MUST_USE;
 /* Whether the folder has the file, of a job with this recipe and, unless it is NULL, this id. */
 bool gm_submission_is_of(const char *folder, const struct gm_hash *recipe, const uint8_t *job);
+/* The folder now has this job's weights, so the record of any other job is renamed to *.old. */
+enum gm_status gm_submission_displace(struct gm_call *call, const char *folder,
+                                      const uint8_t job[static GM_ID_BYTES],
+                                      struct gm_error *err) GM_MUST_USE;
 /* Submits the job, or attaches to it. */
 enum gm_status gm_submission_send(struct gm_submission *submission, struct gm_market_budget budget,
                                   struct gm_market_sent *sent, struct gm_error *err) GM_MUST_USE;

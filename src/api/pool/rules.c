@@ -102,6 +102,12 @@ static size_t present_count(const json_t *machines, size_t end, const char *labe
     return count;
 }
 
+/* A restarted broker may list a machine before it has learned its label. */
+static bool has_one_present(const json_t *machines)
+{
+    return json_array_size(machines) == 1 && !is_gone(json_array_get(machines, 0));
+}
+
 /* Tells of the machines that are present in `workers`, but not in `others`. */
 static void surplus_tell(const json_t *workers, const json_t *others, bool arrived,
                          void (*tell)(void *ctx, const struct gm_roster_change *change), void *ctx)
@@ -109,6 +115,8 @@ static void surplus_tell(const json_t *workers, const json_t *others, bool arriv
     for (size_t i = 0; i < json_array_size(workers); i++) {
         const char *key = text_of(json_array_get(workers, i), "worker");
         const json_t *own = json_object_get(json_array_get(workers, i), "machines");
+        if (has_one_present(own) && has_one_present(machines_of(others, key)))
+            continue;
         for (size_t j = 0; j < json_array_size(own); j++) {
             json_t *machine = json_array_get(own, j);
             struct gm_roster_change change = {key, text_of(machine, "label"), "", arrived};

@@ -48,7 +48,7 @@ static void redo_print(FILE *out, const struct gm_redo *redo)
         (void)fprintf(out, "weights     not compared: that needs --replay %u and a finished job\n",
                       redo->shard_count);
     (void)fprintf(out,
-                  "unchecked   all earlier %ss: a broker that colludes with its workers knows "
+                  "unchecked   all other %ss: a broker that colludes with its workers knows "
                   "which %s it will show\n",
                   unit, unit);
 }

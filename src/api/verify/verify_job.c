@@ -9,6 +9,7 @@
 #include "api/verify/verify.h"
 #include "base/scratch.h"
 #include "client/recheck.h"
+#include "model/pretrained.h"
 #include "proof/confidence.h"
 #include "train/compose/compose.h"
 
@@ -190,6 +191,9 @@ static enum gm_status job_find(struct gm_market *market, const char *text,
         return status;
     GM_TRY(
         gm_market_jobs(market, &(struct gm_jobs_filter){.match = text}, match_note, &found, err));
+    if (!found && gm_pretrained_has(text, "."))
+        return gm_error_set(err, GM_NOT_FOUND,
+                            "%s is no folder of submit --out, so give its job's id or name", text);
     return found ? status
                  : gm_error_set(err, GM_NOT_FOUND,
                                 "%s: no such file, folder or job (gradmill status lists your jobs)",

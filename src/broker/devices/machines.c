@@ -156,13 +156,15 @@ static void unreported_add(const struct gm_broker *broker, const struct gm_broke
 }
 
 static const char *farewell_of(const struct gm_broker_presence *presence,
-                               const struct gm_broker_member *member)
+                               const struct gm_broker_member *member, bool awaited)
 {
     if (presence->seen_unix_ms == 0)
         return "";
     if (member != NULL && (member->banned || member->removed))
         return "it is no longer a member";
-    return presence->farewell[0] != '\0' ? presence->farewell : SILENT;
+    if (presence->farewell[0] != '\0')
+        return presence->farewell;
+    return awaited ? "it has yet to report to the restarted broker" : SILENT;
 }
 
 struct gm_broker_machines gm_broker_machines_of(const struct gm_broker *broker,
@@ -170,9 +172,11 @@ struct gm_broker_machines gm_broker_machines_of(const struct gm_broker *broker,
 {
     const struct gm_broker_peer *peer = gm_broker_peer_find(broker, key);
     const struct gm_broker_presence *presence = gm_broker_presence_of(broker, key);
+    const bool awaited = (peer == NULL || peer->alive_mono_ms == 0) &&
+                         mono_ms < broker->loaded_mono_ms + GM_PRESENCE_MS_MAX;
     struct gm_broker_machines all = {
         .whole = {.activity = GM_ACTIVITY_GONE,
-                  .why = farewell_of(presence, gm_broker_member_record(broker, key))}};
+                  .why = farewell_of(presence, gm_broker_member_record(broker, key), awaited)}};
     if (peer != NULL) {
         reported_add(broker, peer, mono_ms, &all);
         unreported_add(broker, peer, mono_ms, &all);

@@ -94,7 +94,8 @@ static enum gm_status presence_store(struct gm_broker *broker, struct gm_broker_
     const struct gm_broker_presence *stored = &worker->presence;
     if (strcmp(now->label, stored->label) == 0 && strcmp(now->farewell, stored->farewell) == 0 &&
         now->connected_ms - stored->connected_ms < (connected ? STORE_MS : 1) &&
-        (connected || now->seen_unix_ms == stored->seen_unix_ms))
+        (connected ? now->seen_unix_ms < stored->seen_unix_ms + STORE_MS
+                   : now->seen_unix_ms == stored->seen_unix_ms))
         return GM_OK;
     worker->presence = *now;
     gm_broker_mark_set(&worker->mark);

@@ -215,6 +215,11 @@ enum gm_status gm_broker_lease_ask(struct gm_broker *broker, const struct gm_msg
     if (running != NULL && (int64_t)event->now.mono_ms - running->granted_mono_ms < REORDER_MS)
         return gm_broker_none_reply(broker, request.handle, RETRY_MS,
                                     "this slot has just been given a segment");
+    /* A restart forgets which process has the slot, so this may be another machine with the same
+       key. A segment that is really lost ends by its silence. */
+    if (running != NULL && !running->granted_here)
+        return gm_broker_none_reply(broker, request.handle, RETRY_MS,
+                                    "this slot has a segment from before the broker's restart");
     if (running != NULL)
         GM_TRY(gm_broker_segment_fail(broker, running->segment, GM_BROKER_BLAME_OPEN,
                                       "its worker has lost it"));
