@@ -354,10 +354,16 @@ bool gm_job_view_has(const struct gm_job_view *view, enum gm_reason reason)
     return (view->reasons & gm_reason_bit(reason)) != 0;
 }
 
+bool gm_job_view_uploads(const struct gm_job_view *view)
+{
+    return view->state == GM_JOB_CANCELLED && !view->rechecking && view->working > 0 &&
+           view->stored_steps < view->step;
+}
+
 bool gm_job_view_rests(const struct gm_job_view *view)
 {
     return gm_job_view_has(view, GM_REASON_NAN_CLAIMED) ||
-           (view->state != GM_JOB_RUNNING && !view->rechecking);
+           (view->state != GM_JOB_RUNNING && !view->rechecking && !gm_job_view_uploads(view));
 }
 
 bool gm_job_view_unfunded(const struct gm_job_view *view)

@@ -162,6 +162,9 @@ struct gm_job_view {
     uint64_t replicas, inner_steps, inner_step_count; /* not 0: its steps are rounds of DiLoCo */
     uint64_t reasons;                                 /* a set: gm_job_view_has */
 };
+/* The job is cancelled, but a worker still has its last steps. Their upload takes minutes over a
+   home connection, and ends with the worker's lease at the latest. */
+bool gm_job_view_uploads(const struct gm_job_view *view);
 /* It does nothing more unless somebody acts: it has ended, or is paused by a claim of NaN. */
 bool gm_job_view_rests(const struct gm_job_view *view);
 /* "step" or "round". */

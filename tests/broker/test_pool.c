@@ -217,6 +217,8 @@ Test(pool, the_operator_sees_label_share_and_farewell_also_after_a_restart)
     cr_assert(has_words(info.label, "pod-7?[2J") && has_words(info.farewell, "preempted"));
     cr_assert(info.computing_ms == 30000 && info.seen_unix_ms == left_ms);
     cr_assert(info.connected_ms >= 35000 && info.connected_ms <= 42000);
+    cr_assert(has_words(listed(SECOND).farewell, "yet to report"));
+    market_wait(&market, 70, NULL);
     cr_assert(has_words(listed(SECOND).farewell, "went silent"));
 }
 

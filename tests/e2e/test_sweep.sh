@@ -64,13 +64,21 @@ until_true job_says 'go on from step 0'
 "$gradmill" submit --state saved --workers any --out moved || fail "the moved job ended with $?"
 cmp run2/model.safetensors moved/model.safetensors || fail "--state ignores --out"
 
-"$gradmill" fetch run3 --out moved 2>&1 | grep -q 'no longer stands for it' || fail "a folder is overwritten in silence"
-"$gradmill" verify ./moved 2>&1 | grep -q 'is no folder of submit' || fail "verify speaks of another job than the folder's"
+"$gradmill" fetch run3 --out moved 2>said.txt || fail "fetch ended with $?"
+grep -q 'no longer stands for it' said.txt || fail "a folder is overwritten in silence"
+"$gradmill" verify moved 2>&1 | grep -q 'is no folder of submit' || fail "verify speaks of another job than the folder's"
 
-# A fetch does not overtake the upload of a cancelled job's last steps.
+# A fetch does not overtake the upload of a cancelled job's last steps, nor `status --wait` a job that waits for its place.
 job=$("$gradmill" submit job.json --set train.steps=1000000 --json | text_field job)
 until_true job_at 10
 shown=$at
+start queued submit job.json --set train.seed=4 --out queued
+until_true says queued 'retrying: .* 2 running jobs'
+start third status --wait
+until_true says third 'waits for job'
 "$gradmill" cancel --all || fail "cancel --all ended with $?"
 "$gradmill" fetch "$job" --out last --json >last.json || fail "fetch ended with $?"
 [ "$(number_field step <last.json)" -ge "$shown" ] || fail "fetch has fewer than $shown steps: $(cat last.json)"
+ends third 9
+ends queued 0
+grep -q "waits for job $(id_of queued)" third.log || fail "the job that waited for its place was not awaited"

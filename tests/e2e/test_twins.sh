@@ -69,7 +69,12 @@ until_true job_says 'all steps are computed.*is not connected'
 worker_start own
 job_wait
 [ "$(job_text second_key) $(job_number single_steps)" = "named 0" ] || fail "the named key did not run every step"
-worker_leave own a
+worker_leave own
+submit twins --second "$dir/own.key.pub"
+until_true job_says 'all steps are computed.*is not connected'
+ask cancel "$job" >"$dir/cancel.log" 2>&1
+grep -q "has not repeated 24 of the job's 24 steps" "$dir/cancel.log" || fail "cancel does not warn: $(cat "$dir/cancel.log")"
+worker_leave a
 submit twins --second "$dir/own.key.pub"
 until_true job_says 'waits for a worker'
 ask fetch "$job" --state --out "$dir/way" >/dev/null 2>&1 || fail "the job cannot be moved"

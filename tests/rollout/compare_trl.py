@@ -139,7 +139,7 @@ def guide_check(_base):
     run = names["run"]
     first, last = run.result["reward_validation_first"], run.result["reward_validation"]
     print(f"the validation reward went from {first:.2f} to {last:.2f}")
-    assert last > first
+    assert last >= first + 0.5  # from 0.69 to 1.50, of at most 3
     assert names["bought"].params == run.params
     record = {"objective.record": "solver/rollouts.jsonl"}
     assert gradmill.train("solver/job.json", set=record, out="again").params == run.params

@@ -23,7 +23,8 @@ ubuntu22_check() {
     grep -q "^GM_NVCC.*12" build/CMakeCache.txt || fail "the build has not taken nvcc 12"
     cmake --build build --target cuda_ptx_cases >/dev/null
     GM_PTX_ARCHITECTURES=75 ctest --test-dir build -R '^cuda_ptx$' -V | tee ptx.log
-    grep -q 'sm_75: .* kernels ran' ptx.log && grep -q 'cuda_ptx .* Passed' ptx.log || fail "nvcc 12's PTX is wrong"
+    grep -q 'sm_75: .* kernels ran' ptx.log || fail "nvcc 12's PTX has not run"
+    grep -q 'cuda_ptx .* Passed' ptx.log || fail "nvcc 12's PTX is wrong"
 
     python3 -m venv build-venv
     SKBUILD_BUILD_DIR=build-pip build-venv/bin/pip install -q .

@@ -10,6 +10,7 @@ train_alone job
 
 for segments in never always; do
     gradmill=$1
+    # shellcheck disable=SC2119 # the defaults
     broker_start
     worker_start $segments --device "$3" --json
     until_true worker_ready $segments

@@ -359,8 +359,6 @@ static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[sta
     return failure_explain(&before, status, err);
 }
 
-/* A cancelled job's last segment takes minutes over a home connection. Its lease bounds the wait.
- */
 static enum gm_status upload_await(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES],
                                    struct gm_error *err)
 {
@@ -368,8 +366,7 @@ static enum gm_status upload_await(struct gm_buyer *buyer, const uint8_t id[stat
     struct gm_job_view view;
     for (bool told = false;; told = true) {
         GM_TRY(gm_job_view_get(&buyer->market, id, &view, err));
-        if (view.state != GM_JOB_CANCELLED || view.rechecking || view.working == 0 ||
-            view.stored_steps >= view.step)
+        if (!gm_job_view_uploads(&view))
             return GM_OK;
         if (!told)
             gm_call_log(buyer->call, GM_LOG_INFO, "waits for a worker to upload the last weights");

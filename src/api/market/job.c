@@ -8,6 +8,7 @@
 #include "api/market/buyer.h"
 #include "api/market/job_json.h"
 #include "base/clock.h"
+#include "base/retry.h"
 #include "job/best.h"
 
 enum { POLL_MS = 200, REFUND_MS = 10000 };
@@ -202,7 +203,7 @@ static enum gm_status sweep_add(void *ctx, const struct gm_job_view *job, struct
     gm_hex_encode(hex, job->job, GM_ID_BYTES);
     if (json_object_get(sweep->pending, hex) != NULL)
         return GM_OK;
-    const bool pending = sweep->begun || job->state == GM_JOB_RUNNING || job->rechecking;
+    const bool pending = sweep->begun || job->state == GM_JOB_RUNNING || !gm_job_view_rests(job);
     return json_object_set_new(sweep->pending, hex, json_boolean(pending)) == 0
                ? GM_OK
                : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
@@ -223,12 +224,39 @@ static enum gm_status sweep_list(struct gm_market *market, struct sweep *sweep,
     }
 }
 
+static bool sweep_is_over(const struct sweep *sweep)
+{
+    const char *id;
+    json_t *pending;
+    bool over = true;
+    json_object_foreach(sweep->pending, id, pending)
+    {
+        over = over && !json_is_true(pending);
+    }
+    return over;
+}
+
+/* A submit that waits at the limit on running jobs is unknown to the broker. So after the last job
+   has ended, it gets the time for a few attempts. */
+static enum gm_status sweep_update(struct gm_market *market, struct sweep *sweep,
+                                   struct gm_error *err)
+{
+    enum { ATTEMPTS = 3 };
+    GM_TRY(sweep_list(market, sweep, err));
+    for (int i = 0; i < ATTEMPTS && sweep->begun && sweep_is_over(sweep); i++) {
+        if (!gm_transfer_wait(&market->transfer, gm_retry_wait_ms(GM_RETRY_REQUEST, UINT32_MAX)))
+            return gm_error_set(err, GM_CANCELLED, "stopped");
+        GM_TRY(sweep_list(market, sweep, err));
+    }
+    return GM_OK;
+}
+
 static enum gm_status sweep_watch(struct gm_buyer *buyer, struct sweep *sweep, struct gm_error *err)
 {
     struct gm_error first = {.status = GM_OK};
     json_t *pending;
     for (bool watched = true; watched; sweep->begun = true) {
-        GM_TRY(sweep_list(&buyer->market, sweep, err));
+        GM_TRY(sweep_update(&buyer->market, sweep, err));
         watched = false;
         json_object_foreach(sweep->pending, buyer->operand, pending)
         {
@@ -291,6 +319,12 @@ static void cancel_follow(struct gm_buyer *buyer, struct gm_job_view *view, unsi
                     "the weights of step %llu are still on a worker: keep it running until it has "
                     "uploaded them",
                     (unsigned long long)view->step);
+    if (view->second != GM_SECOND_NONE && view->single_steps != 0)
+        gm_call_log(buyer->call, GM_LOG_WARN,
+                    "the second key has not repeated %llu of the job's %llu %ss, so one key alone "
+                    "vouches for them",
+                    (unsigned long long)view->single_steps, (unsigned long long)view->step,
+                    gm_job_view_unit(view));
 }
 
 static enum gm_status cancel_send(struct gm_buyer *buyer, const struct gm_job_view *view,
