@@ -2,12 +2,11 @@
 #include <string.h>
 
 #include "simulate/state.h"
+#include "worker/waits.h"
 
 enum {
     WAY_MS = 40,
     DUPLICATE_WAY_MS = 4000,
-    ASK_WAIT_MS = 20000,
-    BESIDE_WAIT_MS = 3000,
     REOPEN_MS = 4000,
     STAY_MS = 1000, /* at a partition, at least */
 };
@@ -80,7 +79,7 @@ enum gm_status gm_simulate_workers_start(struct gm_market_sim *sim, size_t index
                                                 .slot = machine->slot,
                                                 .offer = offer_of(sim, index),
                                                 .group = sim->options.groups,
-                                                .wait_ms = ASK_WAIT_MS,
+                                                .wait_ms = GM_WORKER_LEASE_WAIT_MS,
                                                 .sites = sites_of(sim, index),
                                                 .second = i != 0};
         struct gm_simulate_worker *hand = &machine->hands[i];
@@ -223,10 +222,11 @@ static enum gm_status questions_send(struct gm_market_sim *sim, uint32_t index,
         GM_TRY(question_send(sim, index, actions->ask, actions->number, GM_CHANNEL_ASK,
                              actions->ask_wait_ms));
     if (actions->heartbeat)
-        GM_TRY(question_send(sim, index, &beat, 0, GM_CHANNEL_HEARTBEAT, BESIDE_WAIT_MS));
+        GM_TRY(
+            question_send(sim, index, &beat, 0, GM_CHANNEL_HEARTBEAT, GM_WORKER_HEARTBEAT_WAIT_MS));
     if (actions->segment.tell != NULL)
         GM_TRY(question_send(sim, index, actions->segment.tell, 0, GM_CHANNEL_EVIDENCE,
-                             BESIDE_WAIT_MS));
+                             GM_WORKER_EVIDENCE_WAIT_MS));
     return GM_OK;
 }
 

@@ -6,14 +6,9 @@
 
 #include "base/clock.h"
 #include "worker/server/state.h"
+#include "worker/waits.h"
 
-enum {
-    LEASE_WAIT_MS = 10000,
-    HEARTBEAT_WAIT_MS = 5000,
-    EVIDENCE_WAIT_MS = 10000,
-    PROBE_WAIT_MS = 10000,
-    PATIENCE_MS = 60000
-};
+enum { PROBE_WAIT_MS = 10000, PATIENCE_MS = 60000 };
 
 /* ---- questions ---- */
 
@@ -135,7 +130,7 @@ static void heartbeat_give(struct gm_hand *hand, const struct gm_worker_actions 
 {
     struct gm_message message = {.type = GM_MESSAGE_HEARTBEAT};
     memcpy(message.heartbeat.lease, actions->lease, GM_ID_BYTES);
-    question_give(hand, &hand->beat_lane, &message, 0, HEARTBEAT_WAIT_MS);
+    question_give(hand, &hand->beat_lane, &message, 0, GM_WORKER_HEARTBEAT_WAIT_MS);
 }
 
 static void device_give(struct gm_hand *hand, struct gm_lane_job job)
@@ -213,7 +208,8 @@ static void segment_carry_out(struct gm_hand *hand, const struct gm_worker_actio
     if (segment->abandon)
         step_abandon(hand);
     if (segment->tell != NULL)
-        question_give(hand, &hand->evidence_lane, segment->tell, job.number, EVIDENCE_WAIT_MS);
+        question_give(hand, &hand->evidence_lane, segment->tell, job.number,
+                      GM_WORKER_EVIDENCE_WAIT_MS);
     if (segment->upload)
         gm_lane_give(&hand->evidence_lane, job);
     if (segment->query != NULL) {
@@ -352,7 +348,7 @@ static enum gm_status hand_init(struct gm_slot *slot, uint32_t number, struct gm
         .slot_first = config->slot_first,
         .offer = gm_slot_offer(slot),
         .group = slot->group.number,
-        .wait_ms = LEASE_WAIT_MS,
+        .wait_ms = GM_WORKER_LEASE_WAIT_MS,
         .price_min = config->price_min,
         .upload_bytes_per_s = config->upload_bytes_per_s / config->slot_count,
         .paid_only = config->paid_only,
