@@ -22,17 +22,22 @@ static struct gm_msg_job_info info(void)
     return gm_desk_job(&market.story.desk, market.story.job);
 }
 
-static void both_begin(void)
+static void both_begin_with(uint64_t budget_nano)
 {
     struct gm_lab_options options = market_options(STEPS);
     options.replicate_ppm = GM_PPM;
     market_waiting = SECOND;
-    market_open(&market, &options, 0);
+    market_open(&market, &options, budget_nano);
     market.story.desk.roomy = true;
     market_establish(&market, FIRST, 0);
     market_establish(&market, SECOND, 1);
     cr_assert(run_begin(&market, FIRST, &first) && first.plan.count == LONG);
     cr_assert(run_begin(&market, SECOND, &twin) && twin.plan.untraced);
+}
+
+static void both_begin(void)
+{
+    both_begin_with(0);
 }
 
 static void job_finish(int a, int b)
@@ -210,6 +215,64 @@ Test(evidence, a_restore_refunds_no_steps_that_the_buyer_keeps)
     cr_assert_eq(market_job(&market)->budget.repaid_nano +
                      market_job(&market)->budget.returned_nano,
                  pay(LONG), "the forfeit goes to who has paid");
+}
+
+/* A forger and its twin are paid, and a restore loses the twin. The next one is honest, and has
+   answered in the dispute. The budget covers its run, and `spare_steps` more. */
+static void paid_forgery_dispute(uint32_t spare_steps, uint32_t lease_salt)
+{
+    struct gm_desk *desk = &market.story.desk;
+    both_begin(); /* only to learn the prices */
+    const uint64_t budget_nano = 3 * pay(LONG) + pay(spare_steps);
+    market_close();
+    both_begin_with(budget_nano);
+    market.collude = true;
+    market.forged[FIRST] = market.forged[SECOND] = FORGED;
+    run_deliver(&market, &first);
+    struct gm_store *backup = gm_desk_store_copy(desk);
+    run_deliver(&market, &twin);
+    desk->config.books = (struct gm_broker_books){backup, gm_broker_ledger_query};
+    cr_assert_eq(gm_broker_restored_mark(backup, NULL), GM_OK);
+    store_replace(backup);
+    cr_assert(market_earned(&market, FIRST) == pay(LONG) &&
+              market_earned(&market, SECOND) == pay(LONG));
+
+    market.forged[SECOND] = NO_STEP;
+    market.requests += lease_salt;
+    cr_assert(run_await(&market, SECOND, &twin));
+    run_deliver(&market, &twin);
+    side_begin(&market, SECOND, &twin);
+    side_answer(&market, &twin, GM_QUERY_TRACE);
+    run_attest(&market, &twin, false);
+    run_upload(&market, &twin);
+    cr_assert_eq(info().disputes, 1);
+}
+
+/* The forger stays away, and so forfeits nothing. After a restart runs are settled in the order of
+   their leases' ids, so the story is repeated until the rerun has come before the twin. */
+Test(evidence, a_rerun_does_not_take_the_twins_pay_if_the_loser_was_paid_before_a_restore)
+{
+    for (uint32_t salt = 0;; salt++) {
+        paid_forgery_dispute(FORGED, salt);
+        market_cancel(&market);
+        gm_desk_restart(&market.story.desk);
+        const bool rerun_first =
+            market_job(&market)->segments.at[0]->plan.purpose == GM_SEGMENT_DISPUTE;
+        market_sleep(&market, 8);
+        cr_assert_eq(market_earned(&market, SECOND), 2 * pay(LONG));
+        if (rerun_first)
+            return;
+        cr_assert_lt(salt, 64);
+        market_close();
+    }
+}
+
+Test(evidence, a_rerun_against_a_paid_loser_is_paid_from_a_budget_that_can_spare_it)
+{
+    paid_forgery_dispute(FORGED + 2, 0);
+    market_sleep(&market, 8);
+    market_cancel(&market);
+    cr_assert_eq(market_earned(&market, SECOND), 2 * pay(LONG) + pay(FORGED + 1));
 }
 
 static void recheck_decides(int liar, int honest)

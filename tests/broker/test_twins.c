@@ -480,6 +480,30 @@ Test(twins, without_a_second_key_the_job_waits_and_says_so)
     cr_assert_eq(market_report(&market).segment_replayed, STEPS);
 }
 
+/* A notice counts only what the one before it wanted too. */
+static uint64_t workers_wanted(void)
+{
+    struct gm_broker_notice notice;
+    market_wait(&market, 5, NULL);
+    for (int i = 0; i < 2; i++)
+        gm_broker_notice_make(market.story.desk.broker, market.story.desk.now_ms, &notice);
+    return notice.waiting;
+}
+
+Test(twins, other_partitions_are_asked_for_a_worker_until_a_second_key_comes)
+{
+    const struct gm_message ask = {
+        .type = GM_MESSAGE_LEASE_ASK,
+        .lease_ask = {.request = {0xff}, .wait_ms = 60000, .profiles = GM_PROFILES_ALL}};
+    first_begin();
+    run_deliver(&market, &first);
+    run_all(&market, FIRST);
+    cr_assert_null(gm_desk_ask(&market.story.desk, FIRST, &ask));
+    cr_assert_eq(workers_wanted(), 1, "the first key is idle, but cannot be its own twin");
+    cr_assert(run_await(&market, SECOND, &twin));
+    cr_assert_eq(workers_wanted(), 0);
+}
+
 Test(twins, the_absence_of_a_named_key_delays_no_pay)
 {
     market_second = THIRD;
@@ -491,6 +515,7 @@ Test(twins, the_absence_of_a_named_key_delays_no_pay)
     cr_assert_not(run_begin(&market, SECOND, &other), "nobody takes its place");
     cr_assert(info().state == GM_JOB_RUNNING && info().second == GM_SECOND_NAMED);
     cr_assert(market_explains(&market, "is not connected, or cannot run it"));
+    cr_assert_eq(workers_wanted(), 0, "no other worker would help");
     expect_right_end(FIRST, THIRD);
     cr_assert_eq(market_earned(&market, FIRST), pay(STEPS));
 }

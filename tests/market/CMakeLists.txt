@@ -31,10 +31,6 @@ endif()
 if(NOT GM_SANITIZE)
   gm_script_test(NAME market_faults_all SCRIPT new_seeds.sh ARGS $<TARGET_FILE:market_faults> 1000 LABELS all)
   gm_script_test(NAME market_pool_all SCRIPT new_seeds.sh ARGS $<TARGET_FILE:market_pool> 200 LABELS all)
-  # Its dispute is about a segment that was paid before a restore.
-  gm_command_test(NAME market_faults_rerun COMMAND market_faults ENVIRONMENT GM_MARKETS=1 GM_MARKETS_FROM=475)
-  # Its job needs a second key, and all the others are at another partition.
-  gm_command_test(NAME market_faults_second_key COMMAND market_faults ENVIRONMENT GM_MARKETS=1 GM_MARKETS_FROM=120153)
   gm_command_test(NAME market_diloco_all COMMAND market_diloco LABELS all ENVIRONMENT GM_MARKETS=60)
   gm_script_test(NAME market_quotes_all SCRIPT quotes.sh ARGS $<TARGET_FILE:quoted> all LABELS all)
   gm_long_test(NAME long_restore COMMAND market_restore ENVIRONMENT GM_MARKETS=1000)
