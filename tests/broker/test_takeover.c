@@ -56,6 +56,25 @@ Test(takeover, a_stranger_that_comes_and_goes_costs_a_job_one_step)
     }
 }
 
+Test(takeover, a_recheck_that_waited_for_the_step_begins_when_the_step_is_given_up)
+{
+    struct run run;
+    open_with(GM_SEGMENTS_ALWAYS);
+    cr_assert(run_begin(&market, SECOND, &run));
+    run_deliver(&market, &run);
+    hello(HOUSE, SLOW);
+    for (int i = 0; !gets_shard(HOUSE); i++) {
+        cr_assert_lt(i, 100);
+        market_wait(&market, 5, NULL);
+    }
+    market_convict(&market, SECOND);
+    cr_assert_eq(market_job(&market)->step, run.plan.count);
+    hello(FIRST, FAST);
+    cr_assert_not(run_begin(&market, FIRST, &run));
+    market_wait(&market, 2, NULL);
+    cr_assert(run_begin(&market, FIRST, &run) && run.plan.first == 0);
+}
+
 Test(takeover, only_a_key_whose_results_need_no_replay_takes_a_shard_over)
 {
     open_with(GM_SEGMENTS_NEVER);

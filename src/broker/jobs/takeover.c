@@ -75,6 +75,7 @@ enum gm_status gm_broker_takeover_tick(struct gm_broker *broker, struct gm_broke
     const bool evaluates =
         job->segments.supply.replayable && gm_broker_task_find(job, evaluation) != NULL;
     job->takeover.step_count++;
+    job->touched = true; /* a recheck may have waited for the end of this step */
     GM_TRY(gm_broker_tasks_close(broker, job, job->step));
     if (evaluates)
         GM_TRY(gm_broker_task_add(job, evaluation, &task));
