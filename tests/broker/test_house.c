@@ -3,7 +3,12 @@
 
 #include <string.h>
 
+#include "broker/state/table.h"
+#include "broker/state/trust.h"
+#include "job/cost.h"
 #include "story.h"
+
+enum { OPERATOR = 1, THIRD = 6 };
 
 /* Makes the work another one than it is: a trace of its own for every `how` but 0. */
 static void spoil(struct story *story, int who, uint8_t how)
@@ -18,7 +23,7 @@ static void replay(struct story *story, bool by_processor, uint8_t request, uint
 {
     struct gm_hash task = story->work.said.work.task;
     const struct gm_message *reply = gm_desk_lease(&story->desk, GM_DESK_HOUSE, request);
-    cr_assert_eq(reply->type, GM_MESSAGE_LEASE);
+    cr_assert_eq(reply->type, GM_MESSAGE_LEASE, "request %u", request);
     cr_assert_eq(reply->lease.by_processor, by_processor);
     gm_handwork_fini(&story->work);
     gm_handwork_do(&story->work, &story->lab, &reply->lease);
@@ -152,6 +157,69 @@ Test(house, a_sick_device_decides_no_dispute)
 Test(house, two_devices_that_are_wrong_in_the_same_way_do_not_outvote_one_that_is_right)
 {
     dispute(1, 1);
+}
+
+/* A job with a price, whose only shard goes to a second key. */
+static void paid_story_init(struct story *story)
+{
+    struct gm_desk *desk = &story->desk;
+    struct gm_message credit = {.type = GM_MESSAGE_CREDIT,
+                                .credit = {.request = {1}, .nano = UINT64_C(1) << 40}};
+    memset(story, 0, sizeof *story);
+    struct gm_lab_options options = story_usual;
+    options.step_count = options.shard_count = 1;
+    gm_lab_init(&story->lab, &options);
+    gm_desk_init(desk);
+    desk->config.price = GM_COST_UNIT;
+    desk->config.replay_first = 0;
+    desk->config.replica_ppm_min = GM_PPM;
+    gm_desk_restart(desk);
+    memcpy(credit.credit.key, desk->keys[GM_DESK_REQUESTER].public_key.bytes, GM_KEY_BYTES);
+    cr_assert_eq(gm_desk_ask(desk, OPERATOR, &credit)->type, GM_MESSAGE_OK);
+    desk->budget_nano = credit.credit.nano;
+    story_submit(story);
+}
+
+static void key_establish(struct story *story, int who)
+{
+    struct gm_broker_worker *worker;
+    cr_assert_eq(
+        gm_broker_worker_get(story->desk.broker, &story->desk.keys[who].public_key, &worker),
+        GM_OK);
+    gm_broker_trust_add(worker, story_flops(story));
+}
+
+Test(house, a_second_key_that_contradicts_a_replayed_result_costs_no_second_replay)
+{
+    struct story story;
+    struct gm_desk *desk = &story.desk;
+    paid_story_init(&story);
+    key_establish(&story, THIRD);
+    key_establish(&story, GM_DESK_OTHER);
+    /* A third key leaves its audit unanswered, so the next result of that shard is replayed. */
+    story_begin(&story, THIRD, 1);
+    story_attest(&story, THIRD);
+    for (int s = 0; s < 120; s++)
+        gm_desk_tick(desk, 1000);
+    cr_assert_eq(story_deliver(&story, GM_DESK_WORKER, 1), GM_VERDICT_ACCEPTED);
+    story_begin(&story, GM_DESK_OTHER, 2);
+    spoil(&story, GM_DESK_OTHER, 1);
+    struct gm_handwork lie = story.work;
+    story.work = (struct gm_handwork){.said = lie.said};
+    (void)gm_desk_work(desk, GM_DESK_HOUSE, &story.lab, 2); /* the update */
+    const uint64_t before_nano = gm_desk_job(desk, story.job).cost_nano;
+    replay(&story, false, 3, 0);
+    (void)gm_desk_attest(desk, GM_DESK_OTHER, &lie);
+    gm_desk_restart(desk);
+    replay(&story, false, 4, 0);
+    replay(&story, true, 5, 0);
+    cr_assert(story_standing(&story, GM_DESK_OTHER).banned);
+    const struct gm_program *gradient = gm_graph_program(
+        &story.lab.recipe, &story.lab.programs, (struct gm_task_id){.kind = GM_TASK_GRADIENT});
+    cr_assert_eq(gm_desk_job(desk, story.job).cost_nano - before_nano,
+                 gm_cost_trusted_flops(gradient));
+    gm_handwork_fini(&lie);
+    story_fini(&story);
 }
 
 /* The operator names another house worker while the one before has a lease. */

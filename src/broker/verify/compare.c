@@ -55,6 +55,9 @@ static enum gm_status result_judge(struct gm_broker *broker, struct gm_broker_jo
     job->dirty = true;
     if (result_equal(task, given)) {
         job->tally.drawn.replays += drawn;
+        /* If the second key differs, another replay has to decide, and the buyer pays for one. */
+        if (task->replica == GM_BROKER_REPLICA_RUNNING)
+            lease->price = 0;
         lease->state = GM_BROKER_LEASE_DONE;
         GM_TRY(gm_broker_lease_settle(broker, lease, GM_SETTLE_SECOND_RUN));
         return gm_broker_confirm(broker, job, task);
