@@ -1,7 +1,10 @@
 /* Requests for a segment that reach the broker late, or twice. */
 #include "gm_test.h"
 
+#include "broker/state/query.h"
+#include "broker/state/table.h"
 #include "segment_story.h"
+#include "worker/waits.h"
 
 static struct market market;
 
@@ -43,4 +46,50 @@ Test(segment_requests, a_request_that_is_granted_again_after_a_failover_gets_ano
     market.requests--;
     cr_assert(run_begin(&market, FIRST, &lost));
     cr_assert_arr_eq(lost.lease.lease, ghost.lease.lease, GM_ID_BYTES);
+}
+
+Test(segment_requests, a_device_stays_in_the_supply_between_two_long_requests)
+{
+    struct gm_desk *desk = &market.story.desk;
+    const struct gm_message ask = {.type = GM_MESSAGE_LEASE_ASK,
+                                   .lease_ask = {.request = {0xff},
+                                                 .wait_ms = GM_WORKER_LEASE_WAIT_MS,
+                                                 .profiles = GM_PROFILES_ALL}};
+    struct run run;
+    cr_assert(run_begin(&market, FIRST, &run));
+    cr_assert_null(gm_desk_ask(desk, SECOND, &ask));
+    while (desk->broker->parked_count > 0)
+        market_wait(&market, 1, (const struct run *const[]){&run, NULL});
+    const struct gm_broker_peer *peer =
+        gm_broker_peer_find(desk->broker, &desk->keys[SECOND].public_key);
+    cr_assert(gm_broker_slot_heard(desk->broker, peer, 0, desk->now_ms));
+    market_wait(&market, gm_broker_silence_ms(&desk->config) / 1000 + 1, NULL);
+    cr_assert_not(gm_broker_slot_heard(desk->broker, peer, 0, desk->now_ms));
+}
+
+/* The job has lost a new key's segment, and an established key has just delivered the next. */
+static void job_recover(void)
+{
+    struct run run;
+    market_establish(&market, SECOND, 1);
+    cr_assert(run_begin(&market, FIRST, &run));
+    market_wait(&market, 60, NULL);
+    cr_assert(run_begin(&market, SECOND, &run) && run.plan.first == 0);
+    run_deliver(&market, &run);
+}
+
+Test(segment_requests, a_new_key_does_not_take_a_job_that_has_stalled_by_asking_first)
+{
+    struct run run;
+    job_recover();
+    cr_assert_not(run_begin(&market, THIRD, &run));
+    cr_assert(run_begin(&market, SECOND, &run));
+}
+
+Test(segment_requests, a_new_key_gets_that_job_if_its_worker_does_not_ask_within_a_heartbeat)
+{
+    struct run run;
+    job_recover();
+    market_wait(&market, market.story.desk.config.heartbeat_ms / 1000, NULL);
+    cr_assert(run_begin(&market, THIRD, &run));
 }

@@ -25,10 +25,9 @@ static bool is_alive(const struct gm_broker *broker, const struct gm_broker_mach
 static bool seeks_work(const struct gm_broker *broker, const struct gm_broker_peer *peer,
                        uint32_t number, uint64_t mono_ms)
 {
-    const struct gm_broker_slot *slot = &peer->slots[number];
-    const uint64_t last_ms = gm_u64_max(slot->heard_mono_ms, slot->parked_mono_ms);
-    return (slot->there && gm_broker_is_recent(broker, last_ms, mono_ms)) ||
-           (last_ms != 0 && gm_broker_slot_is_at_work(broker, peer, number, mono_ms));
+    return gm_broker_slot_heard(broker, peer, number, mono_ms) ||
+           (peer->slots[number].heard_mono_ms != 0 &&
+            gm_broker_slot_is_at_work(broker, peer, number, mono_ms));
 }
 
 static bool has_work(const struct gm_broker *broker, const struct gm_broker_peer *peer,

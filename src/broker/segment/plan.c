@@ -321,6 +321,14 @@ static bool yields_after_stall(const struct gm_broker *broker, const struct gm_b
     return keeps_stalling(job, key) && waited_ms < long_wait_ms(broker);
 }
 
+/* A worker's state may arrive before its next request. A job that has ever lost a segment leaves
+   that moment to established keys, or strangers could stall it again after each segment. */
+static bool shuns_new_keys(const struct gm_broker *broker, const struct gm_broker_job *job)
+{
+    return !broker->roster.closed && !gm_broker_is_nobody(&job->segments.losers[0]) &&
+           job->segments.stalls == 0 && job->segments.supply.proven_rate >= 0;
+}
+
 /* Whether the slot leaves the job's next segment to a better one. That one may never ask, so each
    rule ends after a while, unless it rests on a request that is waiting. */
 static bool stands_back(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -344,16 +352,18 @@ static bool stands_back(const struct gm_broker *broker, const struct gm_broker_j
         return true;
     if (stalled && yields_after_stall(broker, job, &request->key, waited_ms))
         return true;
-    const double gain = gm_broker_is_established(broker, job, &request->key)
-                            ? gm_broker_group_gain(broker, job, request)
-                            : 1;
+    const bool established = gm_broker_is_established(broker, job, &request->key);
+    const bool wary = fresh && shuns_new_keys(broker, job);
+    if (wary && !established)
+        return true;
+    const double gain = established ? gm_broker_group_gain(broker, job, request) : 1;
     /* A group displaces nobody later, so a faster one has to get the job now. */
     if (fresh && !stalled &&
         job->segments.supply.group_rate >
             GROUP_TIMES * gain * gm_broker_pace(broker, job, &request->key, request->slot))
         return true;
     /* The job runs on one slot at a time, and so only as fast as that slot. */
-    return is_outrun(broker, job, &request->key, request->slot, gain, stalled);
+    return is_outrun(broker, job, &request->key, request->slot, gain, stalled || wary);
 }
 
 /* Audits of the segments that are still being delivered count, as this one falls with them. */

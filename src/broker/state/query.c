@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "broker/state/absence.h"
 #include "broker/state/segment/disputes.h"
 #include "broker/state/table.h"
@@ -137,12 +138,14 @@ bool gm_broker_slot_is_at_work(const struct gm_broker *broker, const struct gm_b
     return false;
 }
 
-/* A device that has waited long for its lease is silent until the first heartbeat. */
+/* A device that has waited long for its lease is silent until the first heartbeat. One that has
+   waited in vain is silent until its next request. */
 bool gm_broker_slot_heard(const struct gm_broker *broker, const struct gm_broker_peer *peer,
                           uint32_t number, uint64_t mono_ms)
 {
     const struct gm_broker_slot *slot = &peer->slots[number];
-    return slot->there && (gm_broker_is_recent(broker, slot->heard_mono_ms, mono_ms) ||
+    const uint64_t last_ms = gm_u64_max(slot->heard_mono_ms, slot->parked_mono_ms);
+    return slot->there && (gm_broker_is_recent(broker, last_ms, mono_ms) ||
                            gm_broker_slot_is_at_work(broker, peer, number, mono_ms));
 }
 
