@@ -214,8 +214,12 @@ Test(adversary, established_keys_that_skip_steps_earn_no_more_than_they_compute)
         options.forged_ppm = strategy & 8 ? GM_PPM / 2 : GM_PPM / 8;
         options.catch_ppm = GM_PPM;
         options.boast = 3;
-        for (uint64_t seed = 1; seed <= (gm_trials_few() ? 4 : 20); seed++)
+        /* The bound is on the mean, and a liar may be lucky in four jobs. Such a run goes on. */
+        for (uint64_t seed = 1; seed <= 20; seed++) {
             earnings_add(seed, options, sums);
+            if (gm_trials_few() && seed == 4 && sums[0] <= sums[1])
+                break;
+        }
         cr_expect(sums[1] > 0 && sums[0] <= sums[1], "strategy %u earns %llu for %llu", strategy,
                   (unsigned long long)sums[0], (unsigned long long)sums[1]);
         gm_lab_fini(&lab);

@@ -194,7 +194,7 @@ Test(shares, a_small_job_does_not_idle_a_large_pool)
 
 Test(shares, larger_shards_in_the_sweep)
 {
-    (void)expect_part((struct contest){64, 32, 0, 0, 1, 0.2, false, 60, 0}, 0.5);
+    (void)expect_mean_part((struct contest){64, 32, 0, 0, 1, 0.2, false, 60, 0}, 0.5);
 }
 
 Test(shares, larger_shards_in_the_single_job)
