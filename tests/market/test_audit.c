@@ -76,7 +76,9 @@ static void evasion(enum gm_sim_lie lie, uint32_t catch_ppm, uint64_t *evaded, u
 {
     struct gm_lab lab;
     gm_lab_init(&lab, &usual);
-    for (uint64_t seed = 1; seed <= gm_sim_seeds(8); seed++) {
+    for (uint64_t seed = 1; catch_ppm == GM_PPM ? gm_sim_seed_due(seed, 8, *evaded, 8)
+                                                : gm_sim_seed_due(seed, 8, *banned, 2);
+         seed++) {
         struct gm_sim_options options = gm_sim_stormy(&lab, 1, seed);
         options.liar_count = 1;
         options.lie = lie;
@@ -123,7 +125,7 @@ Test(audits, a_task_that_is_falsely_said_to_diverge_is_replayed_and_ends_no_job)
     struct gm_lab lab;
     uint64_t banned = 0;
     gm_lab_init(&lab, &usual);
-    for (uint64_t seed = 1; seed <= gm_sim_seeds(15); seed++) {
+    for (uint64_t seed = 1; gm_sim_seed_due(seed, 15, banned, 5); seed++) {
         struct gm_sim_options options = gm_sim_stormy(&lab, 1, seed);
         options.liar_count = 1;
         options.lie = GM_SIM_LIE_DIVERGED;

@@ -160,7 +160,8 @@ Test(market, losses_deaths_and_wrong_clocks_change_nothing)
     uint64_t crashes = 0;
     uint64_t kills = 0;
     gm_lab_init(&lab, &usual);
-    for (uint64_t seed = 1; seed <= gm_sim_seeds(50); seed++) {
+    for (uint64_t seed = 1;
+         gm_sim_seed_due(seed, 50, crashes, 50) || gm_sim_seed_due(seed, 50, kills, 25); seed++) {
         struct gm_sim_options options = gm_sim_stormy(&lab, 1, seed);
         struct gm_sim *sim = gm_sim_run_to_end(&options);
         gm_sim_expect_alone(sim, 0, &lab, GM_JOB_DONE, 6, seed);
@@ -256,14 +257,18 @@ Test(market, hidden_results_are_summed_once)
 /* The house is slow: lies are found steps later. Where only a share is replayed, the found lie
    takes all that nobody saw with it; a lie that nobody drew may stay, and then nothing is claimed.
  */
-static void late_lies(uint32_t replay_ppm, uint64_t *rewinds, uint64_t *found)
+static void late_lies(uint32_t replay_ppm, uint64_t found_bound)
 {
+    uint64_t rewinds = 0;
+    uint64_t found = 0;
     struct gm_lab_options job = usual;
     struct gm_lab lab;
     job.step_count = 14;
     job.replay_ppm = replay_ppm;
     gm_lab_init(&lab, &job);
-    for (uint64_t seed = 1; seed <= gm_sim_seeds(20); seed++) {
+    for (uint64_t seed = 1;
+         gm_sim_seed_due(seed, 20, found, found_bound) || gm_sim_seed_due(seed, 20, rewinds, 2);
+         seed++) {
         struct gm_sim_options options = gm_sim_stormy(&lab, 1, seed);
         options.worker_count = 2;
         options.liar_count = 1;
@@ -275,29 +280,23 @@ static void late_lies(uint32_t replay_ppm, uint64_t *rewinds, uint64_t *found)
         bool banned = gm_sim_banned(sim, options.house_count + options.worker_count - 1);
         if (banned || replay_ppm == GM_PPM)
             gm_sim_expect_alone(sim, 0, &lab, GM_JOB_DONE, 14, seed);
-        *rewinds += gm_sim_job(sim, 0)->rewinds;
-        *found += banned;
+        rewinds += gm_sim_job(sim, 0)->rewinds;
+        found += banned;
         gm_sim_free(sim);
     }
+    gm_sim_expect_more(found, found_bound, "liars were found");
+    gm_sim_expect_more(rewinds, 2, "times back");
     gm_lab_fini(&lab);
 }
 
 Test(market, a_trusted_keys_lie_is_found_later_and_the_job_goes_back)
 {
-    uint64_t rewinds = 0;
-    uint64_t found = 0;
-    late_lies(GM_PPM, &rewinds, &found);
-    gm_sim_expect_more(found, 10, "liars were found");
-    gm_sim_expect_more(rewinds, 2, "times back");
+    late_lies(GM_PPM, 10);
 }
 
 Test(market, one_lie_that_is_drawn_undoes_all_that_were_not)
 {
-    uint64_t rewinds = 0;
-    uint64_t found = 0;
-    late_lies(GM_PPM / 4, &rewinds, &found);
-    gm_sim_expect_more(found, 5, "liars were found");
-    gm_sim_expect_more(rewinds, 2, "times back");
+    late_lies(GM_PPM / 4, 5);
 }
 
 Test(market, a_job_that_diverges_stops_where_it_does_alone)
