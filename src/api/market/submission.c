@@ -187,10 +187,10 @@ enum gm_status gm_submission_send(struct gm_submission *submission, struct gm_ma
 
 static enum gm_status file_retire(const char *folder, const char *name, struct gm_error *err)
 {
-    char path[PATH_MAX], old[PATH_MAX + sizeof ".old"];
+    char path[PATH_MAX], aside[PATH_MAX + sizeof ".old"];
     (void)snprintf(path, sizeof path, "%s/%s", folder, name);
-    (void)snprintf(old, sizeof old, "%s.old", path);
-    return rename(path, old) == 0 || errno == ENOENT
+    (void)snprintf(aside, sizeof aside, "%s.old", path);
+    return rename(path, aside) == 0 || errno == ENOENT
                ? GM_OK
                : gm_error_errno(err, errno, path, "cannot rename");
 }
