@@ -7,7 +7,7 @@
 #include "broker/verify/prove_again.h"
 #include "prover.h"
 
-enum { MEAN_MS = 500000, CLAIM = 1000000000 };
+enum { MEAN_MS = 500000, REPORT_MS = 60000, CLAIM = 1000000000 };
 
 /* A device that has proven a rate, and works for the broker. */
 static void worker_init(struct prover *p)
@@ -21,9 +21,15 @@ static void worker_init(struct prover *p)
     cr_assert_gt(prover_rate(p, PROVER_DEVICE), CLAIM / 2);
 }
 
-/* Asks for work so long after it did before. */
+/* Asks for work so long after it did before. It reports meanwhile, or the broker would forget it.
+ */
 static const struct gm_message *work_ask(struct prover *p, uint8_t request, uint64_t after_ms)
 {
+    const struct gm_message alive = {.type = GM_MESSAGE_PRESENCE, .presence = {.machine = 1}};
+    for (; after_ms > REPORT_MS; after_ms -= REPORT_MS) {
+        gm_desk_tick(&p->desk, REPORT_MS);
+        cr_assert_eq(gm_desk_ask(&p->desk, GM_DESK_WORKER, &alive)->type, GM_MESSAGE_OK);
+    }
     gm_desk_tick(&p->desk, after_ms);
     return gm_desk_lease(&p->desk, GM_DESK_WORKER, request);
 }

@@ -4,7 +4,7 @@
 . "$(dirname "$0")/market.sh"
 market_open "$1"
 
-if ! "$gradmill" devices --json 2>/dev/null | grep -q '"backend":"opencl"'; then
+if ! "$gradmill" devices --json 2>/dev/null | grep -q '"device":"opencl:0"'; then
     echo "SKIPPED: no OpenCL device to be the second slot (Debian: pocl-opencl-icd)"
     rm -rf "$dir"
     exit 77
