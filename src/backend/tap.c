@@ -82,7 +82,7 @@ void gm_tapping_begin(struct gm_tapping *tapping, const struct gm_tap *tap,
                       const struct gm_program *program, struct gm_exec *exec,
                       struct gm_device *device)
 {
-    *tapping = (struct gm_tapping){.watch = {tapping, operation_done},
+    *tapping = (struct gm_tapping){.watch = {.ctx = tapping, .operation = operation_done},
                                    .outer = device->watch,
                                    .tap = tap,
                                    .program = program,

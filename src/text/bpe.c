@@ -5,7 +5,7 @@
 #include "base/mem.h"
 #include "text/unicode.h"
 
-enum { END = UINT32_MAX };
+#define END UINT32_MAX
 
 struct gm_symbol {
     uint32_t id, before, after; /* neighbours; END: none */

@@ -8,7 +8,7 @@
 
 #include "base/bytes.h"
 
-enum { GM_TOKEN_NONE = UINT32_MAX };
+#define GM_TOKEN_NONE UINT32_MAX
 
 struct gm_tokenizer;
 

@@ -4,7 +4,7 @@
 
 #include "base/bytes.h"
 
-enum { GM_VOCAB_ENTRY_NONE = UINT32_MAX };
+#define GM_VOCAB_ENTRY_NONE UINT32_MAX
 
 struct gm_vocab {
     struct gm_buf text; /* all names, one after the other */

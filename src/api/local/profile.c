@@ -101,7 +101,7 @@ static void operation_add(void *ctx, const struct gm_program *program, uint32_t 
 enum gm_status gm_profiler_init(struct gm_profiler *profiler, const char *path,
                                 struct gm_error *err)
 {
-    *profiler = (struct gm_profiler){.watch = {profiler, operation_add},
+    *profiler = (struct gm_profiler){.watch = {.ctx = profiler, .operation = operation_add},
                                      .start_ns = gm_clock_monotonic_ns()};
     if (path == NULL)
         return GM_OK;
@@ -117,8 +117,8 @@ enum gm_status gm_profiler_init(struct gm_profiler *profiler, const char *path,
 enum gm_status gm_profiler_init_beside(struct gm_profiler *profiler,
                                        const struct gm_profiler *first, struct gm_error *err)
 {
-    *profiler =
-        (struct gm_profiler){.watch = {profiler, operation_add}, .start_ns = first->start_ns};
+    *profiler = (struct gm_profiler){.watch = {.ctx = profiler, .operation = operation_add},
+                                     .start_ns = first->start_ns};
     if (first->events == NULL)
         return GM_OK;
     profiler->events = gm_mem_new(GM_PROFILER_EVENTS, sizeof *profiler->events);

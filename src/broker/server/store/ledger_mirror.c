@@ -16,8 +16,9 @@ enum {
     WAIT_MS = 1000,
     AGAIN_MS = 5000,
     BEHIND_BYTES = 64 << 20, /* then nothing more is paid until they are written */
-    NONE = UINT32_MAX,       /* in place of a value's size: the entry is dropped */
 };
+
+#define NONE UINT32_MAX /* in place of a value's size: the entry is dropped */
 
 /* ---- entries as bytes, for the thread ---- */
 
