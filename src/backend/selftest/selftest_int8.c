@@ -61,7 +61,8 @@ static void norms_add(struct gm_trial *t)
                             0, NULL);
     }
     const gm_value weights = matrix(t, GM_DTYPE_F32, n, 8);
-    gm_trial_outputs(t, gm_trial_pair(t, GM_OP_SUB, times(t, x, weights), times(t, y, weights)), 1);
+    const gm_value subtrahend = times(t, y, weights);
+    gm_trial_outputs(t, gm_trial_pair(t, GM_OP_SUB, times(t, x, weights), subtrahend), 1);
 }
 
 /* All its nodes are hashed: by a matmul, by a kernel on single elements, and at the run's end.

@@ -179,8 +179,9 @@ static gm_value gpt2_forward(const struct gm_net *g, gm_value ids)
             ? gm_builder_node(g->builder, GM_OP_RESHAPE, 1, &g->positions, NULL, 2, shape)
             : gm_builder_node(g->builder, GM_OP_IOTA, 0, NULL, &shape[1], 2, shape);
     gm_value wpe = gm_net_param(g, "transformer.wpe.weight");
-    gm_value x = gm_net_add(g, gm_net_tokens(g, ids, NULL),
-                            gm_net_embedding(g, wpe, positions)); /* (B, T, C) */
+    /* The nodes' order is hashed, and compilers evaluate arguments in different orders. */
+    const gm_value placed = gm_net_embedding(g, wpe, positions);
+    gm_value x = gm_net_add(g, gm_net_tokens(g, ids, NULL), placed); /* (B, T, C) */
     for (unsigned layer = 0; layer < c->n_layer; layer++) {
         char name[32];
         (void)snprintf(name, sizeof name, "h.%u.ln_1", layer);
