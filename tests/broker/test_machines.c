@@ -170,6 +170,20 @@ Test(machines, after_a_restart_a_machine_with_the_same_key_does_not_end_the_runn
     cr_assert_eq(gm_desk_job(desk, market.story.job).step, 0, "a silent one still ends");
 }
 
+Test(machines, a_worker_that_restarts_with_its_broker_soon_gives_up_its_lost_segment)
+{
+    static struct run other;
+    cr_assert(run_begin(&market, FIRST, &run));
+    run_commit(&market, &run, 1);
+    market_wait(&market, 25, (const struct run *[]){&run, NULL}); /* it may be silent as long */
+    run_commit(&market, &run, 1);
+    gm_desk_restart(desk);
+    market_wait(&market, 16, NULL);
+    cr_assert_eq(gm_desk_job(desk, market.story.job).step, 2);
+    (void)run_begin(&market, FIRST, &other);
+    cr_assert_eq(gm_desk_job(desk, market.story.job).step, 0);
+}
+
 Test(machines, each_machine_of_a_key_has_its_own_state_and_a_restart_keeps_its_place)
 {
     const struct gm_message farewell = {

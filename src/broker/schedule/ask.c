@@ -14,6 +14,7 @@
 #include "broker/schedule/pick.h"
 #include "broker/schedule/reserve.h"
 #include "broker/segment/plan.h"
+#include "broker/state/absence.h"
 #include "broker/state/list.h"
 #include "broker/state/query.h"
 #include "broker/state/table.h"
@@ -21,7 +22,8 @@
 
 enum {
     RETRY_MS = 2000,
-    REORDER_MS = 5000, /* for so long a request may still arrive after the slot's next one */
+    REORDER_MS = 5000,    /* for so long a request may still arrive after the slot's next one */
+    RECONNECT_MS = 15000, /* by then a running worker has found its restarted broker */
 };
 
 _Static_assert(GM_OPERATIONS_BYTES == sizeof(struct gm_op_set), "messages hold a whole set");
@@ -216,8 +218,10 @@ enum gm_status gm_broker_lease_ask(struct gm_broker *broker, const struct gm_msg
         return gm_broker_none_reply(broker, request.handle, RETRY_MS,
                                     "this slot has just been given a segment");
     /* A restart forgets which process has the slot, so this may be another machine with the same
-       key. A segment that is really lost ends by its silence. */
-    if (running != NULL && !running->granted_here)
+       key, unless the segment's heartbeats stay away. */
+    if (running != NULL && !running->granted_here &&
+        gm_broker_listened_ms(broker, (int64_t)running->heard_mono_ms, event->now.mono_ms) <=
+            RECONNECT_MS)
         return gm_broker_none_reply(broker, request.handle, RETRY_MS,
                                     "this slot has a segment from before the broker's restart");
     if (running != NULL)
