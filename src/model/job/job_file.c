@@ -98,7 +98,7 @@ static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
 {
     struct gm_field fields[] = {
         GM_JOB_TEXT(name, struct parts, true),
-        GM_COUNT(version, struct parts, false, 1, 2),
+        GM_COUNT(version, struct parts, false, 1, 3),
         GM_JOB_TEXT(chat_template, struct parts, false),
         OBJECT(model, true),
         OBJECT(adapter, false),

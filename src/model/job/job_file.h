@@ -93,7 +93,7 @@ struct gm_job {
     bool base_pulled;    /* it is the cache's, and found by its name */
     char *from;          /* folder of the adapter to start from, or NULL */
     bool tokenizer_from; /* that adapter has a tokenizer of its own, which the job uses */
-    uint64_t version;    /* of the job file: 1 or 2 */
+    uint64_t version;    /* of the job file: 1 to 3 */
     const char *name;
     const char *chat_template; /* a path; NULL: the base's own */
     struct gm_job_model model;
