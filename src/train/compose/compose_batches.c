@@ -4,11 +4,10 @@
 
 #include "base/mem.h"
 #include "data/batch_tasks.h"
-#include "data/held_out.h"
 #include "job/diloco.h"
-#include "kernels/num/feistel.h"
 #include "model/job/job_base.h"
 #include "train/compose/compose_data.h"
+#include "train/compose/compose_validation.h"
 
 enum {
     /* Every epoch is stored, as each has other steps. A job that exceeds both of these limits
@@ -58,8 +57,8 @@ static enum gm_status costs_measure(const struct gm_composed *composed,
     return GM_OK;
 }
 
-static struct gm_batching_request request_of(const struct gm_job *job,
-                                             const struct gm_sample_size *sizes, uint64_t count)
+struct gm_batching_request gm_compose_request(const struct gm_job *job,
+                                              const struct gm_sample_size *sizes, uint64_t count)
 {
     const struct gm_job_train *train = &job->train;
     return (struct gm_batching_request){.sizes = sizes,
@@ -76,7 +75,7 @@ static struct gm_batching_request request_of(const struct gm_job *job,
 static uint64_t seq_choose(const struct gm_composed *composed, const struct gm_buf *sizes)
 {
     const struct gm_job *job = composed->job;
-    const struct gm_batching_request request = request_of(
+    const struct gm_batching_request request = gm_compose_request(
         job, (const void *)sizes->data, sizes->size_bytes / sizeof(struct gm_sample_size));
     if (!job->train.seq_open)
         return job->train.seq;
@@ -139,28 +138,12 @@ static enum gm_status source_read(struct gm_composed *out, const char *pattern, 
     return GM_OK;
 }
 
-/* The draw is that of version 1 with "shuffle". */
-static enum gm_status source_hold_out(struct source *source, uint32_t held_count, uint64_t seed,
-                                      struct gm_error *err)
-{
-    bool *held = gm_mem_new(source->count, sizeof *held);
-    if (held == NULL)
-        return no_memory(err);
-    gm_held_out_mark(held, source->count, held_count, seed);
-    uint32_t next[2] = {0, source->count - held_count};
-    for (uint32_t i = 0; i < source->count; i++)
-        source->numbers[next[held[i]]++] = i;
-    gm_mem_free(held);
-    return GM_OK;
-}
-
 /* ---- steps ---- */
 
-/* Completes the shape. Unless `choice` is NULL, it also writes the steps to `out`. */
-static enum gm_status steps_place(const struct gm_sample_choice *choice,
-                                  const struct gm_batching_request *request, uint64_t steps,
-                                  struct gm_batching *batching, struct gm_dataset *out,
-                                  struct gm_error *err)
+enum gm_status gm_compose_steps_place(const struct gm_sample_choice *choice,
+                                      const struct gm_batching_request *request, uint64_t steps,
+                                      struct gm_batching *batching, struct gm_dataset *out,
+                                      struct gm_error *err)
 {
     const uint32_t epochs = (uint32_t)((steps - 1) / batching->steps + 1);
     uint32_t *rows = gm_mem_new((size_t)epochs * request->count, sizeof *rows);
@@ -177,36 +160,14 @@ static enum gm_status training_place(struct gm_composed *out, const struct gm_sa
                                      uint32_t count, struct gm_error *err)
 {
     struct gm_batching *plan = &out->batches.training;
-    struct gm_batching_request request = request_of(out->job, out->batches.sizes, count);
+    struct gm_batching_request request = gm_compose_request(out->job, out->batches.sizes, count);
     request.costs = out->batches.costs;
     GM_TRY(gm_batching_choose(&request, plan, err));
     const uint64_t room = gm_packed_x_words(&plan->shape) * plan->shards * plan->steps;
     const uint64_t stored = gm_u64_max(STORED_EPOCHS, STORED_TOKENS / room) * plan->steps;
-    return steps_place(choice, &request,
-                       gm_u64_min(gm_job_batched_steps(out->job, plan->steps), stored), plan,
-                       &out->dataset, err);
-}
-
-/* An evaluation is one task, with the first of the validation samples. */
-static enum gm_status evaluation_place(struct gm_composed *out, struct gm_sample_choice *choice,
-                                       struct gm_dataset *validation, struct gm_error *err)
-{
-    const struct gm_job_train *train = &out->job->train;
-    struct gm_job_batches *batches = &out->batches;
-    const uint64_t batch = (train->batch - 1) / batches->training.shards + 1;
-    const uint32_t count =
-        (uint32_t)gm_u64_min(batches->validation_count, batch * train->eval_batches);
-    struct gm_batching_request request =
-        request_of(out->job, batches->sizes + out->text.packed, count);
-    request.batch = batches->evaluated_count = count;
-    request.shards = request.shards_max = 1;
-    request.costs = batches->costs;
-    if (count == 0)
-        return GM_OK;
-    if (choice != NULL)
-        choice->count = count;
-    GM_TRY(gm_batching_choose(&request, &batches->evaluation, err));
-    return steps_place(choice, &request, 1, &batches->evaluation, validation, err);
+    return gm_compose_steps_place(choice, &request,
+                                  gm_u64_min(gm_job_batched_steps(out->job, plan->steps), stored),
+                                  plan, &out->dataset, err);
 }
 
 static enum gm_status training_pack(struct gm_composed *out, const struct source *source,
@@ -215,7 +176,7 @@ static enum gm_status training_pack(struct gm_composed *out, const struct source
     struct gm_job_batches *batches = &out->batches;
     const struct gm_sample_choice choice = {&source->samples, sides_of(out->job), source->numbers,
                                             count};
-    const struct gm_batching_request request = request_of(out->job, batches->sizes, count);
+    const struct gm_batching_request request = gm_compose_request(out->job, batches->sizes, count);
     GM_TRY(gm_sample_choice_measure(&choice, batches->sizes, err));
     batches->seq = out->job->train.seq;
     batches->seq_for_batch = gm_batching_seq_for_batch(&request);
@@ -233,53 +194,32 @@ static enum gm_status training_pack(struct gm_composed *out, const struct source
     return training_place(out, &choice, count, err);
 }
 
-/* The validation samples are the last ones of the source, in an order that the seed draws. */
-static enum gm_status evaluation_pack(struct gm_composed *out, const struct source *source,
-                                      struct gm_dataset *validation, struct gm_error *err)
-{
-    const uint32_t count = out->batches.validation_count;
-    const struct gm_feistel order = gm_feistel_begin(out->job->train.seed, 0, count);
-    uint32_t *numbers = gm_mem_new(count, sizeof *numbers);
-    if (numbers == NULL)
-        return no_memory(err);
-    for (uint32_t i = 0; i < count; i++)
-        numbers[i] = source->numbers[source->count - count + gm_feistel_at(&order, i)];
-    struct gm_sample_choice choice = {&source->samples, sides_of(out->job), numbers, count};
-    enum gm_status status =
-        gm_sample_choice_measure(&choice, out->batches.sizes + out->text.packed, err);
-    if (status == GM_OK)
-        status = evaluation_place(out, &choice, validation, err);
-    gm_mem_free(numbers);
-    return status;
-}
-
 static enum gm_status sources_pack(struct gm_composed *out, struct source *training,
                                    const struct source *files, struct gm_dataset *validation,
                                    struct gm_error *err)
 {
-    const struct gm_job *job = out->job;
     const struct gm_dataset_field *own = training->samples.data.fields;
     struct gm_job_batches *batches = &out->batches;
-    struct gm_split split;
-    if (gm_split_make(training->count, job->data.validation, 1, &split, NULL) != GM_OK)
-        return gm_json_fail(job->doc, "data.validation", GM_INVALID, err,
-                            "holds out the only sample; add data, or set this to 0");
-    const uint32_t held_count = (uint32_t)split.validation_count;
-    if (job->data.held_out == GM_HELD_OUT_SHUFFLED)
-        GM_TRY(source_hold_out(training, held_count, job->train.seed, err));
+    uint32_t held_count;
+    GM_TRY(gm_compose_hold_out(out, training->numbers, training->count, &held_count, err));
+    const uint32_t train_count = training->count - held_count;
     batches->validation_count = files->count > 0 ? files->count : held_count;
     batches->sizes =
-        gm_mem_new(split.train_count + batches->validation_count, sizeof *batches->sizes);
+        gm_mem_new((size_t)train_count + batches->validation_count, sizeof *batches->sizes);
     if (batches->sizes == NULL)
         return no_memory(err);
     GM_TRY(costs_measure(out, &batches->costs, err));
-    GM_TRY(training_pack(out, training, (uint32_t)split.train_count, err));
+    GM_TRY(training_pack(out, training, train_count, err));
     batches->validation_is_copy =
         gm_hash_equal(&own[0].root, &files->samples.data.fields[0].root) &&
         gm_hash_equal(&own[1].root, &files->samples.data.fields[1].root);
     if (batches->validation_count == 0)
         return GM_OK;
-    return evaluation_pack(out, files->count > 0 ? files : training, validation, err);
+    const struct source *source = files->count > 0 ? files : training;
+    const struct gm_sample_choice held = {
+        &source->samples, sides_of(out->job),
+        source->numbers + source->count - batches->validation_count, batches->validation_count};
+    return gm_compose_evaluation_pack(out, &held, validation, err);
 }
 
 enum gm_status gm_compose_batches(struct gm_composed *out, const char *training_pattern,
@@ -335,7 +275,7 @@ enum gm_status gm_compose_batches_reshape(struct gm_composed *out, struct gm_err
     batches->validation_count =
         sizes_cut(batches->sizes + out->text.packed, batches->validation_count, seq);
     GM_TRY(training_place(out, NULL, count, err));
-    return evaluation_place(out, NULL, NULL, err);
+    return gm_compose_evaluation_reshape(out, err);
 }
 
 void gm_compose_batches_apply(struct gm_composed *out)
@@ -387,14 +327,14 @@ enum gm_status gm_compose_gain_estimate(struct gm_composed *out, struct gm_buf *
     const struct gm_job *job = out->job;
     uint64_t all_count;
     const uint32_t count = sizes_thin(sizes, (uint32_t)seq_choose(out, sizes), &all_count);
-    struct gm_batching_request request = request_of(job, (const void *)sizes->data, count);
+    struct gm_batching_request request = gm_compose_request(job, (const void *)sizes->data, count);
     struct gm_batching packed;
     /* Texts that are joined have no padding. */
     if (count == 0 || out->text.joined)
         return GM_OK;
     GM_TRY(costs_measure(out, &request.costs, err));
     GM_TRY(gm_batching_choose(&request, &packed, err));
-    GM_TRY(steps_place(NULL, &request, 1, &packed, NULL, err));
+    GM_TRY(gm_compose_steps_place(NULL, &request, 1, &packed, NULL, err));
     const struct gm_batching row = {
         1, 1, {.rows = sides_of(job), .length = (uint32_t)job->train.seq}};
     const double rows_per_sample = (double)out->dataset.fields[0].desc.dims[0] /

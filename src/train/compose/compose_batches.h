@@ -2,6 +2,7 @@
 #ifndef GM_TRAIN_COMPOSE_BATCHES_H
 #define GM_TRAIN_COMPOSE_BATCHES_H
 
+#include "data/batch_tasks.h"
 #include "train/compose/compose.h"
 
 /* Fills the job's dataset and `batches`, and `validation` if there is any. The patterns can be
@@ -11,6 +12,15 @@ enum gm_status gm_compose_batches(struct gm_composed *out, const char *training_
                                   struct gm_error *err) GM_MUST_USE;
 /* Completes the job's numbers, and fills the recipe's slices. */
 void gm_compose_batches_apply(struct gm_composed *out);
+
+/* What the job asks of the packer for these samples, without the costs. */
+struct gm_batching_request gm_compose_request(const struct gm_job *job,
+                                              const struct gm_sample_size *sizes, uint64_t count);
+/* Completes the shape. Unless `choice` is NULL, it also writes the steps to `out`. */
+enum gm_status gm_compose_steps_place(const struct gm_sample_choice *choice,
+                                      const struct gm_batching_request *request, uint64_t steps,
+                                      struct gm_batching *batching, struct gm_dataset *out,
+                                      struct gm_error *err) GM_MUST_USE;
 
 /* For a job of version 1 whose dataset has been read: sets `version_2_gain`. `sizes` is that of
    gm_text_rules, and is overwritten. */
