@@ -58,6 +58,8 @@ enum gm_feature {
 #define GM_FEATURE_HALT     (UINT64_C(1) << 48) /* a buyer may send FEED_HALT */
 /* Machines report their states, jobs their padding, and disputed steps can be rechecked. */
 #define GM_FEATURE_PRESENCE (UINT64_C(1) << 49)
-#define GM_FEATURES_ALL     ((UINT64_C(1) << 50) - 1)
+/* Version 3 of the job file: tasks share prefixes, and an evaluation has several tasks. */
+#define GM_FEATURE_VERSION_3 (UINT64_C(1) << 50)
+#define GM_FEATURES_ALL      ((UINT64_C(1) << 51) - 1)
 
 #endif
