@@ -359,13 +359,13 @@ static enum gm_status recipe_submit(struct gm_market *market, const struct gm_co
 /* Equal blobs are stored once. */
 static uint64_t stored_bytes(const struct gm_composed *composed)
 {
-    uint64_t total_bytes = 0, size_bytes;
+    uint64_t total_bytes = 0;
     for (size_t i = 0; i < composed->blob_count; i++) {
         size_t first = 0;
         while (!gm_hash_equal(&composed->blobs[first], &composed->blobs[i]))
             first++;
-        if (first == i && gm_blob_store_has(composed->store, &composed->blobs[i], &size_bytes))
-            total_bytes += size_bytes;
+        if (first == i)
+            total_bytes += gm_composed_blob_bytes(composed, &composed->blobs[i]);
     }
     return total_bytes;
 }
@@ -480,10 +480,12 @@ static enum gm_status job_use(struct gm_market *market, const struct gm_job_sour
 {
     struct gm_blob_store *store;
     struct gm_composed composed;
+    struct gm_job_source asked = *source;
+    asked.lengths_only = outline;
     GM_TRY(gm_blob_store_open(scratch, 0, &store, err));
     gm_blob_store_cancel_on(store, market->transfer.stop);
     enum gm_status status = gm_compose_source(
-        source, outline ? GM_COMPOSE_OUTLINE : GM_COMPOSE_TRAINING, store, &composed, err);
+        &asked, outline ? GM_COMPOSE_OUTLINE : GM_COMPOSE_TRAINING, store, &composed, err);
     if (status == GM_OK) {
         if (market->tell != NULL)
             (composed.recipe.fed == GM_FED_PROMPTS ? gm_composed_warn : gm_composed_tell_marked)(

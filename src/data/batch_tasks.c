@@ -21,36 +21,21 @@ static enum gm_status tokens_read(const struct gm_sample_choice *choice, int fie
                                   uint64_t count, void *out, struct gm_error *err)
 {
     const struct gm_dataset *data = &choice->samples->data;
+    assert(!choice->samples->lengths_only);
     return gm_blob_store_read(data->store, &data->fields[field].root, TOKEN_BYTES * first, out,
                               TOKEN_BYTES * count, err);
-}
-
-static enum gm_status sequence_measure(const struct gm_sample_choice *choice, uint32_t sample,
-                                       uint32_t side, struct gm_sample_size *size,
-                                       struct gm_error *err)
-{
-    enum { PIECE = 1024 };
-    uint32_t targets[PIECE];
-    uint64_t first;
-    const uint64_t length = sequence_place(choice, sample, side, &first);
-    for (uint64_t at = 0; at < length; at += PIECE) {
-        const uint64_t count = gm_u64_min(length - at, PIECE);
-        GM_TRY(tokens_read(choice, Y, first + at, count, targets, err));
-        for (uint64_t i = 0; i < count; i++)
-            size->targets += targets[i] != GM_TARGET_NONE;
-    }
-    size->tokens += (uint32_t)length;
-    size->longer = (uint32_t)gm_u64_max(size->longer, length);
-    return GM_OK;
 }
 
 enum gm_status gm_sample_choice_measure(const struct gm_sample_choice *choice,
                                         struct gm_sample_size *sizes, struct gm_error *err)
 {
+    (void)err;
     for (uint32_t i = 0; i < choice->count; i++) {
         sizes[i] = (struct gm_sample_size){0};
         for (uint32_t side = 0; side < choice->sides; side++)
-            GM_TRY(sequence_measure(choice, i, side, &sizes[i], err));
+            gm_sample_size_add(&sizes[i],
+                               gm_samples_at(choice->samples,
+                                             (uint64_t)choice->numbers[i] * choice->sides + side));
     }
     return GM_OK;
 }
@@ -139,6 +124,24 @@ static enum gm_status tasks_write(struct writing *w, const uint32_t *rows, uint6
     return GM_OK;
 }
 
+/* Each field is a few bytes, which differ between different samples as the real ones would. */
+static enum gm_status placeholders_write(const struct writing *w, uint64_t tasks,
+                                         struct gm_dataset *out, struct gm_error *err)
+{
+    const struct gm_sample_choice *choice = w->choice;
+    uint64_t sum = 0;
+    for (uint32_t i = 0; i < choice->count; i++)
+        sum += gm_samples_at(choice->samples, (uint64_t)choice->numbers[i] * choice->sides)->digest;
+    for (uint32_t i = X; i <= Y; i++) {
+        const uint64_t words[] = {tasks, w->words[i], i, sum};
+        GM_TRY(gm_blob_store_put(out->store,
+                                 (struct gm_bytes){(const uint8_t *)words, sizeof words},
+                                 &out->fields[i].root, err));
+        out->fields[out->field_count++].desc = gm_tensor_desc_make(GM_DTYPE_U32, 2, words);
+    }
+    return GM_OK;
+}
+
 enum gm_status gm_batch_tasks_write(const struct gm_sample_choice *choice,
                                     const struct gm_batching *batching, const uint32_t *rows,
                                     uint64_t steps, struct gm_dataset *out, struct gm_error *err)
@@ -152,7 +155,9 @@ enum gm_status gm_batch_tasks_write(const struct gm_sample_choice *choice,
     *out = (struct gm_dataset){.store = choice->samples->data.store};
     w.next = gm_mem_new(choice->count + w.epoch_tasks * shape->rows, sizeof *w.next);
     w.fields[X] = gm_mem_new(w.words[X] + w.words[Y] + shape->length, TOKEN_BYTES);
-    if (w.next != NULL && w.fields[X] != NULL) {
+    if (choice->samples->lengths_only) {
+        status = placeholders_write(&w, steps * batching->shards, out, err);
+    } else if (w.next != NULL && w.fields[X] != NULL) {
         w.first = w.next + choice->count;
         w.fields[Y] = w.fields[X] + TOKEN_BYTES * w.words[X];
         w.targets = w.fields[Y] + TOKEN_BYTES * w.words[Y];

@@ -17,8 +17,9 @@ enum gm_status gm_sample_choice_measure(const struct gm_sample_choice *choice,
                                         struct gm_sample_size *sizes,
                                         struct gm_error *err) GM_MUST_USE;
 
-/* Writes the first `steps` steps; `rows` is from gm_batching_place. On success call
-   gm_dataset_fini. */
+/* Writes the first `steps` steps; `rows` is from gm_batching_place. Samples that are
+   `lengths_only` give a dataset with the right shapes and no data. On success call gm_dataset_fini.
+ */
 enum gm_status gm_batch_tasks_write(const struct gm_sample_choice *choice,
                                     const struct gm_batching *batching, const uint32_t *rows,
                                     uint64_t steps, struct gm_dataset *out,

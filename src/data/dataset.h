@@ -42,11 +42,22 @@ struct gm_dataset {
     struct gm_dataset_field validation[2];
 };
 
+/* A range of a document (data/documents.h) that is a sample, or one side of a pair. */
+struct gm_sequence {
+    uint64_t first;           /* in the stored data */
+    uint32_t length, targets; /* in positions; the last one has a target */
+    uint64_t digest;          /* equal for the same range of equal records */
+    uint32_t document, offset;
+};
+
 /* Samples of any length, before they are packed. */
 struct gm_samples {
-    struct gm_dataset data; /* x and y, u32 (tokens), one sample after the other */
-    struct gm_buf ends;     /* uint64_t: the tokens up to the end of each; none: `data` has rows */
+    struct gm_dataset data;  /* x and y, u32 (positions); not owned */
+    struct gm_buf sequences; /* none: each row of `data` is a sample */
+    const struct gm_documents *documents;
+    bool lengths_only; /* the samples serve a plan, and their tokens must not be read */
 };
+const struct gm_sequence *gm_samples_at(const struct gm_samples *samples, uint64_t sequence);
 uint64_t gm_samples_count(const struct gm_samples *samples);
 /* Returns the sample's length; `first` gets the number of its first token. */
 uint64_t gm_samples_place(const struct gm_samples *samples, uint64_t sample, uint64_t *first);
@@ -56,6 +67,7 @@ struct gm_sample_size {
     uint32_t tokens, targets;
     uint32_t longer; /* tokens of a pair's longer sequence; otherwise all */
 };
+void gm_sample_size_add(struct gm_sample_size *size, const struct gm_sequence *sequence);
 
 /* The pattern that is this text and nothing else; NULL without memory. */
 char *gm_pattern_escape(const char *text) GM_MUST_USE;
@@ -95,11 +107,9 @@ struct gm_text_rules {
        it, or with null if it is to be ignored. */
     const json_t *columns;
     struct gm_record_defaults defaults;
-    /* NULL, or the rows are not padded, and no two documents share one: the dataset and this
-       buffer are then those of a gm_samples, in which a pair counts as two. */
-    struct gm_buf *ends;
-    struct gm_buf *sizes; /* NULL, or gets the gm_sample_size of each record before it is cut */
-    bool validation;      /* the facts are those of the training data, and are added to */
+    uint32_t thread_count; /* that tokenize; 0 counts as 1 */
+    struct gm_buf *sizes;  /* NULL, or gets the gm_sample_size of each record before it is cut */
+    bool validation;       /* the facts are those of the training data, and are added to */
     /* NULL, or where to append the number of the JSON object that each row is of, u32; with
        GM_JOIN_NONE. */
     struct gm_buf *records;
@@ -117,6 +127,7 @@ struct gm_text_facts {
     uint64_t targets;               /* tokens that are learned */
     uint64_t packed, packed_tokens; /* training samples that share rows */
     uint64_t real_tokens;           /* of the rows of the training files, without padding */
+    bool spaced;                    /* as in gm_model_files */
     bool joined;                    /* some document may go on in the next row */
     /* Documents by their tokens: bin i counts those above 2^(i - 1), up to 2^i. A pair counts as
        its longer sequence. */
@@ -140,6 +151,12 @@ struct gm_text_facts {
     char notes[GM_TEXT_NOTES_CHARS]; /* for the user: lines that quote the data */
 };
 void gm_text_facts_length_add(struct gm_text_facts *facts, uint64_t length);
+/* Adds a line to the notes, unless they have it. */
+void gm_text_facts_note(struct gm_text_facts *facts, bool validation, const char *format, ...)
+    GM_PRINTF(3, 4);
+/* Returns GM_INVALID, and says why files of which so many records were dropped give no sample. */
+enum gm_status gm_text_facts_refuse(const struct gm_text_facts *facts, const char *pattern,
+                                    uint64_t seq, uint64_t dropped, struct gm_error *err);
 
 /* As the others. Messages name file, line and cause. */
 enum gm_status gm_dataset_import_text(struct gm_blob_store *store, const char *pattern,

@@ -6,10 +6,8 @@
 #include <strings.h>
 
 #include "base/mem.h"
-#include "base/plain_text.h"
-#include "data/dataset.h"
-#include "data/records.h"
-#include "data/text/text_record.h"
+#include "data/documents.h"
+#include "data/text/text_queue.h"
 #include "data/text/text_record_values.h"
 #include "data/text/text_rows.h"
 
@@ -17,10 +15,11 @@ struct import {
     const struct gm_text_rules *rules;
     struct gm_text_facts *facts;
     const atomic_bool *stop; /* may be NULL */
-    struct gm_text_rows rows;
+    struct gm_documents *documents;
+    struct gm_text_rows *rows; /* NULL: only the documents are wanted */
     struct gm_record_reader *reader;
-    uint64_t dropped_before;        /* of the training data, when this is the validation data */
-    uint64_t equal_pairs;           /* whose sides are the same within a sample */
+    struct gm_text_queue *queue;
+    uint32_t record_number;         /* in its file */
     struct gm_sample_tokens lesson; /* a plain file, or the next part of it */
     struct gm_buf text;             /* of a plain file, not yet tokens */
     struct gm_error label_zero;     /* the refusal of the first such record, unless it is GM_OK */
@@ -31,98 +30,6 @@ struct import {
 };
 
 /* ---- counting ---- */
-
-/* Adds a line, unless the training files have given the same. */
-static void GM_PRINTF(2, 3) note_add(struct import *import, const char *format, ...)
-{
-    char *notes = import->facts->notes, line[GM_TEXT_NOTES_CHARS / 2];
-    const size_t at = strlen(notes);
-    va_list arguments;
-    va_start(arguments, format);
-    (void)vsnprintf(line, sizeof line, format, arguments);
-    va_end(arguments);
-    gm_plain_text(line);
-    if (strstr(notes, line) == NULL)
-        (void)snprintf(notes + at, GM_TEXT_NOTES_CHARS - at, "%s%s\n",
-                       import->rules->validation ? "validation: " : "", line);
-}
-
-void gm_text_facts_length_add(struct gm_text_facts *facts, uint64_t length)
-{
-    unsigned bin = 0;
-    while (bin + 1 < GM_TEXT_LENGTH_BINS && length > (uint64_t)1 << bin)
-        bin++;
-    facts->lengths[bin]++;
-    facts->documents++;
-}
-
-/* What becomes of a sequence of which only the first `room` tokens are kept. */
-struct fit {
-    uint64_t length;
-    uint64_t prompt; /* tokens before the first target; nothing predicts the very first token */
-    bool empty, unfinished;
-};
-
-static struct fit fit_of(const struct gm_sample_tokens *tokens, uint64_t room)
-{
-    const uint8_t *learned = tokens->learned.data;
-    struct fit fit = {.length = tokens->learned.size_bytes, .prompt = 1};
-    while (fit.prompt < fit.length && learned[fit.prompt] == 0)
-        fit.prompt++;
-    fit.empty = fit.prompt >= fit.length;
-    fit.unfinished = fit.length > room && learned[room - 1] != 0 && learned[room] != 0;
-    return fit;
-}
-
-static struct fit fit_of_both(struct fit a, struct fit b)
-{
-    return (struct fit){.length = gm_u64_max(a.length, b.length),
-                        .prompt = gm_u64_max(a.prompt, b.prompt),
-                        .empty = a.empty || b.empty,
-                        .unfinished = a.unfinished || b.unfinished};
-}
-
-/* Returns whether the document gives a sample. */
-static bool fit_count(struct gm_text_facts *facts, struct fit fit, uint64_t room)
-{
-    facts->longest = gm_u64_max(facts->longest, fit.length);
-    if (fit.empty) {
-        facts->empty++;
-        return false;
-    }
-    if (fit.prompt >= room) {
-        if (facts->dropped++ == 0 || fit.prompt < facts->prompt_least)
-            facts->prompt_least = fit.prompt;
-        facts->prompt_most = gm_u64_max(facts->prompt_most, fit.prompt);
-        return false;
-    }
-    facts->cut += fit.length > room;
-    facts->unfinished += fit.unfinished;
-    return true;
-}
-
-static void size_add(struct gm_sample_size *size, const struct gm_sample_tokens *tokens)
-{
-    uint32_t length = 0;
-    for (uint32_t i = 1; i < tokens->learned.size_bytes && i < INT32_MAX; i++) {
-        size->targets += tokens->learned.data[i] != 0;
-        length = tokens->learned.data[i] != 0 ? i : length;
-    }
-    size->tokens += length;
-    size->longer = length > size->longer ? length : size->longer;
-}
-
-static enum gm_status size_note(struct gm_buf *sizes, const struct gm_text_record *record,
-                                struct gm_error *err)
-{
-    struct gm_sample_size size = {0};
-    size_add(&size, &record->tokens);
-    if (record->kind == GM_RECORD_PAIR)
-        size_add(&size, &record->rejected);
-    if (size.targets > 0)
-        gm_buf_append(sizes, &size, sizeof size);
-    return sizes->status == GM_OK ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-}
 
 static void marks_note(struct import *import, const struct gm_sample_tokens *tokens)
 {
@@ -157,43 +64,26 @@ static bool joins(const struct import *import, enum gm_record_kind kind)
 static enum gm_status tokens_take(struct import *import, const struct gm_sample_tokens *tokens,
                                   enum gm_record_kind kind, struct gm_error *err)
 {
-    const uint64_t room = import->rules->seq + 1;
     const bool alone = !joins(import, kind);
     import->facts->tokens += tokens->learned.size_bytes;
     import->facts->joined |= !alone;
     marks_note(import, tokens);
-    if (alone)
-        (void)fit_count(import->facts, fit_of(tokens, room), room);
-    return gm_text_rows_add(&import->rows, tokens, alone, err);
+    GM_TRY(gm_documents_add(import->documents, tokens, alone, err));
+    return import->rows != NULL ? gm_text_rows_add(import->rows, tokens, alone, err) : GM_OK;
 }
 
-static bool sides_equal(const struct gm_text_record *pair, uint64_t room)
-{
-    const struct gm_buf *a = &pair->tokens.ids, *b = &pair->rejected.ids;
-    const uint64_t most = room * sizeof(uint32_t);
-    const size_t size = a->size_bytes < most ? a->size_bytes : most;
-    return size == (b->size_bytes < most ? b->size_bytes : most) &&
-           memcmp(a->data, b->data, size) == 0;
-}
-
-/* Without packing, the next text goes on in the same row. */
-static enum gm_status document_end(struct import *import, struct gm_error *err)
-{
-    return import->rules->ends != NULL ? gm_text_rows_break(&import->rows, err) : GM_OK;
-}
-
-/* `seq` is TRL's max_length here, which counts the last target, too. */
 static enum gm_status pair_take(struct import *import, const struct gm_text_record *pair,
                                 struct gm_error *err)
 {
-    const uint64_t room = import->rules->seq;
-    const struct fit fit = fit_of_both(fit_of(&pair->tokens, room), fit_of(&pair->rejected, room));
+    bool kept;
     import->facts->tokens += pair->tokens.learned.size_bytes + pair->rejected.learned.size_bytes;
-    if (!fit_count(import->facts, fit, room))
+    GM_TRY(gm_documents_add_pair(import->documents, pair, &kept, err));
+    if (!kept)
         return GM_OK;
     marks_note(import, &pair->tokens);
-    import->equal_pairs += sides_equal(pair, room);
-    return gm_text_rows_add_pair(&import->rows, &pair->tokens, &pair->rejected, err);
+    return import->rows != NULL
+               ? gm_text_rows_add_pair(import->rows, &pair->tokens, &pair->rejected, err)
+               : GM_OK;
 }
 
 /* ---- records ---- */
@@ -209,26 +99,21 @@ static void label_note(struct import *import, const struct gm_text_record *recor
                           path, line);
 }
 
-static enum gm_status record_import(struct import *import, const json_t *object, const char *path,
-                                    uint64_t line, struct gm_error *err)
+static enum gm_status record_take(struct import *import, const struct gm_text_item *item,
+                                  struct gm_error *err)
 {
-    const struct gm_text_record *record;
-    const enum gm_status status = gm_record_reader_encode(import->reader, object, &record, err);
-    if (status != GM_OK) /* Rows must not depend on how much memory there was. */
-        return import->rules->discreet && status != GM_NO_MEMORY ? GM_OK : status;
-    label_note(import, record, path, line);
+    const struct gm_text_record *record = item->read;
+    label_note(import, record, item->path, item->line);
     const uint64_t length = record->tokens.learned.size_bytes;
     if (length == 0) {
         import->facts->empty++;
         return GM_OK;
     }
     assert(import->rules->pairs == (record->kind == GM_RECORD_PAIR));
-    if (import->rules->sizes != NULL)
-        GM_TRY(size_note(import->rules->sizes, record, err));
     if (!import->rules->pairs) {
         gm_text_facts_length_add(import->facts, length);
         GM_TRY(tokens_take(import, &record->tokens, record->kind, err));
-        return document_end(import, err);
+        return gm_documents_end(import->documents, false, err);
     }
     gm_text_facts_length_add(import->facts,
                              gm_u64_max(length, record->rejected.learned.size_bytes));
@@ -239,28 +124,9 @@ static enum gm_status records_import(struct import *import, struct gm_text_file 
                                      enum gm_text_format format, struct gm_error *err)
 {
     struct gm_records records;
-    enum gm_status status;
-    json_t *record;
-    uint64_t line;
-    uint32_t number = 0;
-    bool refused = false;
+    import->record_number = 0;
     gm_records_init(&records, file, format, import->rules->columns);
-    while ((status = gm_records_next(&records, &record, &line, err)) == GM_OK && record != NULL) {
-        uint64_t row = import->rows.row_count;
-        status = record_import(import, record, file->file.path, line, err);
-        json_decref(record);
-        for (; import->rules->records != NULL && row < import->rows.row_count; row++)
-            gm_buf_append(import->rules->records, &number, sizeof number);
-        number++;
-        if (status != GM_OK) {
-            (void)gm_error_at(err, status, "%s:%" PRIu64, file->file.path, line);
-            refused = true;
-            break;
-        }
-    }
-    /* A misspelt name in "columns" is the cause of whatever else went wrong with a record. */
-    if ((status == GM_OK || refused) && gm_records_check(&records, err) != GM_OK)
-        status = GM_INVALID;
+    const enum gm_status status = gm_text_queue_read(import->queue, &records, err);
     gm_records_fini(&records);
     return status;
 }
@@ -292,7 +158,27 @@ static void end_add(struct import *import)
     gm_sample_tokens_add(&import->lesson, end, true);
 }
 
-/* Tokens of the next part that does not depend on what follows; of all when the file has ended. */
+static enum gm_status part_take(struct import *import, const struct gm_text_item *part,
+                                struct gm_error *err)
+{
+    struct gm_sample_tokens *lesson = &import->lesson;
+    if (part->begins)
+        first_add(import);
+    for (size_t at = 0; at < part->ids.size_bytes; at += sizeof(uint32_t))
+        gm_sample_tokens_add(lesson, gm_load_u32(part->ids.data + at), true);
+    if (part->ends)
+        end_add(import);
+    if (lesson->ids.status != GM_OK || lesson->learned.status != GM_OK)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    if (part->ends || (joins(import, GM_RECORD_TEXT) && part->ids.size_bytes > 0))
+        GM_TRY(lesson_take(import, err));
+    if (!part->ends)
+        return GM_OK;
+    gm_text_facts_length_add(import->facts, import->documents->open.length);
+    return gm_documents_end(import->documents, true, err);
+}
+
+/* Queues the next part that does not depend on what follows, or all when the file has ended. */
 static enum gm_status part_import(struct import *import, bool begins, bool ends,
                                   struct gm_error *err)
 {
@@ -300,19 +186,11 @@ static enum gm_status part_import(struct import *import, bool begins, bool ends,
     struct gm_bytes part = gm_buf_view(text);
     if (!ends)
         part.size_bytes = gm_tokenizer_part(import->rules->model->tokenizer, part);
-    if (part.size_bytes == 0)
-        return GM_OK;
-    GM_TRY(gm_tokenizer_encode(import->rules->model->tokenizer, part, begins, &import->lesson.ids,
-                               err));
-    const size_t count = import->lesson.ids.size_bytes / sizeof(uint32_t);
-    uint8_t *learned =
-        gm_buf_extend(&import->lesson.learned, count - import->lesson.learned.size_bytes);
-    if (learned == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    memset(learned, 1, count - (size_t)(learned - import->lesson.learned.data));
+    GM_TRY(gm_text_queue_put(import->queue, &(struct gm_text_item){.begins = begins, .ends = ends},
+                             part, err));
     memmove(text->data, text->data + part.size_bytes, text->size_bytes - part.size_bytes);
     text->size_bytes -= part.size_bytes;
-    return joins(import, GM_RECORD_TEXT) && !ends ? lesson_take(import, err) : GM_OK;
+    return GM_OK;
 }
 
 static void plain_note(struct import *import, const char *path)
@@ -332,7 +210,6 @@ static enum gm_status plain_import(struct import *import, struct gm_text_file *f
 {
     bool begins = true;
     size_t searched = 0; /* without finding where a part ends; not again until it has doubled */
-    const uint64_t tokens_before = import->facts->tokens;
     if (import->rules->pairs)
         return gm_error_set(err, GM_INVALID,
                             "%s: is plain text, and the objective \"dpo\" needs records with "
@@ -348,8 +225,6 @@ static enum gm_status plain_import(struct import *import, struct gm_text_file *f
         const bool ends = import->text.size_bytes == before;
         if (ends && before == 0 && begins)
             return GM_OK; /* an empty file is no document */
-        if (begins)
-            first_add(import);
         const size_t size = import->text.size_bytes;
         if (!ends && size < 2 * searched)
             continue;
@@ -357,15 +232,32 @@ static enum gm_status plain_import(struct import *import, struct gm_text_file *f
         searched = import->text.size_bytes == size ? size : 0;
         begins = false;
         if (ends)
-            break;
+            return GM_OK;
     }
-    end_add(import);
-    GM_TRY(lesson_take(import, err));
-    gm_text_facts_length_add(import->facts, import->facts->tokens - tokens_before);
-    return document_end(import, err);
 }
 
 /* ---- files ---- */
+
+static enum gm_status item_take(void *ctx, const struct gm_text_item *item, struct gm_error *err)
+{
+    struct import *import = ctx;
+    const enum gm_status status = item->error.status;
+    const uint32_t number = import->record_number;
+    import->record_number += item->record != NULL;
+    if (status != GM_OK) /* Rows must not depend on how much memory there was. */
+        return import->rules->discreet && item->record != NULL && status != GM_NO_MEMORY
+                   ? GM_OK
+                   : gm_error_set(err, status, "%s", item->error.text);
+    if (item->record == NULL)
+        return part_take(import, item, err);
+    if (import->rules->records == NULL)
+        return record_take(import, item, err);
+    uint64_t row = import->rows->row_count;
+    GM_TRY(record_take(import, item, err));
+    for (; row < import->rows->row_count; row++)
+        gm_buf_append(import->rules->records, &number, sizeof number);
+    return GM_OK;
+}
 
 static enum gm_status file_import(struct import *import, const char *path, struct gm_error *err)
 {
@@ -389,12 +281,14 @@ static enum gm_status files_import(struct import *import, const char *pattern, s
     enum gm_status status = GM_OK;
     for (size_t i = 0; i < files.count && status == GM_OK; i++)
         status = file_import(import, files.paths[i], err);
+    status = gm_text_queue_drain(import->queue, status, err);
     if (import->plain_count > 0 && files.count > (import->has_readme ? 1 : import->plain_count))
-        note_add(import,
-                 "%" PRIu64 " of the %zu files %s learned as plain text, such as %s. If that is no "
-                 "data, make the pattern narrower.",
-                 import->plain_count, files.count, import->plain_count == 1 ? "is" : "are",
-                 import->plain_names);
+        gm_text_facts_note(import->facts, import->rules->validation,
+                           "%" PRIu64
+                           " of the %zu files %s learned as plain text, such as %s. If that is no "
+                           "data, make the pattern narrower.",
+                           import->plain_count, files.count,
+                           import->plain_count == 1 ? "is" : "are", import->plain_names);
     gm_files_fini(&files);
     if (status == GM_OK && import->label_zero.status != GM_OK && !import->facts->label_classes)
         return gm_error_set(err, import->label_zero.status, "%s", import->label_zero.text);
@@ -405,7 +299,7 @@ static enum gm_status blank_add(struct import *import, struct gm_error *err)
 {
     gm_sample_tokens_add(&import->lesson, 0, false);
     gm_sample_tokens_add(&import->lesson, 0, true);
-    return gm_text_rows_add(&import->rows, &import->lesson, true, err);
+    return gm_text_rows_add(import->rows, &import->lesson, true, err);
 }
 
 static enum gm_status notes_take(struct import *import, struct gm_error *err)
@@ -418,69 +312,17 @@ static enum gm_status notes_take(struct import *import, struct gm_error *err)
     const enum gm_status status = notes.status;
     const char *line = status == GM_OK ? strtok_r((char *)notes.data, "\n", &rest) : NULL;
     for (; line != NULL; line = strtok_r(NULL, "\n", &rest))
-        note_add(import, "%s", line);
+        gm_text_facts_note(import->facts, import->rules->validation, "%s", line);
     gm_buf_fini(&notes);
-    if (import->equal_pairs > 0)
-        note_add(import,
-                 "In %" PRIu64
-                 " pair%s, both answers are the same within \"seq\" tokens, so nothing is "
-                 "learned. Remove such pairs, or raise \"seq\" if they differ later.",
-                 import->equal_pairs, import->equal_pairs == 1 ? "" : "s");
     if (!import->rules->validation)
         import->facts->turn_end = gm_record_reader_turn_end(import->reader);
     return status == GM_OK ? GM_OK : gm_error_set(err, status, "not enough memory");
 }
 
-static enum gm_status nothing_explain(const struct import *import, const char *pattern,
-                                      struct gm_error *err)
-{
-    const struct gm_text_facts *facts = import->facts;
-    char range[32] = "";
-    if (facts->prompt_most > facts->prompt_least)
-        (void)snprintf(range, sizeof range, " to %" PRIu64, facts->prompt_most);
-    if (facts->dropped > import->dropped_before)
-        return gm_error_set(
-            err, GM_INVALID,
-            "%s: every prompt is too long for \"seq\": %" PRIu64
-            " in \"train\", so no answer is left to learn: the prompts have %" PRIu64
-            "%s tokens, and \"seq\": %" PRIu64 " would fit every sample",
-            pattern, import->rules->seq, facts->prompt_least, range, facts->longest);
-    return gm_error_set(err, GM_INVALID, "%s: it has no tokens to train on%s", pattern,
-                        facts->empty > 0 ? ": every record is empty or has no answer to learn"
-                                         : "");
-}
-
-static enum gm_status rows_make(struct import *import, const char *pattern, struct gm_dataset *out,
-                                struct gm_error *err)
+static enum gm_status import_run(struct import *import, struct gm_blob_store *store,
+                                 const char *pattern, struct gm_error *err)
 {
     const struct gm_text_rules *rules = import->rules;
-    import->stop = gm_blob_store_cancelled(out->store);
-    GM_TRY(gm_text_rows_open(&import->rows, out->store, rules->seq * (rules->pairs ? 2 : 1), err));
-    import->rows.ends = rules->ends;
-    enum gm_status status = files_import(import, pattern, err);
-    if (status == GM_OK && rules->discreet)
-        status = blank_add(import, err);
-    if (status == GM_OK)
-        status = notes_take(import, err);
-    if (status == GM_OK && import->rows.row_count + import->rows.targets_open == 0)
-        status = nothing_explain(import, pattern, err);
-    if (status != GM_OK) {
-        gm_text_rows_discard(&import->rows);
-        return status;
-    }
-    GM_TRY(gm_text_rows_commit(&import->rows, out, err));
-    import->facts->targets += import->rows.target_count;
-    if (!rules->validation)
-        import->facts->real_tokens = import->rows.token_count - import->rows.padding_count;
-    return GM_OK;
-}
-
-enum gm_status gm_dataset_import_text(struct gm_blob_store *store, const char *pattern,
-                                      const struct gm_text_rules *rules,
-                                      struct gm_text_facts *facts, struct gm_dataset *out,
-                                      struct gm_error *err)
-{
-    struct import import = {.rules = rules, .facts = facts};
     const struct gm_record_options options = {.model = rules->model,
                                               .vocab = rules->vocab,
                                               .columns = rules->columns,
@@ -490,15 +332,63 @@ enum gm_status gm_dataset_import_text(struct gm_blob_store *store, const char *p
                                               .stored = rules->discreet,
                                               .as_released = rules->as_released};
     if (!rules->validation)
-        *facts = (struct gm_text_facts){.turn_end = GM_TOKEN_NONE};
-    import.dropped_before = facts->dropped;
-    *out = (struct gm_dataset){.store = store};
-    GM_TRY(gm_record_reader_new(&options, &import.reader, err));
-    gm_sample_tokens_init(&import.lesson);
-    gm_buf_init(&import.text, UINT32_MAX);
-    const enum gm_status status = rows_make(&import, pattern, out, err);
-    gm_buf_fini(&import.text);
-    gm_sample_tokens_fini(&import.lesson);
-    gm_record_reader_free(import.reader);
+        *import->facts =
+            (struct gm_text_facts){.turn_end = GM_TOKEN_NONE, .spaced = rules->model->spaced};
+    import->stop = gm_blob_store_cancelled(store);
+    GM_TRY(gm_documents_begin(import->documents, store, rules, err));
+    GM_TRY(gm_record_reader_new(&options, &import->reader, err));
+    gm_sample_tokens_init(&import->lesson);
+    gm_buf_init(&import->text, UINT32_MAX);
+    enum gm_status status = gm_text_queue_new(import->reader, rules->thread_count, item_take,
+                                              import, &import->queue, err);
+    if (status == GM_OK)
+        status = files_import(import, pattern, err);
+    if (status == GM_OK && rules->discreet)
+        status = blank_add(import, err);
+    if (status == GM_OK)
+        status = notes_take(import, err);
+    gm_text_queue_free(import->queue);
+    gm_buf_fini(&import->text);
+    gm_sample_tokens_fini(&import->lesson);
+    gm_record_reader_free(import->reader);
     return status;
+}
+
+enum gm_status gm_documents_read(struct gm_blob_store *store, const char *pattern,
+                                 const struct gm_text_rules *rules, struct gm_text_facts *facts,
+                                 struct gm_documents *documents, struct gm_error *err)
+{
+    struct import import = {.rules = rules, .facts = facts, .documents = documents};
+    assert(!rules->discreet && rules->records == NULL);
+    GM_TRY(import_run(&import, store, pattern, err));
+    return gm_documents_commit(documents, err);
+}
+
+enum gm_status gm_dataset_import_text(struct gm_blob_store *store, const char *pattern,
+                                      const struct gm_text_rules *rules,
+                                      struct gm_text_facts *facts, struct gm_dataset *out,
+                                      struct gm_error *err)
+{
+    struct gm_documents documents = {0};
+    struct gm_text_rows rows;
+    struct import import = {.rules = rules, .facts = facts, .documents = &documents, .rows = &rows};
+    *out = (struct gm_dataset){.store = store};
+    GM_TRY(gm_text_rows_open(&rows, store, rules->seq * (rules->pairs ? 2 : 1), err));
+    enum gm_status status = import_run(&import, store, pattern, err);
+    const uint64_t dropped =
+        status == GM_OK ? gm_documents_count(&documents, rules->seq, facts) : 0;
+    if (status == GM_OK && rows.row_count + rows.targets_open == 0)
+        status = gm_text_facts_refuse(facts, pattern, rules->seq, dropped, err);
+    if (status == GM_OK && rules->sizes != NULL)
+        status = gm_documents_measure(&documents, rules->sizes, err);
+    gm_documents_fini(&documents);
+    if (status != GM_OK) {
+        gm_text_rows_discard(&rows);
+        return status;
+    }
+    GM_TRY(gm_text_rows_commit(&rows, out, err));
+    facts->targets += rows.target_count;
+    if (!rules->validation)
+        facts->real_tokens = rows.token_count - rows.padding_count;
+    return GM_OK;
 }

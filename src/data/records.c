@@ -126,7 +126,9 @@ enum gm_status gm_records_next(struct gm_records *records, json_t **out, uint64_
 {
     if (records->format != GM_FORMAT_JSON)
         return gm_csv_records_next(&records->table, out, line, err);
+    records->ended = true;
     GM_TRY(gm_json_records_next(&records->json, out, line, err));
+    records->ended = *out == NULL;
     records->count += *out != NULL;
     if (*out == NULL || records->columns == NULL || fields_rename(records, *out))
         return GM_OK;
@@ -155,7 +157,7 @@ enum gm_status gm_records_check(struct gm_records *records, struct gm_error *err
     enum { LOOK_AHEAD = 10000 };
     json_t *record;
     uint64_t line;
-    while (field_missing(records) != NULL && records->count < LOOK_AHEAD &&
+    while (!records->ended && field_missing(records) != NULL && records->count < LOOK_AHEAD &&
            gm_records_next(records, &record, &line, NULL) == GM_OK && record != NULL)
         json_decref(record);
     const char *field = field_missing(records);

@@ -22,6 +22,7 @@ struct gm_records {
     const json_t *columns; /* not owned; as in data/dataset.h */
     uint64_t count;        /* of records so far */
     uint64_t found;        /* bit i: some record had the field that entry i of `columns` names */
+    bool ended;            /* the JSON has ended, or has an error */
     struct gm_json_records json;
     struct gm_csv_records table;
 };

@@ -5,7 +5,7 @@
 
 #include "base/text.h"
 #include "data/files.h"
-#include "data/records.h"
+#include "data/text/text_queue.h"
 #include "data/text/text_record_messages.h"
 #include "data/text/text_record_prompt.h"
 #include "rollout/prompts_v1.h"
@@ -15,6 +15,7 @@ struct reading {
     const struct gm_prompt_options *options;
     struct gm_prompts *out;
     struct gm_record_reader *reader;
+    struct gm_text_queue *queue; /* NULL: the rules of version 1 read each record first */
     struct gm_prompt_v1 v1;
     uint64_t differing;         /* records that version 2 would refuse, or give other tokens */
     struct gm_error difference; /* of the first */
@@ -123,25 +124,37 @@ static enum gm_status record_encode(struct reading *r, json_t *record, struct gm
     const enum gm_prompt_rules rules = r->options->rules;
     const bool words = r->options->speech->kind == GM_TOKEN_IO_WORDS;
     const struct gm_text_record *read;
-    if (rules != GM_PROMPTS_VERSION_2 || !words) {
-        const enum gm_status status = gm_prompt_v1_read(&r->v1, record, err);
-        if (status == GM_NO_MEMORY || !words)
-            GM_TRY(status);
-        const bool wrong = status == GM_OK && gm_prompt_v1_is_wrong(&r->v1, record);
-        r->out->corrected += wrong;
-        if (status == GM_OK && !wrong && words)
-            GM_TRY(difference_note(r, record, err));
-        if (status == GM_OK && (!wrong || rules == GM_PROMPTS_UNCORRECTED))
-            return record_keep(r, record, r->v1.prompt, &r->v1.ids, err);
-    }
+    const enum gm_status status = gm_prompt_v1_read(&r->v1, record, err);
+    if (status == GM_NO_MEMORY || !words)
+        GM_TRY(status);
+    const bool wrong = status == GM_OK && gm_prompt_v1_is_wrong(&r->v1, record);
+    r->out->corrected += wrong;
+    if (status == GM_OK && !wrong && words)
+        GM_TRY(difference_note(r, record, err));
+    if (status == GM_OK && (!wrong || rules == GM_PROMPTS_UNCORRECTED))
+        return record_keep(r, record, r->v1.prompt, &r->v1.ids, err);
     GM_TRY(gm_record_reader_encode(r->reader, record, &read, err));
     return record_keep(r, record, read->prompt, &read->tokens.ids, err);
+}
+
+static enum gm_status item_take(void *ctx, const struct gm_text_item *item, struct gm_error *err)
+{
+    struct reading *r = ctx;
+    if (item->error.status != GM_OK)
+        return gm_error_set(err, item->error.status, "%s", item->error.text);
+    if (json_array_append(r->out->records, item->record) != 0)
+        return no_memory(err);
+    return record_keep(r, item->record, item->read->prompt, &item->read->tokens.ids, err);
 }
 
 /* Takes the record. */
 static enum gm_status record_add(struct reading *r, json_t *record, const char *path, uint64_t line,
                                  struct gm_error *err)
 {
+    if (r->queue != NULL && record != NULL)
+        return gm_text_queue_put(
+            r->queue, &(struct gm_text_item){.record = record, .path = path, .line = line},
+            (struct gm_bytes){0}, err);
     if (json_array_append_new(r->out->records, record) != 0)
         return no_memory(err);
     const enum gm_status status = record_encode(r, record, err);
@@ -151,23 +164,29 @@ static enum gm_status record_add(struct reading *r, json_t *record, const char *
 
 /* ---- files ---- */
 
+static enum gm_status records_add(struct reading *r, struct gm_records *records, const char *path,
+                                  struct gm_error *err)
+{
+    enum gm_status status;
+    json_t *record = NULL;
+    uint64_t line;
+    do {
+        GM_TRY(gm_records_next(records, &record, &line, err));
+        status = record != NULL ? record_add(r, record, path, line, err) : GM_OK;
+    } while (status == GM_OK && record != NULL);
+    /* A misspelt name in "columns" is the cause of whatever else went wrong with a record. */
+    GM_TRY(gm_records_check(records, err));
+    return status;
+}
+
 static enum gm_status records_read(struct reading *r, struct gm_text_file *text,
                                    enum gm_text_format format, struct gm_error *err)
 {
     struct gm_records records;
-    enum gm_status status;
-    json_t *record = NULL;
-    uint64_t line;
     gm_records_init(&records, text, format, r->options->columns);
     records.json.big_integers = true;
-    do {
-        status = gm_records_next(&records, &record, &line, err);
-        if (status == GM_OK && record != NULL)
-            status = record_add(r, record, text->file.path, line, err);
-    } while (status == GM_OK && record != NULL);
-    /* A misspelt name in "columns" is the cause of whatever else went wrong with a record. */
-    if ((status == GM_OK || record != NULL) && gm_records_check(&records, err) != GM_OK)
-        status = GM_INVALID;
+    const enum gm_status status = r->queue != NULL ? gm_text_queue_read(r->queue, &records, err)
+                                                   : records_add(r, &records, text->file.path, err);
     gm_records_fini(&records);
     return status;
 }
@@ -194,7 +213,7 @@ static enum gm_status lines_read(struct reading *r, struct gm_text_file *text, s
         at += size + 1;
     }
     gm_buf_fini(&all);
-    return status;
+    return r->queue != NULL ? gm_text_queue_drain(r->queue, status, err) : status;
 }
 
 static enum gm_status file_read(struct reading *r, const char *path, struct gm_error *err)
@@ -278,6 +297,9 @@ enum gm_status gm_prompts_read(const char *pattern, const struct gm_prompt_optio
     GM_TRY(gm_files_find(pattern, &files, err));
     gm_buf_init(&r.v1.ids, SIZE_MAX);
     enum gm_status status = gm_record_reader_new(&reading, &r.reader, err);
+    if (status == GM_OK && options->rules == GM_PROMPTS_VERSION_2 &&
+        options->speech->kind == GM_TOKEN_IO_WORDS)
+        status = gm_text_queue_new(r.reader, options->thread_count, item_take, &r, &r.queue, err);
     for (size_t i = 0; i < files.count && status == GM_OK; i++)
         status = file_read(&r, files.paths[i], err);
     if (status == GM_OK && gm_prompts_count(out) == before)
@@ -286,6 +308,7 @@ enum gm_status gm_prompts_read(const char *pattern, const struct gm_prompt_optio
         turn_end_find(&r);
         warnings_add(&r);
     }
+    gm_text_queue_free(r.queue);
     gm_record_reader_free(r.reader);
     gm_prompt_v1_fini(&r.v1);
     gm_files_fini(&files);

@@ -34,6 +34,7 @@ struct gm_prompt_options {
     const char *long_advice; /* This optional text ends the refusal of a prompt that is too long. */
     bool takes_long;         /* Long prompts are accepted, because the caller skips them. */
     bool rewarded;           /* The prompts are for reward functions, which expect roles. */
+    uint32_t thread_count;   /* So many threads tokenize; 0 counts as 1. */
     const atomic_bool *stop;
 };
 

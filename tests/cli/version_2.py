@@ -144,7 +144,7 @@ def test_what_cannot_be_packed_says_so_and_runs():
     job(CHATS, {"steps": 1, "seq": 64})
     for setting in ("data.join=all", "data.kind=bytes", "data.packing=false"):
         assert "are not packed" in plan(setting)[1] and train(setting)[0]["step"] == 1
-    assert "version" in run("train", "job.json", "--dry-run", "--set", "version=3", code=3)[1]
+    assert "version" in run("train", "job.json", "--dry-run", "--set", "version=4", code=3)[1]
 
 
 def test_the_remedy_for_too_little_memory_is_true():

@@ -14,6 +14,7 @@
 #include "base/warnings.h"
 #include "data/text/text_spans.h"
 #include "train/compose/compose_data.h"
+#include "train/compose/compose_documents.h"
 #include "train/compose/compose_words.h"
 #include "train/local/refusal.h"
 
@@ -135,15 +136,17 @@ static enum gm_status samples_add(json_t *samples, const struct gm_composed *com
     const uint64_t most = halves == 2 ? 2 * PAIRS : SAMPLES;
     const uint64_t count = gm_composed_sample_counts(composed).training;
     _Static_assert(2 * PAIRS <= GM_SHOWN_SEQUENCES, "a packed job keeps their places");
+    const struct gm_dataset *tokens = &composed->dataset;
+    if (composed->job->data.batched)
+        GM_TRY(gm_composed_shown_read(composed, &tokens, err));
     for (uint64_t i = 0; i < most && i / halves < count; i++) {
         const uint64_t position = i / halves, half = i % halves;
         struct gm_text_spans spans;
         if (composed->job->data.batched)
-            GM_TRY(gm_text_spans_read(&composed->unpacked, tokenizer,
-                                      composed->batches.shown[i].first,
+            GM_TRY(gm_text_spans_read(tokens, tokenizer, composed->batches.shown[i].first,
                                       composed->batches.shown[i].length, &spans, err));
         else
-            GM_TRY(gm_text_spans_read(&composed->dataset, tokenizer,
+            GM_TRY(gm_text_spans_read(tokens, tokenizer,
                                       (gm_slice_sample(train, position) * halves + half) * seq, seq,
                                       &spans, err));
         json_t *list = json_array();
@@ -329,7 +332,7 @@ static enum gm_status job_outline(struct gm_call *call, const char *job_path,
     struct gm_train_devices devices = {0};
     struct gm_job_source source = gm_args_job(&call->args, job_path);
     json_t *report = NULL;
-    source.has_rewards = true;
+    source.has_rewards = source.lengths_only = true;
     GM_TRY(gm_compose_source(&source, GM_COMPOSE_OUTLINE, store, &composed, err));
     enum gm_status status = gm_train_devices_open(&devices, call, &composed, err);
     if (status == GM_OK)

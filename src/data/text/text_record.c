@@ -393,13 +393,6 @@ static bool is_nan(const json_t *value)
                                               strcmp(json_string_value(value), "nan") == 0);
 }
 
-static bool has_answer(const json_t *record)
-{
-    return gm_json_is_filled(json_object_get(record, "conversations")) ||
-           (gm_json_is_filled(json_object_get(record, "instruction")) &&
-            (gm_json_field(record, "output") != NULL || gm_json_field(record, "response") != NULL));
-}
-
 /* Llama 2 and Mistral 7B have no token for their marks. */
 static bool bypasses_template(const struct gm_record_reader *reader,
                               const struct gm_record_format *format)
@@ -449,7 +442,8 @@ static enum gm_status notes_count(struct gm_record_reader *reader, const json_t 
     reader->noted[asks ? GM_NOTE_PROMPT_BYPASS : GM_NOTE_BYPASS] =
         bypasses_template(reader, format);
     marks_note(reader, format);
-    reader->noted[GM_NOTE_RAW_TEXT] = format->kind == GM_RECORD_TEXT && has_answer(format->source);
+    reader->noted[GM_NOTE_RAW_TEXT] =
+        format->kind == GM_RECORD_TEXT && gm_record_has_answer(format->source);
     reader->noted[GM_NOTE_BLANK] |= !asks && !format->chat && format->prompt != NULL &&
                                     reader->record.tokens.ids.size_bytes > 0 &&
                                     is_blank(gm_json_bytes(format->answers[0]));
@@ -462,6 +456,14 @@ static enum gm_status notes_count(struct gm_record_reader *reader, const json_t 
                                  gm_record_column_name(reader->options.columns, key), err));
     }
     return gm_record_notes_add(&reader->notes, reader->noted, reader->unread, err);
+}
+
+enum gm_status gm_record_reader_adopt(struct gm_record_reader *reader,
+                                      const struct gm_record_reader *other, struct gm_error *err)
+{
+    if (other->template != NULL)
+        GM_TRY(template_need(reader, err));
+    return gm_record_notes_add(&reader->notes, other->noted, other->unread, err);
 }
 
 void gm_record_reader_notes(const struct gm_record_reader *reader, struct gm_buf *lines)
@@ -589,4 +591,9 @@ enum gm_status gm_record_reader_encode(struct gm_record_reader *reader, const js
 uint32_t gm_record_reader_turn_end(const struct gm_record_reader *reader)
 {
     return reader->template != NULL ? gm_chat_template_turn_end(reader->template) : GM_TOKEN_NONE;
+}
+
+const struct gm_record_options *gm_record_reader_options(const struct gm_record_reader *reader)
+{
+    return &reader->options;
 }

@@ -58,6 +58,12 @@ enum gm_status gm_record_reader_encode(struct gm_record_reader *reader, const js
                                        const struct gm_text_record **out,
                                        struct gm_error *err) GM_MUST_USE;
 
+const struct gm_record_options *gm_record_reader_options(const struct gm_record_reader *reader);
+/* Notes the record that `other` has just read, as if this reader had. */
+enum gm_status gm_record_reader_adopt(struct gm_record_reader *reader,
+                                      const struct gm_record_reader *other,
+                                      struct gm_error *err) GM_MUST_USE;
+
 /* Appends what the user should know about the records so far, such as the fields that were not
    read: sentences that each end in a line feed. They quote the data, so print them as plain text.
  */

@@ -77,6 +77,13 @@ bool gm_text_record_known(const json_t *record)
     return false;
 }
 
+bool gm_record_has_answer(const json_t *record)
+{
+    return gm_json_is_filled(json_object_get(record, "conversations")) ||
+           (gm_json_is_filled(json_object_get(record, "instruction")) &&
+            (gm_json_field(record, "output") != NULL || gm_json_field(record, "response") != NULL));
+}
+
 const char *gm_record_column_name(const json_t *columns, const char *field)
 {
     const char *column = json_string_value(json_object_get(columns, field));

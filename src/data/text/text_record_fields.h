@@ -6,6 +6,9 @@
 
 #include "base/bytes.h"
 
+/* Whether the record has a conversation of ShareGPT, or an answered instruction. */
+bool gm_record_has_answer(const json_t *record);
+
 /* The name that the user's files have for a field. */
 const char *gm_record_column_name(const json_t *columns, const char *field);
 

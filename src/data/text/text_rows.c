@@ -41,7 +41,7 @@ static uint32_t target_at(const struct gm_sample_tokens *tokens, size_t at)
 
 static void row_pad(struct gm_text_rows *rows, uint64_t end)
 {
-    for (; rows->filled < end && rows->ends == NULL; rows->padding_count++)
+    for (; rows->filled < end; rows->padding_count++)
         place_fill(rows, rows->padding, GM_TARGET_NONE);
 }
 
@@ -51,24 +51,15 @@ static enum gm_status row_end(struct gm_text_rows *rows, struct gm_error *err)
     const uint64_t targets = rows->targets_open;
     if (targets > 0)
         row_pad(rows, rows->seq);
-    uint64_t length = rows->filled;
+    const uint64_t length = rows->filled;
     rows->filled = rows->targets_open = 0;
     if (targets == 0)
         return GM_OK;
-    while (rows->ends != NULL &&
-           gm_load_u32(rows->rows[1] + TOKEN_BYTES * (length - 1)) == GM_TARGET_NONE)
-        length--; /* nothing depends on what follows the last target */
     for (int i = 0; i < 2; i++)
         GM_TRY(gm_blob_writer_write(rows->writers[i], rows->rows[i], TOKEN_BYTES * length, err));
     rows->row_count++;
     rows->token_count += length;
     rows->target_count += targets;
-    if (rows->ends == NULL)
-        return GM_OK;
-    uint8_t *end = gm_buf_extend(rows->ends, sizeof(uint64_t));
-    if (end == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    gm_store_u64(end, rows->token_count);
     return GM_OK;
 }
 
@@ -111,8 +102,6 @@ enum gm_status gm_text_rows_add_pair(struct gm_text_rows *rows,
 {
     assert(rows->filled == 0 && rows->seq % 2 == 0);
     sequence_fill(rows, chosen);
-    if (rows->ends != NULL)
-        GM_TRY(row_end(rows, err));
     sequence_fill(rows, rejected);
     return row_end(rows, err);
 }
@@ -135,9 +124,7 @@ enum gm_status gm_text_rows_commit(struct gm_text_rows *rows, struct gm_dataset 
     }
     rows_end(rows);
     for (uint32_t i = 0; i < 2; i++) {
-        out->fields[i].desc = rows->ends != NULL
-                                  ? gm_tensor_desc_make(GM_DTYPE_U32, 1, &rows->token_count)
-                                  : gm_tensor_desc_make(GM_DTYPE_U32, 2, dims);
+        out->fields[i].desc = gm_tensor_desc_make(GM_DTYPE_U32, 2, dims);
         status = gm_blob_writer_commit(rows->writers[i], &out->fields[i].root, err);
         rows->writers[i] = NULL;
         if (status != GM_OK) {

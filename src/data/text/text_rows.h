@@ -16,7 +16,6 @@ struct gm_text_rows {
     uint64_t targets_open;            /* of the row that is being filled */
     uint32_t before;                  /* the token that the next one follows */
     uint32_t padding;                 /* the token in x that fills a row */
-    struct gm_buf *ends;              /* as in gm_text_rules */
     uint64_t token_count;             /* written */
     uint64_t padding_count;           /* of those */
     bool follows;                     /* there is one */
@@ -30,8 +29,7 @@ enum gm_status gm_text_rows_add(struct gm_text_rows *rows, const struct gm_sampl
                                 bool alone, struct gm_error *err) GM_MUST_USE;
 /* Ends the row, so that the next tokens follow nothing. */
 enum gm_status gm_text_rows_break(struct gm_text_rows *rows, struct gm_error *err) GM_MUST_USE;
-/* One row of two halves, each of which holds the first `seq` / 2 tokens of its sequence. With
-   `ends`, each half is a row. */
+/* One row of two halves, each of which holds the first `seq` / 2 tokens of its sequence. */
 enum gm_status gm_text_rows_add_pair(struct gm_text_rows *rows,
                                      const struct gm_sample_tokens *chosen,
                                      const struct gm_sample_tokens *rejected,

@@ -18,6 +18,8 @@ struct gm_job_source {
     bool uncorrected_prompts; /* the same of a GRPO run's prompts and answers (rollout/prompts.h) */
     bool has_rewards;         /* whoever opens the job can run GRPO */
     bool feeds;               /* it does so by feeding a job at a broker */
+    bool lengths_only;        /* the job is only planned, so its packed steps are not written */
+    uint32_t thread_count;    /* that tokenize its text; 0 counts as 1 */
 };
 
 /* Reads the file and applies the settings in order. GM_USAGE names one that is malformed. */

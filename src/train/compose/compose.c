@@ -1,5 +1,6 @@
 #include "train/compose/compose.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -11,6 +12,7 @@
 #include "model/job/job_base.h"
 #include "train/compose/compose_batches.h"
 #include "train/compose/compose_data.h"
+#include "train/compose/compose_documents.h"
 #include "train/compose/compose_feeds.h"
 #include "train/compose/compose_prompts.h"
 #include "train/compose/compose_sites.h"
@@ -35,6 +37,18 @@ enum gm_status gm_composed_blob_add(struct gm_composed *out, const struct gm_has
     out->blobs = blobs;
     out->blobs[out->blob_count++] = *root;
     return GM_OK;
+}
+
+uint64_t gm_composed_blob_bytes(const struct gm_composed *composed, const struct gm_hash *root)
+{
+    const struct gm_dataset *data = &composed->dataset;
+    uint64_t size_bytes;
+    for (uint32_t i = 0; composed->documents != NULL && i < 4; i++) {
+        const struct gm_dataset_field *field = i < 2 ? &data->fields[i] : &data->validation[i - 2];
+        if (gm_hash_equal(root, &field->root))
+            return gm_tensor_count(&field->desc) * sizeof(uint32_t);
+    }
+    return gm_blob_store_has(composed->store, root, &size_bytes) ? size_bytes : 0;
 }
 
 static enum gm_status bytes_put(struct gm_composed *out, struct gm_bytes bytes,
@@ -339,8 +353,6 @@ static enum gm_status compose(const struct gm_job_source *source, enum gm_compos
             out->job->doc, "objective", GM_UNSUPPORTED, err,
             "a GRPO job gets its rewards while it runs, which only `train` and `submit` can do");
     changes_apply(out->job, changes);
-    const bool reshaped =
-        out->job->data.batched && changes->seq + changes->shards + changes->eval_batches != 0;
     if (aim == GM_COMPOSE_OUTLINE && out->job->model.base != NULL)
         GM_TRY(gm_job_base_find_config(out->job, err));
     GM_TRY(gm_job_model_load(out->job, &out->model, err));
@@ -356,8 +368,6 @@ static enum gm_status compose(const struct gm_job_source *source, enum gm_compos
     } else {
         GM_TRY(gm_compose_files_inherit(out, err));
         GM_TRY(gm_compose_data_import(out, err));
-        if (reshaped)
-            GM_TRY(gm_compose_batches_reshape(out, err));
         if (out->job->data.batched)
             gm_compose_batches_apply(out);
         else
@@ -378,8 +388,7 @@ static enum gm_status compose(const struct gm_job_source *source, enum gm_compos
     }
     GM_TRY(gm_compose_weights(out, aim, err));
     GM_TRY(programs_make(out, err));
-    return aim == GM_COMPOSE_OUTLINE && (changes->seq != 0 || reshaped) ? GM_OK
-                                                                        : recipe_put(out, err);
+    return aim == GM_COMPOSE_OUTLINE && changes->seq != 0 ? GM_OK : recipe_put(out, err);
 }
 
 enum gm_status gm_compose(const char *job_path, enum gm_compose_aim aim,
@@ -400,23 +409,30 @@ enum gm_status gm_compose_source(const struct gm_job_source *source, enum gm_com
     return status;
 }
 
-static enum gm_status compose_like(const char *job_path, enum gm_compose_aim aim,
-                                   const struct gm_composed *like,
+/* With `repacks`, batched data is packed anew from the shared documents, but only as a plan. */
+static enum gm_status compose_like(struct gm_job_source source, enum gm_compose_aim aim,
+                                   const struct gm_composed *like, bool repacks,
                                    const struct gm_compose_changes *changes,
                                    struct gm_composed *out, struct gm_error *err)
 {
+    enum gm_status status = GM_OK;
     *out = (struct gm_composed){.store = like->store,
-                                .dataset = like->dataset,
                                 .text = like->text,
                                 .prompts = like->prompts,
+                                .documents = like->documents,
                                 .version_2_gain = like->version_2_gain};
     if (out->prompts != NULL)
         out->prompts->holds++;
+    if (out->documents != NULL)
+        out->documents->holds++;
+    if (repacks && like->job->data.batched) {
+        source.lengths_only = true;
+    } else {
+        out->dataset = like->dataset;
+        status = gm_compose_batches_copy(out, like, err);
+    }
     for (uint32_t i = 0; i < out->dataset.field_count; i++)
         (void)gm_blob_store_hold(out->store, &out->dataset.fields[i].root);
-    struct gm_job_source source = like->job->source;
-    source.path = job_path;
-    enum gm_status status = gm_compose_batches_copy(out, like, err);
     if (status == GM_OK)
         status = compose(&source, aim, changes, out, err);
     if (status != GM_OK)
@@ -428,17 +444,34 @@ enum gm_status gm_compose_variant(const char *job_path, const struct gm_composed
                                   const struct gm_compose_changes *changes, struct gm_composed *out,
                                   struct gm_error *err)
 {
-    return compose_like(job_path, GM_COMPOSE_OUTLINE, like, changes, out, err);
+    const bool repacks = changes->seq + changes->shards + changes->eval_batches != 0;
+    struct gm_job_source source = like->job->source;
+    source.path = job_path;
+    return compose_like(source, GM_COMPOSE_OUTLINE, like, repacks, changes, out, err);
+}
+
+enum gm_status gm_compose_again(const struct gm_job_source *source, const struct gm_composed *like,
+                                struct gm_composed *out, struct gm_error *err)
+{
+    return compose_like(*source, GM_COMPOSE_OUTLINE, like, true, &(struct gm_compose_changes){0},
+                        out, err);
 }
 
 enum gm_status gm_composed_complete(const char *job_path, struct gm_composed *composed,
                                     struct gm_error *err)
 {
     struct gm_composed whole;
+    struct gm_job_source source = composed->job->source;
+    source.path = job_path;
+    assert(!source.lengths_only);
     if (composed->recipe.frozen_count + composed->recipe.given_count == 0)
         return GM_OK;
-    GM_TRY(compose_like(job_path, GM_COMPOSE_TRAINING, composed, &(struct gm_compose_changes){0},
-                        &whole, err));
+    GM_TRY(compose_like(source, GM_COMPOSE_TRAINING, composed, false,
+                        &(struct gm_compose_changes){0}, &whole, err));
+    if (whole.documents != NULL) { /* the steps have the tokens now */
+        gm_dataset_fini(&whole.documents->training.data);
+        gm_dataset_fini(&whole.documents->validation.data);
+    }
     gm_composed_fini(composed);
     *composed = whole;
     return GM_OK;
@@ -457,7 +490,7 @@ void gm_composed_fini(struct gm_composed *composed)
     gm_mem_free(composed->blobs);
     gm_base_manifest_fini(&composed->base);
     gm_dataset_fini(&composed->dataset);
-    gm_dataset_fini(&composed->unpacked);
+    gm_job_documents_release(composed->documents);
     gm_mem_free(composed->batches.sizes);
     gm_job_prompts_release(composed->prompts);
     gm_recipe_programs_fini(&composed->programs);

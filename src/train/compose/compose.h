@@ -24,18 +24,18 @@ struct gm_job_batches {
     bool validation_is_copy;
     struct {
         uint64_t first, length;
-    } shown[GM_SHOWN_SEQUENCES]; /* where the first training samples are in `unpacked` */
+    } shown[GM_SHOWN_SEQUENCES]; /* where the first training samples are in the stored documents */
 };
 
 struct gm_composed {
     struct gm_job *job;
     struct gm_model *model;
     struct gm_dataset dataset;
-    struct gm_text_facts text;      /* of a data set of text */
-    struct gm_job_prompts *prompts; /* in place of those two, for GRPO; else NULL */
-    struct gm_job_batches batches;  /* if the job's data is `batched` */
-    struct gm_dataset unpacked;     /* its samples, unless the data is shared with an outline */
-    double version_2_gain;          /* its operations over those of version 2; 0: unknown */
+    struct gm_text_facts text;          /* of a data set of text */
+    struct gm_job_prompts *prompts;     /* in place of those two, for GRPO; else NULL */
+    struct gm_job_batches batches;      /* if the job's data is `batched` */
+    struct gm_job_documents *documents; /* of packed text; else NULL */
+    double version_2_gain;              /* its operations over those of version 2; 0: unknown */
     struct gm_recipe recipe;
     struct gm_recipe_programs programs;
     struct gm_hash recipe_name;
@@ -80,6 +80,14 @@ struct gm_compose_changes {
 enum gm_status gm_compose_variant(const char *job_path, const struct gm_composed *like,
                                   const struct gm_compose_changes *changes, struct gm_composed *out,
                                   struct gm_error *err) GM_MUST_USE;
+
+/* An outline of a job that reads the same records in the same way as `like`, whose tokens it
+   shares. Only a job whose data is `batched` may have another "seq", and no larger one than the
+   first job. */
+enum gm_status gm_compose_again(const struct gm_job_source *source, const struct gm_composed *like,
+                                struct gm_composed *out, struct gm_error *err) GM_MUST_USE;
+/* The size of one of the job's blobs, or of the data that it stands for in a plan. */
+uint64_t gm_composed_blob_bytes(const struct gm_composed *composed, const struct gm_hash *root);
 
 /* A program for the job's objective over so many samples, or over a packed task. */
 enum gm_status gm_composed_loss_program(const struct gm_composed *composed,

@@ -6,7 +6,7 @@
 #include "data/batch_tasks.h"
 #include "job/diloco.h"
 #include "model/job/job_base.h"
-#include "train/compose/compose_data.h"
+#include "train/compose/compose_documents.h"
 #include "train/compose/compose_validation.h"
 
 enum {
@@ -95,38 +95,28 @@ struct source {
 
 static void source_fini(struct source *source)
 {
-    gm_dataset_fini(&source->samples.data);
-    gm_buf_fini(&source->samples.ends);
+    gm_buf_fini(&source->samples.sequences);
     gm_mem_free(source->numbers);
 }
 
-/* The default of "seq" follows from the records, so long ones are read a second time. */
-static enum gm_status training_read(struct gm_composed *out, const char *pattern,
-                                    struct gm_samples *samples, struct gm_error *err)
+static enum gm_status seq_complete(struct gm_composed *out, struct gm_error *err)
 {
     struct gm_buf sizes;
     gm_buf_init(&sizes, SIZE_MAX);
-    const enum gm_status status =
-        gm_compose_text_import(out, pattern, false, &samples->ends, &sizes, &samples->data, err);
-    const uint64_t seq = seq_choose(out, &sizes);
+    const enum gm_status status = gm_documents_measure(&out->documents->training, &sizes, err);
+    out->job->train.seq = seq_choose(out, &sizes);
     gm_buf_fini(&sizes);
-    /* GM_INVALID may say that every prompt was too long. */
-    if (seq == out->job->train.seq || (status != GM_OK && status != GM_INVALID))
-        return status;
-    out->job->train.seq = seq;
-    gm_dataset_fini(&samples->data);
-    samples->ends.size_bytes = 0;
-    return gm_compose_text_import(out, pattern, false, &samples->ends, NULL, &samples->data, err);
+    return status;
 }
 
-static enum gm_status source_read(struct gm_composed *out, const char *pattern, bool validation,
-                                  struct source *source, struct gm_error *err)
+static enum gm_status source_cut(struct gm_composed *out, const char *pattern,
+                                 const struct gm_documents *documents, struct source *source,
+                                 struct gm_error *err)
 {
     struct gm_samples *samples = &source->samples;
-    gm_buf_init(&samples->ends, SIZE_MAX);
-    GM_TRY(validation ? gm_compose_text_import(out, pattern, true, &samples->ends, NULL,
-                                               &samples->data, err)
-                      : training_read(out, pattern, samples, err));
+    GM_TRY(gm_documents_cut(documents, out->job->train.seq, pattern, &out->text, samples, err));
+    samples->data.store = out->store;
+    samples->lengths_only = out->job->source.lengths_only;
     if (gm_samples_count(samples) > INT32_MAX)
         return gm_error_set(err, GM_LIMIT, "at most 2^31 - 1 samples can be packed");
     source->count = (uint32_t)gm_samples_count(samples) / sides_of(out->job);
@@ -198,7 +188,6 @@ static enum gm_status sources_pack(struct gm_composed *out, struct source *train
                                    const struct source *files, struct gm_dataset *validation,
                                    struct gm_error *err)
 {
-    const struct gm_dataset_field *own = training->samples.data.fields;
     struct gm_job_batches *batches = &out->batches;
     uint32_t held_count;
     GM_TRY(gm_compose_hold_out(out, training->numbers, training->count, &held_count, err));
@@ -211,8 +200,7 @@ static enum gm_status sources_pack(struct gm_composed *out, struct source *train
     GM_TRY(costs_measure(out, &batches->costs, err));
     GM_TRY(training_pack(out, training, train_count, err));
     batches->validation_is_copy =
-        gm_hash_equal(&own[0].root, &files->samples.data.fields[0].root) &&
-        gm_hash_equal(&own[1].root, &files->samples.data.fields[1].root);
+        gm_documents_equal(&out->documents->training, &out->documents->validation);
     if (batches->validation_count == 0)
         return GM_OK;
     const struct source *source = files->count > 0 ? files : training;
@@ -227,13 +215,13 @@ enum gm_status gm_compose_batches(struct gm_composed *out, const char *training_
                                   struct gm_error *err)
 {
     struct source training = {0}, files = {0};
-    enum gm_status status = source_read(out, training_pattern, false, &training, err);
+    GM_TRY(seq_complete(out, err));
+    enum gm_status status =
+        source_cut(out, training_pattern, &out->documents->training, &training, err);
     if (status == GM_OK && validation_pattern != NULL)
-        status = source_read(out, validation_pattern, true, &files, err);
+        status = source_cut(out, validation_pattern, &out->documents->validation, &files, err);
     if (status == GM_OK)
         status = sources_pack(out, &training, &files, validation, err);
-    out->unpacked = training.samples.data;
-    training.samples.data = (struct gm_dataset){0};
     source_fini(&training);
     source_fini(&files);
     return status;
@@ -251,31 +239,6 @@ enum gm_status gm_compose_batches_copy(struct gm_composed *out, const struct gm_
         return no_memory(err);
     memcpy(out->batches.sizes, like->batches.sizes, count * sizeof *out->batches.sizes);
     return GM_OK;
-}
-
-/* Returns how many samples still have a target, and moves those to the front. */
-static uint32_t sizes_cut(struct gm_sample_size *sizes, uint64_t count, uint32_t seq)
-{
-    uint32_t kept = 0;
-    for (uint64_t i = 0; i < count; i++) {
-        sizes[kept] = gm_sample_size_cut(sizes[i], seq);
-        kept += sizes[kept].targets > 0;
-    }
-    return kept;
-}
-
-enum gm_status gm_compose_batches_reshape(struct gm_composed *out, struct gm_error *err)
-{
-    struct gm_job_batches *batches = &out->batches;
-    batches->seq = out->job->train.seq_open ? batches->seq : out->job->train.seq;
-    const uint32_t seq = (uint32_t)batches->seq - (sides_of(out->job) - 1);
-    const uint32_t count = sizes_cut(batches->sizes, out->text.packed, seq);
-    if (count == 0)
-        return gm_error_set(err, GM_INVALID, "no sample has a target within %u tokens", seq);
-    batches->validation_count =
-        sizes_cut(batches->sizes + out->text.packed, batches->validation_count, seq);
-    GM_TRY(training_place(out, NULL, count, err));
-    return gm_compose_evaluation_reshape(out, err);
 }
 
 void gm_compose_batches_apply(struct gm_composed *out)

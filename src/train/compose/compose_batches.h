@@ -5,8 +5,8 @@
 #include "data/batch_tasks.h"
 #include "train/compose/compose.h"
 
-/* Fills the job's dataset and `batches`, and `validation` if there is any. The patterns can be
-   searched, and the second may be NULL. */
+/* Fills the job's dataset and `batches`, and `validation` if there is any, from its documents.
+   The patterns are for messages, and the second is NULL without validation files. */
 enum gm_status gm_compose_batches(struct gm_composed *out, const char *training_pattern,
                                   const char *validation_pattern, struct gm_dataset *validation,
                                   struct gm_error *err) GM_MUST_USE;
@@ -29,9 +29,5 @@ enum gm_status gm_compose_gain_estimate(struct gm_composed *out, struct gm_buf *
 
 enum gm_status gm_compose_batches_copy(struct gm_composed *out, const struct gm_composed *like,
                                        struct gm_error *err) GM_MUST_USE;
-/* Gives such a copy the shapes that its own job's settings lead to, without reading a record. They
-   no longer match the dataset, and only serve to plan memory. */
-enum gm_status gm_compose_batches_reshape(struct gm_composed *out,
-                                          struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -9,6 +9,7 @@
 #include "data/packing.h"
 #include "text/model_files.h"
 #include "train/compose/compose_batches.h"
+#include "train/compose/compose_documents.h"
 #include "train/compose/compose_weights.h"
 
 /* The job's folder is a name, whatever characters it has. */
@@ -123,44 +124,35 @@ static enum gm_status columns_check(const struct gm_job *job, struct gm_error *e
     return GM_OK;
 }
 
-enum gm_status gm_compose_text_import(struct gm_composed *out, const char *path, bool validation,
-                                      struct gm_buf *ends, struct gm_buf *sizes,
-                                      struct gm_dataset *dataset, struct gm_error *err)
+enum gm_status gm_compose_rules_open(const struct gm_composed *composed, bool validation,
+                                     struct gm_model_files *files, struct gm_text_rules *out,
+                                     struct gm_error *err)
 {
-    const struct gm_job *job = out->job;
-    struct gm_model_files voice = {0};
+    const struct gm_job *job = composed->job;
     GM_TRY(columns_check(job, err));
-    GM_TRY(gm_compose_files_open(job, &voice, err));
-    if (voice.spaced)
-        gm_warn(&out->job->warnings,
-                "tokenizer.json puts a space after every special token, and Gradmill follows it. "
-                "AutoTokenizer of transformers 5 does not, so load the result's tokenizer with "
-                "PreTrainedTokenizerFast, or it is prompted with other tokens than it has learned");
-    const struct gm_text_rules rules = {.model = &voice,
-                                        .vocab = out->model->vocab,
-                                        .seq = job->train.seq,
-                                        .pairs = job->objective == GM_OBJECTIVE_DPO,
-                                        .site = job->data.kind == GM_DATA_PRIVATE,
-                                        .join = (enum gm_text_join)job->data.join,
-                                        .columns = job->data.columns,
-                                        .defaults = gm_compose_record_defaults(job),
-                                        .ends = ends,
-                                        .sizes = sizes,
-                                        .validation = validation,
-                                        .as_released = job->source.as_released};
-    enum gm_status status = GM_OK;
-    if (gm_tokenizer_vocab(voice.tokenizer) > out->model->vocab)
-        status = gm_error_set(
-            err, GM_INVALID,
-            "%s: the tokenizer has %u tokens, the model only %u: if tokens were added, resize the "
-            "model in transformers (resize_token_embeddings(len(tokenizer)), then save_pretrained) "
-            "and train the new rows; an adapter does that with \"modules_to_save\": "
-            "[\"embed_tokens\", \"lm_head\"]",
-            job->base, gm_tokenizer_vocab(voice.tokenizer), out->model->vocab);
-    else
-        status = gm_dataset_import_text(out->store, path, &rules, &out->text, dataset, err);
-    gm_model_files_close(&voice);
-    return status;
+    GM_TRY(gm_compose_files_open(job, files, err));
+    *out = (struct gm_text_rules){.model = files,
+                                  .vocab = composed->model->vocab,
+                                  .seq = job->train.seq,
+                                  .pairs = job->objective == GM_OBJECTIVE_DPO,
+                                  .site = job->data.kind == GM_DATA_PRIVATE,
+                                  .join = (enum gm_text_join)job->data.join,
+                                  .columns = job->data.columns,
+                                  .defaults = gm_compose_record_defaults(job),
+                                  .thread_count = job->source.thread_count,
+                                  .validation = validation,
+                                  .as_released = job->source.as_released};
+    const uint32_t vocab = gm_tokenizer_vocab(files->tokenizer);
+    if (vocab <= out->vocab)
+        return GM_OK;
+    gm_model_files_close(files);
+    return gm_error_set(
+        err, GM_INVALID,
+        "%s: the tokenizer has %u tokens, the model only %u: if tokens were added, resize the "
+        "model in transformers (resize_token_embeddings(len(tokenizer)), then save_pretrained) "
+        "and train the new rows; an adapter does that with \"modules_to_save\": "
+        "[\"embed_tokens\", \"lm_head\"]",
+        job->base, vocab, out->vocab);
 }
 
 /* The job's files, with their paths as they can be opened; NULL where it names none. */
@@ -185,7 +177,14 @@ static enum gm_status files_import(struct gm_composed *out, const struct paths *
         return gm_dataset_import_bytes(out->store, path, dataset, err);
     if (job->data.kind == GM_DATA_TOKENS)
         return gm_dataset_import_tokens(out->store, path, &needs, dataset, err);
-    return gm_compose_text_import(out, path, validation, NULL, sizes, dataset, err);
+    struct gm_model_files files;
+    struct gm_text_rules rules;
+    GM_TRY(gm_compose_rules_open(out, validation, &files, &rules, err));
+    rules.sizes = sizes;
+    const enum gm_status status =
+        gm_dataset_import_text(out->store, path, &rules, &out->text, dataset, err);
+    gm_model_files_close(&files);
+    return status;
 }
 
 /* The list of the job's blobs holds those of the validation files. It names each blob once. */
@@ -262,21 +261,20 @@ static enum gm_status samples_pack(struct gm_composed *out, const struct gm_samp
 }
 
 /* Fills `validation` too, if a share is held out. */
-static enum gm_status packed_import(struct gm_composed *out, const char *path, struct gm_buf *sizes,
-                                    struct gm_dataset *packed, struct gm_dataset *validation,
-                                    struct gm_error *err)
+static enum gm_status packed_import(struct gm_composed *out, const char *path,
+                                    struct gm_documents *documents, struct gm_dataset *packed,
+                                    struct gm_dataset *validation, struct gm_error *err)
 {
-    struct gm_samples samples = {0};
-    gm_buf_init(&samples.ends, SIZE_MAX);
-    enum gm_status status = gm_compose_text_import(out, path, packed == validation, &samples.ends,
-                                                   sizes, &samples.data, err);
+    struct gm_samples samples;
+    enum gm_status status =
+        gm_documents_cut(documents, out->job->train.seq, path, &out->text, &samples, err);
     bool *held = status == GM_OK ? gm_mem_new(gm_samples_count(&samples), sizeof *held) : NULL;
     if (status == GM_OK)
         status = held != NULL ? samples_pack(out, &samples, held, packed, validation, err)
                               : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     gm_mem_free(held);
-    gm_buf_fini(&samples.ends);
-    gm_dataset_fini(&samples.data);
+    gm_buf_fini(&samples.sequences);
+    gm_dataset_fini(&documents->data);
     return status;
 }
 
@@ -285,12 +283,17 @@ static enum gm_status parts_import(struct gm_composed *out, const struct paths *
                                    struct gm_buf *sizes, struct gm_dataset *validation,
                                    struct gm_error *err)
 {
+    if (out->job->data.batched || out->job->data.packing)
+        GM_TRY(gm_compose_documents_read(out, paths->training, paths->validation, err));
     if (out->job->data.batched)
         return gm_compose_batches(out, paths->training, paths->validation, validation, err);
     if (out->job->data.packing) {
-        GM_TRY(packed_import(out, paths->training, sizes, &out->dataset, validation, err));
+        GM_TRY(gm_documents_measure(&out->documents->training, sizes, err));
+        GM_TRY(packed_import(out, paths->training, &out->documents->training, &out->dataset,
+                             validation, err));
         return paths->validation != NULL
-                   ? packed_import(out, paths->validation, NULL, validation, validation, err)
+                   ? packed_import(out, paths->validation, &out->documents->validation, validation,
+                                   validation, err)
                    : GM_OK;
     }
     GM_TRY(files_import(out, paths, false, sizes, &out->dataset, err));
@@ -320,12 +323,10 @@ static enum gm_status data_import(struct gm_composed *out, const struct paths *p
     return status;
 }
 
-enum gm_status gm_compose_data_import(struct gm_composed *out, struct gm_error *err)
+static enum gm_status paths_import(struct gm_composed *out, struct gm_error *err)
 {
     const struct gm_job *job = out->job;
     const struct gm_job_data *data = &job->data;
-    if (out->dataset.field_count > 0) /* it is shared with an outline */
-        return blobs_list(out, err);
     const struct paths paths = {.training = data->x != NULL ? gm_job_path(job, data->x)
                                                             : gm_compose_pattern(job, data->path),
                                 .y = data->y != NULL ? gm_job_path(job, data->y) : NULL,
@@ -340,6 +341,18 @@ enum gm_status gm_compose_data_import(struct gm_composed *out, struct gm_error *
     gm_mem_free(paths.y);
     gm_mem_free(paths.validation);
     return status;
+}
+
+enum gm_status gm_compose_data_import(struct gm_composed *out, struct gm_error *err)
+{
+    const bool shared = out->dataset.field_count > 0; /* with an outline */
+    GM_TRY(shared ? blobs_list(out, err) : paths_import(out, err));
+    if (out->text.spaced)
+        gm_warn(&out->job->warnings,
+                "tokenizer.json puts a space after every special token, and Gradmill follows it. "
+                "AutoTokenizer of transformers 5 does not, so load the result's tokenizer with "
+                "PreTrainedTokenizerFast, or it is prompted with other tokens than it has learned");
+    return GM_OK;
 }
 
 static enum gm_status files_split(const struct gm_composed *out, struct gm_split *split,

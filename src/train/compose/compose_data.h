@@ -16,11 +16,10 @@ enum gm_status gm_compose_files_open(const struct gm_job *job, struct gm_model_f
 struct gm_record_defaults gm_compose_record_defaults(const struct gm_job *job);
 /* Fills the dataset, unless it is shared with an outline. */
 enum gm_status gm_compose_data_import(struct gm_composed *out, struct gm_error *err) GM_MUST_USE;
-/* Reads text as the job says, and notes its facts. `ends` and `sizes` are those of gm_text_rules.
- */
-enum gm_status gm_compose_text_import(struct gm_composed *out, const char *path, bool validation,
-                                      struct gm_buf *ends, struct gm_buf *sizes,
-                                      struct gm_dataset *dataset, struct gm_error *err) GM_MUST_USE;
+/* How the job reads text. The rules refer to `files`, which the caller closes after success. */
+enum gm_status gm_compose_rules_open(const struct gm_composed *composed, bool validation,
+                                     struct gm_model_files *files, struct gm_text_rules *out,
+                                     struct gm_error *err) GM_MUST_USE;
 /* Completes the job's numbers that depend on the count of samples, and fills the recipe's slices.
  */
 enum gm_status gm_compose_split(struct gm_composed *out, struct gm_error *err) GM_MUST_USE;

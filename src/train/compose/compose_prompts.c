@@ -133,6 +133,7 @@ static enum gm_status prompts_read(struct gm_composed *out, struct gm_error *err
         .rewarded = !job->grpo.only_answers,
         .takes_long = job->version >= 2 && !job->grpo.only_answers,
         .positions = job->train.seq != 0 ? (uint32_t)gm_u64_min(job->train.seq + 1, most) : most,
+        .thread_count = job->source.thread_count,
         .stop = gm_blob_store_cancelled(out->store)};
     const char *held = job->data.validation_path;
     char *training = gm_compose_pattern(job, job->data.path);

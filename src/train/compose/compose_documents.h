@@ -1,0 +1,32 @@
+/* The part of composing a packed job that reads its text. A job and its variants share what was
+   read, so the text is tokenized once. */
+#ifndef GM_TRAIN_COMPOSE_DOCUMENTS_H
+#define GM_TRAIN_COMPOSE_DOCUMENTS_H
+
+#include "data/documents.h"
+#include "train/compose/compose.h"
+
+struct gm_job_documents {
+    uint32_t holds;
+    struct gm_text_facts facts; /* without what depends on "seq" */
+    struct gm_documents training, validation;
+};
+
+/* Sets the job's documents unless it shares them. The second pattern may be NULL. */
+enum gm_status gm_compose_documents_read(struct gm_composed *out, const char *training_pattern,
+                                         const char *validation_pattern,
+                                         struct gm_error *err) GM_MUST_USE;
+void gm_job_documents_release(struct gm_job_documents *documents); /* NULL is allowed */
+
+/* The stored tokens, which include those of `batches.shown`. */
+enum gm_status gm_composed_shown_read(const struct gm_composed *composed,
+                                      const struct gm_dataset **out,
+                                      struct gm_error *err) GM_MUST_USE;
+
+/* The records that a "seq" would truncate, and those that it would drop. */
+struct gm_seq_loss {
+    uint64_t truncated, dropped, records;
+};
+struct gm_seq_loss gm_composed_seq_loss(const struct gm_composed *composed, uint64_t seq);
+
+#endif
