@@ -139,6 +139,24 @@ Test(twins, an_idle_accomplice_gets_nothing_while_the_drawn_key_is_busy)
     cr_assert_eq(market_earned(&market, FIRST), 0);
 }
 
+Test(twins, a_key_that_has_just_left_is_not_drawn)
+{
+    const struct gm_message farewell = {
+        .type = GM_MESSAGE_TROUBLE,
+        .trouble = {gm_message_text("it was stopped"), .leaves = 1, .machine = 1}};
+    struct gm_lab_options options = market_options(STEPS);
+    options.replicate_ppm = GM_PPM;
+    market_waiting = SECOND;
+    market_open(&market, &options, 0);
+    market_establish(&market, FIRST, 0);
+    market_establish(&market, SECOND, 1);
+    market_ask(&market, SECOND, &farewell);
+    cr_assert(run_begin(&market, FIRST, &first));
+    run_deliver(&market, &first);
+    market_wait(&market, 2, NULL);
+    cr_assert_not(is_second(SECOND));
+}
+
 Test(twins, a_twin_that_dies_is_replaced_after_the_deadline)
 {
     uint64_t seconds = 0;

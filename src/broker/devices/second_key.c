@@ -5,6 +5,7 @@
 
 #include "broker/devices/choice.h"
 #include "broker/devices/fit.h"
+#include "broker/devices/machines.h"
 #include "broker/devices/rate.h"
 #include "broker/devices/siblings.h"
 #include "broker/state/members.h"
@@ -161,6 +162,16 @@ struct lottery {
     const struct gm_broker_lease *idle_for; /* if set, only keys with a free device for it enter */
 };
 
+/* A worker that has just left or paused is not yet silent, and the job would wait for it. */
+static bool has_device_offered(const struct gm_broker *broker, const struct gm_broker_peer *peer)
+{
+    for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++) {
+        if (gm_broker_device_is_offered(broker, peer, slot, broker->event->now.mono_ms))
+            return true;
+    }
+    return false;
+}
+
 static bool entrant_get(const void *ctx, size_t index, struct gm_draw_entrant *out)
 {
     const struct lottery *lottery = ctx;
@@ -172,7 +183,7 @@ static bool entrant_get(const void *ctx, size_t index, struct gm_draw_entrant *o
         gm_key_public_equal(&peer->key, lottery->excluded[1]))
         return false;
     out->flops_per_s = rate_of(broker, lottery->job, peer);
-    if (out->flops_per_s < 0)
+    if (out->flops_per_s < 0 || !has_device_offered(broker, peer))
         return false;
     const struct gm_broker_lease *first = lottery->idle_for;
     if (first != NULL &&
