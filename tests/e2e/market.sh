@@ -159,6 +159,16 @@ mode_choose() {
     [ "${1:-}" != segments ] || segments=always pace=12 broker_options="--segment-time 200ms" house_options=--no-segments
 }
 
+# mode_stretch STEP STEPS: a story in segments needs its job to go on after STEP. On a machine that is fast enough to
+# get there too early, the story is told again with $stretch times the steps.
+stretch=${GM_E2E_STRETCH:-1}
+mode_stretch() {
+    [ $segments = always ] && [ "$1" -ge "$2" ] && [ "$stretch" -lt 27 ] || return 0
+    say "the job was too short for this machine"
+    GM_E2E_STRETCH=$((3 * stretch)) sh "$0" "$gradmill" segments
+    exit
+}
+
 # mode_check STEP WORKER...: a story in segments has struck at STEP, before the job's end, and the workers ran segments.
 mode_check() {
     [ $segments = always ] || return 0

@@ -22,7 +22,7 @@ backup() { # TO: how many files are new is $files
     [ -n "$files" ] || fail "no backup was made"
 }
 
-steps=$((60 * pace))
+steps=$((60 * pace * stretch))
 job_write kept $steps 2 0.2 $((96 / pace))
 train_alone kept
 broker_start --price 1000000
@@ -84,6 +84,7 @@ if [ "$segments" = always ]; then
     at=$(job_number step)
     workers_tell resume a
     [ "$at" -eq $steps ] || until_true job_at $((at + 1))
+    mode_stretch "$at" $steps
 fi
 struck=$at # job_at will change it
 finish KILL broker

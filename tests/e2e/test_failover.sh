@@ -6,7 +6,8 @@
 pair_open "$1"
 mode_choose "${2:-}"
 key_make saver
-job_write shared $((60 * pace)) 2 0.2 $((144 / pace))
+steps=$((60 * pace * stretch))
+job_write shared $steps 2 0.2 $((144 / pace))
 train_alone shared
 
 pair_start one
@@ -30,8 +31,10 @@ workers_tell pause house a b
 replica_lag
 credit saver 70
 at=$(job_number step)
+mode_stretch $((at + 10)) $steps
 workers_tell resume house a b
 until_true job_at $((at + 10))
+mode_stretch "$at" $steps
 
 # The standby is the first to find the promoted replica.
 kill -STOP "$(pid_of one)"

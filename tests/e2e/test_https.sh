@@ -74,7 +74,8 @@ for case in $(seq $cases); do
 done
 say "ok: $cases failures name what answered"
 
-job_write job $((40 * pace)) 2 0.2 16
+steps=$((40 * pace * stretch))
+job_write job $steps 2 0.2 16
 train_alone job
 address=wss://127.0.0.1:$web/pool
 operate members add "$dir/requester.key.pub" --role buyer >/dev/null || fail "the operator is not heard"
@@ -84,6 +85,7 @@ job_submit job
 until_true has_tokens guest verdict
 finish KILL nginx
 at=$(address=tcp://127.0.0.1:$own job_number step)
+mode_stretch "$at" $steps
 nginx_start
 job_wait
 same_params "through nginx"
