@@ -18,7 +18,8 @@
 
    The inner recipe numbers its steps in the order in which one device would run them: round by
    round, and in a round replica by replica. The evaluations follow, as one step for each state of
-   the outer recipe. So a range of steps says all that a segment has to do. */
+   the outer recipe, however many tasks they have. So a range of steps says all that a segment has
+   to do. */
 #ifndef GM_JOB_DILOCO_H
 #define GM_JOB_DILOCO_H
 

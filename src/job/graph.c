@@ -254,7 +254,7 @@ static struct gm_slice task_slice(const struct gm_recipe *recipe, struct gm_task
 {
     if (id.kind == GM_TASK_EVALUATE || id.kind == GM_TASK_UPDATE) {
         struct gm_slice slice = recipe->evaluate[field];
-        slice.position += id.index * slice.count; /* a fed step has several */
+        slice.position += id.index * slice.count;
         return slice;
     }
     struct gm_slice slice =

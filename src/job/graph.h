@@ -28,7 +28,7 @@ struct gm_task_id {
     enum gm_task_kind kind;
     uint32_t step;
     uint32_t level; /* GRADIENT 0 (or 1, above), REDUCE 1..., others 0 */
-    uint32_t index; /* shard, or block; others 0 */
+    uint32_t index; /* shard, block, or task of an evaluation; others 0 */
 };
 
 const char *gm_task_kind_name(enum gm_task_kind kind);

@@ -94,9 +94,10 @@ struct gm_recipe {
     struct gm_hash *frozen;
 
     struct gm_slice train[GM_RECIPE_DATA_FIELDS];    /* position and count are set per task */
-    struct gm_slice evaluate[GM_RECIPE_DATA_FIELDS]; /* as they are */
+    struct gm_slice evaluate[GM_RECIPE_DATA_FIELDS]; /* of an evaluation's first task */
     struct gm_slice token_weights; /* a third field, of one step of GRPO; never encoded */
     uint32_t evaluate_every;       /* steps; 0: never */
+    uint32_t evaluate_tasks;       /* of each evaluation (job/evaluation.h); 0 means 1 */
     uint32_t checkpoint_every;     /* steps, at least 1 */
     uint32_t tokens_per_sample;    /* for rates; 1 for rows */
     uint32_t save_every; /* steps between the checkpoints that the job's owner wants; 0: none */

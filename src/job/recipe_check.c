@@ -5,6 +5,7 @@
 #include <math.h>
 
 #include "job/diloco.h"
+#include "job/evaluation.h"
 #include "job/feed.h"
 
 static enum gm_status fault(struct gm_error *err, const char *field, uint64_t value,
@@ -120,9 +121,26 @@ static enum gm_status fed_check(const struct gm_recipe *recipe, struct gm_error 
     return GM_OK;
 }
 
+static enum gm_status evaluation_check(const struct gm_recipe *recipe, struct gm_error *err)
+{
+    const uint32_t tasks = gm_evaluation_task_count(recipe);
+    if (tasks == 1)
+        return GM_OK;
+    if (tasks > GM_EVALUATION_TASKS_MAX || recipe->evaluate_every == 0 || recipe->site_count > 0)
+        return fault(err, "tasks of an evaluation", tasks,
+                     "at most 1024, in a job that evaluates and has no sites");
+    for (size_t i = 0; i < GM_RECIPE_DATA_FIELDS; i++) {
+        const struct gm_slice *first = &recipe->evaluate[i];
+        if (first->position != 0 || first->count > first->samples_total / tasks)
+            return fault(err, "tasks of an evaluation", tasks, "other samples for each");
+    }
+    return GM_OK;
+}
+
 enum gm_status gm_recipe_check(const struct gm_recipe *recipe, struct gm_error *err)
 {
     GM_TRY(numbers_check(recipe, err));
+    GM_TRY(evaluation_check(recipe, err));
     if (recipe->fed)
         return fed_check(recipe, err);
     if (!gm_diloco_is_outer(recipe))

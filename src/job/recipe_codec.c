@@ -1,6 +1,6 @@
 /* A recipe's bytes: one CBOR map. Its hash names a job, so a recipe has only one encoding: a field
    that may be left out must be left out. */
-#include "job/recipe.h"
+#include "job/evaluation.h"
 #include "trust/cbor/schema.h"
 
 enum { RECIPE_VERSION = 1 };
@@ -126,6 +126,11 @@ static bool has_update_fanin(const void *record)
     return ((const struct gm_recipe *)record)->update_fanin != 1;
 }
 
+static bool has_evaluate_tasks(const void *record)
+{
+    return gm_evaluation_task_count(record) > 1;
+}
+
 _Static_assert(GM_PROFILE_EXACT == 0 && GM_SECAGG_V1 == 0, "a recipe leaves out what is zero");
 
 #define FIELD(...)    GM_SCHEMA_FIELD(struct gm_recipe, __VA_ARGS__)
@@ -194,6 +199,8 @@ static const struct gm_schema_field recipe_fields[] = {
     GM_SCHEMA_GROUP(39, "DiLoCo", diloco_fields, .optional = true, COUNT(diloco.replicas)),
     FIELD(40, fed, UINT, .optional = true, .min = 1, .max = GM_FED_PROMPTS),
     FIELD(41, model, BYTES, .exists = is_fed),
+    FIELD(42, evaluate_tasks, UINT, .optional = true, .kept = has_evaluate_tasks, .min = 2,
+          .max = GM_EVALUATION_TASKS_MAX),
     GM_SCHEMA_END,
 };
 

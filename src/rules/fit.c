@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "base/mem.h"
+#include "job/best.h"
 #include "message/features.h"
 #include "rules/length.h"
 
@@ -15,6 +16,12 @@ enum {
     SLOWEST_PART = 4,       /* of the speed of the device whose place it takes */
     HANDOVER_MS = 2000,     /* about what it costs to move work to another device */
 };
+
+uint64_t gm_fit_recipe_features(const struct gm_recipe *recipe)
+{
+    return (gm_recipe_saves(recipe) ? GM_FEATURE_BEST : 0) |
+           (gm_evaluation_task_count(recipe) > 1 ? GM_FEATURE_VERSION_3 : 0);
+}
 
 /* ---- shards ---- */
 

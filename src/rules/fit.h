@@ -22,6 +22,8 @@ struct gm_fit_offer {
 
 /* What a worker must know to run the program: bits of message/features.h. */
 uint64_t gm_fit_features(const struct gm_program *program);
+/* What it must know to read the recipe, which only the worker of a segment does. */
+uint64_t gm_fit_recipe_features(const struct gm_recipe *recipe);
 
 /* ---- shards ---- */
 

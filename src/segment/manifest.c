@@ -1,6 +1,5 @@
 #include "segment/manifest.h"
 
-#include <math.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -10,7 +9,7 @@
 
 #define ANSWERS_CONTEXT "gradmill 2026-12-29 answers 1"
 
-enum { VERSION = 1, HEAD_ITEMS = 3, NAN_BITS = 0x7fc00000 };
+enum { VERSION = 1, HEAD_ITEMS = 3 };
 
 /* ---- where the roots are ---- */
 
@@ -35,8 +34,7 @@ _Static_assert((int)GM_REPLICA_OUTPUTS == (int)GM_OUTPUT_GRADIENTS,
 
 size_t gm_manifest_at(const struct gm_recipe *recipe, uint32_t step, uint32_t task)
 {
-    const uint32_t first =
-        gm_segment_task_index(recipe, step, (struct gm_task_id){GM_TASK_GRADIENT, step, 0, 0});
+    const uint32_t first = gm_segment_first_gradient(recipe, step);
     const uint32_t update = update_index(recipe, step);
     const size_t sums = task <= first ? 0 : (task < update ? task : update) - first;
     const size_t updates = task > update;
@@ -195,26 +193,49 @@ enum gm_status gm_manifest_outputs_root(const struct gm_manifest *manifest, uint
 
 /* ---- the commit ---- */
 
-/* The task that evaluates the state before (0) or after (1) the step, if there is one. */
-static bool evaluation_find(const struct gm_manifest *manifest, uint32_t which, uint32_t *task)
+size_t gm_manifest_evaluations_bytes(const struct gm_recipe *recipe)
 {
-    *task = which == 0 ? 0 : gm_segment_task_count(manifest->recipe, manifest->step) - 1;
-    const struct gm_task_id id = gm_segment_task(manifest->recipe, manifest->step, *task);
-    return id.kind == GM_TASK_EVALUATE && id.step == manifest->step + which &&
+    return 2 * sizeof(struct gm_evaluation_part) * gm_evaluation_task_count(recipe);
+}
+
+size_t gm_manifest_evaluation_at(const struct gm_manifest *manifest, struct gm_task_id id,
+                                 uint32_t output)
+{
+    const size_t before =
+        id.step == manifest->step ? 0 : gm_evaluation_task_count(manifest->recipe);
+    return (before + id.index) * sizeof(struct gm_evaluation_part) + output * sizeof(uint32_t);
+}
+
+/* A task of the evaluation of the state before (0) or `after` (1) the step. */
+static struct gm_task_id evaluation_id(const struct gm_manifest *manifest, uint32_t after,
+                                       uint32_t index)
+{
+    return (struct gm_task_id){GM_TASK_EVALUATE, manifest->step + after, 0, index};
+}
+
+static bool evaluates(const struct gm_manifest *manifest, uint32_t after)
+{
+    const uint32_t task = after ? gm_segment_task_count(manifest->recipe, manifest->step) - 1 : 0;
+    const struct gm_task_id id = gm_segment_task(manifest->recipe, manifest->step, task);
+    return id.kind == GM_TASK_EVALUATE && id.step == manifest->step + after &&
            !manifest->recipe->fed;
 }
 
-/* CPUs differ in the NaN that a division gives, and the chain must not. */
-static uint32_t mean_bits(const uint32_t figures[static GM_OUTPUT_GRADIENTS])
+static uint32_t evaluation_output(const struct gm_manifest *manifest, struct gm_task_id id,
+                                  uint32_t output)
 {
-    float sum;
-    uint32_t bits;
-    memcpy(&sum, &figures[GM_OUTPUT_LOSS], sizeof sum);
-    if (figures[GM_OUTPUT_COUNT] == 0 || isnan(sum))
-        return NAN_BITS;
-    const float mean = sum / (float)figures[GM_OUTPUT_COUNT];
-    memcpy(&bits, &mean, sizeof bits);
-    return bits;
+    return gm_load_u32(manifest->evaluations + gm_manifest_evaluation_at(manifest, id, output));
+}
+
+static uint32_t validation_bits(const struct gm_manifest *manifest, uint32_t after)
+{
+    struct gm_evaluation_part parts[GM_EVALUATION_TASKS_MAX];
+    const uint32_t count = gm_evaluation_task_count(manifest->recipe);
+    for (uint32_t i = 0; i < count; i++) {
+        for (uint32_t j = 0; j < GM_OUTPUT_GRADIENTS; j++)
+            parts[i].outputs[j] = evaluation_output(manifest, evaluation_id(manifest, after, i), j);
+    }
+    return gm_evaluation_loss_bits(parts, count);
 }
 
 /* Over `count` roots of each rollout, from that of its output `first` on. */
@@ -276,10 +297,9 @@ struct gm_step_commit gm_manifest_commit(const struct gm_manifest *manifest)
                                     .state = root_after(manifest),
                                     .loss = manifest->loss,
                                     .task_count = gm_segment_task_count(recipe, manifest->step)};
-    for (uint32_t i = 0, task; i < 2; i++)
-        commit.validation[i] = evaluation_find(manifest, i, &task)
-                                   ? mean_bits(manifest->evaluations[i])
-                                   : GM_STEP_NO_LOSS;
+    for (uint32_t after = 0; after < 2; after++)
+        commit.validation[after] =
+            evaluates(manifest, after) ? validation_bits(manifest, after) : GM_STEP_NO_LOSS;
     if (recipe->fed)
         rollouts_commit(manifest, &commit);
     return commit;
@@ -294,21 +314,31 @@ static bool names_number(const struct gm_hash *root, uint32_t bits)
     return gm_hash_equal(&hash, root);
 }
 
-static bool metrics_fit(const struct gm_manifest *manifest)
+static bool evaluation_fits(const struct gm_manifest *manifest, uint32_t after)
 {
-    const uint32_t loss = manifest->recipe->state_count + GM_UPDATE_MEAN_LOSS;
-    bool fit = gm_segment_trains(manifest->recipe, manifest->step)
-                   ? names_number(&gm_manifest_state_after(manifest)[loss], manifest->loss)
-                   : manifest->loss == 0;
-    for (uint32_t i = 0, task; i < 2; i++) {
-        const bool there = evaluation_find(manifest, i, &task);
+    const struct gm_recipe *recipe = manifest->recipe;
+    const bool there = evaluates(manifest, after);
+    bool fit = true;
+    for (uint32_t i = 0; i < gm_evaluation_task_count(recipe); i++) {
+        const struct gm_task_id id = evaluation_id(manifest, after, i);
+        const struct gm_hash *roots =
+            there ? manifest_outputs(manifest, gm_segment_task_index(recipe, manifest->step, id))
+                  : NULL;
         for (uint32_t j = 0; j < GM_OUTPUT_GRADIENTS; j++) {
-            const uint32_t bits = manifest->evaluations[i][j];
-            fit = fit &&
-                  (there ? names_number(&manifest_outputs(manifest, task)[j], bits) : bits == 0);
+            const uint32_t bits = evaluation_output(manifest, id, j);
+            fit = fit && (there ? names_number(&roots[j], bits) : bits == 0);
         }
     }
     return fit;
+}
+
+static bool metrics_fit(const struct gm_manifest *manifest)
+{
+    const uint32_t loss = manifest->recipe->state_count + GM_UPDATE_MEAN_LOSS;
+    const bool fit = gm_segment_trains(manifest->recipe, manifest->step)
+                         ? names_number(&gm_manifest_state_after(manifest)[loss], manifest->loss)
+                         : manifest->loss == 0;
+    return fit && evaluation_fits(manifest, 0) && evaluation_fits(manifest, 1);
 }
 
 static struct gm_hash zeros_root(uint64_t size_bytes)
@@ -384,35 +414,31 @@ static enum gm_status manifest_check(const struct gm_manifest *manifest,
 
 void gm_manifest_encode(const struct gm_manifest *manifest, uint32_t part_count, struct gm_buf *out)
 {
-    uint8_t figures[sizeof manifest->evaluations];
-    for (size_t i = 0; i < sizeof figures / 4; i++)
-        gm_store_u32(figures + 4 * i, manifest->evaluations[i / 2][i % 2]);
     gm_cbor_put_array(out, HEAD_ITEMS + (size_t)part_count);
     gm_cbor_put_u64(out, VERSION);
     gm_cbor_put_bytes(out, manifest->roots,
                       root_count(manifest->recipe, manifest->step) * GM_HASH_SIZE);
-    gm_cbor_put_bytes(out, figures, sizeof figures);
+    gm_cbor_put_bytes(out, manifest->evaluations, gm_manifest_evaluations_bytes(manifest->recipe));
 }
 
 enum gm_status gm_manifest_read(struct gm_cbor_reader *r, const struct gm_evidence_case *evidence,
                                 struct gm_manifest *out)
 {
-    uint8_t figures[sizeof out->evaluations];
-    struct gm_bytes roots;
+    struct gm_bytes roots, evaluations;
     uint64_t version;
     GM_TRY(gm_cbor_array_begin(r, "evidence", NULL));
     GM_TRY(gm_cbor_read_u64(r, "version", &version));
     GM_TRY(gm_cbor_read_bytes(r, "roots", &roots));
-    GM_TRY(gm_cbor_read_exact(r, "evaluations", figures, sizeof figures));
+    GM_TRY(gm_cbor_read_bytes(r, "evaluations", &evaluations));
     if (version != VERSION ||
+        evaluations.size_bytes != gm_manifest_evaluations_bytes(evidence->recipe) ||
         roots.size_bytes != root_count(evidence->recipe, evidence->query.step) * GM_HASH_SIZE)
         return gm_error_set(r->err, GM_INVALID, "the evidence has another version or size");
     *out = (struct gm_manifest){.recipe = evidence->recipe,
                                 .programs = evidence->programs,
                                 .step = evidence->query.step,
                                 .roots = (const struct gm_hash *)roots.data,
-                                .loss = evidence->commit.loss};
-    for (size_t i = 0; i < sizeof figures / 4; i++)
-        out->evaluations[i / 2][i % 2] = gm_load_u32(figures + 4 * i);
+                                .loss = evidence->commit.loss,
+                                .evaluations = evaluations.data};
     return manifest_check(out, evidence, r->err);
 }

@@ -21,8 +21,15 @@ struct gm_manifest {
     const struct gm_hash *roots;
     /* Bits of the outputs that the commit's losses are made from. */
     uint32_t loss;
-    uint32_t evaluations[2][GM_OUTPUT_GRADIENTS]; /* before and after; zeros where there is none */
+    /* The results of the evaluations before and after the step, as evidence has them: each task's
+       outputs are two little-endian words, and zeros where the step has no such evaluation. */
+    const uint8_t *evaluations;
 };
+
+size_t gm_manifest_evaluations_bytes(const struct gm_recipe *recipe);
+/* Where an output of an evaluation's task stands among those bytes. */
+size_t gm_manifest_evaluation_at(const struct gm_manifest *manifest, struct gm_task_id id,
+                                 uint32_t output);
 
 /* The roots that stand before those of the tasks. */
 uint32_t gm_manifest_input_count(const struct gm_recipe *recipe, uint32_t step);

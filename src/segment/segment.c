@@ -131,14 +131,16 @@ bool gm_segment_uploads(const struct gm_segment *segment, const struct gm_recipe
 static uint32_t evaluations_before(const struct gm_recipe *recipe, uint32_t step)
 {
     if (!gm_segment_trains(recipe, step))
-        return recipe->fed ? recipe->feed.rollout_count : 1;
-    return step == 0 && gm_graph_evaluates(recipe, 0);
+        return recipe->fed ? recipe->feed.rollout_count : gm_evaluation_task_count(recipe);
+    return step == 0 && gm_graph_evaluates(recipe, 0) ? gm_evaluation_task_count(recipe) : 0;
 }
 
 /* Of a step that trains. */
 static uint32_t evaluations_after(const struct gm_recipe *recipe, uint32_t step)
 {
-    return recipe->fed ? recipe->feed.rollout_count : gm_graph_evaluates(recipe, step + 1);
+    if (recipe->fed)
+        return recipe->feed.rollout_count;
+    return gm_graph_evaluates(recipe, step + 1) ? gm_evaluation_task_count(recipe) : 0;
 }
 
 /* The last block of a level needs no task if it has one operand. */
@@ -201,6 +203,11 @@ uint32_t gm_segment_task_index(const struct gm_recipe *recipe, uint32_t step, st
     return index + id.index;
 }
 
+uint32_t gm_segment_first_gradient(const struct gm_recipe *recipe, uint32_t step)
+{
+    return evaluations_before(recipe, step);
+}
+
 static uint64_t saturated(wide value)
 {
     return value > UINT64_MAX ? UINT64_MAX : (uint64_t)value;
@@ -215,9 +222,10 @@ struct gm_segment_cost gm_segment_cost(const struct gm_recipe *recipe,
         return (struct gm_segment_cost){.step_flops = gm_feed_flops(&fed, &largest, true),
                                         .fed = fed};
     }
-    return (struct gm_segment_cost){
-        .step_flops = gm_graph_step_flops(recipe, programs),
-        .evaluate_flops = programs->evaluate == NULL ? 0 : gm_program_flops(programs->evaluate)};
+    const wide task_flops = programs->evaluate == NULL ? 0 : gm_program_flops(programs->evaluate);
+    return (struct gm_segment_cost){.step_flops = gm_graph_step_flops(recipe, programs),
+                                    .evaluate_flops =
+                                        saturated(task_flops * gm_evaluation_task_count(recipe))};
 }
 
 /* That the steps before this one have. */
@@ -412,7 +420,7 @@ uint32_t gm_segment_sums_every(const struct gm_recipe *recipe)
                : SUMS_EVERY;
 }
 
-/* A gradient or an evaluation, by cost. */
+/* A gradient or a task of an evaluation, by cost. */
 static uint32_t heavy_draw(const struct gm_recipe *recipe, struct gm_segment_cost cost,
                            uint32_t step, uint64_t word)
 {
@@ -420,8 +428,9 @@ static uint32_t heavy_draw(const struct gm_recipe *recipe, struct gm_segment_cos
     const uint64_t at = word % gm_segment_flops(recipe, cost, step, 1);
     if (at < cost.step_flops)
         return before + (uint32_t)((wide)at * recipe->shard_count / cost.step_flops);
-    const bool first = before != 0 && at - cost.step_flops < cost.evaluate_flops;
-    return first ? 0 : gm_segment_task_count(recipe, step) - 1;
+    const uint32_t task = (uint32_t)((wide)(at - cost.step_flops) *
+                                     gm_evaluation_task_count(recipe) / cost.evaluate_flops);
+    return task < before ? task : gm_segment_task_count(recipe, step) - 1 - (task - before);
 }
 
 /* The same of a gradient or a rollout. No tile shows whether its answers were decoded. */
@@ -453,7 +462,8 @@ struct gm_segment_draw gm_segment_draw(const struct gm_segment *segment,
         gm_segment_head_audit_ppm(segment, recipe, cost, feed, head))
         return draw;
     if (!gm_segment_trains(&own, step)) {
-        draw.tasks[draw.count++] = own.fed ? fed_draw(&own, &cost.fed, step, word) : 0;
+        draw.tasks[draw.count++] = own.fed ? fed_draw(&own, &cost.fed, step, word)
+                                           : (uint32_t)(word % gm_evaluation_task_count(&own));
         return draw;
     }
     const bool packs = gm_segment_packs(&own, step);

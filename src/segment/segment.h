@@ -9,6 +9,7 @@
 #define GM_SEGMENT_SEGMENT_H
 
 #include "job/diloco.h"
+#include "job/evaluation.h"
 #include "job/feed.h"
 #include "trust/token/attestation.h"
 
@@ -59,13 +60,16 @@ struct gm_hash gm_state_root(const struct gm_hash *roots, size_t count);
    In this order, in which each reads only earlier ones: in step 0 the evaluation of the initial
    state; the gradients; the reductions, level by level; the update; the evaluation of its state.
    The last step of a replica ends with PACK instead, and an evaluation of DiLoCo has no other task.
-   A fed step has rollouts in place of the last evaluation, and may have nothing else. */
+   An evaluation's own tasks stand in their order. A fed step has rollouts in place of the last
+   evaluation, and may have nothing else. */
 
 /* Whether the job's steps give the same bits on every worker, and all of them may be seen. */
 bool gm_segment_suits(const struct gm_recipe *recipe);
 uint32_t gm_segment_task_count(const struct gm_recipe *recipe, uint32_t step);
 struct gm_task_id gm_segment_task(const struct gm_recipe *recipe, uint32_t step, uint32_t index);
 uint32_t gm_segment_task_index(const struct gm_recipe *recipe, uint32_t step, struct gm_task_id id);
+/* The index of the step's first gradient, if it has any. */
+uint32_t gm_segment_first_gradient(const struct gm_recipe *recipe, uint32_t step);
 
 /* Whether the step has gradients and an update, and whether PACK follows these. */
 bool gm_segment_trains(const struct gm_recipe *recipe, uint32_t step);
@@ -78,8 +82,8 @@ bool gm_segment_uploads(const struct gm_segment *segment, const struct gm_recipe
 
 /* The operations of a job's steps. */
 struct gm_segment_cost {
-    uint64_t step_flops; /* without evaluations */
-    uint64_t evaluate_flops;
+    uint64_t step_flops;     /* without evaluations */
+    uint64_t evaluate_flops; /* of all tasks of one evaluation */
     /* Of a fed job, whose `step_flops` are those of the largest step with its rollouts. */
     struct gm_feed_cost fed;
 };

@@ -64,7 +64,7 @@ enum gm_status gm_simulate_evidence_cost(struct gm_market_sim *sim, const struct
     return GM_OK;
 }
 
-/* The first committed value of the step's first gradient, or of its only task. */
+/* The first committed value of the step's first gradient, or of its first task. */
 static struct gm_query_place place_of(const struct gm_market_sim *sim, const struct gm_sim_job *job,
                                       uint32_t step)
 {
@@ -72,7 +72,8 @@ static struct gm_query_place place_of(const struct gm_market_sim *sim, const str
     const struct gm_recipe_programs *programs = &job->inner_programs;
     const struct gm_node *nodes =
         (gm_segment_trains(&recipe, step) ? programs->gradient : programs->evaluate)->nodes;
-    struct gm_query_place place = {.task = step == 0 && gm_graph_evaluates(&job->inner, 0)};
+    struct gm_query_place place = {
+        .task = gm_segment_trains(&recipe, step) ? gm_segment_first_gradient(&recipe, step) : 0};
     while ((nodes[place.node].commit & 1) == 0)
         place.node++;
     return place;

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/draw.h"
+#include "kernels/dialect.h"
 #include "segment/segment.h"
 #include "trust/blake3/blake3.h"
 #include "trust/cbor/record.h"
@@ -65,9 +66,20 @@ struct gm_hash gm_fake_state_seed(const struct gm_hash *origin, uint32_t step)
     return gm_fake_output(origin, step, 0);
 }
 
-static struct gm_hash fake_evaluation_seed(const struct gm_hash *origin, uint32_t step)
+static struct gm_hash fake_evaluation_seed(const struct gm_hash *origin, uint32_t step,
+                                           uint32_t index)
 {
-    return gm_fake_output(origin, step, 1);
+    return gm_fake_output(origin, step, 1 + index);
+}
+
+uint32_t gm_fake_evaluation_index(const struct gm_task *task)
+{
+    for (uint32_t i = 0; i < task->input_count; i++) {
+        const struct gm_slice *slice = &task->inputs[i].slice;
+        if (task->inputs[i].kind == GM_TASK_INPUT_SLICE)
+            return (uint32_t)(slice->position / slice->count);
+    }
+    return 0;
 }
 
 void gm_fake_results(const struct gm_recipe *recipe, const struct gm_hash *origin,
@@ -80,7 +92,7 @@ void gm_fake_results(const struct gm_recipe *recipe, const struct gm_hash *origi
     if (alike && updates)
         own = gm_fake_state_seed(origin, task->step);
     else if (alike && gm_hash_equal(&task->program, &recipe->evaluate_program))
-        own = fake_evaluation_seed(origin, task->step);
+        own = fake_evaluation_seed(origin, task->step, gm_fake_evaluation_index(task));
     gm_fake_roots(&own, gm_fake_task_taint(task) + lie, roots, count);
     /* Of an outer step's outputs, the older updates are those of its input. */
     for (uint32_t i = 1; outer && updates && i < GM_DILOCO_UPDATES_KEPT; i++)
@@ -93,15 +105,18 @@ uint32_t gm_fake_word(const struct gm_hash *root)
     return 0x43000000 | (gm_load_u32(root->bytes) & 0x7fffff);
 }
 
-float gm_fake_loss(const struct gm_hash *origin, uint32_t step, uint64_t taint)
+float gm_fake_loss(const struct gm_recipe *recipe, const struct gm_hash *origin, uint32_t step,
+                   uint64_t taint)
 {
-    const struct gm_hash seed = fake_evaluation_seed(origin, step);
-    struct gm_hash roots[2];
-    float sum;
-    gm_fake_roots(&seed, taint, roots, 2);
-    const uint32_t bits = gm_fake_word(&roots[GM_OUTPUT_LOSS]);
-    memcpy(&sum, &bits, sizeof sum);
-    return sum / (float)gm_fake_word(&roots[GM_OUTPUT_COUNT]);
+    struct gm_evaluation_part parts[GM_EVALUATION_TASKS_MAX];
+    const uint32_t count = gm_evaluation_task_count(recipe);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct gm_hash seed = fake_evaluation_seed(origin, step, i);
+        struct gm_hash roots[GM_OUTPUT_GRADIENTS];
+        gm_fake_roots(&seed, taint, roots, GM_OUTPUT_GRADIENTS);
+        parts[i] = (struct gm_evaluation_part){{gm_fake_word(&roots[0]), gm_fake_word(&roots[1])}};
+    }
+    return gm_bits_f32(gm_evaluation_loss_bits(parts, count));
 }
 
 struct gm_hash gm_fake_answer(const uint8_t lease[static GM_ID_BYTES], enum gm_broker_outcome found)

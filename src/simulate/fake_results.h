@@ -19,6 +19,8 @@ uint64_t gm_fake_taint(const struct gm_hash *root);      /* 0 of any other hash 
 uint64_t gm_fake_task_taint(const struct gm_task *task); /* the greatest of its inputs' */
 /* The seed of the state that a step leaves, and that of the evaluation of the state before it. */
 struct gm_hash gm_fake_state_seed(const struct gm_hash *origin, uint32_t step);
+/* Which of its evaluation's tasks this is, by the samples that it reads. */
+uint32_t gm_fake_evaluation_index(const struct gm_task *task);
 /* The outputs of a task of the job whose recipe has the hash `origin`. `seed` is the task's hash,
    if equal tasks give equal results. */
 void gm_fake_results(const struct gm_recipe *recipe, const struct gm_hash *origin,
@@ -27,7 +29,8 @@ void gm_fake_results(const struct gm_recipe *recipe, const struct gm_hash *origi
 
 /* The first word of a result, and the validation loss that such words give. */
 uint32_t gm_fake_word(const struct gm_hash *root);
-float gm_fake_loss(const struct gm_hash *origin, uint32_t step, uint64_t taint);
+float gm_fake_loss(const struct gm_recipe *recipe, const struct gm_hash *origin, uint32_t step,
+                   uint64_t taint);
 /* The root of an answer to a challenge, which tells what a check of it finds. */
 struct gm_hash gm_fake_answer(const uint8_t lease[static GM_ID_BYTES],
                               enum gm_broker_outcome found);

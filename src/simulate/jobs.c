@@ -155,7 +155,7 @@ static void state_judge(const struct gm_broker_job *job, struct gm_simulated_job
     out->doubtful_steps = job->doubtful_steps;
     for (size_t i = 0; i < job->task_count; i++) {
         const struct gm_broker_task *task = job->tasks[i];
-        out->evaluations += task->id.kind == GM_TASK_EVALUATE;
+        out->evaluations += task->id.kind == GM_TASK_EVALUATE && task->id.index == 0;
         out->shards += task->id.kind == GM_TASK_GRADIENT && task->id.step == job->step &&
                        task->state == GM_BROKER_ACCEPTED;
     }

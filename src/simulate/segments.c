@@ -96,14 +96,15 @@ static double step_ms(const struct gm_market_sim *sim, const struct gm_sim_segme
     const struct gm_recipe *recipe = &segment->job->inner;
     const struct gm_sim_times *times = &segment->times[gm_segment_traces(&segment->terms, step)];
     const struct gm_feed feed = gm_simulate_feed_make(sim, segment->job, step, 0);
+    const double evaluation_ms = gm_evaluation_task_count(recipe) * times->evaluate_ms;
     if (recipe->fed)
         return fed_step_ms(segment, times, &feed);
     if (!gm_segment_trains(recipe, step))
-        return times->evaluate_ms;
+        return evaluation_ms;
     const int evaluations =
         (step == 0 && gm_graph_evaluates(recipe, 0)) + gm_graph_evaluates(recipe, step + 1);
     return times->step_ms - gm_simulate_group_saved_ms(segment, times, recipe->shard_count) +
-           evaluations * times->evaluate_ms + (gm_segment_packs(recipe, step) ? times->pack_ms : 0);
+           evaluations * evaluation_ms + (gm_segment_packs(recipe, step) ? times->pack_ms : 0);
 }
 
 static struct gm_sim_times times_find(const struct gm_machine *machine,
@@ -183,7 +184,9 @@ static enum gm_status segment_open(struct gm_market_sim *sim, uint32_t index,
     segment->terms = terms;
     segment->terms.state = segment->terms.updates = NULL;
     segment->state = gm_mem_new(recipe->state_count, sizeof *segment->state);
-    segment->attestations = gm_mem_new((size_t)3 * recipe->shard_count + 3, GM_HASH_SIZE);
+    segment->attestations = gm_mem_new((size_t)3 * recipe->shard_count + 1 +
+                                           (size_t)2 * gm_evaluation_task_count(recipe),
+                                       GM_HASH_SIZE);
     if (segment->state == NULL || segment->attestations == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     segment->root_count = terms.state_count;
@@ -270,8 +273,8 @@ static uint64_t lie_of(struct gm_market_sim *sim, uint32_t index, const struct g
 static void results_make(struct gm_sim_segment *segment)
 {
     const struct gm_recipe *recipe = &segment->job->inner;
-    struct gm_hash *hash = segment->attestations +
-                           (gm_segment_task(recipe, segment->first, 0).kind == GM_TASK_EVALUATE);
+    struct gm_hash *hash =
+        segment->attestations + gm_segment_first_gradient(recipe, segment->first);
     for (uint32_t i = 0; i < recipe->shard_count && i < GM_COMMIT_RESULTS_MAX; i++, hash++) {
         gm_cbor_put_bytes(&segment->results, hash->bytes, GM_HASH_SIZE);
         *hash = gm_token_hash((struct gm_bytes){hash->bytes, GM_HASH_SIZE});
@@ -293,8 +296,9 @@ static void state_advance(struct gm_sim_segment *segment, const struct gm_recipe
 static uint32_t validation_of(const struct gm_market_sim *sim, const struct gm_sim_segment *segment,
                               uint32_t step)
 {
-    const float loss =
-        sim->losses_vary ? gm_fake_loss(&segment->origin, step, step == 0 ? 0 : segment->taint) : 1;
+    const float loss = sim->losses_vary ? gm_fake_loss(&segment->job->inner, &segment->origin, step,
+                                                       step == 0 ? 0 : segment->taint)
+                                        : 1;
     return gm_graph_evaluates(&segment->job->inner, step) ? gm_f32_bits(loss) : GM_STEP_NO_LOSS;
 }
 

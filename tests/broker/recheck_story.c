@@ -11,7 +11,7 @@ static const uint64_t ALL_NANO = UINT64_C(1) << 50;
 
 static uint32_t next_request;
 uint32_t replay_first;
-uint32_t evaluate_every = 50, save_every, patience;
+uint32_t evaluate_every = 50, evaluate_tasks, save_every, patience;
 uint64_t disk_used_bytes;
 
 static void usage(void *ctx, uint64_t *used_bytes, uint64_t *limit_bytes)
@@ -32,6 +32,7 @@ void market_open(struct story *story, uint64_t price)
     options.update_fanin = SHARDS;
     options.checkpoint_every = EVERY;
     options.evaluate_every = evaluate_every;
+    options.evaluate_tasks = evaluate_tasks;
     options.save_every = save_every;
     options.patience = patience;
     options.shard_samples = 1024; /* so that gradients are most of the cost */

@@ -11,9 +11,9 @@ enum { STEPS = 140, SHARDS = 2, EVERY = 8 };
 
 #define PRICE (2 * GM_COST_UNIT)
 
-extern uint32_t replay_first;                         /* of the next market */
-extern uint32_t evaluate_every, save_every, patience; /* of its job */
-extern uint64_t disk_used_bytes;                      /* of 100 */
+extern uint32_t replay_first;                                         /* of the next market */
+extern uint32_t evaluate_every, evaluate_tasks, save_every, patience; /* of its job */
+extern uint64_t disk_used_bytes;                                      /* of 100 */
 
 struct gm_broker_job;
 

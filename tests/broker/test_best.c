@@ -9,9 +9,9 @@
 #include "recheck_story.h"
 
 static struct story story;
-static uint32_t lowest; /* the validation loss grows with the distance from this step */
-static float dip = 1;   /* the loss there */
-static int unreadable;  /* so many evaluations cannot be read */
+static uint32_t lowest;          /* the validation loss grows with the distance from this step */
+static float dip = 1;            /* the loss there */
+static int readable, unreadable; /* so many reads of results succeed, and then so many fail */
 static struct gm_broker_blobs desk_blobs;
 
 static enum gm_status blob_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
@@ -30,7 +30,7 @@ static enum gm_status blob_read(void *ctx, const struct gm_hash *root, uint64_t 
             memcpy(out, &count, sizeof count);
         else
             continue;
-        return unreadable-- > 0 ? GM_NOT_FOUND : GM_OK;
+        return readable-- <= 0 && unreadable-- > 0 ? GM_NOT_FOUND : GM_OK;
     }
     return desk_blobs.read(ctx, root, offset_bytes, out, size_bytes);
 }
@@ -91,6 +91,26 @@ Test(best, no_step_begins_before_an_evaluation_that_may_end_the_job)
         cr_assert(task_do(&story, HOUSE, false));
     }
     cr_assert(task_do(&story, HONEST, false));
+    (void)run(&story, false);
+    expect_end(20, 10);
+}
+
+/* The newest result is read first, and then the others in their order. */
+Test(best, an_evaluation_keeps_its_results_across_restarts_and_repeats_only_lost_ones)
+{
+    patience = 1;
+    evaluate_tasks = 3;
+    job_open(10);
+    run_to(&story, 10);
+    readable = 2;
+    unreadable = 2;
+    for (int i = 0; i < 3 + 2; i++) {
+        gm_desk_restart(&story.desk);
+        cr_assert(!task_do(&story, HONEST, false), "the job goes on after %d tasks", i);
+        cr_assert(task_do(&story, HOUSE, false));
+    }
+    cr_assert(task_do(&story, HONEST, false));
+    cr_assert_eq(gm_best_loss(gm_buf_view(&job_of(&story)->losses.curve), 10), dip);
     (void)run(&story, false);
     expect_end(20, 10);
 }

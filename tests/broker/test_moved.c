@@ -87,6 +87,31 @@ Test(moved, a_job_goes_on_where_another_broker_left_it)
     gm_lab_fini(&lab);
 }
 
+Test(moved, the_new_broker_runs_all_tasks_of_the_evaluation_that_was_pending)
+{
+    struct gm_lab_options options = usual;
+    struct gm_desk desk;
+    struct gm_lab lab;
+    struct gm_hash state[TENSORS_MAX];
+    uint8_t job[GM_ID_BYTES];
+    options.evaluate_every = STEP;
+    options.evaluate_tasks = 3;
+    options.patience = 1;
+    gm_lab_init(&lab, &options);
+    gm_lab_alone(&lab, STEP, state);
+    gm_desk_init(&desk);
+    lab_leave(&lab, STEP, state, lab.recipe.state_count, true);
+    gm_desk_submit(&desk, &lab, job);
+    for (uint8_t task = 0; task < 3; task++) {
+        gm_desk_restart(&desk);
+        cr_assert_eq(gm_desk_job(&desk, job).loss_validation, 4, "the loss that came with the job");
+        cr_assert_eq(gm_desk_work(&desk, GM_DESK_HOUSE, &lab, 200 + task), GM_VERDICT_ACCEPTED);
+    }
+    cr_assert_neq(gm_desk_job(&desk, job).loss_validation, 4);
+    gm_desk_fini(&desk);
+    gm_lab_fini(&lab);
+}
+
 /* As gm_desk_submit, for who is refused. */
 static enum gm_status refusal(uint32_t step, uint32_t less, bool with_state)
 {

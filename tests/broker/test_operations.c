@@ -71,6 +71,18 @@ Test(operations, an_old_broker_is_refused_for_those_of_any_program_of_a_job)
     cr_assert_str_eq(lacks(MASKED, PACKED, GM_FEATURES_ALL), "nothing");
 }
 
+Test(operations, an_old_broker_is_refused_for_an_evaluation_of_several_tasks)
+{
+    struct gm_composed composed = {.recipe.evaluate_tasks = 1,
+                                   .programs.gradient = attention_program(CAUSAL)};
+    cr_assert_null(gm_market_broker_lacks(&composed, GM_FEATURE_VERSION_3 - 1));
+    composed.recipe.evaluate_tasks = 2;
+    cr_assert_str_eq(gm_market_broker_lacks(&composed, GM_FEATURE_VERSION_3 - 1),
+                     "version 3 of the job file");
+    cr_assert_null(gm_market_broker_lacks(&composed, GM_FEATURES_ALL));
+    gm_program_free(composed.programs.gradient);
+}
+
 Test(operations, an_old_broker_is_refused_for_diloco)
 {
     const struct gm_composed composed = {.recipe.diloco.replicas = 2,

@@ -74,6 +74,32 @@ Test(recipe, comes_back_as_it_was_and_encodes_to_the_same_bytes)
     gm_buf_fini(&again);
 }
 
+Test(recipe, names_the_tasks_of_an_evaluation_only_where_there_are_several)
+{
+    struct gm_hash given[2];
+    struct gm_recipe recipe = recipe_make(given), back;
+    struct gm_buf bytes[3];
+    for (uint32_t i = 0; i < 3; i++) {
+        recipe.evaluate_tasks = i;
+        encode(&recipe, &bytes[i]);
+    }
+    cr_assert(gm_bytes_equal(gm_buf_view(&bytes[0]), gm_buf_view(&bytes[1])));
+    cr_assert_eq(gm_recipe_decode(gm_buf_view(&bytes[2]), &back, NULL), GM_OK);
+    cr_assert_eq(back.evaluate_tasks, 2);
+    gm_recipe_fini(&back);
+    bytes[2].data[bytes[2].size_bytes - 1] = 1;
+    cr_assert_neq(gm_recipe_decode(gm_buf_view(&bytes[2]), &back, NULL), GM_OK);
+    for (int i = 0; i < 3; i++)
+        gm_buf_fini(&bytes[i]);
+
+    recipe.evaluate_tasks = 6; /* of 2 samples each, and there are 10 */
+    cr_assert_eq(gm_recipe_check(&recipe, NULL), GM_INVALID);
+    recipe.evaluate_tasks = 5;
+    cr_assert_eq(gm_recipe_check(&recipe, NULL), GM_OK);
+    recipe.evaluate_every = 0;
+    cr_assert_eq(gm_recipe_check(&recipe, NULL), GM_INVALID);
+}
+
 /* Recipes of exact jobs keep the bytes, and so the names, that they had before there was a choice.
  */
 Test(recipe, says_its_profile_only_where_it_is_not_the_exact_one)

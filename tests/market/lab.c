@@ -96,6 +96,16 @@ static struct gm_slice slice_make(struct gm_lab *lab, const char *what, size_t s
     };
 }
 
+static void evaluation_divide(struct gm_recipe *recipe, uint32_t tasks)
+{
+    recipe->evaluate_tasks = tasks;
+    for (int i = 0; i < GM_RECIPE_DATA_FIELDS; i++) {
+        struct gm_slice *slice = &recipe->evaluate[i];
+        slice->samples_total = gm_u64_max(slice->samples_total, tasks * slice->count);
+        slice->desc.dims[0] = gm_u64_max(slice->desc.dims[0], slice->samples_total);
+    }
+}
+
 /* Which reductions the graph needs. */
 static void reductions_add(struct gm_lab *lab, const struct gm_model *model)
 {
@@ -264,6 +274,8 @@ void gm_lab_init(struct gm_lab *lab, const struct gm_lab_options *options)
     recipe->train[1] = slice_make(lab, "y", 0, 2);
     recipe->evaluate[0] = recipe->train[0];
     recipe->evaluate[1] = recipe->train[1];
+    if (options->evaluate_every != 0 && options->evaluate_tasks > 1)
+        evaluation_divide(recipe, options->evaluate_tasks);
     if (options->secure || options->sites)
         sites_make(recipe, options->secure);
     if (options->given) {

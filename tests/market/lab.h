@@ -16,15 +16,16 @@ struct gm_lab_options {
     uint64_t seed;
     uint32_t step_count, shard_count, checkpoint_every, evaluate_every, replay_ppm;
     uint32_t replicate_ppm, save_every, patience;
-    uint32_t shard_samples; /* of one gradient; 0: 2 */
-    bool given;             /* the requester brings the parameters */
-    uint32_t fanin;         /* 0: 8 */
-    uint32_t update_fanin;  /* 0: 1 */
-    size_t data_bytes;      /* of the file of training inputs; 0: as short as can be */
-    bool real_data;         /* numbers to train on, instead of names */
-    bool hidden;            /* the model has a hidden layer: outputs worth lying about */
-    bool quantized;         /* it is a LoRA adapter on a base with a layer in NF4 */
-    uint32_t depth;         /* or so many narrow ones */
+    uint32_t evaluate_tasks; /* 0: one */
+    uint32_t shard_samples;  /* of one gradient; 0: 2 */
+    bool given;              /* the requester brings the parameters */
+    uint32_t fanin;          /* 0: 8 */
+    uint32_t update_fanin;   /* 0: 1 */
+    size_t data_bytes;       /* of the file of training inputs; 0: as short as can be */
+    bool real_data;          /* numbers to train on, instead of names */
+    bool hidden;             /* the model has a hidden layer: outputs worth lying about */
+    bool quantized;          /* it is a LoRA adapter on a base with a layer in NF4 */
+    uint32_t depth;          /* or so many narrow ones */
     enum gm_profile profile;
     uint32_t
         second_first; /* tensor25/2 before this shard, tensor24/2 from there on; 0: one alone */
@@ -56,6 +57,7 @@ struct gm_lab_rounds {
     uint64_t seed;
     uint32_t replicas, inner_steps, steps;
     bool ordinary, evaluates;
+    bool version_3;             /* an evaluation has several tasks */
     const char *train, *verify; /* further fields of these sections, those of `train` with commas */
 };
 void gm_lab_rounds_init(struct gm_lab *lab, const struct gm_lab_rounds *rounds);

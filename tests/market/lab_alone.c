@@ -117,7 +117,10 @@ bool gm_lab_task_fits(const struct gm_lab *lab, const struct gm_task *task)
     if (updates)
         own.task = step_run(lab, task->step, params.roots);
     else
-        own = run(lab, (struct gm_task_id){GM_TASK_EVALUATE, task->step, 0, 0}, &params);
+        own = run(
+            lab,
+            (struct gm_task_id){GM_TASK_EVALUATE, task->step, 0, gm_fake_evaluation_index(task)},
+            &params);
     free(own.roots);
     free(params.roots);
     return gm_task_hash(task, &name) == GM_OK && gm_hash_equal(&name, &own.task);
@@ -143,7 +146,7 @@ struct gm_best gm_lab_best(const struct gm_lab *lab)
     struct gm_best best = {0};
     for (uint32_t step = 1; step <= gm_best_last_step(&lab->recipe, best); step++) {
         if (gm_graph_evaluates(&lab->recipe, step))
-            (void)gm_best_add(&best, step, gm_fake_loss(&lab->recipe_root, step, 0));
+            (void)gm_best_add(&best, step, gm_fake_loss(&lab->recipe, &lab->recipe_root, step, 0));
     }
     return best;
 }

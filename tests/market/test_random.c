@@ -38,6 +38,7 @@ static void job_draw(struct gm_lab *lab, uint64_t *state, const char *name)
     };
     job.update_fanin = below(state, 2) == 0 ? 1 : job.fanin;
     job.patience = job.evaluate_every == 0 ? 0 : (uint32_t)(job.seed % 3);
+    job.evaluate_tasks = (uint32_t)(job.seed / 9 % 4);
     job.save_every = (uint32_t)(job.seed / 3 % 3);
     gm_lab_init(lab, &job);
 }

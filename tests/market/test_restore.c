@@ -213,6 +213,7 @@ static void labs_init(struct gm_lab labs[static JOBS])
                                            .shard_count = 4,
                                            .checkpoint_every = 2,
                                            .evaluate_every = i == 0 ? 3 : 1,
+                                           .evaluate_tasks = 3,
                                            .patience = i == 0 ? 0 : 1,
                                            .replay_ppm = 50000,
                                            .diverge_step = UINT32_MAX};

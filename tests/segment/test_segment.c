@@ -48,7 +48,9 @@ static void order_check(const struct gm_recipe *recipe, uint32_t step)
         cr_assert_eq(reads[i], kind == GM_TASK_GRADIENT || kind == GM_TASK_REDUCE);
     }
     cr_assert(kinds[GM_TASK_GRADIENT] == recipe->shard_count && kinds[GM_TASK_UPDATE] == 1);
-    cr_assert_eq(kinds[GM_TASK_EVALUATE], recipe->evaluate_every == 0 ? 0 : 1u + (step == 0));
+    cr_assert_eq(
+        kinds[GM_TASK_EVALUATE],
+        recipe->evaluate_every == 0 ? 0 : (1u + (step == 0)) * gm_evaluation_task_count(recipe));
 }
 
 static struct gm_segment_draw draw_of(const struct gm_segment *segment,
@@ -64,8 +66,9 @@ Test(segment, tasks_read_only_earlier_ones)
 {
     for (uint32_t shards = 1; shards <= 100; shards++) {
         for (uint32_t fanin = 2; fanin <= 8; fanin *= 2) {
-            const struct gm_recipe a = recipe_of(shards, fanin, 1, 1),
-                                   b = recipe_of(shards, fanin, fanin, 0);
+            struct gm_recipe a = recipe_of(shards, fanin, 1, 1),
+                             b = recipe_of(shards, fanin, fanin, 0);
+            a.evaluate_tasks = shards % 5;
             order_check(&a, shards % 2);
             order_check(&b, shards % 2);
         }
@@ -211,13 +214,14 @@ Test(segment, a_large_step_has_its_update_in_one_audit_of_four)
     expect_about(updates, TRIALS, 0.25);
 }
 
-Test(segment, tasks_are_drawn_by_cost)
+static void costs_check(uint32_t evaluate_tasks)
 {
-    enum { TRIALS = 20000, SHARDS = 10, UPDATE = 1 + SHARDS + 2 };
-    const struct gm_recipe recipe = recipe_of(SHARDS, 8, 8, 1);
+    enum { TRIALS = 20000, SHARDS = 10 };
+    struct gm_recipe recipe = recipe_of(SHARDS, 8, 8, 1);
+    recipe.evaluate_tasks = evaluate_tasks;
     const struct gm_segment segment = {.count = 1, .audit_ppm = 1};
     uint8_t nonce[GM_TOKEN_NONCE_BYTES] = {0};
-    uint32_t drawn[UPDATE + 2] = {0}, outputs = 0;
+    uint32_t drawn[32] = {0}, outputs = 0;
     for (uint32_t t = 0; t < TRIALS; t++) {
         gm_segment_nonce_back(nonce, 1);
         const struct gm_segment_draw draw =
@@ -229,11 +233,38 @@ Test(segment, tasks_are_drawn_by_cost)
             drawn[draw.tasks[i]]++;
         outputs += draw.outputs;
     }
-    static const double chances[] = {[GM_TASK_EVALUATE] = 0.25,
-                                     [GM_TASK_GRADIENT] = 0.05,
-                                     [GM_TASK_REDUCE] = 0.5,
-                                     [GM_TASK_UPDATE] = 1};
-    for (uint32_t i = 0; i < UPDATE + 2; i++)
+    const double chances[] = {[GM_TASK_EVALUATE] = 0.25 / evaluate_tasks,
+                              [GM_TASK_GRADIENT] = 0.05,
+                              [GM_TASK_REDUCE] = 0.5,
+                              [GM_TASK_UPDATE] = 1};
+    for (uint32_t i = 0; i < gm_segment_task_count(&recipe, 0); i++)
         expect_about(drawn[i], TRIALS, chances[gm_segment_task(&recipe, 0, i).kind]);
     expect_about(outputs, TRIALS, 0.25);
+}
+
+Test(segment, tasks_are_drawn_by_cost)
+{
+    costs_check(1);
+    costs_check(5);
+}
+
+Test(segment, the_tasks_of_an_evaluation_of_diloco_are_drawn_alike)
+{
+    enum { TRIALS = 5000, TASKS = 5 };
+    struct gm_recipe recipe = recipe_of(1, 8, 8, 0);
+    const struct gm_segment segment = {.first = 2, .count = 1, .audit_ppm = 1};
+    uint8_t nonce[GM_TOKEN_NONCE_BYTES] = {0};
+    uint32_t drawn[TASKS] = {0};
+    recipe.evaluate_tasks = TASKS;
+    recipe.diloco =
+        (struct gm_diloco){.replicas = 2, .inner_steps = 1, .step_count = 1, .inner = true};
+    for (uint32_t t = 0; t < TRIALS; t++) {
+        gm_segment_nonce_back(nonce, 1);
+        const struct gm_segment_draw draw =
+            draw_of(&segment, &recipe, (struct gm_segment_cost){.evaluate_flops = 500}, 2, nonce);
+        cr_assert(draw.count == 1 && draw.tasks[0] < TASKS);
+        drawn[draw.tasks[0]]++;
+    }
+    for (uint32_t i = 0; i < TASKS; i++)
+        expect_about(drawn[i], TRIALS, 1.0 / TASKS);
 }

@@ -17,7 +17,6 @@
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
-#include "job/best.h"
 #include "job/cost.h"
 #include "rules/fit.h"
 
@@ -66,8 +65,7 @@ bool gm_broker_segment_fits(const struct gm_broker *broker, const struct gm_brok
         gm_broker_unpaid_declined(broker, job, request) ||
         (!request->house && gm_broker_segment_price(broker, job) < request->price_min))
         return false;
-    /* Only the worker of a segment reads the recipe, and an older one would refuse this one. */
-    if (gm_recipe_saves(&job->recipe) && (features & GM_FEATURE_BEST) == 0)
+    if ((gm_fit_recipe_features(&job->recipe) & ~features) != 0)
         return false;
     for (enum gm_task_kind kind = GM_TASK_GRADIENT; kind <= GM_TASK_PACK; kind++) {
         const enum gm_broker_lack lack = gm_fit_segment_runs(&job->sizes, kind)

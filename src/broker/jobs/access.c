@@ -309,6 +309,9 @@ void gm_broker_job_results(const struct gm_broker *broker, const struct gm_broke
         const struct gm_broker_task *task = job->tasks[i];
         if (task->state < GM_BROKER_UPLOADED || task->id.step < gm_broker_job_oldest(job))
             continue;
+        /* The evaluation computes such a result again if it is gone. */
+        if (task->id.kind == GM_TASK_EVALUATE && task->state == GM_BROKER_ACCEPTED)
+            continue;
         for (uint32_t j = 0; j < task->root_count; j++)
             visit(ctx, &task->roots[j]);
         const struct gm_broker_lease *lease = gm_broker_lease_find(broker, &task->lease);

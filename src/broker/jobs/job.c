@@ -114,6 +114,17 @@ static struct gm_task_id evaluation_of(const struct gm_broker_job *job)
     return (struct gm_task_id){GM_TASK_EVALUATE, job->step, 0, 0};
 }
 
+/* A segment runs a whole evaluation, so the first task stands for it where only segments do. */
+enum gm_status gm_broker_job_evaluate(struct gm_broker_job *job)
+{
+    const uint32_t count = gm_broker_only_segments_run(job, GM_TASK_EVALUATE)
+                               ? 1
+                               : gm_evaluation_task_count(&job->recipe);
+    for (struct gm_task_id id = evaluation_of(job); id.index < count; id.index++)
+        GM_TRY(task_ensure(job, id));
+    return GM_OK;
+}
+
 /* The evaluation of the running state has a say in where the job ends. */
 static bool evaluation_counts(const struct gm_broker_job *job)
 {
@@ -143,7 +154,7 @@ enum gm_status gm_broker_job_fill(struct gm_broker_job *job)
     if (gm_broker_kept_find(job, job->step) == NULL)
         return task_ensure(job, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});
     if (evaluation_counts(job) && !gm_broker_loss_curve_evaluated(job, job->step))
-        GM_TRY(task_ensure(job, evaluation_of(job))); /* its result could not be read */
+        GM_TRY(gm_broker_job_evaluate(job)); /* its result could not be read */
     if (gm_broker_job_at_end(job) ||
         (gm_broker_job_wanted_step(job) != job->step && !step_begun(job)))
         return GM_OK;
@@ -168,7 +179,7 @@ static enum gm_status step_begin(struct gm_broker *broker, struct gm_broker_job 
     job->takeover.shard_count = 0;
     job->step_mono_ms = broker->event->now.mono_ms;
     if (fresh && gm_graph_evaluates(&job->recipe, job->step))
-        GM_TRY(task_ensure(job, evaluation_of(job)));
+        GM_TRY(gm_broker_job_evaluate(job));
     /* Results of an earlier run of the step are not shown to those who compute it again. */
     if (fresh || gm_broker_job_wanted_step(job) == job->step)
         GM_TRY(gm_broker_past_forget(broker, job, job->step, job->step));
@@ -448,6 +459,6 @@ enum gm_status gm_broker_job_move(struct gm_broker *broker, struct gm_broker_job
     /* The move may have cut off the evaluation of a state that a recheck has replaced. */
     if (gm_broker_unit(job)->awaits_evaluations && gm_graph_evaluates(&job->recipe, step) &&
         !gm_broker_loss_curve_evaluated(job, step))
-        GM_TRY(task_ensure(job, evaluation_of(job)));
+        GM_TRY(gm_broker_job_evaluate(job));
     return step_begin(broker, job, false);
 }

@@ -16,6 +16,9 @@ enum gm_status gm_broker_job_begin(struct gm_broker *broker, struct gm_broker_jo
 /* The same with the state that an earlier job had come to. */
 enum gm_status gm_broker_job_go_on(struct gm_broker *broker, struct gm_broker_job *job,
                                    const struct gm_broker_kept *kept) GM_MUST_USE;
+/* Adds the tasks that evaluate the running state. They all stay until the last result is there, so
+   an evaluation is pending exactly while its first task exists. */
+enum gm_status gm_broker_job_evaluate(struct gm_broker_job *job) GM_MUST_USE;
 /* An evaluation has arrived, for which the next step may have waited. */
 enum gm_status gm_broker_job_evaluated(struct gm_broker *broker,
                                        struct gm_broker_job *job) GM_MUST_USE;

@@ -21,7 +21,8 @@ const struct gm_broker_task *gm_broker_job_diverged(const struct gm_broker_job *
 {
     for (size_t i = 0; (i = gm_broker_sites_skip(job, i)) < job->task_count; i++) {
         const struct gm_broker_task *task = job->tasks[i];
-        if (task->diverged && task->state == GM_BROKER_ACCEPTED && task->id.step == job->step)
+        if (task->diverged && task->state == GM_BROKER_ACCEPTED && task->id.step == job->step &&
+            task->id.kind != GM_TASK_EVALUATE)
             return task;
     }
     return NULL;
@@ -72,7 +73,8 @@ static enum gm_status result_close(struct gm_broker *broker, struct gm_broker_jo
                                    const struct gm_broker_task *task)
 {
     struct gm_broker_lease *lease = gm_broker_lease_find(broker, &task->lease);
-    if (task->state == GM_BROKER_ACCEPTED && task->id.step < gm_broker_job_oldest(job))
+    if (task->state == GM_BROKER_ACCEPTED && task->id.step < gm_broker_job_oldest(job) &&
+        task->id.kind != GM_TASK_EVALUATE)
         GM_TRY(result_credit(broker, job, task));
     if (!job->loaded || task->state < GM_BROKER_COMMITTED || gm_broker_is_house(broker, &task->key))
         return GM_OK;

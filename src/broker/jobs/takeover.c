@@ -68,7 +68,6 @@ static bool gives_step_up(const struct gm_broker *broker, const struct gm_broker
 enum gm_status gm_broker_takeover_tick(struct gm_broker *broker, struct gm_broker_job *job)
 {
     const struct gm_task_id evaluation = {GM_TASK_EVALUATE, job->step, 0, 0};
-    struct gm_broker_task *task;
     if (!segment_waits(job) || !gives_step_up(broker, job))
         return GM_OK;
     /* A segment does not evaluate the state that it begins with. */
@@ -78,7 +77,7 @@ enum gm_status gm_broker_takeover_tick(struct gm_broker *broker, struct gm_broke
     job->touched = true; /* a recheck may have waited for the end of this step */
     GM_TRY(gm_broker_tasks_close(broker, job, job->step));
     if (evaluates)
-        GM_TRY(gm_broker_task_add(job, evaluation, &task));
+        GM_TRY(gm_broker_job_evaluate(job));
     return gm_broker_job_fill(job);
 }
 

@@ -126,6 +126,7 @@ struct devices {
 static struct devices devices_of(const struct gm_broker *broker, const struct gm_broker_job *job,
                                  uint64_t mono_ms)
 {
+    const uint64_t features = GM_FEATURE_DILOCO | gm_fit_recipe_features(&job->recipe);
     struct devices devices = {.all = 0};
     for (size_t i = 0; i < broker->peer_count; i++) {
         for (uint32_t number = 0; number < GM_SLOTS_MAX; number++) {
@@ -133,7 +134,7 @@ static struct devices devices_of(const struct gm_broker *broker, const struct gm
             if (!gm_broker_device_is_offered(broker, broker->peers[i], number, mono_ms) ||
                 !slot->asked)
                 continue;
-            const bool old = gm_broker_is_diloco(job) && (slot->features & GM_FEATURE_DILOCO) == 0;
+            const bool old = gm_broker_is_diloco(job) && (features & ~slot->features) != 0;
             devices.all++;
             devices.old += old;
             devices.unwilling += !old && slot->segment_bytes == 0;
@@ -148,8 +149,8 @@ static void old_tell(struct devices devices, char out[static GM_WIRE_TEXT_MAX])
 {
     if (devices.old > 0)
         gm_text_append(out, GM_WIRE_TEXT_MAX,
-                       "; %u connected device%s a gradmill that is too old for DiLoCo", devices.old,
-                       devices.old == 1 ? " has" : "s have");
+                       "; %u connected device%s a gradmill that is too old for this job",
+                       devices.old, devices.old == 1 ? " has" : "s have");
 }
 
 static unsigned long long mib(uint64_t bytes)

@@ -83,7 +83,7 @@ static enum gm_status results_check(const struct gm_recipe *recipe, uint32_t ste
                                     const struct gm_step_commit *commit, struct gm_bytes results,
                                     struct gm_error *err)
 {
-    const uint32_t first = gm_segment_task(recipe, step, 0).kind == GM_TASK_EVALUATE;
+    const uint32_t first = gm_segment_first_gradient(recipe, step);
     for (uint32_t i = 0; i < recipe->shard_count && i < GM_COMMIT_RESULTS_MAX; i++) {
         struct gm_bytes token;
         GM_TRY(gm_broker_result_next(&results, &token, err));

@@ -14,6 +14,7 @@
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
 #include "broker/verify/result.h"
+#include "job/best.h"
 
 /* Of results whose worker cannot be asked for tiles of the outputs. Its full sets may miss noise in
    a part of one large output, which an audit must find half the time. */
@@ -66,32 +67,67 @@ static void left_note(const struct gm_broker *broker, struct gm_broker_task *tas
     task->replay = GM_BROKER_FORCED;
 }
 
-/* The mean of a sum and a count; the bits of NaN when either cannot be read. */
-static uint32_t mean_read(const struct gm_broker *broker, const struct gm_broker_task *task)
+static struct gm_broker_task *part_find(const struct gm_broker_job *job, uint32_t step,
+                                        uint32_t index)
+{
+    return gm_broker_task_find(job, (struct gm_task_id){GM_TASK_EVALUATE, step, 0, index});
+}
+
+static bool parts_accepted(const struct gm_broker_job *job, uint32_t step)
+{
+    for (uint32_t i = gm_evaluation_task_count(&job->recipe); i-- > 0;) {
+        const struct gm_broker_task *task = part_find(job, step, i);
+        assert(task != NULL);
+        if (task->state != GM_BROKER_ACCEPTED)
+            return false;
+    }
+    return true;
+}
+
+static bool part_read(const struct gm_broker *broker, const struct gm_broker_task *task,
+                      struct gm_evaluation_part *out)
 {
     const struct gm_broker_blobs *blobs = &broker->config.blobs;
-    uint32_t bits;
-    uint32_t count;
-    if (blobs->read(blobs->ctx, &task->roots[GM_OUTPUT_LOSS], 0, &bits, sizeof bits) != GM_OK ||
-        blobs->read(blobs->ctx, &task->roots[GM_OUTPUT_COUNT], 0, &count, sizeof count) != GM_OK)
-        return UINT32_MAX;
-    float sum;
-    memcpy(&sum, &bits, sizeof sum);
-    float mean = sum / (float)count;
-    memcpy(&bits, &mean, sizeof bits);
-    return bits;
+    bool read = true;
+    for (uint32_t j = 0; read && j < GM_OUTPUT_GRADIENTS; j++)
+        read = blobs->read(blobs->ctx, &task->roots[j], 0, &out->outputs[j],
+                           sizeof out->outputs[j]) == GM_OK;
+    return read;
+}
+
+static enum gm_status evaluation_end(struct gm_broker *broker, struct gm_broker_job *job,
+                                     uint32_t step, uint32_t loss)
+{
+    job->losses.validation = loss;
+    GM_TRY(gm_broker_loss_curve_note(job, step, true, loss));
+    for (uint32_t i = gm_evaluation_task_count(&job->recipe); i-- > 0;)
+        GM_TRY(gm_broker_task_remove(broker, job, part_find(job, step, i)));
+    return gm_broker_job_evaluated(broker, job);
 }
 
 /* Evaluations stand beside the chain of states: NaN in one says nothing against the weights that
    the next step does not say itself, and stopping for it would make the end depend on when it ran.
-   Only a job with early stopping waits for them. */
+   Only a job with early stopping waits for them.
+
+   An earlier result may have been lost since it came, as by a restore, and is computed again. If
+   the newest one cannot be read, that would not help, and the loss stays unknown. */
 static enum gm_status evaluation_take(struct gm_broker *broker, struct gm_broker_job *job,
-                                      struct gm_broker_task *task)
+                                      const struct gm_broker_task *newest)
 {
-    job->losses.validation = mean_read(broker, task);
-    GM_TRY(gm_broker_loss_curve_note(job, task->id.step, true, job->losses.validation));
-    GM_TRY(gm_broker_task_remove(broker, job, task));
-    return gm_broker_job_evaluated(broker, job);
+    struct gm_evaluation_part parts[GM_EVALUATION_TASKS_MAX];
+    const uint32_t step = newest->id.step, count = gm_evaluation_task_count(&job->recipe);
+    if (!parts_accepted(job, step))
+        return GM_OK;
+    if (!part_read(broker, newest, &parts[newest->id.index]))
+        return evaluation_end(broker, job, step, GM_LOSS_UNKNOWN);
+    for (uint32_t i = 0; i < count; i++) {
+        struct gm_broker_task *task = part_find(job, step, i);
+        if (task != newest && !part_read(broker, task, &parts[i]))
+            GM_TRY(gm_broker_job_reset(broker, job, task));
+    }
+    return parts_accepted(job, step)
+               ? evaluation_end(broker, job, step, gm_evaluation_loss_bits(parts, count))
+               : GM_OK;
 }
 
 static enum gm_status accept(struct gm_broker *broker, struct gm_broker_job *job,

@@ -299,9 +299,9 @@ static struct gm_held_step *step_new(const struct gm_engine *engine)
     const uint32_t number = engine->config.segment->first + engine->head.count;
     const uint32_t task_count = gm_segment_task_count(recipe, number);
     const size_t root_count = gm_manifest_at(recipe, number, task_count);
-    const size_t size_bytes = sizeof(struct gm_held_step) +
-                              task_count * sizeof(struct gm_held_token) +
-                              (task_count + root_count) * sizeof(struct gm_hash);
+    const size_t size_bytes =
+        sizeof(struct gm_held_step) + task_count * sizeof(struct gm_held_token) +
+        (task_count + root_count) * sizeof(struct gm_hash) + gm_manifest_evaluations_bytes(recipe);
     struct gm_held_step *step = gm_mem_new(1, size_bytes);
     if (step == NULL)
         return NULL;
@@ -309,11 +309,13 @@ static struct gm_held_step *step_new(const struct gm_engine *engine)
     step->places = (struct gm_held_token *)(step + 1);
     step->attestations = (struct gm_hash *)(step->places + task_count);
     step->roots = step->attestations + task_count;
+    step->evaluations = (uint8_t *)(step->roots + root_count);
     step->recipe = own;
     step->manifest = (struct gm_manifest){.recipe = &step->recipe,
                                           .programs = engine->config.programs,
                                           .step = number,
-                                          .roots = step->roots};
+                                          .roots = step->roots,
+                                          .evaluations = step->evaluations};
     memcpy(step->roots, engine->state,
            gm_manifest_input_count(recipe, number) * sizeof *step->roots);
     gm_buf_init(&step->tokens, (size_t)task_count * GM_TOKEN_BYTES_MAX);

@@ -198,13 +198,6 @@ static enum gm_status task_visit(void *ctx, uint32_t index, const struct gm_task
     return r->query->kind == GM_QUERY_CHUNKS ? chunks_put(r, &r->parts[index], err) : GM_OK;
 }
 
-/* No other task reads an evaluation or PACK, so these run only if they are asked about. */
-static bool runs(const struct rerun *r, uint32_t task, enum gm_task_kind kind)
-{
-    return gm_segment_task(r->manifest.recipe, r->manifest.step, task).kind == kind &&
-           gm_engine_is_asked(r->query, task);
-}
-
 static enum gm_status task_pass(void *ctx, uint32_t index, const struct gm_task *task,
                                 const struct gm_task_result *result, struct gm_error *err)
 {
@@ -241,8 +234,10 @@ static enum gm_status step_rerun(struct rerun *r, struct gm_error *err)
         .state = r->manifest.roots,
         .held = r->step,
         .query = r->query,
-        .evaluates = {runs(r, 0, GM_TASK_EVALUATE), runs(r, last, GM_TASK_EVALUATE)},
-        .packs = runs(r, last, GM_TASK_PACK),
+        .evaluates = true,
+        /* No other task reads PACK, so it runs only if it is asked about. */
+        .packs = gm_segment_packs(r->manifest.recipe, r->manifest.step) &&
+                 gm_engine_is_asked(r->query, last),
         .alone = gm_query_gradient_alone(r->query, r->manifest.recipe, &alone) ? &alone : NULL,
         .visit = task_visit,
         .ctx = r};

@@ -58,6 +58,7 @@ struct gm_held_step {
     bool skipped;                /* by fault injection */
     uint64_t size_bytes;         /* without the input */
     struct gm_hash *roots, *attestations;
+    uint8_t *evaluations; /* the manifest's */
     struct gm_buf tokens; /* in the order in which the tasks ran */
     struct gm_held_token {
         size_t at, size_bytes;
@@ -109,7 +110,7 @@ struct gm_engine_pass {
     const struct gm_hash *state;
     const struct gm_held_step *held; /* a fed step, for its answers */
     const struct gm_query *query;    /* what it runs again for; NULL: it is new */
-    bool evaluates[2];               /* the state before and after */
+    bool evaluates; /* it runs the tasks of evaluations: all, or those that the query asks about */
     bool packs;
     const struct gm_task_id *alone; /* a gradient that takes the place of all tasks, or NULL */
     /* After each task, while that is the executor's last run. */
@@ -119,7 +120,7 @@ struct gm_engine_pass {
 };
 /* Whether evidence for the query needs the task to run again. */
 bool gm_engine_is_asked(const struct gm_query *query, uint32_t task);
-/* On success the caller drops the result: the update's, PACK's, that of the only task, or none. */
+/* On success the caller drops the result: the update's, PACK's, that of `alone`, or none. */
 enum gm_status gm_engine_pass_run(const struct gm_engine_pass *pass, struct gm_task_result *update,
                                   struct gm_error *err) GM_MUST_USE;
 /* Fills in a new step by running it, or under fault injection by making it up. */

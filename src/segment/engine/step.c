@@ -124,13 +124,19 @@ static enum gm_status update_run(struct gm_step *step, struct gm_task_result *ou
     return status;
 }
 
-static enum gm_status evaluate(const struct gm_step *step, uint32_t number,
-                               const struct gm_hash *state, struct gm_error *err)
+/* Evaluates the step's `state`, which is the one before step `number`. */
+static enum gm_status evaluate(const struct gm_engine_pass *pass, const struct gm_step *step,
+                               uint32_t number, struct gm_error *err)
 {
-    struct gm_task_result result;
-    GM_TRY(gm_step_task(step, (struct gm_task_id){GM_TASK_EVALUATE, number, 0, 0}, state,
-                        step->recipe->param_count, &result, err));
-    gm_task_result_drop(step->executor, &result);
+    for (uint32_t i = 0; pass->evaluates && i < gm_evaluation_task_count(step->recipe); i++) {
+        const struct gm_task_id id = {GM_TASK_EVALUATE, number, 0, i};
+        struct gm_task_result result;
+        if (pass->query != NULL &&
+            !gm_engine_is_asked(pass->query, gm_segment_task_index(pass->recipe, pass->step, id)))
+            continue;
+        GM_TRY(gm_step_task(step, id, step->state, step->recipe->param_count, &result, err));
+        gm_task_result_drop(step->executor, &result);
+    }
     return GM_OK;
 }
 
@@ -145,7 +151,7 @@ static enum gm_status evaluate_after(const struct gm_engine_pass *pass, const st
     struct gm_step after = *step;
     after.state = params;
     const enum gm_status status = pass->recipe->fed ? gm_engine_rollouts_run(pass, &after, err)
-                                                    : evaluate(step, step->number + 1, params, err);
+                                                    : evaluate(pass, &after, step->number + 1, err);
     gm_mem_free(params);
     return status;
 }
@@ -211,16 +217,17 @@ enum gm_status gm_engine_pass_run(const struct gm_engine_pass *pass, struct gm_t
     *update = (struct gm_task_result){.output_count = 0};
     if (!gm_segment_trains(step.recipe, step.number) && step.recipe->fed)
         return gm_engine_rollouts_run(pass, &step, err);
+    if (gm_segment_task(step.recipe, step.number, 0).kind == GM_TASK_EVALUATE)
+        GM_TRY(evaluate(pass, &step, step.number, err));
     if (!gm_segment_trains(step.recipe, step.number))
-        return gm_step_task(&step, gm_segment_task(step.recipe, step.number, 0), step.state,
-                            step.recipe->param_count, update, err);
-    if (pass->evaluates[0])
-        GM_TRY(evaluate(&step, step.number, step.state, err));
+        return GM_OK;
     GM_TRY(update_run(&step, update, err));
     if (pass->packs)
         return pack(pass->engine, &step, update, err);
     const enum gm_status status =
-        pass->evaluates[1] || step.recipe->fed ? evaluate_after(pass, &step, update, err) : GM_OK;
+        gm_graph_evaluates(step.recipe, step.number + 1) || step.recipe->fed
+            ? evaluate_after(pass, &step, update, err)
+            : GM_OK;
     if (status != GM_OK)
         gm_task_result_drop(step.executor, update);
     return status;
@@ -272,13 +279,16 @@ static enum gm_status metrics_read(const struct recording *r, uint32_t index,
                                    const struct gm_task_output *outputs, struct gm_error *err)
 {
     struct gm_manifest *manifest = &r->step->manifest;
-    const enum gm_task_kind kind = gm_segment_task(manifest->recipe, manifest->step, index).kind;
-    if (kind == GM_TASK_UPDATE)
+    const struct gm_task_id id = gm_segment_task(manifest->recipe, manifest->step, index);
+    if (id.kind == GM_TASK_UPDATE)
         return number_read(r, &outputs[manifest->recipe->state_count + GM_UPDATE_MEAN_LOSS],
                            &manifest->loss, err);
-    for (uint32_t j = 0;
-         kind == GM_TASK_EVALUATE && !manifest->recipe->fed && j < GM_OUTPUT_GRADIENTS; j++)
-        GM_TRY(number_read(r, &outputs[j], &manifest->evaluations[index != 0][j], err));
+    if (id.kind != GM_TASK_EVALUATE || manifest->recipe->fed)
+        return GM_OK;
+    for (uint32_t j = 0, bits; j < GM_OUTPUT_GRADIENTS; j++) {
+        GM_TRY(number_read(r, &outputs[j], &bits, err));
+        gm_store_u32(r->step->evaluations + gm_manifest_evaluation_at(manifest, id, j), bits);
+    }
     return GM_OK;
 }
 
@@ -341,8 +351,7 @@ enum gm_status gm_engine_step_fill(struct gm_engine *engine, struct gm_held_step
                                         .step = number,
                                         .held = step,
                                         .state = engine->state,
-                                        .evaluates = {number == 0 && gm_graph_evaluates(recipe, 0),
-                                                      gm_graph_evaluates(recipe, number + 1)},
+                                        .evaluates = true,
                                         .packs = gm_segment_packs(recipe, number),
                                         .visit = task_record,
                                         .ctx = &recording};

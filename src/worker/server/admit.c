@@ -242,8 +242,10 @@ enum gm_status gm_slot_segment_admit(struct gm_slot *slot, struct gm_error *err)
     for (size_t i = 0; i < GM_RECIPE_DATA_FIELDS && gm_recipe_has_data(recipe); i++) {
         struct gm_slice train = recipe->train[i];
         train.count = train.samples_total; /* the recipe leaves it to each task */
+        struct gm_slice evaluation = recipe->evaluate[i];
+        evaluation.count *= gm_evaluation_task_count(recipe);
         slice_count(&need, &train);
-        slice_count(&need, &recipe->evaluate[i]);
+        slice_count(&need, &evaluation);
     }
     return admit(&need, err);
 }
