@@ -99,7 +99,7 @@ bool gm_estimate_takes_segments(const struct view *view, const struct gm_estimat
            gm_fit_segment(&view->job->sizes, &offer) &&
            (!gm_diloco_is_inner(recipe) || (device->features & GM_FEATURE_DILOCO) != 0) &&
            (!recipe->fed || (device->features & GM_FEATURE_FEEDS) != 0) &&
-           (!gm_recipe_saves(recipe) || (device->features & GM_FEATURE_BEST) != 0);
+           (gm_fit_recipe_features(recipe) & ~device->features) == 0;
 }
 
 static double step_ms(const struct view *view, const struct gm_estimate_device *device)

@@ -135,7 +135,9 @@ static double steps_deal(const struct view *view, const struct team *team, doubl
     const double evaluating = steps * fmin(1, evaluations_of(job) / fmax(1, steps_of(job)));
     const double replays = (double)job->recipe.replay_ppm / GM_PPM * job->recipe.shard_count;
     const double replaying = team->providers == 0 ? 0 : (steps - evaluating) * fmin(1, replays);
-    return shards_deal(view, team, (double)flops[GM_TASK_EVALUATE], evaluating, shards) +
+    return shards_deal(view, team,
+                       (double)flops[GM_TASK_EVALUATE] * gm_evaluation_task_count(&job->recipe),
+                       evaluating, shards) +
            shards_deal(view, team, (double)flops[GM_TASK_GRADIENT], replaying, shards) +
            shards_deal(view, team, 0, steps - evaluating - replaying, shards);
 }
@@ -227,8 +229,9 @@ struct plan gm_estimate_shards_plan(const struct view *view)
                                      : (struct checks){0, 0, 0};
     const double halved = fmax(0, checks.forced - ceil(view->newcomers_flops / replay));
     const double sums = steps * job->trusted_sums_flops + job->trusted_init_flops;
-    const double evaluations =
-        evaluations_of(job) * (double)job->sizes.trusted_flops[GM_TASK_EVALUATE];
+    const double evaluations = evaluations_of(job) *
+                               (double)job->sizes.trusted_flops[GM_TASK_EVALUATE] *
+                               gm_evaluation_task_count(&job->recipe);
     const double paid = job->recipe.site_count > 0 || job->unpaid ? 0 : own;
     plan.checks_flops =
         (checks.forced - halved / 2 + checks.replays) * replay + checks.replicas * own;

@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "job/diloco.h"
+#include "job/evaluation.h"
 #include "job/feed.h"
 
 static uint64_t add(uint64_t a, uint64_t b)
@@ -60,10 +61,9 @@ static double rounds_flops(const struct gm_recipe *recipe,
     const double runs = 1 + fmin(1, (double)(recipe->replay_ppm + recipe->replicate_ppm) / GM_PPM);
     double leased = (double)gm_graph_step_flops(&inner, &inner_programs) * recipe->shard_count *
                     recipe->diloco.step_count;
-    if (recipe->evaluate_every != 0) {
-        const uint32_t evaluations = (recipe->step_count - 1) / recipe->evaluate_every + 2;
-        leased += (double)gm_program_flops(programs->evaluate) * evaluations;
-    }
+    if (recipe->evaluate_every != 0)
+        leased += (double)gm_program_flops(programs->evaluate) * gm_evaluation_task_count(recipe) *
+                  gm_evaluation_count(recipe);
     return runs * leased + gm_cost_sums_flops(recipe, programs) * recipe->step_count +
            trusted_flops(recipe, programs, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});
 }
@@ -93,12 +93,8 @@ double gm_cost_job_flops(const struct gm_recipe *recipe, const struct gm_recipe_
     double sum = step * recipe->step_count;
     if (recipe->given_count < recipe->state_count)
         sum += trusted_flops(recipe, programs, (struct gm_task_id){GM_TASK_INIT, 0, 0, 0});
-    const uint32_t evaluations =
-        recipe->evaluate_every == 0 ? 0 : recipe->step_count / recipe->evaluate_every + 1;
-    if (evaluations > 0)
-        sum += trusted_flops(recipe, programs, (struct gm_task_id){GM_TASK_EVALUATE, 0, 0, 0}) *
-               evaluations;
-    return sum;
+    return sum + trusted_flops(recipe, programs, (struct gm_task_id){GM_TASK_EVALUATE, 0, 0, 0}) *
+                     gm_evaluation_task_count(recipe) * gm_evaluation_count(recipe);
 }
 
 uint64_t gm_cost_nano(uint64_t flops, uint64_t price, uint64_t *rest)
