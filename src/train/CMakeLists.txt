@@ -4,9 +4,9 @@ gm_library(NAME gm_train FOLDER train
     compose/compose_documents.c compose/compose_feeds.c compose/compose_weights.c compose/compose_words.c compose/untrained_rows.c
     compose/compose_validation.c
     generate/executor_decode.c generate/late_merge.c generate/sampler.c generate/token_writer.c
-    local/checkpoint.c local/local_executor.c local/local_job.c local/local_memory.c
+    local/checkpoint.c local/local_evaluation.c local/local_executor.c local/local_job.c local/local_memory.c
     local/local_rollouts.c local/placement.c local/refusal.c local/local_spread.c local/saver.c
-    parallel/data_parallel.c parallel/sampling.c parallel/shard_scheduler.c parallel/shards.c
+    parallel/data_parallel.c parallel/evaluation.c parallel/sampling.c parallel/shard_scheduler.c parallel/shards.c
     result/file_hash.c result/model_card.c result/result_files.c result/result_finish.c result/result_rounding.c
     result/result_sentencepiece.c result/result_weights.c
   DEPENDS gm_base gm_trust gm_backend gm_model gm_data gm_rollout gm_job gm_rules gm_executor)

@@ -10,7 +10,7 @@
 
 enum gm_memory_role {
     GM_MEMORY_MAIN,     /* runs a local job, and updates its state in place */
-    GM_MEMORY_SHARDS,   /* computes shards or replicas for another device */
+    GM_MEMORY_SHARDS,   /* computes shards, replicas and evaluations for another device */
     GM_MEMORY_SEGMENTS, /* runs traced steps, and keeps each step's input until its end */
 };
 

@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "job/diloco.h"
+#include "job/evaluation.h"
 #include "rules/sizes.h"
 
 static struct gm_job_run run_of(const struct gm_program *program, enum gm_profile profile,
@@ -119,11 +120,11 @@ enum gm_status gm_job_runs_list(const struct gm_memory_request *request, bool pa
         GM_TRY(round_add(request, out, parks ? 0 : state_bytes - out->params_bytes, err));
     else if (trains)
         GM_TRY(step_add(request, out, 0, err));
-    if (request->role == GM_MEMORY_SHARDS)
-        return GM_OK;
-    out->list[GM_BUDGET_EVALUATE] =
-        run_of(programs->evaluate, gm_graph_profile(recipe, GM_TASK_EVALUATE),
-               out->sampling_bytes - out->params_bytes);
+    const bool helps = request->role == GM_MEMORY_SHARDS;
+    if (!helps || gm_evaluation_task_count(recipe) > 1)
+        out->list[GM_BUDGET_EVALUATE] =
+            run_of(programs->evaluate, gm_graph_profile(recipe, GM_TASK_EVALUATE),
+                   helps ? 0 : out->sampling_bytes - out->params_bytes);
     if (request->role == GM_MEMORY_MAIN)
         state_run_add(out, programs->init, recipe->given_count > 0 ? out->params_bytes : 0, true);
     return GM_OK;

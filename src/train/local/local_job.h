@@ -55,9 +55,9 @@ struct gm_local {
 /* The state is empty until _start or _resume. */
 enum gm_status gm_local_new(const struct gm_composed *composed, struct gm_device *device,
                             struct gm_local **out, struct gm_error *err) GM_MUST_USE;
-/* Lets the placement's other devices compute shards and answers too, before the job has a state.
-   Its main device is the job's own. The placement must outlive the job. `now_ns` is a monotonic
-   clock. */
+/* Lets the placement's other devices compute shards, evaluations and answers too, before the job
+   has a state. Its main device is the job's own. The placement must outlive the job. `now_ns` is a
+   monotonic clock. */
 enum gm_status gm_local_spread(struct gm_local *local, const struct gm_placement *placement,
                                uint64_t (*now_ns)(void), struct gm_error *err) GM_MUST_USE;
 void gm_local_free(struct gm_local *local); /* NULL is allowed */

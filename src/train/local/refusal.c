@@ -71,7 +71,8 @@ static uint32_t dose_count(const struct adviser *a, enum remedy remedy)
             count += shards_suit(&job->train, shards);
         return count;
     case EVALUATION:
-        return a->composed->programs.evaluate != NULL && job->train.eval_batches > 1;
+        return job->version < 3 && a->composed->programs.evaluate != NULL &&
+               job->train.eval_batches > 1;
     case SEQ:
         return job->train.seq >= STEPS ? STEPS - 1 : 0;
     case QUANTIZE:

@@ -23,6 +23,16 @@ bool gm_parallel_member_pins(const struct gm_parallel_member *member)
     return member->memory->host_bytes == 0;
 }
 
+bool gm_parallel_member_keeps_up(const struct gm_parallel_member *member,
+                                 const struct gm_step *step)
+{
+    const struct gm_device *first = gm_executor_device(step->executor),
+                           *own = gm_executor_device(member->executor);
+    const enum gm_profile profile = step->recipe->profile;
+    return own->kernel_at == first->kernel_at &&
+           (own->native == profile || first->native != profile || !gm_profile_is_tensor(profile));
+}
+
 enum gm_status gm_parallel_member_check(struct gm_parallel_member *member, enum gm_status status,
                                         struct gm_error *err)
 {

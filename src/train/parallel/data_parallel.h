@@ -8,8 +8,8 @@
    The shards of a DiLoCo job's outer recipe are its replicas, so there each device runs whole
    replicas.
 
-   Threads: one caller, which drives the main device. Each other member has a thread while shards or
-   answers are computed. At all other times no member is in use. */
+   Threads: one caller, which drives the main device. Each other member has a thread while shards,
+   evaluations or answers are computed. At all other times no member is in use. */
 #ifndef GM_TRAIN_DATA_PARALLEL_H
 #define GM_TRAIN_DATA_PARALLEL_H
 
@@ -69,6 +69,20 @@ enum gm_status gm_data_parallel_reduce(struct gm_data_parallel *all, const struc
                                        struct gm_parallel_shards shards,
                                        struct gm_step_results *out,
                                        struct gm_error *err) GM_MUST_USE;
+
+struct gm_parallel_tasks {
+    uint32_t count;
+    /* Runs in any member's thread, with that member's executor in `step`. */
+    enum gm_status (*run)(void *ctx, const struct gm_step *step, uint32_t task,
+                          struct gm_error *err);
+    void *ctx;
+};
+
+/* Runs each task of an evaluation once, on a member that has the step's parameters. If several
+   fail, the failure is that of the first. If `all` is NULL, the main device runs them alone. */
+enum gm_status gm_data_parallel_evaluate(struct gm_data_parallel *all, const struct gm_step *step,
+                                         struct gm_parallel_tasks tasks,
+                                         struct gm_error *err) GM_MUST_USE;
 
 /* gm_step_decode, with the answers divided among the members that can sample. `answered` is called
    from their threads, one call at a time. If `all` is NULL, the main device samples alone. */

@@ -18,16 +18,10 @@ struct share {
     struct gm_error error;
 };
 
-/* Shares are equal, so a CPU beside a GPU, or a GPU that has to emulate the profile, would only
-   delay the step. */
 static bool samples(const struct gm_parallel_member *member, const struct gm_step *step)
 {
-    const struct gm_device *first = gm_executor_device(step->executor),
-                           *own = gm_executor_device(member->executor);
-    const enum gm_profile profile = step->recipe->profile;
-    return own == first ||
-           (member->memory->decoding.rows > 0 && own->kernel_at == first->kernel_at &&
-            (own->native == profile || first->native != profile || !gm_profile_is_tensor(profile)));
+    return member->executor == step->executor ||
+           (member->memory->decoding.rows > 0 && gm_parallel_member_keeps_up(member, step));
 }
 
 /* Gives the share the answers from `begin` to before `end`, counted through all requests. Those to

@@ -25,6 +25,10 @@ struct gm_data_parallel {
 void gm_parallel_result_free(struct gm_task_result *result);
 /* Whether the member may pin a block. Its plan comes first, if that needs host memory. */
 bool gm_parallel_member_pins(const struct gm_parallel_member *member);
+/* Whether the member is of the main device's kind. Where work is not divided by measured speeds, a
+   CPU beside a GPU, or a GPU that has to emulate the profile, would only cause a delay. */
+bool gm_parallel_member_keeps_up(const struct gm_parallel_member *member,
+                                 const struct gm_step *step);
 /* Records a failure as the member's, puts its name before the text, and returns `status`. */
 enum gm_status gm_parallel_member_check(struct gm_parallel_member *member, enum gm_status status,
                                         struct gm_error *err) GM_MUST_USE;
