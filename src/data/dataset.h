@@ -188,9 +188,9 @@ struct gm_split {
 
 /* A share (0 to 0.5) of the samples, rounded down but at least one when the share is above 0. */
 uint64_t gm_split_held_out(uint64_t sample_count, double share);
-/* The last `validation` share of the samples is for validation. GM_INVALID when less than `batch`
+/* The last `held_back` samples are for validation. GM_INVALID when less than `batch`
    samples are left to train on. */
-enum gm_status gm_split_make(uint64_t sample_count, double validation, uint64_t batch,
+enum gm_status gm_split_make(uint64_t sample_count, uint64_t held_back, uint64_t batch,
                              struct gm_split *out, struct gm_error *err) GM_MUST_USE;
 
 /* The x (field 0) and y (field 1) slices of the training part, shuffled by `order_seed`, or of the

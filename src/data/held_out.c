@@ -4,7 +4,6 @@
 #include <math.h>
 
 #include "base/mem.h"
-#include "kernels/num/feistel.h"
 
 static enum gm_status no_memory(struct gm_error *err)
 {
@@ -19,10 +18,9 @@ static const uint64_t DRAW_EPOCH = UINT64_MAX;
 
 struct draw {
     struct gm_blob_store *store;
-    struct gm_feistel order; /* its first `count` rows are held out */
-    uint64_t count;
-    bool *held;      /* by row */
-    uint8_t *buffer; /* COPY_BYTES */
+    const bool *held;               /* by row */
+    const struct gm_feistel *order; /* begins with the held-out rows; NULL: they keep their own */
+    uint8_t *buffer;                /* COPY_BYTES */
 };
 
 static enum gm_status rows_copy(const struct draw *draw, const struct gm_dataset_field *field,
@@ -43,16 +41,18 @@ static enum gm_status rows_copy(const struct draw *draw, const struct gm_dataset
 static enum gm_status rows_write(const struct draw *draw, const struct gm_dataset_field *field,
                                  struct gm_blob_writer *writer, struct gm_error *err)
 {
+    const uint64_t rows = field->desc.dims[0];
     uint64_t first = 0;
-    for (uint64_t row = 0; row <= draw->order.n; row++) {
-        if (row < draw->order.n && !draw->held[row])
+    for (uint64_t row = 0; row <= rows; row++) {
+        if (row < rows && !draw->held[row])
             continue;
         GM_TRY(rows_copy(draw, field, first, row, writer, err));
         first = row + 1;
     }
-    for (uint64_t i = 0; i < draw->count; i++) {
-        const uint64_t row = gm_feistel_at(&draw->order, i);
-        GM_TRY(rows_copy(draw, field, row, row + 1, writer, err));
+    for (uint64_t i = 0; i < rows; i++) {
+        const uint64_t row = draw->order != NULL ? gm_feistel_at(draw->order, i) : i;
+        if (draw->held[row])
+            GM_TRY(rows_copy(draw, field, row, row + 1, writer, err));
     }
     return GM_OK;
 }
@@ -73,38 +73,52 @@ static enum gm_status field_write(const struct draw *draw, const struct gm_datas
     return GM_OK;
 }
 
+struct gm_feistel gm_held_out_order(uint64_t count, uint64_t seed)
+{
+    return gm_feistel_begin(seed, DRAW_EPOCH, count);
+}
+
 void gm_held_out_mark(bool *held, uint64_t count, uint64_t held_count, uint64_t seed)
 {
-    const struct gm_feistel order = gm_feistel_begin(seed, DRAW_EPOCH, count);
+    const struct gm_feistel order = gm_held_out_order(count, seed);
     for (uint64_t i = 0; i < held_count; i++)
         held[gm_feistel_at(&order, i)] = true;
+}
+
+static enum gm_status rows_move(struct gm_dataset *dataset, const bool *held,
+                                const struct gm_feistel *order, struct gm_error *err)
+{
+    assert(dataset->field_count == 2 && dataset->fields[0].desc.dims[0] > 0);
+    struct gm_dataset drawn = {.store = dataset->store};
+    const struct draw draw = {dataset->store, held, order, gm_mem_new(COPY_BYTES, 1)};
+    enum gm_status status =
+        draw.buffer != NULL ? field_write(&draw, &dataset->fields[0], &drawn, err) : no_memory(err);
+    if (status == GM_OK)
+        status = field_write(&draw, &dataset->fields[1], &drawn, err);
+    gm_mem_free(draw.buffer);
+    gm_dataset_fini(status == GM_OK ? dataset : &drawn);
+    if (status == GM_OK)
+        *dataset = drawn;
+    return status;
+}
+
+enum gm_status gm_held_out_move(struct gm_dataset *dataset, const bool *held, struct gm_error *err)
+{
+    return rows_move(dataset, held, NULL, err);
 }
 
 enum gm_status gm_held_out_draw(struct gm_dataset *dataset, uint64_t count, uint64_t seed,
                                 struct gm_error *err)
 {
     const uint64_t rows = dataset->fields[0].desc.dims[0];
-    assert(dataset->field_count == 2 && count <= rows && rows > 0);
-    struct gm_dataset drawn = {.store = dataset->store};
-    const struct draw draw = {.store = dataset->store,
-                              .order = gm_feistel_begin(seed, DRAW_EPOCH, rows),
-                              .count = count,
-                              .held = gm_mem_new(rows, sizeof(bool)),
-                              .buffer = gm_mem_new(COPY_BYTES, 1)};
-    enum gm_status status = GM_NO_MEMORY;
-    if (draw.held != NULL && draw.buffer != NULL) {
-        gm_held_out_mark(draw.held, draw.order.n, draw.count, seed);
-        status = field_write(&draw, &dataset->fields[0], &drawn, err);
-    } else {
-        (void)no_memory(err);
-    }
-    if (status == GM_OK)
-        status = field_write(&draw, &dataset->fields[1], &drawn, err);
-    gm_mem_free(draw.held);
-    gm_mem_free(draw.buffer);
-    gm_dataset_fini(status == GM_OK ? dataset : &drawn);
-    if (status == GM_OK)
-        *dataset = drawn;
+    const struct gm_feistel order = gm_held_out_order(rows, seed);
+    bool *held = gm_mem_new(rows, sizeof *held);
+    assert(count <= rows);
+    if (held == NULL)
+        return no_memory(err);
+    gm_held_out_mark(held, rows, count, seed);
+    const enum gm_status status = rows_move(dataset, held, &order, err);
+    gm_mem_free(held);
     return status;
 }
 

@@ -73,10 +73,9 @@ uint64_t gm_split_held_out(uint64_t sample_count, double share)
     return count == 0 && share > 0 && sample_count > 0 ? 1 : count;
 }
 
-enum gm_status gm_split_make(uint64_t sample_count, double validation, uint64_t batch,
+enum gm_status gm_split_make(uint64_t sample_count, uint64_t held_back, uint64_t batch,
                              struct gm_split *out, struct gm_error *err)
 {
-    const uint64_t held_back = gm_split_held_out(sample_count, validation);
     if (sample_count - held_back < batch)
         return gm_error_set(err, GM_INVALID,
                             "the data gives %" PRIu64 " samples, less %" PRIu64

@@ -1,10 +1,8 @@
 #include "rollout/prompt_split.h"
 
 #include <stdlib.h>
-#include <string.h>
 
 #include "base/mem.h"
-#include "data/held_out.h"
 
 enum { OUTLIER_TIMES = 4, OUTLIER_PART = 100, UNUSUAL_PART = 20 };
 
@@ -41,27 +39,20 @@ static void limit_choose(const struct gm_prompts *prompts, bool skips_outliers, 
     }
 }
 
-/* The draw is among all prompts, so another limit holds out the same ones. */
-static void indices_fill(const struct gm_prompts *prompts,
-                         const struct gm_prompt_split_rules *rules, bool *held,
+static void indices_fill(const struct gm_prompts *prompts, const bool *held,
                          struct gm_prompt_split *out)
 {
-    const size_t count = gm_prompts_count(prompts);
-    const size_t drawn = gm_split_held_out(rules->training_end, rules->share);
-    const size_t tail = rules->training_end - (rules->shuffles ? 0 : drawn);
     size_t at = 0;
-    memset(held + tail, true, count - tail);
-    if (rules->shuffles)
-        gm_held_out_mark(held, rules->training_end, drawn, rules->seed);
     for (int validation = 0; validation < 2; validation++) {
         out->training_count = at;
-        for (size_t i = 0; i < count; i++) {
+        for (size_t i = 0; i < gm_prompts_count(prompts); i++) {
             if (held[i] == validation && gm_prompts_at(prompts, i)->count <= out->limit)
                 out->indices[at++] = i;
+            else if (held[i] && validation)
+                out->skipped_validation_count++;
         }
     }
     out->validation_count = at - out->training_count;
-    out->skipped_validation_count = count - rules->training_end + drawn - out->validation_count;
 }
 
 enum gm_status gm_prompt_split_make(const struct gm_prompts *prompts,
@@ -70,14 +61,12 @@ enum gm_status gm_prompt_split_make(const struct gm_prompts *prompts,
 {
     const size_t count = gm_prompts_count(prompts);
     uint32_t *lengths = gm_mem_new(count, sizeof *lengths);
-    bool *held = gm_mem_new(count, sizeof *held);
     *out = (struct gm_prompt_split){.indices = gm_mem_new(count, sizeof *out->indices)};
-    const bool made = lengths != NULL && held != NULL && out->indices != NULL;
+    const bool made = lengths != NULL && out->indices != NULL;
     if (made) {
         limit_choose(prompts, rules->skips_outliers, lengths, out);
-        indices_fill(prompts, rules, held, out);
+        indices_fill(prompts, rules->held, out);
     }
     gm_mem_free(lengths);
-    gm_mem_free(held);
     return made ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }

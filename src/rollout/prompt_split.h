@@ -1,8 +1,8 @@
 /* A GRPO job needs held-out prompts to measure its progress, and its longest prompt sets the row
    length, and so the price, of every step.
 
-   This module sorts each prompt into training, validation or skipped. It first chooses the held-out
-   prompts among all of them, and then skips those above a length limit. Another limit therefore
+   This module sorts each prompt into training, validation or skipped. The held-out prompts are
+   chosen among all of them, before those above a length limit are skipped. Another limit therefore
    never moves a prompt between training and validation. Both sets keep the order of the files. */
 #ifndef GM_ROLLOUT_PROMPT_SPLIT_H
 #define GM_ROLLOUT_PROMPT_SPLIT_H
@@ -10,12 +10,9 @@
 #include "rollout/prompts.h"
 
 struct gm_prompt_split_rules {
-    size_t training_end; /* The prompts from this index on come from validation files. */
-    double share;        /* This share of the earlier prompts is held out. */
-    bool shuffles;       /* The share is drawn at random instead of taken from the end. */
+    const bool *held; /* This says of each prompt whether it is for validation. */
     /* Prompts of over four times the median length are skipped if they are at most 1 %. */
     bool skips_outliers;
-    uint64_t seed;
 };
 
 struct gm_prompt_split {

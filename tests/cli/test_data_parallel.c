@@ -201,6 +201,48 @@ Test(replicas, every_device_stays_within_the_least_memory_for_its_role)
     bench_job_close(&job);
 }
 
+static float loss_after_a_step(struct rig *rig)
+{
+    struct gm_error err = {.status = GM_OK};
+    cr_assert_eq(gm_local_step(rig->local, &err), GM_OK, "%s", err.text);
+    for (int i = 0; i < DEVICES_MAX; i++)
+        rig->spies[i].run_count = 0;
+    cr_assert_eq(gm_local_evaluate(rig->local, &err), GM_OK, "%s", err.text);
+    return rig->local->loss_validation;
+}
+
+Test(replicas, devices_share_an_evaluation_within_their_least_memory_and_give_the_loss_of_one)
+{
+    struct gm_error err = {.status = GM_OK};
+    struct bench_job job;
+    struct gm_composed composed;
+    struct rig rig;
+    uint64_t main_bytes, shard_bytes;
+    bench_job_open(&job, 3);
+    const struct gm_job_source source = {.path = gm_folder_path(&job.folder, "job.json"),
+                                         .setting_count = 1,
+                                         .settings = {"version=3"}};
+    cr_assert_eq(gm_compose_source(&source, GM_COMPOSE_TRAINING, job.store, &composed, &err), GM_OK,
+                 "%s", err.text);
+    cr_assert_eq(composed.recipe.evaluate_tasks, 49);
+    rig_open(&rig, &composed, 1, NULL);
+    const float alone = loss_after_a_step(&rig);
+    rig_close(&rig);
+
+    least_find(&composed, &main_bytes, &shard_bytes);
+    rig_open(&rig, &composed, 3, (uint64_t[]){main_bytes, shard_bytes, shard_bytes});
+    rig.spies[0].slow = true;
+    cr_assert_eq(loss_after_a_step(&rig), alone);
+    cr_assert_eq(rig.spies[0].run_count + rig.spies[1].run_count + rig.spies[2].run_count, 49);
+    for (int i = 0; i < DEVICES_MAX; i++)
+        rig.spies[i].lost = true;
+    cr_assert_eq(gm_local_evaluate(rig.local, &err), GM_UNAVAILABLE);
+    cr_assert_not_null(strstr(err.text, "unplugged"), "%s", err.text);
+    rig_close(&rig);
+    gm_composed_fini(&composed);
+    bench_job_close(&job);
+}
+
 Test(replicas, a_failed_shard_ends_the_step_and_leaves_the_state)
 {
     struct bench_job job;

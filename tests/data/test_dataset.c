@@ -240,7 +240,7 @@ Test(dataset, arrays_become_what_the_model_takes)
 
     /* The last rows, read back through a slice of the validation part. */
     struct gm_split split;
-    cr_assert_eq(gm_split_make(17, 0.2, 4, &split, &err), GM_OK);
+    cr_assert_eq(gm_split_make(17, gm_split_held_out(17, 0.2), 4, &split, &err), GM_OK);
     cr_assert_eq(split.validation_count, 3);
     struct gm_slice slice = gm_dataset_slice(&set, &split, 0, true, 0, 1);
     slice.count = 3;
@@ -318,15 +318,15 @@ Test(dataset, data_shorter_than_a_batch_is_refused)
 {
     struct gm_split split;
     struct gm_error err = {0};
-    cr_assert_eq(gm_split_make(100, 0.05, 95, &split, &err), GM_OK);
+    cr_assert_eq(gm_split_make(100, gm_split_held_out(100, 0.05), 95, &split, &err), GM_OK);
     cr_assert_eq(split.train_count, 95);
     cr_assert_eq(split.validation_first, 95);
     cr_assert_eq(split.validation_count, 5);
-    cr_assert_eq(gm_split_make(100, 0.05, 96, &split, &err), GM_INVALID);
+    cr_assert_eq(gm_split_make(100, gm_split_held_out(100, 0.05), 96, &split, &err), GM_INVALID);
     cr_assert_str_eq(err.text,
                      "the data gives 100 samples, less 5 for validation: 95 are fewer than "
                      "one batch of 96");
-    cr_assert_eq(gm_split_make(0, 0.05, 1, &split, &err), GM_INVALID);
-    cr_assert_eq(gm_split_make(3, 0.01, 2, &split, &err), GM_OK);
+    cr_assert_eq(gm_split_make(0, gm_split_held_out(0, 0.05), 1, &split, &err), GM_INVALID);
+    cr_assert_eq(gm_split_make(3, gm_split_held_out(3, 0.01), 2, &split, &err), GM_OK);
     cr_assert_eq(split.validation_count, 1, "a share above 0 holds at least one sample back");
 }

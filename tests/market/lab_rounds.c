@@ -39,14 +39,16 @@ static void rounds_write(const void *ctx, const char *folder, char path[static P
                        "\"diloco\": {\"replicas\": %u, \"inner_steps\": %u},", given->replicas,
                        given->inner_steps);
     (void)snprintf(job, sizeof job,
-                   "{\"name\": \"rounds\", \"model\": {\"config\": \"config.json\"},"
+                   "{\"version\": %d, \"name\": \"rounds\","
+                   " \"model\": {\"config\": \"config.json\"},"
                    " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": %s},"
                    " \"verify\": {%s}, \"train\": {%s %s \"steps\": %u, \"batch\": %u, \"seq\": 8,"
                    " \"shards\": %u, \"dropout\": 0, \"eval_every\": %u, \"eval_batches\": 1,"
                    " \"optimizer\": {\"name\": \"sgd\", \"lr\": 1}}}",
-                   given->evaluates ? "0.2" : "0", given->verify == NULL ? "" : given->verify,
-                   rounds, given->train == NULL ? "" : given->train, given->steps,
-                   2 * given->replicas, 2 * given->replicas, given->inner_steps);
+                   given->version_3 ? 3 : 1, given->evaluates ? "0.2" : "0",
+                   given->verify == NULL ? "" : given->verify, rounds,
+                   given->train == NULL ? "" : given->train, given->steps, 2 * given->replicas,
+                   2 * given->replicas, given->inner_steps);
     file_write(path, folder, "job.json", job);
 }
 

@@ -135,6 +135,7 @@ static enum gm_status budget_refill(struct telling *telling, struct gm_market_si
 static void machines_cast(const struct gm_rounds_story *story, struct gm_market_sim *sim)
 {
     const uint64_t claimed = sim->jobs->cost.step_flops * 1000 / GM_ROUNDS_STEP_MS;
+    const uint64_t newest = story->version_3 ? GM_FEATURE_VERSION_3 : GM_FEATURE_DILOCO;
     sim->machines->claimed_flops_per_s = claimed;
     if (!story->able_house)
         sim->machines->segment_bytes = 0;
@@ -147,7 +148,7 @@ static void machines_cast(const struct gm_rounds_story *story, struct gm_market_
         const uint32_t times = role->slow_times == 0 ? 1 : role->slow_times;
         machine->flops_per_s /= times;
         machine->claimed_flops_per_s = claimed / (role->boasts ? 1 : times);
-        machine->features &= role->old ? ~GM_FEATURE_DILOCO : UINT64_MAX;
+        machine->features &= role->old ? ~newest : UINT64_MAX;
     }
 }
 
@@ -329,6 +330,7 @@ struct gm_rounds_end gm_rounds_tell(const struct gm_rounds_story *story)
                                              .steps = telling.story.steps,
                                              .ordinary = i > 0 && story->neighbour != 2,
                                              .evaluates = story->evaluates,
+                                             .version_3 = story->version_3,
                                              .train = story->train,
                                              .verify = story->verify};
         gm_lab_rounds_init(&labs[i], &rounds);

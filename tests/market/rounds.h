@@ -13,7 +13,7 @@ struct gm_rounds_worker {
     enum gm_misconduct misconduct;
     uint32_t slow_times; /* 0: as fast as the others */
     bool boasts;         /* its benchmark does not show that */
-    bool old;            /* it lacks GM_FEATURE_DILOCO */
+    bool old;            /* it lacks GM_FEATURE_DILOCO, or in such a story version 3 */
 };
 
 enum gm_rounds_blow {
@@ -42,6 +42,7 @@ struct gm_rounds_story {
     uint32_t replicas, inner_steps, steps, worker_count;
     const char *train, *verify; /* further fields of these sections, those of `train` with commas */
     bool evaluates;
+    bool version_3;  /* an evaluation has a task for each shard */
     bool able_house; /* the trusted worker is as fast as the others; else it only takes outer steps
                       */
     struct gm_rounds_worker workers[GM_ROUNDS_WORKERS_MAX];

@@ -59,9 +59,12 @@ Test(diloco, workers_fetch_the_weights_once_and_then_updates)
 
 Test(diloco, old_workers_get_no_replica)
 {
-    const struct gm_rounds_end end =
-        gm_rounds_tell_done(STORY(.evaluates = true, .workers = {{.old = true}, {.old = true}}));
-    cr_assert_eq(end.workers[0].honest_flops + end.workers[1].honest_flops, 0);
+    for (int version_3 = 0; version_3 < 2; version_3++) {
+        const struct gm_rounds_end end =
+            gm_rounds_tell_done(STORY(.evaluates = true, .version_3 = version_3,
+                                      .workers = {{.old = true}, {.old = true}}));
+        cr_assert_eq(end.workers[0].honest_flops + end.workers[1].honest_flops, 0);
+    }
 }
 
 Test(diloco, a_trusted_worker_runs_the_job_if_nobody_else_can)
@@ -166,8 +169,9 @@ Test(diloco, a_forger_is_banned_and_earns_nothing)
 {
     for (enum gm_misconduct how = GM_FORGES_STEPS; how <= GM_FORGES_EVALUATIONS; how++) {
         const struct gm_rounds_end end = gm_rounds_tell_done(
-            STORY(.worker_count = 3, .evaluates = true, .steps = 36, .verify = two_keys,
-                  .able_house = how != GM_FORGES_EVALUATIONS, .workers = {LIAR(how)}));
+            STORY(.worker_count = 3, .evaluates = true, .version_3 = how == GM_FORGES_EVALUATIONS,
+                  .steps = 36, .verify = two_keys, .able_house = how != GM_FORGES_EVALUATIONS,
+                  .workers = {LIAR(how)}));
         cr_assert(end.workers[0].banned, "misconduct %d", (int)how);
         cr_assert_eq(end.workers[0].earned_flops, 0, "misconduct %d", (int)how);
     }
@@ -413,6 +417,7 @@ static struct gm_rounds_story story_draw(uint64_t seed)
     story.worker_count = 3 + below(&state, 5);
     story.verify = verifies[below(&state, 3)];
     story.evaluates = below(&state, 2) == 0;
+    story.version_3 = seed % 2 == 0;
     story.train = story.evaluates ? trains[below(&state, 3)] : "";
     story.able_house = below(&state, 2) == 0;
     story.stormy = below(&state, 2) == 0;

@@ -239,6 +239,7 @@ static void rounds_draw(struct gm_lab *lab, uint64_t *state, size_t index)
     job.inner_steps = 1 + below(state, 3);
     job.steps = job.inner_steps * (1 + below(state, 3)) + below(state, 2);
     job.evaluates = below(state, 2) == 0;
+    job.version_3 = index == 1;
     job.verify = below(state, 3) == 0 ? "\"replicate\": 1" : NULL;
     gm_lab_rounds_init(lab, &job);
 }
@@ -284,6 +285,7 @@ static void lab_draw(struct gm_lab *lab, uint64_t *state, size_t index, enum mod
         job.evaluate_every = 1;
         job.patience = 2;
     }
+    job.evaluate_tasks = job.sites ? 0 : (uint32_t)(job.seed / 4 % 4);
     gm_lab_init(lab, &job);
 }
 

@@ -87,12 +87,12 @@ static void compose(struct kit_job *job, struct kit_shape shape, const char *mod
         (void)snprintf(diloco, sizeof diloco, "\"diloco\": {\"replicas\": 2, \"inner_steps\": %d},",
                        shape.inner_steps);
     (void)snprintf(text, sizeof text,
-                   "{\"name\": \"segment\", %s,"
+                   "{\"version\": %d, \"name\": \"segment\", %s,"
                    " \"data\": {\"kind\": \"bytes\", \"path\": \"text.txt\", \"validation\": %s},"
                    " \"train\": {\"steps\": %d, \"batch\": %d, \"seq\": %d, \"shards\": %d, %s%s"
                    " \"eval_batches\": 2, \"seed\": 3, \"dropout\": 0, \"clip_norm\": 1.0,"
                    " \"optimizer\": {\"name\": \"adamw\", \"lr\": 0.001, \"weight_decay\": 0.1}}}",
-                   model, shape.eval_every > 0 ? "0.1" : "0",
+                   shape.version_3 ? 3 : 1, model, shape.eval_every > 0 ? "0.1" : "0",
                    KIT_STEPS * (shape.inner_steps > 0 ? shape.inner_steps : 1), shape.shards,
                    shape.seq, shape.shards, every, diloco);
     text_write(job, "job.json", text);
@@ -141,9 +141,11 @@ void kit_job_open(struct kit_job *job, struct kit_shape shape)
 {
     struct gm_device *device = device_open();
     struct gm_hash name;
-    if (shape.width == 0)
-        shape = (struct kit_shape){shape.shards, shape.eval_every, shape.adapter,    32, 1,
-                                   16,           shape.window,     shape.inner_steps};
+    if (shape.width == 0) {
+        shape.width = 32;
+        shape.layers = 1;
+        shape.seq = 16;
+    }
     *job = (struct kit_job){.folder = gm_folder_new(), .recipe = &job->composed.recipe};
     files_write(job, shape);
     MUST(gm_blob_store_open(gm_folder_path(&job->folder, "blobs"), 0, &job->store, &kit_err));
@@ -350,6 +352,14 @@ static enum gm_status flip_before(struct gm_run *run, struct gm_error *err)
     return GM_OK;
 }
 
+static bool reads_sample(const struct gm_task *task, uint64_t position)
+{
+    const struct gm_task_input *input = task->inputs;
+    while (input->kind != GM_TASK_INPUT_SLICE)
+        input++;
+    return input->slice.position == position;
+}
+
 static enum gm_status flip_after(struct gm_run *run, struct gm_task_result *out,
                                  struct gm_error *err)
 {
@@ -359,6 +369,8 @@ static enum gm_status flip_after(struct gm_run *run, struct gm_task_result *out,
     uint32_t bits, node, number;
     out->diverged = false; /* a liar does not own up to NaN either */
     if (run->task.step != flip_of.task.step || !gm_hash_equal(&run->task.program, &flip_program))
+        return GM_OK;
+    if (flip_of.task.kind == GM_TASK_EVALUATE && !reads_sample(&run->task, flip_of.task.index))
         return GM_OK;
     struct gm_task_output *output = &out->outputs[flip_of.output];
     struct gm_buffer *buffer = run->outputs[flip_of.output];

@@ -23,6 +23,7 @@ struct kit_shape {
     bool adapter;           /* on a Llama; otherwise all of a GPT-2 is trained */
     int width, layers, seq; /* 0: tiny */
     int window;             /* of an adapter's base: keys that a query sees; 0: all */
+    bool version_3;         /* an evaluation has two tasks for each shard */
     int inner_steps;        /* not 0: DiLoCo with two replicas, and KIT_STEPS counts rounds */
 };
 
@@ -77,7 +78,8 @@ void kit_run(struct kit_worker *worker, uint32_t first, uint32_t count);
 
 /* A bit that a worker gets wrong, in every run of one task. */
 struct kit_flip {
-    struct gm_task_id task; /* of several such tasks in the step, all */
+    struct gm_task_id
+        task; /* of several such tasks in the step, all; but of an evaluation this one */
     uint32_t output;
     uint64_t element;
 };

@@ -148,6 +148,19 @@ Test(diloco, every_task_of_every_step_has_evidence)
     end();
 }
 
+Test(diloco, an_evaluation_of_several_tasks_gives_the_loss_of_train_and_has_evidence)
+{
+    kit_job_open(&job,
+                 (struct kit_shape){
+                     .shards = 2, .eval_every = INNER, .inner_steps = INNER, .version_3 = true});
+    kit_worker_open(&worker, &job, 1, GM_LIE_NONE);
+    const uint32_t step = evaluation_step(1);
+    cr_assert_eq(gm_segment_task_count(job.recipe, step), 4);
+    honest_check(step, 1);
+    cr_assert_eq(gm_held_step_commit(worker.held[step])->validation[0], job.validations[1]);
+    end();
+}
+
 Test(diloco, a_replica_of_one_step_has_evidence)
 {
     kit_job_open(&job, (struct kit_shape){.shards = 2, .inner_steps = 1});

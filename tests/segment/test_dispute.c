@@ -107,6 +107,15 @@ Test(dispute, one_bit_in_any_output_of_a_gradient_or_evaluation_is_proven)
     kit_job_close(&job);
 }
 
+Test(dispute, one_bit_in_any_task_of_an_evaluation_is_proven)
+{
+    kit_job_open(&job, (struct kit_shape){.shards = 2, .eval_every = 1, .version_3 = true});
+    cr_assert_eq(job.recipe->evaluate_tasks, 4);
+    for (uint32_t task = 0; task < 4; task++)
+        flips_find((struct gm_task_id){GM_TASK_EVALUATE, 2, 0, task});
+    kit_job_close(&job);
+}
+
 Test(dispute, one_bit_in_any_output_of_an_update_is_proven)
 {
     kit_job_open(&job, (struct kit_shape){.shards = 2, .adapter = true});

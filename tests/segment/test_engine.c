@@ -72,6 +72,11 @@ Test(engine, trees_of_shards_give_the_bits_of_train)
     cuts_check((struct kit_shape){.shards = 18});
 }
 
+Test(engine, evaluations_of_several_tasks_give_the_bits_of_train)
+{
+    cuts_check((struct kit_shape){.shards = 2, .eval_every = 1, .version_3 = true});
+}
+
 Test(engine, an_adapter_gives_the_bits_of_train)
 {
     cuts_check((struct kit_shape){.shards = 1, .adapter = true});

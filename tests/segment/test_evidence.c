@@ -77,6 +77,18 @@ Test(evidence, every_value_of_every_task_can_be_opened)
     end();
 }
 
+Test(evidence, every_task_of_an_evaluation_can_be_opened)
+{
+    struct kit_query q;
+    begin((struct kit_shape){.shards = 2, .eval_every = 1, .version_3 = true}, GM_LIE_NONE, 1);
+    cr_assert_eq(gm_segment_task_count(job.recipe, 0), 4 + 2 + 1 + 4);
+    for (uint32_t task = 0; task < gm_segment_task_count(job.recipe, 0); task++) {
+        full_set_init(&q, 0, task);
+        cr_assert_eq(outcome_of(&q), GM_AUDIT_RIGHT, "%s", q.result.text);
+    }
+    end();
+}
+
 /* ---- what proves nothing ---- */
 
 static void expect_unanswered(struct kit_query *q, struct gm_bytes evidence, const char *words)
@@ -169,6 +181,30 @@ Test(evidence, nothing_may_be_left_out)
     less.part = (struct gm_reply_part){.attestation = pieces.part.attestation};
     expect_pieces_fail(&q, &less, ""); /* as if the challenge exceeded the limits */
     gm_fraud_blobs_fini(&pieces.part.inputs);
+    kit_query_fini(&q);
+    end();
+}
+
+/* The worker computes every task rightly, but commits to the mean of other results. */
+Test(evidence, a_validation_loss_must_come_from_the_results_of_all_tasks)
+{
+    struct kit_query q;
+    uint8_t results[sizeof(struct gm_evaluation_part) * 2 * 4];
+    begin((struct kit_shape){.shards = 2, .eval_every = 1, .version_3 = true}, GM_LIE_NONE, 1);
+    full_set_init(&q, 0, 4);
+    MUST(kit_answer(&q));
+    struct pieces honest = pieces_of(&q);
+    cr_assert_eq(gm_manifest_evaluations_bytes(job.recipe), sizeof results);
+    for (size_t at = 0; at < sizeof results; at += sizeof(uint32_t)) {
+        struct pieces pieces = honest;
+        memcpy(results, honest.manifest.evaluations, sizeof results);
+        results[at + 2] ^= 1;
+        pieces.manifest.evaluations = results;
+        const struct gm_step_commit commit = gm_manifest_commit(&pieces.manifest);
+        memcpy(q.asked.commit.validation, commit.validation, sizeof commit.validation);
+        expect_pieces_fail(&q, &pieces, "a committed loss");
+    }
+    gm_fraud_blobs_fini(&honest.part.inputs);
     kit_query_fini(&q);
     end();
 }

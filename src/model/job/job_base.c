@@ -83,6 +83,7 @@ enum gm_status gm_job_base_defaults(struct gm_job *job, const json_t **data, con
         kept[1] = json_object();
         done = json_object_set_new(root, "train", kept[1]) == 0;
     }
+    job->data.validation_open = json_object_get(kept[0], "validation") == NULL;
     job->train.batch_open = json_object_get(kept[1], "batch") == NULL;
     for (int i = 0; i < 2; i++) {
         if (done && json_is_object(kept[i])) /* else the parser says what it is */

@@ -15,10 +15,11 @@ enum gm_held_out {
 
 struct gm_job_data {
     enum gm_data_kind kind;
-    const char *path;   /* a pattern; NULL for ARRAYS */
-    const char *x, *y;  /* ARRAYS: .npy files; PRIVATE: what is evaluated on, or NULL */
-    const json_t *sets; /* PRIVATE: a card (job/card.h) for each shard */
-    double validation;  /* share of the samples that is held out */
+    const char *path;     /* a pattern; NULL for ARRAYS */
+    const char *x, *y;    /* ARRAYS: .npy files; PRIVATE: what is evaluated on, or NULL */
+    const json_t *sets;   /* PRIVATE: a card (job/card.h) for each shard */
+    double validation;    /* share of the samples that is held out */
+    bool validation_open; /* the file leaves it to the default */
     enum gm_held_out held_out;
     const char *validation_path; /* GM_HELD_OUT_FILES: a pattern */
     const json_t *columns;       /* TEXT: NULL, or fields and what the files call them */

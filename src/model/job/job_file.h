@@ -59,9 +59,10 @@ struct gm_job_train {
     uint64_t seed;              /* of the sample order and all that is random but the start */
     uint64_t eval_every;        /* steps between evaluations; the last step is always evaluated */
     uint64_t eval_batches;      /* batches per evaluation, fewer when the data has fewer */
-    uint64_t save_every;        /* steps between checkpoints; 0: the file does not say */
-    uint64_t early_stopping;    /* evaluations without a better loss that end the job; 0: never */
-    bool dropout_off;           /* the file says "dropout": 0 */
+    bool eval_every_open, eval_batches_open; /* the file leaves them to the defaults */
+    uint64_t save_every;     /* steps between checkpoints; 0: the file does not say */
+    uint64_t early_stopping; /* evaluations without a better loss that end the job; 0: never */
+    bool dropout_off;        /* the file says "dropout": 0 */
     struct gm_update_config update;
     struct gm_job_rounds rounds; /* PRIVATE */
     struct gm_job_diloco diloco;

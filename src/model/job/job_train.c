@@ -232,6 +232,8 @@ enum gm_status gm_job_train_parse(struct gm_job *job, const json_t *object, stru
     job->train.epochs = train.epochs;
     job->train.seq_open = job->train.seq == 0;
     job->train.shards_open = json_object_get(object, "shards") == NULL && job->second_first == 0;
+    job->train.eval_every_open = job->train.eval_every == 0;
+    job->train.eval_batches_open = json_object_get(object, "eval_batches") == NULL;
     job->train.dropout_off = json_is_number(json_object_get(object, "dropout"));
     job->train.update.clip_norm = train.clip_norm;
     GM_TRY(gm_job_diloco_check(job, err));

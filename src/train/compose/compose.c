@@ -7,6 +7,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "job/diloco.h"
+#include "job/evaluation.h"
 #include "job/secagg.h"
 #include "model/description.h"
 #include "model/job/job_base.h"
@@ -16,6 +17,7 @@
 #include "train/compose/compose_feeds.h"
 #include "train/compose/compose_prompts.h"
 #include "train/compose/compose_sites.h"
+#include "train/compose/compose_validation.h"
 #include "train/compose/compose_weights.h"
 #include "train/result/result_files.h"
 
@@ -384,10 +386,12 @@ static enum gm_status compose(const struct gm_job_source *source, enum gm_compos
     /* Texts that are cut shorter may give more samples than the shared data has. */
     if (changes->seq != 0 && out->job->data.kind == GM_DATA_TEXT && !out->job->data.batched) {
         const struct gm_job_train *train = &out->job->train;
-        out->recipe.evaluate[0].count = train->batch / train->shards * train->eval_batches;
+        out->recipe.evaluate[0].count =
+            train->batch / train->shards * (out->job->version < 3 ? train->eval_batches : 1);
     }
     GM_TRY(gm_compose_weights(out, aim, err));
     GM_TRY(programs_make(out, err));
+    gm_compose_evaluations_space(out);
     return aim == GM_COMPOSE_OUTLINE && changes->seq != 0 ? GM_OK : recipe_put(out, err);
 }
 
@@ -418,6 +422,7 @@ static enum gm_status compose_like(struct gm_job_source source, enum gm_compose_
     enum gm_status status = GM_OK;
     *out = (struct gm_composed){.store = like->store,
                                 .text = like->text,
+                                .split = like->split,
                                 .prompts = like->prompts,
                                 .documents = like->documents,
                                 .version_2_gain = like->version_2_gain};
@@ -516,7 +521,8 @@ struct gm_sample_counts gm_composed_sample_counts(const struct gm_composed *comp
     if (recipe->evaluate_every == 0)
         return (struct gm_sample_counts){.training = recipe->train[0].samples_total};
     return (struct gm_sample_counts){recipe->train[0].samples_total,
-                                     recipe->evaluate[0].samples_total, recipe->evaluate[0].count};
+                                     recipe->evaluate[0].samples_total,
+                                     recipe->evaluate[0].count * gm_evaluation_task_count(recipe)};
 }
 
 uint64_t gm_composed_step_tokens(const struct gm_composed *composed)
@@ -536,6 +542,13 @@ double gm_composed_real_share(const struct gm_composed *composed)
                               ? composed->batches.training.steps * gm_composed_step_tokens(composed)
                               : gm_tensor_count(&composed->dataset.fields[0].desc);
     return (double)(text->packed > 0 ? text->packed_tokens : text->real_tokens) / (double)room;
+}
+
+double gm_composed_training_operations(const struct gm_composed *composed)
+{
+    const struct gm_job_train *train = &composed->job->train;
+    return (double)gm_program_operations(composed->programs.gradient) *
+           (double)(train->shards * train->steps);
 }
 
 uint64_t gm_composed_state_bytes(const struct gm_composed *composed)

@@ -5,6 +5,7 @@
 #define GM_TRAIN_COMPOSE_H
 
 #include "data/batching.h"
+#include "data/repeats.h"
 #include "job/graph.h"
 #include "model/base_manifest.h"
 #include "model/job/job_file.h"
@@ -27,12 +28,21 @@ struct gm_job_batches {
     } shown[GM_SHOWN_SEQUENCES]; /* where the first training samples are in the stored documents */
 };
 
+/* How a job's samples have been divided. It is zeros for bytes and tokens, which have no records.
+ */
+struct gm_job_split {
+    uint64_t sample_count; /* with those of validation files */
+    uint64_t held_count;   /* of the training files' samples */
+    struct gm_repeats repeats;
+};
+
 struct gm_composed {
     struct gm_job *job;
     struct gm_model *model;
     struct gm_dataset dataset;
-    struct gm_text_facts text;          /* of a data set of text */
-    struct gm_job_prompts *prompts;     /* in place of those two, for GRPO; else NULL */
+    struct gm_text_facts text;      /* of a data set of text */
+    struct gm_job_prompts *prompts; /* in place of those two, for GRPO; else NULL */
+    struct gm_job_split split;
     struct gm_job_batches batches;      /* if the job's data is `batched` */
     struct gm_job_documents *documents; /* of packed text; else NULL */
     double version_2_gain;              /* its operations over those of version 2; 0: unknown */
@@ -103,6 +113,8 @@ struct gm_sample_counts gm_composed_sample_counts(const struct gm_composed *comp
 /* The tokens of one step of the job file with padding, and the share that is not padding. */
 uint64_t gm_composed_step_tokens(const struct gm_composed *composed);
 double gm_composed_real_share(const struct gm_composed *composed);
+/* The operations of all the job's gradient tasks. */
+double gm_composed_training_operations(const struct gm_composed *composed);
 
 /* Bytes of all parameters, and of parameters and optimizer state. */
 uint64_t gm_composed_state_bytes(const struct gm_composed *composed);

@@ -10,6 +10,7 @@
 #include "text/model_files.h"
 #include "train/compose/compose_batches.h"
 #include "train/compose/compose_documents.h"
+#include "train/compose/compose_validation.h"
 #include "train/compose/compose_weights.h"
 
 /* The job's folder is a name, whatever characters it has. */
@@ -220,61 +221,81 @@ static enum gm_status tail_compare(struct gm_composed *out, const struct gm_samp
     return GM_OK;
 }
 
-static enum gm_status share_hold_out(struct gm_composed *out, struct gm_error *err)
+/* Moves the held-out rows to the end of the dataset. */
+static enum gm_status rows_hold_out(struct gm_composed *out, const bool *held, struct gm_error *err)
 {
     const struct gm_job *job = out->job;
-    const uint64_t samples = gm_dataset_sample_count(&out->dataset, job->train.seq);
-    const uint64_t count = gm_split_held_out(samples, job->data.validation);
-    if (count == 0 || count == samples)
+    const uint64_t count = out->split.held_count;
+    if (count == 0 || count == out->split.sample_count)
         return GM_OK;
     if (job->data.held_out == GM_HELD_OUT_SHUFFLED)
-        return gm_held_out_draw(&out->dataset, count, job->train.seed, err);
+        return job->version >= 3 ? gm_held_out_move(&out->dataset, held, err)
+                                 : gm_held_out_draw(&out->dataset, count, job->train.seed, err);
     if (job->data.held_out == GM_HELD_OUT_TAIL && job->data.kind == GM_DATA_TEXT)
         return tail_compare(out, &(struct gm_samples){.data = out->dataset}, count, err);
     return GM_OK;
 }
 
+/* `validation` is empty without validation files. Bytes and tokens have no rows to compare. */
+static enum gm_status rows_split(struct gm_composed *out, const struct gm_dataset *validation,
+                                 struct gm_error *err)
+{
+    const struct gm_samples training = {.data = out->dataset}, files = {.data = *validation};
+    const bool apart = validation->field_count > 0;
+    bool *held;
+    if (out->dataset.field_count == 1)
+        return GM_OK;
+    enum gm_status status =
+        gm_compose_samples_mark(out, &training, apart ? &files : NULL, &held, err);
+    if (status == GM_OK)
+        status = rows_hold_out(out, held, err);
+    gm_mem_free(held);
+    return status;
+}
+
 /* Samples are held out before they are packed, so they are the same ones as without packing. */
 static enum gm_status samples_pack(struct gm_composed *out, const struct gm_samples *samples,
-                                   bool *held, struct gm_dataset *packed,
+                                   const struct gm_samples *files, const bool *held,
                                    struct gm_dataset *validation, struct gm_error *err)
 {
-    const struct gm_job *job = out->job;
-    const uint64_t count = gm_samples_count(samples);
-    const uint64_t held_count = gm_split_held_out(count, job->data.validation);
+    const uint32_t seq = (uint32_t)out->job->train.seq;
+    const uint64_t count = gm_samples_count(samples), held_count = out->split.held_count;
     if (held_count == count)
-        return gm_split_make(count, job->data.validation, 1, &(struct gm_split){0}, err);
-    if (job->data.held_out == GM_HELD_OUT_SHUFFLED)
-        gm_held_out_mark(held, count, held_count, job->train.seed);
-    else
-        memset(held + count - held_count, true, held_count);
-    if (held_count > 0 && job->data.held_out == GM_HELD_OUT_TAIL)
+        return gm_split_make(count, held_count, 1, &(struct gm_split){0}, err);
+    if (held_count > 0 && out->job->data.held_out == GM_HELD_OUT_TAIL)
         GM_TRY(tail_compare(out, samples, held_count, err));
-    for (uint64_t i = 0, first; packed == &out->dataset && i < count; i++) {
+    for (uint64_t i = 0, first; i < count; i++) {
         out->text.packed += !held[i];
         out->text.packed_tokens += held[i] ? 0 : gm_samples_place(samples, i, &first);
     }
-    GM_TRY(gm_packing_write(samples, held, false, (uint32_t)job->train.seq, packed, err));
-    return held_count > 0
-               ? gm_packing_write(samples, held, true, (uint32_t)job->train.seq, validation, err)
-               : GM_OK;
+    GM_TRY(gm_packing_write(samples, held, false, seq, &out->dataset, err));
+    if (files != NULL)
+        return gm_packing_write(files, held + count, true, seq, validation, err);
+    return held_count > 0 ? gm_packing_write(samples, held, true, seq, validation, err) : GM_OK;
 }
 
-/* Fills `validation` too, if a share is held out. */
-static enum gm_status packed_import(struct gm_composed *out, const char *path,
-                                    struct gm_documents *documents, struct gm_dataset *packed,
+static enum gm_status packed_import(struct gm_composed *out, const struct paths *paths,
                                     struct gm_dataset *validation, struct gm_error *err)
 {
-    struct gm_samples samples;
+    struct gm_job_documents *read = out->documents;
+    const uint64_t seq = out->job->train.seq;
+    struct gm_samples samples = {0}, file_samples = {0};
+    struct gm_samples *files = paths->validation != NULL ? &file_samples : NULL;
+    bool *held = NULL;
     enum gm_status status =
-        gm_documents_cut(documents, out->job->train.seq, path, &out->text, &samples, err);
-    bool *held = status == GM_OK ? gm_mem_new(gm_samples_count(&samples), sizeof *held) : NULL;
+        gm_documents_cut(&read->training, seq, paths->training, &out->text, &samples, err);
+    if (status == GM_OK && files != NULL)
+        status =
+            gm_documents_cut(&read->validation, seq, paths->validation, &out->text, files, err);
     if (status == GM_OK)
-        status = held != NULL ? samples_pack(out, &samples, held, packed, validation, err)
-                              : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+        status = gm_compose_samples_mark(out, &samples, files, &held, err);
+    if (status == GM_OK)
+        status = samples_pack(out, &samples, files, held, validation, err);
     gm_mem_free(held);
     gm_buf_fini(&samples.sequences);
-    gm_dataset_fini(&documents->data);
+    gm_buf_fini(&file_samples.sequences);
+    gm_dataset_fini(&read->training.data);
+    gm_dataset_fini(&read->validation.data);
     return status;
 }
 
@@ -289,16 +310,12 @@ static enum gm_status parts_import(struct gm_composed *out, const struct paths *
         return gm_compose_batches(out, paths->training, paths->validation, validation, err);
     if (out->job->data.packing) {
         GM_TRY(gm_documents_measure(&out->documents->training, sizes, err));
-        GM_TRY(packed_import(out, paths->training, &out->documents->training, &out->dataset,
-                             validation, err));
-        return paths->validation != NULL
-                   ? packed_import(out, paths->validation, &out->documents->validation, validation,
-                                   validation, err)
-                   : GM_OK;
+        return packed_import(out, paths, validation, err);
     }
     GM_TRY(files_import(out, paths, false, sizes, &out->dataset, err));
-    return paths->validation != NULL ? files_import(out, paths, true, NULL, validation, err)
-                                     : share_hold_out(out, err);
+    if (paths->validation != NULL)
+        GM_TRY(files_import(out, paths, true, NULL, validation, err));
+    return rows_split(out, validation, err);
 }
 
 static enum gm_status data_import(struct gm_composed *out, const struct paths *paths,
@@ -402,28 +419,22 @@ static void batch_shrink(struct gm_job *job, uint64_t samples, bool apart)
                 job->train.batch, samples, samples);
 }
 
-static void slices_fill(struct gm_composed *out, const struct gm_split *split)
+static enum gm_status slices_fill(struct gm_composed *out, const struct gm_split *split,
+                                  struct gm_error *err)
 {
     const struct gm_job_train *train = &out->job->train;
     struct gm_recipe *recipe = &out->recipe;
     /* Rows are whole samples, whatever they hold. */
     const uint64_t seq = out->dataset.field_count == 1 ? train->seq : 0;
-    uint64_t rows = train->batch / train->shards * train->eval_batches;
-    if (rows > split->validation_count)
-        rows = split->validation_count;
+    const bool evaluates = split->validation_count > 0;
     for (uint32_t field = 0; field < GM_RECIPE_DATA_FIELDS; field++) {
         recipe->train[field] =
             gm_dataset_slice(&out->dataset, split, seq, false, field, train->seed);
         recipe->evaluate[field] =
-            gm_dataset_slice(&out->dataset, split, seq, rows > 0, field, train->seed);
-        recipe->evaluate[field].count = rows > 0 ? rows : 1;
-        /* Validation files may be sorted, too: their first samples do not stand for all. */
-        if (out->dataset.validation[0].desc.rank > 0 && rows < split->validation_count) {
-            recipe->evaluate[field].shuffle = true;
-            recipe->evaluate[field].order_seed = train->seed;
-        }
+            gm_dataset_slice(&out->dataset, split, seq, evaluates, field, train->seed);
     }
-    recipe->evaluate_every = rows > 0 ? (uint32_t)train->eval_every : 0;
+    recipe->evaluate_every = evaluates ? (uint32_t)train->eval_every : 0;
+    return evaluates ? gm_compose_evaluation_rows(out, split->validation_count, err) : GM_OK;
 }
 
 enum gm_status gm_compose_split(struct gm_composed *out, struct gm_error *err)
@@ -435,12 +446,12 @@ enum gm_status gm_compose_split(struct gm_composed *out, struct gm_error *err)
     if (job->train.batch_open && job->train.shards == 1 && samples > 0 &&
         samples <= job->train.batch)
         batch_shrink(job, samples, apart || job->data.packing);
-    if (gm_split_make(samples, apart ? 0 : job->data.validation, job->train.batch, &split, err) !=
-        GM_OK)
+    const uint64_t held_count = out->dataset.field_count == 1 ? gm_compose_held_wanted(job, samples)
+                                                              : out->split.held_count;
+    if (gm_split_make(samples, apart ? 0 : held_count, job->train.batch, &split, err) != GM_OK)
         return fewness_explain(out, err);
     if (apart)
         GM_TRY(files_split(out, &split, err));
     gm_job_complete(job, split.train_count);
-    slices_fill(out, &split);
-    return GM_OK;
+    return slices_fill(out, &split, err);
 }

@@ -8,6 +8,7 @@
 #include "model/job/job_profile.h"
 #include "rollout/reward_history.h"
 #include "train/compose/compose_data.h"
+#include "train/compose/compose_validation.h"
 #include "trust/blake3/blake3.h"
 
 /* Small enough that a step's last shard wastes little, and large enough for a GPU's matmuls. */
@@ -67,21 +68,41 @@ static enum gm_status files_read(struct gm_job_prompts *prompts,
     return lacks_find(prompts, err);
 }
 
+/* `digests` and `held` have room for all prompts. */
+static enum gm_status prompts_mark(struct gm_composed *out, uint64_t *digests, bool *held,
+                                   struct gm_error *err)
+{
+    const struct gm_prompts *read = &out->prompts->read;
+    const size_t count = gm_prompts_count(read), first = out->prompts->validation_first;
+    for (size_t i = 0; i < count; i++) {
+        const struct gm_prompt *prompt = gm_prompts_at(read, i);
+        const struct gm_hash hash = gm_blake3(read->tokens.data + prompt->first * sizeof(uint32_t),
+                                              prompt->count * sizeof(uint32_t));
+        digests[i] = gm_load_u64(hash.bytes);
+    }
+    const struct gm_split_samples all = {digests, first > 0 ? first : count, count, count};
+    return gm_compose_split_mark(out, &all, held, err);
+}
+
 static enum gm_status prompts_split(struct gm_composed *out, bool skips, struct gm_error *err)
 {
     const struct gm_job *job = out->job;
     struct gm_job_prompts *prompts = out->prompts;
     const struct gm_prompt_split *split = &prompts->split;
     const size_t count = gm_prompts_count(&prompts->read);
-    const bool apart = prompts->validation_first > 0;
-    const struct gm_prompt_split_rules rules = {
-        .training_end = apart ? prompts->validation_first : count,
-        .share = job->data.validation,
-        .shuffles = job->data.held_out == GM_HELD_OUT_SHUFFLED,
-        .skips_outliers = skips && job->train.seq == 0,
-        .seed = job->train.seed};
-    GM_TRY(gm_prompt_split_make(&prompts->read, &rules, &prompts->split, err));
-    if (split->training_count > 0 && (split->validation_count > 0 || !(apart || rules.share > 0)))
+    uint64_t *digests = gm_mem_new(count, sizeof *digests);
+    bool *held = gm_mem_new(count, sizeof *held);
+    const struct gm_prompt_split_rules rules = {held, skips && job->train.seq == 0};
+    enum gm_status status = digests != NULL && held != NULL
+                                ? prompts_mark(out, digests, held, err)
+                                : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    if (status == GM_OK)
+        status = gm_prompt_split_make(&prompts->read, &rules, &prompts->split, err);
+    gm_mem_free(digests);
+    gm_mem_free(held);
+    GM_TRY(status);
+    const bool validates = prompts->validation_first > 0 || job->data.validation > 0;
+    if (split->training_count > 0 && (split->validation_count > 0 || !validates))
         return GM_OK;
     return gm_json_fail(job->doc, "data", GM_INVALID, err,
                         "no prompt is left for %s: of %zu, %zu are held out, and %zu have more "

@@ -1,60 +1,201 @@
 #include "train/compose/compose_validation.h"
 
+#include <inttypes.h>
+#include <math.h>
+#include <string.h>
+
 #include "base/mem.h"
 #include "data/held_out.h"
-#include "kernels/num/feistel.h"
+#include "job/evaluation.h"
+
+/* The defaults of version 3. */
+enum {
+    SAMPLES_MAX = 512, /* held out, and evaluated */
+    COST_PERCENT = 5,  /* of the job's operations */
+    /* Evaluations after the one of the untrained weights. Each may write a checkpoint and end a
+       segment, so there is a limit even where they cost nothing. */
+    EVALUATIONS_MIN = 4,
+    STOPPING_EVALUATIONS_MIN = 10,
+    EVALUATIONS_MAX = 100,
+};
+/* An evaluation's task may be so much larger than a gradient task, because it keeps nothing for a
+   backward pass. */
+static const double TASK_GROWTH = 1.25;
 
 static enum gm_status no_memory(struct gm_error *err)
 {
     return gm_error_set(err, GM_NO_MEMORY, "not enough memory for the validation samples");
 }
 
-enum gm_status gm_compose_hold_out(const struct gm_composed *out, uint32_t *numbers, uint32_t count,
-                                   uint32_t *held_count, struct gm_error *err)
+static uint32_t sides_of(const struct gm_job *job)
 {
-    const struct gm_job *job = out->job;
-    *held_count = (uint32_t)gm_split_held_out(count, job->data.validation);
-    if (*held_count == count)
-        return gm_json_fail(job->doc, "data.validation", GM_INVALID, err,
-                            "holds out the only sample; add data, or set this to 0");
-    if (job->data.held_out != GM_HELD_OUT_SHUFFLED)
-        return GM_OK;
-    bool *held = gm_mem_new(count, sizeof *held);
-    if (held == NULL)
-        return no_memory(err);
-    gm_held_out_mark(held, count, *held_count, job->train.seed);
-    uint32_t next[2] = {0, count - *held_count};
-    for (uint32_t i = 0; i < count; i++)
-        numbers[next[held[i]]++] = i;
-    gm_mem_free(held);
+    return job->data.batched && job->objective == GM_OBJECTIVE_DPO ? 2 : 1;
+}
+
+/* ---- the split ---- */
+
+uint64_t gm_compose_held_wanted(const struct gm_job *job, uint64_t count)
+{
+    const uint64_t share = gm_split_held_out(count, job->data.validation);
+    return job->version >= 3 && job->data.validation_open ? gm_u64_min(share, SAMPLES_MAX) : share;
+}
+
+static enum gm_status share_mark(const struct gm_job *job, const struct gm_split_samples *all,
+                                 bool *held, struct gm_error *err)
+{
+    const uint64_t wanted = gm_compose_held_wanted(job, all->count);
+    const struct gm_repeats_draw draw = {all->digests, all->count, wanted, all->spared,
+                                         job->train.seed};
+    if (job->data.held_out != GM_HELD_OUT_SHUFFLED || wanted == all->count)
+        memset(held + all->count - wanted, true, wanted);
+    else if (job->version < 3)
+        gm_held_out_mark(held, all->count, wanted, job->train.seed);
+    else
+        return gm_repeats_hold_out(&draw, held, err);
     return GM_OK;
 }
 
-/* An evaluation is one task, with the first of the validation samples. */
+enum gm_status gm_compose_split_mark(struct gm_composed *out, const struct gm_split_samples *all,
+                                     bool *held, struct gm_error *err)
+{
+    GM_TRY(share_mark(out->job, all, held, err));
+    memset(held + all->count, true, all->end - all->count);
+    out->split = (struct gm_job_split){.sample_count = all->end};
+    for (uint64_t i = 0; i < all->count; i++)
+        out->split.held_count += held[i];
+    return gm_repeats_count(all->digests, held, all->end, &out->split.repeats, err);
+}
+
+/* If it were held out, an evaluation could need longer rows than any step has. */
+static uint64_t longest_find(const struct gm_samples *samples, uint32_t sides)
+{
+    uint64_t longest = UINT64_MAX, most = 0;
+    for (uint64_t i = 0; samples->sequences.size_bytes > 0 && i < gm_samples_count(samples);
+         i += sides) {
+        uint64_t tokens = 0;
+        for (uint32_t side = 0; side < sides; side++)
+            tokens += gm_samples_at(samples, i + side)->length;
+        longest = tokens > most ? i / sides : longest;
+        most = gm_u64_max(most, tokens);
+    }
+    return longest;
+}
+
+enum gm_status gm_compose_samples_mark(struct gm_composed *out, const struct gm_samples *training,
+                                       const struct gm_samples *files, bool **held,
+                                       struct gm_error *err)
+{
+    const uint32_t sides = sides_of(out->job);
+    const uint64_t count = gm_samples_count(training) / sides;
+    const uint64_t end = count + (files != NULL ? gm_samples_count(files) / sides : 0);
+    uint64_t *digests = gm_mem_new(end, sizeof *digests);
+    *held = gm_mem_new(end, sizeof **held);
+    enum gm_status status = digests != NULL && *held != NULL
+                                ? gm_samples_digest(training, sides, digests, err)
+                                : no_memory(err);
+    if (status == GM_OK && files != NULL)
+        status = gm_samples_digest(files, sides, digests + count, err);
+    const struct gm_split_samples all = {digests, count, end, longest_find(training, sides)};
+    if (status == GM_OK)
+        status = gm_compose_split_mark(out, &all, *held, err);
+    gm_mem_free(digests);
+    return status;
+}
+
+enum gm_status gm_compose_hold_out(struct gm_composed *out, const struct gm_samples *training,
+                                   const struct gm_samples *files, uint32_t *numbers,
+                                   struct gm_error *err)
+{
+    const uint32_t count = (uint32_t)(gm_samples_count(training) / sides_of(out->job));
+    bool *held;
+    const enum gm_status status = gm_compose_samples_mark(out, training, files, &held, err);
+    uint32_t next[2] = {0, count - (uint32_t)out->split.held_count};
+    for (uint32_t i = 0; status == GM_OK && i < count; i++)
+        numbers[next[held[i]]++] = i;
+    gm_mem_free(held);
+    if (status == GM_OK && out->split.held_count == count)
+        return gm_json_fail(out->job->doc, "data.validation", GM_INVALID, err,
+                            "holds out the only sample; add data, or set this to 0");
+    return status;
+}
+
+/* ---- what an evaluation reads ---- */
+
+uint64_t gm_compose_evaluation_batch(const struct gm_composed *composed)
+{
+    const struct gm_job *job = composed->job;
+    const uint64_t shards =
+        job->data.batched ? composed->batches.training.shards : job->train.shards;
+    return composed->prompts != NULL || job->version >= 3 ? job->train.batch
+                                                          : (job->train.batch - 1) / shards + 1;
+}
+
+static uint64_t evaluated_count(const struct gm_composed *composed, uint64_t validation_count)
+{
+    const struct gm_job *job = composed->job;
+    return gm_u64_min(validation_count,
+                      job->version >= 3 && job->train.eval_batches_open
+                          ? SAMPLES_MAX
+                          : gm_compose_evaluation_batch(composed) * job->train.eval_batches);
+}
+
+static enum gm_status tasks_check(const struct gm_job *job, uint64_t tasks, uint64_t samples,
+                                  struct gm_error *err)
+{
+    if (tasks > GM_EVALUATION_TASKS_MAX)
+        return gm_json_fail(job->doc, "train.eval_batches", GM_LIMIT, err,
+                            "an evaluation of %" PRIu64 " samples would have %" PRIu64
+                            " tasks, and %d are allowed; lower this, or leave it out",
+                            samples, tasks, GM_EVALUATION_TASKS_MAX);
+    return GM_OK;
+}
+
+/* ---- packed samples ---- */
+
+static double task_flops(const struct gm_batching *plan, const struct gm_batching_costs *costs)
+{
+    return gm_batching_flops(plan, costs) / plan->steps / plan->shards;
+}
+
+/* Lowers the request's batch until its tasks are about as large as gradient tasks. Only a
+   validation file can have a sample that is too long for that. */
+static enum gm_status batch_fit(const struct gm_job_batches *batches,
+                                struct gm_batching_request *request, struct gm_error *err)
+{
+    const double most = TASK_GROWTH * task_flops(&batches->training, &batches->costs);
+    while (request->batch > 1) {
+        struct gm_batching plan;
+        GM_TRY(gm_batching_choose(request, &plan, err));
+        GM_TRY(gm_compose_steps_place(NULL, request, plan.steps, &plan, NULL, err));
+        const double share = most / task_flops(&plan, &batches->costs);
+        if (share >= 1)
+            break;
+        request->batch = (uint32_t)fmax(1, request->batch * fmin(share, 0.875));
+    }
+    return GM_OK;
+}
+
+/* To the packer, an evaluation is one epoch, and its tasks are steps of one shard. It reads the
+   first of the validation samples. */
 static enum gm_status evaluation_place(struct gm_composed *out, struct gm_sample_choice *choice,
                                        struct gm_dataset *validation, struct gm_error *err)
 {
-    const struct gm_job_train *train = &out->job->train;
     struct gm_job_batches *batches = &out->batches;
-    const uint64_t batch = (train->batch - 1) / batches->training.shards + 1;
-    const uint32_t count =
-        (uint32_t)gm_u64_min(batches->validation_count, batch * train->eval_batches);
+    struct gm_batching *plan = &batches->evaluation;
+    choice->count = batches->evaluated_count = (uint32_t)evaluated_count(out, choice->count);
     struct gm_batching_request request =
-        gm_compose_request(out->job, batches->sizes + out->text.packed, count);
-    request.batch = batches->evaluated_count = count;
+        gm_compose_request(out->job, batches->sizes + out->text.packed, choice->count);
+    request.batch = choice->count;
     request.shards = request.shards_max = 1;
     request.costs = batches->costs;
-    if (count == 0)
-        return GM_OK;
-    if (choice != NULL)
-        choice->count = count;
-    GM_TRY(gm_batching_choose(&request, &batches->evaluation, err));
-    return gm_compose_steps_place(choice, &request, 1, &batches->evaluation, validation, err);
-}
-
-enum gm_status gm_compose_evaluation_reshape(struct gm_composed *out, struct gm_error *err)
-{
-    return evaluation_place(out, NULL, NULL, err);
+    if (out->job->version >= 3) {
+        const uint64_t tasks = (uint64_t)batches->training.steps * batches->training.shards;
+        request.batch = (uint32_t)gm_u64_min(request.batch, (out->text.packed - 1) / tasks + 1);
+        GM_TRY(batch_fit(batches, &request, err));
+    }
+    GM_TRY(gm_batching_choose(&request, plan, err));
+    GM_TRY(tasks_check(out->job, plan->steps, choice->count, err));
+    return gm_compose_steps_place(choice, &request, plan->steps, plan, validation, err);
 }
 
 /* The seed draws their order, because a file may be sorted. */
@@ -76,4 +217,54 @@ enum gm_status gm_compose_evaluation_pack(struct gm_composed *out,
         status = evaluation_place(out, &choice, validation, err);
     gm_mem_free(numbers);
     return status;
+}
+
+/* ---- rows ---- */
+
+/* Rows have no padding, so the tasks divide them without a remainder. */
+enum gm_status gm_compose_evaluation_rows(struct gm_composed *out, uint64_t validation_count,
+                                          struct gm_error *err)
+{
+    const struct gm_job *job = out->job;
+    const uint64_t rows = evaluated_count(out, validation_count);
+    uint64_t each = job->version >= 3 ? job->train.batch / job->train.shards : rows;
+    while (rows % each != 0)
+        each--;
+    /* The first rows of a sorted file do not stand for all. Before version 3, the draw of a share
+       leaves them in its own order. */
+    const bool sorted = out->dataset.validation[0].desc.rank > 0 || job->version >= 3;
+    for (uint32_t field = 0; field < GM_RECIPE_DATA_FIELDS; field++) {
+        struct gm_slice *slice = &out->recipe.evaluate[field];
+        slice->count = each;
+        slice->shuffle = sorted && rows < validation_count;
+        slice->order_seed = slice->shuffle ? job->train.seed : 0;
+    }
+    out->recipe.evaluate_tasks = (uint32_t)(rows / each);
+    return tasks_check(job, rows / each, rows, err);
+}
+
+/* ---- when ---- */
+
+/* Returns an interval that gives about `wanted` evaluations in so many steps, and at least `least`
+   if there are enough steps. */
+static uint32_t interval_of(uint32_t steps, uint32_t wanted, uint32_t least)
+{
+    return (uint32_t)gm_u64_max(1, gm_u64_min((steps - 1) / wanted + 1, (steps - 1) / (least - 1)));
+}
+
+void gm_compose_evaluations_space(struct gm_composed *out)
+{
+    struct gm_job_train *train = &out->job->train;
+    struct gm_recipe *recipe = &out->recipe;
+    if (out->job->version < 3 || !train->eval_every_open || recipe->evaluate_every == 0 ||
+        recipe->site_count > 0)
+        return;
+    const double training = gm_composed_training_operations(out);
+    const double evaluation =
+        (double)gm_program_operations(out->programs.evaluate) * gm_evaluation_task_count(recipe);
+    const double affordable = round(training * COST_PERCENT / 100 / evaluation) - 1;
+    const uint32_t least = recipe->patience != 0 ? STOPPING_EVALUATIONS_MIN : EVALUATIONS_MIN;
+    recipe->evaluate_every = interval_of(
+        recipe->step_count, (uint32_t)fmin(fmax(affordable, least), EVALUATIONS_MAX), least);
+    train->eval_every = recipe->evaluate_every * gm_u64_max(1, recipe->diloco.inner_steps);
 }

@@ -8,8 +8,10 @@
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "base/warnings.h"
+#include "job/evaluation.h"
 #include "model/adapter.h"
 #include "train/compose/compose_prompts.h"
+#include "train/compose/compose_validation.h"
 
 enum { LINE_SIZE = 1024 };
 
@@ -57,6 +59,28 @@ static void lengths_warn(const struct gm_text_facts *text, uint64_t seq, const s
             text->empty == 1 ? " is" : "s are");
 }
 
+static void repeats_warn(const struct gm_composed *composed, const struct telling *to)
+{
+    const struct gm_job *job = composed->job;
+    const struct gm_job_split *split = &composed->split;
+    const char *unit = composed->prompts != NULL ? "prompt" : "sample";
+    const char *remedy =
+        job->data.held_out == GM_HELD_OUT_FILES ? "remove them from one of the files"
+        : job->version < 3
+            ? "remove the repeats, or use \"version\": 3, which keeps them on one side"
+            : "remove the repeats, or draw the share with \"shuffle\": true";
+    if (split->repeats.leaked > 0)
+        say(to,
+            GM_WARNING "%" PRIu64 " validation %s%s also trained on, which hides overfitting; %s",
+            split->repeats.leaked, unit, split->repeats.leaked == 1 ? " is" : "s are", remedy);
+    else if (split->repeats.repeated > 0 && job->version >= 3 && !job->grpo.only_answers)
+        say(to, "%" PRIu64 " of %" PRIu64 " %ss repeat%s an earlier one%s", split->repeats.repeated,
+            split->sample_count, unit, split->repeats.repeated == 1 ? "s" : "",
+            job->data.validation == 0 ? ""
+            : split->held_count > 0   ? "; equal ones stay on one side of the validation split"
+                                      : ", and too few differ to hold any out for validation");
+}
+
 static void validation_warn(const struct gm_composed *composed, const struct telling *to)
 {
     const struct gm_slice *train = composed->recipe.train, *held = composed->recipe.evaluate;
@@ -72,20 +96,35 @@ static void validation_warn(const struct gm_composed *composed, const struct tel
          gm_hash_equal(&train[0].root, &held[0].root) &&
          gm_hash_equal(&train[1].root, &held[1].root)))
         say(to, GM_WARNING "the validation data is a copy of the training data");
+    else
+        repeats_warn(composed, to);
 }
 
 static void evaluation_tell(const struct gm_composed *composed, const struct telling *to)
 {
-    const struct gm_job_train *train = &composed->job->train;
+    const struct gm_recipe *recipe = &composed->recipe;
     const struct gm_sample_counts counts = gm_composed_sample_counts(composed);
-    const uint64_t batch =
-        composed->prompts != NULL ? train->batch : (train->batch - 1) / train->shards + 1;
-    if (counts.evaluated < counts.validation && composed->job->data.kind != GM_DATA_PRIVATE)
+    const uint64_t batch = gm_compose_evaluation_batch(composed);
+    const uint64_t every = composed->job->train.eval_every;
+    const uint32_t tasks = gm_evaluation_task_count(recipe);
+    if (composed->job->version >= 3 && recipe->evaluate_every != 0 && recipe->site_count == 0)
         say(to,
-            "every evaluation reads the same %" PRIu64 " of the %" PRIu64 " validation %s; "
-            "\"eval_batches\": %" PRIu64 " in \"train\" reads all",
-            counts.evaluated, counts.validation, unit_of(composed->job),
-            (counts.validation + batch - 1) / batch);
+            "validation: %u evaluations of %" PRIu64 " sample%s in %u task%s, every %" PRIu64
+            " step%s; they add %.1f %% to the operations",
+            gm_evaluation_count(recipe), counts.evaluated, gm_text_s(counts.evaluated), tasks,
+            gm_text_s(tasks), every, gm_text_s(every),
+            100 * gm_evaluation_job_operations(recipe, &composed->programs) /
+                gm_composed_training_operations(composed));
+    if (counts.evaluated >= counts.validation || composed->job->data.kind == GM_DATA_PRIVATE)
+        return;
+    char remedy[LINE_SIZE] = "";
+    if (composed->job->version < 3 ||
+        tasks * counts.validation <= GM_EVALUATION_TASKS_MAX * counts.evaluated)
+        gm_text_append(remedy, sizeof remedy,
+                       "; \"eval_batches\": %" PRIu64 " in \"train\" reads all",
+                       (counts.validation + batch - 1) / batch);
+    say(to, "every evaluation reads the same %" PRIu64 " of the %" PRIu64 " validation %s%s",
+        counts.evaluated, counts.validation, unit_of(composed->job), remedy);
 }
 
 static void rope_warn(const struct gm_composed *composed, const struct telling *to)
