@@ -189,8 +189,9 @@ static enum gm_status sources_pack(struct gm_composed *out, struct source *train
                                    struct gm_error *err)
 {
     struct gm_job_batches *batches = &out->batches;
-    uint32_t held_count;
-    GM_TRY(gm_compose_hold_out(out, training->numbers, training->count, &held_count, err));
+    GM_TRY(gm_compose_hold_out(out, &training->samples, files->count > 0 ? &files->samples : NULL,
+                               training->numbers, err));
+    const uint32_t held_count = (uint32_t)out->split.held_count;
     const uint32_t train_count = training->count - held_count;
     batches->validation_count = files->count > 0 ? files->count : held_count;
     batches->sizes =
@@ -247,7 +248,7 @@ void gm_compose_batches_apply(struct gm_composed *out)
     struct gm_recipe *recipe = &out->recipe;
     const bool evaluates = out->batches.evaluated_count > 0;
     const struct gm_split split = {.train_count = out->dataset.fields[0].desc.dims[0],
-                                   .validation_count = evaluates};
+                                   .validation_count = out->batches.evaluation.steps};
     train->seq = out->batches.seq;
     train->shards = out->batches.training.shards;
     train->steps = gm_job_batched_steps(out->job, out->batches.training.steps);
@@ -257,6 +258,7 @@ void gm_compose_batches_apply(struct gm_composed *out)
         recipe->train[field].shuffle = false;
         recipe->evaluate[field] = gm_dataset_slice(&out->dataset, &split, 0, evaluates, field, 0);
     }
+    recipe->evaluate_tasks = out->batches.evaluation.steps;
     recipe->evaluate_every = evaluates ? (uint32_t)train->eval_every : 0;
 }
 
