@@ -13,6 +13,7 @@
 #include "base/utf8.h"
 #include "base/warnings.h"
 #include "data/text/text_spans.h"
+#include "job/evaluation.h"
 #include "train/compose/compose_data.h"
 #include "train/compose/compose_documents.h"
 #include "train/compose/compose_words.h"
@@ -184,14 +185,16 @@ static json_t *text_json(const struct gm_composed *composed, json_t *samples)
 {
     const struct gm_text_facts *facts = &composed->text;
     const struct gm_sample_counts counts = gm_composed_sample_counts(composed);
-    return json_pack("{s:o, s:o, s:{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:o, s:O}}",
-                     "data_tokens", whole(facts->tokens), "data_targets", whole(facts->targets),
-                     "data", "documents", whole(facts->documents), "training_samples",
-                     whole(counts.training), "validation_samples", whole(counts.validation),
-                     "evaluated_samples", whole(counts.evaluated), "truncated", whole(facts->cut),
-                     "end_mark_cut", whole(facts->unfinished), "dropped", whole(facts->dropped),
-                     "empty", whole(facts->empty), "tail_differs", facts->unlike_tail > 0,
-                     "lengths", lengths_json(facts), "samples", samples);
+    return json_pack(
+        "{s:o, s:o, s:{s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:o, s:O}}",
+        "data_tokens", whole(facts->tokens), "data_targets", whole(facts->targets), "data",
+        "documents", whole(facts->documents), "training_samples", whole(counts.training),
+        "validation_samples", whole(counts.validation), "evaluated_samples",
+        whole(counts.evaluated), "repeated_samples", whole(composed->split.repeats.repeated),
+        "leaked_samples", whole(composed->split.repeats.leaked), "truncated", whole(facts->cut),
+        "end_mark_cut", whole(facts->unfinished), "dropped", whole(facts->dropped), "empty",
+        whole(facts->empty), "tail_differs", facts->unlike_tail > 0, "lengths", lengths_json(facts),
+        "samples", samples);
 }
 
 static enum gm_status text_add(json_t *report, const struct gm_composed *composed,
@@ -281,15 +284,17 @@ static json_t *report_json(const struct gm_composed *composed, const struct gm_l
     const struct gm_recipe *recipe = &composed->recipe;
     const struct gm_job_train *train = &composed->job->train;
     const uint64_t tokens = train->steps * gm_composed_step_tokens(composed);
-    json_t *report = json_pack(
-        "{s:s, s:o, s:o, s:f, s:b, s:o, s:o, s:o, s:o, s:f, s:o, s:o*, s:o, s:b}", "profile",
-        gm_profile_name(recipe->profile), "steps", whole(recipe->step_count), "tokens",
-        whole(tokens), "flops", (double)memory->step_flops * (double)train->steps, "fits",
-        memory->fits, "peak_bytes", whole(memory->peak_bytes), "limit_bytes",
-        whole(memory->limit_bytes), "least_bytes", whole(least_bytes), "host_bytes",
-        whole(memory->host_bytes), "recompute_share", recompute_share(memory), "batch",
-        whole(train->batch), "seq", composed->model->tokens ? whole(train->seq) : NULL, "shards",
-        whole(train->shards), "packing", composed->job->data.packing);
+    const double evaluation_flops = gm_evaluation_job_operations(recipe, &composed->programs);
+    json_t *report =
+        json_pack("{s:s, s:o, s:o, s:f, s:b, s:o, s:o, s:o, s:o, s:f, s:o, s:o*, s:o, s:b}",
+                  "profile", gm_profile_name(recipe->profile), "steps", whole(recipe->step_count),
+                  "tokens", whole(tokens), "flops",
+                  (double)memory->step_flops * (double)train->steps + evaluation_flops, "fits",
+                  memory->fits, "peak_bytes", whole(memory->peak_bytes), "limit_bytes",
+                  whole(memory->limit_bytes), "least_bytes", whole(least_bytes), "host_bytes",
+                  whole(memory->host_bytes), "recompute_share", recompute_share(memory), "batch",
+                  whole(train->batch), "seq", composed->model->tokens ? whole(train->seq) : NULL,
+                  "shards", whole(train->shards), "packing", composed->job->data.packing);
     (void)json_object_update_new(
         report,
         json_pack("{s:o, s:o, s:o*}", "version", whole(composed->job->version), "real_tokens",

@@ -19,6 +19,7 @@
 #include "base/text.h"
 #include "client/terms.h"
 #include "hw/rate.h"
+#include "job/evaluation.h"
 #include "rules/fit.h"
 #include "train/compose/compose_words.h"
 
@@ -107,9 +108,7 @@ static enum gm_status seconds_estimate(const struct gm_composed *composed,
     uint64_t rate;
     GM_TRY(gm_hw_rate_measure(placed->device, recipe->profile, &rate, err));
     double flops = step_flops * (double)composed->job->train.steps * rounds / recipe->shard_count;
-    if (recipe->evaluate_every > 0)
-        flops += (double)gm_program_operations(composed->programs.evaluate) *
-                 (1 + ceil((double)recipe->step_count / recipe->evaluate_every));
+    flops += gm_evaluation_job_operations(recipe, &composed->programs);
     *out = flops / (MATMUL_SHARE * (double)rate);
     return GM_OK;
 }
