@@ -126,7 +126,8 @@ struct devices {
 static struct devices devices_of(const struct gm_broker *broker, const struct gm_broker_job *job,
                                  uint64_t mono_ms)
 {
-    const uint64_t features = GM_FEATURE_DILOCO | gm_fit_recipe_features(&job->recipe);
+    const uint64_t features =
+        (gm_broker_is_diloco(job) ? GM_FEATURE_DILOCO : 0) | gm_fit_recipe_features(&job->recipe);
     struct devices devices = {.all = 0};
     for (size_t i = 0; i < broker->peer_count; i++) {
         for (uint32_t number = 0; number < GM_SLOTS_MAX; number++) {
@@ -134,7 +135,7 @@ static struct devices devices_of(const struct gm_broker *broker, const struct gm
             if (!gm_broker_device_is_offered(broker, broker->peers[i], number, mono_ms) ||
                 !slot->asked)
                 continue;
-            const bool old = gm_broker_is_diloco(job) && (features & ~slot->features) != 0;
+            const bool old = (features & ~slot->features) != 0;
             devices.all++;
             devices.old += old;
             devices.unwilling += !old && slot->segment_bytes == 0;
