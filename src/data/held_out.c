@@ -28,6 +28,7 @@ static enum gm_status rows_copy(const struct draw *draw, const struct gm_dataset
                                 struct gm_error *err)
 {
     uint64_t row_bytes = 0;
+    assert(field->desc.dims[0] > 0);
     (void)gm_blob_store_has(draw->store, &field->root, &row_bytes);
     row_bytes /= field->desc.dims[0];
     for (uint64_t at = first * row_bytes; at < end * row_bytes; at += COPY_BYTES) {
@@ -88,7 +89,7 @@ void gm_held_out_mark(bool *held, uint64_t count, uint64_t held_count, uint64_t 
 static enum gm_status rows_move(struct gm_dataset *dataset, const bool *held,
                                 const struct gm_feistel *order, struct gm_error *err)
 {
-    assert(dataset->field_count == 2 && dataset->fields[0].desc.dims[0] > 0);
+    assert(dataset->field_count == 2);
     struct gm_dataset drawn = {.store = dataset->store};
     const struct draw draw = {dataset->store, held, order, gm_mem_new(COPY_BYTES, 1)};
     enum gm_status status =
@@ -107,16 +108,16 @@ enum gm_status gm_held_out_move(struct gm_dataset *dataset, const bool *held, st
     return rows_move(dataset, held, NULL, err);
 }
 
-enum gm_status gm_held_out_draw(struct gm_dataset *dataset, uint64_t count, uint64_t seed,
+enum gm_status gm_held_out_draw(struct gm_dataset *dataset, uint64_t held_count, uint64_t seed,
                                 struct gm_error *err)
 {
-    const uint64_t rows = dataset->fields[0].desc.dims[0];
-    const struct gm_feistel order = gm_held_out_order(rows, seed);
-    bool *held = gm_mem_new(rows, sizeof *held);
-    assert(count <= rows);
+    const uint64_t count = dataset->fields[0].desc.dims[0];
+    const struct gm_feistel order = gm_held_out_order(count, seed);
+    bool *held = gm_mem_new(count, sizeof *held);
+    assert(held_count <= count);
     if (held == NULL)
         return no_memory(err);
-    gm_held_out_mark(held, rows, count, seed);
+    gm_held_out_mark(held, count, held_count, seed);
     const enum gm_status status = rows_move(dataset, held, &order, err);
     gm_mem_free(held);
     return status;

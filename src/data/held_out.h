@@ -5,9 +5,9 @@
 #include "data/dataset.h"
 #include "kernels/num/feistel.h"
 
-/* Moves `count` rows, drawn by the seed, to the end of the dataset, in the order of the draw. The
-   other rows keep their order. On failure the dataset is as it was. */
-enum gm_status gm_held_out_draw(struct gm_dataset *dataset, uint64_t count, uint64_t seed,
+/* Moves `held_count` rows, drawn by the seed, to the end of the dataset, in the order of the draw.
+   The other rows keep their order. On failure the dataset is as it was. */
+enum gm_status gm_held_out_draw(struct gm_dataset *dataset, uint64_t held_count, uint64_t seed,
                                 struct gm_error *err) GM_MUST_USE;
 
 /* Moves the rows that are marked to the end, and keeps the order on both sides. */

@@ -61,7 +61,9 @@ def told(*settings):
     words += [word for setting in settings for word in ("--set", setting)]
     done = subprocess.run(words, capture_output=True, text=True, check=True)
     line = r"(\d+) evaluations of .* in (\d+) tasks?, every (\d+) steps?; they add ([\d.]+) %"
-    return [float(n) for n in re.search(line, " ".join((done.stdout + done.stderr).split())).groups()]
+    return [
+        float(n) for n in re.search(line, " ".join((done.stdout + done.stderr).split())).groups()
+    ]
 
 
 def evaluations(*settings):
@@ -151,7 +153,9 @@ def test_equal_records_stay_on_one_side_and_every_version_warns_of_others():
 
 def test_equal_prompts_of_grpo_do_too():
     job([{"prompt": f"{i % 20}?"} for i in range(100)], objective="grpo")
-    assert "10 validation prompts are also trained on" in plan("data.validation=0.1", "version=2")[1]
+    assert (
+        "10 validation prompts are also trained on" in plan("data.validation=0.1", "version=2")[1]
+    )
     assert "stay on one side" in plan("data.validation=0.1")[1]
 
 
