@@ -464,10 +464,10 @@ static enum gm_status version_check(struct load *load, const json_t *root)
     const char *version = text_of(root, "version");
     for (size_t i = 0; is(version, "2.0") && i < sizeof parts / sizeof *parts; i++) {
         if (json_is_object(json_object_get(root, parts[i])))
-            return refuse(
-                load,
-                "use the model's original file, because the format of tokenizers 1.x, version",
-                version);
+            return gm_error_set(load->err, GM_UNSUPPORTED,
+                                "%s: version 2.0 of this file, which is the format of tokenizers "
+                                "1.x, is not supported; use the model's original tokenizer.json",
+                                load->path);
     }
     return GM_OK;
 }

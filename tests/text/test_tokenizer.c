@@ -205,7 +205,7 @@ Test(tokenizer, refuses_by_name_what_it_does_not_have)
          "merge 0 is not of the vocabulary"},
         {"{\"model\":{\"type\":\"BPE\",\"vocab\":{\"a\":-1},\"merges\":[]}}", ""},
         {"{\"version\":\"2.0\",\"post_processor\":{\"single\":[{\"ids\":[1]}]}}",
-         "the format of tokenizers 1.x"},
+         "the format of tokenizers 1.x, is not supported; use the model's original"},
         {"[]", "expected an object"},
         {"{\"model\":", "not valid JSON"},
     };
