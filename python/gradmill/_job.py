@@ -82,20 +82,24 @@ def _escaped(path: Path) -> Path:
     return Path(re.sub(r"([*?\[\\])", r"\\\1", str(path)))
 
 
+def _anchored(field: str, value: Any, folder: Path) -> Any:
+    if field in _GLOBS and isinstance(value, list):
+        return [_anchored(field, item, folder) for item in value]
+    if not isinstance(value, str):
+        return value
+    path = folder / os.path.expanduser(value)
+    if field == "model.base" and not (path.is_dir() or value.startswith((".", "/", "~"))):
+        return value  # a name on the Hub
+    if field in _GLOBS:
+        path = _escaped(path) if path.exists() else _escaped(folder) / os.path.expanduser(value)
+    return str(path)
+
+
 def _anchor(job: Record, folder: Path) -> None:
     """Makes the paths that are relative to `folder` absolute."""
     for field in (*_GLOBS, *_PATHS, "model.base"):
-        value = _get(job, field)
-        if not isinstance(value, str):
-            continue
-        path = folder / os.path.expanduser(value)
-        if field == "model.base" and not (path.is_dir() or value.startswith((".", "/", "~"))):
-            continue  # a name on the Hub
-        if field in _GLOBS and path.exists():
-            path = _escaped(path)
-        elif field in _GLOBS:
-            path = _escaped(folder) / os.path.expanduser(value)
-        _put(job, field, str(path))
+        if (value := _get(job, field)) is not None:
+            _put(job, field, _anchored(field, value, folder))
 
 
 def _unique(pairs: list[tuple[str, Any]]) -> Record:
@@ -274,9 +278,8 @@ class JobFile:
 
     def _inputs(self) -> list[Path]:
         """The files that the job reads, apart from its rows."""
-        patterns = (
-            _get(self._job, FIELDS[w]) for w in ("data", "validation") if w not in self.rows
-        )
+        given = (_get(self._job, FIELDS[w]) for w in ("data", "validation") if w not in self.rows)
+        patterns = (p for each in given for p in (each if isinstance(each, list) else [each]))
         found = [] if self._source is None else [self._source]
         for pattern in (p for p in patterns if isinstance(p, str)):
             pattern = re.sub(r"\\(.)", lambda escaped: glob.escape(escaped[1]), pattern)

@@ -45,7 +45,7 @@ char *gm_pattern_escape(const char *text)
     char *out = gm_mem_new(2 * strlen(text) + 1, 1);
     size_t size = 0;
     for (; out != NULL && *text != '\0'; text++) {
-        if (strchr("*?[\\", *text) != NULL)
+        if (strchr("*?[\\\n", *text) != NULL)
             out[size++] = '\\';
         out[size++] = *text;
     }
@@ -135,28 +135,63 @@ static enum gm_status nothing_explain(const char *pattern, struct gm_error *err)
     if (folder)
         return gm_error_set(
             err, GM_NOT_FOUND,
-            "%s: no file matches, but a folder; name its files with a pattern, "
-            "such as \"FOLDER/*.jsonl\". One of save_to_disk needs load_from_disk, then to_json",
+            "%s: no file matches, but a folder; name its training files with a pattern, such as "
+            "\"FOLDER/train*.jsonl\", or give the folder to `gradmill init`",
             pattern);
     const bool like_name = slash != NULL && strpbrk(slash, "*.") == NULL;
     return gm_error_set(err, GM_NOT_FOUND, "%s: no file matches%s", pattern,
-                        like_name ? "; datasets on the Hub are not downloaded: give Python's "
-                                    "gradmill.train the result of datasets.load_dataset, or save "
-                                    "that with to_json"
+                        like_name ? "; for a dataset on the Hub, give hf://datasets/ORG/NAME to "
+                                    "`gradmill init`"
                                   : "");
+}
+
+/* Each pattern of the list must match. The list is cut into them. */
+static enum gm_status list_add(struct gm_files *files, char *list, struct gm_error *err)
+{
+    for (bool more = true; more;) {
+        const size_t before = files->count;
+        char *end = list;
+        while (*end != '\0' && *end != '\n')
+            end += end[0] == '\\' && end[1] != '\0' ? 2 : 1;
+        more = *end != '\0';
+        *end = '\0';
+        if (pattern_add(files, list) != GM_OK)
+            return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", list);
+        if (files->count == before)
+            return nothing_explain(list, err);
+        list = end + more;
+    }
+    return GM_OK;
+}
+
+static void files_sort(struct gm_files *files)
+{
+    size_t kept = 0;
+    if (files->count > 1)
+        qsort(files->paths, files->count, sizeof *files->paths, path_compare);
+    for (size_t i = 0; i < files->count; i++) {
+        if (kept > 0 && strcmp(files->paths[kept - 1], files->paths[i]) == 0)
+            gm_mem_free(files->paths[i]);
+        else
+            files->paths[kept++] = files->paths[i];
+    }
+    files->count = kept;
 }
 
 enum gm_status gm_files_find(const char *pattern, struct gm_files *out, struct gm_error *err)
 {
+    const bool is_name = strchr(pattern, '\n') != NULL && is_file(pattern);
+    char *list = is_name ? gm_pattern_escape(pattern) : gm_mem_copy_text(pattern);
     *out = (struct gm_files){0};
-    const enum gm_status status = pattern_add(out, pattern);
-    if (status == GM_OK && out->count > 0) {
-        qsort(out->paths, out->count, sizeof *out->paths, path_compare);
-        return GM_OK;
-    }
-    gm_files_fini(out);
-    return status != GM_OK ? gm_error_set(err, status, "%s: not enough memory", pattern)
-                           : nothing_explain(pattern, err);
+    const enum gm_status status =
+        list != NULL ? list_add(out, list, err)
+                     : gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", pattern);
+    gm_mem_free(list);
+    if (status == GM_OK)
+        files_sort(out);
+    else
+        gm_files_fini(out);
+    return status;
 }
 
 void gm_files_fini(struct gm_files *files)

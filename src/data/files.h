@@ -9,7 +9,8 @@ struct gm_files {
     char **paths; /* sorted by bytes, whatever the locale */
 };
 
-/* `pattern` as in data/dataset.h; GM_NOT_FOUND when nothing matches. */
+/* `pattern` is as in data/dataset.h, or several such patterns with line feeds between them. A file
+   that several match is listed once. GM_NOT_FOUND names a pattern that matches nothing. */
 enum gm_status gm_files_find(const char *pattern, struct gm_files *out,
                              struct gm_error *err) GM_MUST_USE;
 void gm_files_fini(struct gm_files *files);

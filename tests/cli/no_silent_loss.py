@@ -551,7 +551,7 @@ class Records(Case):
         job(file="set/chats.jsonl", data={"path": "set/*"})
         self.dry()
         self.saw("1 of the 2 files is learned as plain text, such as README.md")
-        for path, code, phrase in [("set", 4, "FOLDER/*.jsonl"), ("org/chats", 4, "load_dataset")]:
+        for path, code, phrase in [("set", 4, "FOLDER/train*"), ("org/chats", 4, "hf://datasets")]:
             job(data={"path": path})
             self.dry(code)
             self.saw(phrase)

@@ -116,7 +116,7 @@ static enum gm_status records_survey(struct gm_draft *draft, enum gm_survey *out
     enum gm_status status = GM_OK;
     *out = GM_SURVEY_SAMPLES;
     if (job->data.kind == GM_DATA_TEXT) {
-        char *pattern = gm_compose_pattern(job, job->data.path);
+        char *pattern = gm_compose_files_pattern(job, "path");
         status = pattern != NULL ? gm_records_survey(pattern, job->data.columns, out, err)
                                  : no_memory(err);
         gm_mem_free(pattern);

@@ -23,7 +23,7 @@ static const struct {
     {"\xd0\xcf\x11\xe0", 4, "an office document: save it as CSV or text"},
     {"%PDF", 4, "a PDF: save it as plain text (pdftotext does)"},
     {"{\\rtf", 5, "a document with formats (RTF): save it as plain text"},
-    {"PAR1", 4, "Parquet: save it as JSON lines"},
+    {"PAR1", 4, "Parquet: `gradmill init` converts it to JSON Lines"},
     {"ARROW1", 6, "Arrow: save it as JSON lines"},
     {"\xff\xff\xff\xff", 4,
      "an Arrow stream: open it with datasets.load_from_disk, and use to_json"},

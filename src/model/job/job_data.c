@@ -58,6 +58,19 @@ static enum gm_status share_parse(struct gm_job *job, const json_t *object, stru
     return GM_OK;
 }
 
+/* Sets *first to the first of a list of patterns. */
+static enum gm_status patterns_parse(const struct gm_job *job, const json_t *list, const char *path,
+                                     const char **first, struct gm_error *err)
+{
+    bool named = json_array_size(list) > 0;
+    for (size_t i = 0; i < json_array_size(list); i++)
+        named = named && json_string_length(json_array_get(list, i)) > 0;
+    *first = json_string_value(json_array_get(list, 0));
+    return named ? GM_OK
+                 : gm_json_fail(job->doc, path, GM_INVALID, err,
+                                "expected a file, a pattern, or a list of one or more of those");
+}
+
 /* A number is left to the table of fields. */
 static enum gm_status validation_parse(struct gm_job *job, const json_t *value,
                                        struct gm_error *err)
@@ -65,6 +78,8 @@ static enum gm_status validation_parse(struct gm_job *job, const json_t *value,
     const char *path = json_string_value(value);
     if (json_is_object(value))
         return share_parse(job, value, err);
+    if (json_is_array(value))
+        GM_TRY(patterns_parse(job, value, "data.validation", &path, err));
     if (path == NULL)
         return GM_OK;
     if (path[strspn(path, "0123456789.% ")] == '\0')
@@ -177,6 +192,8 @@ static void batching_choose(struct gm_job *job, const json_t *object)
 static enum gm_status fields_read(struct gm_job *job, const json_t *object, struct gm_error *err)
 {
     const json_t *validation = json_object_get(object, "validation");
+    const json_t *paths = json_object_get(object, "path");
+    const struct gm_field path = GM_JOB_TEXT(path, struct gm_job_data, false);
     const struct gm_field share = GM_REAL(validation, struct gm_job_data, 0, 0.5);
     const struct gm_field other = GM_IGNORED("validation");
     const struct gm_field fields[] = {
@@ -185,7 +202,7 @@ static enum gm_status fields_read(struct gm_job *job, const json_t *object, stru
          .offset = offsetof(struct gm_job_data, kind),
          .required = true,
          .choices = "bytes|tokens|arrays|text|private"}, /* in the order of enum gm_data_kind */
-        GM_JOB_TEXT(path, struct gm_job_data, false),
+        json_is_array(paths) ? (struct gm_field)GM_IGNORED("path") : path,
         GM_JOB_TEXT(x, struct gm_job_data, false),
         GM_JOB_TEXT(y, struct gm_job_data, false),
         GM_NODE(sets, struct gm_job_data),
@@ -194,7 +211,7 @@ static enum gm_status fields_read(struct gm_job *job, const json_t *object, stru
         GM_FLAG(chat, struct gm_job_data),
         GM_JOB_TEXT(system, struct gm_job_data, false),
         GM_NODE(chat_template_kwargs, struct gm_job_data),
-        json_is_object(validation) || json_is_string(validation) ? other : share,
+        json_is_object(validation) || json_is_string(validation) || json_is_array(validation) ? other : share,
         {.name = "join",
          .kind = GM_FIELD_CHOICE,
          .offset = offsetof(struct gm_job_data, join),
@@ -202,6 +219,8 @@ static enum gm_status fields_read(struct gm_job *job, const json_t *object, stru
     };
     _Static_assert(sizeof(enum gm_data_kind) == sizeof(uint32_t), "a choice is read into an enum");
     GM_TRY(gm_json_read(job->doc, object, "data", fields, GM_FIELD_COUNT(fields), &job->data, err));
+    if (json_is_array(paths))
+        GM_TRY(patterns_parse(job, paths, "data.path", &job->data.path, err));
     GM_TRY(columns_check(job, err));
     GM_TRY(chat_check(job, object, err));
     if (job->objective == GM_OBJECTIVE_GRPO)

@@ -14,12 +14,30 @@
 #include "train/compose/compose_weights.h"
 
 /* The job's folder is a name, whatever characters it has. */
-char *gm_compose_pattern(const struct gm_job *job, const char *pattern)
+char *gm_compose_files_pattern(const struct gm_job *job, const char *field)
 {
-    char *folder = pattern[0] == '/' ? NULL : gm_pattern_escape(job->folder);
-    char *path = folder == NULL ? gm_mem_copy_text(pattern) : gm_path_join(folder, pattern);
+    const json_t *given = json_object_get(json_object_get(job->doc->root, "data"), field);
+    char *folder = gm_pattern_escape(job->folder);
+    struct gm_buf list;
+    gm_buf_init(&list, SIZE_MAX);
+    for (size_t i = 0; folder != NULL && (i == 0 || i < json_array_size(given)); i++) {
+        const char *at = json_string_value(json_is_array(given) ? json_array_get(given, i) : given);
+        gm_buf_append(&list, "\n", i > 0);
+        gm_buf_append(&list, folder, at[0] != '/' ? strlen(folder) : 0);
+        gm_buf_append(&list, "/", at[0] != '/');
+        for (; *at != '\0'; at++) {
+            const bool escaped = at[0] == '\\' && at[1] != '\0';
+            gm_buf_append(&list, "\\", escaped || at[0] == '\n');
+            at += escaped;
+            gm_buf_append(&list, at, 1);
+        }
+    }
+    gm_buf_append(&list, "", 1);
+    char *pattern =
+        folder != NULL && list.status == GM_OK ? gm_mem_copy_text((const char *)list.data) : NULL;
+    gm_buf_fini(&list);
     gm_mem_free(folder);
-    return path;
+    return pattern;
 }
 
 /* ---- the tokenizer and the template ---- */
@@ -345,10 +363,10 @@ static enum gm_status paths_import(struct gm_composed *out, struct gm_error *err
     const struct gm_job *job = out->job;
     const struct gm_job_data *data = &job->data;
     const struct paths paths = {.training = data->x != NULL ? gm_job_path(job, data->x)
-                                                            : gm_compose_pattern(job, data->path),
+                                                            : gm_compose_files_pattern(job, "path"),
                                 .y = data->y != NULL ? gm_job_path(job, data->y) : NULL,
                                 .validation = data->validation_path != NULL
-                                                  ? gm_compose_pattern(job, data->validation_path)
+                                                  ? gm_compose_files_pattern(job, "validation")
                                                   : NULL};
     const bool made = paths.training != NULL && (data->y == NULL || paths.y != NULL) &&
                       (data->validation_path == NULL || paths.validation != NULL);

@@ -5,8 +5,9 @@
 
 #include "train/compose/compose.h"
 
-/* A pattern of the job file as it can be searched, on the heap; NULL without memory. */
-char *gm_compose_pattern(const struct gm_job *job, const char *pattern) GM_MUST_USE;
+/* The pattern or list in "path" or "validation" as gm_files_find takes it, on the heap; NULL
+   without memory. */
+char *gm_compose_files_pattern(const struct gm_job *job, const char *field) GM_MUST_USE;
 /* A job that continues an adapter takes its tokenizer, and its chat template unless it names one.
  */
 enum gm_status gm_compose_files_inherit(struct gm_composed *out, struct gm_error *err) GM_MUST_USE;

@@ -68,7 +68,7 @@ enum gm_status gm_composed_shown_read(const struct gm_composed *composed,
     *out = stored;
     if (again.kept_positions <= stored->fields[0].desc.dims[0])
         return GM_OK;
-    char *pattern = gm_compose_pattern(composed->job, composed->job->data.path);
+    char *pattern = gm_compose_files_pattern(composed->job, "path");
     const enum gm_status status =
         pattern != NULL ? documents_read(composed, pattern, false, &facts, &again, err)
                         : gm_error_set(err, GM_NO_MEMORY, "not enough memory");

@@ -157,8 +157,8 @@ static enum gm_status prompts_read(struct gm_composed *out, struct gm_error *err
         .thread_count = job->source.thread_count,
         .stop = gm_blob_store_cancelled(out->store)};
     const char *held = job->data.validation_path;
-    char *training = gm_compose_pattern(job, job->data.path);
-    char *validation = held != NULL ? gm_compose_pattern(job, held) : NULL;
+    char *training = gm_compose_files_pattern(job, "path");
+    char *validation = held != NULL ? gm_compose_files_pattern(job, "validation") : NULL;
     const enum gm_status status = training != NULL && (held == NULL || validation != NULL)
                                       ? files_read(prompts, &options, training, validation, err)
                                       : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
