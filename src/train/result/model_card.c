@@ -276,6 +276,17 @@ char *gm_model_card_job(const struct gm_job *job, bool *shortened)
     return text;
 }
 
+json_t *gm_model_card_job_read(const char *folder)
+{
+    static const char fence[] = "\n```json\n";
+    char *text = readme_read(folder);
+    const char *at = text != NULL ? strstr(text, training_heading) : NULL;
+    at = at != NULL ? strstr(at, fence) : NULL;
+    json_t *job = at != NULL ? json_loads(at + strlen(fence), JSON_DISABLE_EOF_CHECK, NULL) : NULL;
+    gm_mem_free(text);
+    return job;
+}
+
 static void job_put(struct card *card, const struct gm_job *job)
 {
     bool shortened;

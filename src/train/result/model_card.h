@@ -43,6 +43,8 @@ bool gm_model_card_says(const char *folder, enum gm_card_kind kind);
 /* Returns the job file as a card shows it, on the heap, or NULL without memory. Absolute paths are
    `shortened` to their last part, since results get published. */
 char *gm_model_card_job(const struct gm_job *job, bool *shortened) GM_MUST_USE;
+/* Returns the job file that the folder's card shows, or NULL. */
+json_t *gm_model_card_job_read(const char *folder) GM_MUST_USE;
 
 /* The card of a run's result, whose config is in the folder. An adapter must still be there. */
 enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts *run,
