@@ -57,6 +57,7 @@ class Jobs:
     def __init__(self, store: Store, options: Options, trainer: Local | Market) -> None:
         self._store = store
         self._models = options.models
+        self._version = options.job_version
         self._trainer = trainer
         self._creating = threading.Lock()
         self._closing = threading.Event()
@@ -201,7 +202,7 @@ class Jobs:
     def _origin(self, model: str) -> Record:
         """What a job starts from: one of the operator's bases, or a result of an earlier job."""
         if model in self._models:
-            return {"base": self._models[model], "name": model}
+            return {"base": self._models[model], "name": model, "version": self._version}
         private = self.model(model).private
         folder = self._store.folder / private["path"]
         earlier = Journal(self._store, Path(private["path"]).parts[1])
@@ -209,7 +210,7 @@ class Jobs:
         if name not in self._models:
             raise invalid("model", f"its base {name} is no longer allowed")
         self._refuse_if_replacing(earlier.id)
-        origin = {"name": name, "parent": earlier.row().public}
+        origin = {"name": name, "parent": earlier.row().public, "version": settings.get("version")}
         if "adapter" not in settings:
             return {"base": str(folder), **origin}
         return {**settings["model"], "adapter": str(folder), **origin}

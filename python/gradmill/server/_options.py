@@ -30,6 +30,7 @@ class Options:
     key: str | None
     max_budget: Decimal
     device: dict[str, Any]
+    job_version: int | None  # of jobs that begin with a base and name none
 
 
 def is_loopback(host: str) -> bool:
@@ -78,6 +79,12 @@ def _parser() -> argparse.ArgumentParser:
     add("--token-file", type=Path, metavar="FILE", help="the API key, or $GRADMILL_SERVER_TOKEN")
     add("--max-upload", type=int, default=2048, metavar="MIB", help="for one file; default 2048")
     add(
+        "--job-version",
+        type=int,
+        choices=(1, 2, 3),
+        help="the version of the job file where a request names none; default 1, and 3 is fastest",
+    )
+    add(
         "--broker",
         nargs="?",
         const="",
@@ -123,4 +130,5 @@ def parse() -> Options:
         key=given.key,
         max_budget=given.max_budget or Decimal(0),
         device={"device": given.device, "threads": given.threads},
+        job_version=given.job_version,
     )

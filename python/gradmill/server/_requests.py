@@ -70,7 +70,7 @@ class Method(Strict):
 class Extra(Strict):
     """Fields of the job file that neither OpenAI nor Nebius has a name for."""
 
-    version: Literal[1, 2] | None = None
+    version: Literal[1, 2, 3] | None = None
     quantize: Literal["nf4", "q8"] | None = None
     precision: Literal["f32", "bf16", "int8"] | None = None
     modules: list[Text] | None = None
@@ -128,7 +128,7 @@ def _adapter(chosen: Hyperparameters, extra: Extra, start: str | None) -> Record
 
 
 def job_file(request: JobRequest, name: str, origin: Record, data: dict[str, str]) -> Record:
-    """`origin` has the "base", and perhaps an "adapter" to go on from with its "quantize"."""
+    """`origin` has the "base" and the "version", and perhaps an "adapter" with its "quantize"."""
     chosen, extra, kind = request.chosen(), request.gradmill, request.method.type
     adapter = _adapter(chosen, extra, origin.get("adapter"))
     rate = chosen.learning_rate or _LEARNING_RATES[kind, adapter is not None]
@@ -144,7 +144,7 @@ def job_file(request: JobRequest, name: str, origin: Record, data: dict[str, str
     )
     same_names = {"steps", "shards", "eval_every", "eval_batches", "save_every", "early_stopping"}
     return _given(
-        version=extra.version,
+        version=extra.version or origin["version"],
         name=name,
         model=_given(base=origin["base"], quantize=extra.quantize or origin.get("quantize")),
         adapter=adapter,

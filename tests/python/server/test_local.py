@@ -1,6 +1,7 @@
 import concurrent.futures
 import http.client
 import http.server
+import json
 import subprocess
 import threading
 import urllib.parse
@@ -287,3 +288,18 @@ def test_a_request_can_ask_for_version_2(server):
         for v in (1, 2)
     )
     assert new.status == "succeeded" and new.trained_tokens < old.trained_tokens
+
+
+def test_the_version_is_the_operators_or_that_of_a_continued_model(tmp_path):
+    def trained(model=PUBLISHED, **extra):
+        extra_body = {"gradmill": {"steps": 1, **extra}}
+        job = own.wait(own.create(model=model, hyperparameters={}, extra_body=extra_body))
+        assert job.status == "succeeded", job.error
+        settings = json.loads((tmp_path / "jobs" / job.id / "job.json").read_text())
+        return settings["version"], job.fine_tuned_model
+
+    with Server(tmp_path, "--job-version", "3") as own:
+        assert trained()[0] == 3
+        version, model = trained(version=2)
+        assert version == trained(model)[0] == 2
+        assert trained(model, version=3)[0] == 3
