@@ -55,7 +55,8 @@ def init(
         except Error as failure:
             if not failure.result.get("not_pulled"):
                 raise
-        watch.call("pull", text(base), options({}))
+            lacking = failure.result["base"]
+        watch.call("pull", text(lacking), options({}))
         return watch.call("init", *arguments)
     except BaseException:
         for file in written:

@@ -8,7 +8,7 @@ gm_library(NAME gm_api FOLDER api
           args.c environment.c forms.c context.c device.c gpu_choice.c gpu_presence.c job_options.c json.c record.c
           local/event_file.c local/loss_log.c local/outdir.c
           local/answer_json.c local/init.c local/init_draft.c local/init_shards.c local/json_lines.c
-          local/reward_call.c local/rewards.c
+          local/init_cards.c local/init_data.c local/init_fit.c local/reward_call.c local/rewards.c
           local/generate.c local/generate_file.c local/merge.c local/model.c local/resume.c
           local/dry_run.c local/profile.c local/pull.c local/train.c local/train_devices.c
           market/budget.c market/buyer.c market/feed.c market/fetch.c market/job.c market/job_json.c market/quote.c

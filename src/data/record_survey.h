@@ -1,16 +1,24 @@
-/* What a dataset is for, as far as its first record shows. */
+/* What a dataset is for, and which of its columns are what. The job's own reader tries the first
+   records in each way that their fields suggest. */
 #ifndef GM_DATA_RECORD_SURVEY_H
 #define GM_DATA_RECORD_SURVEY_H
 
-#include <jansson.h>
+#include "data/dataset.h"
 
-#include "base/status.h"
+enum gm_survey_kind { GM_SURVEY_ANY, GM_SURVEY_SAMPLES, GM_SURVEY_PAIRS, GM_SURVEY_PROMPTS };
 
-enum gm_survey { GM_SURVEY_SAMPLES, GM_SURVEY_PAIRS, GM_SURVEY_PROMPTS };
+struct gm_survey {
+    enum gm_survey_kind kind;
+    bool unreadable; /* in every way; the kind is then the one whose reader explains that best */
+    json_t *columns; /* NULL, or the "columns" that the records need */
+    json_t *labels;  /* NULL, or "columns" that would make a label the answer to its text */
+};
 
-/* `pattern` and `columns` are as in data/dataset.h. Records of no known format count as samples,
-   whose reader then explains them. */
-enum gm_status gm_records_survey(const char *pattern, const json_t *columns, enum gm_survey *out,
+/* Only the `wanted` kind is tried, and no other columns than those of the rules, if they have any.
+   Call gm_survey_fini in every case. */
+enum gm_status gm_records_survey(const char *pattern, const struct gm_text_rules *rules,
+                                 enum gm_survey_kind wanted, struct gm_survey *out,
                                  struct gm_error *err) GM_MUST_USE;
+void gm_survey_fini(struct gm_survey *survey);
 
 #endif

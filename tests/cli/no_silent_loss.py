@@ -560,7 +560,7 @@ class Records(Case):
         pathlib.Path("train.arrow").write_bytes(b"\xff\xff\xff\xff\x10\0\0\0")
         job(data={"path": "train.arrow"})
         self.dry(code=3)
-        self.saw("load_from_disk")
+        self.saw("gradmill init")
         job("version https://git-lfs.github.com/spec/v1\nsize 9\n", "book.txt")
         self.dry(code=3)
 

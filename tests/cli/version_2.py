@@ -1,4 +1,4 @@
-"""Version 2 of the job file beside version 1, and `init`, which writes it.
+"""Version 2 of the job file beside version 1, and the files that `init` writes.
 
 version_2.py GRADMILL
 """
@@ -194,7 +194,7 @@ def test_init_chooses_by_the_records():
     for rows, objective in ((prompts, "grpo"), (CHATS[:9], "sft"), (PAIRS, "dpo")):
         tiny.job(rows, "jobs/my [1].jsonl")
         result = init("base", "jobs/my [1].jsonl")
-        assert (result["job"]["version"], result["job"]["objective"]) == (2, objective)
+        assert (result["job"]["version"], result["job"]["objective"]) == (3, objective)
         assert list(result["choices"]) == ["objective", "adapter", "precision"]
     tiny.job(prompts)
     assert "for Python's train" in run("init", "base", "data.jsonl", "--out", "grpo.json")[0]

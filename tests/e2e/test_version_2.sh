@@ -33,7 +33,7 @@ worker_start a
 job_wait
 same_params "packed steps beside a liar"
 
-ask init "$dir/base" "$dir/pairs.jsonl" --for-broker --out "$dir/dpo.json" --set train.steps=6 --set train.shards=2 \
+ask init "$dir/base" "$dir/pairs.jsonl" --for-broker --out "$dir/dpo.json" --set version=2 --set train.steps=6 --set train.shards=2 \
     --set train.optimizer.lr=0.01 >"$dir/init.txt" || fail "init wrote no job"
 grep -q '^cost' "$dir/init.txt" || fail "init printed no quote"
 grep -q '^objective  *dpo' "$dir/init.txt" || fail "init did not see the pairs"

@@ -31,7 +31,7 @@ provider_offered() { gradmill offers --json | grep -q .; }
 
 # shellcheck disable=SC2016 # the reader's shell expands it
 # The tiny model needs a higher price for a task's pay to show.
-reader_follow fine-tune-a-model.md -e "s,tcp://127.0.0.1:7700,$address," -e 's/^gradmill init .*/& --set train.steps=24/' \
+reader_follow fine-tune-a-model.md -e "s,tcp://127.0.0.1:7700,$address," -e 's/^gradmill init Hugging.*/& --set train.steps=24/' \
     -e "s,--hub https://huggingface.co,--hub $HF_ENDPOINT," \
     -e 's/--price 0.02/--price 1000/' -e '/^gradmill submit/i until_true provider_offered' \
     -e '/^kill /i for name in one two; do gradmill account --key $name.key --json | sed -n 1p; done >providers.json'

@@ -9,7 +9,7 @@ fi
 . tests/guides/reader.sh
 reader_open "$1"
 ln -s "$sources/examples" examples
-reader_follow fine-tune-a-model.md -e 's/^gradmill init .*/& --set train.steps=6 --set train.eval_every=6/' \
+reader_follow fine-tune-a-model.md -e 's/^gradmill init Hugging.*/& --set train.steps=6 --set train.eval_every=6/' \
     -e '/^gradmill merge/q'
 ! grep -q warning "$dir/reader.log" || fail "the guide's commands were warned: $(grep warning "$dir/reader.log")"
 

@@ -7,7 +7,7 @@
 
 #include "api/gpu_choice.h"
 #include "api/local/dry_run.h"
-#include "api/local/init_draft.h"
+#include "api/local/init_cards.h"
 #include "api/local/options.h"
 #include "api/local/train_devices.h"
 #include "api/market/buyer.h"
@@ -20,8 +20,8 @@
 #include "client/terms.h"
 #include "hw/rate.h"
 #include "job/evaluation.h"
-#include "rules/fit.h"
 #include "train/compose/compose_words.h"
+#include "train/local/refusal.h"
 
 /* The share of a large matmul's rate that a whole step reaches, as measured on a CPU. */
 static const double MATMUL_SHARE = 0.75;
@@ -74,13 +74,16 @@ static enum gm_status device_suit(struct gm_draft *draft, const struct gm_device
     return gm_draft_suit(draft, &target, fit, err);
 }
 
-static enum gm_status gpu_trial(void *draft, struct gm_devices *one, struct gm_error *err)
+static enum gm_status gpu_trial(void *ctx, struct gm_devices *one, struct gm_error *err)
 {
+    struct gm_draft *draft = ctx;
     enum gm_draft_fit fit;
     GM_TRY(device_suit(draft, one, false, &fit, err));
-    return fit == GM_DRAFT_TOO_LARGE
-               ? gm_error_set(err, GM_LIMIT, "the job does not fit its memory")
-               : GM_OK;
+    if (fit != GM_DRAFT_TOO_LARGE)
+        return GM_OK;
+    return gm_error_set(err, GM_LIMIT, "the job %s its memory%s%s",
+                        draft->cost[0] != '\0' ? "fits" : "does not fit",
+                        draft->cost[0] != '\0' ? " only " : "", draft->cost);
 }
 
 /* The device is the one that `train` takes with the same options. */
@@ -122,6 +125,9 @@ static enum gm_status machine_plan(struct init *init, struct gm_train_devices *d
     double seconds;
     GM_TRY(device_choose(init, &devices->opened, err));
     GM_TRY(gm_train_devices_place(devices, init->call, composed, err));
+    if (init->draft.cost[0] != '\0' && !placed->memory.fits)
+        return gm_local_refuse_with(init->draft.path, composed, placed->device, &placed->memory,
+                                    init->draft.cost, err);
     const enum gm_status status =
         gm_dry_run_report(init->call, init->draft.path, composed, placed, &report, err);
     init->result = json_pack("{s:o*}", "dry_run", report);
@@ -133,22 +139,13 @@ static enum gm_status machine_plan(struct init *init, struct gm_train_devices *d
 
 /* ---- for a broker ---- */
 
-/* The devices that compute a profile without emulation. */
-struct supply {
-    double flops_per_s;     /* of all, in f32 */
-    uint64_t memory_bytes;  /* of the largest */
-    uint32_t group_devices; /* of the largest group */
-};
-
-static void supply_add(struct supply *supply, const uint8_t *row, uint8_t group_devices)
+static uint64_t column_of(const uint8_t *row, size_t column)
 {
-    supply->group_devices = (uint32_t)gm_u64_max(supply->group_devices, group_devices);
-    supply->flops_per_s += 1 + (double)gm_load_u64(row + sizeof(uint64_t) * GM_SUPPLY_FLOPS_PER_S);
-    supply->memory_bytes = gm_u64_max(supply->memory_bytes,
-                                      gm_load_u64(row + sizeof(uint64_t) * GM_SUPPLY_MEMORY_BYTES));
+    return gm_load_u64(row + sizeof(uint64_t) * column);
 }
 
-static enum gm_status supply_ask(struct gm_market *market, struct supply by_profile[GM_PROFILE_END],
+static enum gm_status supply_ask(struct gm_market *market,
+                                 struct gm_init_card list[static GM_SUPPLY_ROWS], size_t *count,
                                  struct gm_error *err)
 {
     struct gm_reply reply;
@@ -156,62 +153,46 @@ static enum gm_status supply_ask(struct gm_market *market, struct supply by_prof
                          GM_MESSAGE_SUPPLY, &reply, err));
     const struct gm_bytes rows = reply.message.supply.rows;
     const struct gm_bytes groups = reply.message.supply.group_devices;
-    for (size_t at = 0; at + GM_SUPPLY_ROW_BYTES <= rows.size_bytes; at += GM_SUPPLY_ROW_BYTES) {
-        const uint64_t profiles =
-            gm_load_u64(rows.data + at + sizeof(uint64_t) * GM_SUPPLY_PROFILES);
-        const uint64_t native = (profiles >> GM_SUPPLY_NATIVE_SHIFT) - 1;
-        const size_t row = at / GM_SUPPLY_ROW_BYTES;
-        const uint8_t group = row < groups.size_bytes ? groups.data[row] : 1;
-        supply_add(&by_profile[GM_PROFILE_EXACT], rows.data + at, group);
-        if (native == GM_PROFILE_TENSOR24 || native == GM_PROFILE_TENSOR25)
-            supply_add(&by_profile[native], rows.data + at, group);
+    uint64_t memory_bytes = 0;
+    *count = gm_u64_min(rows.size_bytes / GM_SUPPLY_ROW_BYTES, GM_SUPPLY_ROWS);
+    for (size_t i = 0; i < *count; i++) {
+        const uint8_t *row = rows.data + i * GM_SUPPLY_ROW_BYTES;
+        const uint64_t native = (column_of(row, GM_SUPPLY_PROFILES) >> GM_SUPPLY_NATIVE_SHIFT) - 1;
+        list[i] = (struct gm_init_card){
+            .memory_bytes = column_of(row, GM_SUPPLY_MEMORY_BYTES),
+            .host_bytes = column_of(row, GM_SUPPLY_HOST_BYTES),
+            .features = column_of(row, GM_SUPPLY_FEATURES),
+            .flops_per_s = (double)column_of(row, GM_SUPPLY_FLOPS_PER_S),
+            .native = native < GM_PROFILE_END ? (enum gm_profile)native : GM_PROFILE_EXACT,
+            .group_count = i < groups.size_bytes ? groups.data[i] : 1,
+            .trusted = column_of(row, GM_SUPPLY_TRUSTED) != 0};
+        memory_bytes |= list[i].memory_bytes;
     }
     gm_reply_fini(&reply);
-    if (by_profile[GM_PROFILE_EXACT].memory_bytes == 0)
+    if (memory_bytes == 0)
         return gm_error_set(err, GM_UNAVAILABLE,
                             "no device is connected to the broker, so there is none to choose for");
     return GM_OK;
 }
 
-static enum gm_status supply_holds(const void *ctx, const struct gm_composed *composed,
-                                   enum gm_draft_fit *out, struct gm_error *err)
-{
-    const struct supply *supply = ctx;
-    struct gm_job_sizes sizes;
-    GM_TRY(gm_job_sizes_make(&composed->recipe, &composed->programs, &sizes, err));
-    GM_TRY(gm_job_sizes_lower(&composed->recipe, &composed->programs, &sizes, err));
-    *out = gm_fit_device_bytes(&sizes) <= supply->memory_bytes ? GM_DRAFT_FITS : GM_DRAFT_TOO_LARGE;
-    return GM_OK;
-}
-
+/* A job that fits none of the devices is written all the same, since a larger one may join. */
 static enum gm_status broker_plan(struct gm_buyer *buyer, struct gm_error *err)
 {
-    enum { TENSOR_CORE_GAIN = 4 }; /* over f32, at least */
     struct init *init = buyer->ctx;
     struct gm_market *market = &buyer->market;
-    struct supply of[GM_PROFILE_END] = {{0}};
+    struct gm_init_card list[GM_SUPPLY_ROWS];
+    struct gm_init_cards cards = {.name = "the broker's devices", .list = list};
     const struct gm_market_budget budget = {0};
     struct gm_market_quote quoted;
     enum gm_draft_fit fit;
-    GM_TRY(supply_ask(market, of, err));
-    const double all = of[GM_PROFILE_EXACT].flops_per_s;
-    const enum gm_profile most =
-        of[GM_PROFILE_TENSOR25].flops_per_s > of[GM_PROFILE_TENSOR24].flops_per_s
-            ? GM_PROFILE_TENSOR25
-            : GM_PROFILE_TENSOR24;
-    const enum gm_profile native =
-        TENSOR_CORE_GAIN * of[most].flops_per_s > all ? most : GM_PROFILE_EXACT;
-    /* int8 is native on all cards, which matters where they are of several kinds. */
-    const struct gm_draft_target target = {.name = "the broker's devices",
-                                           .remote = true,
-                                           .native = native,
-                                           .int8_gains = of[most].flops_per_s > 0 &&
-                                                         1.5 * of[most].flops_per_s < all,
-                                           .card_count = of[native].group_devices,
-                                           .holds = supply_holds,
-                                           .ctx = &of[native]};
+    GM_TRY(supply_ask(market, list, &cards.count, err));
+    cards.broker_features = gm_client_features(market->client);
+    const struct gm_draft_target target = gm_init_cards_target(&cards);
     GM_TRY(gm_draft_suit(&init->draft, &target, &fit, err));
     gm_composed_tell_marked(&init->draft.composed, market->tell, market->tell_ctx);
+    if (init->draft.cost[0] != '\0')
+        gm_call_log(init->call, GM_LOG_WARN, "the job fits the memory of %s only %s", cards.name,
+                    init->draft.cost);
     GM_TRY(gm_market_quote_composed(market, &init->draft.composed, 0, &budget, &quoted, err));
     json_t *quote = gm_market_quote_json(&quoted, &budget, gm_market_currency(market));
     init->result =
@@ -237,8 +218,7 @@ static enum gm_status file_create(const char *path, const char *text, struct gm_
 static enum gm_status job_write(struct init *init, struct gm_error *err)
 {
     struct gm_draft *draft = &init->draft;
-    const struct gm_job_source given = gm_args_job(&init->call->args, draft->path);
-    GM_TRY(gm_draft_begin(draft, init->base, init->data, &given, err));
+    GM_TRY(gm_draft_begin(draft, init->base, init->data, err));
     if (init->broker != NULL) {
         struct gm_buyer buyer = {.call = init->call, .ctx = init};
         GM_TRY(gm_buyer_serve(&buyer, gm_buyer_settings(init->broker), broker_plan, err));
@@ -261,9 +241,23 @@ static enum gm_status job_write(struct init *init, struct gm_error *err)
 static void settings_name(const struct gm_draft *draft, struct gm_error *err)
 {
     if (strstr(err->text, "\"columns\"") != NULL)
-        gm_text_append(err->text, sizeof err->text, "; give that as --set 'data.columns={...}'");
+        gm_text_append(err->text, sizeof err->text, "; give that as --set 'data.columns={...}'%s",
+                       draft->unreadable ? ", or use --set objective=grpo for prompts" : "");
     else if (strstr(err->text, draft->path) != NULL)
         gm_text_append(err->text, sizeof err->text, "; no file was written: use --set FIELD=VALUE");
+}
+
+/* Tells a program what it has to do before it calls again. */
+static void remedy_name(const struct gm_draft *draft, const struct gm_error *err)
+{
+    json_t *result = NULL;
+    if (draft->needs_conversion)
+        result = json_pack("{s:b}", "needs_conversion", true);
+    else if (err->reason == GM_REASON_NOT_PULLED)
+        result = json_pack("{s:b, s:O}", "not_pulled", true, "base",
+                           gm_draft_get(draft, "model", "base"));
+    if (result != NULL)
+        (void)!gm_call_result(draft->call, result, NULL);
 }
 
 static enum gm_status init_run(struct gm_call *call, void *ctx, struct gm_error *err)
@@ -274,7 +268,7 @@ static enum gm_status init_run(struct gm_call *call, void *ctx, struct gm_error 
     char *scratch;
     if (init->base == NULL || init->data == NULL)
         return gm_error_set(err, GM_USAGE, "init needs a base model and data");
-    init->call = call;
+    init->call = draft->call = call;
     draft->path = gm_args_value(&call->args, "--out");
     if (lstat(draft->path, &info) == 0)
         return gm_error_set(err, GM_EXISTS, "%s exists already; --out names another file",
@@ -286,6 +280,8 @@ static enum gm_status init_run(struct gm_call *call, void *ctx, struct gm_error 
         status = job_write(init, err);
         if (status == GM_INVALID)
             settings_name(draft, err);
+        else if (status != GM_OK)
+            remedy_name(draft, err);
         gm_draft_fini(draft);
         gm_blob_store_close(draft->store);
     }

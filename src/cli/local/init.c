@@ -54,11 +54,19 @@ static enum gm_status job_try(struct gm_cli_call *call, gradmill_broker *broker)
     return gm_cli_status(call, status);
 }
 
+/* The base of an adapter is not the operand. */
+static enum gm_status base_pull(const struct gm_cli_call *call)
+{
+    struct gm_args args = *call->args;
+    args.operands[0] = gradmill_record_text(gradmill_context_result(call->context), "base");
+    return gm_cli_base_pull(&args, call->err);
+}
+
 static enum gm_status job_write(struct gm_cli_call *call, gradmill_broker *broker)
 {
     enum gm_status status = job_try(call, broker);
     if (status != GM_OK && gm_field_is_true(gradmill_context_result(call->context), "not_pulled")) {
-        GM_TRY(gm_cli_base_pull(call->args, call->err));
+        GM_TRY(base_pull(call));
         status = job_try(call, broker);
     }
     GM_TRY(status);
@@ -111,10 +119,12 @@ const struct gm_verb gm_verb_init = {
              .usage = "BASE DATA [options]",
              .summary = "write a job file that fine-tunes a model on your data",
              .details =
-                 "BASE is a model's folder, or its name on the Hugging Face Hub, from where it is "
-                 "pulled if need be. DATA is a file or a quoted glob. The objective follows from "
-                 "the records, and the precision and quantization from the device that train would "
-                 "take. Each choice is explained and stands in the file. No file is overwritten.",
+                 "BASE is a model's folder, its name on the Hugging Face Hub, from where it is "
+                 "pulled if need be, or an adapter to train further. DATA is a file, a quoted "
+                 "glob, or a folder of splits or of documents. The objective and the columns "
+                 "follow from the records, and the precision and the means to fit the memory from "
+                 "the device that train would take. Each choice is explained and stands in the "
+                 "file. No file is overwritten.",
              .options = init_options,
              .operands_min = 2,
              .operands_max = 2},

@@ -24,9 +24,8 @@ static const struct {
     {"%PDF", 4, "a PDF: save it as plain text (pdftotext does)"},
     {"{\\rtf", 5, "a document with formats (RTF): save it as plain text"},
     {"PAR1", 4, "Parquet: `gradmill init` converts it to JSON Lines"},
-    {"ARROW1", 6, "Arrow: save it as JSON lines"},
-    {"\xff\xff\xff\xff", 4,
-     "an Arrow stream: open it with datasets.load_from_disk, and use to_json"},
+    {"ARROW1", 6, "Arrow: `gradmill init` converts it to JSON Lines"},
+    {"\xff\xff\xff\xff", 4, "an Arrow stream: `gradmill init` converts it to JSON Lines"},
     {"version https://git-lfs.", 24, "a pointer of Git LFS: `git lfs pull` fetches the file"},
     {"SQLite format 3", 15, "a database: save its texts as JSON lines"},
 };

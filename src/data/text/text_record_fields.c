@@ -119,37 +119,6 @@ enum gm_status gm_record_fields_choose(const json_t *record, const json_t *colum
     return GM_OK;
 }
 
-/* The first of `keys` that is a string in the record, or NULL. */
-static const char *string_among(const json_t *record, const char *const *keys)
-{
-    while (*keys != NULL && !json_is_string(json_object_get(record, *keys)))
-        keys++;
-    return *keys;
-}
-
-void gm_record_columns_guess(const json_t *record, bool answered, char *out, size_t size)
-{
-    static const char *const questions[] = {"instruction", "prompt", "question", "query",
-                                            "problem",     "input",  NULL};
-    static const char *const answers[] = {"output", "response", "completion",
-                                          "answer", "solution", NULL};
-    const char *question = string_among(record, questions), *name;
-    const char *answer = string_among(record, answers);
-    json_t *value;
-    char output[40] = "";
-    if (answered)
-        (void)snprintf(output, sizeof output, ", \"output\": \"%s\"",
-                       answer != NULL ? answer : "answer");
-    (void)snprintf(out, size, "{\"instruction\": \"%s\"%s%s}",
-                   question != NULL ? question : "question", output,
-                   has(record, "system_prompt") ? ", \"system\": \"system_prompt\"" : "");
-    json_object_foreach((json_t *)record, name, value)
-    {
-        if (has(json_array_get(value, 0), "role") || has(json_array_get(value, 0), "from"))
-            (void)snprintf(out, size, "{\"messages\": \"%.40s\"}", name);
-    }
-}
-
 enum gm_status gm_record_fields_refuse(const json_t *record, const char *expected,
                                        const char *columns, struct gm_error *err)
 {

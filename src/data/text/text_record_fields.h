@@ -18,9 +18,6 @@ const char *gm_record_column_name(const json_t *columns, const char *field);
 enum gm_status gm_record_fields_choose(const json_t *record, const json_t *columns, json_t **out,
                                        struct gm_error *err) GM_MUST_USE;
 
-/* The "columns" that would most likely make a record of the object: a prompt, unless it must
-   be `answered`. */
-void gm_record_columns_guess(const json_t *record, bool answered, char *out, size_t size);
 /* The refusal of an object that lacks the `expected` fields, with `columns` as an example. */
 enum gm_status gm_record_fields_refuse(const json_t *record, const char *expected,
                                        const char *columns, struct gm_error *err);

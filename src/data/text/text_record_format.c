@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <stdio.h>
 
+#include "data/text/text_record_columns.h"
 #include "data/text/text_record_messages.h"
 #include "data/text/text_record_prompt.h"
 #include "data/text/text_record_values.h"

@@ -211,7 +211,9 @@ static enum gm_status fields_read(struct gm_job *job, const json_t *object, stru
         GM_FLAG(chat, struct gm_job_data),
         GM_JOB_TEXT(system, struct gm_job_data, false),
         GM_NODE(chat_template_kwargs, struct gm_job_data),
-        json_is_object(validation) || json_is_string(validation) || json_is_array(validation) ? other : share,
+        json_is_object(validation) || json_is_string(validation) || json_is_array(validation)
+            ? other
+            : share,
         {.name = "join",
          .kind = GM_FIELD_CHOICE,
          .offset = offsetof(struct gm_job_data, join),

@@ -1,5 +1,8 @@
 #include "train/compose/compose_documents.h"
 
+#include <inttypes.h>
+#include <stdio.h>
+
 #include "base/mem.h"
 #include "model/job/job_base.h"
 #include "train/compose/compose_data.h"
@@ -86,4 +89,15 @@ struct gm_seq_loss gm_composed_seq_loss(const struct gm_composed *composed, uint
     (void)gm_documents_count(&composed->documents->training, seq, &facts);
     (void)gm_documents_count(&composed->documents->validation, seq, &facts);
     return (struct gm_seq_loss){facts.cut, facts.dropped, facts.documents};
+}
+
+const char *gm_seq_loss_text(char out[static GM_SEQ_LOSS_CHARS], struct gm_seq_loss loss)
+{
+    if (loss.truncated + loss.dropped == 0)
+        (void)snprintf(out, GM_SEQ_LOSS_CHARS, "loses nothing");
+    else
+        (void)snprintf(out, GM_SEQ_LOSS_CHARS,
+                       "truncates %" PRIu64 " and drops %" PRIu64 " of %" PRIu64 " records",
+                       loss.truncated, loss.dropped, loss.records);
+    return out;
 }

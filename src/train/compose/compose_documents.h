@@ -28,5 +28,8 @@ struct gm_seq_loss {
     uint64_t truncated, dropped, records;
 };
 struct gm_seq_loss gm_composed_seq_loss(const struct gm_composed *composed, uint64_t seq);
+enum { GM_SEQ_LOSS_CHARS = 128 };
+/* Writes a predicate, such as "truncates 5 and drops 1 of 900 records". */
+const char *gm_seq_loss_text(char out[static GM_SEQ_LOSS_CHARS], struct gm_seq_loss loss);
 
 #endif

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/text.h"
+#include "train/compose/compose_documents.h"
 
 /* Sequence lengths and amounts of host memory are tried in so many equal steps. */
 enum { STEPS = 16 };
@@ -22,6 +23,7 @@ struct adviser {
     const struct gm_device *device;
     struct gm_device_info info;
     uint64_t host_step_bytes;
+    bool cuts; /* a shorter "seq" is among the remedies */
 };
 
 uint64_t gm_size_option(char out[static GM_SIZE_OPTION_CHARS], uint64_t size_bytes)
@@ -74,7 +76,7 @@ static uint32_t dose_count(const struct adviser *a, enum remedy remedy)
         return job->version < 3 && a->composed->programs.evaluate != NULL &&
                job->train.eval_batches > 1;
     case SEQ:
-        return job->train.seq >= STEPS ? STEPS - 1 : 0;
+        return a->cuts && job->train.seq >= STEPS ? STEPS - 1 : 0;
     case QUANTIZE:
         return base != NULL && !base->bnb && gm_profile_is_exact(job->profile);
     default:
@@ -167,7 +169,7 @@ static void change_append(const struct adviser *a, const struct change *change,
                           char text[static GM_ERROR_TEXT_SIZE])
 {
     const struct gm_compose_changes *job = &change->job;
-    char parts[GM_ERROR_TEXT_SIZE] = "", size[GM_SIZE_OPTION_CHARS];
+    char parts[GM_ERROR_TEXT_SIZE] = "", size[GM_SIZE_OPTION_CHARS], loss[GM_SEQ_LOSS_CHARS];
     if (job->shards != 0)
         gm_text_append(parts, GM_ERROR_TEXT_SIZE, " and \"shards\": %" PRIu64, job->shards);
     if (job->eval_batches != 0)
@@ -175,6 +177,9 @@ static void change_append(const struct adviser *a, const struct change *change,
                        job->eval_batches);
     if (job->seq != 0)
         gm_text_append(parts, GM_ERROR_TEXT_SIZE, " and \"seq\": %" PRIu64, job->seq);
+    if (job->seq != 0 && a->composed->job->data.batched)
+        gm_text_append(parts, GM_ERROR_TEXT_SIZE, " (which %s)",
+                       gm_seq_loss_text(loss, gm_composed_seq_loss(a->composed, job->seq)));
     if (job->quantize != NULL)
         gm_text_append(parts, GM_ERROR_TEXT_SIZE, " and \"quantize\": \"%s\"", job->quantize);
     (void)gm_size_option(size, change->host_bytes);
@@ -185,11 +190,13 @@ static void change_append(const struct adviser *a, const struct change *change,
         gm_text_append(text, GM_ERROR_TEXT_SIZE, "; or with%s", parts + strlen(" and"));
 }
 
-enum gm_status gm_local_refuse(const char *job_path, const struct gm_composed *composed,
-                               const struct gm_device *device, const struct gm_local_memory *memory,
-                               struct gm_error *err)
+enum gm_status gm_local_refuse_with(const char *job_path, const struct gm_composed *composed,
+                                    const struct gm_device *device,
+                                    const struct gm_local_memory *memory, const char *seq_remedy,
+                                    struct gm_error *err)
 {
-    struct adviser a = {.job_path = job_path, .composed = composed, .device = device};
+    struct adviser a = {
+        .job_path = job_path, .composed = composed, .device = device, .cuts = seq_remedy == NULL};
     char text[GM_ERROR_TEXT_SIZE] = "", least[GM_SIZE_OPTION_CHARS], limit[GM_TEXT_SIZE_CHARS];
     device->ops->info(device, &a.info);
     const struct change none = {.host_bytes = a.info.host_memory_bytes};
@@ -206,6 +213,8 @@ enum gm_status gm_local_refuse(const char *job_path, const struct gm_composed *c
     }
     if (text[0] == '\0' && combination_find(&a, &none, &combination))
         change_append(&a, &combination, text);
+    if (seq_remedy != NULL)
+        gm_text_append(text, GM_ERROR_TEXT_SIZE, "; or %s", seq_remedy);
     if (composed->job->base != NULL && !composed->job->adapter.wanted)
         gm_text_append(text, GM_ERROR_TEXT_SIZE,
                        "; LoRA (\"adapter\": {}) needs far less than training all weights");
@@ -214,4 +223,11 @@ enum gm_status gm_local_refuse(const char *job_path, const struct gm_composed *c
                         "the job does not fit %s of memory. It fits with --memory %s, on a device "
                         "that has as much%s",
                         gm_text_from_size(limit, memory->limit_bytes), least, text);
+}
+
+enum gm_status gm_local_refuse(const char *job_path, const struct gm_composed *composed,
+                               const struct gm_device *device, const struct gm_local_memory *memory,
+                               struct gm_error *err)
+{
+    return gm_local_refuse_with(job_path, composed, device, memory, NULL, err);
 }

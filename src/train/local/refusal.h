@@ -14,5 +14,10 @@ uint64_t gm_size_option(char out[static GM_SIZE_OPTION_CHARS], uint64_t size_byt
 enum gm_status gm_local_refuse(const char *job_path, const struct gm_composed *composed,
                                const struct gm_device *device, const struct gm_local_memory *memory,
                                struct gm_error *err) GM_MUST_USE;
+/* The same for a caller that has found the best "seq" itself, and says "with ..." about it. */
+enum gm_status gm_local_refuse_with(const char *job_path, const struct gm_composed *composed,
+                                    const struct gm_device *device,
+                                    const struct gm_local_memory *memory, const char *seq_remedy,
+                                    struct gm_error *err) GM_MUST_USE;
 
 #endif

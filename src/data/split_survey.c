@@ -1,0 +1,401 @@
+#include "data/split_survey.h"
+
+#include <ctype.h>
+#include <string.h>
+#include <strings.h>
+#include <sys/stat.h>
+
+#include "base/file.h"
+#include "base/mem.h"
+#include "data/dataset.h"
+#include "data/files.h"
+
+enum { LISTED_MAX = 16 }; /* more patterns than these give way to wider ones */
+
+/* In a folder that has equally many files of two kinds, the later kind is the data. */
+enum kind { OTHER, DOCUMENTS, TABLES, RECORDS, KIND_COUNT };
+
+/* Of files that differ only in their extensions, the one that comes first here is read. */
+static const struct format {
+    const char *extension;
+    enum kind kind;
+} formats[] = {{".jsonl", RECORDS},      {".ndjson", RECORDS}, {".json", RECORDS},
+               {".csv", RECORDS},        {".tsv", RECORDS},    {".parquet", TABLES},
+               {".pq", TABLES},          {".arrow", TABLES},   {".feather", TABLES},
+               {".txt", DOCUMENTS},      {".md", DOCUMENTS},   {".rst", DOCUMENTS},
+               {".markdown", DOCUMENTS}, {".tex", DOCUMENTS},  {"", OTHER}};
+enum { FORMAT_OTHER = sizeof formats / sizeof *formats - 1 };
+
+struct file {
+    const char *name;      /* from the root on */
+    const char *extension; /* the end of the name, with any ".gz" */
+    unsigned format;
+    enum gm_file_use split; /* that the name has; GM_USE_NONE: none */
+    bool plainly;           /* the split is no part of a longer title, as in "test-plan.md" */
+    enum gm_file_use use;
+};
+
+struct listing {
+    struct file *files;
+    size_t count;
+    bool folder; /* otherwise a pattern has named the files, so all of them are data */
+};
+
+static enum gm_status no_memory(struct gm_error *err)
+{
+    return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+}
+
+static enum kind kind_of(const struct file *file)
+{
+    return formats[file->format].kind;
+}
+
+/* ---- names ---- */
+
+static enum gm_file_use word_split(const char *word, size_t size)
+{
+    static const struct {
+        const char *word;
+        enum gm_file_use split;
+    } words[] = {{"train", GM_USE_TRAINING},
+                 {"training", GM_USE_TRAINING},
+                 {"validation", GM_USE_VALIDATION},
+                 {"valid", GM_USE_VALIDATION},
+                 {"val", GM_USE_VALIDATION},
+                 {"dev", GM_USE_VALIDATION},
+                 {"eval", GM_USE_VALIDATION},
+                 {"evaluation", GM_USE_VALIDATION},
+                 {"test", GM_USE_TEST},
+                 {"testing", GM_USE_TEST},
+                 {"testset", GM_USE_TEST},
+                 {"trainset", GM_USE_TRAINING}};
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
+        if (strlen(words[i].word) == size && strncasecmp(word, words[i].word, size) == 0)
+            return words[i].split;
+    }
+    return GM_USE_NONE;
+}
+
+static bool is_letter(char c)
+{
+    return isalpha((unsigned char)c) != 0 || (unsigned char)c >= 0x80;
+}
+
+/* The innermost part of the path that names a split counts, and in it the split that is safest. */
+static void split_find(struct file *file)
+{
+    enum gm_file_use here = GM_USE_NONE;
+    for (const char *at = file->name; *at != '\0';) {
+        size_t size = 0;
+        while (is_letter(at[size]))
+            size++;
+        const enum gm_file_use split = word_split(at, size);
+        if (split > here) {
+            file->split = here = split;
+            file->plainly = (at == file->name || strchr("./", at[-1]) != NULL) &&
+                            strchr("./", at[size + strspn(at + size, "-_0123456789")]) != NULL;
+        }
+        here = *at == '/' ? GM_USE_NONE : here;
+        at += size > 0 ? size : 1;
+    }
+}
+
+static void format_find(struct file *file)
+{
+    size_t size = strlen(file->name);
+    if (size > 3 && strcasecmp(file->name + size - 3, ".gz") == 0)
+        size -= 3;
+    for (file->format = 0;; file->format++) {
+        const char *extension = formats[file->format].extension;
+        file->extension = file->name + size - gm_u64_min(size, strlen(extension));
+        if (strncasecmp(file->extension, extension, strlen(extension)) == 0)
+            return;
+    }
+}
+
+static const char *last_part(const char *name)
+{
+    const char *slash = strrchr(name, '/');
+    return slash != NULL ? slash + 1 : name;
+}
+
+/* ---- what in a folder is data ---- */
+
+static bool describes_data(const char *name)
+{
+    static const char *const starts[] = {
+        "README.",      "LICENSE",      "LICENCE",    "NOTICE.",  "CITATION.", "CHANGELOG.",
+        "dataset_info", "dataset_dict", "state.json", "job.json", "gradmill_", "requirements.txt"};
+    for (size_t i = 0; i < sizeof starts / sizeof *starts; i++) {
+        if (strncasecmp(last_part(name), starts[i], strlen(starts[i])) == 0)
+            return true;
+    }
+    return name[0] == '.' || strstr(name, "/.") != NULL;
+}
+
+static bool is_below(const char *name, const json_t *folders)
+{
+    for (const char *at = strchr(name, '/'); at != NULL; at = strchr(at + 1, '/')) {
+        if (json_object_getn(folders, name, (size_t)(at + 1 - name)) != NULL)
+            return true;
+    }
+    return false;
+}
+
+/* Leaves out cards, licences, hidden files, and the folders of models. A .json file without a split
+   is data only where nothing else is. False: no memory. */
+static bool extras_drop(struct listing *list)
+{
+    json_t *models = json_object();
+    bool done = true, others = false;
+    for (struct file *file = list->files; file < list->files + list->count; file++) {
+        const char *last = last_part(file->name);
+        if (strcmp(last, "config.json") == 0 || strcmp(last, "adapter_config.json") == 0)
+            done &= json_object_setn_nocheck(models, file->name, (size_t)(last - file->name),
+                                             json_null()) == 0;
+    }
+    for (struct file *file = list->files; file < list->files + list->count; file++) {
+        if (describes_data(file->name) || is_below(file->name, models))
+            file->format = FORMAT_OTHER;
+        others |= kind_of(file) != OTHER && strcasecmp(file->extension, ".json") != 0;
+    }
+    for (struct file *file = list->files; file < list->files + list->count; file++) {
+        if (others && file->split == GM_USE_NONE && strcasecmp(file->extension, ".json") == 0)
+            file->format = FORMAT_OTHER;
+    }
+    json_decref(models);
+    return done;
+}
+
+/* Leaves out the same data in another format. False: no memory. */
+static bool copies_drop(struct listing *list)
+{
+    json_t *stems = json_object();
+    bool done = true;
+    for (unsigned format = 0; format < FORMAT_OTHER; format++) {
+        for (struct file *file = list->files; file < list->files + list->count; file++) {
+            const size_t size = (size_t)(file->extension - file->name);
+            if (file->format != format)
+                continue;
+            if (json_object_getn(stems, file->name, size) != NULL)
+                file->format = FORMAT_OTHER;
+            done &= json_object_setn_nocheck(stems, file->name, size, json_null()) == 0;
+        }
+    }
+    json_decref(stems);
+    return done;
+}
+
+/* ---- uses ---- */
+
+/* The titles of documents may have any word. Unless most of them name a split, only a plain "test"
+   counts. */
+static void titles_discount(struct listing *list)
+{
+    size_t count = 0, named = 0;
+    for (const struct file *file = list->files; file < list->files + list->count; file++) {
+        count += kind_of(file) == DOCUMENTS;
+        named += kind_of(file) == DOCUMENTS && file->split != GM_USE_NONE;
+    }
+    for (struct file *file = list->files; file < list->files + list->count; file++) {
+        if (kind_of(file) == DOCUMENTS && 2 * named <= count &&
+            !(file->split == GM_USE_TEST && file->plainly))
+            file->split = GM_USE_NONE;
+    }
+}
+
+/* The kind that most data files of this split have; OTHER if there are none. */
+static enum kind kind_choose(const struct listing *list, enum gm_file_use split)
+{
+    size_t counts[KIND_COUNT] = {0};
+    enum kind most = OTHER;
+    for (const struct file *file = list->files; file < list->files + list->count; file++)
+        counts[kind_of(file)] += file->split == split && kind_of(file) != OTHER;
+    for (enum kind kind = DOCUMENTS; kind < KIND_COUNT; kind++)
+        most = counts[kind] > 0 && counts[kind] >= counts[most] ? kind : most;
+    return most;
+}
+
+static void uses_assign(struct listing *list)
+{
+    const enum kind trained = kind_choose(list, GM_USE_TRAINING);
+    const enum kind kinds[GM_USE_COUNT] = {
+        [GM_USE_NONE] = trained == OTHER ? kind_choose(list, GM_USE_NONE) : OTHER,
+        [GM_USE_TRAINING] = trained,
+        [GM_USE_VALIDATION] = kind_choose(list, GM_USE_VALIDATION),
+        [GM_USE_TEST] = kind_choose(list, GM_USE_TEST)};
+    for (struct file *file = list->files; file < list->files + list->count; file++) {
+        if (!list->folder || (kind_of(file) != OTHER && kind_of(file) == kinds[file->split]))
+            file->use = file->split == GM_USE_NONE ? GM_USE_TRAINING : file->split;
+    }
+}
+
+/* ---- patterns ---- */
+
+/* Adds the pattern of the file's extension in the first `size` bytes of its name, or of the file
+   itself if `stars` is NULL, unless it is `barred`. Returns whether it did. */
+static bool pattern_add(json_t *set, const json_t *barred, const struct file *file, size_t size,
+                        const char *stars)
+{
+    char *head = gm_mem_copy_text(file->name), *escaped = NULL;
+    struct gm_buf text;
+    gm_buf_init(&text, SIZE_MAX);
+    if (head != NULL) {
+        head[size] = '\0';
+        escaped = gm_pattern_escape(head);
+    }
+    gm_buf_append(&text, escaped, escaped != NULL ? strlen(escaped) : 0);
+    gm_buf_append(&text, stars, stars != NULL ? strlen(stars) : 0);
+    gm_buf_append(&text, file->extension, stars != NULL ? strlen(file->extension) : 0);
+    const char *key = (const char *)text.data;
+    const bool added = escaped != NULL && text.status == GM_OK &&
+                       json_object_getn(barred, key, text.size_bytes) == NULL &&
+                       json_object_setn_nocheck(set, key, text.size_bytes, json_null()) == 0;
+    gm_buf_fini(&text);
+    gm_mem_free(escaped);
+    gm_mem_free(head);
+    return added;
+}
+
+enum width { FILES, FOLDERS, TREES };
+
+/* Adds the widest pattern of the file that is not barred, or with `all` every one. */
+static bool patterns_add(json_t *set, const json_t *barred, const struct file *file,
+                         enum width width, bool all)
+{
+    const size_t last = (size_t)(last_part(file->name) - file->name);
+    bool done = true;
+    for (size_t size = 0; width == TREES && size <= last; size++) {
+        if (size > 0 && file->name[size - 1] != '/')
+            continue;
+        const bool added = pattern_add(set, barred, file, size, "**/*");
+        if (added && !all)
+            return true;
+        done &= added;
+    }
+    if (width >= FOLDERS && pattern_add(set, barred, file, last, "*"))
+        return done || !all;
+    return !all && pattern_add(set, NULL, file, strlen(file->name), NULL);
+}
+
+/* A pattern that the user gave may have left out files that are not listed here, so only a folder's
+   files get wider ones. The job file may come to lie among the data. */
+static enum gm_status patterns_make(const struct listing *list, enum gm_file_use use, json_t **out,
+                                    struct gm_error *err)
+{
+    static const char job[] = "job.json";
+    json_t *barred = json_object(), *set = json_object(), *value;
+    const char *pattern;
+    bool done =
+        patterns_add(barred, NULL, &(struct file){.name = job, .extension = job + 3}, TREES, true);
+    for (const struct file *file = list->files; file < list->files + list->count; file++)
+        done = done && (file->use == use || patterns_add(barred, NULL, file, TREES, true));
+    for (enum width width = FILES; width <= (list->folder ? TREES : FILES); width++) {
+        (void)json_object_clear(set);
+        for (const struct file *file = list->files; file < list->files + list->count; file++)
+            done = done && (file->use != use || patterns_add(set, barred, file, width, false));
+        if (json_object_size(set) <= LISTED_MAX)
+            break;
+    }
+    *out = json_array();
+    json_object_foreach(set, pattern, value)
+    {
+        done = done && json_array_append_new(*out, json_string_nocheck(pattern)) == 0;
+    }
+    json_decref(barred);
+    json_decref(set);
+    return done ? GM_OK : no_memory(err);
+}
+
+/* ---- the survey ---- */
+
+/* The length of the folders that all paths begin with. */
+static size_t shared_size(const struct gm_files *found)
+{
+    const char *first = found->paths[0], *last = found->paths[found->count - 1];
+    size_t size = 0;
+    for (size_t i = 0; first[i] != '\0' && first[i] == last[i]; i++)
+        size = first[i] == '/' ? i + 1 : size;
+    return size;
+}
+
+static enum gm_status listing_survey(struct listing *list, struct gm_split_survey *out,
+                                     struct gm_error *err)
+{
+    if (list->folder && !(extras_drop(list) && copies_drop(list)))
+        return no_memory(err);
+    titles_discount(list);
+    uses_assign(list);
+    for (const struct file *file = list->files; file < list->files + list->count; file++) {
+        out->of[file->use].count += file->use != GM_USE_NONE || kind_of(file) != OTHER;
+        out->tables |= file->use != GM_USE_NONE && kind_of(file) == TABLES;
+    }
+    const size_t trained = out->of[GM_USE_TRAINING].count;
+    out->as_given = !list->folder && (trained == 0 || trained == list->count);
+    for (enum gm_file_use use = GM_USE_TRAINING; use < GM_USE_COUNT && !out->as_given; use++)
+        GM_TRY(patterns_make(list, use, &out->of[use].patterns, err));
+    return GM_OK;
+}
+
+/* `root` is a folder, or NULL if a pattern has found the files. */
+static enum gm_status files_survey(const struct gm_files *found, const char *root,
+                                   struct gm_split_survey *out, struct gm_error *err)
+{
+    const size_t size = root != NULL ? strlen(root) + 1 : shared_size(found);
+    struct listing list = {gm_mem_new(found->count, sizeof *list.files), found->count,
+                           root != NULL};
+    out->root = gm_mem_copy_text(size > 0 ? found->paths[0] : ".");
+    if (out->root != NULL && size > 0)
+        out->root[size] = '\0';
+    for (size_t i = 0; list.files != NULL && i < list.count; i++) {
+        list.files[i].name = found->paths[i] + size;
+        format_find(&list.files[i]);
+        split_find(&list.files[i]);
+    }
+    const enum gm_status status =
+        list.files != NULL && out->root != NULL ? listing_survey(&list, out, err) : no_memory(err);
+    gm_mem_free(list.files);
+    return status;
+}
+
+static enum gm_status pattern_survey(const char *pattern, const char *root,
+                                     struct gm_split_survey *out, struct gm_error *err)
+{
+    struct gm_files found;
+    enum gm_status status = gm_files_find(pattern, &found, err);
+    if (status == GM_NOT_FOUND && root != NULL)
+        return gm_error_set(err, status, "%s: the folder has no files", root);
+    GM_TRY(status);
+    status = files_survey(&found, root, out, err);
+    gm_files_fini(&found);
+    return status;
+}
+
+enum gm_status gm_splits_survey(const char *data, struct gm_split_survey *out, struct gm_error *err)
+{
+    struct stat info;
+    *out = (struct gm_split_survey){0};
+    if (stat(data, &info) != 0)
+        return pattern_survey(data, NULL, out, err);
+    const bool folder = S_ISDIR(info.st_mode);
+    char *name = gm_mem_copy_text(data);
+    for (size_t size = strlen(data); name != NULL && size > 1 && name[size - 1] == '/';)
+        name[--size] = '\0';
+    char *escaped = name != NULL ? gm_pattern_escape(name) : NULL;
+    char *tree = escaped != NULL ? gm_path_join(escaped, "**/*") : NULL;
+    const enum gm_status status =
+        tree != NULL ? pattern_survey(folder ? tree : escaped, folder ? name : NULL, out, err)
+                     : no_memory(err);
+    gm_mem_free(tree);
+    gm_mem_free(escaped);
+    gm_mem_free(name);
+    return status;
+}
+
+void gm_split_survey_fini(struct gm_split_survey *survey)
+{
+    gm_mem_free(survey->root);
+    for (int use = 0; use < GM_USE_COUNT; use++)
+        json_decref(survey->of[use].patterns);
+}

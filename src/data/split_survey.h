@@ -1,0 +1,32 @@
+/* Tells the splits of a published dataset apart by the names of its files and folders, as the
+   Hugging Face Hub does, and finds the data among a folder's other files. */
+#ifndef GM_DATA_SPLIT_SURVEY_H
+#define GM_DATA_SPLIT_SURVEY_H
+
+#include <stdbool.h>
+
+#include <jansson.h>
+
+#include "base/status.h"
+
+enum gm_file_use { GM_USE_NONE, GM_USE_TRAINING, GM_USE_VALIDATION, GM_USE_TEST, GM_USE_COUNT };
+
+struct gm_split_files {
+    size_t count;
+    json_t *patterns; /* a list that matches just these files, from `root` on */
+};
+
+struct gm_split_survey {
+    char *root; /* a folder */
+    struct gm_split_files of[GM_USE_COUNT];
+    bool as_given; /* the pattern needs no narrowing: all of its files are for training */
+    bool tables;   /* some data is in Parquet or Arrow files, which have to be converted */
+};
+
+/* `data` is a folder or a pattern. A folder that has only a test split has no training files. Call
+   gm_split_survey_fini in every case. */
+enum gm_status gm_splits_survey(const char *data, struct gm_split_survey *out,
+                                struct gm_error *err) GM_MUST_USE;
+void gm_split_survey_fini(struct gm_split_survey *survey);
+
+#endif

@@ -1,0 +1,122 @@
+/* Folders as datasets are published: each file is found to be of its split, and the patterns that
+   stand for a split match nothing else. */
+#include "gm_test.h"
+
+#include <stdio.h>
+#include <sys/stat.h>
+
+#include "base/text.h"
+#include "data/files.h"
+#include "data/split_survey.h"
+#include "gm_folder.h"
+
+enum { LIST_CHARS = 2048 };
+
+/* `names` has spaces between the files. */
+static void files_put(const struct gm_folder *folder, const char *names)
+{
+    char name[128];
+    for (size_t size; (size = strcspn(names, " ")) > 0; names += size + (names[size] == ' ')) {
+        (void)snprintf(name, sizeof name, "%.*s", (int)size, names);
+        for (char *slash = strchr(name, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
+            *slash = '\0';
+            (void)mkdir(gm_folder_path(folder, name), 0700);
+            *slash = '/';
+        }
+        gm_folder_write(folder, name, "x", 1);
+    }
+}
+
+/* Writes the files that a job finds by the patterns, and returns their number. */
+static size_t files_match(const struct gm_split_survey *survey, enum gm_file_use use,
+                          char out[static LIST_CHARS])
+{
+    const json_t *patterns = survey->of[use].patterns;
+    char list[4 * LIST_CHARS] = "";
+    struct gm_files files = {0};
+    for (size_t i = 0; i < json_array_size(patterns); i++)
+        gm_text_append(list, sizeof list, "%s%s%s", i > 0 ? "\n" : "", survey->root,
+                       json_string_value(json_array_get(patterns, i)));
+    cr_assert(list[0] == '\0' || gm_files_find(list, &files, NULL) == GM_OK, "%s", list);
+    out[0] = '\0';
+    for (size_t i = 0; i < files.count; i++)
+        gm_text_append(out, LIST_CHARS, "%s%s", i > 0 ? " " : "",
+                       files.paths[i] + strlen(survey->root));
+    const size_t count = files.count;
+    gm_files_fini(&files);
+    return count;
+}
+
+Test(split_survey, finds_the_splits_by_their_names)
+{
+    static const struct {
+        const char *data, *files, *training, *validation;
+    } cases[] = {
+        {"", "README.md train.jsonl valid.jsonl test.jsonl", "train.jsonl", "valid.jsonl"},
+        {"/", "categories.json Train.CSV test.csv", "Train.CSV", ""},
+        {"", "d/train-0-of-2.jsonl.gz d/train-1-of-2.jsonl.gz d/test-0-of-1.jsonl.gz d/extra.jsonl",
+         "d/train-0-of-2.jsonl.gz d/train-1-of-2.jsonl.gz", ""},
+        {"", "train/a.txt train/b.md train/metadata.jsonl dev/a.txt test/a.txt",
+         "train/a.txt train/b.md", "dev/a.txt"},
+        {"", "train_test/train.csv train_test/train.jsonl train_test/val.csv",
+         "train_test/train.jsonl", "train_test/val.csv"},
+        {"", "wiki.train.txt wiki.valid.txt wiki.test.txt", "wiki.train.txt", "wiki.valid.txt"},
+        {"", "train_set.txt test_set.txt", "train_set.txt", ""},
+        {"", "a.md b.md c.md d.txt dev-guide.md test-plan.md test/e.md LICENSE.txt .git/x.md a.png",
+         "a.md b.md c.md d.txt dev-guide.md test-plan.md", ""},
+        {"", "latest.jsonl contest[1].jsonl test.jsonl job.json run/log.jsonl run/config.json",
+         "contest[1].jsonl latest.jsonl", ""},
+        {"", "test.jsonl", "", ""},
+        {"/*.jsonl", "train.jsonl more.jsonl dev.jsonl test.jsonl", "more.jsonl train.jsonl",
+         "dev.jsonl"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct gm_folder folder = gm_folder_new();
+        struct gm_split_survey survey;
+        char data[LIST_CHARS], found[LIST_CHARS];
+        files_put(&folder, cases[i].files);
+        (void)snprintf(data, sizeof data, "%s%s", gm_folder_path(&folder, "."), cases[i].data);
+        cr_assert_eq(gm_splits_survey(data, &survey, NULL), GM_OK);
+        cr_assert(!survey.as_given && !survey.tables, "%s", cases[i].files);
+        cr_assert_eq(files_match(&survey, GM_USE_TRAINING, found),
+                     survey.of[GM_USE_TRAINING].count);
+        cr_assert_str_eq(found, cases[i].training);
+        (void)files_match(&survey, GM_USE_VALIDATION, found);
+        cr_assert_str_eq(found, cases[i].validation);
+        gm_split_survey_fini(&survey);
+        gm_folder_free(&folder);
+    }
+}
+
+Test(split_survey, names_many_files_by_few_patterns)
+{
+    enum { COUNT = 40 };
+    struct gm_folder folder = gm_folder_new();
+    struct gm_split_survey survey;
+    char names[LIST_CHARS];
+    files_put(&folder, "README.md intro.md notes/test/a.txt");
+    for (int i = 0; i < COUNT; i++) {
+        (void)snprintf(names, sizeof names, "books/%d/text.md notes/%d.txt", i, i);
+        files_put(&folder, names);
+    }
+    cr_assert_eq(gm_splits_survey(gm_folder_path(&folder, "."), &survey, NULL), GM_OK);
+    cr_assert_eq(json_array_size(survey.of[GM_USE_TRAINING].patterns), 3);
+    cr_assert_eq(files_match(&survey, GM_USE_TRAINING, names), 2 * COUNT + 1);
+    gm_split_survey_fini(&survey);
+    gm_folder_free(&folder);
+}
+
+Test(split_survey, leaves_a_choice_of_one_split_to_the_user)
+{
+    static const char *const given[] = {"test.jsonl", "test*", "a*", "train.parquet"};
+    struct gm_folder folder = gm_folder_new();
+    files_put(&folder, "a1.txt a2.bin test.jsonl test-2.jsonl train.parquet");
+    for (size_t i = 0; i < sizeof given / sizeof *given; i++) {
+        struct gm_split_survey survey;
+        cr_assert_eq(gm_splits_survey(gm_folder_path(&folder, given[i]), &survey, NULL), GM_OK);
+        cr_assert(survey.as_given);
+        cr_assert_eq(survey.tables, i == 3);
+        gm_split_survey_fini(&survey);
+    }
+    gm_folder_free(&folder);
+}
