@@ -7,6 +7,7 @@ install(CODE "
   execute_process(COMMAND \"${PROJECT_SOURCE_DIR}/packaging/man\" \"$<TARGET_FILE:gradmill>\" \${today}
     OUTPUT_FILE \"${PROJECT_BINARY_DIR}/gradmill.1\" COMMAND_ERROR_IS_FATAL ANY)")
 install(FILES ${PROJECT_BINARY_DIR}/gradmill.1 DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
+install(FILES packaging/completion DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions RENAME gradmill)
 install(FILES LICENSE README.md CHANGELOG.md DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY docs DESTINATION ${CMAKE_INSTALL_DOCDIR})
 install(DIRECTORY examples DESTINATION ${CMAKE_INSTALL_DOCDIR} PATTERN "*.npy" EXCLUDE)

@@ -2,6 +2,8 @@
 # scripts, so pip puts the binary itself on the PATH. See docs/adr/0012-library-and-wheel.md.
 install(TARGETS gradmill_shared LIBRARY DESTINATION gradmill)
 install(TARGETS gradmill RUNTIME DESTINATION ${SKBUILD_SCRIPTS_DIR})
+install(FILES packaging/completion DESTINATION ${SKBUILD_DATA_DIR}/share/bash-completion/completions RENAME gradmill)
+install(FILES docs/reference/job.schema.json DESTINATION ${SKBUILD_DATA_DIR}/share/doc/gradmill/docs/reference)
 
 if(NOT GM_PORTABLE)
   # Built for this machine alone: its libraries may be in a place of their own, such as conda's.

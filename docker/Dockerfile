@@ -30,6 +30,7 @@ RUN apt-get update \
     && mkdir -p /etc/OpenCL/vendors \
     && echo libnvidia-opencl.so.1 >/etc/OpenCL/vendors/nvidia.icd \
     && ln -s /opt/gradmill/bin/gradmill /usr/local/bin/gradmill \
+    && echo '. /opt/gradmill/share/bash-completion/completions/gradmill' >>/etc/bash.bashrc \
     && useradd --create-home --uid 10001 gradmill
 COPY --from=build /opt/gradmill /opt/gradmill
 ENV NVIDIA_DRIVER_CAPABILITIES=compute,utility

@@ -21,7 +21,7 @@ COMP_CWORD=$(($# - 1))
 _gradmill
 printf '%s\n' "${COMPREPLY[@]}"
 END
-completes() { bash complete.sh "$sources/packaging/debian/completion" "$gradmill" "$@"; }
+completes() { bash complete.sh "$sources/packaging/completion" "$gradmill" "$@"; }
 [ "$(completes pau)" = pause ] || fail "pau is completed as $(completes pau)"
 [ "$(completes worker --exit)" = --exit-when-idle ] || fail "--exit is completed as $(completes worker --exit)"
 for verb in $("$gradmill" --help | sed -n 's/^  \([a-z]*\)  *[a-z].*/\1/p'); do

@@ -9,6 +9,7 @@ archive_find "$1"
 command -v groff >/dev/null 2>&1 || { echo "groff is not installed"; exit 77; }
 tar -xzf "$archive" -C "$work" --strip-components 1
 page=$work/share/man/man1/gradmill.1
+cmp packaging/completion "$work/share/bash-completion/completions/gradmill"
 
 groff -man -ww -Tascii "$page" >"$work/shown" 2>"$work/warned"
 [ ! -s "$work/warned" ] || { cat "$work/warned" >&2; fail "groff warns of the page"; }

@@ -13,6 +13,9 @@ installed_check() {
     [ "$("$1/bin/gradmill" --version)" = "$version" ]
     grep -q '^\.SS worker' "$1/share/man/man1/gradmill.1"
     [ -f "$(find "$1" -name libgradmill.so.0)" ]
+    # shellcheck disable=SC2016 # bash expands them
+    bash -c '. "$1/share/bash-completion/completions/gradmill" && COMP_WORDS=("$1/bin/gradmill" ini) COMP_CWORD=1 &&
+        _gradmill && [ "${COMPREPLY[*]}" = init ]' bash "$1"
     cmp LICENSE "$1/share/doc/gradmill/LICENSE"
     cmp docs/reference/cli.md "$1/share/doc/gradmill/docs/reference/cli.md"
 }
