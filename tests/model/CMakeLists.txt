@@ -3,6 +3,12 @@ gm_test(NAME test_model_shelf SOURCES test_shelf.c DEPENDS gm_model)
 gm_test(NAME test_model_config SOURCES test_config.c DEPENDS gm_model)
 gm_test(NAME test_model_quantize SOURCES test_quantize.c DEPENDS gm_model)
 gm_test(NAME test_model_job_file SOURCES test_job_file.c DEPENDS gm_model)
+gm_test(NAME test_model_job_schema SOURCES test_job_schema.c DEPENDS gm_model
+        LABELS docs/reference/job.schema.json)
+if(TARGET test_model_job_schema)
+  target_compile_definitions(test_model_job_schema PRIVATE GM_SOURCE_FOLDER="${PROJECT_SOURCE_DIR}")
+  target_link_options(test_model_job_schema PRIVATE LINKER:--wrap=gm_json_read)
+endif()
 gm_test(NAME test_model_examples SOURCES test_examples.c DEPENDS gm_model LABELS docs/reference/job-file.md)
 if(TARGET test_model_examples)
   target_compile_definitions(test_model_examples

@@ -97,6 +97,7 @@ static enum gm_status verify_parse(struct gm_job *job, const json_t *object, str
 static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
 {
     struct gm_field fields[] = {
+        GM_IGNORED("$schema"),
         GM_JOB_TEXT(name, struct parts, true),
         GM_COUNT(version, struct parts, false, 1, 3),
         GM_JOB_TEXT(chat_template, struct parts, false),
