@@ -8,6 +8,7 @@
 #include "data/dataset.h"
 #include "data/text/text_record.h"
 #include "data/text/text_record_values.h"
+#include "text/chat_json.h"
 
 enum {
     ROW_BYTES_MAX = 256 << 20,
@@ -28,6 +29,7 @@ void gm_csv_records_init(struct gm_csv_records *records, struct gm_text_file *te
 void gm_csv_records_fini(struct gm_csv_records *records)
 {
     json_decref(records->names);
+    json_decref(records->header);
     gm_csv_fini(&records->csv);
     gm_buf_fini(&records->buffer);
 }
@@ -190,8 +192,11 @@ static enum gm_status header_take(struct gm_csv_records *records, struct gm_byte
     if (csv->count > COLUMNS_MAX)
         return gm_error_set(err, GM_LIMIT, "the header has more than %d columns", COLUMNS_MAX);
     records->names = json_array();
+    records->header = json_array();
     for (size_t i = 0; i < csv->count; i++) {
-        if (json_array_append_new(records->names, json_null()) != 0)
+        const struct gm_bytes name = gm_csv_cell_trimmed(csv, i);
+        if (json_array_append_new(records->names, json_null()) != 0 ||
+            json_array_append_new(records->header, gm_json_from_bytes(name)) != 0)
             return no_memory(err);
     }
     GM_TRY(mapped_name(records, header, err));
@@ -223,6 +228,11 @@ static enum gm_status row_take(struct gm_csv_records *records, struct gm_bytes r
             continue;
         GM_TRY(value_read(field, gm_csv_cell(&records->csv, i), &value, err));
         if (json_object_set_new(out, field, value) != 0)
+            return no_memory(err);
+        /* The job's "columns" may have given a field's name to another column. */
+        const char *written = json_string_value(json_array_get(records->header, i));
+        if (records->spells && !gm_dataset_field_known(written) &&
+            json_object_get(out, written) == NULL && json_object_set(out, written, value) != 0)
             return no_memory(err);
     }
     return GM_OK;

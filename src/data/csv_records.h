@@ -13,7 +13,9 @@ struct gm_csv_records {
     const json_t *columns;     /* not owned; as in data/dataset.h */
     char separator;            /* if the header has none */
     struct gm_csv csv;
-    json_t *names; /* by column: its field, or null; NULL before the header */
+    json_t *names;  /* by column: its field, or null; NULL before the header */
+    json_t *header; /* by column: its name as it is written */
+    bool spells;    /* the caller wants a cell under that name too */
     struct gm_buf buffer;
     size_t at;     /* in `buffer`; what lies before it was given */
     uint64_t line; /* of `at`, from 1 */

@@ -185,6 +185,7 @@ static enum gm_status records_read(struct reading *r, struct gm_text_file *text,
     struct gm_records records;
     gm_records_init(&records, text, format, r->options->columns);
     records.json.big_integers = true;
+    records.table.spells = r->options->rewarded;
     const enum gm_status status = r->queue != NULL ? gm_text_queue_read(r->queue, &records, err)
                                                    : records_add(r, &records, text->file.path, err);
     gm_records_fini(&records);
