@@ -21,7 +21,7 @@ from ._progress import Progress
 
 _PARQUET_BATCH_ROWS = 256
 _NO_DATA = re.compile(
-    r"(README|LICENSE|_SUCCESS|dataset_infos?\.json|.*\.(md|py|yaml)$).*", re.IGNORECASE
+    r"(README|LICENSE|_SUCCESS|dataset_infos?\.json|state\.json|.*\.(md|py|yaml)$).*", re.IGNORECASE
 )
 _VALIDATION_SPLITS = ("validation", "valid", "val", "dev", "eval", "test")
 
@@ -75,7 +75,7 @@ def is_path(data: object) -> bool:
     return isinstance(data, (str, os.PathLike))
 
 
-def _files(pattern: str) -> list[str]:
+def files(pattern: str) -> list[str]:
     pattern = os.path.expanduser(pattern)
     found = [pattern] if os.path.isfile(pattern) else sorted(glob.glob(pattern, recursive=True))
     return [path for path in found if os.path.isfile(path)]
@@ -87,15 +87,11 @@ def _is_named_parquet(path: str) -> bool:
 
 def is_parquet(data: Any) -> bool:
     pattern = os.fsdecode(data) if is_path(data) else ""
-    return bool(pattern) and any(map(_is_named_parquet, [pattern, *_files(pattern)]))
+    return bool(pattern) and any(map(_is_named_parquet, [pattern, *files(pattern)]))
 
 
-def _parquet_files(pattern: str) -> list[str]:
+def others_refuse(pattern: str, others: list[str]) -> None:
     """A dataset's folder has a card and the like beside its tables."""
-    files = _files(pattern)
-    if not files:
-        raise error("NOT_FOUND", f"{pattern}: no such file")
-    others = [path for path in files if not _is_named_parquet(path)]
     for path in others:
         if not _NO_DATA.fullmatch(os.path.basename(path)):
             raise error(
@@ -104,10 +100,17 @@ def _parquet_files(pattern: str) -> list[str]:
                 "*.parquet, or load both and pass their rows",
             )
         logger.warning("%s is left out, because the data is in Parquet files", path)
-    return [path for path in files if path not in others]
 
 
-def _partition(path: str, pattern: str) -> dict[str, str | None]:
+def _parquet_files(pattern: str) -> list[str]:
+    found = files(pattern)
+    if not found:
+        raise error("NOT_FOUND", f"{pattern}: no such file")
+    others_refuse(pattern, [path for path in found if not _is_named_parquet(path)])
+    return [path for path in found if _is_named_parquet(path)]
+
+
+def partition(path: str, pattern: str) -> dict[str, str | None]:
     """A partitioned table has some of its columns in the names of folders, as in label=1/."""
     folders = [name for name in path.split(os.sep)[:-1] if name not in pattern.split(os.sep)]
     pairs = (map(urllib.parse.unquote, name.split("=", 1)) for name in folders if "=" in name)
@@ -140,7 +143,7 @@ def _parquet_rows(pattern: str) -> Iterator[Any]:
     except ImportError:
         raise error("UNSUPPORTED", f"{pattern}: Parquet needs `pip install pyarrow`") from None
     for path in paths:
-        outer = _partition(path, pattern)
+        outer = partition(path, pattern)
         try:
             with pyarrow.parquet.ParquetFile(path, pre_buffer=False, buffer_size=1 << 20) as file:
                 for batch in file.iter_batches(_PARQUET_BATCH_ROWS):
@@ -189,7 +192,14 @@ def _line(row: Any, columns: Mapping[str, Any]) -> bytes:
     return json.dumps(record, ensure_ascii=False).encode() + b"\n"
 
 
-def write(what: str, data: Any, file: IO[bytes], progress: Progress, columns: Any = None) -> None:
+def write(
+    what: str,
+    data: Any,
+    file: IO[bytes],
+    progress: Progress,
+    columns: Any = None,
+    may_be_empty: bool = False,
+) -> None:
     """Row N, counted from 0, becomes line N + 1. `columns` is the job's."""
     columns = columns if isinstance(columns, Mapping) else {}
     count = 0
@@ -211,5 +221,5 @@ def write(what: str, data: Any, file: IO[bytes], progress: Progress, columns: An
                 progress.show(what, count, None, " rows")
     finally:
         progress.end_bar()
-    if count == 0:
+    if count == 0 and not may_be_empty:
         raise error("INVALID", f"{what} has no rows")

@@ -9,6 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from . import _data, _job
+from ._convert import convert
 from ._errors import Error, error
 from ._library import Listener, Record, StrPath, options, text
 from ._market import Broker
@@ -28,11 +29,13 @@ def init(
 ) -> Record:
     """Writes the job file `out` for this machine or for `broker`, as `gradmill init` does.
 
-    `data` and `settings` are as for `train`, and rows are saved beside the job file. The result has
+    `data` and `settings` are as for `train`, but `data` may also be a folder, Arrow files or
+    hf://datasets/ORG/NAME. Rows and converted tables are saved beside the job file. The result has
     its `path`, the reasons for its `choices`, and the estimated `seconds`. No file is overwritten.
     """
     path, watch = Path(out).expanduser(), Progress(progress, cancel, on_event)
-    job = _job.JobFile(None, {**settings, "base": base, "data": data}, _job.DEVICE_OPTIONS, watch)
+    given = {"base": base, "data": "a path" if _data.is_path(data) else data}  # tables stay files
+    job = _job.JobFile(None, {**settings, **given}, _job.DEVICE_OPTIONS, watch)
     fields = job.changed_fields()
     written: list[Path] = []
     try:
@@ -48,20 +51,38 @@ def init(
         del fields["model.base"], fields["data.path"]
         chosen = {name: settings.get(name) for name in _job.DEVICE_OPTIONS}
         chosen |= {"out": path, "set": [f"{k}={_value(k, v)}" for k, v in fields.items()]}
-        named = (text(os.path.expanduser(base)), text(os.path.expanduser(source)))
-        arguments = (None if broker is None else broker._handle, *named, options(chosen))
-        try:
-            return watch.call("init", *arguments)
-        except Error as failure:
-            if not failure.result.get("not_pulled"):
-                raise
-            lacking = failure.result["base"]
-        watch.call("pull", text(lacking), options({}))
-        return watch.call("init", *arguments)
+        return _write(base, source, path.parent, broker, chosen, watch)
     except BaseException:
         for file in written:
             file.unlink()
         raise
+
+
+def _write(
+    base: StrPath,
+    data: StrPath,
+    folder: Path,
+    broker: Broker | None,
+    chosen: Record,
+    watch: Progress,
+) -> Record:
+    """Converts the data and pulls the base, if the library asks for that."""
+    handle = None if broker is None else broker._handle
+    remedies = ["needs_conversion", "not_pulled"]
+    while True:
+        named = (text(os.path.expanduser(base)), text(os.path.expanduser(data)))
+        try:
+            return watch.call("init", handle, *named, options(chosen))
+        except Error as failure:
+            result = failure.result
+            remedy = next((name for name in remedies if result.get(name)), None)
+            if remedy is None:
+                raise
+        remedies.remove(remedy)
+        if remedy == "not_pulled":
+            watch.call("pull", text(result["base"]), options({}))
+        else:
+            data = convert(data, folder, watch)
 
 
 def _value(field: str, value: Any) -> str:

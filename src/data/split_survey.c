@@ -329,10 +329,12 @@ static enum gm_status listing_survey(struct listing *list, struct gm_split_surve
     uses_assign(list);
     for (const struct file *file = list->files; file < list->files + list->count; file++) {
         out->of[file->use].count += file->use != GM_USE_NONE || kind_of(file) != OTHER;
-        out->tables |= file->use != GM_USE_NONE && kind_of(file) == TABLES;
+        out->tables |= kind_of(file) == TABLES && file->use == GM_USE_TRAINING;
     }
     const size_t trained = out->of[GM_USE_TRAINING].count;
     out->as_given = !list->folder && (trained == 0 || trained == list->count);
+    for (size_t i = 0; i < list->count && trained == 0; i++)
+        out->tables |= kind_of(&list->files[i]) == TABLES;
     for (enum gm_file_use use = GM_USE_TRAINING; use < GM_USE_COUNT && !out->as_given; use++)
         GM_TRY(patterns_make(list, use, &out->of[use].patterns, err));
     return GM_OK;

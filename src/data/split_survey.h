@@ -20,7 +20,7 @@ struct gm_split_survey {
     char *root; /* a folder */
     struct gm_split_files of[GM_USE_COUNT];
     bool as_given; /* the pattern needs no narrowing: all of its files are for training */
-    bool tables;   /* some data is in Parquet or Arrow files, which have to be converted */
+    bool tables;   /* the data is in Parquet or Arrow files, which have to be converted */
 };
 
 /* `data` is a folder or a pattern. A folder that has only a test split has no training files. Call

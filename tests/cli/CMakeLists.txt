@@ -63,6 +63,8 @@ gm_script_test(NAME cli_buyer_report SCRIPT buyer_report.sh
 gm_script_test(NAME cli_json_limits SCRIPT json_limits.sh ARGS $<TARGET_FILE:gradmill> LABELS asan ci)
 gm_script_test(NAME cli_dry_run SCRIPT dry_run.sh ARGS $<TARGET_FILE:gradmill> LABELS asan ci)
 gm_script_test(NAME cli_init SCRIPT init.sh ARGS $<TARGET_FILE:gradmill> LABELS ci_once)
+gm_script_test(NAME cli_published_data SCRIPT published_data.sh
+  ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:gradmill_shared> LABELS all peers)
 gm_script_test(NAME cli_datasets SCRIPT datasets.sh ARGS $<TARGET_FILE:gradmill> LABELS asan)
 gm_script_test(NAME cli_no_silent_loss SCRIPT no_silent_loss.sh ARGS $<TARGET_FILE:gradmill> LABELS asan ci_asan)
 gm_script_test(NAME cli_version_2 SCRIPT version_2.sh ARGS $<TARGET_FILE:gradmill> LABELS asan)

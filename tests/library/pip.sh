@@ -30,6 +30,8 @@ if [ "$2" = wheel ]; then
     "$dir/venv/bin/python" -c 'import gradmill.server._serve' || fail "the extra lacks something"
     "$dir/venv/bin/gradmill-server" --help >/dev/null || fail "gradmill-server does not start"
     "$dir/venv/bin/gradmill-solana" --help >/dev/null || fail "gradmill-solana does not start"
+    "$dir/venv/bin/gradmill-convert" --help >/dev/null || fail "gradmill-convert does not start"
+    [ -f "$dir/venv/share/bash-completion/completions/gradmill" ] || fail "the wheel has no completion"
 else
     "$dir/venv/bin/pip" install -v "git+file://$sources" >"$dir/pip.log" 2>&1 || fail "pip did not build the commit"
     [ "$("$sources/scripts/cuda-here")" != -DGM_CUDA=OFF ] || ! grep 'the CUDA kernels' "$dir/pip.log" ||

@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "cli/buyer/broker_call.h"
 #include "cli/fields.h"
+#include "cli/local/convert.h"
 #include "cli/local/dry_run.h"
 #include "cli/local/pull.h"
 #include "cli/local/stoppable.h"
@@ -44,12 +45,12 @@ static void result_print(const gradmill_record *result)
                    needs_python ? "Python's " : "gradmill ", dry_run != NULL ? "train" : "submit");
 }
 
-static enum gm_status job_try(struct gm_cli_call *call, gradmill_broker *broker)
+static enum gm_status job_try(struct gm_cli_call *call, gradmill_broker *broker, const char *data)
 {
     struct gm_stop stop;
     GM_TRY(gm_cli_stop_start(call, &stop));
-    const gradmill_status status = gradmill_init(call->context, broker, call->args->operands[0],
-                                                 call->args->operands[1], call->options);
+    const gradmill_status status =
+        gradmill_init(call->context, broker, call->args->operands[0], data, call->options);
     gm_stop_end(&stop);
     return gm_cli_status(call, status);
 }
@@ -62,12 +63,24 @@ static enum gm_status base_pull(const struct gm_cli_call *call)
     return gm_cli_base_pull(&args, call->err);
 }
 
+static bool asks_for(const struct gm_cli_call *call, const char *field)
+{
+    return gm_field_is_true(gradmill_context_result(call->context), field);
+}
+
 static enum gm_status job_write(struct gm_cli_call *call, gradmill_broker *broker)
 {
-    enum gm_status status = job_try(call, broker);
-    if (status != GM_OK && gm_field_is_true(gradmill_context_result(call->context), "not_pulled")) {
+    char converted[PATH_MAX];
+    const char *data = call->args->operands[1];
+    enum gm_status status = job_try(call, broker, data);
+    if (status != GM_OK && asks_for(call, "needs_conversion")) {
+        GM_TRY(gm_cli_convert(data, gm_args_value(call->args, "--out"), converted, call->err));
+        data = converted;
+        status = job_try(call, broker, data);
+    }
+    if (status != GM_OK && asks_for(call, "not_pulled")) {
         GM_TRY(base_pull(call));
-        status = job_try(call, broker);
+        status = job_try(call, broker, data);
     }
     GM_TRY(status);
     const gradmill_record *result = gradmill_context_result(call->context);
@@ -121,10 +134,10 @@ const struct gm_verb gm_verb_init = {
              .details =
                  "BASE is a model's folder, its name on the Hugging Face Hub, from where it is "
                  "pulled if need be, or an adapter to train further. DATA is a file, a quoted "
-                 "glob, or a folder of splits or of documents. The objective and the columns "
-                 "follow from the records, and the precision and the means to fit the memory from "
-                 "the device that train would take. Each choice is explained and stands in the "
-                 "file. No file is overwritten.",
+                 "glob, a folder of splits or of documents, or hf://datasets/ORG/NAME. The "
+                 "objective and the columns follow from the records, and the precision and the "
+                 "means to fit the memory from the device that train would take. Each choice is "
+                 "explained and stands in the file. No file is overwritten.",
              .options = init_options,
              .operands_min = 2,
              .operands_max = 2},

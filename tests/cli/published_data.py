@@ -1,0 +1,173 @@
+"""`init` on what the library `datasets` saves, and on what it loads from a Hub on the loopback.
+
+published_data.py GRADMILL
+"""
+
+import hashlib
+import http.server
+import io
+import json
+import os
+import pathlib
+import subprocess
+import sys
+import threading
+import urllib.parse
+
+import tiny_chat as tiny
+
+COMMIT = "5ee1" * 10
+CARD = """---
+configs:
+- config_name: main
+  data_files:
+  - {split: train, path: main/train-*}
+  - {split: test, path: main/test-*}
+- config_name: other
+  data_files:
+  - {split: train, path: other/*}
+---
+"""
+FILES = {"README.md": CARD.encode()}
+
+
+def entry(path):
+    if path not in FILES:
+        return {"type": "directory", "path": path, "oid": COMMIT, "size": 0}
+    oid = hashlib.sha1(FILES[path]).hexdigest()
+    return {"type": "file", "path": path, "oid": oid, "size": len(FILES[path])}
+
+
+class Hub(http.server.BaseHTTPRequestHandler):
+    """Has the one dataset org/sums."""
+
+    def log_message(self, *_):
+        pass
+
+    def answer(self, code, body=b"", **headers):
+        body = body if isinstance(body, bytes) else json.dumps(body).encode()
+        self.send_response(code)
+        for name, value in {
+            "Content_Length": len(body),
+            "X_Repo_Commit": COMMIT,
+            **headers,
+        }.items():
+            self.send_header(name.replace("_", "-"), str(value))
+        self.end_headers()
+        if self.command != "HEAD":
+            self.wfile.write(body)
+
+    def do_GET(self):
+        url = urllib.parse.urlsplit(self.path)
+        paths = sorted({*FILES, *(name.split("/")[0] for name in FILES)})
+        match urllib.parse.unquote(url.path).strip("/").split("/"):
+            case ["api", "datasets", "org", "sums", "tree", _, *folder]:
+                below = [p for p in paths if p.split("/")[: len(folder)] == folder != p.split("/")]
+                direct = [p for p in below if p.count("/") == len(folder)]
+                self.answer(
+                    200, [*map(entry, below if "recursive=true" in url.query.lower() else direct)]
+                )
+            case ["api", "datasets", "org", "sums", "paths-info", _]:
+                asked = self.rfile.read(int(self.headers["Content-Length"])).decode()
+                self.answer(
+                    200, [entry(p) for p in urllib.parse.parse_qs(asked)["paths"] if p in paths]
+                )
+            case ["api", "datasets", "org", "sums", *_]:
+                siblings = [{"rfilename": name} for name in FILES]
+                self.answer(200, {"id": "org/sums", "sha": COMMIT, "siblings": siblings})
+            case ["datasets", "org", "sums", "resolve", _, *path] if "/".join(path) in FILES:
+                name = "/".join(path)
+                self.answer(200, FILES[name], ETag=f'"{entry(name)["oid"]}"')
+            case ["datasets", "org", "sums", *_]:
+                self.answer(404, X_Error_Code="EntryNotFound")
+            case _:
+                self.answer(404, X_Error_Code="RepoNotFound")
+
+    do_HEAD = do_POST = do_GET
+
+
+def init(data, *more, code=0):
+    pathlib.Path("job.json").unlink(missing_ok=True)
+    words = [sys.argv[1], "init", "base", data, "--json", *more]
+    done = subprocess.run(words, capture_output=True, text=True, check=False)
+    assert done.returncode == code, done.stderr
+    return json.loads(done.stdout) if code == 0 else " ".join(done.stderr.split())
+
+
+def sums(count):
+    return datasets.Dataset.from_list(
+        [{"question": f"{n}?", "answer": f"{n}."} for n in range(count)]
+    )
+
+
+def test_a_dataset_of_the_hub():
+    for name, count in (("main/train-0", 30), ("main/test-0", 7), ("other/train-0", 3)):
+        sums(count).to_parquet(file := io.BytesIO())
+        FILES[f"{name}.parquet"] = file.getvalue()
+    result = init("hf://datasets/org/sums/main")
+    assert result["dry_run"]["data"]["documents"] == 30 and result["job"]["name"] == "sums-main"
+    origin = tiny.read(
+        pathlib.Path(result["job"]["data"]["path"]).with_name("gradmill_source.json")
+    )
+    assert origin == {"source": "hf://datasets/org/sums/main", "revision": COMMIT}
+    refusal = init("hf://datasets/org/sums", code=3)
+    assert "'other'" in refusal and "hf://datasets/org/sums/CONFIG" in refusal
+    assert "no such dataset" in init("hf://datasets/org/nothing", code=4)
+
+
+def test_a_saved_dataset():
+    rows = [{"text": word, "label": n % 2} for n, word in enumerate(tiny.WORDS)]
+    classes = datasets.ClassLabel(names=["even", "odd"])
+    labelled = datasets.Dataset.from_list(rows).cast_column("label", classes)
+    splits = {"train": labelled.select(range(7)), "test": labelled.select(range(7, 10))}
+    datasets.DatasetDict(splits).save_to_disk("saved")
+    datasets.load_from_disk("saved").map(lambda row: {"more": 1})  # it leaves a cache there
+    setting = init("saved")["choices"]["columns"].split("'")[1]
+    data = init("saved", "--set", setting)["dry_run"]["data"]
+    assert data["documents"] == 7
+    assert any(span["text"].startswith(("even", "odd")) for span in data["samples"][0]["spans"])
+    mixed = datasets.Features({"messages": datasets.List(datasets.Json())})
+    datasets.Dataset.from_list(tiny.CHATS, features=mixed).save_to_disk("chats")
+    assert init("chats")["dry_run"]["data"]["documents"] == len(tiny.CHATS)
+
+
+def test_a_validator_takes_the_schema_and_our_jobs():
+    sources = pathlib.Path(__file__).parents[2]
+    schema = tiny.read(sources / "docs/reference/job.schema.json")
+    jsonschema.Draft7Validator.check_schema(schema)
+    validator = jsonschema.Draft7Validator(schema)
+    examples = [
+        job for path in sources.glob("examples/**/*.json") if "data" in (job := tiny.read(path))
+    ]
+    assert len(examples) >= 3
+    for job in (*examples, tiny.read("job.json")):
+        validator.validate(job)
+        assert not validator.is_valid(job | {"train": {"epoch": 1}})
+
+
+if __name__ == "__main__":
+    hub = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Hub)
+    threading.Thread(target=hub.serve_forever, daemon=True).start()
+    tiny.write(
+        "bin/gradmill-convert",
+        f"#!{sys.executable} -B\nfrom gradmill._convert import main\nmain()\n",
+    )
+    pathlib.Path("bin/gradmill-convert").chmod(0o755)
+    for name in [name for name in os.environ if name.startswith(("HF_", "HUGGINGFACE_"))]:
+        del os.environ[name]
+    os.environ.update(
+        PATH=os.path.abspath("bin") + os.pathsep + os.environ["PATH"],
+        HF_ENDPOINT=f"http://127.0.0.1:{hub.server_port}",
+        HF_HOME=os.path.abspath("cache"),
+        HF_UPDATE_DOWNLOAD_COUNTS="0",
+        HF_HUB_DISABLE_TELEMETRY="1",
+        no_proxy="127.0.0.1",
+    )
+    import datasets
+    import jsonschema
+
+    tiny.model("base")
+    for name, test in list(globals().items()):
+        if name.startswith("test_"):
+            print(name, flush=True)
+            test()
