@@ -158,20 +158,35 @@ static enum gm_status room_make(const struct derivation *derivation, uint64_t do
 
 /* ---- the download ---- */
 
-/* A job must not make us download a large model for a few small tensors. Nothing is evicted for a
-   download that is refused, and nothing is charged for one that has no room. */
+/* A job must not make us download or hash a large model for a few small tensors. */
+static enum gm_status use_check(const struct derivation *derivation, uint64_t files_bytes,
+                                struct gm_error *err)
+{
+    char sizes[2][GM_TEXT_SIZE_CHARS];
+    const uint64_t useful_bytes = gm_u64_min(wanted_bytes(derivation), derivation->useful_bytes);
+    if (files_bytes <= DOWNLOAD_TIMES_MAX * useful_bytes + DOWNLOAD_SPARE_BYTES)
+        return GM_OK;
+    return gm_error_set(err, GM_LIMIT, "its files have %s, and only %s of weights are wanted",
+                        gm_text_from_size(sizes[0], files_bytes),
+                        gm_text_from_size(sizes[1], useful_bytes));
+}
+
+static enum gm_status cache_admit(void *ctx, uint64_t size_bytes, struct gm_error *err)
+{
+    const struct derivation *derivation = ctx;
+    GM_TRY(use_check(derivation, size_bytes, err));
+    return derivation->calls->reuse(derivation->calls->ctx, size_bytes, err);
+}
+
+/* Nothing is evicted for a download that is refused, and nothing is charged for one that has no
+   room. */
 static enum gm_status download_admit(void *ctx, uint64_t download_bytes, struct gm_error *err)
 {
     const struct derivation *derivation = ctx;
     const struct gm_derive_calls *calls = derivation->calls;
-    char sizes[2][GM_TEXT_SIZE_CHARS];
     uint64_t room_bytes;
     const uint64_t files_bytes = gm_tree_bytes(derivation->folder) + download_bytes;
-    const uint64_t useful_bytes = gm_u64_min(wanted_bytes(derivation), derivation->useful_bytes);
-    if (download_bytes > DOWNLOAD_TIMES_MAX * useful_bytes + DOWNLOAD_SPARE_BYTES)
-        return gm_error_set(err, GM_LIMIT, "its files have %s, and only %s of weights are wanted",
-                            gm_text_from_size(sizes[0], download_bytes),
-                            gm_text_from_size(sizes[1], useful_bytes));
+    GM_TRY(use_check(derivation, download_bytes, err));
     GM_TRY(gm_blob_store_room(derivation->deriver->store, &room_bytes, err));
     room_bytes -= room_bytes / ROOM_SPARE_PART;
     const uint64_t needed_bytes = files_bytes + gm_base_manifest_bytes(derivation->manifest);
@@ -211,6 +226,8 @@ static enum gm_status files_pull(struct derivation *derivation, char **folder, s
 {
     const struct gm_base_manifest *manifest = derivation->manifest;
     const struct gm_hub_watch watch = {.admit = download_admit,
+                                       .reuse =
+                                           derivation->calls->reuse != NULL ? cache_admit : NULL,
                                        .received = download_received,
                                        .waits = download_waits,
                                        .stopped = is_stopped,

@@ -26,6 +26,8 @@ struct gm_derive_calls {
     /* Before the download, of which `begun_bytes` more are here already; a failure ends it. */
     enum gm_status (*admit)(void *ctx, uint64_t download_bytes, uint64_t begun_bytes,
                             struct gm_error *err);
+    /* As in struct gm_hub_watch; NULL: the user's cache of models is not read. */
+    enum gm_status (*reuse)(void *ctx, uint64_t size_bytes, struct gm_error *err);
     bool (*evict)(void *ctx); /* frees some of the store; false or NULL: nothing can go */
     void (*received)(void *ctx, uint64_t size_bytes); /* may block, to limit the rate */
     void (*waits)(void *ctx, const char *why); /* before each wait for the Hub; may be NULL */
@@ -51,8 +53,8 @@ enum gm_status gm_derive(struct gm_deriver *deriver, const struct gm_hash *name,
                          const struct gm_base_manifest *manifest, uint64_t useful_bytes,
                          const struct gm_derive_calls *calls, struct gm_error *err) GM_MUST_USE;
 
-/* Puts the tensors into the store, held, if the user's own cache of models has them. For a buyer:
-   a broker or a worker must not read that cache on a stranger's behalf. */
+/* Puts the tensors into the store, held, if the user's own cache of models has them. Only for a
+   buyer, since nothing here asks whether the model is public. */
 void gm_derive_from_cache(struct gm_blob_store *store, const struct gm_base_manifest *manifest,
                           const atomic_bool *stop);
 

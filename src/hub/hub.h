@@ -59,6 +59,9 @@ struct gm_hub_watch {
     void (*moved)(void *ctx, uint64_t size_bytes);              /* so many more are here */
     void (*waits)(void *ctx, const char *why, uint32_t wait_s); /* before a retry */
     bool (*stopped)(void *ctx);                                 /* true ends it, GM_CANCELLED */
+    /* Lets gm_hub_pull_part take files from the user's cache that the Hub offers to anybody, if
+       they have its hashes. Called before so many bytes are hashed; a failure ends the pull. */
+    enum gm_status (*reuse)(void *ctx, uint64_t size_bytes, struct gm_error *err);
     /* Gets the path of config.json before any weights are fetched; a failure ends the pull. */
     enum gm_status (*config_check)(void *ctx, const char *path, struct gm_error *err);
     void *ctx;

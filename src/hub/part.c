@@ -55,6 +55,22 @@ static bool hash_is_right(struct gm_hub_part *part)
     return strcmp(hex, part->hash) == 0;
 }
 
+bool gm_hub_file_matches(const char *path, const char *hash, uint64_t size_bytes,
+                         bool (*stopped)(void *ctx), void *ctx)
+{
+    uint8_t piece[65536];
+    struct gm_hub_part whole = {.hash = hash, .size_bytes = size_bytes};
+    const int fd = open(path, O_RDONLY | O_CLOEXEC);
+    ssize_t got = -1;
+    if (fd < 0)
+        return false;
+    hash_begin(&whole);
+    while (!stopped(ctx) && (got = read(fd, piece, sizeof piece)) > 0)
+        hash_add(&whole, piece, (size_t)got);
+    (void)close(fd);
+    return got == 0 && whole.done_bytes == size_bytes && hash_is_right(&whole);
+}
+
 /* ---- the file ---- */
 
 static enum gm_status start_anew(struct gm_hub_part *part, struct gm_error *err)

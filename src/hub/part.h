@@ -22,6 +22,9 @@ struct gm_hub_part {
 
 /* Whether the text can be the hash of a file. */
 bool gm_hub_is_hash(const char *text);
+/* Whether the file at `path` has this size and hash. False too once `stopped` says so. */
+bool gm_hub_file_matches(const char *path, const char *hash, uint64_t size_bytes,
+                         bool (*stopped)(void *ctx), void *ctx);
 
 /* Opens or makes the part that becomes `blob`, which ends in `hash`; neither is copied. GM_BUSY:
    another process has it, and done_bytes says how far it is. On failure nothing is held. */

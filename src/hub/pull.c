@@ -1,8 +1,10 @@
 /* Fetching a model: what there is of it, then the bytes, then the names by which it is found. */
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <assert.h>
@@ -354,6 +356,52 @@ static uint64_t missing_bytes(const struct pull *pull, const struct file *file)
                                                                  : file->size_bytes - begun_bytes;
 }
 
+/* The absolute path of a missing file in the user's cache, if it has the right size there. */
+static bool cached_find(const struct pull *pull, const char *snapshot, const struct file *file,
+                        char out[static PATH_MAX])
+{
+    struct stat info;
+    char *path = gm_path_join(snapshot, file->name);
+    const bool found = path != NULL && !is_here(pull, file) && realpath(path, out) != NULL &&
+                       stat(out, &info) == 0 && S_ISREG(info.st_mode) &&
+                       (uint64_t)info.st_size == file->size_bytes;
+    gm_mem_free(path);
+    return found;
+}
+
+/* The Hub has just offered these files without a token, so a link to equal bytes gives a stranger
+   nothing that a download would not. A file that cannot be linked is downloaded. */
+static enum gm_status cached_link(struct pull *pull, const char *snapshot, struct gm_error *err)
+{
+    const struct gm_hub_watch *watch = pull->watch;
+    const struct file *end = pull->files + pull->file_count;
+    char cached[PATH_MAX];
+    uint64_t total_bytes = 0;
+    for (const struct file *file = pull->files; file < end; file++)
+        total_bytes += cached_find(pull, snapshot, file, cached) ? file->size_bytes : 0;
+    if (total_bytes == 0)
+        return GM_OK;
+    GM_TRY(watch->reuse(watch->ctx, total_bytes, err));
+    for (const struct file *file = pull->files; file < end; file++) {
+        char *blob = gm_path_join(pull->blobs, file->hash);
+        if (blob != NULL && cached_find(pull, snapshot, file, cached) &&
+            gm_hub_file_matches(cached, file->hash, file->size_bytes, watch->stopped, watch->ctx))
+            (void)!symlink(cached, blob);
+        gm_mem_free(blob);
+    }
+    return watch->stopped(watch->ctx) ? gm_error_set(err, GM_CANCELLED, "stopped") : GM_OK;
+}
+
+static enum gm_status cached_take(struct pull *pull, struct gm_error *err)
+{
+    char model[GM_HUB_NAME_SIZE + GM_HUB_WORD_SIZE];
+    (void)snprintf(model, sizeof model, "%s@%s", pull->name, pull->revision);
+    char *snapshot = pull->watch->reuse != NULL ? gm_hub_find_config(model) : NULL;
+    const enum gm_status status = snapshot != NULL ? cached_link(pull, snapshot, err) : GM_OK;
+    gm_mem_free(snapshot);
+    return status;
+}
+
 static enum gm_status files_get(struct pull *pull, struct gm_error *err)
 {
     uint64_t total_bytes = 0;
@@ -420,6 +468,7 @@ static enum gm_status pull_do(struct pull *pull, const char *revision, struct gm
             return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
         GM_TRY(folders_make(pull, err));
         GM_TRY(pull->file != NULL ? file_find(pull, pull->file, err) : weights_find(pull, err));
+        GM_TRY(cached_take(pull, err));
     }
     GM_TRY(files_get(pull, err));
     if (pull->source == NULL && pull->http.login.token[0] == '\0')

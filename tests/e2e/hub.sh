@@ -13,7 +13,7 @@ hub_start() { # NAME: $hub
 hub_start buyers
 buyers_hub=$hub
 hub_start owners
-export HF_HOME="$dir/home" HF_ENDPOINT="$buyers_hub" HF_TOKEN=secret # the workers and the broker have all these too
+export HF_HOME="$dir/home" HF_ENDPOINT="$buyers_hub" HF_TOKEN=secret # workers and brokers have these too, unless a story hides the cache
 
 base_train() { # NAME SEED
     job_write first 1 1 0

@@ -10,7 +10,7 @@ market_open "$1"
 text_make | head -n 30 >"$dir/text.txt"
 for seed in 1 2 3 4 5 6 7 8; do base_train base$seed $seed; done
 base_bytes=$(wc -c <"$dir/base1/model.safetensors")
-broker_start --http 127.0.0.1:0 --hub "$hub"
+HF_HOME=$dir/empty broker_start --http 127.0.0.1:0 --hub "$hub"
 house_start --hub "$hub"
 
 publish good/one base1
@@ -89,7 +89,7 @@ resumed || fail "the worker began its download anew: $(tail -n 1 "$dir/owners/lo
 # A buyer who corrects a job does not wait for the base of the first one.
 finish TERM house
 finish TERM broker
-broker_start --http 127.0.0.1:0 --hub "$hub" --max-download 256kbit
+HF_HOME=$dir/empty broker_start --http 127.0.0.1:0 --hub "$hub" --max-download 256kbit
 publish good/eight base8
 sed -i 's,good/seven,good/eight,' "$dir/lora.json"
 set -- submit "$dir/lora.json" --broker "$address" --broker-key "$dir/broker.key.pub" --key "$dir/requester.key"
@@ -104,7 +104,7 @@ until_true fetches_twice
 # Neither another download nor a restart costs what the first has brought.
 finish KILL right
 finish KILL broker
-broker_start --http 127.0.0.1:0 --hub "$hub"
+HF_HOME=$dir/empty broker_start --http 127.0.0.1:0 --hub "$hub"
 ask submit "$dir/lora.json" >/dev/null 2>&1 || fail "the job is refused after the restart"
 resumed || fail "the broker began its download anew: $(tail -n 1 "$dir/owners/log")"
 

@@ -9,7 +9,7 @@ export HF_HOME="$dir/cache"
 unset HF_HUB_CACHE
 "$gradmill" pull $model >/dev/null 2>&1 || fail "$model cannot be pulled"
 text_make | head -n 20 >"$dir/text.txt"
-broker_start --http 127.0.0.1:0 --hub "$hub"
+HF_HOME=$dir/empty broker_start --http 127.0.0.1:0 --hub "$hub"
 mkdir "$dir/empty"
 HF_HOME=$dir/empty worker_start house --hub "$hub"
 

@@ -196,6 +196,8 @@ static enum gm_status download_admit(void *ctx, uint64_t download_bytes, uint64_
 {
     struct work *work = ctx;
     char size[GM_TEXT_SIZE_CHARS];
+    if (download_bytes == 0)
+        return GM_OK;
     GM_TRY(fetch_charge(work, download_bytes, err));
     (void)pthread_mutex_lock(&work->runner->bases.lock);
     work->order->download_bytes = begun_bytes + download_bytes;
@@ -205,6 +207,22 @@ static enum gm_status download_admit(void *ctx, uint64_t download_bytes, uint64_
            work->manifest.is_config ? "the tokenizer of " : "", work->manifest.model.name,
            work->manifest.model.revision, gm_text_from_size(size, download_bytes),
            begun_bytes > 0 ? " more" : "");
+    return GM_OK;
+}
+
+/* Files of the cache are charged like a download, since a stranger can have them hashed. */
+static enum gm_status cache_admit(void *ctx, uint64_t size_bytes, struct gm_error *err)
+{
+    struct work *work = ctx;
+    char size[GM_TEXT_SIZE_CHARS];
+    GM_TRY(fetch_charge(work, size_bytes, err));
+    (void)pthread_mutex_lock(&work->runner->bases.lock);
+    work->order->download_bytes = work->order->received_bytes = size_bytes;
+    (void)pthread_mutex_unlock(&work->runner->bases.lock);
+    gm_log(work->runner->config.log, GM_LOG_INFO,
+           "checks %s of %s@%s in the Hugging Face cache against the Hub's hashes",
+           gm_text_from_size(size, size_bytes), work->manifest.model.name,
+           work->manifest.model.revision);
     return GM_OK;
 }
 
@@ -308,6 +326,7 @@ static enum gm_status work_do(struct work *work, struct gm_error *err)
 {
     const struct gm_derive_calls calls = {.ctx = work,
                                           .admit = download_admit,
+                                          .reuse = cache_admit,
                                           .received = download_received,
                                           .waits = download_waits,
                                           .stopped = is_stopped,
