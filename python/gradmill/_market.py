@@ -3,15 +3,17 @@
 from __future__ import annotations
 
 import threading
+from collections.abc import Iterable, Mapping
 from pathlib import Path
 from typing import Any
 
-from . import _reward
-from ._errors import error
+from . import _reward, _sweep
+from ._errors import Error, error
 from ._job import JobFile
 from ._library import Handle, Listener, Record, StrPath, call, logger, options, text
 from ._local import Closing, Run
 from ._progress import Callback, Progress
+from ._sweep import Sweep
 
 SUBMIT_OPTIONS = ("budget", "max_price", "redo", "workers", "second", "pay", "priority", "id")
 
@@ -19,10 +21,18 @@ SUBMIT_OPTIONS = ("budget", "max_price", "redo", "workers", "second", "pay", "pr
 def _order(job: StrPath | None, settings: Record, progress: Progress) -> JobFile:
     if "overwrite" in settings:
         raise error("USAGE", 'unknown keyword "overwrite"; another out= starts a job anew')
+    if "sweep" in settings:
+        raise error("USAGE", 'unknown keyword "sweep"; Broker.sweep runs a sweep')
     # The option is one list with commas. Repeating it would keep only the last worker.
     if isinstance(settings.get("workers"), (list, tuple)):
         settings["workers"] = ",".join(settings["workers"])
     return JobFile(job, settings, SUBMIT_OPTIONS, progress)
+
+
+def _reward_set(order: JobFile, watch: Progress, reward: _reward.Reward | None) -> None:
+    if reward is not None and not order.rewarded:
+        raise error("USAGE", 'reward= needs objective="grpo"')
+    watch.scorer = None if reward is None else _reward.Scorer(reward, "the same call")
 
 
 def join(line: str, *, cancel: threading.Event | None = None, **settings: Any) -> Record:
@@ -59,9 +69,7 @@ class Broker(Closing):
         """
         watch = Progress(progress, cancel, on_event, callback)
         order = _order(job, settings, watch)
-        if reward is not None and not order.rewarded:
-            raise error("USAGE", 'reward= needs objective="grpo"')
-        watch.scorer = None if reward is None else _reward.Scorer(reward, "the same call")
+        _reward_set(order, watch, reward)
         result = order.call_once("broker_submit", self._handle, out=out)
         watch.note_waiting(result)
         bought = Job(self, result["job"], result)
@@ -82,6 +90,45 @@ class Broker(Closing):
         bought.verify()
         return run
 
+    def sweep(
+        self,
+        job: StrPath | None = None,
+        *,
+        sweep: Mapping[str, Iterable[Any]],
+        out: StrPath,
+        reward: _reward.Reward | None = None,
+        progress: bool | None = None,
+        cancel: threading.Event | None = None,
+        on_event: Listener | None = None,
+        **settings: Any,
+    ) -> Sweep:
+        """Trains a job for each combination of values, such as `sweep={"lr": [1e-4, 3e-4]}`.
+
+        Each job is fetched into a subfolder of `out`, and all share the `budget`. A job that fails
+        is only logged, unless all do or weights are in doubt. After an interruption, the same call
+        goes on.
+        """
+
+        def hear(event: Record) -> None:
+            if event["event"] == "sweep_progress":
+                watch.show("sweep", event["step"], event["steps"], "step")
+            if on_event is not None:
+                on_event(event)
+
+        folder = Path(out).expanduser().absolute()
+        watch = Progress(progress, cancel, hear)
+        order = _order(job, settings, watch)
+        _reward_set(order, watch, reward)
+        axes = _sweep.axes(sweep)
+        try:
+            result = order.call_once("broker_submit", self._handle, out=folder, sweep=axes)
+        except Error as failure:
+            if not _sweep.is_partial(failure):
+                raise
+            logger.warning("%s", failure.message)
+            result = failure.result
+        return _sweep.read(folder, result)
+
     def quote(
         self,
         job: StrPath | None = None,
@@ -91,11 +138,13 @@ class Broker(Closing):
         on_event: Listener | None = None,
         **settings: Any,
     ) -> Record:
-        """What `submit` would cost, and how long the job would take. Nothing is uploaded."""
+        """What `submit` or `sweep` would cost, and how long it would take. Nothing is uploaded."""
         for name in ("reward", "out", "callback"):
             settings.pop(name, None)
+        sweep = settings.pop("sweep", None)
+        axes = None if sweep is None else _sweep.axes(sweep)
         order = _order(job, settings, Progress(progress, cancel, on_event))
-        return order.call_once("broker_submit", self._handle, dry_run=True)
+        return order.call_once("broker_submit", self._handle, dry_run=True, sweep=axes)
 
     def job(self, id: str) -> Job:
         """The job with this id, start of an id, or name."""

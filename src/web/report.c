@@ -37,10 +37,10 @@ static void json_put(struct gm_buf *out, struct gm_bytes json)
     }
 }
 
-void gm_page_report_write(struct gm_bytes json, struct gm_buf *out)
+static void page_put(struct gm_buf *out, const char *module, struct gm_bytes json)
 {
-    static const char *const modules[] = {"format.js",  "dom.js", "chart.js",
-                                          "columns.js", "job.js", "report.js"};
+    const char *const modules[] = {"format.js",  "dom.js", "chart.js",
+                                   "columns.js", "job.js", module};
     text_put(out, "<!doctype html>\n<html lang=\"en\">\n<head>\n<meta charset=\"utf-8\">\n"
                   "<meta name=\"viewport\" content=\"width=device-width, initial-scale=1\">\n"
                   "<meta http-equiv=\"Content-Security-Policy\" content=\"default-src 'none'; "
@@ -55,4 +55,14 @@ void gm_page_report_write(struct gm_bytes json, struct gm_buf *out)
     for (size_t i = 0; i < sizeof modules / sizeof *modules; i++)
         file_put(out, modules[i]);
     text_put(out, "</script>\n</body>\n</html>\n");
+}
+
+void gm_page_report_write(struct gm_bytes json, struct gm_buf *out)
+{
+    page_put(out, "report.js", json);
+}
+
+void gm_page_sweep_write(struct gm_bytes json, struct gm_buf *out)
+{
+    page_put(out, "sweep.js", json);
 }

@@ -473,14 +473,12 @@ static enum gm_status job_run(struct feeding *f, struct gm_market_budget budget,
 }
 
 enum gm_status gm_buyer_feed(struct gm_buyer *buyer, const struct gm_composed *composed,
-                             struct gm_market_budget budget, struct gm_market_sent *sent,
-                             struct gm_error *err)
+                             const char *folder, struct gm_market_budget budget,
+                             struct gm_market_sent *sent, struct gm_error *err)
 {
     struct feeding f = {.buyer = buyer,
                         .feeder = {.market = &buyer->market, .composed = composed},
-                        .submission = {.buyer = buyer,
-                                       .composed = composed,
-                                       .folder = gm_args_value(&buyer->call->args, "--out")}};
+                        .submission = {.buyer = buyer, .composed = composed, .folder = folder}};
     const enum gm_status status = job_run(&f, budget, sent, err);
     gm_reward_source_close(&f.rewards);
     return status;

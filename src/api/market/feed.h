@@ -8,7 +8,7 @@
 #include "api/market/buyer.h"
 
 enum gm_status gm_buyer_feed(struct gm_buyer *buyer, const struct gm_composed *composed,
-                             struct gm_market_budget budget, struct gm_market_sent *sent,
-                             struct gm_error *err) GM_MUST_USE;
+                             const char *folder, struct gm_market_budget budget,
+                             struct gm_market_sent *sent, struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -245,10 +245,9 @@ static void held_out_add(json_t *result, const struct gm_fetched *fetched,
     gm_mem_free(best);
 }
 
-static enum gm_status result_set(struct gm_buyer *buyer, const struct gm_fetched *fetched,
-                                 const char *dir, const struct gm_job_view *view,
-                                 const struct gm_reward_history *rewards, double update_kept,
-                                 struct gm_error *err)
+static json_t *result_make(struct gm_buyer *buyer, const struct gm_fetched *fetched,
+                           const char *dir, const struct gm_job_view *view,
+                           const struct gm_reward_history *rewards, double update_kept)
 {
     const struct gm_best best =
         gm_best_find(&fetched->recipe, gm_buf_view(&fetched->curve), UINT32_MAX);
@@ -282,9 +281,7 @@ static enum gm_status result_set(struct gm_buyer *buyer, const struct gm_fetched
     (void)json_object_set_new(result, "state", json_string(gm_job_state_name(view->state)));
     held_out_add(result, fetched, view, rewards_folder(buyer->call, dir), rewards);
     (void)gm_reward_outcome_add(result, rewards, updates_of(fetched, fetched->step));
-    return gm_call_result(
-        buyer->call,
-        gm_job_money_add(gm_job_rounds_add(gm_job_assurance_add(result, view), view), view), err);
+    return gm_job_money_add(gm_job_rounds_add(gm_job_assurance_add(result, view), view), view);
 }
 
 static enum gm_status page_write(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
@@ -323,7 +320,8 @@ static void page_save(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTE
 }
 
 static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES],
-                                    uint64_t step, const char *dir, struct gm_error *err)
+                                    uint64_t step, const char *dir, json_t **out,
+                                    struct gm_error *err)
 {
     struct gm_market *market = &buyer->market;
     struct gm_fetched fetched;
@@ -352,11 +350,29 @@ static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[sta
         status = folder_finish(buyer->call, &fetched, dir, worse, &rewards, &notes, err);
     if (status == GM_OK)
         page_save(buyer, id, dir);
-    if (status == GM_OK)
-        status = result_set(buyer, &fetched, dir, worse, &rewards, notes.update_kept, err);
+    if (status == GM_OK &&
+        (*out = result_make(buyer, &fetched, dir, worse, &rewards, notes.update_kept)) == NULL)
+        status = gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     gm_reward_history_fini(&rewards);
     gm_fetched_fini(&fetched);
     return failure_explain(&before, status, err);
+}
+
+enum gm_status gm_buyer_weights_fetch(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES],
+                                      const char *dir, json_t **out, struct gm_error *err)
+{
+    static const struct gm_verb_text verb = {.name = "fetch", .options = gm_fetch_options};
+    const struct gm_args callers = buyer->call->args;
+    enum gm_status status;
+    uint32_t retries = 0;
+    GM_TRY(gm_args_from_list(&verb, NULL, &buyer->call->args, err));
+    buyer->transfer.what = "fetching";
+    buyer->market.attends = true;
+    do
+        status = weights_fetch(buyer, id, UINT64_MAX, dir, out, err);
+    while (gm_market_redo_await(&buyer->market, status, &retries, err));
+    buyer->call->args = callers;
+    return status;
 }
 
 static enum gm_status upload_await(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES],
@@ -395,11 +411,13 @@ static enum gm_status job_fetch(struct gm_buyer *buyer, struct gm_error *err)
     buyer->transfer.what = "fetching";
     buyer->market.attends = gm_job_of_folder(dir, (uint8_t[GM_ID_BYTES]){0});
     enum gm_status status;
+    json_t *result = NULL;
     uint32_t retries = 0;
     do
-        status = state ? job_take(buyer, id, dir, err) : weights_fetch(buyer, id, step, dir, err);
+        status = state ? job_take(buyer, id, dir, err)
+                       : weights_fetch(buyer, id, step, dir, &result, err);
     while (gm_market_redo_await(&buyer->market, status, &retries, err));
-    return status;
+    return result != NULL ? gm_call_result(buyer->call, result, err) : status;
 }
 
 gradmill_status gradmill_job_fetch(gradmill_context *context, gradmill_broker *broker,

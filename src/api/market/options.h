@@ -8,13 +8,18 @@
 #include "api/market/settings.h"
 
 /* clang-format off */
+#define GM_SWEEP_OPTION                                                                            \
+    {"--sweep", "FIELD=VALUES",                                                                    \
+     "run a job for each value, as in train.optimizer.lr=1e-4,3e-4, in a subfolder of --out, and " \
+     "compare them; may be given several times, for a grid of at most 32 jobs",                    \
+     NULL}
 #define GM_SUBMIT_OPTIONS                                                                          \
     {"--state", "DIR",                                                                             \
      "instead of a job file: resume a job from another broker's checkpoint (gradmill fetch "       \
      "--state)",                                                                                   \
      NULL},                                                                                        \
     {"--budget", "CREDITS",                                                                        \
-     "the most that the job may spend, replays included; the rest is refunded", NULL},             \
+     "the most that the job or sweep may spend, replays included; the rest is refunded", NULL},    \
     GM_BUDGET_OPTIONS,                                                                             \
     GM_WORKERS_OPTION,                                                                             \
     {"--second", "KEY",                                                                            \
@@ -31,6 +36,7 @@
      "the answers. After an interruption, the same command goes on",                               \
      NULL},                                                                                        \
     GM_SET_OPTION,                                                                                 \
+    GM_SWEEP_OPTION,                                                                               \
     GM_ID_OPTION,                                                                                  \
     {"--dry-run", NULL, "quote cost and time, without uploading or submitting anything", NULL}
 #define GM_FETCH_OPTIONS                                                                           \

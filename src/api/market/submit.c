@@ -9,6 +9,7 @@
 #include "api/market/options.h"
 #include "api/market/quote.h"
 #include "api/market/submission.h"
+#include "api/sweep/sweep.h"
 #include "base/mem.h"
 #include "model/pretrained.h"
 #include "train/result/result_files.h"
@@ -108,7 +109,7 @@ static enum gm_status composed_send(void *ctx, const struct gm_composed *compose
                  !gm_submission_is_of(folder, &composed->recipe_name, NULL) &&
                  gm_pretrained_has(folder, GM_SUBMISSION_FILE);
     if (composed->recipe.fed)
-        return gm_buyer_feed(s->buyer, composed, *s->budget, s->sent, err);
+        return gm_buyer_feed(s->buyer, composed, folder, *s->budget, s->sent, err);
     return job_send(s, composed, 0, err);
 }
 
@@ -162,9 +163,14 @@ static enum gm_status job_submit(struct gm_buyer *buyer, struct gm_error *err)
     return gm_call_result(buyer->call, result, err);
 }
 
+static enum gm_status submit(struct gm_buyer *buyer, struct gm_error *err)
+{
+    return gm_args_has(&buyer->call->args, "--sweep") ? gm_sweep_run(buyer, err)
+                                                      : job_submit(buyer, err);
+}
+
 gradmill_status gradmill_broker_submit(gradmill_context *context, gradmill_broker *broker,
                                        const char *job_file, gradmill_options options)
 {
-    return gm_buyer_run(context, broker, "submit", gm_submit_options, options, job_file,
-                        job_submit);
+    return gm_buyer_run(context, broker, "submit", gm_submit_options, options, job_file, submit);
 }

@@ -10,7 +10,7 @@ bool gm_event_is(const gradmill_record *event, const char *name)
     return strcmp(gradmill_record_text(event, "event"), name) == 0;
 }
 
-static void transfer_end(struct gm_broker_call *buyer)
+void gm_broker_call_transfer_end(struct gm_broker_call *buyer)
 {
     if (buyer->amount.what != NULL)
         gm_amount_end(&buyer->amount);
@@ -34,14 +34,14 @@ bool gm_broker_call_show(struct gm_cli_call *call, const gradmill_record *event)
 {
     if (strcmp(gradmill_record_text(event, "level"), "warning") != 0)
         return transfer_show(call, event);
-    transfer_end((struct gm_broker_call *)call);
+    gm_broker_call_transfer_end((struct gm_broker_call *)call);
     gm_plain_print(stderr, "gradmill: warning: %s\n", gradmill_record_text(event, "text"));
     return true;
 }
 
 enum gm_status gm_broker_call_status(struct gm_broker_call *buyer, gradmill_status status)
 {
-    transfer_end(buyer);
+    gm_broker_call_transfer_end(buyer);
     return gm_cli_status(&buyer->call, status);
 }
 

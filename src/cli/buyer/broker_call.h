@@ -21,7 +21,9 @@ struct gm_broker_call {
 enum gm_status gm_broker_call_run(const struct gm_args *args, const struct gm_option *table,
                                   enum gm_status (*work)(struct gm_broker_call *buyer),
                                   struct gm_error *err) GM_MUST_USE;
-/* Ends the display of a transfer, and returns the status as gm_cli_status does. */
+/* Ends the display of a transfer. */
+void gm_broker_call_transfer_end(struct gm_broker_call *buyer);
+/* The same, and returns the status as gm_cli_status does. */
 enum gm_status gm_broker_call_status(struct gm_broker_call *buyer,
                                      gradmill_status status) GM_MUST_USE;
 /* Prints the list `name` of the last result, as far as the call got, or `none` (NULL: nothing) if

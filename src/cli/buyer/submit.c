@@ -8,6 +8,7 @@
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "cli/buyer/result.h"
+#include "cli/buyer/sweep.h"
 #include "cli/buyer/watch.h"
 #include "cli/json_print.h"
 #include "cli/local/stoppable.h"
@@ -123,7 +124,9 @@ static enum gm_status submit(struct gm_broker_call *buyer)
     struct gm_stop stop = {.asked = false};
     if (attends)
         GM_TRY(gm_cli_stop_start(&buyer->call, &stop));
-    const enum gm_status status = job_submit(buyer, &stop);
+    const bool sweeps =
+        gm_args_has(buyer->call.args, "--sweep") && !gm_args_has(buyer->call.args, "--dry-run");
+    const enum gm_status status = sweeps ? gm_cli_sweep_run(buyer) : job_submit(buyer, &stop);
     if (attends)
         gm_stop_end(&stop);
     return status;

@@ -14,12 +14,14 @@ export function zoomOf(query) {
   return range[0] >= 0 && range[1] > range[0] ? range : null;
 }
 
-export function lossPanel(query, change, ...below) {
+export const lossPanel = (query, change, ...below) => curvesPanel("Loss", query, change, below);
+
+export function curvesPanel(title, query, change, below) {
   const toggle = (name, value, text, on) => html("button", { "data-key": text, "aria-pressed": `${on}`,
     onclick: () => change({ [name]: query.get(name) === value ? "" : value }) }, text);
   const hidden = query.get("hide");
   return html("section", { class: "panel", "data-key": "loss" },
-    html("div", { class: "tools", "data-key": "tools" }, html("h2", {}, "Loss"), html("div", { class: "choices" },
+    html("div", { class: "tools", "data-key": "tools" }, html("h2", {}, title), html("div", { class: "choices" },
       toggle("hide", "training", "Training", hidden !== "training"),
       toggle("hide", "validation", "Validation", hidden !== "validation"),
       toggle("scale", "log", "Log scale", query.get("scale") === "log"),
@@ -42,11 +44,11 @@ export function lossSeries(job, color, query, compared) {
 export const unitOf = (jobs) => (!jobs.some((job) => job.replicas > 0) ? "Step" :
   jobs.every((job) => job.replicas > 0) ? "Round" : "Step or round");
 
-export function lossDraw(jobs, series, query, change) {
+export function lossDraw(jobs, series, query, change, title = "Loss") {
   const log = query.get("scale") === "log";
   chart.show("loss", {
     series, log, xRange: zoomOf(query) ?? [0, Math.max(1, ...jobs.map((job) => job.step))],
-    xTitle: unitOf(jobs), yTitle: log ? "Loss (log scale)" : "Loss", empty: "There are no losses to show.",
+    xTitle: unitOf(jobs), yTitle: log ? `${title} (log scale)` : title, empty: "There are no losses to show.",
     xText: (step) => `${unitOf(jobs).toLowerCase()} ${whole(step)}`, yText: loss,
     zoom: (range) => change(range ? { from: Math.floor(range[0]), to: Math.ceil(range[1]) } : { from: "", to: "" }),
   });

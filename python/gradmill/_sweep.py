@@ -1,0 +1,65 @@
+"""The values of a sweep, and its result. The library runs it."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+from typing import Any
+
+from ._errors import Error, error
+from ._job import FIELDS, value_text
+from ._library import Record
+from ._local import Run
+
+
+@dataclasses.dataclass(frozen=True)
+class Sweep:
+    """The result of a sweep in the folder `out`. Printed, it is the table of its jobs.
+
+    `runs` has the trained models by name, the best first, and `jobs` a record of every job. `best`
+    is None unless all models have the same validation.
+    """
+
+    out: Path
+    runs: dict[str, Run]
+    best: Run | None
+    jobs: list[Record] = dataclasses.field(repr=False)
+    page: Path
+    text: str = dataclasses.field(repr=False)
+
+    def __str__(self) -> str:
+        return self.text
+
+
+def axes(sweep: Mapping[str, Iterable[Any]]) -> list[str]:
+    """The options for a dict whose keys are keywords such as "lr", or fields of the job file."""
+    expected = 'sweep: expected a dict of lists, such as {"lr": [1e-4, 3e-4]}'
+    if not isinstance(sweep, Mapping) or not sweep:
+        raise error("USAGE", expected)
+    texts = []
+    for name, values in sweep.items():
+        is_list = isinstance(values, Iterable) and not isinstance(values, (str, bytes, Mapping))
+        if not isinstance(name, str) or not is_list:
+            raise error("USAGE", expected)
+        field = FIELDS.get(name, name)
+        texts.append(f"{field}={','.join(value_text(field, value) for value in values)}")
+    return texts
+
+
+def is_partial(failure: Error) -> bool:
+    """Whether the sweep has come to its end with some good jobs, and without doubtful ones."""
+    states = [job["state"] for job in failure.result.get("jobs", [])]
+    return "done" in states and failure.status != "UNTRUSTED"
+
+
+def read(folder: Path, result: Record) -> Sweep:
+    jobs = result["jobs"]
+    trained = [job for job in jobs if job["state"] == "done" and "params" in job]
+    runs = {
+        job["name"]: Run(folder / job["name"], job["params"], job["step"], None, [], job)
+        for job in trained
+    }
+    comparable = {job["validation_set"] for job in jobs} - {None} == {1}
+    best = runs.get(jobs[0]["name"]) if comparable else None
+    return Sweep(folder, runs, best, jobs, Path(result["page"]), result["text"])
