@@ -165,7 +165,8 @@ gradmill_status gradmill_broker_explain(gradmill_context *context, gradmill_brok
 /* Cancels all of the key's running jobs, or all with this name. Each is an event "cancelled". */
 gradmill_status gradmill_broker_cancel(gradmill_context *context, gradmill_broker *broker,
                                        const char *name);
-/* The result's "job" is the new job's id. With the option "dry-run" the result is a quote. */
+/* The result's "job" is the new job's id. With the option "dry-run" the result is a quote. With
+   "sweep" the call runs and fetches several jobs, and the result compares them. */
 gradmill_status gradmill_broker_submit(gradmill_context *context, gradmill_broker *broker,
                                        const char *job_file, gradmill_options options);
 void gradmill_broker_close(gradmill_broker *broker);

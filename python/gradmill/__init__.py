@@ -5,6 +5,7 @@ from ._errors import CancelledError, Error, InputError, NotFoundError, RefusedEr
 from ._init import init
 from ._local import Model, Run, bench, devices, dry_run, generate, merge, pull, train, verify
 from ._market import Broker, Job, Worker, join
+from ._sweep import Sweep
 
 __all__ = [
     "Broker",
@@ -16,6 +17,7 @@ __all__ = [
     "NotFoundError",
     "RefusedError",
     "Run",
+    "Sweep",
     "Worker",
     "bench",
     "devices",

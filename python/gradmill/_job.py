@@ -140,6 +140,18 @@ def _setting(field: str, value: Any) -> Any:
     return result
 
 
+def _value(field: str, value: Any) -> Any:
+    return _data.plain(value) if field.startswith(_WITH_NULLS) else _setting(field, value)
+
+
+def value_text(field: str, value: Any) -> str:
+    """A field's value as the options "set" and "sweep" take it, with its paths made absolute."""
+    job: Record = {}
+    _put(job, field, _value(field, value))
+    _anchor(job, Path.cwd())
+    return json.dumps(_get(job, field), ensure_ascii=False)
+
+
 def _hint(keyword: str, known: Sequence[str], objective: object) -> str:
     """The library knows what transformers, TRL and PEFT call our fields, so it is asked first."""
     with tempfile.NamedTemporaryFile("w", suffix=".json") as job:
@@ -228,10 +240,7 @@ class JobFile:
         if not isinstance(given.get("set", {}), Mapping):
             raise error("USAGE", 'set: expected a dict such as {"train.seed": 2}')
         changes.update(given.get("set", {}))
-        return {
-            field: _data.plain(value) if field.startswith(_WITH_NULLS) else _setting(field, value)
-            for field, value in changes.items()
-        }
+        return {field: _value(field, value) for field, value in changes.items()}
 
     def _apply(self, changes: Record) -> None:
         for field, value in changes.items():

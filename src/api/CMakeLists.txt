@@ -14,6 +14,7 @@ gm_library(NAME gm_api FOLDER api
           market/budget.c market/buyer.c market/feed.c market/fetch.c market/job.c market/job_json.c market/quote.c
           market/feed_best.c market/listings.c market/offers.c market/settings.c market/steer.c market/submission.c market/submit.c
           market/billing.c market/join.c market/ledger.c market/members.c market/prospect.c market/terms.c
+          sweep/compare.c sweep/grid.c sweep/record.c sweep/sweep.c sweep/total.c
           hardware/bench.c hardware/bench_json.c hardware/bench_network.c hardware/bench_prove.c
           hardware/bench_report.c hardware/devices.c hardware/fine_tuning.c
           hardware/gpu_report.c hardware/gpu_report_cases.c hardware/gpu_report_times.c

@@ -5,7 +5,7 @@ gm_program(NAME gradmill
           billing/settle.c billing/terms.c
           buyer/amount.c buyer/budget.c buyer/cancel.c buyer/explain.c buyer/fetch.c buyer/offers.c
           buyer/broker_call.c buyer/recheck.c buyer/status.c buyer/submit.c buyer/watch.c
-          buyer/priority.c buyer/share.c operator/quota_options.c
+          buyer/priority.c buyer/share.c buyer/sweep.c operator/quota_options.c
           demo/children.c demo/demo.c demo/demo_stage.c
           hardware/bench.c hardware/bench_print.c
           hardware/devices.c hardware/price.c

@@ -51,7 +51,7 @@ def test_the_manual_has_every_name():
     ("verb", "keywords", "others"),
     [
         ("train", _local.TRAIN_OPTIONS, "out resume profile"),
-        ("submit", _market.SUBMIT_OPTIONS, "broker broker_key proxy key state wait out"),
+        ("submit", _market.SUBMIT_OPTIONS, "broker broker_key proxy key state wait out sweep"),
     ],
 )
 def test_keywords_keep_up_with_the_verbs(verb, keywords, others):
