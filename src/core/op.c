@@ -48,15 +48,19 @@ void gm_op_set_add(struct gm_op_set *set, enum gm_op op)
 void gm_op_set_add_program(struct gm_op_set *set, const struct gm_program *program)
 {
     for (uint32_t i = 0; i < program->node_count; i++) {
-        gm_op_set_add(set, program->nodes[i].op);
-        if (gm_node_has_first(&program->nodes[i]))
+        const struct gm_node *node = &program->nodes[i];
+        gm_op_set_add(set, node->op);
+        if (gm_node_has_first(node))
             gm_op_set_add(set, (enum gm_op)GM_OP_SET_FIRST_KEY);
+        if (node->op == GM_OP_SLICE_COLS && program->values[node->inputs[0]].dtype == GM_DTYPE_U32)
+            gm_op_set_add(set, (enum gm_op)GM_OP_SET_SLICE_WORDS);
     }
 }
 
 void gm_op_set_add_known(struct gm_op_set *set)
 {
-    assert(OPS[GM_OP_SET_FIRST_KEY] == NULL);
+    assert(OPS[GM_OP_SET_FIRST_KEY] == NULL && OPS[GM_OP_SET_SLICE_WORDS] == NULL);
+    gm_op_set_add(set, (enum gm_op)GM_OP_SET_SLICE_WORDS);
     gm_op_set_add(set, (enum gm_op)GM_OP_SET_FIRST_KEY);
     for (int number = 0; number < GM_OP_LIMIT; number++) {
         if (OPS[number] != NULL && !OPS[number]->planned)

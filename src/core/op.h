@@ -98,9 +98,9 @@ bool gm_node_has_first(const struct gm_node *node);
 struct gm_op_set {
     uint8_t bytes[GM_OP_LIMIT / 8];
 };
-/* No operation has this number. In a set it stands for the operand of gm_node_has_first, which is
-   younger than the operations that take it. */
-enum { GM_OP_SET_FIRST_KEY = 76 };
+/* No operation has these numbers. In a set they stand for what is younger than its operation: the
+   operand of gm_node_has_first, and slice_cols of u32, which tasks that share prefixes need. */
+enum { GM_OP_SET_FIRST_KEY = 76, GM_OP_SET_SLICE_WORDS = 77 };
 void gm_op_set_add(struct gm_op_set *set, enum gm_op op);
 /* Adds all that one must know to run the program. */
 void gm_op_set_add_program(struct gm_op_set *set, const struct gm_program *program);

@@ -8,11 +8,17 @@ enum { START, COUNT };
 
 #define COLUMNS_MAX (UINT64_C(1) << 48) /* no tensor has more */
 
+static enum gm_dtype dtype_of(const struct gm_op_call *call)
+{
+    const bool words = call->inputs[0].dtype == GM_DTYPE_U32 && call->inputs[0].rank == 1;
+    return words ? GM_DTYPE_U32 : GM_DTYPE_F32;
+}
+
 static enum gm_status infer_slice(const struct gm_op_call *call, struct gm_tensor_desc *outputs,
                                   struct gm_error *err)
 {
     const struct gm_op_desc *desc = &gm_op_desc_slice_cols;
-    GM_TRY(gm_rule_want_f32(desc, call, err));
+    GM_TRY(gm_rule_want_dtype(desc, call, 0, dtype_of(call), err));
     GM_TRY(gm_rule_want_attr(desc, call, COUNT, call->attrs[COUNT] > 0, err, "at least 1"));
     /* Both are below 2^48: the sum fits. */
     uint64_t end = call->attrs[START] + call->attrs[COUNT];
@@ -52,10 +58,9 @@ static enum gm_status infer_concat(const struct gm_op_call *call, struct gm_tens
                                    struct gm_error *err)
 {
     const struct gm_op_desc *desc = &gm_op_desc_concat_cols;
-    const bool words = call->inputs[0].dtype == GM_DTYPE_U32 && call->inputs[0].rank == 1;
     uint64_t cols = 0;
     for (uint32_t i = 0; i < call->input_count; i++) {
-        GM_TRY(gm_rule_want_dtype(desc, call, i, words ? GM_DTYPE_U32 : GM_DTYPE_F32, err));
+        GM_TRY(gm_rule_want_dtype(desc, call, i, dtype_of(call), err));
         const struct gm_tensor_desc *x = &call->inputs[i];
         size_t leading_bytes = (x->rank - 1) * sizeof(x->dims[0]);
         bool same = x->rank == call->inputs[0].rank &&
