@@ -4,91 +4,105 @@
 #include <string.h>
 
 #include "base/mem.h"
-#include "data/packing.h"
-#include "data/text/text_rows.h"
 
 enum { TOKEN_BYTES = 4, X = 0, Y = 1 };
 #define NONE UINT32_MAX
 
-static uint64_t sequence_place(const struct gm_sample_choice *choice, uint32_t sample,
-                               uint32_t side, uint64_t *first)
+static const struct gm_sequence *sequence_at(const struct gm_sample_choice *choice, uint32_t sample,
+                                             uint32_t side)
 {
-    return gm_samples_place(choice->samples,
-                            (uint64_t)choice->numbers[sample] * choice->sides + side, first);
+    return gm_samples_at(choice->samples, (uint64_t)choice->numbers[sample] * choice->sides + side);
 }
 
-static enum gm_status tokens_read(const struct gm_sample_choice *choice, int field, uint64_t first,
-                                  uint64_t count, void *out, struct gm_error *err)
+static enum gm_status tokens_read(const struct gm_sample_choice *choice, int field,
+                                  const struct gm_sequence *sequence, void *out,
+                                  struct gm_error *err)
 {
     const struct gm_dataset *data = &choice->samples->data;
     assert(!choice->samples->lengths_only);
-    return gm_blob_store_read(data->store, &data->fields[field].root, TOKEN_BYTES * first, out,
-                              TOKEN_BYTES * count, err);
+    return gm_blob_store_read(data->store, &data->fields[field].root, TOKEN_BYTES * sequence->first,
+                              out, (size_t)TOKEN_BYTES * sequence->length, err);
+}
+
+static struct gm_sample_size sample_measure(const struct gm_sample_choice *choice, uint32_t sample)
+{
+    struct gm_sample_size size = {0};
+    for (uint32_t side = 0; side < choice->sides; side++)
+        gm_sample_size_add(&size, sequence_at(choice, sample, side));
+    return size;
 }
 
 enum gm_status gm_sample_choice_measure(const struct gm_sample_choice *choice,
                                         struct gm_sample_size *sizes, struct gm_error *err)
 {
     (void)err;
-    for (uint32_t i = 0; i < choice->count; i++) {
-        sizes[i] = (struct gm_sample_size){0};
-        for (uint32_t side = 0; side < choice->sides; side++)
-            gm_sample_size_add(&sizes[i],
-                               gm_samples_at(choice->samples,
-                                             (uint64_t)choice->numbers[i] * choice->sides + side));
-    }
+    for (uint32_t i = 0; i < choice->count; i++)
+        sizes[i] = sample_measure(choice, i);
     return GM_OK;
 }
 
 struct writing {
     const struct gm_sample_choice *choice;
     const struct gm_packed_shape *shape;
+    uint32_t pieces;
     uint64_t epoch_tasks;
-    uint32_t *first, *next; /* an epoch's lists of samples: by row, and by sample */
+    const uint32_t *rows; /* of the current epoch */
+    /* Its lists of samples, by the row of their first piece and by sample. */
+    uint32_t *first, *next;
     struct gm_blob_writer *writers[2];
     uint64_t words[2];
-    uint8_t *fields[2];                 /* of the task that is being filled */
-    uint8_t *targets;                   /* of one sequence */
-    uint32_t position, entry, sequence; /* the next ones in that task */
+    uint8_t *sequence[2]; /* the tokens and the targets of one */
+    /* The task that is being filled: */
+    uint8_t *fields[2];
+    struct gm_packed_writer task;
+    uint32_t *filled;                           /* tokens, by row */
+    uint32_t prefixes;                          /* the set of those that it has */
+    uint32_t prefix_positions[GM_PREFIXES_MAX]; /* of a sequence that begins with each */
 };
 
-static enum gm_status sequence_add(struct writing *w, uint32_t sample, uint32_t side,
-                                   struct gm_error *err)
+/* Lets a sample's first sequence share the longest prefix that the task has already. */
+static void prefix_share(struct writing *w, const struct gm_prefix *prefix,
+                         struct gm_packed_sequence *sequence)
 {
-    uint64_t first;
-    const uint64_t length = sequence_place(w->choice, sample, side, &first);
-    uint8_t *x = w->fields[X] + (size_t)TOKEN_BYTES * w->position, *y = w->fields[Y];
-    assert(w->position % w->shape->length + length <= w->shape->length);
-    GM_TRY(tokens_read(w->choice, X, first, length, x, err));
-    GM_TRY(tokens_read(w->choice, Y, first, length, w->targets, err));
-    gm_store_u32(x, gm_load_u32(x) | GM_TOKEN_BEGINS);
-    for (uint64_t i = 0; i < length; i++, w->position++) {
-        const uint32_t target = gm_load_u32(w->targets + TOKEN_BYTES * i);
-        if (w->shape->head == 0) {
-            gm_store_u32(y + (size_t)TOKEN_BYTES * w->position, target);
-        } else if (target != GM_TARGET_NONE) {
-            assert(w->entry < w->shape->head);
-            gm_packed_entry_set(y, GM_PACKED_TARGETS, w->entry, target);
-            gm_packed_entry_set(y, GM_PACKED_POSITIONS, w->entry, w->position);
-            gm_packed_entry_set(y, GM_PACKED_SEQUENCES, w->entry++, w->sequence);
-        }
+    sequence->common = gm_prefix_length(prefix) - gm_prefix_set_add(&w->prefixes, prefix);
+    for (; gm_prefix_length(prefix) > sequence->common; prefix = prefix->parent)
+        w->prefix_positions[prefix->number] = sequence->position;
+    sequence->like = prefix != NULL ? w->prefix_positions[prefix->number] : 0;
+}
+
+static enum gm_status sample_add(struct writing *w, uint32_t sample, struct gm_error *err)
+{
+    const struct gm_sample_size size = sample_measure(w->choice, sample);
+    const bool swapped = sequence_at(w->choice, sample, 0)->length < size.longer;
+    struct gm_packed_sequence packed = {.tokens = w->sequence[X], .targets = w->sequence[Y]};
+    for (uint32_t side = 0; side < w->choice->sides; side++) {
+        const struct gm_sequence *sequence = sequence_at(w->choice, sample, side);
+        const uint32_t row =
+            w->rows[sample * w->pieces + (side + swapped) % w->pieces] % w->shape->rows;
+        assert(w->filled[row] + sequence->length <= w->shape->length);
+        for (int i = X; i <= Y; i++)
+            GM_TRY(tokens_read(w->choice, i, sequence, w->sequence[i], err));
+        packed.length = sequence->length;
+        packed.position = row * w->shape->length + w->filled[row];
+        if (side == 0)
+            prefix_share(w, size.prefix, &packed);
+        gm_packed_writer_add(&w->task, &packed);
+        w->filled[row] += sequence->length;
+        /* A pair's second side repeats the start of its first. */
+        packed.like = packed.position;
+        packed.common = size.repeated;
     }
-    w->sequence++;
     return GM_OK;
 }
 
 static enum gm_status task_write(struct writing *w, uint64_t task, struct gm_error *err)
 {
-    for (uint64_t i = 0; i < w->words[X]; i++)
-        gm_store_u32(w->fields[X] + TOKEN_BYTES * i, GM_TOKEN_BEGINS);
-    gm_packed_y_clear(w->shape, w->fields[Y]);
-    w->entry = w->sequence = 0;
+    w->task = gm_packed_writer_begin(w->shape, w->fields[X], w->fields[Y]);
+    w->prefixes = 0;
+    memset(w->filled, 0, w->shape->rows * sizeof *w->filled);
     for (uint32_t row = 0; row < w->shape->rows; row++) {
-        w->position = row * w->shape->length;
-        for (uint32_t at = w->first[task * w->shape->rows + row]; at != NONE; at = w->next[at]) {
-            for (uint32_t side = 0; side < w->choice->sides; side++)
-                GM_TRY(sequence_add(w, at, side, err));
-        }
+        for (uint32_t at = w->first[task * w->shape->rows + row]; at != NONE; at = w->next[at])
+            GM_TRY(sample_add(w, at, err));
     }
     for (int i = X; i <= Y; i++)
         GM_TRY(gm_blob_writer_write(w->writers[i], w->fields[i], TOKEN_BYTES * w->words[i], err));
@@ -97,10 +111,12 @@ static enum gm_status task_write(struct writing *w, uint64_t task, struct gm_err
 
 static void lists_link(struct writing *w, const uint32_t *rows)
 {
+    w->rows = rows;
     memset(w->first, 0xff, w->epoch_tasks * w->shape->rows * sizeof *w->first);
     for (uint32_t sample = w->choice->count; sample-- > 0;) {
-        w->next[sample] = w->first[rows[sample]];
-        w->first[rows[sample]] = sample;
+        const uint32_t row = rows[(size_t)sample * w->pieces];
+        w->next[sample] = w->first[row];
+        w->first[row] = sample;
     }
 }
 
@@ -111,7 +127,7 @@ static enum gm_status tasks_write(struct writing *w, const uint32_t *rows, uint6
         GM_TRY(gm_blob_writer_new(out->store, &w->writers[i], err));
     for (uint64_t task = 0; task < tasks; task++) {
         if (task % w->epoch_tasks == 0)
-            lists_link(w, rows + task / w->epoch_tasks * w->choice->count);
+            lists_link(w, rows + task / w->epoch_tasks * w->choice->count * w->pieces);
         GM_TRY(task_write(w, task % w->epoch_tasks, err));
     }
     for (int i = X; i <= Y; i++) {
@@ -131,7 +147,7 @@ static enum gm_status placeholders_write(const struct writing *w, uint64_t tasks
     const struct gm_sample_choice *choice = w->choice;
     uint64_t sum = 0;
     for (uint32_t i = 0; i < choice->count; i++)
-        sum += gm_samples_at(choice->samples, (uint64_t)choice->numbers[i] * choice->sides)->digest;
+        sum += sequence_at(choice, i, 0)->digest;
     for (uint32_t i = X; i <= Y; i++) {
         const uint64_t words[] = {tasks, w->words[i], i, sum};
         GM_TRY(gm_blob_store_put(out->store,
@@ -149,18 +165,21 @@ enum gm_status gm_batch_tasks_write(const struct gm_sample_choice *choice,
     const struct gm_packed_shape *shape = &batching->shape;
     struct writing w = {.choice = choice,
                         .shape = shape,
+                        .pieces = batching->pieces,
                         .epoch_tasks = (uint64_t)batching->steps * batching->shards,
                         .words = {gm_packed_x_words(shape), gm_packed_y_words(shape)}};
     enum gm_status status;
     *out = (struct gm_dataset){.store = choice->samples->data.store};
-    w.next = gm_mem_new(choice->count + w.epoch_tasks * shape->rows, sizeof *w.next);
-    w.fields[X] = gm_mem_new(w.words[X] + w.words[Y] + shape->length, TOKEN_BYTES);
+    w.next = gm_mem_new(choice->count + (w.epoch_tasks + 1) * shape->rows, sizeof *w.next);
+    w.fields[X] = gm_mem_new(w.words[X] + w.words[Y] + 2 * (uint64_t)shape->length, TOKEN_BYTES);
     if (choice->samples->lengths_only) {
         status = placeholders_write(&w, steps * batching->shards, out, err);
     } else if (w.next != NULL && w.fields[X] != NULL) {
-        w.first = w.next + choice->count;
+        w.filled = w.next + choice->count;
+        w.first = w.filled + shape->rows;
         w.fields[Y] = w.fields[X] + TOKEN_BYTES * w.words[X];
-        w.targets = w.fields[Y] + TOKEN_BYTES * w.words[Y];
+        w.sequence[X] = w.fields[Y] + TOKEN_BYTES * w.words[Y];
+        w.sequence[Y] = w.sequence[X] + (size_t)TOKEN_BYTES * shape->length;
         status = tasks_write(&w, rows, steps * batching->shards, out, err);
     } else {
         status = gm_error_set(err, GM_NO_MEMORY, "not enough memory to pack the samples");

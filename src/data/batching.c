@@ -1,23 +1,26 @@
 #include "data/batching.h"
 
 #include <assert.h>
-#include <string.h>
 
 #include "base/mem.h"
-#include "kernels/num/feistel.h"
+#include "data/trading.h"
 
 enum {
     TASK_TOKENS = 4096,  /* half of it keeps a GPU busy, and all of it lets 8B in NF4 fit 12 GB */
-    PADDING_PERCENT = 3, /* a shape with more is taken only if there is no other */
+    PADDING_PERCENT = 3, /* a shape with no more is tight */
     HEAD_PERCENT = 5,    /* of the operations, which skipping positions has to save */
-    /* A sample tries so many others in one sweep: the more, the fewer samples are searching. */
-    PARTNERS_MIN = 16,
-    PARTNERS_MAX = 512,
-    MOVES = 4, /* rows that it tries after those */
     /* Sweeps without progress before a limit is given up. A shape is chosen with little patience,
        so that the other epochs reach it too. */
     PATIENCE_CHOOSING = 12,
     PATIENCE_PLACING = 128,
+
+    /* These are rules of version 3. */
+    BATCH_PERCENT = 10,   /* by which steps may grow, so that long samples fit smaller tasks */
+    BLEMISH_PERCENT = 2,  /* of the operations, which a shape has to save for each blemish */
+    SHARING_PERCENT = 15, /* of them, which sharing has to save, since its gathers take time too */
+    /* The rows of a task that shares prefixes hold so many times what another task would. A token
+       takes about a fifth of the memory there. */
+    SHARED_ROWS_TIMES = 4,
 };
 
 __extension__ typedef unsigned __int128 wide;
@@ -50,7 +53,8 @@ struct gm_sample_size gm_sample_size_cut(struct gm_sample_size size, uint32_t se
     const uint32_t longer = (uint32_t)gm_u64_min(size.longer, seq);
     const uint32_t tokens = longer + (uint32_t)gm_u64_min(size.tokens - size.longer, seq);
     const uint32_t lost = (uint32_t)gm_u64_min(size.tokens - tokens, size.targets);
-    return (struct gm_sample_size){tokens, size.targets - lost, longer};
+    return (struct gm_sample_size){
+        .tokens = tokens, .targets = size.targets - lost, .longer = longer};
 }
 
 static struct totals totals_at(const struct gm_batching_request *request, uint32_t seq)
@@ -122,9 +126,10 @@ static wide cost_of(const struct gm_batching *batching, const struct gm_batching
 {
     const struct gm_packed_shape *shape = &batching->shape;
     const wide tokens = gm_packed_x_words(shape);
-    const wide head = shape->head > 0 ? shape->head + GM_PACKED_BLOCK : tokens;
     return task_count(batching) *
-           (tokens * (costs->token + (wide)costs->attention * shape->length) + head * costs->head);
+           (tokens * (costs->repeat + (wide)costs->attention * shape->length) +
+            (wide)gm_packed_computed_tokens(shape) * (costs->token - costs->repeat) +
+            (wide)gm_packed_head_tokens(shape) * costs->head);
 }
 
 double gm_batching_flops(const struct gm_batching *batching, const struct gm_batching_costs *costs)
@@ -132,226 +137,102 @@ double gm_batching_flops(const struct gm_batching *batching, const struct gm_bat
     return (double)cost_of(batching, costs);
 }
 
-/* ---- one epoch ---- */
+/* ---- the search ---- */
 
-struct epoch {
+struct search {
     const struct gm_batching_request *request;
+    struct gm_trading epoch;
     struct totals all;
-    struct gm_batching plan; /* its length, and its head unless that is 0, are the limits */
-    uint32_t *rows;          /* by sample */
-    int64_t *tokens;         /* by row */
-    int64_t *targets;        /* by task */
-    uint64_t rows_max;
-    uint64_t random;
+    struct {
+        uint64_t sum, most;
+    } own;
+    uint64_t prefix_tokens; /* of all prefixes together */
+    uint32_t steps;         /* from steps_choose */
+    bool shares;            /* which kind of shape is being sought */
 };
 
-/* On success the caller frees `tokens`. */
-static bool epoch_init(struct epoch *e, const struct gm_batching_request *request)
+/* On success the caller ends the epoch. */
+static bool search_init(struct search *s, const struct gm_batching_request *request)
 {
-    *e = (struct epoch){.request = request, .all = totals_at(request, UINT32_MAX)};
-    assert(e->all.count == request->count && request->count > 0);
-    e->rows_max =
-        divide_up(request->count, request->batch) * gm_u64_max(request->batch, request->shards);
-    e->tokens = e->rows_max <= UINT32_MAX ? gm_mem_new(2 * e->rows_max, sizeof *e->tokens) : NULL;
-    e->targets = e->tokens != NULL ? e->tokens + e->rows_max : NULL;
-    return e->tokens != NULL;
-}
-
-/* Knuth's linear congruential generator, of which only the upper half is used. */
-static uint32_t random_below(struct epoch *e, uint64_t limit)
-{
-    e->random = e->random * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
-    return (uint32_t)((e->random >> 32) * limit >> 32);
-}
-
-static void load_add(struct epoch *e, uint32_t sample, int64_t sign)
-{
-    e->tokens[e->rows[sample]] += sign * e->request->sizes[sample].tokens;
-    e->targets[e->rows[sample] / e->plan.shape.rows] += sign * e->request->sizes[sample].targets;
-}
-
-/* Each epoch has its own random numbers, so that it does not depend on how many follow. */
-static void trading_begin(struct epoch *e, uint32_t number)
-{
-    e->random = e->request->seed ^ (uint64_t)number << 32;
-    assert(row_count(&e->plan) <= e->rows_max);
-    memset(e->tokens, 0, 2 * e->rows_max * sizeof *e->tokens);
-    for (uint32_t i = 0; i < e->request->count; i++)
-        load_add(e, i, 1);
-}
-
-/* Every step gets a sample before any gets another, and so does every task and row. */
-static void samples_deal(struct epoch *e, uint32_t number)
-{
-    const struct gm_batching *plan = &e->plan;
-    const struct gm_feistel order = gm_feistel_begin(e->request->seed, number, e->request->count);
-    for (uint32_t i = 0; i < e->request->count; i++) {
-        const uint32_t turn = i / plan->steps;
-        const uint32_t task = i % plan->steps * plan->shards + turn % plan->shards;
-        e->rows[gm_feistel_at(&order, i)] =
-            task * plan->shape.rows + turn / plan->shards % plan->shape.rows;
+    uint32_t prefixes = 0;
+    *s = (struct search){.request = request, .all = totals_at(request, UINT32_MAX)};
+    assert(s->all.count == request->count && request->count > 0);
+    for (uint32_t i = 0; i < request->count; i++) {
+        s->own.sum += gm_sample_size_own(&request->sizes[i]);
+        s->own.most = gm_u64_max(s->own.most, gm_sample_size_own(&request->sizes[i]));
+        s->prefix_tokens += gm_prefix_set_add(&prefixes, request->sizes[i].prefix);
     }
-    trading_begin(e, number);
+    return gm_trading_init(&s->epoch, request);
 }
 
-static void sample_move(struct epoch *e, uint32_t sample, uint32_t row)
+static uint32_t longest_piece(const struct search *s)
 {
-    load_add(e, sample, -1);
-    e->rows[sample] = row;
-    load_add(e, sample, 1);
+    return gm_batching_pieces(s->request) == 2 ? s->all.most.longer : s->all.most.tokens;
 }
 
-/* It is squared, so that a large excess spreads over full rows until it finds room. */
-static wide excess(int64_t load, uint32_t limit)
+/* No task can have fewer own tokens than this as its limit. */
+static uint32_t own_least(const struct search *s, const struct gm_batching *plan)
 {
-    const uint64_t over = limit > 0 && load > limit ? (uint64_t)(load - limit) : 0;
-    return (wide)over * over;
+    return blocks_up(gm_u64_max(divide_up(s->own.sum + 1, task_count(plan)), s->own.most));
 }
 
-static bool shift_harms(const int64_t *from, const int64_t *to, int64_t amount, uint32_t limit)
+/* ---- placing ---- */
+
+static void epoch_select(struct gm_trading *e, uint32_t *rows, uint32_t number)
 {
-    return from != to && excess(*from - amount, limit) + excess(*to + amount, limit) >
-                             excess(*from, limit) + excess(*to, limit);
+    e->rows = rows + (size_t)number * e->request->count * gm_batching_pieces(e->request);
 }
 
-/* Whether the sample should go to the row in exchange for one of the size `back`. */
-static bool trade_helps(const struct epoch *e, uint32_t sample, uint32_t to,
-                        struct gm_sample_size back)
+/* Pairs need the lists in any case, to tell their sequences apart, and so do shared tokens. */
+static bool lists_pay(const struct gm_trading *e)
 {
-    const struct gm_packed_shape *shape = &e->plan.shape;
-    const uint32_t from = e->rows[sample];
-    const int64_t tokens = (int64_t)e->request->sizes[sample].tokens - back.tokens;
-    const int64_t targets = (int64_t)e->request->sizes[sample].targets - back.targets;
-    return from != to && (shape->head > 0 ? targets : tokens) > 0 &&
-           !shift_harms(&e->tokens[from], &e->tokens[to], tokens, shape->length) &&
-           !shift_harms(&e->targets[from / shape->rows], &e->targets[to / shape->rows], targets,
-                        shape->head);
+    struct gm_batching plain = e->plan;
+    plain.shape.head = 0;
+    return e->request->pairs || e->plan.shape.distinct > 0 ||
+           cost_of(&e->plan, &e->request->costs) * 100 <=
+               cost_of(&plain, &e->request->costs) * (100 - HEAD_PERCENT);
 }
 
-/* Swaps come first, because they keep the number of samples in each step. */
-static void sample_trade(struct epoch *e, uint32_t sample, uint64_t partners)
+/* The fullest row or task sets the size of all, so three loads are evened out in turn: the tokens
+   of rows, the own tokens of tasks that share prefixes, and the targets. */
+static void epochs_place(struct search *s, uint32_t epochs, struct gm_batching *plan,
+                         uint32_t *rows)
 {
-    for (uint64_t i = 0; i < partners; i++) {
-        const uint32_t other = random_below(e, e->request->count), row = e->rows[other];
-        if (trade_helps(e, sample, row, e->request->sizes[other])) {
-            sample_move(e, other, e->rows[sample]);
-            sample_move(e, sample, row);
-            return;
-        }
+    struct gm_trading *e = &s->epoch;
+    struct gm_packed_shape *shape = &e->plan.shape;
+    const bool shares = plan->shape.distinct > 0;
+    uint64_t distinct = 0;
+    e->plan = *plan;
+    for (uint32_t number = 0; number < epochs; number++) {
+        epoch_select(e, rows, number);
+        gm_trading_deal(e, number);
+        while (!gm_trading_settle(e, PATIENCE_PLACING))
+            shape->length = raised(shape->length);
     }
-    for (int i = 0; i < MOVES; i++) {
-        const uint32_t row = random_below(e, row_count(&e->plan));
-        if (trade_helps(e, sample, row, (struct gm_sample_size){0})) {
-            sample_move(e, sample, row);
-            return;
-        }
+    e->own_max = shares ? own_least(s, plan) : 0;
+    for (uint32_t number = 0; shares && number < epochs; number++) {
+        epoch_select(e, rows, number);
+        gm_trading_resume(e, number);
+        while (!gm_trading_settle(e, PATIENCE_CHOOSING))
+            e->own_max = raised(e->own_max);
     }
-}
-
-static wide row_excess(const struct epoch *e, uint32_t row)
-{
-    const struct gm_packed_shape *shape = &e->plan.shape;
-    return excess(e->tokens[row], shape->length) +
-           excess(e->targets[row / shape->rows], shape->head);
-}
-
-/* Returns whether trading has brought everything within the limits. */
-static bool epoch_settle(struct epoch *e, uint32_t patience)
-{
-    wide goal = ~(wide)0;
-    uint64_t partners = PARTNERS_MIN;
-    for (uint32_t idle = 0; idle < patience; idle++) {
-        wide sum = 0;
-        uint64_t searching = 1;
-        for (uint32_t i = 0; i < e->request->count; i++) {
-            if (row_excess(e, e->rows[i]) > 0) {
-                sample_trade(e, i, partners);
-                searching++;
-            }
-        }
-        partners =
-            gm_u64_min(PARTNERS_MIN + 2 * (uint64_t)e->request->count / searching, PARTNERS_MAX);
-        for (uint32_t row = 0; row < row_count(&e->plan); row++)
-            sum += row_excess(e, row);
-        if (sum == 0)
-            return true;
-        if (sum < goal) {
-            goal = sum - sum / 8;
-            idle = 0;
-        }
+    shape->head =
+        blocks_up(gm_u64_max(divide_up(s->all.targets, task_count(plan)), s->all.most.targets));
+    for (uint32_t number = 0; number < epochs; number++) {
+        epoch_select(e, rows, number);
+        gm_trading_resume(e, number);
+        while (lists_pay(e) && !gm_trading_settle(e, PATIENCE_CHOOSING))
+            shape->head = raised(shape->head);
+        if (s->request->pairs)
+            shape->pairs = (uint32_t)gm_u64_max(shape->pairs, gm_trading_samples_most(e));
+        if (shares)
+            distinct = gm_u64_max(distinct, gm_trading_distinct_most(e));
     }
-    return false;
-}
-
-/* ---- choosing a shape ---- */
-
-/* As many as `batch` asks for, or the fewest that hold all samples in rows of the longest. */
-static uint32_t steps_choose(struct epoch *e)
-{
-    const struct gm_batching_request *request = e->request;
-    const uint32_t usual = (uint32_t)divide_up(request->count, request->batch);
-    const uint32_t length = e->all.most.tokens;
-    if (!forces_larger_steps(request, &e->all))
-        return usual;
-    uint32_t steps = (uint32_t)divide_up(e->all.tokens, (uint64_t)length * request->shards);
-    for (; steps < usual; steps += 1 + steps / 64) {
-        e->plan = (struct gm_batching){steps, request->shards, {.rows = 1, .length = length}};
-        samples_deal(e, 0);
-        if (epoch_settle(e, PATIENCE_CHOOSING))
-            return steps;
-    }
-    return usual;
-}
-
-static bool plan_is_tight(const struct epoch *e, const struct gm_batching *plan)
-{
-    return is_tight(e->all.tokens, row_count(plan) * plan->shape.length);
-}
-
-static bool plan_beats(const struct epoch *e, const struct gm_batching *best)
-{
-    if (best->shards == 0)
-        return true;
-    if (plan_is_tight(e, &e->plan) != plan_is_tight(e, best))
-        return plan_is_tight(e, &e->plan);
-    return cost_of(&e->plan, &e->request->costs) < cost_of(best, &e->request->costs);
-}
-
-/* Shorter rows make attention cheaper, but are harder to fill. */
-static void rows_try(struct epoch *e, uint32_t shards, struct gm_batching *best)
-{
-    for (uint32_t rows = 1; (uint64_t)best->steps * shards * rows <= e->rows_max;
-         rows += 1 + rows / 8) {
-        e->plan = (struct gm_batching){best->steps, shards, {.rows = rows}};
-        const uint64_t mean = divide_up(e->all.tokens, row_count(&e->plan));
-        e->plan.shape.length = blocks_up(gm_u64_max(mean, e->all.most.tokens));
-        if (!plan_beats(e, best))
-            continue;
-        samples_deal(e, 0);
-        while (plan_beats(e, best) && !epoch_settle(e, PATIENCE_CHOOSING))
-            e->plan.shape.length = raised(e->plan.shape.length);
-        if (plan_beats(e, best))
-            *best = e->plan;
-    }
-}
-
-/* Other numbers of shards are tried only if the one that suits a GPU leaves much padding. */
-static void shards_try(struct epoch *e, struct gm_batching *best)
-{
-    const uint32_t unit = e->request->shards;
-    const uint64_t most = e->request->shards_max / unit, longest = e->all.most.tokens;
-    const uint64_t tokens = divide_up(e->all.tokens, (uint64_t)best->steps * unit);
-    const uint64_t fitting = gm_u64_min(tokens / longest, e->rows_max / best->steps / unit);
-    const uint64_t usual =
-        gm_u64_max(1, gm_u64_min(gm_u64_min(divide_up(tokens, TASK_TOKENS), fitting), most));
-    rows_try(e, (uint32_t)usual * unit, best);
-    if (plan_is_tight(e, best) || tokens <= TASK_TOKENS)
-        return;
-    for (uint64_t times = divide_up(tokens, gm_u64_max(TASK_TOKENS, 2 * longest));
-         times <= gm_u64_min(2 * usual, most); times += 1 + times / 16) {
-        if (times != usual)
-            rows_try(e, (uint32_t)times * unit, best);
-    }
+    shape->head = lists_pay(e) ? shape->head : 0;
+    shape->longest = s->all.most.longer;
+    shape->distinct = blocks_up(distinct);
+    e->own_max = 0;
+    *plan = e->plan;
 }
 
 static enum gm_status no_memory(struct gm_error *err)
@@ -359,77 +240,192 @@ static enum gm_status no_memory(struct gm_error *err)
     return gm_error_set(err, GM_NO_MEMORY, "not enough memory to pack the samples");
 }
 
-enum gm_status gm_batching_choose(const struct gm_batching_request *request,
-                                  struct gm_batching *out, struct gm_error *err)
-{
-    struct epoch e;
-    enum gm_status status = GM_OK;
-    if (!epoch_init(&e, request))
-        return no_memory(err);
-    e.rows = gm_mem_new(request->count, sizeof *e.rows);
-    if (e.rows == NULL) {
-        status = no_memory(err);
-    } else if (e.all.tokens / divide_up(request->count, request->batch) > INT32_MAX / 2) {
-        status = gm_error_set(err, GM_LIMIT, "a batch has more than 2^30 tokens");
-    } else {
-        *out = (struct gm_batching){.steps = steps_choose(&e)};
-        shards_try(&e, out);
-    }
-    gm_mem_free(e.rows);
-    gm_mem_free(e.tokens);
-    return status;
-}
-
-/* ---- placing ---- */
-
-/* Pairs need the lists in any case, to tell their sequences apart. */
-static bool lists_pay(const struct epoch *e)
-{
-    struct gm_batching plain = e->plan;
-    plain.shape.head = 0;
-    return e->request->pairs || cost_of(&e->plan, &e->request->costs) * 100 <=
-                                    cost_of(&plain, &e->request->costs) * (100 - HEAD_PERCENT);
-}
-
-/* Uses the tasks' loads as counters. */
-static void pairs_count(struct epoch *e)
-{
-    struct gm_packed_shape *shape = &e->plan.shape;
-    memset(e->targets, 0, e->rows_max * sizeof *e->targets);
-    for (uint32_t i = 0; i < e->request->count; i++) {
-        if (++e->targets[e->rows[i] / shape->rows] > shape->pairs)
-            shape->pairs++;
-    }
-}
-
 enum gm_status gm_batching_place(const struct gm_batching_request *request, uint32_t epochs,
                                  struct gm_batching *batching, uint32_t *rows, struct gm_error *err)
 {
-    struct epoch e;
-    if (!epoch_init(&e, request))
+    struct search s;
+    if (!search_init(&s, request))
         return no_memory(err);
-    struct gm_packed_shape *shape = &e.plan.shape;
-    e.plan = *batching;
-    for (uint32_t number = 0; number < epochs; number++) {
-        e.rows = rows + (size_t)number * request->count;
-        samples_deal(&e, number);
-        while (!epoch_settle(&e, PATIENCE_PLACING))
-            shape->length = raised(shape->length);
-    }
-    /* The task with the most targets sets the size of the head, so they are evened out too. */
-    shape->head =
-        blocks_up(gm_u64_max(divide_up(e.all.targets, task_count(batching)), e.all.most.targets));
-    for (uint32_t number = 0; number < epochs; number++) {
-        e.rows = rows + (size_t)number * request->count;
-        trading_begin(&e, number);
-        while (lists_pay(&e) && !epoch_settle(&e, PATIENCE_CHOOSING))
-            shape->head = raised(shape->head);
-        if (request->pairs)
-            pairs_count(&e);
-    }
-    shape->head = lists_pay(&e) ? shape->head : 0;
-    shape->longest = e.all.most.longer;
-    *batching = e.plan;
-    gm_mem_free(e.tokens);
+    epochs_place(&s, epochs, batching, rows);
+    gm_trading_fini(&s.epoch);
     return GM_OK;
+}
+
+/* ---- choosing a shape ---- */
+
+static struct gm_batching plan_of(const struct search *s, uint32_t steps, uint32_t shards,
+                                  uint32_t rows)
+{
+    struct gm_batching plan = {steps, shards, {.rows = rows}, gm_batching_pieces(s->request)};
+    const uint64_t least = gm_u64_max(longest_piece(s), divide_up(s->all.most.tokens, rows));
+    plan.shape.length = blocks_up(gm_u64_max(divide_up(s->all.tokens, row_count(&plan)), least));
+    if (s->shares) /* an estimate, until the samples are placed */
+        plan.shape.distinct = blocks_up(own_least(s, &plan) + s->prefix_tokens);
+    return plan;
+}
+
+/* As many as `batch` asks for, or the fewest that hold all samples in rows of the longest. */
+static uint32_t steps_choose(struct search *s)
+{
+    const struct gm_batching_request *request = s->request;
+    const uint32_t usual = (uint32_t)divide_up(request->count, request->batch);
+    const uint32_t length = s->all.most.tokens;
+    if (!forces_larger_steps(request, &s->all))
+        return usual;
+    uint32_t steps = (uint32_t)divide_up(s->all.tokens, (uint64_t)length * request->shards);
+    for (; steps < usual; steps += 1 + steps / 64) {
+        s->epoch.plan = plan_of(s, steps, request->shards, 1);
+        s->epoch.plan.shape.length = length;
+        gm_trading_deal(&s->epoch, 0);
+        if (gm_trading_settle(&s->epoch, PATIENCE_CHOOSING))
+            return steps;
+    }
+    return usual;
+}
+
+/* The shards that suit a GPU, or as many as hold the longest sample in steps of `percent` % of
+   their size. */
+static uint32_t shards_usual(const struct search *s, uint32_t steps, uint32_t percent)
+{
+    const uint32_t unit = s->request->shards;
+    const uint64_t parts = (uint64_t)steps * unit, tokens = divide_up(s->all.tokens, parts);
+    uint64_t times = divide_up(tokens, TASK_TOKENS);
+    if (s->shares) {
+        const uint64_t own = divide_up(s->own.sum, parts);
+        const uint64_t own_room = TASK_TOKENS - gm_u64_min(s->prefix_tokens, TASK_TOKENS / 2);
+        const uint64_t rows_room = SHARED_ROWS_TIMES * gm_u64_max(TASK_TOKENS, longest_piece(s));
+        times = gm_u64_min(divide_up(own, own_room), own * percent / 100 / (s->own.most + 1));
+        times = gm_u64_max(times, divide_up(tokens, rows_room));
+    }
+    times = gm_u64_min(times, tokens * percent / 100 / s->all.most.tokens);
+    times = gm_u64_min(times, gm_u64_min(s->epoch.rows_max / parts, s->request->shards_max / unit));
+    return (uint32_t)gm_u64_max(1, times) * unit;
+}
+
+/* Padding in the rows of shared tokens costs little, and the operations count it. */
+static bool plan_is_tight(const struct search *s, const struct gm_batching *plan)
+{
+    return s->shares || is_tight(s->all.tokens, row_count(plan) * plan->shape.length);
+}
+
+/* Less is better. Version 2 takes any tight shape before a loose one. In version 3, padding is
+   only a blemish, as are tasks that need more memory than they must. A changed batch is two. */
+static wide plan_rank(const struct search *s, const struct gm_batching *plan)
+{
+    const wide cost = cost_of(plan, &s->request->costs);
+    const bool loose = !plan_is_tight(s, plan);
+    if (s->request->version < 3)
+        return cost + ((wide)loose << 127);
+    const bool large = plan->shards < shards_usual(s, plan->steps, 100 + BATCH_PERCENT);
+    const unsigned blemishes = (plan->steps != s->steps ? 2U : 0U) + loose + large;
+    return cost * (100 + BLEMISH_PERCENT * blemishes);
+}
+
+static bool plan_beats(const struct search *s, const struct gm_batching *best)
+{
+    return best->shards == 0 || plan_rank(s, &s->epoch.plan) < plan_rank(s, best);
+}
+
+/* Shorter rows make attention cheaper, but are harder to fill. */
+static void rows_try(struct search *s, uint32_t steps, uint32_t shards, struct gm_batching *best)
+{
+    struct gm_trading *e = &s->epoch;
+    for (uint32_t rows = 1; (uint64_t)steps * shards * rows <= e->rows_max; rows += 1 + rows / 8) {
+        e->plan = plan_of(s, steps, shards, rows);
+        if (!plan_beats(s, best))
+            continue;
+        gm_trading_deal(e, 0);
+        while (plan_beats(s, best) && !gm_trading_settle(e, PATIENCE_CHOOSING))
+            e->plan.shape.length = raised(e->plan.shape.length);
+        if (plan_beats(s, best))
+            *best = e->plan;
+    }
+}
+
+/* Other numbers of shards are tried only if those that suit a GPU leave much padding. */
+static void shards_try(struct search *s, uint32_t steps, struct gm_batching *best)
+{
+    const uint32_t unit = s->request->shards, usual = shards_usual(s, steps, 100);
+    const uint32_t smaller =
+        s->request->version >= 3 ? shards_usual(s, steps, 100 + BATCH_PERCENT) : usual;
+    const uint64_t tokens = divide_up(s->all.tokens, (uint64_t)steps * unit);
+    if (smaller != usual)
+        rows_try(s, steps, smaller, best);
+    rows_try(s, steps, usual, best);
+    if (plan_is_tight(s, best) || tokens <= TASK_TOKENS)
+        return;
+    for (uint64_t times =
+             divide_up(tokens, gm_u64_max(TASK_TOKENS, 2 * (uint64_t)s->all.most.tokens));
+         times * unit <= gm_u64_min(2 * (uint64_t)usual, s->request->shards_max);
+         times += 1 + times / 16) {
+        if (times * unit != usual && times * unit != smaller)
+            rows_try(s, steps, (uint32_t)times * unit, best);
+    }
+}
+
+/* Where a long sample sets the length of rows, slightly larger steps may fill one more such row,
+   instead of stretching the others. */
+static void larger_steps_try(struct search *s, struct gm_batching *best)
+{
+    const struct gm_batching_request *request = s->request;
+    if ((wide)s->all.most.tokens * request->count <= (wide)2 * s->all.tokens)
+        return;
+    const uint64_t row = (uint64_t)longest_piece(s) * request->shards;
+    const uint64_t filling = s->all.tokens / row / divide_up(s->all.tokens, row * s->steps);
+    const uint64_t fewest =
+        divide_up((uint64_t)request->count * 100, (uint64_t)request->batch * (100 + BATCH_PERCENT));
+    for (uint64_t steps = gm_u64_max(filling, fewest);
+         steps < s->steps && steps <= gm_u64_max(filling + 1, fewest); steps++)
+        shards_try(s, (uint32_t)steps, best);
+}
+
+static struct gm_batching plan_find(struct search *s)
+{
+    struct gm_batching best = {0};
+    shards_try(s, s->steps, &best);
+    if (s->request->version >= 3)
+        larger_steps_try(s, &best);
+    return best;
+}
+
+/* The operations of the first epoch, with the head and the distinct tokens that it really needs. */
+static wide placed_cost(struct search *s, struct gm_batching plan)
+{
+    epochs_place(s, 1, &plan, s->epoch.rows);
+    return cost_of(&plan, &s->request->costs);
+}
+
+static void sharing_try(struct search *s, struct gm_batching *best)
+{
+    if ((wide)s->own.sum * 100 > (wide)s->all.tokens * (100 - SHARING_PERCENT))
+        return;
+    s->shares = true;
+    const struct gm_batching shared = plan_find(s);
+    const wide cost = placed_cost(s, shared);
+    if (cost * 100 <= placed_cost(s, *best) * (100 - SHARING_PERCENT))
+        *best = shared;
+}
+
+enum gm_status gm_batching_choose(const struct gm_batching_request *request,
+                                  struct gm_batching *out, struct gm_error *err)
+{
+    struct search s;
+    enum gm_status status = GM_OK;
+    if (!search_init(&s, request))
+        return no_memory(err);
+    uint32_t *rows = gm_mem_new((size_t)request->count * gm_batching_pieces(request), sizeof *rows);
+    if (rows == NULL) {
+        status = no_memory(err);
+    } else if (s.all.tokens / divide_up(request->count, request->batch) > INT32_MAX / 2) {
+        status = gm_error_set(err, GM_LIMIT, "a batch has more than 2^30 tokens");
+    } else {
+        s.epoch.rows = rows;
+        s.steps = steps_choose(&s);
+        *out = plan_find(&s);
+        if (request->version >= 3)
+            sharing_try(&s, out);
+    }
+    gm_mem_free(rows);
+    gm_trading_fini(&s.epoch);
+    return status;
 }

@@ -2,7 +2,11 @@
 
    Each epoch deals the samples out at random, as a data loader does. Samples then trade places with
    random others until no row is too long, so steps are not sorted by length. The result enters a
-   job's hash: it uses integers alone, and any change to it needs a new version of the job file. */
+   job's hash: it uses integers alone, and any change to it needs a new version of the job file.
+
+   Version 3 may put a pair's sides into different rows, trade a little of the batch for a cheaper
+   shape, and share prefixes. No trade looks at which prefix a sample has, so a task has room for as
+   many of them as chance brings together. */
 #ifndef GM_DATA_BATCHING_H
 #define GM_DATA_BATCHING_H
 
@@ -14,6 +18,7 @@ struct gm_batching_costs {
     uint64_t token;     /* for each token, without attention and the head */
     uint64_t attention; /* for each token, times the length of its row */
     uint64_t head;      /* for each position that the head runs on */
+    uint64_t repeat;    /* the part of `token` that is left for a token which repeats another */
 };
 
 struct gm_batching_request {
@@ -24,20 +29,29 @@ struct gm_batching_request {
     uint32_t shards, shards_max; /* a step has a multiple of the first, up to the second */
     uint64_t seed;
     struct gm_batching_costs costs;
+    uint32_t version; /* of the job file; 0 counts as 2 */
 };
+
+/* Into how many rows a sample may be divided. */
+static inline uint32_t gm_batching_pieces(const struct gm_batching_request *request)
+{
+    return request->pairs && request->version >= 3 ? 2 : 1;
+}
 
 struct gm_batching {
     uint32_t steps; /* of an epoch */
     uint32_t shards;
     struct gm_packed_shape shape;
+    uint32_t pieces; /* gm_batching_pieces of its request */
 };
 
-/* Chooses the steps, shards and rows. */
+/* Chooses the steps, shards and rows, and whether prefixes are shared. */
 enum gm_status gm_batching_choose(const struct gm_batching_request *request,
                                   struct gm_batching *out, struct gm_error *err) GM_MUST_USE;
 
-/* Places the samples of so many epochs, and completes the shape. `rows` gets `count` numbers for
-   each epoch: the row of each sample, counted through the epoch's tasks. */
+/* Places the samples of so many epochs, and completes the shape. `rows` gets the row of each piece
+   of each sample in each epoch, counted through the epoch's tasks. A pair's longer side is its
+   first piece, and of equal sides the chosen one. */
 enum gm_status gm_batching_place(const struct gm_batching_request *request, uint32_t epochs,
                                  struct gm_batching *batching, uint32_t *rows,
                                  struct gm_error *err) GM_MUST_USE;

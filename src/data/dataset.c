@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "base/plain_text.h"
 
 void gm_dataset_fini(struct gm_dataset *dataset)
@@ -44,6 +45,10 @@ const struct gm_sequence *gm_samples_at(const struct gm_samples *samples, uint64
 
 void gm_sample_size_add(struct gm_sample_size *size, const struct gm_sequence *sequence)
 {
+    if (size->tokens == 0 || sequence->length < gm_prefix_length(size->prefix))
+        size->prefix = sequence->prefix;
+    size->repeated =
+        (uint32_t)gm_u64_min(sequence->alike, gm_u64_min(size->tokens, sequence->length));
     size->tokens += sequence->length;
     size->targets += sequence->targets;
     size->longer = sequence->length > size->longer ? sequence->length : size->longer;

@@ -26,6 +26,7 @@
 
 #include "core/slice.h"
 #include "data/blob/blob_store.h"
+#include "data/prefixes.h"
 #include "data/text/text_record.h"
 
 struct gm_dataset_field {
@@ -48,6 +49,8 @@ struct gm_sequence {
     uint32_t length, targets; /* in positions; the last one has a target */
     uint64_t digest;          /* equal for the same range of equal records */
     uint32_t document, offset;
+    uint32_t alike;                 /* the first tokens that a pair's documents have in common */
+    const struct gm_prefix *prefix; /* owned by the documents; NULL if it begins with none */
 };
 
 /* Samples of any length, before they are packed. */
@@ -65,8 +68,15 @@ uint64_t gm_samples_place(const struct gm_samples *samples, uint64_t sample, uin
 /* The positions that a sample or a pair takes in a row, up to its last target. */
 struct gm_sample_size {
     uint32_t tokens, targets;
-    uint32_t longer; /* tokens of a pair's longer sequence; otherwise all */
+    uint32_t longer;                /* tokens of a pair's longer sequence; otherwise all */
+    uint32_t repeated;              /* tokens of a pair's second sequence that repeat the first */
+    const struct gm_prefix *prefix; /* as in its sequences, and within the repeated tokens */
 };
+/* The tokens that it adds to a task which shares prefixes, and has its prefix already. */
+static inline uint32_t gm_sample_size_own(const struct gm_sample_size *size)
+{
+    return size->tokens - size->repeated - gm_prefix_length(size->prefix);
+}
 void gm_sample_size_add(struct gm_sample_size *size, const struct gm_sequence *sequence);
 
 /* The pattern that is this text and nothing else; NULL without memory. */

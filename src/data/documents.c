@@ -142,9 +142,9 @@ static enum gm_status positions_store(struct gm_documents *documents,
     return GM_OK;
 }
 
-enum gm_status gm_documents_add(struct gm_documents *documents,
-                                const struct gm_sample_tokens *tokens, bool alone,
-                                struct gm_error *err)
+static enum gm_status tokens_add(struct gm_documents *documents,
+                                 const struct gm_sample_tokens *tokens, bool alone,
+                                 struct gm_error *err)
 {
     struct gm_document *open = &documents->open;
     const size_t count = tokens->learned.size_bytes, from = open->length == 0;
@@ -169,6 +169,16 @@ enum gm_status gm_documents_add(struct gm_documents *documents,
     documents->last_token = token_at(tokens, count - 1);
     open->length += count;
     return GM_OK;
+}
+
+enum gm_status gm_documents_add(struct gm_documents *documents,
+                                const struct gm_sample_tokens *tokens, bool alone,
+                                struct gm_error *err)
+{
+    if (documents->open.length == 0 && tokens->learned.size_bytes > 0)
+        GM_TRY(gm_prefixes_add(&documents->prefixes, tokens->ids.data, tokens->learned.size_bytes,
+                               &documents->open.record, err));
+    return tokens_add(documents, tokens, alone, err);
 }
 
 static uint64_t digest_mix(uint64_t digest, uint64_t more)
@@ -204,7 +214,7 @@ enum gm_status gm_documents_add_pair(struct gm_documents *documents,
 {
     const uint64_t index = count_of(documents);
     for (int i = 0; i < 2; i++) {
-        GM_TRY(gm_documents_add(documents, i == 0 ? &pair->tokens : &pair->rejected, true, err));
+        GM_TRY(tokens_add(documents, i == 0 ? &pair->tokens : &pair->rejected, true, err));
         GM_TRY(gm_documents_end(documents, false, err));
     }
     struct gm_document *sides = document_at(documents, index);
@@ -213,6 +223,9 @@ enum gm_status gm_documents_add_pair(struct gm_documents *documents,
            token_at(&pair->tokens, alike) == token_at(&pair->rejected, alike))
         alike++;
     sides[0].alike = sides[1].alike = alike;
+    GM_TRY(
+        gm_prefixes_add(&documents->prefixes, pair->tokens.ids.data, alike, &sides[0].record, err));
+    sides[1].record = sides[0].record;
     sides[0].digest = sides[1].digest = digest_mix(sides[0].digest, sides[1].digest);
     *kept = !fit_of(documents, index, documents->seq_max).dropped;
     return GM_OK;
@@ -228,7 +241,7 @@ enum gm_status gm_documents_commit(struct gm_documents *documents, struct gm_err
         GM_TRY(gm_blob_writer_commit(writer, &data->fields[i].root, err));
         data->fields[data->field_count++].desc = gm_tensor_desc_make(GM_DTYPE_U32, 1, &count);
     }
-    return GM_OK;
+    return gm_prefixes_finish(&documents->prefixes, err);
 }
 
 void gm_documents_fini(struct gm_documents *documents)
@@ -238,6 +251,7 @@ void gm_documents_fini(struct gm_documents *documents)
     gm_dataset_fini(&documents->data);
     gm_buf_fini(&documents->list);
     gm_buf_fini(&documents->runs);
+    gm_prefixes_fini(&documents->prefixes);
 }
 
 /* ---- cutting ---- */
@@ -261,6 +275,9 @@ static struct gm_sequence sequence_of(const struct gm_documents *documents, uint
         if (to < targets->to)
             break;
     }
+    sequence.alike = document->alike;
+    if (offset == 0 && sequence.length > 0)
+        sequence.prefix = gm_prefixes_at(&documents->prefixes, document->record, sequence.length);
     return sequence;
 }
 

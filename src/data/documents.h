@@ -17,6 +17,7 @@ struct gm_document {
     uint64_t run_first, run_end; /* its runs of targets */
     uint64_t digest;             /* equal for equal records, and for both sides of a pair */
     uint32_t alike;              /* the first tokens that a pair's sides have in common */
+    uint32_t record;             /* its number among the prefixes' records, unless it is empty */
     bool alone;                  /* it is truncated if it is too long, and not split */
     bool plain;                  /* it is a whole file */
 };
@@ -28,6 +29,7 @@ struct gm_documents {
     bool pairs, validation;
     struct gm_dataset data; /* x and y, u32 (positions) */
     struct gm_buf list, runs;
+    struct gm_prefixes prefixes;
     /* These serve only while documents are added. */
     struct gm_blob_writer *writers[2];
     struct gm_document open;

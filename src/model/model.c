@@ -6,6 +6,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "core/packed/packed.h"
 #include "model/bitsandbytes.h"
 #include "model/families/family.h"
 
@@ -321,13 +322,19 @@ static gm_value rows_unpack(struct gm_net *net, gm_value x)
 }
 
 gm_value gm_model_forward_packed(const struct gm_model *model, struct gm_builder *builder,
-                                 const gm_value *params, gm_value x, gm_value head_positions,
-                                 uint32_t longest)
+                                 const gm_value *params, const struct gm_packed_inputs *data)
 {
     struct gm_net net = net_of(model, builder, params, NULL, NULL);
-    net.head_positions = head_positions;
-    net.longest = longest;
-    return model->family->forward(&net, rows_unpack(&net, x));
+    net.head_positions = data->positions;
+    net.longest = data->longest;
+    const gm_value x = rows_unpack(&net, data->x);
+    if (data->ids == GM_VALUE_NONE)
+        return model->family->forward(&net, x);
+    const struct gm_shared_rows rows = {
+        .tokens = x, .offsets = net.offsets, .reaches = data->reaches, .origins = data->origins};
+    net.rows = &rows;
+    net.offsets = data->offsets;
+    return model->family->forward(&net, data->ids);
 }
 
 gm_value gm_model_forward_next(const struct gm_model *model, struct gm_builder *builder,

@@ -122,11 +122,10 @@ struct gm_tensor_desc gm_model_y_desc(const struct gm_model *model, uint64_t bat
 gm_value gm_model_forward(const struct gm_model *model, struct gm_builder *builder,
                           const gm_value *params, gm_value x);
 
-/* The same for packed rows whose longest sample has `longest` tokens. Unless `head_positions`, u32
-   (n), is GM_VALUE_NONE, the logits are (n, vocab), of these positions in x. */
+/* The same for a packed task, with the logits of each position that its head runs on. */
+struct gm_packed_inputs; /* core/packed/packed.h */
 gm_value gm_model_forward_packed(const struct gm_model *model, struct gm_builder *builder,
-                                 const gm_value *params, gm_value x, gm_value head_positions,
-                                 uint32_t longest);
+                                 const gm_value *params, const struct gm_packed_inputs *data);
 
 /* ---- one token after the other ----
    A token's keys and values do not change when others follow it. Whoever keeps them computes the

@@ -343,12 +343,17 @@ static bool masked_play(const char *name, const char *config, bool packed)
     "\"num_hidden_layers\":4,\"num_attention_heads\":4,\"num_key_value_heads\":2,"                 \
     "\"vocab_size\":1024,\"max_position_embeddings\":1024,\"sliding_window\":" #window "}"
 
-/* Tasks of version 2 with one row of 4,096 tokens, of which each sample has only 64. */
+/* Tasks with one row of 4,096 tokens, of which each sample has only 64; and tasks whose samples
+   share most of their tokens, or whose pairs share their prompts. There the attention of repeated
+   tokens does not count as work either. */
 static bool batches_play(struct gm_training_setup setup, bool adapter)
 {
-    static const struct gm_packed_shape shapes[] = {
-        {1, 4096, 0, 0, 64}, {1, 4096, 1024, 0, 64}, {1, 4096, 2048, 32, 64}};
-    static const char *const names[] = {"packed", "skipping", "pairs"};
+    static const struct gm_packed_shape shapes[] = {{1, 4096, 0, 0, 64, 0},
+                                                    {1, 4096, 1024, 0, 64, 0},
+                                                    {1, 4096, 2048, 32, 64, 0},
+                                                    {32, 512, 256, 0, 64, 1024},
+                                                    {8, 512, 1024, 8, 256, 2560}};
+    static const char *const names[] = {"packed", "skipping", "pairs", "shared", "shared pairs"};
     const struct gm_dpo dpo = {.beta = 0.1, .reference_copy = !adapter};
     struct gm_training training;
     const bool made = gm_training_init(&training, &setup, 1, NULL) == GM_OK;

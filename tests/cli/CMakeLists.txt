@@ -70,6 +70,7 @@ gm_script_test(NAME cli_no_silent_loss SCRIPT no_silent_loss.sh ARGS $<TARGET_FI
 gm_script_test(NAME cli_version_2 SCRIPT version_2.sh ARGS $<TARGET_FILE:gradmill> LABELS asan)
 gm_script_test(NAME cli_validation SCRIPT validation.sh ARGS $<TARGET_FILE:gradmill> LABELS ci_once)
 gm_script_test(NAME cli_packing SCRIPT packing.sh ARGS $<TARGET_FILE:gradmill> LABELS asan)
+gm_script_test(NAME cli_sharing SCRIPT sharing.sh ARGS $<TARGET_FILE:gradmill> LABELS asan ci)
 gm_script_test(NAME cli_dry_run_large SCRIPT dry_run_large.sh ARGS $<TARGET_FILE:gradmill> LABELS ci_once)
 gm_script_test(NAME cli_dry_run_all SCRIPT dry_run.sh ARGS $<TARGET_FILE:gradmill> all LABELS all)
 gm_test(NAME test_cli_memory SOURCES test_memory.c DEPENDS gm_registry gm_train LABELS ci)

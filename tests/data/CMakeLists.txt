@@ -19,6 +19,7 @@ gm_test(NAME test_data_text_record SOURCES test_text_record.c DEPENDS gm_data)
 gm_program(NAME data_record_tokens SOURCES record_tokens.c DEPENDS gm_data)
 gm_script_test(NAME data_compare_records SCRIPT compare_records.sh
   ARGS $<TARGET_FILE:data_record_tokens> LABELS all)
+gm_test(NAME test_data_prefixes SOURCES test_prefixes.c DEPENDS gm_data)
 gm_test(NAME test_data_batching SOURCES test_batching.c DEPENDS gm_data)
 gm_test(NAME test_data_packing SOURCES test_packing.c DEPENDS gm_data)
 gm_test(NAME test_data_derive SOURCES test_derive.c DEPENDS gm_derive PkgConfig::JANSSON)

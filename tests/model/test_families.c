@@ -150,30 +150,63 @@ static double distance(const float *found, const float *wanted, uint64_t count)
 static const struct gm_packed_shape ONE_ROW = {
     .rows = 1, .length = TOKENS, .head = 32, .longest = SEQ};
 
-/* Leaves every third token out of the loss, and lists the others. Returns their number. */
-static uint32_t targets_list(struct subject *s, uint8_t *lists)
+/* Two rows with padding, for the same samples after prefixes_give. */
+static const struct gm_packed_shape SHARED = {
+    .rows = 2, .length = SEQ + 2, .head = 32, .longest = SEQ, .distinct = 16};
+
+/* Each sample begins with so many tokens of an earlier one. The last shares more than a window, and
+   from a sample that shares itself. Two samples have no token of their own. */
+static const struct {
+    uint32_t like, common;
+} prefixes[SAMPLES] = {{0, 0}, {0, 2}, {0, 3}, {1, 1}, {0, 0}, {1, 7}};
+
+static void prefixes_give(struct subject *s)
 {
-    uint32_t count = 0;
-    gm_packed_y_clear(&ONE_ROW, lists);
-    for (uint32_t i = 0; i < TOKENS; i++) {
-        if (i % 3 == 0) {
-            s->y[i] = NO_TARGET;
-            continue;
-        }
-        gm_packed_entry_set(lists, GM_PACKED_TARGETS, count, s->y[i]);
-        gm_packed_entry_set(lists, GM_PACKED_POSITIONS, count++, i);
-    }
-    return count;
+    for (int i = 0; i < SAMPLES; i++)
+        memmove(&s->x[starts[i]], &s->x[starts[prefixes[i].like]],
+                prefixes[i].common * sizeof *s->x);
 }
 
-static void expect_same_gradients(const char *config, bool listed)
+static uint32_t position_of(const struct gm_packed_shape *shape, uint32_t sample)
+{
+    const uint32_t start = starts[sample];
+    return shape->rows == 1 ? start : (start / SEQ * shape->length) + (start % SEQ);
+}
+
+/* Leaves every third token out of the loss, and writes the task. Returns its targets. */
+static uint32_t task_write(struct subject *s, const struct gm_packed_shape *shape, uint32_t *x,
+                           uint32_t *y)
+{
+    uint32_t ids[TOKENS];
+    struct gm_packed_writer writer = gm_packed_writer_begin(shape, (uint8_t *)x, (uint8_t *)y);
+    for (uint32_t i = 0; i < TOKENS; i++) {
+        ids[i] = s->x[i] & ~BEGINS;
+        s->y[i] = i % 3 == 0 ? NO_TARGET : s->y[i];
+    }
+    for (uint32_t i = 0; i < SAMPLES; i++)
+        gm_packed_writer_add(
+            &writer, &(struct gm_packed_sequence){.tokens = (const uint8_t *)&ids[starts[i]],
+                                                  .targets = (const uint8_t *)&s->y[starts[i]],
+                                                  .length = starts[i + 1] - starts[i],
+                                                  .position = position_of(shape, i),
+                                                  .common = prefixes[i].common,
+                                                  .like = position_of(shape, prefixes[i].like)});
+    cr_assert_eq(writer.distinct, shape->distinct > 0 ? TOKENS - 13 : 0);
+    return writer.entries;
+}
+
+/* Without a shape, the rows are packed as in version 1. */
+static void expect_same_gradients(const char *config, const struct gm_packed_shape *shape)
 {
     struct subject s;
     struct gm_error err = {0};
     struct gm_program *padded, *packed;
-    uint32_t x[SAMPLES * SEQ], y[SAMPLES * SEQ], lists[128];
+    uint32_t x[SAMPLES * SEQ], y[SAMPLES * SEQ], rows[2 * TOKENS], lists[256];
     subject_open(&s, config);
-    const uint32_t count = listed ? targets_list(&s, (uint8_t *)lists) : TOKENS;
+    const bool listed = shape != NULL;
+    if (shape == &SHARED)
+        prefixes_give(&s);
+    const uint32_t count = listed ? task_write(&s, shape, rows, lists) : TOKENS;
     for (uint32_t i = 0; i < SAMPLES * SEQ; i++) {
         const uint32_t at = starts[i / SEQ] + (i % SEQ), end = starts[(i / SEQ) + 1];
         x[i] = at < end ? s.x[at] & ~BEGINS : 0;
@@ -181,12 +214,12 @@ static void expect_same_gradients(const char *config, bool listed)
     }
     run_check(gm_train_grad_program(s.model, SAMPLES, SEQ, &padded, &err), &err);
     s.model->packed = true;
-    run_check(listed ? gm_train_packed_program(s.model, NULL, GM_LOSS_WITH_GRADIENTS, &ONE_ROW,
+    run_check(listed ? gm_train_packed_program(s.model, NULL, GM_LOSS_WITH_GRADIENTS, shape,
                                                &packed, &err)
                      : gm_train_grad_program(s.model, ROWS, SEQ, &packed, &err),
               &err);
     void **wanted = outputs_of(&s, padded, x, y),
-         **found = outputs_of(&s, packed, s.x, listed ? lists : s.y);
+         **found = outputs_of(&s, packed, listed ? rows : s.x, listed ? lists : s.y);
     cr_assert_leq(distance(found[0], wanted[0], 1), 1e-6, "the loss of %s", config);
     cr_assert_eq(*(uint32_t *)found[1], count);
     for (uint32_t i = 0; i < s.model->param_count; i++) {
@@ -204,11 +237,17 @@ static void expect_same_gradients(const char *config, bool listed)
 Test(families, packed_samples_have_the_loss_and_gradients_of_padded_ones)
 {
     for (size_t i = 0; i < FAMILY_CONFIGS; i++)
-        expect_same_gradients(family_configs[i], false);
+        expect_same_gradients(family_configs[i], NULL);
 }
 
 Test(families, they_have_them_too_if_the_head_skips_positions)
 {
     for (size_t i = 0; i < FAMILY_CONFIGS; i++)
-        expect_same_gradients(family_configs[i], true);
+        expect_same_gradients(family_configs[i], &ONE_ROW);
+}
+
+Test(families, and_if_their_prefixes_are_computed_once)
+{
+    for (size_t i = 0; i < FAMILY_CONFIGS; i++)
+        expect_same_gradients(family_configs[i], &SHARED);
 }

@@ -81,9 +81,9 @@ static void packed_append(const struct gm_model *model, struct gm_buf *all)
     struct gm_error err = {0};
     struct gm_program *program;
     for (uint32_t pairs = 0; pairs < 2; pairs++) {
-        const struct gm_packed_shape shapes[] = {{4, 128, GM_PACKED_BLOCK, pairs, 1},
-                                                 {2, 256, GM_PACKED_BLOCK, pairs, 1},
-                                                 {4, 128, 2 * GM_PACKED_BLOCK, pairs, 1}};
+        const struct gm_packed_shape shapes[] = {{4, 128, GM_PACKED_BLOCK, pairs, 1, 0},
+                                                 {2, 256, GM_PACKED_BLOCK, pairs, 1, 0},
+                                                 {4, 128, 2 * GM_PACKED_BLOCK, pairs, 1, 0}};
         for (size_t i = 0; i < sizeof shapes / sizeof *shapes; i++) {
             run_check(gm_train_packed_program(model, pairs > 0 ? &dpo : NULL,
                                               GM_LOSS_WITH_GRADIENTS, &shapes[i], &program, &err),

@@ -132,6 +132,21 @@ Test(large_draws, reach_every_tile_of_each_family_under_each_profile)
     }
 }
 
+static void expect_answer_fits(const struct gm_program *program)
+{
+    struct gm_answer_shape shape;
+    struct gm_error err = {.text = ""};
+    const struct gm_challenge_token challenge = {
+        .kind = GM_CHALLENGE_TILES, .draw = GM_CHALLENGE_BY_OUTPUTS, .samples = 32};
+    const struct gm_attestation attestation = {0};
+    const struct gm_audit_case audit = {.program = program,
+                                        .task = &(struct gm_task){.iterations = 1},
+                                        .attestation = &attestation,
+                                        .challenge = &challenge};
+    cr_assert_eq(gm_answer_shape_init(&shape, &audit, &err), GM_OK, "%s", err.text);
+    gm_answer_shape_fini(&shape);
+}
+
 /* Mistral 7B and Gemma 3 12B, whose heads are of 256, have sliding windows. */
 Test(large_draws, reach_every_tile_of_packed_rows_and_fit_an_answer)
 {
@@ -145,25 +160,36 @@ Test(large_draws, reach_every_tile_of_packed_rows_and_fit_an_answer)
     for (size_t i = 0; i < sizeof shapes / sizeof *shapes; i++) {
         struct model m;
         struct gm_program *program;
-        struct gm_answer_shape shape;
         struct gm_error err = {.text = ""};
         (void)model_init(&m, shapes[i], 6, 16, GM_PROFILE_EXACT);
         m.training.model->packed = true;
         cr_assert_eq(gm_train_grad_program(m.training.model, 1, TOKENS, &program, &err), GM_OK,
                      "%s", err.text);
         expect_program_drawable(program, 6);
-        const struct gm_challenge_token challenge = {
-            .kind = GM_CHALLENGE_TILES, .draw = GM_CHALLENGE_BY_OUTPUTS, .samples = 32};
-        const struct gm_attestation attestation = {0};
-        const struct gm_audit_case audit = {.program = program,
-                                            .task = &(struct gm_task){.iterations = 1},
-                                            .attestation = &attestation,
-                                            .challenge = &challenge};
-        cr_assert_eq(gm_answer_shape_init(&shape, &audit, &err), GM_OK, "%s", err.text);
-        gm_answer_shape_fini(&shape);
+        expect_answer_fits(program);
         gm_program_free(program);
         gm_training_fini(&m.training);
     }
+}
+
+/* The gradient of a gather sums over all positions of the rows. */
+Test(large_draws, reach_every_tile_of_shared_prefixes_and_fit_an_answer)
+{
+    static const struct gm_packed_shape shapes[] = {
+        {.rows = 32, .length = 512, .head = 256, .longest = 512, .distinct = 1280},
+        {.rows = 4, .length = TOKENS, .head = 1024, .longest = TOKENS, .distinct = TOKENS + 2048}};
+    struct model m;
+    (void)model_init(&m, LLAMA_8B, 6, 16, GM_PROFILE_EXACT);
+    for (size_t i = 0; i < sizeof shapes / sizeof *shapes; i++) {
+        struct gm_program *program;
+        cr_assert_eq(gm_train_packed_program(m.training.model, NULL, GM_LOSS_WITH_GRADIENTS,
+                                             &shapes[i], &program, NULL),
+                     GM_OK);
+        expect_program_drawable(program, 0);
+        expect_answer_fits(program);
+        gm_program_free(program);
+    }
+    gm_training_fini(&m.training);
 }
 
 /* Three layers with the delta rule, then one with attention. */

@@ -265,17 +265,18 @@ static enum gm_status prompts_add(json_t *report, const struct gm_composed *comp
 
 /* ---- the job ---- */
 
-/* NULL unless version 2 has packed the job. */
+/* NULL unless the job's steps are packed. */
 static json_t *packed_json(const struct gm_composed *composed)
 {
     const struct gm_batching *plan = &composed->batches.training;
     const struct gm_packed_shape *shape = &plan->shape;
     if (!composed->job->data.batched)
         return NULL;
-    return json_pack(
-        "{s:f, s:o, s:o, s:o}", "batch", (double)composed->text.packed / plan->steps, "rows",
-        whole(shape->rows), "row_tokens", whole(shape->length), "head_positions",
-        whole(shape->head > 0 ? shape->head + GM_PACKED_BLOCK : gm_packed_x_words(shape)));
+    return json_pack("{s:f, s:o, s:o, s:o, s:o*}", "batch",
+                     (double)composed->text.packed / plan->steps, "rows", whole(shape->rows),
+                     "row_tokens", whole(shape->length), "head_positions",
+                     whole(gm_packed_head_tokens(shape)), "distinct_tokens",
+                     shape->distinct > 0 ? whole(shape->distinct) : NULL);
 }
 
 static json_t *report_json(const struct gm_composed *composed, const struct gm_local_memory *memory,

@@ -6,13 +6,25 @@
        16 sequences, count, 16 positions, count, 16 targets, count, 0, 16 sequences, ...
 
    A program shifts "y" until the blocks of one list end its rows. One operation then leads from the
-   data to the list, which keeps the list on the trail of an audit. */
+   data to the list, which keeps the list on the trail of an audit.
+
+   A task that shares prefixes is only for peers whose slice_cols cuts words, so its lists simply
+   follow each other. */
 #include "core/packed/packed.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "base/bytes.h"
+#include "base/mem.h"
 #include "kernels/num/prompt_row.h"
+
+/* Three lists have an entry for each target, three for each distinct token, and the last for each
+   position in "x". */
+enum list { TARGETS, POSITIONS, SEQUENCES, IDS, OFFSETS, ORIGINS, REACHES, HEAD_LISTS = IDS };
+
+#define BEGINS    UINT32_C(0x80000000)
+#define NO_TARGET UINT32_MAX
 
 enum {
     WORD_BYTES = 4,
@@ -20,13 +32,20 @@ enum {
     SKIPPED = GM_PROMPT_HEAD + 1,
     PERIOD = SKIPPED + BLOCK,
 };
-_Static_assert((BLOCK + 1) * GM_PACKED_LISTS < PERIOD && GM_PROMPT_COUNT == 0,
+_Static_assert((BLOCK + 1) * HEAD_LISTS < PERIOD && GM_PROMPT_COUNT == 0,
                "the other lists lie in the words that are dropped");
 
 /* Where the list's block starts in each period. */
-static uint64_t block_start(enum gm_packed_list list)
+static uint64_t block_start(enum list list)
 {
-    return (uint64_t)(GM_PACKED_LISTS - 1 - list) * (BLOCK + 1);
+    return (uint64_t)(HEAD_LISTS - 1 - list) * (BLOCK + 1);
+}
+
+/* Where the list starts in a task that shares prefixes. */
+static uint64_t list_start(const struct gm_packed_shape *shape, enum list list)
+{
+    const uint64_t of_head = gm_u64_min(list, HEAD_LISTS);
+    return of_head * shape->head + (list - of_head) * shape->distinct;
 }
 
 uint64_t gm_packed_x_words(const struct gm_packed_shape *shape)
@@ -36,33 +55,124 @@ uint64_t gm_packed_x_words(const struct gm_packed_shape *shape)
 
 uint64_t gm_packed_y_words(const struct gm_packed_shape *shape)
 {
+    if (shape->distinct > 0)
+        return list_start(shape, REACHES) + gm_packed_x_words(shape);
     return shape->head == 0 ? gm_packed_x_words(shape) : (uint64_t)(shape->head / BLOCK) * PERIOD;
+}
+
+uint64_t gm_packed_computed_tokens(const struct gm_packed_shape *shape)
+{
+    return shape->distinct > 0 ? shape->distinct : gm_packed_x_words(shape);
+}
+
+/* Shifting "y" adds a block of unused entries. */
+uint64_t gm_packed_head_tokens(const struct gm_packed_shape *shape)
+{
+    if (shape->head == 0)
+        return gm_packed_computed_tokens(shape);
+    return (uint64_t)shape->head + (shape->distinct > 0 ? 0 : BLOCK);
 }
 
 /* ---- writing ---- */
 
-static uint8_t *entry_at(uint8_t *y, enum gm_packed_list list, uint64_t entry)
+static uint8_t *x_at(const struct gm_packed_writer *writer, uint64_t position)
 {
-    return y + WORD_BYTES * (entry / BLOCK * PERIOD + block_start(list) + entry % BLOCK);
+    return writer->x + WORD_BYTES * position;
 }
 
-void gm_packed_entry_set(uint8_t *y, enum gm_packed_list list, uint32_t entry, uint32_t value)
+static uint8_t *entry_at(const struct gm_packed_writer *writer, enum list list, uint64_t entry)
 {
-    gm_store_u32(entry_at(y, list, entry), value);
+    const uint64_t word = writer->shape->distinct > 0
+                              ? list_start(writer->shape, list) + entry
+                              : entry / BLOCK * PERIOD + block_start(list) + entry % BLOCK;
+    return writer->y + WORD_BYTES * word;
 }
 
-void gm_packed_y_clear(const struct gm_packed_shape *shape, uint8_t *y)
+static void counts_write(const struct gm_packed_writer *writer)
 {
-    memset(y, shape->head == 0 ? 0xff : 0, WORD_BYTES * gm_packed_y_words(shape));
-    for (uint32_t entry = 0; entry < shape->head; entry++)
-        gm_packed_entry_set(y, GM_PACKED_TARGETS, entry, UINT32_MAX);
-    for (uint32_t end = BLOCK; end <= shape->head; end += BLOCK) {
-        for (enum gm_packed_list list = 0; list < GM_PACKED_LISTS; list++) {
+    for (uint32_t end = BLOCK; end <= writer->shape->head; end += BLOCK) {
+        for (enum list list = 0; list < HEAD_LISTS; list++) {
             /* Shifting adds a block of zeros, which a count of 0 turns into no targets. */
-            const bool last = list == GM_PACKED_TARGETS && end == shape->head;
-            gm_store_u32(entry_at(y, list, end - 1) + WORD_BYTES, last ? 0 : BLOCK + 1);
+            const bool last = list == TARGETS && end == writer->shape->head;
+            gm_store_u32(entry_at(writer, list, end - 1) + WORD_BYTES, last ? 0 : BLOCK + 1);
         }
     }
+}
+
+/* Padding adds only zeros to the gradient of what it points to. It points to many tokens, because
+   a GPU adds the terms of one token one after the other. */
+static void padding_scatter(const struct gm_packed_writer *writer)
+{
+    const uint64_t words = gm_packed_x_words(writer->shape), distinct = writer->shape->distinct;
+    assert(words > 0);
+    for (uint64_t i = 0; i < words; i++)
+        gm_store_u32(x_at(writer, i), BEGINS | (uint32_t)(i % distinct));
+    for (uint64_t i = 0; i < distinct; i++)
+        gm_store_u32(entry_at(writer, ORIGINS, i), (uint32_t)(i % words));
+}
+
+struct gm_packed_writer gm_packed_writer_begin(const struct gm_packed_shape *shape, uint8_t *x,
+                                               uint8_t *y)
+{
+    const struct gm_packed_writer writer = {.shape = shape, .x = x, .y = y};
+    assert(shape->head > 0 || shape->distinct == 0);
+    for (uint64_t i = 0; i < gm_packed_x_words(shape); i++)
+        gm_store_u32(x + WORD_BYTES * i, BEGINS);
+    memset(y, shape->head == 0 ? 0xff : 0, WORD_BYTES * gm_packed_y_words(shape));
+    for (uint32_t entry = 0; entry < shape->head; entry++)
+        gm_store_u32(entry_at(&writer, TARGETS, entry), NO_TARGET);
+    if (shape->distinct > 0)
+        padding_scatter(&writer);
+    else
+        counts_write(&writer);
+    return writer;
+}
+
+/* Returns the number of the distinct token that stands at this offset of the sequence. */
+static uint32_t token_share(struct gm_packed_writer *writer,
+                            const struct gm_packed_sequence *sequence, uint32_t offset, uint32_t id)
+{
+    if (offset < sequence->common) {
+        const uint32_t number = gm_load_u32(x_at(writer, sequence->like + offset)) & ~BEGINS;
+        assert(gm_load_u32(entry_at(writer, IDS, number)) == id &&
+               gm_load_u32(entry_at(writer, OFFSETS, number)) == offset);
+        return number;
+    }
+    assert(writer->distinct < writer->shape->distinct);
+    gm_store_u32(entry_at(writer, IDS, writer->distinct), id);
+    gm_store_u32(entry_at(writer, OFFSETS, writer->distinct), offset);
+    gm_store_u32(entry_at(writer, ORIGINS, writer->distinct), sequence->position + offset);
+    gm_store_u32(entry_at(writer, REACHES, sequence->position + offset), offset);
+    return writer->distinct++;
+}
+
+static void target_add(struct gm_packed_writer *writer, uint32_t position, uint32_t target)
+{
+    if (writer->shape->head == 0) {
+        gm_store_u32(writer->y + (size_t)WORD_BYTES * position, target);
+    } else if (target != NO_TARGET) {
+        assert(writer->entries < writer->shape->head);
+        gm_store_u32(entry_at(writer, TARGETS, writer->entries), target);
+        gm_store_u32(entry_at(writer, POSITIONS, writer->entries), position);
+        gm_store_u32(entry_at(writer, SEQUENCES, writer->entries++), writer->sequences);
+    }
+}
+
+void gm_packed_writer_add(struct gm_packed_writer *writer,
+                          const struct gm_packed_sequence *sequence)
+{
+    const struct gm_packed_shape *shape = writer->shape;
+    const bool shares = shape->distinct > 0;
+    assert(sequence->position % shape->length + sequence->length <= shape->length);
+    for (uint32_t i = 0; i < sequence->length; i++) {
+        const uint32_t position = sequence->position + i;
+        const uint32_t id = gm_load_u32(sequence->tokens + (size_t)WORD_BYTES * i);
+        const uint32_t word = shares ? token_share(writer, sequence, i, id) : id;
+        gm_store_u32(x_at(writer, position), i == 0 ? word | BEGINS : word);
+        target_add(writer, shares ? word : position,
+                   gm_load_u32(sequence->targets + (size_t)WORD_BYTES * i));
+    }
+    writer->sequences++;
 }
 
 /* ---- reading ---- */
@@ -111,8 +221,14 @@ static gm_value blocks_take(struct gm_builder *builder, gm_value words, uint64_t
 }
 
 static gm_value list_take(struct gm_builder *builder, const struct gm_packed_shape *shape,
-                          gm_value y, enum gm_packed_list list)
+                          gm_value y, enum list list)
 {
+    if (shape->distinct > 0) {
+        const uint64_t end =
+            list < REACHES ? list_start(shape, list + 1) : gm_packed_y_words(shape);
+        const uint64_t range[] = {list_start(shape, list), end - list_start(shape, list)};
+        return gm_builder_node(builder, GM_OP_SLICE_COLS, 1, &y, range, 0, NULL);
+    }
     y = joined(builder, y, zeros(builder, block_start(list) + BLOCK));
     return blocks_take(builder, y, block_start(list), shape->head / BLOCK + 1, BLOCK, INT32_MAX);
 }
@@ -130,15 +246,37 @@ struct gm_packed_inputs gm_packed_inputs_add(struct gm_builder *builder,
     const gm_value x = field_add(builder, "x", gm_packed_x_words(shape));
     gm_value y = field_add(builder, "y", y_words);
     y = gm_builder_node(builder, GM_OP_RESHAPE, 1, &y, NULL, 1, &y_words);
-    struct gm_packed_inputs inputs = {matrix(builder, x, shape->rows, shape->length), y,
-                                      GM_VALUE_NONE, GM_VALUE_NONE};
+    struct gm_packed_inputs inputs = {.x = matrix(builder, x, shape->rows, shape->length),
+                                      .targets = y,
+                                      .positions = GM_VALUE_NONE,
+                                      .sequences = GM_VALUE_NONE,
+                                      .ids = GM_VALUE_NONE,
+                                      .offsets = GM_VALUE_NONE,
+                                      .origins = GM_VALUE_NONE,
+                                      .reaches = GM_VALUE_NONE,
+                                      .longest = shape->longest};
     if (shape->head > 0) {
-        inputs.targets = list_take(builder, shape, y, GM_PACKED_TARGETS);
-        inputs.positions = list_take(builder, shape, y, GM_PACKED_POSITIONS);
+        inputs.targets = list_take(builder, shape, y, TARGETS);
+        inputs.positions = list_take(builder, shape, y, POSITIONS);
     }
     if (shape->pairs > 0)
-        inputs.sequences = list_take(builder, shape, y, GM_PACKED_SEQUENCES);
+        inputs.sequences = list_take(builder, shape, y, SEQUENCES);
+    if (shape->distinct > 0) {
+        inputs.ids = matrix(builder, list_take(builder, shape, y, IDS), 1, shape->distinct);
+        inputs.offsets = matrix(builder, list_take(builder, shape, y, OFFSETS), 1, shape->distinct);
+        inputs.origins = matrix(builder, list_take(builder, shape, y, ORIGINS), 1, shape->distinct);
+        inputs.reaches =
+            matrix(builder, list_take(builder, shape, y, REACHES), shape->rows, shape->length);
+    }
     return inputs;
+}
+
+bool gm_packed_shares_prefixes(const struct gm_program *program)
+{
+    struct gm_op_set used = {{0}}, sharing = {{0}};
+    gm_op_set_add_program(&used, program);
+    gm_op_set_add(&sharing, (enum gm_op)GM_OP_SET_SLICE_WORDS);
+    return gm_op_set_holds(&used, &sharing);
 }
 
 /* A pair is absent if no entry names its second sequence. */
@@ -146,7 +284,7 @@ gm_value gm_packed_pair_targets(struct gm_builder *builder, const struct gm_pack
                                 gm_value sequences)
 {
     const uint64_t pairs = shape->pairs;
-    const gm_value inputs[] = {sequences, filled(builder, 1, (uint64_t)shape->head + BLOCK, 1)};
+    const gm_value inputs[] = {sequences, filled(builder, 1, gm_packed_head_tokens(shape), 1)};
     gm_value named =
         gm_builder_node(builder, GM_OP_EMBEDDING_GRAD, 2, inputs, (uint64_t[]){2 * pairs}, 0, NULL);
     named = matrix(builder, named, pairs, 2);

@@ -80,6 +80,15 @@ int gm_param_compare(const void *left, const void *right);
 enum gm_status gm_linear_add(struct gm_model *model, uint64_t in, uint64_t out,
                              struct gm_error *err, const char *group, size_t index) GM_MUST_USE;
 
+/* The rows of a task that shares prefixes (core/packed/packed.h). A family's x is then the distinct
+   tokens, (1, n), and only what mixes tokens runs on the rows. */
+struct gm_shared_rows {
+    gm_value tokens;  /* u32 (B, T): the distinct token at each position */
+    gm_value offsets; /* u32 (B, T) */
+    gm_value reaches; /* u32 (B, T): the offsets, but 0 for a repeated token */
+    gm_value origins; /* u32 (1, n): the position at which each distinct token stands first */
+};
+
 /* ---- forward ----
    `struct gm_net` says where nodes go and finds parameters by name; a name that is not there is a
    fault of the builder. All functions return GM_VALUE_NONE after a fault. */
@@ -96,9 +105,10 @@ struct gm_net {
     const gm_value *adapter_params;
     gm_value offsets; /* packed: u32 (B, T), each token's position in its sample; else NONE */
     const struct gm_cache *cache; /* as in gm_model_forward_cached, with `offsets`; else NULL */
-    /* As in gm_model_forward_packed; else NONE and 0. */
+    /* As in gm_packed_inputs; else NONE and 0. */
     gm_value head_positions;
     uint32_t longest;
+    const struct gm_shared_rows *rows; /* NULL unless prefixes are shared */
 };
 
 /* An adapter's copy of the parameter, if it trains one. */
@@ -128,6 +138,12 @@ gm_value gm_net_head(const struct gm_net *net, gm_value x);
 gm_value gm_net_layernorm(const struct gm_net *net, gm_value x, gm_value w, gm_value b, double eps);
 gm_value gm_net_rmsnorm(const struct gm_net *net, gm_value x, gm_value w, double eps);
 gm_value gm_net_cols(const struct gm_net *net, gm_value x, uint64_t start, uint64_t count);
+
+/* An operation that mixes the tokens of a sequence, such as attention. Its first `token_inputs`
+   inputs have a row for each token of the family's x, and so has the result. Where prefixes are
+   shared, the operation itself runs on the rows, and its other outputs are out of reach. */
+gm_value gm_net_mix(const struct gm_net *net, enum gm_op op, uint32_t token_inputs,
+                    uint32_t input_count, const gm_value *inputs, const uint64_t *attrs);
 
 /* The first key that each query sees, which hides other samples and what lies beyond a window of so
    many keys (0: none). NONE, and no node, if nothing is hidden at this length. */

@@ -157,13 +157,19 @@ gm_value gm_net_tokens(const struct gm_net *net, gm_value ids, const uint32_t *p
     return gm_net_add(net, x, z);
 }
 
-gm_value gm_net_head_rows(const struct gm_net *net, gm_value x)
+/* The rows of x that `indices` names. The gradient adds up equal indices in a fixed order. */
+static gm_value gather(const struct gm_net *net, gm_value x, gm_value indices)
 {
     const struct gm_tensor_desc *desc = gm_builder_desc(net->builder, x);
-    if (net->head_positions == GM_VALUE_NONE || desc == NULL)
-        return x;
+    if (desc == NULL)
+        return GM_VALUE_NONE;
     const uint64_t dims[2] = {gm_tensor_rows(desc), gm_tensor_cols(desc)};
-    return gm_net_embedding(net, gm_net_reshape(net, x, 2, dims), net->head_positions);
+    return gm_net_embedding(net, gm_net_reshape(net, x, 2, dims), indices);
+}
+
+gm_value gm_net_head_rows(const struct gm_net *net, gm_value x)
+{
+    return net->head_positions == GM_VALUE_NONE ? x : gather(net, x, net->head_positions);
 }
 
 gm_value gm_net_head(const struct gm_net *net, gm_value x)
@@ -199,6 +205,17 @@ gm_value gm_net_cols(const struct gm_net *net, gm_value x, uint64_t start, uint6
     return gm_net_node(net, GM_OP_SLICE_COLS, 1, &x, attrs);
 }
 
+gm_value gm_net_mix(const struct gm_net *net, enum gm_op op, uint32_t token_inputs,
+                    uint32_t input_count, const gm_value *inputs, const uint64_t *attrs)
+{
+    gm_value spread[GM_OP_INPUTS_MAX];
+    if (net->rows == NULL)
+        return gm_net_node(net, op, input_count, inputs, attrs);
+    for (uint32_t i = 0; i < input_count; i++)
+        spread[i] = i < token_inputs ? gather(net, inputs[i], net->rows->tokens) : inputs[i];
+    return gather(net, gm_net_node(net, op, input_count, spread, attrs), net->rows->origins);
+}
+
 /* Rows of keys that the layers with attention keep. */
 static uint64_t past_room(const struct gm_net *net)
 {
@@ -215,7 +232,7 @@ gm_value gm_net_first_keys(const struct gm_net *net, uint64_t batch, uint64_t se
     if (net->cache != NULL)
         return GM_VALUE_NONE;
     const uint64_t keys = seq + (net->past != NULL ? past_room(net) : 0);
-    gm_value offsets = net->offsets;
+    gm_value offsets = net->rows != NULL ? net->rows->reaches : net->offsets;
     window = keys > window ? window : 0;
     if (offsets == GM_VALUE_NONE && window == 0)
         return GM_VALUE_NONE;
@@ -261,8 +278,8 @@ gm_value gm_net_attention(const struct gm_net *net, unsigned layer, gm_value q, 
     if (net->now != NULL)
         net->now[layer] = (struct gm_kept){k, v};
     if (net->past == NULL)
-        return gm_net_node(net, GM_OP_ATTENTION, first == GM_VALUE_NONE ? 3 : 4,
-                           (gm_value[]){q, k, v, first}, (uint64_t[]){heads, kv_heads, 1, factor});
+        return gm_net_mix(net, GM_OP_ATTENTION, 3, first == GM_VALUE_NONE ? 3 : 4,
+                          (gm_value[]){q, k, v, first}, (uint64_t[]){heads, kv_heads, 1, factor});
     const struct gm_kept *past = &net->past[layer];
     return gm_net_node(net, GM_OP_ATTENTION_NEXT, first == GM_VALUE_NONE ? 6 : 7,
                        (gm_value[]){q, k, v, past->k, past->v, net->positions, first},

@@ -83,6 +83,8 @@ static gm_value offsets_of(const struct delta *d)
     const uint64_t dims[2] = {d->batch, d->seq};
     if (d->net->positions != GM_VALUE_NONE)
         return gm_net_reshape(d->net, d->net->positions, 2, dims);
+    if (d->net->rows != NULL)
+        return d->net->rows->offsets;
     if (d->net->offsets != GM_VALUE_NONE)
         return d->net->offsets;
     return gm_builder_node(d->net->builder, GM_OP_IOTA, 0, NULL, &d->seq, 2, dims);
@@ -140,15 +142,15 @@ static gm_value delta_forward(const struct gm_net *net, gm_value x, unsigned lay
     const gm_value offsets = offsets_of(&d);
     const gm_value mixed = linear(&d, x, "linear_attn.in_proj_qkv");
     const gm_value conv =
-        gm_net_node(net, GM_OP_CAUSAL_CONV, 3 + goes_on,
-                    (gm_value[]){mixed, param(&d, "conv1d.weight"), offsets, past.k}, NULL);
+        gm_net_mix(net, GM_OP_CAUSAL_CONV, 1, 3 + goes_on,
+                   (gm_value[]){mixed, param(&d, "conv1d.weight"), offsets, past.k}, NULL);
     const gm_value qkv = gm_net_activation(net, c->decoder.hidden_act, conv);
     const gm_value q = with_length(&d, qkv, 0, 1 / sqrt((double)c->linear_key_head_dim));
     const gm_value k = with_length(&d, qkv, key_cols(c), 1);
     const gm_value v = gm_net_cols(net, qkv, 2 * key_cols(c), value_cols(c));
     const gm_value gates = gates_of(&d, x);
-    const gm_value o = gm_net_node(net, GM_OP_DELTA_RULE, 5 + goes_on,
-                                   (gm_value[]){q, k, v, gates, offsets, past.v}, heads);
+    const gm_value o = gm_net_mix(net, GM_OP_DELTA_RULE, 4, 5 + goes_on,
+                                  (gm_value[]){q, k, v, gates, offsets, past.v}, heads);
     if (net->now != NULL && o != GM_VALUE_NONE)
         net->now[layer] = (struct gm_kept){conv + 1, o + 1}; /* their second outputs */
     const gm_value normal = heads_norm(&d, o, heads[0], c->linear_value_head_dim,

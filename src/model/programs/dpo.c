@@ -74,8 +74,7 @@ static gm_value token_losses(const struct gm_model *model, struct gm_builder *bu
     const struct gm_packed_inputs *data = &batch->data;
     const gm_value logits = batch->shape == NULL
                                 ? gm_model_forward(model, builder, params, data->x)
-                                : gm_model_forward_packed(model, builder, params, data->x,
-                                                          data->positions, batch->shape->longest);
+                                : gm_model_forward_packed(model, builder, params, data);
     return node(builder, GM_OP_TOKEN_LOSSES, logits, data->targets);
 }
 
@@ -137,7 +136,7 @@ struct gm_dpo_loss gm_dpo_loss_packed(const struct gm_dpo *dpo, const struct gm_
     const struct batch batch = {shape, gm_packed_inputs_add(builder, shape), shape->pairs};
     gm_value gains = gains_build(model, builder, params, copy, &batch);
     gm_mem_free(copy);
-    gains = reshaped(builder, gains, 2, (uint64_t[]){(uint64_t)shape->head + GM_PACKED_BLOCK, 1});
+    gains = reshaped(builder, gains, 2, (uint64_t[]){gm_packed_head_tokens(shape), 1});
     /* The gradient of an embedding adds up the rows of each index. */
     gains =
         gm_builder_node(builder, GM_OP_EMBEDDING_GRAD, 2, (gm_value[]){batch.data.sequences, gains},

@@ -123,8 +123,7 @@ enum gm_status gm_train_packed_program(const struct gm_model *model, const struc
         built = gm_dpo_loss_packed(dpo, model, draft.builder, draft.params, shape);
     } else {
         const struct gm_packed_inputs data = gm_packed_inputs_add(draft.builder, shape);
-        const gm_value logits = gm_model_forward_packed(model, draft.builder, draft.params, data.x,
-                                                        data.positions, shape->longest);
+        const gm_value logits = gm_model_forward_packed(model, draft.builder, draft.params, &data);
         built.loss = built.objective =
             gm_builder_node(draft.builder, GM_OP_CROSS_ENTROPY, 2,
                             (gm_value[]){logits, data.targets}, NULL, 0, NULL);

@@ -1,5 +1,6 @@
 #include "train/compose/compose_batches.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -29,20 +30,23 @@ static uint32_t sides_of(const struct gm_job *job)
 
 /* ---- what the job asks for ---- */
 
-/* They are read off three small programs, so that no family has to describe its own. The precision
-   is left out, so that it does not change which samples share a step. */
+/* They are read off small programs, so that no family has to describe its own. The precision is
+   left out, so that it does not change which samples share a step. */
 static enum gm_status costs_measure(const struct gm_composed *composed,
                                     struct gm_batching_costs *out, struct gm_error *err)
 {
-    enum { LENGTH = 128, TOKENS = 4 * LENGTH, HEAD = GM_PACKED_BLOCK };
+    enum { LENGTH = 128, TOKENS = 4 * LENGTH, HEAD = GM_PACKED_BLOCK, REPEATS = TOKENS / 2 };
     const struct gm_dpo dpo = {composed->job->beta, gm_job_has_reference_copy(composed->job),
                                false};
     const uint32_t pairs = sides_of(composed->job) - 1;
-    const struct gm_packed_shape shapes[] = {{4, LENGTH, HEAD, pairs, 1},
-                                             {2, 2 * LENGTH, HEAD, pairs, 1},
-                                             {4, LENGTH, 2 * HEAD, pairs, 1}};
-    uint64_t flops[3];
-    for (int i = 0; i < 3; i++) {
+    /* The last has as many positions for the head as the first, and serves only version 3. */
+    const struct gm_packed_shape shapes[] = {{4, LENGTH, HEAD, pairs, 1, 0},
+                                             {2, 2 * LENGTH, HEAD, pairs, 1, 0},
+                                             {4, LENGTH, 2 * HEAD, pairs, 1, 0},
+                                             {4, LENGTH, 2 * HEAD, pairs, 1, TOKENS - REPEATS}};
+    const int count = composed->job->version >= 3 ? 4 : 3;
+    uint64_t flops[4] = {0};
+    for (int i = 0; i < count; i++) {
         struct gm_program *program;
         GM_TRY(gm_train_packed_program(composed->model, pairs > 0 ? &dpo : NULL,
                                        GM_LOSS_WITH_GRADIENTS, &shapes[i], &program, err));
@@ -51,9 +55,11 @@ static enum gm_status costs_measure(const struct gm_composed *composed,
     }
     const uint64_t attention = flops[1] - gm_u64_min(flops[0], flops[1]);
     const uint64_t head = flops[2] - flops[0];
+    const uint64_t saved = (flops[0] - gm_u64_min(flops[0], flops[3])) / REPEATS;
     *out = (struct gm_batching_costs){.token = (flops[0] - attention - 2 * head) / TOKENS,
                                       .attention = attention / TOKENS / LENGTH,
                                       .head = head / HEAD};
+    out->repeat = out->token - gm_u64_min(out->token, saved);
     return GM_OK;
 }
 
@@ -68,7 +74,8 @@ struct gm_batching_request gm_compose_request(const struct gm_job *job,
                                         .shards = (uint32_t)train->shards,
                                         .shards_max = train->shards_open ? GM_DILOCO_SHARDS_MAX
                                                                          : (uint32_t)train->shards,
-                                        .seed = train->seed};
+                                        .seed = train->seed,
+                                        .version = (uint32_t)job->version};
 }
 
 /* `sizes` is that of gm_text_rules. */
@@ -136,7 +143,7 @@ enum gm_status gm_compose_steps_place(const struct gm_sample_choice *choice,
                                       struct gm_error *err)
 {
     const uint32_t epochs = (uint32_t)((steps - 1) / batching->steps + 1);
-    uint32_t *rows = gm_mem_new((size_t)epochs * request->count, sizeof *rows);
+    uint32_t *rows = gm_mem_new((size_t)epochs * request->count * batching->pieces, sizeof *rows);
     if (rows == NULL)
         return no_memory(err);
     enum gm_status status = gm_batching_place(request, epochs, batching, rows, err);
@@ -167,6 +174,7 @@ static enum gm_status training_pack(struct gm_composed *out, const struct source
     const struct gm_sample_choice choice = {&source->samples, sides_of(out->job), source->numbers,
                                             count};
     const struct gm_batching_request request = gm_compose_request(out->job, batches->sizes, count);
+    assert(choice.numbers != NULL);
     GM_TRY(gm_sample_choice_measure(&choice, batches->sizes, err));
     batches->seq = out->job->train.seq;
     batches->seq_for_batch = gm_batching_seq_for_batch(&request);
@@ -301,7 +309,9 @@ enum gm_status gm_compose_gain_estimate(struct gm_composed *out, struct gm_buf *
     GM_TRY(gm_batching_choose(&request, &packed, err));
     GM_TRY(gm_compose_steps_place(NULL, &request, 1, &packed, NULL, err));
     const struct gm_batching row = {
-        1, 1, {.rows = sides_of(job), .length = (uint32_t)job->train.seq}};
+        .steps = 1,
+        .shards = 1,
+        .shape = {.rows = sides_of(job), .length = (uint32_t)job->train.seq}};
     const double rows_per_sample = (double)out->dataset.fields[0].desc.dims[0] /
                                    (double)(job->data.packing ? out->text.packed : all_count);
     out->version_2_gain = rows_per_sample * count * gm_batching_flops(&row, &request.costs) /

@@ -238,6 +238,14 @@ static void prompts_tell(const struct gm_composed *composed, const struct tellin
             composed->job->train.eval_every, gm_text_s(composed->job->train.eval_every));
 }
 
+static void sharing_tell(const struct gm_packed_shape *shape, const char *task,
+                         const struct telling *to)
+{
+    if (shape->distinct > 0)
+        say(to, "shared prefixes: %s computes %u distinct tokens instead of %" PRIu64, task,
+            shape->distinct, gm_packed_x_words(shape));
+}
+
 static void batches_tell(const struct gm_composed *composed, const struct telling *to)
 {
     const struct gm_batching *plan = &composed->batches.training;
@@ -249,6 +257,8 @@ static void batches_tell(const struct gm_composed *composed, const struct tellin
         "padding",
         real_batch(composed), plan->shards, gm_text_s(plan->shards), shape->rows,
         gm_text_s(shape->rows), shape->length, 100 * (1 - gm_composed_real_share(composed)));
+    sharing_tell(shape, "a shard", to);
+    sharing_tell(&composed->batches.evaluation.shape, "an evaluation's task", to);
 }
 
 static void text_tell(const struct gm_composed *composed, const struct telling *to)

@@ -1,0 +1,315 @@
+/* A piece is what has to lie in one row: a sample, or one side of a pair that may be split. The two
+   pieces of such a pair are mates, and always lie in one task. */
+#include "data/trading.h"
+
+#include <assert.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "kernels/num/feistel.h"
+
+enum {
+    /* A piece tries so many others in one sweep: the more, the fewer pieces are searching. */
+    PARTNERS_MIN = 16,
+    PARTNERS_MAX = 512,
+    MOVES = 4, /* rows that it tries after those */
+};
+#define NONE UINT32_MAX
+
+__extension__ typedef __int128 wide;
+
+static uint32_t piece_count(const struct gm_trading *e)
+{
+    return e->request->count * e->plan.pieces;
+}
+
+static uint64_t task_count(const struct gm_trading *e)
+{
+    return (uint64_t)e->plan.steps * e->plan.shards;
+}
+
+static uint64_t row_count(const struct gm_trading *e)
+{
+    return task_count(e) * e->plan.shape.rows;
+}
+
+static uint32_t task_of(const struct gm_trading *e, uint32_t row)
+{
+    return row / e->plan.shape.rows;
+}
+
+static const struct gm_sample_size *size_of(const struct gm_trading *e, uint32_t piece)
+{
+    static const struct gm_sample_size nothing;
+    return piece == NONE ? &nothing : &e->request->sizes[e->plan.pieces == 2 ? piece / 2 : piece];
+}
+
+static uint32_t mate_of(uint32_t piece)
+{
+    return piece == NONE ? NONE : piece ^ 1;
+}
+
+static int64_t tokens_of(const struct gm_trading *e, uint32_t piece)
+{
+    const struct gm_sample_size *size = size_of(e, piece);
+    if (e->plan.pieces == 1)
+        return size->tokens;
+    return piece % 2 == 0 ? size->longer : size->tokens - size->longer;
+}
+
+bool gm_trading_init(struct gm_trading *e, const struct gm_batching_request *request)
+{
+    const uint64_t steps = ((uint64_t)request->count + request->batch - 1) / request->batch;
+    *e = (struct gm_trading){.request = request};
+    e->rows_max = steps * gm_u64_max(request->batch, request->shards) * gm_batching_pieces(request);
+    e->tokens = e->rows_max <= UINT32_MAX ? gm_mem_new(3 * e->rows_max, sizeof *e->tokens) : NULL;
+    if (e->tokens == NULL)
+        return false;
+    e->targets = e->tokens + e->rows_max;
+    e->own = e->targets + e->rows_max;
+    return true;
+}
+
+void gm_trading_fini(struct gm_trading *e)
+{
+    gm_mem_free(e->tokens);
+}
+
+/* Knuth's linear congruential generator, of which only the upper half is used. */
+static uint32_t random_below(struct gm_trading *e, uint64_t limit)
+{
+    e->random = e->random * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
+    return (uint32_t)((e->random >> 32) * limit >> 32);
+}
+
+/* A pair's first piece carries what counts for the task. */
+static void load_add(struct gm_trading *e, uint32_t piece, int64_t sign)
+{
+    const uint32_t row = e->rows[piece];
+    e->tokens[row] += sign * tokens_of(e, piece);
+    if (e->plan.pieces == 1 || piece % 2 == 0) {
+        e->targets[task_of(e, row)] += sign * size_of(e, piece)->targets;
+        e->own[task_of(e, row)] += sign * gm_sample_size_own(size_of(e, piece));
+    }
+}
+
+/* Each epoch has its own random numbers, so that it does not depend on how many follow. */
+void gm_trading_resume(struct gm_trading *e, uint32_t number)
+{
+    e->random = e->request->seed ^ (uint64_t)number << 32;
+    assert(row_count(e) <= e->rows_max);
+    memset(e->tokens, 0, 3 * e->rows_max * sizeof *e->tokens);
+    for (uint32_t i = 0; i < piece_count(e); i++)
+        load_add(e, i, 1);
+}
+
+/* Every step gets a sample before any gets another, and so does every task and row. A pair's longer
+   side comes first in every other turn, or it would meet only longer sides. */
+void gm_trading_deal(struct gm_trading *e, uint32_t number)
+{
+    const struct gm_batching *plan = &e->plan;
+    const struct gm_feistel order = gm_feistel_begin(e->request->seed, number, e->request->count);
+    const uint32_t pieces = e->plan.pieces, rows = plan->shape.rows;
+    for (uint32_t i = 0; i < e->request->count; i++) {
+        const uint32_t turn = i / plan->steps, place = turn / plan->shards * pieces;
+        const uint32_t task = i % plan->steps * plan->shards + turn % plan->shards;
+        uint32_t *sample_rows = &e->rows[gm_feistel_at(&order, i) * pieces];
+        for (uint32_t side = 0; side < pieces; side++)
+            sample_rows[(side + place / rows) % pieces] = task * rows + (place + side) % rows;
+    }
+    gm_trading_resume(e, number);
+}
+
+/* ---- trades ---- */
+
+/* A piece goes to another row, and `other` takes its place unless that is NONE. */
+struct trade {
+    uint32_t piece, other;
+    uint32_t to;
+};
+
+static void piece_move(struct gm_trading *e, uint32_t piece, uint32_t row)
+{
+    load_add(e, piece, -1);
+    e->rows[piece] = row;
+    load_add(e, piece, 1);
+}
+
+static void trade_make(struct gm_trading *e, struct trade trade)
+{
+    if (trade.other != NONE)
+        piece_move(e, trade.other, e->rows[trade.piece]);
+    piece_move(e, trade.piece, trade.to);
+}
+
+/* The mates have to follow into another task. One without a partner takes the next row. */
+static struct trade trade_of_mates(const struct gm_trading *e, struct trade trade)
+{
+    const uint32_t rows = e->plan.shape.rows, other = mate_of(trade.other);
+    const uint32_t next = task_of(e, trade.to) * rows + (trade.to + 1) % rows;
+    return (struct trade){mate_of(trade.piece), other, other != NONE ? e->rows[other] : next};
+}
+
+/* It is squared, so that a large excess spreads over full rows until it finds room. */
+static wide excess(int64_t load, uint32_t limit)
+{
+    const int64_t over = limit > 0 && load > limit ? load - limit : 0;
+    return (wide)over * over;
+}
+
+/* By how much the excess grows. */
+static inline wide shift_harm(const int64_t *from, const int64_t *to, int64_t amount,
+                              uint32_t limit)
+{
+    if (from == to)
+        return 0;
+    return excess(*from - amount, limit) + excess(*to + amount, limit) - excess(*from, limit) -
+           excess(*to, limit);
+}
+
+static inline int64_t tokens_shifted(const struct gm_trading *e, struct trade trade)
+{
+    return tokens_of(e, trade.piece) - tokens_of(e, trade.other);
+}
+
+static inline wide rows_harm(const struct gm_trading *e, struct trade trade)
+{
+    return shift_harm(&e->tokens[e->rows[trade.piece]], &e->tokens[trade.to],
+                      tokens_shifted(e, trade), e->plan.shape.length);
+}
+
+/* The mates may use the same rows, so their trade is judged by the loads after the first. */
+static wide rows_harm_with_mates(struct gm_trading *e, struct trade trade)
+{
+    const int64_t amount = tokens_shifted(e, trade);
+    int64_t *from = &e->tokens[e->rows[trade.piece]], *to = &e->tokens[trade.to];
+    wide harm = rows_harm(e, trade);
+    *from -= amount;
+    *to += amount;
+    harm += rows_harm(e, trade_of_mates(e, trade));
+    *from += amount;
+    *to -= amount;
+    return harm;
+}
+
+static int64_t targets_shifted(const struct gm_trading *e, struct trade trade)
+{
+    return (int64_t)size_of(e, trade.piece)->targets - size_of(e, trade.other)->targets;
+}
+
+static int64_t own_shifted(const struct gm_trading *e, struct trade trade)
+{
+    return (int64_t)gm_sample_size_own(size_of(e, trade.piece)) -
+           gm_sample_size_own(size_of(e, trade.other));
+}
+
+/* Whether the piece's row or task gets less of the load whose limit was set last. */
+static inline bool trade_relieves(const struct gm_trading *e, struct trade trade)
+{
+    if (e->plan.shape.head > 0)
+        return targets_shifted(e, trade) > 0;
+    return (e->own_max > 0 ? own_shifted(e, trade) : tokens_shifted(e, trade)) > 0;
+}
+
+static bool trade_harms_tasks(const struct gm_trading *e, struct trade trade)
+{
+    const uint32_t from = task_of(e, e->rows[trade.piece]), to = task_of(e, trade.to);
+    return shift_harm(&e->targets[from], &e->targets[to], targets_shifted(e, trade),
+                      e->plan.shape.head) > 0 ||
+           shift_harm(&e->own[from], &e->own[to], own_shifted(e, trade), e->own_max) > 0;
+}
+
+/* Makes the trade if it relieves, and adds to no excess. Most of a plan's time is spent here. */
+static inline bool trade_try(struct gm_trading *e, struct trade trade)
+{
+    const uint32_t row = e->rows[trade.piece];
+    if (row == trade.to || !trade_relieves(e, trade))
+        return false;
+    const bool mates = e->plan.pieces == 2 && task_of(e, row) != task_of(e, trade.to);
+    if ((mates ? rows_harm_with_mates(e, trade) : rows_harm(e, trade)) > 0 ||
+        trade_harms_tasks(e, trade))
+        return false;
+    if (mates)
+        trade_make(e, trade_of_mates(e, trade));
+    trade_make(e, trade);
+    return true;
+}
+
+/* Swaps come first, because they keep the number of samples in each step. So does a side's move
+   within its task, which chance would rarely propose. */
+static void piece_trade(struct gm_trading *e, uint32_t piece, uint64_t partners)
+{
+    const uint32_t rows = e->plan.shape.rows, first_row = task_of(e, e->rows[piece]) * rows;
+    for (uint64_t i = 0; i < partners; i++) {
+        const uint32_t other = random_below(e, piece_count(e));
+        if (trade_try(e, (struct trade){piece, other, e->rows[other]}))
+            return;
+    }
+    for (int i = 0; e->plan.pieces == 2 && i < MOVES; i++) {
+        if (trade_try(e, (struct trade){piece, NONE, first_row + random_below(e, rows)}))
+            return;
+    }
+    for (int i = 0; i < MOVES; i++) {
+        if (trade_try(e, (struct trade){piece, NONE, random_below(e, row_count(e))}))
+            return;
+    }
+}
+
+static wide row_excess(const struct gm_trading *e, uint32_t row)
+{
+    const uint32_t task = task_of(e, row);
+    return excess(e->tokens[row], e->plan.shape.length) +
+           excess(e->targets[task], e->plan.shape.head) + excess(e->own[task], e->own_max);
+}
+
+bool gm_trading_settle(struct gm_trading *e, uint32_t patience)
+{
+    wide goal = 0; /* none before the first sweep */
+    uint64_t partners = PARTNERS_MIN;
+    for (uint32_t idle = 0; idle < patience; idle++) {
+        wide sum = 0;
+        uint64_t searching = 1;
+        for (uint32_t i = 0; i < piece_count(e); i++) {
+            if (row_excess(e, e->rows[i]) > 0) {
+                piece_trade(e, i, partners);
+                searching++;
+            }
+        }
+        partners =
+            gm_u64_min(PARTNERS_MIN + 2 * (uint64_t)piece_count(e) / searching, PARTNERS_MAX);
+        for (uint32_t row = 0; row < row_count(e); row++)
+            sum += row_excess(e, row);
+        if (sum == 0)
+            return true;
+        if (goal == 0 || sum < goal) {
+            goal = sum - sum / 8;
+            idle = 0;
+        }
+    }
+    return false;
+}
+
+/* ---- counting ---- */
+
+uint32_t gm_trading_samples_most(struct gm_trading *e)
+{
+    uint32_t most = 0;
+    memset(e->targets, 0, task_count(e) * sizeof *e->targets);
+    for (uint32_t i = 0; i < piece_count(e); i += e->plan.pieces)
+        most += ++e->targets[task_of(e, e->rows[i])] > most;
+    return most;
+}
+
+uint64_t gm_trading_distinct_most(struct gm_trading *e)
+{
+    uint64_t most = 0;
+    memset(e->targets, 0, task_count(e) * sizeof *e->targets);
+    for (uint32_t i = 0; i < piece_count(e); i += e->plan.pieces) {
+        const uint32_t task = task_of(e, e->rows[i]);
+        uint32_t present = (uint32_t)e->targets[task];
+        e->own[task] += gm_prefix_set_add(&present, size_of(e, i)->prefix);
+        e->targets[task] = present;
+        most = gm_u64_max(most, (uint64_t)e->own[task]);
+    }
+    return most;
+}
