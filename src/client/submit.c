@@ -238,6 +238,14 @@ static bool has_adapter(const struct gm_composed *composed)
     return composed->model != NULL && composed->model->base != NULL;
 }
 
+static bool shares_prefixes(const struct gm_recipe_programs *programs)
+{
+    return gm_packed_shares_prefixes(programs->gradient) ||
+           (programs->evaluate != NULL && gm_packed_shares_prefixes(programs->evaluate));
+}
+
+static const char VERSION_3[] = "version 3 of the job file";
+
 const char *gm_market_broker_lacks(const struct gm_composed *composed, uint64_t features)
 {
     const struct gm_recipe *recipe = &composed->recipe;
@@ -273,6 +281,8 @@ const char *gm_market_broker_lacks(const struct gm_composed *composed, uint64_t 
         lacks = "stopping GRPO early (train.early_stopping)";
     if (recipe->fed && (features & GM_FEATURE_FEEDS) == 0)
         lacks = "rollouts";
+    if (shares_prefixes(&composed->programs) && (features & GM_FEATURE_VERSION_3) == 0)
+        lacks = VERSION_3;
     return lacks;
 }
 
@@ -284,10 +294,11 @@ static enum gm_status broker_check(struct gm_market *market, const struct gm_com
     const char *lacks = gm_market_broker_lacks(composed, gm_client_features(market->client));
     if (lacks == NULL)
         return GM_OK;
+    const bool has_remedy = composed->job != NULL && strcmp(lacks, VERSION_3) == 0;
     return gm_error_set(err, GM_UNSUPPORTED,
-                        "the job requires %s, and the broker is too old for it: its operator has "
+                        "the job requires %s, and the broker is too old for it: %sits operator has "
                         "to update gradmill",
-                        lacks);
+                        lacks, has_remedy ? "write \"version\": 2 in the job file, or " : "");
 }
 
 /* An id outlives its job. */

@@ -6,7 +6,7 @@
 #include "client/market.h"
 #include "train/compose/compose.h"
 
-enum kind { CAUSAL, MASKED, PACKED };
+enum kind { CAUSAL, MASKED, PACKED, SHARED };
 
 static struct gm_program *attention_program(enum kind kind)
 {
@@ -18,6 +18,11 @@ static struct gm_program *attention_program(enum kind kind)
         gm_builder_input(b, GM_SOURCE_TENSOR, "x", gm_tensor_desc_make(GM_DTYPE_F32, 3, dims));
     gm_value first =
         gm_builder_input(b, GM_SOURCE_DATA, "first", gm_tensor_desc_make(GM_DTYPE_U32, 2, dims));
+    if (kind == SHARED) {
+        first = gm_builder_node(b, GM_OP_RESHAPE, 1, &first, NULL, 1, &dims[1]);
+        first = gm_builder_node(b, GM_OP_SLICE_COLS, 1, &first, (uint64_t[]){0, 8}, 0, NULL);
+        first = gm_builder_node(b, GM_OP_RESHAPE, 1, &first, NULL, 2, dims);
+    }
     if (kind == PACKED)
         first = gm_builder_node(b, GM_OP_UNPACK, 1, &first, NULL, 0, NULL);
     gm_builder_output(b, "o",
@@ -51,6 +56,17 @@ Test(operations, a_worker_that_knows_every_operation_but_not_the_operand_first_i
     cr_assert(is_given(MASKED, &now));
 }
 
+Test(operations, a_worker_that_cannot_slice_words_is_given_no_shared_prefixes)
+{
+    struct gm_op_set now = {{0}};
+    gm_op_set_add_known(&now);
+    struct gm_op_set old = now;
+    old.bytes[GM_OP_SET_SLICE_WORDS / 8] ^= 1 << GM_OP_SET_SLICE_WORDS % 8;
+    cr_assert(is_given(PACKED, &old));
+    cr_assert(!is_given(SHARED, &old));
+    cr_assert(is_given(SHARED, &now));
+}
+
 static const char *lacks(enum kind gradient, enum kind evaluate, uint64_t features)
 {
     const struct gm_composed composed = {.programs = {.gradient = attention_program(gradient),
@@ -59,6 +75,15 @@ static const char *lacks(enum kind gradient, enum kind evaluate, uint64_t featur
     gm_program_free(composed.programs.gradient);
     gm_program_free(composed.programs.evaluate);
     return what == NULL ? "nothing" : what;
+}
+
+Test(operations, an_old_broker_is_refused_for_shared_prefixes_in_steps_or_evaluations)
+{
+    const uint64_t old = GM_FEATURE_VERSION_3 - 1;
+    cr_assert_str_eq(lacks(PACKED, PACKED, old), "nothing");
+    cr_assert_str_eq(lacks(SHARED, PACKED, old), "version 3 of the job file");
+    cr_assert_str_eq(lacks(PACKED, SHARED, old), "version 3 of the job file");
+    cr_assert_str_eq(lacks(SHARED, SHARED, GM_FEATURES_ALL), "nothing");
 }
 
 Test(operations, an_old_broker_is_refused_for_those_of_any_program_of_a_job)
