@@ -48,6 +48,8 @@ enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
         .gradient_flops = fmax(1, (double)sizes.flops[GM_TASK_GRADIENT]),
         .traced_bytes_per_flop =
             traced_bytes_per_flop(recipe, programs, (double)sizes.cost.step_flops),
+        .gathered_bytes_per_flop = gm_speed_gathered_bytes(programs->gradient) /
+                                   fmax(1, (double)sizes.flops[GM_TASK_GRADIENT]),
         .trusted_init_flops = initialises ? (double)sizes.trusted_flops[GM_TASK_INIT] : 0,
         .trusted_sums_flops = gm_cost_sums_flops(recipe, programs)};
     for (uint32_t i = 0; i < recipe->param_count; i++) {
@@ -163,7 +165,7 @@ double gm_estimate_segment_s(const struct view *view, const struct gm_estimate_d
     const struct gm_estimate_job *job = view->job;
     const double flops = (double)job->sizes.cost.step_flops / gain_of(view, device);
     const double step_s = device->trusted && knows_twins(view, device)
-                              ? compute_s(device, flops)
+                              ? untraced_s(view, device, flops)
                               : traced_s(view, device, flops) +
                                     holding_s(view, traced_s(view, device, flops), audits / steps);
     return OPEN_S + fmax(steps * step_s + audits * gm_estimate_audit_s(view, device),
@@ -293,8 +295,8 @@ static struct plan trainer_plan(const struct view *view, const struct gm_estimat
                         .in_segments = true,
                         .lacks_second = twins && !trainer->trusted && second == NULL};
     if (second != NULL && replays > 0 && twins && knows_twins(view, second))
-        plan.seconds = fmax(plan.seconds, fetch_s(view, second) +
-                                              compute_s(second, flops) / gain_of(view, second));
+        plan.seconds = fmax(plan.seconds, fetch_s(view, second) + untraced_s(view, second, flops) /
+                                                                      gain_of(view, second));
     else if (second != NULL && replays > 0)
         plan.seconds =
             fmax(plan.seconds, work_s / count + traced_s(view, second, plan.checks_flops) /

@@ -17,7 +17,8 @@ struct gm_estimate_job {
     bool unpaid;      /* providers get nothing for its gradients, which cannot be verified */
     struct gm_job_sizes sizes;
     double gradient_flops;
-    double traced_bytes_per_flop; /* that a worker hashes during a step */
+    double traced_bytes_per_flop;   /* that a worker hashes during a step */
+    double gathered_bytes_per_flop; /* see gm_speed_gathered_bytes */
     /* What a trusted worker is paid for (job/cost.h): the initial state, unless the job has it, and
        a step's reductions and update, which for DiLoCo are the outer step. */
     double trusted_init_flops, trusted_sums_flops;

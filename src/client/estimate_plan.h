@@ -36,14 +36,28 @@ static inline double compute_s(const struct gm_estimate_device *device, double f
     return device->flops_per_s == 0 ? 0 : flops / (double)device->flops_per_s;
 }
 
-/* The same with the hashing of the trace, which the broker's rules do not count. */
+/* The broker's rules count neither the gathers of the job's steps nor the hashing of a trace. */
+static inline double steps_s(const struct view *view, const struct gm_estimate_device *device,
+                             double flops, double traced_bytes)
+{
+    const double rate = (double)device->flops_per_s;
+    if (device->flops_per_s == 0)
+        return 0;
+    return (gm_speed_task_ms(rate, flops, traced_bytes) +
+            gm_speed_gather_ms(rate, flops * view->job->gathered_bytes_per_flop)) /
+           1000;
+}
+
+static inline double untraced_s(const struct view *view, const struct gm_estimate_device *device,
+                                double flops)
+{
+    return steps_s(view, device, flops, 0);
+}
+
 static inline double traced_s(const struct view *view, const struct gm_estimate_device *device,
                               double flops)
 {
-    return device->flops_per_s == 0 ? 0
-                                    : gm_speed_task_ms((double)device->flops_per_s, flops,
-                                                       flops * view->job->traced_bytes_per_flop) /
-                                          1000;
+    return steps_s(view, device, flops, flops * view->job->traced_bytes_per_flop);
 }
 
 static inline double upload_s(const struct view *view, const struct gm_estimate_device *device,

@@ -2,9 +2,14 @@
 
 #include <math.h>
 
+#include "core/packed/packed.h"
+
 /* A CPU hashes a byte in the time of so many operations; a GPU is bound by its integer units,
    as in bench/gpu/count. */
 static const double HASH_FLOPS_PER_BYTE = 30, HASH_BYTES_PER_S_MAX = 2.28e12;
+
+/* The same for a byte of the device's memory, up to the bandwidth of an RTX 4090. */
+static const double MOVE_FLOPS_PER_BYTE = 15, MOVE_BYTES_PER_S_MAX = 0.92e12;
 
 /* Between device and host; hashing on one of the host's cores; checking an answer there. */
 static const double BUS_BYTES_PER_S = 10e9, OPEN_BYTES_PER_S = 2.5e9, CHECK_BYTES_PER_S = 40e6;
@@ -29,6 +34,33 @@ double gm_speed_task_ms(double flops_per_s, double flops, double traced_bytes)
 {
     const double hash_rate = fmin(flops_per_s / HASH_FLOPS_PER_BYTE, HASH_BYTES_PER_S_MAX);
     return 1000 * (flops / flops_per_s + traced_bytes / hash_rate);
+}
+
+static double bytes_of(const struct gm_program *program, gm_value value)
+{
+    return (double)gm_tensor_size_bytes(&program->values[value]);
+}
+
+/* A table is reshaped, which copies it, and so is its gradient, which is also cleared first. */
+double gm_speed_gathered_bytes(const struct gm_program *program)
+{
+    double bytes = 0;
+    if (!gm_packed_shares_prefixes(program))
+        return 0;
+    for (uint32_t i = 0; i < program->node_count; i++) {
+        const struct gm_node *node = &program->nodes[i];
+        if (node->op == GM_OP_EMBEDDING && node->inputs[0] >= program->input_count)
+            bytes +=
+                2 * (bytes_of(program, node->inputs[0]) + bytes_of(program, node->output_first));
+        if (node->op == GM_OP_EMBEDDING_GRAD)
+            bytes += bytes_of(program, node->inputs[1]) + 4 * bytes_of(program, node->output_first);
+    }
+    return bytes;
+}
+
+double gm_speed_gather_ms(double flops_per_s, double bytes)
+{
+    return 1000 * bytes / fmin(flops_per_s / MOVE_FLOPS_PER_BYTE, MOVE_BYTES_PER_S_MAX);
 }
 
 double gm_speed_copy_ms(uint64_t bytes)

@@ -14,6 +14,10 @@ enum {
 /* The bytes that a traced run of the program hashes. */
 double gm_speed_traced_bytes(const struct gm_program *program);
 double gm_speed_task_ms(double flops_per_s, double flops, double traced_bytes);
+/* The bytes that a task which shares prefixes reads and writes in its gathers and their gradients.
+   These have almost no operations, so they are unpaid, and their time comes on top. */
+double gm_speed_gathered_bytes(const struct gm_program *program);
+double gm_speed_gather_ms(double flops_per_s, double bytes);
 /* Between a device and its host. */
 double gm_speed_copy_ms(uint64_t bytes);
 /* What a step waits for a copy of its state, which is made beside its first gradient task. */
