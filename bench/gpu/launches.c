@@ -23,10 +23,31 @@ static void launch_print(const struct traffic_launch *launch)
            launch->flops);
 }
 
-/* `size` is a gradient's tokens, the operands of a sum, or the context of 64 answers. */
-static enum gm_status program_make(const char *kind, uint32_t size, enum gm_profile profile,
+/* `text` is ROWS,LENGTH,HEAD,DISTINCT. */
+static enum gm_status packed_make(const struct gm_model *model, const char *text,
+                                  struct gm_program **out)
+{
+    uint32_t numbers[4];
+    for (int i = 0; i < 4; i++) {
+        char *end;
+        numbers[i] = (uint32_t)strtoul(text, &end, 10);
+        if (*end != (i < 3 ? ',' : '\0'))
+            return GM_USAGE;
+        text = end + 1;
+    }
+    const struct gm_packed_shape shape = {.rows = numbers[0],
+                                          .length = numbers[1],
+                                          .head = numbers[2],
+                                          .longest = numbers[1],
+                                          .distinct = numbers[3]};
+    return gm_train_packed_program(model, NULL, GM_LOSS_WITH_GRADIENTS, &shape, out, NULL);
+}
+
+/* `sizes` is a gradient's tokens, the operands of a sum, the context of 64 answers, or a shape. */
+static enum gm_status program_make(const char *kind, const char *sizes, enum gm_profile profile,
                                    struct gm_program **out)
 {
+    const uint32_t size = (uint32_t)strtoul(sizes, NULL, 10);
     const struct gm_update_config update = {
         .optimizer =
             {.kind = GM_OPTIMIZER_ADAMW, .lr = 1e-4, .beta1 = 0.9, .beta2 = 0.95, .eps = 1e-8},
@@ -43,6 +64,8 @@ static enum gm_status program_make(const char *kind, uint32_t size, enum gm_prof
     enum gm_status status = GM_USAGE;
     if (strcmp(kind, "gradient") == 0)
         status = gm_train_grad_program(model, 1, size, out, NULL);
+    if (strcmp(kind, "packed") == 0)
+        status = packed_make(model, sizes, out);
     if (strcmp(kind, "update") == 0)
         status = gm_train_update_program(model, &update, size, out, NULL);
     if (strcmp(kind, "reduction") == 0)
@@ -58,9 +81,9 @@ int main(int argc, char **argv)
     enum gm_profile profile;
     struct gm_program *program;
     if (argc != 6 || !gm_profile_find(argv[1], &profile) ||
-        program_make(argv[4], (uint32_t)strtoul(argv[5], NULL, 10), profile, &program) != GM_OK) {
+        program_make(argv[4], argv[5], profile, &program) != GM_OK) {
         (void)fputs("usage: bench_launches PROFILE untraced|traced|audited GB "
-                    "gradient|reduction|update|decoding SIZE\n",
+                    "gradient|packed|reduction|update|decoding SIZE\n",
                     stderr);
         return 2;
     }
@@ -71,8 +94,11 @@ int main(int argc, char **argv)
     uint64_t needed_bytes;
     struct gm_plan *plan = traffic_plan(program, profile, trace, card_bytes, &needed_bytes);
     const struct traffic all = traffic_of(plan, &tuning, &options);
-    printf("{\"launches\": %" PRIu64 ", \"bytes\": %" PRIu64 ", \"simulated_trace_ms\": %.1f}\n",
-           all.launches, all.bytes, gm_speed_task_ms(INFINITY, 0, gm_speed_traced_bytes(program)));
+    printf("{\"launches\": %" PRIu64 ", \"bytes\": %" PRIu64
+           ", \"simulated_trace_ms\": %.1f, \"paid_flops\": %" PRIu64
+           ", \"gathered_bytes\": %.0f}\n",
+           all.launches, all.bytes, gm_speed_task_ms(INFINITY, 0, gm_speed_traced_bytes(program)),
+           gm_program_flops(program), gm_speed_gathered_bytes(program));
     gm_plan_free(plan);
     gm_program_free(program);
     return 0;
