@@ -275,7 +275,7 @@ const char *gm_market_broker_lacks(const struct gm_composed *composed, uint64_t 
     if (gm_diloco_is_outer(recipe) && (features & GM_FEATURE_DILOCO) == 0)
         lacks = "train.diloco";
     if (gm_evaluation_task_count(recipe) > 1 && (features & GM_FEATURE_VERSION_3) == 0)
-        lacks = "version 3 of the job file";
+        lacks = VERSION_3;
     if (recipe->fed && composed->job != NULL && composed->job->train.early_stopping != 0 &&
         (features & GM_FEATURE_HALT) == 0)
         lacks = "stopping GRPO early (train.early_stopping)";

@@ -20,6 +20,7 @@
 #include "client/terms.h"
 #include "hw/rate.h"
 #include "job/evaluation.h"
+#include "rules/speed.h"
 #include "train/compose/compose_words.h"
 #include "train/local/refusal.h"
 
@@ -112,7 +113,10 @@ static enum gm_status seconds_estimate(const struct gm_composed *composed,
     GM_TRY(gm_hw_rate_measure(placed->device, recipe->profile, &rate, err));
     double flops = step_flops * (double)composed->job->train.steps * rounds / recipe->shard_count;
     flops += gm_evaluation_job_operations(recipe, &composed->programs);
-    *out = flops / (MATMUL_SHARE * (double)rate);
+    const double gathered_bytes = gm_speed_gathered_bytes(composed->programs.gradient) *
+                                  (double)composed->job->train.steps * rounds;
+    *out = flops / (MATMUL_SHARE * (double)rate) +
+           gm_speed_gather_ms((double)rate, gathered_bytes) / 1000;
     return GM_OK;
 }
 
