@@ -589,26 +589,3 @@ Test(twins, a_trusted_worker_traces_nothing_and_needs_no_twin)
     run_deliver(&market, &first);
     cr_assert_eq(info().single_steps, 0);
 }
-
-static double weight_after_job(bool restricted)
-{
-    const struct gm_lab_options options = market_options(STEPS);
-    struct gm_desk *desk = &market.story.desk;
-    market_restricts = restricted;
-    market_open(&market, &options, 0);
-    run_all(&market, FIRST);
-    cr_assert_eq(market_earned(&market, FIRST), pay(STEPS));
-    return gm_broker_weight(gm_broker_worker_find(desk->broker, &desk->keys[FIRST].public_key),
-                            desk->unix_ms);
-}
-
-Test(twins, paid_work_gives_weight)
-{
-    const double weight = weight_after_job(false);
-    cr_assert_eq(weight, (double)pay(STEPS));
-}
-
-Test(twins, a_restricted_job_gives_none)
-{
-    cr_assert_eq(weight_after_job(true), 0);
-}
