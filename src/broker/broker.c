@@ -496,7 +496,7 @@ enum gm_status gm_broker_step(struct gm_broker *broker, const struct gm_broker_e
     broker->event = event;
     broker->out = out;
     broker->drawn = 0;
-    GM_TRY(gm_broker_suspension_note(broker));
+    GM_TRY(gm_broker_absence_note(broker));
     GM_TRY(reconcile(broker));
     if (broker->config.price != 0 && broker->ledger.book.terms.size_bytes == 0)
         GM_TRY(gm_broker_terms_tick(broker)); /* every lease names them */

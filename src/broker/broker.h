@@ -206,6 +206,7 @@ struct gm_broker_event {
     uint64_t size_bytes;                     /* STAGE */
     bool held;                               /* STAGE: the peer has brought all of it */
     const char *reason;                      /* PAUSE; one short line */
+    bool cut_off;                            /* TICK: its operator knows of a broken tunnel */
     const struct gm_broker_checked *checked; /* CHECKED; lives for the call */
     const struct gm_broker_notice *notices;  /* NOTICES; by partition */
     uint32_t partition;                      /* MAIL: the sender... */

@@ -179,8 +179,10 @@ static enum gm_status second_pass(struct gm_market_sim *sim, const struct gm_sim
         if (sim->now_ms < at->wakes_ms)
             continue;
         GM_TRY(broker_trouble(at, err));
-        GM_TRY(
-            gm_simulate_broker_event(at, &(struct gm_broker_event){.kind = GM_BROKER_TICK}, err));
+        struct gm_broker_event tick = {.kind = GM_BROKER_TICK,
+                                       .cut_off = at->cut_ms != 0 && sim->now_ms >= at->cut_ms &&
+                                                  sim->now_ms < at->online_ms};
+        GM_TRY(gm_simulate_broker_event(at, &tick, err));
         if (at->config.partition_count != 0)
             GM_TRY(gm_simulate_broker_exchange(at, err));
     }

@@ -228,6 +228,7 @@ struct gm_sim_broker {
     struct gm_broker_clock clock;
     uint64_t wakes_ms;  /* it is suspended until then, and requests queue up */
     uint64_t online_ms; /* its network is down until then, and requests are lost */
+    uint64_t cut_ms; /* of such a time: the pool reports a broken tunnel from then on; 0: never */
     uint64_t full_until_ms;
     uint64_t checkers_free_ms[GM_SIM_CHECKERS]; /* when each thread has done its checks */
     bool paused;

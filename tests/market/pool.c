@@ -79,6 +79,17 @@ uint64_t gm_sim_broker_suspend(struct gm_sim *sim)
     return sim->at->online_ms - market->now_ms;
 }
 
+/* The broker runs on, and its pool notices the cut when the hosts have missed some beats. */
+uint64_t gm_sim_tunnel_cut(struct gm_sim *sim)
+{
+    enum { NOTICE_MS = 2600 };
+    static const uint64_t lengths_ms[] = {4000, 25000, 300000, 840000};
+    const uint64_t length_ms = lengths_ms[gm_sim_random(sim) % 4];
+    sim->at->cut_ms = sim->market.now_ms + NOTICE_MS;
+    sim->at->online_ms = sim->market.now_ms + length_ms;
+    return length_ms;
+}
+
 bool gm_sim_broker_is_away(const struct gm_sim *sim)
 {
     return sim->market.now_ms < sim->at->wakes_ms || sim->market.now_ms < sim->at->online_ms;

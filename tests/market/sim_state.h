@@ -84,6 +84,8 @@ void gm_sim_pool_disturb(struct gm_sim *sim);
 void gm_sim_admit(struct gm_sim *sim, const struct gm_key *key, uint64_t roles);
 /* Suspends the only broker, and returns for how many milliseconds nobody can reach it. */
 uint64_t gm_sim_broker_suspend(struct gm_sim *sim);
+/* Cuts the tunnels of a pool with --ssh, and returns for how long. */
+uint64_t gm_sim_tunnel_cut(struct gm_sim *sim);
 bool gm_sim_broker_is_away(const struct gm_sim *sim);
 
 /* ---- credits (purse.c) ---- */

@@ -141,7 +141,7 @@ static bool card_is_at_work(const struct gm_broker *broker)
     return false;
 }
 
-static bool sleep_story(uint64_t seed)
+static bool absence_story(uint64_t seed, uint64_t (*leave)(struct gm_sim *sim))
 {
     struct gm_sim *sim = pool_open((enum kind)(seed % KIND_COUNT), seed, 0);
     const struct gm_broker *broker = gm_sim_broker(sim);
@@ -159,15 +159,30 @@ static bool sleep_story(uint64_t seed)
         trust = verified;
         progress = gm_broker_job_progress(job);
         if (sleeps < 3 && !gm_sim_broker_is_away(sim) && card_is_at_work(broker) && below(4) == 0)
-            sleeps += gm_sim_broker_suspend(sim) > 0;
+            sleeps += leave(sim) > 0;
     }
     pool_close(sim, GM_JOB_DONE);
     return sleeps > 0;
 }
 
+static bool sleep_story(uint64_t seed)
+{
+    return absence_story(seed, gm_sim_broker_suspend);
+}
+
+static bool cut_story(uint64_t seed)
+{
+    return absence_story(seed, gm_sim_tunnel_cut);
+}
+
 Test(pool, no_worker_loses_anything_because_the_broker_was_suspended)
 {
     seeds_try(sleep_story);
+}
+
+Test(pool, no_worker_loses_anything_because_its_tunnel_was_cut)
+{
+    seeds_try(cut_story);
 }
 
 /* ---- the slow CPU ---- */

@@ -153,7 +153,8 @@ static const char *pause_reason(const struct gm_broker_runner *runner, uint64_t 
 
 static enum gm_status tick(struct gm_broker_runner *runner, uint64_t now_ms)
 {
-    struct gm_broker_event event = {.kind = GM_BROKER_TICK};
+    struct gm_broker_event event = {.kind = GM_BROKER_TICK,
+                                    .cut_off = atomic_exchange(&runner->cut_off, false)};
     GM_TRY(step(runner, &event));
     const char *reason = pause_reason(runner, now_ms);
     if ((reason != NULL) != runner->paused) {
@@ -237,7 +238,7 @@ static enum gm_status batch_step(struct gm_broker_runner *runner, struct gm_brok
         status = calls_step(runner, list, true);
     uint64_t now_ms = gm_broker_now_ms();
     atomic_store(&runner->alive_ms, now_ms);
-    bool due = now_ms >= runner->tick_ms ||
+    bool due = now_ms >= runner->tick_ms || atomic_load(&runner->cut_off) ||
                gm_broker_wait_ms(runner->broker, gm_broker_time_now().mono_ms) == 0;
     if (status == GM_OK && due) {
         runner->tick_ms = now_ms + tick_wait_ms(runner);
@@ -538,6 +539,11 @@ void gm_broker_runner_stop(struct gm_broker_runner *runner)
     gm_broker_queue_close(&runner->looks);
     gm_broker_queue_close(&runner->blob_queue);
     gm_broker_queue_close(&runner->rescans);
+}
+
+void gm_broker_runner_excuse(struct gm_broker_runner *runner)
+{
+    atomic_store(&runner->cut_off, true);
 }
 
 uint16_t gm_broker_runner_port(const struct gm_broker_runner *runner)

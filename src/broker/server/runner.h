@@ -55,6 +55,9 @@ enum gm_status gm_broker_runner_run(struct gm_broker_runner *runner,
                                     struct gm_error *err) GM_MUST_USE;
 /* From any thread, not from a signal handler. */
 void gm_broker_runner_stop(struct gm_broker_runner *runner);
+/* Says that workers cannot reach the broker, so that the next GM_BROKER_RETURN_MS count against
+   none of them. From any thread. */
+void gm_broker_runner_excuse(struct gm_broker_runner *runner);
 void gm_broker_runner_free(struct gm_broker_runner *runner); /* after run; NULL is allowed */
 
 #endif

@@ -153,6 +153,7 @@ struct gm_broker_runner {
     _Atomic uint64_t blob_in_bytes, blob_out_bytes; /* that came and went since the start */
     char *log_folder;
     atomic_bool stopped;
+    atomic_bool cut_off;            /* for the next tick */
     uint64_t database_until_ms;     /* a write to PostgreSQL failed: no leases before */
     _Atomic uint64_t full_until_ms; /* something did not fit the disk: no leases before */
 

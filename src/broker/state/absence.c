@@ -4,11 +4,13 @@
 #include "base/text.h"
 #include "broker/state/query.h"
 #include "broker/state/segment/phase.h"
+#include "message/heartbeat.h"
 
-/* Workers retry less often the longer an outage lasts, and a laptop has to find its network. */
-enum { RETURN_TIMES = 4, RETURN_MS_MAX = 60000 };
+enum { RETURN_TIMES = 4 }; /* of a short suspension */
 
-void gm_broker_absence_excuse(struct gm_broker *broker, uint64_t span_ms)
+/* Nobody has to be heard in the next `span_ms`, and open leases get that time in addition. Spans
+   that overlap count once. */
+static void absence_excuse(struct gm_broker *broker, uint64_t span_ms)
 {
     struct gm_broker_absence *absence = &broker->absence;
     const uint64_t now_ms = broker->event->now.mono_ms;
@@ -41,9 +43,11 @@ static void dates_move(struct gm_broker_lease *lease, uint64_t suspended_ms)
     gm_broker_mark_set(&lease->mark);
 }
 
-enum gm_status gm_broker_suspension_note(struct gm_broker *broker)
+enum gm_status gm_broker_absence_note(struct gm_broker *broker)
 {
     char text[GM_TEXT_SIZE_CHARS];
+    if (broker->event->cut_off)
+        absence_excuse(broker, GM_BROKER_RETURN_MS);
     if (broker->event->now.suspended_ms <= broker->absence.suspended_ms)
         return GM_OK;
     const uint64_t suspended_ms = broker->event->now.suspended_ms - broker->absence.suspended_ms;
@@ -56,7 +60,7 @@ enum gm_status gm_broker_suspension_note(struct gm_broker *broker)
             lease->upload_mono_ms = 0;
         }
     }
-    gm_broker_absence_excuse(broker, gm_u64_min(RETURN_TIMES * suspended_ms, RETURN_MS_MAX));
+    absence_excuse(broker, gm_u64_min(RETURN_TIMES * suspended_ms, GM_BROKER_RETURN_MS));
     return gm_broker_out_line(broker->out, GM_LOG_INFO,
                               "the broker was suspended for %s, which counts against no worker",
                               gm_text_from_seconds(text, (double)suspended_ms / 1000));

@@ -44,6 +44,15 @@ static void stop_heard(void *ctx)
         gm_broker_runner_stop(runner);
 }
 
+/* A pool sends SIGUSR1 while a tunnel to one of its hosts is down. */
+static void outage_heard(void *ctx, bool is_outage)
+{
+    struct broker *broker = ctx;
+    struct gm_broker_runner *runner = atomic_load(&broker->runner);
+    if (runner != NULL && is_outage)
+        gm_broker_runner_excuse(runner);
+}
+
 static enum gm_status house_read(struct broker *broker, struct gm_error *err)
 {
     GM_TRY(gm_args_keys(broker->args, "--house", broker->house, &broker->house_count, err));
@@ -285,8 +294,8 @@ static enum gm_status broker_do(struct broker *broker, struct gm_error *err)
     config.http_token = broker->token[0] != '\0' ? broker->token : NULL;
     GM_TRY(rules_make(broker, &config.rules, err));
     GM_TRY(partitions_read(broker->args, &config, err));
-    GM_TRY(gm_stop_start(&broker->stop, (struct gm_stop_calls){.heard = stop_heard, .ctx = broker},
-                         err));
+    const struct gm_stop_calls calls = {.heard = stop_heard, .pause = outage_heard, .ctx = broker};
+    GM_TRY(gm_stop_start(&broker->stop, calls, err));
     broker->stopping = true;
     struct gm_broker_runner *runner;
     enum gm_status status = gm_broker_runner_new(&config, &runner, err);
