@@ -1,8 +1,13 @@
 # shellcheck shell=sh
 # Which nvcc suits this machine's NVIDIA driver and cards. The script that reads this one sets $root to the clone.
 
-# Under sudo, WSL2's folder is not in PATH.
+# Under sudo, WSL2's folder is not in PATH. GM_GPUS describes another machine's cards and driver, as in "75,89 550".
 gpus_ask() { # FIELD
+    case ${GM_GPUS:-}:$1 in
+        :*) ;;
+        *:compute_cap) echo "${GM_GPUS% *}" | tr , '\n' && return ;;
+        *) echo "${GM_GPUS#* }" && return ;;
+    esac
     PATH=$PATH:/usr/lib/wsl/lib nvidia-smi --query-gpu="$1" --format=csv,noheader 2>/dev/null
 }
 

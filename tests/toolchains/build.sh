@@ -32,6 +32,12 @@ ubuntu22_check() {
     LD_LIBRARY_PATH=build/tests/cuda/fake/lib build-venv/bin/gradmill devices --no-test | grep '^cuda:0' ||
         fail "pip has built no CUDA kernels"
 
+    # Its kernels are for the host's card, and not for the one that this machine shows.
+    XDG_CACHE_HOME=$PWD/cache ./run portable 89 550 | tee portable.log
+    grep -q 'CUDA kernels: sm_89 .*driver 525' portable.log || fail "the portable build is not for that host"
+    ! grep 'needs glibc' portable.log || fail "the portable build needs a newer system"
+    cache/gradmill/portable/*/bin/gradmill selftest --quick >/dev/null || fail "the portable build computes wrongly"
+
     env -u GM_SKIPS ./run check
     warnings_refuse
 }
