@@ -15,6 +15,8 @@ from ._library import Listener, Record, StrPath, options, text
 from ._market import Broker
 from ._progress import Progress
 
+_OPTIONS = ("ssh", *_job.DEVICE_OPTIONS)
+
 
 def init(
     base: StrPath,
@@ -27,7 +29,7 @@ def init(
     on_event: Listener | None = None,
     **settings: Any,
 ) -> Record:
-    """Writes the job file `out` for this machine or for `broker`, as `gradmill init` does.
+    """Writes the job file `out` for this machine, for `broker`, or for the hosts of `ssh`.
 
     `data` and `settings` are as for `train`, but `data` may also be a folder, Arrow files or
     hf://datasets/ORG/NAME. Rows and converted tables are saved beside the job file. The result has
@@ -35,7 +37,7 @@ def init(
     """
     path, watch = Path(out).expanduser(), Progress(progress, cancel, on_event)
     given = {"base": base, "data": "a path" if _data.is_path(data) else data}  # tables stay files
-    job = _job.JobFile(None, {**settings, **given}, _job.DEVICE_OPTIONS, watch)
+    job = _job.JobFile(None, {**settings, **given}, _OPTIONS, watch)
     fields = job.changed_fields()
     written: list[Path] = []
     try:
@@ -49,7 +51,7 @@ def init(
             fields[_job.FIELDS[what]] = file.name
         source = written[0] if "data" in job.rows else _data.splits(data)[0]
         del fields["model.base"], fields["data.path"]
-        chosen = {name: settings.get(name) for name in _job.DEVICE_OPTIONS}
+        chosen = {name: settings.get(name) for name in _OPTIONS}
         chosen |= {"out": path, "set": [f"{k}={_value(k, v)}" for k, v in fields.items()]}
         return _write(base, source, path.parent, broker, chosen, watch)
     except BaseException:

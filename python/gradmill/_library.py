@@ -175,7 +175,9 @@ class _Call:
         self._handle = handle
         self._reword = reword
         self._events: queue.SimpleQueue[Record | None] = queue.SimpleQueue()
+        # Other threads of the library may have events while a reward function runs.
         self._handled: queue.SimpleQueue[None] = queue.SimpleQueue()
+        self._scored: queue.SimpleQueue[None] = queue.SimpleQueue()
         self._ended = threading.Event()
         self._cancelled = False
         self._abandoned = False
@@ -200,7 +202,7 @@ class _Call:
         request = {"event": "reward", **_record(_Pointer(batch))}
         if not self._abandoned:
             self._events.put(request)
-            self._handled.get()
+            self._scored.get()
         if "rewards" not in request:
             return _CANCELLED
         for i, reward in enumerate(request["rewards"]):
@@ -281,7 +283,7 @@ class _Call:
             if cancel is not None and cancel.is_set():
                 self._cancel()
             if event:
-                self._handled.put(None)
+                (self._scored if event["event"] == "reward" else self._handled).put(None)
 
     def run(self, cancel: threading.Event | None, listener: Listener | None) -> Record:
         self._cancelled = cancel is not None and cancel.is_set()
@@ -293,6 +295,7 @@ class _Call:
             self._cancel()
             self._abandoned = True
             self._handled.put(None)
+            self._scored.put(None)
             # This waits for the checkpoint. Another Ctrl-C ends the wait, but not the saving.
             while thread.is_alive() and not self._ended.wait(_POLL_S):
                 pass

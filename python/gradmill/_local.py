@@ -16,7 +16,7 @@ from ._library import Handle, Listener, Record, StrPath, call, logger, options, 
 from ._progress import Callback, Progress
 
 TRAIN_OPTIONS = (
-    *("keep_checkpoints", "merge", "half", "overwrite", "profile_out"),
+    *("keep_checkpoints", "merge", "half", "overwrite", "profile_out", "ssh"),
     *_job.DEVICE_OPTIONS,
 )
 
@@ -88,6 +88,9 @@ def train(
 
     With `objective="grpo"`, `data` holds prompts, and `reward(prompts, completions, **columns)`
     returns a number for each answer, as in TRL.
+
+    `ssh` names a host, or a list of hosts, that train instead of this machine. Reward functions
+    still run here, and after an interruption the same call goes on.
     """
     folder = Path(out).expanduser().absolute()
     if _data.is_path(resume):
@@ -109,7 +112,8 @@ def train(
     job_file.of_keywords = of_keywords
     if reward is not None and not job_file.rewarded:
         raise error("USAGE", 'reward= needs objective="grpo"')
-    watch.scorer = None if reward is None else _reward.Scorer(reward)
+    remedy = ["the same call"] if settings.get("ssh") else []
+    watch.scorer = None if reward is None else _reward.Scorer(reward, *remedy)
     saved_before = _has_state(folder)
     try:
         job_file.write(folder, bool(settings.get("overwrite")))
@@ -126,7 +130,7 @@ def train(
 
 
 def _has_state(folder: Path) -> bool:
-    return (folder / "state/checkpoint.cbor").is_file()
+    return (folder / "state/checkpoint.cbor").is_file() or (folder / "pool/state.db").is_file()
 
 
 def _stopped_run(folder: Path) -> Record:

@@ -21,12 +21,15 @@ gm_library(NAME gm_api FOLDER api
           verify/token_text.c verify/token_text_broker.c verify/token_text_facts.c
           verify/token_text_json.c verify/token_text_worker.c verify/verify.c verify/verify_fraud.c
           verify/job_checks.c verify/verify_job.c verify/verify_papers.c verify/verify_report.c
-          dir_lock.c http_options.c price_hook.c pool/pool.c pool/rules.c
+          dir_lock.c http_options.c executable.c option_list.c price_hook.c
+          pool/host_attend.c pool/host_check.c pool/hosts.c pool/job_needs.c pool/pool.c pool/portable.c pool/private.c
+          pool/processes.c pool/rules.c pool/train.c
           worker/earnings_feed.c worker/earnings_view.c worker/events.c worker/folder.c
           worker/job_policy.c worker/join.c worker/lending.c worker/owner.c worker/slots_view.c worker/pages.c
           worker/run.c worker/worker.c
   DEPENDS gm_settlement gm_base gm_trust gm_hub gm_core gm_hw gm_pricing gm_model gm_conformance gm_data gm_job gm_proof gm_wire
-          gm_client gm_worker_server gm_limits_server gm_web PkgConfig::JANSSON)
+          gm_client gm_worker_server gm_limits_server gm_web gm_ssh PkgConfig::JANSSON
+  PRIVATE ${CMAKE_DL_LIBS})
 target_include_directories(gm_api PUBLIC ${PROJECT_SOURCE_DIR}/include)
 target_link_libraries(gm_api PUBLIC gm_registry)
-set_source_files_properties(price_hook.c PROPERTIES COMPILE_DEFINITIONS _GNU_SOURCE)
+set_source_files_properties(executable.c price_hook.c PROPERTIES COMPILE_DEFINITIONS _GNU_SOURCE)

@@ -203,6 +203,26 @@ void gm_call_event(struct gm_call *call, json_t *event)
     gm_record_fini(&record);
 }
 
+static void event_pass(void *call, const gradmill_record *event)
+{
+    gm_call_event(call, json_incref(event->object));
+}
+
+static gradmill_status reward_pass(void *user, const gradmill_record *batch, double *rewards,
+                                   size_t count)
+{
+    const gradmill_context *outer = ((const struct gm_call *)user)->context;
+    return outer->reward(outer->user, batch, rewards, count);
+}
+
+gradmill_context *gm_call_context_new(struct gm_call *call)
+{
+    gradmill_context *inner = gradmill_context_new(event_pass, call);
+    gradmill_context_set_reward(inner, gm_call_has_reward(call) ? reward_pass : NULL);
+    gradmill_context_set_reward_names(inner, call->context->reward_names);
+    return inner;
+}
+
 bool gm_call_has_reward(const struct gm_call *call)
 {
     return call->context->reward != NULL;

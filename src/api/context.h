@@ -36,6 +36,10 @@ void gm_call_log(struct gm_call *call, enum gm_log_level level, const char *form
 /* Such an event for each of the warnings. */
 void gm_call_warn(struct gm_call *call, const struct gm_warnings *warnings);
 
+/* A context with which the call makes calls of its own. It has the call's callback and reward
+   function, but is not cancelled with it. NULL without memory. */
+gradmill_context *gm_call_context_new(struct gm_call *call);
+
 bool gm_call_has_reward(const struct gm_call *call);
 /* *count is 0 if the function has no names. */
 const char *const *gm_call_reward_names(const struct gm_call *call, size_t *count);

@@ -31,6 +31,7 @@ static const struct row {
     {"fetch", "with --state", "--merge --half --rewards"},
     {"generate", "with --chat", "--prompt-tokens"},
     {"init", "for a broker", DEVICE},
+    {"init", "for other hosts", DEVICE " " MARKET},
     {"init", "for this machine", MARKET},
     {"log", "with key", "all but --state --json"},
     {"log", "with witness", "all but --state --follow --vkey --json"},

@@ -1,4 +1,4 @@
-/* The option with which several verbs change a job file's settings. */
+/* The options with which several verbs change a job file's settings. */
 #ifndef GM_API_JOB_OPTIONS_H
 #define GM_API_JOB_OPTIONS_H
 
@@ -11,6 +11,14 @@
             "change a field of the job file, such as train.epochs=2; may be given several times",  \
             NULL                                                                                   \
     }
+
+/* clang-format off */
+#define GM_SWEEP_OPTION                                                                            \
+    {"--sweep", "FIELD=VALUES",                                                                    \
+     "run a job for each value, as in train.optimizer.lr=1e-4,3e-4, in a subfolder of --out, and " \
+     "compare them; may be given several times, for a grid of at most 32 jobs",                    \
+     NULL}
+/* clang-format on */
 
 /* The job file at `path` with every --set. */
 struct gm_job_source gm_args_job(const struct gm_args *args, const char *path);

@@ -1,7 +1,6 @@
 #include "api/price_hook.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <locale.h>
 #include <math.h>
 #include <poll.h>
@@ -9,15 +8,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include "base/child.h"
 #include "base/clock.h"
-#include "base/file.h"
 
-enum { OUTPUT_MAX = 256, LOOK_MS = 20, CANNOT_START = 127 };
-enum { CLOSE_RANGE = 436 }; /* the system call, on every architecture; older C libraries lack it */
+enum { OUTPUT_MAX = 256, LOOK_MS = 20 };
 
 struct hook {
     const char *name;
@@ -33,68 +30,26 @@ struct hook {
 
 /* ---- starting ---- */
 
-/* Between vfork and exec, with all signals blocked: only system calls. No handler of the host may
-   run here, and none of its descriptors but standard error is passed on. */
-static _Noreturn void child_become(char *const *argv, int input, int output, pid_t parent)
-{
-    sigset_t none;
-    (void)prctl(PR_SET_PDEATHSIG, SIGKILL);
-    if (getppid() != parent)
-        _exit(CANNOT_START);
-    (void)setpgid(0, 0);
-    (void)dup2(input, STDIN_FILENO);
-    (void)dup2(output, STDOUT_FILENO);
-    (void)fcntl(STDIN_FILENO, F_SETFD, 0); /* dup2 does nothing if the host had closed it */
-    (void)syscall(CLOSE_RANGE, STDERR_FILENO + 1, ~0U, 0);
-    for (int number = 1; number < NSIG; number++)
-        (void)signal(number, SIG_DFL);
-    (void)sigemptyset(&none);
-    (void)sigprocmask(SIG_SETMASK, &none, NULL);
-    (void)execvp(argv[0], argv);
-    _exit(CANNOT_START);
-}
-
-/* fork would run the host's atfork handlers and copy its page tables, and posix_spawn cannot make
-   the command end with us. */
-static pid_t child_start(char *const *argv, int input, int output)
-{
-    sigset_t all, before;
-    const pid_t parent = getpid();
-    (void)sigfillset(&all);
-    (void)pthread_sigmask(SIG_SETMASK, &all, &before);
-    const pid_t pid = vfork();
-    if (pid == 0)
-        child_become(argv, input, output, parent);
-    (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
-    return pid;
-}
-
-static void end_close(int *fd)
-{
-    if (*fd >= 0)
-        (void)close(*fd);
-    *fd = -1;
-}
-
 static enum gm_status hook_start(struct hook *hook, const char *const *argv, struct gm_error *err)
 {
-    char *args[GM_PRICE_HOOK_ARGS_MAX + 1] = {NULL};
+    struct gm_child child = {0};
     int input[2] = {-1, -1}, output[2] = {-1, -1};
-    for (size_t i = 0; argv[i] != NULL; i++)
-        args[i] = (char *)(size_t)argv[i]; /* execvp takes char *, and changes nothing */
-    bool piped = pipe2(input, O_CLOEXEC) == 0 && pipe2(output, O_CLOEXEC) == 0;
-    hook->pid = piped ? child_start(args, input[0], output[1]) : -1;
-    int error_number = errno;
-    end_close(&input[0]);
-    end_close(&output[1]);
+    enum gm_status status = gm_child_pipe(input, 1, err);
+    if (status == GM_OK)
+        status = gm_child_pipe(output, 0, err);
+    const struct gm_child_setup setup = {.program = argv[0],
+                                         .words = argv,
+                                         .input = input[0],
+                                         .output = output[1],
+                                         .errors = STDERR_FILENO};
+    if (status == GM_OK)
+        status = gm_child_spawn(&child, &setup, err);
+    gm_child_pipe_close(&input[0]);
+    gm_child_pipe_close(&output[1]);
+    hook->pid = child.pid;
     hook->to = input[1];
     hook->from = output[0];
-    if (hook->pid < 0)
-        return gm_error_errno(err, error_number, hook->name, "cannot start it");
-    (void)setpgid(hook->pid, hook->pid); /* whoever of the two comes first */
-    (void)fcntl(hook->to, F_SETFL, O_NONBLOCK);
-    (void)fcntl(hook->from, F_SETFL, O_NONBLOCK);
-    return GM_OK;
+    return status;
 }
 
 /* ---- talking ---- */
@@ -111,7 +66,7 @@ static void input_give(struct hook *hook)
             break;
         hook->written += (size_t)count;
     }
-    end_close(&hook->to);
+    gm_child_pipe_close(&hook->to);
 }
 
 static void output_take(struct hook *hook)
@@ -122,7 +77,7 @@ static void output_take(struct hook *hook)
         if (count < 0 && (errno == EAGAIN || errno == EINTR))
             return;
         if (count <= 0) {
-            end_close(&hook->from);
+            gm_child_pipe_close(&hook->from);
             return;
         }
         hook->too_much = hook->output_size + (size_t)count >= OUTPUT_MAX;
@@ -154,8 +109,8 @@ static void hook_end(struct hook *hook)
     while (!hook->ended && waitpid(hook->pid, &hook->state, 0) < 0 && errno == EINTR)
         continue;
     hook->ended = true;
-    end_close(&hook->to);
-    end_close(&hook->from);
+    gm_child_pipe_close(&hook->to);
+    gm_child_pipe_close(&hook->from);
 }
 
 /* ---- the number ---- */
@@ -197,9 +152,9 @@ static enum gm_status result_read(struct hook *hook, bool over, uint64_t limit_m
     if (WIFSIGNALED(hook->state))
         return gm_error_set(err, GM_INVALID, "%s: ended by signal %d", hook->name,
                             WTERMSIG(hook->state));
-    if (WEXITSTATUS(hook->state) == CANNOT_START)
+    if (WEXITSTATUS(hook->state) == GM_CHILD_CANNOT_START)
         return gm_error_set(err, GM_NOT_FOUND, "%s: cannot be started, or ended with exit code %d",
-                            hook->name, CANNOT_START);
+                            hook->name, GM_CHILD_CANNOT_START);
     if (WEXITSTATUS(hook->state) != 0)
         return gm_error_set(err, GM_INVALID, "%s: ended with exit code %d", hook->name,
                             WEXITSTATUS(hook->state));
@@ -219,7 +174,7 @@ enum gm_status gm_price_hook(const char *const *argv, struct gm_bytes input, uin
         hook_end(&hook);
         status = result_read(&hook, over, limit_ms, out, err);
     }
-    end_close(&hook.to);
-    end_close(&hook.from);
+    gm_child_pipe_close(&hook.to);
+    gm_child_pipe_close(&hook.from);
     return status;
 }

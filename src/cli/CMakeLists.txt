@@ -6,16 +6,16 @@ gm_program(NAME gradmill
           buyer/amount.c buyer/budget.c buyer/cancel.c buyer/explain.c buyer/fetch.c buyer/offers.c
           buyer/broker_call.c buyer/recheck.c buyer/status.c buyer/submit.c buyer/watch.c
           buyer/priority.c buyer/share.c buyer/sweep.c operator/quota_options.c
-          demo/children.c demo/demo.c demo/demo_stage.c
+          demo/demo.c demo/demo_stage.c
           hardware/bench.c hardware/bench_print.c
           hardware/devices.c hardware/price.c
           hardware/selftest.c hardware/selftest_bench.c
           hardware/selftest_report.c
           local/generate.c local/generate_file.c local/grad.c local/grad_write.c local/dry_run.c
           local/convert.c local/init.c local/merge.c
-          local/pull.c local/train.c local/stoppable.c
+          local/pull.c local/train.c local/train_ssh.c local/stoppable.c
           operator/broker.c operator/broker_backup.c operator/members.c operator/segment_options.c operator/simulate.c
-          operator/pool_processes.c operator/up.c
+          operator/up.c
           provider/control_client.c provider/data.c
           provider/pause.c provider/top.c
           provider/worker_folder.c hardware/price_broker.c

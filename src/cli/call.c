@@ -7,34 +7,6 @@
 #include "base/plain_text.h"
 #include "cli/progress.h"
 
-enum gm_status gm_cli_options_pick(struct gm_cli_options *out, const struct gm_args *args,
-                                   const struct gm_option *table, struct gm_error *err)
-{
-    size_t starts[GM_ARGS_VALUES_MAX], count = 0;
-    *out = (struct gm_cli_options){.list = {NULL}};
-    gm_buf_init(&out->text, SIZE_MAX);
-    for (size_t i = 0; i < args->repeat_count && table != NULL; i++) {
-        const char *name = args->repeats[i].name + 2, *value = args->repeats[i].value;
-        const struct gm_option *option = gm_option_find(table, name, strlen(name));
-        if (option == NULL)
-            continue;
-        starts[count++] = out->text.size_bytes;
-        gm_buf_append(&out->text, name, strlen(name));
-        gm_buf_append(&out->text, "=", option->value != NULL);
-        gm_buf_append(&out->text, value, strlen(value) + 1);
-    }
-    if (out->text.status != GM_OK)
-        return gm_error_set(err, out->text.status, "not enough memory");
-    for (size_t i = 0; i < count; i++)
-        out->list[i] = (const char *)out->text.data + starts[i];
-    return GM_OK;
-}
-
-void gm_cli_options_fini(struct gm_cli_options *options)
-{
-    gm_buf_fini(&options->text);
-}
-
 static void event_show(void *user, const gradmill_record *event)
 {
     struct gm_cli_call *call = user;
@@ -53,8 +25,8 @@ enum gm_status gm_cli_call_run(struct gm_cli_call *call, const struct gm_option 
                                enum gm_status (*work)(struct gm_cli_call *call),
                                struct gm_error *err)
 {
-    struct gm_cli_options options;
-    enum gm_status status = gm_cli_options_pick(&options, call->args, table, err);
+    struct gm_option_list options;
+    enum gm_status status = gm_option_list_pick(&options, call->args, table, err);
     call->context = gradmill_context_new(event_show, call);
     call->options = options.list;
     call->err = err;
@@ -62,7 +34,7 @@ enum gm_status gm_cli_call_run(struct gm_cli_call *call, const struct gm_option 
         status = call->context != NULL ? work(call)
                                        : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     gradmill_context_free(call->context);
-    gm_cli_options_fini(&options);
+    gm_option_list_fini(&options);
     return status;
 }
 

@@ -3,20 +3,8 @@
 #ifndef GM_CLI_CALL_H
 #define GM_CLI_CALL_H
 
-#include "api/args.h"
+#include "api/option_list.h"
 #include "api/record.h"
-#include "base/bytes.h"
-
-/* A verb's options that one function of the library takes. */
-struct gm_cli_options {
-    const char *list[GM_ARGS_VALUES_MAX + 1];
-    struct gm_buf text;
-};
-
-/* Those of the command line that are in `table`; the library reads the environment itself. */
-enum gm_status gm_cli_options_pick(struct gm_cli_options *out, const struct gm_args *args,
-                                   const struct gm_option *table, struct gm_error *err) GM_MUST_USE;
-void gm_cli_options_fini(struct gm_cli_options *options); /* zeroed is allowed */
 
 struct gm_cli_call {
     const struct gm_args *args;

@@ -304,6 +304,8 @@ static enum gm_status weights_find(struct pull *pull, struct gm_error *err)
 static enum gm_status config_check(struct pull *pull, struct gm_error *err)
 {
     GM_TRY(file_get(pull, &pull->files[0], err));
+    if (pull->watch->config_check == NULL)
+        return GM_OK;
     char *path = gm_path_join(pull->snapshot, CONFIG);
     const enum gm_status status = path != NULL
                                       ? pull->watch->config_check(pull->watch->ctx, path, err)

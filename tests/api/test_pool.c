@@ -81,3 +81,58 @@ Test(pool, a_machine_whose_label_becomes_known_has_neither_left_nor_arrived)
     json_decref(lists[0]);
     json_decref(lists[1]);
 }
+
+/* ---- outages ---- */
+
+enum { POLL_MS = 100, MINUTE_MS = 60000, RETURN_MS = 60000 };
+
+/* Polls a host that is silent from `*now_ms` on, and returns for how long the broker excuses it. */
+static uint64_t silence_pass(struct gm_outage *outage, uint64_t *now_ms, uint64_t length_ms)
+{
+    const uint64_t heard_ms = *now_ms;
+    uint64_t excused_ms = 0;
+    for (; *now_ms < heard_ms + length_ms; *now_ms += POLL_MS) {
+        const uint64_t from_ms = outage->until_ms > *now_ms ? outage->until_ms : *now_ms;
+        if (gm_outage_excuse(outage, heard_ms, *now_ms))
+            excused_ms += *now_ms + RETURN_MS - from_ms;
+    }
+    return excused_ms;
+}
+
+Test(pool, a_cut_is_excused_before_three_heartbeats_are_missed_and_until_after_its_end)
+{
+    struct gm_outage outage = {0};
+    uint64_t now_ms = 1000;
+    cr_assert_not(gm_outage_excuse(&outage, 0, MINUTE_MS), "no worker runs there");
+    cr_assert_eq(silence_pass(&outage, &now_ms, 2000), 0);
+    cr_assert_gt(silence_pass(&outage, &now_ms, 3000), 0);
+    cr_assert_geq(silence_pass(&outage, &now_ms, 5 * MINUTE_MS), 5 * MINUTE_MS - 5000);
+    cr_assert_geq(outage.until_ms, now_ms + 50000);
+}
+
+Test(pool, a_host_that_stays_away_is_excused_only_for_its_allowance)
+{
+    struct gm_outage outage = {0};
+    uint64_t now_ms = 1000;
+    const uint64_t excused_ms = silence_pass(&outage, &now_ms, 600 * MINUTE_MS);
+    cr_assert(excused_ms > GM_OUTAGE_ALLOWANCE_MS - 10000 && excused_ms <= GM_OUTAGE_ALLOWANCE_MS);
+}
+
+Test(pool, a_host_that_keeps_cutting_its_tunnel_stalls_only_a_fifth_of_the_time)
+{
+    for (uint64_t cut_ms = 3000; cut_ms < 60 * MINUTE_MS; cut_ms *= 7) {
+        struct gm_outage outage = {0};
+        uint64_t now_ms = 1000, excused_ms = 0;
+        for (; now_ms < 1200 * MINUTE_MS; now_ms += 1000)
+            excused_ms += silence_pass(&outage, &now_ms, cut_ms);
+        cr_assert_leq(excused_ms, GM_OUTAGE_ALLOWANCE_MS + now_ms / 5);
+        cr_assert_gt(excused_ms, 2 * GM_OUTAGE_ALLOWANCE_MS, "the allowance does not return");
+    }
+}
+
+Test(pool, the_sleep_of_this_machine_uses_no_allowance)
+{
+    struct gm_outage outage = {0};
+    cr_assert(gm_outage_excuse(&outage, 1000, 600 * MINUTE_MS));
+    cr_assert_eq(outage.used_ms, RETURN_MS);
+}

@@ -12,6 +12,7 @@
 #include "api/local/train_devices.h"
 #include "api/market/buyer.h"
 #include "api/market/quote.h"
+#include "api/pool/private.h"
 #include "backend/share.h"
 #include "base/file.h"
 #include "base/mem.h"
@@ -204,6 +205,62 @@ static enum gm_status broker_plan(struct gm_buyer *buyer, struct gm_error *err)
     return GM_OK;
 }
 
+/* ---- for hosts ---- */
+
+static void warning_log(void *call, const char *line)
+{
+    const char *warning = gm_warning_text(line);
+    gm_call_log(call, GM_LOG_WARN, "%s", warning != NULL ? warning : line);
+}
+
+/* Every host that is paid for should be able to work, so the least memory stands for all. Beside
+   GPUs, CPUs are left out. */
+static size_t cards_list(const struct gm_host_devices *hosts, size_t host_count,
+                         struct gm_init_card *out)
+{
+    uint64_t memory_bytes = UINT64_MAX, host_bytes = UINT64_MAX;
+    uint32_t gpu_count = 0;
+    size_t count = 0;
+    for (size_t i = 0; i < host_count; i++)
+        gpu_count += hosts[i].gpu_count;
+    for (const struct gm_host_devices *host = hosts; host < hosts + host_count; host++) {
+        if (gpu_count > 0 && host->gpu_count == 0)
+            continue;
+        memory_bytes = gm_u64_min(memory_bytes, host->memory_bytes);
+        host_bytes = gm_u64_min(host_bytes, gm_host_pinned_bytes(host));
+        out[count++] = (struct gm_init_card){
+            .features = GM_FEATURES_ALL & ~(host->is_current ? 0 : GM_FEATURE_VERSION_3),
+            .native = host->native,
+            .group_count = host->gpu_count};
+    }
+    for (size_t i = 0; i < count; i++) {
+        out[i].memory_bytes = memory_bytes;
+        out[i].host_bytes = host_bytes;
+    }
+    return count;
+}
+
+static enum gm_status hosts_plan(struct init *init, struct gm_error *err)
+{
+    struct gm_host_devices hosts[GM_HOSTS_MAX];
+    struct gm_init_card list[GM_HOSTS_MAX];
+    struct gm_init_cards cards = {"the hosts' devices", GM_FEATURES_ALL, list, 0};
+    const char *cost = init->draft.cost;
+    enum gm_draft_fit fit;
+    size_t count;
+    GM_TRY(gm_hosts_survey(init->call, hosts, &count, err));
+    cards.count = cards_list(hosts, count, list);
+    const struct gm_draft_target target = gm_init_cards_target(&cards);
+    GM_TRY(gm_draft_suit(&init->draft, &target, &fit, err));
+    if (fit == GM_DRAFT_TOO_LARGE)
+        return gm_error_set(err, GM_LIMIT, "the job %s the memory of %s%s%s",
+                            cost[0] != '\0' ? "fits" : "does not fit", cards.name,
+                            cost[0] != '\0' ? " only " : "", cost);
+    gm_composed_warn(&init->draft.composed, warning_log, init->call);
+    init->result = json_pack("{s:I}", "hosts", (json_int_t)count);
+    return GM_OK;
+}
+
 /* ---- the call ---- */
 
 static enum gm_status file_create(const char *path, const char *text, struct gm_error *err)
@@ -223,7 +280,9 @@ static enum gm_status job_write(struct init *init, struct gm_error *err)
 {
     struct gm_draft *draft = &init->draft;
     GM_TRY(gm_draft_begin(draft, init->base, init->data, err));
-    if (init->broker != NULL) {
+    if (gm_args_has(&init->call->args, "--ssh")) {
+        GM_TRY(hosts_plan(init, err));
+    } else if (init->broker != NULL) {
         struct gm_buyer buyer = {.call = init->call, .ctx = init};
         GM_TRY(gm_buyer_serve(&buyer, gm_buyer_settings(init->broker), broker_plan, err));
     } else {
@@ -272,6 +331,8 @@ static enum gm_status init_run(struct gm_call *call, void *ctx, struct gm_error 
     char *scratch;
     if (init->base == NULL || init->data == NULL)
         return gm_error_set(err, GM_USAGE, "init needs a base model and data");
+    if (init->broker != NULL && gm_args_has(&call->args, "--ssh"))
+        return gm_error_set(err, GM_USAGE, "a job is either for a broker or for --ssh");
     init->call = draft->call = call;
     draft->path = gm_args_value(&call->args, "--out");
     if (lstat(draft->path, &info) == 0)

@@ -5,6 +5,7 @@
 
 #include "api/device.h"
 #include "api/job_options.h"
+#include "api/pool/options.h"
 
 /* clang-format off */
 #define GM_HALF_OPTION                                                                             \
@@ -14,6 +15,8 @@
 #define GM_TRAIN_OPTIONS                                                                           \
     {"--out", "DIR", "the output folder; it is created if needed", NULL},                          \
     GM_SET_OPTION,                                                                                 \
+    GM_SSH_OPTION("train on a machine that you can log in to, and not on this one"),               \
+    GM_SWEEP_OPTION,                                                                               \
     {"--dry-run", NULL,                                                                            \
      "print steps, tokens, operations and peak memory, and train nothing; needs no weights "       \
      "and no --out, and --memory may be more than this machine has",                               \
@@ -26,6 +29,7 @@
     GM_HALF_OPTION
 #define GM_INIT_OPTIONS                                                                            \
     {"--out", "FILE", "the job file to write", "job.json"},                                        \
+    GM_SSH_OPTION("choose for the GPUs of a machine that you can log in to"),                      \
     GM_SET_OPTION,                                                                                 \
     GM_DEVICES_OPTIONS
 #define GM_PROFILE_OPTIONS                                                                         \

@@ -14,6 +14,7 @@
 #include "api/local/rewards.h"
 #include "api/local/train_devices.h"
 #include "api/local/value.h"
+#include "api/pool/train.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/mem.h"
@@ -561,6 +562,10 @@ static enum gm_status train_run(struct gm_call *call, void *ctx, struct gm_error
     const char *job_path = *(const char **)ctx;
     if (job_path == NULL)
         return gm_error_set(err, GM_USAGE, "train needs a job file");
+    if (gm_args_has(&call->args, "--ssh"))
+        return gm_train_over_ssh(call, job_path, err);
+    if (gm_args_has(&call->args, "--sweep"))
+        return gm_error_set(err, GM_USAGE, "--sweep needs --ssh, or gradmill submit and a broker");
     if (gm_args_has(&call->args, "--dry-run"))
         return gm_dry_run(call, job_path, err);
     struct train *train =

@@ -8,11 +8,6 @@
 #include "api/market/settings.h"
 
 /* clang-format off */
-#define GM_SWEEP_OPTION                                                                            \
-    {"--sweep", "FIELD=VALUES",                                                                    \
-     "run a job for each value, as in train.optimizer.lr=1e-4,3e-4, in a subfolder of --out, and " \
-     "compare them; may be given several times, for a grid of at most 32 jobs",                    \
-     NULL}
 #define GM_SUBMIT_OPTIONS                                                                          \
     {"--state", "DIR",                                                                             \
      "instead of a job file: resume a job from another broker's checkpoint (gradmill fetch "       \

@@ -4,11 +4,20 @@
 #include <string.h>
 
 #include "api/record.h"
+#include "base/mem.h"
 #include "base/retry.h"
 #include "base/text.h"
+#include "message/heartbeat.h"
 #include "wire/address.h"
 
 enum { STEADY_MS = 60000 };
+enum {
+    /* Hosts answer twice a second. The broker must hear of a cut before it misses three heartbeats,
+       of which the last one may have come a heartbeat before the cut. */
+    SILENT_MS = 2500,
+    RENEW_MS = 5000,
+    REGAIN_TIMES = 4,
+};
 
 /* ---- addresses ---- */
 
@@ -63,6 +72,24 @@ bool gm_restart_helps(int exit_code)
     return exit_code != 0 && exit_code != gm_status_exit_code(GM_USAGE) &&
            exit_code != gm_status_exit_code(GM_INVALID) &&
            exit_code != gm_status_exit_code(GM_UNTRUSTED);
+}
+
+/* ---- outages ---- */
+
+/* Each report excuses a whole GM_BROKER_RETURN_MS, so that is what a short hiccup costs. */
+bool gm_outage_excuse(struct gm_outage *outage, uint64_t heard_ms, uint64_t now_ms)
+{
+    if (heard_ms == 0 || now_ms < heard_ms + SILENT_MS ||
+        now_ms + GM_BROKER_RETURN_MS < outage->until_ms + RENEW_MS)
+        return false;
+    const uint64_t connected_ms = heard_ms - gm_u64_min(heard_ms, outage->until_ms);
+    const uint64_t regained_ms = gm_u64_min(outage->used_ms, connected_ms / REGAIN_TIMES);
+    const uint64_t added_ms = now_ms + GM_BROKER_RETURN_MS - gm_u64_max(now_ms, outage->until_ms);
+    const uint64_t used_ms = outage->used_ms - regained_ms + added_ms;
+    if (used_ms > GM_OUTAGE_ALLOWANCE_MS)
+        return false;
+    *outage = (struct gm_outage){.used_ms = used_ms, .until_ms = now_ms + GM_BROKER_RETURN_MS};
+    return true;
 }
 
 /* ---- arrivals and departures ---- */

@@ -24,6 +24,20 @@ void gm_restart_plan(struct gm_restart *restart, uint64_t now_ms);
  */
 bool gm_restart_helps(int exit_code);
 
+/* Time without a host's tunnel counts as the broker's absence. A host could stall every job that
+   way, so it has an allowance, of which a minute returns in every four without an outage. */
+enum { GM_OUTAGE_ALLOWANCE_MS = 15 * 60000 };
+
+/* It begins zeroed. */
+struct gm_outage {
+    uint64_t used_ms;  /* of the allowance */
+    uint64_t until_ms; /* the end of what has been excused */
+};
+
+/* Returns whether to tell the broker of an outage now. The host has last answered at `heard_ms`;
+   0 means that no worker runs there. */
+bool gm_outage_excuse(struct gm_outage *outage, uint64_t heard_ms, uint64_t now_ms);
+
 struct gm_roster_change {
     const char *key, *label; /* the label is the worker's own text, and may be empty */
     const char *why;         /* of a departure, if it is known */

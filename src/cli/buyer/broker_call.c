@@ -60,12 +60,12 @@ enum gm_status gm_list_show(struct gm_broker_call *buyer, gradmill_status status
 static enum gm_status broker_use(struct gm_cli_call *call)
 {
     struct gm_broker_call *buyer = (struct gm_broker_call *)call;
-    struct gm_cli_options options;
-    enum gm_status status = gm_cli_options_pick(&options, call->args, gm_market_options, call->err);
+    struct gm_option_list options;
+    enum gm_status status = gm_option_list_pick(&options, call->args, gm_market_options, call->err);
     if (status == GM_OK)
         status = gm_cli_status(
             call, gradmill_broker_open(call->context, NULL, options.list, &buyer->broker));
-    gm_cli_options_fini(&options);
+    gm_option_list_fini(&options);
     GM_TRY(status);
     const gradmill_record *keys = gradmill_context_result(call->context);
     buyer->is_operator =

@@ -19,7 +19,7 @@ static void state_print(const struct gm_args *args, const gradmill_record *taken
                      gm_job_unit(taken), gradmill_record_number(taken, "step"));
 }
 
-static void weights_print(const gradmill_record *fetched, bool json, bool with_assurance)
+void gm_cli_weights_print(const gradmill_record *fetched, bool json, bool with_assurance)
 {
     const double step = gradmill_record_number(fetched, "step");
     const double best_step = gradmill_record_number(fetched, "best_step");
@@ -45,11 +45,13 @@ static void weights_print(const gradmill_record *fetched, bool json, bool with_a
         (void)printf("loss    validation %.4f\n", loss);
     gm_figure_print_losses(fetched);
     gm_job_cost_print(fetched);
+    const char *best = gradmill_record_text(fetched, "best_path");
     if (gradmill_record_number(fetched, "better_kept") == 1)
-        (void)printf("best    %s %.0f was %s, with a validation loss of %.4f: fetch --best\n",
+        (void)printf("best    %s %.0f was %s, with a validation loss of %.4f: %s\n",
                      gm_job_unit(fetched), best_step,
                      isnan(loss) ? "the best one evaluated" : "better",
-                     gradmill_record_number(fetched, "best_loss_validation"));
+                     gradmill_record_number(fetched, "best_loss_validation"),
+                     best[0] != '\0' ? best : "fetch --best");
 }
 
 static enum gm_status download(struct gm_broker_call *buyer, const char *job,
@@ -65,7 +67,7 @@ enum gm_status gm_cli_weights_fetch(struct gm_broker_call *buyer, const char *jo
 {
     buyer->transfer = "fetching";
     GM_TRY(download(buyer, job, options));
-    weights_print(gradmill_context_result(buyer->call.context), buyer->json, with_assurance);
+    gm_cli_weights_print(gradmill_context_result(buyer->call.context), buyer->json, with_assurance);
     return GM_OK;
 }
 

@@ -53,12 +53,12 @@ static enum gm_status result_get(struct gm_broker_call *buyer, const char *job)
     struct gm_cli_call *call = &buyer->call;
     static const struct gm_option out_only[] = {{"--out", "DIR", "", NULL},
                                                 {NULL, NULL, NULL, NULL}};
-    struct gm_cli_options options;
+    struct gm_option_list options;
     GM_TRY(gm_watch(buyer, job, true));
-    enum gm_status status = gm_cli_options_pick(&options, call->args, out_only, call->err);
+    enum gm_status status = gm_option_list_pick(&options, call->args, out_only, call->err);
     if (status == GM_OK)
         status = gm_cli_weights_fetch(buyer, job, options.list, false);
-    gm_cli_options_fini(&options);
+    gm_option_list_fini(&options);
     GM_TRY(status);
     return gm_cli_job_verify(buyer, job, NULL);
 }

@@ -7,32 +7,25 @@
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "cli/fields.h"
-#include "cli/progress.h"
 
-struct shown {
-    struct gm_progress progress;
-    unsigned long long step; /* of the last progress in JSON */
-    bool has_jobs;           /* the broker has taken some */
-};
-
-static void text_print(const struct gm_broker_call *buyer, const gradmill_record *record)
+void gm_sweep_text_print(const gradmill_record *record, bool json)
 {
     const char *text = gradmill_record_text(record, "text");
-    if (buyer->json)
+    if (json)
         gm_record_print_without(record, "text");
     else
         gm_plain_print_lines(stdout, (struct gm_bytes){(const uint8_t *)text, strlen(text)});
 }
 
-static void progress_show(struct shown *shown, const gradmill_record *event, bool json)
+static void progress_show(struct gm_sweep_view *view, const gradmill_record *event, bool json)
 {
     char note[GM_ERROR_TEXT_SIZE];
     const char *waiting = gradmill_record_text(event, "waiting");
     const unsigned long long step = gm_field_count(event, "step");
     if (json) {
-        if (step != shown->step)
+        if (step != view->step)
             gm_record_print(event);
-        shown->step = step;
+        view->step = step;
         return;
     }
     (void)snprintf(note, sizeof note, "%llu of %llu jobs have ended%s%s",
@@ -40,8 +33,8 @@ static void progress_show(struct shown *shown, const gradmill_record *event, boo
                    waiting[0] != '\0' ? "; " : "", waiting);
     const struct gm_progress_figures figures = {
         .step = (uint32_t)step, .loss = NAN, .loss_validation = NAN, .note = note};
-    shown->progress.step_count = (uint32_t)gm_field_count(event, "steps");
-    gm_progress_show(&shown->progress, &figures, false);
+    view->progress.step_count = (uint32_t)gm_field_count(event, "steps");
+    gm_progress_show(&view->progress, &figures, false);
 }
 
 static void job_print(const gradmill_record *event, bool json)
@@ -53,10 +46,27 @@ static void job_print(const gradmill_record *event, bool json)
                        gradmill_record_text(event, "state"), gradmill_record_text(event, "name"));
 }
 
+bool gm_sweep_view_take(struct gm_sweep_view *view, const gradmill_record *event)
+{
+    const bool json = view->progress.json;
+    if (gm_event_is(event, "sweep_progress")) {
+        progress_show(view, event, json);
+    } else if (gm_event_is(event, "sweep_job")) {
+        gm_progress_break(&view->progress);
+        view->has_jobs |= gradmill_record_text(event, "job")[0] != '\0';
+        job_print(event, json);
+    } else if (gm_event_is(event, "quote")) {
+        gm_sweep_text_print(event, json);
+    } else {
+        return false;
+    }
+    (void)fflush(stdout);
+    return true;
+}
+
 static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
 {
     struct gm_broker_call *buyer = (struct gm_broker_call *)call;
-    struct shown *shown = call->ctx;
     if (gm_event_is(event, "transfer")) {
         if (gm_field_count(event, "bytes") == 0)
             gm_broker_call_transfer_end(buyer);
@@ -65,37 +75,25 @@ static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
         return gm_broker_call_show(call, event);
     }
     gm_broker_call_transfer_end(buyer);
-    if (gm_event_is(event, "sweep_progress")) {
-        progress_show(shown, event, buyer->json);
-    } else if (gm_event_is(event, "sweep_job")) {
-        gm_progress_break(&shown->progress);
-        shown->has_jobs |= gradmill_record_text(event, "job")[0] != '\0';
-        job_print(event, buyer->json);
-    } else if (gm_event_is(event, "quote")) {
-        text_print(buyer, event);
-    } else {
-        return false;
-    }
-    (void)fflush(stdout);
-    return true;
+    return gm_sweep_view_take(call->ctx, event);
 }
 
 enum gm_status gm_cli_sweep_run(struct gm_broker_call *buyer)
 {
     struct gm_cli_call *call = &buyer->call;
-    struct shown shown = {.has_jobs = false};
-    gm_progress_init(&shown.progress, 0, buyer->json);
+    struct gm_sweep_view view = {.has_jobs = false};
+    gm_progress_init(&view.progress, 0, buyer->json);
     call->show = event_show;
-    call->ctx = &shown;
+    call->ctx = &view;
     const enum gm_status status = gm_broker_call_status(
         buyer, gradmill_broker_submit(call->context, buyer->broker, buyer->operand, call->options));
     const gradmill_record *result = gradmill_context_result(call->context);
     call->show = NULL;
     call->ctx = NULL;
-    gm_progress_break(&shown.progress);
+    gm_progress_break(&view.progress);
     if (gm_event_is(result, "sweep"))
-        text_print(buyer, result);
-    else if (shown.has_jobs)
+        gm_sweep_text_print(result, buyer->json);
+    else if (view.has_jobs)
         gm_text_append(call->err->text, sizeof call->err->text,
                        "; the broker keeps the jobs: the same command goes on with the sweep, and "
                        "gradmill cancel ends a job");

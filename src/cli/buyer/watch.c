@@ -7,7 +7,6 @@
 #include "api/market/job.h"
 #include "base/plain_text.h"
 #include "base/text.h"
-#include "cli/progress.h"
 
 static bool is_running(const gradmill_record *job)
 {
@@ -26,13 +25,7 @@ const char *gm_job_unit(const gradmill_record *job)
 
 /* ---- progress ---- */
 
-struct watch {
-    struct gm_progress progress;
-    gradmill_record job; /* its last status */
-    bool cost_only, stuck, ended;
-};
-
-static void progress_show(struct watch *watch)
+static void progress_show(struct gm_watch *watch)
 {
     const gradmill_record *job = &watch->job;
     const char *text = gradmill_record_text(job, "text");
@@ -69,24 +62,28 @@ static void progress_show(struct watch *watch)
     gm_progress_show(&watch->progress, &figures, watch->ended);
 }
 
-static bool watch_show(struct gm_cli_call *call, const gradmill_record *event)
+bool gm_watch_take(struct gm_watch *watch, const gradmill_record *event)
 {
-    struct watch *watch = call->ctx;
     if (gm_event_is(event, "status")) {
         if (watch->ended) /* the next job of several */
             gm_progress_init(&watch->progress, 0, false);
         gm_record_fini(&watch->job);
         watch->job.object = json_incref(event->object);
     } else if (!gm_event_is(event, "tick")) {
-        return gm_broker_call_show(call, event);
+        return false;
     }
     progress_show(watch);
     return true;
 }
 
+static bool watch_show(struct gm_cli_call *call, const gradmill_record *event)
+{
+    return gm_watch_take(call->ctx, event) || gm_broker_call_show(call, event);
+}
+
 enum gm_status gm_watch(struct gm_broker_call *buyer, const char *job, bool cost_only)
 {
-    struct watch watch = {.cost_only = cost_only};
+    struct gm_watch watch = {.cost_only = cost_only};
     gm_progress_init(&watch.progress, 0, buyer->json);
     buyer->call.show = watch_show;
     buyer->call.ctx = &watch;
@@ -105,7 +102,7 @@ enum gm_status gm_watch(struct gm_broker_call *buyer, const char *job, bool cost
 
 enum gm_status gm_watch_all(struct gm_broker_call *buyer)
 {
-    struct watch watch = {.cost_only = false};
+    struct gm_watch watch = {.cost_only = false};
     gm_progress_init(&watch.progress, 0, false);
     buyer->call.show = buyer->json ? NULL : watch_show; /* progress as JSON names no job */
     buyer->call.ctx = &watch;

@@ -4,6 +4,16 @@
 
 #include "cli/buyer/broker_call.h"
 #include "cli/fields.h"
+#include "cli/progress.h"
+
+struct gm_watch {
+    struct gm_progress progress;
+    gradmill_record job; /* its last status */
+    bool cost_only, stuck, ended;
+};
+
+/* Shows the progress if the event is one of gradmill_job_watch, and returns whether it is. */
+bool gm_watch_take(struct gm_watch *watch, const gradmill_record *event);
 
 /* Shows progress until the job neither runs nor is being rechecked, then prints its
    status, or only its cost. GM_OK for a job that is done, else why it ended. */

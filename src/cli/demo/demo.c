@@ -133,7 +133,7 @@ static enum gm_status verb_run(struct story *story, const char *const *args, con
                                struct gm_error *err)
 {
     struct gm_child child;
-    GM_TRY(gm_child_start(&child, args, log, err));
+    GM_TRY(gm_executable_start(&child, args, NULL, log, err));
     int code = gm_child_attend(&child, &story->stop.asked);
     if (atomic_load(&story->stop.asked))
         return gm_error_set(err, GM_CANCELLED, "stopped");

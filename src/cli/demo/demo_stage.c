@@ -232,7 +232,7 @@ static enum gm_status broker_start(struct gm_demo *demo, struct gm_error *err)
                                 gm_http_possible() ? "--http" : NULL,
                                 "127.0.0.1:0",
                                 NULL};
-    GM_TRY(gm_child_start(&demo->broker, args, log, err));
+    GM_TRY(gm_executable_start(&demo->broker, args, NULL, log, err));
     while (!address_read(demo, log)) {
         if (atomic_load(demo->stop))
             return gm_error_set(err, GM_CANCELLED, "stopped");
@@ -285,7 +285,7 @@ enum gm_status gm_demo_worker_start(struct gm_demo *demo, struct gm_demo_worker 
                                 drill != NULL ? "--lie" : NULL,
                                 drill,
                                 NULL};
-    return gm_child_start(&worker->child, args, log, err);
+    return gm_executable_start(&worker->child, args, NULL, log, err);
 }
 
 /* The requester has paid: the operator books it. */

@@ -21,7 +21,7 @@ struct generate {
     bool amid_line; /* some of an answer is printed */
     uint8_t before; /* the last byte printed */
     gradmill_model *model;
-    struct gm_cli_options options; /* of each answer */
+    struct gm_option_list options; /* of each answer */
     json_t *messages;
     struct gm_buf answer;
     bool reasons; /* the last text on the terminal was reasoning */
@@ -208,7 +208,7 @@ static enum gm_status generate_work(struct gm_cli_call *call)
         return gm_error_set(call->err, GM_USAGE, "--system needs --chat");
     GM_TRY(
         gm_sampling_read(args, &(struct gm_sampling){0}, call->err)); /* before the model loads */
-    GM_TRY(gm_cli_options_pick(&run->options, args,
+    GM_TRY(gm_option_list_pick(&run->options, args,
                                run->chat ? gm_chat_options : gm_generate_options, call->err));
     GM_TRY(gm_cli_status(
         call, gradmill_model_open(call->context, args->operands[0], call->options, &run->model)));
@@ -232,7 +232,7 @@ static enum gm_status generate_run(const struct gm_args *args, struct gm_error *
     gm_buf_init(&run.answer, SIZE_MAX);
     const enum gm_status status = gm_cli_call_run(&call, gm_model_open_options, generate_work, err);
     gradmill_model_close(run.model);
-    gm_cli_options_fini(&run.options);
+    gm_option_list_fini(&run.options);
     json_decref(run.messages);
     gm_buf_fini(&run.answer);
     return status;

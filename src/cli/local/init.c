@@ -40,9 +40,13 @@ static void result_print(const gradmill_record *result)
     {
         gm_plain_print(stdout, "%-12s %s\n", field, json_string_value(reason));
     }
+    const bool has_hosts = gm_field_count(result, "hosts") > 0;
     const bool needs_python = strcmp(gradmill_record_text(result, "job.objective"), "grpo") == 0;
     gm_plain_print(stdout, "job file     %s, for %s%s\n", gradmill_record_text(result, "path"),
-                   needs_python ? "Python's " : "gradmill ", dry_run != NULL ? "train" : "submit");
+                   needs_python ? "Python's " : "gradmill ",
+                   dry_run != NULL ? "train"
+                   : has_hosts     ? "train --ssh"
+                                   : "submit");
 }
 
 static enum gm_status job_try(struct gm_cli_call *call, gradmill_broker *broker, const char *data)
@@ -108,6 +112,8 @@ static bool is_for_broker(const struct gm_args *args)
 
 static const char *init_form(const struct gm_args *args)
 {
+    if (gm_args_has(args, "--ssh"))
+        return "for other hosts";
     return is_for_broker(args) ? "for a broker" : "for this machine";
 }
 

@@ -10,6 +10,7 @@
 #include "cli/figure.h"
 #include "cli/local/dry_run.h"
 #include "cli/local/stoppable.h"
+#include "cli/local/train_ssh.h"
 #include "cli/progress.h"
 #include "cli/verb.h"
 
@@ -229,6 +230,8 @@ static enum gm_status train_work(struct gm_cli_call *call)
 
 static enum gm_status train_run(const struct gm_args *args, struct gm_error *err)
 {
+    if (gm_args_has(args, "--ssh"))
+        return gm_cli_train_over_ssh(args, err);
     struct train train = {.json = gm_args_has(args, "--json")};
     struct gm_cli_call call = {.args = args, .show = event_show, .ctx = &train};
     return gm_cli_call_run(&call, gm_train_options,
@@ -246,7 +249,7 @@ static const struct gm_option train_options[] = {
 const struct gm_verb gm_verb_train = {
     .text = {.name = "train",
              .usage = "JOB --out DIR [options]",
-             .summary = "train or fine-tune a model on this machine",
+             .summary = "train or fine-tune a model on this machine, or over SSH",
              .details =
                  "JOB is a job file (docs/reference/job-file.md). DIR receives "
                  "model.safetensors and config.json, which transformers loads, the loss "

@@ -4,13 +4,15 @@
 
 #include "api/gpu_choice.h"
 #include "api/http_options.h"
+#include "api/pool/hosts.h"
+#include "api/pool/options.h"
+#include "api/pool/processes.h"
 #include "base/clock.h"
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "cli/fields.h"
 #include "cli/json_print.h"
 #include "cli/local/stoppable.h"
-#include "cli/operator/pool_processes.h"
 #include "cli/operator/quota_options.h"
 #include "cli/operator/segment_options.h"
 #include "cli/verb.h"
@@ -279,18 +281,32 @@ static void note_print(void *ctx, const char *text)
     gm_plain_print(stderr, "gradmill up: %s\n", text);
 }
 
+static void line_print(void *ctx, enum gm_log_level level, const char *text)
+{
+    (void)ctx;
+    gm_plain_print(stderr, "gradmill up: %s%s\n", level == GM_LOG_WARN ? "warning: " : "", text);
+}
+
+static const struct gm_log terminal_log = {.level = GM_LOG_INFO, .take = line_print};
+
 static enum gm_status pool_run(struct up *up, struct gm_error *err)
 {
     GM_TRY(pool_open(up, err));
     gm_text_append(up->key_option, sizeof up->key_option, "key=%s/broker.key", up->pool.folder);
+    GM_TRY(gm_pool_hosts_open(&up->processes, up->call->args, err));
     GM_TRY(gm_pool_start(&up->processes, err));
     GM_TRY(address_choose(up, err));
     GM_TRY(page_find(up, err));
     GM_TRY(invitations_ensure(up));
+    if (up->processes.hosts != NULL) {
+        GM_TRY(gm_hosts_check(up->processes.hosts, up->processes.line, err));
+        GM_TRY(gm_hosts_serve(up->processes.hosts, up->broker, 0, NULL, err));
+    }
     GM_TRY(gm_pool_save(&up->pool, err)); /* only options that have worked are remembered */
     up->joined = operator_join(up);
     gm_pool_remember(&up->pool);
-    address_warn(up);
+    if (up->processes.hosts == NULL || gm_pool_option(&up->pool, "--address", NULL) != NULL)
+        address_warn(up);
     gm_gpu_idle_tell(NULL, (struct gm_device_notes){note_print, NULL},
                      (struct gm_gpu_idle){"the pool's own worker takes the CPU", "gradmill worker ",
                                           .lends = true});
@@ -310,10 +326,14 @@ static enum gm_status pool_run(struct up *up, struct gm_error *err)
 static enum gm_status up_work(struct gm_cli_call *call)
 {
     struct gm_stop stop;
-    struct up up = {.call = call, .processes = {.pool = &up.pool, .stop = &stop.asked}};
+    struct up up = {.call = call,
+                    .processes = {.pool = &up.pool, .stop = &stop.asked, .log = &terminal_log}};
     GM_TRY(gm_cli_stop_start(call, &stop));
     const enum gm_status status = pool_run(&up, call->err);
+    gm_hosts_close(up.processes.hosts,
+                   gm_child_runs(&up.processes.broker) ? GM_HOSTS_DRAIN : GM_HOSTS_DONE);
     gm_pool_stop(&up.processes);
+    gm_hosts_free(up.processes.hosts);
     gm_stop_end(&stop);
     gradmill_context_free(up.roster_context);
     gradmill_broker_close(up.broker);
@@ -332,6 +352,7 @@ static const struct gm_option up_options[] = {
      "machine's name)",
      NULL},
     {"--listen", "ADDRESS", "the interface and the port to open", GM_POOL_LISTEN},
+    GM_SSH_OPTION("run a worker on a machine that you can log in to, through a tunnel"),
 #include "cli/operator/broker_options.def"
     {NULL, NULL, NULL, NULL},
 };

@@ -54,17 +54,21 @@ static enum gm_status path_verify(struct gm_cli_call *call)
 }
 
 /* So is a job whose check has failed. */
+void gm_cli_report_print(const gradmill_record *report, bool json)
+{
+    const char *text = gradmill_record_text(report, "text");
+    if (text[0] != '\0' && json)
+        gm_record_print_without(report, "text");
+    else
+        (void)fputs(text, stdout);
+}
+
 enum gm_status gm_cli_job_verify(struct gm_broker_call *buyer, const char *job,
                                  gradmill_options options)
 {
     struct gm_cli_call *call = &buyer->call;
     const gradmill_status status = gradmill_job_verify(call->context, buyer->broker, job, options);
-    const gradmill_record *result = gradmill_context_result(call->context);
-    const char *report = gradmill_record_text(result, "text");
-    if (report[0] != '\0' && buyer->json)
-        gm_record_print_without(result, "text");
-    else
-        (void)fputs(report, stdout);
+    gm_cli_report_print(gradmill_context_result(call->context), buyer->json);
     return gm_cli_status(call, status);
 }
 

@@ -1,15 +1,18 @@
-#include "cli/operator/pool_processes.h"
+#include "api/pool/processes.h"
 
 #include <signal.h>
 #include <string.h>
 #include <sys/stat.h>
 
+#include "api/executable.h"
 #include "base/clock.h"
-#include "base/plain_text.h"
+#include "base/mem.h"
 #include "base/text.h"
 #include "web/http.h"
 
 enum { POLL_MS = 100, LINE_CHARS = 2048 };
+
+static const char READY_LINE[] = "{\"event\":\"ready\"";
 
 /* ---- the broker's log ---- */
 
@@ -55,9 +58,9 @@ static void warnings_show(const struct gm_pool_processes *p)
         line[strcspn(line, "\n")] = '\0';
         const char *warning = strstr(line, mark);
         if (warning != NULL)
-            gm_plain_print(stderr, "gradmill up: warning: %s\n", warning + strlen(mark));
+            gm_log(p->log, GM_LOG_WARN, "%s", warning + strlen(mark));
         else if (strstr(line, "gradmill broker: warning: --") == line)
-            gm_plain_print(stderr, "gradmill up%s\n", strchr(line, ':'));
+            gm_log(p->log, GM_LOG_WARN, "%s", strchr(line, '-'));
     }
     (void)fclose(log);
 }
@@ -66,7 +69,7 @@ static bool ready_read(struct gm_pool_processes *p)
 {
     char line[LINE_CHARS];
     const char *address = "", *page = "";
-    if (!line_find(p, "{\"event\":\"ready\"", line))
+    if (!line_find(p, READY_LINE, line))
         return false;
     json_t *ready = json_loads(line, 0, NULL);
     const bool whole = json_unpack(ready, "{s:s, s?s}", "address", &address, "page", &page) == 0;
@@ -92,13 +95,13 @@ static enum gm_status broker_error(const struct gm_pool_processes *p, struct gm_
 /* ---- starting ---- */
 
 struct command {
-    const char *words[GM_CHILD_ARGS_MAX + 1];
+    const char *words[GM_EXECUTABLE_ARGS_MAX + 1];
     size_t count; /* may exceed the room */
 };
 
 static void word_add(struct command *command, const char *word)
 {
-    if (command->count++ < GM_CHILD_ARGS_MAX)
+    if (command->count++ < GM_EXECUTABLE_ARGS_MAX)
         command->words[command->count - 1] = word;
 }
 
@@ -117,11 +120,35 @@ static void remembered_add(struct command *command, const struct gm_pool *pool)
     json_t *values;
     json_object_foreach(pool->options, name, values)
     {
-        if (json_array_size(values) == 0)
+        const bool is_for_broker = gm_text_word_find("--address --ssh", name) == NULL;
+        if (json_array_size(values) == 0 && is_for_broker)
             word_add(command, name);
-        for (size_t i = 0; i < json_array_size(values) && strcmp(name, "--address") != 0; i++)
+        for (size_t i = 0; i < json_array_size(values) && is_for_broker; i++)
             option_add(command, name, json_string_value(json_array_get(values, i)));
     }
+}
+
+/* Variables such as GRADMILL_STORE are meant for the user's own broker, and would make a private
+   pool take that one's state. */
+static enum gm_status command_start(const struct gm_pool_processes *p, struct gm_child *child,
+                                    const struct command *command, const char *log,
+                                    struct gm_error *err)
+{
+    extern char **environ;
+    size_t count = 0, kept = 0;
+    while (environ[count] != NULL)
+        count++;
+    const char **variables = gm_mem_new(count + 1, sizeof *variables);
+    if (variables == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    for (size_t i = 0; i < count; i++) {
+        if (!p->is_private || strstr(environ[i], "GRADMILL_") != environ[i] ||
+            strstr(environ[i], "GRADMILL_THREADS=") == environ[i])
+            variables[kept++] = environ[i];
+    }
+    const enum gm_status status = gm_executable_start(child, command->words, variables, log, err);
+    gm_mem_free((void *)variables);
+    return status;
 }
 
 /* The user's options come last, so they override the defaults. */
@@ -136,7 +163,7 @@ static enum gm_status broker_start(struct gm_pool_processes *p, struct gm_error 
     option_add(&command, "--house", pool->trusted_key);
     option_add(&command, "--listen", GM_POOL_LISTEN);
     option_add(&command, "--draw", "even");
-    if (gm_http_possible()) {
+    if (!p->is_private && gm_http_possible()) {
         /* A pool on another port may share its machine with others. */
         const bool usual = gm_pool_option(pool, "--listen", NULL) == NULL;
         option_add(&command, "--http", usual ? "127.0.0.1:7780" : "127.0.0.1:0");
@@ -151,11 +178,12 @@ static enum gm_status broker_start(struct gm_pool_processes *p, struct gm_error 
         (void)snprintf(http, sizeof http, "%.*s", (int)strcspn(host, "/"), host);
         option_add(&command, "--http", http);
     }
-    if (command.count > GM_CHILD_ARGS_MAX)
+    if (command.count > GM_EXECUTABLE_ARGS_MAX)
         return gm_error_set(err, GM_USAGE, "too many options, with those of %s/up.json",
                             pool->folder);
     p->log_start_bytes = stat(gm_pool_path(pool, "broker.log", log), &info) == 0 ? info.st_size : 0;
-    return gm_child_start(&p->broker, command.words, log, err);
+    p->is_ready = false;
+    return command_start(p, &p->broker, &command, log, err);
 }
 
 /* A server without a GPU would hold up a job if it took segments. */
@@ -168,8 +196,7 @@ static enum gm_status worker_start(struct gm_pool_processes *p, struct gm_error 
     option_add(&command, "--dir", gm_pool_path(p->pool, "trusted", folder));
     option_add(&command, "--priority", "normal");
     option_add(&command, "--hub", gm_pool_option(p->pool, "--hub", NULL));
-    return gm_child_start(&p->worker, command.words, gm_pool_path(p->pool, "trusted.log", log),
-                          err);
+    return command_start(p, &p->worker, &command, gm_pool_path(p->pool, "trusted.log", log), err);
 }
 
 static enum gm_status line_make(struct gm_pool_processes *p, struct gm_error *err)
@@ -184,6 +211,22 @@ static enum gm_status line_make(struct gm_pool_processes *p, struct gm_error *er
     else
         gm_text_append(p->line, sizeof p->line, "%s", p->listening);
     return GM_OK;
+}
+
+enum gm_status gm_pool_hosts_open(struct gm_pool_processes *processes, const struct gm_args *args,
+                                  struct gm_error *err)
+{
+    const struct gm_pool *pool = processes->pool;
+    const json_t *names = json_object_get(pool->options, "--ssh");
+    struct gm_hosts_config config = {.count = gm_u64_min(json_array_size(names), GM_HOSTS_MAX),
+                                     .folder = pool->folder,
+                                     .tolerant = gm_args_given(args, "--ssh") == NULL,
+                                     .hub = gm_pool_option(pool, "--hub", gm_hosts_hub()),
+                                     .log = processes->log,
+                                     .stop = processes->stop};
+    for (size_t i = 0; i < config.count; i++)
+        config.names[i] = json_string_value(json_array_get(names, i));
+    return config.count > 0 ? gm_hosts_open(&config, &processes->hosts, err) : GM_OK;
 }
 
 enum gm_status gm_pool_start(struct gm_pool_processes *processes, struct gm_error *err)
@@ -212,11 +255,20 @@ static bool restart_is_due(const struct gm_pool_processes *p, struct gm_child *c
     if (gm_child_runs(child) || (is_broker && !gm_restart_helps(child->code)))
         return false;
     gm_restart_plan(restart, now_ms);
-    gm_plain_print(
-        stderr, "gradmill up: the %s has ended with code %d, and is started again; see %s/%s.log\n",
-        is_broker ? "broker" : "trusted worker", child->code, p->pool->folder,
-        is_broker ? "broker" : "trusted");
+    gm_log(p->log, GM_LOG_INFO,
+           "the %s has ended with code %d, and is started again; see %s/%s.log",
+           is_broker ? "broker" : "trusted worker", child->code, p->pool->folder,
+           is_broker ? "broker" : "trusted");
     return false;
+}
+
+/* The signal would end a broker that is still starting. */
+static void outage_pass(struct gm_pool_processes *p, uint64_t now_ms)
+{
+    char line[LINE_CHARS];
+    p->is_ready = p->is_ready || line_find(p, READY_LINE, line);
+    if (p->is_ready && p->hosts != NULL && gm_hosts_have_outage(p->hosts, now_ms))
+        gm_child_signal(&p->broker, SIGUSR1);
 }
 
 enum gm_status gm_pool_supervise(struct gm_pool_processes *processes, struct gm_error *err)
@@ -232,6 +284,7 @@ enum gm_status gm_pool_supervise(struct gm_pool_processes *processes, struct gm_
             atomic_store(&processes->broker_down_ms, now_ms);
         if (restart_is_due(processes, &processes->worker, &processes->worker_restart, now_ms))
             GM_TRY(worker_start(processes, err));
+        outage_pass(processes, now_ms);
     }
     return GM_OK;
 }

@@ -1,0 +1,33 @@
+/* What a job of `train --ssh` needs of the hosts and of this machine, as far as that is known
+   before anything large is transferred. */
+#ifndef GM_API_POOL_JOB_NEEDS_H
+#define GM_API_POOL_JOB_NEEDS_H
+
+#include "api/context.h"
+#include "api/pool/hosts.h"
+#include "rules/sizes.h"
+
+struct gm_job_needs {
+    struct gm_host_need host;
+    bool has_twins;
+    size_t further_jobs; /* of a sweep */
+    /* The base has to be pulled first. Only its download is known then, and none of the rest. */
+    bool lacks_base;
+    struct gm_hub_model base;
+
+    struct gm_job_sizes sizes;
+    uint64_t data_bytes, weights_bytes;
+    bool is_fed, only_answers;
+    uint32_t save_every;
+};
+
+/* Reads the job and its data, but no weights. */
+enum gm_status gm_job_needs_find(struct gm_call *call, const char *job_path,
+                                 struct gm_job_needs *out, struct gm_error *err) GM_MUST_USE;
+/* GM_NO_SPACE: this machine lacks the room for the job, whose pool is in `folder`. */
+enum gm_status gm_job_needs_disks_check(const struct gm_job_needs *needs, const char *folder,
+                                        struct gm_error *err) GM_MUST_USE;
+/* Whether the job may fit these devices, if they recompute and use half of the host's memory. */
+bool gm_job_needs_fit(const struct gm_job_needs *needs, const struct gm_host_devices *devices);
+
+#endif
