@@ -1,0 +1,16 @@
+# --ssh against Debian's sshd, in namespaces. hosts.sh is what the scripts share.
+function(ssh_story name)
+  cmake_parse_arguments(A "" "" "ARGS;LABELS" ${ARGN})
+  gm_script_test(NAME ssh_${name} SCRIPT test_${name}.sh ARGS $<TARGET_FILE:gradmill> ${A_ARGS} LABELS e2e ${A_LABELS})
+endfunction()
+
+ssh_story(train LABELS ci_once asan tsan)
+ssh_story(refusals LABELS ci_once asan)
+ssh_story(liars LABELS all)
+ssh_story(troubles LABELS all)
+ssh_story(up LABELS all tsan)
+ssh_story(hub LABELS all)
+ssh_story(python ARGS $<TARGET_FILE:gradmill_shared> LABELS all)
+if(TARGET fake_cuda)
+  ssh_story(gpu ARGS $<TARGET_FILE:fake_cuda> LABELS all devices)
+endif()

@@ -1,0 +1,34 @@
+#!/bin/sh
+# Hosts with the stand-in for a CUDA driver: init writes a job for their cards, which train it to the CPU's weights.
+#
+#   test_gpu.sh GRADMILL FAKE-DRIVER
+# shellcheck source=tests/ssh/hosts.sh
+. "$(dirname "$0")/hosts.sh"
+tests=$(realpath "$(dirname "$0")/..")
+driver=$(realpath "${2%/*}")
+hosts_open "$@"
+cp -R "$driver" cuda
+base_make "$tests/e2e"
+sed 's/.*/{"text": "&"}/' text.txt | head -n 16 >texts.jsonl
+
+card="SetEnv LD_LIBRARY_PATH=$dir/cuda GM_FAKE_CUDA_CAPABILITY=89"
+host_make gpu "$card"
+host_own gpu
+host_boot gpu
+
+ends 0 'for gradmill train --ssh' init base texts.jsonl --ssh gpu --set train.steps=3
+says 'gpu: [0-9] GPU.*Fake'
+grep -q 'tensor24\|bf16' job.json || fail "the job is not for tensor cores: $(cat job.json)"
+until_true is_clean gpu
+
+ends 0 'device' train job.json --ssh gpu --dry-run
+train_alone job
+laptop train job.json --ssh gpu --out model
+[ "$code" = 0 ] || fail "the job has ended with $code"
+says "params  $alone"
+says 'untrusted key'
+
+host_make broken "$card GM_FAKE_CUDA_WRONG=matmul"
+host_own broken
+host_boot broken
+ends 5 'broken: its GPU does not work' train job.json --ssh broken --out wrong

@@ -1,0 +1,35 @@
+#!/bin/sh
+# A gross forger ends the command with 7 and gets no second key. Twins catch a forger of single elements.
+# shellcheck source=tests/ssh/hosts.sh
+. "$(dirname "$0")/hosts.sh"
+hosts_open "$@"
+job_write job 300 2 0
+train_alone job
+for name in liar honest other; do
+    host_make $name
+    host_own $name
+    host_boot $name
+done
+
+host_own liar '--lie scaled'
+ends 7 'liar: it is banned' train job.json --ssh liar --out gross
+[ ! -e gross/model.safetensors ] || fail "weights were written"
+until_true is_clean liar
+
+# Neither a new life nor another name makes it a stranger again.
+host_own liar
+printf 'Host renamed\n  HostName 10.201.0.11\n  Port 2222\n  User renter\n' >>"$HOME/.ssh/config"
+ends 7 'renamed: it is banned' train job.json --ssh renamed --out gross
+[ "$(find gross/pool/hosts -name '*.key' | wc -l)" = 1 ] || fail "the liar has got a second key"
+laptop train job.json --ssh honest --out gross
+has_trained gross job
+
+host_own liar '--lie gradient'
+ends 7 'liar: it is banned' train job.json --ssh liar --ssh honest --set verify.replicate=1 --out subtle
+! grep -q 'only audited' last.log || fail "twins are called only audited"
+laptop train job.json --ssh other --ssh honest --set verify.replicate=1 --out subtle
+has_trained subtle job
+! grep -q 'one untrusted key' last.log || fail "some steps had no twin"
+for name in liar honest other; do
+    until_true is_clean $name
+done

@@ -1,0 +1,75 @@
+#!/bin/sh
+# What cannot work is refused with its cause, before anything large is transferred, and leaves nothing behind.
+# shellcheck source=tests/ssh/hosts.sh
+. "$(dirname "$0")/hosts.sh"
+hosts_open "$@"
+job_write job 2 1 0
+
+refused() { # CODE TEXT OPTIONS
+    wanted=$1 cause=$2
+    shift 2
+    ends "$wanted" "$cause" train job.json --out model "$@"
+    [ ! -e model ] || fail "$*: a folder is left"
+}
+
+host_make box
+host_boot box
+for name in '-oProxyCommand=touch${IFS}hacked' 'box;touch hacked' '$(touch hacked)' 'a@-F' '' "$(printf 'box\n-v')"; do
+    refused 2 'expected .USER@.HOST' "--ssh=$name"
+done
+for option in --resume --overwrite --profile --device=cuda:0 --threads=2 --keep-checkpoints=1; do
+    refused 2 "${option%=*} cannot be combined with --ssh: " --ssh box "$option"
+done
+refused 2 'twins need two hosts' --ssh box --set verify.replicate=1
+refused 2 'are the same host' --ssh box --ssh "ssh://other@$ip:2222" --set verify.replicate=1
+refused 2 'needs --ssh' --sweep train.seed=1,2
+! grep -q Accepted box.log || fail "one of these has logged in"
+
+refused 6 'Connection refused' --ssh "ssh://renter@$ip:2223"
+refused 7 'Permission denied' --ssh "ssh://stranger@$ip:2222"
+
+printf '#!/bin/sh\necho "7.5, 550.54.14"; echo "8.9, 550.54.14"; echo "; reboot, 1"\n' >bin/nvidia-smi
+printf '#!/bin/sh\n[ "$1" = -m ] && echo riscv64 || echo Linux\n' >uname
+chmod +x bin/nvidia-smi uname
+mkdir tools && cp bin/nvidia-smi tools
+host_make card "SetEnv PATH=$dir/tools:/usr/bin:/bin"
+host_boot card
+refused 5 'has no gradmill.*run: ./run portable 75,89 550$' --ssh card
+host_own card
+refused 5 'its GPU does not work' --ssh card
+rm card/.local/bin/gradmill
+portable_make
+mv uname tools
+refused 3 'it runs Linux riscv64' --ssh card
+until_true is_clean card
+
+host_make small
+host_setup="mount -t tmpfs -o size=8m,uid=1500 tmpfs $dir/small"
+host_boot small
+refused 4 'small: the job needs .* more on the disk' --ssh small
+! grep -q uploading last.log || fail "the disk is checked after the upload"
+
+host_own box
+mkdir full && mount -t tmpfs -o size=8m tmpfs full
+ends 4 "more on this machine's disk" train job.json --ssh box --out full/model
+umount full
+
+host_make closed 'AllowTcpForwarding no'
+host_own closed
+host_boot closed
+refused 7 'closed: its SSH server allows no reverse tunnel' --ssh box --ssh closed
+until_true is_clean closed
+until_true is_clean box
+
+host_make proxied 'ForceCommand echo Your client must ask for a terminal'
+host_boot proxied
+refused 3 'cannot copy a file.*must ask for a terminal.*proxied login' --ssh proxied
+
+rm host_key host_key.pub
+ssh-keygen -q -t ed25519 -N '' -f host_key
+host_halt box
+host_boot box
+refused 7 'box: cannot log in: Host key verification failed' --ssh box
+says 'REMOTE HOST IDENTIFICATION HAS CHANGED'
+! grep -q Accepted box.log || fail "it has logged in to a host whose key has changed"
+[ ! -e hacked ] || fail "a name has become a command"
