@@ -163,6 +163,7 @@ verb_devices() {
 verb_start() {
     program_find "$1" || die "the program is gone"
     ! is_alive runner || die "a task is running already"
+    [ -s devices.json ] || devices_test # a reboot may have emptied the folder
     set -- "$program" "$2"
     while IFS= read -r line; do
         case $line in
@@ -172,7 +173,7 @@ verb_start() {
     done
     unset GRADMILL_BROKER GRADMILL_BROKER_KEY GRADMILL_JOIN GRADMILL_KEY GRADMILL_PROXY
     rm -f ended task.pid
-    echo "$2" >task
+    echo "$2" >task.name
     detach runner "$@"
     until [ -s task.pid ] || ! is_alive runner; do :; done
 }
@@ -186,7 +187,7 @@ verb_watch() {
         [ "$order" != stop ] || task_signal TERM
         [ "$order" != log ] || is_alive runner || runner= # kill takes a zombie for alive
         if [ -n "$runner" ] && kill -0 "$runner" 2>/dev/null && [ ! -f ended ]; then
-            read -r task <task
+            read -r task <task.name
             [ "$order" != log ] || say "log $(tail -n 1 log)"
             say "running $task"
         elif [ -f ended ]; then

@@ -14,6 +14,7 @@ refused() { # CODE TEXT OPTIONS
 
 host_make box
 host_boot box
+# shellcheck disable=SC2016 # these must stay text
 for name in '-oProxyCommand=touch${IFS}hacked' 'box;touch hacked' '$(touch hacked)' 'a@-F' '' "$(printf 'box\n-v')"; do
     refused 2 'expected .USER@.HOST' "--ssh=$name"
 done
@@ -29,7 +30,8 @@ refused 6 'Connection refused' --ssh "ssh://renter@$ip:2223"
 refused 7 'Permission denied' --ssh "ssh://stranger@$ip:2222"
 
 printf '#!/bin/sh\necho "7.5, 550.54.14"; echo "8.9, 550.54.14"; echo "; reboot, 1"\n' >bin/nvidia-smi
-printf '#!/bin/sh\n[ "$1" = -m ] && echo riscv64 || echo Linux\n' >uname
+# shellcheck disable=SC2016 # the script's own argument
+printf '#!/bin/sh\n[ "$1" = -m ] && echo riscv64 || echo Linux\n' >./uname
 chmod +x bin/nvidia-smi uname
 mkdir tools && cp bin/nvidia-smi tools
 host_make card "SetEnv PATH=$dir/tools:/usr/bin:/bin"

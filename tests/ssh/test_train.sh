@@ -64,7 +64,7 @@ for step in best checkpoint-8; do
 done
 grep -q 'untrusted key' last.log || fail "the host has computed nothing"
 until_true is_clean box
-[ ! -e "$HOME/.config" ] && [ ! -e own-master ] && [ -z "$(ls "$TMPDIR")" ] || fail "the laptop is not as it was"
+if [ -e "$HOME/.config" ] || [ -e own-master ] || [ -n "$(ls "$TMPDIR")" ]; then fail "the laptop is not as it was"; fi
 
 ends 4 'has a model already' train job.json --ssh box --out model
 
@@ -73,5 +73,5 @@ laptop train job.json --ssh box --out sweep --sweep train.optimizer.lr=1e-2,1e-3
 says '"event":"sweep"'
 cmp alone-job/model.safetensors sweep/lr-1e-2/model.safetensors || fail "the sweep has other weights than train gives"
 [ -f sweep/lr-1e-3/best/model.safetensors ] || fail "a job of the sweep has lost its best weights"
-[ -f sweep/sweep.html ] && [ ! -e sweep/pool ] || fail "the sweep has no page, or still its pool"
+if [ ! -f sweep/sweep.html ] || [ -e sweep/pool ]; then fail "the sweep has no page, or still its pool"; fi
 until_true is_clean box

@@ -36,7 +36,7 @@ ubuntu22_check() {
     XDG_CACHE_HOME=$PWD/cache ./run portable 89 550 | tee portable.log
     grep -q 'CUDA kernels: sm_89 .*driver 525' portable.log || fail "the portable build is not for that host"
     ! grep 'needs glibc' portable.log || fail "the portable build needs a newer system"
-    cache/gradmill/portable/*/bin/gradmill selftest --quick >/dev/null || fail "the portable build computes wrongly"
+    "$(echo cache/gradmill/portable/*/bin/gradmill)" selftest --quick >/dev/null || fail "the portable build computes wrongly"
 
     env -u GM_SKIPS ./run check
     warnings_refuse
