@@ -28,7 +28,7 @@ laptop train job.json --ssh gpu --out model
 says "params  $alone"
 says 'untrusted key'
 
-host_make broken "$card GM_FAKE_CUDA_WRONG=matmul"
+host_make broken "$card GM_FAKE_CUDA_WRONG=gm_k_matmul_32_nt"
 host_own broken
 host_boot broken
 ends 5 'broken: its GPU does not work' train job.json --ssh broken --out wrong
