@@ -100,6 +100,8 @@ def train(
             f'`out`; to start a new one from {resume}, name that as adapter={{"from": ...}}, '
             "or as base= if it is a whole model",
         )
+    if settings.get("ssh") is not None and not settings["ssh"]:
+        raise error("USAGE", "ssh: name at least one host")
     stopped = _stopped_run(folder) if resume else {}
     given = {name: value for name, value in settings.items() if value is not None}
     settings = {**settings, **stopped.get("options", {}), **given}

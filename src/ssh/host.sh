@@ -172,6 +172,7 @@ verb_start() {
         esac
     done
     unset GRADMILL_BROKER GRADMILL_BROKER_KEY GRADMILL_JOIN GRADMILL_KEY GRADMILL_PROXY
+    case " $* " in *" --device gpus "*) unset GRADMILL_THREADS ;; esac # it is refused without a CPU
     rm -f ended task.pid
     echo "$2" >task.name
     detach runner "$@"

@@ -87,7 +87,9 @@ enum gm_status gm_ssh_name_check(const char *name, struct gm_error *err)
     bool plain = isalnum((unsigned char)name[0]) || name[0] == '_';
     for (const char *c = name; *c != '\0'; c++)
         plain = plain && (isalnum((unsigned char)*c) || strchr("._-+=%@:/[]", *c) != NULL);
-    if (plain && strstr(name, "@-") == NULL && strstr(name, "/-") == NULL &&
+    const bool has_bare_port = strchr(name, ':') != NULL &&
+                               strchr(name, ':') == strrchr(name, ':') && strchr(name, '/') == NULL;
+    if (plain && !has_bare_port && strstr(name, "@-") == NULL && strstr(name, "/-") == NULL &&
         strlen(name) < GM_SSH_NAME_CHARS)
         return GM_OK;
     return gm_error_set(err, GM_USAGE,
@@ -190,12 +192,20 @@ struct login {
     enum gm_status failure;
 };
 
+/* The error repeats these lines, except for a wrong password's. That one would overwrite the next
+   prompt, which ssh has written straight to the terminal. */
+static bool is_refusal(const char *line)
+{
+    return strstr(line, "ssh: ") == line || strstr(line, "Permission denied") != NULL ||
+           strstr(line, "Host key verification failed") != NULL;
+}
+
 /* ssh has one exit code for all failures. Its first word on a cause is the best, since what follows
    may only say that a jump host has hung up. */
 static void login_line_take(void *ctx, const char *line)
 {
     struct login *login = ctx;
-    if (login->show != NULL && login->shown_count++ < SHOWN_LINES_MAX)
+    if (login->show != NULL && !is_refusal(line) && login->shown_count++ < SHOWN_LINES_MAX)
         login->show(login->ctx, line);
     if (login->failure != GM_PEER)
         return;
@@ -218,8 +228,11 @@ static enum gm_status login_await(struct login *login, struct gm_error *err)
         if (login->show == NULL && now_ms() > begun_ms + LOGIN_MS)
             return gm_error_set(err, GM_TIMEOUT, "cannot log in: there is no answer");
     }
-    return gm_error_set(err, login->failure, "cannot log in: %s",
-                        link->said[0] != '\0' ? link->said : "ssh has ended without a reason");
+    return gm_error_set(err, login->failure, "cannot log in: %s%s",
+                        link->said[0] != '\0' ? link->said : "ssh has ended without a reason",
+                        login->failure == GM_REFUSED && login->show == NULL
+                            ? " A reconnection cannot prompt, so use a key or an agent"
+                            : "");
 }
 
 enum gm_status gm_ssh_login(struct gm_ssh_link *link, gm_ssh_line_fn *show, void *ctx,

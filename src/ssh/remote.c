@@ -68,6 +68,9 @@ enum gm_status gm_remote_greet(struct gm_remote *remote, struct gm_error *err)
                  gm_remote_script, &reader, err);
     if (status != GM_UNAVAILABLE)
         return status;
+    if (strstr(reader.last, "No space left") != NULL ||
+        strstr(reader.last, "quota exceeded") != NULL)
+        return gm_error_set(err, GM_NO_SPACE, "the disk of ~/" GM_REMOTE_ROOT " is full");
     return gm_error_set(
         err, GM_UNSUPPORTED,
         "this login cannot copy a file into ~/" GM_REMOTE_ROOT " and run it (%.200s"

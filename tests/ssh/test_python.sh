@@ -23,6 +23,12 @@ run = gradmill.train("job.json", ssh="box", out="model", callback=steps.append)
 assert run.params == gradmill.train("job.json", out="alone").params
 assert run.step == 12 and steps[-1]["step"] == 12 and run.result["verify"]["text"]
 
+try:
+    gradmill.train("job.json", ssh=[], out="nowhere")
+    raise AssertionError("a job without hosts has run")
+except gradmill.Error as failure:
+    assert "at least one host" in failure.message
+
 calls, fails_after = 0, 1
 
 def reward(prompts, completions, **columns):

@@ -15,7 +15,7 @@ refused() { # CODE TEXT OPTIONS
 host_make box
 host_boot box
 # shellcheck disable=SC2016 # these must stay text
-for name in '-oProxyCommand=touch${IFS}hacked' 'box;touch hacked' '$(touch hacked)' 'a@-F' '' "$(printf 'box\n-v')"; do
+for name in '-oProxyCommand=touch${IFS}hacked' 'box;touch hacked' '$(touch hacked)' 'a@-F' box:2222 '' "$(printf 'box\n-v')"; do
     refused 2 'expected .USER@.HOST' "--ssh=$name"
 done
 for option in --resume --overwrite --profile --device=cuda:0 --threads=2 --keep-checkpoints=1; do
@@ -24,10 +24,17 @@ done
 refused 2 'twins need two hosts' --ssh box --set verify.replicate=1
 refused 2 'are the same host' --ssh box --ssh "ssh://other@$ip:2222" --set verify.replicate=1
 refused 2 'needs --ssh' --sweep train.seed=1,2
+refused 2 'twins need two hosts' --ssh box --sweep verify.replicate=0,1
+mkdir -p project/pool && : >project/pool/state.db && : >project/pool/broker.key
+ends 4 'another folder named pool' train job.json --ssh box --out project
+[ -e project/pool/broker.key ] || fail "another broker's folder is deleted"
+refused 2 'the job trains no adapter' --ssh box --merge
+refused 3 'lr' --ssh box --sweep train.optimizer.lr=1e-2,1e30
 ! grep -q Accepted box.log || fail "one of these has logged in"
 
 refused 6 'Connection refused' --ssh "ssh://renter@$ip:2223"
 refused 7 'Permission denied' --ssh "ssh://stranger@$ip:2222"
+[ "$(grep -c 'Permission denied' last.log)" = 1 ] || fail "ssh's refusal is shown, and would overwrite its next prompt"
 
 printf '#!/bin/sh\necho "7.5, 550.54.14"; echo "8.9, 550.54.14"; echo "; reboot, 1"\n' >bin/nvidia-smi
 # shellcheck disable=SC2016 # the script's own argument

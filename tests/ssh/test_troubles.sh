@@ -68,6 +68,10 @@ said_wait
 says 'kept for 12 hours'
 says 'the same command continues'
 if ! has_data box || has_worker box; then fail "Ctrl-C has left a worker, or no data"; fi
+ends 4 'unfinished run with other settings' train job.json --ssh box --out model --set train.seed=77
+ends 4 'an unfinished single job' train job.json --ssh box --out model --sweep train.seed=1,2
+has_data box || fail "a wrong command has deleted the host's data"
+ends 4 'unfinished run over SSH' train job.json --out model --resume
 train_start
 advances
 [ "$(grep -o '"step":[0-9]*' said.log | head -n 1 | cut -d : -f 2)" -ge "$before" ] || fail "Ctrl-C has lost steps"

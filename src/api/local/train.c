@@ -391,6 +391,11 @@ static enum gm_status folder_open(struct train *train, struct gm_error *err)
     GM_TRY(gm_args_required(train->args, "--out", &out, err));
     if (resume && overwrite)
         return gm_error_set(err, GM_USAGE, "give only one of --resume and --overwrite");
+    if (gm_train_over_ssh_is_in(out))
+        return gm_error_set(err, GM_EXISTS,
+                            "%s has an unfinished run over SSH: repeat its command with --ssh, or "
+                            "name another --out",
+                            out);
     GM_TRY(gm_outdir_open(&train->dir, out,
                           resume      ? GM_OUTDIR_RESUME
                           : overwrite ? GM_OUTDIR_OVERWRITE

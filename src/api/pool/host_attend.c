@@ -312,7 +312,8 @@ static void host_end(struct gm_host *host, enum gm_hosts_end end)
     if (status != GM_OK)
         gm_host_log(host, GM_LOG_WARN,
                     "it could not be reached (%s). Its worker may still run, and deletes the job's "
-                    "data in 12 hours. If you rent it, the rent still runs",
+                    "data in 12 hours, unless the host has rebooted. If you rent it, the rent "
+                    "still runs",
                     err.text);
     else if (atomic_load(&host->hosts->serving))
         gm_host_log(host, GM_LOG_INFO, "its worker has ended, and the job's files there %s",

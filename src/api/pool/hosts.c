@@ -12,7 +12,13 @@
 #include "trust/blake3/blake3.h"
 #include "trust/random.h"
 
-enum { NAP_MS = 20, ARRIVAL_POLL_MS = 100, BAN_POLL_MS = 1000, STRAGGLERS_MS = 10000 };
+enum {
+    NAP_MS = 20,
+    ARRIVAL_POLL_MS = 100,
+    BAN_POLL_MS = 1000,
+    STRAGGLERS_MS = 10000,
+    LATE_MS = 60000
+};
 
 #define GROUP "ssh-hosts" /* tells their keys from a pool's other members */
 
@@ -69,6 +75,23 @@ void gm_hosts_name(struct gm_hosts_config *config, const struct gm_args *args)
         config->names[config->count++] = name;
 }
 
+/* The file with the name that the user last gave to the host of this key. */
+static const char *name_path(const struct gm_hosts *hosts, const char *key,
+                             char out[static PATH_MAX])
+{
+    out[0] = '\0';
+    gm_text_append(out, PATH_MAX, "%s/hosts/%s.name", hosts->config.folder, key);
+    return out;
+}
+
+static enum gm_status name_keep(const struct gm_host *host, struct gm_error *err)
+{
+    char key[GM_KEY_HEX_SIZE], path[PATH_MAX];
+    const char *name = host->remote.link.name;
+    return gm_file_write(name_path(host->hosts, gm_key_public_hex(key, &host->key), path), 0600,
+                         (struct gm_bytes){(const uint8_t *)name, strlen(name)}, err);
+}
+
 /* The key is made here, and kept by the place that the name leads to. So a host has no way to a
    second key, and a ban outlasts its reboot, another alias and another account. */
 static enum gm_status key_find(struct gm_host *host, struct gm_error *err)
@@ -87,6 +110,7 @@ static enum gm_status key_find(struct gm_host *host, struct gm_error *err)
         GM_TRY(gm_join_key_ensure(host->key_path, &key, err));
         host->key = key.public_key;
         gm_key_wipe(&key);
+        GM_TRY(name_keep(host, err));
     }
     gm_hex_encode(host->remote.id, host->key.bytes, GM_REMOTE_ID_BYTES);
     return GM_OK;
@@ -202,6 +226,19 @@ static enum gm_status members_call(struct gm_hosts *hosts, const char *action, c
                : gm_error_set(err, (enum gm_status)status, "%s", gradmill_context_error(context));
 }
 
+static void earlier_host_tell(const struct gm_hosts *hosts, const char *key)
+{
+    char path[PATH_MAX];
+    struct gm_buf name;
+    gm_buf_init(&name, GM_SSH_NAME_CHARS);
+    if (gm_file_read(name_path(hosts, key, path), &name, NULL) == GM_OK)
+        gm_log(hosts->config.log, GM_LOG_WARN,
+               "%.*s is no longer used. It may keep the job's data for 12 hours, and if you rent "
+               "it, the rent still runs",
+               (int)name.size_bytes, (const char *)name.data);
+    gm_buf_fini(&name);
+}
+
 /* Notes the bans of today's hosts, and takes the keys of earlier ones out. */
 static enum gm_status members_review(struct gm_hosts *hosts, const json_t *rows,
                                      struct gm_error *err)
@@ -217,6 +254,7 @@ static enum gm_status members_review(struct gm_hosts *hosts, const json_t *rows,
             gm_host_log(host, GM_LOG_WARN, "it is left out, because it is banned");
         } else if (host == NULL && !is_banned &&
                    strcmp(gradmill_record_text(&row, "groups.0"), GROUP) == 0) {
+            earlier_host_tell(hosts, key);
             GM_TRY(members_call(hosts, "remove", key, NULL, err));
         }
     }
@@ -321,8 +359,21 @@ enum gm_status gm_hosts_bans_check(struct gm_hosts *hosts, gradmill_context *con
     return GM_OK;
 }
 
+/* A host that still pulls its base is not heard, and reports its own progress. */
+static void late_tell(const struct gm_hosts *hosts)
+{
+    for (const struct gm_host *h = hosts->all; h < hosts->all + hosts->config.count; h++) {
+        if (!is_out(h) && !atomic_load(&h->arrived) && atomic_load(&h->heard_ms) != 0)
+            gm_host_log(h, GM_LOG_WARN,
+                        "its worker runs, but has not joined yet; see ~/" GM_REMOTE_ROOT
+                        "/%s/log there",
+                        h->remote.id);
+    }
+}
+
 enum gm_status gm_hosts_await(struct gm_hosts *hosts, struct gm_error *err)
 {
+    uint64_t late_ms = now_ms() + LATE_MS;
     for (uint64_t due_ms = UINT64_MAX; now_ms() < due_ms;) {
         size_t arrived = 0, lost = 0;
         GM_TRY(gm_hosts_verdict(hosts, err));
@@ -334,6 +385,10 @@ enum gm_status gm_hosts_await(struct gm_hosts *hosts, struct gm_error *err)
             break;
         if (arrived >= hosts->needed && due_ms == UINT64_MAX)
             due_ms = now_ms() + STRAGGLERS_MS;
+        if (now_ms() >= late_ms) {
+            late_tell(hosts);
+            late_ms = now_ms() + LATE_MS;
+        }
         GM_TRY(nap(hosts, err));
     }
     return GM_OK;

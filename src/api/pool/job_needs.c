@@ -1,13 +1,14 @@
 #include "api/pool/job_needs.h"
 
 #include <glob.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 
 #include "api/job_options.h"
-#include "api/sweep/grid.h"
+#include "api/sweep/record.h"
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/scratch.h"
@@ -75,6 +76,7 @@ static enum gm_status unpulled_measure(struct gm_call *call, const struct gm_job
     struct gm_job *job;
     GM_TRY(gm_job_open(source, &job, err));
     *out = (struct gm_job_needs){.has_twins = job->verify.replicate == 1,
+                                 .has_adapter = job->adapter.wanted,
                                  .lacks_base = true,
                                  .host.work_bytes = MARGIN_BYTES};
     const enum gm_status status = download_size(call, job->model.base, &out->host, err);
@@ -111,6 +113,7 @@ static enum gm_status composed_measure(const struct gm_composed *composed, struc
     const struct gm_recipe *recipe = &composed->recipe;
     struct gm_host_need *host = &out->host;
     *out = (struct gm_job_needs){.has_twins = recipe->replicate_ppm == GM_PPM,
+                                 .has_adapter = composed->model->base != NULL,
                                  .is_fed = recipe->fed != GM_FED_NOTHING,
                                  .only_answers = recipe->fed == GM_FED_PROMPTS,
                                  .save_every = recipe->save_every};
@@ -190,26 +193,58 @@ static void private_base_hide(struct gm_call *call, struct gm_host_need *host)
         host->download_bytes = 0;
 }
 
-/* A sweep is judged by its first job. */
-enum gm_status gm_job_needs_find(struct gm_call *call, const char *job_path,
-                                 struct gm_job_needs *out, struct gm_error *err)
+static enum gm_status job_measure(struct gm_call *call, const struct gm_job_source *source,
+                                  struct gm_job_needs *out, struct gm_error *err)
+{
+    GM_TRY(source_measure(call, source, out, err));
+    private_base_hide(call, &out->host);
+    return GM_OK;
+}
+
+static enum gm_status grid_measure(struct gm_call *call, const struct gm_job_source *shared,
+                                   json_t *jobs, struct gm_run_needs *out, struct gm_error *err)
+{
+    for (out->count = 0; out->count < json_array_size(jobs); out->count++) {
+        struct gm_sweep_source source;
+        struct gm_job_needs *needs = &out->jobs[out->count];
+        json_t *job = json_array_get(jobs, out->count);
+        const char *name = gm_sweep_job_text(job, "name");
+        enum gm_status status = gm_sweep_source_make(shared, job, &source, err);
+        if (status == GM_OK)
+            status = job_measure(call, &source.job, needs, err);
+        json_decref(source.texts);
+        if (status != GM_OK)
+            return gm_error_at(err, status, "%s", name);
+        (void)snprintf(needs->name, sizeof needs->name, "%s", name);
+    }
+    return GM_OK;
+}
+
+enum gm_status gm_run_needs_find(struct gm_call *call, const char *job_path,
+                                 struct gm_run_needs *out, struct gm_error *err)
 {
     struct gm_job_source shared = gm_args_job(&call->args, job_path);
+    json_t *jobs;
     shared.has_rewards = shared.feeds = shared.lengths_only = true;
-    struct gm_sweep_source first = {.job = shared};
-    json_t *jobs = NULL;
-    enum gm_status status =
-        gm_args_has(&call->args, "--sweep") ? gm_sweep_grid_read(&call->args, &jobs, err) : GM_OK;
-    if (status == GM_OK && jobs != NULL)
-        status = gm_sweep_source_make(&shared, json_array_get(jobs, 0), &first, err);
-    if (status == GM_OK)
-        status = source_measure(call, &first.job, out, err);
-    if (status == GM_OK)
-        private_base_hide(call, &out->host);
-    out->further_jobs = jobs != NULL ? json_array_size(jobs) - 1 : 0;
-    json_decref(first.texts);
+    out->count = 1;
+    if (!gm_args_has(&call->args, "--sweep"))
+        return job_measure(call, &shared, &out->jobs[0], err);
+    GM_TRY(gm_sweep_grid_read(&call->args, &jobs, err));
+    const enum gm_status status = grid_measure(call, &shared, jobs, out, err);
     json_decref(jobs);
     return status;
+}
+
+const struct gm_job_needs *gm_run_needs_largest(const struct gm_run_needs *run)
+{
+    const struct gm_job_needs *largest = run->jobs;
+    for (const struct gm_job_needs *job = run->jobs; job < run->jobs + run->count; job++) {
+        if (job->lacks_base)
+            return job;
+        if (job->host.work_bytes > largest->host.work_bytes)
+            largest = job;
+    }
+    return largest;
 }
 
 bool gm_job_needs_fit(const struct gm_job_needs *needs, const struct gm_host_devices *devices)
@@ -263,12 +298,13 @@ static enum gm_status places_check(struct place *places, size_t count, struct gm
 }
 
 /* Before the pull, the size of the converted weights is unknown, and so they are left out. */
-enum gm_status gm_job_needs_disks_check(const struct gm_job_needs *needs, const char *folder,
+enum gm_status gm_run_needs_disks_check(const struct gm_run_needs *run, const char *folder,
                                         struct gm_error *err)
 {
+    const struct gm_job_needs *needs = gm_run_needs_largest(run);
     const char *scratch = getenv("TMPDIR");
     const uint64_t job_bytes = needs->lacks_base ? 0 : needs->data_bytes + needs->weights_bytes;
-    const uint64_t states = OWN_STATES + SWEEP_STATES * needs->further_jobs;
+    const uint64_t states = OWN_STATES + SWEEP_STATES * (run->count - 1);
     const uint64_t pool_bytes = MARGIN_BYTES + job_bytes + states * needs->sizes.state_bytes;
     char *cache = gm_hub_cache_folder();
     struct place places[] = {

@@ -5,12 +5,13 @@
 
 #include "api/context.h"
 #include "api/pool/hosts.h"
+#include "api/sweep/grid.h"
 #include "rules/sizes.h"
 
 struct gm_job_needs {
     struct gm_host_need host;
-    bool has_twins;
-    size_t further_jobs; /* of a sweep */
+    bool has_twins, has_adapter;
+    char name[GM_HOST_WORD_CHARS + 1]; /* of a sweep's job, and of its subfolder; else empty */
     /* The base has to be pulled first. Only its download is known then, and none of the rest. */
     bool lacks_base;
     struct gm_hub_model base;
@@ -21,11 +22,19 @@ struct gm_job_needs {
     uint32_t save_every;
 };
 
-/* Reads the job and its data, but no weights. */
-enum gm_status gm_job_needs_find(struct gm_call *call, const char *job_path,
-                                 struct gm_job_needs *out, struct gm_error *err) GM_MUST_USE;
-/* GM_NO_SPACE: this machine lacks the room for the job, whose pool is in `folder`. */
-enum gm_status gm_job_needs_disks_check(const struct gm_job_needs *needs, const char *folder,
+/* One job, or those of a sweep. */
+struct gm_run_needs {
+    size_t count;
+    struct gm_job_needs jobs[GM_SWEEP_JOBS_MAX];
+};
+
+/* Reads the jobs and their data, but no weights. */
+enum gm_status gm_run_needs_find(struct gm_call *call, const char *job_path,
+                                 struct gm_run_needs *out, struct gm_error *err) GM_MUST_USE;
+/* The job that needs most of a host's disk, or one whose base has to be pulled. */
+const struct gm_job_needs *gm_run_needs_largest(const struct gm_run_needs *run);
+/* GM_NO_SPACE: this machine lacks the room for the run, whose pool is in `folder`. */
+enum gm_status gm_run_needs_disks_check(const struct gm_run_needs *run, const char *folder,
                                         struct gm_error *err) GM_MUST_USE;
 /* Whether the job may fit these devices, if they recompute and use half of the host's memory. */
 bool gm_job_needs_fit(const struct gm_job_needs *needs, const struct gm_host_devices *devices);

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/file.h"
 #include "base/text.h"
 
 static void line_pass(void *call, enum gm_log_level level, const char *text)
@@ -44,6 +45,9 @@ static enum gm_status folder_open(struct gm_private_pool *pool, const char *fold
     if (status == GM_BUSY)
         return gm_error_set(err, status, "%s: another run is using this folder", folder);
     GM_TRY(status);
+    char mark[PATH_MAX] = "";
+    gm_text_append(mark, sizeof mark, "%s/" GM_PRIVATE_POOL_MARK, folder);
+    GM_TRY(gm_file_write(mark, 0600, (struct gm_bytes){0}, err));
     json_t *options = json_pack("{s:[s], s:[s], s:[s]}", "--listen", "tcp://127.0.0.1:0",
                                 "--segments", "always", "--keep-jobs", "0");
     return json_object_update_new(pool->pool.options, options) == 0

@@ -9,6 +9,9 @@
 #include "api/pool/hosts.h"
 #include "api/pool/processes.h"
 
+/* This empty file tells its folder, which is deleted in the end, from that of any other broker. */
+#define GM_PRIVATE_POOL_MARK "private"
+
 /* It begins zeroed. */
 struct gm_private_pool {
     /* For calls at the broker. It has the call's events and reward function, and is cancelled with

@@ -1,5 +1,6 @@
 #include "api/pool/train.h"
 
+#include <assert.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -25,8 +26,9 @@ struct run {
     char folder[PATH_MAX]; /* the pool's, in which the job lives until it is done */
     size_t host_count;
     bool is_sweep, is_quote;
-    bool has_ended; /* of a sweep, although some of its jobs may have failed */
-    struct gm_job_needs needs;
+    bool has_ended;  /* nothing is left to continue, although a job may have failed */
+    bool is_foreign; /* the pool has a job with other settings, which is left as it is */
+    struct gm_run_needs needs;
     struct gm_private_pool pool;
 };
 
@@ -55,6 +57,11 @@ static bool has_model(const char *folder)
     return found;
 }
 
+bool gm_train_over_ssh_is_in(const char *out)
+{
+    return has_file(out, "pool/" GM_PRIVATE_POOL_MARK);
+}
+
 /* ---- before the first login ---- */
 
 static enum gm_status options_check(const struct gm_args *args, struct gm_error *err)
@@ -81,31 +88,52 @@ static enum gm_status options_check(const struct gm_args *args, struct gm_error 
     return GM_OK;
 }
 
-/* A folder with a pool is an interrupted run's, whatever else it has. */
+/* What the folder holds that this command must leave alone, or NULL. */
+static const char *out_content(const struct run *run)
+{
+    const char *out = run->out;
+    if (gm_train_over_ssh_is_in(out))
+        return run->is_sweep && has_file(out, GM_SUBMISSION_FILE) ? "an unfinished single job"
+               : !run->is_sweep && has_file(out, "sweep.json")    ? "an unfinished sweep"
+                                                                  : NULL;
+    return has_model(out)                                  ? "a model"
+           : has_file(out, GM_SUBMISSION_FILE)             ? "a job at another broker"
+           : has_file(out, "state/checkpoint.cbor")        ? "a stopped local run"
+           : has_file(out, "pool")                         ? "another folder named pool"
+           : !run->is_sweep && has_file(out, "sweep.json") ? "a sweep"
+                                                           : NULL;
+}
+
 static enum gm_status out_check(struct run *run, struct gm_error *err)
 {
     GM_TRY(gm_args_required(&run->call->args, "--out", &run->out, err));
     if (snprintf(run->folder, sizeof run->folder, "%s/pool", run->out) >= PATH_MAX / 2)
         return gm_error_set(err, GM_USAGE, "--out: the path is too long");
-    if (has_file(run->folder, "state.db"))
-        return GM_OK;
-    const char *content = has_model(run->out)                           ? "a model"
-                          : has_file(run->out, GM_SUBMISSION_FILE)      ? "a job at another broker"
-                          : has_file(run->out, "state/checkpoint.cbor") ? "a stopped local run"
-                          : has_file(run->out, "pool") && !has_file(run->folder, "broker.key")
-                              ? "another folder named pool"
-                              : NULL;
+    const char *content = out_content(run);
     return content == NULL ? GM_OK
                            : gm_error_set(err, GM_EXISTS, "%s has %s already: name another --out",
                                           run->out, content);
 }
 
+static size_t twins_count(const struct run *run)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < run->needs.count; i++)
+        count += run->needs.jobs[i].has_twins;
+    return count;
+}
+
+static size_t hosts_needed(const struct run *run)
+{
+    return twins_count(run) > 0 ? 2 : 1;
+}
+
 static enum gm_status trust_tell(const struct run *run, struct gm_error *err)
 {
-    if (run->needs.has_twins && run->host_count < 2)
+    if (run->host_count < hosts_needed(run))
         return gm_error_set(err, GM_USAGE,
                             "twins need two hosts: add another --ssh, or --set verify.replicate=0");
-    if (!run->needs.has_twins)
+    if (twins_count(run) < run->needs.count)
         gm_call_log(run->call, GM_LOG_WARN,
                     "%s only audited, which deters skipping work but rarely finds a forgery; with "
                     "%s--set verify.replicate=1, each step is computed on two hosts",
@@ -116,9 +144,13 @@ static enum gm_status trust_tell(const struct run *run, struct gm_error *err)
 
 /* ---- the hosts ---- */
 
-static size_t hosts_needed(const struct run *run)
+static bool jobs_fit(const struct gm_run_needs *needs, const struct gm_host_devices *devices)
 {
-    return run->needs.has_twins ? 2 : 1;
+    for (const struct gm_job_needs *job = needs->jobs; job < needs->jobs + needs->count; job++) {
+        if (!job->lacks_base && !gm_job_needs_fit(job, devices))
+            return false;
+    }
+    return true;
 }
 
 /* The broker would otherwise leave the whole job to this machine's CPU. */
@@ -129,11 +161,12 @@ static enum gm_status memory_check(const struct run *run, struct gm_error *err)
     size_t fitting = 0, index = 0;
     for (size_t at = 0; (name = gm_args_next(&run->call->args, "--ssh", &at)) != NULL; index++) {
         const struct gm_host_devices *devices = gm_hosts_devices(run->pool.hosts, index);
-        if (gm_job_needs_fit(&run->needs, devices))
+        if (jobs_fit(&run->needs, devices))
             fitting++;
         else
-            gm_call_log(run->call, GM_LOG_WARN, "%s: the job does not fit the %s of its %s", name,
-                        gm_text_from_size(size, devices->memory_bytes), devices->name);
+            gm_call_log(run->call, GM_LOG_WARN, "%s: %s job does not fit the %s of its %s", name,
+                        run->is_sweep ? "a" : "the", gm_text_from_size(size, devices->memory_bytes),
+                        devices->name);
     }
     return fitting >= hosts_needed(run)
                ? GM_OK
@@ -143,18 +176,18 @@ static enum gm_status memory_check(const struct run *run, struct gm_error *err)
 }
 
 /* Each host pulls the base at the same time, so neither download waits for the other. */
-static enum gm_status base_pull(struct run *run, struct gm_error *err)
+static enum gm_status base_pull(struct run *run, const struct gm_job_needs *job,
+                                struct gm_error *err)
 {
     char name[GM_HUB_NAME_SIZE + GM_HUB_REVISION_SIZE], size[GM_TEXT_SIZE_CHARS];
-    const struct gm_hub_model *base = &run->needs.base;
-    (void)snprintf(name, sizeof name, "%s@%s", base->name, base->revision);
+    (void)snprintf(name, sizeof name, "%s@%s", job->base.name, job->base.revision);
     gm_call_log(run->call, GM_LOG_INFO,
                 "fetching %s (%s) from the Hub, since this machine audits the hosts with it",
-                base->name, gm_text_from_size(size, run->needs.weights_bytes));
+                job->base.name, gm_text_from_size(size, job->weights_bytes));
     GM_TRY(status_of(run, gradmill_pull(run->pool.context, name, NULL), err));
-    GM_TRY(gm_job_needs_find(run->call, run->job_path, &run->needs, err));
-    GM_TRY(gm_job_needs_disks_check(&run->needs, run->folder, err));
-    GM_TRY(gm_hosts_disks_check(run->pool.hosts, &run->needs.host, err));
+    GM_TRY(gm_run_needs_find(run->call, run->job_path, &run->needs, err));
+    GM_TRY(gm_run_needs_disks_check(&run->needs, run->folder, err));
+    GM_TRY(gm_hosts_disks_check(run->pool.hosts, &gm_run_needs_largest(&run->needs)->host, err));
     return memory_check(run, err);
 }
 
@@ -162,21 +195,24 @@ static enum gm_status hosts_ready(struct run *run, struct gm_error *err)
 {
     struct gm_private_pool *pool = &run->pool;
     const struct gm_host_need none = {.work_bytes = 0};
+    const struct gm_job_needs *largest = gm_run_needs_largest(&run->needs);
     char time[GM_HOST_WORD_CHARS];
     GM_TRY(gm_private_pool_open(pool, run->call, run->folder,
-                                run->is_quote ? &none : &run->needs.host, err));
+                                run->is_quote ? &none : &largest->host, err));
     if (!run->is_quote)
-        GM_TRY(gm_job_needs_disks_check(&run->needs, pool->pool.folder, err));
-    if (!run->needs.lacks_base)
-        GM_TRY(memory_check(run, err));
+        GM_TRY(gm_run_needs_disks_check(&run->needs, pool->pool.folder, err));
+    GM_TRY(memory_check(run, err));
     GM_TRY(gm_hosts_serve(pool->hosts, pool->broker, hosts_needed(run), pool->context, err));
-    if (run->needs.lacks_base)
-        GM_TRY(base_pull(run, err));
-    if (run->needs.host.base.name[0] == '\0' && run->needs.host.tunnel_bytes >= 1 << 20)
+    for (size_t i = 0; i < run->needs.count; i++) {
+        if (run->needs.jobs[i].lacks_base)
+            GM_TRY(base_pull(run, &run->needs.jobs[i], err));
+    }
+    largest = gm_run_needs_largest(&run->needs);
+    if (largest->host.base.name[0] == '\0' && largest->host.tunnel_bytes >= 1 << 20)
         gm_call_log(run->call, GM_LOG_INFO,
                     "each host gets the model through its tunnel (%s), since only the public "
                     "base of an adapter can come from the Hub",
-                    gm_host_upload_time(run->needs.host.tunnel_bytes, time));
+                    gm_host_upload_time(largest->host.tunnel_bytes, time));
     return gm_hosts_await(pool->hosts, err);
 }
 
@@ -227,13 +263,13 @@ static enum gm_status step_fetch(struct run *run, const char *job, const char *b
 
 /* The pool is about to be deleted, so all that `train` would have written is fetched now. `last`
    describes the job's result. A fed job has written its best/ already. */
-static enum gm_status earlier_fetch(struct run *run, const char *job, json_t *last,
-                                    struct gm_error *err)
+static enum gm_status earlier_fetch(struct run *run, const struct gm_job_needs *needs,
+                                    const char *job, json_t *last, struct gm_error *err)
 {
-    const uint64_t every = run->needs.is_fed ? 0 : run->needs.save_every;
+    const uint64_t every = needs->is_fed ? 0 : needs->save_every;
     const uint64_t step = (uint64_t)json_integer_value(json_object_get(last, "step"));
     char below[GM_HOST_WORD_CHARS], which[GM_HOST_WORD_CHARS];
-    if (json_integer_value(json_object_get(last, "best_step")) != 0 && !run->needs.is_fed) {
+    if (json_integer_value(json_object_get(last, "best_step")) != 0 && !needs->is_fed) {
         GM_TRY(step_fetch(run, job, "/best", "best", err));
         (void)json_object_set(last, "best_path", json_object_get(result_of(run), "model"));
     }
@@ -246,31 +282,94 @@ static enum gm_status earlier_fetch(struct run *run, const char *job, json_t *la
     return GM_OK;
 }
 
-/* Jobs that have failed leave nothing to continue, unless weights are in doubt. */
+/* A job that diverges leaves its best weights and its checkpoints, as it does on this machine. */
+static enum gm_status diverged_fetch(struct run *run, const struct gm_job_needs *needs,
+                                     const char *job, struct gm_error *err)
+{
+    GM_TRY(status_of(run, gradmill_job_status(run->pool.context, run->pool.broker, job), err));
+    json_t *last =
+        json_pack("{s:O?, s:i}", "step", json_object_get(result_of(run), "step"), "best_step", 1);
+    const enum gm_status status = earlier_fetch(run, needs, job, last, err);
+    json_decref(last);
+    return status;
+}
+
+static const char *folder_of(const struct run *run, const struct gm_job_needs *job,
+                             char out[static PATH_MAX])
+{
+    out[0] = '\0';
+    gm_text_append(out, PATH_MAX, "%s%s%s", run->out, run->is_sweep ? "/" : "", job->name);
+    return out;
+}
+
+/* Nobody else can reach this broker, so a continued run itself recomputes what a banned host has
+   left in doubt. Whatever stays in doubt is reported with the result. */
+static enum gm_status doubts_resolve(struct run *run, struct gm_error *err)
+{
+    static const char *const options[] = {"wait", NULL};
+    const struct gm_private_pool *pool = &run->pool;
+    char folder[PATH_MAX];
+    for (size_t i = 0; i < run->needs.count; i++) {
+        if (!has_file(folder_of(run, &run->needs.jobs[i], folder), GM_SUBMISSION_FILE) ||
+            gradmill_job_status(pool->context, pool->broker, folder) != GRADMILL_OK)
+            continue;
+        const gradmill_record *job = gradmill_context_result(pool->context);
+        if (gradmill_record_count(job, "doubtful_steps") == 0 ||
+            strcmp(gradmill_record_text(job, "state"), "done") != 0)
+            continue;
+        gm_call_log(run->call, GM_LOG_INFO, "recomputing the doubtful steps of %s", folder);
+        const gradmill_status status =
+            gradmill_job_recheck(pool->context, pool->broker, folder, options);
+        if (status != GRADMILL_UNTRUSTED)
+            GM_TRY(status_of(run, status, err));
+    }
+    return GM_OK;
+}
+
+/* A job that this pool does not know has ended in an earlier one, with all of its files. */
+static enum gm_status sweep_job_finish(struct run *run, json_t *job, struct gm_error *err)
+{
+    const struct gm_job_needs *needs = run->needs.jobs;
+    const char *state = gm_sweep_job_text(job, "state"), *id = gm_sweep_job_text(job, "job");
+    char folder[PATH_MAX];
+    for (; strcmp(needs->name, gm_sweep_job_text(job, "name")) != 0; needs++)
+        assert(needs + 1 < run->needs.jobs + run->needs.count);
+    if (id[0] == '\0')
+        return GM_OK;
+    const gradmill_status status = gradmill_job_status(run->pool.context, run->pool.broker, id);
+    if (status == GRADMILL_NOT_FOUND)
+        return GM_OK;
+    GM_TRY(status_of(run, status, err));
+    if (strcmp(gradmill_record_text(gradmill_context_result(run->pool.context), "state"),
+               "running") == 0 ||
+        strcmp(state, "doubtful") == 0)
+        run->has_ended = false;
+    if (has_model(folder_of(run, needs, folder)))
+        return earlier_fetch(run, needs, folder, job, err);
+    return strcmp(state, "diverged") == 0 ? diverged_fetch(run, needs, folder, err) : GM_OK;
+}
+
 static enum gm_status sweep_finish(struct run *run, const json_t *jobs, enum gm_status status,
                                    struct gm_error *err)
 {
     const struct gm_error outcome = *err;
-    for (size_t i = 0; i < json_array_size(jobs); i++) {
-        char folder[PATH_MAX] = "";
-        json_t *job = json_array_get(jobs, i);
-        gm_text_append(folder, sizeof folder, "%s/%s", run->out, gm_sweep_job_text(job, "name"));
-        if (has_model(folder) && !has_file(folder, "best"))
-            GM_TRY(earlier_fetch(run, folder, job, err));
-    }
     run->has_ended = status != GM_UNTRUSTED;
+    for (size_t i = 0; i < json_array_size(jobs); i++) {
+        const enum gm_status fetched = sweep_job_finish(run, json_array_get(jobs, i), err);
+        run->has_ended &= fetched == GM_OK;
+        GM_TRY(fetched);
+    }
     *err = outcome;
     return status;
 }
 
-/* A job that diverges leaves its best weights, as it does on this machine. */
 static enum gm_status job_watch(struct run *run, struct gm_error *err)
 {
     const enum gm_status status =
         status_of(run, gradmill_job_watch(run->pool.context, run->pool.broker, run->out), err);
     struct gm_error ignored;
     if (status == GM_DIVERGED)
-        (void)weights_fetch(run, run->out, "/best", "best", &ignored);
+        run->has_ended = diverged_fetch(run, run->needs.jobs, run->out, &ignored) == GM_OK;
     return status;
 }
 
@@ -278,13 +377,13 @@ static enum gm_status job_watch(struct run *run, struct gm_error *err)
 static enum gm_status result_get(struct run *run, struct gm_error *err)
 {
     struct gm_private_pool *pool = &run->pool;
-    if (!run->needs.is_fed) /* such a job has ended with its submit */
+    if (!run->needs.jobs[0].is_fed) /* such a job has ended with its submit */
         GM_TRY(job_watch(run, err));
     GM_TRY(gm_hosts_bans_check(pool->hosts, pool->context, err));
     GM_TRY(weights_fetch(run, run->out, "", NULL, err));
     json_t *result = result_of(run);
     GM_TRY(gm_call_result(run->call, json_incref(result), err));
-    GM_TRY(earlier_fetch(run, run->out, result, err));
+    GM_TRY(earlier_fetch(run, run->needs.jobs, run->out, result, err));
     const gradmill_status status = gradmill_job_verify(pool->context, pool->broker, run->out, NULL);
     (void)json_object_set(result, "verify", result_of(run));
     return status_of(run, status, err);
@@ -292,16 +391,21 @@ static enum gm_status result_get(struct run *run, struct gm_error *err)
 
 static enum gm_status job_run(struct run *run, struct gm_error *err)
 {
-    GM_TRY(gm_job_needs_find(run->call, run->job_path, &run->needs, err));
+    GM_TRY(gm_run_needs_find(run->call, run->job_path, &run->needs, err));
+    if (gm_args_has(&run->call->args, "--merge") && !run->needs.jobs[0].has_adapter)
+        return gm_error_set(err, GM_USAGE, "--merge: the job trains no adapter");
     GM_TRY(trust_tell(run, err));
     GM_TRY(hosts_ready(run, err));
+    if (!run->is_quote)
+        GM_TRY(doubts_resolve(run, err));
     if (!run->is_quote && !run->is_sweep && has_model(run->out)) {
         gm_call_log(run->call, GM_LOG_INFO, "%s has the weights of its job, which is checked again",
                     run->out);
         return result_get(run, err);
     }
     const enum gm_status status = job_submit(run, err);
-    if (status == GM_OK && !run->is_quote && !run->is_sweep && !run->needs.only_answers)
+    run->is_foreign = status == GM_EXISTS;
+    if (status == GM_OK && !run->is_quote && !run->is_sweep && !run->needs.jobs[0].only_answers)
         return result_get(run, err);
     json_t *result = result_of(run);
     if (result != NULL)
@@ -331,16 +435,23 @@ static void run_end(struct run *run, enum gm_status status, struct gm_error *err
     const bool goes_on = status != GM_OK && has_job && !run->has_ended;
     const bool pauses = status == GM_CANCELLED && !run->is_quote;
     if (pauses && has_job && run->pool.has_supervisor)
-        gm_call_log(run->call, GM_LOG_INFO, "stopping; the hosts hand in their steps first");
-    gm_private_pool_close(&run->pool, pauses    ? GM_HOSTS_PAUSE
-                                      : goes_on ? GM_HOSTS_DRAIN
-                                                : GM_HOSTS_DONE);
-    if (was_ours && (goes_on || pauses))
+        gm_call_log(run->call, GM_LOG_INFO,
+                    "stopping; the hosts that can be reached hand in their steps first, unless you "
+                    "press Ctrl-C again");
+    gm_private_pool_close(&run->pool, pauses || run->is_foreign ? GM_HOSTS_PAUSE
+                                      : goes_on                 ? GM_HOSTS_DRAIN
+                                                                : GM_HOSTS_DONE);
+    if (run->is_foreign)
+        (void)gm_error_set(err, status,
+                           "%s has an unfinished run with other settings or data: repeat that "
+                           "run's command, or name another --out",
+                           run->out);
+    else if (was_ours && goes_on)
         gm_text_append(err->text, sizeof err->text,
                        "; the job is kept in %s, and the same command continues it, also with "
                        "other hosts",
                        run->folder);
-    else if (was_ours && !run->is_quote && !goes_on)
+    else if (was_ours && !run->is_quote && !pauses)
         pool_remove(run);
 }
 

@@ -8,5 +8,7 @@
    --dry-run or --sweep, it is that of gradmill_broker_submit. A doubtful job has a result too. */
 enum gm_status gm_train_over_ssh(struct gm_call *call, const char *job_path,
                                  struct gm_error *err) GM_MUST_USE;
+/* Whether the folder of --out has such a run, which is not finished. */
+bool gm_train_over_ssh_is_in(const char *out);
 
 #endif

@@ -1,0 +1,57 @@
+#!/bin/sh
+# Each job of a sweep leaves what train would, also if it diverges or a banned host has put it in doubt.
+# shellcheck source=tests/ssh/hosts.sh
+. "$(dirname "$0")/hosts.sh"
+hosts_open "$@"
+job_write job 20 2 0
+train_alone job
+for name in box spare; do
+    host_make $name
+    host_own $name
+    host_boot $name
+done
+
+saves() { laptop train job.json --ssh box --out saves --sweep train.save_every=4,5; }
+saves
+[ "$code" = 0 ] || fail "the sweep has ended with $code"
+[ -d saves/save_every-4/checkpoint-12 ] || fail "the first job has lost its checkpoints"
+[ -d saves/save_every-5/checkpoint-15 ] || fail "the second job has lost its checkpoints"
+saves
+[ "$code" = 0 ] || fail "a finished sweep ends with $code when it is repeated"
+ends 4 'has a sweep already' train job.json --ssh box --out saves
+
+set -- --set train.optimizer.weight_decay=1 --set train.eval_every=1 --set train.save_every=1
+ends 8 'diverged' train job.json --ssh box --out wild "$@" --set train.optimizer.lr=100
+! grep -q 'continues it' last.log || fail "a diverged job is said to continue"
+ends 8 'diverged' train job.json --ssh box --out rates "$@" --sweep train.optimizer.lr=100,1e-2
+for folder in wild rates/lr-100; do
+    [ -f $folder/checkpoint-5/model.safetensors ] || fail "$folder has lost its checkpoints"
+done
+if [ -e wild/pool ] || [ -e rates/pool ]; then fail "a pool is left"; fi
+
+# The host is honest in the first job, and forges in the second.
+steps() { start said train job.json --out doubt --sweep train.steps=20,3000 --ssh "$1"; }
+steps box
+until_true test -e doubt/steps-20/model.safetensors
+kill -INT "$(pid_of said)"
+said_wait
+host_own box '--lie scaled'
+steps box
+said_wait
+[ "$code" = 7 ] || fail "the forger has ended it with $code"
+steps spare
+said_wait
+[ "$code" = 0 ] || fail "the sweep has ended with $code on an honest host"
+says 'recomputing the doubtful steps of doubt/steps-20'
+cmp alone-job/model.safetensors doubt/steps-20/model.safetensors || fail "the first job has other weights"
+
+start said train job.json --out moved --set train.steps=100000 --ssh spare --json
+until_true is_saying '"step":[1-9]'
+kill -KILL "$(pid_of said)"
+said_wait
+until_true is_off laptop
+host_own box
+start said train job.json --out moved --set train.steps=100000 --ssh box
+until_true is_saying 'spare is no longer used.*rent still runs'
+kill -INT "$(pid_of said)"
+said_wait
