@@ -53,6 +53,23 @@ static enum kind kind_of(const struct file *file)
 
 /* ---- names ---- */
 
+static bool word_is(const char *word, size_t size, const char *wanted)
+{
+    return strlen(wanted) == size && strncasecmp(word, wanted, size) == 0;
+}
+
+/* Returns the size of the word without an ending such as that of "testset". */
+static size_t stem_size(const char *word, size_t size)
+{
+    static const char *const endings[] = {"dataset", "data", "set", "split"};
+    for (size_t i = 0; i < sizeof endings / sizeof *endings; i++) {
+        const size_t ending = strlen(endings[i]);
+        if (size > ending && word_is(word + size - ending, ending, endings[i]))
+            return size - ending;
+    }
+    return size;
+}
+
 static enum gm_file_use word_split(const char *word, size_t size)
 {
     static const struct {
@@ -68,10 +85,12 @@ static enum gm_file_use word_split(const char *word, size_t size)
                  {"evaluation", GM_USE_VALIDATION},
                  {"test", GM_USE_TEST},
                  {"testing", GM_USE_TEST},
-                 {"testset", GM_USE_TEST},
-                 {"trainset", GM_USE_TRAINING}};
+                 {"tests", GM_USE_TEST},
+                 {"holdout", GM_USE_TEST},
+                 {"heldout", GM_USE_TEST}};
+    const size_t stem = stem_size(word, size);
     for (size_t i = 0; i < sizeof words / sizeof *words; i++) {
-        if (strlen(words[i].word) == size && strncasecmp(word, words[i].word, size) == 0)
+        if (word_is(word, stem, words[i].word))
             return words[i].split;
     }
     return GM_USE_NONE;
@@ -82,14 +101,29 @@ static bool is_letter(char c)
     return isalpha((unsigned char)c) != 0 || (unsigned char)c >= 0x80;
 }
 
+/* A word ends with the letters. Unless they name a split together, it also ends before a capital
+   that begins another one, as in "myTestChats" or "SFTTest". */
+static size_t word_size(const char *at)
+{
+    size_t size = 0;
+    while (is_letter(at[size]))
+        size++;
+    if (word_split(at, size) != GM_USE_NONE)
+        return size;
+    for (size_t i = 1; i < size; i++) {
+        if (isupper((unsigned char)at[i]) &&
+            (islower((unsigned char)at[i - 1]) || islower((unsigned char)at[i + 1])))
+            return i;
+    }
+    return size;
+}
+
 /* The innermost part of the path that names a split counts, and in it the split that is safest. */
 static void split_find(struct file *file)
 {
     enum gm_file_use here = GM_USE_NONE;
     for (const char *at = file->name; *at != '\0';) {
-        size_t size = 0;
-        while (is_letter(at[size]))
-            size++;
+        const size_t size = word_size(at);
         const enum gm_file_use split = word_split(at, size);
         if (split > here) {
             file->split = here = split;
