@@ -329,6 +329,18 @@ enum gm_status gm_documents_cut(const struct gm_documents *documents, uint64_t s
                                          : gm_text_facts_refuse(facts, pattern, seq, dropped, err);
 }
 
+enum gm_status gm_documents_digest(const struct gm_documents *documents, struct gm_buf *digests,
+                                   struct gm_error *err)
+{
+    for (uint64_t i = 0; i < count_of(documents); i += 1 + documents->pairs) {
+        const struct gm_document *document = document_at(documents, i);
+        const struct fit fit = fit_of(documents, i, documents->seq_max);
+        if (document->alone ? !fit.dropped : !fit.empty)
+            gm_buf_append(digests, &document->digest, sizeof document->digest);
+    }
+    return buffer_check(digests, err);
+}
+
 bool gm_documents_equal(const struct gm_documents *a, const struct gm_documents *b)
 {
     bool equal = count_of(a) == count_of(b);

@@ -61,7 +61,16 @@ void gm_documents_fini(struct gm_documents *documents);
 enum gm_status gm_documents_read(struct gm_blob_store *store, const char *pattern,
                                  const struct gm_text_rules *rules, struct gm_text_facts *facts,
                                  struct gm_documents *documents, struct gm_error *err) GM_MUST_USE;
+/* Does what gm_dataset_import_text does. Unless `digests` is NULL, it also appends the digest of
+   each document that is learned, as u64, since rows of joined texts do not show which are equal. */
+enum gm_status gm_documents_import(struct gm_blob_store *store, const char *pattern,
+                                   const struct gm_text_rules *rules, struct gm_text_facts *facts,
+                                   struct gm_buf *digests, struct gm_dataset *out,
+                                   struct gm_error *err) GM_MUST_USE;
 
+/* Appends the digest of each record that is not dropped at `seq_max`. */
+enum gm_status gm_documents_digest(const struct gm_documents *documents, struct gm_buf *digests,
+                                   struct gm_error *err) GM_MUST_USE;
 /* Appends the gm_sample_size of each record that has a target. */
 enum gm_status gm_documents_measure(const struct gm_documents *documents, struct gm_buf *sizes,
                                     struct gm_error *err) GM_MUST_USE;

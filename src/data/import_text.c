@@ -364,10 +364,10 @@ enum gm_status gm_documents_read(struct gm_blob_store *store, const char *patter
     return gm_documents_commit(documents, err);
 }
 
-enum gm_status gm_dataset_import_text(struct gm_blob_store *store, const char *pattern,
-                                      const struct gm_text_rules *rules,
-                                      struct gm_text_facts *facts, struct gm_dataset *out,
-                                      struct gm_error *err)
+enum gm_status gm_documents_import(struct gm_blob_store *store, const char *pattern,
+                                   const struct gm_text_rules *rules, struct gm_text_facts *facts,
+                                   struct gm_buf *digests, struct gm_dataset *out,
+                                   struct gm_error *err)
 {
     struct gm_documents documents = {0};
     struct gm_text_rows rows;
@@ -381,6 +381,8 @@ enum gm_status gm_dataset_import_text(struct gm_blob_store *store, const char *p
         status = gm_text_facts_refuse(facts, pattern, rules->seq, dropped, err);
     if (status == GM_OK && rules->sizes != NULL)
         status = gm_documents_measure(&documents, rules->sizes, err);
+    if (status == GM_OK && digests != NULL)
+        status = gm_documents_digest(&documents, digests, err);
     gm_documents_fini(&documents);
     if (status != GM_OK) {
         gm_text_rows_discard(&rows);
@@ -391,4 +393,12 @@ enum gm_status gm_dataset_import_text(struct gm_blob_store *store, const char *p
     if (!rules->validation)
         facts->real_tokens = rows.token_count - rows.padding_count;
     return GM_OK;
+}
+
+enum gm_status gm_dataset_import_text(struct gm_blob_store *store, const char *pattern,
+                                      const struct gm_text_rules *rules,
+                                      struct gm_text_facts *facts, struct gm_dataset *out,
+                                      struct gm_error *err)
+{
+    return gm_documents_import(store, pattern, rules, facts, NULL, out, err);
 }

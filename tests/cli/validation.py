@@ -151,6 +151,20 @@ def test_equal_records_stay_on_one_side_and_every_version_warns_of_others():
     assert "too few differ" in plan()[1] and counts() == (0, 0)
 
 
+def test_texts_are_compared_before_they_are_joined():
+    texts = [{"text": f"{i} {text(9)}"} for i in range(200)]
+    for more in (["version=1"], ["version=2", "data.packing=false"], ["data.join=all"]):
+        job(texts[:150], texts[143:])
+        found, said = plan("train.seq=32", *more)
+        assert "7 validation documents are also trained on" in said
+        assert found["data"]["leaked_samples"] == 7
+        job(texts + texts[:30])
+        assert "30 of 230 documents repeat" in plan("train.seq=32", *more)[1]
+    assert "documents repeat" not in plan("version=1", "train.seq=32", "data.validation=0")[1]
+    job(texts[:150], texts[150:])
+    assert "trained on" not in plan("version=1", "train.seq=32")[1]
+
+
 def test_equal_prompts_of_grpo_do_too():
     job([{"prompt": f"{i % 20}?"} for i in range(100)], objective="grpo")
     assert (

@@ -180,7 +180,7 @@ struct paths {
 };
 
 static enum gm_status files_import(struct gm_composed *out, const struct paths *paths,
-                                   bool validation, struct gm_buf *sizes,
+                                   bool validation, struct gm_buf *sizes, struct gm_buf *digests,
                                    struct gm_dataset *dataset, struct gm_error *err)
 {
     const struct gm_job *job = out->job;
@@ -196,12 +196,12 @@ static enum gm_status files_import(struct gm_composed *out, const struct paths *
         return gm_dataset_import_bytes(out->store, path, dataset, err);
     if (job->data.kind == GM_DATA_TOKENS)
         return gm_dataset_import_tokens(out->store, path, &needs, dataset, err);
-    struct gm_model_files files;
+    struct gm_model_files files = {0};
     struct gm_text_rules rules;
     GM_TRY(gm_compose_rules_open(out, validation, &files, &rules, err));
     rules.sizes = sizes;
     const enum gm_status status =
-        gm_dataset_import_text(out->store, path, &rules, &out->text, dataset, err);
+        gm_documents_import(out->store, path, &rules, &out->text, digests, dataset, err);
     gm_model_files_close(&files);
     return status;
 }
@@ -271,6 +271,27 @@ static enum gm_status rows_split(struct gm_composed *out, const struct gm_datase
     return status;
 }
 
+static enum gm_status rows_import(struct gm_composed *out, const struct paths *paths,
+                                  struct gm_buf *sizes, struct gm_dataset *validation,
+                                  struct gm_error *err)
+{
+    struct gm_buf digests;
+    gm_buf_init(&digests, SIZE_MAX);
+    enum gm_status status = files_import(out, paths, false, sizes, &digests, &out->dataset, err);
+    const uint64_t count = digests.size_bytes / sizeof(uint64_t);
+    if (status == GM_OK && paths->validation != NULL)
+        status = files_import(out, paths, true, NULL, &digests, validation, err);
+    if (status == GM_OK)
+        status = rows_split(out, validation, err);
+    const struct gm_split_samples documents = {.digests = (const void *)digests.data,
+                                               .count = count,
+                                               .end = digests.size_bytes / sizeof(uint64_t)};
+    if (status == GM_OK && out->text.joined)
+        status = gm_compose_joined_compare(out, &documents, err);
+    gm_buf_fini(&digests);
+    return status;
+}
+
 /* Samples are held out before they are packed, so they are the same ones as without packing. */
 static enum gm_status samples_pack(struct gm_composed *out, const struct gm_samples *samples,
                                    const struct gm_samples *files, const bool *held,
@@ -330,10 +351,7 @@ static enum gm_status parts_import(struct gm_composed *out, const struct paths *
         GM_TRY(gm_documents_measure(&out->documents->training, sizes, err));
         return packed_import(out, paths, validation, err);
     }
-    GM_TRY(files_import(out, paths, false, sizes, &out->dataset, err));
-    if (paths->validation != NULL)
-        GM_TRY(files_import(out, paths, true, NULL, validation, err));
-    return rows_split(out, validation, err);
+    return rows_import(out, paths, sizes, validation, err);
 }
 
 static enum gm_status data_import(struct gm_composed *out, const struct paths *paths,

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "base/warnings.h"
 #include "data/held_out.h"
 #include "job/evaluation.h"
 
@@ -100,6 +101,31 @@ enum gm_status gm_compose_samples_mark(struct gm_composed *out, const struct gm_
         status = gm_compose_split_mark(out, &all, *held, err);
     gm_mem_free(digests);
     return status;
+}
+
+enum gm_status gm_compose_joined_compare(struct gm_composed *out,
+                                         const struct gm_split_samples *documents,
+                                         struct gm_error *err)
+{
+    struct gm_repeats repeats;
+    bool *held = gm_mem_new(documents->end, sizeof *held);
+    if (held == NULL)
+        return no_memory(err);
+    memset(held + documents->count, true, documents->end - documents->count);
+    const enum gm_status status =
+        gm_repeats_count(documents->digests, held, documents->end, &repeats, err);
+    gm_mem_free(held);
+    GM_TRY(status);
+    if (out->job->data.held_out == GM_HELD_OUT_FILES)
+        out->split.repeats.leaked = repeats.leaked;
+    else if (repeats.repeated > 0 && out->split.held_count > 0)
+        gm_text_facts_note(&out->text, false,
+                           GM_WARNING
+                           "%" PRIu64 " of %" PRIu64
+                           " documents repeat%s an earlier one, and joined texts can be both "
+                           "held out and trained on, which hides overfitting; remove the repeats",
+                           repeats.repeated, documents->end, repeats.repeated == 1 ? "s" : "");
+    return GM_OK;
 }
 
 enum gm_status gm_compose_hold_out(struct gm_composed *out, const struct gm_samples *training,

@@ -28,6 +28,12 @@ enum gm_status gm_compose_split_mark(struct gm_composed *out, const struct gm_sp
 enum gm_status gm_compose_samples_mark(struct gm_composed *out, const struct gm_samples *training,
                                        const struct gm_samples *files, bool **held,
                                        struct gm_error *err) GM_MUST_USE;
+/* Equal documents give unequal rows once they are joined. So this counts the documents of
+   validation files that are trained on, or else warns of repeats that a share of the rows may
+   divide. */
+enum gm_status gm_compose_joined_compare(struct gm_composed *out,
+                                         const struct gm_split_samples *documents,
+                                         struct gm_error *err) GM_MUST_USE;
 /* Fills `numbers` with those of the training files' samples, the held-out ones last. */
 enum gm_status gm_compose_hold_out(struct gm_composed *out, const struct gm_samples *training,
                                    const struct gm_samples *files, uint32_t *numbers,

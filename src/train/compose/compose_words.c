@@ -64,6 +64,8 @@ static void repeats_warn(const struct gm_composed *composed, const struct tellin
     const struct gm_job *job = composed->job;
     const struct gm_job_split *split = &composed->split;
     const char *unit = composed->prompts != NULL ? "prompt" : "sample";
+    const bool by_document = job->data.held_out == GM_HELD_OUT_FILES && composed->text.joined &&
+                             !job->data.packing && !job->data.batched;
     const char *remedy =
         job->data.held_out == GM_HELD_OUT_FILES ? "remove them from one of the files"
         : job->version < 3
@@ -72,7 +74,8 @@ static void repeats_warn(const struct gm_composed *composed, const struct tellin
     if (split->repeats.leaked > 0)
         say(to,
             GM_WARNING "%" PRIu64 " validation %s%s also trained on, which hides overfitting; %s",
-            split->repeats.leaked, unit, split->repeats.leaked == 1 ? " is" : "s are", remedy);
+            split->repeats.leaked, by_document ? "document" : unit,
+            split->repeats.leaked == 1 ? " is" : "s are", remedy);
     else if (split->repeats.repeated > 0 && job->version >= 3 && !job->grpo.only_answers)
         say(to, "%" PRIu64 " of %" PRIu64 " %ss repeat%s an earlier one%s", split->repeats.repeated,
             split->sample_count, unit, split->repeats.repeated == 1 ? "s" : "",
