@@ -132,6 +132,16 @@ def test_evaluations_cost_a_twentieth_within_their_limits():
     assert told("train.steps=63", rounds)[::2] == [6, 14]
 
 
+def test_early_stopping_that_cannot_act_is_named():
+    """With a rate of 0 the loss never falls, so the job stops as early as any can."""
+    job(records(100))
+    still = ("train.steps=8", "train.eval_every=2", "train.optimizer.lr=0")
+    for patience, last in ((2, 6), (3, 8)):
+        settings = (*still, f"train.early_stopping={patience}")
+        assert evaluations(*settings)[-1]["step"] == last
+        assert ("cannot end this job early" in plan(*settings)[1]) == (last == 8)
+
+
 def test_equal_records_stay_on_one_side_and_every_version_warns_of_others():
     job(records(40) * 10)
     found, said = plan()

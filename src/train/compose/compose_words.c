@@ -103,6 +103,18 @@ static void validation_warn(const struct gm_composed *composed, const struct tel
         repeats_warn(composed, to);
 }
 
+/* The untrained weights are never the best, so the count begins at the evaluation after theirs. */
+static void stopping_warn(const struct gm_composed *composed, const struct telling *to)
+{
+    const struct gm_recipe *recipe = &composed->recipe;
+    const uint64_t earliest = ((uint64_t)recipe->patience + 1) * recipe->evaluate_every;
+    if (recipe->patience != 0 && earliest >= recipe->step_count)
+        say(to,
+            GM_WARNING "\"early_stopping\": %u cannot end this job early, because it has too few "
+                       "evaluations; lower it, or \"eval_every\" in \"train\", which is %" PRIu64,
+            recipe->patience, composed->job->train.eval_every);
+}
+
 static void evaluation_tell(const struct gm_composed *composed, const struct telling *to)
 {
     const struct gm_recipe *recipe = &composed->recipe;
@@ -211,6 +223,7 @@ void gm_composed_warn(const struct gm_composed *composed, void (*tell)(void *ctx
     else
         lengths_warn(&composed->text, composed->job->train.seq, &to);
     validation_warn(composed, &to);
+    stopping_warn(composed, &to);
     rope_warn(composed, &to);
     batch_warn(composed, &to);
     gain_warn(composed, &to);
