@@ -201,6 +201,11 @@ static void plain_note(struct import *import, const char *path)
     if (readme || (!import->has_readme && import->plain_count < 4))
         (void)snprintf(import->plain_names + at, sizeof import->plain_names - at, "%s%.60s",
                        at > 0 ? ", " : "", name);
+    if (import->plain_count == 0 && gm_plain_is_table(path, import->stop))
+        gm_text_facts_note(import->facts, import->rules->validation,
+                           "The file %.60s looks like a table, but is learned as one plain text. "
+                           "To read its rows as records, rename it to .csv or .tsv.",
+                           name);
     import->has_readme |= readme;
     import->plain_count++;
 }

@@ -7,6 +7,7 @@
 
 #include "data/dataset.h"
 #include "data/text/text_record.h"
+#include "data/text/text_record_columns.h"
 
 /* ---- formats ---- */
 
@@ -78,6 +79,28 @@ enum gm_status gm_plain_name_check(const char *path, struct gm_error *err)
                 path, others[i]);
     }
     return GM_OK;
+}
+
+bool gm_plain_is_table(const char *path, const atomic_bool *stop)
+{
+    struct gm_text_file file;
+    struct gm_csv_records table;
+    uint64_t line;
+    if (gm_text_file_open(&file, path, NULL) != GM_OK)
+        return false;
+    file.stop = stop;
+    json_t *none = json_object(), *row; /* with no columns, a table may have any header */
+    gm_csv_records_init(&table, &file, none, '\t');
+    const bool has_row =
+        gm_csv_records_next(&table, &row, &line, NULL) == GM_OK && json_object_size(row) > 1;
+    json_t *columns = has_row ? gm_record_columns_plain(row, true) : NULL;
+    const bool found = columns != NULL || (has_row && gm_text_record_known(row));
+    json_decref(columns);
+    json_decref(row);
+    gm_csv_records_fini(&table);
+    json_decref(none);
+    gm_text_file_close(&file);
+    return found;
 }
 
 /* ---- records ---- */

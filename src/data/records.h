@@ -16,6 +16,9 @@ enum gm_text_format gm_text_format_of(const char *path, const json_t *columns,
 /* For a file of that format. GM_INVALID: its name is that of another kind of file, so it is most
    likely what a failed download has left. */
 enum gm_status gm_plain_name_check(const char *path, struct gm_error *err) GM_MUST_USE;
+/* Whether a file of that format begins as a table does, with a header that names fields of records.
+   Excel saves "Unicode Text" so. */
+bool gm_plain_is_table(const char *path, const atomic_bool *stop);
 
 struct gm_records {
     enum gm_text_format format;

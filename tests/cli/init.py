@@ -71,6 +71,19 @@ def test_objective_and_columns_follow_from_the_records():
     assert init("a.csv", "objective=grpo")["job"]["data"]["columns"] == question
 
 
+def test_a_table_that_is_named_as_a_text_gets_a_warning():
+    for header, is_table in (
+        ("Question\tAnswer", True),
+        ("prompt,completion", True),
+        ("Dear reader,welcome", False),
+        ("Text", False),
+    ):
+        row = "Q\tY" if "\t" in header else "Q,Y"
+        pathlib.Path("a.txt").write_bytes("\r\n".join([header] + [row] * 9).encode("utf-16"))
+        warned = init("a.txt", "data.validation=0")["warned"]
+        assert ("a.txt looks like a table" in warned) == is_table, (header, warned)
+
+
 def test_doubtful_columns_are_left_to_the_user():
     for row in (
         {"problem": "Q", "solution": "As 1 + 1 is 2, it is 2.", "answer": "2"},
