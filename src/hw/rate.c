@@ -3,7 +3,7 @@
 #include "backend/share.h"
 #include "hw/bench/bench_impl.h"
 
-enum { SIDE_MIN = 512, SIDE_MAX = 16384, RUNS_MIN = 3, RUNS_MAX = 64 };
+enum { SIDE_MIN = 32, SIDE_FIRST = 512, SIDE_MAX = 16384, RUNS_MIN = 3, RUNS_MAX = 64 };
 
 static const double MEASURE_S = 0.1;
 /* Twice the side takes eight times as long, so the last product takes from 12 to 100 ms. A launch
@@ -44,15 +44,23 @@ enum gm_status gm_hw_rate_measure(struct gm_device *device, enum gm_profile prof
     device->ops->info(device, &info);
     if (!device->profiles[GM_PROFILE_EXACT])
         profile = GM_PROFILE_FAST;
-    for (uint64_t side = SIDE_MIN; side <= SIDE_MAX && seconds < GROW_BELOW_S; side *= 2) {
-        const enum gm_status status = side_time(device, profile, side, &seconds, err);
-        if (side > SIDE_MIN && gm_bench_too_large(status))
+    uint64_t side = SIDE_FIRST;
+    enum gm_status status = side_time(device, profile, side, &seconds, err);
+    while (gm_bench_too_large(status) && side > SIDE_MIN) { /* a tiny job may have a tiny limit */
+        side /= 2;
+        status = side_time(device, profile, side, &seconds, err);
+    }
+    GM_TRY(status);
+    /* A CPU has no launch to hide. */
+    while (!gm_device_is_processor(&info) && side < SIDE_MAX && seconds < GROW_BELOW_S) {
+        double larger_s = 0;
+        status = side_time(device, profile, 2 * side, &larger_s, err);
+        if (gm_bench_too_large(status))
             break;
         GM_TRY(status);
-        *flops_per_s =
-            (uint64_t)(2e9 * (double)(side * side * side) / (double)gm_bench_ns(seconds));
-        if (gm_device_is_processor(&info)) /* it has no launch to hide */
-            break;
+        side *= 2;
+        seconds = larger_s;
     }
+    *flops_per_s = (uint64_t)(2e9 * (double)(side * side * side) / (double)gm_bench_ns(seconds));
     return GM_OK;
 }

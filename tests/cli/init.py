@@ -215,6 +215,11 @@ def written_bytes(*words):
     return count() - before
 
 
+def test_a_job_that_fits_a_tiny_memory_gets_its_estimate():
+    result = init(save("a.jsonl", tiny.CHATS), more=["--memory", "2MiB"])
+    assert result["dry_run"]["fits"] and result["seconds"] > 0
+
+
 def test_a_plan_writes_neither_tokens_nor_epochs():
     save("many.jsonl", [chat(400) for _ in range(1000)])  # an epoch has over 3 MB
     assert written_bytes("init", "base", "many.jsonl", "--out", "many.json") < 1e6
