@@ -90,7 +90,8 @@ host_own() {
     cat >"$dir/$1/.local/bin/gradmill" <<END
 #!/bin/sh
 [ "\$1" != worker ] || set -- "\$@" ${2:-}
-export GRADMILL_THREADS=1 OCL_ICD_VENDORS=/dev/null
+[ -n "\${GM_FAKE_CUDA_CAPABILITY:-}" ] || export GRADMILL_THREADS=1
+export OCL_ICD_VENDORS=/dev/null
 exec $dir/bin/gradmill "\$@"
 END
     chmod +x "$dir/$1/.local/bin/gradmill"

@@ -11,7 +11,8 @@ cp -R "$driver" cuda
 base_make "$tests/e2e"
 sed 's/.*/{"text": "&"}/' text.txt | head -n 16 >texts.jsonl
 
-card="SetEnv LD_LIBRARY_PATH=$dir/cuda GM_FAKE_CUDA_CAPABILITY=89"
+# A worker without a CPU would refuse GRADMILL_THREADS.
+card="SetEnv GRADMILL_THREADS=1 LD_LIBRARY_PATH=$dir/cuda GM_FAKE_CUDA_CAPABILITY=89"
 host_make gpu "$card"
 host_own gpu
 host_boot gpu
