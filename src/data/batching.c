@@ -21,6 +21,10 @@ enum {
     /* The rows of a task that shares prefixes hold so many times what another task would. A token
        takes about a fifth of the memory there. */
     SHARED_ROWS_TIMES = 4,
+    /* Split pairs rarely find a trade, since both sides have to fit. Evening out the last of their
+       targets takes hundreds of sweeps and saves a thousandth, so only few pairs get them. */
+    HEAD_SLACK_PERCENT = 2,
+    FEW_PAIRS = 1024,
 };
 
 __extension__ typedef unsigned __int128 wide;
@@ -176,6 +180,15 @@ static uint32_t own_least(const struct search *s, const struct gm_batching *plan
     return blocks_up(gm_u64_max(divide_up(s->own.sum + 1, task_count(plan)), s->own.most));
 }
 
+/* The first limit that is tried for a task's targets. */
+static uint32_t head_least(const struct search *s, const struct gm_batching *plan)
+{
+    const uint64_t mean = divide_up(s->all.targets, task_count(plan));
+    const bool slow = plan->pieces == 2 && s->request->count > FEW_PAIRS;
+    const uint64_t slack = slow ? mean * HEAD_SLACK_PERCENT / 100 : 0;
+    return blocks_up(gm_u64_max(mean + slack, s->all.most.targets));
+}
+
 /* ---- placing ---- */
 
 static void epoch_select(struct gm_trading *e, uint32_t *rows, uint32_t number)
@@ -216,8 +229,7 @@ static void epochs_place(struct search *s, uint32_t epochs, struct gm_batching *
         while (!gm_trading_settle(e, PATIENCE_CHOOSING))
             e->own_max = raised(e->own_max);
     }
-    shape->head =
-        blocks_up(gm_u64_max(divide_up(s->all.targets, task_count(plan)), s->all.most.targets));
+    shape->head = head_least(s, plan);
     for (uint32_t number = 0; number < epochs; number++) {
         epoch_select(e, rows, number);
         gm_trading_resume(e, number);
@@ -402,7 +414,11 @@ static void sharing_try(struct search *s, struct gm_batching *best)
     s->shares = true;
     const struct gm_batching shared = plan_find(s);
     const wide cost = placed_cost(s, shared);
-    if (cost * 100 <= placed_cost(s, *best) * (100 - SHARING_PERCENT))
+    /* Placing takes long, and cannot make a plan cheaper than this. */
+    struct gm_batching ideal = *best;
+    ideal.shape.head = head_least(s, best);
+    if (cost * 100 <= cost_of(&ideal, &s->request->costs) * (100 - SHARING_PERCENT) ||
+        cost * 100 <= placed_cost(s, *best) * (100 - SHARING_PERCENT))
         *best = shared;
 }
 

@@ -315,6 +315,24 @@ Test(batching, the_sides_of_a_long_pair_lie_in_different_rows)
     }
 }
 
+/* A limit at the mean keeps half of all tasks trading, for ten times as long. */
+Test(batching, many_split_pairs_leave_the_head_a_little_slack)
+{
+    uint64_t state = 1;
+    double targets = 0;
+    trial_begin(6, 32);
+    t.request.version = 3;
+    t.request.pairs = true;
+    for (uint32_t i = 0; i < COUNT; i++) {
+        t.sizes[i] = paired(1 + below(&state, 40), 10 + below(&state, 1 + below(&state, 400)),
+                            10 + below(&state, 1 + below(&state, 400)));
+        targets += t.sizes[i].targets;
+    }
+    trial_run();
+    const double ratio = t.plan.shape.head / (targets / t.plan.steps / t.plan.shards);
+    cr_assert(ratio > 1.019 && ratio < 1.03, "%g", ratio);
+}
+
 Test(batching, any_sizes_fit_in_version_3_too)
 {
     const uint32_t rounds = gm_trials(300, 40, 20);
