@@ -10,6 +10,7 @@
 #include "client/recheck.h"
 #include "client/terms.h"
 #include "job/best.h"
+#include "job/graph.h"
 #include "job/move.h"
 #include "train/compose/compose.h"
 
@@ -153,33 +154,84 @@ static enum gm_status best_take(struct taking *taking, const uint8_t id[static G
     return is_gone(status) ? GM_OK : status;
 }
 
-/* Takes the losses and the best state, and writes the file that names all. */
+/* Earlier states whose evaluations have not ended, newest first. */
+struct pending {
+    struct gm_state_view states[GM_MOVE_PENDING_MAX];
+    uint32_t count;
+};
+
+static enum gm_status pending_take(struct taking *taking, const uint8_t id[static GM_ID_BYTES],
+                                   const struct gm_recipe *recipe, uint32_t until,
+                                   struct pending *out)
+{
+    struct gm_buf losses;
+    gm_buf_init(&losses, GM_MOVE_ENCODED_MAX / 2);
+    enum gm_status status = gm_job_points_get(taking->market, id, 0, &losses, taking->err);
+    for (uint32_t step = until;
+         status == GM_OK && out->count < GM_MOVE_PENDING_MAX && step-- > 0;) {
+        if (!gm_graph_evaluates(recipe, step) ||
+            gm_best_loss_bits(gm_buf_view(&losses), step) != GM_LOSS_UNKNOWN)
+            continue;
+        status = state_take(taking, id, step, &out->states[out->count]);
+        out->count += status == GM_OK;
+        status = is_gone(status) ? GM_OK : status; /* its evaluation has ended meanwhile */
+    }
+    gm_buf_fini(&losses);
+    return status;
+}
+
+static struct gm_bytes roots_of(const struct gm_state_view *state)
+{
+    return (struct gm_bytes){(const uint8_t *)state->roots,
+                             state->root_count * sizeof *state->roots};
+}
+
+/* The move's losses were read after these states, so each evaluation has one or the other. */
+static void pending_name(const struct pending *pending, struct gm_move *move)
+{
+    for (uint32_t i = 0; i < pending->count; i++) {
+        const uint32_t step = (uint32_t)pending->states[i].step;
+        if (gm_best_loss_bits(move->losses, step) == GM_LOSS_UNKNOWN)
+            move->pending[move->pending_count++] =
+                (struct gm_move_pending){step, roots_of(&pending->states[i])};
+    }
+}
+
+/* Takes the losses and the earlier states, and writes the file that names all. */
 static enum gm_status file_write(struct taking *taking, const uint8_t id[static GM_ID_BYTES],
                                  const struct gm_recipe *recipe, const struct gm_state_view *state,
                                  const char *path)
 {
     struct gm_error *err = taking->err;
     struct gm_state_view best = {.step = 0};
+    struct pending pending = {.count = 0};
     struct gm_buf losses, bytes;
     gm_buf_init(&losses, GM_MOVE_ENCODED_MAX / 2);
     gm_buf_init(&bytes, GM_MOVE_ENCODED_MAX);
-    enum gm_status status = gm_job_points_get(taking->market, id, 0, &losses, err);
+    enum gm_status status = gm_move_takes_pending(recipe)
+                                ? pending_take(taking, id, recipe, (uint32_t)state->step, &pending)
+                                : GM_OK;
+    if (status == GM_OK)
+        status = gm_job_points_get(taking->market, id, 0, &losses, err);
     if (status == GM_OK)
         status = best_take(taking, id, recipe, gm_buf_view(&losses), (uint32_t)state->step, &best);
     if (status == GM_OK)
         status = gm_blob_store_sync(taking->store, err);
-    const struct gm_move move = {
+    struct gm_move move = {
         .recipe = state->recipe,
         .step = (uint32_t)state->step,
-        .state = {(const uint8_t *)state->roots, state->root_count * sizeof *state->roots},
+        .state = roots_of(state),
         .losses = gm_buf_view(&losses),
         .best_step = (uint32_t)best.step,
-        .best = {(const uint8_t *)best.roots, best.root_count * sizeof *best.roots},
+        .best = roots_of(&best),
     };
+    pending_name(&pending, &move);
     if (status == GM_OK && (status = gm_move_encode(&move, &bytes)) != GM_OK)
         (void)gm_error_set(err, status, "%s: too large", path);
     if (status == GM_OK)
         status = gm_file_write(path, 0644, gm_buf_view(&bytes), err);
+    for (uint32_t i = 0; i < pending.count; i++)
+        gm_state_view_fini(&pending.states[i]);
     gm_state_view_fini(&best);
     gm_buf_fini(&losses);
     gm_buf_fini(&bytes);
@@ -326,6 +378,8 @@ static enum gm_status job_give(struct gm_composed *composed, const struct gm_mov
     name_add(&names, &move->recipe);
     gm_buf_append(&names, move->state.data, move->state.size_bytes);
     gm_buf_append(&names, move->best.data, move->best.size_bytes);
+    for (uint32_t i = 0; i < move->pending_count; i++)
+        gm_buf_append(&names, move->pending[i].state.data, move->pending[i].state.size_bytes);
     gm_recipe_blobs(&composed->recipe, name_add, &names);
     enum gm_status status = names_settle(composed, &names, err);
     if (status == GM_OK)

@@ -12,6 +12,7 @@
 enum {
     GM_MOVE_ENCODED_MAX = 16 << 20,
     GM_MOVE_POINT_BYTES = 8, /* the loss of a step, and the validation loss, as f32 */
+    GM_MOVE_PENDING_MAX = 32,
 };
 
 struct gm_move {
@@ -19,11 +20,21 @@ struct gm_move {
     uint32_t step;         /* so many are done */
     struct gm_bytes state; /* the roots of its tensors, one after the other */
     struct gm_bytes losses;
-    /* An earlier state that has the lowest validation loss; step 0: none. Only then are the bytes
-       of version 2. */
+    /* An earlier state that has the lowest validation loss; step 0: none. It needs version 2. */
     uint32_t best_step;
     struct gm_bytes best;
+    /* Earlier states whose evaluations had not ended, newest first. They need version 3. */
+    uint32_t pending_count;
+    struct gm_move_pending {
+        uint32_t step;
+        struct gm_bytes state;
+    } pending[GM_MOVE_PENDING_MAX];
 };
+
+/* Whether such a job takes pending evaluations along. One of a single task rarely lags, and its job
+   must be able to move to an older broker. A round of DiLoCo waits for its evaluation. */
+struct gm_recipe;
+bool gm_move_takes_pending(const struct gm_recipe *recipe);
 
 enum gm_status gm_move_encode(const struct gm_move *move, struct gm_buf *out) GM_MUST_USE;
 /* Views point into `bytes`. GM_UNSUPPORTED: a newer version. */

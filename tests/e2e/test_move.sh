@@ -42,7 +42,7 @@ broker_start
 refused 2 'either a job file or --state' submit "$dir/moved.json" --state "$dir/way"
 refused 4 'no job was fetched there' submit --state "$dir"
 cp -R "$dir/way" "$dir/newer"
-sed 's|on its way/1|on its way/3|' "$dir/way/job.state" >"$dir/newer/job.state"
+sed 's|on its way/1|on its way/4|' "$dir/way/job.state" >"$dir/newer/job.state"
 refused 3 'written by a newer gradmill' submit --state "$dir/newer"
 cp -R "$dir/way" "$dir/torn"
 rm "$dir"/torn/blobs/*

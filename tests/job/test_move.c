@@ -52,6 +52,40 @@ Test(move, only_a_job_with_a_best_state_needs_version_2)
     }
 }
 
+static enum gm_status round_trip(const struct gm_move *move)
+{
+    struct gm_buf bytes;
+    struct gm_move read;
+    gm_buf_init(&bytes, GM_MOVE_ENCODED_MAX);
+    cr_assert_eq(gm_move_encode(move, &bytes), GM_OK);
+    const enum gm_status status = gm_move_decode(gm_buf_view(&bytes), &read, NULL);
+    for (uint32_t i = 0; status == GM_OK && i < move->pending_count; i++) {
+        cr_assert(read.best_step == move->best_step && read.pending_count == move->pending_count);
+        cr_assert_eq(read.pending[i].step, move->pending[i].step);
+        cr_assert(gm_bytes_equal(read.pending[i].state, move->pending[i].state));
+    }
+    gm_buf_fini(&bytes);
+    return status;
+}
+
+Test(move, pending_states_are_whole_and_of_different_earlier_steps)
+{
+    const struct gm_bytes one = {roots[0].bytes, GM_HASH_SIZE},
+                          two = {roots[1].bytes, GM_HASH_SIZE};
+    struct gm_move move = {
+        .step = 300, .state = one, .pending_count = 2, .pending = {{200, two}, {0, one}}};
+    cr_assert_eq(round_trip(&move), GM_OK);
+    move.best_step = 100;
+    move.best = two;
+    cr_assert_eq(round_trip(&move), GM_OK);
+    for (uint32_t step = 100; step <= 300; step += 100) {
+        move.pending[1].step = step;
+        cr_assert_eq(round_trip(&move), GM_INVALID, "step %u", step);
+    }
+    move.pending[1] = (struct gm_move_pending){0, {roots[0].bytes, sizeof roots}};
+    cr_assert_eq(round_trip(&move), GM_INVALID);
+}
+
 Test(move, what_is_newer_torn_or_something_else_is_refused)
 {
     static const uint8_t recipe[] = {0xa1, 0x00, 0x01}; /* a map that begins with its version */
@@ -64,9 +98,9 @@ Test(move, what_is_newer_torn_or_something_else_is_refused)
     for (size_t size = 0; size < bytes.size_bytes; size++)
         cr_assert_eq(gm_move_decode((struct gm_bytes){bytes.data, size}, &move, NULL), GM_INVALID);
     uint8_t *version = memchr(bytes.data, '/', bytes.size_bytes);
-    version[1] = '3';
+    version[1] = '4';
     cr_assert(gm_move_is(gm_buf_view(&bytes)));
     cr_assert_eq(gm_move_decode(gm_buf_view(&bytes), &move, &err), GM_UNSUPPORTED);
-    cr_assert_not_null(strstr(err.text, "version 3, written by a newer gradmill"), "%s", err.text);
+    cr_assert_not_null(strstr(err.text, "version 4, written by a newer gradmill"), "%s", err.text);
     gm_buf_fini(&bytes);
 }

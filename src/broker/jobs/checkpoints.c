@@ -28,6 +28,12 @@ static bool tasks_need(const struct gm_broker_job *job, uint32_t step)
     return false;
 }
 
+/* A job that has moved here may have brought states from before the one that it began with. */
+static bool is_first(const struct gm_broker_job *job, uint32_t step)
+{
+    return step == job->kept[0]->step || step == job->segments.moved_steps;
+}
+
 /* The first state, the newest, the newest multiples of the checkpoint interval, and the one before
    the last step. Of a job that is done, the newest of which the buyer may redo results. */
 static bool buyer_needs(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -40,9 +46,9 @@ static bool buyer_needs(const struct gm_broker *broker, const struct gm_broker_j
         return true;
     if (job->state != GM_JOB_RUNNING)
         return false;
-    if (step == job->kept[0]->step || step + 1 == gm_broker_loss_curve_last_step(job, head))
+    if (is_first(job, step) || step + 1 == gm_broker_loss_curve_last_step(job, head))
         return true;
-    /* A job that has moved here with its best state begins with its second state.
+    /* Older stores lack `moved_steps`. A job that came with its best state began with its second.
      */
     if (gm_recipe_saves(&job->recipe) && job->kept[0]->step > 0 && step == job->kept[1]->step)
         return true;
@@ -98,7 +104,7 @@ static bool has_tasks_in(const struct gm_broker_job *job, uint32_t from, uint32_
 static bool recheck_needs(const struct gm_broker *broker, const struct gm_broker_job *job,
                           uint32_t step)
 {
-    if (!job->loaded || (step == job->kept[0]->step && gm_broker_job_recheckable(job)))
+    if (!job->loaded || (is_first(job, step) && gm_broker_job_recheckable(job)))
         return true;
     const uint64_t interval = recheck_interval(broker, job);
     const uint32_t end = step + interval < UINT32_MAX ? (uint32_t)(step + interval) : UINT32_MAX;

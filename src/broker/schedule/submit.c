@@ -152,6 +152,13 @@ static enum gm_status move_check(const struct gm_broker *broker, const struct gm
         return gm_error_set(err, GM_INVALID,
                             "step %u of %u with %zu tensors of %u: not a checkpoint of this job",
                             move->step, job->recipe.step_count, count, job->recipe.state_count);
+    for (uint32_t i = 0; i < move->pending_count; i++) {
+        const uint32_t step = move->pending[i].step;
+        if (!gm_move_takes_pending(&job->recipe) || !gm_graph_evaluates(&job->recipe, step))
+            return gm_error_set(err, GM_INVALID, "this job has no pending evaluation at step %u",
+                                step);
+        GM_TRY(uploads_check(broker, move->pending[i].state, err));
+    }
     GM_TRY(uploads_check(broker, move->state, err));
     return uploads_check(broker, move->best, err);
 }
@@ -170,6 +177,12 @@ static enum gm_status job_take_over(struct gm_broker *broker, struct gm_broker_j
     if (move->best_step != 0)
         GM_TRY(gm_broker_kept_add(job, move->best_step, (const struct gm_hash *)move->best.data,
                                   kept.root_count));
+    for (uint32_t i = move->pending_count; i-- > 0;) {
+        job->step = move->pending[i].step;
+        GM_TRY(gm_broker_kept_add(
+            job, job->step, (const struct gm_hash *)move->pending[i].state.data, kept.root_count));
+        GM_TRY(gm_broker_job_evaluate(job));
+    }
     job->segments.moved_steps = kept.step;
     GM_TRY(gm_broker_loss_curve_import(job, kept.step, move->losses));
     return gm_broker_job_go_on(broker, job, &kept);
