@@ -18,6 +18,7 @@
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
+#include "job/evaluation.h"
 #include "message/reasons.h"
 
 enum { BANNED_SHOWN_MAX = 256 };
@@ -176,6 +177,11 @@ enum gm_status gm_broker_state_ask(struct gm_broker *broker, const struct gm_msg
                 ? "the job is fed, and your gradmill is too old to read its weights: update it"
                 : "the job uses DiLoCo, and your gradmill is too old to read its "
                   "weights: update it");
+    if (gm_evaluation_task_count(&job->recipe) > 1 &&
+        (broker->event->features & GM_FEATURE_VERSION_3) == 0)
+        return gm_broker_refuse(
+            broker, GM_UNSUPPORTED,
+            "the job is of version 3, and your gradmill is too old to read its weights: update it");
     uint64_t step = ask->step == UINT64_MAX ? gm_broker_job_head(job) : ask->step;
     if (ask->step == GM_STATE_BEST && (step = gm_broker_checkpoints_best(job, UINT32_MAX)) == 0)
         return gm_broker_refuse(broker, GM_NOT_FOUND,
