@@ -473,6 +473,7 @@ struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
     bool rated = true;
     for (size_t i = 0; i < market->device_count; i++) {
         quote.has_trusted |= market->devices[i].trusted;
+        quote.trusted_knows |= market->devices[i].trusted && knows(job, &market->devices[i]);
         quote.old_count += !knows(job, &market->devices[i]);
         rated &= market->devices[i].flops_per_s != 0;
     }

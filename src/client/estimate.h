@@ -77,6 +77,7 @@ struct gm_estimate {
     uint32_t device_count; /* that can compute the job; 0: the cost assumes established ones */
     uint32_t old_count;    /* whose workers are too old for it */
     bool has_trusted;      /* a trusted worker is there, without which no job starts */
+    bool trusted_knows;    /* one of them is new enough for the job */
     bool lacks_trusted;    /* no trusted worker can run the tasks that only they may */
     bool lacks_second;     /* it needs two keys, and only one can run it */
     bool lacks_segments;   /* it cannot run in shards, and the broker allows nothing else */

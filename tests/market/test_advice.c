@@ -258,6 +258,11 @@ Test(advice, a_quote_counts_no_device_whose_worker_is_too_old_for_the_job)
                                       GM_AUDIT_SAMPLES_DEFAULT, &job, &err),
                  GM_OK);
     cr_assert_gt(gm_estimate_make(&job, &market, 0).device_count, 0);
+    cr_assert(gm_estimate_make(&job, &market, 0).trusted_knows);
+    for (size_t i = 0; i < market.device_count; i++)
+        market.devices[i].features &= market.devices[i].trusted ? ~GM_FEATURE_INT8 : UINT64_MAX;
+    cr_assert_gt(gm_estimate_make(&job, &market, 0).device_count, 0);
+    cr_assert_not(gm_estimate_make(&job, &market, 0).trusted_knows);
     for (size_t i = 0; i < market.device_count; i++)
         market.devices[i].features &= ~GM_FEATURE_INT8;
     cr_assert_eq(gm_estimate_make(&job, &market, 0).device_count, 0);
