@@ -54,7 +54,9 @@ static void devices_note(const struct gm_market_quote *quoted, struct notes *not
              gm_text_from_size(sizes[2], quote->alone_bytes), beside);
     else if (!quote->has_trusted || quote->lacks_trusted)
         NOTE(notes, "No trusted worker %s, so the job would wait for the operator to start one.",
-             quote->has_trusted ? "has the memory for this job" : "is connected");
+             !quote->has_trusted    ? "is connected"
+             : quote->trusted_knows ? "has the memory for this job"
+                                    : "is new enough for this job");
     else if (quote->lacks_second)
         NOTE(notes, "Only one connected key can run this job, so it would wait for a second one.");
     else if (quote->seconds == 0)
