@@ -93,8 +93,10 @@ void gm_screen_clear(void)
 
 void gm_progress_init(struct gm_progress *progress, uint32_t step_count, bool json)
 {
-    *progress = (struct gm_progress){
-        .json = json, .terminal = isatty(STDERR_FILENO) != 0, .step_count = step_count};
+    *progress = (struct gm_progress){.json = json,
+                                     .terminal = isatty(STDERR_FILENO) != 0,
+                                     .step_count = step_count,
+                                     .unit = "step "};
 }
 
 static void step_see(struct gm_progress *progress, uint32_t step, uint64_t now_ns)
@@ -247,7 +249,7 @@ void gm_progress_show(struct gm_progress *progress, const struct gm_progress_fig
     } else {
         struct line line = {.room = sizeof line.text - 1};
         figures_add(&line, progress, figures, now_ns);
-        gm_plain_print(stderr, "%s%s\n", progress->replicas != 0 ? "" : "step ", line.text);
+        gm_plain_print(stderr, "%s%s\n", progress->replicas != 0 ? "" : progress->unit, line.text);
     }
 }
 

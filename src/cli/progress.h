@@ -31,6 +31,7 @@ struct gm_progress {
     bool terminal;
     uint32_t step_count;
     uint32_t replicas, inner_steps; /* of a DiLoCo job, whose steps are rounds; set after _init */
+    const char *unit;               /* what a plain line counts; "step " unless set after _init */
     uint64_t shown_ns;              /* 0: nothing was shown */
     uint32_t shown_step;
     /* For the time that is left: */
