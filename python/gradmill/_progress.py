@@ -136,6 +136,8 @@ class Progress:
             self.show("training", event["step"], event["steps"], _unit(event))
         elif kind == "answer":
             self.show("generating", event["done"], event["answers"], " answers")
+        elif kind == "progress":
+            self.show(event["model"], event["done"], event["records"], " records")
         elif kind == "transfer":
             self.show(event["what"], event["bytes"], event["total_bytes"] or None, "B")
         elif kind == "status":

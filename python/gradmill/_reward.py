@@ -44,6 +44,9 @@ def _name(function: Function) -> str:
 
 
 def _failure(function: Function, batch: Record, answers: Sequence[Record], what: str) -> Error:
+    if "model" in batch:  # An evaluation has no steps.
+        place = f"the {batch['model']}'s answers to {_prompts(answers)} (counted from 0)"
+        return error("INVALID", f"{place}: the reward function {_name(function)} {what}")
     return error(
         "INVALID",
         f"step {answers[0]['step']}, {_prompts(answers)} (counted from 0): the reward function "
@@ -97,7 +100,7 @@ def _keywords(function: Function, answers: Sequence[Record], steps: int) -> Reco
         completions=[answer["completion"] for answer in answers],
         completion_ids=[answer["tokens"] for answer in answers],
         trainer_state=types.SimpleNamespace(
-            global_step=first["step"] - ("validation" not in first), max_steps=steps
+            global_step=first.get("step", 1) - ("validation" not in first), max_steps=steps
         ),
         log_metric=_ignore,
         log_extra=_ignore,
@@ -212,7 +215,7 @@ class Scorer:
             for answer, *parts in zip(batch["answers"], *columns)
             if all(part is None for part in parts)
         ]
-        if unscored:
+        if unscored and "model" not in batch:
             message = "step %d: answers to %s got no reward but None, and teach nothing"
             logger.warning(message, unscored[0]["step"], _prompts(unscored))
         return [_REWARD_NONE if part is None else part for parts in columns for part in parts]
