@@ -2,6 +2,7 @@
 
 from . import _library
 from ._errors import CancelledError, Error, InputError, NotFoundError, RefusedError
+from ._eval import evaluate
 from ._init import init
 from ._local import Model, Run, bench, devices, dry_run, generate, merge, pull, train, verify
 from ._market import Broker, Job, Worker, join
@@ -22,6 +23,7 @@ __all__ = [
     "bench",
     "devices",
     "dry_run",
+    "evaluate",
     "generate",
     "init",
     "join",

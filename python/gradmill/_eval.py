@@ -1,0 +1,79 @@
+"""Compares a trained model with its base."""
+
+from __future__ import annotations
+
+import os
+import tempfile
+import threading
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Any
+
+from . import _data, _job, _reward
+from ._convert import convert
+from ._errors import Error, error
+from ._library import Listener, Record, StrPath, logger, options, text
+from ._local import Run, _encode, _sampling_check
+from ._progress import Progress
+
+_SPLITS = ("test", *_data._VALIDATION_SPLITS)
+
+
+def evaluate(
+    model: StrPath | Run,
+    data: Any,
+    *,
+    reward: _reward.Reward | None = None,
+    progress: bool | None = None,
+    cancel: threading.Event | None = None,
+    on_event: Listener | None = None,
+    **settings: Any,
+) -> Record:
+    """Compares a model with its base on held-out data, as `gradmill eval` does.
+
+    `data` is a path, a folder of splits, hf://datasets/ORG/NAME, or rows as `train` takes them.
+    `match=True` counts the greedy answers that equal the record's, and `reward` judges them as in
+    GRPO. The result has the "metrics" with their intervals, a "verdict" and its "summary".
+    """
+    _sampling_check(settings, ("match", "chat", "overwrite"))
+    columns = settings.get("columns")
+    _encode(settings, ("columns", "chat_template_kwargs"))
+    for path in ("out", "base"):
+        if settings.get(path) is not None:
+            settings[path] = os.path.expanduser(settings[path])
+    watch = Progress(progress, cancel, on_event)
+    watch.scorer = None if reward is None else _reward.Scorer(reward)
+    name, chosen = text(os.path.expanduser(model)), options(settings)
+    if _data.is_path(data):
+        try:
+            return watch.call("eval", name, text(os.path.expanduser(data)), chosen)
+        except Error as failure:
+            if not failure.result.get("needs_conversion"):
+                raise
+        return watch.call("eval", name, text(convert(data, ".", watch)), chosen)
+    with tempfile.TemporaryDirectory(prefix="gradmill-") as folder:
+        rows = Path(folder, "rows.jsonl")
+        with rows.open("wb") as file:
+            _data.write("data", _split(data), file, watch, columns)
+        return watch.call(
+            "eval",
+            name,
+            text(rows),
+            chosen,
+            reword=lambda message: _job.in_rows(message, rows, "data"),
+        )
+
+
+def _split(data: Any) -> Any:
+    """Of a DatasetDict, this is the split that the command takes of a folder."""
+    if not isinstance(data, Mapping):
+        return data
+    name = next((name for name in _SPLITS if name in data), None)
+    if name is None:
+        raise error(
+            "USAGE",
+            f'data: a dict needs a split "test" or "validation", but has {list(data)[:8]}; '
+            "pass one split or a list of rows",
+        )
+    logger.info("evaluating the %s split", name)
+    return data[name]
