@@ -6,6 +6,7 @@ add_custom_target(gm_commit
 gm_library(NAME gm_api FOLDER api
   SOURCES ${CMAKE_CURRENT_BINARY_DIR}/commit.c
           args.c environment.c forms.c context.c device.c gpu_choice.c gpu_presence.c job_options.c json.c record.c
+          eval/data.c eval/eval.c eval/pass.c eval/summary.c
           local/event_file.c local/loss_log.c local/outdir.c
           local/answer_json.c local/init.c local/init_draft.c local/init_shards.c local/json_lines.c
           local/init_cards.c local/init_data.c local/init_fit.c local/reward_call.c local/rewards.c

@@ -12,7 +12,7 @@ gm_program(NAME gradmill
           hardware/selftest.c hardware/selftest_bench.c
           hardware/selftest_report.c
           local/generate.c local/generate_file.c local/grad.c local/grad_write.c local/dry_run.c
-          local/convert.c local/init.c local/merge.c
+          local/convert.c local/eval.c local/init.c local/merge.c
           local/pull.c local/train.c local/train_ssh.c local/stoppable.c
           operator/broker.c operator/broker_backup.c operator/members.c operator/segment_options.c operator/simulate.c
           operator/up.c

@@ -62,6 +62,8 @@ gm_script_test(NAME cli_buyer_report SCRIPT buyer_report.sh
                ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:cli_hostile_broker> LABELS asan)
 gm_script_test(NAME cli_json_limits SCRIPT json_limits.sh ARGS $<TARGET_FILE:gradmill> LABELS asan ci)
 gm_script_test(NAME cli_dry_run SCRIPT dry_run.sh ARGS $<TARGET_FILE:gradmill> LABELS asan ci)
+gm_script_test(NAME cli_eval SCRIPT eval.sh ARGS $<TARGET_FILE:gradmill> LABELS ci_once asan)
+gm_script_test(NAME cli_compare_eval SCRIPT compare_eval.sh ARGS $<TARGET_FILE:gradmill> LABELS all peers)
 gm_script_test(NAME cli_init SCRIPT init.sh ARGS $<TARGET_FILE:gradmill> LABELS ci_once)
 gm_script_test(NAME cli_published_data SCRIPT published_data.sh
   ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:gradmill_shared> LABELS all peers)

@@ -94,6 +94,11 @@ def init(data, *more, code=0):
     return json.loads(done.stdout) if code == 0 else " ".join(done.stderr.split())
 
 
+def evaluated(data):
+    words = [sys.argv[1], "eval", "base", data, "--json"]
+    return json.loads(subprocess.run(words, stdout=subprocess.PIPE, check=True).stdout)["records"]
+
+
 def sums(count):
     return datasets.Dataset.from_list(
         [{"question": f"{n}?", "answer": f"{n}."} for n in range(count)]
@@ -110,6 +115,7 @@ def test_a_dataset_of_the_hub():
         pathlib.Path(result["job"]["data"]["path"]).with_name("gradmill_source.json")
     )
     assert origin == {"source": "hf://datasets/org/sums/main", "revision": COMMIT}
+    assert evaluated("hf://datasets/org/sums/main") == 7
     refusal = init("hf://datasets/org/sums", code=3)
     assert "'other'" in refusal and "hf://datasets/org/sums/CONFIG" in refusal
     assert "no such dataset" in init("hf://datasets/org/nothing", code=4)
@@ -124,7 +130,7 @@ def test_a_saved_dataset():
     datasets.load_from_disk("saved").map(lambda row: {"more": 1})  # it leaves a cache there
     setting = init("saved")["choices"]["columns"].split("'")[1]
     data = init("saved", "--set", setting)["dry_run"]["data"]
-    assert data["documents"] == 7
+    assert data["documents"] == 7 and evaluated("saved") == 3
     assert any(span["text"].startswith(("even", "odd")) for span in data["samples"][0]["spans"])
     mixed = datasets.Features({"messages": datasets.List(datasets.Json())})
     datasets.Dataset.from_list(tiny.CHATS, features=mixed).save_to_disk("chats")
