@@ -169,7 +169,7 @@ static enum gm_status template_probe(struct gm_chat_template *template, struct g
     GM_TRY(render_begin(template, NULL, err));
     GM_TRY(probe(template, PROBE_PARTS, &template->takes_parts, err));
     GM_TRY(probe(template, 0, &template->takes_strings, err));
-    const int kind = template->takes_parts && !template->takes_strings ? PROBE_PARTS : 0;
+    const int kind = gm_chat_template_needs_parts(template) ? PROBE_PARTS : 0;
     GM_TRY(probe(template, kind | PROBE_REASONING, &written, err));
     template->writes_reasoning = written &&text_after(template, reasoning).data != NULL;
     GM_TRY(mark_find(template, kind | PROBE_FOLLOWED, &token, &template->end_mark, err));
@@ -220,6 +220,11 @@ uint32_t gm_chat_template_turn_end(const struct gm_chat_template *template)
     return template->turn_end;
 }
 
+bool gm_chat_template_needs_parts(const struct gm_chat_template *template)
+{
+    return template->takes_parts && !template->takes_strings;
+}
+
 bool gm_chat_template_mentions(const struct gm_chat_template *template, const char *name)
 {
     const char *key;
@@ -264,7 +269,7 @@ static enum gm_status contents_adapt(const struct gm_chat_template *template, js
                             gm_json_has_role(message, "assistant") || !template->takes_strings;
         if (json_is_array(content) && !(template->takes_parts && speaks))
             failed |= json_object_set_new(message, "content", parts_join(content));
-        else if (json_is_string(content) && template->takes_parts && !template->takes_strings)
+        else if (json_is_string(content) && gm_chat_template_needs_parts(template))
             failed |= json_object_set_new(
                 message, "content", json_pack("[{s:s,s:O}]", "type", "text", "text", content));
     }
@@ -463,9 +468,9 @@ enum gm_status gm_chat_template_write(struct gm_chat_template *template,
     return GM_OK;
 }
 
-enum gm_status gm_chat_template_prompt(struct gm_chat_template *template,
-                                       struct gm_conversation *conversation, size_t count,
-                                       struct gm_buf *ids, struct gm_error *err)
+enum gm_status gm_chat_template_prompt_text(struct gm_chat_template *template,
+                                            struct gm_conversation *conversation, size_t count,
+                                            struct gm_bytes *text, struct gm_error *err)
 {
     GM_TRY(render_begin(template, conversation->variables, err));
     GM_TRY(contents_adapt(template, conversation->messages, err));
@@ -476,7 +481,15 @@ enum gm_status gm_chat_template_prompt(struct gm_chat_template *template,
     const enum gm_status status =
         failed != 0 ? no_memory(err) : render(template, messages, true, &template->text, err);
     json_decref(messages);
-    GM_TRY(status);
-    return gm_tokenizer_encode(template->model->tokenizer, gm_buf_view(&template->text), true, ids,
-                               err);
+    *text = gm_buf_view(&template->text);
+    return status;
+}
+
+enum gm_status gm_chat_template_prompt(struct gm_chat_template *template,
+                                       struct gm_conversation *conversation, size_t count,
+                                       struct gm_buf *ids, struct gm_error *err)
+{
+    struct gm_bytes text;
+    GM_TRY(gm_chat_template_prompt_text(template, conversation, count, &text, err));
+    return gm_tokenizer_encode(template->model->tokenizer, text, true, ids, err);
 }

@@ -32,6 +32,9 @@ void gm_chat_template_free(struct gm_chat_template *template); /* NULL is allowe
 /* The special token that closes an assistant's turn, or GM_TOKEN_NONE. */
 uint32_t gm_chat_template_turn_end(const struct gm_chat_template *template);
 
+/* Whether a message's content must be a list of parts, and cannot be a string. */
+bool gm_chat_template_needs_parts(const struct gm_chat_template *template);
+
 /* Whether the template's source has this name, in any meaning. */
 bool gm_chat_template_mentions(const struct gm_chat_template *template, const char *name);
 
@@ -45,5 +48,10 @@ enum gm_status gm_chat_template_write(struct gm_chat_template *template,
 enum gm_status gm_chat_template_prompt(struct gm_chat_template *template,
                                        struct gm_conversation *conversation, size_t count,
                                        struct gm_buf *ids, struct gm_error *err) GM_MUST_USE;
+/* The same as text, which lasts until the template is used again. */
+enum gm_status gm_chat_template_prompt_text(struct gm_chat_template *template,
+                                            struct gm_conversation *conversation, size_t count,
+                                            struct gm_bytes *text,
+                                            struct gm_error *err) GM_MUST_USE;
 
 #endif

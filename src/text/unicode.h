@@ -21,6 +21,10 @@ enum gm_char_case {
 };
 enum gm_char_case gm_char_case(uint32_t code);
 
+/* Is true for all but the controls, separators, format characters, private characters and empty
+   planes, as in Python and Go. */
+bool gm_char_is_printable(uint32_t code);
+
 /* Appends the text in Normalization Form C; `text` is valid UTF-8. Faults stick to `out`. */
 void gm_text_nfc(struct gm_bytes text, struct gm_buf *out);
 

@@ -19,6 +19,7 @@
 #include "model/pretrained.h"
 #include "train/compose/compose_data.h"
 #include "train/result/model_card.h"
+#include "train/result/result_prompting.h"
 
 enum { NAME_CHARS = 64, SHOWN_CHARS = 200 };
 
@@ -171,6 +172,18 @@ static enum gm_status setting_keep(struct gm_draft *draft, const char *section, 
     return gm_draft_set(draft, section, field, value, err);
 }
 
+/* Before version 3, only the model card of `train` says how an adapter was prompted. */
+static json_t *prompting_find(const char *folder)
+{
+    json_t *record = gm_prompting_read(folder);
+    if (record != NULL)
+        return record;
+    json_t *job = gm_model_card_job_read(folder);
+    record = json_incref(json_object_get(job, "data"));
+    json_decref(job);
+    return record;
+}
+
 /* The job itself takes the adapter's shape, template, tokenizer and overrides from its folder. */
 static enum gm_status adapter_keep(struct gm_draft *draft, const char *folder, struct gm_error *err)
 {
@@ -182,13 +195,12 @@ static enum gm_status adapter_keep(struct gm_draft *draft, const char *folder, s
     if (gm_dtype_is_quant(before.quantize))
         GM_TRY(setting_keep(draft, "model", "quantize", json_string(gm_dtype_name(before.quantize)),
                             err));
-    json_t *job = gm_model_card_job_read(folder);
+    json_t *record = prompting_find(folder);
     enum gm_status status = GM_OK;
     for (size_t i = 0; i < sizeof prompting / sizeof *prompting && status == GM_OK; i++)
-        status = setting_keep(
-            draft, "data", prompting[i],
-            json_incref(json_object_get(json_object_get(job, "data"), prompting[i])), err);
-    json_decref(job);
+        status = setting_keep(draft, "data", prompting[i],
+                              json_incref(json_object_get(record, prompting[i])), err);
+    json_decref(record);
     return status;
 }
 

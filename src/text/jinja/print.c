@@ -5,6 +5,7 @@
 #include <stdlib.h>
 
 #include "text/jinja/value.h"
+#include "text/unicode.h"
 
 static void put_formatted(struct machine *m, const char *format, ...) GM_PRINTF(2, 3);
 
@@ -68,24 +69,6 @@ static void put_real(struct machine *m, double x, const char *infinity, const ch
 
 /* ---- str and repr ---- */
 
-/* All but the controls, separators, format characters, private characters and empty planes. */
-static bool is_printable(uint32_t code)
-{
-    static const uint32_t hidden[][2] = {
-        {0, 0x1f},          {0x7f, 0xa0},       {0xad, 0xad},       {0x600, 0x605},
-        {0x61c, 0x61c},     {0x6dd, 0x6dd},     {0x70f, 0x70f},     {0x890, 0x891},
-        {0x8e2, 0x8e2},     {0x1680, 0x1680},   {0x180e, 0x180e},   {0x2000, 0x200f},
-        {0x2028, 0x202f},   {0x205f, 0x206f},   {0x3000, 0x3000},   {0xd800, 0xf8ff},
-        {0xfdd0, 0xfdef},   {0xfeff, 0xfeff},   {0xfff0, 0xfffb},   {0xfffe, 0xffff},
-        {0x110bd, 0x110bd}, {0x110cd, 0x110cd}, {0x13430, 0x1343f}, {0x1bca0, 0x1bca3},
-        {0x1d173, 0x1d17a}, {0x1fffe, 0x1ffff}, {0x2fffe, 0x2ffff}, {0x3fffe, 0xe00ff},
-        {0xe01f0, 0x10ffff}};
-    size_t i = 0;
-    while (code > hidden[i][1])
-        i++;
-    return code < hidden[i][0];
-}
-
 enum quoting { PYTHON, JSON, JSON_ASCII };
 
 static void put_escaped(struct machine *m, uint32_t code, enum quoting quoting)
@@ -118,7 +101,7 @@ static void put_quoted(struct machine *m, struct value s, enum quoting quoting)
         uint32_t code = (uint8_t)s.text[at];
         width = code < 0x80 || quoting == JSON ? 1 : gm_jj_read(s, at, &code);
         if (code >= ' ' && code != quote && code != '\\' &&
-            (code < 0x7f || quoting == JSON || (quoting == PYTHON && is_printable(code))))
+            (code < 0x7f || quoting == JSON || (quoting == PYTHON && gm_char_is_printable(code))))
             continue;
         gm_jj_put(m, s.text + plain, at - plain);
         put_escaped(m, code, quoting);

@@ -193,6 +193,18 @@ static void gain_warn(const struct gm_composed *composed, const struct telling *
             composed->version_2_gain);
 }
 
+static void prompting_warn(const struct gm_job *job, const struct telling *to)
+{
+    const bool system = job->data.system != NULL;
+    const bool variables = job->data.chat_template_kwargs != NULL;
+    if (job->version < 3 && (system || variables) && !job->grpo.only_answers)
+        say(to,
+            GM_WARNING "the result will not remember %s%s%s, so every chat with it must pass the "
+                       "same again; \"version\": 3 writes that into its chat template",
+            system ? "\"system\"" : "", system && variables ? " and " : "",
+            variables ? "\"chat_template_kwargs\"" : "");
+}
+
 static void prompts_warn(const struct gm_composed *composed, const struct telling *to)
 {
     const struct gm_prompts *prompts = &composed->prompts->read;
@@ -227,6 +239,7 @@ void gm_composed_warn(const struct gm_composed *composed, void (*tell)(void *ctx
     rope_warn(composed, &to);
     batch_warn(composed, &to);
     gain_warn(composed, &to);
+    prompting_warn(composed->job, &to);
     if (composed->job->data.join == GM_JOIN_ALL)
         say(&to,
             GM_WARNING "with \"join\": \"all\", samples attend to each other and are cut "

@@ -14,6 +14,8 @@
 #include "model/wrapper.h"
 #include "text/model_files.h"
 #include "train/result/model_card.h"
+#include "train/result/result_modelfile.h"
+#include "train/result/result_prompting.h"
 #include "train/result/result_sentencepiece.h"
 
 enum { FILE_MAX = 64 << 20 };
@@ -39,7 +41,9 @@ static const char *const names[] = {
     "processor_config.json",
     "video_preprocessor_config.json",
     gm_result_tower_file,
-    gm_model_overrides_file, /* never taken from a folder */
+    gm_model_overrides_file, /* from here on, never taken from a base */
+    gm_prompting_file,
+    "chat_template.original.jinja",
 };
 enum {
     TOKENIZER_CONFIG = 1,
@@ -49,8 +53,10 @@ enum {
     LICENCES,
     PROCESSOR_TEMPLATE = LICENCES + 4,
     NAMES = sizeof names / sizeof *names,
-    TOWER_NOTE = NAMES - 2,
-    OVERRIDES
+    TOWER_NOTE = NAMES - 4,
+    OVERRIDES,
+    PROMPTING,
+    ORIGINAL_TEMPLATE
 };
 
 static bool is_adapter(const json_t *config)
@@ -127,9 +133,8 @@ static enum gm_status json_append(const json_t *root, size_t flags, struct gm_bu
 
 /* llama.cpp prefers a template in the tokenizer's config, so that one gets another name. The file
    is not parsed: its "model_max_length" is often 10^30, which is beyond Jansson's integers. */
-static enum gm_status template_add(json_t *files, const struct gm_job *job, struct gm_error *err)
+static enum gm_status other_templates_hide(json_t *files, struct gm_error *err)
 {
-    GM_TRY(file_add(files, names[TEMPLATE], gm_job_path(job, job->chat_template), err));
     (void)json_object_del(files, names[PROCESSOR_TEMPLATE]);
     const char *text = json_string_value(json_object_get(files, names[TOKENIZER_CONFIG]));
     const char *field = text == NULL ? NULL : strstr(text, template_field);
@@ -149,6 +154,27 @@ static enum gm_status json_set(json_t *files, int name, const json_t *root, stru
         text != NULL && json_object_set_new(files, names[name], json_sprintf("%s\n", text)) == 0;
     gm_mem_free(text);
     return done ? GM_OK : no_memory(err);
+}
+
+static enum gm_status template_add(json_t *files, const struct gm_job *job, struct gm_error *err)
+{
+    GM_TRY(file_add(files, names[TEMPLATE], gm_job_path(job, job->chat_template), err));
+    return other_templates_hide(files, err);
+}
+
+static enum gm_status prompting_add(json_t *files, const struct gm_job *job, struct gm_error *err)
+{
+    struct gm_prompting prompting;
+    enum gm_status status = gm_prompting_make(job, &prompting, err);
+    if (status == GM_OK && prompting.record != NULL)
+        status = json_set(files, PROMPTING, prompting.record, err);
+    if (status == GM_OK && prompting.template != NULL)
+        status = json_object_set(files, names[TEMPLATE], prompting.template) == 0 &&
+                         json_object_set(files, names[ORIGINAL_TEMPLATE], prompting.original) == 0
+                     ? other_templates_hide(files, err)
+                     : no_memory(err);
+    gm_prompting_fini(&prompting);
+    return status;
 }
 
 /* The ids of "eos_token_id", a number or a list, as a new list. */
@@ -258,6 +284,8 @@ enum gm_status gm_result_files_pack_job(const struct gm_composed *composed, cons
         status = tower_note_add(files, base_name != NULL ? base_name : job->model.base, err);
     if (status == GM_OK && job->chat_template != NULL)
         status = template_add(files, job, err);
+    if (status == GM_OK)
+        status = prompting_add(files, job, err);
     if (status == GM_OK && job->adapter.from != NULL)
         status = stops_inherit(files, composed, err);
     if (status == GM_OK && turn_end != GM_TOKEN_NONE)
@@ -428,6 +456,10 @@ enum gm_status gm_result_files_merge(const struct gm_model *whole, const char *b
     enum gm_status status = files_add(files, whole, base, err);
     if (status == GM_OK)
         status = own_files_add(files, whole, base, adapter, err);
+    for (int i = PROMPTING; i < NAMES && status == GM_OK; i++) {
+        if (gm_pretrained_has(adapter, names[i]))
+            status = file_add(files, names[i], gm_path_join(adapter, names[i]), err);
+    }
     if (status == GM_OK)
         status = config_pack(whole->config_text, files, NULL, &packed, err);
     if (status == GM_OK)
@@ -498,7 +530,8 @@ enum gm_status gm_result_files_remove(const char *folder, const char *base,
     if (gm_result_file_is_replaced(folder, "config.json"))
         GM_TRY(gm_result_file_remove(folder, "config.json", err));
     GM_TRY(gm_result_files_adapter_remove(folder, err));
-    return gm_result_file_remove(folder, "model.safetensors", err);
+    GM_TRY(gm_result_file_remove(folder, "model.safetensors", err));
+    return gm_result_modelfile_update(folder, err);
 }
 
 bool gm_result_is_folder(const char *folder, const char *other)

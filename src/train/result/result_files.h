@@ -8,8 +8,9 @@
 #include "train/compose/compose.h"
 
 /* Of a job without a base the text is the config as it is. Otherwise it has the base's files, the
-   job's own chat template, and the token that ends a turn of its conversations among those that
-   stop generation. `base_name`: what an adapter is to call its base; NULL: what its config says. */
+   job's own chat template, how it prompts (result_prompting.h), and the token that ends a turn of
+   its conversations among those that stop generation. `base_name`: what an adapter is to call its
+   base; NULL: what its config says. */
 enum gm_status gm_result_files_pack_job(const struct gm_composed *composed, const char *base_name,
                                         struct gm_buf *out, struct gm_error *err) GM_MUST_USE;
 

@@ -7,6 +7,7 @@
 #include "model/adapter_ends.h"
 #include "model/fingerprint.h"
 #include "train/result/result_files.h"
+#include "train/result/result_modelfile.h"
 #include "train/result/result_sentencepiece.h"
 #include "train/result/result_weights.h"
 
@@ -208,8 +209,9 @@ enum gm_status gm_result_merge(const struct gm_merge_order *order, struct gm_res
     notes->warnings = model.warnings;
     const enum gm_status status = model_merge(&model, order, notes, err);
     gm_pretrained_close(&model);
-    return status == GM_OK ? gm_model_card_derive(order->out, order->adapter, order->base, err)
-                           : status;
+    GM_TRY(status);
+    GM_TRY(gm_result_modelfile_update(order->out, err));
+    return gm_model_card_derive(order->out, order->adapter, order->base, err);
 }
 
 static enum gm_status adapter_merge(const char *folder, bool half, struct gm_result_notes *notes,
@@ -275,5 +277,7 @@ enum gm_status gm_result_finish(const char *folder, const struct gm_run_facts *r
     GM_TRY(run->merge ? adapter_merge(folder, run->half, notes, err)
                       : folder_rewrite(folder, run->half, err));
     GM_TRY(gm_model_card_write(folder, run, err));
-    return run->merge ? gm_result_files_adapter_remove(folder, err) : GM_OK;
+    if (run->merge)
+        GM_TRY(gm_result_files_adapter_remove(folder, err));
+    return gm_result_modelfile_update(folder, err);
 }

@@ -12,7 +12,7 @@ struct gm_result_notes {
 
 /* Completes a folder whose files and weights are written: gives an adapter what PEFT needs to load
    it, merges and halves as `run` says, adds the vision tower if the base is at hand, and writes the
-   model card. Sets `notes`, unless that is NULL. */
+   model card and the Modelfile. Sets `notes`, unless that is NULL. */
 enum gm_status gm_result_finish(const char *folder, const struct gm_run_facts *run,
                                 struct gm_result_notes *notes, struct gm_error *err) GM_MUST_USE;
 

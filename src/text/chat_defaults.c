@@ -1,0 +1,171 @@
+#include "text/chat_defaults.h"
+
+#include <stdio.h>
+
+#include "text/chat_json.h"
+#include "text/jinja/jinja.h"
+
+static void put(struct gm_buf *out, const char *text)
+{
+    gm_buf_append(out, text, strlen(text));
+}
+
+/* ---- literals ---- */
+
+/* It uses only the escapes that all interpreters of chat templates know. */
+static void string_put(struct gm_buf *out, struct gm_bytes text)
+{
+    put(out, "'");
+    for (size_t i = 0; i < text.size_bytes; i++) {
+        const uint8_t byte = text.data[i];
+        if (byte == '\n' || byte == '\r') {
+            put(out, byte == '\n' ? "\\n" : "\\r");
+            continue;
+        }
+        gm_buf_append(out, "\\", byte == '\'' || byte == '\\');
+        gm_buf_append(out, &byte, 1);
+    }
+    put(out, "'");
+}
+
+static void value_put(struct gm_buf *out, json_t *value)
+{
+    const char *key;
+    json_t *item;
+    size_t i = 0;
+    char word[32] = "";
+    if (json_is_string(value)) {
+        string_put(out, gm_json_bytes(value));
+    } else if (json_is_array(value)) {
+        put(out, "[");
+        json_array_foreach(value, i, item)
+        {
+            put(out, i > 0 ? ", " : "");
+            value_put(out, item);
+        }
+        put(out, "]");
+    } else if (json_is_object(value)) {
+        put(out, "{ "); /* The spaces keep two braces from looking like a tag. */
+        json_object_foreach(value, key, item)
+        {
+            put(out, i++ > 0 ? ", " : "");
+            string_put(out, (struct gm_bytes){(const uint8_t *)key, strlen(key)});
+            put(out, ": ");
+            value_put(out, item);
+        }
+        put(out, " }");
+    } else {
+        (void)json_dumpb(value, word, sizeof word - 1, JSON_ENCODE_ANY);
+        put(out, json_is_null(value) ? "none" : word);
+    }
+}
+
+/* ---- the lines before a template ---- */
+
+/* A template cannot read a variable with any other name, so nothing is lost without it. */
+static bool is_variable(const char *name)
+{
+    static const char letters[] = "0123456789_abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ";
+    static const char *const reserved[] = {"true", "false", "none", "True", "False", "None", "and",
+                                           "or",   "not",   "in",   "is",   "if",    "else"};
+    for (size_t i = 0; i < sizeof reserved / sizeof *reserved; i++) {
+        if (strcmp(name, reserved[i]) == 0)
+            return false;
+    }
+    return name[0] > '9' && name[strspn(name, letters)] == '\0';
+}
+
+/* A null hides no default. Training reads records so, and transformers passes null for tools. */
+static void variable_put(struct gm_buf *out, const char *name, json_t *value)
+{
+    const char *const words[] = {
+        "{%- if ", name, " is not defined or ", name, " is none %}\n    {%- set ", name, " = "};
+    for (size_t i = 0; i < sizeof words / sizeof *words; i++)
+        put(out, words[i]);
+    value_put(out, value);
+    put(out, " %}\n{%- endif %}\n");
+}
+
+static void system_put(struct gm_buf *out, json_t *text, bool parts)
+{
+    put(out, "{%- if not messages or messages[0]['role'] not in ['system', 'developer'] %}\n"
+             "    {%- set messages = [{ 'role': 'system', 'content': ");
+    put(out, parts ? "[{ 'type': 'text', 'text': " : "");
+    value_put(out, text);
+    put(out, parts ? " }]" : "");
+    put(out, " }] + messages %}\n{%- endif %}\n");
+}
+
+/* The last line feed is dropped by Jinja's trim_blocks. What follows thus begins a line, as it did
+   in its own file, and keeps its white space. */
+static void preamble_put(struct gm_buf *out, const json_t *defaults, bool parts)
+{
+    const char *name;
+    json_t *value, *system = json_object_get(defaults, "system");
+    json_object_foreach(json_object_get(defaults, "chat_template_kwargs"), name, value)
+    {
+        if (is_variable(name))
+            variable_put(out, name, value);
+    }
+    if (json_is_string(system))
+        system_put(out, system, parts);
+    put(out, "{#- The model was trained with the defaults above. Its original template: #}\n");
+}
+
+bool gm_chat_defaults_exist(const json_t *defaults)
+{
+    return json_is_string(json_object_get(defaults, "system")) ||
+           json_object_size(json_object_get(defaults, "chat_template_kwargs")) > 0;
+}
+
+struct gm_bytes gm_chat_defaults_strip(struct gm_bytes source, const json_t *defaults)
+{
+    size_t skipped = 0;
+    for (int parts = 0; parts < 2 && skipped == 0; parts++) {
+        struct gm_buf preamble;
+        gm_buf_init(&preamble, source.size_bytes);
+        preamble_put(&preamble, defaults, parts);
+        if (preamble.status == GM_OK &&
+            memcmp(preamble.data, source.data, preamble.size_bytes) == 0)
+            skipped = preamble.size_bytes;
+        gm_buf_fini(&preamble);
+    }
+    return (struct gm_bytes){source.data + skipped, source.size_bytes - skipped};
+}
+
+/* Jinja drops the line feed that ends a file, but not one that ends a branch. */
+static void branch_put(struct gm_buf *out, const char *tag, struct gm_bytes source)
+{
+    const bool fed = source.size_bytes > 0 && source.data[source.size_bytes - 1] == '\n';
+    put(out, tag);
+    gm_buf_append(out, source.data, source.size_bytes - fed);
+}
+
+enum gm_status gm_chat_defaults_wrap(const struct gm_model_files *model, struct gm_bytes original,
+                                     const json_t *defaults, struct gm_buf *out,
+                                     struct gm_error *err)
+{
+    const json_t *tool_use = json_object_get(model->templates, "tool_use");
+    struct gm_chat_template *template;
+    struct gm_jinja *parsed;
+    /* A job of plain texts may have a template that only other programs can render. */
+    const bool renders = gm_chat_template_open(model, &template, NULL) == GM_OK;
+    preamble_put(out, defaults, renders && gm_chat_template_needs_parts(template));
+    gm_chat_template_free(template);
+    if (tool_use == NULL) {
+        gm_buf_append(out, original.data, original.size_bytes);
+    } else {
+        branch_put(out, "{% if tools %}\n", gm_json_bytes(tool_use));
+        branch_put(out, "{% else %}\n", original);
+        put(out, "{% endif %}");
+    }
+    if (out->status != GM_OK)
+        return gm_error_set(err, out->status, "not enough memory for the chat template");
+    if (!renders)
+        return GM_OK;
+    const enum gm_status status = gm_jinja_parse(gm_buf_view(out), &parsed, err);
+    if (status != GM_OK)
+        return gm_error_at(err, status, "the chat template with the job's system prompt");
+    gm_jinja_free(parsed);
+    return GM_OK;
+}

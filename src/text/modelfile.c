@@ -1,0 +1,296 @@
+#include "text/modelfile.h"
+
+#include <stdio.h>
+
+#include "text/chat_json.h"
+#include "text/unicode.h"
+
+static const char system_mark[] = "GradmillProbeSystem";
+static const char *const roles[] = {"user", "assistant"};
+static const char *const marks[] = {"GradmillProbeQuestion", "GradmillProbeAnswer"};
+
+/* What a template writes around the messages. Some put the system prompt before the last question,
+   so that one has pieces of its own. */
+enum piece {
+    BEFORE_ONLY, /* the question of a conversation that has no other */
+    BEFORE_FIRST,
+    BEFORE_LATER,
+    BEFORE_LAST,
+    BEFORE_ANSWER,
+    AFTER_LAST, /* the generation prompt */
+    PIECE_COUNT
+};
+
+/* The pieces lie in the renderings of one question and of three. */
+struct layout {
+    struct gm_buf one, three;
+    struct gm_bytes pieces[PIECE_COUNT];
+};
+
+static struct gm_bytes bytes_of(const char *text)
+{
+    return (struct gm_bytes){(const uint8_t *)text, strlen(text)};
+}
+
+static void put(struct gm_buf *out, const char *text)
+{
+    gm_buf_append(out, text, strlen(text));
+}
+
+/* Splits `rest` at the first `mark`. Without one, `before` gets all of it. */
+static bool cut(struct gm_bytes *rest, const char *mark, struct gm_bytes *before)
+{
+    const uint8_t *at =
+        rest->size_bytes > 0 ? memmem(rest->data, rest->size_bytes, mark, strlen(mark)) : NULL;
+    *before = *rest;
+    if (at == NULL)
+        return false;
+    before->size_bytes = (size_t)(at - rest->data);
+    rest->data = at + strlen(mark);
+    rest->size_bytes -= before->size_bytes + strlen(mark);
+    return true;
+}
+
+/* Removes `prefix` if the text begins with it. */
+static bool skip(struct gm_bytes *text, struct gm_bytes prefix)
+{
+    if (text->size_bytes < prefix.size_bytes ||
+        !gm_bytes_equal((struct gm_bytes){text->data, prefix.size_bytes}, prefix))
+        return false;
+    *text = (struct gm_bytes){text->data + prefix.size_bytes, text->size_bytes - prefix.size_bytes};
+    return true;
+}
+
+/* ---- finding the layout ---- */
+
+static bool probe(struct gm_chat_template *template, bool system, int questions, struct gm_buf *out)
+{
+    struct gm_conversation conversation = {.messages = json_array()};
+    struct gm_bytes text;
+    int failed = 0;
+    for (int i = system ? -1 : 0; i < 2 * questions - 1; i++)
+        failed |= json_array_append_new(
+            conversation.messages, json_pack("{s:s, s:s}", "role", i < 0 ? "system" : roles[i % 2],
+                                             "content", i < 0 ? system_mark : marks[i % 2]));
+    const bool rendered =
+        failed == 0 &&
+        gm_chat_template_prompt_text(template, &conversation,
+                                     json_array_size(conversation.messages), &text, NULL) == GM_OK;
+    if (rendered)
+        gm_buf_append(out, text.data, text.size_bytes);
+    json_decref(conversation.messages);
+    return rendered && out->size_bytes > 0;
+}
+
+static enum piece piece_before(int message, int questions)
+{
+    const bool last = message == 2 * questions - 2;
+    if (message % 2 == 1)
+        return BEFORE_ANSWER;
+    if (message == 0)
+        return last ? BEFORE_ONLY : BEFORE_FIRST;
+    return last ? BEFORE_LAST : BEFORE_LATER;
+}
+
+static bool pieces_take(struct layout *layout, struct gm_bytes text, int questions)
+{
+    for (int i = 0; i < 2 * questions - 1; i++) {
+        if (!cut(&text, marks[i % 2], &layout->pieces[piece_before(i, questions)]))
+            return false;
+    }
+    layout->pieces[AFTER_LAST] = text;
+    return true;
+}
+
+static bool pieces_predict(const struct layout *layout, struct gm_bytes text, int questions)
+{
+    for (int i = 0; i < 2 * questions - 1; i++) {
+        if (!skip(&text, layout->pieces[piece_before(i, questions)]) ||
+            !skip(&text, bytes_of(marks[i % 2])))
+            return false;
+    }
+    return gm_bytes_equal(text, layout->pieces[AFTER_LAST]);
+}
+
+static bool layout_find(struct gm_chat_template *template, bool system, struct layout *layout)
+{
+    bool found = probe(template, system, 1, &layout->one) &&
+                 probe(template, system, 3, &layout->three) &&
+                 pieces_take(layout, gm_buf_view(&layout->one), 1) &&
+                 pieces_take(layout, gm_buf_view(&layout->three), 3);
+    for (int questions = 1; questions <= 4 && found; questions++) {
+        struct gm_buf text;
+        gm_buf_init(&text, SIZE_MAX);
+        found = probe(template, system, questions, &text) &&
+                pieces_predict(layout, gm_buf_view(&text), questions);
+        gm_buf_fini(&text);
+    }
+    return found;
+}
+
+/* Ollama puts this token before a prompt itself. */
+static void first_token_remove(struct layout *layout, const struct gm_tokenizer *tokenizer)
+{
+    const uint32_t first = gm_tokenizer_first(tokenizer);
+    for (int i = BEFORE_ONLY; i <= BEFORE_FIRST && first != GM_TOKEN_NONE; i++)
+        (void)skip(&layout->pieces[i], gm_tokenizer_text(tokenizer, first));
+}
+
+/* ---- the Go template ---- */
+
+/* Ollama's parser drops what is not printable, and three quotes end a value. */
+static void string_put(struct gm_buf *out, struct gm_bytes text)
+{
+    uint32_t code;
+    put(out, "\"");
+    for (size_t at = 0, size; at < text.size_bytes; at += size) {
+        char escape[16];
+        size = gm_utf8_read((struct gm_bytes){text.data + at, text.size_bytes - at}, &code);
+        if (size == 0)
+            break;
+        (void)snprintf(escape, sizeof escape, code > 0xffff ? "\\U%08x" : "\\u%04x", code);
+        if (code == '\n' || code == '\\')
+            put(out, code == '\n' ? "\\n" : "\\\\");
+        else if (code == '"' || !gm_char_is_printable(code))
+            put(out, escape);
+        else
+            gm_buf_append(out, text.data + at, size);
+    }
+    put(out, "\"");
+}
+
+static void piece_put(struct gm_buf *out, struct gm_bytes rest)
+{
+    for (bool system = true; system;) {
+        struct gm_bytes text;
+        system = cut(&rest, system_mark, &text);
+        if (text.size_bytes > 0) {
+            put(out, "{{ ");
+            string_put(out, text);
+            put(out, " }}");
+        }
+        put(out, system ? "{{ $.System }}" : "");
+    }
+}
+
+static void choice_put(struct gm_buf *out, struct gm_bytes if_last, struct gm_bytes otherwise)
+{
+    if (gm_bytes_equal(if_last, otherwise)) {
+        piece_put(out, otherwise);
+        return;
+    }
+    put(out, "{{ if $last }}");
+    piece_put(out, if_last);
+    put(out, "{{ else }}");
+    piece_put(out, otherwise);
+    put(out, "{{ end }}");
+}
+
+static void layout_put(struct gm_buf *out, const struct gm_bytes pieces[static PIECE_COUNT])
+{
+    put(out, "{{- $first := true }}\n"
+             "{{- range $i, $_ := .Messages }}\n"
+             "  {{- $last := eq (len (slice $.Messages $i)) 1 }}\n"
+             "  {{- if eq .Role \"user\" }}\n"
+             "    {{- if $first }}");
+    choice_put(out, pieces[BEFORE_ONLY], pieces[BEFORE_FIRST]);
+    put(out, "\n    {{- else }}");
+    choice_put(out, pieces[BEFORE_LAST], pieces[BEFORE_LATER]);
+    put(out, "\n    {{- end }}{{ $first = false }}\n    {{- .Content }}");
+    choice_put(out, pieces[AFTER_LAST], pieces[BEFORE_ANSWER]);
+    put(out, "\n  {{- else if eq .Role \"assistant\" }}{{ .Content }}\n"
+             "  {{- end }}\n"
+             "{{- end }}");
+}
+
+/* ---- the other instructions ---- */
+
+/* A Modelfile has no escapes outside of its template. */
+static bool is_quotable(struct gm_bytes text)
+{
+    uint32_t code = '"';
+    for (size_t at = 0, size; at < text.size_bytes; at += size) {
+        const bool after_quote = code == '"';
+        size = gm_utf8_read((struct gm_bytes){text.data + at, text.size_bytes - at}, &code);
+        if (size == 0 || (code == '"' && after_quote) ||
+            (code != '\n' && !gm_char_is_printable(code)))
+            return false;
+    }
+    return code != '"';
+}
+
+static void instruction_put(struct gm_buf *out, const char *name, struct gm_bytes text)
+{
+    if (!is_quotable(text))
+        return;
+    put(out, name);
+    put(out, " \"\"\"");
+    gm_buf_append(out, text.data, text.size_bytes);
+    put(out, "\"\"\"\n");
+}
+
+/* The default is what stands where a system prompt would. One that cannot be quoted is not lost,
+   since it is a part of the layout without a system prompt. */
+static void system_put(struct gm_buf *out, struct gm_bytes without, struct gm_bytes with)
+{
+    struct gm_bytes before;
+    if (!cut(&with, system_mark, &before) || !skip(&without, before) ||
+        without.size_bytes < with.size_bytes)
+        return;
+    const struct gm_bytes system = {without.data, without.size_bytes - with.size_bytes};
+    if (skip(&without, system) && gm_bytes_equal(without, with))
+        instruction_put(out, "SYSTEM", system);
+}
+
+static void stops_put(struct gm_buf *out, const struct gm_model_files *model, uint32_t turn_end)
+{
+    for (uint32_t i = 0; i <= model->stop_count; i++) {
+        const uint32_t token = i == 0 ? turn_end : model->stops[i - 1];
+        if (token != GM_TOKEN_NONE && (i == 0 || token != turn_end))
+            instruction_put(out, "PARAMETER stop", gm_tokenizer_text(model->tokenizer, token));
+    }
+}
+
+/* `with` is NULL if the template refuses a system prompt. */
+static void instructions_put(struct gm_buf *out, const struct layout *without,
+                             const struct layout *with)
+{
+    put(out, "TEMPLATE \"\"\"");
+    if (with != NULL) {
+        put(out, "{{- if .System }}\n");
+        layout_put(out, with->pieces);
+        put(out, "\n{{- else }}\n");
+    }
+    layout_put(out, without->pieces);
+    put(out, with != NULL ? "\n{{- end }}\"\"\"\n" : "\"\"\"\n");
+    if (with != NULL)
+        system_put(out, without->pieces[BEFORE_ONLY], with->pieces[BEFORE_ONLY]);
+    put(out, "PARAMETER repeat_penalty 1\n");
+}
+
+bool gm_modelfile_write(const struct gm_model_files *model, struct gm_buf *out)
+{
+    struct gm_chat_template *template;
+    struct layout layouts[2] = {0}; /* without a system prompt, and with one */
+    bool found[2];
+    if (gm_chat_template_open(model, &template, NULL) != GM_OK)
+        return false;
+    for (int i = 0; i < 2; i++) {
+        gm_buf_init(&layouts[i].one, SIZE_MAX);
+        gm_buf_init(&layouts[i].three, SIZE_MAX);
+        found[i] = layout_find(template, i == 1, &layouts[i]);
+        if (found[i])
+            first_token_remove(&layouts[i], model->tokenizer);
+    }
+    const bool fits = found[0] && (found[1] || layouts[1].one.size_bytes == 0);
+    if (fits) {
+        instructions_put(out, &layouts[0], found[1] ? &layouts[1] : NULL);
+        stops_put(out, model, gm_chat_template_turn_end(template));
+    }
+    for (int i = 0; i < 2; i++) {
+        gm_buf_fini(&layouts[i].one);
+        gm_buf_fini(&layouts[i].three);
+    }
+    gm_chat_template_free(template);
+    return fits;
+}

@@ -1,0 +1,119 @@
+#include "train/result/result_prompting.h"
+
+#include "text/chat_defaults.h"
+#include "text/chat_json.h"
+#include "train/compose/compose_data.h"
+
+const char gm_prompting_file[] = "prompt_defaults.json";
+
+static const char variables_field[] = "chat_template_kwargs";
+
+static enum gm_status no_memory(struct gm_error *err)
+{
+    return gm_error_set(err, GM_NO_MEMORY, "not enough memory for a model's files");
+}
+
+json_t *gm_prompting_read(const char *folder)
+{
+    struct gm_json *doc = folder != NULL ? gm_json_find(folder, gm_prompting_file) : NULL;
+    json_t *record = doc != NULL && json_is_object(doc->root) ? json_incref(doc->root) : NULL;
+    gm_json_free(doc);
+    return record;
+}
+
+uint64_t gm_prompting_job_version(const char *folder)
+{
+    json_t *record = gm_prompting_read(folder);
+    const json_int_t version = json_integer_value(json_object_get(record, "job_version"));
+    json_decref(record);
+    return version > 0 ? (uint64_t)version : 0;
+}
+
+static struct gm_bytes source_of(const struct gm_model_files *model)
+{
+    return gm_json_bytes(json_object_get(model->templates, "default"));
+}
+
+bool gm_prompting_is_original(const char *folder, const struct gm_model_files *given,
+                              const struct gm_model_files *result)
+{
+    json_t *record = gm_prompting_read(folder);
+    const struct gm_bytes original = gm_chat_defaults_strip(source_of(result), record);
+    json_decref(record);
+    return gm_bytes_equal(source_of(given), original);
+}
+
+static json_t *record_make(const struct gm_job *job)
+{
+    static const struct gm_job_data nothing = {0};
+    const struct gm_job_data *data = job->version >= 3 ? &job->data : &nothing;
+    return json_pack("{s:I, s:o*, s:s*, s:o*}", "job_version", (json_int_t)job->version, "chat",
+                     data->chat ? json_true() : NULL, "system", data->system, variables_field,
+                     json_deep_copy(data->chat_template_kwargs));
+}
+
+/* If `source` begins with the defaults of `earlier`, they move from there into the record. */
+static enum gm_status defaults_inherit(json_t *record, struct gm_bytes *source,
+                                       const json_t *earlier, struct gm_error *err)
+{
+    const struct gm_bytes rest = gm_chat_defaults_strip(*source, earlier);
+    if (rest.size_bytes == source->size_bytes)
+        return GM_OK;
+    *source = rest;
+    json_t *inherited = json_pack("{s:O*, s:O*}", "system", json_object_get(earlier, "system"),
+                                  variables_field, json_object_get(earlier, variables_field));
+    json_t *own = json_object_get(record, variables_field);
+    json_t *more = json_object_get(inherited, variables_field);
+    const bool done = (own == NULL || more == NULL || json_object_update_missing(own, more) == 0) &&
+                      json_object_update_missing(record, inherited) == 0;
+    json_decref(inherited);
+    return done ? GM_OK : no_memory(err);
+}
+
+static enum gm_status template_make(const struct gm_model_files *model, json_t *const earlier[2],
+                                    struct gm_prompting *out, struct gm_error *err)
+{
+    struct gm_bytes original = source_of(model);
+    struct gm_buf text;
+    for (int i = 0; i < 2; i++)
+        GM_TRY(defaults_inherit(out->record, &original, earlier[i], err));
+    if (original.size_bytes == 0 || !gm_chat_defaults_exist(out->record))
+        return GM_OK;
+    gm_buf_init(&text, SIZE_MAX);
+    const enum gm_status status = gm_chat_defaults_wrap(model, original, out->record, &text, err);
+    out->template = gm_json_from_bytes(gm_buf_view(&text));
+    out->original = gm_json_from_bytes(original);
+    gm_buf_fini(&text);
+    GM_TRY(status);
+    return out->template != NULL && out->original != NULL ? GM_OK : no_memory(err);
+}
+
+enum gm_status gm_prompting_make(const struct gm_job *job, struct gm_prompting *out,
+                                 struct gm_error *err)
+{
+    json_t *const earlier[] = {gm_prompting_read(job->from), gm_prompting_read(job->base)};
+    struct gm_model_files model = {0};
+    *out = (struct gm_prompting){.record = record_make(job)};
+    enum gm_status status = out->record != NULL ? GM_OK : no_memory(err);
+    if (status == GM_OK &&
+        (gm_chat_defaults_exist(out->record) || gm_chat_defaults_exist(earlier[0]) ||
+         gm_chat_defaults_exist(earlier[1])))
+        status = gm_compose_files_open(job, &model, err);
+    if (status == GM_OK)
+        status = template_make(&model, earlier, out, err);
+    if (job->version < 3 && out->template == NULL) {
+        json_decref(out->record);
+        out->record = NULL;
+    }
+    gm_model_files_close(&model);
+    json_decref(earlier[0]);
+    json_decref(earlier[1]);
+    return status;
+}
+
+void gm_prompting_fini(struct gm_prompting *prompting)
+{
+    json_decref(prompting->record);
+    json_decref(prompting->template);
+    json_decref(prompting->original);
+}
