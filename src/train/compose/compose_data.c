@@ -12,6 +12,7 @@
 #include "train/compose/compose_documents.h"
 #include "train/compose/compose_validation.h"
 #include "train/compose/compose_weights.h"
+#include "train/result/result_prompting.h"
 
 /* The job's folder is a name, whatever characters it has. */
 char *gm_compose_files_pattern(const struct gm_job *job, const char *field)
@@ -90,19 +91,26 @@ static void tokenizer_inherit(struct gm_job *job, uint32_t vocab)
     gm_model_files_close(&own);
 }
 
-/* A template that the job names is its own choice, but perhaps not a deliberate one. */
-static void template_compare(struct gm_job *job)
+/* A template that the job names is its own choice, but perhaps not a deliberate one. If it is the
+   adapter's original, the job goes on with the adapter's defaults. */
+static enum gm_status template_compare(struct gm_job *job, struct gm_error *err)
 {
     struct gm_model_files given = {0}, before = {0};
+    enum gm_status status = GM_OK;
     if (gm_compose_files_open(job, &given, NULL) == GM_OK &&
         gm_model_files_open_with(job->base, job->from, NULL, &before, NULL) == GM_OK &&
         json_object_size(before.templates) > 0 &&
         !json_equal(json_object_get(given.templates, "default"),
-                    json_object_get(before.templates, "default")))
-        gm_warn(&job->warnings, "%s was trained with another chat template than %s",
-                job->adapter.from, job->chat_template);
+                    json_object_get(before.templates, "default"))) {
+        if (gm_prompting_is_original(job->from, &given, &before))
+            status = template_inherit(job, err);
+        else
+            gm_warn(&job->warnings, "%s was trained with another chat template than %s",
+                    job->adapter.from, job->chat_template);
+    }
     gm_model_files_close(&given);
     gm_model_files_close(&before);
+    return status;
 }
 
 enum gm_status gm_compose_files_inherit(struct gm_composed *out, struct gm_error *err)
@@ -113,7 +121,7 @@ enum gm_status gm_compose_files_inherit(struct gm_composed *out, struct gm_error
     if (job->chat_template == NULL)
         GM_TRY(template_inherit(job, err));
     else
-        template_compare(job);
+        GM_TRY(template_compare(job, err));
     if (!job->source.as_released)
         tokenizer_inherit(job, out->model->vocab);
     return GM_OK;
