@@ -193,7 +193,7 @@ def generate(
     messages. With `out`, the answers go to that file too, and `resume=True` continues it.
     """
     _sampling_check(settings, ("chat", "resume", "overwrite"))
-    _encode(settings, ("columns", "chat_template_kwargs"))
+    _encode(settings, ("columns", "tools", "chat_template_kwargs"))
     settings.setdefault("job_version", settings.pop("version", None))
     watch = Progress(progress, cancel, on_event)
     with tempfile.TemporaryDirectory(prefix="gradmill-") as folder:
@@ -276,7 +276,11 @@ def _json(what: str, value: object) -> str:
 
 
 class Model(Closing):
-    """A model or adapter that is loaded for generation. Calls from several threads take turns."""
+    """A model or adapter that is loaded for generation. Calls from several threads take turns.
+
+    `adapter="unmerged"` keeps an adapter beside its base, which is the default for a result of a
+    job of version 3, and `adapter="merged"` adds it to the base.
+    """
 
     def __init__(
         self, name: StrPath | Run, *, cancel: threading.Event | None = None, **settings: Any

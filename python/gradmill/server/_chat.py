@@ -50,8 +50,8 @@ class StopFilter:
 
 
 class Chat:
-    def __init__(self, device: Record) -> None:
-        self._device = device
+    def __init__(self, settings: Record) -> None:
+        self._settings = settings
         self._lock = threading.Lock()
         self._loaded: tuple[object, gradmill.Model] | None = None
         self._barred = False
@@ -85,12 +85,12 @@ class Chat:
             self._unload()
             self.loads += 1
             try:
-                model = gradmill.Model(source, cancel=cancel, **self._device)
+                model = gradmill.Model(source, cancel=cancel, **self._settings)
             except gradmill.NotFoundError:
                 if Path(source).is_absolute():
                     raise
                 gradmill.pull(source, progress=False, cancel=cancel)
-                model = gradmill.Model(source, cancel=cancel, **self._device)
+                model = gradmill.Model(source, cancel=cancel, **self._settings)
             self._loaded = (version, model)
         return self._loaded[1]
 

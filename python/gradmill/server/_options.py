@@ -30,6 +30,7 @@ class Options:
     key: str | None
     max_budget: Decimal
     device: dict[str, Any]
+    adapter: str  # how chat loads one
     job_version: int | None  # of jobs that begin with a base and name none
 
 
@@ -95,6 +96,12 @@ def _parser() -> argparse.ArgumentParser:
     add("--max-budget", type=_credits, metavar="CREDITS", help="the most that one job may spend")
     add("--device", help="the device for local training and chat, as for `gradmill train`")
     add("--threads", type=int, metavar="N", help="the number of CPU threads for them")
+    add(
+        "--adapter",
+        choices=("auto", "merged", "unmerged"),
+        default="auto",
+        help="how chat loads an adapter, as for `gradmill generate`; unmerged needs less memory",
+    )
     return parser
 
 
@@ -130,5 +137,6 @@ def parse() -> Options:
         key=given.key,
         max_budget=given.max_budget or Decimal(0),
         device={"device": given.device, "threads": given.threads},
+        adapter=given.adapter,
         job_version=given.job_version,
     )

@@ -51,7 +51,7 @@ async def _answer_error(request: Request, failure: Exception) -> Response:
 
 
 def _app(store: Store, options: Options) -> FastAPI:
-    chat = Chat(options.device)
+    chat = Chat({**options.device, "adapter": options.adapter})
     trainer = Local(options, chat) if options.broker is None else Market(options)
     jobs = Jobs(store, options, trainer)
 

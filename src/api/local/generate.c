@@ -94,6 +94,21 @@ static enum gm_status prompt_read(struct generation *run, struct gm_error *err)
 
 /* ---- a conversation ---- */
 
+static enum gm_status system_add(const struct gm_args *args, struct gm_record_messages *messages,
+                                 struct gm_error *err)
+{
+    const char *text = gm_args_value(args, "--system");
+    const json_t *first = json_array_get(messages->list, 0);
+    if (text == NULL || gm_json_has_role(first, "system") || gm_json_has_role(first, "developer"))
+        return GM_OK;
+    json_t *system = json_string(text);
+    if (system == NULL)
+        return gm_error_set(err, GM_INVALID, "the system message is not valid UTF-8");
+    const enum gm_status status = gm_record_system_add(messages, system, err);
+    json_decref(system);
+    return status;
+}
+
 /* Reads them as training does, so that the model is asked in the form that it has learned. */
 static enum gm_status messages_read(const struct generation *run, json_t *list,
                                     struct gm_error *err)
@@ -112,13 +127,15 @@ static enum gm_status messages_read(const struct generation *run, json_t *list,
     status = json_array_size(given) > 0
                  ? gm_record_messages_add(&messages, given, "user", false, err)
                  : gm_error_set(err, GM_INVALID, "expected a list of at least one message");
+    if (status == GM_OK)
+        status = system_add(&run->call->args, &messages, err);
     gm_buf_fini(&messages.learned);
     json_decref(given);
     return status;
 }
 
-static enum gm_status variables_read(const struct gm_args *args, json_t *variables,
-                                     struct gm_error *err)
+enum gm_status gm_chat_variables_read(const struct gm_args *args, json_t *variables,
+                                      struct gm_error *err)
 {
     json_t *record =
         json_pack("{s:s*, s:s*}", "tools", gm_args_value(args, "--tools"), "chat_template_kwargs",
@@ -183,7 +200,7 @@ static enum gm_status conversation_read(struct generation *run, struct gm_error 
     struct gm_conversation conversation = {.messages = json_array(), .variables = json_object()};
     enum gm_status status = messages_read(run, conversation.messages, err);
     if (status == GM_OK)
-        status = variables_read(&run->call->args, conversation.variables, err);
+        status = gm_chat_variables_read(&run->call->args, conversation.variables, err);
     if (status == GM_OK)
         status = conversation_fit(run, &conversation, err);
     json_decref(conversation.messages);
@@ -345,8 +362,7 @@ const struct gm_option gm_generate_options[] = {
 
 const struct gm_option gm_chat_options[] = {
     GM_SAMPLING_OPTIONS,
-    {"--tools", "JSON", "the list of tools, for the chat template", NULL},
-    {"--chat-template-kwargs", "JSON", "an object of more variables for the chat template", NULL},
+    GM_CONVERSATION_OPTIONS,
     {"--truncate", NULL, "leave out the oldest turns until the answer fits the window", NULL},
     {NULL, NULL, NULL, NULL},
 };

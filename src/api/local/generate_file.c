@@ -11,6 +11,7 @@
 #include "base/mem.h"
 #include "data/files.h"
 #include "model/job/job_profile.h"
+#include "train/result/result_prompting.h"
 
 enum { ANSWERS_MAX = 1 << 16, COLUMNS_MAX = 64 };
 
@@ -72,8 +73,15 @@ static enum gm_status rules_read(struct batch *run, struct gm_error *err)
     const struct gm_args *args = &run->call->args;
     const char *field;
     json_t *column;
-    GM_TRY(gm_args_u64(args, "--job-version", 1, 2, &run->version, err));
+    run->version = gm_prompting_job_version(run->name) >= 3 ? 3 : 1;
+    if (gm_args_value(args, "--job-version") != NULL)
+        GM_TRY(gm_args_u64(args, "--job-version", 1, 3, &run->version, err));
     GM_TRY(object_read(args, "--chat-template-kwargs", &run->variables, err));
+    if (gm_args_has(args, "--tools")) {
+        json_decref(run->variables);
+        run->variables = json_object();
+        GM_TRY(gm_chat_variables_read(args, run->variables, err));
+    }
     GM_TRY(object_read(args, "--columns", &run->columns, err));
     json_object_foreach(run->columns, field, column)
     {
@@ -91,6 +99,7 @@ static enum gm_status options_read(struct batch *run, struct gm_error *err)
     const struct gm_args *args = &run->call->args;
     const char *out = gm_args_value(args, "--out");
     const bool resume = gm_args_has(args, "--resume"), overwrite = gm_args_has(args, "--overwrite");
+    const char *adapter = gm_args_value(args, "--adapter");
     struct stat info;
     GM_TRY(gm_sampling_read(args, &run->sampling, err));
     GM_TRY(rules_read(run, err));
@@ -99,6 +108,8 @@ static enum gm_status options_read(struct batch *run, struct gm_error *err)
     if (run->sampling.top != 0 || run->sampling.top_p != 1)
         return gm_error_set(err, GM_USAGE,
                             "--prompts samples from all tokens, without --top-k or --top-p");
+    if (strcmp(adapter, "auto") != 0 && strcmp(adapter, "unmerged") != 0)
+        return gm_error_set(err, GM_USAGE, "--adapter: --prompts always keeps it unmerged");
     if (strcmp(run->prompts_path, "-") == 0 ||
         (stat(run->prompts_path, &info) == 0 && S_ISFIFO(info.st_mode)))
         return gm_error_set(err, GM_USAGE, "--prompts reads a file, not a pipe or standard input");
@@ -308,7 +319,7 @@ static enum gm_status files_open(struct batch *run, enum gm_prompt_rules rules,
 static enum gm_status batch_begin(struct batch *run, struct gm_error *err)
 {
     struct gm_error ignored;
-    if (run->version == 2)
+    if (run->version >= 2)
         return files_open(run, GM_PROMPTS_VERSION_2, err);
     const enum gm_status status = files_open(run, GM_PROMPTS_VERSION_1, err);
     if (status == GM_OK || !gm_args_has(&run->call->args, "--resume"))
@@ -365,8 +376,9 @@ static enum gm_status batch_run(struct gm_call *call, void *ctx, struct gm_error
 const struct gm_option gm_generate_file_options[] = {
     GM_BATCH_OPTIONS,
     {"--chat", NULL, "a prompt that is a text is the user's message", NULL},
-    {"--system", "TEXT", "the system prompt of conversations", NULL},
+    GM_CONVERSATION_OPTIONS,
     GM_BASE_OPTION,
+    GM_ADAPTER_OPTION,
     GM_SAMPLING_OPTIONS,
     GM_WINDOW_OPTION,
     GM_DEVICE_OPTIONS,

@@ -1,9 +1,12 @@
 /* gradmill_model_open and gradmill_model_close. */
 #include "api/local/model.h"
 
+#include <string.h>
+
 #include "api/gpu_choice.h"
 #include "api/local/options.h"
 #include "base/mem.h"
+#include "train/result/result_prompting.h"
 
 struct opening {
     const char *name;
@@ -51,6 +54,22 @@ static enum gm_status gpu_trial(void *ctx, struct gm_devices *one, struct gm_err
     return writer_open(ctx, one->devices[0], err);
 }
 
+/* Merging rounds differently, so the choice never depends on the device, and older results stay
+   merged to keep their texts. */
+static enum gm_status apart_choose(const struct gm_args *args, const char *name, bool *apart,
+                                   struct gm_error *err)
+{
+    const char *mode = gm_args_value(args, "--adapter");
+    if (strcmp(mode, "auto") == 0)
+        *apart = gm_prompting_job_version(name) >= 3;
+    else if (strcmp(mode, "merged") == 0 || strcmp(mode, "unmerged") == 0)
+        *apart = strcmp(mode, "unmerged") == 0;
+    else
+        return gm_error_set(err, GM_USAGE, "--adapter: \"%s\": expected merged, unmerged or auto",
+                            mode);
+    return GM_OK;
+}
+
 static enum gm_status model_load(struct gm_call *call, const struct opening *opening,
                                  gradmill_model *model, struct gm_error *err)
 {
@@ -61,6 +80,8 @@ static enum gm_status model_load(struct gm_call *call, const struct opening *ope
         .call = call, .name = name, .apart = opening->apart, .writer = writer};
     struct gm_devices gpu = {.count = 0};
     GM_TRY(gm_args_u64(args, "--window", 0, UINT32_MAX, &loading.window, err));
+    if (!opening->apart)
+        GM_TRY(apart_choose(args, name, &loading.apart, err));
     GM_TRY(gm_gpu_choose(args, gm_call_device_notices(call), gpu_trial, &loading, &gpu, err));
     if (gpu.count > 0) {
         model->device = gpu.devices[0];
@@ -70,10 +91,13 @@ static enum gm_status model_load(struct gm_call *call, const struct opening *ope
     }
     gm_call_warn(call, &writer->source.warnings);
     GM_TRY(speech_open(model, name, err));
+    const struct gm_model *adapted = writer->source.adapted;
+    const char *mode = writer->model == adapted ? "unmerged" : "merged";
     return gm_call_result(call,
-                          json_pack("{s:I, s:I, s:b}", "window", (json_int_t)writer->window,
+                          json_pack("{s:I, s:I, s:b, s:s*}", "window", (json_int_t)writer->window,
                                     "vocab", (json_int_t)writer->model->vocab, "chat",
-                                    model->template != NULL),
+                                    model->template != NULL, "adapter",
+                                    adapted != NULL ? mode : NULL),
                           err);
 }
 
@@ -100,10 +124,8 @@ enum gm_status gm_model_open_apart(struct gm_call *call, const char *name, gradm
 }
 
 const struct gm_option gm_model_open_options[] = {
-    GM_BASE_OPTION,
-    GM_WINDOW_OPTION,
-    GM_DEVICE_OPTIONS,
-    {NULL, NULL, NULL, NULL},
+    GM_BASE_OPTION,    GM_ADAPTER_OPTION,        GM_WINDOW_OPTION,
+    GM_DEVICE_OPTIONS, {NULL, NULL, NULL, NULL},
 };
 
 gradmill_status gradmill_model_open(gradmill_context *context, const char *name,

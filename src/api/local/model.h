@@ -26,6 +26,10 @@ struct gm_sampling {
 enum gm_status gm_model_open_apart(struct gm_call *call, const char *name, gradmill_model **out,
                                    struct gm_error *err) GM_MUST_USE;
 
+/* Sets the object `variables` from --tools and --chat-template-kwargs. */
+enum gm_status gm_chat_variables_read(const struct gm_args *args, json_t *variables,
+                                      struct gm_error *err) GM_MUST_USE;
+
 /* Reads GM_SAMPLING_OPTIONS. */
 enum gm_status gm_sampling_read(const struct gm_args *args, struct gm_sampling *out,
                                 struct gm_error *err) GM_MUST_USE;

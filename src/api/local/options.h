@@ -44,6 +44,15 @@
      "for an adapter: its base model, a folder or the name of a pulled model, instead of the one " \
      "that it names",                                                                              \
      NULL}
+#define GM_ADAPTER_OPTION                                                                          \
+    {"--adapter", "MODE",                                                                          \
+     "merged into its base, or unmerged, which needs less memory; auto: unmerged for a result of " \
+     "a job of version 3, and with --prompts",                                                     \
+     "auto"}
+#define GM_CONVERSATION_OPTIONS                                                                    \
+    {"--system", "TEXT", "the system prompt of conversations that have none", NULL},               \
+    {"--tools", "JSON", "the list of tools, for the chat template", NULL},                         \
+    {"--chat-template-kwargs", "JSON", "an object of more variables for the chat template", NULL}
 #define GM_SAMPLING_OPTIONS                                                                        \
     {"--tokens", "N", "the maximum number of new tokens", "200"},                                  \
     {"--temperature", "T", "the sampling temperature; 0: greedy decoding", "0.8"},                 \
@@ -56,8 +65,10 @@
     {"--answers", "N", "with --prompts: the number of answers to each prompt", "1"},               \
     {"--precision", "P", "with --prompts: f32, bf16 or a profile, as in a job", "f32"},            \
     {"--columns", "JSON", "with --prompts: fields and their columns, as in a job", NULL},          \
-    {"--chat-template-kwargs", "JSON", "with --prompts: variables for the chat template", NULL},   \
-    {"--job-version", "N", "with --prompts: read them as this version of a job does", "1"},        \
+    {"--job-version", "N",                                                                         \
+     "with --prompts: read them as this version of a job does; by default 3 for a result of "      \
+     "version 3, and otherwise 1",                                                                 \
+     NULL},                                                                                        \
     {"--resume", NULL, "continue an interrupted --out", NULL},                                     \
     {"--overwrite", NULL, "replace an earlier --out", NULL}
 #define GM_WINDOW_OPTION                                                                           \

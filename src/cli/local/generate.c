@@ -97,6 +97,18 @@ static bool event_show(struct gm_cli_call *call, const gradmill_record *event)
     return true;
 }
 
+/* The text of an answer lacks its calls of tools. */
+static void calls_print(struct generate *run, const json_t *calls)
+{
+    json_t *line = calls != NULL ? gm_json_to_string(calls) : NULL;
+    const struct gm_bytes text = gm_json_bytes(line);
+    if (line != NULL && run->answer.size_bytes > 0)
+        byte_print(run, '\n');
+    for (size_t i = 0; i < text.size_bytes; i++)
+        byte_print(run, text.data[i]);
+    json_decref(line);
+}
+
 static enum gm_status answer_end(struct gm_cli_call *call, gradmill_status status)
 {
     struct generate *run = call->ctx;
@@ -113,6 +125,8 @@ static enum gm_status answer_end(struct gm_cli_call *call, gradmill_status statu
                                        json_object_get(result, "reasoning_content"), "tool_calls",
                                        json_object_get(result, "tool_calls")),
                              call->err);
+    if (gm_args_has(call->args, "--tools"))
+        calls_print(run, json_object_get(result, "tool_calls"));
     (void)fputc('\n', stdout);
     return gm_stdout_flush(call->err);
 }
@@ -145,7 +159,7 @@ static enum gm_status question_answer(struct gm_cli_call *call, struct gm_bytes 
     const size_t dropped =
         (size_t)gradmill_record_number(gradmill_context_result(call->context), "dropped");
     for (size_t i = 0; i < dropped; i++)
-        (void)json_array_remove(run->messages, gm_args_has(call->args, "--system") ? 1 : 0);
+        (void)json_array_remove(run->messages, 0);
     return message_add(run, "assistant", gm_buf_view(&run->answer), call->err);
 }
 
@@ -181,8 +195,7 @@ static enum gm_status lines_answer(struct gm_cli_call *call)
 static enum gm_status chat_run(struct gm_cli_call *call)
 {
     struct generate *run = call->ctx;
-    const char *system = gm_args_value(call->args, "--system"),
-               *prompt = gm_args_value(call->args, "--prompt");
+    const char *prompt = gm_args_value(call->args, "--prompt");
     const struct gm_error *why = &run->model->no_template;
     if (run->model->template == NULL) /* before anyone types a question */
         return gm_error_set(call->err, why->status, "%s", why->text);
@@ -190,9 +203,6 @@ static enum gm_status chat_run(struct gm_cli_call *call)
     while (run->options.list[count] != NULL)
         count++;
     run->options.list[count] = "truncate"; /* in the place that --chat has left free */
-    if (system != NULL)
-        GM_TRY(message_add(run, "system",
-                           (struct gm_bytes){(const uint8_t *)system, strlen(system)}, call->err));
     return prompt == NULL
                ? lines_answer(call)
                : question_answer(call, (struct gm_bytes){(const uint8_t *)prompt, strlen(prompt)});
@@ -204,8 +214,11 @@ static enum gm_status generate_work(struct gm_cli_call *call)
 {
     struct generate *run = call->ctx;
     const struct gm_args *args = call->args;
-    if (gm_args_has(args, "--system") && !run->chat)
-        return gm_error_set(call->err, GM_USAGE, "--system needs --chat");
+    static const struct gm_option of_chat[] = {GM_CONVERSATION_OPTIONS};
+    for (size_t i = 0; i < sizeof of_chat / sizeof *of_chat && !run->chat; i++) {
+        if (gm_args_has(args, of_chat[i].name))
+            return gm_error_set(call->err, GM_USAGE, "%s needs --chat", of_chat[i].name);
+    }
     GM_TRY(
         gm_sampling_read(args, &(struct gm_sampling){0}, call->err)); /* before the model loads */
     GM_TRY(gm_option_list_pick(&run->options, args,
@@ -243,9 +256,10 @@ static const struct gm_option generate_options[] = {
     GM_PROMPT_TOKENS_OPTION,
     {"--chat", NULL,
      "use the model's chat template to answer --prompt, or each line of standard input", NULL},
-    {"--system", "TEXT", "the system prompt of a chat", NULL},
+    GM_CONVERSATION_OPTIONS,
     GM_BATCH_OPTIONS,
     GM_BASE_OPTION,
+    GM_ADAPTER_OPTION,
     GM_SAMPLING_OPTIONS,
     GM_WINDOW_OPTION,
     {"--json", NULL, "print one JSON object per answer, with the token ids", NULL},
