@@ -1,0 +1,180 @@
+"""A result remembers how it was prompted, and chat and batch generation prompt it alike.
+
+prompting.py GRADMILL
+"""
+
+import json
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import tiny_chat as tiny
+from tiny_chat import said
+
+SYSTEM = " It's \"{{ 7 * 7 }}\" {% endif -%} #} \\n \\\r\n\t\"\"\"\né\u00a0\U0001f30a'"
+VARIABLES = {"think": False, "style": {"a": [1, -0.5, None, {"b": "}}'"}]}, "no name": 1, "if": 2}
+# It begins with white space, which the lines before it must not swallow.
+TEMPLATE = "\n {{ style | tojson if style }}{{ '/direct' if think is false }}" + tiny.TEMPLATE
+DEFAULTS = {"system": SYSTEM, "chat_template_kwargs": VARIABLES}
+TOOLS = json.dumps([{"type": "function", "function": {"name": "tide"}}])
+
+
+def run(*words, code=0, stdin=""):
+    done = subprocess.run(
+        [sys.argv[1], *words], input=stdin.encode(), capture_output=True, check=False
+    )
+    assert done.returncode == code, (words, done.stderr)
+    return done.stdout.decode(errors="replace"), " ".join(done.stderr.decode().split())
+
+
+def train(out, *words, data=DEFAULTS, **fields):
+    """Returns the hash of the weights, and the warnings."""
+    tiny.job(data=data, train={"seq": 256}, **{"version": 3, **fields})
+    lines, warned = run("train", "job.json", "--out", out, "--overwrite", "--json", *words)
+    return json.loads(lines.splitlines()[-1])["params"], warned
+
+
+def text_of(line):
+    ids = json.loads(line)["prompt_tokens"]
+    return b"".join(bytes([i]) if i < 256 else tiny.MARKS[i - 256].encode() for i in ids).decode()
+
+
+def chat(model, *words):
+    words = ("--chat", "--prompt", "fog?", "--tokens", "1", "--json", *words)
+    return text_of(run("generate", model, *words)[0])
+
+
+def batch(model, *words, prompt="fog?"):
+    tiny.write("prompts.jsonl", {"prompt": prompt})
+    words = ("--chat", "--prompts", "prompts.jsonl", "--tokens", "1", *words)
+    return text_of(run("generate", model, *words)[0])
+
+
+def told(system=SYSTEM, **variables):
+    """The prompt of the base when it is told all of it."""
+    variables = json.dumps(VARIABLES | variables)
+    return chat("base", "--system", system, "--chat-template-kwargs", variables)
+
+
+def test_every_folder_has_the_defaults():
+    wanted = told()
+    assert SYSTEM in wanted and "/direct" in wanted and wanted.startswith('\n {"a": [1, -0.5')
+    often = ("--set", "train.save_every=1", "--set", "train.eval_every=1")
+    warned = train("tuned", *often, data=DEFAULTS | {"validation": 0.2})[1]
+    assert "remember" not in warned
+    run("merge", "tuned", "--out", "merged")
+    train("at-once", "--merge")
+    train("whole", adapter=None)
+    for folder in ("tuned", "tuned/best", "tuned/checkpoint-1", "merged", "at-once", "whole"):
+        assert chat(folder) == batch(folder) == wanted, folder
+        assert Path(folder, "chat_template.original.jinja").read_text() == TEMPLATE
+        assert tiny.read(f"{folder}/prompt_defaults.json") == {"job_version": 3, **DEFAULTS}
+        assert "chat_template" not in tiny.read(f"{folder}/tokenizer_config.json")
+        assert Path(folder, "Modelfile").exists() == (not folder.startswith("tuned"))
+
+
+def test_a_callers_own_go_first():
+    for ask in (chat, batch):
+        assert ask("tuned", "--system", "Shout.") == told("Shout.")
+        assert ask("tuned", "--chat-template-kwargs", '{"think": true}') == told(think=True)
+        assert ask("tuned", "--tools", TOOLS) == told(tools=json.loads(TOOLS)) != told()
+    own = [said("system", "Mine."), said("user", "fog?")]
+    assert batch("tuned", "--system", "Shout.", prompt=own) == told("Mine.")
+    refusal = run("generate", "tuned", "--prompt", "a", "--chat-template-kwargs", "{}", code=2)[1]
+    assert "--chat-template-kwargs needs --chat" in refusal
+
+
+def test_a_long_chat_keeps_its_system_prompt():
+    words = ("--chat", "--system", "Shout.", "--window", "96", "--tokens", "1", "--json")
+    last = text_of(run("generate", "base", *words, stdin="one\ntwo\nthree\nfour\n")[0].split("\n")[3])
+    assert last.count("Shout.") == 1 and "four" in last and "one" not in last
+
+
+def test_a_continued_result_passes_them_on():
+    source = Path("tuned/chat_template.jinja").read_bytes()
+    start = {"adapter": {"from": "tuned"}}
+    spelled_out = train("next", **start)[0]
+    tiny.write("same.jinja", TEMPLATE)
+    for fields in (start, start | {"version": 2}, start | {"chat_template": "same.jinja"}):
+        params, warned = train("next", data={}, **fields)
+        assert params == spelled_out or "version" in fields
+        assert Path("next/chat_template.jinja").read_bytes() == source and "another" not in warned
+    changes = {"system": "Shout.", "chat_template_kwargs": {"think": True}}
+    for fields in (start, {"model": {"base": "whole"}}):
+        train("next", data=changes, **fields)
+        assert chat("next") == told("Shout.", think=True)
+        assert Path("next/chat_template.original.jinja").read_text() == TEMPLATE
+    Path("tuned/README.md").unlink()  # the card of a fetched result has no job either
+    run("init", "tuned", "data.jsonl", "--out", "more.json")
+    assert DEFAULTS.items() <= tiny.read("more.json")["data"].items()
+
+
+def test_an_edited_template_is_the_users():
+    shutil.copytree("tuned", "edited")
+    path = Path("edited/chat_template.jinja")
+    path.write_bytes(path.read_bytes().replace(b"7 * 7", b"6 * 9"))
+    train("next", data={}, adapter={"from": "edited"})
+    assert chat("next") == chat("edited") == told(SYSTEM.replace("7 * 7", "6 * 9"))
+
+
+def test_an_older_job_warns_and_leaves_nothing_of_an_earlier_result():
+    train("old", adapter=None)
+    assert 'not remember "system" and "chat_template_kwargs"' in train("old", version=2)[1]
+    left = {path.name for path in Path("old").iterdir()}
+    assert not left & {"prompt_defaults.json", "chat_template.original.jinja", "Modelfile"}
+    assert chat("old") == chat("base")
+
+
+def test_other_kinds_of_templates():
+    named = {"default": TEMPLATE + "\n", "tool_use": "/tools" + TEMPLATE + "\n"}
+    parts = tiny.TURN + "{% for p in m.content %}{{ p.text }}{% endfor %}" + tiny.CLOSE
+    tiny.model("other")
+    for template in (parts, [{"name": k, "template": v} for k, v in named.items()]):
+        tiny.tokenizer("other", chat_template=template)
+        train("next", data={"system": "Shout."}, model={"base": "other"})
+        for words in ((), ("--tools", TOOLS)):
+            prompt = chat("next", *words)
+            assert prompt == chat("other", "--system", "Shout.", *words) and "Shout." in prompt
+    assert prompt.startswith("/tools")
+
+
+def test_the_modelfile():
+    train("plain", data={"system": "Be brief.\nSay \"aye\"."}, adapter=None)
+    path = Path("plain/Modelfile")
+    lines = ('FROM .', 'SYSTEM """Be brief.\nSay "aye"."""', 'PARAMETER stop """<|im_end|>"""')
+    assert all(f"\n{line}\n" in path.read_text() for line in (*lines, "PARAMETER repeat_penalty 1"))
+    # A prompt that cannot be quoted is in the template alone, and does not end it.
+    hostile = Path("whole/Modelfile").read_text(encoding="utf-8")
+    assert "SYSTEM" not in hostile and "7 * 7" in hostile and hostile.count('"""') == 4
+    path.write_text("FROM mine\n")
+    train("plain", adapter=None)
+    assert path.read_text() == "FROM mine\n"
+    tiny.write("counts.jinja", tiny.TURN + "{{ loop.index }}: {{ m.content }}" + tiny.CLOSE)
+    train("counted", data={}, adapter=None, chat_template="counts.jinja")
+    assert not Path("counted/Modelfile").exists()
+
+
+def test_only_a_result_of_version_3_stays_unmerged():
+    """The refusal says how much memory the weights need, which shows how they are held."""
+
+    def need(model, *words):
+        refusal = run("generate", model, "--prompt", "a", "--memory", "1KiB", *words, code=5)[1]
+        return refusal.split("weights need ")[1].split(" of memory")[0]
+
+    merged, unmerged = ("--adapter", "merged"), ("--adapter", "unmerged")
+    assert need("tuned") == need("tuned", *unmerged) != need("tuned", *merged)
+    assert need("old") == need("old", *merged) != need("old", *unmerged)
+    greedy = ("--chat", "--prompt", "fog?", "--tokens", "12", "--temperature", "0", "--json")
+    assert run("generate", "tuned", *greedy)[0] == run("generate", "merged", *greedy)[0]
+    assert "expected merged" in run("generate", "tuned", *greedy, "--adapter", "no", code=2)[1]
+    assert "unmerged" in run("generate", "tuned", "--prompts", "prompts.jsonl", *merged, code=2)[1]
+
+
+if __name__ == "__main__":
+    tiny.model("base")
+    tiny.tokenizer("base", chat_template=TEMPLATE)
+    for name, test in list(globals().items()):
+        if name.startswith("test_"):
+            print(name, flush=True)
+            test()

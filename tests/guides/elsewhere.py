@@ -1,0 +1,178 @@
+"""Ollama, llama.cpp and transformers give a result the prompt that it was trained with.
+
+elsewhere.py FREE_PORT, in the folder of run-a-result-elsewhere.sh
+"""
+
+import contextlib
+import importlib.util
+import json
+import os
+import re
+import subprocess
+import sys
+import time
+import urllib.request
+from pathlib import Path
+
+import tiny_chat as tiny
+from prompting import SYSTEM, VARIABLES, text_of
+from tiny_chat import said
+from transformers import AutoTokenizer
+from transformers.utils.chat_template_utils import render_jinja_template
+
+OLLAMA, LLAMA = os.environ["OLLAMA_HOST"], f"127.0.0.1:{sys.argv[1]}"
+TEMPLATES = Path(importlib.util.find_spec("trl").origin).parent / "chat_templates"
+FAMILIES = "smollm2 llama3 llama3_1 qwen2_5 qwen3 gemma3 phi3 phi4 mistral olmo3_instruct"
+# As Mistral 7B v0.3 does, this one puts the system prompt before the last question.
+LATE = (
+    "{% for m in messages %}{% if m.role == 'user' %}[INST] "
+    "{% if loop.last and messages[0].role == 'system' %}{{ messages[0].content }}: {% endif %}"
+    "{{ m.content }}[/INST]{% elif m.role == 'assistant' %}{{ m.content }}</s>{% endif %}"
+    "{% endfor %}"
+)
+QUESTIONS = [
+    "What colour is the sea?",
+    "Who are you?",
+    "When is high tide?",
+    "Is there fog tonight?",
+    "What is 12 times 12?",
+    "How do I light the lamp?",
+    "Name three birds.",
+    "What did you eat today?",
+]
+TURNS = [said(role, f"Turn {i}.") for i, role in enumerate(["user", "assistant"] * 3)][:-1]
+CHATS = [TURNS[:1], TURNS[:3], TURNS, [said("system", "Shout."), *TURNS[:3]]]
+
+
+def run(*words):
+    done = subprocess.run(words, capture_output=True, text=True, check=False)
+    assert done.returncode == 0, (words, done.stderr)
+    return done.stdout
+
+
+def post(address, path, **body):
+    with urllib.request.urlopen(f"http://{address}{path}", json.dumps(body).encode()) as reply:
+        return json.load(reply)
+
+
+def ollama_chat(model, messages, **more):
+    options = {"temperature": 0, "num_predict": 24, "num_thread": 1, "num_ctx": 2048}
+    asked = {"model": model, "messages": messages, "stream": False, "options": options}
+    return post(OLLAMA, "/api/chat", **asked, **more)
+
+
+def ollama_prompt(model, messages):
+    return ollama_chat(model, messages, _debug_render_only=True)["_debug_info"]["rendered_template"]
+
+
+def ours(model, chats, tokens):
+    tiny.write("prompts.jsonl", "".join(json.dumps({"prompt": chat}) + "\n" for chat in chats))
+    words = ("--prompts", "prompts.jsonl", "--temperature", "0", "--tokens", str(tokens))
+    return run("gradmill", "generate", model, *words).splitlines()
+
+
+def test_the_tuned_model_in_ollama():
+    chats = [[said("user", question)] for question in QUESTIONS] + CHATS[1:]
+    tokenizer, agreed, counted = AutoTokenizer.from_pretrained("keeper-merged"), 0, 0
+    for chat, line in zip(chats, map(json.loads, ours("keeper-merged", chats, 24))):
+        prompt = tokenizer.apply_chat_template(chat, tokenize=False, add_generation_prompt=True)
+        assert ("You keep a lighthouse." in prompt) == (chat[0]["role"] == "user")
+        assert tokenizer(prompt)["input_ids"] == line["prompt_tokens"]
+        assert ollama_prompt("keeper", chat) == prompt
+        reply = ollama_chat("keeper", chat)
+        counted += reply["prompt_eval_count"] == len(line["prompt_tokens"])
+        agreed += reply["message"]["content"].strip() == line["completion"][0]["content"].strip()
+    print(f"of {len(chats)} prompts, Ollama has our count of tokens for {counted}")
+    print(f"of {len(chats)} greedy answers, {agreed} agree")
+    assert agreed > 0
+
+
+@contextlib.contextmanager
+def llama_server(weights, template):
+    words = ["llama-server", "-m", weights, "--jinja", "--chat-template-file", template]
+    words += ["--host", "127.0.0.1", "--port", sys.argv[1], "-t", "1", "-c", "256", "--no-warmup"]
+    with open("llama.log", "wb") as log:
+        server = subprocess.Popen([*words, "--reasoning", "off"], stdout=log, stderr=log)
+    try:
+        while True:
+            assert server.poll() is None, Path("llama.log").read_text(errors="replace")[-2000:]
+            with contextlib.suppress(OSError), urllib.request.urlopen(f"http://{LLAMA}/health"):
+                break
+            time.sleep(0.1)
+        yield
+    finally:
+        server.kill()
+        server.wait()
+
+
+def llama_prompt(chat):
+    prompt = post(LLAMA, "/apply-template", messages=chat)["prompt"]
+    return re.sub("(?<=Today Date: ).*", "26 Jul 2024", prompt)
+
+
+def rendered(template, chat, **variables):
+    marks = {"bos_token": "<|im_start|>", "eos_token": "<|im_end|>"}  # as in SmolLM2
+    asked = {"chat_template": template, "add_generation_prompt": True}
+    return render_jinja_template([chat], **asked, **marks, **variables)[0][0]
+
+
+def test_the_prompts_of_other_families():
+    """Only templates are compared, so both programs use the weights that Ollama has converted."""
+    shown = run("ollama", "show", "--modelfile", "keeper").splitlines()
+    (weights,) = (line.removeprefix("FROM ") for line in shown if line.startswith("FROM "))
+    tiny.write("Modelfile", f"FROM {weights}\n")
+    run("ollama", "create", "plain", "-f", "Modelfile")
+    variables = VARIABLES | {"enable_thinking": False}
+    tiny.model("base", max_position_embeddings=2048)
+    originals = {name: (TEMPLATES / f"{name}.jinja").read_text("utf-8") for name in FAMILIES.split()}
+    for family, original in (originals | {"late": LATE}).items():
+        tiny.tokenizer("base", chat_template=original, bos_token="<|im_start|>")
+        data = {"system": SYSTEM, "chat_template_kwargs": variables}
+        tiny.job([{"text": "fog"}], version=3, adapter=None, data=data)
+        run("gradmill", "train", "job.json", "--out", family)
+        path = Path(family, "chat_template.jinja")
+        modelfile = Path(family, "Modelfile").read_text(encoding="utf-8")
+        tiny.write("Modelfile", modelfile.replace("\nFROM .\n", "\nFROM plain\n"))
+        run("ollama", "create", family, "-f", "Modelfile")
+        with llama_server(weights, path):
+            for chat, line in zip(CHATS, ours(family, CHATS, 1)):
+                whole = chat if chat[0]["role"] == "system" else [said("system", SYSTEM), *chat]
+                wanted = rendered(original, whole, **variables)
+                found = {
+                    "gradmill": text_of(line),
+                    "transformers": rendered(path.read_text(encoding="utf-8"), chat),
+                    "ollama": ollama_prompt(family, chat),
+                    "llama.cpp": llama_prompt(chat),
+                }
+                for program, prompt in found.items():
+                    assert prompt == wanted, (family, program, prompt, wanted)
+        print(family, flush=True)
+
+
+def test_the_defaults_give_the_samples_of_training():
+    """With every template of TRL that can train on a system prompt, and with the same masks."""
+
+    def samples(template, **data):
+        tiny.job([{"messages": TURNS[:4]}], version=3, chat_template=str(template), data=data)
+        words = ["gradmill", "train", "job.json", "--set", "train.seq=2048", "--json"]
+        done = subprocess.run([*words, "--dry-run"], capture_output=True, check=False)
+        return json.loads(done.stdout)["data"]["samples"] if done.returncode == 0 else None
+
+    data = {"system": "Be brief.", "chat_template_kwargs": {"enable_thinking": False}}
+    count = translated = 0
+    for template in sorted(TEMPLATES.glob("*.jinja")):
+        if (wanted := samples(template, **data)) is None:
+            continue
+        tiny.job([{"text": "fog"}], version=3, chat_template=str(template), adapter=None, data=data)
+        run("gradmill", "train", "job.json", "--out", "out", "--overwrite")
+        assert samples("out/chat_template.jinja") == wanted, template.name
+        count += 1
+        translated += Path("out/Modelfile").exists()
+    print(f"of {count} templates, {translated} have a Modelfile")
+    assert count > 100
+
+
+if __name__ == "__main__":
+    test_the_tuned_model_in_ollama()
+    test_the_prompts_of_other_families()
+    test_the_defaults_give_the_samples_of_training()
