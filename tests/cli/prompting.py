@@ -12,7 +12,7 @@ from pathlib import Path
 import tiny_chat as tiny
 from tiny_chat import said
 
-SYSTEM = " It's \"{{ 7 * 7 }}\" {% endif -%} #} \\n \\\r\n\t\"\"\"\né\u00a0\U0001f30a'"
+SYSTEM = ' It\'s "{{ 7 * 7 }}" {% endif -%} #} \\n \\\r\n\t"""\né\u00a0\U0001f30a\''
 VARIABLES = {"think": False, "style": {"a": [1, -0.5, None, {"b": "}}'"}]}, "no name": 1, "if": 2}
 # It begins with white space, which the lines before it must not swallow.
 TEMPLATE = "\n {{ style | tojson if style }}{{ '/direct' if think is false }}" + tiny.TEMPLATE
@@ -87,7 +87,9 @@ def test_a_callers_own_go_first():
 
 def test_a_long_chat_keeps_its_system_prompt():
     words = ("--chat", "--system", "Shout.", "--window", "96", "--tokens", "1", "--json")
-    last = text_of(run("generate", "base", *words, stdin="one\ntwo\nthree\nfour\n")[0].split("\n")[3])
+    last = text_of(
+        run("generate", "base", *words, stdin="one\ntwo\nthree\nfour\n")[0].split("\n")[3]
+    )
     assert last.count("Shout.") == 1 and "four" in last and "one" not in last
 
 
@@ -140,9 +142,9 @@ def test_other_kinds_of_templates():
 
 
 def test_the_modelfile():
-    train("plain", data={"system": "Be brief.\nSay \"aye\"."}, adapter=None)
+    train("plain", data={"system": 'Be brief.\nSay "aye".'}, adapter=None)
     path = Path("plain/Modelfile")
-    lines = ('FROM .', 'SYSTEM """Be brief.\nSay "aye"."""', 'PARAMETER stop """<|im_end|>"""')
+    lines = ("FROM .", 'SYSTEM """Be brief.\nSay "aye"."""', 'PARAMETER stop """<|im_end|>"""')
     assert all(f"\n{line}\n" in path.read_text() for line in (*lines, "PARAMETER repeat_penalty 1"))
     # A prompt that cannot be quoted is in the template alone, and does not end it.
     hostile = Path("whole/Modelfile").read_text(encoding="utf-8")

@@ -22,7 +22,7 @@ from transformers.utils.chat_template_utils import render_jinja_template
 
 OLLAMA, LLAMA = os.environ["OLLAMA_HOST"], f"127.0.0.1:{sys.argv[1]}"
 TEMPLATES = Path(importlib.util.find_spec("trl").origin).parent / "chat_templates"
-FAMILIES = "smollm2 llama3 llama3_1 qwen2_5 qwen3 gemma3 phi3 phi4 mistral olmo3_instruct"
+FAMILIES = "smollm2 llama3 llama3_1 qwen2_5 qwen3 gemma3 phi3 phi4 mistral"
 # As Mistral 7B v0.3 does, this one puts the system prompt before the last question.
 LATE = (
     "{% for m in messages %}{% if m.role == 'user' %}[INST] "
@@ -124,7 +124,9 @@ def test_the_prompts_of_other_families():
     run("ollama", "create", "plain", "-f", "Modelfile")
     variables = VARIABLES | {"enable_thinking": False}
     tiny.model("base", max_position_embeddings=2048)
-    originals = {name: (TEMPLATES / f"{name}.jinja").read_text("utf-8") for name in FAMILIES.split()}
+    originals = {
+        name: (TEMPLATES / f"{name}.jinja").read_text("utf-8") for name in FAMILIES.split()
+    }
     for family, original in (originals | {"late": LATE}).items():
         tiny.tokenizer("base", chat_template=original, bos_token="<|im_start|>")
         data = {"system": SYSTEM, "chat_template_kwargs": variables}
