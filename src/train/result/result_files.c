@@ -219,16 +219,16 @@ static enum gm_status stop_add(json_t *files, const struct gm_model *model, uint
 }
 
 /* An adapter that goes on learning still stops where it did. */
-static enum gm_status stops_inherit(json_t *files, const struct gm_composed *composed,
-                                    struct gm_error *err)
+static enum gm_status stops_inherit(json_t *files, const struct gm_model *model,
+                                    const char *adapter, struct gm_error *err)
 {
     enum gm_status status = GM_OK;
-    struct gm_json *use = gm_json_find(composed->job->from, names[GENERATION]);
+    struct gm_json *use = gm_json_find(adapter, names[GENERATION]);
     if (use != NULL) {
         json_t *stops = stops_list(use->root);
         for (size_t i = 0; i < json_array_size(stops) && status == GM_OK; i++)
-            status = stop_add(files, composed->model->base,
-                              (uint32_t)json_integer_value(json_array_get(stops, i)), err);
+            status =
+                stop_add(files, model, (uint32_t)json_integer_value(json_array_get(stops, i)), err);
         json_decref(stops);
     }
     gm_json_free(use);
@@ -272,6 +272,7 @@ enum gm_status gm_result_files_pack_job(const struct gm_composed *composed, cons
         gm_buf_append(out, model->config_text, strlen(model->config_text));
         return out->status;
     }
+    const struct gm_model *whole = model->base != NULL ? model->base : model;
     const uint32_t turn_end =
         job->data.kind == GM_DATA_TEXT ? composed->text.turn_end : GM_TOKEN_NONE;
     json_t *files = json_object();
@@ -287,9 +288,9 @@ enum gm_status gm_result_files_pack_job(const struct gm_composed *composed, cons
     if (status == GM_OK)
         status = prompting_add(files, job, err);
     if (status == GM_OK && job->adapter.from != NULL)
-        status = stops_inherit(files, composed, err);
+        status = stops_inherit(files, whole, job->from, err);
     if (status == GM_OK && turn_end != GM_TOKEN_NONE)
-        status = stop_add(files, model->base != NULL ? model->base : model, turn_end, err);
+        status = stop_add(files, whole, turn_end, err);
     if (status == GM_OK)
         status = config_pack(model->config_text, files, base_name, out, err);
     json_decref(files);
