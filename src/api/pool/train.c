@@ -314,7 +314,7 @@ static enum gm_status doubts_resolve(struct run *run, struct gm_error *err)
             gradmill_job_status(pool->context, pool->broker, folder) != GRADMILL_OK)
             continue;
         const gradmill_record *job = gradmill_context_result(pool->context);
-        if (gradmill_record_count(job, "doubtful_steps") == 0 ||
+        if (gradmill_record_number(job, "doubtful_steps") == 0 ||
             strcmp(gradmill_record_text(job, "state"), "done") != 0)
             continue;
         gm_call_log(run->call, GM_LOG_INFO, "recomputing the doubtful steps of %s", folder);
