@@ -248,6 +248,12 @@ static void device_note(struct gm_host_devices *devices, const gradmill_record *
     }
 }
 
+/* A GPU that fails a start-up test may still list the profile that nobody can verify. */
+static bool is_exact(const gradmill_record *row)
+{
+    return strcmp(gradmill_record_text(row, "profiles.0"), gm_profile_name(GM_PROFILE_EXACT)) == 0;
+}
+
 static void devices_count(struct inventory *inventory, struct gm_host_devices *out)
 {
     const json_t *rows = json_object_get(inventory->said, "devices");
@@ -261,7 +267,7 @@ static void devices_count(struct inventory *inventory, struct gm_host_devices *o
             out->host_memory_bytes = out->gpu_count == 0 ? out->memory_bytes : cpu.memory_bytes;
         } else if (json_object_get(row.object, "compute_units") == NULL) {
             continue; /* the CPU again, behind OpenCL */
-        } else if (gradmill_record_count(&row, "profiles") == 0) {
+        } else if (!is_exact(&row)) {
             text_keep(inventory->fault, sizeof inventory->fault,
                       gradmill_record_text(&row, "reason"));
         } else {
