@@ -100,6 +100,7 @@ def answers_are_those_of_generate():
     assert result["truncated"] == {"result": 0, "base": 12}
     said = run("eval", "tuned", "held.jsonl", "--match")[0]
     assert "its exact match rose from 0 % to 75 %" in " ".join(said.split())
+    assert "0 of the result's, and 12 of the base's" in " ".join(said.split())
 
 
 def the_verdict_follows_the_interval():

@@ -111,8 +111,9 @@ static void result_print(const gradmill_record *result)
 {
     const bool compares = json_is_string(json_object_get(result->object, "base"));
     const unsigned long long records = gm_field_count(result, "records");
-    const unsigned long long cut = gm_field_count(result, "truncated.result");
-    const unsigned long long base_cut = gm_field_count(result, "truncated.base");
+    const gradmill_record truncated = gm_field_record(result, "truncated");
+    const unsigned long long cut = gm_field_count(&truncated, "result");
+    const unsigned long long base_cut = gm_field_count(&truncated, "base");
     gm_plain_print(stdout, "result  %s\n", gradmill_record_text(result, "model"));
     if (compares)
         gm_plain_print(stdout, "base    %s\n", gradmill_record_text(result, "base"));
