@@ -72,6 +72,14 @@ def losses_are_those_of_the_job_with_its_prompts():
     assert "was trained on data.jsonl" in run("eval", "tuned", "data.jsonl")[1]
 
 
+def a_result_without_its_job_is_still_asked_as_it_was_trained():
+    rows = [{"prompt": word, "completion": "Aye."} for word in tiny.WORDS]
+    held = [{"prompt": f"{n} fog", "completion": "Aye."} for n in range(8)]
+    expected = train("bare", rows, write("held.jsonl", held), steps=4, data={"chat": True})
+    pathlib.Path("bare/README.md").unlink()
+    close(loss("bare", "held.jsonl"), expected)
+
+
 def a_whole_model_is_compared_with_the_base_in_its_card():
     held = write("chats.jsonl", tiny.CHATS[6:])
     expected = train("whole", tiny.CHATS[:6], held, steps=2, adapter=None)
@@ -195,6 +203,7 @@ def what_does_not_fit_is_named():
 COLUMNS = ["--columns", '{"instruction": "q", "output": "a"}']
 tiny.model("base")
 losses_are_those_of_the_job_with_its_prompts()
+a_result_without_its_job_is_still_asked_as_it_was_trained()
 a_whole_model_is_compared_with_the_base_in_its_card()
 answers_are_those_of_generate()
 the_verdict_follows_the_interval()

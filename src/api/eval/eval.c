@@ -16,6 +16,7 @@
 #include "rollout/decode.h"
 #include "train/generate/token_writer.h"
 #include "train/result/model_card.h"
+#include "train/result/result_prompting.h"
 
 enum { F64_DIGITS = 17 };
 
@@ -143,6 +144,13 @@ static const char *adapter_base(const struct run *run)
     return run->adapter ? gm_args_value(&run->eval.call->args, "--base") : NULL;
 }
 
+/* The card of a fetched result has no job, but its folder may still say how it was prompted. */
+static json_t *job_read(const char *folder)
+{
+    json_t *job = gm_model_card_job_read(folder);
+    return job != NULL ? job : json_pack("{s:o*}", "data", gm_prompting_read(folder));
+}
+
 /* Reads no weights, so that a mistake in the data shows at once. */
 static enum gm_status inputs_check(struct run *run, struct gm_error *err)
 {
@@ -156,7 +164,7 @@ static enum gm_status inputs_check(struct run *run, struct gm_error *err)
     eval->source.vocab = source.model->vocab;
     eval->end_count = source.model->end_count;
     memcpy(eval->ends, source.model->ends, sizeof eval->ends);
-    eval->job = gm_model_card_job_read(run->adapter ? run->model : source.folder);
+    eval->job = job_read(run->adapter ? run->model : source.folder);
     run->base_folder = gm_mem_copy_text(source.folder);
     const enum gm_status status = run->base_folder != NULL
                                       ? speech_open(&source, run->model, &run->speech, err)
