@@ -96,12 +96,12 @@ Test(absence, an_outage_of_a_running_broker_is_excused_tick_by_tick)
     const struct gm_broker_lease *lease = market_job(&market)->segments.at[0]->lease;
     const uint64_t length_ms = lease->length_ms;
     for (int second = 0; second < 600; second++) {
-        const struct gm_broker_event tick = {.now.mono_ms = desk->now_ms};
+        const struct gm_broker_event tick = {.now.mono_ms = desk->now_ms, .cut_off = true};
         desk->broker->event = &tick;
-        gm_broker_absence_excuse(desk->broker, 3000);
+        cr_assert_eq(gm_broker_absence_note(desk->broker), GM_OK);
         gm_desk_tick(desk, 1000);
     }
-    cr_assert(!is_void() && lease->length_ms == length_ms + 602000);
-    market_wait(&market, 10, NULL);
+    cr_assert(!is_void() && lease->length_ms == length_ms + (599 + RETURN_S) * 1000);
+    market_wait(&market, RETURN_S + 10, NULL);
     cr_assert(is_void());
 }
