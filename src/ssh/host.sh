@@ -32,7 +32,7 @@ die() {
 
 # A process id alone could be another's after a reboot.
 is_alive() { # VERB
-    { read -r pid <"$1.pid" && tr '\0' ' ' <"/proc/$pid/cmdline" | grep -qF "$folder/host.sh $1"; } 2>/dev/null
+    { read -r pid <"$1.pid" && tr '\0' ' ' <"/proc/$pid/cmdline" | grep -qF "${folder##*/}/host.sh $1"; } 2>/dev/null
 }
 
 detach() { # VERB [ARGUMENTS]
@@ -55,6 +55,9 @@ verb_runner() { # PATH TASK ARGUMENTS...
     echo "$task $code" >ended.new && mv ended.new ended
 }
 
+# After a half-open connection, its watch would wait for a beat as long as sshd does.
+watch_end() { if is_alive watch; then kill "$pid" || true; fi; }
+
 is_orphan() { [ -n "$(find "$1/seen" -mmin "+$orphan_minutes" 2>/dev/null)" ]; }
 
 verb_janitor() {
@@ -75,6 +78,7 @@ verb_greet() {
 verb_clean() {
     task_signal KILL
     while is_alive runner; do sleep 0.1; done
+    watch_end
     if is_alive janitor && [ "$pid" != $$ ]; then kill "$pid"; fi
     rm -rf "$folder"
 }
@@ -181,6 +185,8 @@ verb_start() {
 
 # A beat starts no process, so two of them in a second cost the host nothing.
 verb_watch() {
+    watch_end
+    echo $$ >watch.pid
     runner=
     if is_alive runner; then runner=$pid; fi
     while read -r order; do
