@@ -5,6 +5,10 @@
 #include "text/chat_json.h"
 #include "text/jinja/jinja.h"
 
+/* No literal can imitate this line, since a literal holds no line feed. */
+static const char last_line[] =
+    "{#- The model was trained with the defaults above. Its original template: #}\n";
+
 static void put(struct gm_buf *out, const char *text)
 {
     gm_buf_append(out, text, strlen(text));
@@ -109,13 +113,20 @@ static void preamble_put(struct gm_buf *out, const json_t *defaults, bool parts)
     }
     if (json_is_string(system))
         system_put(out, system, parts);
-    put(out, "{#- The model was trained with the defaults above. Its original template: #}\n");
+    put(out, last_line);
 }
 
 bool gm_chat_defaults_exist(const json_t *defaults)
 {
     return json_is_string(json_object_get(defaults, "system")) ||
            json_object_size(json_object_get(defaults, "chat_template_kwargs")) > 0;
+}
+
+const char *gm_chat_defaults_skip(const char *source)
+{
+    for (const char *line; (line = strstr(source, last_line)) != NULL;)
+        source = line + strlen(last_line);
+    return source;
 }
 
 struct gm_bytes gm_chat_defaults_strip(struct gm_bytes source, const json_t *defaults)

@@ -12,6 +12,9 @@
 /* Whether there is a system prompt or a variable. `defaults` may be NULL. */
 bool gm_chat_defaults_exist(const json_t *defaults);
 
+/* Returns what follows the lines for any defaults, even edited ones, or else `source`. */
+const char *gm_chat_defaults_skip(const char *source);
+
 /* Returns what follows the lines for exactly these defaults, or else all of `source`. */
 struct gm_bytes gm_chat_defaults_strip(struct gm_bytes source, const json_t *defaults);
 

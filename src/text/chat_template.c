@@ -1,6 +1,7 @@
 #include "text/chat_template.h"
 
 #include "base/mem.h"
+#include "text/chat_defaults.h"
 #include "text/chat_json.h"
 #include "text/chat_mask.h"
 #include "text/jinja/jinja.h"
@@ -231,7 +232,8 @@ bool gm_chat_template_mentions(const struct gm_chat_template *template, const ch
     const json_t *source;
     json_object_foreach(template->model->templates, key, source)
     {
-        if (strstr(json_string_value(source), name) != NULL)
+        /* The words of a result's defaults say nothing about what its template can write. */
+        if (strstr(gm_chat_defaults_skip(json_string_value(source)), name) != NULL)
             return true;
     }
     return false;

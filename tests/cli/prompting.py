@@ -112,6 +112,16 @@ def test_a_continued_result_passes_them_on():
     assert DEFAULTS.items() <= tiny.read("more.json")["data"].items()
 
 
+def test_the_defaults_do_not_change_how_records_are_read():
+    """The template knows neither the role "developer" nor documents, whatever its defaults say."""
+    own = [said("developer", "Mine."), said("user", "fog?")]
+    assert batch("tuned", prompt=own) == told("Mine.")
+    train("cites", data={"system": "Cite the documents."})
+    rows = [row | {"documents": [{"text": "Fog."}]} for row in tiny.CHATS]
+    warned = train("next", rows=rows, data={}, adapter={"from": "cites"})[1]
+    assert 'not read: "documents"' in warned
+
+
 def test_an_edited_template_is_the_users():
     shutil.copytree("tuned", "edited")
     path = Path("edited/chat_template.jinja")
