@@ -103,8 +103,9 @@ def test_a_continued_result_passes_them_on():
         assert params == spelled_out or "version" in fields
         assert Path("next/chat_template.jinja").read_bytes() == source and "another" not in warned
     changes = {"system": "Shout.", "chat_template_kwargs": {"think": True}}
-    for fields in (start, {"model": {"base": "whole"}}):
-        train("next", data=changes, **fields)
+    whole, older = {"model": {"base": "whole"}}, {"version": 2}
+    for fields in (start, whole, start | older, whole | older):
+        assert "remember" not in train("next", data=changes, **fields)[1]
         assert chat("next") == told("Shout.", think=True)
         assert Path("next/chat_template.original.jinja").read_text() == TEMPLATE
     Path("tuned/README.md").unlink()  # the card of a fetched result has no job either

@@ -12,6 +12,7 @@
 #include "model/adapter.h"
 #include "train/compose/compose_prompts.h"
 #include "train/compose/compose_validation.h"
+#include "train/result/result_prompting.h"
 
 enum { LINE_SIZE = 1024 };
 
@@ -197,7 +198,8 @@ static void prompting_warn(const struct gm_job *job, const struct telling *to)
 {
     const bool system = job->data.system != NULL;
     const bool variables = job->data.chat_template_kwargs != NULL;
-    if (job->version < 3 && (system || variables) && !job->grpo.only_answers)
+    if (job->version < 3 && (system || variables) && !job->grpo.only_answers &&
+        !gm_prompting_is_recorded(job))
         say(to,
             GM_WARNING "the result will not remember %s%s%s, so every chat with it must pass the "
                        "same again; \"version\": 3 writes that into its chat template",

@@ -45,8 +45,7 @@ bool gm_prompting_is_original(const char *folder, const struct gm_model_files *g
 
 static json_t *record_make(const struct gm_job *job)
 {
-    static const struct gm_job_data nothing = {0};
-    const struct gm_job_data *data = job->version >= 3 ? &job->data : &nothing;
+    const struct gm_job_data *data = &job->data;
     return json_pack("{s:I, s:o*, s:s*, s:o*}", "job_version", (json_int_t)job->version, "chat",
                      data->chat ? json_true() : NULL, "system", data->system, variables_field,
                      json_deep_copy(data->chat_template_kwargs));
@@ -70,14 +69,18 @@ static enum gm_status defaults_inherit(json_t *record, struct gm_bytes *source,
     return done ? GM_OK : no_memory(err);
 }
 
-static enum gm_status template_make(const struct gm_model_files *model, json_t *const earlier[2],
-                                    struct gm_prompting *out, struct gm_error *err)
+/* An older job that inherits defaults adds its own too, or its result would have wrong ones. */
+static enum gm_status template_make(const struct gm_job *job, const struct gm_model_files *model,
+                                    json_t *const earlier[2], struct gm_prompting *out,
+                                    struct gm_error *err)
 {
     struct gm_bytes original = source_of(model);
     struct gm_buf text;
     for (int i = 0; i < 2; i++)
         GM_TRY(defaults_inherit(out->record, &original, earlier[i], err));
-    if (original.size_bytes == 0 || !gm_chat_defaults_exist(out->record))
+    const bool inherits = original.size_bytes < source_of(model).size_bytes;
+    if (original.size_bytes == 0 || !gm_chat_defaults_exist(out->record) ||
+        (job->version < 3 && !inherits))
         return GM_OK;
     gm_buf_init(&text, SIZE_MAX);
     const enum gm_status status = gm_chat_defaults_wrap(model, original, out->record, &text, err);
@@ -96,11 +99,11 @@ enum gm_status gm_prompting_make(const struct gm_job *job, struct gm_prompting *
     *out = (struct gm_prompting){.record = record_make(job)};
     enum gm_status status = out->record != NULL ? GM_OK : no_memory(err);
     if (status == GM_OK &&
-        (gm_chat_defaults_exist(out->record) || gm_chat_defaults_exist(earlier[0]) ||
-         gm_chat_defaults_exist(earlier[1])))
+        ((job->version >= 3 && gm_chat_defaults_exist(out->record)) ||
+         gm_chat_defaults_exist(earlier[0]) || gm_chat_defaults_exist(earlier[1])))
         status = gm_compose_files_open(job, &model, err);
     if (status == GM_OK)
-        status = template_make(&model, earlier, out, err);
+        status = template_make(job, &model, earlier, out, err);
     if (job->version < 3 && out->template == NULL) {
         json_decref(out->record);
         out->record = NULL;
@@ -109,6 +112,15 @@ enum gm_status gm_prompting_make(const struct gm_job *job, struct gm_prompting *
     json_decref(earlier[0]);
     json_decref(earlier[1]);
     return status;
+}
+
+bool gm_prompting_is_recorded(const struct gm_job *job)
+{
+    struct gm_prompting prompting;
+    const bool recorded =
+        gm_prompting_make(job, &prompting, NULL) == GM_OK && prompting.record != NULL;
+    gm_prompting_fini(&prompting);
+    return recorded;
 }
 
 void gm_prompting_fini(struct gm_prompting *prompting)

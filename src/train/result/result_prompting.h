@@ -2,7 +2,7 @@
    object with "job_version", and with "chat", "system" and "chat_template_kwargs" if the job's
    "data" had them. The last two are also the defaults of the result's chat template
    (text/chat_defaults.h). A job before version 3 adds nothing, because its hash covers the files of
-   its result. */
+   its result, unless it inherits defaults from the result that it starts from. */
 #ifndef GM_TRAIN_RESULT_PROMPTING_H
 #define GM_TRAIN_RESULT_PROMPTING_H
 
@@ -28,5 +28,7 @@ struct gm_prompting {
 enum gm_status gm_prompting_make(const struct gm_job *job, struct gm_prompting *out,
                                  struct gm_error *err) GM_MUST_USE;
 void gm_prompting_fini(struct gm_prompting *prompting);
+/* Whether the job's result will have a record. */
+bool gm_prompting_is_recorded(const struct gm_job *job);
 
 #endif
