@@ -123,6 +123,15 @@ def test_the_defaults_do_not_change_how_records_are_read():
     assert 'not read: "documents"' in warned
 
 
+def test_the_original_template_drops_them():
+    starts = {"tuned": {"adapter": {"from": "tuned"}}, "whole": {"model": {"base": "whole"}}}
+    for folder, fields in starts.items():
+        original = f"{folder}/chat_template.original.jinja"
+        assert "another" not in train("next", data={}, chat_template=original, **fields)[1]
+        assert Path("next/chat_template.jinja").read_text() == TEMPLATE
+        assert chat("next") == chat("base")
+
+
 def test_an_edited_template_is_the_users():
     shutil.copytree("tuned", "edited")
     path = Path("edited/chat_template.jinja")

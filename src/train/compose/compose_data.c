@@ -92,7 +92,8 @@ static void tokenizer_inherit(struct gm_job *job, uint32_t vocab)
 }
 
 /* A template that the job names is its own choice, but perhaps not a deliberate one. If it is the
-   adapter's original, the job goes on with the adapter's defaults. */
+   adapter's original, the job goes on with the adapter's defaults, unless it names the very file
+   that is kept without them. */
 static enum gm_status template_compare(struct gm_job *job, struct gm_error *err)
 {
     struct gm_model_files given = {0}, before = {0};
@@ -102,11 +103,13 @@ static enum gm_status template_compare(struct gm_job *job, struct gm_error *err)
         json_object_size(before.templates) > 0 &&
         !json_equal(json_object_get(given.templates, "default"),
                     json_object_get(before.templates, "default"))) {
-        if (gm_prompting_is_original(job->from, &given, &before))
-            status = template_inherit(job, err);
-        else
+        const char *slash = strrchr(job->chat_template, '/');
+        const char *file = slash != NULL ? slash + 1 : job->chat_template;
+        if (!gm_prompting_is_original(job->from, &given, &before))
             gm_warn(&job->warnings, "%s was trained with another chat template than %s",
                     job->adapter.from, job->chat_template);
+        else if (strcmp(file, gm_prompting_original_file) != 0)
+            status = template_inherit(job, err);
     }
     gm_model_files_close(&given);
     gm_model_files_close(&before);

@@ -43,7 +43,7 @@ static const char *const names[] = {
     gm_result_tower_file,
     gm_model_overrides_file, /* from here on, never taken from a base */
     gm_prompting_file,
-    "chat_template.original.jinja",
+    gm_prompting_original_file,
 };
 enum {
     TOKENIZER_CONFIG = 1,

@@ -5,6 +5,7 @@
 #include "train/compose/compose_data.h"
 
 const char gm_prompting_file[] = "prompt_defaults.json";
+const char gm_prompting_original_file[] = "chat_template.original.jinja";
 
 static const char variables_field[] = "chat_template_kwargs";
 

@@ -10,6 +10,7 @@
 #include "text/model_files.h"
 
 extern const char gm_prompting_file[];
+extern const char gm_prompting_original_file[]; /* the chat template without its defaults */
 
 /* Returns the folder's record, or NULL. */
 json_t *gm_prompting_read(const char *folder) GM_MUST_USE;
