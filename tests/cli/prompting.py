@@ -148,6 +148,13 @@ def test_an_older_job_warns_and_leaves_nothing_of_an_earlier_result():
     assert chat("old") == chat("base")
 
 
+def test_a_users_file_with_the_originals_name_stays():
+    tiny.write("mine/chat_template.original.jinja", "mine")
+    for _ in ("into the user's folder", "over a result"):
+        train("mine", data={}, version=2)
+        assert Path("mine/chat_template.original.jinja").read_text() == "mine"
+
+
 def test_other_kinds_of_templates():
     named = {"default": TEMPLATE + "\n", "tool_use": "/tools" + TEMPLATE + "\n"}
     parts = tiny.TURN + "{% for p in m.content %}{{ p.text }}{% endfor %}" + tiny.CLOSE

@@ -22,3 +22,10 @@ done
 grep -q '^SYSTEM """Be brief."""$' "$dir/merged/Modelfile" || fail "the Modelfile lacks the system prompt"
 (cd "$dir" && "$gradmill" init fetched data.jsonl --out more.json --threads 1) >/dev/null || fail "init wrote no job"
 grep -q '"system": "Be brief."' "$dir/more.json" || fail "init does not pass the system prompt on"
+
+sed 's/, "system": "Be brief."//' "$dir/job.json" >"$dir/plain.json"
+job_submit plain
+job_wait
+market_fetch
+! grep -rl "Be brief" "$dir/fetched" || fail "another job's result has the system prompt of the folder's last one"
+[ ! -e "$dir/fetched/chat_template.original.jinja" ] || fail "the earlier original template is left"

@@ -12,6 +12,7 @@
 #include "model/config_file.h"
 #include "model/fingerprint.h"
 #include "model/wrapper.h"
+#include "text/chat_defaults.h"
 #include "text/model_files.h"
 #include "train/result/model_card.h"
 #include "train/result/result_modelfile.h"
@@ -320,10 +321,27 @@ enum gm_status gm_result_file_remove(const char *folder, const char *name, struc
     return status;
 }
 
-/* Only files that we know are written, whatever the text names. */
+/* Beside any other template, a file with the original's name is the user's. */
+static bool template_has_defaults(const char *folder)
+{
+    json_t *files = json_object();
+    (void)file_add(files, names[TEMPLATE], gm_path_join(folder, names[TEMPLATE]), NULL);
+    const char *source = json_string_value(json_object_get(files, names[TEMPLATE]));
+    const bool found = source != NULL && gm_chat_defaults_skip(source) != source;
+    json_decref(files);
+    return found;
+}
+
+/* Only files that we know are written, whatever the text names. Those that describe an earlier
+   result are removed first. */
 static enum gm_status files_write(const json_t *files, const char *folder, struct gm_error *err)
 {
-    for (int i = TOWER_NOTE; i < NAMES; i++) /* those of an earlier result */
+    if (json_object_get(files, names[ORIGINAL_TEMPLATE]) == NULL && template_has_defaults(folder)) {
+        GM_TRY(gm_result_file_remove(folder, names[ORIGINAL_TEMPLATE], err));
+        if (json_object_get(files, names[TEMPLATE]) == NULL)
+            GM_TRY(gm_result_file_remove(folder, names[TEMPLATE], err));
+    }
+    for (int i = TOWER_NOTE; i < ORIGINAL_TEMPLATE; i++)
         GM_TRY(gm_result_file_remove(folder, names[i], err));
     for (int i = 0; i < NAMES; i++) {
         const json_t *text = json_object_get(files, names[i]);
@@ -486,8 +504,8 @@ enum gm_status gm_result_files_adapter_remove(const char *folder, struct gm_erro
 bool gm_result_file_is_replaced(const char *folder, const char *name)
 {
     const bool whole = gm_pretrained_has(folder, "model.safetensors");
-    bool copied = false;
-    for (int i = 0; i < NAMES; i++)
+    bool copied = strcmp(name, names[ORIGINAL_TEMPLATE]) == 0 && template_has_defaults(folder);
+    for (int i = 0; i < ORIGINAL_TEMPLATE; i++)
         copied |= (i < LICENCES || i >= TOWER_NOTE) && strcmp(name, names[i]) == 0;
     if (copied)
         return whole || gm_pretrained_has(folder, gm_adapter_weights_file);
@@ -522,7 +540,9 @@ enum gm_status gm_result_files_remove(const char *folder, const char *base,
         kept_warn(folder, "README.md", NULL, kept);
     if (base == NULL || !gm_pretrained_has(base, gm_sentencepiece_file))
         sentencepiece_retire(folder, kept);
-    for (int i = 0; i < NAMES; i++) {
+    if (gm_result_file_is_replaced(folder, names[ORIGINAL_TEMPLATE])) /* the template tells that */
+        GM_TRY(gm_result_file_remove(folder, names[ORIGINAL_TEMPLATE], err));
+    for (int i = 0; i < ORIGINAL_TEMPLATE; i++) {
         if (gm_result_file_is_replaced(folder, names[i]))
             GM_TRY(gm_result_file_remove(folder, names[i], err));
         else
