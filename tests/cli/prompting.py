@@ -132,6 +132,16 @@ def test_the_original_template_drops_them():
         assert chat("next") == chat("base")
 
 
+def test_merging_another_programs_adapter_keeps_those_of_its_base():
+    train("foreign", data={}, model={"base": "whole"})
+    names = ("prompt_defaults.json", "chat_template.original.jinja")
+    for name in names:
+        Path("foreign", name).unlink()
+    run("merge", "foreign", "--out", "both")
+    for name in names:
+        assert Path("both", name).read_bytes() == Path("whole", name).read_bytes()
+
+
 def test_an_edited_template_is_the_users():
     shutil.copytree("tuned", "edited")
     path = Path("edited/chat_template.jinja")

@@ -466,6 +466,24 @@ bool gm_result_files_lack_tower(const char *folder)
            !gm_pretrained_has(folder, gm_adapter_config_file);
 }
 
+/* An adapter that other programs trained has no record, but may use the template of a result. */
+static enum gm_status record_add(json_t *files, const char *base, const char *adapter,
+                                 struct gm_error *err)
+{
+    const char *folder = adapter;
+    if (!gm_pretrained_has(adapter, names[PROMPTING]) && template_has_defaults(base) &&
+        json_object_get(files, names[TEMPLATE]) != NULL) {
+        bool own;
+        GM_TRY(gm_model_files_has_own_template(adapter, base, &own, err));
+        folder = own ? adapter : base;
+    }
+    for (int i = PROMPTING; i < NAMES && gm_pretrained_has(folder, names[PROMPTING]); i++) {
+        if (gm_pretrained_has(folder, names[i]))
+            GM_TRY(file_add(files, names[i], gm_path_join(folder, names[i]), err));
+    }
+    return GM_OK;
+}
+
 enum gm_status gm_result_files_merge(const struct gm_model *whole, const char *base,
                                      const char *adapter, const char *folder, struct gm_error *err)
 {
@@ -475,10 +493,8 @@ enum gm_status gm_result_files_merge(const struct gm_model *whole, const char *b
     enum gm_status status = files_add(files, whole, base, err);
     if (status == GM_OK)
         status = own_files_add(files, whole, base, adapter, err);
-    for (int i = PROMPTING; i < NAMES && status == GM_OK; i++) {
-        if (gm_pretrained_has(adapter, names[i]))
-            status = file_add(files, names[i], gm_path_join(adapter, names[i]), err);
-    }
+    if (status == GM_OK)
+        status = record_add(files, base, adapter, err);
     if (status == GM_OK)
         status = config_pack(whole->config_text, files, NULL, &packed, err);
     if (status == GM_OK)
