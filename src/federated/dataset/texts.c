@@ -166,6 +166,8 @@ static void folder_remove(const char *folder)
                                         "video_preprocessor_config.json",
                                         "missing_tower.json",
                                         "base_config_overrides.json",
+                                        "prompt_defaults.json",
+                                        "chat_template.original.jinja",
                                         "LICENSE",
                                         "LICENSE.txt",
                                         "LICENSE.md",
