@@ -165,6 +165,23 @@ def test_a_users_file_with_the_originals_name_stays():
         assert Path("mine/chat_template.original.jinja").read_text() == "mine"
 
 
+def test_the_files_keep_their_bytes():
+    """A job's hash covers them, so a run could not resume after any change."""
+    record = {"chat": True, "system": "Shout.", "chat_template_kwargs": {"think": True}}
+    train("next", data=record)
+    assert Path("next/chat_template.jinja").read_text() == (
+        "{%- if think is not defined or think is none %}\n"
+        "    {%- set think = true %}\n"
+        "{%- endif %}\n"
+        "{%- if not messages or messages[0]['role'] not in ['system', 'developer'] %}\n"
+        "    {%- set messages = [{ 'role': 'system', 'content': 'Shout.' }] + messages %}\n"
+        "{%- endif %}\n"
+        "{#- The model was trained with the defaults above. Its original template: #}\n" + TEMPLATE
+    )
+    text = json.dumps({"job_version": 3, **record}, indent=2) + "\n"
+    assert Path("next/prompt_defaults.json").read_text() == text
+
+
 def test_other_kinds_of_templates():
     named = {"default": TEMPLATE + "\n", "tool_use": "/tools" + TEMPLATE + "\n"}
     parts = tiny.TURN + "{% for p in m.content %}{{ p.text }}{% endfor %}" + tiny.CLOSE
