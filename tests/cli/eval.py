@@ -181,6 +181,20 @@ def a_folder_gives_its_test_split():
         assert (f"the {split} split" if count > 1 else "no test or validation split") in said
 
 
+def a_local_base_is_not_mistaken_for_a_namesake():
+    tiny.model("project/base", seed=2)
+    os.chdir("project")
+    expected = train("whole", tiny.CHATS[:6], "../chats.jsonl", steps=2, adapter=None)
+    os.chdir("..")
+    close(loss("project/whole", "chats.jsonl"), expected)
+    assert "project/base is taken for it" in run("eval", "project/whole", "chats.jsonl")[1]
+    os.mkdir("later")
+    os.rename("project/whole", "later/base")
+    os.chdir("later")
+    assert evaluate("base", "../chats.jsonl")["base"] is None
+    os.chdir("..")
+
+
 def what_does_not_fit_is_named():
     rows = [{"q": "a", "a": "b"}, {"q": "a", "a": "b" * 600}, {"q": "a" * 600, "a": "b"}]
     write("long.jsonl", rows)
@@ -212,4 +226,5 @@ margins_are_dpos()
 documents_are_split_however_they_are_stored()
 a_model_of_bytes_needs_no_tokenizer()
 a_folder_gives_its_test_split()
+a_local_base_is_not_mistaken_for_a_namesake()
 what_does_not_fit_is_named()

@@ -1,6 +1,9 @@
 /* gradmill_eval: a result beside its base, on the same records. */
 #include "api/eval/eval.h"
 
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 
@@ -27,7 +30,7 @@ struct run {
     bool adapter;
     const char *base;    /* This model is compared with a whole one; it may be NULL. */
     const char *against; /* The result names this as its base; it may be NULL. */
-    char *base_folder;
+    char *base_folder, guessed[PATH_MAX];
     struct gm_token_io speech;
     struct gm_device *device;
     struct gm_writer writer;
@@ -116,6 +119,29 @@ static enum gm_status base_check(struct run *run, uint32_t *positions, struct gm
     return status;
 }
 
+static bool are_same(const char *path, const char *other)
+{
+    struct stat a, b;
+    return stat(path, &a) == 0 && stat(other, &b) == 0 && a.st_dev == b.st_dev &&
+           a.st_ino == b.st_ino;
+}
+
+/* A card names a local base relative to a job file that it does not name, or by the last part of
+   its path. So the folder can only be guessed: it lies beside the result, or in the working
+   directory. */
+static const char *base_guess(struct run *run, const char *named)
+{
+    char beside[PATH_MAX];
+    (void)snprintf(beside, sizeof beside, "%s/../%s", run->model, named);
+    const char *const paths[] = {beside, named};
+    for (size_t i = 0; i < 2; i++) {
+        if (gm_pretrained_has(paths[i], "config.json") && !are_same(paths[i], run->model) &&
+            realpath(paths[i], run->guessed) != NULL)
+            return run->guessed;
+    }
+    return NULL;
+}
+
 /* A whole model is still evaluated if the base in its model card is not at hand. */
 static enum gm_status base_find(struct run *run, uint32_t *positions, struct gm_error *err)
 {
@@ -126,16 +152,25 @@ static enum gm_status base_find(struct run *run, uint32_t *positions, struct gm_
     run->base = gm_args_value(&call->args, "--base");
     if (run->base != NULL)
         return base_check(run, positions, err);
-    run->base = named;
-    if (named != NULL && base_check(run, positions, &why) == GM_OK)
-        return GM_OK;
-    run->base = NULL;
-    if (named != NULL)
-        gm_call_log(call, GM_LOG_WARN, "the base is left out (--base names another place): %s",
-                    why.text);
-    else
+    if (named == NULL) {
         gm_call_log(call, GM_LOG_INFO,
                     "%s is evaluated alone; --base names a model to compare it with", run->model);
+        return GM_OK;
+    }
+    const char *guess = base_guess(run, named);
+    run->base = guess != NULL ? guess : named;
+    if (guess == NULL && are_same(named, run->model))
+        (void)gm_error_set(&why, GM_NOT_FOUND, "it had the same name as the result");
+    else if (base_check(run, positions, &why) == GM_OK) {
+        if (guess != NULL)
+            gm_call_log(call, GM_LOG_WARN,
+                        "the model card calls the base only \"%.200s\", so %.400s is taken for it; "
+                        "--base names another",
+                        named, guess);
+        return GM_OK;
+    }
+    run->base = NULL;
+    gm_call_log(call, GM_LOG_WARN, "the base is left out (--base names its place): %s", why.text);
     return GM_OK;
 }
 
