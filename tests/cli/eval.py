@@ -195,6 +195,11 @@ def a_local_base_is_not_mistaken_for_a_namesake():
     os.chdir("..")
 
 
+def two_adapters_are_compared():
+    expected = [loss(name, "chats.jsonl", "--system", "Hi.")[1] for name in ("preferred", "tuned")]
+    close(loss("tuned", "chats.jsonl", "--system", "Hi.", "--base", "preferred"), expected, 1e-12)
+
+
 def what_does_not_fit_is_named():
     rows = [{"q": "a", "a": "b"}, {"q": "a", "a": "b" * 600}, {"q": "a" * 600, "a": "b"}]
     write("long.jsonl", rows)
@@ -227,4 +232,5 @@ documents_are_split_however_they_are_stored()
 a_model_of_bytes_needs_no_tokenizer()
 a_folder_gives_its_test_split()
 a_local_base_is_not_mistaken_for_a_namesake()
+two_adapters_are_compared()
 what_does_not_fit_is_named()

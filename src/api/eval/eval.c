@@ -27,8 +27,8 @@ struct run {
     const char *model, *data;
     struct gm_eval eval;
     enum gm_profile profile;
-    bool adapter;
-    const char *base;    /* This model is compared with a whole one; it may be NULL. */
+    bool adapter;        /* The model is an adapter, and is compared with the model below it. */
+    const char *base;    /* Otherwise it is compared with this, or NULL. */
     const char *against; /* The result names this as its base; it may be NULL. */
     char *base_folder, guessed[PATH_MAX];
     struct gm_token_io speech;
@@ -191,7 +191,9 @@ static enum gm_status inputs_check(struct run *run, struct gm_error *err)
 {
     struct gm_eval *eval = &run->eval;
     struct gm_pretrained source;
-    run->adapter = gm_pretrained_has(run->model, gm_adapter_config_file);
+    const char *base = gm_args_value(&eval->call->args, "--base");
+    const bool adapter = gm_pretrained_has(run->model, gm_adapter_config_file);
+    run->adapter = adapter && (base == NULL || !gm_pretrained_has(base, gm_adapter_config_file));
     GM_TRY(gm_pretrained_open(run->model, adapter_base(run), &source, err));
     gm_call_warn(eval->call, &source.warnings);
     uint32_t positions = source.model->kept_positions;
@@ -199,7 +201,7 @@ static enum gm_status inputs_check(struct run *run, struct gm_error *err)
     eval->source.vocab = source.model->vocab;
     eval->end_count = source.model->end_count;
     memcpy(eval->ends, source.model->ends, sizeof eval->ends);
-    eval->job = job_read(run->adapter ? run->model : source.folder);
+    eval->job = job_read(adapter ? run->model : source.folder);
     run->base_folder = gm_mem_copy_text(source.folder);
     const enum gm_status status = run->base_folder != NULL
                                       ? speech_open(&source, run->model, &run->speech, err)

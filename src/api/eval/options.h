@@ -7,7 +7,7 @@
 /* clang-format off */
 #define GM_EVAL_OPTIONS                                                                            \
     {"--base", "MODEL",                                                                            \
-     "the model to compare a whole model with; for an adapter, where its base is", NULL},          \
+     "the model to compare with; for an adapter, another adapter or where its base is", NULL},     \
     {"--match", NULL, "also count the greedy answers that equal the record's", NULL},              \
     {"--out", "FILE", "write a line of JSON for each record", NULL},                               \
     {"--overwrite", NULL, "replace an earlier --out", NULL},                                       \
