@@ -200,6 +200,24 @@ def two_adapters_are_compared():
     close(loss("tuned", "chats.jsonl", "--system", "Hi.", "--base", "preferred"), expected, 1e-12)
 
 
+def the_system_prompt_is_the_one_that_is_shown():
+    def asked(model, *words):
+        words = ["--match", "--tokens", "1", "--out", "asked.out", "--overwrite", *words]
+        said = run("eval", model, "chats.jsonl", *words)[1]
+        line = lines("asked.out")[0]
+        return line["prompt"][0]["content"], line["result"]["loss"], said
+
+    trained, empty = asked("tuned"), asked("tuned", "--system", "")
+    assert empty[0] == "" and empty[1] != trained[1]
+    train("continued", tiny.CHATS[:6], "chats.jsonl", steps=1, adapter={"from": "tuned"})
+    assert asked("continued")[0] == trained[0]
+    tiny.job(version=2, data={"system": "Be brief."})
+    run("train", "job.json", "--out", "older")
+    tiny.write("older/README.md", "# My model\n")
+    assert "the model card has no job" in asked("older")[2]
+    assert "has no job" not in trained[2] + asked("base")[2]
+
+
 def what_does_not_fit_is_named():
     rows = [{"q": "a", "a": "b"}, {"q": "a", "a": "b" * 600}, {"q": "a" * 600, "a": "b"}]
     write("long.jsonl", rows)
@@ -233,4 +251,5 @@ a_model_of_bytes_needs_no_tokenizer()
 a_folder_gives_its_test_split()
 a_local_base_is_not_mistaken_for_a_namesake()
 two_adapters_are_compared()
+the_system_prompt_is_the_one_that_is_shown()
 what_does_not_fit_is_named()

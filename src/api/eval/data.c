@@ -140,7 +140,7 @@ static enum gm_status defaults_read(struct gm_eval *eval, struct gm_error *err)
         return no_memory(err);
     eval->source.defaults = (struct gm_record_defaults){
         .chat = gm_args_has(args, "--chat") || json_is_true(job_field(eval, "data", "chat")),
-        .system = system != NULL && system[0] != '\0' ? system : NULL,
+        .system = system,
         .variables = json_object_size(given) > 0 ? given : NULL};
     return GM_OK;
 }

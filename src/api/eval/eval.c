@@ -179,11 +179,21 @@ static const char *adapter_base(const struct run *run)
     return run->adapter ? gm_args_value(&run->eval.call->args, "--base") : NULL;
 }
 
-/* The card of a fetched result has no job, but its folder may still say how it was prompted. */
-static json_t *job_read(const char *folder)
+/* A fetched or rewritten card has no job, and a job lacks the settings that it has inherited. The
+   folder may still say how the result was prompted. */
+static json_t *job_read(struct gm_call *call, const char *folder)
 {
-    json_t *job = gm_model_card_job_read(folder);
-    return job != NULL ? job : json_pack("{s:o*}", "data", gm_prompting_read(folder));
+    json_t *job = gm_model_card_job_read(folder), *prompting = gm_prompting_read(folder);
+    if (job == NULL && prompting == NULL && !gm_args_has(&call->args, "--system") &&
+        gm_pretrained_has(folder, "log.jsonl"))
+        gm_call_log(call, GM_LOG_WARN,
+                    "the model card has no job; if the model was trained with a system prompt, "
+                    "--chat or template arguments, give them again");
+    if (job == NULL)
+        return json_pack("{s:o*}", "data", prompting);
+    (void)json_object_update_missing(json_object_get(job, "data"), prompting);
+    json_decref(prompting);
+    return job;
 }
 
 /* Reads no weights, so that a mistake in the data shows at once. */
@@ -201,7 +211,7 @@ static enum gm_status inputs_check(struct run *run, struct gm_error *err)
     eval->source.vocab = source.model->vocab;
     eval->end_count = source.model->end_count;
     memcpy(eval->ends, source.model->ends, sizeof eval->ends);
-    eval->job = job_read(adapter ? run->model : source.folder);
+    eval->job = job_read(eval->call, adapter ? run->model : source.folder);
     run->base_folder = gm_mem_copy_text(source.folder);
     const enum gm_status status = run->base_folder != NULL
                                       ? speech_open(&source, run->model, &run->speech, err)
