@@ -69,7 +69,9 @@ def losses_are_those_of_the_job_with_its_prompts():
     run("merge", "tuned", "--out", "merged")
     close(loss("merged", "held.jsonl"), expected, 1e-4)
     close(loss("tuned", "held.jsonl", "--precision", "bf16"), expected, 0.1)
-    assert "was trained on data.jsonl" in run("eval", "tuned", "data.jsonl")[1]
+    for spelling in "data.jsonl", "./data.jsonl", os.path.abspath("data.jsonl"), "da*.jsonl":
+        assert "was trained on data.jsonl" in run("eval", "tuned", spelling)[1]
+    assert "was trained on" not in run("eval", "tuned", "held.jsonl")[1]
 
 
 def a_result_without_its_job_is_still_asked_as_it_was_trained():

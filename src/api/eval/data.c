@@ -74,20 +74,29 @@ static enum gm_status split_choose(struct gm_eval *eval, const char *data,
     return eval->pattern != NULL ? GM_OK : no_memory(err);
 }
 
+/* `paths` is a job's pattern, or its list of them. */
+static void training_warn(const struct gm_eval *eval, const json_t *paths)
+{
+    const char *trained = json_string_value(paths);
+    if (trained != NULL && gm_dataset_files_apart(eval->pattern, trained, NULL) == GM_INVALID)
+        gm_call_log(eval->call, GM_LOG_WARN,
+                    "the model was trained on %.200s, so a gain on it means little", trained);
+    for (size_t i = 0; i < json_array_size(paths); i++)
+        training_warn(eval, json_array_get(paths, i));
+}
+
 enum gm_status gm_eval_files_choose(struct gm_eval *eval, const char *data, struct gm_error *err)
 {
     static const char hub_prefix[] = "hf://";
-    const char *trained = json_string_value(job_field(eval, "data", "path"));
     struct gm_split_survey splits;
     if (strncmp(data, hub_prefix, strlen(hub_prefix)) == 0)
         return conversion_ask(eval, data, err);
-    if (trained != NULL && strcmp(trained, data) == 0)
-        gm_call_log(eval->call, GM_LOG_WARN,
-                    "the model was trained on %.200s, so a gain on it means little", data);
     enum gm_status status = gm_splits_survey(data, &splits, err);
     if (status == GM_OK)
         status = split_choose(eval, data, &splits, err);
     gm_split_survey_fini(&splits);
+    if (status == GM_OK)
+        training_warn(eval, job_field(eval, "data", "path"));
     return status;
 }
 
