@@ -49,6 +49,14 @@ Test(paired, three_right_answers_prove_no_gain_and_nor_does_agreement_prove_equa
     interval_expect(&ties, -0.5544, 0.5544);
 }
 
+Test(paired, nor_do_they_if_a_right_answer_has_another_reward_than_one)
+{
+    struct gm_paired gains = {0};
+    for (int i = 0; i < 3; i++)
+        gm_paired_add(&gains, 1, -1, 1);
+    interval_expect(&gains, 2 * -0.1012, 2);
+}
+
 /* Long records gain more here, so the mean over tokens is 67 / 100, and not 1 / 2. */
 Test(paired, intervals_cover_the_truth_19_times_in_20)
 {

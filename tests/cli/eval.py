@@ -120,6 +120,8 @@ def the_verdict_follows_the_interval():
     assert evaluate("base", "easy.jsonl", "--base", "tuned", *COLUMNS)["verdict"] == "worse"
     same = evaluate("merged", "easy.jsonl", "--base", "merged")
     assert (same["verdict"], same["gained"], same["lost"]) == ("unclear", [], [])
+    few = evaluate("tuned", write("few.jsonl", [*rows[:2], {"q": "a", "a": "No"}]))
+    assert few["metrics"]["token_accuracy"]["interval"][1] == 1
     one = evaluate("tuned", write("one.jsonl", rows[:1]))
     assert (one["verdict"], one["metrics"]["loss"]["interval"]) == ("unclear", None)
     alone = evaluate("base", "easy.jsonl", *COLUMNS)

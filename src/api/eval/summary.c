@@ -1,4 +1,5 @@
 /* Adds up the records' figures, and says whether the result is better than its base. */
+#include <math.h>
 #include <stdio.h>
 #include <string.h>
 
@@ -157,7 +158,8 @@ static json_t *metric_json(const struct metric *metric, bool compares)
     json_t *interval = json_null();
     if (paired->count >= 2) {
         const struct gm_interval ends = gm_paired_interval(paired);
-        interval = json_pack("[f, f]", ends.low, ends.high);
+        const double most = metric->kind->share ? 1 : INFINITY;
+        interval = json_pack("[f, f]", fmax(-most, ends.low), fmin(most, ends.high));
     }
     return json_pack("{s:f, s:f, s:f, s:o, s:I, s:I, s:I}", "result", result, "base", base,
                      "difference", result - base, "interval", interval, "records",

@@ -18,6 +18,8 @@ void gm_paired_add(struct gm_paired *paired, double first, double second, double
     paired->higher += first > second;
     paired->lower += first < second;
     paired->graded |= !is_binary(first) || !is_binary(second) || weight != 1;
+    paired->step = paired->step == 0 ? fabs(difference) : paired->step;
+    paired->uneven |= weight != 1 || (difference != 0 && fabs(difference) != paired->step);
     paired->weight += weight;
     paired->sums[0] += weight * first;
     paired->sums[1] += weight * second;
@@ -38,13 +40,14 @@ static double student_quantile(uint64_t degrees)
 
 /* The interval of Bonett and Price (2012) adds one record that gains and one that loses. Without
    them, three records that all gain would prove a gain, since their differences do not vary. */
-static struct gm_interval shares_interval(const struct gm_paired *paired)
+static struct gm_interval shares_interval(const struct gm_paired *paired, double step)
 {
     const double count = (double)paired->count + 2;
     const double up = ((double)paired->higher + 1) / count;
     const double down = ((double)paired->lower + 1) / count;
     const double half = NORMAL_QUANTILE * sqrt((up + down - (up - down) * (up - down)) / count);
-    return (struct gm_interval){fmax(-1, up - down - half), fmin(1, up - down + half)};
+    return (struct gm_interval){step * fmax(-1, up - down - half),
+                                step * fmin(1, up - down + half)};
 }
 
 /* A weighted mean is a ratio of two sums, whose variance is that of its linear approximation. */
@@ -52,7 +55,9 @@ struct gm_interval gm_paired_interval(const struct gm_paired *paired)
 {
     assert(paired->count >= 2);
     if (!paired->graded)
-        return shares_interval(paired);
+        return shares_interval(paired, 1);
+    if (!paired->uneven && paired->step > 0)
+        return shares_interval(paired, paired->step);
     const double count = (double)paired->count;
     const double mean = (paired->sums[0] - paired->sums[1]) / paired->weight;
     const double residuals =

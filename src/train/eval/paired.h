@@ -14,6 +14,8 @@ struct gm_paired {
     uint64_t count;
     uint64_t higher, lower; /* The first value is above or below the second in so many records. */
     bool graded;            /* Some value is neither 0 nor 1, or some weight is not 1. */
+    bool uneven; /* Some difference is neither 0 nor of the size `step`, or some weight is not 1. */
+    double step;
     double weight, sums[2];
     double squares, products, weight_squares; /* These are sums over weighted differences. */
 };
