@@ -230,6 +230,8 @@ def what_does_not_fit_is_named():
     assert "the end of 1 record of over 512" in said and "left out: 1 record" in said
     assert "nothing to evaluate" in refusal("tuned", "long.jsonl", "--seq", "8")
     assert "bad.jsonl:2" in refusal("tuned", write("bad.jsonl", [tiny.CHATS[0], {"messages": 1}]))
+    assert "has no data" in refusal("tuned", write("empty.jsonl", []))
+    assert "as --columns" in refusal("base", write("odd.jsonl", [{"left": "a", "right": "b"}]))
     assert "without answers" in refusal("tuned", write("asks.jsonl", [{"prompt": "a"}]))
     assert "exists already" in refusal("tuned", "held.jsonl", "--out", "lines.jsonl")
     assert "among the files" in refusal("tuned", "held.jsonl", "--out", "held.jsonl", "--overwrite")

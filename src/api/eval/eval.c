@@ -14,6 +14,7 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "base/scratch.h"
+#include "base/text.h"
 #include "model/adapter.h"
 #include "model/job/job_profile.h"
 #include "rollout/decode.h"
@@ -397,6 +398,9 @@ static enum gm_status eval_run(struct gm_call *call, void *ctx, struct gm_error 
         return gm_error_set(err, GM_USAGE, "an evaluation needs a model and data");
     run->eval.call = call;
     const enum gm_status status = eval_do(run, err);
+    /* Messages about records ask for changes to a job file, which an evaluation does not have. */
+    if (status == GM_INVALID && strstr(err->text, "\"columns\"") != NULL)
+        gm_text_append(err->text, sizeof err->text, "; give that as --columns '{...}'");
     run_fini(run);
     return status;
 }

@@ -385,6 +385,8 @@ enum gm_status gm_examples_read(const struct gm_example_source *source, gm_examp
     struct reading r = {.source = source, .take = take, .ctx = ctx};
     gm_sample_tokens_init(&r.window);
     enum gm_status status = gm_examples_are_ids(source) ? ids_read(&r, err) : files_read(&r, err);
+    if (status == GM_OK && r.taken + r.left_out == 0)
+        status = gm_error_set(err, GM_INVALID, "%s: has no data", source->pattern);
     if (status == GM_OK && r.taken == 0)
         status = gm_error_set(err, GM_INVALID, "%s: has nothing to evaluate within %u tokens",
                               source->pattern, source->seq);
