@@ -22,13 +22,14 @@ from typing import Any, NamedTuple
 
 from . import _data
 from ._errors import Error, error
-from ._library import Record, StrPath
+from ._library import Record, StrPath, logger
 from ._progress import Progress
 
 _SOURCE_FILE = "gradmill_source.json"
 _HUB = re.compile(r"hf://datasets/(\w[\w.-]*/\w[\w.-]*)(?:@([\w.-]+))?(?:/(\w[\w.+-]*))?/?")
 _ARROW = (".arrow", ".feather")
 _TABLES = (".parquet", ".pq", *_ARROW)
+_RECORDS = re.compile(r".*\.(jsonl?|ndjson|csv|tsv)(\.gz)?", re.IGNORECASE)
 _BATCH_ROWS = 256
 
 Rows = Callable[[], Iterable[Record]]
@@ -130,13 +131,31 @@ def _digest(files: list[Path], root: Path) -> str:
     return digest.hexdigest()
 
 
+def _others_warn(paths: Iterable[Path], tables: list[Path]) -> None:
+    """A file with a table's name is a copy of it, and so is an earlier conversion."""
+    names = {table.name.partition(".")[0] for table in tables}
+    others = [
+        path
+        for path in paths
+        if _RECORDS.fullmatch(path.name)
+        and not _data._NO_DATA.fullmatch(path.name)
+        and path.name != _SOURCE_FILE
+        and path.name.partition(".")[0] not in names
+    ]
+    if others:
+        more = f" and {len(others) - 1} more" if others[1:] else ""
+        logger.warning("left out, because the data is in Parquet or Arrow: %s%s", others[0], more)
+
+
 def _local(data: str) -> _Source:
     folder = os.path.isdir(data)
     found = _data.files(os.path.join(glob.escape(data), "**", "*") if folder else data)
     files = [Path(path).absolute() for path in found if _is_table(Path(path))]
     if not files:
         raise error("NOT_FOUND", f"{data}: there is no Parquet or Arrow file")
-    if not folder:
+    if folder:
+        _others_warn(map(Path, found), files)
+    else:
         _data.others_refuse(data, [path for path in found if not _is_table(Path(path))])
     root = Path(data).absolute() if folder else Path(os.path.commonpath([f.parent for f in files]))
     tables: dict[Path, Rows] = {

@@ -33,6 +33,15 @@ def test_parquet_is_converted(run, chats):
     assert gradmill.evaluate(run, "data")["metrics"] == gradmill.evaluate(run, chats[:5])["metrics"]
 
 
+def test_a_split_that_is_not_converted_is_named(run, chats, caplog):
+    pathlib.Path("data").mkdir()
+    pq.write_table(pa.Table.from_pylist(chats), "data/train.parquet")
+    for name in "test.jsonl", "dataset_info.json":
+        pathlib.Path("data", name).write_text(json.dumps(chats[0]))
+    gradmill.evaluate(run, "data")
+    assert "left out, because the data is in Parquet or Arrow: data/test.jsonl" in caplog.messages
+
+
 def test_reward_functions_judge_the_answers_of_both_models(run, base):
     rows = [{"prompt": [{"role": "user", "content": f"{n}"}], "n": n} for n in range(6)]
     rows[5]["rare"] = 1.5
