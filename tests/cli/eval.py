@@ -77,9 +77,9 @@ def losses_are_those_of_the_job_with_its_prompts():
 def a_result_without_its_job_is_still_asked_as_it_was_trained():
     rows = [{"prompt": word, "completion": "Aye."} for word in tiny.WORDS]
     held = [{"prompt": f"{n} fog", "completion": "Aye."} for n in range(8)]
-    expected = train("bare", rows, write("held.jsonl", held), steps=4, data={"chat": True})
+    expected = train("bare", rows, write("bare.jsonl", held), steps=4, data={"chat": True})
     pathlib.Path("bare/README.md").unlink()
-    close(loss("bare", "held.jsonl"), expected)
+    close(loss("bare", "bare.jsonl"), expected)
 
 
 def a_whole_model_is_compared_with_the_base_in_its_card():
