@@ -222,6 +222,17 @@ def the_system_prompt_is_the_one_that_is_shown():
     assert "has no job" not in trained[2] + asked("base")[2]
 
 
+def only_an_answer_at_the_end_is_matched():
+    turns = [tiny.said("user", "fog"), tiny.said("assistant", "Aye.")]
+    ends = [turns[:1], [turns[0], turns[1] | {"weight": 0}], []]
+    rows = [{"messages": turns + end} for end in ends]
+    out, said = run("eval", "tuned", write("ends.jsonl", rows), "--match", "--json")
+    metrics = json.loads(out)["metrics"]
+    assert (metrics["exact_match"]["records"], metrics["loss"]["records"]) == (1, 3)
+    assert "exact_match leaves out 2 records" in said
+    assert "ends with an answer" in refusal("tuned", write("ends.jsonl", rows[:2]), "--match")
+
+
 def what_does_not_fit_is_named():
     rows = [{"q": "a", "a": "b"}, {"q": "a", "a": "b" * 600}, {"q": "a" * 600, "a": "b"}]
     write("long.jsonl", rows)
@@ -258,4 +269,5 @@ a_folder_gives_its_test_split()
 a_local_base_is_not_mistaken_for_a_namesake()
 two_adapters_are_compared()
 the_system_prompt_is_the_one_that_is_shown()
+only_an_answer_at_the_end_is_matched()
 what_does_not_fit_is_named()

@@ -220,6 +220,7 @@ static enum gm_status example_count(void *ctx, const struct gm_example *example,
     const char *field;
     json_t *value;
     eval->count++;
+    eval->unanswered += eval->matches && !gm_example_is_answered(example);
     json_object_foreach(eval->source.rewarded ? example->record : NULL, field, value)
     {
         if (json_object_set_new(eval->fields, field, json_null()) != 0)
@@ -243,6 +244,12 @@ enum gm_status gm_eval_data_check(struct gm_eval *eval, uint32_t positions, stru
     }
     source->columns = eval->columns;
     GM_TRY(gm_examples_read(source, example_count, eval, &warnings, err));
+    if (eval->unanswered == eval->count)
+        return gm_error_set(err, GM_INVALID, "--match: no record of %.200s ends with an answer",
+                            eval->pattern);
+    if (eval->unanswered > 0)
+        gm_warn(&warnings, "exact_match leaves out %llu record%s without an answer at the end",
+                (unsigned long long)eval->unanswered, gm_text_s(eval->unanswered));
     gm_call_warn(eval->call, &warnings);
     return GM_OK;
 }

@@ -17,8 +17,9 @@ struct gm_eval {
     struct gm_example_source source;
     char *pattern;
     json_t *columns, *variables;
-    json_t *fields; /* With rewards, this object has a null for each field of any record. */
-    uint64_t count; /* The data has so many examples. */
+    json_t *fields;      /* With rewards, this object has a null for each field of any record. */
+    uint64_t count;      /* The data has so many examples. */
+    uint64_t unanswered; /* So many of them have no answer to match. */
     uint64_t tokens_max;
     bool matches;
     uint32_t end_count, ends[GM_MODEL_ENDS_MAX]; /* The result's config has these end tokens. */

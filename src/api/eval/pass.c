@@ -242,7 +242,7 @@ static enum gm_status answer_take(void *ctx, const struct gm_answer *answer, str
     const char *reason = answer->stopped ? "stop" : "length";
     int failed = json_object_update_new(
         item->figures, json_pack("{s:O, s:s}", "answer", content, "finish_reason", reason));
-    if (failed == 0 && pass->eval->matches)
+    if (failed == 0 && pass->eval->matches && item->reference != NULL)
         failed = json_object_set_new(
             item->figures, "exact_match",
             json_integer(answer->stopped && answers_equal(message, item->reference)));
@@ -372,7 +372,7 @@ static enum gm_status example_take(void *ctx, const struct gm_example *example,
         return no_memory(err);
     if (example->prompt != NULL)
         GM_TRY(prompt_read(pass, example, err));
-    if (example->sides[0] != NULL && !example->document)
+    if (gm_example_is_answered(example) && !example->document)
         GM_TRY(reference_read(pass, example, &reference, err));
     request->tokens_max = tokens_allowed(pass->eval, reference, request->count);
     GM_TRY(sides_score(pass, example, err));

@@ -234,6 +234,19 @@ static enum gm_status record_encode(struct reading *r, struct gm_example *exampl
     return GM_OK;
 }
 
+bool gm_example_is_answered(const struct gm_example *example)
+{
+    const struct gm_sample_tokens *sample = example->sides[0];
+    if (sample == NULL || example->prompt == NULL)
+        return sample != NULL;
+    const struct gm_buf *asked = &example->prompt->tokens.ids;
+    size_t end = sample->learned.size_bytes;
+    while (end > 0 && sample->learned.data[end - 1] == 0)
+        end--;
+    return end * ID_BYTES > asked->size_bytes ||
+           memcmp(asked->data, sample->ids.data, end * ID_BYTES) != 0;
+}
+
 /* Whether each side has a target within its positions, and the prompt leaves room for an answer. */
 static bool is_usable(const struct reading *r, const struct gm_example *example, bool *truncated)
 {

@@ -24,6 +24,10 @@ struct gm_example {
     uint32_t turn_end;                   /* It is GM_TOKEN_NONE unless that is a conversation. */
 };
 
+/* Whether some target lies beyond the prompt. None does in a conversation that ends with a
+   question, or with an answer of weight 0. */
+bool gm_example_is_answered(const struct gm_example *example);
+
 struct gm_example_source {
     const char *pattern; /* It is as in data/dataset.h. */
     const struct gm_token_io *speech;
