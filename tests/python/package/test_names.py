@@ -50,7 +50,7 @@ def test_the_manual_has_every_name():
 @pytest.mark.parametrize(
     ("verb", "keywords", "others"),
     [
-        ("train", _local.TRAIN_OPTIONS, "out resume profile"),
+        ("train", _local.TRAIN_OPTIONS, "out resume profile sweep"),
         ("submit", _market.SUBMIT_OPTIONS, "broker broker_key proxy key state wait out sweep"),
     ],
 )
