@@ -169,7 +169,7 @@ def test_no_credits(broker, job):
 def test_a_buyer_steers_its_jobs(market, broker, job):
     first, second = (broker.submit(**job, budget=1, id=name) for name in ("first", "second"))
     by_job, by_id = first.explain(), broker.explain(first.id[:12])
-    assert re.sub(r"\d+ s ago", "", by_job) == re.sub(r"\d+ s ago", "", by_id) != ""
+    assert re.sub(r"\d+ s\b", "", by_job) == re.sub(r"\d+ s\b", "", by_id) != ""
     assert first.budget(0.5, id="more")["budget"] == "1.5"
     assert first.budget(0.5, id="more")["budget"] == "1.5"  # booked once
     assert first.budget(redo="30%")["budget"] == "1.5"
