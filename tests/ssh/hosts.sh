@@ -8,7 +8,7 @@
 #   host_make box1; host_own box1; host_boot box1
 #   laptop train job.json --ssh box1 --out model
 # shellcheck source=tests/e2e/market.sh
-. "$(dirname "$0")/../e2e/market.sh"
+. "$(dirname "$0")/../../tests/e2e/market.sh"
 
 hosts_open() {
     if [ -z "${GM_SSH_INSIDE:-}" ]; then
