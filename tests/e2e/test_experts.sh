@@ -59,17 +59,7 @@ done
 job_make packed 8 "$packed" ''
 broker_start
 worker_start house
-worker_start liar --lie low
-until_true grep -q 'no task' "$dir/liar.log"
-job_submit packed
-until_true grep -q "key $(key_hex liar) is banned" "$dir/broker.log"
-job_wait
-rm -rf "$dir/fetched"
-same_params "packed rows beside a liar"
-finish TERM liar
-for proof in "$dir"/broker/fraud/*.fraud; do
-    "$gradmill" verify "$proof" >/dev/null || fail "there is no fraud proof that holds"
-done
+liar_convict low "packed rows beside a liar" job_submit packed
 
 for name in house broker; do
     finish TERM $name

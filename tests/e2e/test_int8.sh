@@ -53,20 +53,11 @@ cost_of() { ask submit "$dir/$1.json" --dry-run --json 2>/dev/null | text_field 
 awk "BEGIN { exit !(0 < $(cost_of packed) && $(cost_of packed) < 0.9 * $(cost_of f32)) }" ||
     fail "int8 costs $(cost_of packed), and f32 $(cost_of f32)"
 worker_start house
-worker_start liar --lie scaled
-until_true grep -q 'no task' "$dir/liar.log"
-submit packed
-until_true grep -q "key $(key_hex liar) is banned" "$dir/broker.log"
-worker_start a --level scalar
-job_wait
-rm -rf "$dir/fetched"
-same_params "packed rows beside a liar"
-finish TERM liar
+scalar_start() { [ -e "$dir/a.pid" ] || worker_start a --level scalar; }
+export after_ban=scalar_start
+liar_convict scaled "packed rows beside a liar" submit packed
 finish TERM a
 [ "$(job_text profile)" = int8/1 ] || fail "the job's profile is $(job_text profile)"
-for proof in "$dir"/broker/fraud/*.fraud; do
-    "$gradmill" verify "$proof" >/dev/null || fail "there is no fraud proof that holds"
-done
 
 for name in house broker; do
     finish TERM $name

@@ -64,17 +64,9 @@ fi
 job_make sft 6 exact-f32/1
 broker_start
 worker_start house
-worker_start liar --lie low
-until_true grep -q 'no task' "$dir/liar.log"
-job_submit sft
-until_true grep -q "key $(key_hex liar) is banned" "$dir/broker.log"
-job_wait
-same_params "shared prefixes beside a liar"
-for proof in "$dir"/broker/fraud/*.fraud; do
-    "$gradmill" verify "$proof" >/dev/null || fail "there is no fraud proof that holds"
-done
+liar_convict low "shared prefixes beside a liar" job_submit sft
 
-for name in liar house broker; do # the next broker knows of no ban
+for name in house broker; do # the next broker knows of no ban
     finish TERM $name
 done
 rm -rf "$dir/broker"
