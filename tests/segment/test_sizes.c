@@ -142,8 +142,13 @@ static struct gm_evidence_case side_make_up(const struct kit_job *job,
 {
     const uint32_t count = gm_segment_task_count(job->recipe, 1);
     struct gm_hash *roots = gm_mem_new(gm_manifest_at(job->recipe, 1, count), sizeof *roots);
-    struct gm_manifest manifest = {
-        .recipe = job->recipe, .programs = &job->composed.programs, .step = 1, .roots = roots};
+    static const uint8_t no_evaluations[16];
+    struct gm_manifest manifest = {.recipe = job->recipe,
+                                   .programs = &job->composed.programs,
+                                   .step = 1,
+                                   .roots = roots,
+                                   .evaluations = no_evaluations};
+    cr_assert_leq(gm_manifest_evaluations_bytes(job->recipe), sizeof no_evaluations);
     struct gm_buf parts;
     cr_assert_not_null(roots);
     gm_buf_init(&parts, GM_SEGMENT_EVIDENCE_MAX);
