@@ -58,9 +58,11 @@ enum gm_status gm_child_spawn(struct gm_child *child, const struct gm_child_setu
     const pid_t parent = getpid();
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_SETMASK, &all, &before);
+    /* NOLINTBEGIN(clang-analyzer-security.insecureAPI.vfork,clang-analyzer-unix.Vfork) */
     const pid_t pid = vfork();
     if (pid == 0)
         child_become(setup, parent);
+    /* NOLINTEND(clang-analyzer-security.insecureAPI.vfork,clang-analyzer-unix.Vfork) */
     const int error_number = errno;
     (void)pthread_sigmask(SIG_SETMASK, &before, NULL);
     if (pid < 0)

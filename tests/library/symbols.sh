@@ -21,9 +21,9 @@ grep -qx free "$work/imported" || fail "the imports were not read"
 if grep -xE 'exit|_Exit|quick_exit|(__sysv_|bsd_)signal|sigaction|fork|chdir|umask|setenv|putenv|setlocale' "$work/imported"; then
     fail "the library imports these"
 fi
-# A job policy's child process calls these two before its exec, where they do not affect the host.
+# A child process calls these two before its exec, where they do not affect the host.
 users=$(find "$2/.." -name 'libgm_*.a' -exec nm -A --undefined-only {} + | grep -E ' (_exit|signal)$' |
-    grep -v ':price_hook\.c\.o:') || true
+    grep -v ':child\.c\.o:') || true
 [ -z "$users" ] || fail "$users"
 
 # The verbs and the library are one path.

@@ -206,7 +206,7 @@ static enum gm_status worker_start(struct gm_host *host, struct gm_error *err)
                    "\n--key\nworker.key\n--dir\nworker\n--priority\nnormal\n--label\n%s\n"
                    "--device\n%s\n--disk\n%llu\n",
                    host->remote.link.name, host->devices.gpu_count > 0 ? "gpus" : "cpu",
-                   (unsigned long long)((disk->free_bytes + disk->held_bytes) / 10 * 9));
+                   (unsigned long long)(disk->free_bytes + disk->held_bytes) / 10 * 9);
     if (hosts->config.hub != NULL)
         gm_text_append(arguments, sizeof arguments, "--hub\n%.*s\n",
                        (int)strcspn(hosts->config.hub, "\n"), hosts->config.hub);
