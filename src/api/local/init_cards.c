@@ -19,7 +19,7 @@ static bool is_native(const struct gm_init_card *card, enum gm_profile profile)
     return profile == GM_PROFILE_EXACT || card->native == profile;
 }
 
-/* Of the cards that compute the profile without emulation. */
+/* The speed of the cards that compute the profile without emulation. */
 static double speed_under(const struct gm_init_cards *cards, enum gm_profile profile)
 {
     double speed = 0;
