@@ -23,7 +23,8 @@ offer() { mkdir -p "owners/$1" && cp "$2/config.json" "$2/model.safetensors" "ow
 pool_start() { # OPTIONS
     [ ! -f up.pid ] || finish TERM up
     rm -rf pool config up.log
-    start up up --dir pool --listen "tcp://127.0.0.1:$port" --segments always "$@"
+    # An audit leaves evidence of a random size among the blobs, which can be half of so small a base.
+    start up up --dir pool --listen "tcp://127.0.0.1:$port" --segments always --audit-samples 0 "$@"
     until_true grep -q verify.replicate up.log
 }
 submit() { # SAID OPTIONS
