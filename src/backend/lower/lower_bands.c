@@ -5,26 +5,16 @@
 
 enum { NODE_WORDS = 8, HASH_FAN = 64 }; /* as in kernels/hash.cl */
 
-static void words_copy(struct gm_lowering *l, uint32_t input, uint64_t count, uint64_t from,
-                       uint64_t to)
-{
-    gm_lower_launch(l, GM_KERNEL_copy_words, count, 1);
-    gm_lower_in(l, input);
-    gm_lower_out(l, 0);
-    gm_lower_u64(l, from);
-    gm_lower_u64(l, to);
-}
-
 void gm_lower_slice_rows(struct gm_lowering *l)
 {
-    words_copy(l, 0, gm_tensor_count(&l->outputs[0]), l->node->attrs[0], 0);
+    gm_lower_words_copy(l, 0, gm_tensor_count(&l->outputs[0]), l->node->attrs[0], 0);
 }
 
 void gm_lower_concat_rows(struct gm_lowering *l)
 {
     uint64_t first = 0;
     for (uint32_t i = 0; i < l->node->input_count; i++) {
-        words_copy(l, i, gm_tensor_count(l->inputs[i]), 0, first);
+        gm_lower_words_copy(l, i, gm_tensor_count(l->inputs[i]), 0, first);
         first += gm_tensor_count(l->inputs[i]);
     }
 }

@@ -21,9 +21,8 @@ void gm_lower_reshape(struct gm_lowering *l)
     gm_lower_copy(l);
 }
 
-/* Words must keep their bits, also where they look like a NaN. */
-static void words_copy(struct gm_lowering *l, uint32_t input, uint64_t count, uint64_t from,
-                       uint64_t to)
+void gm_lower_words_copy(struct gm_lowering *l, uint32_t input, uint64_t count, uint64_t from,
+                         uint64_t to)
 {
     gm_lower_launch(l, GM_KERNEL_copy_words, count, 1);
     gm_lower_in(l, input);
@@ -36,7 +35,7 @@ void gm_lower_slice_cols(struct gm_lowering *l)
 {
     uint64_t count = gm_tensor_cols(&l->outputs[0]);
     if (l->outputs[0].dtype == GM_DTYPE_U32) {
-        words_copy(l, 0, count, l->node->attrs[0], 0);
+        gm_lower_words_copy(l, 0, count, l->node->attrs[0], 0);
         return;
     }
     gm_lower_launch(l, GM_KERNEL_copy_cols, count, gm_tensor_rows(&l->outputs[0]));
@@ -53,7 +52,7 @@ static void concat_words(struct gm_lowering *l)
     uint64_t first = 0;
     for (uint32_t i = 0; i < l->node->input_count; i++) {
         uint64_t count = gm_tensor_count(l->inputs[i]);
-        words_copy(l, i, count, 0, first);
+        gm_lower_words_copy(l, i, count, 0, first);
         first += count;
     }
 }

@@ -23,6 +23,10 @@ typedef void gm_lower_rule(struct gm_lowering *l);
 #include "core/op_plan.def"
 #undef GM_OP
 
+/* Copies words of an input to output 0. They keep their bits, also where they look like a NaN. */
+void gm_lower_words_copy(struct gm_lowering *l, uint32_t input, uint64_t count, uint64_t from,
+                         uint64_t to);
+
 /* A matmul node's product, `batch` times: element (i, k) of a at i * row + k * col, of b (k, j) at
    k * row + j * col; `size` from matrix to matrix. */
 struct gm_lower_operand {
