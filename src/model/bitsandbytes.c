@@ -31,6 +31,11 @@ enum gm_status gm_bnb_config_read(const struct gm_json *config, bool *quantized,
         return GM_OK;
     const char *method = json_string_value(json_object_get(object, "quant_method"));
     const char *type = json_string_value(json_object_get(object, "bnb_4bit_quant_type"));
+    if (method != NULL && strcmp(method, "fp8") == 0)
+        return gm_json_fail(config, "quantization_config.quant_method", GM_UNSUPPORTED, err,
+                            "\"fp8\" is not supported: %s; that one's name often ends in -BF16, or "
+                            "lacks -FP8",
+                            advice);
     if (method != NULL && strcmp(method, "bitsandbytes") != 0)
         return gm_json_fail(config, "quantization_config.quant_method", GM_UNSUPPORTED, err,
                             "\"%.40s\" is not supported: %s", method, advice);

@@ -31,7 +31,7 @@ static bool patch_apply(json_t *object, const json_t *patch)
 /* The family and the format of the weights are facts, which no override changes. */
 static bool is_overridable(const char *field)
 {
-    return field[0] != '\0' && strcmp(field, "model_type") != 0 &&
+    return field[0] != '\0' && strstr(field, "model_type") == NULL &&
            strstr(field, "quantization_config") != field;
 }
 
@@ -74,7 +74,7 @@ static enum gm_status config_load(const char *path, const struct gm_model_config
     enum gm_status status = patch_apply(doc->root, options->overrides)
                                 ? gm_model_new(doc, options->dropout_off, out, err)
                                 : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    if (status == GM_OK && options->overrides != NULL)
+    if (*out != NULL && options->overrides != NULL)
         status = text_renew(*out, doc->root, err);
     gm_json_free(doc);
     if (status == GM_OK)

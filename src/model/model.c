@@ -11,29 +11,19 @@
 #include "model/families/family.h"
 
 static const struct gm_model_family *const families[] = {
-    &gm_family_gpt2,
-    &gm_family_llama,
-    &gm_family_mistral,
-    &gm_family_qwen2,
-    &gm_family_qwen3,
-    &gm_family_smollm3,
-    &gm_family_gemma3,
-    &gm_family_gemma3_text,
-    &gm_family_phi3,
-    &gm_family_olmo2,
-    &gm_family_olmo3,
-    &gm_family_granite,
-    &gm_family_qwen3_5,
-    &gm_family_qwen3_5_text,
-    &gm_family_gemma4,
-    &gm_family_gemma4_text,
-    &gm_family_gemma4_unified,
-    &gm_family_gemma4_unified_text,
-    &gm_family_granitemoe,
-    &gm_family_qwen3_moe,
-    &gm_family_qwen3_5_moe,
-    &gm_family_qwen3_5_moe_text,
-    &gm_family_mlp,
+    &gm_family_gpt2,           &gm_family_llama,
+    &gm_family_mistral,        &gm_family_qwen2,
+    &gm_family_qwen3,          &gm_family_smollm3,
+    &gm_family_gemma3,         &gm_family_gemma3_text,
+    &gm_family_phi3,           &gm_family_olmo2,
+    &gm_family_olmo3,          &gm_family_granite,
+    &gm_family_qwen3_5,        &gm_family_qwen3_5_text,
+    &gm_family_gemma4,         &gm_family_gemma4_text,
+    &gm_family_gemma4_unified, &gm_family_gemma4_unified_text,
+    &gm_family_granitemoe,     &gm_family_qwen3_moe,
+    &gm_family_qwen3_5_moe,    &gm_family_qwen3_5_moe_text,
+    &gm_family_ministral3,     &gm_family_mistral3,
+    &gm_family_lfm2,           &gm_family_mlp,
     &gm_family_convnet,
 };
 enum { FAMILY_COUNT = sizeof families / sizeof *families };
@@ -62,13 +52,7 @@ static enum gm_status family_refuse(const struct gm_json *doc, struct gm_error *
                                               : " or ",
                        families[i]->model_type);
     }
-    const json_t *type = json_object_get(doc->root, "model_type");
-    if (type == NULL)
-        return gm_json_fail(doc, "model_type", GM_INVALID, err, "is missing (expected %s)",
-                            expected);
-    return gm_json_fail(doc, "model_type", GM_UNSUPPORTED, err,
-                        "\"%.40s\" is not supported (expected %s)",
-                        json_is_string(type) ? json_string_value(type) : "?", expected);
+    return gm_model_type_refuse(doc, "", expected, err);
 }
 
 enum gm_status gm_model_param_add(struct gm_model *model, struct gm_param_init init, uint64_t dim0,

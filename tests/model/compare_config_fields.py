@@ -32,6 +32,9 @@ SHARED = {"num_experts_per_tok": 2, "shared_expert_intermediate_size": 8}
 GPT2 = {"n_embd": 16, "n_layer": 2, "n_head": 2, "n_positions": 64, "vocab_size": 256}
 YARN = {"rope_type": "yarn", "factor": 4.0, "original_max_position_embeddings": 16}
 LONGROPE = {"rope_type": "longrope", "short_factor": [1.0, 1.5], "long_factor": [3.0, 9.0]}
+MINISTRAL = {"rope_type": "yarn", "factor": 4.0, "original_max_position_embeddings": 4}
+MINISTRAL |= {"llama_4_scaling_beta": 0.5}
+TIED = {"tie_word_embeddings": True}
 FAMILIES = {
     "gpt2": GPT2 | IDS,
     "llama": SIZES | IDS | {"rope_parameters": LONGROPE},
@@ -47,13 +50,15 @@ FAMILIES = {
     "qwen3_5_moe_text": SIZES | IDS | DELTA | EXPERTS | SHARED,
     "gemma4_text": SIZES | IDS | GEMMA4 | EXPERTS | SECOND_TABLE | {"top_k_experts": 2},
     "gemma4_unified_text": SIZES | IDS | GEMMA4,
+    "ministral3": SIZES | IDS | {"head_dim": 8, "rope_parameters": MINISTRAL} | TIED,
+    "lfm2": SIZES | IDS | {"full_attn_idxs": [1], "block_multiple_of": 6},
 }
 # Of these only the outer fields are tried. No text reaches their vision towers.
-WRAPPERS = {"gemma3": "gemma3_text", "qwen3_5": "qwen3_5_text"}
+WRAPPERS = {"gemma3": "gemma3_text", "qwen3_5": "qwen3_5_text", "mistral3": "ministral3"}
 WRAPPERS |= {kind: f"{kind}_text" for kind in ("qwen3_5_moe", "gemma4", "gemma4_unified")}
 OTHER = {
     **dict.fromkeys(("hidden_act", "hidden_activation", "activation_function"), "relu"),
-    **dict.fromkeys(("rms_norm_eps", "layer_norm_epsilon"), 0.1),
+    **dict.fromkeys(("rms_norm_eps", "layer_norm_epsilon", "norm_eps"), 0.1),
     **dict.fromkeys(("rope_parameters", "rope_scaling"), YARN),
     **dict.fromkeys(("rope_theta", "rope_local_base_freq"), 3.0),
     "id2label": {"0": "a"},
@@ -64,6 +69,8 @@ OTHER = {
     "transformers_version": "4.0.0",
     "partial_rotary_factor": 0.5,
     "no_rope_layers": [0, 1, 1, 0],
+    "full_attn_idxs": [0, 3],
+    "tie_embedding": False,
     "is_causal": False,
     "per_layer_config": {"0": {"intermediate_size": 8}},
     "attn_logit_softcapping": 0.5,
@@ -94,6 +101,7 @@ def value_of(config, name):
 def changed(kind, name, value):
     if name == "layer_types":
         other = "linear_attention" if "qwen3_5" in kind else "sliding_attention"
+        other = "conv" if kind == "lfm2" else other
         return ["full_attention", other, other, "full_attention"]
     if name == "rope_parameters" and (kind == "olmo3" or "gemma" in kind):
         return {"full_attention": YARN, "sliding_attention": {"rope_type": "default"}}
@@ -148,7 +156,9 @@ def ours(program, folder):
 
 def family_check(program, folder, kind):
     """Returns the faults."""
-    given = FAMILIES.get(kind) or {"text_config": FAMILIES[WRAPPERS[kind]]}
+    given = FAMILIES.get(kind) or {
+        "text_config": {"model_type": WRAPPERS[kind], **FAMILIES[WRAPPERS[kind]]}
+    }
     start = {"model_type": kind, **given}
     defaults, plain = (
         hf.AutoConfig.for_model(**json.loads(json.dumps(start))),

@@ -1,4 +1,4 @@
-"""Qwen3.5, and checkpoints with a vision tower, beside transformers and PEFT.
+"""Qwen3.5, LFM2, and checkpoints with a vision tower, beside transformers and PEFT.
 
   compare_qwen35.py GRADMILL DIR [CASE...]
 
@@ -37,6 +37,10 @@ QWEN_TOWER = {"depth": 1, "hidden_size": 16, "intermediate_size": 24, "num_heads
               "out_hidden_size": 48, "patch_size": 2, "num_position_embeddings": 16}
 GEMMA_TOWER = {"num_hidden_layers": 1, "hidden_size": 16, "intermediate_size": 24,
                "num_attention_heads": 2, "image_size": 8, "patch_size": 2}
+PIXTRAL = GEMMA_TOWER | {"model_type": "pixtral", "head_dim": 8}
+MINISTRAL = TEXT | {"model_type": "ministral3", "tie_word_embeddings": True, "rope_parameters": {
+    "rope_type": "yarn", "rope_theta": 1e6, "factor": 16.0, "original_max_position_embeddings": 16,
+    "llama_4_scaling_beta": 0.3}}
 CASES = {
     "text": hf.Qwen3_5TextConfig(**QWEN),
     "text-odd": hf.Qwen3_5TextConfig(**ODD),
@@ -46,6 +50,10 @@ CASES = {
                                      vision_config=QWEN_TOWER, tie_word_embeddings=True),
     "gemma3": hf.Gemma3Config(text_config=TEXT | {"sliding_window": 9}, vision_config=GEMMA_TOWER,
                               mm_tokens_per_image=4),
+    "ministral3": hf.Mistral3Config(text_config=MINISTRAL, vision_config=PIXTRAL),
+    "mistral-small": hf.Mistral3Config(text_config=TEXT | {"model_type": "mistral"},
+                                       vision_config=PIXTRAL, tie_word_embeddings=False),
+    "lfm2": hf.Lfm2Config(**TEXT, full_attn_idxs=[1], block_multiple_of=16),
 }
 CASES["gemma3-new-names"] = CASES["gemma3"]
 
@@ -64,6 +72,10 @@ class Float64(TorchFunctionMode):
 def auto_of(config):
     wraps = hasattr(config, "vision_config")
     return hf.AutoModelForImageTextToText if wraps else hf.AutoModelForCausalLM
+
+
+def has_causal_class(config):
+    return type(config) in hf.MODEL_FOR_CAUSAL_LM_MAPPING
 
 
 def load(auto, folder):
@@ -97,6 +109,12 @@ def base_write(at, name, config):
     if name.startswith("wrapped"):
         tensors = load_file(at + "/model.safetensors") | {"mtp.fc.weight": torch.randn(48, 96)}
         save_file(tensors, at + "/model.safetensors", {"format": "pt"})
+    if config.model_type == "mistral3":  # As published, only the text model says whether it is tied.
+        with open(at + "/config.json", encoding="utf-8") as file:
+            fields = json.load(file)
+        del fields["tie_word_embeddings"]
+        with open(at + "/config.json", "w", encoding="utf-8") as file:
+            json.dump(fields, file)
     with open(at + "/preprocessor_config.json", "w", encoding="utf-8") as file:
         file.write("{}")
 
@@ -139,7 +157,8 @@ def gradients_check(gradmill, job, model, frozen=None):
 def whole_check(at, auto, result):
     """The same names as in the base, and the same values outside the text model."""
     model = load(auto, f"{at}/{result}")
-    load(hf.AutoModelForCausalLM, f"{at}/{result}")
+    if has_causal_class(model.config):
+        load(hf.AutoModelForCausalLM, f"{at}/{result}")
     if auto is hf.AutoModelForImageTextToText:
         base, ours = (load_file(f"{at}/{each}/model.safetensors") for each in ("base", result))
         assert set(base) == set(ours), set(base) ^ set(ours)
@@ -170,7 +189,7 @@ def adapter_check(gradmill, at, auto):
     run(gradmill, "merge", at + "/lora", "--out", at + "/merged")
     tuned = adapted_load(auto, at, "lora")
     every = peft.get_peft_model(load(auto, at + "/base"), peft.LoraConfig(target_modules="all-linear"))
-    linears = {n for n in every.targeted_module_names if "vis" not in n}
+    linears = {n for n in every.targeted_module_names if "vis" not in n and "projector" not in n}
     assert set(tuned.targeted_module_names) == linears, set(tuned.targeted_module_names) ^ linears
     x = torch.arange(7, 90)[None]
     logits = tuned(input_ids=x).logits
@@ -178,7 +197,8 @@ def adapter_check(gradmill, at, auto):
     assert off(load(auto, at + "/base")(input_ids=x).logits, logits) > 1e-2, "nothing was learned"
     # For Qwen3.5 that class is the text model alone, whose modules have shorter names.
     shorter = {r"^model\.language_model\.": "model."} if "qwen" in tuned.config.model_type else None
-    causal = adapted_load(hf.AutoModelForCausalLM, at, "lora", key_mapping=shorter)
+    other = hf.AutoModelForCausalLM if has_causal_class(tuned.config) else auto
+    causal = adapted_load(other, at, "lora", key_mapping=shorter)
     assert off(causal(input_ids=x).logits, logits) <= 1e-4
     generate_check(gradmill, at + "/lora", tuned)
     causal.save_pretrained(at + "/saved")

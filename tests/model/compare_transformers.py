@@ -26,6 +26,9 @@ YARN = {"rope_type": "yarn", "rope_theta": 500000.0, "factor": 8.0,
 LONGROPE = {"rope_type": "longrope", "rope_theta": 10000.0, "partial_rotary_factor": 0.75,
             "short_factor": [1.0, 1.1, 1.7], "long_factor": [1.2, 3.0, 19.0]}
 SLIDES = ["sliding_attention", "full_attention", "sliding_attention"]
+# The 33 tokens reach the seventh of these lengths, each of which scales the queries further.
+MINISTRAL = YARN | {"original_max_position_embeddings": 5, "llama_4_scaling_beta": 0.3,
+                    "mscale": 1.0, "mscale_all_dim": 1.0}
 CASES = {
     "gpt2": hf.GPT2Config(n_layer=2, n_head=4, n_embd=48, n_positions=40, vocab_size=97,
                           resid_pdrop=0.0, embd_pdrop=0.0, attn_pdrop=0.0, initializer_range=0.15),
@@ -69,6 +72,13 @@ CASES = {
                                 tie_word_embeddings=True),
     "granite-plain": hf.GraniteConfig(**SHAPE | {"hidden_size": 24}, attention_bias=True,
                                       mlp_bias=True),
+    "ministral3": hf.Ministral3Config(**SHAPE | {"pad_token_id": 11}, head_dim=16),
+    "ministral3-beyond": hf.Ministral3Config(**SHAPE, head_dim=16, sliding_window=12,
+                                             rope_parameters=MINISTRAL, tie_word_embeddings=True),
+    "lfm2": hf.Lfm2Config(**SHAPE | {"pad_token_id": 0}, full_attn_idxs=[1], block_multiple_of=16),
+    "lfm2-biases": hf.Lfm2Config(**SHAPE, layer_types=["full_attention", "conv", "conv"],
+                                 conv_bias=True, conv_L_cache=5, tie_word_embeddings=False,
+                                 block_auto_adjust_ff_dim=False),
 }
 # Configs as they were published before transformers 5: these fields replace the written ones.
 OLDER = {
@@ -79,6 +89,9 @@ OLDER = {
                   "rope_scaling": {"type": "su", "short_factor": LONGROPE["short_factor"],
                                    "long_factor": LONGROPE["long_factor"]}},
     "olmo3": {"rope_parameters": None, "rope_scaling": YARN},
+    "lfm2": {"rope_parameters": None, "rope_theta": 1000000.0, "layer_types": None,
+             "intermediate_size": 7, "block_ff_dim": 80, "tie_word_embeddings": False,
+             "tie_embedding": True},
 }
 
 

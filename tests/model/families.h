@@ -14,6 +14,9 @@
 #define FAMILY_EXPERTS ",\"num_experts\":5,\"num_experts_per_tok\":2,\"moe_intermediate_size\":6"
 #define FAMILY_GEMMA4                                                                              \
     FAMILY_WINDOW ",\"head_dim\":6,\"global_head_dim\":16,\"final_logit_softcapping\":3"
+#define FAMILY_MINISTRAL                                                                           \
+    ",\"head_dim\":6,\"rope_parameters\":{\"rope_type\":\"yarn\",\"factor\":16,"                   \
+    "\"original_max_position_embeddings\":5,\"llama_4_scaling_beta\":0.4}"
 
 static const char *const family_configs[] = {
     ("{\"model_type\":\"gpt2\",\"n_layer\":2,\"n_head\":2,\"n_embd\":12,\"n_positions\":64,"
@@ -52,6 +55,11 @@ static const char *const family_configs[] = {
            FAMILY_GEMMA4 ",\"hidden_size_per_layer_input\":4,\"vocab_size_per_layer_input\":17,"
                          "\"layer_types\":[\"full_attention\",\"full_attention\"],"
                          "\"num_kv_shared_layers\":1,\"use_double_wide_mlp\":true"),
+    FAMILY("ministral3", FAMILY_MINISTRAL),
+    ("{\"model_type\":\"mistral3\",\"text_config\":{" FAMILY_SHAPE FAMILY_WINDOW "}}"),
+    FAMILY("lfm2", ",\"full_attn_idxs\":[1],\"block_multiple_of\":4"),
+    FAMILY("lfm2", ",\"layer_types\":[\"full_attention\",\"conv\"],\"conv_L_cache\":5,"
+                   "\"conv_bias\":true,\"block_auto_adjust_ff_dim\":false"),
 };
 enum { FAMILY_CONFIGS = sizeof family_configs / sizeof *family_configs };
 

@@ -14,10 +14,13 @@
     "\"num_attention_heads\":2,\"vocab_size\":11,\"max_position_embeddings\":32"
 #define LLAMA "\"model_type\":\"llama\"" LLAMA_SHAPE
 #define PHI3  "\"model_type\":\"phi3\"" LLAMA_SHAPE
+#define LFM2  "\"model_type\":\"lfm2\",\"num_key_value_heads\":1" LLAMA_SHAPE
 #define TYPES                                                                                      \
     "gpt2, llama, mistral, qwen2, qwen3, smollm3, gemma3, gemma3_text, phi3, olmo2, olmo3, "       \
     "granite, qwen3_5, qwen3_5_text, gemma4, gemma4_text, gemma4_unified, gemma4_unified_text, "   \
-    "granitemoe, qwen3_moe, qwen3_5_moe, qwen3_5_moe_text, gradmill-mlp or gradmill-convnet"
+    "granitemoe, qwen3_moe, qwen3_5_moe, qwen3_5_moe_text, ministral3, mistral3, lfm2, "           \
+    "gradmill-mlp or gradmill-convnet"
+#define NEAREST " is not supported; the nearest model that works is "
 #define CONVNET                                                                                    \
     "\"model_type\":\"gradmill-convnet\",\"input\":[1,9,9],\"channels\":[3,4],"                    \
     "\"outputs\":5"
@@ -130,6 +133,60 @@ Test(config, relatives_of_llama_differ_as_their_library_says)
     }
 }
 
+/* clang-format off */
+static const struct {
+    const char *text, *last_param;
+    uint64_t elements; /* of the text model */
+} published[] = {
+    {"{\"architectures\":[\"Lfm2ForCausalLM\"],\"block_auto_adjust_ff_dim\":true,"
+     "\"block_dim\":2048,\"block_ff_dim\":12288,\"block_ffn_dim_multiplier\":1.0,"
+     "\"block_mlp_init_scale\":1.0,\"block_multiple_of\":256,\"block_norm_eps\":1e-05,"
+     "\"block_out_init_scale\":1.0,\"block_use_swiglu\":true,\"block_use_xavier_init\":true,"
+     "\"bos_token_id\":1,\"conv_L_cache\":3,\"conv_bias\":false,\"conv_dim\":2048,"
+     "\"conv_dim_out\":2048,\"conv_use_xavier_init\":true,\"eos_token_id\":7,"
+     "\"full_attn_idxs\":[2,5,8,10,12,14],\"hidden_size\":2048,\"initializer_range\":0.02,"
+     "\"max_position_embeddings\":128000,\"model_type\":\"lfm2\",\"norm_eps\":1e-05,"
+     "\"num_attention_heads\":32,\"num_heads\":32,\"num_hidden_layers\":16,"
+     "\"num_key_value_heads\":8,\"pad_token_id\":0,\"rope_theta\":1000000.0,"
+     "\"torch_dtype\":\"bfloat16\",\"use_cache\":true,\"use_pos_enc\":true,\"vocab_size\":65536}",
+     "model.layers.15.conv.conv.weight", 1170340608}, /* LFM2-1.2B */
+    {"{\"image_token_index\":10,\"model_type\":\"mistral3\",\"multimodal_projector_bias\":false,"
+     "\"projector_hidden_act\":\"gelu\",\"spatial_merge_size\":2,\"text_config\":{"
+     "\"attention_dropout\":0.0,\"head_dim\":128,\"hidden_act\":\"silu\",\"hidden_size\":3072,"
+     "\"initializer_range\":0.02,\"intermediate_size\":9216,\"max_position_embeddings\":262144,"
+     "\"model_type\":\"ministral3\",\"num_attention_heads\":32,\"num_hidden_layers\":26,"
+     "\"num_key_value_heads\":8,\"rms_norm_eps\":1e-05,\"rope_parameters\":{\"beta_fast\":32.0,"
+     "\"beta_slow\":1.0,\"factor\":16.0,\"llama_4_scaling_beta\":0.1,\"mscale\":1.0,"
+     "\"mscale_all_dim\":1.0,\"original_max_position_embeddings\":16384,\"rope_theta\":1000000.0,"
+     "\"rope_type\":\"yarn\",\"type\":\"yarn\"},\"sliding_window\":null,"
+     "\"tie_word_embeddings\":true,\"use_cache\":true,\"vocab_size\":131072},"
+     "\"vision_config\":{\"model_type\":\"pixtral\"},\"vision_feature_layer\":-1}",
+     "model.language_model.layers.25.mlp.up_proj.weight", 3429006336}, /* Ministral 3 3B */
+};
+/* clang-format on */
+
+Test(config, published_configs_give_their_sizes_without_a_warning)
+{
+    for (size_t i = 0; i < sizeof published / sizeof *published; i++) {
+        const char *text = published[i].text;
+        struct gm_warnings warnings = {""};
+        struct gm_error err = {0};
+        struct gm_model *model;
+        struct gm_json *doc;
+        cr_assert_eq(gm_json_parse("config.json",
+                                   (struct gm_bytes){(const uint8_t *)text, strlen(text)}, &doc,
+                                   &err),
+                     GM_OK);
+        doc->warnings = &warnings;
+        cr_assert_eq(gm_model_new(doc, false, &model, &err), GM_OK, "%s", err.text);
+        cr_assert_str_eq(warnings.text, "");
+        cr_assert_eq(gm_model_element_count(model), published[i].elements);
+        (void)param(model, published[i].last_param);
+        gm_model_free(model);
+        gm_json_free(doc);
+    }
+}
+
 Test(config, a_convnet_keeps_its_sides_until_it_pools)
 {
     struct gm_error err = {0};
@@ -146,8 +203,34 @@ static const struct {
     const char *text, *message;
 } refusals[] = {
     {"{}", "config.json:1: model_type: is missing (expected " TYPES ")"},
-    {"{\"model_type\":\"mixtral\"}",
-     "config.json:1: model_type: \"mixtral\" is not supported (expected " TYPES ")"},
+    {"{\"model_type\":\"mixtral\",\"num_local_experts\":8}",
+     "config.json:1: model_type: \"mixtral\"" NEAREST "Qwen3-30B-A3B"},
+    {"{\"model_type\":\"gemma2\"}", "config.json:1: model_type: \"gemma2\"" NEAREST "Gemma 3"},
+    {"{\"model_type\":\"gemma3n\"}",
+     "config.json:1: model_type: \"gemma3n\"" NEAREST "Gemma 4 E2B or E4B"},
+    {"{\"model_type\":\"qwen3_vl_moe\",\"text_config\":{\"num_experts\":128}}",
+     "config.json:1: model_type: \"qwen3_vl_moe\"" NEAREST "Qwen3.5-35B-A3B"},
+    {"{\"model_type\":\"granitemoehybrid\",\"num_local_experts\":0}",
+     "config.json:1: model_type: \"granitemoehybrid\"" NEAREST "Granite 3"},
+    {"{\"model_type\":\"glm4\",\"architectures\":[\"Glm4ForCausalLM\"]}",
+     "config.json:1: model_type: \"glm4\"" NEAREST "Qwen3"},
+    {"{\"model_type\":\"mistral3\",\"text_config\":{\"model_type\":\"mistral4\","
+     "\"n_routed_experts\":128}}",
+     "config.json:1: text_config.model_type: \"mistral4\"" NEAREST "Qwen3-30B-A3B"},
+    {"{\"model_type\":\"mistral3\",\"quantization_config\":{\"quant_method\":\"fp8\"}}",
+     "config.json:1: quantization_config.quant_method: \"fp8\" is not supported: use a "
+     "bitsandbytes NF4 checkpoint, or the unquantized model with \"quantize\" in the job's "
+     "\"model\"; that one's name often ends in -BF16, or lacks -FP8"},
+    {"{\"model_type\":\"ministral3\",\"num_key_value_heads\":1" LLAMA_SHAPE "}",
+     "config.json:1: rope_parameters: is missing"},
+    {"{\"model_type\":\"ministral3\",\"num_key_value_heads\":1" LLAMA_SHAPE
+     ",\"rope_parameters\":{\"llama_4_scaling_beta\":0.1}}",
+     "config.json:1: rope_parameters.original_max_position_embeddings: is missing"},
+    {"{" LFM2 ",\"layer_types\":[\"sliding_attention\"]}",
+     "config.json:1: layer_types: the type of layer 0 is not supported (expected "
+     "full_attention|conv)"},
+    {"{" LFM2 ",\"block_ff_dim\":1}",
+     "config.json:1: block_auto_adjust_ff_dim: makes the MLP 0 wide (expected 1 to 1048576)"},
     {"{\"model_type\":\"qwen3_5_text\",\"linear_num_key_heads\":5}",
      "config.json:1: linear_num_key_heads: 5 does not divide linear_num_value_heads, 32"},
     {"{\"model_type\":\"bert\"}",

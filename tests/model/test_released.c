@@ -174,6 +174,10 @@ static const struct {
     {"34be2d4908ea1dfe", "247b86fe7e6dc9c2"}, /* qwen3_5_moe_text */
     {"2a3a0d521ba84d67", "804b96770368b35e"}, /* gemma4_text with experts */
     {"921c05b8cda7af04", "43518fb7ad0be7bf"}, /* gemma4_text with shared layers */
+    {"2768110ee04e0d34", "41c08e735218ae71"}, /* ministral3 */
+    {"3767c83239b9f325", "1b0f6903d4bd5ed3"}, /* mistral3 */
+    {"16d71820f6547ea9", "8f5e3fca745b150d"}, /* lfm2 */
+    {"1896c4e824f5a3bd", "5a9e0b01e3135300"}, /* lfm2 with biases */
 };
 _Static_assert(sizeof pinned / sizeof *pinned == FAMILY_CONFIGS, "every family is pinned");
 

@@ -4,13 +4,19 @@
 
 #include <math.h>
 
-/* A layer's norms before and after attention, and before and after the MLP. */
-static const char *const norm_names[][4] = {
-    [GM_NORMS_BEFORE] = {"input_layernorm", NULL, "post_attention_layernorm", NULL},
-    [GM_NORMS_AFTER] = {NULL, "post_attention_layernorm", NULL, "post_feedforward_layernorm"},
-    [GM_NORMS_AROUND] = {"input_layernorm", "post_attention_layernorm", "pre_feedforward_layernorm",
-                         "post_feedforward_layernorm"},
-};
+#define LLAMA_NAMES                                                                                \
+    .q_norm = "self_attn.q_norm", .k_norm = "self_attn.k_norm", .o_proj = "self_attn.o_proj",      \
+    .gate_proj = "mlp.gate_proj", .up_proj = "mlp.up_proj", .down_proj = "mlp.down_proj",          \
+    .final_norm = "norm"
+
+const struct gm_decoder_names gm_norms_before = {
+    {"input_layernorm", NULL, "post_attention_layernorm", NULL}, LLAMA_NAMES};
+const struct gm_decoder_names gm_norms_after = {
+    {NULL, "post_attention_layernorm", NULL, "post_feedforward_layernorm"}, LLAMA_NAMES};
+const struct gm_decoder_names gm_norms_around = {{"input_layernorm", "post_attention_layernorm",
+                                                  "pre_feedforward_layernorm",
+                                                  "post_feedforward_layernorm"},
+                                                 LLAMA_NAMES};
 
 /* ---- what a layer has ---- */
 
@@ -61,7 +67,7 @@ static struct mlp mlp_of(const struct gm_decoder *c, unsigned layer)
         return (struct mlp){"mlp.shared_expert.gate_proj", "mlp.shared_expert.up_proj",
                             "mlp.shared_expert.down_proj", c->shared_expert_intermediate_size};
     const uint64_t times = c->use_double_wide_mlp && shares_keys(c, layer) ? 2 : 1;
-    return (struct mlp){"mlp.gate_proj", "mlp.up_proj", "mlp.down_proj",
+    return (struct mlp){c->names->gate_proj, c->names->up_proj, c->names->down_proj,
                         times * c->intermediate_size};
 }
 
@@ -114,10 +120,10 @@ static enum gm_status attention_add(struct gm_model *model, unsigned layer, stru
     if (!c->fused && own_keys && has_v_proj(c, layer))
         GM_TRY(gm_decoder_linear_add(model, in, kv, bias, layer, "self_attn.v_proj", err));
     if (c->qk_norm != GM_QK_NORM_NONE)
-        GM_TRY(norm_add(model, whole ? q : h.size, layer, "self_attn.q_norm", err));
+        GM_TRY(norm_add(model, whole ? q : h.size, layer, c->names->q_norm, err));
     if (c->qk_norm != GM_QK_NORM_NONE && own_keys)
-        GM_TRY(norm_add(model, whole ? kv : h.size, layer, "self_attn.k_norm", err));
-    return gm_decoder_linear_add(model, q, in, c->attention_bias, layer, "self_attn.o_proj", err);
+        GM_TRY(norm_add(model, whole ? kv : h.size, layer, c->names->k_norm, err));
+    return gm_decoder_linear_add(model, q, in, c->attention_bias, layer, c->names->o_proj, err);
 }
 
 static enum gm_status mlp_add(struct gm_model *model, unsigned layer, struct gm_error *err)
@@ -151,8 +157,8 @@ static enum gm_status layer_add(struct gm_model *model, unsigned layer, struct g
     const struct gm_decoder *c = model->config;
     const uint64_t in = c->hidden_size, extra = c->hidden_size_per_layer_input;
     for (int i = 0; i < 4; i++) {
-        if (norm_names[c->norms][i] != NULL)
-            GM_TRY(norm_add(model, in, layer, norm_names[c->norms][i], err));
+        if (c->names->norms[i] != NULL)
+            GM_TRY(norm_add(model, in, layer, c->names->norms[i], err));
     }
     model->stateful[layer] = c->types[layer] == GM_LAYER_MIXER;
     GM_TRY(model->stateful[layer] ? c->mixer->describe(model, layer, err)
@@ -200,8 +206,8 @@ enum gm_status gm_decoder_describe(struct gm_model *model, struct gm_error *err)
                               model->family->table));
     for (unsigned i = 0; i < c->num_hidden_layers; i++)
         GM_TRY(layer_add(model, i, err));
-    GM_TRY(gm_model_param_add(model, norm_init(c), c->hidden_size, 0, 0, 0, err, "%snorm.weight",
-                              model->family->prefix));
+    GM_TRY(gm_model_param_add(model, norm_init(c), c->hidden_size, 0, 0, 0, err, "%s%s.weight",
+                              model->family->prefix, c->names->final_norm));
     if (c->tie_word_embeddings)
         return GM_OK;
     return gm_model_param_add(model, table, c->vocab_size, c->hidden_size, 0, 0, err, "%s",
@@ -215,7 +221,7 @@ struct pass {
     const struct gm_net *net;
     const struct gm_decoder *c;
     uint64_t batch, seq;
-    struct gm_rotary_tables tables[2];
+    struct gm_rotary_tables tables[2], query_tables[2];
     gm_value first_keys[2];
     struct gm_kept last[2]; /* the keys and values that were computed last */
     gm_value layer_inputs;  /* (B, T, layers * hidden_size_per_layer_input) */
@@ -272,7 +278,7 @@ static gm_value heads_norm(const struct pass *p, gm_value x, uint64_t heads, uin
 
 /* Queries or keys (B, T, heads * D) as attention takes them. */
 static gm_value positioned(const struct pass *p, gm_value x, uint64_t heads, unsigned layer,
-                           const char *norm_name)
+                           const char *norm_name, const struct gm_rotary_tables tables[2])
 {
     const struct gm_decoder *c = p->c;
     const uint64_t size = heads_of(c, layer).size;
@@ -282,7 +288,7 @@ static gm_value positioned(const struct pass *p, gm_value x, uint64_t heads, uns
         x = norm(p, x, layer, norm_name);
     if (c->no_rope[layer])
         return x;
-    return gm_rotary_apply(p->net, &p->tables[c->types[layer]], x, size);
+    return gm_rotary_apply(p->net, &tables[c->types[layer]], x, size);
 }
 
 /* From x, or from the fused projection of x. */
@@ -295,7 +301,7 @@ static struct gm_kept keys_make(const struct pass *p, gm_value x, gm_value fused
     struct gm_kept out;
     out.v = c->fused ? gm_net_cols(net, fused, q_cols, cols)
                      : gm_decoder_linear(net, x, c->qkv_bias, layer, "self_attn.k_proj");
-    out.k = positioned(p, out.v, h.kv_count, layer, "self_attn.k_norm");
+    out.k = positioned(p, out.v, h.kv_count, layer, c->names->k_norm, p->tables);
     if (has_v_proj(c, layer))
         out.v = c->fused ? gm_net_cols(net, fused, q_cols + cols, cols)
                          : gm_decoder_linear(net, x, c->qkv_bias, layer, "self_attn.v_proj");
@@ -319,7 +325,7 @@ static gm_value attention(struct pass *p, gm_value x, unsigned layer)
         q = heads_join(p, gm_net_cols(net, both, 0, h.size), q_cols);
         gate = heads_join(p, gm_net_cols(net, both, h.size, h.size), q_cols);
     }
-    q = positioned(p, q, h.count, layer, "self_attn.q_norm");
+    q = positioned(p, q, h.count, layer, c->names->q_norm, p->query_tables);
     struct gm_kept *keys = &p->last[c->types[layer]];
     if (!shares_keys(c, layer))
         *keys = keys_make(p, x, first, layer);
@@ -330,7 +336,7 @@ static gm_value attention(struct pass *p, gm_value x, unsigned layer)
                                   c->types[layer] == GM_LAYER_SLIDING ? c->sliding_window : 0);
     if (c->attention_gate != 0)
         o = gm_net_mul(net, o, gm_net_node(net, c->attention_gate, 1, &gate, NULL));
-    return gm_decoder_linear(net, o, c->attention_bias, layer, "self_attn.o_proj");
+    return gm_decoder_linear(net, o, c->attention_bias, layer, c->names->o_proj);
 }
 
 /* down(act(gate(x)) * up(x)) */
@@ -403,7 +409,7 @@ static gm_value layer_scaled(const struct gm_net *net, gm_value x, unsigned laye
 static gm_value layer_forward(struct pass *p, gm_value x, unsigned layer)
 {
     const struct gm_decoder *c = p->c;
-    const char *const *names = norm_names[c->norms];
+    const char *const *names = c->names->norms;
     gm_value y = norm(p, x, layer, names[0]);
     y = c->types[layer] == GM_LAYER_MIXER ? c->mixer->forward(p->net, y, layer)
                                           : attention(p, y, layer);
@@ -453,6 +459,10 @@ static void pass_prepare(struct pass *p)
             gm_rotary_tables(p->net, &c->rope, p->batch, p->seq);
     if (sliding && two_ropes)
         p->tables[GM_LAYER_SLIDING] = gm_rotary_tables(p->net, &c->sliding_rope, p->batch, p->seq);
+    p->query_tables[GM_LAYER_FULL] =
+        gm_rotary_query_tables(p->net, &c->rope, &p->tables[GM_LAYER_FULL], p->batch, p->seq);
+    p->query_tables[GM_LAYER_SLIDING] =
+        two_ropes ? p->tables[GM_LAYER_SLIDING] : p->query_tables[GM_LAYER_FULL];
     if (full)
         p->first_keys[GM_LAYER_FULL] = gm_net_first_keys(p->net, p->batch, p->seq, 0);
     if (sliding)
@@ -475,7 +485,8 @@ gm_value gm_decoder_forward(const struct gm_net *net, gm_value ids)
     for (unsigned layer = 0; layer < c->num_hidden_layers; layer++)
         x = layer_forward(&p, x, layer);
     x = gm_net_head_rows(net, x);
-    x = norm_by(&p, x, gm_net_param(net, "%snorm.weight", net->model->family->prefix));
+    x = norm_by(&p, x,
+                gm_net_param(net, "%s%s.weight", net->model->family->prefix, c->names->final_norm));
     /* The head's input is divided, not the logits: it is smaller, and a memory plan can compute
        logits in bands only if they go straight into the loss. */
     if (c->logits_scaling != 0)

@@ -14,15 +14,22 @@
 /* The values of "layer_types". */
 enum gm_layer_type { GM_LAYER_FULL, GM_LAYER_SLIDING, GM_LAYER_MIXER };
 
-/* Where a layer's norms stand: before attention and MLP, after them (inside the residual branch),
-   or both. */
-enum gm_norm_places { GM_NORMS_BEFORE, GM_NORMS_AFTER, GM_NORMS_AROUND };
-
 /* RMS norms of queries and keys before they are rotated: of each head, or over all heads. */
 enum gm_qk_norm { GM_QK_NORM_NONE, GM_QK_NORM_HEAD, GM_QK_NORM_WHOLE };
 
-/* What stands in attention's place in layers of type "linear_attention". */
+/* The names that differ between families. All but `final_norm` are within a layer. */
+struct gm_decoder_names {
+    const char *norms[4]; /* before and after attention, and before and after the MLP, or NULL */
+    const char *q_norm, *k_norm, *o_proj, *gate_proj, *up_proj, *down_proj, *final_norm;
+};
+
+/* Where a layer's norms stand: before attention and MLP, after them (inside the residual branch),
+   or both. */
+extern const struct gm_decoder_names gm_norms_before, gm_norms_after, gm_norms_around;
+
+/* What stands in attention's place in some layers. */
 struct gm_mixer {
+    const char *layer_type; /* its name in "layer_types" */
     /* Adds the layer's parameters, and sets the model's `state`. */
     enum gm_status (*describe)(struct gm_model *model, unsigned layer, struct gm_error *err);
     /* x (B, T, C), normalized -> (B, T, C), without the residual. */
@@ -54,7 +61,7 @@ struct gm_decoder {
     bool seq_within_window;
     bool qkv_bias; /* queries, keys and values have a bias; attention_bias: the output, too */
     bool fused;    /* qkv_proj and gate_up_proj in place of five matrices */
-    enum gm_norm_places norms;
+    const struct gm_decoder_names *names; /* a kind may leave out gm_norms_before */
     enum gm_qk_norm qk_norm;
     bool norms_plus_one; /* norms multiply by 1 + w */
     /* Not 0: q_proj also gives a gate behind each head's query, and attention's output is
@@ -158,13 +165,20 @@ struct gm_decoder_kind {
 
 /* The members of a struct gm_model_family but for `linears` and `config_bytes`. */
 #define GM_DECODER_FAMILY(type, kind, prefix_)                                                     \
-    .model_type = (type), .decoder = (kind), .parse = gm_decoder_parse,                            \
-    .describe = gm_decoder_describe, .forward = gm_decoder_forward, .prefix = (prefix_),           \
-    .table = prefix_ "embed_tokens.weight", .buffer_suffixes = ".rotary_emb.inv_freq"
+    GM_DECODER_MODEL(type, prefix_), .decoder = (kind), .parse = gm_decoder_parse
+/* The same for a family that has its own `parse`. */
+#define GM_DECODER_MODEL(type, prefix_)                                                            \
+    .model_type = (type), .describe = gm_decoder_describe, .forward = gm_decoder_forward,          \
+    .prefix = (prefix_), .table = prefix_ "embed_tokens.weight",                                   \
+    .buffer_suffixes = ".rotary_emb.inv_freq"
 #define GM_DECODER_LINEARS "q_proj|k_proj|v_proj|o_proj|gate_proj|up_proj|down_proj"
 
 enum gm_status gm_decoder_parse(const struct gm_json *doc, bool dropout_off, void *target,
                                 struct gm_error *err) GM_MUST_USE;
+/* The same for a family that has several kinds. */
+enum gm_status gm_decoder_parse_as(const struct gm_decoder_kind *kind, const struct gm_json *doc,
+                                   bool dropout_off, struct gm_decoder *c,
+                                   struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_decoder_describe(struct gm_model *model, struct gm_error *err) GM_MUST_USE;
 gm_value gm_decoder_forward(const struct gm_net *net, gm_value ids);
 

@@ -114,7 +114,7 @@ static bool is_full_by_default(const struct gm_decoder *c, size_t layer)
 
 static enum gm_status types_read(struct source *s, struct gm_decoder *c, struct gm_error *err)
 {
-    const char *other = c->mixer != NULL ? "linear_attention" : "sliding_attention";
+    const char *other = c->mixer != NULL ? c->mixer->layer_type : "sliding_attention";
     if (c->mixer == NULL && c->sliding_window == 0 && c->sliding_rope.rope_theta == 0)
         return GM_OK; /* all layers are alike */
     if (c->layer_types != NULL && json_array_size(c->layer_types) < c->num_hidden_layers)
@@ -187,10 +187,15 @@ static enum gm_status fields_read(struct source *s, const struct gm_decoder_kind
 enum gm_status gm_decoder_parse(const struct gm_json *doc, bool dropout_off, void *target,
                                 struct gm_error *err)
 {
-    const struct gm_decoder_kind *kind = gm_model_family_of(doc)->decoder;
+    return gm_decoder_parse_as(gm_model_family_of(doc)->decoder, doc, dropout_off, target, err);
+}
+
+enum gm_status gm_decoder_parse_as(const struct gm_decoder_kind *kind, const struct gm_json *doc,
+                                   bool dropout_off, struct gm_decoder *c, struct gm_error *err)
+{
     struct source s = {.doc = doc, .object = doc->root, .path = ""};
-    struct gm_decoder *c = target;
     *c = kind->absent;
+    c->names = c->names != NULL ? c->names : &gm_norms_before;
     c->hidden_act = c->hidden_act != 0 ? c->hidden_act : GM_ACTIVATION_SILU;
     c->rms_norm_eps = c->rms_norm_eps != 0 ? c->rms_norm_eps : 1e-6;
     c->initializer_range = 0.02;

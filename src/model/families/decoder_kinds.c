@@ -1,6 +1,7 @@
 /* Most families: for each the fields of its config, and what transformers' classes take where
    a field is absent. */
 #include <math.h>
+#include <string.h>
 
 #include "model/families/decoder.h"
 
@@ -15,6 +16,9 @@
 #define QWEN_WINDOW                                                                                \
     WINDOW, TYPES, FLAG(use_sliding_window),                                                       \
         GM_COUNT_OR_NULL(max_window_layers, struct gm_decoder, 0, 1 << 24)
+
+#define LLAVA_TOWER                                                                                \
+    "vision_tower.|multi_modal_projector.|model.vision_tower.|model.multi_modal_projector."
 
 #define FAMILY(name, linears_)                                                                     \
     const struct gm_model_family gm_family_##name = {GM_DECODER_FAMILY(#name, &(name), "model."),  \
@@ -41,13 +45,12 @@ FAMILY(llama, GM_DECODER_LINEARS);
 static const struct gm_field mistral_fields[] = {
     SHARED, WINDOW, TYPES, GM_UNUSED("attention_bias", "false"), GM_UNUSED("mlp_bias", "false"),
 };
+#define MISTRAL                                                                                    \
+    .rope.rope_theta = 1e4, .num_key_value_heads = 8, .sliding_window = 4096,                      \
+    .use_sliding_window = true
 static const struct gm_decoder_kind mistral = {
     GM_DECODER_FIELDS(mistral_fields),
-    .absent = {.rope.rope_theta = 1e4,
-               .seq_within_window = true,
-               .num_key_value_heads = 8,
-               .sliding_window = 4096,
-               .use_sliding_window = true},
+    .absent = {MISTRAL, .seq_within_window = true},
 };
 FAMILY(mistral, GM_DECODER_LINEARS);
 
@@ -134,6 +137,85 @@ static const struct gm_decoder_kind smollm3 = {
 };
 FAMILY(smollm3, GM_DECODER_LINEARS);
 
+/* ---- Ministral 3, and Mistral 3, which wraps it or Mistral with a vision tower ---- */
+
+/* All layers slide, or none. */
+static const struct gm_field ministral3_fields[] = {SHARED, WINDOW};
+
+/* Its class would take a whole set of YaRN's settings for absent ones. No published config relies
+   on that. */
+static enum gm_status ministral3_layers(const struct gm_json *doc, const char *path,
+                                        struct gm_decoder *c, struct gm_error *err)
+{
+    char at[GM_JSON_PATH_CHARS];
+    if (c->rope_parameters != NULL || c->rope_scaling != NULL)
+        return GM_OK;
+    return gm_json_fail(doc, gm_json_path(at, path, "rope_parameters"), GM_INVALID, err,
+                        "is missing");
+}
+
+/* clang-format off */
+#define MINISTRAL3                                                                                 \
+    GM_DECODER_FIELDS(ministral3_fields), .layers = ministral3_layers,                             \
+    .absent = {.rope = {.rope_theta = 1e4, .scales_queries = true}, .rms_norm_eps = 1e-5,          \
+               .num_key_value_heads = 8, .head_dim = 128, .use_sliding_window = true,              \
+               .has_padding = true, .padding = 11}
+/* clang-format on */
+
+static const struct gm_decoder_kind ministral3 = {MINISTRAL3};
+FAMILY(ministral3, GM_DECODER_LINEARS);
+
+static const struct gm_field mistral3_fields[] = {
+    GM_HF_COMMON_FIELDS,
+    FLAG(tie_word_embeddings),
+    GM_IGNORED("text_config"),
+    GM_IGNORED("vision_config"),
+    GM_IGNORED("vision_feature_layer"),
+    GM_IGNORED("image_token_index"),
+    GM_IGNORED("image_token_id"),
+    GM_IGNORED("projector_hidden_act"),
+    GM_IGNORED("multimodal_projector_bias"),
+    GM_IGNORED("spatial_merge_size"),
+    GM_IGNORED("hidden_size"), /* a copy that trainers leave for DeepSpeed */
+};
+
+/* The outer "tie_word_embeddings" is true by default, and transformers saves it so even where it
+   has found a head of its own in the checkpoint. Only the text model's tells that there is none. */
+static enum gm_status mistral3_finish(const struct gm_json *doc, const char *path,
+                                      struct gm_decoder *c, struct gm_error *err)
+{
+    const json_t *tied = json_object_get(json_object_get(doc->root, path), "tie_word_embeddings");
+    (void)err;
+    c->tie_word_embeddings = c->tie_word_embeddings && json_is_true(tied);
+    return GM_OK;
+}
+
+#define IN_MISTRAL3 GM_DECODER_OUTER_FIELDS(mistral3_fields), .finish = mistral3_finish
+
+static enum gm_status mistral3_parse(const struct gm_json *doc, bool dropout_off, void *config,
+                                     struct gm_error *err)
+{
+    static const struct gm_decoder_kind of_ministral3 = {MINISTRAL3, IN_MISTRAL3};
+    /* Inside a wrapper, transformers ignores Mistral's "layer_types". */
+    static const struct gm_decoder_kind of_mistral = {GM_DECODER_FIELDS(ministral3_fields),
+                                                      IN_MISTRAL3, .absent = {MISTRAL}};
+    const json_t *text = json_object_get(doc->root, "text_config");
+    const char *type = json_string_value(json_object_get(text, "model_type"));
+    if (type == NULL || strcmp(type, "mistral") == 0)
+        return gm_decoder_parse_as(&of_mistral, doc, dropout_off, config, err);
+    if (strcmp(type, "ministral3") == 0)
+        return gm_decoder_parse_as(&of_ministral3, doc, dropout_off, config, err);
+    return gm_model_type_refuse(doc, "text_config", "mistral or ministral3", err);
+}
+
+const struct gm_model_family gm_family_mistral3 = {
+    GM_DECODER_MODEL("mistral3", "model.language_model."),
+    .parse = mistral3_parse,
+    .tower = LLAVA_TOWER,
+    .config_bytes = sizeof(struct gm_decoder),
+    .linears = GM_DECODER_LINEARS,
+};
+
 /* ---- Gemma 3 ---- */
 
 static const struct gm_field gemma3_text_fields[] = {
@@ -182,7 +264,7 @@ static enum gm_status gemma3_finish(const struct gm_json *doc, const char *path,
                                                       .sliding_window = 4096,                      \
                                                       .use_sliding_window = true,                  \
                                                       .full_interval = 6,                          \
-                                                      .norms = GM_NORMS_AROUND,                    \
+                                                      .names = &gm_norms_around,                   \
                                                       .norms_plus_one = true,                      \
                                                       .qk_norm = GM_QK_NORM_HEAD,                  \
                                                       .has_padding = true,                         \
@@ -206,8 +288,7 @@ static const struct gm_field gemma3_fields[] = {
 static const struct gm_decoder_kind gemma3 = {GEMMA3, GM_DECODER_OUTER_FIELDS(gemma3_fields)};
 const struct gm_model_family gm_family_gemma3 = {
     GM_DECODER_FAMILY("gemma3", &gemma3, "model.language_model."),
-    .tower =
-        "vision_tower.|multi_modal_projector.|model.vision_tower.|model.multi_modal_projector.",
+    .tower = LLAVA_TOWER,
     .config_bytes = sizeof(struct gm_decoder),
     .linears = GM_DECODER_LINEARS,
 };
@@ -245,7 +326,7 @@ FAMILY(phi3, "qkv_proj|o_proj|gate_up_proj|down_proj");
 /* ---- OLMo 2 and 3 ---- */
 
 #define OLMO                                                                                       \
-    .rms_norm_eps = 1e-5, .norms = GM_NORMS_AFTER, .qk_norm = GM_QK_NORM_WHOLE,                    \
+    .rms_norm_eps = 1e-5, .names = &gm_norms_after, .qk_norm = GM_QK_NORM_WHOLE,                   \
     .has_padding = true, .padding = 1
 
 static const struct gm_field olmo2_fields[] = {SHARED, FLAG(attention_bias)};

@@ -17,7 +17,7 @@ struct gm_model_family {    /* static const; every function is mandatory */
     enum gm_status (*describe)(struct gm_model *model, struct gm_error *err);
     gm_value (*forward)(const struct gm_net *net, gm_value x);
 
-    const struct gm_decoder_kind *decoder; /* NULL: the family has a forward pass of its own */
+    const struct gm_decoder_kind *decoder; /* what gm_decoder_parse reads it as, or NULL */
 
     /* What files of others may hold; NULL where there is nothing of the kind. */
     const char *prefix;          /* of most names, left out in files of the bare model */
@@ -35,6 +35,9 @@ struct gm_model_family {    /* static const; every function is mandatory */
 extern const struct gm_model_family gm_family_gpt2;
 extern const struct gm_model_family gm_family_llama;
 extern const struct gm_model_family gm_family_mistral;
+extern const struct gm_model_family gm_family_ministral3;
+extern const struct gm_model_family gm_family_mistral3;
+extern const struct gm_model_family gm_family_lfm2;
 extern const struct gm_model_family gm_family_qwen2;
 extern const struct gm_model_family gm_family_qwen3;
 extern const struct gm_model_family gm_family_qwen3_5;
@@ -59,6 +62,11 @@ extern const struct gm_model_family gm_family_convnet;
 
 /* By the config's "model_type"; NULL: there is none. */
 const struct gm_model_family *gm_model_family_of(const struct gm_json *doc);
+
+/* Refuses the "model_type" of the object at `path`, which is "" or "text_config". The message names
+   the nearest model that works, or else the `expected` types. */
+enum gm_status gm_model_type_refuse(const struct gm_json *doc, const char *path,
+                                    const char *expected, struct gm_error *err) GM_MUST_USE;
 
 /* How a parameter starts, and whether weight decay shrinks it. */
 struct gm_param_init {
@@ -144,6 +152,12 @@ gm_value gm_net_cols(const struct gm_net *net, gm_value x, uint64_t start, uint6
    shared, the operation itself runs on the rows, and its other outputs are out of reach. */
 gm_value gm_net_mix(const struct gm_net *net, enum gm_op op, uint32_t token_inputs,
                     uint32_t input_count, const gm_value *inputs, const uint64_t *attrs);
+
+/* Each token's position in its sample, as gm_net_mix's operations take it: u32 (B, T). They clear
+   their state where it is 0. */
+gm_value gm_net_offsets(const struct gm_net *net, uint64_t batch, uint64_t seq);
+/* No sequence is longer than this, its past included. */
+uint64_t gm_net_length(const struct gm_net *net, uint64_t seq);
 
 /* The first key that each query sees, which hides other samples and what lies beyond a window of so
    many keys (0: none). NONE, and no node, if nothing is hidden at this length. */

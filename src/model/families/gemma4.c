@@ -152,7 +152,7 @@ static enum gm_status layers_read(const struct gm_json *doc, const char *path, s
     .num_attention_heads = 8, .num_key_value_heads = 4, .head_dim = 256, .full_interval = 6,       \
     .hidden_act = GM_ACTIVATION_GELU_TANH, .attention_multiplier = 1, .use_sliding_window = true,  \
     .rope = {.type = GM_ROTARY_PROPORTIONAL, .rope_theta = 1e6, .partial_rotary_factor = 0.25},    \
-    .sliding_rope.rope_theta = 1e4, .norms = GM_NORMS_AROUND, .qk_norm = GM_QK_NORM_HEAD,          \
+    .sliding_rope.rope_theta = 1e4, .names = &gm_norms_around, .qk_norm = GM_QK_NORM_HEAD,         \
     .value_norm = true, .layer_scalar = true, .norm_topk_prob = true, .has_padding = true,         \
     .tie_word_embeddings = true
 #define GEMMA4                                                                                     \

@@ -216,6 +216,18 @@ gm_value gm_net_mix(const struct gm_net *net, enum gm_op op, uint32_t token_inpu
     return gather(net, gm_net_node(net, op, input_count, spread, attrs), net->rows->origins);
 }
 
+gm_value gm_net_offsets(const struct gm_net *net, uint64_t batch, uint64_t seq)
+{
+    const uint64_t dims[2] = {batch, seq};
+    if (net->positions != GM_VALUE_NONE)
+        return gm_net_reshape(net, net->positions, 2, dims);
+    if (net->rows != NULL)
+        return net->rows->offsets;
+    if (net->offsets != GM_VALUE_NONE)
+        return net->offsets;
+    return gm_builder_node(net->builder, GM_OP_IOTA, 0, NULL, &seq, 2, dims);
+}
+
 /* Rows of keys that the layers with attention keep. */
 static uint64_t past_room(const struct gm_net *net)
 {
@@ -227,11 +239,18 @@ static uint64_t past_room(const struct gm_net *net)
     return 0;
 }
 
+uint64_t gm_net_length(const struct gm_net *net, uint64_t seq)
+{
+    if (net->cache != NULL)
+        return net->cache->keys;
+    return seq + (net->past != NULL ? past_room(net) : 0);
+}
+
 gm_value gm_net_first_keys(const struct gm_net *net, uint64_t batch, uint64_t seq, uint64_t window)
 {
     if (net->cache != NULL)
         return GM_VALUE_NONE;
-    const uint64_t keys = seq + (net->past != NULL ? past_room(net) : 0);
+    const uint64_t keys = gm_net_length(net, seq);
     gm_value offsets = net->rows != NULL ? net->rows->reaches : net->offsets;
     window = keys > window ? window : 0;
     if (offsets == GM_VALUE_NONE && window == 0)

@@ -77,19 +77,6 @@ static gm_value unary(const struct delta *d, enum gm_op op, gm_value x)
     return gm_net_node(d->net, op, 1, &x, NULL);
 }
 
-/* Each token's position in its sample, u32 (B, T). State is cleared where that is 0. */
-static gm_value offsets_of(const struct delta *d)
-{
-    const uint64_t dims[2] = {d->batch, d->seq};
-    if (d->net->positions != GM_VALUE_NONE)
-        return gm_net_reshape(d->net, d->net->positions, 2, dims);
-    if (d->net->rows != NULL)
-        return d->net->rows->offsets;
-    if (d->net->offsets != GM_VALUE_NONE)
-        return d->net->offsets;
-    return gm_builder_node(d->net->builder, GM_OP_IOTA, 0, NULL, &d->seq, 2, dims);
-}
-
 /* The RMS norm of each head of x (B, T, heads * size). */
 static gm_value heads_norm(const struct delta *d, gm_value x, uint64_t heads, uint64_t size,
                            gm_value w, double eps)
@@ -139,7 +126,7 @@ static gm_value delta_forward(const struct gm_net *net, gm_value x, unsigned lay
     const uint64_t heads[2] = {c->linear_num_value_heads, c->linear_num_key_heads};
     const bool goes_on = net->past != NULL;
     const struct gm_kept past = goes_on ? net->past[layer] : (struct gm_kept){0};
-    const gm_value offsets = offsets_of(&d);
+    const gm_value offsets = gm_net_offsets(net, d.batch, d.seq);
     const gm_value mixed = linear(&d, x, "linear_attn.in_proj_qkv");
     const gm_value conv =
         gm_net_mix(net, GM_OP_CAUSAL_CONV, 1, 3 + goes_on,
@@ -159,7 +146,7 @@ static gm_value delta_forward(const struct gm_net *net, gm_value x, unsigned lay
     return linear(&d, gm_net_mul(net, normal, gate), "linear_attn.out_proj");
 }
 
-static const struct gm_mixer delta_mixer = {delta_describe, delta_forward};
+static const struct gm_mixer delta_mixer = {"linear_attention", delta_describe, delta_forward};
 
 /* ---- the config ---- */
 

@@ -1,5 +1,7 @@
 #include "model/families/rotary.h"
 
+enum { QUERY_LENGTHS_MAX = 1024 }; /* each takes a node */
+
 uint64_t gm_rotary_steady_positions(const struct gm_rotary *rotary, uint64_t positions)
 {
     const uint64_t original = rotary->original_max_position_embeddings;
@@ -127,6 +129,43 @@ struct gm_rotary_tables gm_rotary_tables(const struct gm_net *net, const struct 
     /* Generation stays within the model's kept_positions, whatever its padding. */
     const bool beyond = net->now == NULL && gm_rotary_steady_positions(r, longest) < longest;
     return tables_by_pair(net, positions, r, r->divisors[beyond]);
+}
+
+/* The factor of the queries at each of the first `count` positions or more, as a column. */
+static gm_value query_factors(const struct gm_net *net, const struct gm_rotary *r, uint64_t count)
+{
+    gm_value runs[QUERY_LENGTHS_MAX] = {0};
+    const uint64_t original = r->original_max_position_embeddings;
+    const uint64_t lengths = (count + original - 1) / original;
+    if (lengths > QUERY_LENGTHS_MAX) {
+        gm_builder_fail(net->builder, GM_LIMIT,
+                        "with llama_4_scaling_beta, a row has at most %d times "
+                        "original_max_position_embeddings tokens",
+                        QUERY_LENGTHS_MAX);
+        return GM_VALUE_NONE;
+    }
+    for (uint64_t i = 0; i < lengths; i++)
+        runs[i] = gm_net_fill(net, gm_rotary_query_factor(r, i), 2, (uint64_t[]){1, original});
+    const gm_value row = columns_join(net, runs, (uint32_t)lengths);
+    return gm_net_reshape(net, row, 2, (uint64_t[]){lengths * original, 1});
+}
+
+/* A rotation is linear in its tables, so they carry the factor for all layers. Within the original
+   length it is exactly 1, and a token has the same bits in programs with and without it. */
+struct gm_rotary_tables gm_rotary_query_tables(const struct gm_net *net,
+                                               const struct gm_rotary *rotary,
+                                               const struct gm_rotary_tables *keys, uint64_t batch,
+                                               uint64_t seq)
+{
+    struct gm_rotary_tables tables = *keys;
+    const uint64_t count = gm_net_length(net, seq);
+    if (rotary->llama_4_scaling_beta == 0 || count <= rotary->original_max_position_embeddings)
+        return tables;
+    const gm_value column = query_factors(net, rotary, count);
+    const gm_value factors = gm_net_embedding(net, column, positions_of(net, batch, seq));
+    tables.cos = gm_net_node(net, GM_OP_WEIGHTED_SUM, 2, (gm_value[]){keys->cos, factors}, NULL);
+    tables.sin = gm_net_node(net, GM_OP_WEIGHTED_SUM, 2, (gm_value[]){keys->sin, factors}, NULL);
+    return tables;
 }
 
 /* x (B, T, n). Packed rows have positions of their own, so they are rotated as one long row. */

@@ -20,11 +20,13 @@ struct gm_rotary {
     uint32_t type;
     double rope_theta, factor, low_freq_factor, high_freq_factor;
     double attention_factor, beta_fast, beta_slow, mscale, mscale_all_dim;
+    double llama_4_scaling_beta;
     uint64_t original_max_position_embeddings;
     /* Before the config is read, 0 says that the family rotates whole heads. */
     double partial_rotary_factor;
     uint64_t outer_original; /* the original length beside these settings, which goes first */
     bool phi3;               /* "yarn" means LongRoPE */
+    bool scales_queries;     /* the family reads llama_4_scaling_beta */
 
     uint64_t dim; /* so many elements at the start of each head are rotated */
     /* YaRN and LongRoPE: the reciprocal of each pair's frequency; [1] is LongRoPE's for sequences
@@ -40,6 +42,9 @@ enum gm_status gm_rotary_read(const struct gm_json *doc, const json_t *node, con
 /* Up to which length, of `positions`, a longer sequence leaves the angles of its start alone. */
 uint64_t gm_rotary_steady_positions(const struct gm_rotary *rotary, uint64_t positions);
 
+/* The factor of queries that have so many times the original length before them. */
+double gm_rotary_query_factor(const struct gm_rotary *rotary, uint64_t lengths);
+
 struct gm_rotary_tables {
     gm_value cos, sin; /* (T, dim / 2); packed: (B * T, dim / 2) */
     uint64_t dim;
@@ -47,6 +52,12 @@ struct gm_rotary_tables {
 
 struct gm_rotary_tables gm_rotary_tables(const struct gm_net *net, const struct gm_rotary *rotary,
                                          uint64_t batch, uint64_t seq);
+/* The tables for queries. They are those for `keys`, unless llama_4_scaling_beta lengthens the
+   queries beyond the original length. */
+struct gm_rotary_tables gm_rotary_query_tables(const struct gm_net *net,
+                                               const struct gm_rotary *rotary,
+                                               const struct gm_rotary_tables *keys, uint64_t batch,
+                                               uint64_t seq);
 /* x (B, T, heads * head_dim) */
 gm_value gm_rotary_apply(const struct gm_net *net, const struct gm_rotary_tables *tables,
                          gm_value x, uint64_t head_dim);

@@ -53,11 +53,20 @@ static const struct gm_field fields[] = {
     GM_UNUSED_SAYING("attn_factor", "1",
                      "vLLM and llama.cpp multiply YaRN's scale by it, so to train for them, set "
                      "\"attention_factor\" beside it to that product"),
+    /* The rest is only for families that scale their queries. */
+    REAL(llama_4_scaling_beta, 0, 1e3),
+    GM_IGNORED("max_position_embeddings"),
 };
+enum { FIELDS = sizeof fields / sizeof *fields, USUAL_FIELDS = FIELDS - 2 };
 
 static double ln(double x)
 {
     return (double)gm_f32_log((float)x);
+}
+
+double gm_rotary_query_factor(const struct gm_rotary *rotary, uint64_t lengths)
+{
+    return 1 + (rotary->llama_4_scaling_beta * ln(1 + (double)lengths));
 }
 
 /* The reciprocal of the pair's frequency before any scaling. */
@@ -127,6 +136,8 @@ static enum gm_status longrope_fill(const struct gm_json *doc, const char *path,
 /* The first field that the type needs and does not have, or NULL. */
 static const char *missing_find(const struct gm_rotary *r)
 {
+    if (r->llama_4_scaling_beta != 0 && r->original_max_position_embeddings == 0)
+        return "original_max_position_embeddings";
     if (r->type == GM_ROTARY_DEFAULT || r->type == GM_ROTARY_LONGROPE ||
         r->type == GM_ROTARY_PROPORTIONAL)
         return NULL;
@@ -198,7 +209,8 @@ enum gm_status gm_rotary_read(const struct gm_json *doc, const json_t *node, con
         return dim_take(doc, path, head_dim, partial, rotary, err);
     struct reading reading = {.r = *rotary, .truncate = true};
     struct gm_rotary *r = &reading.r;
-    GM_TRY(gm_json_read(doc, node, path, fields, sizeof fields / sizeof *fields, &reading, err));
+    GM_TRY(gm_json_read(doc, node, path, fields, r->scales_queries ? FIELDS : USUAL_FIELDS,
+                        &reading, err));
     if (r->type == TYPE_SU || (r->type == GM_ROTARY_YARN && r->phi3))
         r->type = GM_ROTARY_LONGROPE;
     GM_TRY(dim_take(doc, path, head_dim, partial, r, err));
