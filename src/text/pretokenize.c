@@ -41,8 +41,16 @@ static const struct rule {
                                true, false, 1, true, true},
 };
 
+/* Newer tokenizers of LFM2.5 write Llama 3's rule in this way. */
+static const char llama3_short[] = "'(?i:[sdmt]|ll|ve|re)|" LEAD "\\p{L}+|\\p{N}{1,3}|"
+                                   " ?[^\\s\\p{L}\\p{N}]+[\\r\\n]*|\\s*[\\r\\n]|\\s+(?!\\S)|\\s";
+
 bool gm_pretokenize_find(const char *regex, enum gm_pretokenize *out)
 {
+    if (strcmp(regex, llama3_short) == 0) {
+        *out = GM_PRETOKENIZE_LLAMA3;
+        return true;
+    }
     for (size_t i = 0; i < sizeof rules / sizeof *rules; i++) {
         if (rules[i].regex == NULL || strcmp(rules[i].regex, regex) != 0)
             continue;

@@ -31,6 +31,8 @@ EXPRESSIONS = {
     r"|\p{N}| ?[^\s\p{L}\p{N}]+[\r\n/]*",
     "qwen3_5": ENDINGS + "|" + LEAD + r"[\p{L}\p{M}]+|\p{N}| ?[^\s\p{L}\p{M}\p{N}]+[\r\n]*",
 }
+LFM2_5 = rf"'(?i:[sdmt]|ll|ve|re)|{LEAD}\p{{L}}+|\p{{N}}{{1,3}}| ?[^\s\p{{L}}\p{{N}}]+[\r\n]*"
+LFM2_5 += r"|\s*[\r\n]|\s+(?!\S)|\s"
 
 
 def family(name, merges=()):
@@ -69,6 +71,8 @@ def published():
         else:
             split.update(behavior="Removed", invert=True)
         file["decoder"] = file["pre_tokenizer"]["pretokenizers"][1]
+    files["lfm2_5"] = json.loads(json.dumps(files["cl100k"]))
+    files["lfm2_5"]["pre_tokenizer"]["pretokenizers"][0]["pattern"]["Regex"] = LFM2_5
     replace = {"type": "Replace", "pattern": {"String": " "}, "content": MARK}
     back = {"type": "Replace", "pattern": {"String": MARK}, "content": " "}
     decoder = {"type": "Sequence", "decoders": [back, {"type": "ByteFallback"}, {"type": "Fuse"}]}

@@ -17,6 +17,7 @@ from transformers import AutoTokenizer, TokenizersBackend
 
 IM = ["<|im_end|>", "<|endoftext|>", "<|im_start|>"]
 PHI = ["<|end|>", "<|endoftext|>", "<|user|>", "<|assistant|>", "<|system|>"]
+MISTRAL = ["[INST]", "</s>", "[/INST]", "[SYSTEM_PROMPT]", "[/SYSTEM_PROMPT]", "<s>"]
 # template, tokenizer, added tokens (the end of a turn, the end of a text, others), their flags
 FAMILIES = [
     ("gemma3", "gemma", ["<end_of_turn>", "<eos>", "<start_of_turn>", "<bos>"], []),
@@ -27,6 +28,9 @@ FAMILIES = [
     ("olmo3_instruct", "cl100k", IM, []),
     ("qwen3_5_think", "qwen3_5", [*IM, "<think>", "</think>"], []),
     ("qwen3_5_nothink", "qwen3_5", [*IM, "<think>", "</think>"], []),
+    ("lfm2", "cl100k", [*IM, "<|startoftext|>"], []),
+    ("lfm2_2_5", "lfm2_5", [*IM, "<|startoftext|>"], []),
+    ("mistral_medium_3_5", "tekken", MISTRAL, []),
 ]
 ASKED = ["Is QUESTION's the light on?", " QUESTION two\n"]
 ANSWERS = ["It's on: 1234 水.", "No,  <b> </b> it isn't"]
@@ -83,6 +87,7 @@ def main(program, folder, *models):
     for template, kind, names, flags in FAMILIES:
         model_write(pathlib.Path(folder), template, kind, names, flags)
         ends = names[:2] if template == "olmo3_instruct" else names[:1]
+        ends = ["</s>"] if names is MISTRAL else ends
         found[template] = list(faults(program, folder, ends))
     for name, each in found.items():
         print(f"{name}: {each or 'the same'}")
