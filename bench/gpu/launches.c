@@ -1,5 +1,6 @@
 /* Lists the launches of one program of an 8B QLoRA job for bench/gpu/count, one JSON object on each
-   line. The last line has what the simulator expects of the trace. Nothing runs. */
+   line. The last line has what the simulator expects of the trace, and the copies to and from host
+   memory. Nothing runs. */
 #include <inttypes.h>
 #include <math.h>
 #include <stdio.h>
@@ -7,6 +8,8 @@
 #include <string.h>
 
 #include "../../tests/cuda/traffic.h"
+#include "backend/transfers.h"
+#include "base/mem.h"
 #include "core/profile.h"
 #include "hw/shape.h"
 #include "model/programs/train_programs.h"
@@ -17,10 +20,24 @@
 static void launch_print(const struct traffic_launch *launch)
 {
     printf("{\"kernel\": \"%s\", \"root\": %s, \"aside\": %s, \"bytes\": %" PRIu64
-           ", \"hashed_bytes\": %" PRIu64 ", \"flops\": %" PRIu64 "}\n",
+           ", \"hashed_bytes\": %" PRIu64 ", \"flops\": %" PRIu64 ", \"node\": %u}\n",
            gm_kernel_name(launch->step->kernel), launch->step->root ? "true" : "false",
            launch->step->aside ? "true" : "false", launch->bytes, launch->hashed_bytes,
-           launch->flops);
+           launch->flops, launch->step->node);
+}
+
+static void transfers_print(const struct gm_plan *plan)
+{
+    struct gm_transfer_step *transfers;
+    uint32_t count;
+    if (gm_transfers_find(plan, &transfers, &count) != GM_OK)
+        abort();
+    printf("\"host_bytes\": %" PRIu64 ", \"transfers\": [", plan->host_bytes);
+    for (uint32_t i = 0; i < count; i++)
+        printf("%s{\"bytes\": %" PRIu64 ", \"start\": %u, \"due\": %u}", i > 0 ? ", " : "",
+               transfers[i].size_bytes, transfers[i].start, transfers[i].due);
+    printf("]");
+    gm_mem_free(transfers);
 }
 
 /* `text` is ROWS,LENGTH,HEAD,DISTINCT. */
@@ -82,23 +99,28 @@ int main(int argc, char **argv)
     struct gm_program *program;
     if (argc != 6 || !gm_profile_find(argv[1], &profile) ||
         program_make(argv[4], argv[5], profile, &program) != GM_OK) {
-        (void)fputs("usage: bench_launches PROFILE untraced|traced|audited GB "
+        (void)fputs("usage: bench_launches PROFILE untraced|traced|audited GB[,HOST_GB] "
                     "gradient|packed|reduction|update|decoding SIZE\n",
                     stderr);
         return 2;
     }
-    const uint64_t card_bytes = strtoull(argv[3], NULL, 10) * 1000000000;
+    char *rest;
+    struct gm_plan_limits limits = {.device_bytes = (uint64_t)(strtod(argv[3], &rest) * 1e9)};
+    if (*rest == ',')
+        limits.host_bytes = (uint64_t)(strtod(rest + 1, NULL) * 1e9);
     const enum gm_trace trace = strcmp(argv[2], "untraced") == 0 ? GM_TRACE_NONE : GM_TRACE_ROOTS;
     const struct traffic_options options = {strcmp(argv[2], "audited") == 0, launch_print};
     const struct gm_tuning tuning = traffic_tuning(profile);
     uint64_t needed_bytes;
-    struct gm_plan *plan = traffic_plan(program, profile, trace, card_bytes, &needed_bytes);
+    struct gm_plan *plan = traffic_plan(program, profile, trace, limits, &needed_bytes);
     const struct traffic all = traffic_of(plan, &tuning, &options);
     printf("{\"launches\": %" PRIu64 ", \"bytes\": %" PRIu64
            ", \"simulated_trace_ms\": %.1f, \"paid_flops\": %" PRIu64
-           ", \"gathered_bytes\": %.0f}\n",
+           ", \"gathered_bytes\": %.0f, ",
            all.launches, all.bytes, gm_speed_task_ms(INFINITY, 0, gm_speed_traced_bytes(program)),
            gm_program_flops(program), gm_speed_gathered_bytes(program));
+    transfers_print(plan);
+    puts("}");
     gm_plan_free(plan);
     gm_program_free(program);
     return 0;

@@ -87,9 +87,9 @@ Test(cuda_traffic, steps_fit_are_fused_and_move_no_more_than_was_recorded)
         const uint64_t limit_bytes = (STEPS[i].card_gb - 1) * 1000 * MB;
         uint64_t needed_bytes;
         struct gm_program *program = shape_program(STEPS[i].shape);
-        struct gm_plan *plan =
-            traffic_plan(program, STEPS[i].int8 ? GM_PROFILE_INT8 : GM_PROFILE_TENSOR24,
-                         STEPS[i].trace, limit_bytes, &needed_bytes);
+        struct gm_plan *plan = traffic_plan(
+            program, STEPS[i].int8 ? GM_PROFILE_INT8 : GM_PROFILE_TENSOR24, STEPS[i].trace,
+            (struct gm_plan_limits){.device_bytes = limit_bytes}, &needed_bytes);
         const struct traffic t = traffic_of(plan, &tuning, &(struct traffic_options){0});
         (void)fprintf(stderr, "%s%s, %u GB: %u MB moved, %u launches, %u MB of memory\n",
                       STEPS[i].name, STEPS[i].trace == GM_TRACE_NONE ? "" : ", traced",

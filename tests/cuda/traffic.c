@@ -382,7 +382,8 @@ static uint64_t card_overhead_bytes(const struct gm_device *device, const struct
 }
 
 struct gm_plan *traffic_plan(struct gm_program *program, enum gm_profile profile,
-                             enum gm_trace trace, uint64_t limit_bytes, uint64_t *needed_bytes)
+                             enum gm_trace trace, struct gm_plan_limits limits,
+                             uint64_t *needed_bytes)
 {
     static const struct gm_device_ops ops = {.info = card_info,
                                              .overhead_bytes = card_overhead_bytes,
@@ -391,7 +392,7 @@ struct gm_plan *traffic_plan(struct gm_program *program, enum gm_profile profile
     struct gm_plan *plan;
     struct gm_exec_memory memory;
     gm_program_profile_set(program, profile);
-    if (gm_exec_plan(&card, program, profile, trace, limit_bytes, &plan, &memory, NULL) != GM_OK)
+    if (gm_exec_plan_within(&card, program, profile, trace, limits, &plan, &memory, NULL) != GM_OK)
         abort();
     *needed_bytes = gm_exec_device_bytes(memory);
     return plan;

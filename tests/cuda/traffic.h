@@ -30,6 +30,7 @@ struct traffic traffic_of(const struct gm_plan *plan, const struct gm_tuning *tu
 struct gm_tuning traffic_tuning(enum gm_profile profile);
 /* The plan that such a card makes in so much memory, or the nearest to it. */
 struct gm_plan *traffic_plan(struct gm_program *program, enum gm_profile profile,
-                             enum gm_trace trace, uint64_t limit_bytes, uint64_t *needed_bytes);
+                             enum gm_trace trace, struct gm_plan_limits limits,
+                             uint64_t *needed_bytes);
 
 #endif

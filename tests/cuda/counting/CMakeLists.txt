@@ -7,7 +7,8 @@ target_include_directories(counting_cuda PRIVATE $<TARGET_PROPERTY:gm_cuda,INTER
 
 gm_program(NAME cuda_host_steps SOURCES host_steps.c ../image_fake.c
   DEPENDS gm_segment_engine gm_cuda gm_registry counting_cuda)
-foreach(name gm_plan_nearest gm_task_source_tensor gm_exec_run gm_executor_run gm_executor_get gm_executor_put)
+foreach(name gm_plan_nearest gm_task_source_tensor gm_exec_run gm_executor_run gm_executor_get gm_executor_put
+    memset)
   target_link_options(cuda_host_steps PRIVATE LINKER:--wrap=${name})
 endforeach()
 

@@ -28,6 +28,7 @@ struct counting_card {
     uint64_t asked_bytes; /* the same without the rounding */
     uint64_t graph_bytes;
     struct counting_calls calls;
+    const void *untouched; /* the last pinned block, which holds zeros; the test may forget it */
 };
 
 /* The cards that are given memory exist. */

@@ -250,7 +250,7 @@ unsigned cuMemFree_v2(uint64_t address)
 unsigned cuMemAllocHost_v2(void **pinned, size_t size_bytes)
 {
     context->card.calls.allocations++;
-    *pinned = calloc(size_bytes, 1);
+    context->card.untouched = *pinned = calloc(size_bytes, 1);
     return *pinned != NULL ? GM_CUDA_SUCCESS : GM_CUDA_ERROR_OUT_OF_MEMORY;
 }
 

@@ -178,6 +178,18 @@ WRAP(gm_executor_put)
     gm_executor_release(executor, root, &tensor->desc);
     return GM_OK;
 }
+
+__typeof__(memset) __real_memset, __wrap_memset;
+
+/* The backend clears pinned memory. Gigabytes of it cost nothing while their pages stay untouched.
+ */
+void *__wrap_memset(void *target, int byte, size_t size_bytes)
+{
+    if (size_bytes < 1 << 20 || byte != 0 || target != counting_current()->untouched)
+        return __real_memset(target, byte, size_bytes);
+    counting_current()->untouched = NULL;
+    return target;
+}
 /* NOLINTEND(bugprone-reserved-identifier,cert-dcl37-c,cert-dcl51-cpp) */
 
 /* ---- the job ---- */

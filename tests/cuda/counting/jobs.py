@@ -13,9 +13,14 @@ MODELS = {
     "qwen3-moe": {"model_type": "qwen3_moe", "vocab_size": 151936, "hidden_size": 2048, "intermediate_size": 6144, "num_hidden_layers": 48,
                   "head_dim": 128, "num_attention_heads": 32, "num_key_value_heads": 4, "num_experts": 128, "num_experts_per_tok": 8,
                   "moe_intermediate_size": 768},
+    "ministral3": {"model_type": "ministral3", "vocab_size": 131072, "hidden_size": 4096, "intermediate_size": 14336, "num_hidden_layers": 34,
+                   "num_attention_heads": 32, "rope_parameters": {"rope_type": "yarn", "rope_theta": 1e6, "factor": 16, "llama_4_scaling_beta": 0.1,
+                                                                  "original_max_position_embeddings": 16384}},
+    "lfm2": {"model_type": "lfm2", "vocab_size": 65536, "hidden_size": 2048, "intermediate_size": 10752, "block_auto_adjust_ff_dim": False,
+             "num_hidden_layers": 30, "num_attention_heads": 32, "full_attn_idxs": [2, 5, 9, 13, 17, 21, 24, 27]},
 }
 PROFILES = {"f32": "exact-f32/1", "bf16": "tensor24/2", "int8": "int8/1"}
-FREE_MIB = {8: 7700, 12: 11700, 16: 14900, 24: 23800}
+FREE_MIB = {4: 3700, 6: 5700, 8: 7700, 12: 11700, 16: 14900, 24: 23800}
 EVAL_EVERY = 4
 
 

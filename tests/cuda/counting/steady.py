@@ -14,8 +14,13 @@ CASES = {
         Job("train", 16, 8, 2048, "int8"),
         Job("segments", 16, 1, 2048, "int8"),
         Job("train", 12, 2, 1024, cards=2),
+        Job("train", 4, 1, 2048),
     ],
     "others": [
+        Job("train", 4, 8, 2048),
+        Job("train", 6, 1, 2048),
+        Job("segments", 4, 1, 2048),
+        Job("segments", 6, 1, 2048),
         Job("train", 8, 1, 2048),
         Job("train", 8, 8, 2048, "f32"),
         Job("train", 12, 48, 1024),
@@ -30,6 +35,8 @@ CASES = {
         Job("grpo", 16, 8, 1024, "f32"),
         Job("grpo", 24, 48, 1024, model="qwen3.5"),
         Job("grpo", 24, 8, 1024, model="qwen3-moe"),
+        Job("grpo", 12, 8, 1024, model="lfm2"),
+        Job("train", 24, 1, 20480, model="ministral3"),
         Job("train", 24, 16, 2048, cards=8, times=(300, 0, 0, 0)),
         Job("segments", 12, 8, 2048, cards=4, times=(300, 0, 0, 0)),
         Job("segments", 8, 2, 2048, cards=2),
@@ -41,6 +48,8 @@ CASES = {
 }
 # The first events, and those that must be steady. A segment evaluates by itself.
 EVENTS = {"train": ("esssses", "sess"), "grpo": ("sss", "ss"), "segments": ("s" * 9, "sasssss")}
+# What docs/internals/memory.md promises for small cards, by their size.
+HOST_BYTES_MAX = {4: 7.1e9, 6: 4.7e9}
 RESULT_TENSORS = 450
 GRAPH_BYTES_MAX = 200 << 20  # of one program
 
@@ -62,6 +71,7 @@ def job_check(program, job):
     print(job, plan, *records, sep="\n  ", flush=True)
     assert plan["fits"] and plan["steady"]
     assert plan["broker_fits"] or job.mode != "segments"
+    assert job.card_gb not in HOST_BYTES_MAX or 0 < plan["host_bytes"] <= HOST_BYTES_MAX[job.card_gb]
     steady = records[len(first) * len(records) // len(first + later):]
     if job.cards > 1:
         cards_check(job, plan, steady)
