@@ -1,4 +1,4 @@
-/* What the documents and examples show can be run: every example job with its config, and the job
+/* What the documents and examples show can be run: every example job with its config, and the jobs
    that docs/reference/job-file.md prints. */
 #include "gm_test.h"
 
@@ -32,23 +32,38 @@ Test(examples, every_job_fits_its_model_and_gives_its_programs)
     }
 }
 
-Test(examples, the_documented_job_is_read)
+/* Reads the next block of JSON after `*text`, and moves `*text` behind it. */
+static struct gm_job *next_job(const char **text)
+{
+    struct gm_error err = {0};
+    const char *start = strstr(*text, "```json\n");
+    cr_assert_not_null(start);
+    start += strlen("```json\n");
+    *text = strstr(start, "```");
+    cr_assert_not_null(*text);
+    struct gm_job *job;
+    cr_assert_eq(gm_job_parse("job.json",
+                              (struct gm_bytes){(const uint8_t *)start, (size_t)(*text - start)},
+                              &job, &err),
+                 GM_OK, "%s", err.text);
+    cr_assert_eq(job->version, 3);
+    return job;
+}
+
+Test(examples, the_documented_jobs_are_read)
 {
     struct gm_error err = {0};
     struct gm_buf page;
     gm_buf_init(&page, 1 << 20);
     cr_assert_eq(gm_file_read(GM_SOURCE_FOLDER "/docs/reference/job-file.md", &page, &err), GM_OK);
     gm_buf_append(&page, "", 1);
-    const char *start = strstr((const char *)page.data, "```json\n");
-    cr_assert_not_null(start);
-    start += strlen("```json\n");
-    const char *end = strstr(start, "```");
-    cr_assert_not_null(end);
-    struct gm_job *job;
-    cr_assert_eq(gm_job_parse("job.json",
-                              (struct gm_bytes){(const uint8_t *)start, (size_t)(end - start)},
-                              &job, &err),
-                 GM_OK, "%s", err.text);
+    const char *text = (const char *)page.data;
+
+    struct gm_job *job = next_job(&text);
+    cr_assert(job->adapter.wanted);
+    gm_job_free(job);
+
+    job = next_job(&text);
     cr_assert_str_eq(job->model.weights, "model.safetensors");
     cr_assert_float_eq(job->train.update.schedule.min_lr, 3e-5, 0);
     gm_job_free(job);
