@@ -29,7 +29,7 @@ def test_the_manuals_example_pulls_and_equals_the_command_line(cli, monkeypatch,
         "model": {"base": "HuggingFaceTB/SmolLM2-135M-Instruct"},
         "adapter": {"rank": 16},
         "data": {"path": "rows.jsonl"},
-        "version": 2,
+        "version": 3,
     }
     pathlib.Path("job.json").write_text(json.dumps(by_hand))
     assert cli("train", "job.json", "--out", "by-hand")["params"] == names["run"].params
