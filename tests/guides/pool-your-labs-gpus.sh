@@ -26,7 +26,8 @@ cable() { # HOST NETWORK: the proxy is NETWORK.1, and the host NETWORK.2
 
 printf 'Port 3128\nListen 10.78.2.1\nConnectPort 443\n' >"$dir/tinyproxy.conf"
 ip netns exec $net-proxy tinyproxy -d -c "$dir/tinyproxy.conf" >"$dir/proxy.log" 2>&1 &
-ports() { ip netns exec "$net-$1" ss -Hltn | awk '{ sub(/.*:/, "", $4); print $4 }'; }
+# Other hosts cannot reach the status page, which is on the loopback.
+ports() { ip netns exec "$net-$1" ss -Hltn | awk '$4 !~ /^127[.]/ { sub(/.*:/, "", $4); print $4 }'; }
 listens() { [ -n "$(ports "$1")" ]; }
 until_true listens proxy
 
@@ -50,7 +51,7 @@ offered() { [ "$(be server server && gradmill status --json | grep -c '"worker"'
 reader_follow pool-your-labs-gpus.md -e 's/broker.example.org/10.78.1.2/; s/proxy.example.org/10.78.2.1/' \
     -e 's/^# On the server/be server server/; s/^# On a workstation/be desk office/' \
     -e 's/^# As the \([a-z]*\) team/be \1 office/' \
-    -e '/ >broker.log /a until_true listens server' -e '/ >worker.log /a desk=$!; until_true offered'
+    -e '/ >worker.log /a desk=$!; until_true offered'
 
 [ "$(ports server)" = 443 ] || fail "the server listens at $(ports server)"
 "$gradmill" train "$dir/examples/bytes-gpt/job.json" --out "$dir/alone" >"$dir/alone.log" 2>&1 || fail "training alone failed"
