@@ -1,6 +1,6 @@
 #!/bin/sh
-# Follows docs/guides/fine-tune-a-model.md, with a tiny Llama served under the published model's name. The
-# page's Python block runs too if GM_PYTHON names an interpreter that has PEFT.
+# Follows docs/guides/fine-tune-a-model.md and then buy-training.md, with a tiny Llama served under the published
+# model's name. The first page's Python block runs too if GM_PYTHON names an interpreter that has PEFT.
 command -v python3 >/dev/null || exit 77
 # shellcheck source=tests/guides/reader.sh
 . tests/guides/reader.sh
@@ -29,9 +29,13 @@ ln -s "$sources/examples" examples
 
 provider_offered() { gradmill offers --json | grep -q .; }
 
+reader_follow fine-tune-a-model.md -e 's/^gradmill init Hugging.*/& --set train.steps=24/'
+reader_saw '^The result is better than its base'
+first_page=$page
+
 # shellcheck disable=SC2016 # the reader's shell expands it
 # The tiny model needs a higher price for a task's pay to show.
-reader_follow fine-tune-a-model.md -e "s,tcp://127.0.0.1:7700,$address," -e 's/^gradmill init Hugging.*/& --set train.steps=24/' \
+reader_follow buy-training.md -e "s,tcp://127.0.0.1:7700,$address," \
     -e "s,--hub https://huggingface.co,--hub $HF_ENDPOINT," \
     -e 's/--price 0.02/--price 1000/' -e '/^gradmill submit/i until_true provider_offered' \
     -e '/^kill /i for name in one two; do gradmill account --key $name.key --json | sed -n 1p; done >providers.json'
@@ -51,6 +55,6 @@ if [ -z "${GM_PYTHON:-}" ]; then
     exit 0
 fi
 {
-    awk '/^```/ { inside = $0 == "```python"; next } inside' "$page"
+    awk '/^```/ { inside = $0 == "```python"; next } inside' "$first_page"
     echo 'assert any(p.any() for name, p in model.named_parameters() if "lora_B" in name)'
 } | HF_HUB_OFFLINE=1 "$GM_PYTHON" - || fail "PEFT did not load the trained adapter"

@@ -1,6 +1,7 @@
 #!/bin/sh
 # Follows docs/guides/fine-tune-a-model.md with the published model, in fewer steps: QLoRA, DPO, merge, GGUF.
-# The merged model keeps the preferences in transformers, and llama.cpp answers as Gradmill does.
+# The merged model keeps the preferences in transformers, and with the commands of run-a-result-elsewhere.md,
+# llama.cpp answers as Gradmill does.
 if [ -z "${GM_PYTHON:-}" ] || [ ! -x build-llama/bin/llama-completion ] || [ ! -d build-llama-source ]; then
     echo "SKIPPED: this needs GM_PYTHON and llama.cpp (scripts/install-deps --all-tests)"
     exit 77
@@ -13,9 +14,11 @@ reader_follow fine-tune-a-model.md -e 's/^gradmill init Hugging.*/& --set train.
     -e '/^gradmill merge/q'
 ! grep -q warning "$dir/reader.log" || fail "the guide's commands were warned: $(grep warning "$dir/reader.log")"
 
-"$GM_PYTHON" "$sources/tests/guides/reward_margin.py" keeper-nf4 keeper-dpo keeper-merged pairs.jsonl ||
+"$GM_PYTHON" "$sources/tests/guides/reward_margin.py" keeper-nf4 keeper-dpo merged pairs.jsonl ||
     fail "the merged model has lost the preferences"
 
+page=$sources/docs/guides/run-a-result-elsewhere.md
+mv merged keeper-merged
 ln -s "$sources/build-llama-source" llama.cpp
 ln -s "$(gradmill pull HuggingFaceTB/SmolLM2-135M-Instruct --json | text_field folder)" BASE
 ln -s "$sources/build-llama/bin/llama-completion" "$dir/bin/"
