@@ -37,17 +37,19 @@ HF_ENDPOINT=http://127.0.0.1:$(cat port.txt)
 export HF_ENDPOINT HF_HOME="$dir/home" HF_HUB_OFFLINE=1 no_proxy=127.0.0.1
 
 question="Who are you?"
-sed -n "\\,^gradmill init $model,,/^\`\`\`/p" "$sources/README.md" | sed '$d' >lines.sh
+# This machine trains; tests/guides/train-over-ssh.sh has a host.
+sed -n '/^head -n /,/^```/p' "$sources/README.md" | sed '$d; s/ --ssh [^ ]*//' >lines.sh
 grep -q '^gradmill generate keeper --chat' lines.sh || fail "the README has other lines now"
 echo "$question" | PATH=$dir/bin:$PATH sh -ex lines.sh >readme.log 2>&1 || fail "the README's lines ended with $?"
 diff -r "$published" home/hub/models--*/snapshots/* || fail "the two hubs gave different files"
 alone=$(grep -o 'params  *[0-9a-f]\{64\}' readme.log | tail -n 1 | sed 's/.* //')
 [ -n "$alone" ] || fail "training named no params"
+grep -q '^The result is better than its base' readme.log || fail "eval found no gain"
 tail -n 12 readme.log >&2
 passed "the README's lines"
 
 ours=$("$gradmill" generate keeper --chat --prompt "$question" --temperature 0 --tokens 24)
-theirs=$("$python" "$sources/tests/e2e/readme.py" keeper "$question" "$published" examples/chat/chats.jsonl) ||
+theirs=$("$python" "$sources/tests/e2e/readme.py" keeper "$question" "$published" train.jsonl) ||
     fail "transformers does not take the result"
 [ "$ours" = "$theirs" ] || fail "we answer \"$ours\", and transformers \"$theirs\""
 passed "transformers answers the same: $ours"
