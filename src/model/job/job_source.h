@@ -13,7 +13,7 @@ struct gm_job_source {
     /* Such as "train.epochs=2". A value that is not JSON is a string, and null removes a field. */
     const char *settings[GM_JOB_SETTINGS_MAX];
     /* Resumes a run that an earlier release began, so its files are read as they were then: without
-       the corrections that CHANGELOG.md lists under "Corrected results". */
+       the "Corrected results" of docs/reference/upgrading.md. */
     bool as_released;
     bool uncorrected_prompts; /* the same of a GRPO run's prompts and answers (rollout/prompts.h) */
     bool has_rewards;         /* whoever opens the job can run GRPO */

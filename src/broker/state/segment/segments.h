@@ -203,7 +203,7 @@ struct gm_broker_segmenting {
     uint64_t recalled_mono_ms; /* when another job last took a trusted worker off a replica */
     bool logged;               /* `chosen`, as the log last said */
     uint32_t stalls;           /* segments that came to nothing since the last long one */
-    struct gm_key_public losers[GM_BROKER_KEYS_NOTED];   /* the keys of these, the newest first */
+    struct gm_key_public losers[GM_BROKER_KEYS_NOTED];   /* who ran those segments, newest first */
     struct gm_key_public claimers[GM_BROKER_KEYS_NOTED]; /* new keys that repeated the claim */
     uint32_t claimer_count;
     struct gm_key_public suspect; /* whose steps are rechecked without a proof against it */
