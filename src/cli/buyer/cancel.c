@@ -17,7 +17,7 @@ static bool cancelled_show(struct gm_cli_call *call, const gradmill_record *even
         (void)printf("cancelled %s; %s\n", job,
                      gradmill_record_number(event, "generates") == 1
                          ? "its submit writes the answers so far"
-                         : "gradmill fetch downloads its latest weights");
+                         : "its buyer can get the latest weights with gradmill fetch");
     else
         (void)printf("job %s had already ended (%s)%s\n", job, was,
                      gradmill_record_number(event, "rechecking") == 1 ? "; its recheck is stopped"
