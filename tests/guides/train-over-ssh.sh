@@ -18,6 +18,7 @@ tail -n 20 "$sources/examples/chat/chats.jsonl" >test.jsonl
 guide_commands "$sources/docs/guides/train-over-ssh.md" | sed 's/root@gpu.example.org/box/' >guide.sh
 PATH=$dir/bin:$PATH $inside sh -e guide.sh >last.log 2>&1 </dev/null || fail "a command of the guide ended with $?"
 says '^The result is better than its base'
+says '^Reproduced'
 is_clean box || fail "the host has kept the job"
 
 "$gradmill" train job.json --out alone >alone.log 2>&1 || fail "training alone failed"
