@@ -1,6 +1,6 @@
 /* Migration of a job from one broker to another: which job it is, its step and its state. Its bytes
    are a blob. Submitted in place of the recipe's name they make a broker go on from there;
-   docs/reference/buyer.md has the folder that holds them with all other blobs. */
+   docs/internals/format-move.md has the folder that holds them with all other blobs. */
 #ifndef GM_JOB_MOVE_H
 #define GM_JOB_MOVE_H
 
