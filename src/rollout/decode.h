@@ -38,7 +38,15 @@ struct gm_answer {
     const uint32_t *tokens;
     const float *logprobs; /* These are taken at temperature 1. */
     bool stopped;          /* The last token is an end token. */
+    /* This marks the tokens that were not sampled, such as a tool's result, or is NULL if all
+       were. The first token is always sampled. */
+    const bool *inserted;
 };
+
+static inline bool gm_answer_is_sampled(const struct gm_answer *answer, uint32_t position)
+{
+    return answer->inserted == NULL || !answer->inserted[position];
+}
 
 struct gm_decoding {
     struct gm_device *device;

@@ -33,11 +33,19 @@ double gm_grpo_advantage(const struct gm_rollouts *rollouts, uint32_t number)
     return isnan(reward) ? 0 : (reward - group.mean) / (group.deviation + 1e-4);
 }
 
+static uint32_t sampled_count(const struct gm_answer *answer)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < answer->count; i++)
+        count += gm_answer_is_sampled(answer, i);
+    return count;
+}
+
 struct gm_rollout_metrics gm_rollouts_metrics(const struct gm_rollouts *rollouts)
 {
     double deviations = 0, tokens = 0, truncated = 0;
     for (uint32_t i = 0; i < rollouts->count; i++) {
-        tokens += rollouts->list[i].answer.count;
+        tokens += sampled_count(&rollouts->list[i].answer);
         truncated += !rollouts->list[i].answer.stopped;
         if (i % rollouts->group == 0)
             deviations +=
@@ -68,7 +76,8 @@ static void sample_write(struct gm_grpo_rows *rows, size_t at, const struct gm_r
 {
     for (uint32_t i = 0; i < length_of(rollout); i++) {
         rows->x[at + i] = token_at(rollout, i) | (i == 0 ? GM_TOKEN_BEGINS : 0);
-        if (i + 1 >= rollout->prompt_count) {
+        if (i + 1 >= rollout->prompt_count &&
+            gm_answer_is_sampled(&rollout->answer, i + 1 - rollout->prompt_count)) {
             rows->y[at + i] = token_at(rollout, i + 1);
             rows->weights[at + i] = weight;
         }
@@ -100,8 +109,8 @@ static bool rows_fill(const struct gm_rollouts *rollouts, uint32_t seq, uint32_t
         const struct gm_rollout *rollout = &rollouts->list[i];
         lengths[i] =
             !rollout->masked && gm_grpo_advantage(rollouts, i) != 0 ? length_of(rollout) : 0;
-        all_targets += rollout->masked ? 0 : rollout->answer.count;
-        kept_targets += lengths[i] != 0 ? rollout->answer.count : 0;
+        all_targets += rollout->masked ? 0 : sampled_count(&rollout->answer);
+        kept_targets += lengths[i] != 0 ? sampled_count(&rollout->answer) : 0;
     }
     if (!gm_packing_order(lengths, rollouts->count, seq, order, &placed))
         return false;

@@ -5,9 +5,9 @@
      advantage = (reward - mean of its group) / (standard deviation of its group + 1e-4)
      loss = sum of advantage * token's loss over all answers' tokens / number of those tokens
 
-   The variance divides by n - 1, and the gradient equals that of TRL's default loss. A prompt's
-   tokens are never in the loss. The code is pure, so the same rewards give the same rows
-   anywhere. */
+   The variance divides by n - 1, and the gradient equals that of TRL's default loss. Only sampled
+   tokens are in the loss and in that number, and never a prompt's or those that a tool inserted.
+   The code is pure, so the same rewards give the same rows anywhere. */
 #ifndef GM_ROLLOUT_GRPO_H
 #define GM_ROLLOUT_GRPO_H
 
@@ -33,7 +33,7 @@ struct gm_rollouts {
 struct gm_rollout_metrics {
     float reward;        /* This is the mean, or NaN if no answer has a reward. */
     float reward_std;    /* This is the mean of the groups' standard deviations. */
-    float answer_tokens; /* This is the mean length. */
+    float answer_tokens; /* This is the mean number of sampled tokens. */
     float truncated;     /* This share of the answers has no end token. */
 };
 

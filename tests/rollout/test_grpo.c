@@ -69,6 +69,25 @@ Test(grpo, rows_lack_a_masked_answer_whose_reward_still_counts)
     gm_grpo_rows_fini(&rows);
 }
 
+Test(grpo, rows_have_inserted_tokens_as_inputs_but_not_as_targets)
+{
+    struct gm_rollout list[] = {rollout_of(4, 1), rollout_of(1, 0), rollout_of(4, 5),
+                                rollout_of(3, 5)};
+    const struct gm_rollouts rollouts = {4, 2, list};
+    const uint32_t none = GM_TARGET_NONE;
+    const uint32_t x[] = {7 | GM_TOKEN_BEGINS, 8, 1, 2, 3}, y[] = {none, 1, none, none, 4};
+    const float weight = (float)(0.5 / (sqrt(0.5) + 1e-4) * 3 / 8);
+    struct gm_grpo_rows rows;
+    list[0].answer.inserted = list[2].answer.inserted = (const bool[]){false, true, true, false};
+    cr_assert_eq(gm_grpo_rows_make(&rollouts, 8, 1, &rows, NULL), GM_OK);
+    for (int i = 0; i < 5; i++) {
+        cr_assert(rows.x[i] == x[i] && rows.y[i] == y[i], "%d", i);
+        cr_assert(rows.weights[i] == (y[i] != none ? weight : 0), "%d", i);
+    }
+    gm_grpo_rows_fini(&rows);
+    cr_assert(gm_rollouts_metrics(&rollouts).answer_tokens == 2);
+}
+
 static void batch_expect(const struct gm_rollout_schedule *schedule, uint32_t feed,
                          uint32_t updates, uint32_t validation)
 {
