@@ -233,18 +233,18 @@ static gm_value list_take(struct gm_builder *builder, const struct gm_packed_sha
     return blocks_take(builder, y, block_start(list), shape->head / BLOCK + 1, BLOCK, INT32_MAX);
 }
 
-static gm_value field_add(struct gm_builder *builder, const char *name, uint64_t words)
+static gm_value field_add(struct gm_builder *builder, const char *name, uint64_t rows,
+                          uint64_t cols)
 {
     return gm_builder_input(builder, GM_SOURCE_DATA, name,
-                            gm_tensor_desc_make(GM_DTYPE_U32, 2, (uint64_t[]){1, words}));
+                            gm_tensor_desc_make(GM_DTYPE_U32, 2, (uint64_t[]){rows, cols}));
 }
 
-struct gm_packed_inputs gm_packed_inputs_add(struct gm_builder *builder,
-                                             const struct gm_packed_shape *shape)
+static struct gm_packed_inputs fields_read(struct gm_builder *builder,
+                                           const struct gm_packed_shape *shape, gm_value x,
+                                           gm_value y)
 {
     const uint64_t y_words = gm_packed_y_words(shape);
-    const gm_value x = field_add(builder, "x", gm_packed_x_words(shape));
-    gm_value y = field_add(builder, "y", y_words);
     y = gm_builder_node(builder, GM_OP_RESHAPE, 1, &y, NULL, 1, &y_words);
     struct gm_packed_inputs inputs = {.x = matrix(builder, x, shape->rows, shape->length),
                                       .targets = y,
@@ -269,6 +269,21 @@ struct gm_packed_inputs gm_packed_inputs_add(struct gm_builder *builder,
             matrix(builder, list_take(builder, shape, y, REACHES), shape->rows, shape->length);
     }
     return inputs;
+}
+
+struct gm_packed_inputs gm_packed_inputs_add(struct gm_builder *builder,
+                                             const struct gm_packed_shape *shape)
+{
+    const gm_value x = field_add(builder, "x", 1, gm_packed_x_words(shape));
+    return fields_read(builder, shape, x, field_add(builder, "y", 1, gm_packed_y_words(shape)));
+}
+
+struct gm_packed_inputs gm_packed_blocks_add(struct gm_builder *builder,
+                                             const struct gm_packed_shape *shape)
+{
+    const gm_value x = field_add(builder, "x", gm_packed_x_words(shape) / BLOCK, BLOCK);
+    const gm_value y = field_add(builder, "y", gm_packed_y_words(shape) / BLOCK, BLOCK);
+    return fields_read(builder, shape, x, y);
 }
 
 bool gm_packed_shares_prefixes(const struct gm_program *program)

@@ -71,6 +71,10 @@ struct gm_packed_inputs {
 /* Adds the inputs "x" and "y". Faults stick to the builder. */
 struct gm_packed_inputs gm_packed_inputs_add(struct gm_builder *builder,
                                              const struct gm_packed_shape *shape);
+/* Adds the same inputs of a task that shares prefixes, but in rows of GM_PACKED_BLOCK words, so
+   that fields of different sizes can be slices of one blob. All sizes must be multiples of that. */
+struct gm_packed_inputs gm_packed_blocks_add(struct gm_builder *builder,
+                                             const struct gm_packed_shape *shape);
 /* Whether the program reads a task that shares prefixes. */
 bool gm_packed_shares_prefixes(const struct gm_program *program);
 /* u32 (pairs): the target 0 for each pair that the task has, and no target for the rest. */

@@ -131,38 +131,93 @@ enum gm_status gm_train_packed_program(const struct gm_model *model, const struc
     return loss_finish(&draft, built, outputs, out, err);
 }
 
+static enum gm_status weighted_finish(struct draft *draft, gm_value logits, gm_value targets,
+                                      gm_value weights, const uint64_t dims[static 2],
+                                      double temperature, struct gm_program **out,
+                                      struct gm_error *err)
+{
+    struct gm_builder *builder = draft->builder;
+    const uint64_t factor = gm_attr_from_f32((float)(1 / temperature));
+    if (temperature != 1)
+        logits = gm_builder_node(builder, GM_OP_SCALE, 1, &logits, &factor, 0, NULL);
+    const gm_value losses = gm_builder_node(builder, GM_OP_TOKEN_LOSSES, 2,
+                                            (gm_value[]){logits, targets}, NULL, 0, NULL);
+    gm_value loss = gm_builder_node(builder, GM_OP_RESHAPE, 1, &losses, NULL, 2, dims);
+    loss = gm_builder_node(builder, GM_OP_MUL, 2, (gm_value[]){loss, weights}, NULL, 0, NULL);
+    loss = gm_builder_node(builder, GM_OP_SUM, 1, &loss, NULL, 0, NULL);
+    if (loss == GM_VALUE_NONE)
+        return draft_finish(draft, out, err);
+    gm_builder_output(builder, "loss", loss);
+    gm_builder_output(builder, "count", losses + 1);
+    gradients_output(draft, loss);
+    return draft_finish(draft, out, err);
+}
+
+static gm_value weights_input(struct gm_builder *builder, const uint64_t dims[static 2])
+{
+    return gm_builder_input(builder, GM_SOURCE_DATA, "weights",
+                            gm_tensor_desc_make(GM_DTYPE_F32, 2, dims));
+}
+
 enum gm_status gm_train_weighted_program(const struct gm_model *model, double temperature,
                                          uint64_t batch, uint64_t seq, struct gm_program **out,
                                          struct gm_error *err)
 {
     struct draft draft;
-    const uint64_t dims[] = {batch, seq}, factor = gm_attr_from_f32((float)(1 / temperature));
+    const uint64_t dims[] = {batch, seq};
     GM_TRY(draft_init(&draft, model, err));
     struct gm_builder *builder = draft.builder;
     params_input(&draft);
     gm_value x = gm_builder_input(builder, GM_SOURCE_DATA, "x", gm_model_x_desc(model, batch, seq));
     gm_value y = gm_builder_input(builder, GM_SOURCE_DATA, "y", gm_model_y_desc(model, batch, seq));
-    gm_value weights = gm_builder_input(builder, GM_SOURCE_DATA, "weights",
-                                        gm_tensor_desc_make(GM_DTYPE_F32, 2, dims));
-    gm_value logits = gm_model_forward(model, builder, draft.params, x);
-    if (temperature != 1)
-        logits = gm_builder_node(builder, GM_OP_SCALE, 1, &logits, &factor, 0, NULL);
-    const gm_value losses =
-        gm_builder_node(builder, GM_OP_TOKEN_LOSSES, 2, (gm_value[]){logits, y}, NULL, 0, NULL);
-    gm_value loss = gm_builder_node(builder, GM_OP_RESHAPE, 1, &losses, NULL, 2, dims);
-    loss = gm_builder_node(builder, GM_OP_MUL, 2, (gm_value[]){loss, weights}, NULL, 0, NULL);
-    loss = gm_builder_node(builder, GM_OP_SUM, 1, &loss, NULL, 0, NULL);
-    if (loss == GM_VALUE_NONE)
-        return draft_finish(&draft, out, err);
-    gm_builder_output(builder, "loss", loss);
-    gm_builder_output(builder, "count", losses + 1);
-    gradients_output(&draft, loss);
-    return draft_finish(&draft, out, err);
+    const gm_value weights = weights_input(builder, dims);
+    const gm_value logits = gm_model_forward(model, builder, draft.params, x);
+    return weighted_finish(&draft, logits, y, weights, dims, temperature, out, err);
+}
+
+enum gm_status gm_train_shared_program(const struct gm_model *model, double temperature,
+                                       const struct gm_packed_shape *shape, struct gm_program **out,
+                                       struct gm_error *err)
+{
+    struct draft draft;
+    const uint64_t dims[] = {shape->head / GM_PACKED_BLOCK, GM_PACKED_BLOCK};
+    GM_TRY(draft_init(&draft, model, err));
+    params_input(&draft);
+    const struct gm_packed_inputs data = gm_packed_blocks_add(draft.builder, shape);
+    const gm_value weights = weights_input(draft.builder, dims);
+    const gm_value logits = gm_model_forward_packed(model, draft.builder, draft.params, &data);
+    return weighted_finish(&draft, logits, data.targets, weights, dims, temperature, out, err);
 }
 
 enum gm_status gm_train_rollout_program(const struct gm_model *model,
                                         const struct gm_rollout_sampling *sampling, uint64_t batch,
                                         uint64_t seq, struct gm_program **out, struct gm_error *err)
+{
+    return gm_train_short_rollout_program(model, sampling, batch, seq, seq, out, err);
+}
+
+/* Joins the first `kept` words of `count` rows of a vector, since slice_cols takes no u32 matrix.
+ */
+static gm_value rows_cut(struct gm_builder *builder, gm_value words, uint64_t first, uint64_t count,
+                         uint64_t width, uint64_t kept)
+{
+    enum { PARTS = 8 };
+    const uint64_t each = (count + PARTS - 1) / PARTS;
+    gm_value parts[PARTS];
+    uint32_t part_count = 0;
+    if (count == 1)
+        return gm_builder_node(builder, GM_OP_SLICE_COLS, 1, &words,
+                               (uint64_t[]){first * width, kept}, 0, NULL);
+    for (uint64_t at = 0; at < count; at += each)
+        parts[part_count++] =
+            rows_cut(builder, words, first + at, gm_u64_min(each, count - at), width, kept);
+    return gm_builder_node(builder, GM_OP_CONCAT_COLS, part_count, parts, NULL, 0, NULL);
+}
+
+enum gm_status gm_train_short_rollout_program(const struct gm_model *model,
+                                              const struct gm_rollout_sampling *sampling,
+                                              uint64_t batch, uint64_t seq, uint64_t length,
+                                              struct gm_program **out, struct gm_error *err)
 {
     enum { X, TARGETS, DRAWS, SUMS = 3 };
     struct draft draft;
@@ -172,11 +227,18 @@ enum gm_status gm_train_rollout_program(const struct gm_model *model,
     struct gm_builder *builder = draft.builder;
     const gm_value answers =
         gm_builder_input(builder, GM_SOURCE_TENSOR, "answers",
-                         gm_tensor_desc_make(GM_DTYPE_U32, 1, (uint64_t[]){batch * seq}));
+                         gm_tensor_desc_make(GM_DTYPE_U32, 1, (uint64_t[]){batch * length}));
     params_input(&draft);
-    const gm_value prompts = gm_builder_input(
+    gm_value prompts = gm_builder_input(
         builder, GM_SOURCE_DATA, "prompts",
         gm_tensor_desc_make(GM_DTYPE_U32, 2, (uint64_t[]){batch, GM_PROMPT_HEAD + seq + 1}));
+    if (length < seq) {
+        const uint64_t width = GM_PROMPT_HEAD + seq + 1, count = batch * width;
+        const uint64_t dims[] = {batch, GM_PROMPT_HEAD + length + 1};
+        prompts = gm_builder_node(builder, GM_OP_RESHAPE, 1, &prompts, NULL, 1, &count);
+        prompts = rows_cut(builder, prompts, 0, batch, width, dims[1]);
+        prompts = gm_builder_node(builder, GM_OP_RESHAPE, 1, &prompts, NULL, 2, dims);
+    }
     const gm_value rows = gm_builder_node(builder, GM_OP_ANSWER_ROWS, 2,
                                           (gm_value[]){prompts, answers}, limits, 0, NULL);
     const gm_value logits = gm_model_forward(model, builder, draft.params, rows + X);

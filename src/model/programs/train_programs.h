@@ -45,6 +45,12 @@ enum gm_status gm_train_weighted_program(const struct gm_model *model, double te
                                          uint64_t batch, uint64_t seq, struct gm_program **out,
                                          struct gm_error *err) GM_MUST_USE;
 
+/* The same for a task that shares prefixes. Its inputs are those of gm_packed_blocks_add, and
+   "weights" has an entry for each of its targets, in rows of as many words. */
+enum gm_status gm_train_shared_program(const struct gm_model *model, double temperature,
+                                       const struct gm_packed_shape *shape, struct gm_program **out,
+                                       struct gm_error *err) GM_MUST_USE;
+
 /* Checks answers to `batch` prompts, which are sampled with `seed` and have at most `tokens`.
    inputs: "answers" u32 (batch * seq) (TENSOR), <p>, "prompts" (DATA), both as answer_rows takes
    them; outputs, one for each position: "chosen", which equals "answers" if these are right,
@@ -58,6 +64,13 @@ enum gm_status gm_train_rollout_program(const struct gm_model *model,
                                         const struct gm_rollout_sampling *sampling, uint64_t batch,
                                         uint64_t seq, struct gm_program **out,
                                         struct gm_error *err) GM_MUST_USE;
+
+/* The same on the first `length` positions alone. Only "prompts" keeps its size. */
+enum gm_status gm_train_short_rollout_program(const struct gm_model *model,
+                                              const struct gm_rollout_sampling *sampling,
+                                              uint64_t batch, uint64_t seq, uint64_t length,
+                                              struct gm_program **out,
+                                              struct gm_error *err) GM_MUST_USE;
 
 /* inputs: <p>, "x" (DATA; batch 1 of seq tokens, or one row); output: "logits" f32 (seq, vocab), or
    (1, outputs). */
