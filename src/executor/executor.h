@@ -62,13 +62,19 @@ const struct gm_task_source *gm_executor_source(const struct gm_executor *execut
 void gm_executor_set_alone(struct gm_executor *executor);
 
 /* How a job that runs whole steps divides the device's memory (train/job_memory.h). */
-enum { GM_BUDGET_PROGRAMS = 3 };
+enum { GM_BUDGET_PROGRAMS = 3, GM_BUDGET_VARIANTS_MAX = 20 };
 struct gm_memory_budget {
     uint64_t tensor_bytes; /* of the buffers that are reused from step to step, weights included */
     struct gm_program_budget {
         struct gm_hash name;
         uint64_t device_bytes, offloaded_bytes; /* the limits for its plan */
     } programs[GM_BUDGET_PROGRAMS];
+    /* Each of these programs runs instead of the one at its place, and has the same limits. */
+    uint32_t variant_count;
+    struct gm_budget_variant {
+        struct gm_hash name;
+        uint32_t place;
+    } variants[GM_BUDGET_VARIANTS_MAX];
 };
 /* From now on the named programs are planned within their budgets, whatever else is held, and the
    next tensor may overwrite any that is not held or frozen. NULL ends that. It forgets the last

@@ -152,6 +152,10 @@ const struct gm_program_budget *gm_program_cache_budget(const struct gm_program_
         if (gm_hash_equal(&cache->budget.programs[i].name, name))
             return &cache->budget.programs[i];
     }
+    for (size_t i = 0; cache->has_budget && i < cache->budget.variant_count; i++) {
+        if (gm_hash_equal(&cache->budget.variants[i].name, name))
+            return &cache->budget.programs[cache->budget.variants[i].place];
+    }
     return NULL;
 }
 

@@ -6,7 +6,7 @@
 #include "backend/exec.h"
 #include "executor/executor.h"
 
-enum { GM_PROGRAM_CACHE_COUNT = 16 };
+enum { GM_PROGRAM_CACHE_COUNT = 32 };
 
 struct gm_cached_program {
     struct gm_hash name;
