@@ -398,6 +398,13 @@ static struct plan fed_plan(const struct view *view)
     return plan;
 }
 
+/* The last step may have one rollout task, or in GRPO none. */
+static double least_flops(const struct gm_estimate_job *job)
+{
+    const double step_flops = (double)gm_feed_least_flops(&job->recipe, &job->sizes.cost.fed);
+    return fmax(steps_of(job) - 1, 1.0 / job->recipe.shard_count) * step_flops;
+}
+
 static struct plan plan_make(const struct view *view)
 {
     if (view->job->recipe.fed)
@@ -478,6 +485,8 @@ struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
         rated &= market->devices[i].flops_per_s != 0;
     }
     quote.cost_nano = plan.flops * nano_per_flop;
+    if (job->recipe.tariff == GM_TARIFF_ANSWERS)
+        quote.cost_low_nano = least_flops(job) * nano_per_flop;
     quote.checks_nano = plan.checks_flops * nano_per_flop;
     quote.device_count = plan.device_count;
     quote.in_segments = plan.in_segments;

@@ -67,6 +67,7 @@ struct gm_estimate {
     double checks_nano; /* of that, for replays and replicas */
     /* If the draws of replays, the division of the work or the links turn out badly. */
     double cost_high_nano;
+    double cost_low_nano; /* if every answer ends at once; 0 unless the pay follows the answers */
     uint64_t budget_nano; /* a budget at which the job is not expected to wait */
     /* With the devices to itself, and without the upload of the job; 0: unknown. */
     double seconds;

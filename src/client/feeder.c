@@ -5,6 +5,7 @@
 #include "base/mem.h"
 #include "job/feed.h"
 #include "rollout/prompt_rows.h"
+#include "train/compose/compose_classes.h"
 #include "train/compose/compose_prompts.h"
 #include "trust/blake3/blake3.h"
 
@@ -124,23 +125,6 @@ static enum gm_status upload_read(void *ctx, const struct gm_hash *root, uint64_
     return GM_OK;
 }
 
-static enum gm_status rows_write(const struct gm_recipe *recipe, const struct gm_rollouts *rollouts,
-                                 struct upload *upload, struct gm_error *err)
-{
-    struct gm_buf *bytes = &upload->bytes[ROWS];
-    struct gm_grpo_rows rows;
-    const enum gm_status status = gm_grpo_rows_make(rollouts, recipe->tokens_per_sample,
-                                                    gm_feed_task_rows(recipe), &rows, err);
-    const void *const fields[GM_FEED_ROW_FIELDS] = {rows.x, rows.y, rows.weights};
-    for (size_t i = 0; status == GM_OK && i < GM_FEED_ROW_FIELDS; i++)
-        gm_buf_append(bytes, fields[i],
-                      (size_t)rows.count * recipe->tokens_per_sample * sizeof(uint32_t));
-    upload->feed.shard_count = rows.count / gm_feed_task_rows(recipe);
-    upload->feed.rows = gm_blake3(bytes->data, bytes->size_bytes);
-    gm_grpo_rows_fini(&rows);
-    return status == GM_OK && bytes->status != GM_OK ? no_memory(err) : status;
-}
-
 static enum gm_status prompts_write(const struct gm_composed *composed, uint32_t step,
                                     struct upload *upload, struct gm_error *err)
 {
@@ -177,7 +161,9 @@ static enum gm_status feed_send(const struct gm_feeder *feeder, uint32_t step,
         memcpy(request.feed.after, rewarded->name.bytes, GM_ROOT_BYTES);
     }
     if (rewarded != NULL && gm_feeder_batch(feeder->composed, step - 1).validation == 0) {
-        GM_TRY(rows_write(&feeder->composed->recipe, &rewarded->rollouts, upload, err));
+        GM_TRY(gm_composed_rows_make(feeder->composed, &rewarded->rollouts, &upload->feed,
+                                     &upload->bytes[ROWS], err));
+        upload->feed.rows = gm_blake3(upload->bytes[ROWS].data, upload->bytes[ROWS].size_bytes);
         names[count++] = (struct gm_blob_name){upload->feed.rows, upload->bytes[ROWS].size_bytes};
     }
     if (upload->feed.rollout_count > 0) {

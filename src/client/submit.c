@@ -93,7 +93,14 @@ static void cost_tell(const struct gm_market *market, const struct gm_recipe *re
     const char *currency = market->currency;
     const double nano = quoted->quote.cost_nano, other_nano = quoted->other.cost_nano;
     const bool replicated = recipe->replicate_ppm == GM_PPM;
-    if (quoted->terms.price != 0) {
+    if (quoted->terms.price != 0 && quoted->quote.cost_low_nano > 0) {
+        (void)snprintf(text, sizeof text,
+                       "from %s to about %s, by the lengths of the answers, at today's price of %s "
+                       "per TFLOPS-hour, replays included; what is left of the budget is refunded",
+                       GM_MONEY_ROUNDED(quoted->quote.cost_low_nano, currency),
+                       GM_MONEY_ROUNDED(nano, currency), GM_MONEY(quoted->terms.price, currency));
+        market->tell(market->tell_ctx, text);
+    } else if (quoted->terms.price != 0) {
         (void)snprintf(text, sizeof text,
                        "%s%s at today's price of %s per TFLOPS-hour, replays included; "
                        "what is left of the budget is refunded",
@@ -274,7 +281,7 @@ const char *gm_market_broker_lacks(const struct gm_composed *composed, uint64_t 
         lacks = "version 2 of the job file";
     if (gm_diloco_is_outer(recipe) && (features & GM_FEATURE_DILOCO) == 0)
         lacks = "train.diloco";
-    if (gm_evaluation_task_count(recipe) > 1 && (features & GM_FEATURE_VERSION_3) == 0)
+    if (gm_recipe_needs_version_3(recipe) && (features & GM_FEATURE_VERSION_3) == 0)
         lacks = VERSION_3;
     if (recipe->fed && composed->job != NULL && composed->job->train.early_stopping != 0 &&
         (features & GM_FEATURE_HALT) == 0)

@@ -6,7 +6,6 @@
 #include "data/trading.h"
 
 enum {
-    TASK_TOKENS = 4096,  /* half of it keeps a GPU busy, and all of it lets 8B in NF4 fit 12 GB */
     PADDING_PERCENT = 3, /* a shape with no more is tight */
     HEAD_PERCENT = 5,    /* of the operations, which skipping positions has to save */
     /* Sweeps without progress before a limit is given up. A shape is chosen with little patience,
@@ -15,12 +14,8 @@ enum {
     PATIENCE_PLACING = 128,
 
     /* These are rules of version 3. */
-    BATCH_PERCENT = 10,   /* by which steps may grow, so that long samples fit smaller tasks */
-    BLEMISH_PERCENT = 2,  /* of the operations, which a shape has to save for each blemish */
-    SHARING_PERCENT = 15, /* of them, which sharing has to save, since its gathers take time too */
-    /* The rows of a task that shares prefixes hold so many times what another task would. A token
-       takes about a fifth of the memory there. */
-    SHARED_ROWS_TIMES = 4,
+    BATCH_PERCENT = 10,  /* by which steps may grow, so that long samples fit smaller tasks */
+    BLEMISH_PERCENT = 2, /* of the operations, which a shape has to save for each blemish */
     /* Split pairs rarely find a trade, since both sides have to fit. Evening out the last of their
        targets takes hundreds of sweeps and saves a thousandth, so only few pairs get them. */
     HEAD_SLACK_PERCENT = 2,
@@ -301,11 +296,12 @@ static uint32_t shards_usual(const struct search *s, uint32_t steps, uint32_t pe
 {
     const uint32_t unit = s->request->shards;
     const uint64_t parts = (uint64_t)steps * unit, tokens = divide_up(s->all.tokens, parts);
-    uint64_t times = divide_up(tokens, TASK_TOKENS);
+    uint64_t times = divide_up(tokens, GM_TASK_TOKENS);
     if (s->shares) {
         const uint64_t own = divide_up(s->own.sum, parts);
-        const uint64_t own_room = TASK_TOKENS - gm_u64_min(s->prefix_tokens, TASK_TOKENS / 2);
-        const uint64_t rows_room = SHARED_ROWS_TIMES * gm_u64_max(TASK_TOKENS, longest_piece(s));
+        const uint64_t own_room = GM_TASK_TOKENS - gm_u64_min(s->prefix_tokens, GM_TASK_TOKENS / 2);
+        const uint64_t rows_room =
+            GM_SHARED_ROWS_TIMES * gm_u64_max(GM_TASK_TOKENS, longest_piece(s));
         times = gm_u64_min(divide_up(own, own_room), own * percent / 100 / (s->own.most + 1));
         times = gm_u64_max(times, divide_up(tokens, rows_room));
     }
@@ -364,10 +360,10 @@ static void shards_try(struct search *s, uint32_t steps, struct gm_batching *bes
     if (smaller != usual)
         rows_try(s, steps, smaller, best);
     rows_try(s, steps, usual, best);
-    if (plan_is_tight(s, best) || tokens <= TASK_TOKENS)
+    if (plan_is_tight(s, best) || tokens <= GM_TASK_TOKENS)
         return;
     for (uint64_t times =
-             divide_up(tokens, gm_u64_max(TASK_TOKENS, 2 * (uint64_t)s->all.most.tokens));
+             divide_up(tokens, gm_u64_max(GM_TASK_TOKENS, 2 * (uint64_t)s->all.most.tokens));
          times * unit <= gm_u64_min(2 * (uint64_t)usual, s->request->shards_max);
          times += 1 + times / 16) {
         if (times * unit != usual && times * unit != smaller)
@@ -409,7 +405,7 @@ static wide placed_cost(struct search *s, struct gm_batching plan)
 
 static void sharing_try(struct search *s, struct gm_batching *best)
 {
-    if ((wide)s->own.sum * 100 > (wide)s->all.tokens * (100 - SHARING_PERCENT))
+    if ((wide)s->own.sum * 100 > (wide)s->all.tokens * (100 - GM_SHARING_PERCENT))
         return;
     s->shares = true;
     const struct gm_batching shared = plan_find(s);
@@ -417,8 +413,8 @@ static void sharing_try(struct search *s, struct gm_batching *best)
     /* Placing takes long, and cannot make a plan cheaper than this. */
     struct gm_batching ideal = *best;
     ideal.shape.head = head_least(s, best);
-    if (cost * 100 <= cost_of(&ideal, &s->request->costs) * (100 - SHARING_PERCENT) ||
-        cost * 100 <= placed_cost(s, *best) * (100 - SHARING_PERCENT))
+    if (cost * 100 <= cost_of(&ideal, &s->request->costs) * (100 - GM_SHARING_PERCENT) ||
+        cost * 100 <= placed_cost(s, *best) * (100 - GM_SHARING_PERCENT))
         *best = shared;
 }
 

@@ -13,6 +13,15 @@
 #include "core/packed/packed.h"
 #include "data/dataset.h"
 
+enum {
+    GM_TASK_TOKENS = 4096, /* half of it keeps a GPU busy, and all of it lets 8B in NF4 fit 12 GB */
+    /* Sharing has to save so much of the operations, since its gathers take time too. */
+    GM_SHARING_PERCENT = 15,
+    /* The rows of a task that shares prefixes hold so many times what another task would. A token
+       takes about a fifth of the memory there. */
+    GM_SHARED_ROWS_TIMES = 4,
+};
+
 /* The operations of a task. */
 struct gm_batching_costs {
     uint64_t token;     /* for each token, without attention and the head */

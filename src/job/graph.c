@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "job/diloco.h"
 #include "job/learning_rate.h"
+#include "job/lengths.h"
 #include "kernels/num/philox.h"
 #include "trust/blake3/blake3.h"
 
@@ -96,8 +97,17 @@ static bool is_replica(const struct gm_recipe *recipe, struct gm_task_id id)
     return id.kind == GM_TASK_GRADIENT && gm_diloco_is_outer(recipe);
 }
 
+static uint32_t class_of(const struct gm_recipe *recipe, struct gm_task_id id)
+{
+    if (id.kind == GM_TASK_EVALUATE)
+        return gm_lengths_class(&recipe->feed, id.index);
+    return id.kind == GM_TASK_GRADIENT ? recipe->feed.shard_class : 0;
+}
+
 const struct gm_hash *gm_graph_program_name(const struct gm_recipe *recipe, struct gm_task_id id)
 {
+    if (class_of(recipe, id) != 0)
+        return &recipe->classes[class_of(recipe, id) - 1].program;
     if (part_of(recipe, id) != GM_SECAGG_NONE)
         return &recipe->gradient_program; /* the others follow from it */
     switch (is_replica(recipe, id) ? GM_TASK_PACK : id.kind) {
@@ -124,6 +134,8 @@ const struct gm_program *gm_graph_program(const struct gm_recipe *recipe,
                                           const struct gm_recipe_programs *programs,
                                           struct gm_task_id id)
 {
+    if (class_of(recipe, id) != 0)
+        return programs->classes[class_of(recipe, id) - 1];
     if (part_of(recipe, id) != GM_SECAGG_NONE)
         return programs->sum[part_of(recipe, id)];
     switch (is_replica(recipe, id) ? GM_TASK_PACK : id.kind) {
@@ -261,6 +273,10 @@ static struct gm_slice task_slice(const struct gm_recipe *recipe, struct gm_task
         field < GM_RECIPE_DATA_FIELDS ? recipe->train[field] : recipe->token_weights;
     if (recipe->site_count > 0) {
         slice.root = recipe->sites[id.index];
+        return slice;
+    }
+    if (class_of(recipe, id) != 0) { /* Its fields differ in size, so each has its own count. */
+        slice.position = id.index * slice.count;
         return slice;
     }
     uint32_t per_shard = recipe->samples_per_step / recipe->shard_count;

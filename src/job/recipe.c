@@ -4,6 +4,7 @@
 
 #include "base/mem.h"
 #include "job/diloco.h"
+#include "job/evaluation.h"
 #include "job/recipe_check.h"
 #include "job/secagg.h"
 
@@ -14,6 +15,12 @@ void gm_recipe_fini(struct gm_recipe *recipe)
     gm_mem_free(recipe->sites);
     gm_mem_free(recipe->keys);
     *recipe = (struct gm_recipe){0};
+}
+
+bool gm_recipe_needs_version_3(const struct gm_recipe *recipe)
+{
+    return gm_evaluation_task_count(recipe) > 1 || recipe->class_count > 0 ||
+           recipe->tariff != GM_TARIFF_LIMIT;
 }
 
 void gm_recipe_blobs(const struct gm_recipe *recipe,
@@ -34,6 +41,8 @@ void gm_recipe_blobs(const struct gm_recipe *recipe,
     }
     for (int i = 0; i < GM_DILOCO_PROGRAMS && recipe->diloco.replicas != 0; i++)
         visit(ctx, &recipe->diloco.programs[i]);
+    for (uint32_t i = 0; i < recipe->class_count; i++)
+        visit(ctx, &recipe->classes[i].program);
     for (uint32_t i = 0; i < recipe->given_count; i++)
         visit(ctx, &recipe->given[i]);
     for (uint32_t i = 0; i < recipe->frozen_count; i++)
@@ -92,6 +101,9 @@ static enum gm_status programs_load(const struct gm_recipe *recipe,
     }
     for (int i = 0; i < GM_DILOCO_PROGRAMS && recipe->diloco.replicas != 0; i++)
         GM_TRY(program_load(lookup, &recipe->diloco.programs[i], "DiLoCo", &out->diloco[i], err));
+    for (uint32_t i = 0; i < recipe->class_count; i++)
+        GM_TRY(program_load(lookup, &recipe->classes[i].program, "length class's", &out->classes[i],
+                            err));
     if (!gm_hash_equal(&recipe->evaluate_program, &none))
         GM_TRY(program_load(lookup, &recipe->evaluate_program, "evaluate", &out->evaluate, err));
     else if (recipe->evaluate_every != 0)
@@ -124,5 +136,7 @@ void gm_recipe_programs_fini(struct gm_recipe_programs *programs)
         gm_program_free(programs->sum[part]);
     for (int i = 0; i < GM_DILOCO_PROGRAMS; i++)
         gm_program_free(programs->diloco[i]);
+    for (int i = 0; i < GM_RECIPE_CLASSES_MAX; i++)
+        gm_program_free(programs->classes[i]);
     *programs = (struct gm_recipe_programs){0};
 }

@@ -6,6 +6,7 @@
 #ifndef GM_JOB_RECIPE_H
 #define GM_JOB_RECIPE_H
 
+#include "core/packed/packed.h"
 #include "core/task.h"
 
 enum {
@@ -17,6 +18,7 @@ enum {
     GM_RECIPE_ENCODED_MAX = 1 << 20,
     GM_RECIPE_SAMPLES_MAX = 1 << 10, /* of one audit */
     GM_RECIPE_DATA_FIELDS = 2,       /* x and y */
+    GM_RECIPE_CLASSES_MAX = 20,
 };
 
 /* Parts of a million, for shares. */
@@ -45,11 +47,31 @@ struct gm_diloco {
 /* What the steps of a job take from its buyer while it runs (job/feed.h). Numbers are stable. */
 enum gm_fed { GM_FED_NOTHING, GM_FED_ROWS_AND_PROMPTS, GM_FED_PROMPTS };
 
+/* The rules by which a fed job is paid. Numbers are stable. */
+enum gm_tariff { GM_TARIFF_LIMIT, GM_TARIFF_ANSWERS };
+
+/* A length class is another program for a job's gradient or rollout tasks, which costs less if the
+   answers fit its shape. Classes count from 1, and class 0 is the recipe's own program. */
+struct gm_length_class {
+    struct gm_hash program;
+    struct gm_packed_shape shape; /* Of rollout tasks, it has only `rows` and `length`. */
+    uint32_t shards_max;          /* A step has at most so many gradient tasks of this class. */
+};
+
+static inline bool gm_length_class_trains(const struct gm_length_class *entry)
+{
+    return entry->shape.distinct > 0;
+}
+
 /* The data of one step of a fed job. It has rows to train on, prompts to answer, or both. */
 struct gm_feed {
     uint32_t update_count;               /* of the steps before it, as the optimizer counts them */
     uint32_t shard_count, rollout_count; /* tasks */
     struct gm_hash rows, prompts;        /* blobs; zeros where there is no task */
+    uint32_t shard_class;                /* of all its gradient tasks */
+    /* Once a step has been answered under GM_TARIFF_ANSWERS, this points to the lengths in its
+       commit (job/lengths.h). It is no part of the feed's bytes, and is NULL otherwise. */
+    const uint8_t *lengths;
 };
 
 struct gm_recipe {
@@ -117,6 +139,10 @@ struct gm_recipe {
     enum gm_fed fed;
     struct gm_hash model; /* of a fed job: its description, for decoding (model/description.h) */
     struct gm_feed feed;  /* of the recipe of one step of it; never encoded */
+    enum gm_tariff tariff;
+
+    uint32_t class_count; /* of GRPO or generation under version 3 of the job file */
+    struct gm_length_class classes[GM_RECIPE_CLASSES_MAX];
 };
 
 void gm_recipe_fini(struct gm_recipe *recipe);
@@ -126,6 +152,9 @@ static inline bool gm_recipe_has_data(const struct gm_recipe *recipe)
 {
     return recipe->site_count == 0 && recipe->fed == GM_FED_NOTHING;
 }
+
+/* Whether only peers that know version 3 of the job file can read it. */
+bool gm_recipe_needs_version_3(const struct gm_recipe *recipe);
 
 /* Every blob that the recipe names, repeats included. */
 void gm_recipe_blobs(const struct gm_recipe *recipe,
@@ -148,7 +177,8 @@ struct gm_recipe_programs {
     struct gm_program *update;
     struct gm_program *evaluate;                /* NULL: none */
     struct gm_program *sum[GM_SECAGG_TAKE + 1]; /* by part (job/secagg.h); NULL: results are seen */
-    struct gm_program *diloco[GM_DILOCO_PROGRAMS]; /* NULL: none */
+    struct gm_program *diloco[GM_DILOCO_PROGRAMS];     /* NULL: none */
+    struct gm_program *classes[GM_RECIPE_CLASSES_MAX]; /* NULL: none */
 };
 
 /* Looks a program's bytes up by name. The view must stay valid until the next call. */

@@ -96,9 +96,21 @@ static enum gm_status numbers_check(const struct gm_recipe *recipe, struct gm_er
     return GM_OK;
 }
 
+static bool class_fits(const struct gm_recipe *recipe, const struct gm_length_class *entry)
+{
+    const struct gm_packed_shape *shape = &entry->shape;
+    if (!gm_length_class_trains(entry))
+        return recipe->tariff == GM_TARIFF_ANSWERS && shape->rows == gm_feed_task_rows(recipe) &&
+               shape->length < recipe->tokens_per_sample && shape->head == 0 &&
+               entry->shards_max == 0;
+    return recipe->fed != GM_FED_PROMPTS && shape->head > 0 &&
+           (shape->length | shape->head | shape->distinct) % GM_PACKED_BLOCK == 0 &&
+           gm_packed_x_words(shape) <= UINT32_MAX && entry->shards_max > 0 &&
+           entry->shards_max <= recipe->shard_count;
+}
+
 static enum gm_status fed_check(const struct gm_recipe *recipe, struct gm_error *err)
 {
-    const struct gm_feed largest = gm_feed_largest(recipe);
     if (!gm_profile_is_exact(recipe->profile) || recipe->diloco.replicas != 0 ||
         recipe->second_first != 0 || recipe->evaluate_every != 0 || recipe->save_every != 0 ||
         recipe->update_fanin != 1)
@@ -111,8 +123,7 @@ static enum gm_status fed_check(const struct gm_recipe *recipe, struct gm_error 
                             recipe->fed == GM_FED_PROMPTS ? ""
                                                           : ", with one for the first answers");
     if ((uint64_t)recipe->samples_per_step * recipe->tokens_per_sample > GM_FEED_BYTES_MAX ||
-        gm_feed_rows_bytes(recipe, &largest) + gm_feed_prompts_bytes(recipe, &largest) >
-            GM_FEED_BYTES_MAX)
+        gm_feed_bytes_max(recipe) > GM_FEED_BYTES_MAX)
         return gm_error_set(err, GM_LIMIT,
                             "a step's feed may have %d MiB, and %u rows of %u tokens need more: "
                             "lower train.batch",
@@ -141,6 +152,10 @@ enum gm_status gm_recipe_check(const struct gm_recipe *recipe, struct gm_error *
 {
     GM_TRY(numbers_check(recipe, err));
     GM_TRY(evaluation_check(recipe, err));
+    for (uint32_t i = 0; i < recipe->class_count; i++) {
+        if (!class_fits(recipe, &recipe->classes[i]))
+            return fault(err, "length class", i + 1, "a shape for the job's tasks");
+    }
     if (recipe->fed)
         return fed_check(recipe, err);
     if (!gm_diloco_is_outer(recipe))
@@ -449,6 +464,30 @@ static enum gm_status rounds_check(const struct gm_recipe *recipe,
     return GM_OK;
 }
 
+/* A class's program must be able to take the place of the recipe's own. No step may cost more with
+   it, since that is what a broker sets aside. */
+static enum gm_status class_check(const struct gm_recipe *recipe,
+                                  const struct gm_recipe_programs *programs, uint32_t index,
+                                  struct gm_error *err)
+{
+    const struct gm_length_class *entry = &recipe->classes[index];
+    struct gm_recipe_programs replaced = *programs;
+    struct gm_recipe shorter = *recipe;
+    if (!recipe->fed)
+        return gm_error_set(err, GM_INVALID, "recipe: only a fed job has length classes");
+    if (gm_length_class_trains(entry)) {
+        replaced.gradient = programs->classes[index];
+    } else {
+        replaced.evaluate = programs->classes[index];
+        shorter.tokens_per_sample = entry->shape.length;
+    }
+    GM_TRY(steps_check(&shorter, &replaced, err));
+    if (entry->shards_max > gm_feed_shards_max(recipe, programs->gradient, replaced.gradient) ||
+        gm_program_flops(replaced.evaluate) > gm_program_flops(programs->evaluate))
+        return fault(err, "length class", index + 1, "one that makes no step more expensive");
+    return GM_OK;
+}
+
 enum gm_status gm_recipe_programs_check(const struct gm_recipe *recipe,
                                         const struct gm_recipe_programs *programs,
                                         struct gm_error *err)
@@ -456,5 +495,7 @@ enum gm_status gm_recipe_programs_check(const struct gm_recipe *recipe,
     const struct gm_recipe inner = gm_diloco_inner(recipe);
     const struct gm_recipe_programs inner_programs = gm_diloco_inner_programs(programs);
     GM_TRY(steps_check(&inner, &inner_programs, err));
+    for (uint32_t i = 0; i < recipe->class_count; i++)
+        GM_TRY(class_check(recipe, programs, i, err));
     return gm_diloco_is_outer(recipe) ? rounds_check(recipe, programs, err) : GM_OK;
 }

@@ -154,6 +154,19 @@ static const struct gm_schema_field diloco_fields[] = {
     GM_SCHEMA_END,
 };
 
+enum { CLASS_SIZE_MAX = 1 << 24 };
+#define CLASS(...) GM_SCHEMA_FIELD(struct gm_length_class, __VA_ARGS__)
+
+static const struct gm_schema_field class_fields[] = {
+    CLASS(0, program, BYTES),
+    CLASS(1, shape.rows, UINT, .min = 1, .max = CLASS_SIZE_MAX),
+    CLASS(2, shape.length, UINT, .min = 1, .max = CLASS_SIZE_MAX),
+    CLASS(3, shape.head, UINT, .max = CLASS_SIZE_MAX),
+    CLASS(4, shape.distinct, UINT, .max = CLASS_SIZE_MAX),
+    CLASS(5, shards_max, UINT, .max = GM_RECIPE_SHARDS_MAX),
+    GM_SCHEMA_END,
+};
+
 static const struct gm_schema_field recipe_fields[] = {
     {.key = 0, .name = "version", .type = &version_type},
     FIELD(1, name, &gm_schema_text),
@@ -201,6 +214,9 @@ static const struct gm_schema_field recipe_fields[] = {
     FIELD(41, model, BYTES, .exists = is_fed),
     FIELD(42, evaluate_tasks, UINT, .optional = true, .kept = has_evaluate_tasks, .min = 2,
           .max = GM_EVALUATION_TASKS_MAX),
+    FIELD(43, classes, &gm_schema_list, .optional = true, .items = class_fields,
+          GM_SCHEMA_LIST(struct gm_recipe, classes, class_count), .count_min = 1),
+    FIELD(44, tariff, UINT, .exists = is_fed, .optional = true, .min = 1, .max = GM_TARIFF_ANSWERS),
     GM_SCHEMA_END,
 };
 

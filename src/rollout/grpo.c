@@ -66,22 +66,45 @@ static uint32_t token_at(const struct gm_rollout *rollout, uint32_t position)
                : rollout->answer.tokens[position - rollout->prompt_count];
 }
 
-static uint32_t length_of(const struct gm_rollout *rollout)
+uint32_t gm_grpo_samples_list(const struct gm_rollouts *rollouts, struct gm_grpo_sample *out)
 {
-    return rollout->prompt_count + rollout->answer.count - 1;
+    double all_targets = 0, kept_targets = 0;
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < rollouts->count; i++) {
+        const struct gm_rollout *rollout = &rollouts->list[i];
+        all_targets += rollout->masked ? 0 : sampled_count(&rollout->answer);
+        if (rollout->masked || gm_grpo_advantage(rollouts, i) == 0)
+            continue;
+        kept_targets += sampled_count(&rollout->answer);
+        const uint32_t length = rollout->prompt_count + rollout->answer.count - 1;
+        if (length > 0) /* A forged answer may be empty. */
+            out[count++] = (struct gm_grpo_sample){rollout, length, 0};
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        const uint32_t number = (uint32_t)(out[i].rollout - rollouts->list);
+        out[i].weight = (float)(gm_grpo_advantage(rollouts, number) * kept_targets / all_targets);
+    }
+    return count;
 }
 
-static void sample_write(struct gm_grpo_rows *rows, size_t at, const struct gm_rollout *rollout,
-                         float weight)
+void gm_grpo_sample_write(const struct gm_grpo_sample *sample, uint32_t *x, uint32_t *y)
 {
-    for (uint32_t i = 0; i < length_of(rollout); i++) {
-        rows->x[at + i] = token_at(rollout, i) | (i == 0 ? GM_TOKEN_BEGINS : 0);
-        if (i + 1 >= rollout->prompt_count &&
-            gm_answer_is_sampled(&rollout->answer, i + 1 - rollout->prompt_count)) {
-            rows->y[at + i] = token_at(rollout, i + 1);
-            rows->weights[at + i] = weight;
-        }
+    const struct gm_rollout *rollout = sample->rollout;
+    for (uint32_t i = 0; i < sample->length; i++) {
+        const bool is_target =
+            i + 1 >= rollout->prompt_count &&
+            gm_answer_is_sampled(&rollout->answer, i + 1 - rollout->prompt_count);
+        x[i] = token_at(rollout, i);
+        y[i] = is_target ? token_at(rollout, i + 1) : GM_TARGET_NONE;
     }
+}
+
+static void sample_place(struct gm_grpo_rows *rows, size_t at, const struct gm_grpo_sample *sample)
+{
+    gm_grpo_sample_write(sample, rows->x + at, rows->y + at);
+    rows->x[at] |= GM_TOKEN_BEGINS;
+    for (size_t i = at; i < at + sample->length; i++)
+        rows->weights[i] = rows->y[i] != GM_TARGET_NONE ? sample->weight : 0;
 }
 
 static bool rows_new(struct gm_grpo_rows *rows, uint32_t count, uint32_t seq)
@@ -99,20 +122,14 @@ static bool rows_new(struct gm_grpo_rows *rows, uint32_t count, uint32_t seq)
     return true;
 }
 
-/* `lengths` and `order` have room for all answers. */
-static bool rows_fill(const struct gm_rollouts *rollouts, uint32_t seq, uint32_t multiple,
-                      uint32_t *lengths, uint32_t *order, struct gm_grpo_rows *out)
+/* `words` has room for two of each sample. */
+static bool rows_fill(const struct gm_grpo_sample *samples, uint32_t count, uint32_t seq,
+                      uint32_t multiple, uint32_t *words, struct gm_grpo_rows *out)
 {
-    double all_targets = 0, kept_targets = 0;
-    uint32_t placed, row_count = 0;
-    for (uint32_t i = 0; i < rollouts->count; i++) {
-        const struct gm_rollout *rollout = &rollouts->list[i];
-        lengths[i] =
-            !rollout->masked && gm_grpo_advantage(rollouts, i) != 0 ? length_of(rollout) : 0;
-        all_targets += rollout->masked ? 0 : sampled_count(&rollout->answer);
-        kept_targets += lengths[i] != 0 ? sampled_count(&rollout->answer) : 0;
-    }
-    if (!gm_packing_order(lengths, rollouts->count, seq, order, &placed))
+    uint32_t *lengths = words, *order = words + count, placed, row_count = 0;
+    for (uint32_t i = 0; i < count; i++)
+        lengths[i] = samples[i].length;
+    if (!gm_packing_order(lengths, count, seq, order, &placed))
         return false;
     for (uint32_t i = 0; i < placed; i++)
         row_count += (order[i] & GM_TOKEN_BEGINS) != 0;
@@ -122,8 +139,7 @@ static bool rows_fill(const struct gm_rollouts *rollouts, uint32_t seq, uint32_t
     for (size_t i = 0, row = 0, at = 0; i < placed; i++) {
         const uint32_t number = order[i] & ~GM_TOKEN_BEGINS;
         at = order[i] != number ? row++ * seq : at;
-        sample_write(out, at, &rollouts->list[number],
-                     (float)(gm_grpo_advantage(rollouts, number) * kept_targets / all_targets));
+        sample_place(out, at, &samples[number]);
         at += lengths[number];
     }
     return true;
@@ -132,11 +148,14 @@ static bool rows_fill(const struct gm_rollouts *rollouts, uint32_t seq, uint32_t
 enum gm_status gm_grpo_rows_make(const struct gm_rollouts *rollouts, uint32_t seq,
                                  uint32_t multiple, struct gm_grpo_rows *out, struct gm_error *err)
 {
-    uint32_t *lengths = gm_mem_new(2 * (size_t)rollouts->count, sizeof *lengths);
+    struct gm_grpo_sample *samples = gm_mem_new(rollouts->count, sizeof *samples);
+    uint32_t *words = gm_mem_new(2 * (size_t)rollouts->count, sizeof *words);
     *out = (struct gm_grpo_rows){.count = 0};
-    const bool made = lengths != NULL &&
-                      rows_fill(rollouts, seq, multiple, lengths, lengths + rollouts->count, out);
-    gm_mem_free(lengths);
+    const bool made =
+        samples != NULL && words != NULL &&
+        rows_fill(samples, gm_grpo_samples_list(rollouts, samples), seq, multiple, words, out);
+    gm_mem_free(samples);
+    gm_mem_free(words);
     return made ? GM_OK : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
 }
 

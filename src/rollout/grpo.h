@@ -37,8 +37,20 @@ struct gm_rollout_metrics {
     float truncated;     /* This share of the answers has no end token. */
 };
 
-/* The rows are packed as in data/packing.h. An answer whose advantage is 0 has no gradient and is
-   left out. The update divides by the remaining targets, so the weights make up for the others. */
+/* An answer whose advantage is 0 has no gradient and is left out of the update. The update divides
+   by the remaining targets, so the weights make up for the others. */
+struct gm_grpo_sample {
+    const struct gm_rollout *rollout;
+    uint32_t length; /* This counts the prompt and the answer, less the last token. */
+    float weight;    /* The loss of each of its targets is multiplied by this. */
+};
+
+/* Lists the answers that the update trains on, in their order. `out` has room for all answers. */
+uint32_t gm_grpo_samples_list(const struct gm_rollouts *rollouts, struct gm_grpo_sample *out);
+/* Writes the sample's `length` tokens and targets. */
+void gm_grpo_sample_write(const struct gm_grpo_sample *sample, uint32_t *x, uint32_t *y);
+
+/* The rows are packed as in data/packing.h. rollout/grpo_tasks.h has those that share prompts. */
 struct gm_grpo_rows {
     uint32_t count;
     uint32_t *x, *y;

@@ -20,7 +20,7 @@ enum {
 uint64_t gm_fit_recipe_features(const struct gm_recipe *recipe)
 {
     return (gm_recipe_saves(recipe) ? GM_FEATURE_BEST : 0) |
-           (gm_evaluation_task_count(recipe) > 1 ? GM_FEATURE_VERSION_3 : 0);
+           (gm_recipe_needs_version_3(recipe) ? GM_FEATURE_VERSION_3 : 0);
 }
 
 /* ---- shards ---- */

@@ -28,6 +28,11 @@ enum gm_status gm_job_programs_visit(const struct gm_recipe_programs *programs,
                 GM_TRY(visit(ctx, groups[i].kind, groups[i].list[j], err));
         }
     }
+    for (size_t i = 0; i < GM_RECIPE_CLASSES_MAX && programs->classes[i] != NULL; i++) {
+        const bool samples = gm_feed_node(programs->classes[i], GM_OP_SAMPLE) != NULL;
+        GM_TRY(
+            visit(ctx, samples ? GM_TASK_EVALUATE : GM_TASK_GRADIENT, programs->classes[i], err));
+    }
     return GM_OK;
 }
 
@@ -122,13 +127,30 @@ enum gm_status gm_job_sizes_make(const struct gm_recipe *recipe,
             gm_u64_max(data_bytes(recipe->train),
                        recipe->evaluate_every != 0 ? data_bytes(recipe->evaluate) : 0);
     }
-    if (recipe->fed) {
-        const struct gm_feed largest = gm_feed_largest(recipe);
-        out->data_bytes =
-            gm_feed_rows_bytes(recipe, &largest) + gm_feed_prompts_bytes(recipe, &largest);
-    }
+    if (recipe->fed)
+        out->data_bytes = gm_feed_bytes_max(recipe);
     GM_TRY(gm_job_programs_visit(programs, program_add, out, err));
     out->audit_flops = out->flops[recipe->fed ? GM_TASK_EVALUATE : GM_TASK_GRADIENT];
+    return GM_OK;
+}
+
+enum gm_status gm_job_largest_gradient(const struct gm_recipe *recipe,
+                                       const struct gm_recipe_programs *programs,
+                                       const struct gm_program **out, struct gm_error *err)
+{
+    struct gm_task_memory most = {0}, memory;
+    *out = programs->gradient;
+    if (recipe->class_count > 0)
+        GM_TRY(gm_task_memory_plain(*out, &most, err));
+    for (uint32_t i = 0; i < recipe->class_count; i++) {
+        if (!gm_length_class_trains(&recipe->classes[i]))
+            continue;
+        GM_TRY(gm_task_memory_plain(programs->classes[i], &memory, err));
+        if (memory.plain_bytes > most.plain_bytes) {
+            most = memory;
+            *out = programs->classes[i];
+        }
+    }
     return GM_OK;
 }
 
@@ -154,6 +176,11 @@ enum gm_status gm_job_sizes_lower(const struct gm_recipe *recipe,
     GM_TRY(program_lower(programs->second, profile, &gradient, err));
     GM_TRY(program_lower(programs->evaluate, gm_graph_profile(recipe, GM_TASK_EVALUATE), &evaluate,
                          err));
+    /* A class of rollout tasks is a shorter form of the evaluation, and needs no more memory. */
+    const struct gm_program *largest;
+    GM_TRY(gm_job_largest_gradient(recipe, programs, &largest, err));
+    if (largest != programs->gradient)
+        GM_TRY(program_lower(largest, profile, &gradient, err));
     sizes->memory[GM_TASK_GRADIENT] = gradient;
     sizes->memory[GM_TASK_EVALUATE] = evaluate;
     return GM_OK;

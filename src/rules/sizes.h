@@ -58,4 +58,11 @@ enum gm_status gm_job_programs_visit(const struct gm_recipe_programs *programs,
                                      gm_job_program_visit *visit, void *ctx,
                                      struct gm_error *err) GM_MUST_USE;
 
+/* Finds the gradient program that needs the most memory without recomputation, among the recipe's
+   own and those of its length classes. Planning takes long, so that one stands for all. */
+enum gm_status gm_job_largest_gradient(const struct gm_recipe *recipe,
+                                       const struct gm_recipe_programs *programs,
+                                       const struct gm_program **out,
+                                       struct gm_error *err) GM_MUST_USE;
+
 #endif

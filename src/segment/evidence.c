@@ -4,6 +4,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "segment/reply.h"
 #include "trust/blake3/blake3.h"
 #include "trust/token/token_answer.h"
@@ -166,13 +167,42 @@ static enum gm_status challenges_open(struct check *c, struct gm_error *err)
     return GM_OK;
 }
 
-static void answers_check(const struct gm_evidence_case *evidence, struct gm_bytes bytes,
-                          struct gm_evidence_result *out)
+/* Clears `fit` unless the answers have the lengths for which the step is to be paid. */
+static enum gm_status lengths_check(const struct gm_recipe *recipe, struct gm_bytes answers,
+                                    const struct gm_audit_known *known, bool *fit,
+                                    struct gm_error *err)
 {
-    const bool fit = gm_manifest_answers_fit(evidence->recipe, &evidence->commit.fed, bytes);
+    const struct gm_slice *slice = &recipe->evaluate[0];
+    const size_t prompts_bytes = gm_tensor_size_bytes(&slice->desc),
+                 lengths_bytes = gm_lengths_bytes(recipe, &recipe->feed);
+    uint8_t *prompts = gm_mem_new(1, prompts_bytes + lengths_bytes);
+    if (prompts == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "evidence: not enough memory");
+    uint8_t *lengths = prompts + prompts_bytes;
+    const enum gm_status status =
+        known->read(known->ctx, &slice->root, 0, prompts, prompts_bytes, err);
+    if (status == GM_OK) {
+        gm_lengths_count(recipe, prompts, answers.data, lengths);
+        *fit = memcmp(lengths, recipe->feed.lengths, lengths_bytes) == 0;
+    }
+    gm_mem_free(prompts);
+    return status;
+}
+
+static enum gm_status answers_check(const struct gm_evidence_case *evidence, struct gm_bytes bytes,
+                                    const struct gm_audit_known *known,
+                                    struct gm_evidence_result *out, struct gm_error *err)
+{
+    const bool committed = gm_manifest_answers_fit(evidence->recipe, &evidence->commit.fed, bytes);
+    bool fit = committed;
+    if (committed && evidence->recipe->feed.lengths != NULL)
+        GM_TRY(lengths_check(evidence->recipe, bytes, known, &fit, err));
     out->outcome = fit ? GM_AUDIT_RIGHT : GM_AUDIT_UNANSWERED;
-    (void)snprintf(out->text, sizeof out->text, "step %u: the answers are %sthe committed ones",
-                   job_step(evidence), fit ? "" : "not ");
+    (void)snprintf(out->text, sizeof out->text, "step %u: the answers %s", job_step(evidence),
+                   fit         ? "are the committed ones"
+                   : committed ? "do not have the committed lengths"
+                               : "are not the committed ones");
+    return GM_OK;
 }
 
 enum gm_status gm_evidence_check(const struct gm_evidence_case *evidence, struct gm_bytes bytes,
@@ -183,10 +213,8 @@ enum gm_status gm_evidence_check(const struct gm_evidence_case *evidence, struct
     struct gm_error story = {.text = ""};
     const size_t proof_bytes = proof->size_bytes;
     *out = (struct gm_evidence_result){.outcome = GM_AUDIT_RIGHT};
-    if (evidence->query.kind == GM_QUERY_ANSWERS) {
-        answers_check(evidence, bytes, out);
-        return GM_OK;
-    }
+    if (evidence->query.kind == GM_QUERY_ANSWERS)
+        return answers_check(evidence, bytes, known, out, err);
     GM_TRY(challenges_open(&c, err));
     const enum gm_status status = bytes_check(&c, bytes, &story);
     if (status != GM_OK) {

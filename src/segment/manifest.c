@@ -261,22 +261,47 @@ static void rollouts_commit(const struct gm_manifest *manifest, struct gm_step_c
                                        .results = rollouts_hash(manifest, 0, GM_ROLLOUT_SHOWN)};
 }
 
-/* Padding that is not zero would give roots that no second run can have. */
+static bool is_filled(const uint8_t *bytes, uint64_t size_bytes, uint8_t fill)
+{
+    bool filled = true;
+    for (uint64_t at = 0; at < size_bytes; at++)
+        filled &= bytes[at] == fill;
+    return filled;
+}
+
+/* Finds the root of the tensor that a rollout task has given. Returns false unless all else in that
+   part of the blob is filling, so that the roots allow only one blob. */
+static bool output_root(const struct gm_recipe *recipe, const uint8_t *blob, uint32_t task,
+                        uint32_t output, struct gm_hash *out)
+{
+    static const uint8_t zeros[GM_TILE_BYTES];
+    const uint64_t rows = recipe->evaluate[0].count,
+                   row_bytes = recipe->tokens_per_sample * sizeof(uint32_t),
+                   used_bytes = gm_lengths_positions(recipe, task) * sizeof(uint32_t);
+    const uint8_t *row = blob + gm_feed_output_at(recipe, task, output);
+    struct gm_blake3 hasher;
+    bool filled = true;
+    gm_blake3_init(&hasher);
+    for (uint64_t i = 0; i < rows; i++, row += row_bytes) {
+        gm_blake3_update(&hasher, row, used_bytes);
+        filled &= is_filled(row + used_bytes, row_bytes - used_bytes, gm_feed_output_fill(output));
+    }
+    gm_blake3_update(&hasher, zeros,
+                     (GM_TILE_BYTES - rows * used_bytes % GM_TILE_BYTES) % GM_TILE_BYTES);
+    *out = gm_blake3_final(&hasher);
+    return filled && is_filled(row, gm_feed_output_bytes(recipe) - rows * row_bytes, 0);
+}
+
 bool gm_manifest_answers_fit(const struct gm_recipe *recipe, const struct gm_step_fed *fed,
                              struct gm_bytes blob)
 {
-    const uint64_t each_bytes = gm_feed_output_bytes(recipe);
-    const uint64_t data_bytes =
-        recipe->evaluate[0].count * recipe->tokens_per_sample * sizeof(float);
     struct gm_blake3 answers, results;
     bool fits = blob.size_bytes == gm_feed_answers_bytes(recipe);
     gm_blake3_init_derive(&answers, ANSWERS_CONTEXT);
     gm_blake3_init_derive(&results, ANSWERS_CONTEXT);
-    for (uint64_t i = 0; fits && i < blob.size_bytes / each_bytes; i++) {
-        const uint8_t *output = blob.data + i * each_bytes;
-        const struct gm_hash root = gm_blake3(output, each_bytes);
-        for (uint64_t at = data_bytes; at < each_bytes; at++)
-            fits = fits && output[at] == 0;
+    for (uint32_t i = 0; fits && i < recipe->feed.rollout_count * GM_ROLLOUT_SHOWN; i++) {
+        struct gm_hash root;
+        fits = output_root(recipe, blob.data, i / GM_ROLLOUT_SHOWN, i % GM_ROLLOUT_SHOWN, &root);
         gm_blake3_update(&results, root.bytes, GM_HASH_SIZE);
         if (i % GM_ROLLOUT_SHOWN == GM_ROLLOUT_CHOSEN)
             gm_blake3_update(&answers, root.bytes, GM_HASH_SIZE);

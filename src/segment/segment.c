@@ -8,7 +8,8 @@
 #include "trust/blake3/blake3.h"
 #include "trust/cbor/cbor.h"
 
-#define CHAIN_CONTEXT "gradmill 2026-12-26 segment chain 1"
+#define CHAIN_CONTEXT   "gradmill 2026-12-26 segment chain 1"
+#define LENGTHS_CONTEXT "gradmill 2027-01-03 answer lengths 1"
 
 enum {
     /* A segment is written in the oldest version that can hold it. */
@@ -266,7 +267,35 @@ struct gm_step_fed gm_step_fed_load(const uint8_t bytes[static GM_STEP_FED_BYTES
     return fed;
 }
 
-/* All but the attestations. Returns the size. */
+static struct gm_bytes lengths_of(const struct gm_feed *feed)
+{
+    return (struct gm_bytes){feed->lengths, feed->lengths != NULL ? (size_t)GM_LENGTHS_HEAD_BYTES +
+                                                                        feed->rollout_count
+                                                                  : 0};
+}
+
+/* Hashes the bytes, and then the feed's lengths if it has any. */
+static struct gm_hash hash_with_lengths(const char *context, const void *bytes, size_t size_bytes,
+                                        const struct gm_feed *feed)
+{
+    struct gm_blake3 hasher;
+    gm_blake3_init_derive(&hasher, context);
+    gm_blake3_update(&hasher, bytes, size_bytes);
+    if (feed->lengths != NULL)
+        gm_blake3_update(&hasher, feed->lengths, lengths_of(feed).size_bytes);
+    return gm_blake3_final(&hasher);
+}
+
+struct gm_step_fed gm_step_fed_kept(const struct gm_step_fed *fed)
+{
+    struct gm_step_fed kept = *fed;
+    kept.feed.lengths = NULL;
+    if (fed->feed.lengths != NULL)
+        kept.answers = hash_with_lengths(LENGTHS_CONTEXT, &fed->answers, GM_HASH_SIZE, &fed->feed);
+    return kept;
+}
+
+/* All but the lengths and the attestations. Returns the size. */
 static size_t head_store(const struct gm_step_commit *commit, uint8_t out[static HEAD_BYTES_MAX])
 {
     memcpy(out, commit->trace.bytes, GM_HASH_SIZE);
@@ -283,6 +312,7 @@ void gm_step_commit_encode(const struct gm_step_commit *commit, struct gm_buf *o
 {
     uint8_t head[HEAD_BYTES_MAX];
     gm_buf_append(out, head, head_store(commit, head));
+    gm_buf_append(out, commit->fed.feed.lengths, lengths_of(&commit->fed.feed).size_bytes);
     gm_buf_append(out, commit->attestations, commit->task_count * sizeof *commit->attestations);
 }
 
@@ -297,17 +327,20 @@ enum gm_status gm_step_commit_take(const struct gm_recipe *recipe, uint32_t step
     GM_TRY(recipe->fed ? gm_feed_check(recipe, &fed.feed, err) : GM_OK);
     const struct gm_recipe own = gm_feed_recipe(recipe, &fed.feed);
     const uint32_t task_count = gm_segment_task_count(&own, step);
-    const size_t size_bytes = head_bytes + (size_t)task_count * GM_HASH_SIZE;
+    const size_t lengths_bytes = gm_lengths_bytes(recipe, &fed.feed);
+    const size_t size_bytes = head_bytes + lengths_bytes + (size_t)task_count * GM_HASH_SIZE;
     if (bytes->size_bytes < size_bytes)
         return gm_error_set(err, GM_INVALID, "the commit of step %u has %zu bytes, not %zu", step,
                             bytes->size_bytes, size_bytes);
+    fed.feed.lengths = lengths_bytes > 0 ? bytes->data + head_bytes : NULL;
+    GM_TRY(gm_lengths_check(recipe, &fed.feed, err));
     const uint8_t *losses = bytes->data + (size_t)2 * GM_HASH_SIZE;
-    *out =
-        (struct gm_step_commit){.loss = gm_load_u32(losses),
-                                .validation = {gm_load_u32(losses + 4), gm_load_u32(losses + 8)},
-                                .fed = fed,
-                                .task_count = task_count,
-                                .attestations = (const struct gm_hash *)(bytes->data + head_bytes)};
+    *out = (struct gm_step_commit){
+        .loss = gm_load_u32(losses),
+        .validation = {gm_load_u32(losses + 4), gm_load_u32(losses + 8)},
+        .fed = fed,
+        .task_count = task_count,
+        .attestations = (const struct gm_hash *)(bytes->data + head_bytes + lengths_bytes)};
     memcpy(out->trace.bytes, bytes->data, GM_HASH_SIZE);
     memcpy(out->state.bytes, bytes->data + GM_HASH_SIZE, GM_HASH_SIZE);
     *bytes = (struct gm_bytes){bytes->data + size_bytes, bytes->size_bytes - size_bytes};
@@ -329,14 +362,9 @@ struct gm_hash gm_segment_chain_add(const struct gm_hash *chain,
 {
     uint8_t text[GM_HASH_SIZE + HEAD_BYTES_MAX];
     memcpy(text, chain->bytes, GM_HASH_SIZE);
-    return gm_blake3_derive(CHAIN_CONTEXT, text,
-                            GM_HASH_SIZE + head_store(commit, text + GM_HASH_SIZE));
-}
-
-static uint64_t feed_flops(const struct gm_segment *segment, const struct gm_segment_cost *cost,
-                           const struct gm_feed *feed)
-{
-    return gm_feed_flops(&cost->fed, feed, segment->purpose == GM_SEGMENT_TRAIN);
+    return hash_with_lengths(CHAIN_CONTEXT, text,
+                             GM_HASH_SIZE + head_store(commit, text + GM_HASH_SIZE),
+                             &commit->fed.feed);
 }
 
 struct gm_segment_head gm_segment_head_add(const struct gm_segment *segment,
@@ -344,12 +372,13 @@ struct gm_segment_head gm_segment_head_add(const struct gm_segment *segment,
                                            const struct gm_segment_head *head,
                                            const struct gm_step_commit *commit)
 {
-    return (struct gm_segment_head){
-        .count = head->count + 1,
-        .chain = gm_segment_chain_add(&head->chain, commit),
-        .state = commit->state,
-        .fed_flops =
-            saturated((wide)head->fed_flops + feed_flops(segment, cost, &commit->fed.feed))};
+    const uint64_t flops =
+        gm_feed_flops(&cost->fed, &commit->fed.feed, segment->purpose == GM_SEGMENT_TRAIN);
+    return (struct gm_segment_head){.count = head->count + 1,
+                                    .chain = gm_segment_chain_add(&head->chain, commit),
+                                    .state = commit->state,
+                                    .fed_flops = saturated((wide)head->fed_flops + flops),
+                                    .last_flops = flops};
 }
 
 uint64_t gm_segment_head_flops(const struct gm_segment *segment, const struct gm_recipe *recipe,
@@ -405,11 +434,10 @@ uint32_t gm_segment_audit_ppm(const struct gm_segment *segment, const struct gm_
 }
 
 uint32_t gm_segment_head_audit_ppm(const struct gm_segment *segment, const struct gm_recipe *recipe,
-                                   struct gm_segment_cost cost, const struct gm_feed *feed,
-                                   const struct gm_segment_head *head)
+                                   struct gm_segment_cost cost, const struct gm_segment_head *head)
 {
     return recipe->fed
-               ? chance_ppm(segment, feed_flops(segment, &cost, feed), head->fed_flops)
+               ? chance_ppm(segment, head->last_flops, head->fed_flops)
                : gm_segment_audit_ppm(segment, recipe, cost, segment->first + head->count - 1);
 }
 
@@ -437,13 +465,22 @@ static uint32_t heavy_draw(const struct gm_recipe *recipe, struct gm_segment_cos
 static uint32_t fed_draw(const struct gm_recipe *recipe, const struct gm_feed_cost *cost,
                          uint32_t step, uint64_t word)
 {
-    const struct gm_feed rows = {.shard_count = recipe->shard_count};
+    const struct gm_feed rows = {.shard_count = recipe->shard_count,
+                                 .shard_class = recipe->feed.shard_class};
     const uint64_t training = gm_feed_flops(cost, &rows, false);
     const uint64_t at = word % gm_feed_flops(cost, &recipe->feed, false);
     if (at < training)
         return (uint32_t)((wide)at * recipe->shard_count / training);
-    return gm_segment_task_count(recipe, step) - 1 -
-           (uint32_t)((at - training) / cost->rollout_flops);
+    const struct gm_feed *feed = &recipe->feed;
+    uint32_t later = 0;
+    for (uint64_t left = at - training; later + 1 < feed->rollout_count; later++) {
+        const uint64_t flops =
+            cost->classes[gm_lengths_class(feed, feed->rollout_count - 1 - later)].flops;
+        if (left < flops)
+            break;
+        left -= flops;
+    }
+    return gm_segment_task_count(recipe, step) - 1 - later;
 }
 
 struct gm_segment_draw gm_segment_draw(const struct gm_segment *segment,
@@ -458,8 +495,7 @@ struct gm_segment_draw gm_segment_draw(const struct gm_segment *segment,
     const uint64_t word = gm_load_u64(seed.bytes + 8);
     struct gm_segment_draw draw = {
         .outputs = gm_load_u64(seed.bytes + 24) % GM_SEGMENT_OUTPUTS_EVERY == 0};
-    if (gm_load_u64(seed.bytes) % GM_PPM >=
-        gm_segment_head_audit_ppm(segment, recipe, cost, feed, head))
+    if (gm_load_u64(seed.bytes) % GM_PPM >= gm_segment_head_audit_ppm(segment, recipe, cost, head))
         return draw;
     if (!gm_segment_trains(&own, step)) {
         draw.tasks[draw.count++] = own.fed ? fed_draw(&own, &cost.fed, step, word)

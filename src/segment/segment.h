@@ -106,6 +106,9 @@ struct gm_step_fed {
 enum { GM_STEP_FED_BYTES = GM_FEED_ENCODED_BYTES + 2 * GM_HASH_SIZE };
 void gm_step_fed_store(const struct gm_step_fed *fed, uint8_t out[static GM_STEP_FED_BYTES]);
 struct gm_step_fed gm_step_fed_load(const uint8_t bytes[static GM_STEP_FED_BYTES]);
+/* Returns what a broker keeps of it. That has no lengths, but its `answers` cover them, so two runs
+   have the same input only if they claim the same lengths. */
+struct gm_step_fed gm_step_fed_kept(const struct gm_step_fed *fed);
 
 /* What a worker needs for the next step of a fed job. */
 struct gm_step_input {
@@ -126,7 +129,9 @@ struct gm_step_commit {
     const struct gm_hash *attestations; /* the hash of each task's token; not owned */
 };
 
-enum { GM_STEP_COMMIT_HEAD_BYTES = 2 * GM_HASH_SIZE + 12 }; /* then `fed`, and the attestations */
+enum {
+    GM_STEP_COMMIT_HEAD_BYTES = 2 * GM_HASH_SIZE + 12
+}; /* then `fed`, its lengths, and the attestations */
 void gm_step_commit_encode(const struct gm_step_commit *commit, struct gm_buf *out);
 /* Takes the commit of this step from the front of `bytes`, and points into them. */
 enum gm_status gm_step_commit_take(const struct gm_recipe *recipe, uint32_t step,
@@ -143,7 +148,8 @@ struct gm_segment_head {
     uint32_t count;       /* of steps */
     struct gm_hash chain; /* after them */
     struct gm_hash state;
-    uint64_t fed_flops; /* of these steps, if the job is fed */
+    uint64_t fed_flops;  /* of these steps, if the job is fed */
+    uint64_t last_flops; /* of the last of them */
 };
 struct gm_segment_head gm_segment_head_add(const struct gm_segment *segment,
                                            const struct gm_segment_cost *cost,
@@ -174,10 +180,9 @@ enum {
 /* The chance that the step is audited, in parts of a million. */
 uint32_t gm_segment_audit_ppm(const struct gm_segment *segment, const struct gm_recipe *recipe,
                               struct gm_segment_cost cost, uint32_t step);
-/* The same of the step with this feed that has led to `head`, in a job of any kind. */
+/* The same of the step that has led to `head`, in a job of any kind. */
 uint32_t gm_segment_head_audit_ppm(const struct gm_segment *segment, const struct gm_recipe *recipe,
-                                   struct gm_segment_cost cost, const struct gm_feed *feed,
-                                   const struct gm_segment_head *head);
+                                   struct gm_segment_cost cost, const struct gm_segment_head *head);
 /* One audit in so many challenges the update and a reduction. */
 uint32_t gm_segment_sums_every(const struct gm_recipe *recipe);
 

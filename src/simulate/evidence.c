@@ -69,11 +69,11 @@ static struct gm_query_place place_of(const struct gm_market_sim *sim, const str
                                       uint32_t step)
 {
     const struct gm_recipe recipe = gm_simulate_step_recipe(sim, job, step);
-    const struct gm_recipe_programs *programs = &job->inner_programs;
-    const struct gm_node *nodes =
-        (gm_segment_trains(&recipe, step) ? programs->gradient : programs->evaluate)->nodes;
     struct gm_query_place place = {
         .task = gm_segment_trains(&recipe, step) ? gm_segment_first_gradient(&recipe, step) : 0};
+    const struct gm_node *nodes =
+        gm_graph_program(&recipe, &job->inner_programs, gm_segment_task(&recipe, step, place.task))
+            ->nodes;
     while ((nodes[place.node].commit & 1) == 0)
         place.node++;
     return place;

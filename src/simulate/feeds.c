@@ -6,7 +6,13 @@
 #include "simulate/fake_results.h"
 #include "simulate/state.h"
 
-enum { ROWS = 2, PROMPTS, ANSWERS }; /* beside the seeds of states and evaluations */
+enum {
+    ROWS = 2,
+    PROMPTS,
+    ANSWERS,
+    LENGTHENED,
+    SHORTENED
+}; /* beside the seeds of states and evaluations */
 
 static struct gm_hash name_of(const struct gm_sim_job *job, uint32_t step, uint32_t what,
                               uint64_t taint)
@@ -15,6 +21,16 @@ static struct gm_hash name_of(const struct gm_sim_job *job, uint32_t step, uint3
     struct gm_hash name;
     gm_fake_roots(&seed, taint, &name, 1);
     return name;
+}
+
+static void shards_draw(const struct gm_recipe *recipe, struct gm_hash drawn, struct gm_feed *feed)
+{
+    const uint32_t number = drawn.bytes[1] % (recipe->class_count + 1);
+    if (number > 0 && gm_length_class_trains(&recipe->classes[number - 1])) {
+        feed->shard_class = number;
+        feed->shard_count = recipe->classes[number - 1].shards_max;
+    }
+    feed->shard_count = 1 + drawn.bytes[0] % feed->shard_count;
 }
 
 struct gm_feed gm_simulate_feed_make(const struct gm_market_sim *sim, const struct gm_sim_job *job,
@@ -27,7 +43,7 @@ struct gm_feed gm_simulate_feed_make(const struct gm_market_sim *sim, const stru
         feed.update_count = step - 1;
         feed.rows = name_of(job, step, ROWS, taint);
         if (sim->losses_vary)
-            feed.shard_count = 1 + name_of(job, step, ROWS, 0).bytes[0] % feed.shard_count;
+            shards_draw(&job->recipe, name_of(job, step, ROWS, 0), &feed);
         if (step + 1 == job->recipe.step_count)
             feed.rollout_count = 0;
     } else {
@@ -48,6 +64,64 @@ struct gm_recipe gm_simulate_step_recipe(const struct gm_market_sim *sim,
 struct gm_hash gm_simulate_answers_name(const struct gm_sim_job *job, uint32_t step, uint64_t taint)
 {
     return name_of(job, step, ANSWERS, taint);
+}
+
+struct gm_hash gm_simulate_forged_name(const struct gm_sim_job *job, uint32_t step, uint64_t taint,
+                                       enum gm_misconduct misconduct)
+{
+    return name_of(job, step,
+                   misconduct == GM_LENGTHENS_ANSWERS  ? LENGTHENED
+                   : misconduct == GM_SHORTENS_ANSWERS ? SHORTENED
+                                                       : ANSWERS,
+                   taint);
+}
+
+static bool is_named(const struct gm_sim_job *job, uint32_t step, const struct gm_hash *answers,
+                     uint32_t what)
+{
+    const struct gm_hash name = name_of(job, step, what, gm_fake_taint(answers));
+    return gm_hash_equal(&name, answers);
+}
+
+/* Honest answers have lengths at random, or else reach the limit, as a quote assumes. */
+void gm_simulate_lengths_make(const struct gm_market_sim *sim, const struct gm_sim_job *job,
+                              uint32_t step, const struct gm_hash *answers, struct gm_feed *feed,
+                              uint8_t out[static GM_SIM_LENGTHS_BYTES])
+{
+    const struct gm_recipe *recipe = &job->recipe;
+    if (gm_lengths_bytes(recipe, feed) == 0)
+        return;
+    const bool shortened = is_named(job, step, answers, SHORTENED),
+               longest = !sim->losses_vary || is_named(job, step, answers, LENGTHENED);
+    const struct gm_hash drawn = name_of(job, step, ANSWERS, 0);
+    const uint32_t count = feed->rollout_count * gm_feed_task_rows(recipe);
+    const uint32_t tokens =
+        shortened ? 1 : 1 + drawn.bytes[0] % (recipe->tokens_per_sample / 64 + 1);
+    for (uint32_t task = 0; task < feed->rollout_count; task++) {
+        const uint32_t positions =
+            shortened ? 0 : drawn.bytes[1 + task % 8] % recipe->tokens_per_sample;
+        out[GM_LENGTHS_HEAD_BYTES + task] = longest ? 0 : gm_lengths_class_for(recipe, positions);
+    }
+    gm_lengths_decoding_set(out, longest ? (struct gm_decoding_counts){UINT32_MAX, 0, 0}
+                                         : (struct gm_decoding_counts){tokens, count * tokens, 0});
+    feed->lengths = out;
+}
+
+/* A second run reads the first one's answers, and commits those that it would have chosen. */
+void gm_simulate_rollouts_commit(const struct gm_market_sim *sim, struct gm_sim_segment *segment,
+                                 uint32_t step, struct gm_hash chosen,
+                                 struct gm_step_commit *commit)
+{
+    struct gm_step_fed *fed = &commit->fed;
+    fed->feed = segment->input.feed;
+    if (fed->feed.rollout_count > 0) {
+        fed->results = chosen;
+        fed->answers =
+            segment->terms.purpose == GM_SEGMENT_TRAIN ? chosen : segment->input.answers_blob;
+    }
+    gm_simulate_lengths_make(sim, segment->job, step, &fed->answers, &fed->feed, segment->lengths);
+    memcpy(commit->validation, fed->results.bytes, sizeof commit->validation);
+    gm_buf_append(&segment->answers, &fed->answers, sizeof fed->answers);
 }
 
 /* ---- the buyer ---- */

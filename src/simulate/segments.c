@@ -302,21 +302,6 @@ static uint32_t validation_of(const struct gm_market_sim *sim, const struct gm_s
     return gm_graph_evaluates(&segment->job->inner, step) ? gm_f32_bits(loss) : GM_STEP_NO_LOSS;
 }
 
-/* A second run reads the first one's answers, and commits those that it would have chosen. */
-static void rollouts_commit(struct gm_sim_segment *segment, uint32_t step, uint64_t taint,
-                            struct gm_step_commit *commit)
-{
-    struct gm_step_fed *fed = &commit->fed;
-    fed->feed = segment->input.feed;
-    if (fed->feed.rollout_count > 0) {
-        fed->results = gm_simulate_answers_name(segment->job, step, taint);
-        fed->answers =
-            segment->terms.purpose == GM_SEGMENT_TRAIN ? fed->results : segment->input.answers_blob;
-    }
-    memcpy(commit->validation, fed->results.bytes, sizeof commit->validation);
-    gm_buf_append(&segment->answers, &fed->answers, sizeof fed->answers);
-}
-
 static uint64_t step_flops(const struct gm_sim_segment *segment,
                            const struct gm_step_commit *commit, uint32_t step, bool decodes)
 {
@@ -340,10 +325,11 @@ static void step_end(struct gm_market_sim *sim, uint32_t index)
         return;
     const bool trains = gm_segment_trains(recipe, step);
     const uint64_t forged = lie_of(sim, index, recipe, step);
-    const uint64_t tokens =
-        own.feed.rollout_count > 0 && misbehaves(sim, index, step, GM_FORGES_TOKENS)
-            ? liar_of(machine, index)
-            : 0;
+    const enum gm_misconduct misconduct = machine->misconduct;
+    const uint64_t tokens = own.feed.rollout_count > 0 && misconduct >= GM_FORGES_TOKENS &&
+                                    misbehaves(sim, index, step, misconduct)
+                                ? liar_of(machine, index)
+                                : 0;
     const uint64_t lie = tokens != 0 ? GM_FAKE_TOKEN_LIE : forged;
     const uint64_t taint = gm_u64_max(segment->taint, gm_fake_taint(&own.feed.rows)) + forged;
     segment->step++;
@@ -359,7 +345,11 @@ static void step_end(struct gm_market_sim *sim, uint32_t index)
     if (!trains)
         commit.validation[0] = lie != 0 ? LOSS_HALF : LOSS_ONE;
     if (recipe->fed)
-        rollouts_commit(segment, step, taint + tokens, &commit);
+        gm_simulate_rollouts_commit(
+            sim, segment, step,
+            tokens != 0 ? gm_simulate_forged_name(segment->job, step, taint + tokens, misconduct)
+                        : gm_simulate_answers_name(segment->job, step, taint),
+            &commit);
     /* The trace's taint is that of this step alone, which tells a check what it might find. */
     if (gm_segment_traces(&segment->terms, step))
         gm_fake_roots(&commit.state, lie, &commit.trace, 1);

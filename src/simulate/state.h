@@ -55,6 +55,8 @@ struct gm_simulate_event {
     struct gm_evidence_difference difference;
 };
 
+enum { GM_SIM_LENGTHS_BYTES = GM_LENGTHS_HEAD_BYTES + GM_SEGMENT_SHARDS_MAX };
+
 /* The segment that a worker holds. */
 struct gm_sim_segment {
     struct gm_sim_job *job;         /* NULL: none */
@@ -65,14 +67,15 @@ struct gm_sim_segment {
     struct gm_hash origin; /* what its roots follow from */
     struct gm_sim_times {
         double step_ms, shard_ms, evaluate_ms, pack_ms;
-    } times[2];                           /* without a trace, and with one */
-    uint32_t root_count;                  /* in `state` */
-    struct gm_hash *state, *attestations; /* of the last step */
-    struct gm_buf evidence;               /* a struct gm_worker_answer for each query */
-    struct gm_buf results;                /* as COMMIT has them */
-    struct gm_step_input input;           /* of the running step */
-    struct gm_buf answers;                /* the name of those of each step */
-    uint32_t device_count;                /* of the running step */
+    } times[2];                            /* without a trace, and with one */
+    uint32_t root_count;                   /* in `state` */
+    struct gm_hash *state, *attestations;  /* of the last step */
+    struct gm_buf evidence;                /* a struct gm_worker_answer for each query */
+    struct gm_buf results;                 /* as COMMIT has them */
+    struct gm_step_input input;            /* of the running step */
+    struct gm_buf answers;                 /* the name of those of each step */
+    uint8_t lengths[GM_SIM_LENGTHS_BYTES]; /* of the last step */
+    uint32_t device_count;                 /* of the running step */
     bool starved, sends_state;
     uint64_t state_left_bytes, evidence_left_bytes;
     struct gm_worker_opened opened;
@@ -157,6 +160,9 @@ enum gm_misconduct {
     GM_WITHHOLDS_RESULTS,
     GM_WITHHOLDS_EVIDENCE,
     GM_FORGES_TOKENS, /* of a fed job, where no audit finds them */
+    /* These are false tokens too, and change the pay of a job that is paid by its answers. */
+    GM_LENGTHENS_ANSWERS,
+    GM_SHORTENS_ANSWERS,
 };
 
 /* The weights of a DiLoCo job that a machine keeps in host memory. */
@@ -433,6 +439,17 @@ struct gm_recipe gm_simulate_step_recipe(const struct gm_market_sim *sim,
                                          const struct gm_sim_job *job, uint32_t step);
 struct gm_hash gm_simulate_answers_name(const struct gm_sim_job *job, uint32_t step,
                                         uint64_t taint);
+/* Returns the name of answers with false tokens, which a liar with this misconduct has made. */
+struct gm_hash gm_simulate_forged_name(const struct gm_sim_job *job, uint32_t step, uint64_t taint,
+                                       enum gm_misconduct misconduct);
+/* Writes the lengths of the answers with this name, and points the feed to them if it has any. */
+void gm_simulate_lengths_make(const struct gm_market_sim *sim, const struct gm_sim_job *job,
+                              uint32_t step, const struct gm_hash *answers, struct gm_feed *feed,
+                              uint8_t out[static GM_SIM_LENGTHS_BYTES]);
+/* Fills in what the commit of a fed step says of the answers that its worker has chosen. */
+void gm_simulate_rollouts_commit(const struct gm_market_sim *sim, struct gm_sim_segment *segment,
+                                 uint32_t step, struct gm_hash chosen,
+                                 struct gm_step_commit *commit);
 /* Uploads the blobs of the job's next feed. *out is a FEED to send, unless it needs none now. */
 enum gm_status gm_simulate_feed_next(struct gm_sim_broker *at, const struct gm_key_public *buyer,
                                      const struct gm_sim_job *job,

@@ -331,6 +331,9 @@ static void peak_find(const struct planning *p)
 
 /* ---- the job ---- */
 
+_Static_assert((int)GM_RECIPE_CLASSES_MAX <= (int)GM_BUDGET_VARIANTS_MAX,
+               "every length class has a budget");
+
 static enum gm_status planning_begin(struct planning *p, bool parks, struct gm_error *err)
 {
     const struct gm_recipe *recipe = p->request->recipe;
@@ -348,7 +351,12 @@ static enum gm_status planning_begin(struct planning *p, bool parks, struct gm_e
         .budget = {.tensor_bytes = p->pool_bytes + p->runs.frozen_bytes,
                    .programs = {[GM_BUDGET_GRADIENT].name = recipe->gradient_program,
                                 [GM_BUDGET_SECOND].name = recipe->second_program,
-                                [GM_BUDGET_EVALUATE].name = recipe->evaluate_program}}};
+                                [GM_BUDGET_EVALUATE].name = recipe->evaluate_program},
+                   .variant_count = recipe->class_count}};
+    for (uint32_t i = 0; i < recipe->class_count; i++)
+        p->out->budget.variants[i] = (struct gm_budget_variant){
+            recipe->classes[i].program,
+            gm_length_class_trains(&recipe->classes[i]) ? GM_BUDGET_GRADIENT : GM_BUDGET_EVALUATE};
     for (uint32_t run = GM_BUDGET_PROGRAMS; run < p->runs.count; run++)
         GM_TRY(run_plan(p, run, (struct gm_plan_limits){.device_bytes = UINT64_MAX}, err));
     return GM_OK;

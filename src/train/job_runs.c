@@ -67,7 +67,9 @@ static enum gm_status step_add(const struct gm_memory_request *request, struct g
     const uint32_t each = gm_diloco_is_outer(job) ? recipe.shard_count : 1;
     struct gm_job_run *first = &runs->list[GM_BUDGET_GRADIENT],
                       *second = &runs->list[GM_BUDGET_SECOND];
-    *first = run_of(programs.gradient, gm_graph_profile(&recipe, GM_TASK_GRADIENT), beside_bytes);
+    const struct gm_program *gradient;
+    GM_TRY(gm_job_largest_gradient(&recipe, &programs, &gradient, err));
+    *first = run_of(gradient, gm_graph_profile(&recipe, GM_TASK_GRADIENT), beside_bytes);
     *second = run_of(programs.second, recipe.second_profile, beside_bytes);
     if (job->second_first != 0 && !gm_diloco_is_inner(job))
         second->task_count = (job->shard_count - job->second_first) * each;

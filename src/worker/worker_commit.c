@@ -88,7 +88,6 @@ static enum gm_status steps_store(struct gm_worker_segment *segment, uint32_t co
         last.size_bytes -= rest.size_bytes;
         segment->stored_head = gm_segment_head_add(&segment->terms, &segment->opened.cost,
                                                    &segment->stored_head, &commit);
-        segment->stored_feed = commit.fed.feed;
     }
     if (last.size_bytes > 0 && !gm_worker_buf_set(&segment->last, last, GM_WIRE_BYTES_MAX))
         return gm_error_set(err, GM_NO_MEMORY, "a commit: not enough memory");
@@ -119,9 +118,13 @@ static enum gm_status challenges_check(const struct gm_worker *worker, const str
 static bool is_drawn(const struct gm_worker_segment *segment, const struct gm_query *query,
                      const uint8_t nonce[static GM_TOKEN_NONCE_BYTES])
 {
+    struct gm_bytes last = gm_buf_view(&segment->last);
+    struct gm_step_commit commit;
+    if (gm_step_commit_take(segment->opened.recipe, query->step, &last, &commit, NULL) != GM_OK)
+        return false;
     const struct gm_segment_draw draw =
         gm_segment_draw(&segment->terms, segment->opened.recipe, segment->opened.cost,
-                        &segment->stored_feed, &segment->stored_head, nonce);
+                        &commit.fed.feed, &segment->stored_head, nonce);
     bool same = draw.count > 0 && draw.count == query->challenge_count;
     for (uint32_t i = 0; same && i < draw.count; i++)
         same = draw.tasks[i] == query->challenges[i].task;

@@ -40,7 +40,6 @@ struct gm_worker_segment {
     struct gm_diloco_run run;       /* of DiLoCo, once it is opened; otherwise its count is 0 */
     struct gm_step_input input; /* of a fed job's next step; without a feed until that has come */
     uint32_t answer_count;      /* of its queries, those for answers */
-    struct gm_feed stored_feed; /* of the last step that the broker has stored */
     uint64_t hungry_ms;         /* since when it has waited for that */
 
     enum { GM_DOES_NOTHING, GM_DOES_STEP, GM_DOES_EVIDENCE } device;

@@ -396,6 +396,26 @@ static bool tokens_play(const char *name, const struct gm_recipe *recipe,
     return best < 1 && usual > 1;
 }
 
+/* A check of four short rows, and an update whose answers share a long prompt. */
+static bool classes_play(const char *model_name, const struct gm_model *model,
+                         const struct gm_rollout_sampling *sampling)
+{
+    const uint32_t seq = sampling->tokens;
+    const struct gm_packed_shape shape = {8, seq, seq / 2, 0, seq, seq + seq / 2};
+    struct gm_program *check = NULL, *update = NULL;
+    char names[2][48];
+    (void)snprintf(names[0], sizeof names[0], "%s, short rollout", model_name);
+    (void)snprintf(names[1], sizeof names[1], "%s, shared GRPO", model_name);
+    const bool holds =
+        gm_train_short_rollout_program(model, sampling, 4, seq, seq / 4, &check, NULL) == GM_OK &&
+        gm_train_shared_program(model, 1, &shape, &update, NULL) == GM_OK &&
+        game_play(names[0], check, 1) &&
+        game_play_by(GM_CHALLENGE_BY_OUTPUTS, names[1], update, 1, 1.0 / shape.rows);
+    gm_program_free(check);
+    gm_program_free(update);
+    return holds;
+}
+
 /* Both programs of a GRPO job, and its tokens. */
 static bool fed_play(struct gm_training_setup setup)
 {
@@ -414,6 +434,7 @@ static bool fed_play(struct gm_training_setup setup)
     programs.update = training.programs[GM_TRAINING_UPDATE];
     holds = holds && game_play(names[0], programs.evaluate, 1) &&
             game_play(names[1], programs.gradient, 1) && tokens_play(names[1], &recipe, &programs);
+    holds = holds && classes_play(setup.name, training.model, &sampling);
     gm_program_free(programs.evaluate);
     gm_program_free(programs.gradient);
     gm_training_fini(&training);

@@ -140,6 +140,8 @@ struct gm_faults_buyer {
     uint64_t recheck; /* its choice about doubtful steps; 0: it raises --redo where that helps */
 };
 
+enum { GM_FAULTS_FED_STEPS_MAX = 16 };
+
 struct gm_faults_lease {
     uint8_t id[GM_ID_BYTES], nonce[GM_TOKEN_NONCE_BYTES];
     const struct gm_machine *holder;
@@ -152,6 +154,7 @@ struct gm_faults_lease {
     uint32_t step;
     uint64_t position; /* in the dataset */
     uint64_t flops, price;
+    uint64_t fed_flops[GM_FAULTS_FED_STEPS_MAX]; /* of each step, by the lengths in its commit */
     uint64_t granted, due_ms, heard_ms;
     bool late; /* the worker missed its heartbeats or its deadline, or gave the lease back */
     bool lied, untraced;

@@ -148,7 +148,12 @@ static void lease_observe(struct gm_faults *faults, const struct gm_broker_reply
 uint64_t gm_faults_step_flops(const struct gm_faults *faults, const struct gm_sim_job *job,
                               uint32_t step, bool decodes)
 {
-    const struct gm_feed feed = gm_simulate_feed_make(&faults->sim->market, job, step, 0);
+    struct gm_feed feed = gm_simulate_feed_make(&faults->sim->market, job, step, 0);
+    const struct gm_hash honest = gm_simulate_answers_name(job, step, 0);
+    uint8_t lengths[GM_SIM_LENGTHS_BYTES];
+    /* Lengthened answers that no replay finds are paid, but never above the price of the limit. */
+    if (faults->sim->options.misconduct != GM_LENGTHENS_ANSWERS)
+        gm_simulate_lengths_make(&faults->sim->market, job, step, &honest, &feed, lengths);
     return job->recipe.fed ? gm_feed_flops(&job->cost.fed, &feed, decodes)
                            : gm_segment_flops(&job->inner, job->cost, step, 1);
 }
@@ -189,12 +194,19 @@ static void commit_observe(struct gm_faults *faults, struct gm_faults_lease *lea
         lease->false_tokens |= job->recipe.fed && lease->holder->liar &&
                                !gm_hash_equal(&commit.fed.results, &commit.fed.answers);
         lease->taint = gm_u64_max(lease->taint, gm_fake_taint(&commit.fed.feed.rows));
+        if (job->recipe.tariff != GM_TARIFF_ANSWERS)
+            continue;
+        cr_assert_lt(step - lease->step, GM_FAULTS_FED_STEPS_MAX);
+        lease->fed_flops[step - lease->step] =
+            gm_feed_flops(&job->cost.fed, &commit.fed.feed, lease->purpose == GM_SEGMENT_TRAIN);
     }
     lease->step_count = (uint32_t)taken->count;
     lease->flops = 0;
     for (uint32_t i = 0; i < lease->step_count; i++)
-        lease->flops +=
-            gm_faults_step_flops(faults, job, lease->step + i, lease->purpose == GM_SEGMENT_TRAIN);
+        lease->flops += job->recipe.tariff == GM_TARIFF_ANSWERS
+                            ? lease->fed_flops[i]
+                            : gm_faults_step_flops(faults, job, lease->step + i,
+                                                   lease->purpose == GM_SEGMENT_TRAIN);
 }
 
 static void note_add(struct gm_faults *faults, enum gm_faults_note_kind kind,

@@ -104,7 +104,7 @@ static void answers_compare(struct gm_faults *faults, size_t index, uint32_t ste
     }
     faults->counts[GM_FAULTS_CLEAN_FED]++;
     faults->counts[GM_FAULTS_TOKENS_CAUGHT] +=
-        faults->sim->options.misconduct == GM_FORGES_TOKENS && lie_moment(faults, index) != 0;
+        faults->sim->options.misconduct >= GM_FORGES_TOKENS && lie_moment(faults, index) != 0;
 }
 
 static void weights_compare(struct gm_faults *faults, size_t index)

@@ -66,6 +66,7 @@ struct gm_lab_fed {
     uint64_t seed;
     uint32_t steps, shards;
     bool generates, twins;
+    bool version_3; /* It has longer answers then, and length classes of both kinds. */
 };
 void gm_lab_fed_init(struct gm_lab *lab, const struct gm_lab_fed *fed);
 void gm_lab_fini(struct gm_lab *lab);

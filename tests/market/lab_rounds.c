@@ -58,20 +58,22 @@ static void fed_write(const void *ctx, const char *folder, char path[static PATH
     char prompts[8192] = "", job[1024];
     for (uint32_t i = 0; i < given->steps * given->shards; i++)
         (void)snprintf(prompts + strlen(prompts), sizeof prompts - strlen(prompts),
-                       "{\"prompt\": [1]}\n");
+                       "{\"prompt\": [%s1]}\n",
+                       given->version_3 ? "1, 2, 3, 4, 5, 6, 7, 8, 9, 1, 2, 3, 4, 5, 6, " : "");
     file_write(path, folder, "prompts.jsonl", prompts);
     file_write(path, folder, "config.json",
-               "{\"model_type\": \"llama\", \"vocab_size\": 256, \"max_position_embeddings\": 8,"
+               "{\"model_type\": \"llama\", \"vocab_size\": 256, \"max_position_embeddings\": 128,"
                " \"hidden_size\": 16, \"intermediate_size\": 16, \"num_hidden_layers\": 1,"
                " \"num_attention_heads\": 1, \"eos_token_id\": null}");
     (void)snprintf(job, sizeof job,
-                   "{\"name\": \"fed\", \"model\": {\"config\": \"config.json\"},"
-                   " \"objective\": {\"name\": \"%s\", \"answers\": 2, \"tokens\": 7},"
+                   "{\"version\": %d, \"name\": \"fed\", \"model\": {\"config\": \"config.json\"},"
+                   " \"objective\": {\"name\": \"%s\", \"answers\": 2, \"tokens\": %d},"
                    " \"data\": {\"kind\": \"text\", \"path\": \"prompts.jsonl\"},"
                    " \"verify\": {\"replicate\": %d}, \"train\": {\"steps\": %u, \"batch\": %u,"
                    " \"shards\": %u, \"optimizer\": {\"name\": \"sgd\", \"lr\": 1}}}",
-                   given->generates ? "generate" : "grpo", given->twins, given->steps,
-                   2 * given->shards, given->shards);
+                   given->version_3 ? 3 : 1, given->generates ? "generate" : "grpo",
+                   given->version_3 ? 80 : 7, given->twins, given->steps, 2 * given->shards,
+                   given->shards);
     file_write(path, folder, "job.json", job);
 }
 

@@ -202,6 +202,30 @@ Test(adversary, false_tokens_earn_no_more_than_the_work_that_is_done)
     }
 }
 
+/* It is paid by lengths that it makes up, and does only the checks and updates. */
+Test(adversary, lengthened_and_shortened_answers_earn_no_more_than_the_work_that_is_done)
+{
+    for (uint32_t strategy = 0; strategy < (gm_trials_few() ? 2 : 8); strategy++) {
+        struct gm_lab lab;
+        uint64_t sums[2] = {0, 0};
+        gm_lab_fed_init(&lab, &(struct gm_lab_fed){.steps = 24,
+                                                   .shards = 1,
+                                                   .generates = (strategy + strategy / 2) & 1,
+                                                   .version_3 = true});
+        struct gm_sim_options options = market_of(&lab, 0, 2, 1);
+        options.misconduct = strategy & 1 ? GM_SHORTENS_ANSWERS : GM_LENGTHENS_ANSWERS;
+        options.shuns_disputes = !(strategy & 4);
+        options.forged_ppm = strategy & 4 ? GM_PPM / 4 : GM_PPM;
+        options.boast = 3;
+        for (uint64_t seed = 1; seed <= (gm_trials_few() && sums[0] <= sums[1] ? 20 : 100); seed++)
+            earnings_add(seed, options, sums);
+        (void)fprintf(stderr, "false lengths, strategy %u: it earns %.2f\n", strategy,
+                      (double)sums[0] / (double)sums[1]);
+        cr_expect(sums[1] > 0 && sums[0] <= sums[1], "strategy %u", strategy);
+        gm_lab_fini(&lab);
+    }
+}
+
 Test(adversary, established_keys_that_skip_steps_earn_no_more_than_they_compute)
 {
     for (uint32_t strategy = 0; strategy < 16; strategy++) {

@@ -250,6 +250,7 @@ static void fed_draw(struct gm_lab *lab, uint64_t *state, size_t index)
     job.shards = 1 + below(state, 3);
     job.generates = below(state, 4) == 0;
     job.twins = below(state, 2) == 0;
+    job.version_3 = job.steps % 3 != 0;
     gm_lab_fed_init(lab, &job);
 }
 
@@ -333,7 +334,7 @@ static struct gm_sim_options market_draw(struct story *story, struct gm_lab *lab
     options.rebuild_every = 512;
     liar_draw(story, &state, &options);
     if (mode == FED && below(&state, 2) == 0)
-        options.misconduct = GM_FORGES_TOKENS;
+        options.misconduct = (enum gm_misconduct)(GM_FORGES_TOKENS + seed / (FED + 1) % 3);
     if (options.liar_count > 0 && mode != FEDERATED && below(&state, 2) == 0)
         adversary_draw(&state, &options);
     options.alone = below(&state, 3) != 0;

@@ -4,6 +4,7 @@
 
 #include <string.h>
 
+#include "broker/segment/feed.h"
 #include "broker/state/query.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/feeds.h"
@@ -161,6 +162,52 @@ Test(fed, a_worker_that_knows_no_feeds_gets_no_such_segment)
     sim->market.machines[1].features = GM_FEATURES_ALL;
     cr_assert(gm_sim_run(sim, LIMIT_MS));
     market_close(sim);
+}
+
+Test(fed, a_worker_from_before_version_3_gets_no_job_that_is_paid_by_its_answers)
+{
+    struct gm_sim *sim = market_open(
+        (struct gm_lab_fed){.steps = 2, .shards = 1, .generates = true, .version_3 = true});
+    sim->market.machines[1].features &= ~GM_FEATURE_VERSION_3;
+    sim->options.unfed = false;
+    run_for(sim, 600000);
+    cr_assert_eq(gm_broker_job_progress(gm_sim_job(sim, 0)), 0);
+    cr_assert_eq(gm_sim_job(sim, 0)->reissued, 0);
+    sim->market.machines[1].features = GM_FEATURES_ALL;
+    cr_assert(gm_sim_run(sim, LIMIT_MS));
+    market_close(sim);
+}
+
+/* Returns the chance of a replay for a first step of generation, which survives a restart. */
+static uint32_t replay_ppm_of(bool version_3, enum gm_misconduct misconduct, uint64_t *paid_flops)
+{
+    struct gm_sim *sim = market_open(
+        (struct gm_lab_fed){.steps = 8, .shards = 2, .generates = true, .version_3 = version_3});
+    sim->options.liar_count = 1;
+    sim->options.misconduct = misconduct;
+    sim->options.forged_ppm = GM_PPM;
+    gm_sim_machines_cast(sim);
+    (void)feed_append(sim);
+    run_for(sim, 20000);
+    const struct gm_broker_job *job = gm_sim_job(sim, 0);
+    cr_assert_eq(gm_broker_segment_done(gm_broker_segment_tip(job)), 1);
+    const uint32_t ppm = gm_broker_tokens_replay_ppm(job, gm_broker_segment_tip(job));
+    GM_SIM_MUST(sim, gm_simulate_broker_start(sim->at, &err));
+    job = gm_sim_job(sim, 0);
+    cr_assert_eq(gm_broker_tokens_replay_ppm(job, gm_broker_segment_tip(job)), ppm);
+    *paid_flops = gm_broker_segment_done_flops(job, gm_broker_segment_tip(job));
+    cr_assert_leq(*paid_flops, job->sizes.cost.step_flops);
+    market_close(sim);
+    return ppm;
+}
+
+Test(fed, claimed_lengths_never_lower_the_chance_of_a_replay)
+{
+    uint64_t old_flops, long_flops, short_flops;
+    const uint32_t old_ppm = replay_ppm_of(false, GM_FORGES_TOKENS, &old_flops);
+    cr_assert_eq(replay_ppm_of(true, GM_LENGTHENS_ANSWERS, &long_flops), old_ppm);
+    cr_assert_geq(replay_ppm_of(true, GM_SHORTENS_ANSWERS, &short_flops), old_ppm);
+    cr_assert_lt(short_flops, long_flops / 2);
 }
 
 Test(fed, the_steps_that_follow_from_false_tokens_count_against_redo)

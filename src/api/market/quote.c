@@ -188,6 +188,14 @@ static void text_write(FILE *out, const struct gm_market_quote *quoted, uint64_t
     char text[GM_TEXT_SIZE_CHARS], advice[GM_ADVICE_TEXT_SIZE];
     if (quoted->terms.price == 0)
         (void)fprintf(out, "cost     nothing: this broker has no price\n");
+    else if (quote->cost_low_nano > 0)
+        (void)fprintf(out,
+                      "cost     from %s, if every answer ends at once, to about %s, if all reach "
+                      "the limit, of which %s for verification\nprice    %s per TFLOPS-hour\n",
+                      GM_MONEY_ROUNDED(quote->cost_low_nano, currency),
+                      GM_MONEY_ROUNDED(quote->cost_nano, currency),
+                      GM_MONEY_ROUNDED(quote->checks_nano, currency),
+                      GM_MONEY(quoted->terms.price, currency));
     else
         (void)fprintf(
             out, "cost     %s%s%s, of which %s for verification\nprice    %s per TFLOPS-hour\n",
@@ -249,7 +257,7 @@ static json_t *quote_json(const struct gm_market_quote *quoted, const char *curr
         (void)json_array_append_new(list, gm_json_text(notes->at[i], strlen(notes->at[i])));
     return json_pack(
         "{s:s, s:o, s:o, s:o, s:s, s:s, s:s, s:s, s:b, s:b, s:o, s:o, s:s, s:I, s:s, s:o, s:o,"
-        " s:o, s:o, s:o, s:o, s:I}",
+        " s:o, s:o, s:o, s:o, s:I, s:o}",
         "event", "quote", "cost", amount_json(quote->cost_nano), "cost_high",
         amount_json(quote->cost_high_nano), "verification", amount_json(quote->checks_nano),
         "budget", gm_text_from_credits(budget, quote->budget_nano), "balance",
@@ -264,7 +272,8 @@ static json_t *quote_json(const struct gm_market_quote *quoted, const char *curr
         quoted->checkable ? amount_json(choice_of(quoted, false)->cost_nano) : json_null(),
         "cost_two_keys",
         quoted->checkable ? amount_json(choice_of(quoted, true)->cost_nano) : json_null(),
-        "group_devices", (json_int_t)(quote->group.used > 1 ? quote->group.used : 1));
+        "group_devices", (json_int_t)(quote->group.used > 1 ? quote->group.used : 1), "cost_low",
+        quote->cost_low_nano > 0 ? amount_json(quote->cost_low_nano) : json_null());
 }
 
 json_t *gm_market_quote_json(const struct gm_market_quote *quoted,

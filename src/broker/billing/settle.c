@@ -76,7 +76,7 @@ static void trust_add(const struct gm_broker_job *job, const struct gm_broker_le
         worker->confirmed++;
         gm_broker_trust_add(worker, gm_broker_lease_flops(job, lease));
     } else if (segment->plan.purpose == GM_SEGMENT_REPLAY) {
-        gm_broker_trust_add(worker, segment->audits * job->sizes.audit_flops);
+        gm_broker_trust_add(worker, gm_broker_segment_audited_flops(job, segment));
     }
 }
 

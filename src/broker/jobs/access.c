@@ -45,6 +45,8 @@ static void job_files(const struct gm_broker_job *job, gm_broker_visit visit, vo
     program_visit(&recipe->model, visit, ctx);
     for (int i = 0; i < GM_DILOCO_PROGRAMS; i++)
         program_visit(&recipe->diloco.programs[i], visit, ctx);
+    for (uint32_t i = 0; i < recipe->class_count; i++)
+        program_visit(&recipe->classes[i].program, visit, ctx);
 }
 
 /* What gradients are computed from: the buyer may redo those that are kept. */

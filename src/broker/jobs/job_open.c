@@ -61,7 +61,8 @@ static bool same_programs(const struct gm_recipe *a, const struct gm_recipe *b)
            (a->second_first != 0) == (b->second_first != 0) &&
            gm_hash_equal(&a->second_program, &b->second_program) &&
            (a->evaluate_every != 0) == (b->evaluate_every != 0) &&
-           gm_hash_equal(&a->evaluate_program, &b->evaluate_program);
+           gm_hash_equal(&a->evaluate_program, &b->evaluate_program) &&
+           memcmp(a->classes, b->classes, sizeof a->classes) == 0;
 }
 
 /* The least memory takes long to plan. So it is planned only for a job that has tasks to give out,
@@ -122,6 +123,19 @@ static enum gm_status task_fit(struct gm_broker_job *job, const struct gm_recipe
     return status;
 }
 
+static enum gm_status class_fit(struct gm_broker_job *job, uint32_t number, struct gm_error *err)
+{
+    const bool trains = gm_length_class_trains(&job->recipe.classes[number - 1]);
+    const uint8_t lengths[GM_LENGTHS_HEAD_BYTES + 1] = {[GM_LENGTHS_HEAD_BYTES] = (uint8_t)number};
+    const struct gm_feed feed = {.shard_count = 1,
+                                 .rollout_count = 1,
+                                 .shard_class = trains ? number : 0,
+                                 .lengths = lengths};
+    const struct gm_recipe step = gm_feed_recipe(&job->recipe, &feed);
+    return task_fit(job, &step,
+                    (struct gm_task_id){.kind = trains ? GM_TASK_GRADIENT : GM_TASK_EVALUATE}, err);
+}
+
 /* One task of every program: what does not fit must be refused now, not in the middle of a job. */
 static enum gm_status tasks_fit(struct gm_broker_job *job, struct gm_error *err)
 {
@@ -144,6 +158,8 @@ static enum gm_status tasks_fit(struct gm_broker_job *job, struct gm_error *err)
     }
     if (job->recipe.evaluate_every != 0 || job->recipe.fed)
         GM_TRY(task_fit(job, recipe, (struct gm_task_id){GM_TASK_EVALUATE, 0, 0, 0}, err));
+    for (uint32_t number = 1; number <= recipe->class_count; number++)
+        GM_TRY(class_fit(job, number, err));
     if (recipe->keys != NULL) {
         GM_TRY(task_fit(job, recipe, (struct gm_task_id){GM_TASK_GRADIENT, 0, 1, 0}, err));
         return task_fit(job, recipe, (struct gm_task_id){GM_TASK_REDUCE, 0, 1, 0}, err);

@@ -177,7 +177,7 @@ enum gm_status gm_broker_state_ask(struct gm_broker *broker, const struct gm_msg
                 ? "the job is fed, and your gradmill is too old to read its weights: update it"
                 : "the job uses DiLoCo, and your gradmill is too old to read its "
                   "weights: update it");
-    if (gm_evaluation_task_count(&job->recipe) > 1 &&
+    if (gm_recipe_needs_version_3(&job->recipe) &&
         (broker->event->features & GM_FEATURE_VERSION_3) == 0)
         return gm_broker_refuse(
             broker, GM_UNSUPPORTED,

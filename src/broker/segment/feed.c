@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "broker/billing/budget.h"
 #include "broker/jobs/blob_grants.h"
 #include "broker/jobs/job.h"
@@ -214,10 +215,10 @@ void gm_broker_feed_offer(struct gm_broker *broker, struct gm_broker_job *job,
 
 bool gm_broker_feed_was_read(const struct gm_broker_segment *segment, const struct gm_step_fed *fed)
 {
-    const struct gm_step_fed *given = &segment->next.fed;
+    const struct gm_step_fed *given = &segment->next.fed, kept = gm_step_fed_kept(fed);
     return gm_feed_equal(&given->feed, &fed->feed) &&
            (segment->plan.purpose == GM_SEGMENT_TRAIN ||
-            gm_hash_equal(&given->answers, &fed->answers));
+            gm_hash_equal(&given->answers, &kept.answers));
 }
 
 bool gm_broker_feed_is_overdue(const struct gm_broker *broker, const struct gm_broker_job *job,
@@ -233,14 +234,22 @@ bool gm_broker_feed_is_overdue(const struct gm_broker *broker, const struct gm_b
 
 /* ---- answers ---- */
 
+/* A segment keeps the sum of its pay up to each step, and the job that of the step alone. */
+static void step_record(struct gm_broker_job *job, const struct gm_broker_segment *segment,
+                        uint32_t step)
+{
+    struct gm_broker_feed *feed = job->feeds[step];
+    feed->at = gm_broker_segment_fed(segment, step);
+    feed->at.flops = gm_broker_segment_head(segment, step + 1 - segment->plan.first).last_flops;
+    gm_broker_feed_touch(job, feed);
+}
+
 void gm_broker_answers_note(struct gm_broker_job *job, struct gm_broker_segment *segment,
                             uint32_t step, const struct gm_hash *blob)
 {
     gm_broker_segment_answers_set(segment, step, blob);
-    if (!gm_broker_fed_on_record(job, segment, step))
-        return;
-    job->feeds[step]->at = gm_broker_segment_fed(segment, step);
-    gm_broker_feed_touch(job, job->feeds[step]);
+    if (gm_broker_fed_on_record(job, segment, step))
+        step_record(job, segment, step);
 }
 
 bool gm_broker_feeds_repeated(const struct gm_broker_job *job,
@@ -261,11 +270,14 @@ static uint64_t repeated_flops(const struct gm_broker_job *job)
     uint64_t flops = 0;
     for (uint32_t step = job->step; step < gm_broker_job_head(job) && step < job->feed_count;
          step++) {
-        const struct gm_feed *feed = &job->feeds[step]->at.fed.feed;
-        flops += gm_feed_flops(cost, feed, true);
+        const struct gm_broker_fed_step *at = &job->feeds[step]->at;
+        const uint64_t first = job->recipe.tariff == GM_TARIFF_ANSWERS
+                                   ? at->flops
+                                   : gm_feed_flops(cost, &at->fed.feed, true);
+        flops += first;
         flops += gm_broker_provenance_is(job, GM_BROKER_STEPS_SINGLE, step)
                      ? 0
-                     : gm_feed_flops(cost, feed, false);
+                     : gm_u64_min(first, gm_feed_flops(cost, &at->fed.feed, false));
     }
     return flops;
 }
@@ -280,9 +292,8 @@ enum gm_status gm_broker_feeds_adopt(struct gm_broker *broker, struct gm_broker_
     const bool replaced = departs(job, segment);
     assert(end <= job->feed_count);
     for (uint32_t step = segment->plan.first; step < end; step++) {
-        job->feeds[step]->at = gm_broker_segment_fed(segment, step);
+        step_record(job, segment, step);
         job->feeds[step]->adopted = true;
-        gm_broker_feed_touch(job, job->feeds[step]);
     }
     if (!replaced)
         return GM_OK;
@@ -303,16 +314,21 @@ enum gm_status gm_broker_unfed_steps_cut(struct gm_broker *broker, struct gm_bro
     return gm_broker_job_fill(job);
 }
 
+/* The worker has claimed the lengths, so they may only raise the chance above that for answers
+   which reach the limit. The stored feeds have no lengths, and so give the latter. */
 uint32_t gm_broker_tokens_replay_ppm(const struct gm_broker_job *job,
                                      const struct gm_broker_segment *segment)
 {
-    const uint64_t flops = gm_broker_segment_done_flops(job, segment);
-    uint64_t checked_flops = 0;
+    uint64_t most_flops = 0, checked_flops = 0;
     if (!job->recipe.fed)
         return 0;
     for (uint32_t step = segment->plan.first; step < gm_broker_segment_end(segment); step++) {
-        const struct gm_broker_fed_step own = gm_broker_segment_fed(segment, step);
-        checked_flops += gm_feed_flops(&job->sizes.cost.fed, &own.fed.feed, false);
+        const struct gm_feed feed = gm_broker_segment_fed(segment, step).fed.feed;
+        most_flops +=
+            gm_feed_flops(&job->sizes.cost.fed, &feed, segment->plan.purpose == GM_SEGMENT_TRAIN);
+        checked_flops += gm_feed_flops(&job->sizes.cost.fed, &feed, false);
     }
-    return gm_feed_replay_ppm(flops - checked_flops, flops);
+    return (uint32_t)gm_u64_max(
+        gm_feed_replay_ppm(most_flops - checked_flops, most_flops),
+        gm_feed_replay_ppm(segment->decode_flops, gm_broker_segment_done_flops(job, segment)));
 }

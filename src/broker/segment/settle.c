@@ -109,10 +109,7 @@ static void checks_note(struct gm_broker *broker, struct gm_broker_job *job,
         return;
     const struct gm_segment_head head =
         gm_broker_segment_head(segment, gm_broker_segment_done(segment));
-    const struct gm_feed feed =
-        gm_broker_segment_fed(segment, gm_broker_segment_end(segment) - 1).fed.feed;
-    const uint64_t ppm =
-        gm_segment_head_audit_ppm(&segment->plan, recipe, job->sizes.cost, &feed, &head);
+    const uint64_t ppm = gm_segment_head_audit_ppm(&segment->plan, recipe, job->sizes.cost, &head);
     /* A step that evaluates has a better chance than the one before it. */
     const uint64_t last_ppm = gm_graph_evaluates(recipe, gm_broker_segment_end(segment)) &&
                                       gm_broker_segment_done(segment) > 1
@@ -124,7 +121,7 @@ static void checks_note(struct gm_broker *broker, struct gm_broker_job *job,
     all->steps += changed ? gm_broker_segment_done(segment) : 0;
     all->audits += changed ? segment->audits : 0;
     gm_broker_trust_add(gm_broker_worker_find(broker, &segment->lease->key),
-                        segment->audits * job->sizes.audit_flops);
+                        gm_broker_segment_audited_flops(job, segment));
     gm_broker_draw(broker, drawn, sizeof drawn);
     if (segment->second == GM_BROKER_SECOND_NONE &&
         (replayed || is_contradicted(job, segment) || repeats_disputed(job, segment) ||

@@ -14,8 +14,7 @@ static enum gm_status no_memory(struct gm_error *err)
 static uint32_t *output_at(const struct gm_recipe *recipe, uint8_t *blob, uint32_t task,
                            uint32_t output)
 {
-    return (uint32_t *)(void *)(blob +
-                                (task * GM_ROLLOUT_SHOWN + output) * gm_feed_output_bytes(recipe));
+    return (uint32_t *)(void *)(blob + gm_feed_output_at(recipe, task, output));
 }
 
 enum gm_status gm_engine_answers_begin(struct gm_engine *engine, struct gm_held_step *step,
@@ -23,13 +22,15 @@ enum gm_status gm_engine_answers_begin(struct gm_engine *engine, struct gm_held_
 {
     const struct gm_task_source *source = gm_executor_source(engine->config.executor);
     const uint64_t size_bytes = gm_feed_answers_bytes(&step->recipe);
+    const size_t lengths_bytes = gm_lengths_bytes(&step->recipe, &step->recipe.feed);
     if (size_bytes == 0)
         return GM_OK;
-    step->answers = gm_mem_new(2, size_bytes);
+    step->answers = gm_mem_new(1, 2 * size_bytes + lengths_bytes);
     if (step->answers == NULL)
         return no_memory(err);
     step->given = step->answers + size_bytes;
-    step->size_bytes += 2 * size_bytes;
+    step->recipe.feed.lengths = step->lengths = lengths_bytes > 0 ? step->given + size_bytes : NULL;
+    step->size_bytes += 2 * size_bytes + lengths_bytes;
     return engine->config.segment->purpose == GM_SEGMENT_TRAIN
                ? GM_OK
                : source->data(source->ctx, &engine->input.answers_blob, 0, step->given, size_bytes,
@@ -112,10 +113,6 @@ static enum gm_status answers_decode(struct gm_engine *engine, const struct gm_s
 {
     const struct gm_engine_config *config = &engine->config;
     const uint64_t *attrs = gm_feed_node(config->programs->evaluate, GM_OP_SAMPLE)->attrs;
-    const struct gm_slice *prompts = &step->recipe->evaluate[0];
-    const struct gm_task_source *source = gm_executor_source(config->executor);
-    GM_TRY(source->data(source->ctx, &prompts->root, 0, d->prompts,
-                        gm_tensor_size_bytes(&prompts->desc), err));
     GM_TRY(requests_make(d, err));
     const struct gm_decoding decoding = {.model = config->model,
                                          .seed = attrs[0],
@@ -133,7 +130,24 @@ static enum gm_status answers_decode(struct gm_engine *engine, const struct gm_s
     return GM_OK;
 }
 
-static enum gm_status answers_propose(const struct gm_engine_pass *pass, const struct gm_step *step,
+/* A first run decodes the answers, and a second one has been given them. Both count their lengths.
+ */
+static enum gm_status answers_settle(struct gm_engine *engine, const struct gm_step *step,
+                                     struct decoding *d, struct gm_error *err)
+{
+    const struct gm_slice *prompts = &step->recipe->evaluate[0];
+    const struct gm_task_source *source = gm_executor_source(engine->config.executor);
+    GM_TRY(source->data(source->ctx, &prompts->root, 0, d->prompts,
+                        gm_tensor_size_bytes(&prompts->desc), err));
+    if (engine->config.segment->purpose == GM_SEGMENT_TRAIN)
+        GM_TRY(answers_decode(engine, step, d, err));
+    if (d->step->lengths != NULL)
+        gm_lengths_count(step->recipe, (const uint8_t *)d->prompts, d->step->given,
+                         d->step->lengths);
+    return GM_OK;
+}
+
+static enum gm_status answers_prepare(const struct gm_engine_pass *pass, const struct gm_step *step,
                                       struct gm_error *err)
 {
     const struct gm_engine_config *config = &pass->engine->config;
@@ -148,7 +162,7 @@ static enum gm_status answers_propose(const struct gm_engine_pass *pass, const s
         .ends = gm_mem_new(prompts->dims[0], sizeof *d.ends),
         .requests = gm_mem_new(prompts->dims[0], sizeof *d.requests)};
     const enum gm_status status = d.prompts != NULL && d.ends != NULL && d.requests != NULL
-                                      ? answers_decode(pass->engine, step, &d, err)
+                                      ? answers_settle(pass->engine, step, &d, err)
                                       : no_memory(err);
     gm_mem_free(d.prompts);
     gm_mem_free(d.ends);
@@ -157,6 +171,37 @@ static enum gm_status answers_propose(const struct gm_engine_pass *pass, const s
 }
 
 /* ---- the tasks ---- */
+
+/* A task's tensors have only the positions of its class, and the blobs have all. This spreads the
+   rows of a tensor that stands at the beginning of its place in the blob. */
+static void rows_spread(const struct gm_recipe *recipe, uint32_t task, uint32_t output,
+                        uint32_t *words)
+{
+    const size_t seq = recipe->tokens_per_sample, positions = gm_lengths_positions(recipe, task);
+    for (size_t row = recipe->evaluate[0].count; row-- > 0;) {
+        memmove(words + row * seq, words + row * positions, positions * sizeof *words);
+        memset(words + row * seq + positions, gm_feed_output_fill(output),
+               (seq - positions) * sizeof *words);
+    }
+}
+
+static enum gm_status answers_put(const struct gm_engine_pass *pass, const struct gm_step *step,
+                                  uint32_t task, const struct gm_tensor_desc *desc,
+                                  struct gm_hash *root, struct gm_error *err)
+{
+    const struct gm_recipe *recipe = pass->recipe;
+    const size_t seq = recipe->tokens_per_sample, positions = gm_lengths_positions(recipe, task);
+    const uint32_t *given = output_at(recipe, pass->held->given, task, GM_ROLLOUT_CHOSEN);
+    uint32_t *words = gm_mem_new(gm_tensor_count(desc), sizeof *words);
+    if (words == NULL)
+        return no_memory(err);
+    for (size_t row = 0; row < recipe->evaluate[0].count; row++)
+        memcpy(words + row * positions, given + row * seq, positions * sizeof *words);
+    const enum gm_status status = gm_executor_put(
+        step->executor, &(struct gm_tensor){.desc = *desc, .data = words}, root, err);
+    gm_mem_free(words);
+    return status;
+}
 
 static enum gm_status outputs_keep(const struct gm_engine_pass *pass, uint32_t index,
                                    const struct gm_task_result *result, const struct gm_hash *given,
@@ -170,9 +215,12 @@ static enum gm_status outputs_keep(const struct gm_engine_pass *pass, uint32_t i
                             "step %u: decoding gave other tokens than the forward pass: this "
                             "device or the job is faulty",
                             pass->step);
-    for (uint32_t j = 0; j < GM_ROLLOUT_SHOWN; j++)
+    for (uint32_t j = 0; j < GM_ROLLOUT_SHOWN; j++) {
+        uint32_t *words = output_at(pass->recipe, pass->held->answers, index, j);
         GM_TRY(gm_executor_get(config->executor, &result->outputs[j].root, &result->outputs[j].desc,
-                               output_at(pass->recipe, pass->held->answers, index, j), err));
+                               words, err));
+        rows_spread(pass->recipe, index, j, words);
+    }
     return GM_OK;
 }
 
@@ -181,16 +229,15 @@ static enum gm_status rollout_run(const struct gm_engine_pass *pass, const struc
                                   struct gm_task_id id, struct gm_hash *tensors,
                                   struct gm_error *err)
 {
-    const struct gm_tensor answers = {
-        .desc = step->programs->evaluate->inputs[0].desc,
-        .data = output_at(pass->recipe, pass->held->given, id.index, GM_ROLLOUT_CHOSEN)};
+    const struct gm_tensor_desc *desc =
+        &gm_graph_program(step->recipe, step->programs, id)->inputs[0].desc;
     struct gm_task_result result;
-    GM_TRY(gm_executor_put(step->executor, &answers, tensors, err));
-    if (gm_executor_hold(step->executor, tensors, &answers.desc) != GM_OK)
+    GM_TRY(answers_put(pass, step, id.index, desc, tensors, err));
+    if (gm_executor_hold(step->executor, tensors, desc) != GM_OK)
         return no_memory(err);
     enum gm_status status =
         gm_step_task(step, id, tensors, 1 + step->recipe->param_count, &result, err);
-    gm_executor_release(step->executor, tensors, &answers.desc);
+    gm_executor_release(step->executor, tensors, desc);
     GM_TRY(status);
     if (pass->query == NULL)
         status = outputs_keep(pass, id.index, &result, tensors, err);
@@ -205,8 +252,8 @@ enum gm_status gm_engine_rollouts_run(const struct gm_engine_pass *pass, const s
     const uint32_t end = gm_segment_task_count(recipe, pass->step);
     if (recipe->feed.rollout_count == 0)
         return GM_OK;
-    if (pass->query == NULL && pass->engine->config.segment->purpose == GM_SEGMENT_TRAIN)
-        GM_TRY(answers_propose(pass, step, err));
+    if (pass->query == NULL)
+        GM_TRY(answers_prepare(pass, step, err));
     struct gm_hash *tensors = gm_mem_new(1 + recipe->param_count, sizeof *tensors);
     if (tensors == NULL)
         return no_memory(err);

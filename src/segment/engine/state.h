@@ -52,6 +52,7 @@ struct gm_held_step {
     struct gm_manifest manifest; /* of these, and that engine's programs */
     /* Of a fed step: the blob of its answers, and one like it with the tokens that it has read. */
     uint8_t *answers, *given;
+    uint8_t *lengths; /* Its feed points to these, once they are counted. */
     struct gm_step_commit commit;
     struct gm_state_copy *input; /* NULL: the step cannot be queried */
     uint32_t input_age;          /* the steps that lead from that state to this step's input */

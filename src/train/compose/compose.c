@@ -12,6 +12,7 @@
 #include "model/description.h"
 #include "model/job/job_base.h"
 #include "train/compose/compose_batches.h"
+#include "train/compose/compose_classes.h"
 #include "train/compose/compose_data.h"
 #include "train/compose/compose_documents.h"
 #include "train/compose/compose_feeds.h"
@@ -206,7 +207,9 @@ static enum gm_status feeds_prepare(struct gm_composed *out, struct gm_error *er
             "a broker saves no chosen steps of a job that its buyer feeds; leave this out");
     recipe->fed = job->grpo.only_answers ? GM_FED_PROMPTS : GM_FED_ROWS_AND_PROMPTS;
     GM_TRY(gm_compose_feed_count(out, err));
-    GM_TRY(gm_compose_price_warn(out, err));
+    recipe->tariff = job->version >= 3 ? GM_TARIFF_ANSWERS : GM_TARIFF_LIMIT;
+    if (recipe->tariff == GM_TARIFF_LIMIT)
+        GM_TRY(gm_compose_price_warn(out, err));
     GM_TRY(gm_train_rollout_program(out->model, &sampling, job->train.batch / job->train.shards,
                                     job->train.seq, &out->programs.evaluate, err));
     gm_program_profile_set(out->programs.evaluate, recipe->profile);
@@ -243,6 +246,10 @@ static enum gm_status programs_make(struct gm_composed *out, struct gm_error *er
     }
     if (out->prompts != NULL && out->job->source.feeds)
         GM_TRY(feeds_prepare(out, err));
+    if (out->prompts != NULL && out->job->version >= 3)
+        GM_TRY(gm_compose_classes(out, err));
+    for (uint32_t i = 0; i < recipe->class_count; i++)
+        GM_TRY(program_put(out, programs->classes[i], &recipe->classes[i].program, err));
     return reductions_make(out, err);
 }
 

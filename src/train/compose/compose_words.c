@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/mem.h"
 #include "base/plain_text.h"
 #include "base/text.h"
 #include "base/warnings.h"
@@ -263,6 +264,14 @@ static void prompts_tell(const struct gm_composed *composed, const struct tellin
         "GRPO: %" PRIu64 " prompt%s of up to %u tokens; each step samples %" PRIu64
         " answers of up to %" PRIu64 " tokens to %" PRIu64 " of them",
         count, gm_text_s(count), split->longest, grpo->answers, grpo->tokens, groups);
+    uint64_t distinct = 0;
+    for (uint32_t i = 0; i < composed->recipe.class_count; i++)
+        distinct = gm_u64_max(distinct, composed->recipe.classes[i].shape.distinct);
+    if (distinct > 0)
+        say(to,
+            "shared prompts: where that saves work, a shard computes up to %" PRIu64
+            " distinct tokens",
+            distinct);
     if (split->validation_count > 0)
         say(to, "validation: %zu more prompt%s, with one answer each, every %" PRIu64 " step%s",
             split->validation_count, gm_text_s(split->validation_count),

@@ -95,6 +95,7 @@ static const struct gm_schema_field comparison_fields[] = {
     SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 8, handed_roots, &gm_broker_blob_type,
             .exists = was_handed_over, .element_bytes = GM_HASH_SIZE),
     SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 9, rechecks, &gm_schema_bit, .optional = true),
+    SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 10, decode_flops, &gm_schema_uint, .optional = true),
     GM_SCHEMA_END,
 };
 

@@ -223,11 +223,14 @@ struct gm_segment_head gm_broker_segment_head(const struct gm_broker_segment *se
 {
     const struct gm_segment *plan = &segment->plan;
     if (count == 0)
-        return (struct gm_segment_head){0, gm_segment_chain_begin(plan),
-                                        gm_state_root(plan->state, plan->state_count), 0};
+        return (struct gm_segment_head){.chain = gm_segment_chain_begin(plan),
+                                        .state = gm_state_root(plan->state, plan->state_count)};
     const struct gm_broker_link *link = (const struct gm_broker_link *)segment->links.data;
-    return (struct gm_segment_head){count, link[count - 1].chain, link[count - 1].state,
-                                    gm_broker_segment_fed(segment, plan->first + count - 1).flops};
+    const uint32_t last = plan->first + count - 1;
+    const uint64_t flops = gm_broker_segment_fed(segment, last).flops,
+                   before = count > 1 ? gm_broker_segment_fed(segment, last - 1).flops : 0;
+    return (struct gm_segment_head){count, link[count - 1].chain, link[count - 1].state, flops,
+                                    flops - before};
 }
 
 uint64_t gm_broker_segment_done_flops(const struct gm_broker_job *job,
@@ -249,6 +252,23 @@ uint64_t gm_broker_segment_flops(const struct gm_broker_job *job,
                : gm_broker_segment_done_flops(job, segment);
 }
 
+/* Audits draw tasks by their cost, so on average they verify no less than the mean task. */
+uint64_t gm_broker_segment_audited_flops(const struct gm_broker_job *job,
+                                         const struct gm_broker_segment *segment)
+{
+    uint64_t each = job->sizes.audit_flops, task_count = 0;
+    for (uint32_t step = segment->plan.first;
+         job->recipe.tariff == GM_TARIFF_ANSWERS && step < gm_broker_segment_end(segment); step++) {
+        const struct gm_feed feed = gm_broker_segment_fed(segment, step).fed.feed;
+        task_count += feed.shard_count + feed.rollout_count;
+    }
+    if (task_count > 0)
+        each =
+            gm_u64_min(each, (gm_broker_segment_done_flops(job, segment) - segment->decode_flops) /
+                                 task_count);
+    return segment->audits * each;
+}
+
 static bool has_losses(const struct gm_broker_segment *segment)
 {
     return segment->losses.size_bytes ==
@@ -259,7 +279,8 @@ static enum gm_status fed_append(struct gm_broker_segment *segment, const struct
                                  uint64_t flops)
 {
     uint8_t bytes[GM_BROKER_FED_STEP_BYTES];
-    gm_broker_fed_store(&(struct gm_broker_fed_step){*fed, segment->next.blob, flops}, bytes);
+    gm_broker_fed_store(
+        &(struct gm_broker_fed_step){gm_step_fed_kept(fed), segment->next.blob, flops}, bytes);
     gm_buf_append(&segment->fed, bytes, sizeof bytes);
     segment->next = (struct gm_broker_fed_step){.flops = 0};
     return segment->fed.status;
@@ -277,6 +298,9 @@ enum gm_status gm_broker_segment_append(const struct gm_broker_job *job,
     uint8_t losses[GM_BROKER_LOSSES_BYTES];
     if (job->recipe.fed)
         GM_TRY(fed_append(segment, &commit->fed, head.fed_flops));
+    if (commit->fed.feed.lengths != NULL)
+        segment->decode_flops +=
+            head.last_flops - gm_feed_flops(&job->sizes.cost.fed, &commit->fed.feed, false);
     gm_store_u32(losses, commit->loss);
     gm_store_u32(losses + 4, commit->validation[0]);
     gm_store_u32(losses + 8, commit->validation[1]);

@@ -105,6 +105,7 @@ struct gm_broker_segment {
     bool doubted;   /* the job computes its steps again */
     bool rechecks;  /* it repeats steps, which are in doubt while a required second run is due */
     bool part_paid; /* a trusted worker has the pay for a replay of it that ended early */
+    uint64_t decode_flops; /* the part of its pay for decoding, if that follows from the answers */
     enum gm_broker_second_run second;
     struct gm_broker_id follows; /* the segment whose state it began from before that arrived */
 
@@ -293,6 +294,9 @@ struct gm_segment_head gm_broker_segment_head(const struct gm_broker_segment *se
 /* The operations of its committed steps. */
 uint64_t gm_broker_segment_done_flops(const struct gm_broker_job *job,
                                       const struct gm_broker_segment *segment);
+/* Returns the work that its audits have verified, which adds to its key's trust. */
+uint64_t gm_broker_segment_audited_flops(const struct gm_broker_job *job,
+                                         const struct gm_broker_segment *segment);
 /* The same; while it computes, of all that it may. */
 uint64_t gm_broker_segment_flops(const struct gm_broker_job *job,
                                  const struct gm_broker_segment *segment);
