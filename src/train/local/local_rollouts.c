@@ -4,6 +4,8 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "job/feed.h"
+#include "train/compose/compose_classes.h"
 #include "train/compose/compose_prompts.h"
 
 /* ---- sampling ---- */
@@ -77,44 +79,19 @@ void gm_local_rollouts_fini(struct gm_rollouts *rollouts)
 
 /* ---- the update ---- */
 
-static enum gm_status rows_train(struct gm_local *local, const struct gm_grpo_rows *rows,
-                                 uint32_t shard_rows, struct gm_error *err)
-{
-    struct gm_recipe recipe = local->composed->recipe;
-    struct gm_slice *const slices[] = {&recipe.train[0], &recipe.train[1], &recipe.token_weights};
-    const void *const fields[] = {rows->x, rows->y, rows->weights};
-    const uint64_t dims[] = {rows->count, local->composed->job->train.seq};
-    enum gm_status status = GM_OK;
-    size_t stored = 0;
-    recipe.samples_per_step = rows->count;
-    recipe.shard_count = rows->count / shard_rows;
-    while (status == GM_OK && stored < sizeof fields / sizeof *fields) {
-        const enum gm_dtype dtype = fields[stored] == rows->weights ? GM_DTYPE_F32 : GM_DTYPE_U32;
-        struct gm_slice *slice = slices[stored];
-        *slice = (struct gm_slice){.kind = GM_SLICE_ROWS,
-                                   .desc = gm_tensor_desc_make(dtype, 2, dims),
-                                   .samples_total = rows->count};
-        const struct gm_bytes bytes = {fields[stored], gm_tensor_size_bytes(&slice->desc)};
-        status = gm_blob_store_put(local->store, bytes, &slice->root, err);
-        stored += status == GM_OK;
-    }
-    if (status == GM_OK)
-        status = gm_local_step_of(local, &recipe, err);
-    while (stored > 0)
-        gm_blob_store_release(local->store, &slices[--stored]->root);
-    return status;
-}
-
 enum gm_status gm_local_rollouts_step(struct gm_local *local, const struct gm_rollouts *rollouts,
                                       struct gm_error *err)
 {
-    const struct gm_job_train *train = &local->composed->job->train;
-    const uint32_t shard_rows = (uint32_t)(train->batch / train->shards);
-    struct gm_grpo_rows rows;
-    enum gm_status status =
-        gm_grpo_rows_make(rollouts, (uint32_t)train->seq, shard_rows, &rows, err);
+    struct gm_feed feed = {.shard_count = 0};
+    struct gm_buf rows;
+    gm_buf_init(&rows, SIZE_MAX);
+    enum gm_status status = gm_composed_rows_make(local->composed, rollouts, &feed, &rows, err);
     if (status == GM_OK)
-        status = rows_train(local, &rows, shard_rows, err);
-    gm_grpo_rows_fini(&rows);
+        status = gm_blob_store_put(local->store, gm_buf_view(&rows), &feed.rows, err);
+    gm_buf_fini(&rows);
+    GM_TRY(status);
+    const struct gm_recipe recipe = gm_feed_rows_recipe(&local->composed->recipe, &feed);
+    status = gm_local_step_of(local, &recipe, err);
+    gm_blob_store_release(local->store, &feed.rows);
     return status;
 }
