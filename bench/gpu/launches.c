@@ -41,7 +41,7 @@ static void transfers_print(const struct gm_plan *plan)
 }
 
 /* `text` is ROWS,LENGTH,HEAD,DISTINCT. */
-static enum gm_status packed_make(const struct gm_model *model, const char *text,
+static enum gm_status shaped_make(const struct gm_model *model, const char *kind, const char *text,
                                   struct gm_program **out)
 {
     uint32_t numbers[4];
@@ -57,22 +57,33 @@ static enum gm_status packed_make(const struct gm_model *model, const char *text
                                           .head = numbers[2],
                                           .longest = numbers[1],
                                           .distinct = numbers[3]};
+    if (strcmp(kind, "check") == 0)
+        return gm_train_rollout_program(model, &(struct gm_rollout_sampling){0, 1, shape.length},
+                                        shape.rows, shape.length, out, NULL);
+    if (strcmp(kind, "grpo") == 0 && shape.distinct > 0)
+        return gm_train_shared_program(model, 1, &shape, out, NULL);
+    if (strcmp(kind, "grpo") == 0)
+        return gm_train_weighted_program(model, 1, shape.rows, shape.length, out, NULL);
     return gm_train_packed_program(model, NULL, GM_LOSS_WITH_GRADIENTS, &shape, out, NULL);
 }
 
-/* `sizes` is a gradient's tokens, the operands of a sum, the context of 64 answers, or a shape. */
+/* `sizes` is a gradient's tokens, the operands of a sum, a shape, or the context of 64 answers
+   or of as many as follow a comma. */
 static enum gm_status program_make(const char *kind, const char *sizes, enum gm_profile profile,
                                    struct gm_program **out)
 {
-    const uint32_t size = (uint32_t)strtoul(sizes, NULL, 10);
+    char *end;
+    const uint32_t size = (uint32_t)strtoul(sizes, &end, 10);
+    const uint32_t answers =
+        *end == ',' ? (uint32_t)strtoul(end + 1, NULL, 10) : GM_DECODE_SLOTS_MAX;
     const struct gm_update_config update = {
         .optimizer =
             {.kind = GM_OPTIMIZER_ADAMW, .lr = 1e-4, .beta1 = 0.9, .beta2 = 0.95, .eps = 1e-8},
         .schedule = {.kind = GM_SCHEDULE_CONSTANT, .total_steps = 1000},
         .clip_norm = 1};
     const struct gm_decode_shape decoding = {.profile = profile,
-                                             .rows = GM_DECODE_SLOTS_MAX,
-                                             .cache_rows = GM_DECODE_SLOTS_MAX * size,
+                                             .rows = answers,
+                                             .cache_rows = answers * size,
                                              .keys = size,
                                              .samples = true,
                                              .temperature = 1};
@@ -81,8 +92,9 @@ static enum gm_status program_make(const char *kind, const char *sizes, enum gm_
     enum gm_status status = GM_USAGE;
     if (strcmp(kind, "gradient") == 0)
         status = gm_train_grad_program(model, 1, size, out, NULL);
-    if (strcmp(kind, "packed") == 0)
-        status = packed_make(model, sizes, out);
+    model->packed = strcmp(kind, "grpo") == 0;
+    if (strcmp(kind, "packed") == 0 || strcmp(kind, "grpo") == 0 || strcmp(kind, "check") == 0)
+        status = shaped_make(model, kind, sizes, out);
     if (strcmp(kind, "update") == 0)
         status = gm_train_update_program(model, &update, size, out, NULL);
     if (strcmp(kind, "reduction") == 0)
@@ -100,7 +112,7 @@ int main(int argc, char **argv)
     if (argc != 6 || !gm_profile_find(argv[1], &profile) ||
         program_make(argv[4], argv[5], profile, &program) != GM_OK) {
         (void)fputs("usage: bench_launches PROFILE untraced|traced|audited GB[,HOST_GB] "
-                    "gradient|packed|reduction|update|decoding SIZE\n",
+                    "gradient|packed|grpo|check|reduction|update|decoding SIZE\n",
                     stderr);
         return 2;
     }
