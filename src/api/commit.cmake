@@ -4,4 +4,5 @@ execute_process(COMMAND git -C ${SOURCE} --git-dir=.git rev-parse --short=12 HEA
 if(NOT commit MATCHES "^[0-9a-f]+$")
   set(commit unknown)
 endif()
-file(CONFIGURE OUTPUT ${OUT} CONTENT "#include \"api/version.h\"\nconst char gm_commit[] = \"${commit}\";\n")
+file(CONFIGURE OUTPUT ${OUT} CONTENT "#include \"api/version.h\"\nconst char gm_commit[] = \"${commit}\";
+const char gm_release[] = GM_VERSION \"+${commit}\";\n")

@@ -6,5 +6,7 @@
 
 /* That it was built from, as 12 hex digits; "unknown" outside a git repository. */
 extern const char gm_commit[];
+/* Both, as "0.1.0+COMMIT". */
+extern const char gm_release[];
 
 #endif

@@ -13,6 +13,17 @@ struct gm_hash gm_sha256(const struct gm_bytes *parts, size_t part_count)
     return hash;
 }
 
+struct gm_hash gm_sha256_stream(struct gm_bytes (*next)(void *ctx), void *ctx)
+{
+    crypto_hash_sha256_state state;
+    struct gm_hash hash;
+    (void)crypto_hash_sha256_init(&state);
+    for (struct gm_bytes part; (part = next(ctx)).size_bytes > 0;)
+        (void)crypto_hash_sha256_update(&state, part.data, part.size_bytes);
+    (void)crypto_hash_sha256_final(&state, hash.bytes);
+    return hash;
+}
+
 struct gm_hash gm_sha256_hmac(struct gm_bytes key, struct gm_bytes text)
 {
     crypto_auth_hmacsha256_state state;
