@@ -30,10 +30,9 @@ static const char tolerated[] =
 /* In these verbs, an option of such a name has never had a variable. */
 static const struct {
     const char *verbs, *option;
-} exceptions[] = {{"account", "dir"},
-                  {"broker", "house"},
-                  {"generate init submit", "out"},
-                  {"pause resume", "device"}};
+} exceptions[] = {{"account", "dir"},         {"broker", "house"},
+                  {"fetch", "job"},           {"generate init submit", "out"},
+                  {"pause resume", "device"}, {"verify", "base"}};
 
 /* Options that say the same thing in different ways. */
 static const char *const rivals[][2] = {{"join", "broker broker-key"},
