@@ -129,7 +129,8 @@ gradmill_status gradmill_merge(gradmill_context *context, const char *adapter,
    gradmill_model_open. Each answer is an event "answer", and a line in the file "out". */
 gradmill_status gradmill_generate(gradmill_context *context, const char *model,
                                   gradmill_options options);
-/* Checks a fraud proof, a token, a benchmark report or a folder of receipts. */
+/* Checks a result against its provenance.json, a fraud proof, a token, a benchmark report or a
+   folder of receipts. A result's replay sends the events of gradmill_train. */
 gradmill_status gradmill_verify(gradmill_context *context, const char *path,
                                 gradmill_options options);
 

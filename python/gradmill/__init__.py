@@ -4,9 +4,10 @@ from . import _library
 from ._errors import CancelledError, Error, InputError, NotFoundError, RefusedError
 from ._eval import evaluate
 from ._init import init
-from ._local import Model, Run, bench, devices, dry_run, generate, merge, pull, train, verify
+from ._local import Model, Run, bench, devices, dry_run, generate, merge, pull, train
 from ._market import Broker, Job, Worker, join
 from ._sweep import Sweep
+from ._verify import verify
 
 __all__ = [
     "Broker",

@@ -263,11 +263,6 @@ def bench(
     return call("bench", options(settings), cancel=cancel, listener=on_event)
 
 
-def verify(path: StrPath, **settings: Any) -> Record:
-    """Checks a fraud proof, token, benchmark report or folder of receipts. Raises if it fails."""
-    return call("verify", text(path), options(settings))
-
-
 def _json(what: str, value: object) -> str:
     try:
         return json.dumps(_data.plain(value))

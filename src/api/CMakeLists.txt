@@ -12,6 +12,8 @@ gm_library(NAME gm_api FOLDER api
           local/init_cards.c local/init_data.c local/init_fit.c local/reward_call.c local/rewards.c
           local/generate.c local/generate_file.c local/merge.c local/model.c local/resume.c
           local/dry_run.c local/profile.c local/pull.c local/train.c local/train_devices.c
+          cache.c local/train_profile.c provenance/origin.c provenance/states.c
+          verify/result.c verify/result_inputs.c verify/result_replay.c
           market/budget.c market/buyer.c market/feed.c market/fetch.c market/job.c market/job_json.c market/quote.c
           market/feed_best.c market/listings.c market/offers.c market/settings.c market/steer.c market/submission.c market/submit.c
           market/billing.c market/join.c market/ledger.c market/members.c market/prospect.c market/terms.c

@@ -90,7 +90,8 @@ tune q '"base": "tied", "quantize": "q8"' "$fields" 2
 tune q-whole '"base": "tied", "quantize": "q8"' "$fields" 2 --merge --half
 expect 0 model merge q --out q-merged --half
 for file in q-merged/*; do
-    [ "$file" = q-merged/README.md ] || cmp "$file" "q-whole/${file#*/}" || fail "$file differs"
+    [ "$file" = q-merged/README.md ] || [ "$file" = q-merged/provenance.json ] ||
+        cmp "$file" "q-whole/${file#*/}" || fail "$file differs"
 done
 [ ! -e q-whole/adapter_config.json ] || fail "--merge left the adapter"
 [ "$(tokens q)" = "$(tokens q-merged)" ] || fail "the quantized base says something else"

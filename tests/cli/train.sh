@@ -13,7 +13,7 @@ else
     echo "b3sum is not here: params were not compared with it"
 fi
 cmp alone/config.json config.json
-[ "$(cd alone && printf '%s\n' * | LC_ALL=C sort | tr '\n' ' ')" = "README.md best config.json log.jsonl loss.svg model.safetensors runs " ] ||
+[ "$(cd alone && printf '%s\n' * | LC_ALL=C sort | tr '\n' ' ')" = "README.md best config.json log.jsonl loss.svg model.safetensors provenance.json runs " ] ||
     fail "more than the result was left in the folder: $(ls alone)"
 
 same() {

@@ -66,7 +66,7 @@ cmp run2/model.safetensors moved/model.safetensors || fail "--state ignores --ou
 
 "$gradmill" fetch run3 --out moved 2>said.txt || fail "fetch ended with $?"
 grep -q 'no longer stands for it' said.txt || fail "a folder is overwritten in silence"
-"$gradmill" verify moved 2>&1 | grep -q 'is no folder of submit' || fail "verify speaks of another job than the folder's"
+[ "$("$gradmill" verify moved --json | text_field job)" = "$(id_of run3)" ] || fail "verify speaks of another job than the folder's"
 
 # A fetch does not overtake the upload of a cancelled job's last steps, nor `status --wait` a job that waits for its place.
 job=$("$gradmill" submit job.json --set train.steps=1000000 --json | text_field job)

@@ -2,12 +2,14 @@
 #include "api/local/options.h"
 #include "api/local/outdir.h"
 #include "api/local/value.h"
+#include "api/version.h"
 #include "train/result/result_finish.h"
 
 static enum gm_status merge_run(struct gm_call *call, void *ctx, struct gm_error *err)
 {
     struct gm_merge_order order = {.adapter = *(const char **)ctx,
                                    .base = gm_args_value(&call->args, "--base"),
+                                   .release = gm_release,
                                    .half = gm_args_has(&call->args, "--half"),
                                    .overwrite = gm_args_has(&call->args, "--overwrite")};
     struct gm_result_notes notes;

@@ -1,10 +1,14 @@
 #include "api/local/resume.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
 
+#include "api/job_options.h"
+#include "api/local/rewards.h"
 #include "api/local/value.h"
+#include "api/provenance/states.h"
 #include "base/file.h"
 #include "base/mem.h"
 #include "job/diloco.h"
@@ -12,9 +16,28 @@
 
 static const char run_file[] = "run.json";
 
-bool gm_resume_is_of_earlier_release(const struct gm_outdir *dir)
+struct gm_job_source gm_resume_source(const struct gm_args *args, const struct gm_outdir *dir,
+                                      const char *job_path)
 {
-    return access(dir->checkpoint, F_OK) == 0 && !gm_pretrained_has(dir->state, run_file);
+    const bool resumes = gm_args_has(args, "--resume");
+    struct gm_job_source source = gm_args_job(args, job_path);
+    source.as_released =
+        resumes && access(dir->checkpoint, F_OK) == 0 && !gm_pretrained_has(dir->state, run_file);
+    source.uncorrected_prompts = resumes && gm_reward_folder_is_uncorrected(dir->path);
+    source.has_rewards = true;
+    return source;
+}
+
+enum gm_status gm_resume_clear(struct gm_call *call, const struct gm_outdir *dir,
+                               const struct gm_saver *saver, struct gm_error *err)
+{
+    struct gm_warnings kept = {0};
+    GM_TRY(gm_saver_clear(saver, &kept, err));
+    gm_call_warn(call, &kept);
+    gm_reward_record_remove(dir->path);
+    if (unlink(dir->checkpoint) != 0 && errno != ENOENT)
+        return gm_error_errno(err, errno, dir->checkpoint, "cannot remove");
+    return GM_OK;
 }
 
 /* The options have Python's names, because the package takes them from here. */
@@ -150,6 +173,7 @@ static enum gm_status state_resume(struct gm_call *call, const struct gm_outdir 
     if (run != NULL)
         options_compare(call, run, saver);
     if (status == GM_OK) {
+        gm_states_load(saver->states, dir->state, saver->local->step);
         resumption_tell(call, saver->local);
         return GM_OK;
     }

@@ -7,8 +7,13 @@
 #include "api/local/outdir.h"
 #include "train/local/saver.h"
 
-/* Whether the folder has a checkpoint without that file, as earlier releases left it. */
-bool gm_resume_is_of_earlier_release(const struct gm_outdir *dir);
+/* The job with the options' --set. A checkpoint without that file is of an earlier release, and a
+   run that resumes it reads the job's files as that did. */
+struct gm_job_source gm_resume_source(const struct gm_args *args, const struct gm_outdir *dir,
+                                      const char *job_path);
+/* For --overwrite: removes what an earlier run has left in the folder. */
+enum gm_status gm_resume_clear(struct gm_call *call, const struct gm_outdir *dir,
+                               const struct gm_saver *saver, struct gm_error *err) GM_MUST_USE;
 
 /* Gives the saver's job its first state or, with the call's --resume, the saved one, and says
    which. */

@@ -1,20 +1,23 @@
 /* gradmill_train: a whole job in this process. */
-#include <errno.h>
+#include "api/local/train.h"
+
 #include <math.h>
 #include <stdio.h>
-#include <string.h>
 #include <unistd.h>
 
 #include "api/local/dry_run.h"
 #include "api/local/loss_log.h"
 #include "api/local/options.h"
 #include "api/local/outdir.h"
-#include "api/local/profile.h"
 #include "api/local/resume.h"
 #include "api/local/rewards.h"
 #include "api/local/train_devices.h"
+#include "api/local/train_profile.h"
 #include "api/local/value.h"
 #include "api/pool/train.h"
+#include "api/provenance/origin.h"
+#include "api/provenance/states.h"
+#include "api/version.h"
 #include "base/clock.h"
 #include "base/file.h"
 #include "base/mem.h"
@@ -31,6 +34,7 @@ struct train {
     struct gm_call *call;
     const struct gm_args *args; /* the call's */
     const char *job_path;
+    struct gm_replay *replay; /* NULL: it is a run of its own */
     struct gm_outdir dir;
     struct gm_blob_store *store;
     struct gm_composed composed;
@@ -55,8 +59,15 @@ static const struct gm_model *base_of(const struct train *train)
     return train->composed.model->base;
 }
 
+static json_int_t step_count(const struct train *train)
+{
+    return train->replay != NULL ? train->replay->record->step : train->composed.recipe.step_count;
+}
+
 static bool is_done(const struct train *train)
 {
+    if (train->replay != NULL)
+        return train->local->step >= step_count(train);
     if (train->composed.prompts != NULL)
         return train->local->step >= gm_reward_last_step(&train->rewards, train->local->best);
     return train->local->step >= gm_best_last_step(&train->evaluations, train->local->best);
@@ -161,26 +172,25 @@ static void inner_step_tell(void *ctx, uint32_t replica, uint32_t job_step, floa
     const struct train *train = ctx;
     const uint32_t round = train->local->step;
     const double mean = per_s(tokens_taken(train), train->start_ns);
-    json_t *event = json_pack(
-        "{s:s, s:I, s:I, s:I, s:I, s:o, s:o}", "event", "inner_step", "step", (json_int_t)round,
-        "steps", (json_int_t)train->composed.recipe.step_count, "replica", (json_int_t)replica + 1,
-        "inner_step", (json_int_t)job_step + 1 - job_steps(train, round), "loss",
-        gm_value_number(loss), "mean_tokens_per_s", gm_value_number(mean));
+    json_t *event =
+        json_pack("{s:s, s:I, s:I, s:I, s:I, s:o, s:o}", "event", "inner_step", "step",
+                  (json_int_t)round, "steps", step_count(train), "replica", (json_int_t)replica + 1,
+                  "inner_step", (json_int_t)job_step + 1 - job_steps(train, round), "loss",
+                  gm_value_number(loss), "mean_tokens_per_s", gm_value_number(mean));
     gm_call_event(train->call, with_rounds(train, with_real_rate(train, mean, event)));
 }
 
 static void step_tell(struct train *train, const struct gm_step_metrics *figures)
 {
-    const struct gm_recipe *recipe = &train->composed.recipe;
     const uint32_t step = train->local->step;
     const double mean = per_s(tokens_taken(train), train->start_ns);
     json_t *event = json_pack(
         "{s:s, s:I, s:I, s:o, s:o, s:o, s:o, s:o, s:o, s:b, s:b}", "event", "step", "step",
-        (json_int_t)step, "steps", (json_int_t)recipe->step_count, "loss",
-        gm_value_number(figures->loss), "learning_rate", gm_value_number(figures->learning_rate),
-        "grad_norm", gm_value_number(figures->grad_norm), "tokens_per_s",
-        gm_value_number(figures->tokens_per_s), "mean_tokens_per_s", gm_value_number(mean),
-        "loss_validation", gm_value_number(train->local->loss_validation), "evaluates",
+        (json_int_t)step, "steps", step_count(train), "loss", gm_value_number(figures->loss),
+        "learning_rate", gm_value_number(figures->learning_rate), "grad_norm",
+        gm_value_number(figures->grad_norm), "tokens_per_s", gm_value_number(figures->tokens_per_s),
+        "mean_tokens_per_s", gm_value_number(mean), "loss_validation",
+        gm_value_number(train->local->loss_validation), "evaluates",
         gm_graph_evaluates(&train->evaluations, step), "last", is_done(train));
     gm_call_event(train->call,
                   with_rollouts(train, with_rounds(train, with_real_rate(train, mean, event))));
@@ -223,6 +233,7 @@ static enum gm_status checkpoint_save(struct train *train, struct gm_error *err)
 {
     if (has_rollouts(train))
         GM_TRY(gm_json_lines_sync(&train->rewards.own, err));
+    GM_TRY(gm_states_save(train->saver.states, train->dir.state, err));
     GM_TRY(gm_local_save(train->local, train->dir.checkpoint, err));
     train->saved_ns = gm_clock_monotonic_ns();
     return GM_OK;
@@ -295,6 +306,10 @@ static enum gm_status step_run(struct train *train, struct gm_error *err)
     };
     gm_loss_log_step(&train->log, local->step, figures);
     step_tell(train, &figures);
+    if (train->replay != NULL)
+        GM_TRY(gm_states_check(train->replay->record->states, local, err));
+    else if (local->step % train->composed.recipe.checkpoint_every == 0)
+        GM_TRY(gm_states_note(train->saver.states, local, err));
     return evaluate(train, err);
 }
 
@@ -328,10 +343,11 @@ static enum gm_status steps_fail(struct train *train, bool evaluates, struct gm_
 {
     const struct gm_error why = *err;
     const bool saved = train->local->step > 0 && checkpoint_save(train, NULL) == GM_OK;
-    return gm_error_set(err, why.status, "%s %u: %s%s",
-                        evaluates ? "the evaluation after step" : "step",
-                        train->local->step + !evaluates, why.text,
-                        saved && why.status != GM_STALE ? "; --resume continues from there" : "");
+    return gm_error_set(
+        err, why.status, "%s %u: %s%s", evaluates ? "the evaluation after step" : "step",
+        train->local->step + !evaluates, why.text,
+        saved && why.status != GM_STALE && train->replay == NULL ? "; --resume continues from there"
+                                                                 : "");
 }
 
 /* A run can stop in the middle of this, so it is repeated for the step that a run resumes. */
@@ -408,18 +424,6 @@ static enum gm_status folder_open(struct train *train, struct gm_error *err)
     return gm_blob_store_open(train->dir.blobs, 0, &train->store, err);
 }
 
-/* Only now, so that a job which cannot start leaves the earlier result alone. */
-static enum gm_status earlier_remove(struct train *train, struct gm_error *err)
-{
-    struct gm_warnings kept = {0};
-    GM_TRY(gm_saver_clear(&train->saver, &kept, err));
-    gm_call_warn(train->call, &kept);
-    gm_reward_record_remove(train->dir.path);
-    if (unlink(train->dir.checkpoint) != 0 && errno != ENOENT)
-        return gm_error_errno(err, errno, train->dir.checkpoint, "cannot remove");
-    return GM_OK;
-}
-
 static enum gm_status train_prepare(struct train *train, struct gm_error *err)
 {
     const char *job_path = train->job_path;
@@ -428,12 +432,9 @@ static enum gm_status train_prepare(struct train *train, struct gm_error *err)
     GM_TRY(gm_args_u64(train->args, "--keep-checkpoints", 0, UINT32_MAX, &keep, err));
     GM_TRY(folder_open(train, err));
     gm_blob_store_cancel_on(train->store, train->call->cancelled);
-    struct gm_job_source source = gm_args_job(train->args, job_path);
-    source.as_released =
-        gm_args_has(train->args, "--resume") && gm_resume_is_of_earlier_release(&train->dir);
-    source.uncorrected_prompts =
-        gm_args_has(train->args, "--resume") && gm_reward_folder_is_uncorrected(train->dir.path);
-    source.has_rewards = true;
+    const struct gm_job_source source = train->replay != NULL
+                                            ? train->replay->source
+                                            : gm_resume_source(train->args, &train->dir, job_path);
     GM_TRY(gm_compose_source(&source, GM_COMPOSE_OUTLINE, train->store, &train->composed, err));
     if (has_rollouts(train))
         GM_TRY(gm_reward_source_open(&train->rewards, train->call, &train->composed,
@@ -459,56 +460,25 @@ static enum gm_status train_prepare(struct train *train, struct gm_error *err)
                                      .scratch = train->dir.state,
                                      .keep = (uint32_t)keep,
                                      .merge = merge,
+                                     .release = gm_release,
+                                     .states = json_array(),
                                      .rewards = &train->rewards.history,
                                      .half = gm_args_has(train->args, "--half")};
+    if (train->replay == NULL)
+        train->saver.origin = gm_origin_of(train->call, train->composed.job);
     GM_TRY(gm_saver_begin(&train->saver, err));
     return gm_local_spread(train->local, &train->devices.placement, gm_clock_monotonic_ns, err);
-}
-
-static enum gm_status profile_begin(struct train *train, struct gm_error *err)
-{
-    const struct gm_placement *placement = &train->devices.placement;
-    const char *path = gm_args_value(train->args, "--profile-out");
-    if (path == NULL && !gm_args_has(train->args, "--profile"))
-        return GM_OK;
-    GM_TRY(gm_profiler_init(&train->profilers[0], path, err));
-    for (uint32_t i = 1; i < placement->used_count; i++)
-        GM_TRY(gm_profiler_init_beside(&train->profilers[i], &train->profilers[0], err));
-    for (uint32_t i = 0; i < placement->used_count; i++)
-        placement->devices[i].device->watch = &train->profilers[i].watch;
-    return GM_OK;
-}
-
-static enum gm_status profile_end(struct train *train, struct gm_error *err)
-{
-    const struct gm_placement *placement = &train->devices.placement;
-    uint64_t elapsed_ns = gm_clock_monotonic_ns() - train->start_ns;
-    if (placement->devices[0].device->watch == NULL)
-        return GM_OK;
-    struct gm_buf table;
-    gm_buf_init(&table, SIZE_MAX);
-    for (uint32_t i = 0; i < placement->used_count; i++) {
-        const struct gm_placed *placed = &placement->devices[i];
-        placed->device->watch = NULL;
-        if (placement->used_count > 1) {
-            gm_buf_append(&table, placed->name, strlen(placed->name));
-            gm_buf_append(&table, ":\n", 2);
-        }
-        gm_profiler_print(&train->profilers[i], elapsed_ns, (uint32_t)ceil(steps_taken(train)),
-                          &table);
-    }
-    gm_call_event(train->call, json_pack("{s:s, s:o}", "event", "profile", "text",
-                                         gm_json_text((const char *)table.data, table.size_bytes)));
-    gm_buf_fini(&table);
-    return gm_profiler_write(train->profilers, placement->used_count, err);
 }
 
 /* An interrupted run has a profile as well. */
 static enum gm_status steps_profiled(struct train *train, struct gm_error *err)
 {
-    GM_TRY(profile_begin(train, err));
+    const struct gm_placement *placement = &train->devices.placement;
+    GM_TRY(gm_train_profile_begin(train->call, placement, train->profilers, err));
     enum gm_status status = steps_run(train, err);
-    enum gm_status profiled = profile_end(train, status == GM_OK ? err : NULL);
+    enum gm_status profiled = gm_train_profile_end(
+        train->call, placement, train->profilers, gm_clock_monotonic_ns() - train->start_ns,
+        (uint32_t)ceil(steps_taken(train)), status == GM_OK ? err : NULL);
     return status == GM_OK ? profiled : status;
 }
 
@@ -519,8 +489,8 @@ static enum gm_status train_do(struct train *train, struct gm_error *err)
     if (status == GM_CANCELLED)
         return gm_error_set(err, status, "stopped while the data and the weights were being read");
     GM_TRY(status);
-    if (train->replaces)
-        GM_TRY(earlier_remove(train, err));
+    if (train->replaces) /* only now, so that a job which cannot start leaves the result alone */
+        GM_TRY(gm_resume_clear(train->call, &train->dir, &train->saver, err));
     GM_TRY(gm_resume_begin(train->call, &train->dir, &train->saver, err));
     if (has_rollouts(train))
         GM_TRY(
@@ -538,6 +508,8 @@ static enum gm_status train_do(struct train *train, struct gm_error *err)
     GM_TRY(status);
     if (has_rollouts(train))
         GM_TRY(gm_reward_source_end(&train->rewards, train->local->step, err));
+    if (train->replay == NULL)
+        GM_TRY(gm_states_note(train->saver.states, train->local, err));
     GM_TRY(gm_saver_result(&train->saver, &params, err));
     gm_call_warn(train->call, &train->saver.notes.warnings);
     json_t *result = with_rollouts(train, with_rounds(train, result_json(train, &params)));
@@ -562,6 +534,30 @@ static void train_fini(struct train *train, bool done)
     gm_outdir_fini(&train->dir);
 }
 
+static enum gm_status train_with(struct gm_call *call, const char *job_path,
+                                 struct gm_replay *replay, struct gm_error *err)
+{
+    struct train *train =
+        gm_mem_new(1, sizeof *train); /* the host's thread may have a small stack */
+    if (train == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    train->call = call;
+    train->args = &call->args;
+    train->job_path = job_path;
+    train->replay = replay;
+    const enum gm_status status = train_do(train, err);
+    if (replay != NULL && train->local != NULL)
+        replay->step = train->local->step;
+    train_fini(train, status == GM_OK);
+    gm_mem_free(train);
+    return status;
+}
+
+enum gm_status gm_train_replay(struct gm_call *call, struct gm_replay *replay, struct gm_error *err)
+{
+    return train_with(call, replay->source.path, replay, err);
+}
+
 static enum gm_status train_run(struct gm_call *call, void *ctx, struct gm_error *err)
 {
     const char *job_path = *(const char **)ctx;
@@ -573,17 +569,7 @@ static enum gm_status train_run(struct gm_call *call, void *ctx, struct gm_error
         return gm_error_set(err, GM_USAGE, "--sweep needs --ssh, or gradmill submit and a broker");
     if (gm_args_has(&call->args, "--dry-run"))
         return gm_dry_run(call, job_path, err);
-    struct train *train =
-        gm_mem_new(1, sizeof *train); /* the host's thread may have a small stack */
-    if (train == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    train->call = call;
-    train->args = &call->args;
-    train->job_path = job_path;
-    const enum gm_status status = train_do(train, err);
-    train_fini(train, status == GM_OK);
-    gm_mem_free(train);
-    return status;
+    return train_with(call, job_path, NULL, err);
 }
 
 const struct gm_option gm_train_options[] = {

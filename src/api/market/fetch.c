@@ -12,8 +12,13 @@
 #include "api/market/job_json.h"
 #include "api/market/options.h"
 #include "api/market/submission.h"
+#include "api/provenance/origin.h"
+#include "api/provenance/states.h"
+#include "api/version.h"
+#include "base/clock.h"
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/text.h"
 #include "client/assurance.h"
 #include "client/recheck.h"
 #include "job/best.h"
@@ -79,20 +84,102 @@ static void log_write(const struct gm_fetched *fetched, const struct gm_reward_h
     gm_loss_log_close(&log, dir, fetched->recipe.name);
 }
 
+/* ---- provenance ---- */
+
+/* What is known before the download. */
+struct claim {
+    json_t *origin; /* of --job, or NULL */
+    json_t *state;  /* that is asked for, or NULL if it is not kept */
+    uint64_t step;
+};
+
+/* `counted` is the state's step as the record counts it. Returns NULL if the broker has no such
+   state any more. */
+static json_t *state_ask(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
+                         uint32_t step, uint32_t counted)
+{
+    struct gm_state_view view;
+    if (gm_state_view_get(market, id, step, &view, NULL) != GM_OK)
+        return NULL;
+    json_t *state = gm_state_json(counted, view.roots, view.root_count);
+    gm_state_view_fini(&view);
+    return state;
+}
+
+/* The states that the broker keeps. They are left out unless the last one is the same before and
+   after, because a job that goes back meanwhile gets others. */
+static json_t *states_ask(struct gm_market *market, const uint8_t id[static GM_ID_BYTES],
+                          const struct gm_fetched *fetched, const struct claim *claim)
+{
+    const uint32_t every = fetched->recipe.fed ? 0 : fetched->recipe.checkpoint_every;
+    const uint32_t step = updates_of(fetched, fetched->step);
+    if (step == 0 || claim->step != fetched->step || !gm_profile_is_exact(fetched->recipe.profile))
+        return NULL;
+    json_t *states = json_array();
+    for (uint32_t i = 1; every != 0 && i < GM_PROVENANCE_STATES_MAX && i <= (step - 1) / every; i++)
+        (void)json_array_append_new(states, state_ask(market, id, i * every, i * every));
+    json_t *last = state_ask(market, id, fetched->step, step);
+    const bool same =
+        json_equal(json_object_get(last, "root"), json_object_get(claim->state, "root"));
+    if (json_array_append_new(states, last) != 0 || !same)
+        (void)json_array_clear(states);
+    return states;
+}
+
+/* A state that is not kept is left to the download, which explains that. */
+static enum gm_status claim_begin(struct gm_buyer *buyer, const uint8_t id[static GM_ID_BYTES],
+                                  uint64_t step, struct claim *claim, struct gm_error *err)
+{
+    struct gm_state_view view;
+    *claim = (struct claim){.step = UINT64_MAX};
+    if (gm_state_view_get(&buyer->market, id, step, &view, NULL) != GM_OK)
+        return GM_OK;
+    const struct gm_hash recipe = view.recipe;
+    claim->step = view.step;
+    claim->state = gm_state_json((uint32_t)view.step, view.roots, view.root_count);
+    gm_state_view_fini(&view);
+    return gm_args_given(&buyer->call->args, "--job") != NULL
+               ? gm_origin_match(buyer->call, &recipe, &claim->origin, err)
+               : GM_OK;
+}
+
+static void claim_fini(struct claim *claim)
+{
+    json_decref(claim->origin);
+    json_decref(claim->state);
+}
+
+/* The folder of the job's submit may be the one with its rewards, or stand for the job. */
+static json_t *origin_find(const struct gm_buyer *buyer, const struct gm_hash *recipe,
+                           const char *folder)
+{
+    const char *const folders[] = {folder, buyer->operand, NULL};
+    json_t *origin = NULL;
+    for (size_t i = 0; origin == NULL && i < sizeof folders / sizeof *folders; i++)
+        origin = gm_origin_find(recipe, folders[i]);
+    return origin;
+}
+
+static json_t *report_json(const struct gm_job_view *view)
+{
+    char assurance[GM_ASSURANCE_CHARS], date[GM_TEXT_TIME_CHARS];
+    return json_pack("{s:o, s:s, s:o, s:b, s:b, s:b}", "job", gm_json_hex(view->job, GM_ID_BYTES),
+                     "date", gm_text_from_time(date, gm_clock_unix_s()), "assurance",
+                     gm_text_json(gm_assurance_text(view, assurance)), "doubtful",
+                     view->doubtful_steps > 0, "disputed", view->disputed_steps > 0, "unconfirmed",
+                     view->single_steps != 0 || view->unrecorded_steps != 0 ||
+                         view->disputed_steps != 0 || view->second == GM_SECOND_EVEN);
+}
+
 /* GRPO's loss says nothing of how good the model is. */
 static struct gm_run_facts facts_of(const struct gm_fetched *fetched,
-                                    const struct gm_job_view *view,
-                                    const struct gm_reward_history *rewards,
-                                    char assurance[static GM_ASSURANCE_CHARS])
+                                    const struct gm_reward_history *rewards)
 {
     const bool rewarded = fetched->recipe.fed;
     return (struct gm_run_facts){
         .name = fetched->recipe.name,
         .profile = fetched->recipe.profile,
-        .doubtful = view->doubtful_steps > 0,
-        .assurance = gm_assurance_text(view, assurance),
-        .unconfirmed = view->single_steps != 0 || view->unrecorded_steps != 0 ||
-                       view->disputed_steps != 0 || view->second == GM_SECOND_EVEN,
+        .release = gm_release,
         .job_hash = fetched->job_hash,
         .params = fetched->params,
         .step = updates_of(fetched, fetched->step),
@@ -109,21 +196,53 @@ static struct gm_run_facts facts_of(const struct gm_fetched *fetched,
                     : gm_best_find(&fetched->recipe, gm_buf_view(&fetched->curve), UINT32_MAX)};
 }
 
+/* Completes the facts from the broker and from `folder`, where the job may have been submitted. */
+static enum gm_status result_finish(struct gm_buyer *buyer, const struct gm_fetched *fetched,
+                                    const struct gm_job_view *view, const struct claim *claim,
+                                    struct gm_run_facts *facts, const char *folder, const char *dir,
+                                    struct gm_result_notes *notes, struct gm_error *err)
+{
+    facts->origin = claim->origin != NULL ? json_incref(claim->origin)
+                                          : origin_find(buyer, &fetched->job_hash, folder);
+    facts->states = states_ask(&buyer->market, view->job, fetched, claim);
+    facts->broker = report_json(view);
+    if (gm_submission_is_of(folder, &fetched->job_hash, view->job))
+        facts->rewards_folder = folder;
+    const enum gm_status status = facts->broker != NULL
+                                      ? gm_result_finish(dir, facts, notes, err)
+                                      : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    const json_t *data = json_object_get(json_object_get(facts->origin, "job"), "data");
+    if (status == GM_OK && notes != NULL && json_object_get(data, "system") != NULL)
+        gm_warn(&notes->warnings,
+                "provenance.json and the model card show the job's system prompt");
+    json_decref(facts->origin);
+    json_decref(facts->states);
+    json_decref(facts->broker);
+    return status;
+}
+
+/* ---- fetching ---- */
+
 enum gm_status gm_buyer_checkpoint_fetch(struct gm_buyer *buyer,
                                          const uint8_t id[static GM_ID_BYTES], uint32_t step,
                                          const struct gm_reward_history *rewards, const char *dir,
                                          struct gm_error *err)
 {
-    char assurance[GM_ASSURANCE_CHARS];
     struct gm_fetched fetched;
     struct gm_job_view view;
+    struct claim claim;
+    GM_TRY(claim_begin(buyer, id, step, &claim, err));
+    char *folder = gm_path_folder(dir);
     enum gm_status status = gm_market_fetch(&buyer->market, id, step, dir, &fetched, err);
     if (status == GM_OK)
         status = gm_job_view_get(&buyer->market, id, &view, err);
     if (status == GM_OK) {
-        const struct gm_run_facts facts = facts_of(&fetched, &view, rewards, assurance);
-        status = gm_result_finish(dir, &facts, NULL, err);
+        struct gm_run_facts facts = facts_of(&fetched, rewards);
+        status = result_finish(buyer, &fetched, &view, &claim, &facts,
+                               folder != NULL ? folder : dir, dir, NULL, err);
     }
+    gm_mem_free(folder);
+    claim_fini(&claim);
     gm_fetched_fini(&fetched);
     return status;
 }
@@ -149,18 +268,20 @@ static void rewards_read(struct gm_call *call, const struct gm_fetched *fetched,
                     folder);
 }
 
-static enum gm_status folder_finish(struct gm_call *call, const struct gm_fetched *fetched,
-                                    const char *dir, const struct gm_job_view *view,
+static enum gm_status folder_finish(struct gm_buyer *buyer, const struct gm_fetched *fetched,
+                                    const struct claim *claim, const char *dir,
+                                    const struct gm_job_view *view,
                                     struct gm_reward_history *rewards,
                                     struct gm_result_notes *notes, struct gm_error *err)
 {
-    char assurance[GM_ASSURANCE_CHARS];
+    struct gm_call *call = buyer->call;
     rewards_read(call, fetched, dir, view->job, rewards);
-    struct gm_run_facts facts = facts_of(fetched, view, rewards, assurance);
+    struct gm_run_facts facts = facts_of(fetched, rewards);
     facts.merge = gm_args_has(&call->args, "--merge");
     facts.half = gm_args_has(&call->args, "--half");
     log_write(fetched, rewards, dir);
-    GM_TRY(gm_result_finish(dir, &facts, notes, err));
+    GM_TRY(result_finish(buyer, fetched, view, claim, &facts, rewards_folder(call, dir), dir, notes,
+                         err));
     gm_call_warn(call, &notes->warnings);
     if (gm_result_files_lack_tower(dir))
         gm_call_log(
@@ -324,7 +445,8 @@ static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[sta
                                     struct gm_error *err)
 {
     struct gm_market *market = &buyer->market;
-    struct gm_fetched fetched;
+    struct gm_fetched fetched = {.step = 0};
+    struct claim claim;
     struct gm_result_notes notes;
     struct gm_reward_history rewards = {.count = 0};
     struct gm_job_view before, after; /* a doubt may arise, or be resolved, during the download */
@@ -338,7 +460,9 @@ static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[sta
         return gm_error_set(err, GM_NOT_FOUND,
                             "a broker does not know GRPO's rewards; with validation data, the best "
                             "weights are in best/, in the folder of the job's submit");
-    enum gm_status status = gm_market_fetch(market, id, step, dir, &fetched, err);
+    enum gm_status status = claim_begin(buyer, id, step, &claim, err);
+    if (status == GM_OK)
+        status = gm_market_fetch(market, id, step, dir, &fetched, err);
     if (status == GM_OK)
         status = gm_submission_displace(buyer->call, dir, id, err);
     if (status == GM_OK && step == UINT64_MAX)
@@ -347,12 +471,13 @@ static enum gm_status weights_fetch(struct gm_buyer *buyer, const uint8_t id[sta
         status = gm_job_view_get(market, id, &after, err);
     const struct gm_job_view *worse = gm_job_view_clean(&before, NULL) != GM_OK ? &before : &after;
     if (status == GM_OK)
-        status = folder_finish(buyer->call, &fetched, dir, worse, &rewards, &notes, err);
+        status = folder_finish(buyer, &fetched, &claim, dir, worse, &rewards, &notes, err);
     if (status == GM_OK)
         page_save(buyer, id, dir);
     if (status == GM_OK &&
         (*out = result_make(buyer, &fetched, dir, worse, &rewards, notes.update_kept)) == NULL)
         status = gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    claim_fini(&claim);
     gm_reward_history_fini(&rewards);
     gm_fetched_fini(&fetched);
     return failure_explain(&before, status, err);

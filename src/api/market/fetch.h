@@ -5,7 +5,8 @@
 #include "api/market/buyer.h"
 #include "rollout/reward_history.h"
 
-/* Writes the weights after the broker's `step` as a model, without logs or warnings. */
+/* Writes the weights after the broker's `step` as a model, without logs or warnings. `dir` lies
+   in the folder of the job's submit. */
 enum gm_status gm_buyer_checkpoint_fetch(struct gm_buyer *buyer,
                                          const uint8_t id[static GM_ID_BYTES], uint32_t step,
                                          const struct gm_reward_history *rewards, const char *dir,

@@ -38,6 +38,8 @@
     {"--out", "DIR", "the folder for model.safetensors and config.json", NULL},                    \
     {"--best", NULL, "download the weights with the lowest validation loss", NULL},                \
     {"--step", "N", "download the weights after this step, if the broker keeps them", NULL},       \
+    {"--job", "FILE", "for provenance.json: the job file, if it was submitted elsewhere", NULL},   \
+    GM_SET_OPTION,                                                                                 \
     {"--rewards", "DIR", "of GRPO: the --out of its submit, if that is another folder", NULL},     \
     {"--merge", NULL, "merge a LoRA adapter into its base model and write the full model", NULL},  \
     {"--state", NULL,                                                                              \

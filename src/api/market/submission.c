@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "api/provenance/origin.h"
 #include "base/file.h"
 #include "base/mem.h"
 #include "train/result/model_card.h"
@@ -43,10 +44,9 @@ static enum gm_status submission_write(const struct gm_submission *submission, s
 /* A broker has only the recipe, so the settings after --set would otherwise be lost. */
 static enum gm_status settings_write(const struct gm_submission *submission, struct gm_error *err)
 {
-    bool shortened;
     if (submission->composed->job == NULL)
         return GM_OK;
-    char *text = gm_model_card_job(submission->composed->job, &shortened);
+    char *text = gm_model_card_job(submission->composed->job);
     const enum gm_status status =
         text != NULL ? text_write(submission, settings_name, text, err) : no_memory(err);
     gm_mem_free(text);
@@ -163,6 +163,7 @@ enum gm_status gm_submission_send(struct gm_submission *submission, struct gm_ma
     if (status == GM_OK) {
         memcpy(submission->job, sent->id, GM_ID_BYTES);
         GM_TRY(submission_write(submission, err));
+        gm_origin_keep(submission->buyer->call, submission->composed, submission->folder);
         return settings_write(submission, err);
     }
     if (submission->is_new && status != GM_CANCELLED && err->reason != GM_REASON_OUTCOME_UNKNOWN)

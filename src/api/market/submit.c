@@ -9,6 +9,7 @@
 #include "api/market/options.h"
 #include "api/market/quote.h"
 #include "api/market/submission.h"
+#include "api/provenance/origin.h"
 #include "api/sweep/sweep.h"
 #include "base/mem.h"
 #include "model/pretrained.h"
@@ -91,8 +92,11 @@ static enum gm_status job_send(void *ctx, const struct gm_composed *composed, ui
                                      .composed = composed,
                                      .folder = gm_args_value(&s->buyer->call->args, "--out"),
                                      .first_step = first_step};
-    if (recorded.folder == NULL)
-        return gm_market_send(&s->buyer->market, composed, first_step, s->budget, s->sent, err);
+    if (recorded.folder == NULL) {
+        GM_TRY(gm_market_send(&s->buyer->market, composed, first_step, s->budget, s->sent, err));
+        gm_origin_keep(s->buyer->call, composed, NULL);
+        return GM_OK;
+    }
     GM_TRY(folder_check(s->buyer->call, recorded.folder, err));
     GM_TRY(gm_submission_open(&recorded, s->budget->id,
                               gm_pretrained_has(recorded.folder, "config.json"), err));

@@ -2,6 +2,7 @@
 
 #include <sys/stat.h>
 
+#include "api/device.h"
 #include "api/verify/token_text.h"
 #include "base/file.h"
 #include "hw/report.h"
@@ -80,10 +81,16 @@ static enum gm_status verify_run(struct gm_call *call, void *path, struct gm_err
     struct gm_buf bytes;
     if (path == NULL)
         return gm_error_set(err, GM_USAGE, "verify needs the path of a file or folder");
+    if (gm_verify_has_record(path) || gm_verify_asks_for_result(&call->args))
+        return gm_verify_result_folder(call, path, err);
     /* Never from the environment, where GRADMILL_KEY is a secret key. */
     GM_TRY(gm_args_keys(&call->args, "--key", verify.keys, &verify.key_count, err));
-    if (is_folder(path))
-        return gm_verify_papers(&verify, err);
+    if (is_folder(path)) {
+        const enum gm_status status = gm_verify_papers(&verify, err);
+        return status == GM_NOT_FOUND && gm_verify_has_model(path)
+                   ? gm_verify_result_folder(call, path, err)
+                   : status;
+    }
     gm_buf_init(&bytes, GM_FRAUD_BYTES_MAX);
     enum gm_status status = gm_file_read(path, &bytes, err);
     if (status == GM_LIMIT)
@@ -94,8 +101,10 @@ static enum gm_status verify_run(struct gm_call *call, void *path, struct gm_err
     return status;
 }
 
-const struct gm_option gm_verify_options[] = {
-    GM_VERIFY_KEY_OPTION, GM_VERIFY_UNPACK_OPTION, {NULL, NULL, NULL, NULL}};
+const struct gm_option gm_verify_options[] = {GM_VERIFY_KEY_OPTION,     GM_VERIFY_UNPACK_OPTION,
+                                              GM_VERIFY_INPUT_OPTIONS,  GM_VERIFY_REPLAY_OPTION,
+                                              GM_VERIFY_BROKER_OPTIONS, GM_DEVICES_OPTIONS,
+                                              {NULL, NULL, NULL, NULL}};
 
 gradmill_status gradmill_verify(gradmill_context *context, const char *path,
                                 gradmill_options options)

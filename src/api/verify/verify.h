@@ -3,7 +3,7 @@
 #ifndef GM_API_VERIFY_VERIFY_H
 #define GM_API_VERIFY_VERIFY_H
 
-#include "api/context.h"
+#include "api/market/buyer.h"
 #include "base/bytes.h"
 #include "trust/key.h"
 
@@ -14,8 +14,21 @@
      "hex digits, and several may be given", NULL}
 #define GM_VERIFY_UNPACK_OPTION                                                                    \
     {"--unpack", "DIR", "for a folder: write each of its tokens into DIR as a separate file", NULL}
+#define GM_VERIFY_BROKER_OPTIONS                                                                   \
+    {"--broker", "ADDRESS", "for a job or its result: the broker, such as tcp://host:7700", NULL}, \
+    {"--broker-key", "KEY", "the broker's public key, pinned", NULL},                              \
+    {"--proxy", "URL", "connect to the broker through this HTTP proxy, or none", NULL}
+#define GM_VERIFY_INPUT_OPTIONS                                                                    \
+    {"--base", "MODEL", "for a result: its base, as a folder or the name of a pulled model", NULL},\
+    {"--data", "FILE", "for a result: its data, or a pattern; may be given several times", NULL},  \
+    {"--input", "ROLE=PATH",                                                                       \
+     "for a result: another input, such as validation, template, parent, rewards or config", NULL}
+#define GM_VERIFY_REPLAY_OPTION                                                                    \
+    {"--replay", "all|N",                                                                          \
+     "for a result, all: train it again; for a job: recompute N stored results, sampled on this "  \
+     "machine", "0"}
 #define GM_VERIFY_JOB_OPTIONS                                                                      \
-    {"--replay", "N", "for a job: recompute N stored results, sampled on this machine", "0"},      \
+    GM_VERIFY_REPLAY_OPTION,                                                                       \
     {"--job", "FILE", "for a job: the job file that it must have come from", NULL}
 /* clang-format on */
 
@@ -43,5 +56,17 @@ enum gm_status gm_verify_report(const struct gm_verify *verify, struct gm_bytes 
 /* A folder of tokens, lease by lease. GM_UNTRUSTED if keys are named and a broker is not among
    them, or if a broker's signed statements contradict each other. */
 enum gm_status gm_verify_papers(const struct gm_verify *verify, struct gm_error *err) GM_MUST_USE;
+
+/* Whether an option is given that only a result has. */
+bool gm_verify_asks_for_result(const struct gm_args *args);
+bool gm_verify_has_model(const char *folder);
+bool gm_verify_has_record(const char *folder);
+/* Checks a model's folder against its provenance.json. If that is well-formed, there is a result,
+   which says what was established before any failure. */
+enum gm_status gm_verify_result_folder(struct gm_call *call, const char *folder,
+                                       struct gm_error *err) GM_MUST_USE;
+/* The broker's report on the job that is the buyer's `value`. GM_UNTRUSTED, with a result: the
+   weights are in doubt. */
+enum gm_status gm_verify_job_report(struct gm_buyer *buyer, struct gm_error *err) GM_MUST_USE;
 
 #endif

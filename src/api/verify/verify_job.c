@@ -5,13 +5,12 @@
 #include "api/job_options.h"
 #include "api/market/buyer.h"
 #include "api/market/job_json.h"
+#include "api/provenance/origin.h"
 #include "api/verify/job_checks.h"
 #include "api/verify/verify.h"
-#include "base/scratch.h"
 #include "client/recheck.h"
 #include "model/pretrained.h"
 #include "proof/confidence.h"
-#include "train/compose/compose.h"
 
 enum { REDO_MAX = 1 << 20 };
 
@@ -35,46 +34,15 @@ static enum gm_status audit_get(struct gm_market *market, const uint8_t *id,
     return GM_OK;
 }
 
-/* The recipe that a job file yields: what the broker must be running. */
-static enum gm_status recipe_of(const struct gm_job_source *source, struct gm_hash *name,
-                                struct gm_error *err)
-{
-    char *folder;
-    struct gm_blob_store *store = NULL;
-    struct gm_composed composed;
-    struct gm_job_source submitted = *source;
-    submitted.has_rewards = submitted.feeds = true;
-    GM_TRY(gm_scratch_make(&folder, err));
-    enum gm_status status = gm_blob_store_open(folder, 0, &store, err);
-    if (status == GM_OK)
-        status = gm_compose_source(&submitted, GM_COMPOSE_TRAINING, store, &composed, err);
-    if (status == GM_OK) {
-        *name = composed.recipe_name;
-        gm_composed_fini(&composed);
-    }
-    gm_blob_store_close(store);
-    gm_scratch_remove(folder);
-    return status;
-}
-
-/* The recipe that the broker runs, if this release or an earlier one makes it of the job file. */
-static enum gm_status recipe_match(struct gm_buyer *buyer, struct gm_job_source source,
-                                   const uint8_t *id, struct gm_hash *out, struct gm_error *err)
+/* The recipe that the broker runs, if the job file gives it. */
+static enum gm_status recipe_match(struct gm_buyer *buyer, const uint8_t *id, struct gm_hash *out,
+                                   struct gm_error *err)
 {
     struct gm_state_view state;
     GM_TRY(gm_state_view_get(&buyer->market, id, UINT64_MAX, &state, err));
-    const struct gm_hash running = state.recipe;
+    *out = state.recipe;
     gm_state_view_fini(&state);
-    const enum gm_status status = recipe_of(&source, out, err);
-    if (status == GM_OK && gm_hash_equal(out, &running))
-        return GM_OK;
-    source.as_released = true;
-    if (recipe_of(&source, out, NULL) != GM_OK || !gm_hash_equal(out, &running))
-        return status != GM_OK ? status : gm_error_set(err, GM_UNTRUSTED, GM_RECIPE_DIFFERS);
-    gm_call_log(buyer->call, GM_LOG_WARN,
-                "this is the job as an earlier release read its files, without the "
-                "changelog's corrections");
-    return GM_OK;
+    return gm_origin_match(buyer->call, out, NULL, err);
 }
 
 static enum gm_status redo_some(struct gm_buyer *buyer, const uint8_t *id,
@@ -200,22 +168,35 @@ static enum gm_status job_find(struct gm_market *market, const char *text,
                                 text);
 }
 
+static enum gm_status checks_get(struct gm_buyer *buyer, uint8_t id[static GM_ID_BYTES],
+                                 struct gm_job_checks *out, struct gm_error *err)
+{
+    GM_TRY(job_find(&buyer->market, buyer->value, id, err));
+    GM_TRY(gm_job_view_get(&buyer->market, id, &out->view, err));
+    return audit_get(&buyer->market, id, &out->audit, err);
+}
+
+enum gm_status gm_verify_job_report(struct gm_buyer *buyer, struct gm_error *err)
+{
+    struct gm_job_checks checks = {.asked = false};
+    GM_TRY(checks_get(buyer, (uint8_t[GM_ID_BYTES]){0}, &checks, err));
+    GM_TRY(gm_call_result(buyer->call, checks_json(&checks), err));
+    return gm_job_view_clean(&checks.view, err);
+}
+
 static enum gm_status job_verify(struct gm_buyer *buyer, struct gm_error *err)
 {
     const struct gm_args *args = &buyer->call->args;
-    struct gm_market *market = &buyer->market;
     struct gm_job_checks checks = {.asked = false};
     uint8_t id[GM_ID_BYTES];
     uint64_t count;
     struct gm_hash recipe;
     const char *job_path = gm_args_value(args, "--job");
     gm_buyer_endure(buyer);
-    GM_TRY(job_find(market, buyer->value, id, err));
     GM_TRY(gm_args_u64(args, "--replay", 0, REDO_MAX, &count, err));
-    GM_TRY(gm_job_view_get(market, id, &checks.view, err));
-    GM_TRY(audit_get(market, id, &checks.audit, err));
+    GM_TRY(checks_get(buyer, id, &checks, err));
     if (job_path != NULL)
-        GM_TRY(recipe_match(buyer, gm_args_job(args, job_path), id, &recipe, err));
+        GM_TRY(recipe_match(buyer, id, &recipe, err));
     checks.asked = count > 0;
     if (checks.asked)
         GM_TRY(redo_some(buyer, id, job_path != NULL ? &recipe : NULL, count, &checks.redo, err));

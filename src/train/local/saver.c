@@ -150,6 +150,10 @@ static enum gm_status model_write(struct gm_saver *saver, const char *folder, bo
                                        .loss_start = saver->loss_start,
                                        .best = local->best,
                                        .rewards = saver->rewards,
+                                       .rewards_folder = saver->out,
+                                       .release = saver->release,
+                                       .origin = saver->origin,
+                                       .states = saver->states,
                                        .merge = merge,
                                        .half = saver->half};
     GM_TRY(gm_result_finish(folder, &facts, last ? &saver->notes : NULL, err));
@@ -327,20 +331,16 @@ static enum gm_status names_check(const struct gm_saver *saver, struct gm_error 
 
 enum gm_status gm_saver_begin(struct gm_saver *saver, struct gm_error *err)
 {
-    const struct gm_composed *composed = saver->local->composed;
-    const struct gm_job *job = composed->job;
     if (saver->keep != 0)
         GM_TRY(names_check(saver, err));
-    /* An adapter is to find a folder wherever it is used from. */
-    char *base = job->base == NULL || job->base_pulled ? NULL : realpath(job->base, NULL);
     gm_buf_init(&saver->files, SIZE_MAX);
-    const enum gm_status status = gm_result_files_pack_job(composed, base, &saver->files, err);
-    free(base); /* realpath's */
-    return status;
+    return gm_result_files_pack_local(saver->local->composed, &saver->files, err);
 }
 
 void gm_saver_fini(struct gm_saver *saver)
 {
     gm_buf_fini(&saver->files);
     gm_mem_free(saver->weights);
+    json_decref(saver->origin);
+    json_decref(saver->states);
 }

@@ -14,8 +14,11 @@ struct gm_saver {
     uint32_t keep;       /* the newest checkpoint-N that stay; 0: none is written, nor the best */
     bool merge;          /* of the result alone */
     bool half;
-    float loss_start;                        /* as in struct gm_run_facts */
-    const struct gm_reward_history *rewards; /* the same */
+    /* These are as in struct gm_run_facts. The saver owns the last two. */
+    float loss_start;
+    const struct gm_reward_history *rewards;
+    const char *release;
+    json_t *origin, *states;
 
     struct gm_buf files; /* as gm_result_files_write takes them */
     /* The newest weights that were written; NULL: none. */

@@ -1,8 +1,6 @@
 #include "train/result/model_card.h"
 
 #include <ctype.h>
-#include <inttypes.h>
-#include <math.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -12,10 +10,10 @@
 #include "hub/hub.h"
 #include "model/adapter.h"
 #include "model/pretrained.h"
+#include "train/result/provenance_inputs.h"
 
 enum { CARD_MAX = 8 << 20, WORD_CHARS = 200, SEAL_CHARS = 96 };
 
-static const char assurance_line[] = "**Verification.** ";
 static const char readme[] = "README.md";
 static const char base_line[] = "- Base model: ";
 static const char merged_line[] =
@@ -41,20 +39,9 @@ static void word_set(char word[WORD_CHARS], const char *text)
     }
 }
 
-/* The last part of a path, with the slashes that may follow it. */
-static const char *last_part(const char *path)
-{
-    const char *last = path;
-    for (const char *at = path; *at != '\0'; at++) {
-        if (at[0] == '/' && at[1] != '/' && at[1] != '\0')
-            last = at + 1;
-    }
-    return last;
-}
-
 GM_PRINTF(2, 3) static void put(struct card *card, const char *format, ...)
 {
-    char line[1024];
+    char line[4096];
     va_list args;
     va_start(args, format);
     (void)vsnprintf(line, sizeof line, format, args);
@@ -156,9 +143,9 @@ static void base_note(struct card *card, const char *name, const char *folder, b
     struct gm_hub_model model;
     card->published = (folder != NULL ? pulled : strchr(name, '/') != NULL) &&
                       gm_hub_model_read(name, NULL, &model, NULL) == GM_OK;
-    word_set(card->base, card->published ? model.name : last_part(name));
+    word_set(card->base, card->published ? model.name : gm_path_last_part(name));
     if (card->published && (folder != NULL || strchr(name, '@') != NULL))
-        word_set(card->revision, folder != NULL ? last_part(folder) : model.revision);
+        word_set(card->revision, folder != NULL ? gm_path_last_part(folder) : model.revision);
     char *text = folder == NULL ? NULL : readme_read(folder);
     metadata_find(text, "\nlicense:", card->license);
     metadata_find(text, "\nlicense_name:", card->license_name);
@@ -201,13 +188,13 @@ static void metadata_put(struct card *card)
     put(card, "tags:\n- gradmill\n%s---\n", adapter ? "- lora\n" : "");
 }
 
-static void summary_put(struct card *card, struct gm_bytes assurance)
+static void summary_put(struct card *card, const struct gm_provenance *record)
 {
+    const char *assurance = json_string_value(json_object_get(record->broker, "assurance"));
     metadata_put(card);
     put(card, "\n# `%s`\n\n", card->name);
-    if (assurance.size_bytes > 0)
-        put(card, "%s%.*s\n", assurance_line, (int)assurance.size_bytes,
-            (const char *)assurance.data);
+    if (assurance != NULL && assurance[0] != '\0')
+        put(card, "**Verification.** %s\n", assurance);
     if (card->adapter == NULL)
         put(card, "This model was trained with Gradmill.\n\n");
     else if (card->merged)
@@ -231,47 +218,30 @@ static void summary_put(struct card *card, struct gm_bytes assurance)
             "that class.\n");
 }
 
-/* Cuts absolute paths down to their last part. True: there was one. */
-static bool paths_shorten(json_t *value)
+/* Cuts absolute paths down to their last part. */
+static void paths_shorten(json_t *value)
 {
     const char *name, *text = json_string_value(value);
     json_t *each;
     size_t i;
-    bool found = text != NULL && text[0] == '/';
-    if (found)
-        (void)json_string_set(value, last_part(text)); /* it copies before it frees */
+    if (text != NULL && text[0] == '/')
+        (void)json_string_set(value, gm_path_last_part(text)); /* it copies before it frees */
     json_object_foreach(value, name, each)
     {
         if (strcmp(name, "system") != 0 &&
             strcmp(name, "chat_template_kwargs") != 0) /* "/no_think" */
-            found = paths_shorten(each) || found;
+            paths_shorten(each);
     }
-    json_array_foreach(value, i, each) found = paths_shorten(each) || found;
-    return found;
+    json_array_foreach(value, i, each) paths_shorten(each);
 }
 
-/* With as few digits as keep the numbers. Every line of it starts with a bracket or is indented and
-   quoted, so none ends a code block. */
-static char *job_dump(const json_t *root)
-{
-    const size_t flags = JSON_INDENT(2) | JSON_ENSURE_ASCII;
-    char *text = json_dumps(root, flags | JSON_REAL_PRECISION(15));
-    json_t *again = text == NULL ? NULL : json_loads(text, 0, NULL);
-    if (!json_equal(root, again)) {
-        gm_mem_free(text);
-        text = json_dumps(root, flags);
-    }
-    json_decref(again);
-    return text;
-}
-
-char *gm_model_card_job(const struct gm_job *job, bool *shortened)
+char *gm_model_card_job(const struct gm_job *job)
 {
     json_t *root = json_deep_copy(job->doc->root);
     if (job->train.batch_open) /* the default, unlike a number, gives way to a small dataset */
         (void)json_object_del(json_object_get(root, "train"), "batch");
-    *shortened = paths_shorten(root);
-    char *text = job_dump(root);
+    paths_shorten(root);
+    char *text = gm_provenance_dump(root);
     json_decref(root);
     return text;
 }
@@ -287,167 +257,146 @@ json_t *gm_model_card_job_read(const char *folder)
     return job;
 }
 
-static void job_put(struct card *card, const struct gm_job *job)
+static void job_put(struct card *card, const json_t *job)
 {
-    bool shortened;
-    char *text = gm_model_card_job(job, &shortened);
+    char *text = gm_provenance_dump(job);
     if (text == NULL)
         card->text.status = GM_NO_MEMORY;
-    put(card, "Save this as `job.json`, with the same data and base model in the places that it "
-              "names.\n");
-    if (card->revision[0] != '\0' && strchr(job->model.base, '@') == NULL)
-        put(card,
-            "If the base model has changed since, append `@` and its revision to its name.\n");
-    if (shortened)
-        put(card, "Absolute paths were cut to their last part, which may change the job's hash but "
-                  "not the weights.\n");
     put(card, "\n```json\n");
     gm_buf_append(&card->text, text, text == NULL ? 0 : strlen(text));
     put(card, "\n```\n");
     gm_mem_free(text);
 }
 
-static void loss_put(struct card *card, const char *what, float loss)
+static void word_put(struct card *card, const char *what, const char *text)
 {
-    if (!isnan(loss))
-        put(card, "- %s: %.4f\n", what, (double)loss);
+    char word[WORD_CHARS];
+    word_set(word, text);
+    put(card, "- %s: `%s`\n", what, word);
 }
 
-static bool is_rewarded(const struct gm_run_facts *run)
+/* A figure is a loss, or a mean reward with those of its functions. */
+static void figure_put(struct card *card, const char *what, const json_t *figure)
 {
-    return run->job != NULL ? run->job->objective == GM_OBJECTIVE_GRPO : run->rewarded;
-}
-
-struct gm_best gm_run_best_reward(const struct gm_reward_history *rewards)
-{
-    struct gm_best best = {0, NAN};
-    const bool lost =
-        rewards != NULL && gm_reward_history_find(rewards, rewards->saved_step, true) == NULL;
-    for (size_t i = 0; rewards != NULL && i < rewards->count; i++) {
-        const struct gm_reward_point *point = &rewards->points[i];
-        if (lost && point->step > rewards->saved_step)
-            (void)gm_best_add(&best, rewards->saved_step, -rewards->saved_reward);
-        if (point->validation)
-            (void)gm_best_add(&best, point->step, -gm_mean_value(point->reward));
-    }
-    return best;
-}
-
-static bool reward_decline(const struct gm_run_facts *run, char text[static GM_RUN_DECLINE_CHARS])
-{
-    double means[] = {gm_reward_history_at(run->rewards, 0, true),
-                      gm_reward_history_at(run->rewards, run->step, true)};
-    const bool validated = !isnan(means[0]) && !isnan(means[1]);
-    const bool fell =
-        validated ? means[1] < means[0] : gm_reward_history_falls(run->rewards, run->step, means);
-    char best[64] = "no step beat the start";
-    if (run->best.step != 0 && -run->best.loss > means[0])
-        (void)snprintf(best, sizeof best, "step %u beat the start", run->best.step);
-    (void)snprintf(text, GM_RUN_DECLINE_CHARS,
-                   "the model %s better before the first step: its %s reward fell from %.4g to "
-                   "%.4g, and %s; check the reward functions, or lower the learning rate",
-                   validated ? "was" : "may have been", validated ? "validation" : "training",
-                   means[0], means[1], validated ? best : "there is no validation reward to tell");
-    return fell;
-}
-
-/* Without validation there are only the losses of two different batches, so it takes more. */
-bool gm_run_decline(const struct gm_run_facts *run, char text[static GM_RUN_DECLINE_CHARS])
-{
-    if (is_rewarded(run))
-        return reward_decline(run, text);
-    const bool validated = !isnan(run->loss_start) && !isnan(run->loss_validation);
-    const double from = validated ? run->loss_start : run->loss_first;
-    const double to = validated ? run->loss_validation : run->loss_last;
-    char best[64] = "no step beat the start";
-    if (run->best.step != 0 && run->best.loss < run->loss_start)
-        (void)snprintf(best, sizeof best, "%s %u beat the start",
-                       run->diloco.replicas != 0 ? "round" : "step", run->best.step);
-    (void)snprintf(text, GM_RUN_DECLINE_CHARS,
-                   "the model %s better before the first step: its %s loss went from %.4f to %.4f, "
-                   "and %s; a lower learning rate or fewer steps may help",
-                   validated ? "was" : "may have been", validated ? "validation" : "training", from,
-                   to, validated ? best : "there is no validation loss to tell");
-    return to > (validated ? from : 1.5 * from);
-}
-
-static void reward_put(struct card *card, const char *what, const struct gm_reward_history *rewards,
-                       uint64_t step, bool validation)
-{
-    const struct gm_reward_point *point = gm_reward_history_find(rewards, step, validation);
-    if (point == NULL || point->reward.count == 0)
-        return;
-    put(card, "- %s: %.4f\n", what, (double)gm_mean_value(point->reward));
-    for (uint32_t i = 0; i < rewards->name_count; i++) {
-        if (point->functions[i].count > 0)
-            put(card, "  - `%s`: %.4f\n", rewards->names[i],
-                (double)gm_mean_value(point->functions[i]));
+    char word[WORD_CHARS];
+    const char *name;
+    json_t *value, *mean = json_object_get(figure, "mean");
+    if (figure != NULL)
+        put(card, "- %s: %.4f\n", what, json_number_value(mean != NULL ? mean : figure));
+    json_object_foreach(json_object_get(figure, "functions"), name, value)
+    {
+        word_set(word, name);
+        put(card, "  - `%s`: %.4f\n", word, json_number_value(value));
     }
 }
 
-static void training_put(struct card *card, const struct gm_run_facts *run)
+static const char *method_of(const json_t *job)
 {
-    static const char *const methods[] = {"supervised training",
-                                          "direct preference optimization (DPO)",
-                                          "reinforcement learning (GRPO)"};
-    const bool replays = is_rewarded(run);
-    char hex[GM_HASH_HEX_SIZE], decline[GM_RUN_DECLINE_CHARS];
+    const json_t *objective = json_object_get(job, "objective");
+    const char *name = json_string_value(
+        json_is_object(objective) ? json_object_get(objective, "name") : objective);
+    return name != NULL && strcmp(name, "dpo") == 0    ? "direct preference optimization (DPO)"
+           : name != NULL && strcmp(name, "grpo") == 0 ? "reinforcement learning (GRPO)"
+                                                       : "supervised training";
+}
+
+static void figures_put(struct card *card, const struct gm_provenance *record)
+{
+    static const char *const lines[][2] = {
+        {"First training loss", "loss_first"},
+        {"Last training loss", "loss_last"},
+        {"Validation loss before training", "loss_validation_first"},
+        {"Validation loss", "loss_validation"},
+        {"First training reward", "reward_first"},
+        {"Last training reward", "reward_last"},
+        {"Validation reward before training", "reward_validation_first"},
+        {"Validation reward", "reward_validation"},
+    };
+    const json_t *figures = record->figures;
+    int replicas, inner_steps, steps;
+    const bool rounds =
+        json_unpack(json_object_get(figures, "diloco"), "{s:i, s:i, s:i}", "replicas", &replicas,
+                    "inner_steps", &inner_steps, "steps", &steps) == 0;
+    if (rounds)
+        put(card, "- DiLoCo: %d replicas, %d inner steps in a round, %d steps in all\n", replicas,
+            inner_steps, steps);
+    put(card, "- %s: %lld of %lld\n", rounds ? "Rounds" : "Steps", record->step,
+        json_integer_value(json_object_get(figures, "steps")));
+    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++)
+        figure_put(card, lines[i][0], json_object_get(figures, lines[i][1]));
+    word_put(card, "Hash of the job", record->job_hash);
+    word_put(card, "Hash of the trained weights (`params`), before any merging or rounding",
+             json_string_value(json_object_get(figures, "params")));
+}
+
+static void command_put(struct card *card, const struct gm_provenance *record)
+{
+    char usage[GM_INPUT_USAGE_CHARS];
+    put(card, "\n```sh\ngradmill verify FOLDER");
+    for (const struct gm_input_role *role = gm_input_roles; role->name != NULL; role++) {
+        if (gm_input_role_holder(role, record->job) == NULL)
+            continue;
+        if (role == gm_input_roles && card->published)
+            put(card, " --base %s%s%s", card->base, card->revision[0] != '\0' ? "@" : "",
+                card->revision);
+        else
+            put(card, " %s%s", gm_input_role_usage(role, usage),
+                role->kind == GM_INPUT_LOG ? "FOLDER/rollouts.jsonl" : "PATH");
+    }
+    put(card, " --replay all\n```\n\n");
+}
+
+static void check_put(struct card *card, const struct gm_provenance *record, const char *profile)
+{
+    put(card, "\n## How to check it\n\n`gradmill verify FOLDER` compares the files with their "
+              "digests in `provenance.json`. That does not check the training.\n");
+    if (strcmp(profile, gm_profile_name(GM_PROFILE_PRIVATE)) == 0) {
+        put(card, "\nThis is a federated job. Its data stayed at the sites, which added secret "
+                  "noise, so it cannot be reproduced.\n");
+    } else if (record->job == NULL) {
+        put(card, "\nThese weights were fetched from a broker, which does not keep the job file. "
+                  "They can be replayed if `gradmill fetch` is given the buyer's own job file as "
+                  "`--job`.\n");
+    } else if (strcmp(profile, gm_profile_name(GM_PROFILE_FAST)) == 0) {
+        put(card, "\nUnder the profile `fast/1` the weights depend on the devices, so they cannot "
+                  "be replayed.\n");
+    } else {
+        put(card, "With your own copies of the inputs, this command trains the job again:\n");
+        command_put(card, record);
+        put(card,
+            "It gives the same files on any machine%s. Use it instead of running the job "
+            "yourself, because it opens only the paths that you name.\n",
+            gm_provenance_reports(record, "doubtful") ||
+                    gm_provenance_reports(record, "unconfirmed")
+                ? ", unless these were forged"
+                : "");
+    }
+}
+
+static void training_put(struct card *card, const struct gm_provenance *record)
+{
+    char profile[WORD_CHARS];
+    word_set(profile, json_string_value(json_object_get(record->figures, "profile")));
     put(card, "%s\n", training_heading);
-    if (run->job != NULL)
-        put(card, "- Method: %s of %s\n- Profile: `%s`\n", methods[run->job->objective],
-            card->adapter != NULL ? "a LoRA adapter" : "all weights",
-            gm_profile_name(run->profile));
-    if (run->diloco.replicas != 0)
-        put(card, "- DiLoCo: %u replicas, %u inner steps in a round, %u steps in all\n",
-            run->diloco.replicas, run->diloco.inner_steps, run->diloco.step_count);
-    put(card, "- %s: %" PRIu64 " of %" PRIu64 "\n", run->diloco.replicas != 0 ? "Rounds" : "Steps",
-        run->step, run->step_count);
-    loss_put(card, "First training loss", run->loss_first);
-    loss_put(card, "Last training loss", run->loss_last);
-    loss_put(card, "Validation loss before training", run->loss_start);
-    loss_put(card, "Validation loss", run->loss_validation);
-    reward_put(card, "First training reward", run->rewards, 1, false);
-    reward_put(card, "Last training reward", run->rewards, run->step, false);
-    reward_put(card, "Validation reward before training", run->rewards, 0, true);
-    reward_put(card, "Validation reward", run->rewards, run->step, true);
-    put(card, "- Hash of the job: `%s`\n", gm_hash_hex(hex, &run->job_hash));
-    put(card, "- Hash of the trained weights (`params`), before any merging or rounding: `%s`\n",
-        gm_hash_hex(hex, &run->params));
-    if (gm_run_decline(run, decline))
-        put(card, "\n**Warning:** %s.\n", decline);
-    if (run->doubtful)
+    if (record->job != NULL)
+        put(card, "- Method: %s of %s\n- Profile: `%s`\n", method_of(record->job),
+            card->adapter != NULL ? "a LoRA adapter" : "all weights", profile);
+    figures_put(card, record);
+    if (record->warning != NULL)
+        put(card, "\n**Warning:** %s.\n", record->warning);
+    if (gm_provenance_reports(record, "doubtful"))
         put(card,
             "\n**These weights are doubtful.** They include unchecked results of a worker who "
             "was contradicted or caught cheating. `gradmill recheck` resolves the doubt.\n");
-    if (run->profile == GM_PROFILE_PRIVATE) {
-        put(card, "\nThis is a federated job. Its data stayed at the sites, which added secret "
-                  "noise, so it cannot be reproduced.\n");
-        return;
+    if (record->job != NULL) {
+        put(card, "\nThis is the job. Paths outside its folder are cut to their last part.\n");
+        job_put(card, record->job);
     }
-    put(card, "\n## How to reproduce it\n\n");
-    if (run->job != NULL)
-        job_put(card, run->job);
-    else
-        put(card,
-            "These weights were fetched from a broker, which does not keep the job file. "
-            "In the command below, `job.json` is the buyer's own job file, which is not in this "
-            "folder. For a job from Python, pass the same settings to `gradmill.train`.\n");
-    if (replays)
-        put(card, "\nThe rewards come from the run's `rollouts.jsonl`, which belongs beside that "
-                  "file.\n");
-    put(card, "\n```sh\ngradmill train job.json --out result%s%s%s\n```\n\n",
-        replays ? " --set objective.record=rollouts.jsonl" : "", run->merge ? " --merge" : "",
-        run->half ? " --half" : "");
-    if (gm_profile_is_exact(run->profile))
-        put(card, "The weights after %s %" PRIu64 " then have the hash above on any machine%s.\n",
-            run->diloco.replicas != 0 ? "round" : "step", run->step,
-            run->doubtful || run->unconfirmed ? ", unless these were forged" : "");
-    else
-        put(card, "Under the profile `fast/1` the hash depends on the devices.\n");
+    check_put(card, record, profile);
 }
 
 enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts *run,
-                                   struct gm_error *err)
+                                   const struct gm_provenance *record, struct gm_error *err)
 {
     struct card card = {.adapter = gm_json_find(folder, gm_adapter_config_file),
                         .merged = run->merge};
@@ -461,39 +410,36 @@ enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts
         base_note(&card, run->job->model.base, run->job->base, run->job->base_pulled);
     else
         base_find(&card, NULL);
-    const char *assurance = run->assurance != NULL ? run->assurance : "";
-    summary_put(&card, (struct gm_bytes){(const uint8_t *)assurance, strlen(assurance)});
-    training_put(&card, run);
+    summary_put(&card, record);
+    training_put(&card, record);
     return card_finish(&card, folder, err);
 }
 
-/* Its lines in a card of ours. */
-static struct gm_bytes assurance_find(const char *text)
+/* `eval` and `init` still learn from the job how the adapter was prompted. */
+static void unchecked_put(struct card *card, const char *adapter)
 {
-    const char *label = strstr(text, assurance_line);
-    const char *end = label == NULL ? NULL : strstr(label, "\n\n");
-    if (end == NULL)
-        return (struct gm_bytes){NULL, 0};
-    const char *lines = label + strlen(assurance_line);
-    return (struct gm_bytes){(const uint8_t *)lines, (size_t)(end + 1 - lines)};
+    json_t *job = gm_model_card_job_read(adapter);
+    put(card, "%s\nNo record shows how the files that were merged had been trained.\n",
+        training_heading);
+    if (job != NULL) {
+        put(card, "Their model card named this job, which was not checked.\n");
+        job_put(card, job);
+    }
+    json_decref(job);
 }
 
 enum gm_status gm_model_card_derive(const char *folder, const char *adapter, const char *base,
-                                    struct gm_error *err)
+                                    const struct gm_provenance *record, struct gm_error *err)
 {
     struct card card = {.adapter = gm_json_find(adapter, gm_adapter_config_file), .language = true};
     card.merged = card.adapter != NULL; /* else only a vision tower was added */
-    char *text = readme_read(adapter);
-    const char *training = seal_remove(text) ? strstr(text, training_heading) : NULL;
     gm_buf_init(&card.text, CARD_MAX);
-    word_set(card.name, last_part(folder));
+    word_set(card.name, gm_path_last_part(folder));
     base_find(&card, base);
-    summary_put(&card, assurance_find(training != NULL ? text : ""));
-    if (training != NULL)
-        gm_buf_append(&card.text, training, strlen(training));
-    if (training != NULL && card.merged)
-        put(&card,
-            "That gives the adapter, and `gradmill merge result --out merged` gives this model.\n");
-    gm_mem_free(text);
+    summary_put(&card, record);
+    if (record->figures != NULL)
+        training_put(&card, record);
+    else
+        unchecked_put(&card, adapter);
     return card_finish(&card, folder, err);
 }

@@ -2,6 +2,7 @@
 
 #include <errno.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -298,6 +299,17 @@ enum gm_status gm_result_files_pack_job(const struct gm_composed *composed, cons
     return status;
 }
 
+/* An adapter is to find a folder wherever it is used from. */
+enum gm_status gm_result_files_pack_local(const struct gm_composed *composed, struct gm_buf *out,
+                                          struct gm_error *err)
+{
+    const struct gm_job *job = composed->job;
+    char *base = job->base == NULL || job->base_pulled ? NULL : realpath(job->base, NULL);
+    const enum gm_status status = gm_result_files_pack_job(composed, base, out, err);
+    free(base); /* realpath's */
+    return status;
+}
+
 /* ---- writing ---- */
 
 static enum gm_status text_write(const char *folder, const char *name, struct gm_bytes text,
@@ -566,6 +578,7 @@ enum gm_status gm_result_files_remove(const char *folder, const char *base,
     }
     if (gm_result_file_is_replaced(folder, "config.json"))
         GM_TRY(gm_result_file_remove(folder, "config.json", err));
+    GM_TRY(gm_result_file_remove(folder, gm_provenance_file, err));
     GM_TRY(gm_result_files_adapter_remove(folder, err));
     GM_TRY(gm_result_file_remove(folder, "model.safetensors", err));
     return gm_result_modelfile_update(folder, err);

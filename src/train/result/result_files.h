@@ -13,6 +13,9 @@
    base; NULL: what its config says. */
 enum gm_status gm_result_files_pack_job(const struct gm_composed *composed, const char *base_name,
                                         struct gm_buf *out, struct gm_error *err) GM_MUST_USE;
+/* The same for a result on this machine, which names a local base by its absolute path. */
+enum gm_status gm_result_files_pack_local(const struct gm_composed *composed, struct gm_buf *out,
+                                          struct gm_error *err) GM_MUST_USE;
 
 /* Writes them into the folder, the config with the type that the weights have: a loader would round
    them to the one that it names. */

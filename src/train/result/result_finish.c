@@ -6,6 +6,8 @@
 #include "base/mem.h"
 #include "model/adapter_ends.h"
 #include "model/fingerprint.h"
+#include "train/result/provenance_files.h"
+#include "train/result/provenance_inputs.h"
 #include "train/result/result_files.h"
 #include "train/result/result_modelfile.h"
 #include "train/result/result_sentencepiece.h"
@@ -192,6 +194,37 @@ static enum gm_status model_merge(const struct gm_pretrained *model,
     return status == GM_OK ? gm_result_file_remove(order->out, gm_result_tower_file, err) : status;
 }
 
+/* `base` is the folder of the adapter's base, or NULL if only a vision tower is added. */
+static enum gm_status record_check(const char *adapter, const char *base,
+                                   struct gm_provenance *record, struct gm_error *err)
+{
+    GM_TRY(gm_provenance_read(adapter, record, err));
+    GM_TRY(gm_subject_check(adapter, record->files, NULL, err));
+    if (base == NULL || record->job == NULL)
+        return GM_OK;
+    json_t *found = json_array();
+    enum gm_status status = gm_input_folder_add(found, gm_input_roles->name, base, NULL, err);
+    if (status == GM_OK)
+        status = gm_inputs_compare(record->inputs, found, gm_input_roles, err);
+    json_decref(found);
+    return status;
+}
+
+static enum gm_status record_inherit(const struct gm_pretrained *model,
+                                     const struct gm_merge_order *order,
+                                     struct gm_provenance *record, struct gm_warnings *warnings,
+                                     struct gm_error *err)
+{
+    struct gm_error why;
+    const char *base = model->adapted != NULL ? model->folder : NULL;
+    if (record_check(order->adapter, base, record, &why) == GM_OK)
+        return gm_provenance_merge(record, order->half, err);
+    if (gm_pretrained_has(order->adapter, gm_provenance_file))
+        gm_warn(warnings, "the merged model claims nothing about its training: %s", why.text);
+    gm_provenance_fini(record);
+    return gm_provenance_make(&(struct gm_run_facts){.release = order->release}, record, err);
+}
+
 enum gm_status gm_result_merge(const struct gm_merge_order *order, struct gm_result_notes *notes,
                                struct gm_error *err)
 {
@@ -207,11 +240,19 @@ enum gm_status gm_result_merge(const struct gm_merge_order *order, struct gm_res
     const char *base = gm_result_files_lack_tower(order->adapter) ? NULL : order->base;
     GM_TRY(gm_pretrained_open(order->adapter, base, &model, err));
     notes->warnings = model.warnings;
-    const enum gm_status status = model_merge(&model, order, notes, err);
+    struct gm_provenance record = {.root = NULL};
+    enum gm_status status = model_merge(&model, order, notes, err);
+    if (status == GM_OK)
+        status = record_inherit(&model, order, &record, &notes->warnings, err);
     gm_pretrained_close(&model);
-    GM_TRY(status);
-    GM_TRY(gm_result_modelfile_update(order->out, err));
-    return gm_model_card_derive(order->out, order->adapter, order->base, err);
+    if (status == GM_OK)
+        status = gm_result_modelfile_update(order->out, err);
+    if (status == GM_OK)
+        status = gm_provenance_write(&record, order->out, err);
+    if (status == GM_OK)
+        status = gm_model_card_derive(order->out, order->adapter, order->base, &record, err);
+    gm_provenance_fini(&record);
+    return status;
 }
 
 static enum gm_status adapter_merge(const char *folder, bool half, struct gm_result_notes *notes,
@@ -261,6 +302,17 @@ static enum gm_status base_files_add(const char *folder, const struct gm_job *jo
     return status;
 }
 
+static enum gm_status folder_describe(const char *folder, const struct gm_run_facts *run,
+                                      struct gm_provenance *record, struct gm_error *err)
+{
+    GM_TRY(gm_provenance_make(run, record, err));
+    GM_TRY(gm_model_card_write(folder, run, record, err));
+    if (run->merge)
+        GM_TRY(gm_result_files_adapter_remove(folder, err));
+    GM_TRY(gm_result_modelfile_update(folder, err));
+    return gm_provenance_write(record, folder, err);
+}
+
 enum gm_status gm_result_finish(const char *folder, const struct gm_run_facts *run,
                                 struct gm_result_notes *notes, struct gm_error *err)
 {
@@ -276,8 +328,50 @@ enum gm_status gm_result_finish(const char *folder, const struct gm_run_facts *r
         GM_TRY(rounding_measure(folder, run->job, notes, err));
     GM_TRY(run->merge ? adapter_merge(folder, run->half, notes, err)
                       : folder_rewrite(folder, run->half, err));
-    GM_TRY(gm_model_card_write(folder, run, err));
-    if (run->merge)
-        GM_TRY(gm_result_files_adapter_remove(folder, err));
-    return gm_result_modelfile_update(folder, err);
+    struct gm_provenance record;
+    const enum gm_status status = folder_describe(folder, run, &record, err);
+    gm_provenance_fini(&record);
+    return status;
+}
+
+/* ---- a result without its weights ---- */
+
+static enum gm_status sketch_merge(const struct gm_composed *composed, const char *adapter,
+                                   const char *folder, struct gm_error *err)
+{
+    const struct gm_pretrained model = {
+        .folder = composed->job->base, .model = composed->model->base, .adapted = composed->model};
+    struct gm_model *whole = NULL;
+    GM_TRY(whole_make(&model, &whole, err));
+    const enum gm_status status = gm_result_files_merge(whole, model.folder, adapter, folder, err);
+    gm_model_free(whole);
+    return status == GM_OK ? gm_result_files_adapter_remove(folder, err) : status;
+}
+
+enum gm_status gm_result_sketch(const struct gm_composed *composed, struct gm_export export,
+                                const char *first, const char *merged, struct gm_error *err)
+{
+    const struct gm_job *job = composed->job;
+    const bool adapter = composed->model->base != NULL;
+    const bool merges = adapter && (export.merge || export.later_merge);
+    const char *out = export.later_merge ? merged : first;
+    struct gm_buf files;
+    gm_buf_init(&files, SIZE_MAX);
+    enum gm_status status = gm_result_files_pack_local(composed, &files, err);
+    if (status == GM_OK)
+        status = gm_result_files_write(gm_buf_view(&files), merges ? first : out, err);
+    gm_buf_fini(&files);
+    GM_TRY(status);
+    if (merges)
+        GM_TRY(sketch_merge(composed, first, out, err));
+    if (job->base != NULL)
+        GM_TRY(gm_sentencepiece_copy(out, job->from, job->base, NULL, err));
+    if ((merges || !adapter) && (export.later_merge ? export.later_half : export.half))
+        GM_TRY(gm_result_files_halve(out, err));
+    char *path =
+        gm_path_join(out, adapter && !merges ? gm_adapter_weights_file : "model.safetensors");
+    status =
+        path != NULL ? gm_file_write(path, 0644, (struct gm_bytes){NULL, 0}, err) : no_memory(err);
+    gm_mem_free(path);
+    return status == GM_OK ? gm_result_modelfile_update(out, err) : status;
 }

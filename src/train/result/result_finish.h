@@ -3,6 +3,7 @@
 #ifndef GM_TRAIN_RESULT_FINISH_H
 #define GM_TRAIN_RESULT_FINISH_H
 
+#include "train/compose/compose.h"
 #include "train/result/model_card.h"
 
 struct gm_result_notes {
@@ -12,7 +13,7 @@ struct gm_result_notes {
 
 /* Completes a folder whose files and weights are written: gives an adapter what PEFT needs to load
    it, merges and halves as `run` says, adds the vision tower if the base is at hand, and writes the
-   model card and the Modelfile. Sets `notes`, unless that is NULL. */
+   model card, the Modelfile and provenance.json. Sets `notes`, unless that is NULL. */
 enum gm_status gm_result_finish(const char *folder, const struct gm_run_facts *run,
                                 struct gm_result_notes *notes, struct gm_error *err) GM_MUST_USE;
 
@@ -20,10 +21,18 @@ struct gm_merge_order {
     const char *adapter; /* or a whole model that lacks its vision tower */
     const char *base;    /* a folder or a pulled model; NULL: the one that `adapter` names */
     const char *out;
+    const char *release; /* of the program */
     bool half;
     bool overwrite; /* an earlier merged model in `out` */
 };
+/* The merged model inherits the adapter's record if the adapter and the base match that. */
 enum gm_status gm_result_merge(const struct gm_merge_order *order, struct gm_result_notes *notes,
                                struct gm_error *err) GM_MUST_USE;
+
+/* Writes the files that a job's result will have, but an empty one for its weights and no
+   fingerprint. They end up in `first`, or after a later merge in `merged`. Both must exist. */
+enum gm_status gm_result_sketch(const struct gm_composed *composed, struct gm_export export,
+                                const char *first, const char *merged,
+                                struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -179,12 +179,14 @@ def test_a_broker_gives_the_same_best_step(market, broker, held, length, caplog)
     assert (bought.step, bought.result["stopped_early"]) == (run.step, run.result["stopped_early"])
     assert weights(bought.result["best_path"]) == weights("local/best")
     assert [m["step"] for m in bought.history] == [m["step"] for m in run.history]
+    inputs = {"base": held["base"], "data": ROWS, "rewards": "fed/rollouts.jsonl"}
+    assert gradmill.verify("fed/best", inputs=inputs, replay="all")["unchecked"] == ["rewards"]
     job = broker.submit(**held, budget=1, out="fed")
     assert job.wait()["state"] == "done"
     again = job.fetch("other")
     assert "if the reward function has changed, start anew with another out=" in caplog.text
     assert again.params == run.params and lines("other/log.jsonl") == lines("fed/log.jsonl")
-    assert "the buyer's own job file" in pathlib.Path("other/README.md").read_text()
+    assert "--input rewards=" in pathlib.Path("other/README.md").read_text()
     note = pathlib.Path("fed/submission.txt")
     note.write_text(note.read_text().replace(job.id, job.id[::-1]))
     assert job.fetch("foreign").result["best_step"] is None

@@ -1,0 +1,96 @@
+#include "api/provenance/origin.h"
+
+#include "api/cache.h"
+#include "api/job_options.h"
+#include "base/file.h"
+#include "base/scratch.h"
+#include "client/own_replays.h"
+#include "train/result/provenance.h"
+#include "train/result/provenance_inputs.h"
+
+static const char origin_file[] = "submitted-inputs.json";
+
+static const char *cached_folder(char out[static PATH_MAX], const struct gm_hash *recipe)
+{
+    char hex[GM_HASH_HEX_SIZE];
+    return gm_cache_path(out, "submitted", gm_hash_hex(hex, recipe));
+}
+
+json_t *gm_origin_of(struct gm_call *call, const struct gm_job *job)
+{
+    struct gm_error why;
+    json_t *origin;
+    if (gm_origin_make(job, NULL, &origin, &why) != GM_OK)
+        gm_call_log(call, GM_LOG_WARN, "the result's provenance will lack its job: %s", why.text);
+    return origin;
+}
+
+void gm_origin_keep(struct gm_call *call, const struct gm_composed *composed, const char *folder)
+{
+    char path[PATH_MAX];
+    struct gm_error why = {.text = "there is no cache folder"};
+    json_t *origin = composed->job != NULL ? gm_origin_of(call, composed->job) : NULL;
+    if (json_object_set_new(origin, "recipe",
+                            gm_json_hex(composed->recipe_name.bytes, GM_HASH_SIZE)) == 0) {
+        const bool cached = cached_folder(path, &composed->recipe_name) != NULL &&
+                            gm_dir_make(path, 0700, &why) == GM_OK &&
+                            gm_provenance_save(origin, path, origin_file, &why) == GM_OK;
+        if ((folder == NULL || gm_provenance_save(origin, folder, origin_file, &why) != GM_OK) &&
+            !cached)
+            gm_call_log(call, GM_LOG_WARN, "`fetch` will need --job for the provenance: %s",
+                        why.text);
+    }
+    json_decref(origin);
+}
+
+json_t *gm_origin_find(const struct gm_hash *recipe, const char *folder)
+{
+    char path[PATH_MAX];
+    json_t *origin = NULL, *wanted = gm_json_hex(recipe->bytes, GM_HASH_SIZE);
+    folder = folder != NULL ? folder : cached_folder(path, recipe);
+    if (folder != NULL && gm_provenance_load(folder, origin_file, &origin, NULL) == GM_OK &&
+        !json_equal(json_object_get(origin, "recipe"), wanted)) {
+        json_decref(origin);
+        origin = NULL;
+    }
+    json_decref(wanted);
+    return origin;
+}
+
+static enum gm_status source_match(struct gm_call *call, const struct gm_job_source *source,
+                                   const struct gm_hash *recipe, json_t **origin,
+                                   struct gm_error *err)
+{
+    char *folder;
+    struct gm_blob_store *store = NULL;
+    struct gm_composed composed;
+    GM_TRY(gm_scratch_make(&folder, err));
+    enum gm_status status = gm_blob_store_open(folder, 0, &store, err);
+    if (status == GM_OK)
+        status = gm_compose_source(source, GM_COMPOSE_TRAINING, store, &composed, err);
+    if (status == GM_OK) {
+        if (!gm_hash_equal(&composed.recipe_name, recipe))
+            status = gm_error_set(err, GM_UNTRUSTED, GM_RECIPE_DIFFERS);
+        else if (origin != NULL)
+            *origin = gm_origin_of(call, composed.job);
+        gm_composed_fini(&composed);
+    }
+    gm_blob_store_close(store);
+    gm_scratch_remove(folder);
+    return status;
+}
+
+enum gm_status gm_origin_match(struct gm_call *call, const struct gm_hash *recipe, json_t **origin,
+                               struct gm_error *err)
+{
+    struct gm_job_source source = gm_args_job(&call->args, gm_args_value(&call->args, "--job"));
+    source.has_rewards = source.feeds = true;
+    const enum gm_status status = source_match(call, &source, recipe, origin, err);
+    source.as_released = true;
+    if (status == GM_OK || source_match(call, &source, recipe, origin, NULL) != GM_OK)
+        return status;
+    gm_call_log(call, GM_LOG_WARN,
+                "this is the job as an earlier release read its files, without the "
+                "changelog's corrections");
+    return GM_OK;
+}

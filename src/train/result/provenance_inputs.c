@@ -1,0 +1,255 @@
+#include "train/result/provenance_inputs.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#include "base/file.h"
+#include "base/mem.h"
+#include "base/plain_text.h"
+#include "data/files.h"
+#include "model/pretrained.h"
+#include "train/compose/compose_data.h"
+#include "train/result/provenance.h"
+#include "train/result/provenance_files.h"
+
+const struct gm_input_role gm_input_roles[] = {
+    {"base", "model", "base", GM_INPUT_FOLDER, NULL},
+    {"config", "model", "config", GM_INPUT_FILE, NULL},
+    {"weights", "model", "weights", GM_INPUT_FILE, "the starting weights"},
+    {"parent", "adapter", "from", GM_INPUT_FOLDER, "the parent adapter"},
+    {"template", NULL, "chat_template", GM_INPUT_FILE, NULL},
+    {"data", "data", "path", GM_INPUT_PATTERN, NULL},
+    {"validation", "data", "validation", GM_INPUT_PATTERN, NULL},
+    {"x", "data", "x", GM_INPUT_FILE, NULL},
+    {"y", "data", "y", GM_INPUT_FILE, NULL},
+    {"rewards", "objective", "record", GM_INPUT_LOG, "the rewards"},
+    {NULL, NULL, NULL, GM_INPUT_FILE, NULL},
+};
+
+static enum gm_status no_memory(struct gm_error *err)
+{
+    return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+}
+
+json_t *gm_input_role_holder(const struct gm_input_role *role, json_t *job)
+{
+    json_t *holder = role->section != NULL ? json_object_get(job, role->section) : job;
+    const json_t *value = json_object_get(holder, role->field);
+    return json_is_string(value) || json_is_array(value) ? holder : NULL;
+}
+
+const char *gm_input_role_usage(const struct gm_input_role *role,
+                                char out[static GM_INPUT_USAGE_CHARS])
+{
+    const bool own = role == gm_input_roles || strcmp(role->name, "data") == 0;
+    (void)snprintf(out, GM_INPUT_USAGE_CHARS, own ? "--%s " : "--input %s=", role->name);
+    return out;
+}
+
+const char *gm_path_last_part(const char *path)
+{
+    const char *last = path;
+    for (const char *at = path; *at != '\0'; at++) {
+        if (at[0] == '/' && at[1] != '/' && at[1] != '\0')
+            last = at + 1;
+    }
+    return last;
+}
+
+/* ---- listing ---- */
+
+enum gm_status gm_input_add(json_t *list, const char *role, const char *path,
+                            struct gm_file_digest digest, struct gm_error *err)
+{
+    char hex[GM_HASH_HEX_SIZE], name[256];
+    const char *last = gm_path_last_part(path);
+    gm_plain_copy(name, sizeof name, (struct gm_bytes){(const uint8_t *)last, strlen(last)});
+    GM_TRY(gm_file_digest(path, &digest, err));
+    json_t *entry = json_pack("{s:s, s:{s:s}, s:{s:s, s:I}}", "name", name, "digest", "blake3",
+                              gm_hash_hex(hex, &digest.hash), "annotations", "role", role, "bytes",
+                              (json_int_t)digest.size_bytes);
+    return json_array_append_new(list, entry) == 0 ? GM_OK : no_memory(err);
+}
+
+/* Frees `path`. An index of weights brings its shards. */
+static enum gm_status file_add(json_t *list, const char *role, char *path,
+                               const atomic_bool *cancelled, struct gm_error *err)
+{
+    const struct gm_file_digest digest = {.cancelled = cancelled};
+    struct gm_safetensors *index = NULL;
+    if (path == NULL)
+        return no_memory(err);
+    enum gm_status status = gm_input_add(list, role, path, digest, err);
+    if (status == GM_OK && strstr(gm_path_last_part(path), ".safetensors.index.json") != NULL)
+        status = gm_safetensors_open(path, &index, err);
+    for (uint32_t i = 0; status == GM_OK && index != NULL && i < index->part_count; i++)
+        status = gm_input_add(list, role, index->parts[i]->path, digest, err);
+    gm_safetensors_close(index);
+    gm_mem_free(path);
+    return status;
+}
+
+static enum gm_status member_add(json_t *list, const char *role, const char *folder,
+                                 const char *name, const atomic_bool *cancelled,
+                                 struct gm_error *err)
+{
+    return gm_pretrained_has(folder, name)
+               ? file_add(list, role, gm_path_join(folder, name), cancelled, err)
+               : GM_OK;
+}
+
+enum gm_status gm_input_folder_add(json_t *list, const char *role, const char *folder,
+                                   const atomic_bool *cancelled, struct gm_error *err)
+{
+    for (const char *const *name = gm_subject_names + 1; *name != NULL; name++)
+        GM_TRY(member_add(list, role, folder, *name, cancelled, err));
+    if (!gm_pretrained_has(folder, "model.safetensors"))
+        GM_TRY(member_add(list, role, folder, "model.safetensors.index.json", cancelled, err));
+    if (!gm_pretrained_has(folder, "config.json")) /* A base from the Hub comes without it. */
+        GM_TRY(member_add(list, role, folder, gm_provenance_file, cancelled, err));
+    return member_add(list, role, folder, "additional_chat_templates/tool_use.jinja", cancelled,
+                      err);
+}
+
+static enum gm_status role_add(json_t *list, const struct gm_input_role *role,
+                               const struct gm_job *job, const char *given,
+                               const atomic_bool *cancelled, struct gm_error *err)
+{
+    struct gm_files files = {0};
+    if (role->kind == GM_INPUT_FOLDER)
+        return gm_input_folder_add(list, role->name, role == gm_input_roles ? job->base : job->from,
+                                   cancelled, err);
+    if (role->kind == GM_INPUT_FILE)
+        return file_add(list, role->name, gm_job_path(job, given), cancelled, err);
+    char *pattern = gm_compose_files_pattern(job, role->field);
+    enum gm_status status = pattern != NULL ? gm_files_find(pattern, &files, err) : no_memory(err);
+    for (size_t i = 0; status == GM_OK && i < files.count; i++)
+        status = file_add(list, role->name, gm_mem_copy_text(files.paths[i]), cancelled, err);
+    gm_files_fini(&files);
+    gm_mem_free(pattern);
+    return status;
+}
+
+/* Results get published, so a path outside the job's folder keeps only its last part. */
+static void paths_cut(json_t *value)
+{
+    const char *path = json_string_value(value);
+    if (path != NULL && (path[0] == '/' || strncmp(path, "../", 3) == 0))
+        (void)json_string_set(value, gm_path_last_part(path)); /* It copies before it frees. */
+    for (size_t i = 0; i < json_array_size(value); i++)
+        paths_cut(json_array_get(value, i));
+}
+
+static enum gm_status roles_add(json_t *list, const struct gm_job *job, json_t *written,
+                                const atomic_bool *cancelled, struct gm_error *err)
+{
+    for (const struct gm_input_role *role = gm_input_roles; role->name != NULL; role++) {
+        json_t *value = json_object_get(gm_input_role_holder(role, written), role->field);
+        if (value != NULL && role->kind != GM_INPUT_LOG)
+            GM_TRY(role_add(list, role, job, json_string_value(value), cancelled, err));
+        paths_cut(value);
+    }
+    return GM_OK;
+}
+
+/* A GRPO job is repeated from the rewards that its run records. */
+static bool record_name(json_t *job)
+{
+    json_t *objective = json_object_get(job, "objective");
+    if (json_is_string(objective) &&
+        json_object_set_new(job, "objective", json_pack("{s:O}", "name", objective)) != 0)
+        return false;
+    return json_object_set_new(json_object_get(job, "objective"), "record",
+                               json_string(gm_rewards_file)) == 0;
+}
+
+/* The job's own document has gained defaults and inherited settings, so it is read once more. */
+enum gm_status gm_origin_make(const struct gm_job *job, const atomic_bool *cancelled, json_t **out,
+                              struct gm_error *err)
+{
+    struct gm_job_source source = job->source;
+    struct gm_json *written;
+    *out = NULL;
+    if (job->profile == GM_PROFILE_PRIVATE)
+        return GM_OK;
+    source.text = job->doc->text;
+    GM_TRY(gm_job_source_load(&source, &written, err));
+    (void)json_object_del(written->root, "$schema");
+    json_t *origin = json_pack("{s:O, s:[], s:b}", "job", written->root, "inputs", "as_released",
+                               source.as_released);
+    const enum gm_status status =
+        origin == NULL || (job->objective == GM_OBJECTIVE_GRPO && !record_name(written->root))
+            ? no_memory(err)
+            : roles_add(json_object_get(origin, "inputs"), job, written->root, cancelled, err);
+    *out = status == GM_OK ? json_incref(origin) : NULL;
+    json_decref(origin);
+    gm_json_free(written);
+    return status;
+}
+
+/* ---- comparing ---- */
+
+struct input {
+    const char *name, *digest, *role;
+    json_int_t size_bytes;
+};
+
+static bool input_read(json_t *entry, struct input *out)
+{
+    return json_unpack(entry, "{s:s, s:{s:s}, s:{s:s, s:I}}", "name", &out->name, "digest",
+                       "blake3", &out->digest, "annotations", "role", &out->role, "bytes",
+                       &out->size_bytes) == 0;
+}
+
+/* Finds the role's next entry from *at on, and moves *at behind it. */
+static bool input_next(const json_t *list, const char *role, size_t *at, struct input *out)
+{
+    while (*at < json_array_size(list)) {
+        if (input_read(json_array_get(list, (*at)++), out) && strcmp(out->role, role) == 0)
+            return true;
+    }
+    return false;
+}
+
+bool gm_input_is_listed(const json_t *list, const char *role, uint64_t *size_bytes)
+{
+    struct input first;
+    const bool listed = input_next(list, role, &(size_t){0}, &first);
+    *size_bytes = listed ? (uint64_t)first.size_bytes : 0;
+    return listed;
+}
+
+bool gm_inputs_are_valid(const json_t *list)
+{
+    size_t count = 0;
+    for (const struct gm_input_role *role = gm_input_roles; role->name != NULL; role++) {
+        struct input input;
+        for (size_t at = 0; input_next(list, role->name, &at, &input);)
+            count +=
+                gm_hash_from_hex(&(struct gm_hash){{0}}, input.digest) && input.size_bytes >= 0;
+    }
+    return json_is_array(list) && count == json_array_size(list);
+}
+
+/* Files that a job names may be called otherwise elsewhere, but those in a folder may not. */
+enum gm_status gm_inputs_compare(const json_t *recorded, const json_t *found,
+                                 const struct gm_input_role *role, struct gm_error *err)
+{
+    for (size_t i = 0, j = 0;;) {
+        struct input was, is;
+        const bool listed = input_next(recorded, role->name, &i, &was);
+        const bool given = input_next(found, role->name, &j, &is);
+        if (!listed && !given)
+            return GM_OK;
+        if (!listed || !given || (role->kind == GM_INPUT_FOLDER && strcmp(was.name, is.name) != 0))
+            return gm_error_set(err, GM_UNTRUSTED,
+                                "the input \"%s\" has %.200s where provenance.json lists %.200s",
+                                role->name, given ? is.name : "no further file",
+                                listed ? was.name : "no further file");
+        if (strcmp(was.digest, is.digest) != 0)
+            return gm_error_set(err, GM_UNTRUSTED,
+                                "the input \"%s\" has %.200s with another digest than "
+                                "provenance.json lists for %.200s",
+                                role->name, is.name, was.name);
+    }
+}
