@@ -17,6 +17,10 @@ foreach(part train disk forms generate selftest screen slept descriptors revisio
   gm_script_test(NAME cli_${part} SCRIPT ${part}.sh ARGS $<TARGET_FILE:gradmill>)
 endforeach()
 gm_script_test(NAME cli_results SCRIPT results.sh ARGS $<TARGET_FILE:gradmill>)
+gm_script_test(NAME cli_provenance SCRIPT provenance.sh ARGS $<TARGET_FILE:gradmill> Quick LABELS asan)
+gm_script_test(NAME cli_provenance_all SCRIPT provenance.sh ARGS $<TARGET_FILE:gradmill> Modes Forgeries Folders
+  LABELS all asan)
+gm_script_test(NAME cli_provenance_in_toto SCRIPT provenance.sh ARGS $<TARGET_FILE:gradmill> InToto LABELS all peers)
 if(NOT GM_SANITIZE) # whose runtime has to be loaded first
   add_library(plain_disk MODULE plain_disk.c)
   target_compile_definitions(plain_disk PRIVATE _GNU_SOURCE) # syscall

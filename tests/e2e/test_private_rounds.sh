@@ -33,6 +33,8 @@ until_true stranger_told
 [ "$(wc -c <"$dir/site1/private/sets/presses1/joined")" = $((40 + 12 + 4 * 5)) ] || fail "the reading did not join"
 job_wait
 market_fetch
+"$gradmill" verify "$dir/fetched" >/dev/null || fail "the files do not match their provenance"
+"$gradmill" verify "$dir/fetched" --replay all 2>&1 | grep -q 'records no job' || fail "a federated job is replayed"
 ask status "$job" --json >"$dir/status.txt"
 # Among two kinds, of which one has 70 %, who always says the same loses 0.61.
 loss=$(sed -n 's/.*"loss_validation":\([0-9.]*\).*/\1/p' "$dir/status.txt" | tail -n 1)

@@ -60,6 +60,10 @@ train_alone lora
 grep -q exclude_modules "$dir/alone-lora/adapter_config.json" || fail "PEFT would adapt the tower"
 "$gradmill" merge "$dir/alone-lora" --out "$dir/merged" --half >/dev/null || fail merge
 is_whole merged || fail "merge left the tower out"
+for model in $(trials "alone-whole joined near alone-lora merged" "" ""); do
+    "$gradmill" verify "$dir/$model" --base "$dir/base" --data "$dir/text.txt" --replay all >"$dir/said.txt" 2>&1 ||
+        fail "$model does not replay: $(cat "$dir/said.txt")"
+done
 
 # The state after a prompt that went in pieces is that after the same tokens one by one.
 tokens_after() { # PROMPT COUNT

@@ -61,7 +61,10 @@ done
 [ "$(grep -o '127.0.0.1:[0-9]*' box/seen | sort -u | wc -l)" = 1 ] || fail "there is not exactly one tunnel"
 for step in best checkpoint-8; do
     cmp alone-job/$step/model.safetensors model/$step/model.safetensors || fail "$step is not that of train"
+    grep -q '"role": "data"' model/$step/provenance.json || fail "$step has no provenance"
 done
+"$gradmill" verify model --data text.txt --input config=config.json --replay all >replay.log 2>&1 ||
+    fail "the result does not replay"
 grep -q 'untrusted key' last.log || fail "the host has computed nothing"
 until_true is_clean box
 if [ -e "$HOME/.config" ] || [ -e own-master ] || [ -n "$(ls "$TMPDIR")" ]; then fail "the laptop is not as it was"; fi
