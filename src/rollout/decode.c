@@ -11,10 +11,13 @@ struct slot {
     const struct gm_decode_request *request; /* NULL: the slot is free */
     uint32_t number;
     uint32_t position; /* of the token that it takes next */
-    uint32_t filled;   /* of the shared rows; less than all only for a prompt's first answer */
+    uint32_t filled;   /* The cache has so many tokens. Those up to `position` need a prefill. */
     struct gm_cache_run shared, own;
+    bool waits;      /* Its turn has ended, and it has no reply yet. */
+    uint8_t *parked; /* An idle row loses its recurrent state, which therefore waits here. */
     uint32_t *tokens;
     float *logprobs;
+    bool *inserted;
 };
 
 struct decoder {
@@ -22,7 +25,8 @@ struct decoder {
     const struct gm_decode_request *next, *end;
     uint32_t begun;             /* answers to the next request */
     struct gm_cache_run shared; /* its prompt, held once the first of them has begun */
-    bool recurrent; /* then an answer stays in the row of the batch that has its state */
+    bool recurrent;        /* then an answer stays in the row of the batch that has its state */
+    uint8_t *prompt_state; /* This holds the prefill's state while replies are read. */
     struct gm_cache_rows rows;
     struct gm_decode_device *device;
     struct gm_decode_batch batch;
@@ -167,26 +171,66 @@ bool gm_decode_is_end(const struct gm_decode_ends *ends, uint32_t token)
     return false;
 }
 
+static bool slot_runs(const struct slot *slot)
+{
+    return slot->request != NULL && !slot->waits;
+}
+
+static struct gm_answer slot_answer(const struct decoder *d, const struct slot *slot)
+{
+    const uint32_t count = slot->position - slot->request->count + 1;
+    return (struct gm_answer){.number = slot->number,
+                              .count = count,
+                              .tokens = slot->tokens,
+                              .logprobs = slot->logprobs,
+                              .stopped =
+                                  !slot->inserted[count - 1] &&
+                                  gm_decode_is_end(slot->request->ends, slot->tokens[count - 1]),
+                              .inserted = d->config->replier != NULL ? slot->inserted : NULL};
+}
+
+static void slot_append(struct slot *slot, uint32_t token, float logprob, bool inserted)
+{
+    const uint32_t at = ++slot->position - slot->request->count;
+    assert(at < slot->request->tokens_max);
+    slot->tokens[at] = token;
+    slot->logprobs[at] = logprob;
+    slot->inserted[at] = inserted;
+}
+
+static enum gm_status slot_end(struct decoder *d, struct slot *slot, struct gm_error *err)
+{
+    const struct gm_answer answer = slot_answer(d, slot);
+    gm_cache_rows_release(&d->rows, slot->shared);
+    gm_cache_rows_release(&d->rows, slot->own);
+    slot->request = NULL;
+    slot->filled = slot->position;
+    return d->config->answered(d->config->ctx, &answer, err);
+}
+
+/* `*state` is allocated at its first use. */
+static enum gm_status state_park(struct decoder *d, bool samples, uint32_t row, uint8_t **state,
+                                 struct gm_error *err)
+{
+    if (*state == NULL && (*state = gm_mem_new(gm_decode_state_size_bytes(d->device), 1)) == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    return gm_decode_state_save(d->device, samples, row, *state, err);
+}
+
 /* Takes what its row has given. */
 static enum gm_status slot_advance(struct decoder *d, struct slot *slot, uint32_t row,
                                    struct gm_error *err)
 {
-    const struct gm_decode_request *request = slot->request;
-    slot->position++;
-    const struct gm_answer answer = {.number = slot->number,
-                                     .count = slot->position - request->count + 1,
-                                     .tokens = slot->tokens,
-                                     .logprobs = slot->logprobs,
-                                     .stopped =
-                                         gm_decode_is_end(request->ends, d->batch.tokens[row])};
-    slot->tokens[answer.count - 1] = d->batch.tokens[row];
-    slot->logprobs[answer.count - 1] = 0.0F - d->batch.losses[row];
-    if (!answer.stopped && answer.count < request->tokens_max)
-        return GM_OK;
-    gm_cache_rows_release(&d->rows, slot->shared);
-    gm_cache_rows_release(&d->rows, slot->own);
-    slot->request = NULL;
-    return d->config->answered(d->config->ctx, &answer, err);
+    const struct gm_replier *replier = d->config->replier;
+    slot_append(slot, d->batch.tokens[row], 0.0F - d->batch.losses[row], false);
+    slot->filled = slot->position;
+    const struct gm_answer answer = slot_answer(d, slot);
+    if (answer.stopped && replier != NULL)
+        GM_TRY(replier->turn_ended(replier->ctx, &answer, &slot->waits, err));
+    if (slot->waits)
+        return d->recurrent ? state_park(d, true, row, &slot->parked, err) : GM_OK;
+    return answer.stopped || answer.count == slot->request->tokens_max ? slot_end(d, slot, err)
+                                                                       : GM_OK;
 }
 
 /* ---- batches ---- */
@@ -215,16 +259,16 @@ static enum gm_status batch_run(struct decoder *d, bool samples, struct gm_error
                                  : status;
 }
 
-/* Puts the keys and values of all new prompts into the cache. */
-static enum gm_status prompts_fill(struct decoder *d, struct gm_error *err)
+/* Puts the keys and values of all new prompts and replies into the cache. */
+static enum gm_status slots_fill(struct decoder *d, struct gm_error *err)
 {
     uint64_t left = 0;
     for (uint32_t i = 0; i < d->device->shape.rows; i++)
-        left += d->slots[i].shared.count - d->slots[i].filled;
+        left += d->slots[i].position - d->slots[i].filled;
     for (struct slot *slot = d->slots; left > 0; left -= d->batch.count) {
         const uint32_t count = gm_decode_fill_count(d->device, left);
         for (d->batch.count = 0; d->batch.count < count;) {
-            if (slot->filled < slot->shared.count)
+            if (slot->filled < slot->position)
                 row_add(&d->batch, slot, slot->filled++);
             else
                 slot++;
@@ -254,21 +298,73 @@ static enum gm_status state_fill(struct decoder *d, struct slot *slot, struct gm
     return gm_decode_state_fork(d->device, (uint32_t)(slot - d->slots), err);
 }
 
-/* One more token of every answer. */
+/* Reads a reply into a recurrent state. No row may be idle, so the batches are powers of two. */
+static enum gm_status state_resume(struct decoder *d, struct slot *slot, struct gm_error *err)
+{
+    GM_TRY(gm_decode_state_load(d->device, slot->parked, err));
+    while (slot->filled < slot->position) {
+        uint32_t count = gm_decode_fill_count(d->device, slot->position - slot->filled);
+        while ((count & (count - 1)) != 0)
+            count &= count - 1;
+        for (d->batch.count = 0; d->batch.count < count;)
+            row_add(&d->batch, slot, slot->filled++);
+        GM_TRY(batch_run(d, false, err));
+    }
+    return gm_decode_state_fork(d->device, (uint32_t)(slot - d->slots), err);
+}
+
+static enum gm_status reply_take(struct decoder *d, struct slot *slot, const struct gm_turn *turn,
+                                 struct gm_error *err)
+{
+    slot->waits = false;
+    for (uint32_t i = 0; i < turn->reply_count; i++)
+        slot_append(slot, turn->reply[i], 0, true);
+    if (turn->reply_count == 0 || turn->reply_count == turn->room)
+        return slot_end(d, slot, err);
+    return d->recurrent ? state_resume(d, slot, err) : GM_OK;
+}
+
+static enum gm_status replies_get(struct decoder *d, struct gm_error *err)
+{
+    const struct gm_replier *replier = d->config->replier;
+    struct gm_turn turns[GM_DECODE_SLOTS_MAX];
+    struct slot *waiting[GM_DECODE_SLOTS_MAX];
+    uint32_t count = 0, running = 0;
+    for (struct slot *slot = d->slots; slot < d->slots + d->device->shape.rows; slot++) {
+        running += slot_runs(slot);
+        if (!slot->waits)
+            continue;
+        waiting[count] = slot;
+        turns[count++] = (struct gm_turn){
+            .number = slot->number, .room = slot->request->tokens_max - slot_answer(d, slot).count};
+    }
+    if (count == 0 || count < running)
+        return GM_OK;
+    GM_TRY(replier->reply(replier->ctx, turns, count, err));
+    /* The prefill has the state of a prompt that further answers will start from. */
+    const bool keeps_prompt = d->recurrent && d->begun > 0;
+    if (keeps_prompt)
+        GM_TRY(state_park(d, false, 0, &d->prompt_state, err));
+    for (uint32_t i = 0; i < count; i++)
+        GM_TRY(reply_take(d, waiting[i], &turns[i], err));
+    return keeps_prompt ? gm_decode_state_load(d->device, d->prompt_state, err) : GM_OK;
+}
+
+/* One more token of every answer that does not wait. */
 static enum gm_status tokens_sample(struct decoder *d, struct gm_error *err)
 {
     uint32_t rows[GM_DECODE_SLOTS_MAX] = {0};
     d->batch.count = 0;
     for (uint32_t i = 0; i < d->device->shape.rows; i++) {
         rows[i] = d->batch.count;
-        if (d->slots[i].request != NULL)
+        if (slot_runs(&d->slots[i]))
             row_add(&d->batch, &d->slots[i], d->slots[i].position);
         else if (d->recurrent)
             gm_decode_row_idle(&d->batch, d->batch.count++);
     }
     GM_TRY(batch_run(d, true, err));
     for (uint32_t i = 0; i < d->device->shape.rows; i++) {
-        if (d->slots[i].request != NULL)
+        if (slot_runs(&d->slots[i]))
             GM_TRY(slot_advance(d, &d->slots[i], rows[i], err));
     }
     return GM_OK;
@@ -281,7 +377,9 @@ static enum gm_status answers_make(struct decoder *d, struct gm_error *err)
     for (uint32_t i = 0; i < slot_count; i++) {
         d->slots[i].tokens = gm_mem_new(d->device->shape.keys, sizeof *d->slots[i].tokens);
         d->slots[i].logprobs = gm_mem_new(d->device->shape.keys, sizeof *d->slots[i].logprobs);
-        if (d->slots[i].tokens == NULL || d->slots[i].logprobs == NULL)
+        d->slots[i].inserted = gm_mem_new(d->device->shape.keys, sizeof *d->slots[i].inserted);
+        if (d->slots[i].tokens == NULL || d->slots[i].logprobs == NULL ||
+            d->slots[i].inserted == NULL)
             return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     }
     while (d->next < d->end || d->rows.count > 0) {
@@ -293,8 +391,9 @@ static enum gm_status answers_make(struct decoder *d, struct gm_error *err)
             if (d->recurrent)
                 GM_TRY(state_fill(d, &d->slots[i], err));
         }
-        GM_TRY(prompts_fill(d, err));
+        GM_TRY(slots_fill(d, err));
         GM_TRY(tokens_sample(d, err));
+        GM_TRY(replies_get(d, err));
     }
     return GM_OK;
 }
@@ -326,7 +425,10 @@ enum gm_status gm_decode(const struct gm_decoding *decoding,
     for (int i = 0; i < GM_DECODE_SLOTS_MAX; i++) {
         gm_mem_free(d->slots[i].tokens);
         gm_mem_free(d->slots[i].logprobs);
+        gm_mem_free(d->slots[i].inserted);
+        gm_mem_free(d->slots[i].parked);
     }
+    gm_mem_free(d->prompt_state);
     gm_mem_free(d);
     return status;
 }

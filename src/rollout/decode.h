@@ -5,9 +5,12 @@
    answers to that prompt share it. Each decode step then samples one token for every running
    answer, and when an answer ends, the next one takes its slot.
 
-   An answer depends only on the weights, the numeric profile, its prompt, the temperature, the seed
-   and its own number, and never on the batch or the device. Its log-probabilities have the same
-   bits as those of the training forward pass. */
+   An answer may have several turns. It then keeps its slot and its KV cache while it waits for a
+   reply, such as a tool's result, and only the reply's tokens are prefilled.
+
+   An answer depends only on the weights, the numeric profile, its prompt, its replies, the
+   temperature, the seed and its own number, and never on the batch or the device. Its
+   log-probabilities have the same bits as those of the training forward pass. */
 #ifndef GM_ROLLOUT_DECODE_H
 #define GM_ROLLOUT_DECODE_H
 
@@ -36,7 +39,7 @@ struct gm_answer {
     uint32_t number;
     uint32_t count;
     const uint32_t *tokens;
-    const float *logprobs; /* These are taken at temperature 1. */
+    const float *logprobs; /* These are taken at temperature 1, and are 0 for inserted tokens. */
     bool stopped;          /* The last token is an end token. */
     /* This marks the tokens that were not sampled, such as a tool's result, or is NULL if all
        were. The first token is always sampled. */
@@ -47,6 +50,27 @@ static inline bool gm_answer_is_sampled(const struct gm_answer *answer, uint32_t
 {
     return answer->inserted == NULL || !answer->inserted[position];
 }
+
+/* An answer that waits for a reply. */
+struct gm_turn {
+    uint32_t number;
+    uint32_t room; /* The reply may have this many tokens. */
+    /* The replier sets these, and keeps the tokens until the answer's next turn has ended. An empty
+       reply ends the answer. */
+    const uint32_t *reply;
+    uint32_t reply_count;
+};
+
+/* The other party of answers with several turns. Either callback's failure ends decoding. */
+struct gm_replier {
+    /* This hears of every end token, and says whether the answer waits for a reply or is over. */
+    enum gm_status (*turn_ended)(void *ctx, const struct gm_answer *answer, bool *waits,
+                                 struct gm_error *err);
+    /* This gets all waiting answers, once they are at least half of the batch. Slow replies are
+       thus made side by side, and a long turn does not keep many others waiting. */
+    enum gm_status (*reply)(void *ctx, struct gm_turn *turns, uint32_t count, struct gm_error *err);
+    void *ctx;
+};
 
 struct gm_decoding {
     struct gm_device *device;
@@ -60,6 +84,7 @@ struct gm_decoding {
     /* This callback gets the answers in the order in which they end. Its failure ends decoding. */
     enum gm_status (*answered)(void *ctx, const struct gm_answer *answer, struct gm_error *err);
     void *ctx;
+    const struct gm_replier *replier; /* If it is NULL, the first end token ends an answer. */
     /* This device state stays prepared across calls with the same model, profile, temperature and
        seed. Its owner sets the workspace and a shape that suits all requests. If it is NULL, the
        call allocates and frees its own memory. */

@@ -318,6 +318,36 @@ enum gm_status gm_decode_state_fork(struct gm_decode_device *d, uint32_t row, st
     return GM_OK;
 }
 
+uint64_t gm_decode_state_size_bytes(const struct gm_decode_device *d)
+{
+    uint64_t size_bytes = 0;
+    for (uint32_t i = 0, count = state_count(d); i < count; i++)
+        size_bytes += states_of(d, false)[i]->size_bytes;
+    return size_bytes;
+}
+
+enum gm_status gm_decode_state_save(struct gm_decode_device *d, bool samples, uint32_t row,
+                                    uint8_t *state, struct gm_error *err)
+{
+    for (uint32_t i = 0, count = state_count(d); i < count; i++) {
+        const uint64_t size_bytes = states_of(d, false)[i]->size_bytes;
+        GM_TRY(ops_of(d)->read(states_of(d, samples)[i], row * size_bytes, state, size_bytes, err));
+        state += size_bytes;
+    }
+    return GM_OK;
+}
+
+enum gm_status gm_decode_state_load(struct gm_decode_device *d, const uint8_t *state,
+                                    struct gm_error *err)
+{
+    for (uint32_t i = 0, count = state_count(d); i < count; i++) {
+        struct gm_buffer *part = states_of(d, false)[i];
+        GM_TRY(ops_of(d)->write(part, 0, state, part->size_bytes, err));
+        state += part->size_bytes;
+    }
+    return GM_OK;
+}
+
 /* A sequence ignores the state from before its first token, but hands parts of it on. Whatever the
    workspace held could then be taken for a divergence. */
 static enum gm_status states_clear(struct gm_decode_device *d, struct gm_error *err)

@@ -77,6 +77,14 @@ uint32_t gm_decode_batch_rows(uint32_t count);
 /* Gives a row of the sampling batch the recurrent state that the last prefill has left. */
 enum gm_status gm_decode_state_fork(struct gm_decode_device *d, uint32_t row,
                                     struct gm_error *err) GM_MUST_USE;
+/* Returns the size of one sequence's recurrent state. */
+uint64_t gm_decode_state_size_bytes(const struct gm_decode_device *d);
+/* Copies the state of a row of the sampling batch, or of the prefill's row 0, to the host. */
+enum gm_status gm_decode_state_save(struct gm_decode_device *d, bool samples, uint32_t row,
+                                    uint8_t *state, struct gm_error *err) GM_MUST_USE;
+/* Makes such a copy the state from which the next prefill goes on. */
+enum gm_status gm_decode_state_load(struct gm_decode_device *d, const uint8_t *state,
+                                    struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_decode_batch_run(struct gm_decode_device *d, struct gm_decode_batch *batch,
                                    bool samples, struct gm_error *err) GM_MUST_USE;
 

@@ -16,12 +16,13 @@
 #include "rollout/cache_rows.h"
 #include "rollout/decode.h"
 
-enum { ANSWERS_MAX = 80, TOKENS_MAX = 16, PROMPT_MAX = 1100, SEED = 9 };
+enum { ANSWERS_MAX = 80, TOKENS_MAX = 48, PROMPT_MAX = 1100, SEED = 9 };
 
 struct kept_answer {
     uint32_t count;
     uint32_t tokens[TOKENS_MAX];
     float logprobs[TOKENS_MAX];
+    bool inserted[TOKENS_MAX];
     bool stopped;
 };
 
@@ -42,6 +43,8 @@ static enum gm_status answer_keep(void *ctx, const struct gm_answer *answer, str
     kept->stopped = answer->stopped;
     memcpy(kept->tokens, answer->tokens, answer->count * sizeof *kept->tokens);
     memcpy(kept->logprobs, answer->logprobs, answer->count * sizeof *kept->logprobs);
+    for (uint32_t i = 0; i < answer->count; i++)
+        kept->inserted[i] = !gm_answer_is_sampled(answer, i);
     return GM_OK;
 }
 
@@ -172,6 +175,8 @@ static void answer_check(struct trial *t, const struct gm_decode_request *reques
     const float *logits = results[0], *losses = results[1];
     cr_assert(answer->count == request->tokens_max || (answer->count > 0 && answer->stopped));
     for (uint32_t i = 0, at = first; i < answer->count; i++, at++) {
+        if (answer->inserted[i])
+            continue;
         cr_assert_eq(answer->tokens[i],
                      token_choose(logits + at * vocab, vocab, t->decoding.temperature, SEED,
                                   gm_sample_stream(number, at)),
@@ -179,8 +184,8 @@ static void answer_check(struct trial *t, const struct gm_decode_request *reques
         cr_assert(answer->logprobs[i] == -losses[at], "%s: answer %u, token %u: %a, not %a",
                   t->model->config_text, number, i, (double)answer->logprobs[i],
                   (double)-losses[at]);
-        cr_assert_eq(answer->tokens[i] == request->ends->tokens[0],
-                     answer->stopped && i + 1 == answer->count);
+        cr_assert_eq(gm_decode_is_end(request->ends, answer->tokens[i]),
+                     i + 1 == answer->count ? answer->stopped : answer->inserted[i + 1]);
     }
     run_tensors_free(results, 2);
 }
@@ -277,6 +282,59 @@ Test(decode, a_long_prompt_is_cut_where_a_training_row_is)
     }
 }
 
+/* About a third of all tokens end a turn. */
+static const struct gm_decode_ends turn_ends = {6, {0, 3, 6, 9, 12, 15}};
+
+static struct {
+    uint32_t replies, filled, refused, largest_batch;
+} replied;
+
+static enum gm_status turn_ended(void *ctx, const struct gm_answer *answer, bool *waits,
+                                 struct gm_error *err)
+{
+    (void)ctx, (void)err;
+    *waits = answer->tokens[answer->count - 1] != 0;
+    return GM_OK;
+}
+
+/* Replies have 1 to 23 tokens, end tokens among them. One that is too long is cut or refused. */
+static enum gm_status reply(void *ctx, struct gm_turn *turns, uint32_t count, struct gm_error *err)
+{
+    (void)ctx, (void)err;
+    replied.largest_batch = (uint32_t)gm_u64_max(replied.largest_batch, count);
+    for (struct gm_turn *turn = turns; turn < turns + count; turn++) {
+        const uint32_t wanted = 1 + (7 * turn->number + 3 * turn->room) % 23;
+        turn->reply = prompt_tokens() + turn->number;
+        turn->reply_count = wanted <= turn->room ? wanted : turn->room * (turn->number % 2);
+        replied.replies += wanted < turn->room;
+        replied.filled += turn->reply_count > 0 && turn->reply_count == turn->room;
+        replied.refused += turn->reply_count == 0;
+    }
+    return GM_OK;
+}
+
+static const struct gm_replier replier = {turn_ended, reply, NULL};
+
+/* With three slots, replies are read while a prompt's state waits for its further answers. */
+Test(decode, answers_of_several_turns_have_the_bits_of_training_in_any_batch)
+{
+    for (size_t i = 0; i < FAMILY_CONFIGS; i++) {
+        struct trial t;
+        trial_open(&t, family_configs[i], i % 3 == 0 ? GM_PROFILE_TENSOR24 : GM_PROFILE_EXACT);
+        const uint32_t most = (uint32_t)gm_u64_min(40, t.model->kept_positions - 7);
+        const struct gm_decode_request requests[] = {
+            {prompt_tokens() + 1, 7, most, &turn_ends, 0, 6},
+            {prompt_tokens(), 1, most, &turn_ends, 6, 2}};
+        t.decoding.replier = &replier;
+        replied.replies = 0;
+        answers_check(&t, requests, 2);
+        cr_assert_gt(replied.replies, 0, "%s", family_configs[i]);
+        same_with_slots(&t, requests, 2, 3);
+        trial_close(&t);
+    }
+    cr_assert(replied.filled > 0 && replied.refused > 0 && replied.largest_batch >= 4);
+}
+
 static const char *recurrent_config(void)
 {
     size_t i = 0;
@@ -306,6 +364,33 @@ Test(decode, a_recurrent_model_reads_a_prompt_once_and_in_large_batches)
     t.decoding.device->ops = &ops;
     same_with_slots(&t, &request, 1, 2);
     cr_assert_le(run_count, 3 + 2 * request.tokens_max);
+    trial_close(&t);
+}
+
+/* The prompt takes three runs, and an answer one for each sampled token and one for each
+   power of two in a reply's length. */
+Test(decode, a_turn_goes_on_from_the_cache_and_the_state_of_the_last)
+{
+    const struct gm_decode_request request = {
+        prompt_tokens(), 1 + 5 + 256 + 64, 48, &turn_ends, 1, 1};
+    struct trial t;
+    trial_open(&t, recurrent_config(), GM_PROFILE_EXACT);
+    t.decoding.replier = &replier;
+    answers_check(&t, &request, 1);
+    struct gm_device_ops ops = *(real_ops = t.decoding.device->ops);
+    ops.run = run_counted;
+    t.decoding.device->ops = &ops;
+    same_with_slots(&t, &request, 1, 1);
+    uint32_t expected = 3, turns = 0;
+    for (uint32_t i = 0, reply_count = 0; i < t.answers[1].count; i++) {
+        reply_count += t.answers[1].inserted[i];
+        if (t.answers[1].inserted[i])
+            continue;
+        expected += 1 + (uint32_t)__builtin_popcount(reply_count);
+        turns += reply_count > 0;
+        reply_count = 0;
+    }
+    cr_assert(turns > 0 && run_count == expected, "%u turns, %u runs", turns, run_count);
     trial_close(&t);
 }
 
