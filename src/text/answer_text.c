@@ -105,7 +105,7 @@ static void part_end(struct gm_answer_text *text)
     held_put(text, true);
     if (text->open == NULL || text->open->part != GM_PART_CALL)
         return;
-    if (!gm_tool_calls_read(gm_buf_view(call), text->calls) ||
+    if (!gm_tool_calls_read(gm_buf_view(call), NULL, text->calls) ||
         (text->open->stays && !text->speech->voice.parses))
         gm_buf_append(&text->parts[GM_PART_CONTENT], call->data, call->size_bytes);
     call->size_bytes = 0;

@@ -487,6 +487,17 @@ enum gm_status gm_chat_template_prompt_text(struct gm_chat_template *template,
     return status;
 }
 
+enum gm_status gm_chat_template_text(struct gm_chat_template *template,
+                                     struct gm_conversation *conversation, struct gm_bytes *text,
+                                     struct gm_error *err)
+{
+    GM_TRY(render_begin(template, conversation->variables, err));
+    GM_TRY(contents_adapt(template, conversation->messages, err));
+    GM_TRY(render(template, conversation->messages, false, &template->text, err));
+    *text = gm_buf_view(&template->text);
+    return GM_OK;
+}
+
 enum gm_status gm_chat_template_prompt(struct gm_chat_template *template,
                                        struct gm_conversation *conversation, size_t count,
                                        struct gm_buf *ids, struct gm_error *err)

@@ -53,5 +53,9 @@ enum gm_status gm_chat_template_prompt_text(struct gm_chat_template *template,
                                             struct gm_conversation *conversation, size_t count,
                                             struct gm_bytes *text,
                                             struct gm_error *err) GM_MUST_USE;
+/* The text of all messages without the generation prompt, which lasts as long. */
+enum gm_status gm_chat_template_text(struct gm_chat_template *template,
+                                     struct gm_conversation *conversation, struct gm_bytes *text,
+                                     struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -1,7 +1,24 @@
 #include "text/tool_calls.h"
 
+#include <math.h>
+#include <strings.h>
+
 #include "text/chat.h"
 #include "text/chat_json.h"
+
+json_t *gm_tool_name(const json_t *call)
+{
+    return json_object_get(json_object_get(call, "function"), "name");
+}
+
+const json_t *gm_tool_find(const json_t *tools, const json_t *name)
+{
+    for (size_t i = 0; i < json_array_size(tools); i++) {
+        if (json_equal(gm_tool_name(json_array_get(tools, i)), name))
+            return json_array_get(tools, i);
+    }
+    return NULL;
+}
 
 /* Takes the word off the text, if that begins with it after any white space. */
 static bool word_take(const char **text, const char *word)
@@ -55,18 +72,66 @@ static json_t *gemma_read(const char *text)
     return json_pack("{s:o, s:o}", "name", name, "arguments", arguments);
 }
 
-/* A parameter that is no JSON is a string. */
-static json_t *tags_read(const char *text)
+static bool is_word(const json_t *string, const char *word)
+{
+    return json_is_string(string) && strcasecmp(json_string_value(string), word) == 0;
+}
+
+/* NOLINTNEXTLINE(misc-no-recursion): as deep as the parser */
+static bool allows(const json_t *schema, const char *type)
+{
+    const json_t *types = json_object_get(schema, "type");
+    const json_t *choices =
+        json_object_get(schema, json_object_get(schema, "anyOf") ? "anyOf" : "oneOf");
+    bool found = is_word(types, type) ||
+                 (strcmp(type, "null") == 0 && json_is_true(json_object_get(schema, "nullable")));
+    for (size_t i = 0; i < json_array_size(types); i++)
+        found = found || is_word(json_array_get(types, i), type);
+    for (size_t i = 0; i < json_array_size(choices); i++)
+        found = found || allows(json_array_get(choices, i), type);
+    return found;
+}
+
+/* As in transformers, a value stays text unless the schema allows another type that it can have.
+   `parsed` is the text as JSON, or NULL. */
+static json_t *value_type(json_t *text, json_t *parsed, const json_t *schema)
+{
+    const double number = json_real_value(parsed);
+    if (allows(schema, "integer") && json_is_real(parsed) && number == trunc(number) &&
+        fabs(number) < 0x1p63)
+        return json_integer((json_int_t)number);
+    if ((allows(schema, "integer") && json_is_integer(parsed)) ||
+        (allows(schema, "number") && json_is_number(parsed)) ||
+        (allows(schema, "object") && json_is_object(parsed)) ||
+        (allows(schema, "array") && json_is_array(parsed)))
+        return json_incref(parsed);
+    const bool yes = is_word(text, "true") || is_word(text, "1");
+    if (allows(schema, "boolean") && (yes || is_word(text, "false") || is_word(text, "0")))
+        return json_boolean(yes);
+    if (allows(schema, "null") && (is_word(text, "null") || is_word(text, "None")))
+        return json_null();
+    return json_incref(text);
+}
+
+/* Without schemas, a parameter that is no JSON is a string. */
+static json_t *tags_read(const char *text, const json_t *tools)
 {
     json_t *name = string_take(&text, ">"), *arguments = json_object();
+    const json_t *function = json_object_get(gm_tool_find(tools, name), "function");
+    const json_t *schemas = json_object_get(json_object_get(function, "parameters"), "properties");
     int failed = 0;
     while (failed == 0 && word_take(&text, "<parameter=")) {
         json_t *key = string_take(&text, ">"), *written = string_take(&text, "</parameter>");
         const struct gm_bytes bytes = gm_chat_trim(gm_json_bytes(written));
-        json_t *value =
+        json_t *string = gm_json_from_bytes(bytes);
+        json_t *parsed =
             json_loadb((const char *)bytes.data, bytes.size_bytes, JSON_DECODE_ANY, NULL);
-        failed = json_object_set_new(arguments, json_string_value(key),
-                                     value != NULL ? value : gm_json_from_bytes(bytes));
+        json_t *value = tools != NULL ? value_type(string, parsed,
+                                                   json_object_get(schemas, json_string_value(key)))
+                                      : json_incref(parsed != NULL ? parsed : string);
+        failed = json_object_set_new(arguments, json_string_value(key), value);
+        json_decref(parsed);
+        json_decref(string);
         json_decref(key);
         json_decref(written);
     }
@@ -77,26 +142,27 @@ static json_t *tags_read(const char *text)
     return NULL;
 }
 
-static bool call_add(json_t *calls, const json_t *given)
+static bool call_add(json_t *calls, const json_t *given, bool may_omit)
 {
     json_t *name = json_object_get(given, "name"), *arguments = json_object_get(given, "arguments");
     arguments = arguments != NULL ? arguments : json_object_get(given, "parameters"); /* Llama's */
-    return json_is_string(name) && json_is_object(arguments) &&
-           json_array_append_new(calls,
-                                 json_pack("{s:s, s:{s:O, s:O}}", "type", "function", "function",
-                                           "name", name, "arguments", arguments)) == 0;
+    const bool omits = may_omit && (arguments == NULL || json_is_null(arguments));
+    return json_is_string(name) && (json_is_object(arguments) || omits) &&
+           json_array_append_new(
+               calls, json_pack("{s:s, s:{s:O, s:o}}", "type", "function", "function", "name", name,
+                                "arguments", omits ? json_object() : json_incref(arguments))) == 0;
 }
 
-bool gm_tool_calls_read(struct gm_bytes text, json_t *calls)
+bool gm_tool_calls_read(struct gm_bytes text, const json_t *tools, json_t *calls)
 {
     json_t *string = gm_json_from_bytes(text), *read = json_array();
     const char *at = (const char *)gm_json_bytes(string).data;
     json_t *given = word_take(&at, "call:")        ? gemma_read(at)
-                    : word_take(&at, "<function=") ? tags_read(at)
+                    : word_take(&at, "<function=") ? tags_read(at, tools)
                                                    : json_loads(at, 0, NULL);
-    bool valid = json_array_size(given) > 0 || call_add(read, given);
+    bool valid = json_array_size(given) > 0 || call_add(read, given, tools != NULL);
     for (size_t i = 0; valid && i < json_array_size(given); i++)
-        valid = call_add(read, json_array_get(given, i));
+        valid = call_add(read, json_array_get(given, i), tools != NULL);
     valid = valid && json_array_extend(calls, read) == 0;
     json_decref(given);
     json_decref(read);

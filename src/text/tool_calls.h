@@ -7,8 +7,14 @@
 
 #include "base/bytes.h"
 
+/* A call and a tool's schema both have their name in "function". It is NULL if there is none. */
+json_t *gm_tool_name(const json_t *call);
+/* Returns the first schema of the list that has this name, or NULL. */
+const json_t *gm_tool_find(const json_t *tools, const json_t *name);
+
 /* Appends them to the list, in the form that chat templates take. False: the text, which is valid
-   UTF-8, is no call, and the list is as it was. */
-bool gm_tool_calls_read(struct gm_bytes text, json_t *calls);
+   UTF-8, is no call, and the list is as it was. With the optional schemas `tools`, a call may omit
+   its arguments, and Qwen3.5's untyped values get the declared types instead of guessed ones. */
+bool gm_tool_calls_read(struct gm_bytes text, const json_t *tools, json_t *calls);
 
 #endif

@@ -1,0 +1,45 @@
+/* A conversation with tools is sampled as one sequence of tokens, which only ever grows. It cannot
+   be rendered anew after each turn, since templates rewrite earlier turns, and since a model's own
+   tokens need not be those that the tokenizer would choose.
+
+   This module therefore reads the calls in a turn, and makes just the tokens that the template puts
+   between that turn and the next. They equal TRL's, except that the text of a result never becomes
+   a control token: a special token, or an added one such as <tool_response> that the template uses.
+
+   Threads: any may read turns, but only one at a time may make a reply. */
+#ifndef GM_TEXT_TOOL_CHAT_H
+#define GM_TEXT_TOOL_CHAT_H
+
+#include <jansson.h>
+
+#include "text/model_files.h"
+
+struct gm_tool_chat;
+
+/* `variables` are the template's, with the schemas in "tools". They and `model` outlive the chat.
+   GM_UNSUPPORTED says why the template cannot serve. */
+enum gm_status gm_tool_chat_open(const struct gm_model_files *model, json_t *variables,
+                                 struct gm_tool_chat **out, struct gm_error *err) GM_MUST_USE;
+void gm_tool_chat_free(struct gm_tool_chat *chat); /* NULL is allowed. */
+
+/* Returns the token that ends a turn with calls. */
+uint32_t gm_tool_chat_call_end(const struct gm_tool_chat *chat);
+
+struct gm_token_run {
+    const uint32_t *tokens;
+    size_t count;
+};
+
+/* Returns the assistant's message for a turn without its end token, or NULL without memory. The
+   tokens `before` it may have opened its reasoning, in which nothing is a call. The list `calls`
+   gets each call, or a null for one that is malformed and stays in the message's content. */
+json_t *gm_tool_chat_turn_read(const struct gm_tool_chat *chat, struct gm_token_run before,
+                               struct gm_token_run turn, json_t *calls) GM_MUST_USE;
+
+/* Replaces `ids` by the little-endian ids that follow a turn's end token: the `messages`, each with
+   a "name" and a "content" as strings, and the beginning of the next turn. */
+enum gm_status gm_tool_chat_reply(struct gm_tool_chat *chat, json_t *variables,
+                                  const json_t *messages, struct gm_buf *ids,
+                                  struct gm_error *err) GM_MUST_USE;
+
+#endif
