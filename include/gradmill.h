@@ -83,6 +83,19 @@ void gradmill_context_set_reward(gradmill_context *context, gradmill_reward *rew
    on. The names differ, end with NULL, and are not copied. NULL: it is one again. */
 void gradmill_context_set_reward_names(gradmill_context *context, const char *const *names);
 
+/* Runs the `count` tool calls in the batch's list "calls", in any order or side by side, and sets a
+   result for each. A call has the "name" of one of the job's tools, its "arguments" as the model
+   wrote them, the "index" of its prompt, and the numbers of its "answer" and "turn". The function
+   gets one batch at a time, from any thread. Any status but GRADMILL_OK stops the run. */
+typedef struct gradmill_tool_results gradmill_tool_results;
+typedef gradmill_status gradmill_tools(void *user, const gradmill_record *batch,
+                                       gradmill_tool_results *results, size_t count);
+/* It gets the context's `user`. NULL: there is none. */
+void gradmill_context_set_tools(gradmill_context *context, gradmill_tools *tools);
+/* Copies the text that the model will read. If `failed` is not 0, the logs count a failure. */
+void gradmill_tool_result_set(gradmill_tool_results *results, size_t index, const char *text,
+                              int failed);
+
 /* Asks the running call to stop: training saves a checkpoint, and a worker finishes its tasks. The
    context stays cancelled, and later calls return GRADMILL_CANCELLED at once. Safe from any thread
    and from a signal handler. */

@@ -24,6 +24,7 @@ struct gradmill_context {
     gradmill_callback *callback;
     gradmill_reward *reward;
     const char *const *reward_names;
+    gradmill_tools *tools;
     void *user;
     pthread_mutex_t callback_mutex;
     locale_t c_locale;
@@ -38,6 +39,11 @@ struct gradmill_context {
         void *ctx;
         atomic_bool ending;
     } waker;
+};
+
+struct gradmill_tool_results {
+    json_t *list; /* It has a null for each result that is not set. */
+    bool out_of_memory;
 };
 
 const char *gradmill_version(void)
@@ -88,6 +94,22 @@ void gradmill_context_set_reward_names(gradmill_context *context, const char *co
 {
     if (context != NULL)
         context->reward_names = names;
+}
+
+void gradmill_context_set_tools(gradmill_context *context, gradmill_tools *tools)
+{
+    if (context != NULL)
+        context->tools = tools;
+}
+
+void gradmill_tool_result_set(gradmill_tool_results *results, size_t index, const char *text,
+                              int failed)
+{
+    if (results == NULL || text == NULL || index >= json_array_size(results->list))
+        return;
+    json_t *result =
+        json_pack("{s:o, s:b}", "content", gm_json_text(text, strlen(text)), "failed", failed != 0);
+    results->out_of_memory |= json_array_set_new(results->list, index, result) != 0;
 }
 
 void gradmill_context_cancel(gradmill_context *context)
@@ -252,6 +274,40 @@ enum gm_status gm_call_reward(struct gm_call *call, json_t *batch, double *rewar
         return GM_OK;
     return gm_error_set(err, status == GRADMILL_CANCELLED ? GM_CANCELLED : GM_INVALID,
                         "the reward function has failed");
+}
+
+bool gm_call_has_tools(const struct gm_call *call)
+{
+    return call->context->tools != NULL;
+}
+
+enum gm_status gm_call_tools(void *call, json_t *calls, json_t *results, struct gm_error *err)
+{
+    const gradmill_context *context = ((const struct gm_call *)call)->context;
+    const size_t count = json_array_size(calls);
+    struct gradmill_tool_results set = {.list = results};
+    for (size_t i = 0; i < count; i++)
+        GM_TRY(gm_json_append(results, json_null(), err));
+    struct gradmill_record batch = {.object = json_pack("{s:O}", "calls", calls)};
+    if (batch.object == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    const locale_t locale = uselocale(LC_GLOBAL_LOCALE);
+    const gradmill_status status = context->tools(context->user, &batch, &set, count);
+    (void)uselocale(locale);
+    (void)gm_fpmode_enter(); /* as after the reward function */
+    gm_record_fini(&batch);
+    if (status != GRADMILL_OK)
+        return gm_error_set(err, status == GRADMILL_CANCELLED ? GM_CANCELLED : GM_INVALID,
+                            "the function that runs the tools has failed");
+    if (set.out_of_memory)
+        return gm_error_set(err, GM_NO_MEMORY, "not enough memory for a tool's result");
+    for (size_t i = 0; i < count; i++) {
+        if (json_is_null(json_array_get(results, i)))
+            return gm_error_set(err, GM_INVALID,
+                                "the function that runs the tools has set no result for call %zu",
+                                i);
+    }
+    return GM_OK;
 }
 
 enum gm_status gm_call_result(struct gm_call *call, json_t *result, struct gm_error *err)

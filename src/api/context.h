@@ -47,6 +47,11 @@ const char *const *gm_call_reward_names(const struct gm_call *call, size_t *coun
 enum gm_status gm_call_reward(struct gm_call *call, json_t *batch, double *rewards, size_t count,
                               struct gm_error *err) GM_MUST_USE;
 
+bool gm_call_has_tools(const struct gm_call *call);
+/* Calls the tools' function, as a gm_tool_runner (rollout/episodes.h) with the call as `ctx`. */
+enum gm_status gm_call_tools(void *call, json_t *calls, json_t *results,
+                             struct gm_error *err) GM_MUST_USE;
+
 /* For work that waits instead of looking at `cancelled`: `wake` is called once, from another
    thread, if the context is cancelled before gm_call_wake_end, or has been. One at a time. */
 enum gm_status gm_call_wake_begin(struct gm_call *call, void (*wake)(void *ctx), void *ctx,

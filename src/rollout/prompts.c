@@ -84,6 +84,8 @@ static enum gm_status record_keep(struct reading *r, json_t *record, json_t *pro
 {
     const char *field;
     json_t *value;
+    if (gm_toolset_exists(&r->out->toolset))
+        GM_TRY(gm_toolset_prompt_check(&r->out->toolset, record, prompt, err));
     int failed = roles_standardize(r, record, prompt);
     json_object_foreach((json_t *)r->options->columns, field, value)
     {
@@ -230,7 +232,8 @@ static enum gm_status file_read(struct reading *r, const char *path, struct gm_e
     return status;
 }
 
-static void prompts_begin(struct gm_prompts *out, const struct gm_prompt_options *options)
+static enum gm_status prompts_begin(struct gm_prompts *out, const struct gm_prompt_options *options,
+                                    struct gm_error *err)
 {
     *out = (struct gm_prompts){.records = json_array(),
                                .columns = json_object(),
@@ -244,6 +247,12 @@ static void prompts_begin(struct gm_prompts *out, const struct gm_prompt_options
     for (uint32_t i = 0; i < options->speech->voice.stop_count; i++)
         end_add(&out->ends[false], options->speech->voice.stops[i]);
     out->ends[true] = out->ends[false];
+    if (options->tools.schemas == NULL)
+        return GM_OK;
+    GM_TRY(gm_toolset_open(options->speech, options->tools, options->defaults.variables,
+                           &out->toolset, err));
+    end_add(&out->ends[true], gm_tool_chat_call_end(out->toolset.chat));
+    return GM_OK;
 }
 
 static void turn_end_find(const struct reading *r)
@@ -282,8 +291,8 @@ static void warnings_add(const struct reading *r)
                 out->corrected, gm_text_s(out->corrected));
 }
 
-enum gm_status gm_prompts_read(const char *pattern, const struct gm_prompt_options *options,
-                               struct gm_prompts *out, struct gm_error *err)
+static enum gm_status files_read(const char *pattern, const struct gm_prompt_options *options,
+                                 struct gm_prompts *out, struct gm_error *err)
 {
     const struct gm_record_options reading = {.model = &options->speech->voice,
                                               .vocab = options->model->vocab,
@@ -292,8 +301,6 @@ enum gm_status gm_prompts_read(const char *pattern, const struct gm_prompt_optio
                                               .defaults = options->defaults};
     struct reading r = {.options = options, .out = out, .v1.options = options};
     struct gm_files files;
-    if (out->records == NULL)
-        prompts_begin(out, options);
     const size_t before = gm_prompts_count(out);
     GM_TRY(gm_files_find(pattern, &files, err));
     gm_buf_init(&r.v1.ids, SIZE_MAX);
@@ -316,8 +323,19 @@ enum gm_status gm_prompts_read(const char *pattern, const struct gm_prompt_optio
     return status;
 }
 
+enum gm_status gm_prompts_read(const char *pattern, const struct gm_prompt_options *options,
+                               struct gm_prompts *out, struct gm_error *err)
+{
+    struct gm_prompt_options with_tools = *options;
+    if (out->records == NULL)
+        GM_TRY(prompts_begin(out, options, err));
+    with_tools.defaults = gm_toolset_defaults(&out->toolset, options->defaults);
+    return files_read(pattern, &with_tools, out, err);
+}
+
 void gm_prompts_fini(struct gm_prompts *prompts)
 {
+    gm_toolset_fini(&prompts->toolset);
     json_decref(prompts->records);
     json_decref(prompts->columns);
     gm_buf_fini(&prompts->tokens);

@@ -14,7 +14,7 @@
 #include "base/warnings.h"
 #include "data/text/text_record.h"
 #include "rollout/decode.h"
-#include "text/token_io.h"
+#include "rollout/toolset.h"
 
 enum gm_prompt_rules {
     /* Runs and records of earlier releases keep version 1 with its faults. */
@@ -29,6 +29,7 @@ struct gm_prompt_options {
     const struct gm_token_io *speech;
     const json_t *columns; /* This optional object renames fields, as in data/dataset.h. */
     struct gm_record_defaults defaults;
+    struct gm_tool_rules tools; /* Without schemas, there are none. */
     enum gm_prompt_rules rules;
     uint32_t positions;      /* This limits a prompt and its answer together. */
     const char *long_advice; /* This optional text ends the refusal of a prompt that is too long. */
@@ -52,6 +53,7 @@ struct gm_prompts {
     /* This is the end-of-turn token, or GM_TOKEN_NONE if no prompt is a conversation. */
     uint32_t turn_end;
     struct gm_decode_ends ends[2]; /* The first set ends a plain text, and the second a turn. */
+    struct gm_toolset toolset;
     enum gm_prompt_rules rules;
     uint64_t corrected; /* The uncorrected rules misread this many records. */
     struct gm_warnings warnings;

@@ -74,6 +74,27 @@ static struct gm_reward_point *point_reach(struct gm_reward_history *history, ui
     return &points[count];
 }
 
+static double sampled_count(const json_t *line)
+{
+    const json_t *span;
+    size_t i;
+    double count = (double)json_array_size(json_object_get(line, "tokens"));
+    json_array_foreach(json_object_get(line, "tool_spans"), i, span) count -=
+        json_number_value(json_array_get(span, 1)) - json_number_value(json_array_get(span, 0));
+    return count;
+}
+
+static void tools_add(struct gm_reward_point *point, const json_t *line, const char *reason)
+{
+    const json_t *calls = json_object_get(line, "tool_calls");
+    if (calls == NULL)
+        return;
+    mean_add(&point->tool_calls, json_number_value(calls));
+    mean_add(&point->unanswered, reason != NULL && strcmp(reason, "tool_calls") == 0);
+    point->tool_failures.sum += json_number_value(json_object_get(line, "tool_failures"));
+    point->tool_failures.count += (uint32_t)json_integer_value(calls);
+}
+
 enum gm_status gm_reward_history_add(struct gm_reward_history *history, const json_t *line,
                                      struct gm_error *err)
 {
@@ -86,7 +107,8 @@ enum gm_status gm_reward_history_add(struct gm_reward_history *history, const js
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     history->trained_count += !point->validation;
     reward_add(&point->reward, json_object_get(line, "reward"));
-    mean_add(&point->answer_tokens, (double)json_array_size(json_object_get(line, "tokens")));
+    mean_add(&point->answer_tokens, sampled_count(line));
+    tools_add(point, line, reason);
     mean_add(&point->truncated, reason != NULL && strcmp(reason, "length") == 0);
     json_object_foreach(json_object_get(line, "rewards"), name, reward)
     {

@@ -31,6 +31,9 @@ struct gm_reward_point {
     uint32_t step;
     bool validation;
     struct gm_mean reward, answer_tokens, truncated;
+    /* These are the calls of an answer, the share of calls that failed, and the share of answers
+       whose last calls got no results. A job without tools has none of them. */
+    struct gm_mean tool_calls, tool_failures, unanswered;
     struct gm_mean functions[GM_REWARD_NAMES_MAX]; /* These rewards are not weighted. */
 };
 

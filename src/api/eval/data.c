@@ -5,8 +5,9 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "data/split_survey.h"
+#include "model/job/job_file.h"
 
-enum { COLUMNS_MAX = 64, DOCUMENT_SEQ = 1024 };
+enum { COLUMNS_MAX = 64, DOCUMENT_SEQ = 1024, EPISODE_TOKENS = 512 };
 
 static enum gm_status no_memory(struct gm_error *err)
 {
@@ -154,6 +155,50 @@ static enum gm_status defaults_read(struct gm_eval *eval, struct gm_error *err)
     return GM_OK;
 }
 
+/* Leaves *value as it is if neither the option nor the result's job has a valid one. */
+static enum gm_status limit_read(const struct gm_eval *eval, const char *option, const char *field,
+                                 uint64_t least, uint64_t most, uint64_t *value,
+                                 struct gm_error *err)
+{
+    const uint64_t trained = (uint64_t)json_integer_value(job_field(eval, "objective", field));
+    if (gm_args_has(&eval->call->args, option))
+        return gm_args_u64(&eval->call->args, option, least, most, value, err);
+    *value = trained >= least && trained <= most ? trained : *value;
+    return GM_OK;
+}
+
+/* An episode may be far longer than the record's answer, so it gets the limit of training. */
+static enum gm_status tools_read(struct gm_eval *eval, struct gm_error *err)
+{
+    const char *given = gm_args_value(&eval->call->args, "--tools");
+    json_t *trained = job_field(eval, "objective", "tools");
+    if (!gm_call_has_tools(eval->call) && given == NULL) {
+        if (json_array_size(trained) > 0 && eval->source.asks)
+            gm_call_log(eval->call, GM_LOG_WARN,
+                        "the model was trained with tools, and is evaluated without them; "
+                        "Python's gradmill.evaluate takes them as tools");
+        return GM_OK;
+    }
+    if (!gm_call_has_tools(eval->call) || !eval->source.asks)
+        return gm_error_set(err, GM_USAGE, "tools need %s",
+                            eval->source.asks ? "their functions, and not only their schemas"
+                                              : "a reward function, or --match");
+    eval->schemas = given != NULL ? json_loads(given, 0, NULL) : json_incref(trained);
+    if (json_array_size(eval->schemas) == 0)
+        return gm_error_set(err, GM_USAGE, "--tools: expected a list of the tools' JSON schemas");
+    struct gm_tool_rules rules = {eval->schemas, GM_TOOL_TURNS, GM_RESULT_BYTES};
+    GM_TRY(limit_read(eval, "--tool-turns", "tool_turns", 1, GM_TOOL_TURNS_MAX, &rules.turns, err));
+    GM_TRY(limit_read(eval, "--result-bytes", "result_bytes", GM_RESULT_BYTES_MIN,
+                      GM_RESULT_BYTES_MAX, &rules.result_bytes, err));
+    if (eval->tokens_max == 0) {
+        const json_int_t tokens = json_integer_value(job_field(eval, "objective", "tokens"));
+        eval->tokens_max = tokens > 0 ? (uint64_t)tokens : EPISODE_TOKENS;
+    }
+    GM_TRY(gm_toolset_open(eval->source.speech, rules, eval->variables, &eval->toolset, err));
+    eval->source.defaults = gm_toolset_defaults(&eval->toolset, eval->source.defaults);
+    return GM_OK;
+}
+
 static enum gm_status lengths_read(struct gm_eval *eval, uint32_t positions, struct gm_error *err)
 {
     const json_int_t trained = json_integer_value(job_field(eval, "train", "seq"));
@@ -213,12 +258,25 @@ static enum gm_status records_survey(struct gm_eval *eval, struct gm_error *err)
     return status;
 }
 
+static enum gm_status episode_check(const struct gm_eval *eval, const struct gm_example *example,
+                                    struct gm_error *err)
+{
+    const json_t *prompt = example->prompt != NULL ? example->prompt->prompt : NULL;
+    const enum gm_status status =
+        gm_toolset_prompt_check(&eval->toolset, example->record, prompt, err);
+    return status == GM_OK ? GM_OK
+                           : gm_error_at(err, status, "%s:%llu", example->path,
+                                         (unsigned long long)example->line);
+}
+
 static enum gm_status example_count(void *ctx, const struct gm_example *example,
                                     struct gm_error *err)
 {
     struct gm_eval *eval = ctx;
     const char *field;
     json_t *value;
+    if (gm_toolset_exists(&eval->toolset))
+        GM_TRY(episode_check(eval, example, err));
     eval->count++;
     eval->unanswered += eval->matches && !gm_example_is_answered(example);
     json_object_foreach(eval->source.rewarded ? example->record : NULL, field, value)
@@ -238,6 +296,7 @@ enum gm_status gm_eval_data_check(struct gm_eval *eval, uint32_t positions, stru
     eval->fields = json_object();
     GM_TRY(lengths_read(eval, positions, err));
     GM_TRY(defaults_read(eval, err));
+    GM_TRY(tools_read(eval, err));
     if (!gm_examples_are_ids(source)) {
         GM_TRY(columns_read(eval, err));
         GM_TRY(records_survey(eval, err));

@@ -382,6 +382,8 @@ static void run_fini(struct run *run)
         gm_writer_close(&run->writer);
     if (run->device != NULL)
         run->device->ops->close(run->device);
+    gm_toolset_fini(&run->eval.toolset);
+    json_decref(run->eval.schemas);
     gm_token_io_close(&run->speech);
     gm_mem_free(run->base_folder);
     gm_mem_free(run->eval.pattern);
@@ -405,7 +407,8 @@ static enum gm_status eval_run(struct gm_call *call, void *ctx, struct gm_error 
     return status;
 }
 
-const struct gm_option gm_eval_options[] = {GM_EVAL_OPTIONS, {NULL, NULL, NULL, NULL}};
+const struct gm_option gm_eval_options[] = {
+    GM_EVAL_OPTIONS, GM_EVAL_TOOL_OPTIONS, {NULL, NULL, NULL, NULL}};
 
 gradmill_status gradmill_eval(gradmill_context *context, const char *model, const char *data,
                               gradmill_options options)

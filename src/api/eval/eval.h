@@ -8,6 +8,7 @@
 #define GM_API_EVAL_EVAL_H
 
 #include "api/context.h"
+#include "rollout/toolset.h"
 #include "train/eval/examples.h"
 #include "train/eval/scorer.h"
 
@@ -22,6 +23,8 @@ struct gm_eval {
     uint64_t unanswered; /* So many of them have no answer to match. */
     uint64_t tokens_max;
     bool matches;
+    json_t *schemas; /* These are the tools as the caller gave them. */
+    struct gm_toolset toolset;
     uint32_t end_count, ends[GM_MODEL_ENDS_MAX]; /* The result's config has these end tokens. */
 };
 

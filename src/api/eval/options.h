@@ -22,6 +22,12 @@
      "the longest sample; 0: the model's context, and for documents the job's or 1024", "0"},      \
     {"--precision", "P", "f32, bf16 or a profile, as in a job", "f32"},                            \
     GM_DEVICE_OPTIONS
+
+/* The verb lacks these, because it has no functions to call. */
+#define GM_EVAL_TOOL_OPTIONS                                                                       \
+    {"--tools", "JSON", "the tools' schemas, instead of those that were trained", NULL},           \
+    {"--tool-turns", "N", "as objective.tool_turns, instead of what was trained", NULL},           \
+    {"--result-bytes", "N", "as objective.result_bytes, instead of what was trained", NULL}
 /* clang-format on */
 
 extern const struct gm_option gm_eval_options[];

@@ -9,7 +9,7 @@
 #include "base/mem.h"
 #include "data/text/text_record_messages.h"
 #include "data/text/text_record_prompt.h"
-#include "rollout/decode.h"
+#include "rollout/episodes.h"
 #include "text/answer_text.h"
 #include "text/chat_json.h"
 
@@ -22,6 +22,7 @@ struct item {
     /* The rest serves greedy answers. */
     uint32_t *prompt;
     bool chat;
+    json_t *record;
     json_t *reference; /* This is the record's answer as a message, or NULL. */
     json_t *rewarded;  /* This is what reward functions get of the answer, or NULL. */
 };
@@ -35,6 +36,7 @@ struct pass {
     struct gm_decode_ends ends[2]; /* The first set ends a plain text, and the second a turn. */
     uint64_t first;                /* This is the index of the batch's first record. */
     uint32_t count, answered, told;
+    struct gm_episodes *episodes; /* With tools, these exist while a batch is answered. */
     struct item items[BATCH];
     struct gm_decode_request requests[BATCH];
 };
@@ -171,6 +173,7 @@ static enum gm_status prompt_read(struct pass *pass, const struct gm_example *ex
             prompt, i, gm_record_message_standardize(json_array_get(prompt, i), false));
     for (size_t i = 0; i < count; i++)
         item->prompt[i] = gm_load_u32(ids->data + i * ID_BYTES);
+    item->record = json_incref(example->record);
     end_add(&pass->ends[true], example->turn_end);
     pass->requests[pass->count] = (struct gm_decode_request){.tokens = item->prompt,
                                                              .count = count,
@@ -230,46 +233,84 @@ static enum gm_status losses_note(struct item *item, struct gm_error *err)
     return failed == 0 ? GM_OK : no_memory(err);
 }
 
+/* Returns the answer's "completion" as a list of messages, and its "finish_reason". */
+static json_t *outcome_make(const struct pass *pass, const struct gm_answer *answer)
+{
+    struct gm_answer_text text;
+    if (pass->episodes != NULL)
+        return gm_episode_json(pass->episodes, answer);
+    text_begin(pass, answer->number, &text);
+    for (uint32_t i = 0; i + answer->stopped < answer->count; i++)
+        gm_answer_text_add(&text, answer->tokens[i]);
+    return json_pack("{s:[o], s:s}", "completion", text_end(&text), "finish_reason",
+                     answer->stopped ? "stop" : "length");
+}
+
+/* Of an episode, the last message is the answer. */
 static enum gm_status answer_take(void *ctx, const struct gm_answer *answer, struct gm_error *err)
 {
     struct pass *pass = ctx;
     struct item *item = &pass->items[answer->number];
-    struct gm_answer_text text;
-    text_begin(pass, answer->number, &text);
-    for (uint32_t i = 0; i + answer->stopped < answer->count; i++)
-        gm_answer_text_add(&text, answer->tokens[i]);
-    json_t *message = text_end(&text), *content = json_object_get(message, "content");
-    const char *reason = answer->stopped ? "stop" : "length";
-    int failed = json_object_update_new(
-        item->figures, json_pack("{s:O, s:s}", "answer", content, "finish_reason", reason));
+    json_t *outcome = outcome_make(pass, answer);
+    json_t *messages = json_object_get(outcome, "completion");
+    const json_t *message = json_array_get(messages, json_array_size(messages) - 1);
+    json_t *content = json_object_get(message, "content");
+    int failed = json_object_update_new(item->figures,
+                                        json_pack("{s:O, s:O}", "answer", content, "finish_reason",
+                                                  json_object_get(outcome, "finish_reason")));
+    if (failed == 0 && pass->episodes != NULL)
+        failed = json_object_update(item->figures, outcome);
     if (failed == 0 && pass->eval->matches && item->reference != NULL)
         failed = json_object_set_new(
             item->figures, "exact_match",
             json_integer(answer->stopped && answers_equal(message, item->reference)));
     if (failed == 0 && item->rewarded != NULL)
-        failed = json_object_update_new(
-            item->rewarded,
-            json_pack("{s:o, s:o, s:s}", "completion",
-                      item->chat ? json_pack("[O]", message) : json_incref(content), "tokens",
-                      gm_json_tokens(answer->tokens, answer->count), "finish_reason", reason));
-    json_decref(message);
+        failed = json_object_update(item->rewarded, outcome) ||
+                 json_object_update_new(item->rewarded,
+                                        json_pack("{s:O, s:o}", "completion",
+                                                  item->chat ? messages : content, "tokens",
+                                                  gm_json_tokens(answer->tokens, answer->count)));
+    json_decref(outcome);
     pass->answered++;
     progress_tell(pass, pass->count);
     return failed == 0 ? GM_OK : no_memory(err);
 }
 
+static enum gm_status episodes_begin(struct pass *pass, struct gm_error *err)
+{
+    const struct gm_eval *eval = pass->eval;
+    pass->episodes = gm_episodes_new(&eval->toolset, 0, pass->count, gm_call_tools, eval->call);
+    if (pass->episodes == NULL)
+        return no_memory(err);
+    end_add(&pass->ends[true], gm_tool_chat_call_end(eval->toolset.chat));
+    for (uint32_t i = 0; i < pass->count; i++) {
+        struct gm_episode *episode = &pass->episodes->list[i];
+        episode->index = pass->first + i;
+        episode->record = pass->items[i].record;
+        episode->prompt = (struct gm_token_run){pass->requests[i].tokens, pass->requests[i].count};
+    }
+    return GM_OK;
+}
+
 static enum gm_status answers_make(struct pass *pass, struct gm_error *err)
 {
     const struct gm_scoring *model = &pass->scorer.scoring;
-    const struct gm_decoding decoding = {.device = model->device,
-                                         .model = model->model,
-                                         .weights = model->weights,
-                                         .profile = model->profile,
-                                         .stop = model->stop,
-                                         .answered = answer_take,
-                                         .ctx = pass};
+    if (gm_toolset_exists(&pass->eval->toolset))
+        GM_TRY(episodes_begin(pass, err));
+    const struct gm_decoding decoding = {
+        .device = model->device,
+        .model = model->model,
+        .weights = model->weights,
+        .profile = model->profile,
+        .stop = model->stop,
+        .answered = answer_take,
+        .ctx = pass,
+        .replier = pass->episodes != NULL ? &pass->episodes->replier : NULL};
     (void)gm_workspace_release(&pass->scorer.workspace);
-    return gm_decode(&decoding, pass->requests, pass->count, err);
+    const enum gm_status status = gm_decode(&decoding, pass->requests, pass->count, err);
+    gm_episodes_free(pass->episodes);
+    pass->episodes = NULL;
+    return status;
 }
 
 /* A function that does not apply to an answer adds nothing to its "reward". */
@@ -329,6 +370,7 @@ static void batch_clear(struct pass *pass)
 {
     for (struct item *item = pass->items; item < pass->items + BATCH; item++) {
         json_decref(item->about);
+        json_decref(item->record);
         json_decref(item->figures);
         json_decref(item->reference);
         json_decref(item->rewarded);

@@ -17,6 +17,8 @@ static const struct kind {
 } kinds[] = {
     {.name = "reward", .words = "reward"},
     {.name = "exact_match", .words = "exact match", .share = true},
+    {.name = "tool_calls", .words = "number of tool calls"},
+    {.name = "tool_failures", .words = "number of failed tool calls", .falls = true},
     {.name = "margin", .words = "margin"},
     {.name = "accuracy", .words = "accuracy", .share = true},
     {.name = "loss", .words = "loss", .by_token = true, .falls = true},

@@ -99,6 +99,16 @@ static struct gm_log_figure reward_figure(const char *field, const char *tag, bo
     return figure;
 }
 
+/* As in TRL, no call at all counts as no failure. */
+static struct gm_log_figure tool_figure(const char *name, bool validation, struct gm_mean mean)
+{
+    mean.count += mean.count == 0;
+    struct gm_log_figure figure = reward_figure("tools", "tools", validation, mean);
+    gm_text_append(figure.field, sizeof figure.field, "/%s_frequency", name);
+    gm_text_append(figure.tag, sizeof figure.tag, "/%s_frequency", name);
+    return figure;
+}
+
 size_t gm_log_reward_figures(const struct gm_reward_history *history,
                              const struct gm_reward_point *point,
                              struct gm_log_figure out[static GM_LOG_REWARD_FIGURES_MAX])
@@ -111,6 +121,11 @@ size_t gm_log_reward_figures(const struct gm_reward_history *history,
     out[count++] =
         reward_figure("answer_tokens", "completions/mean_length", held, point->answer_tokens);
     out[count++] = reward_figure("truncated", "completions/clipped_ratio", held, point->truncated);
+    if (point->tool_calls.count > 0) {
+        out[count++] = tool_figure("call", held, point->tool_calls);
+        out[count++] = tool_figure("failure", held, point->tool_failures);
+        out[count++] = tool_figure("unanswered", held, point->unanswered);
+    }
     for (uint32_t i = 0; i < history->name_count; i++, count++) {
         out[count] = reward_figure("rewards", "rewards", held, point->functions[i]);
         gm_text_append(out[count].field, sizeof out->field, "/%s", history->names[i]);

@@ -33,7 +33,7 @@ struct gm_log_figure {
     float value;
 };
 
-enum { GM_LOG_REWARD_FIGURES_MAX = 3 + GM_REWARD_NAMES_MAX };
+enum { GM_LOG_REWARD_FIGURES_MAX = 6 + GM_REWARD_NAMES_MAX };
 /* The figures of a point, which may be NULL, and their count. */
 size_t gm_log_reward_figures(const struct gm_reward_history *history,
                              const struct gm_reward_point *point,

@@ -12,10 +12,18 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "model/pretrained.h"
+#include "train/local/local_rollouts.h"
 #include "train/result/model_card.h"
 
 enum { OWN, GIVEN };
 enum { FLAT_STEPS = 10 };
+
+/* A batch of a job with tools. */
+struct tool_batch {
+    struct gm_episodes *episodes;
+    const struct gm_json_lines *record; /* This file has just given the lines, or it is NULL. */
+    json_t *lines;
+};
 
 static const char record_name[] = "rollouts.jsonl", line_begins[] = "{\"step\":";
 
@@ -47,15 +55,13 @@ static void saved_note(struct gm_reward_history *history, struct gm_best best)
     history->saved_reward = -best.loss;
 }
 
-static enum gm_status line_check(const struct gm_reward_source *source,
-                                 const struct gm_json_lines *lines, const json_t *line,
-                                 struct gm_error *err)
+static enum gm_status line_check(const struct gm_reward_source *source, const char *path,
+                                 uint64_t number, const json_t *line, struct gm_error *err)
 {
     const enum gm_status status =
         gm_reward_line_check(source->call, source->composed->job, line, err);
-    return status == GM_OK
-               ? GM_OK
-               : gm_error_at(err, status, "%s:%llu", lines->path, (unsigned long long)lines->count);
+    return status == GM_OK ? GM_OK
+                           : gm_error_at(err, status, "%s:%llu", path, (unsigned long long)number);
 }
 
 /* This check comes before anything is trained or paid. It leaves damaged lines to the run. */
@@ -65,7 +71,7 @@ static enum gm_status own_check(const struct gm_reward_source *source, struct gm
     json_t *line;
     enum gm_status status = gm_json_lines_open(&lines, source->paths[OWN], NULL, err);
     while (status == GM_OK && gm_json_lines_read(&lines, &line, NULL) == GM_OK && line != NULL) {
-        status = line_check(source, &lines, line, err);
+        status = line_check(source, lines.path, lines.count, line, err);
         json_decref(line);
     }
     gm_json_lines_close(&lines);
@@ -91,6 +97,11 @@ enum gm_status gm_reward_source_open(struct gm_reward_source *source, struct gm_
                             "GRPO needs rewards: pass a function to Python's %s as "
                             "reward, or name an earlier run's rollouts.jsonl as objective.record",
                             composed->recipe.fed ? "Broker.submit" : "gradmill.train");
+    if (record == NULL && composed->job->grpo.tools != NULL && !gm_call_has_tools(call))
+        return gm_error_set(err, GM_USAGE,
+                            "the job has only the schemas of its tools: pass the functions to "
+                            "Python's gradmill.train as tools, or name an earlier run's "
+                            "rollouts.jsonl as objective.record");
     GM_TRY(gm_reward_weights_check(call, composed->job, err));
     if (record != NULL)
         GM_TRY(gm_json_lines_open(&source->given, source->paths[GIVEN], NULL, err));
@@ -158,21 +169,28 @@ bool gm_reward_folder_is_uncorrected(const char *folder)
     return uncorrected;
 }
 
+/* `episodes` is NULL for a job without tools. */
 static json_t *line_make(const struct gm_reward_source *source, struct gm_rollout_batch batch,
-                         const struct gm_rollout *rollout)
+                         const struct gm_rollout *rollout, struct gm_episodes *episodes)
 {
     const struct gm_job_prompts *prompts = source->composed->prompts;
     const struct gm_answer *answer = &rollout->answer;
     const bool held = batch.validation > 0;
     const bool versioned = prompts->read.rules != GM_PROMPTS_UNCORRECTED;
-    return json_pack(
+    json_t *line = json_pack(
         "{s:I, s:o*, s:o*, s:I, s:o, s:s, s:o}", "step", (json_int_t)gm_rollout_batch_step(batch),
         "validation", held ? json_integer(batch.validation) : NULL, "version",
         versioned ? json_integer(GM_RECORD_VERSION) : NULL, "index",
         (json_int_t)(rollout->index - (held ? prompts->validation_first : 0)), "completion",
-        gm_json_completion(&prompts->speech, &prompts->read, rollout->index, answer),
+        episodes != NULL
+            ? json_null()
+            : gm_json_completion(&prompts->speech, &prompts->read, rollout->index, answer),
         "finish_reason", answer->stopped ? "stop" : "length", "tokens",
         gm_json_tokens(answer->tokens, answer->count));
+    if (episodes == NULL || json_object_update_new(line, gm_episode_json(episodes, answer)) == 0)
+        return line;
+    json_decref(line);
+    return NULL;
 }
 
 static float reward_of(const json_t *line)
@@ -229,11 +247,13 @@ enum gm_status gm_reward_record_read(const char *folder, struct gm_reward_histor
 }
 
 /* Copies the rewards of a recorded line to that of the same answer. */
-static enum gm_status line_take(const struct gm_reward_source *source,
-                                const struct gm_json_lines *lines, const json_t *line,
-                                json_t *sampled, struct gm_error *err)
+static enum gm_status line_take(const struct gm_reward_source *source, const char *path,
+                                uint64_t line_number, const json_t *line, json_t *sampled,
+                                struct gm_error *err)
 {
-    static const char *const fields[] = {"step", "validation", "index", "tokens", "completion"};
+    static const char *const fields[] = {"step",       "validation", "index",
+                                         "tokens",     "completion", "tool_results",
+                                         "tool_spans", "tool_calls", "tool_failures"};
     json_t *number = json_object_get(line, "reward"), *named = json_object_get(line, "rewards");
     for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
         const json_t *was = json_object_get(line, fields[i]),
@@ -242,14 +262,14 @@ static enum gm_status line_take(const struct gm_reward_source *source,
             return gm_error_set(err, GM_STALE,
                                 "%s:%llu: \"%s\" is not what this job samples in step %lld; the "
                                 "record is of another job, or has been changed",
-                                lines->path, (unsigned long long)lines->count, fields[i],
+                                path, (unsigned long long)line_number, fields[i],
                                 json_integer_value(json_object_get(sampled, "step")));
     }
     if (!json_is_null(number) &&
         !(json_is_number(number) && gm_reward_is_valid(json_number_value(number))))
-        return gm_error_set(err, GM_INVALID, "%s:%llu: has no \"reward\"", lines->path,
-                            (unsigned long long)lines->count);
-    GM_TRY(line_check(source, lines, line, err));
+        return gm_error_set(err, GM_INVALID, "%s:%llu: has no \"reward\"", path,
+                            (unsigned long long)line_number);
+    GM_TRY(line_check(source, path, line_number, line, err));
     if (json_object_set_new(sampled, "reward", gm_value_number(reward_of(line))) != 0 ||
         (named != NULL && json_object_set(sampled, "rewards", named) != 0))
         return no_memory(err);
@@ -266,8 +286,9 @@ static enum gm_status batch_read(const struct gm_reward_source *source, struct g
     for (size_t i = 0; *found && i < json_array_size(sampled); i++) {
         json_t *line;
         GM_TRY(gm_json_lines_read(lines, &line, err));
-        status =
-            line != NULL ? line_take(source, lines, line, json_array_get(sampled, i), err) : GM_OK;
+        status = line != NULL ? line_take(source, lines->path, lines->count, line,
+                                          json_array_get(sampled, i), err)
+                              : GM_OK;
         *found = line != NULL && status == GM_OK;
         json_decref(line);
     }
@@ -302,35 +323,57 @@ enum gm_status gm_reward_source_resume(struct gm_reward_source *source, uint32_t
 
 /* ---- a batch ---- */
 
-static enum gm_status rewards_find(struct gm_reward_source *source, json_t *sampled,
-                                   const struct gm_rollouts *rollouts, struct gm_error *err)
+static enum gm_status record_ended(const struct gm_reward_source *source, struct gm_error *err)
+{
+    return gm_error_set(err, GM_NOT_FOUND, "%s has no further steps", source->paths[GIVEN]);
+}
+
+/* *record becomes the file that has given the rewards, or stays NULL. */
+static enum gm_status records_search(struct gm_reward_source *source, json_t *sampled,
+                                     const struct gm_json_lines **record, struct gm_error *err)
 {
     bool found = false;
     const enum gm_status status = batch_read(source, &source->own, sampled, &found, err);
     if (status != GM_STALE || !source->composed->recipe.fed)
         GM_TRY(status);
-    if (found)
+    *record = found ? &source->own : NULL;
+    if (found || source->given.file == NULL)
         return GM_OK;
-    if (source->given.file != NULL) {
-        GM_TRY(lines_skip(&source->given, source->next_place, NULL, err));
-        GM_TRY(batch_read(source, &source->given, sampled, &found, err));
-    }
-    if (!found && !gm_call_has_reward(source->call))
-        return gm_error_set(err, GM_NOT_FOUND, "%s has no further steps", source->paths[GIVEN]);
-    if (!found)
-        GM_TRY(gm_reward_call(source->call, source->composed, rollouts, sampled, err));
-    for (uint32_t i = 0; i < rollouts->count; i++)
-        GM_TRY(gm_json_lines_append(&source->own, json_array_get(sampled, i), GM_F32_DIGITS, err));
+    GM_TRY(lines_skip(&source->given, source->next_place, NULL, err));
+    GM_TRY(batch_read(source, &source->given, sampled, &found, err));
+    *record = found ? &source->given : NULL;
     return GM_OK;
 }
 
-static enum gm_status batch_reward(struct gm_reward_source *source, struct gm_rollout_batch batch,
-                                   struct gm_rollouts *rollouts, json_t *sampled,
+/* A call's arguments must be read back exactly, so lines with tools get more digits. */
+static enum gm_status rewards_find(struct gm_reward_source *source, const struct tool_batch *tools,
+                                   json_t *sampled, const struct gm_rollouts *rollouts,
                                    struct gm_error *err)
 {
+    const struct gm_json_lines *record = tools->record;
+    const int digits = tools->episodes != NULL ? DBL_DECIMAL_DIG : GM_F32_DIGITS;
+    for (uint32_t i = 0; record != NULL && i < rollouts->count; i++)
+        GM_TRY(line_take(source, record->path, record->count - rollouts->count + i + 1,
+                         json_array_get(tools->lines, i), json_array_get(sampled, i), err));
+    if (tools->episodes == NULL)
+        GM_TRY(records_search(source, sampled, &record, err));
+    if (record == NULL && !gm_call_has_reward(source->call))
+        return record_ended(source, err);
+    if (record == NULL)
+        GM_TRY(gm_reward_call(source->call, source->composed, rollouts, sampled, err));
+    for (uint32_t i = 0; record != &source->own && i < rollouts->count; i++)
+        GM_TRY(gm_json_lines_append(&source->own, json_array_get(sampled, i), digits, err));
+    return GM_OK;
+}
+
+static enum gm_status lines_reward(struct gm_reward_source *source, struct gm_rollout_batch batch,
+                                   const struct tool_batch *tools, struct gm_rollouts *rollouts,
+                                   json_t *sampled, struct gm_error *err)
+{
     for (uint32_t i = 0; i < rollouts->count; i++)
-        GM_TRY(gm_json_append(sampled, line_make(source, batch, &rollouts->list[i]), err));
-    GM_TRY(rewards_find(source, sampled, rollouts, err));
+        GM_TRY(gm_json_append(sampled,
+                              line_make(source, batch, &rollouts->list[i], tools->episodes), err));
+    GM_TRY(rewards_find(source, tools, sampled, rollouts, err));
     for (uint32_t i = 0; i < rollouts->count; i++) {
         struct gm_rollout *rollout = &rollouts->list[i];
         rollout->reward = reward_of(json_array_get(sampled, i));
@@ -373,18 +416,87 @@ static void flatness_note(struct gm_reward_source *source, uint32_t step,
                     : "");
 }
 
-enum gm_status gm_reward_source_get(struct gm_reward_source *source, struct gm_rollout_batch batch,
-                                    struct gm_rollouts *rollouts, struct gm_error *err)
+static enum gm_status batch_reward(struct gm_reward_source *source, struct gm_rollout_batch batch,
+                                   const struct tool_batch *tools, struct gm_rollouts *rollouts,
+                                   struct gm_error *err)
 {
-    GM_TRY(gm_reward_source_seek(source, batch, err));
     json_t *sampled = json_array();
-    const enum gm_status status = batch_reward(source, batch, rollouts, sampled, err);
+    const enum gm_status status = lines_reward(source, batch, tools, rollouts, sampled, err);
     json_decref(sampled);
     source->next_place++;
     if (status == GM_OK && batch.validation == 0) {
         gap_note(source, batch.updates + 1);
         flatness_note(source, batch.updates + 1, rollouts);
     }
+    return status;
+}
+
+enum gm_status gm_reward_source_get(struct gm_reward_source *source, struct gm_rollout_batch batch,
+                                    struct gm_rollouts *rollouts, struct gm_error *err)
+{
+    GM_TRY(gm_reward_source_seek(source, batch, err));
+    return batch_reward(source, batch, &(struct tool_batch){.episodes = NULL}, rollouts, err);
+}
+
+/* If the file ends within the batch, its lines do not count, and all tools are called again. */
+static enum gm_status lines_recall(struct gm_json_lines *lines, uint32_t count,
+                                   struct tool_batch *tools, struct gm_error *err)
+{
+    const struct gm_json_lines before = *lines;
+    (void)json_array_clear(tools->lines);
+    for (uint32_t i = 0; i < count; i++) {
+        json_t *line;
+        GM_TRY(gm_json_lines_read(lines, &line, err));
+        if (line == NULL) {
+            gm_json_lines_disown(lines, &before);
+            return GM_OK;
+        }
+        GM_TRY(gm_json_append(tools->lines, line, err));
+    }
+    tools->record = lines;
+    return GM_OK;
+}
+
+static enum gm_status episodes_begin(struct gm_reward_source *source, struct gm_rollout_batch batch,
+                                     struct tool_batch *tools, struct gm_error *err)
+{
+    const struct gm_composed *composed = source->composed;
+    const uint32_t count = gm_composed_answer_count(composed, batch);
+    tools->lines = json_array();
+    GM_TRY(lines_recall(&source->own, count, tools, err));
+    if (tools->record == NULL && source->given.file != NULL) {
+        GM_TRY(lines_skip(&source->given, source->next_place, NULL, err));
+        GM_TRY(lines_recall(&source->given, count, tools, err));
+    }
+    const bool replays = tools->record != NULL;
+    if (!replays && !(gm_call_has_tools(source->call) && gm_call_has_reward(source->call)))
+        return record_ended(source, err);
+    tools->episodes =
+        gm_episodes_new(&composed->prompts->read.toolset, gm_composed_first_number(composed, batch),
+                        count, replays ? NULL : gm_call_tools, source->call);
+    if (tools->episodes == NULL)
+        return no_memory(err);
+    for (uint32_t i = 0; replays && i < count; i++)
+        tools->episodes->list[i].recorded =
+            json_object_get(json_array_get(tools->lines, i), "tool_results");
+    return GM_OK;
+}
+
+enum gm_status gm_reward_source_sample(struct gm_reward_source *source, struct gm_local *local,
+                                       struct gm_rollout_batch batch, struct gm_rollouts *rollouts,
+                                       struct gm_error *err)
+{
+    struct tool_batch tools = {.episodes = NULL};
+    *rollouts = (struct gm_rollouts){.list = NULL};
+    enum gm_status status = gm_reward_source_seek(source, batch, err);
+    if (status == GM_OK && source->composed->job->grpo.tools != NULL)
+        status = episodes_begin(source, batch, &tools, err);
+    if (status == GM_OK)
+        status = gm_local_episodes_sample(local, batch, tools.episodes, rollouts, err);
+    if (status == GM_OK)
+        status = batch_reward(source, batch, &tools, rollouts, err);
+    gm_episodes_free(tools.episodes);
+    json_decref(tools.lines);
     return status;
 }
 

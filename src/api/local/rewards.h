@@ -3,7 +3,10 @@
    A step's rewards come from that file if a stopped run has got so far, else from the job's
    "record", else from the caller's function. The answers are always sampled, and recorded ones must
    have the same tokens. So a run from a record checks every token in it. Only a fed job may go
-   back, or get other answers than before; its own record is then cut there. */
+   back, or get other answers than before; its own record is then cut there.
+
+   The results of tools come from the same places, but are needed while the answers are sampled. The
+   lines of a job with tools are therefore read before their batch. */
 #ifndef GM_API_LOCAL_REWARDS_H
 #define GM_API_LOCAL_REWARDS_H
 
@@ -13,6 +16,8 @@
 #include "rollout/grpo.h"
 #include "rollout/reward_history.h"
 #include "train/compose/compose_prompts.h"
+
+struct gm_local;
 
 struct gm_reward_source {
     struct gm_call *call;
@@ -64,7 +69,13 @@ enum gm_status gm_reward_source_seek(struct gm_reward_source *source, struct gm_
 /* Sets the rewards and masks of the batch's answers, and records them. */
 enum gm_status gm_reward_source_get(struct gm_reward_source *source, struct gm_rollout_batch batch,
                                     struct gm_rollouts *rollouts, struct gm_error *err) GM_MUST_USE;
-/* Removes those, and all later ones, from the record. Nothing but closing may follow. */
+/* Samples the batch on this machine, with its tools, and does the same. gm_local_rollouts_fini
+   follows in any case. */
+enum gm_status gm_reward_source_sample(struct gm_reward_source *source, struct gm_local *local,
+                                       struct gm_rollout_batch batch, struct gm_rollouts *rollouts,
+                                       struct gm_error *err) GM_MUST_USE;
+/* Removes a batch's answers, and all later ones, from the record. Nothing but closing may follow.
+ */
 enum gm_status gm_reward_source_retract(struct gm_reward_source *source,
                                         struct gm_rollout_batch batch,
                                         struct gm_error *err) GM_MUST_USE;

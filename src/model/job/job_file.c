@@ -196,7 +196,15 @@ enum gm_status gm_job_open(const struct gm_job_source *source, struct gm_job **o
     GM_TRY(gm_job_source_load(source, &doc, err));
     GM_TRY(job_new(source->path, doc, out, err));
     (*out)->source = *source;
-    return GM_OK;
+    if (!source->feeds || (*out)->grpo.tools == NULL)
+        return GM_OK;
+    const enum gm_status status =
+        gm_json_fail(doc, "objective.tools", GM_UNSUPPORTED, err,
+                     "a job with tools cannot run through a broker or over SSH, because its "
+                     "answers wait for the tools; train it on this machine's own devices");
+    gm_job_free(*out);
+    *out = NULL;
+    return status;
 }
 
 enum gm_status gm_job_load(const char *path, struct gm_job **out, struct gm_error *err)

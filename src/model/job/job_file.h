@@ -76,6 +76,10 @@ struct gm_job_verify {
 
 enum gm_objective { GM_OBJECTIVE_SUPERVISED, GM_OBJECTIVE_DPO, GM_OBJECTIVE_GRPO };
 
+/* These are the defaults and the bounds of "tool_turns" and "result_bytes". */
+enum { GM_TOOL_TURNS = 16, GM_TOOL_TURNS_MAX = 1024 };
+enum { GM_RESULT_BYTES = 16384, GM_RESULT_BYTES_MIN = 32, GM_RESULT_BYTES_MAX = 1 << 22 };
+
 struct gm_job_grpo {
     uint64_t answers; /* to each prompt */
     uint64_t tokens;  /* of an answer at most */
@@ -84,6 +88,9 @@ struct gm_job_grpo {
     const char *record;           /* a path: an earlier run's answers and rewards; NULL: none */
     const json_t *reward_weights; /* a number for each reward function; NULL: all are 1 */
     bool mask_truncated;
+    const json_t *tools;   /* This list has the tools' schemas, or is NULL. */
+    uint64_t tool_turns;   /* At most so many turns of an answer get results. */
+    uint64_t result_bytes; /* A longer result is cut. */
 };
 
 struct gm_job {

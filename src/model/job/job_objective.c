@@ -15,9 +15,16 @@ static enum gm_status grpo_parse(struct gm_job *job, const json_t *object, struc
         GM_JOB_TEXT(record, struct gm_job_grpo, false),
         GM_NODE(reward_weights, struct gm_job_grpo),
         GM_FLAG(mask_truncated, struct gm_job_grpo),
+        GM_NODE(tools, struct gm_job_grpo),
+        GM_COUNT(tool_turns, struct gm_job_grpo, false, 1, GM_TOOL_TURNS_MAX),
+        GM_COUNT(result_bytes, struct gm_job_grpo, false, GM_RESULT_BYTES_MIN, GM_RESULT_BYTES_MAX),
     };
     job->objective = GM_OBJECTIVE_GRPO;
-    job->grpo = (struct gm_job_grpo){.answers = 8, .tokens = 512, .temperature = 1};
+    job->grpo = (struct gm_job_grpo){.answers = 8,
+                                     .tokens = 512,
+                                     .temperature = 1,
+                                     .tool_turns = GM_TOOL_TURNS,
+                                     .result_bytes = GM_RESULT_BYTES};
     const json_t *weights = json_object_get(object, "reward_weights");
     bool numbers = weights == NULL || json_array_size(weights) > 0;
     for (size_t i = 0; i < json_array_size(weights); i++)
@@ -28,9 +35,15 @@ static enum gm_status grpo_parse(struct gm_job *job, const json_t *object, struc
     if (json_object_get(object, "beta") != NULL)
         return gm_json_fail(job->doc, "objective.beta", GM_UNSUPPORTED, err,
                             "GRPO has no reference model, as in TRL's default; leave this out");
-    return object == NULL ? GM_OK
-                          : gm_json_read(job->doc, object, "objective", fields,
-                                         GM_FIELD_COUNT(fields), &job->grpo, err);
+    if (object == NULL)
+        return GM_OK;
+    GM_TRY(gm_json_read(job->doc, object, "objective", fields, GM_FIELD_COUNT(fields), &job->grpo,
+                        err));
+    if (job->grpo.tools != NULL && !json_is_array(job->grpo.tools))
+        return gm_json_fail(job->doc, "objective.tools", GM_INVALID, err,
+                            "expected a list with the JSON schema of each tool");
+    job->grpo.tools = json_array_size(job->grpo.tools) > 0 ? job->grpo.tools : NULL;
+    return GM_OK;
 }
 
 /* A published base gets the smallest adapter, which changes nothing. Its weights are then frozen,

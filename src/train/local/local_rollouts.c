@@ -10,24 +10,30 @@
 
 /* ---- sampling ---- */
 
+/* The marks of inserted tokens lie behind the tokens, in the same allocation. */
 static enum gm_status answer_keep(void *ctx, const struct gm_answer *answer, struct gm_error *err)
 {
     const struct gm_rollouts *rollouts = ctx;
-    uint32_t *tokens = gm_mem_new(answer->count, sizeof *tokens);
+    uint32_t *tokens = gm_mem_new(answer->count, sizeof *tokens + sizeof *answer->inserted);
     if (tokens == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     memcpy(tokens, answer->tokens, answer->count * sizeof *tokens);
+    const bool *inserted = answer->inserted != NULL
+                               ? memcpy(tokens + answer->count, answer->inserted,
+                                        answer->count * sizeof *answer->inserted)
+                               : NULL;
     rollouts->list[answer->number - rollouts->list[0].answer.number].answer =
         (struct gm_answer){.number = answer->number,
                            .count = answer->count,
                            .tokens = tokens,
-                           .stopped = answer->stopped};
+                           .stopped = answer->stopped,
+                           .inserted = inserted};
     return GM_OK;
 }
 
 static enum gm_status answers_make(struct gm_local *local, struct gm_rollout_batch batch,
-                                   struct gm_decode_request *requests, struct gm_rollouts *out,
-                                   struct gm_error *err)
+                                   struct gm_episodes *episodes, struct gm_decode_request *requests,
+                                   struct gm_rollouts *out, struct gm_error *err)
 {
     const struct gm_composed *composed = local->composed;
     for (uint32_t i = 0; i < out->count; i++) {
@@ -37,6 +43,11 @@ static enum gm_status answers_make(struct gm_local *local, struct gm_rollout_bat
             requests[i / out->group] = request;
         out->list[i] = (struct gm_rollout){
             .index = index, .prompt = request.tokens, .prompt_count = request.count};
+        if (episodes == NULL)
+            continue;
+        episodes->list[i].index = index;
+        episodes->list[i].record = json_array_get(composed->prompts->read.records, index);
+        episodes->list[i].prompt = (struct gm_token_run){request.tokens, request.count};
     }
     out->list[0].answer.number = gm_composed_first_number(composed, batch);
     const struct gm_step step = {.recipe = &composed->recipe,
@@ -49,6 +60,7 @@ static enum gm_status answers_make(struct gm_local *local, struct gm_rollout_bat
                                          .stop = local->watch.cancelled,
                                          .answered = answer_keep,
                                          .ctx = out,
+                                         .replier = episodes != NULL ? &episodes->replier : NULL,
                                          .kept = &local->decoder};
     return gm_data_parallel_decode(local->parallel, &step, decoding, requests,
                                    out->count / out->group, err);
@@ -57,13 +69,20 @@ static enum gm_status answers_make(struct gm_local *local, struct gm_rollout_bat
 enum gm_status gm_local_rollouts_sample(struct gm_local *local, struct gm_rollout_batch batch,
                                         struct gm_rollouts *out, struct gm_error *err)
 {
+    return gm_local_episodes_sample(local, batch, NULL, out, err);
+}
+
+enum gm_status gm_local_episodes_sample(struct gm_local *local, struct gm_rollout_batch batch,
+                                        struct gm_episodes *episodes, struct gm_rollouts *out,
+                                        struct gm_error *err)
+{
     const uint32_t count = gm_composed_answer_count(local->composed, batch);
     assert(batch.updates == local->step && count > 0);
     *out = (struct gm_rollouts){count, gm_composed_group(local->composed, batch),
                                 gm_mem_new(count, sizeof *out->list)};
     struct gm_decode_request *requests = gm_mem_new(out->count / out->group, sizeof *requests);
     const enum gm_status status = out->list != NULL && requests != NULL
-                                      ? answers_make(local, batch, requests, out, err)
+                                      ? answers_make(local, batch, episodes, requests, out, err)
                                       : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     gm_mem_free(requests);
     return status;

@@ -6,6 +6,7 @@
 #ifndef GM_TRAIN_LOCAL_ROLLOUTS_H
 #define GM_TRAIN_LOCAL_ROLLOUTS_H
 
+#include "rollout/episodes.h"
 #include "rollout/grpo.h"
 #include "rollout/schedule.h"
 #include "train/local/local_job.h"
@@ -13,6 +14,10 @@
 /* The state stays as it is, also after a failure. gm_local_rollouts_fini follows in any case. */
 enum gm_status gm_local_rollouts_sample(struct gm_local *local, struct gm_rollout_batch batch,
                                         struct gm_rollouts *out, struct gm_error *err) GM_MUST_USE;
+/* The same for a job with tools. It gives the batch's episodes their prompts. */
+enum gm_status gm_local_episodes_sample(struct gm_local *local, struct gm_rollout_batch batch,
+                                        struct gm_episodes *episodes, struct gm_rollouts *out,
+                                        struct gm_error *err) GM_MUST_USE;
 void gm_local_rollouts_fini(struct gm_rollouts *rollouts);
 
 /* As gm_local_step. Only the shards that the packed answers fill are computed. */
