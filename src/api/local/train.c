@@ -277,9 +277,8 @@ static enum gm_status batch_run(struct train *train, uint32_t validation, struct
 {
     const struct gm_rollout_batch batch = {train->local->step, validation};
     struct gm_rollouts rollouts;
-    enum gm_status status = gm_local_rollouts_sample(train->local, batch, &rollouts, err);
-    if (status == GM_OK)
-        status = gm_reward_source_get(&train->rewards, batch, &rollouts, err);
+    enum gm_status status =
+        gm_reward_source_sample(&train->rewards, train->local, batch, &rollouts, err);
     if (status == GM_OK && validation == 0) {
         train->rollouts = gm_rollouts_metrics(&rollouts);
         train->answer_tokens += (double)train->rollouts.answer_tokens * rollouts.count;

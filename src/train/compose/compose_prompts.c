@@ -149,6 +149,7 @@ static enum gm_status prompts_read(struct gm_composed *out, struct gm_error *err
         .speech = &prompts->speech,
         .columns = job->data.columns,
         .defaults = gm_compose_record_defaults(job),
+        .tools = {job->grpo.tools, job->grpo.tool_turns, job->grpo.result_bytes},
         .rules = rules_of(job),
         .long_advice = job->grpo.only_answers ? NULL : "; \"version\": 2 skips such prompts",
         .rewarded = !job->grpo.only_answers,
@@ -253,6 +254,11 @@ static void settings_hash(struct gm_blake3 *hasher, const struct gm_job_grpo *gr
         memcpy(&bits, &weight, sizeof bits);
         list_hash(hasher, (uint32_t[]){(uint32_t)bits, (uint32_t)(bits >> 32)}, 2);
     }
+    if (grpo->tools != NULL) /* Their schemas are in the prompts. */
+        list_hash(hasher,
+                  (uint32_t[]){(uint32_t)json_array_size(grpo->tools), (uint32_t)grpo->tool_turns,
+                               (uint32_t)grpo->result_bytes},
+                  3);
 }
 
 /* The temperature is in the gradient program, and the seed in the slices. */
