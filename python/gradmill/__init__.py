@@ -6,6 +6,7 @@ from ._eval import evaluate
 from ._init import init
 from ._local import Model, Run, bench, devices, dry_run, generate, merge, pull, train
 from ._market import Broker, Job, Worker, join
+from ._schema import tool_schema
 from ._sweep import Sweep
 from ._verify import verify
 
@@ -30,6 +31,7 @@ __all__ = [
     "join",
     "merge",
     "pull",
+    "tool_schema",
     "train",
     "verify",
 ]

@@ -5,11 +5,11 @@ from __future__ import annotations
 import os
 import tempfile
 import threading
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from . import _data, _job, _reward
+from . import _data, _job, _reward, _tools
 from ._convert import convert
 from ._errors import Error, error
 from ._library import Listener, Record, StrPath, logger, options, text
@@ -24,6 +24,7 @@ def evaluate(
     data: Any,
     *,
     reward: _reward.Reward | None = None,
+    tools: Sequence[_tools.Tool] | None = None,
     progress: bool | None = None,
     cancel: threading.Event | None = None,
     on_event: Listener | None = None,
@@ -33,16 +34,19 @@ def evaluate(
 
     `data` is a path, a folder of splits, hf://datasets/ORG/NAME, or rows as `train` takes them.
     `match=True` counts the greedy answers that equal the record's, and `reward` judges them as in
-    GRPO. The result has the "metrics" with their intervals, a "verdict" and its "summary".
+    GRPO. Both models may call `tools`, as in `train`. The result has the "metrics" with their
+    intervals, a "verdict" and its "summary".
     """
     _sampling_check(settings, ("match", "chat", "overwrite"))
     columns = settings.get("columns")
-    _encode(settings, ("columns", "chat_template_kwargs"))
+    settings["tools"] = None if tools is None else _tools.schemas(tools) or None
+    _encode(settings, ("columns", "chat_template_kwargs", "tools"))
     for path in ("out", "base"):
         if settings.get(path) is not None:
             settings[path] = os.path.expanduser(settings[path])
     watch = Progress(progress, cancel, on_event)
     watch.scorer = None if reward is None else _reward.Scorer(reward)
+    watch.tools = _tools.runner(tools)
     name, chosen = text(os.path.expanduser(model)), options(settings)
     if _data.is_path(data):
         try:

@@ -13,7 +13,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from . import _data, _folder, _library, _terms
+from . import _data, _folder, _library, _terms, _tools
 from ._errors import Error, error
 from ._library import Record, StrPath, options, text
 from ._progress import Progress
@@ -27,7 +27,7 @@ _KEYWORDS = {
     "save_every early_stopping optimizer schedule diloco",
     "train.diloco.": "replicas inner_steps",
     "train.optimizer.": "lr",
-    "objective.": "reward_weights mask_truncated",
+    "objective.": "reward_weights mask_truncated tools tool_turns result_bytes",
 }
 FIELDS = {name: at + name for at, names in _KEYWORDS.items() for name in names.split()}
 FIELDS["data"] = "data.path"
@@ -48,7 +48,7 @@ _REPLACES = {
     "profile": "precision",
 }
 # In these, a null has a meaning of its own.
-_WITH_NULLS = ("data.columns", "data.chat_template_kwargs", "model.config")
+_WITH_NULLS = ("data.columns", "data.chat_template_kwargs", "model.config", "objective.tools")
 _JOB_FILE_MAX_BYTES = 1 << 20
 
 
@@ -208,6 +208,9 @@ class JobFile:
             raise error("USAGE", 'rows need "data.kind": "text"; other kinds take a path')
         objectives = (self._job.get("objective"), _get(self._job, "objective.name"))
         self.rewarded = "grpo" in objectives
+        if "objective.tools" in changes and not self.rewarded:
+            advice = 'supervised records list their tools in a column "tools"'
+            raise error("USAGE", f'tools= needs objective="grpo"; {advice}')
         self.samples = self.rewarded or "generate" in objectives
         self.path = Path()
         self.files = _folder.Files(Path())
@@ -236,6 +239,8 @@ class JobFile:
             is_file = _data.is_path(value) and not _data.is_parquet(value)
             if value is not None and not is_share and not is_file:
                 self.rows[what] = given.pop(what)
+        if "tools" in given:
+            given["tools"] = _tools.schemas(given["tools"])
         changes = {field: given[name] for name, field in FIELDS.items() if name in given}
         if not isinstance(given.get("set", {}), Mapping):
             raise error("USAGE", 'set: expected a dict such as {"train.seed": 2}')

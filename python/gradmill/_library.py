@@ -12,7 +12,7 @@ import os
 import queue
 import threading
 import weakref
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any, Protocol, Union
 
@@ -22,6 +22,8 @@ from ._errors import error
 Record = dict[str, Any]
 Listener = Callable[[Record], object]
 Reword = Callable[[str], str]
+# This gives the text of each call's result, and whether the call has failed.
+ToolRunner = Callable[[Sequence[Record]], Sequence[tuple[str, bool]]]
 StrPath = Union[str, "os.PathLike[str]"]
 
 
@@ -39,6 +41,9 @@ _POLL_S = 0.05
 _CALLBACK = ctypes.CFUNCTYPE(None, ctypes.c_void_p, ctypes.c_void_p)
 _REWARD = ctypes.CFUNCTYPE(
     ctypes.c_int, ctypes.c_void_p, ctypes.c_void_p, ctypes.POINTER(ctypes.c_double), ctypes.c_size_t
+)
+_TOOLS = ctypes.CFUNCTYPE(
+    ctypes.c_int, ctypes.c_void_p, ctypes.c_void_p, ctypes.c_void_p, ctypes.c_size_t
 )
 _CANCELLED = 18  # of gradmill_status
 
@@ -175,13 +180,14 @@ class _Call:
         self._handle = handle
         self._reword = reword
         self._events: queue.SimpleQueue[Record | None] = queue.SimpleQueue()
-        # Other threads of the library may have events while a reward function runs.
+        # Other threads of the library may have events while a reward function or a tool runs.
         self._handled: queue.SimpleQueue[None] = queue.SimpleQueue()
-        self._scored: queue.SimpleQueue[None] = queue.SimpleQueue()
+        self._answered: queue.SimpleQueue[None] = queue.SimpleQueue()
         self._ended = threading.Event()
         self._cancelled = False
         self._abandoned = False
         self.scorer: Scorer | None = None
+        self.tools: ToolRunner | None = None
         self._result: Record = {}
         self._failure: Exception | None = None
         self._context = _Pointer()
@@ -197,17 +203,26 @@ class _Call:
             self._events.put(_record(_Pointer(event)))
             self._handled.get()
 
-    def _on_reward(self, _user: int, batch: int, rewards: Any, _count: int) -> int:
-        """The caller's thread computes them, where Ctrl-C and signals reach a slow function."""
-        request = {"event": "reward", **_record(_Pointer(batch))}
+    def _ask(self, kind: str, batch: int) -> Any:
+        """The caller's thread answers, where Ctrl-C and signals reach a slow function."""
+        request = {"event": kind, **_record(_Pointer(batch))}
         if not self._abandoned:
             self._events.put(request)
-            self._scored.get()
-        if "rewards" not in request:
-            return _CANCELLED
-        for i, reward in enumerate(request["rewards"]):
+            self._answered.get()
+        return request.get("reply")
+
+    def _on_reward(self, _user: int, batch: int, rewards: Any, _count: int) -> int:
+        reply = self._ask("reward", batch)
+        for i, reward in enumerate(reply or ()):
             rewards[i] = reward
-        return 0
+        return _CANCELLED if reply is None else 0
+
+    def _on_tools(self, _user: int, batch: int, results: int, _count: int) -> int:
+        reply = self._ask("tools", batch)
+        for i, (content, failed) in enumerate(reply or ()):
+            data = content.replace("\0", "\ufffd").encode(errors="replace")
+            _c.gradmill_tool_result_set(_Pointer(results), ctypes.c_size_t(i), data, int(failed))
+        return _CANCELLED if reply is None else 0
 
     def _cancel(self) -> None:
         with self._context_lock:
@@ -218,6 +233,7 @@ class _Call:
     @contextlib.contextmanager
     def _context_opened(self) -> Iterator[_Pointer]:
         callback, reward = _CALLBACK(self._on_event), _REWARD(self._on_reward)
+        tools = _TOOLS(self._on_tools)
         with self._context_lock:
             self._context = _c.gradmill_context_new(callback, None)
         if not self._context:
@@ -229,6 +245,8 @@ class _Call:
                 )
                 _c.gradmill_context_set_reward(self._context, reward)
                 _c.gradmill_context_set_reward_names(self._context, names)
+            if self.tools is not None:
+                _c.gradmill_context_set_tools(self._context, tools)
             if self._cancelled:
                 self._cancel()
             yield self._context
@@ -277,13 +295,15 @@ class _Call:
                 level = logging.WARNING if event.get("notice") else level
                 logger.log(level, "%s", self._in_python(event["text"]))
             if event.get("event") == "reward" and self.scorer is not None:
-                event["rewards"] = self.scorer(event)
+                event["reply"] = self.scorer(event)
+            elif event.get("event") == "tools" and self.tools is not None:
+                event["reply"] = self.tools(event["calls"])
             elif event and listener is not None:
                 listener(event)
             if cancel is not None and cancel.is_set():
                 self._cancel()
             if event:
-                (self._scored if event["event"] == "reward" else self._handled).put(None)
+                (self._answered if "reply" in event else self._handled).put(None)
 
     def run(self, cancel: threading.Event | None, listener: Listener | None) -> Record:
         self._cancelled = cancel is not None and cancel.is_set()
@@ -295,7 +315,7 @@ class _Call:
             self._cancel()
             self._abandoned = True
             self._handled.put(None)
-            self._scored.put(None)
+            self._answered.put(None)
             # This waits for the checkpoint. Another Ctrl-C ends the wait, but not the saving.
             while thread.is_alive() and not self._ended.wait(_POLL_S):
                 pass
@@ -313,11 +333,12 @@ def call(
     listener: Listener | None = None,
     reword: Reword = str,
     scorer: Scorer | None = None,
+    tools: ToolRunner | None = None,
 ) -> Record:
     """Calls gradmill_NAME with a new context, and returns its result. A Handle goes first."""
     handle = arguments[0] if isinstance(arguments[0], Handle) else None
     if handle is not None:
         arguments = (handle.pointer, *arguments[1:])
     running = _Call(name, arguments, handle, reword)
-    running.scorer = scorer
+    running.scorer, running.tools = scorer, tools
     return running.run(cancel, listener)

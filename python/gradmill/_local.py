@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, TypeVar
 
-from . import _data, _folder, _job, _reward
+from . import _data, _folder, _job, _reward, _tools
 from ._errors import error
 from ._library import Handle, Listener, Record, StrPath, call, logger, options, text
 from ._progress import Callback, Progress
@@ -73,6 +73,7 @@ def train(
     out: StrPath,
     resume: bool = False,
     reward: _reward.Reward | None = None,
+    tools: Sequence[_tools.Tool] | None = None,
     callback: Callback | None = None,
     progress: bool | None = None,
     cancel: threading.Event | None = None,
@@ -87,7 +88,8 @@ def train(
     `resume=True` continues. `overwrite=True` replaces an earlier result.
 
     With `objective="grpo"`, `data` holds prompts, and `reward(prompts, completions, **columns)`
-    returns a number for each answer, as in TRL.
+    returns a number for each answer, as in TRL. The model may call `tools`, which are functions
+    with type hints and a docstring, over several turns.
 
     `ssh` names a host, or a list of hosts, that train instead of this machine. Reward functions
     still run here, and after an interruption the same call goes on.
@@ -110,12 +112,13 @@ def train(
         last = folder / Path(stopped.get("job_file", "")).name
         job = last if last.is_file() else _folder.latest_job(folder)
     watch = Progress(progress, cancel, on_event, callback)
-    job_file = _job.JobFile(job, settings, TRAIN_OPTIONS, watch)
+    job_file = _job.JobFile(job, {**settings, "tools": tools}, TRAIN_OPTIONS, watch)
     job_file.of_keywords = of_keywords
     if reward is not None and not job_file.rewarded:
         raise error("USAGE", 'reward= needs objective="grpo"')
     remedy = ["the same call"] if settings.get("ssh") else []
     watch.scorer = None if reward is None else _reward.Scorer(reward, *remedy)
+    watch.tools = _tools.runner(tools)
     saved_before = _has_state(folder)
     try:
         job_file.write(folder, bool(settings.get("overwrite")))

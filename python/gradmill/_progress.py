@@ -10,7 +10,7 @@ from typing import Any
 
 from . import _library
 from ._errors import error
-from ._library import Listener, Record, Reword, Scorer
+from ._library import Listener, Record, Reword, Scorer, ToolRunner
 
 Callback = Callable[[dict[str, Any]], object]
 
@@ -63,6 +63,7 @@ class Progress:
                 raise error("USAGE", f"{name} must be a function")
         self.history: list[Record] = []
         self.scorer: Scorer | None = None
+        self.tools: ToolRunner | None = None
         self._bars = _someone_watches() if bars is None else bars
         self._cancel = cancel
         self._on_event = on_event
@@ -81,6 +82,7 @@ class Progress:
                 listener=self._hear,
                 reword=reword,
                 scorer=self.scorer,
+                tools=self.tools,
             )
         finally:
             self.end_bar()

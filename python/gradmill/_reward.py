@@ -65,7 +65,7 @@ def _loop(_pid: int) -> asyncio.AbstractEventLoop:
     return loop
 
 
-def _wait(result: Awaitable[Any]) -> Any:
+def wait(result: Awaitable[Any]) -> Any:
     async def value() -> Any:
         return await result
 
@@ -123,7 +123,7 @@ def _keywords(function: Function, answers: Sequence[Record], steps: int) -> Reco
 
 def _call(function: Function, keywords: Record) -> Any:
     result = function(**keywords)
-    return _wait(result) if inspect.isawaitable(result) else result
+    return wait(result) if inspect.isawaitable(result) else result
 
 
 def _culprit(function: Function, batch: Record) -> Sequence[Record]:
