@@ -70,7 +70,8 @@ class Runner:
         self._warned: set[str] = set()
 
     def _start(self, call: Record) -> Any:
-        function = next(f for schema, f in self._tools if schema["function"]["name"] == call["name"])
+        name = call["name"]
+        function = next(f for schema, f in self._tools if schema["function"]["name"] == name)
         try:
             return function(**call["arguments"])
         except Exception as cause:  # noqa: BLE001 - the model is told

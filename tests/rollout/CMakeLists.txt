@@ -11,12 +11,19 @@ if(TARGET test_rollout_classes)
   set_tests_properties(test_rollout_classes PROPERTIES WORKING_DIRECTORY ${PROJECT_SOURCE_DIR})
 endif()
 gm_script_test(NAME rollout_record SCRIPT record.sh ARGS $<TARGET_FILE:gradmill> cpu)
+gm_program(NAME rollout_tool_host SOURCES tool_host.c DEPENDS gm_api)
+gm_script_test(NAME rollout_tools SCRIPT tools.sh ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:rollout_tool_host> LABELS asan)
 gm_script_test(NAME rollout_opencl SCRIPT devices.sh
                ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:test_rollout_decode> opencl LABELS all opencl devices)
 if(TARGET fake_cuda)
   gm_script_test(NAME rollout_cuda SCRIPT devices.sh
                  ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:test_rollout_decode> cuda $<TARGET_FILE_DIR:fake_cuda> LABELS all devices)
+  gm_script_test(NAME rollout_tools_cuda SCRIPT tools.sh
+                 ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:rollout_tool_host> $<TARGET_FILE_DIR:fake_cuda> LABELS all devices)
 endif()
 foreach(part update guide)
   gm_script_test(NAME rollout_trl_${part} SCRIPT compare_trl.sh ARGS $<TARGET_FILE:gradmill_shared> ${part} $<TARGET_FILE:gradmill> LABELS all docs/guides/train-with-rewards.md)
 endforeach()
+gm_script_test(NAME rollout_tools_episodes SCRIPT compare_tools.sh ARGS $<TARGET_FILE:gradmill_shared> episodes LABELS all)
+gm_script_test(NAME rollout_tools_guide SCRIPT compare_tools.sh ARGS $<TARGET_FILE:gradmill_shared> guide
+               LABELS all docs/guides/teach-a-model-to-use-tools.md)

@@ -29,7 +29,7 @@ def call(name, **arguments):
     return json.dumps({"name": name, "arguments": arguments})
 
 
-def table(calls, begin="<tool_call>", close="</tool_call>", call_end="<|im_end|>", end="<|im_end|>"):
+def table(calls, begin=MARKS[0], close=MARKS[1], call_end=SPECIAL[0], end=SPECIAL[0]):
     """A turn is an answer, or has one or more of the calls."""
     turns = {None: [begin, "Aye."], "Aye.": [end], begin: calls}
     return turns | {body: [close] for body in calls} | {close: [call_end, begin]}
@@ -83,7 +83,7 @@ def write(folder, turns, template=TEMPLATE, special=SPECIAL, marks=MARKS, **toke
     """The first special token ends a turn. Returns the ids of the marks and phrases."""
     folder = pathlib.Path(folder)
     folder.mkdir(exist_ok=True)
-    phrases = [p for last, successors in turns.items() for p in (last, *successors) if p is not None]
+    phrases = [p for last, successors in turns.items() for p in (last, *successors) if p]
     ids = tokenizer_write(folder, special, [*marks, *phrases])
     vocab = max(ids.values()) + 1
     weights_write(folder, turns, ids, vocab)

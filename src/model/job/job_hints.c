@@ -23,7 +23,7 @@ static const struct hint {
     {" temperature ", "objective.temperature", NULL},
     {" reward_weights ", "objective.reward_weights", NULL},
     {" mask_truncated mask_truncated_completions ", "objective.mask_truncated", NULL},
-    {" tools ", "objective.tools", NULL},
+    {" tools ", "objective.tools", "Supervised records list theirs in a column."},
     {" tool_turns max_tool_calling_iterations ", "objective.tool_turns", NULL},
     {" result_bytes ", "objective.result_bytes", NULL},
     {" reward reward_funcs ", NULL, "Python's gradmill.train takes reward functions as reward"},
