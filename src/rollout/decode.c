@@ -332,7 +332,7 @@ static enum gm_status replies_get(struct decoder *d, struct gm_error *err)
     uint32_t count = 0, running = 0;
     for (struct slot *slot = d->slots; slot < d->slots + d->device->shape.rows; slot++) {
         running += slot_runs(slot);
-        if (!slot->waits)
+        if (slot->request == NULL || !slot->waits)
             continue;
         waiting[count] = slot;
         turns[count++] = (struct gm_turn){

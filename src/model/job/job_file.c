@@ -156,9 +156,9 @@ static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
     return verify_parse(job, parts.verify, err);
 }
 
-/* Takes `doc` in every case. */
-static enum gm_status job_new(const char *path, struct gm_json *doc, struct gm_job **out,
-                              struct gm_error *err)
+/* Takes `doc` in every case. `source` may be NULL. */
+static enum gm_status job_new(const char *path, const struct gm_job_source *source,
+                              struct gm_json *doc, struct gm_job **out, struct gm_error *err)
 {
     *out = NULL;
     struct gm_job *job = gm_mem_new(1, sizeof *job);
@@ -166,6 +166,8 @@ static enum gm_status job_new(const char *path, struct gm_json *doc, struct gm_j
         gm_json_free(doc);
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", path);
     }
+    if (source != NULL)
+        job->source = *source;
     job->doc = doc;
     job->folder = gm_path_folder(path);
     enum gm_status status = job->folder == NULL
@@ -185,7 +187,7 @@ enum gm_status gm_job_parse(const char *path, struct gm_bytes text, struct gm_jo
     *out = NULL;
     struct gm_json *doc;
     GM_TRY(gm_json_parse(path, text, &doc, err));
-    return job_new(path, doc, out, err);
+    return job_new(path, NULL, doc, out, err);
 }
 
 enum gm_status gm_job_open(const struct gm_job_source *source, struct gm_job **out,
@@ -194,17 +196,7 @@ enum gm_status gm_job_open(const struct gm_job_source *source, struct gm_job **o
     *out = NULL;
     struct gm_json *doc;
     GM_TRY(gm_job_source_load(source, &doc, err));
-    GM_TRY(job_new(source->path, doc, out, err));
-    (*out)->source = *source;
-    if (!source->feeds || (*out)->grpo.tools == NULL)
-        return GM_OK;
-    const enum gm_status status =
-        gm_json_fail(doc, "objective.tools", GM_UNSUPPORTED, err,
-                     "a job with tools cannot run through a broker or over SSH, because its "
-                     "answers wait for the tools; train it on this machine's own devices");
-    gm_job_free(*out);
-    *out = NULL;
-    return status;
+    return job_new(source->path, source, doc, out, err);
 }
 
 enum gm_status gm_job_load(const char *path, struct gm_job **out, struct gm_error *err)

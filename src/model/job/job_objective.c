@@ -109,6 +109,10 @@ enum gm_status gm_job_grpo_check(const struct gm_job *job, struct gm_error *err)
                            err);
     if (kind != NULL && strcmp(kind, "text") != 0)
         return grpo_refuse(job, "data.kind", "whose prompts are records of the kind \"text\"", err);
+    if (job->grpo.tools != NULL && job->source.feeds)
+        return gm_json_fail(job->doc, "objective.tools", GM_UNSUPPORTED, err,
+                            "a job with tools cannot run through a broker or over SSH, because its "
+                            "answers wait for the tools; train it on this machine's own devices");
     if (job->train.diloco.outer.replicas != 0)
         return grpo_refuse(job, "train.diloco", "which samples each step from the newest weights",
                            err);
