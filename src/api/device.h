@@ -10,15 +10,16 @@
 #define GM_DEVICE_OPTIONS                                                                          \
     {"--device", "ID",                                                                             \
      "the device to compute on, such as cuda:1; an id, PCI address or backend as gradmill "        \
-     "devices shows it (default: cpu; generate takes the best GPU unless it is given another "     \
-     "option for devices, threads or memory)", NULL},                                              \
+     "devices shows it (default: for eval and generate the best GPU, unless another option for "   \
+     "devices, threads or memory is given; otherwise cpu)", NULL},                                 \
     GM_DEVICE_LIMIT_OPTIONS
 /* Of a verb that takes several. */
 #define GM_DEVICES_OPTIONS                                                                         \
     {"--device", "ID,...",                                                                         \
      "the devices to compute on, such as cuda:1, gpus or all; ids, PCI addresses or backends as "  \
-     "gradmill devices shows them, and several may be given (default: cpu; train takes the "       \
-     "best GPU unless it is given another option for devices, threads or memory)", NULL},          \
+     "gradmill devices shows them, and several may be given (default: for init, train and the "    \
+     "replay of a result the best GPU, unless another option for devices, threads or memory is "   \
+     "given; otherwise cpu)", NULL},                                                               \
     GM_DEVICE_LIMIT_OPTIONS
 #define GM_DEVICE_LIMIT_OPTIONS                                                                    \
     {"--backend", "NAME", "use only this backend; without --device, its first device", NULL},      \
