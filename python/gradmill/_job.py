@@ -223,7 +223,7 @@ class JobFile:
         name, version = self._objective(given), given.get("version", self._job.get("version", 1))
         if name == "grpo" and version == 1:
             _library.logger.warning(
-                "the data's held-out split is not used; pass it as validation=, or set version=2"
+                "the data's held-out split is not used; pass it as validation=, or set version=3"
             )
         elif name != "generate":
             given["validation"] = validation

@@ -69,7 +69,7 @@ def fields(message: str, known: Mapping[str, str]) -> str:
         return (found[1] or "") + _assignment(keywords, found[2], "")
 
     message = _PATH.sub(path, message.replace(" at the top level?", "?"))
-    message = message.replace(", which `generate` takes as --job-version 2", "")
+    message = message.replace(", which `generate` takes as --job-version 3", "")
     message = message.replace(", or generate with chat=True", "")
     message = message.replace(" in the job's \"", ' in "')
     message = _IN_SECTION.sub(

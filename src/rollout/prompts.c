@@ -281,8 +281,8 @@ static void warnings_add(const struct reading *r)
     gm_buf_fini(&notes);
     if (r->differing > 0)
         gm_warn(&out->warnings,
-                "%" PRIu64 " prompt%s not read as supervised records are; with \"version\": 2, "
-                "which `generate` takes as --job-version 2, %s",
+                "%" PRIu64 " prompt%s not read as supervised records are; with \"version\": 3, "
+                "which `generate` takes as --job-version 3, %s",
                 r->differing, r->differing == 1 ? " is" : "s are", r->difference.text);
     if (out->corrected > 0 && out->rules == GM_PROMPTS_UNCORRECTED)
         gm_warn(&out->warnings,

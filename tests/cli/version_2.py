@@ -99,7 +99,7 @@ def test_it_learns_as_well_for_less():
     (new, quiet), (old, warned) = plan(), plan("version=1")
     assert new["steps"] == old["steps"] and new["real_tokens"] >= 0.95 * new["tokens"]
     assert new["data"]["validation_samples"] == old["data"]["validation_samples"] == 24
-    (factor,) = re.findall(r'about ([\d.]+) times as much as it would with "version": 2', warned)
+    (factor,) = re.findall(r'about ([\d.]+) times as much as it would .*?"version": 3', warned)
     assert math.isclose(float(factor), old["flops"] / new["flops"], rel_tol=0.1)
     assert not quiet
     (new, _), (old, _) = train(), train("version=1")

@@ -158,7 +158,7 @@ static enum gm_status packing_check(const struct gm_job *job, const json_t *obje
                           ? "is not for federated jobs, where each person's record is clipped alone"
                       : job->data.kind != GM_DATA_TEXT ? "is for \"text\" alone"
                       : job->objective == GM_OBJECTIVE_DPO
-                          ? "is not supported with DPO; \"version\": 2 packs pairs"
+                          ? "is not supported with DPO; \"version\": 3 packs pairs"
                       : join != NULL && strcmp(join, "all") == 0
                           ? "replaces \"join\": \"all\"; leave that out"
                           : NULL;

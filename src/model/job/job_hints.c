@@ -103,7 +103,7 @@ static const struct hint grpo_hints[] = {
     {" epsilon epsilon_high num_iterations steps_per_generation ", NULL,
      "leave it out: answers serve one update, so nothing is clipped"},
     {" max_prompt_length ", NULL,
-     "leave it out: \"version\": 2 skips the few prompts that are far longer than the others, or "
+     "leave it out: \"version\": 3 skips the few prompts that are far longer than the others, or "
      "those that do not fit \"train.seq\", which counts the answer too"},
     {" top_p top_k min_p repetition_penalty ", NULL, "answers are sampled from all tokens"},
     {" use_vllm vllm_mode fast_inference ", NULL, "leave it out: sampling is built in"},

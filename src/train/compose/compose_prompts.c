@@ -151,7 +151,7 @@ static enum gm_status prompts_read(struct gm_composed *out, struct gm_error *err
         .defaults = gm_compose_record_defaults(job),
         .tools = {job->grpo.tools, job->grpo.tool_turns, job->grpo.result_bytes},
         .rules = rules_of(job),
-        .long_advice = job->grpo.only_answers ? NULL : "; \"version\": 2 skips such prompts",
+        .long_advice = job->grpo.only_answers ? NULL : "; \"version\": 3 skips such prompts",
         .rewarded = !job->grpo.only_answers,
         .takes_long = job->version >= 2 && !job->grpo.only_answers,
         .positions = job->train.seq != 0 ? (uint32_t)gm_u64_min(job->train.seq + 1, most) : most,

@@ -190,8 +190,8 @@ static void gain_warn(const struct gm_composed *composed, const struct telling *
 {
     if (composed->version_2_gain >= 1.5)
         say(to,
-            GM_WARNING "this job computes about %.1f times as much as it would with \"version\": "
-                       "2, which packs the samples of each step",
+            GM_WARNING "this job computes about %.1f times as much as it would if the samples of "
+                       "each step were packed; \"version\": 3 does that",
             composed->version_2_gain);
 }
 

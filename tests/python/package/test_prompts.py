@@ -128,9 +128,9 @@ def test_wrong_prompts_are_corrected_in_every_version(tiny, version):
 )
 def test_other_changes_need_version_2(tiny, caplog, row, first, second):
     assert prompt(tiny, row) == first
-    assert "1 prompt is not read as supervised records are; with version=2" in caplog.text
+    assert "1 prompt is not read as supervised records are; with version=3" in caplog.text
     if second is not None:
-        assert prompt(tiny, row, version=2) == second
+        assert prompt(tiny, row, version=2) == prompt(tiny, row, version=3) == second
     else:
         with pytest.raises(gradmill.InputError, match="prompts, row 0"):
             gradmill.generate(tiny, [row], version=2)
@@ -155,9 +155,9 @@ def test_a_few_long_prompts_are_skipped(tiny, caplog):
     assert "skipped" not in caplog.text
     assert planned(2, version=2) == (43, 2)
     assert "2 of 200 prompts are skipped for having over 40 tokens" in caplog.text
-    assert planned(9, version=2, seq=12) == (12, 10)
+    assert planned(9, version=2, seq=12) == planned(9, version=3, seq=12) == (12, 10)
     assert "only 3 tokens for its answers" in caplog.text
-    with pytest.raises(gradmill.Error, match="version=2 skips such prompts"):
+    with pytest.raises(gradmill.Error, match="version=3 skips such prompts"):
         planned(2, seq=12)
     with pytest.raises(gradmill.Error, match="no prompt is left"):
         planned(2, version=2, seq=9)

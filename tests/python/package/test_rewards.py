@@ -292,8 +292,9 @@ def test_the_quote_says_what_a_long_prompt_costs(broker, base, caplog, name):
     told = re.search(r"about (\S+) times as high because of 1 prompt", caplog.text)
     assert float(told[1]) == pytest.approx(factor, rel=0.1)
     if name == "grpo":
-        assert "seq=15 with version=2" in caplog.text
+        assert "seq=15 with version=3" in caplog.text
         assert float(broker.quote(**job, data=data, version=2, seq=15)["cost"]) == usual
+        assert float(broker.quote(**job, data=data, version=3, seq=15)["cost"]) <= usual
 
 
 def test_too_many_steps_are_refused_with_settings_that_fit(broker, held):

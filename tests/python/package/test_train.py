@@ -206,4 +206,4 @@ def test_init_writes_a_job_that_trains_as_its_keywords(base, chats, caplog):
     assert not caplog.records
     gradmill.dry_run(**same)
     (warning,) = caplog.records
-    assert warning.levelname == "WARNING" and "version=2" in warning.message
+    assert warning.levelname == "WARNING" and "version=3" in warning.message
