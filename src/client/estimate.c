@@ -42,6 +42,7 @@ enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
     *out = (struct gm_estimate_job){
         .recipe = *recipe,
         .first_step = first_step,
+        .full_batches = recipe->step_count - 1,
         .initialises = initialises,
         .unpaid = !gm_profile_is_exact(recipe->profile),
         .sizes = sizes,
@@ -398,11 +399,11 @@ static struct plan fed_plan(const struct view *view)
     return plan;
 }
 
-/* The last step may have one rollout task, or in GRPO none. */
+/* The other batches, such as those of an evaluation, may have a single rollout task. */
 static double least_flops(const struct gm_estimate_job *job)
 {
     const double step_flops = (double)gm_feed_least_flops(&job->recipe, &job->sizes.cost.fed);
-    return fmax(steps_of(job) - 1, 1.0 / job->recipe.shard_count) * step_flops;
+    return fmax(job->full_batches, 1.0 / job->recipe.shard_count) * step_flops;
 }
 
 static struct plan plan_make(const struct view *view)
@@ -468,7 +469,7 @@ struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
         .fed = job->recipe.fed,
         .lacks_segments = market->segments == GM_SEGMENTS_NEVER &&
                           (job->recipe.fed || gm_diloco_is_outer(&job->recipe)),
-        .stops_early = job->recipe.patience != 0};
+        .stops_early = job->recipe.patience != 0 || job->buyer_stops};
     /* The broker rounds what it sets aside for each task up to a whole nano-credit. */
     if (market->price != 0)
         quote.budget_nano = round_up((RESERVE * high + fast.reserve_flops) * nano_per_flop +

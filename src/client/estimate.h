@@ -13,8 +13,10 @@
 struct gm_estimate_job {
     struct gm_recipe recipe; /* a shallow copy */
     uint32_t first_step;
-    bool initialises; /* a trusted worker has to make its first state */
-    bool unpaid;      /* providers get nothing for its gradients, which cannot be verified */
+    uint32_t full_batches; /* A fed job samples at least so many whole batches. */
+    bool buyer_stops;      /* The buyer of a fed job may end it early. */
+    bool initialises;      /* a trusted worker has to make its first state */
+    bool unpaid;           /* providers get nothing for its gradients, which cannot be verified */
     struct gm_job_sizes sizes;
     double gradient_flops;
     double traced_bytes_per_flop;   /* that a worker hashes during a step */

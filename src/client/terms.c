@@ -4,7 +4,8 @@
 #include <string.h>
 
 #include "base/plain_text.h"
-#include "train/compose/compose.h"
+#include "job/best.h"
+#include "train/compose/compose_prompts.h"
 
 static void currency_keep(struct gm_market *market, struct gm_bytes name)
 {
@@ -168,6 +169,15 @@ static struct gm_advice advice_make(const struct gm_composed *composed, struct g
     return advice;
 }
 
+/* GRPO's evaluations and early stopping are not in its recipe. The earliest stop comes if the first
+   evaluation after an update stays the best. */
+static void schedule_note(const struct gm_composed *composed, struct gm_estimate_job *job)
+{
+    const struct gm_recipe view = gm_composed_evaluations(composed);
+    job->full_batches = gm_best_last_step(&view, (struct gm_best){.step = view.evaluate_every});
+    job->buyer_stops = view.patience != 0;
+}
+
 enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_composed *composed,
                                     uint32_t first_step, const struct gm_market_budget *budget,
                                     struct gm_market_quote *out, struct gm_error *err)
@@ -180,6 +190,8 @@ enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_co
         out->terms.has_held ? out->terms.held.terms.audit_samples : GM_AUDIT_SAMPLES_DEFAULT;
     GM_TRY(gm_estimate_job_make(&composed->recipe, &composed->programs, first_step, samples, &job,
                                 err));
+    if (job.recipe.fed == GM_FED_ROWS_AND_PROMPTS)
+        schedule_note(composed, &job);
     out->audit_bytes = job.audit.bytes;
     job.unpaid = job.unpaid && budget->payees.size_bytes == 0;
     out->replicated = job.recipe.replicate_ppm == GM_PPM;

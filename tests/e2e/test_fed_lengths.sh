@@ -42,6 +42,18 @@ low=$(quote | text_field cost_low) high=$(quote | text_field cost)
 holds "$low > 0 && $low <= $long && $long < $high" || fail "$long is not within the quote of $low to $high"
 [ "$high" = "$(quote --set version=2 | text_field cost)" ] || fail "the ceiling is not the price of version 2"
 say "ok: $short and $long credits, with a quote of $low to $high"
+
+# Batches of one held-out prompt cost less than a step, and a job that stops early has few steps.
+grpo_low() {
+    ask submit "$dir/job.json" --set objective.record=rollouts.jsonl --dry-run --json "$@" >"$dir/quote.json" 2>/dev/null
+    text_field cost_low <"$dir/quote.json"
+}
+low=$(grpo_low)
+set -- --set data.validation=0.2 --set train.eval_every=1
+holds "$low > 0 && $(grpo_low "$@") < 1.5 * $low" || fail "evaluations count as whole steps"
+holds "$(grpo_low "$@" --set train.steps=300 --set train.early_stopping=1) < 1.5 * $low" ||
+    fail "the least cost is above that of a job which stops after two steps"
+grep -q 'With early stopping' "$dir/quote.json" || fail "the quote does not mention early stopping"
 worker_leave house
 
 # Both keys are new, so every step is audited.
