@@ -94,15 +94,19 @@ bool gm_estimate_takes_the_rest(const struct view *view, const struct gm_estimat
            holds(view, device, GM_TASK_UPDATE) && holds(view, device, GM_TASK_EVALUATE);
 }
 
+static bool knows_segments(const struct gm_recipe *recipe, const struct gm_estimate_device *device)
+{
+    return (!gm_diloco_is_inner(recipe) || (device->features & GM_FEATURE_DILOCO) != 0) &&
+           (!recipe->fed || (device->features & GM_FEATURE_FEEDS) != 0) &&
+           (gm_fit_recipe_features(recipe) & ~device->features) == 0;
+}
+
 bool gm_estimate_takes_segments(const struct view *view, const struct gm_estimate_device *device)
 {
     const struct gm_recipe inner = gm_diloco_inner(&view->job->recipe), *recipe = &inner;
     const struct gm_fit_offer offer = offer_of(device);
     return computes(view, device) && gm_segment_suits(recipe) &&
-           gm_fit_segment(&view->job->sizes, &offer) &&
-           (!gm_diloco_is_inner(recipe) || (device->features & GM_FEATURE_DILOCO) != 0) &&
-           (!recipe->fed || (device->features & GM_FEATURE_FEEDS) != 0) &&
-           (gm_fit_recipe_features(recipe) & ~device->features) == 0;
+           gm_fit_segment(&view->job->sizes, &offer) && knows_segments(recipe, device);
 }
 
 static double step_ms(const struct view *view, const struct gm_estimate_device *device)
@@ -464,7 +468,8 @@ struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
         .cost_high_nano = high * nano_per_flop,
         .memory_bytes = job->sizes.memory[GM_TASK_GRADIENT].offloaded_bytes,
         .host_bytes = job->sizes.memory[GM_TASK_GRADIENT].host_bytes,
-        .alone_bytes = job->sizes.memory[GM_TASK_GRADIENT].least_bytes,
+        .alone_bytes = job->recipe.fed ? gm_fit_device_bytes(&job->sizes)
+                                       : job->sizes.memory[GM_TASK_GRADIENT].least_bytes,
         .held_bytes = job->recipe.fed ? gm_fit_held_bytes(job->sizes.state_bytes, 0) : 0,
         .fed = job->recipe.fed,
         .lacks_segments = market->segments == GM_SEGMENTS_NEVER &&
@@ -482,7 +487,8 @@ struct gm_estimate gm_estimate_make(const struct gm_estimate_job *job,
     for (size_t i = 0; i < market->device_count; i++) {
         quote.has_trusted |= market->devices[i].trusted;
         quote.trusted_knows |= market->devices[i].trusted && knows(job, &market->devices[i]);
-        quote.old_count += !knows(job, &market->devices[i]);
+        quote.old_count += !knows(job, &market->devices[i]) ||
+                           (job->recipe.fed && !knows_segments(&job->recipe, &market->devices[i]));
         rated &= market->devices[i].flops_per_s != 0;
     }
     quote.cost_nano = plan.flops * nano_per_flop;

@@ -8,6 +8,7 @@
 #include "base/scratch.h"
 #include "client/advice.h"
 #include "message/features.h"
+#include "rules/fit.h"
 #include "simulate/simulate.h"
 #include "train/compose/compose.h"
 
@@ -267,4 +268,47 @@ Test(advice, a_quote_counts_no_device_whose_worker_is_too_old_for_the_job)
         market.devices[i].features &= ~GM_FEATURE_INT8;
     cr_assert_eq(gm_estimate_make(&job, &market, 0).device_count, 0);
     cr_assert_eq(gm_estimate_make(&job, &market, 0).old_count, market.device_count);
+}
+
+static void grpo_make(void)
+{
+    char path[PATH_SIZE];
+    file_write(
+        path, "config.json",
+        "{\"model_type\": \"llama\", \"vocab_size\": 256, \"hidden_size\": 256,"
+        " \"max_position_embeddings\": 64,"
+        " \"intermediate_size\": 256, \"num_hidden_layers\": 2, \"num_attention_heads\": 2}");
+    file_write(path, "prompts.jsonl", "{\"prompt\": [1, 2, 3]}\n{\"prompt\": [4, 5]}\n");
+    file_write(path, "job.json",
+               "{\"version\": 3, \"name\": \"fed\", \"model\": {\"config\": \"config.json\"},"
+               " \"data\": {\"kind\": \"text\", \"path\": \"prompts.jsonl\"},"
+               " \"objective\": {\"name\": \"grpo\", \"tokens\": 30},"
+               " \"train\": {\"steps\": 2, \"batch\": 16, \"optimizer\": {\"lr\": 0.001}}}");
+    const struct gm_job_source source = {.path = path, .has_rewards = true, .feeds = true};
+    cr_assert_eq(gm_compose_source(&source, GM_COMPOSE_OUTLINE, store, &composed, &err), GM_OK,
+                 "%s", err.text);
+    cr_assert_eq(gm_estimate_job_make(&composed.recipe, &composed.programs, 0,
+                                      GM_AUDIT_SAMPLES_DEFAULT, &job, &err),
+                 GM_OK);
+}
+
+Test(advice, a_quote_says_that_workers_without_length_classes_are_too_old)
+{
+    grpo_make();
+    cr_assert_eq(gm_estimate_make(&job, &market, 0).old_count, 0);
+    for (size_t i = 0; i < market.device_count; i++)
+        market.devices[i].features &= ~GM_FEATURE_VERSION_3;
+    cr_assert_eq(gm_estimate_make(&job, &market, 0).device_count, 0);
+    cr_assert_eq(gm_estimate_make(&job, &market, 0).old_count, market.device_count);
+}
+
+Test(advice, a_device_with_the_memory_that_a_quote_names_gets_a_fed_job)
+{
+    grpo_make();
+    struct gm_fit_offer offer = {.memory_bytes = gm_estimate_make(&job, &market, 0).alone_bytes,
+                                 .segment_bytes = options.segment_bytes,
+                                 .room.recomputes = true};
+    cr_assert(gm_fit_segment(&job.sizes, &offer));
+    offer.memory_bytes--;
+    cr_assert_not(gm_fit_segment(&job.sizes, &offer));
 }

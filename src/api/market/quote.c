@@ -29,8 +29,9 @@ static void devices_note(const struct gm_market_quote *quoted, struct notes *not
                        gm_text_from_size(sizes[1], quote->host_bytes));
     if (quote->fed)
         (void)snprintf(beside, sizeof beside,
-                       ", and %s of host memory for segments (on a CPU a quarter of --memory)",
-                       gm_text_from_size(sizes[1], quote->held_bytes));
+                       ", and %s of host memory for segments (on a CPU a quarter of --memory)%s",
+                       gm_text_from_size(sizes[1], quote->held_bytes),
+                       quote->host_bytes > 0 ? ". A GPU with more host memory needs less" : "");
     if (!quoted->knows_devices)
         NOTE(notes, "The broker is too old to describe its devices. The cost assumes established "
                     "providers, and the time is unknown.");
