@@ -1,6 +1,5 @@
 #include "data/json_records.h"
 
-#include <ctype.h>
 #include <inttypes.h>
 #include <string.h>
 
@@ -169,41 +168,15 @@ enum gm_status gm_json_record_decode(struct gm_bytes text, json_t **out, int *li
     return status;
 }
 
-/* `word` is all that stands between two marks of JSON. */
-static bool is_big_integer(const uint8_t *word, size_t size)
-{
-    const size_t sign = word[0] == '-';
-    const char *most = sign != 0 ? "9223372036854775808" : "9223372036854775807";
-    for (size_t i = sign; i < size; i++) {
-        if (!isdigit(word[i]))
-            return false;
-    }
-    return size - sign > strlen(most) ||
-           (size - sign == strlen(most) && memcmp(word + sign, most, strlen(most)) > 0);
-}
-
 static enum gm_status object_decode(const struct gm_json_records *records, struct gm_bytes text,
                                     json_t **out, int *line, struct gm_error *err)
 {
-    static const char before[] = "{\"" GM_JSON_BIG_INTEGER "\":\"", after[] = "\"}";
-    struct scan scan = {0};
     struct gm_buf mended;
     enum gm_status status = gm_json_record_decode(text, out, line, err);
     if (status != GM_INVALID || !records->big_integers)
         return status;
     gm_buf_init(&mended, SIZE_MAX);
-    for (size_t at = 0, size; at < text.size_bytes; at += size) {
-        const uint8_t *here = text.data + at;
-        const bool number = !scan.quoted && (isdigit(*here) || *here == '-');
-        for (size = 1;
-             number && at + size < text.size_bytes && strchr(",]}\" \t\r\n", here[size]) == NULL;)
-            size++;
-        const bool big = number && is_big_integer(here, size);
-        gm_buf_append(&mended, before, big ? strlen(before) : 0);
-        gm_buf_append(&mended, here, size);
-        gm_buf_append(&mended, after, big ? strlen(after) : 0);
-        (void)(scan.quoted ? quoted_scan(&scan, *here) : mark_scan(&scan, *here));
-    }
+    gm_big_integers_wrap(text, &mended);
     status = mended.status == GM_OK ? gm_json_record_decode(gm_buf_view(&mended), out, line, err)
                                     : gm_error_set(err, mended.status, "not enough memory");
     gm_buf_fini(&mended);

@@ -7,12 +7,10 @@
 #include <jansson.h>
 
 #include "data/text/text_file.h"
-
-/* The only key of an object that has the digits of an integer for which 64 bits are too few. */
-#define GM_JSON_BIG_INTEGER "$integer"
+#include "text/big_integers.h"
 
 struct gm_json_records {
-    bool big_integers;         /* are read as such objects, and not refused; false at first */
+    bool big_integers;         /* are read as objects, and not refused; false at first */
     struct gm_text_file *text; /* not owned */
     struct gm_buf buffer;
     size_t at;     /* in `buffer`; what lies before it was given */
