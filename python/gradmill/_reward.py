@@ -80,24 +80,25 @@ def _ignore(*_arguments: object, **_keywords: object) -> None:
     pass
 
 
-def _as_given(value: Any) -> Any:
+def as_given(value: Any) -> Any:
     """The library has integers of more than 64 bits as objects."""
     if isinstance(value, dict):
-        if value.keys() == {"$integer"}:
-            return int(value["$integer"])
-        return {key: _as_given(item) for key, item in value.items()}
-    return [_as_given(item) for item in value] if isinstance(value, list) else value
+        if value.keys() == {"$integer"} and isinstance(value["$integer"], str):
+            with contextlib.suppress(ValueError):  # A model may write such an object itself.
+                return int(value["$integer"])
+        return {key: as_given(item) for key, item in value.items()}
+    return [as_given(item) for item in value] if isinstance(value, list) else value
 
 
 def _keywords(function: Function, answers: Sequence[Record], steps: int) -> Record:
     """Those of TRL's that the function takes."""
     first = answers[0]
     offered: Record = {
-        name: [_as_given(answer["row"][name]) for answer in answers] for name in first["row"]
+        name: [as_given(answer["row"][name]) for answer in answers] for name in first["row"]
     }
     offered.update(
         prompts=offered.pop("prompt"),
-        completions=[answer["completion"] for answer in answers],
+        completions=[as_given(answer["completion"]) for answer in answers],
         completion_ids=[answer["tokens"] for answer in answers],
         trainer_state=types.SimpleNamespace(
             global_step=first.get("step", 1) - ("validation" not in first), max_steps=steps

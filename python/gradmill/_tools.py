@@ -9,7 +9,7 @@ from typing import Any, Union
 
 from ._errors import error
 from ._library import Record, logger
-from ._reward import Function, wait
+from ._reward import Function, as_given, wait
 from ._schema import tool_schema
 
 # A schema alone serves a run that takes its results from a record.
@@ -73,7 +73,7 @@ class Runner:
         name = call["name"]
         function = next(f for schema, f in self._tools if schema["function"]["name"] == name)
         try:
-            return function(**call["arguments"])
+            return function(**as_given(call["arguments"]))
         except Exception as cause:  # noqa: BLE001 - the model is told
             return _Raised(cause)
 

@@ -3,6 +3,7 @@
 #include <math.h>
 #include <strings.h>
 
+#include "text/big_integers.h"
 #include "text/chat.h"
 #include "text/chat_json.h"
 
@@ -46,8 +47,29 @@ static void quoted_append(struct gm_buf *out, json_t *string)
     json_decref(string);
 }
 
+/* Returns NULL if the text is no JSON. Only calls that will be run may have large integers. */
+static json_t *json_read(struct gm_bytes text, const json_t *tools)
+{
+    struct gm_buf wrapped;
+    gm_buf_init(&wrapped, SIZE_MAX);
+    if (tools != NULL) {
+        gm_big_integers_wrap(text, &wrapped);
+        text = gm_buf_view(&wrapped);
+    }
+    json_t *value = wrapped.status == GM_OK ? json_loadb((const char *)text.data, text.size_bytes,
+                                                         JSON_DECODE_ANY, NULL)
+                                            : NULL;
+    gm_buf_fini(&wrapped);
+    return value;
+}
+
+static bool is_big_integer(const json_t *value)
+{
+    return json_object_get(value, GM_JSON_BIG_INTEGER) != NULL;
+}
+
 /* Gemma's keys are bare, and its strings stand between marks, without escapes. */
-static json_t *gemma_read(const char *text)
+static json_t *gemma_read(const char *text, const json_t *tools)
 {
     static const char quote[] = "<|\"|>";
     struct gm_buf json;
@@ -67,7 +89,7 @@ static json_t *gemma_read(const char *text)
             gm_buf_append(&json, text, size > 0 ? size : 1);
         text += size > 0 ? size : 1;
     }
-    json_t *arguments = json_loadb((const char *)json.data, json.size_bytes, 0, NULL);
+    json_t *arguments = json_read(gm_buf_view(&json), tools);
     gm_buf_fini(&json);
     return json_pack("{s:o, s:o}", "name", name, "arguments", arguments);
 }
@@ -97,6 +119,8 @@ static bool allows(const json_t *schema, const char *type)
 static json_t *value_type(json_t *text, json_t *parsed, const json_t *schema)
 {
     const double number = json_real_value(parsed);
+    if (is_big_integer(parsed))
+        return json_incref(allows(schema, "integer") || allows(schema, "number") ? parsed : text);
     if (allows(schema, "integer") && json_is_real(parsed) && number == trunc(number) &&
         fabs(number) < 0x1p63)
         return json_integer((json_int_t)number);
@@ -124,8 +148,7 @@ static json_t *tags_read(const char *text, const json_t *tools)
         json_t *key = string_take(&text, ">"), *written = string_take(&text, "</parameter>");
         const struct gm_bytes bytes = gm_chat_trim(gm_json_bytes(written));
         json_t *string = gm_json_from_bytes(bytes);
-        json_t *parsed =
-            json_loadb((const char *)bytes.data, bytes.size_bytes, JSON_DECODE_ANY, NULL);
+        json_t *parsed = json_read(bytes, tools);
         json_t *value = tools != NULL ? value_type(string, parsed,
                                                    json_object_get(schemas, json_string_value(key)))
                                       : json_incref(parsed != NULL ? parsed : string);
@@ -148,6 +171,7 @@ static bool call_add(json_t *calls, const json_t *given, bool may_omit)
     arguments = arguments != NULL ? arguments : json_object_get(given, "parameters"); /* Llama's */
     const bool omits = may_omit && (arguments == NULL || json_is_null(arguments));
     return json_is_string(name) && (json_is_object(arguments) || omits) &&
+           !is_big_integer(arguments) &&
            json_array_append_new(
                calls, json_pack("{s:s, s:{s:O, s:o}}", "type", "function", "function", "name", name,
                                 "arguments", omits ? json_object() : json_incref(arguments))) == 0;
@@ -157,9 +181,10 @@ bool gm_tool_calls_read(struct gm_bytes text, const json_t *tools, json_t *calls
 {
     json_t *string = gm_json_from_bytes(text), *read = json_array();
     const char *at = (const char *)gm_json_bytes(string).data;
-    json_t *given = word_take(&at, "call:")        ? gemma_read(at)
-                    : word_take(&at, "<function=") ? tags_read(at, tools)
-                                                   : json_loads(at, 0, NULL);
+    json_t *given = word_take(&at, "call:") ? gemma_read(at, tools)
+                    : word_take(&at, "<function=")
+                        ? tags_read(at, tools)
+                        : json_read((struct gm_bytes){(const uint8_t *)at, strlen(at)}, tools);
     bool valid = json_array_size(given) > 0 || call_add(read, given, tools != NULL);
     for (size_t i = 0; valid && i < json_array_size(given); i++)
         valid = call_add(read, json_array_get(given, i), tools != NULL);

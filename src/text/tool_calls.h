@@ -14,7 +14,8 @@ const json_t *gm_tool_find(const json_t *tools, const json_t *name);
 
 /* Appends them to the list, in the form that chat templates take. False: the text, which is valid
    UTF-8, is no call, and the list is as it was. With the optional schemas `tools`, a call may omit
-   its arguments, and Qwen3.5's untyped values get the declared types instead of guessed ones. */
+   its arguments, and Qwen3.5's untyped values get the declared types instead of guessed ones. Its
+   integers may then also be large (text/big_integers.h). */
 bool gm_tool_calls_read(struct gm_bytes text, const json_t *tools, json_t *calls);
 
 #endif
