@@ -94,7 +94,11 @@ def _property(parameter: inspect.Parameter, hints: Record, descriptions: dict[st
     schema, description = _type(hints[name]), descriptions[name]
     listed = re.search(r"(?i)\(choices:(.*)\)$", description)
     if listed is not None:
-        values = json.loads(listed[1])
+        values = None
+        with contextlib.suppress(ValueError):
+            values = json.loads(listed[1])
+        if not isinstance(values, list):
+            raise TypeError(f'the choices of {name} are no JSON list such as ["tea", "coffee"]')
         schema["enum"] = [value.strip() if isinstance(value, str) else value for value in values]
         description = description[: listed.start()].strip()
     return {**schema, "description": description}

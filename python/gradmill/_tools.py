@@ -23,6 +23,12 @@ def _is_pair(tool: object) -> bool:
 def schemas(tools: Sequence[Any]) -> list[Any]:
     if not isinstance(tools, (list, tuple)):
         raise error("USAGE", "tools: expected a list of functions")
+    if len({isinstance(tool, Mapping) for tool in tools}) > 1:
+        raise error("USAGE", "tools: a schema lacks its function; a pair is [(schema, function)]")
+    for function in (tool[1] if _is_pair(tool) else tool for tool in tools):
+        if inspect.isgeneratorfunction(function) or inspect.isasyncgenfunction(function):
+            name = getattr(function, "__name__", "a tool")
+            raise error("USAGE", f"tools: {name} yields, but must return its result")
     return [
         tool if isinstance(tool, Mapping) else tool[0] if _is_pair(tool) else tool_schema(tool)
         for tool in tools

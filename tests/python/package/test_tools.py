@@ -250,6 +250,18 @@ def undescribed(a: int):
     """Does nothing."""
 
 
+def drink(kind: str):
+    """Orders.
+
+    Args:
+        kind: Which. (choices: tea, coffee)
+    """
+
+
+def yielding(**_):
+    yield 5
+
+
 @pytest.mark.parametrize("version", [1, 3])
 @pytest.mark.parametrize(
     ("change", "why"),
@@ -257,6 +269,9 @@ def undescribed(a: int):
         ({"tools": add}, "expected a list"),
         ({"tools": [unused]}, "unused: it has no docstring"),
         ({"tools": [undescribed]}, "does not describe the argument a"),
+        ({"tools": [drink]}, "drink: the choices of kind are no JSON list"),
+        ({"tools": [like_add(yielding)]}, "yielding yields, but must return"),
+        ({"tools": like_add(add)}, "a schema lacks its function"),
         ({"tools": [add, add]}, 'two tools have the name "add"'),
         ({"tools": [({"name": "add"}, add)]}, "tool 1 is not of the form"),
         ({"tools": [gradmill.tool_schema(add)]}, "only the schemas"),
