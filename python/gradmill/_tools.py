@@ -68,6 +68,13 @@ def _text(result: Any) -> str:
     return str(result)
 
 
+def _reason(cause: BaseException) -> str:
+    try:
+        return str(cause)
+    except Exception:  # noqa: BLE001 - its class has a faulty __str__
+        return type(cause).__name__
+
+
 class Runner:
     """The library checks the schemas, and passes on only calls that name one of them."""
 
@@ -93,7 +100,7 @@ class Runner:
                 message = "the tool %s raised %.200r; the model is told of this and later failures"
                 logger.warning(message, name, cause)
             self._warned.add(name)
-            return str({"error": str(cause)}), True
+            return str({"error": _reason(cause)}), True
 
     def __call__(self, calls: Sequence[Record]) -> list[tuple[str, bool]]:
         outcomes = [self._start(call) for call in calls]
