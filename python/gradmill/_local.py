@@ -112,7 +112,8 @@ def train(
         last = folder / Path(stopped.get("job_file", "")).name
         job = last if last.is_file() else _folder.latest_job(folder)
     watch = Progress(progress, cancel, on_event, callback)
-    job_file = _job.JobFile(job, {**settings, "tools": tools}, TRAIN_OPTIONS, watch)
+    changed = None if resume and _has_tools(job, tools) else tools
+    job_file = _job.JobFile(job, {**settings, "tools": changed}, TRAIN_OPTIONS, watch)
     job_file.of_keywords = of_keywords
     if reward is not None and not job_file.rewarded:
         raise error("USAGE", 'reward= needs objective="grpo"')
@@ -132,6 +133,18 @@ def train(
         message = "this run's job is %s; %s also has %s, which may be yours or an earlier run's"
         logger.warning(message, job_file.path.name, folder, ", ".join(p.name for p in others))
     return Run(folder, result["params"], result["step"], job_file.path, watch.history, result)
+
+
+def _has_tools(job: StrPath | None, tools: Sequence[_tools.Tool] | None) -> bool:
+    """Whether the job file describes these tools already, and so needs no changed copy."""
+    if job is None or tools is None:
+        return False
+    described = _tools.schemas(tools)
+    try:
+        stored = json.loads(Path(job).expanduser().read_bytes())["objective"]["tools"]
+        return json.dumps(stored) == json.dumps(described)
+    except (OSError, ValueError, LookupError, TypeError):
+        return False
 
 
 def _has_state(folder: Path) -> bool:

@@ -219,6 +219,7 @@ def test_a_run_that_is_stopped_in_a_tool_goes_on():
         record.write(json.dumps(lines("whole/rollouts.jsonl")[16] | {"tool_results": []}) + "\n")
     rest = gradmill.train(out="out", resume=True, reward=turns, tools=[add])
     assert (rest.history[0]["step"], rest.params) == (2, whole.params)
+    assert rest.job_file.name == "job.json"
     assert lines("out/rollouts.jsonl") == lines("whole/rollouts.jsonl")
 
 
