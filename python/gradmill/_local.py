@@ -241,6 +241,10 @@ def _writable(row: Any) -> Any:
 
 
 def _encode(settings: Record, names: Sequence[str]) -> None:
+    tools = settings.get("tools")
+    if isinstance(tools, (list, tuple)) and any(map(callable, tools)):
+        advice = "pass gradmill.tool_schema(f) to show one to the model"
+        raise error("USAGE", f"tools: only train and evaluate call functions; {advice}")
     for name in names:
         if not isinstance(settings.get(name), (str, type(None))):
             settings[name] = _json(name, settings[name])

@@ -299,6 +299,14 @@ def test_refusals(change, why, version):
         gradmill.train(**grpo(version=version, **change))
 
 
+def test_generation_says_that_it_calls_no_function(base):
+    why = "only train and evaluate call functions; pass gradmill.tool_schema"
+    with pytest.raises(gradmill.InputError, match=why):
+        gradmill.generate(base, ROWS, tools=[add])
+    with gradmill.Model(base) as model, pytest.raises(gradmill.InputError, match=why):
+        model.chat("1?", tools=[add])
+
+
 def test_a_broker_gets_no_such_job(broker):
     with pytest.raises(gradmill.Error, match="cannot run through a broker"):
         broker.submit(**grpo(), budget=1)
