@@ -469,8 +469,12 @@ static enum gm_status episodes_begin(struct gm_reward_source *source, struct gm_
         GM_TRY(lines_recall(&source->given, count, tools, err));
     }
     const bool replays = tools->record != NULL;
-    if (!replays && !(gm_call_has_tools(source->call) && gm_call_has_reward(source->call)))
+    if (!replays && !gm_call_has_reward(source->call))
         return record_ended(source, err);
+    if (!replays && !gm_call_has_tools(source->call))
+        return gm_error_set(err, GM_NOT_FOUND,
+                            "%s has no further steps, and later ones need the tools' functions",
+                            source->paths[GIVEN]);
     tools->episodes =
         gm_episodes_new(&composed->prompts->read.toolset, gm_composed_first_number(composed, batch),
                         count, replays ? NULL : gm_call_tools, source->call);

@@ -199,6 +199,16 @@ def test_the_record_repeats_a_run_without_its_tools(cli):
             gradmill.train("out/job.json", **settings, out="changed")
 
 
+def test_a_record_that_ends_asks_for_the_tools():
+    whole = gradmill.train(**grpo(steps=2))
+    first = lines("out/rollouts.jsonl")[:16]
+    pathlib.Path("first.jsonl").write_text("".join(json.dumps(line) + "\n" for line in first))
+    job = {"set": {"objective.record": "first.jsonl"}, "reward": turns, "out": "again"}
+    with pytest.raises(gradmill.NotFoundError, match="later ones need the tools' functions"):
+        gradmill.train("out/job.json", **job)
+    assert gradmill.train("out/job.json", **job, tools=[add], resume=True).params == whole.params
+
+
 def test_a_run_that_is_stopped_in_a_tool_goes_on():
     whole = gradmill.train(**grpo(steps=3, out="whole"))
     stops = threading.Event()
