@@ -6,6 +6,7 @@
 #include "base/text.h"
 #include "data/split_survey.h"
 #include "model/job/job_file.h"
+#include "text/chat_json.h"
 
 enum { COLUMNS_MAX = 64, DOCUMENT_SEQ = 1024, EPISODE_TOKENS = 512 };
 
@@ -258,12 +259,13 @@ static enum gm_status records_survey(struct gm_eval *eval, struct gm_error *err)
     return status;
 }
 
-static enum gm_status episode_check(const struct gm_eval *eval, const struct gm_example *example,
+static enum gm_status episode_check(struct gm_eval *eval, const struct gm_example *example,
                                     struct gm_error *err)
 {
     const json_t *prompt = example->prompt != NULL ? example->prompt->prompt : NULL;
     const enum gm_status status =
         gm_toolset_prompt_check(&eval->toolset, example->record, prompt, err);
+    eval->helped += gm_json_has_role(json_array_get(prompt, json_array_size(prompt) - 1), "tool");
     return status == GM_OK ? GM_OK
                            : gm_error_at(err, status, "%s:%llu", example->path,
                                          (unsigned long long)example->line);
@@ -309,6 +311,11 @@ enum gm_status gm_eval_data_check(struct gm_eval *eval, uint32_t positions, stru
     if (eval->unanswered > 0)
         gm_warn(&warnings, "exact_match leaves out %llu record%s without an answer at the end",
                 (unsigned long long)eval->unanswered, gm_text_s(eval->unanswered));
+    if (eval->helped > 0)
+        gm_warn(&warnings,
+                "in %llu record%s, the models are shown the recorded calls and their results; to "
+                "test whether they call the tools themselves, remove those messages",
+                (unsigned long long)eval->helped, gm_text_s(eval->helped));
     gm_call_warn(eval->call, &warnings);
     return GM_OK;
 }

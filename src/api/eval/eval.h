@@ -21,6 +21,7 @@ struct gm_eval {
     json_t *fields;      /* With rewards, this object has a null for each field of any record. */
     uint64_t count;      /* The data has so many examples. */
     uint64_t unanswered; /* So many of them have no answer to match. */
+    uint64_t helped;     /* So many prompts end with the result of a tool. */
     uint64_t tokens_max;
     bool matches;
     json_t *schemas; /* These are the tools as the caller gave them. */

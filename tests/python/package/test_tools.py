@@ -251,6 +251,16 @@ def test_evaluate_calls_the_tools_for_both_models(caplog):
         gradmill.evaluate(run, ROWS, tools=[add])
 
 
+def test_evaluate_warns_of_records_that_give_the_results_away(caplog):
+    tool_model.write("base", tool_model.table(SHORT))
+    asks, says = {"role": "user", "content": "2 + 3?"}, {"role": "assistant", "content": "5"}
+    calls = {"role": "assistant", "tool_calls": [{"function": json.loads(SHORT[1])}]}
+    shown = [asks, calls, {"role": "tool", "name": "add", "content": "5"}, says]
+    rows = [{"messages": messages} for messages in (shown, [asks, says], shown)]
+    gradmill.evaluate("base", rows, match=True, tools=[add], tokens=8)
+    assert "in 2 records, the models are shown the recorded calls" in caplog.text
+
+
 @pytest.mark.parametrize(
     ("old", "new", "why"),
     [
