@@ -53,15 +53,22 @@ bool gm_dataset_has_texts(const char *path)
     return begins_with_object(path, false, NULL);
 }
 
-enum gm_text_format gm_text_format_of(const char *path, const json_t *columns,
-                                      const atomic_bool *stop)
+enum gm_text_format gm_text_format_named(const char *path)
 {
-    if (is_named(path, ".jsonl") || is_named(path, ".json") || is_named(path, ".ndjson") ||
-        begins_with_object(path, columns != NULL, stop))
+    if (is_named(path, ".jsonl") || is_named(path, ".json") || is_named(path, ".ndjson"))
         return GM_FORMAT_JSON;
     if (is_named(path, ".tsv"))
         return GM_FORMAT_TSV;
-    return is_named(path, ".csv") || columns != NULL ? GM_FORMAT_CSV : GM_FORMAT_PLAIN;
+    return is_named(path, ".csv") ? GM_FORMAT_CSV : GM_FORMAT_PLAIN;
+}
+
+enum gm_text_format gm_text_format_of(const char *path, const json_t *columns,
+                                      const atomic_bool *stop)
+{
+    const enum gm_text_format named = gm_text_format_named(path);
+    if (named == GM_FORMAT_JSON || begins_with_object(path, columns != NULL, stop))
+        return GM_FORMAT_JSON;
+    return named == GM_FORMAT_PLAIN && columns != NULL ? GM_FORMAT_CSV : named;
 }
 
 enum gm_status gm_plain_name_check(const char *path, struct gm_error *err)

@@ -8,6 +8,8 @@
 
 enum gm_text_format { GM_FORMAT_PLAIN, GM_FORMAT_JSON, GM_FORMAT_CSV, GM_FORMAT_TSV };
 
+/* What the ending of a name says, before any ".gz". */
+enum gm_text_format gm_text_format_named(const char *path);
 /* Decided by the file's name and by how it begins. With `columns` no file is plain text. `stop` may
  * be NULL. */
 enum gm_text_format gm_text_format_of(const char *path, const json_t *columns,
