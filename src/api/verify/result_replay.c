@@ -1,5 +1,5 @@
 /* The level "all": the job is trained again, in a folder of the verifier's own. That lies in the
-   cache under the hash of the record, so a replay that was stopped goes on from its checkpoint. */
+   cache, so a replay that was stopped goes on from its checkpoint. */
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -146,10 +146,13 @@ static void cost_tell(const struct gm_result_check *check)
                 gm_text_from_size(size, check->data_bytes));
 }
 
-/* Returns whether this process has got the record's folder in the cache. */
-static bool cache_take(const struct gm_provenance *record, char folder[static PATH_MAX], int *lock)
+/* Returns whether this process has got the replay's folder in the cache. Its name covers the
+   verifier's paths besides the record, because a checkpoint does not fit a job with others. */
+static bool cache_take(const struct gm_result_check *check, char folder[static PATH_MAX], int *lock)
 {
-    char hex[GM_HASH_HEX_SIZE], path[RUN_CHARS], *text = json_dumps(record->root, JSON_COMPACT);
+    json_t *key = json_pack("[O, s]", check->record.root, check->job_text);
+    char hex[GM_HASH_HEX_SIZE], path[RUN_CHARS], *text = json_dumps(key, JSON_COMPACT);
+    json_decref(key);
     if (text == NULL)
         return false;
     const struct gm_hash name = gm_blake3(text, strlen(text));
@@ -165,14 +168,16 @@ enum gm_status gm_result_replay(struct gm_result_check *check, struct gm_error *
     char folder[PATH_MAX], run[RUN_CHARS], *scratch = NULL;
     int lock = -1;
     cost_tell(check);
-    if (!cache_take(&check->record, folder, &lock)) {
+    if (!cache_take(check, folder, &lock)) {
         gm_call_log(check->call, GM_LOG_WARN,
                     "the cache folder is missing or in use, so a stopped replay will start anew");
         GM_TRY(gm_scratch_make(&scratch, err));
     }
     (void)snprintf(run, sizeof run, "%s/run", scratch != NULL ? scratch : folder);
     const enum gm_status status = run_replay(check, run, err);
-    const bool continues = scratch == NULL && status != GM_UNTRUSTED && is_stopped(run);
+    /* A damaged checkpoint would fail every later replay too. */
+    const bool continues =
+        scratch == NULL && status != GM_UNTRUSTED && status != GM_INVALID && is_stopped(run);
     if (status == GM_CANCELLED)
         (void)gm_error_set(err, status, "the replay was stopped%s%s",
                            continues ? "; the same command continues it from " : "",
