@@ -82,6 +82,8 @@ static enum gm_status doubt_find(const struct gm_result_check *check, json_t **r
     if (gm_provenance_reports(record, "doubtful") || gm_provenance_reports(record, "disputed"))
         (void)gm_error_set(doubt, GM_UNTRUSTED,
                            "the weights were doubtful or disputed when they were fetched");
+    if (!named && gm_args_given(&call->args, "--key") != NULL)
+        gm_call_log(call, GM_LOG_WARN, "a result is not signed, so --key checks no signer");
     if (!named && (job == NULL || !gm_market_named(&call->args)))
         return GM_OK;
     if (!named && !is_own_submission(record)) {
@@ -118,27 +120,38 @@ static json_t *unchecked_list(const struct gm_result_check *check,
     return roles;
 }
 
+static const struct {
+    const char *name, *established;
+    const char *refuted; /* The check of the next level has found a mismatch. */
+} levels[] = {
+    {"none", "Nothing was established.", "Nothing was established."},
+    {"files", "The folder matches its own list of files. Its training was not checked.",
+     "The folder matches its own list of files, but the check of the inputs failed."},
+    {"inputs",
+     "The inputs match the record, and give this tokenizer, template and config. The training was "
+     "not checked.",
+     "Not reproduced: the inputs match the record, but the replay does not."},
+    {"all", "Reproduced: the recorded job and these inputs give these files.", NULL}};
+
 /* Takes the broker's report, whose fields stay as they are without a record. */
-static json_t *outcome_json(const struct gm_result_check *check, json_t *report,
+static json_t *outcome_json(const struct gm_result_check *check, bool refuted, json_t *report,
                             const struct gm_error *doubt)
 {
-    static const char *const levels[][2] = {
-        {"none", "Nothing was established."},
-        {"files", "The folder matches its own list of files. Its training was not checked."},
-        {"inputs", "The inputs match the record, and give this tokenizer, template and config. "
-                   "The training was not checked."},
-        {"all", "Reproduced: the recorded job and these inputs give these files."}};
+    const bool complete = check->level == GM_LEVEL_ALL;
     char sentence[SENTENCE_CHARS] = "";
-    gm_text_append(sentence, sizeof sentence, "%s%s", levels[check->level][1],
-                   check->base_renamed && check->level >= GM_LEVEL_INPUTS
-                       ? " Only the adapter's name for its base differs."
-                       : "");
+    gm_text_append(sentence, sizeof sentence, "%s",
+                   refuted ? levels[check->level].refuted : levels[check->level].established);
+    if (check->base_renamed && check->level >= GM_LEVEL_INPUTS)
+        gm_text_append(sentence, sizeof sentence, " %s adapter's name for its base differs.",
+                       complete ? "Only the" : "The");
+    if (doubt->status != GM_OK && !complete)
+        gm_text_append(sentence, sizeof sentence, " The weights are in doubt.");
     json_t *unchecked = unchecked_list(check, sentence);
     const char *before = json_string_value(json_object_get(report, "text"));
     json_t *outcome = json_pack(
-        "{s:s, s:s, s:s, s:o, s:b, s:o?, s:o}", "kind", "result", "level", levels[check->level][0],
-        "established", sentence, "unchecked", unchecked, "doubt", doubt->status != GM_OK,
-        "interval",
+        "{s:s, s:s, s:s, s:o, s:b, s:o?, s:o}", "kind", "result", "level",
+        levels[check->level].name, "established", sentence, "unchecked", unchecked, "doubt",
+        doubt->status != GM_OK, "interval",
         check->interval[1] > 0 ? json_pack("[i, i]", check->interval[0], check->interval[1]) : NULL,
         "text", json_sprintf("%s%s\n", before != NULL ? before : "", sentence));
     (void)json_object_update_missing(outcome, report);
@@ -178,7 +191,8 @@ static enum gm_status result_check(struct gm_result_check *check, struct gm_erro
     enum gm_status status = doubt_find(check, &report, &doubt, err);
     if (status == GM_OK)
         status = levels_check(check, err);
-    GM_TRY(gm_call_result(check->call, outcome_json(check, report, &doubt), err));
+    json_t *outcome = outcome_json(check, status == GM_UNTRUSTED, report, &doubt);
+    GM_TRY(gm_call_result(check->call, outcome, err));
     if (status != GM_OK || doubt.status == GM_OK || check->level == GM_LEVEL_ALL)
         return status;
     return gm_error_set(err, GM_UNTRUSTED, "%s; a complete replay settles it", doubt.text);
@@ -193,6 +207,9 @@ enum gm_status gm_verify_result_folder(struct gm_call *call, const char *folder,
         return gm_error_set(err, GM_USAGE,
                             "--replay: a result is replayed whole, with --replay all; a number "
                             "needs a job at its broker");
+    if (!gm_pretrained_has(folder, "."))
+        return gm_error_set(err, GM_NOT_FOUND, "%s is not a folder; name that of a trained model",
+                            folder);
     if (!gm_verify_has_record(folder))
         return gm_error_set(err, GM_NOT_FOUND,
                             "%s has no %s, so nothing can be checked; results of earlier releases "
