@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "base/plain_text.h"
 #include "data/files.h"
+#include "data/records.h"
 #include "model/pretrained.h"
 #include "train/compose/compose_data.h"
 #include "train/result/provenance.h"
@@ -134,7 +135,8 @@ static enum gm_status role_add(json_t *list, const struct gm_input_role *role,
 static void paths_cut(json_t *value)
 {
     const char *path = json_string_value(value);
-    if (path != NULL && (path[0] == '/' || strncmp(path, "../", 3) == 0))
+    if (path != NULL &&
+        (path[0] == '/' || strncmp(path, "../", 3) == 0 || strstr(path, "/../") != NULL))
         (void)json_string_set(value, gm_path_last_part(path)); /* It copies before it frees. */
     for (size_t i = 0; i < json_array_size(value); i++)
         paths_cut(json_array_get(value, i));
@@ -231,6 +233,13 @@ bool gm_inputs_are_valid(const json_t *list)
     return json_is_array(list) && count == json_array_size(list);
 }
 
+/* The ending of a name decides whether a file is read as a table, and as which. */
+static enum gm_text_format table_kind(const char *name)
+{
+    const enum gm_text_format format = gm_text_format_named(name);
+    return format == GM_FORMAT_JSON ? GM_FORMAT_PLAIN : format;
+}
+
 /* Files that a job names may be called otherwise elsewhere, but those in a folder may not. */
 enum gm_status gm_inputs_compare(const json_t *recorded, const json_t *found,
                                  const struct gm_input_role *role, struct gm_error *err)
@@ -251,5 +260,10 @@ enum gm_status gm_inputs_compare(const json_t *recorded, const json_t *found,
                                 "the input \"%s\" has %.200s with another digest than "
                                 "provenance.json lists for %.200s",
                                 role->name, is.name, was.name);
+        if (role->kind == GM_INPUT_PATTERN && table_kind(was.name) != table_kind(is.name))
+            return gm_error_set(err, GM_USAGE,
+                                "the ending of %.200s decides how it is read: name your copy "
+                                "as %.200s",
+                                is.name, was.name);
     }
 }
