@@ -4,11 +4,15 @@
 #include <errno.h>
 #include <fnmatch.h>
 #include <string.h>
+#include <sys/stat.h>
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "data/files.h"
 #include "model/pretrained.h"
 #include "train/result/file_hash.h"
+
+enum { HEAD_BYTES = 256 };
 
 /* clang-format off */
 const char *const gm_subject_names[] = {
@@ -24,7 +28,8 @@ const char *const gm_subject_names[] = {
 static const char *const foreign_patterns[] = {
     "*.safetensors", "*.index.json", "pytorch_model*", "adapter_model.bin", "consolidated*",
     "additional_chat_templates", "vocab.*", "merges.txt", "tekken.json", "tokenizer.*.json",
-    "params.json", "*quant*_config.json", NULL};
+    "params.json", "*quant*_config.json", "modeling*.py", "configuration*.py", "tokenization*.py",
+    "custom_generate", NULL};
 /* clang-format on */
 
 static bool matches(const char *const *patterns, const char *name)
@@ -83,6 +88,43 @@ bool gm_subject_is_valid(const json_t *list)
             gm_subject_digest(list, "adapter_model.safetensors") != NULL);
 }
 
+/* Reads how a regular file begins. Zeros follow, and any other file gives only zeros. */
+static void head_read(const char *folder, const char *name, char head[static HEAD_BYTES + 1])
+{
+    char *path = gm_path_join(folder, name);
+    struct gm_source_file file;
+    struct stat about;
+    memset(head, 0, HEAD_BYTES + 1);
+    if (path != NULL && stat(path, &about) == 0 && S_ISREG(about.st_mode) &&
+        gm_source_file_open(&file, path, NULL) == GM_OK) {
+        if (gm_source_file_read(&file, head, gm_u64_min(file.size_bytes, HEAD_BYTES), NULL) !=
+            GM_OK)
+            memset(head, 0, HEAD_BYTES);
+        gm_source_file_close(&file);
+    }
+    gm_mem_free(path);
+}
+
+/* macOS keeps a file's attributes beside it, in archives and on foreign disks. No loader accepts
+   such a file: to safetensors, its first bytes announce a header of 2 TB. */
+static bool is_apple_double(const char *folder, const char *name)
+{
+    char head[HEAD_BYTES + 1];
+    head_read(folder, name, head);
+    return strncmp(name, "._", 2) == 0 && memcmp(head, "\0\5\26\7\0\2\0\0", 8) == 0;
+}
+
+/* Returns the end of a message about a changed file, if Git may have changed it. */
+static const char *change_explain(const char *folder, const char *name)
+{
+    char head[HEAD_BYTES + 1];
+    head_read(folder, name, head);
+    if (strstr(head, "version https://git-lfs.") == head)
+        return "; it is a pointer of Git LFS, and `git lfs pull` fetches the file";
+    return strstr(head, "\r\n") != NULL ? "; its lines end in CRLF, as after Git's core.autocrlf"
+                                        : "";
+}
+
 static enum gm_status additions_check(const char *folder, const json_t *list, struct gm_error *err)
 {
     enum gm_status status = GM_OK;
@@ -92,7 +134,7 @@ static enum gm_status additions_check(const char *folder, const json_t *list, st
     for (const struct dirent *entry; status == GM_OK && (entry = readdir(dir)) != NULL;) {
         const char *name = entry->d_name;
         if ((matches(gm_subject_names, name) || matches(foreign_patterns, name)) &&
-            gm_subject_digest(list, name) == NULL)
+            gm_subject_digest(list, name) == NULL && !is_apple_double(folder, name))
             status = gm_error_set(
                 err, GM_UNTRUSTED,
                 "%s/%s: a loader may read it, and provenance.json does not list it", folder, name);
@@ -110,9 +152,10 @@ enum gm_status gm_subject_check(const char *folder, const json_t *list,
     for (const char *const *name = gm_subject_names; status == GM_OK && *name != NULL; name++) {
         const char *was = gm_subject_digest(list, *name), *is = gm_subject_digest(found, *name);
         if (was != NULL && (is == NULL || strcmp(was, is) != 0))
-            status = gm_error_set(err, GM_UNTRUSTED, "%s/%s: %s", folder, *name,
+            status = gm_error_set(err, GM_UNTRUSTED, "%s/%s: %s%s", folder, *name,
                                   is == NULL ? "is missing, but provenance.json lists it"
-                                             : "does not have the digest in provenance.json");
+                                             : "does not have the digest in provenance.json",
+                                  change_explain(folder, *name));
     }
     json_decref(found);
     return status;
