@@ -119,6 +119,7 @@ class Case(unittest.TestCase):
         self.verify("inputs", folder, *(inputs or INPUTS))
         outcome = self.verify("inputs", folder, *(inputs or INPUTS), *ALL, code=7, says=says)
         self.assertEqual(outcome["interval"], interval, self.said)
+        self.assertRegex(outcome["established"], "^Not reproduced")
         self.assertFalse(list(Path("home/cache").glob("gradmill/replays/*")))
 
     def stop(self, out, *words):
@@ -131,6 +132,22 @@ class Case(unittest.TestCase):
             run.communicate()
         self.assertEqual(run.returncode, 9)
         return max(int(path.name[11:]) for path in Path(out).glob("checkpoint-*"))
+
+    def replay_stop(self, job_write, *inputs):
+        """Trains "model", and interrupts its replay. Returns its output."""
+        words = [PROGRAM, "verify", "model", *inputs, *ALL]
+        for steps in (2000, 20000, 200000):  # The replay must outlast this process's next turn.
+            job_write(steps)
+            self.train("model", "--overwrite")
+            with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as run:
+                while not run.stderr.readline().startswith(b"step") and run.poll() is None:
+                    pass
+                run.send_signal(signal.SIGINT)
+                out, said = run.communicate()
+            if run.returncode == 9:
+                break
+        self.assertIn(b"the same command continues", said)
+        return out
 
     def rewarded(self, out, record="rollouts.jsonl"):
         shutil.copytree(STORED / "rollouts1", ".", dirs_exist_ok=True)
@@ -181,6 +198,8 @@ class Modes(Case):
         outcome = self.replays("model", "--base", "moved", "--data", "copy.jsonl")
         self.assertIn("name for its base differs", outcome["established"])
         self.assertIn("warning: the adapter names its base", self.said)
+        outcome = self.verify("inputs", "model", "--base", "moved", "--data", "copy.jsonl")
+        self.assertNotIn("Only", outcome["established"])
 
     def test_a_resumed_run_has_the_record_of_an_unbroken_one(self):
         bytes_job(600)
@@ -276,22 +295,69 @@ class Modes(Case):
         self.verify("files", "model", *INPUTS, *ALL, code=3, says="nobody can replay")
 
     def test_a_stopped_replay_continues(self):
-        words = [PROGRAM, "verify", "model", *BYTES, *ALL]
-        for steps in (2000, 20000, 200000):  # The replay must outlast this process's next turn.
-            bytes_job(steps)
-            self.train("model", "--overwrite")
-            with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as run:
-                while not run.stderr.readline().startswith(b"step") and run.poll() is None:
-                    pass
-                run.send_signal(signal.SIGINT)
-                out, said = run.communicate()
-            if run.returncode == 9:
-                break
-        self.assertIn(b"the same command continues", said)
+        out = self.replay_stop(bytes_job, *BYTES)
         self.assertIn(b"The training was not checked", out)
         self.replays("model", *BYTES)
         self.assertIn("resuming after step", self.said)
         self.assertFalse(list(Path("home/cache").glob("gradmill/replays/*")))
+
+
+class Copies(Case):
+    """Honest results, as people pass them on."""
+
+    def test_a_stopped_replay_does_not_accuse_another_copy_of_the_base(self):
+        shutil.copytree("base", "moved")
+        self.replay_stop(lambda steps: tiny.job(train={"steps": steps // 10}), *INPUTS)
+        self.replays("model", "--base=moved", "--data=data.jsonl")
+
+    def test_a_damaged_checkpoint_fails_only_one_replay(self):
+        self.replay_stop(bytes_job, *BYTES)
+        (checkpoint,) = Path("home/cache").rglob("checkpoint.cbor")
+        os.truncate(checkpoint, 100)
+        self.verify("inputs", "model", *BYTES, *ALL, code=3, says="checkpoint.cbor")
+        self.replays("model", *BYTES)
+
+    def test_a_table_under_another_ending_is_no_mismatch(self):
+        tiny.job("prompt,completion\nfog?,Aye\n", "table.CSV")
+        self.train("model")
+        for name in ("copy.csv", "copy.txt", "copy"):
+            shutil.copy("table.CSV", name)
+        self.replays("model", "--base=base", "--data=copy.csv")
+        for data in ("--data=copy.txt", "--data=copy"):
+            self.verify("files", "model", "--base=base", data, *ALL, code=2, says="as table.CSV")
+
+    def test_no_spelling_of_a_path_reveals_other_folders(self):
+        os.makedirs("jobs/inner")
+        tiny.job(file="secret/data.jsonl", model={"base": "../base"})
+        shutil.copy("job.json", "jobs")
+        for path in ("./../secret/data.jsonl", "inner/../../secret/data.jsonl"):
+            setting = f"--set=data.path={path}"
+            self.run_("train", "jobs/job.json", "--out=model", "--overwrite", setting)
+            for name in ("provenance.json", "README.md"):
+                self.assertNotIn("secret", Path("model", name).read_text())
+
+    def test_an_archive_from_macos_has_its_attributes_beside_the_files(self):
+        self.train("model")
+        Path(f"model/._{WEIGHTS}").write_bytes(bytes.fromhex("0005160700020000") + b"Mac OS X")
+        self.verify("files", "model")
+        shutil.copy(f"model/{WEIGHTS}", f"model/._{WEIGHTS}")
+        self.verify("none", "model", code=7, says="a loader may read it")
+
+    def test_what_git_has_changed_is_named(self):
+        self.train("model")
+        tiny.write(f"model/{WEIGHTS}", "version https://git-lfs.github.com/spec/v1\n")
+        self.verify("none", "model", code=7, says="git lfs pull")
+        config = Path("model/adapter_config.json")
+        config.write_bytes(config.read_bytes().replace(b"\n", b"\r\n"))
+        self.verify("none", "model", code=7, says="core.autocrlf")
+
+    def test_a_wrong_path_is_not_called_an_earlier_result(self):
+        for path in ("nothing", "job.json"):
+            self.run_("verify", path, *INPUTS, code=4, says=f"{path} is not a folder")
+
+    def test_a_key_is_not_taken_for_a_signer_in_silence(self):
+        self.train("model")
+        self.verify("files", "model", "--key", "0" * 64, says="--key checks no signer")
 
 
 class Forgeries(Case):
@@ -340,6 +406,7 @@ class Forgeries(Case):
         tiny.write("model/README.md", "Nor this.")
         self.verify("files", "model")
         added = ("chat_template.jinja", "adapter_config.json", "model.safetensors.index.json")
+        added += ("modeling_phi3.py", "tokenization_qwen.py", "custom_generate")
         for name in (*added, "pytorch_model.bin", "x.safetensors", "additional_chat_templates"):
             tiny.write(f"model/{name}", "{}")
             self.verify("none", "model", code=7, says=f"{name}: a loader may read it")
@@ -410,6 +477,7 @@ class Forgeries(Case):
         claim = definition(record_of("honest"))
         tiny.write("other.jsonl", Path("data.jsonl").read_text().replace("Aye", "Nay"))
         self.verify("files", "honest", "--base=base", "--data=other.jsonl", code=7, says="digest")
+        self.assertIn("the check of the inputs failed", self.out)
         for setting in ("data.path=other.jsonl", "train.seed=2", "train.optimizer.lr=0.1"):
             self.train("model", "--overwrite", "--set", setting)
             with forged("model") as record:
@@ -474,8 +542,8 @@ class Forgeries(Case):
             with forged("model") as record:
                 notes(record)["broker"] = {flag: True}
             self.assertTrue(self.verify("files", "model", code=7, says="doubtful")["doubt"])
-            self.verify("inputs", "model", *INPUTS, code=7)
-            self.replays("model")
+            self.assertIn("doubt", self.verify("inputs", "model", *INPUTS, code=7)["established"])
+            self.assertNotIn("doubt", self.replays("model")["established"])
 
 
 class Folders(Case):
