@@ -18,7 +18,7 @@ foreach(part train disk forms generate selftest screen slept descriptors revisio
 endforeach()
 gm_script_test(NAME cli_results SCRIPT results.sh ARGS $<TARGET_FILE:gradmill>)
 gm_script_test(NAME cli_provenance SCRIPT provenance.sh ARGS $<TARGET_FILE:gradmill> Quick LABELS asan)
-gm_script_test(NAME cli_provenance_all SCRIPT provenance.sh ARGS $<TARGET_FILE:gradmill> Modes Forgeries Folders
+gm_script_test(NAME cli_provenance_all SCRIPT provenance.sh ARGS $<TARGET_FILE:gradmill> Modes Copies Forgeries Folders
   LABELS all asan)
 gm_script_test(NAME cli_provenance_in_toto SCRIPT provenance.sh ARGS $<TARGET_FILE:gradmill> InToto LABELS all peers)
 if(NOT GM_SANITIZE) # whose runtime has to be loaded first
