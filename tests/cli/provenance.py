@@ -309,6 +309,9 @@ class Copies(Case):
         shutil.copytree("base", "moved")
         self.replay_stop(lambda steps: tiny.job(train={"steps": steps // 10}), *INPUTS)
         self.replays("model", "--base=moved", "--data=data.jsonl")
+        os.rename("data.jsonl", "moved.jsonl")
+        self.replays("model", "--base=base", "--data=moved.jsonl")
+        self.assertIn("resuming after step", self.said)
 
     def test_a_damaged_checkpoint_fails_only_one_replay(self):
         self.replay_stop(bytes_job, *BYTES)

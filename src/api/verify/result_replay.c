@@ -147,10 +147,13 @@ static void cost_tell(const struct gm_result_check *check)
 }
 
 /* Returns whether this process has got the replay's folder in the cache. Its name covers the
-   verifier's paths besides the record, because a checkpoint does not fit a job with others. */
+   verifier's paths besides the record, because a checkpoint does not fit a job with others. Only
+   the data may move, as rows from Python do with every call. */
 static bool cache_take(const struct gm_result_check *check, char folder[static PATH_MAX], int *lock)
 {
-    json_t *key = json_pack("[O, s]", check->record.root, check->job_text);
+    json_t *job = json_loads(check->job_text, 0, NULL);
+    (void)json_object_del(job, "data");
+    json_t *key = json_pack("[O, o]", check->record.root, job);
     char hex[GM_HASH_HEX_SIZE], path[RUN_CHARS], *text = json_dumps(key, JSON_COMPACT);
     json_decref(key);
     if (text == NULL)
