@@ -13,8 +13,9 @@ ends() { # CODE TEXT COMMAND...
     "$@" >said.txt 2>&1 || code=$?
     { [ $code -eq "$wanted" ] && grep -q -e "$text" said.txt; } || fail "$* ended with $code: $(cat said.txt)"
 }
-# The buyer and the stranger have both joined the broker.
+# The buyer, who has a second machine, and the stranger have both joined the broker.
 joined() { GRADMILL_BROKER=$address GRADMILL_BROKER_KEY=broker.key.pub GRADMILL_KEY=requester.key "$gradmill" "$@"; }
+away() { (XDG_CACHE_HOME="$dir/away" && joined "$@"); }
 stranger() { (XDG_CACHE_HOME="$dir/elsewhere" && joined "$@"); }
 replays() { # FOLDER [INPUTS]
     folder=$1
@@ -41,22 +42,23 @@ replays shards
 job=$(sed -n 's/^job //p' shards/submission.txt)
 
 # The job comes from the folder of its submit, from the cache, or from --job.
-ends 0 . stranger fetch shards --step 8 --out by-folder
+ends 0 . away fetch shards --step 8 --out by-folder
 ends 0 . ask fetch "$job" --best --out by-cache
-ends 0 . stranger fetch "$job" --out by-option --job job.json --set train.seed=5 --set train.save_every=8
+ends 0 . away fetch "$job" --out by-option --job job.json --set train.seed=5 --set train.save_every=8
 for result in by-folder by-cache by-option; do
     has_job $result || fail "$result lacks the job"
     replays $result
 done
-ends 7 . stranger fetch "$job" --out refused --job job.json
+ends 7 . away fetch "$job" --out refused --job job.json
 [ ! -e refused/model.safetensors ] || fail "weights were fetched for another job file"
-ends 0 . stranger fetch "$job" --out bare
+ends 0 'nobody can replay' away fetch "$job" --out bare
 ! has_job bare || fail "a job has come from nowhere"
 ends 0 'training was not checked' stranger verify bare
 ends 3 'records no job' stranger verify bare --data text.txt --replay all
 
-# The broker is asked for the user's own submission, and otherwise only with --broker.
+# The broker is asked about a job that the user has submitted or fetched, and otherwise only with --broker.
 ends 0 '"level":"files".*"audits":' joined verify shards --json
+ends 0 '"level":"files".*"audits":' away verify bare --json
 ends 0 '"audits":' stranger verify shards --json --broker "$address"
 ends 0 '"level":"files"' stranger verify shards --json
 ! grep -q audits said.txt || fail "a stranger's folder has led to the broker"
@@ -73,6 +75,7 @@ job_submit second
 until_true grep -q "key $(key_hex a) is banned" broker.log
 ask cancel "$job" >/dev/null || fail "the second job was not cancelled"
 ends 7 'weights are doubtful' joined verify shards
+ends 7 'weights are doubtful' away verify bare
 ends 0 'training was not checked' stranger verify shards
 ends 0 doubtful ask fetch "$first" --out doubted
 ends 7 'when they were fetched' stranger verify doubted

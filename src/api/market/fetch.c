@@ -204,6 +204,7 @@ static enum gm_status result_finish(struct gm_buyer *buyer, const struct gm_fetc
 {
     facts->origin = claim->origin != NULL ? json_incref(claim->origin)
                                           : origin_find(buyer, &fetched->job_hash, folder);
+    gm_origin_mark_own(&fetched->job_hash);
     facts->states = states_ask(&buyer->market, view->job, fetched, claim);
     facts->broker = report_json(view);
     if (gm_submission_is_of(folder, &fetched->job_hash, view->job))
@@ -211,8 +212,13 @@ static enum gm_status result_finish(struct gm_buyer *buyer, const struct gm_fetc
     const enum gm_status status = facts->broker != NULL
                                       ? gm_result_finish(dir, facts, notes, err)
                                       : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    const json_t *data = json_object_get(json_object_get(facts->origin, "job"), "data");
-    if (status == GM_OK && notes != NULL && json_object_get(data, "system") != NULL)
+    const json_t *job = json_object_get(facts->origin, "job");
+    const bool tells = status == GM_OK && notes != NULL;
+    if (tells && job == NULL && gm_profile_is_exact(facts->profile))
+        gm_call_log(buyer->call, GM_LOG_INFO,
+                    "the job file is not known here, so nobody can replay this result; "
+                    "fetch with --job and the same --set records it");
+    if (tells && json_object_get(json_object_get(job, "data"), "system") != NULL)
         gm_warn(&notes->warnings,
                 "provenance.json and the model card show the job's system prompt");
     json_decref(facts->origin);

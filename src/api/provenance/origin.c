@@ -25,16 +25,20 @@ json_t *gm_origin_of(struct gm_call *call, const struct gm_job *job)
     return origin;
 }
 
-void gm_origin_keep(struct gm_call *call, const struct gm_composed *composed, const char *folder)
+static bool cache_save(const json_t *origin, const struct gm_hash *recipe, struct gm_error *err)
 {
     char path[PATH_MAX];
+    return cached_folder(path, recipe) != NULL && gm_dir_make(path, 0700, err) == GM_OK &&
+           gm_provenance_save(origin, path, origin_file, err) == GM_OK;
+}
+
+void gm_origin_keep(struct gm_call *call, const struct gm_composed *composed, const char *folder)
+{
     struct gm_error why = {.text = "there is no cache folder"};
     json_t *origin = composed->job != NULL ? gm_origin_of(call, composed->job) : NULL;
     if (json_object_set_new(origin, "recipe",
                             gm_json_hex(composed->recipe_name.bytes, GM_HASH_SIZE)) == 0) {
-        const bool cached = cached_folder(path, &composed->recipe_name) != NULL &&
-                            gm_dir_make(path, 0700, &why) == GM_OK &&
-                            gm_provenance_save(origin, path, origin_file, &why) == GM_OK;
+        const bool cached = cache_save(origin, &composed->recipe_name, &why);
         if ((folder == NULL || gm_provenance_save(origin, folder, origin_file, &why) != GM_OK) &&
             !cached)
             gm_call_log(call, GM_LOG_WARN, "`fetch` will need --job for the provenance: %s",
@@ -57,6 +61,17 @@ json_t *gm_origin_find(const struct gm_hash *recipe, const char *folder)
     return origin;
 }
 
+void gm_origin_mark_own(const struct gm_hash *recipe)
+{
+    json_t *origin = gm_origin_find(recipe, NULL);
+    if (origin == NULL) {
+        origin = json_pack("{s:o}", "recipe", gm_json_hex(recipe->bytes, GM_HASH_SIZE));
+        (void)cache_save(origin, recipe, NULL);
+    }
+    json_decref(origin);
+}
+
+/* Sets *fed if the job could be read. */
 static enum gm_status source_match(struct gm_call *call, const struct gm_job_source *source,
                                    const struct gm_hash *recipe, json_t **origin,
                                    struct gm_error *err)

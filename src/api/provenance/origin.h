@@ -13,6 +13,9 @@ json_t *gm_origin_of(struct gm_call *call, const struct gm_job *job) GM_MUST_USE
 void gm_origin_keep(struct gm_call *call, const struct gm_composed *composed, const char *folder);
 /* Returns the recipe's origin from the folder, or from the cache if that is NULL; or else NULL. */
 json_t *gm_origin_find(const struct gm_hash *recipe, const char *folder) GM_MUST_USE;
+/* `verify` asks the broker about the recipes in the cache. This adds one, without a job, that was
+   submitted on another machine or by an earlier release. */
+void gm_origin_mark_own(const struct gm_hash *recipe);
 
 /* Checks that this release or an earlier one makes the recipe of the job file that the call has as
    --job, and sets *origin unless that is NULL. GM_UNTRUSTED: the recipe differs. */
