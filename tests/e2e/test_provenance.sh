@@ -122,6 +122,14 @@ grep -q '"root"' rewarded/provenance.json || fail "GRPO's result has no state"
 replays rewarded --data grpo/prompts.jsonl --input config=grpo/config.json --input rewards=rewarded/rollouts.jsonl
 grep -q 'rewards was not checked' said.txt || fail "the rewards pass as checked"
 
+# --job also finds the job of a release that read GRPO's prompts otherwise.
+mkdir misread
+tar --no-same-owner -xJf "$stored/stopped-rollouts1.txz" -C misread
+ends 0 . ask submit misread/job.json --set objective.record=whole.jsonl --out misread/out
+job=$(sed -n 's/^job //p' misread/out/submission.txt)
+ends 0 'as an earlier release read' away fetch "$job" --out misread/result --job misread/job.json
+replays misread/result --base misread/base --data misread/data.jsonl --input rewards=misread/out/rollouts.jsonl
+
 # `merge` passes the broker's report on, but not to altered weights.
 sed 's|"model": {[^}]*}|"model": { "base": "shards" }, "adapter": { "rank": 2 }|' job.json >lora.json
 bought adapter lora.json --set verify.replicate=1

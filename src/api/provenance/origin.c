@@ -73,7 +73,7 @@ void gm_origin_mark_own(const struct gm_hash *recipe)
 
 /* Sets *fed if the job could be read. */
 static enum gm_status source_match(struct gm_call *call, const struct gm_job_source *source,
-                                   const struct gm_hash *recipe, json_t **origin,
+                                   const struct gm_hash *recipe, json_t **origin, bool *fed,
                                    struct gm_error *err)
 {
     char *folder;
@@ -84,6 +84,7 @@ static enum gm_status source_match(struct gm_call *call, const struct gm_job_sou
     if (status == GM_OK)
         status = gm_compose_source(source, GM_COMPOSE_TRAINING, store, &composed, err);
     if (status == GM_OK) {
+        *fed = composed.recipe.fed;
         if (!gm_hash_equal(&composed.recipe_name, recipe))
             status = gm_error_set(err, GM_UNTRUSTED, GM_RECIPE_DIFFERS);
         else if (origin != NULL)
@@ -100,9 +101,12 @@ enum gm_status gm_origin_match(struct gm_call *call, const struct gm_hash *recip
 {
     struct gm_job_source source = gm_args_job(&call->args, gm_args_value(&call->args, "--job"));
     source.has_rewards = source.feeds = true;
-    const enum gm_status status = source_match(call, &source, recipe, origin, err);
-    source.as_released = true;
-    if (status == GM_OK || source_match(call, &source, recipe, origin, NULL) != GM_OK)
+    bool fed = false;
+    const enum gm_status status = source_match(call, &source, recipe, origin, &fed, err);
+    /* The releases that have GRPO misread only its prompts and answers. */
+    source.uncorrected_prompts = fed;
+    source.as_released = !fed;
+    if (status == GM_OK || source_match(call, &source, recipe, origin, &fed, NULL) != GM_OK)
         return status;
     gm_call_log(call, GM_LOG_WARN,
                 "this is the job as an earlier release read its files, without the "
