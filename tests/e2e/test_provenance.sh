@@ -142,3 +142,10 @@ grep -q 'Two keys' merged/README.md || fail "the merged card lacks the broker's 
 sed -i 's/"lora_alpha": 32/"lora_alpha": 64/' adapter/adapter_config.json
 ends 0 'claims nothing' "$gradmill" merge adapter --out altered
 ! grep 'Two keys\|Hash of' altered/README.md altered/provenance.json || fail "altered weights have inherited claims"
+
+# A list of inputs that a record cannot hold is left out, so that the files can still be checked.
+mkdir many
+awk 'BEGIN { while (n++ < 120) long = long "é"
+    for (i = 0; i < 17500; i++) { file = "many/" long i; print i >file; close(file) } }'
+ends 0 'input files is too long' "$gradmill" train job.json --set 'data.path=many/*' --out crowded
+ends 0 'matches its own list' stranger verify crowded

@@ -1,8 +1,11 @@
 #include "api/provenance/origin.h"
 
+#include <string.h>
+
 #include "api/cache.h"
 #include "api/job_options.h"
 #include "base/file.h"
+#include "base/mem.h"
 #include "base/scratch.h"
 #include "client/own_replays.h"
 #include "train/result/provenance.h"
@@ -16,13 +19,28 @@ static const char *cached_folder(char out[static PATH_MAX], const struct gm_hash
     return gm_cache_path(out, "submitted", gm_hash_hex(hex, recipe));
 }
 
+/* A record that is too long could not be read again. It indents its origin further and adds the
+   run, for which a quarter of the limit is left. */
+static enum gm_status size_check(const json_t *origin, struct gm_error *err)
+{
+    char *text = gm_provenance_dump(origin);
+    const size_t size_bytes = text != NULL ? strlen(text) : 0;
+    gm_mem_free(text);
+    if (size_bytes <= GM_PROVENANCE_BYTES_MAX / 4 * 3)
+        return GM_OK;
+    return gm_error_set(err, GM_LIMIT, "the list of its %zu input files is too long; join them",
+                        json_array_size(json_object_get(origin, "inputs")));
+}
+
 json_t *gm_origin_of(struct gm_call *call, const struct gm_job *job)
 {
     struct gm_error why;
     json_t *origin;
-    if (gm_origin_make(job, NULL, &origin, &why) != GM_OK)
-        gm_call_log(call, GM_LOG_WARN, "the result's provenance will lack its job: %s", why.text);
-    return origin;
+    if (gm_origin_make(job, NULL, &origin, &why) == GM_OK && size_check(origin, &why) == GM_OK)
+        return origin;
+    gm_call_log(call, GM_LOG_WARN, "the result's provenance will lack its job: %s", why.text);
+    json_decref(origin);
+    return NULL;
 }
 
 static bool cache_save(const json_t *origin, const struct gm_hash *recipe, struct gm_error *err)

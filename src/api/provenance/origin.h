@@ -7,7 +7,8 @@
 #include "api/context.h"
 #include "train/compose/compose.h"
 
-/* Makes the origin of a job. If an input cannot be read again, it warns and returns NULL. */
+/* Makes the origin of a job. If an input cannot be read again, or the list is too long for a
+   record, it warns and returns NULL. */
 json_t *gm_origin_of(struct gm_call *call, const struct gm_job *job) GM_MUST_USE;
 /* `folder` may be NULL. The job is at its broker already, so a failure is only a warning. */
 void gm_origin_keep(struct gm_call *call, const struct gm_composed *composed, const char *folder);
