@@ -130,6 +130,17 @@ job=$(sed -n 's/^job //p' misread/out/submission.txt)
 ends 0 'as an earlier release read' away fetch "$job" --out misread/result --job misread/job.json
 replays misread/result --base misread/base --data misread/data.jsonl --input rewards=misread/out/rollouts.jsonl
 
+# The stored files from which a record is made still give a whole one.
+mkdir kept
+tar --no-same-owner -xJf "$stored/origin1.txz" -C kept
+ends 0 'resuming after step [1-9]' "$gradmill" train kept/job.json --out kept/stopped --resume
+[ "$(grep '"root"' kept/stopped/provenance.json)" = "$(grep '"root"' kept/whole.json)" ] ||
+    fail "the stored states are lost"
+job_submit kept/job
+job_wait
+ends 0 . away fetch "$job" --out kept/submitted
+replays kept/submitted --data kept/text.txt --input config=kept/config.json
+
 # `merge` passes the broker's report on, but not to altered weights.
 sed 's|"model": {[^}]*}|"model": { "base": "shards" }, "adapter": { "rank": 2 }|' job.json >lora.json
 bought adapter lora.json --set verify.replicate=1
