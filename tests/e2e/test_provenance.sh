@@ -54,6 +54,7 @@ ends 7 . away fetch "$job" --out refused --job job.json
 ends 0 'nobody can replay' away fetch "$job" --out bare
 ! has_job bare || fail "a job has come from nowhere"
 ends 0 'training was not checked' stranger verify bare
+ends 4 'no such folder' stranger verify "$job" --replay all
 ends 3 'records no job' stranger verify bare --data text.txt --replay all
 
 # The broker is asked about a job that the user has submitted or fetched, and otherwise only with --broker.
