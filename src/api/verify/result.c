@@ -208,7 +208,6 @@ enum gm_status gm_verify_result_folder(struct gm_call *call, const char *folder,
                             "--replay: a result is replayed whole, with --replay all; a number "
                             "needs a job at its broker");
     if (!gm_pretrained_has(folder, "."))
-        return gm_error_set(err, GM_NOT_FOUND, "%s is not a folder; name that of a trained model",
         return gm_error_set(err, GM_NOT_FOUND,
                             "%s: no such folder; for a job at a broker, fetch its result first",
                             folder);
