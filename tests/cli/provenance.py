@@ -356,7 +356,7 @@ class Copies(Case):
 
     def test_a_wrong_path_is_not_called_an_earlier_result(self):
         for path in ("nothing", "job.json"):
-            self.run_("verify", path, *INPUTS, code=4, says=f"{path} is not a folder")
+            self.run_("verify", path, *INPUTS, code=4, says=f"{path}: no such folder")
 
     def test_a_key_is_not_taken_for_a_signer_in_silence(self):
         self.train("model")
