@@ -39,7 +39,8 @@ grep -q "\"base_model_name_or_path\": \"$dir/base\"" "$dir/alone-lora/adapter_co
 
 # The whole model says what base and adapter say together, whoever merged them.
 (cd "$dir" && ask fetch "$job" --out merged --merge --json) >/dev/null || fail "--merge"
-[ "$(cd "$dir/merged" && echo ./*.json ./*.safetensors)" = "./config.json ./model.safetensors" ] || fail "merged: $(ls "$dir/merged")"
+[ "$(cd "$dir/merged" && echo ./*.json ./*.safetensors)" = "./config.json ./provenance.json ./model.safetensors" ] ||
+    fail "merged: $(ls "$dir/merged")"
 "$gradmill" train "$dir/lora.json" --out "$dir/again" --merge --half --threads 1 >/dev/null 2>&1 || fail "train --merge"
 grep -q '"dtype": "bfloat16"' "$dir/again/config.json" || fail "--merge --half"
 for model in merged alone-lora base; do
