@@ -16,6 +16,9 @@ gm_program(NAME api_worker_host SOURCES worker_host.c DEPENDS gm_api)
 target_compile_definitions(api_worker_host PRIVATE _GNU_SOURCE) # affinity and SCHED_IDLE
 gm_script_test(NAME api_worker SCRIPT test_worker.sh
                ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:api_worker_host> LABELS e2e asan tsan)
+if(TEST api_worker) # its worker has idle priority, and loses the job if other tests starve it for 30 s
+  set_tests_properties(api_worker PROPERTIES PROCESSORS 3)
+endif()
 gm_program(NAME api_buyer SOURCES buyer.c DEPENDS gm_api)
 gm_script_test(NAME api_buyer SCRIPT test_buyer.sh ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:api_buyer>
                LABELS asan tsan)
