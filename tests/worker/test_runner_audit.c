@@ -158,6 +158,7 @@ static void request_arrived(void *ctx, struct gm_request *request)
     struct desk *desk = ctx;
     enum gm_message_type type = gm_request_message(request)->type;
     (void)pthread_mutex_lock(&desk->lock);
+    (void)pthread_mutex_lock(&desk->depot.lock); /* Another slot's upload may add a blob. */
     if (type == GM_MESSAGE_HELLO) {
         desk->hellos++;
         gm_request_reply(request, &(struct gm_message){.type = GM_MESSAGE_HELLO_OK,
@@ -178,6 +179,7 @@ static void request_arrived(void *ctx, struct gm_request *request)
     } else {
         gm_request_refuse(request, GM_UNSUPPORTED, 0, "not here");
     }
+    (void)pthread_mutex_unlock(&desk->depot.lock);
     (void)pthread_cond_broadcast(&desk->changed);
     (void)pthread_mutex_unlock(&desk->lock);
 }
