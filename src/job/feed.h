@@ -74,9 +74,9 @@ struct gm_feed_cost {
 };
 struct gm_feed_cost gm_feed_cost(const struct gm_recipe *recipe,
                                  const struct gm_recipe_programs *programs);
-/* Of a whole step, saturating. A second run takes the first one's answers, and does not decode.
-   Without lengths, the result is that for answers which reach the limit, and no lengths exceed it.
- */
+/* Returns a step's operations, saturating. A second run takes the first one's answers, and does not
+   decode. A feed without lengths counts as answers that reach the limit, which is the most that a
+   step can cost. */
 uint64_t gm_feed_flops(const struct gm_feed_cost *cost, const struct gm_feed *feed, bool decodes);
 
 /* Returns the least that a step with all rollout tasks can cost, when every answer ends at once. */

@@ -54,7 +54,7 @@ enum gm_tariff { GM_TARIFF_LIMIT, GM_TARIFF_ANSWERS };
    answers fit its shape. Classes count from 1, and class 0 is the recipe's own program. */
 struct gm_length_class {
     struct gm_hash program;
-    struct gm_packed_shape shape; /* Of rollout tasks, it has only `rows` and `length`. */
+    struct gm_packed_shape shape; /* A rollout task sets only `rows` and `length`. */
     uint32_t shards_max;          /* A step has at most so many gradient tasks of this class. */
 };
 

@@ -180,7 +180,7 @@ enum {
 /* The chance that the step is audited, in parts of a million. */
 uint32_t gm_segment_audit_ppm(const struct gm_segment *segment, const struct gm_recipe *recipe,
                               struct gm_segment_cost cost, uint32_t step);
-/* The same of the step that has led to `head`, in a job of any kind. */
+/* Returns that chance for the step that has led to `head`, in a job of any kind. */
 uint32_t gm_segment_head_audit_ppm(const struct gm_segment *segment, const struct gm_recipe *recipe,
                                    struct gm_segment_cost cost, const struct gm_segment_head *head);
 /* One audit in so many challenges the update and a reduction. */

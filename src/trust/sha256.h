@@ -7,7 +7,7 @@
 
 /* Of the parts, one after the other. */
 struct gm_hash gm_sha256(const struct gm_bytes *parts, size_t part_count);
-/* Of the parts that `next` returns, until one is empty. */
+/* Hashes the parts that `next` returns, until one is empty. */
 struct gm_hash gm_sha256_stream(struct gm_bytes (*next)(void *ctx), void *ctx);
 /* HMAC (RFC 2104) with it. */
 struct gm_hash gm_sha256_hmac(struct gm_bytes key, struct gm_bytes text);

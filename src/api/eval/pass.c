@@ -246,7 +246,7 @@ static json_t *outcome_make(const struct pass *pass, const struct gm_answer *ans
                      answer->stopped ? "stop" : "length");
 }
 
-/* Of an episode, the last message is the answer. */
+/* An episode's answer is its last message. */
 static enum gm_status answer_take(void *ctx, const struct gm_answer *answer, struct gm_error *err)
 {
     struct pass *pass = ctx;
