@@ -142,8 +142,10 @@ def test_a_longer_job_of_the_same_shape_begins_alike():
 
 def test_what_cannot_be_packed_says_so_and_runs():
     job(CHATS, {"steps": 1, "seq": 64})
-    for setting in ("data.join=all", "data.kind=bytes", "data.packing=false"):
+    for setting in ("data.join=all", "data.packing=false"):
         assert "are not packed" in plan(setting)[1] and train(setting)[0]["step"] == 1
+    assert "are not packed" not in plan("data.kind=bytes")[1] and train("data.kind=bytes")[0]["step"] == 1
+    assert "has no padding" in plan("data.kind=bytes", "data.packing=true")[1]
     assert "version" in run("train", "job.json", "--dry-run", "--set", "version=4", code=3)[1]
 
 

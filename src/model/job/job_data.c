@@ -181,7 +181,10 @@ static void batching_choose(struct gm_job *job, const json_t *object)
         why = "\"join\": \"all\" fills the rows instead";
     else if (json_is_false(json_object_get(object, "packing")))
         why = "the job says \"packing\": false";
-    if (why != NULL)
+    /* Nobody expects arrays or a stream of bytes to be packed. */
+    const bool expected = data->kind == GM_DATA_TEXT || data->packing ||
+                          (data->kind == GM_DATA_PRIVATE && job->model.base != NULL);
+    if (why != NULL && expected)
         gm_warn(&job->warnings, "the samples are not packed: %s", why);
     data->batched = why == NULL;
     data->packing = false;
