@@ -84,6 +84,15 @@ tied true "modules_to_save": $ends, "ensure_weight_tying": true
 untied false "modules": $ends, "modules_to_save": ["lm_head", "norm"]
 END
 
+# LFM2 has a field of its own that ties the ends, and a merge must not lose the head to it.
+sed 's/"llama"/"lfm2", "num_key_value_heads": 1, "tie_embedding": true/; s/377/379/' llama.json >lfm2.json
+params start.json lfm2 --set model.config=lfm2.json --threads 1 >/dev/null
+cp tied/tokenizer*.json lfm2
+tune apart '"base": "lfm2"' "\"adapter\": {\"modules_to_save\": $ends}," 3
+expect 0 model merge apart --out apart-merged
+has apart-merged/model.safetensors 'lm_head\.weight'
+[ "$(tokens apart)" = "$(tokens apart-merged)" ] || fail "merged, LFM2 says something else"
+
 # Merging afterwards gives the files of `train --merge`, over a quantized base and in bf16 as well.
 fields="\"precision\": \"bf16\", \"adapter\": {\"modules\": [\"q_proj\", \"embed_tokens\"], \"modules_to_save\": [\"lm_head\"]},"
 tune q '"base": "tied", "quantize": "q8"' "$fields" 2

@@ -99,16 +99,24 @@ static enum gm_status folder_rewrite(const char *folder, bool half, struct gm_er
 
 /* ---- an adapter and its base as one ---- */
 
+/* Where a config has LFM2's "tie_embedding", that overrules the usual field. False: no memory. */
+static bool config_untie(json_t *config)
+{
+    json_t *inner = json_object_get(config, "text_config");
+    return json_object_set(config, "tie_word_embeddings", json_false()) == 0 &&
+           (json_object_get(config, "tie_embedding") == NULL ||
+            json_object_set(config, "tie_embedding", json_false()) == 0) &&
+           (!json_is_object(inner) ||
+            json_object_set(inner, "tie_word_embeddings", json_false()) == 0);
+}
+
 /* The model that merging gives: its ends are not tied if the adapter made them differ. */
 static enum gm_status whole_make(const struct gm_pretrained *model, struct gm_model **out,
                                  struct gm_error *err)
 {
     json_t *config = json_loads(model->model->config_text, 0, NULL);
-    json_t *inner = json_object_get(config, "text_config");
-    const bool done = model->adapted == NULL || !gm_adapter_unties(model->adapted) ||
-                      (json_object_set(config, "tie_word_embeddings", json_false()) == 0 &&
-                       (!json_is_object(inner) ||
-                        json_object_set(inner, "tie_word_embeddings", json_false()) == 0));
+    const bool done =
+        model->adapted == NULL || !gm_adapter_unties(model->adapted) || config_untie(config);
     const struct gm_json doc = {
         .name = model->folder, .text = done ? json_dumps(config, 0) : NULL, .root = config};
     const enum gm_status status =
