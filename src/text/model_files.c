@@ -93,6 +93,27 @@ static enum gm_status templates_find(const char *folder, const json_t *config, j
                          err);
 }
 
+static bool has_type(const json_t *model, const char *wanted)
+{
+    const char *type = json_string_value(json_object_get(model, "model_type"));
+    return type != NULL && strcmp(type, wanted) == 0;
+}
+
+/* Mistral Small 3.1 is published with a template for its processor alone. Other families do not
+   look there, since a template would change the tokens of their Alpaca records. */
+static enum gm_status processor_template_find(const char *folder, const json_t *model,
+                                              json_t *templates, struct gm_error *err)
+{
+    json_t *file;
+    if (json_object_size(templates) > 0 || !has_type(model, "mistral3"))
+        return GM_OK;
+    GM_TRY(json_read(folder, "chat_template.json", &file, err));
+    json_t *source = json_object_get(file, "chat_template");
+    const bool done = !json_is_string(source) || json_object_set(templates, "default", source) == 0;
+    json_decref(file);
+    return done ? GM_OK : no_memory(err);
+}
+
 /* Takes "bos_token" and its like, each a string or an object, unless an earlier file had it. */
 static enum gm_status special_tokens_take(json_t *config, json_t *tokens, struct gm_error *err)
 {
@@ -200,9 +221,7 @@ static void end_find(struct gm_model_files *voice, const json_t *config, const j
 static bool is_rebuilt_by_transformers(const json_t *config, const json_t *model)
 {
     const char *class = json_string_value(json_object_get(config, "tokenizer_class"));
-    const char *type = json_string_value(json_object_get(model, "model_type"));
-    return type != NULL && strcmp(type, "llama") == 0 &&
-           !json_is_true(json_object_get(config, "legacy")) &&
+    return has_type(model, "llama") && !json_is_true(json_object_get(config, "legacy")) &&
            (class == NULL || strstr(class, "LlamaTokenizer") != NULL);
 }
 
@@ -271,6 +290,8 @@ enum gm_status gm_model_files_open_with(const char *folder, const char *adapter,
         status = chat_find(folder_choose(adapter, otherwise, "chat_template.jinja"), template_path,
                            config, out, err);
     }
+    if (status == GM_OK)
+        status = processor_template_find(folder, model, out->templates, err);
     if (status == GM_OK)
         status = special_tokens_find(configured, config, out, err);
     if (status != GM_OK)

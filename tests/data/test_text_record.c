@@ -470,6 +470,28 @@ Test(text_record, named_templates_get_special_tokens_and_variables)
     place_close(&place);
 }
 
+Test(text_record, mistral_3_falls_back_on_the_template_of_its_processor)
+{
+    static const char processor[] = "{\"chat_template\": \"P{{ messages[0].content }}\"}";
+    static const struct {
+        const char *model, *tokenizer, *expected;
+    } cases[] = {
+        {"{\"model_type\": \"mistral3\"}", "{}", "Pq"},
+        {"{\"model_type\": \"mistral3\"}", "{\"chat_template\": \"T{{ messages[0].content }}\"}",
+         "Tq"},
+        {"{\"model_type\": \"gemma3\"}", "{}", "no chat template"},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct place place = {.folder = gm_folder_new()};
+        gm_folder_write(&place.folder, "chat_template.json", processor, strlen(processor));
+        gm_folder_write(&place.folder, "config.json", cases[i].model, strlen(cases[i].model));
+        place_read(&place, cases[i].tokenizer, (struct gm_record_options){0});
+        const char *got = shown(&place, CHAT(USER("q")));
+        cr_expect(strstr(got, cases[i].expected) != NULL, "case %zu gives: %s", i, got);
+        place_close(&place);
+    }
+}
+
 Test(text_record, sites_run_no_template_and_take_in_nothing_that_they_would_lose)
 {
     static const struct example refused[] = {
