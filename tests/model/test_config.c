@@ -217,6 +217,9 @@ static const struct {
     {"{\"model_type\":\"mistral3\",\"text_config\":{\"model_type\":\"mistral4\","
      "\"n_routed_experts\":128}}",
      "config.json:1: text_config.model_type: \"mistral4\"" NEAREST "Qwen3-30B-A3B"},
+    {"{\"model_type\":\"mistral3\",\"text_config\":{\"model_type\":\"mistral4\","
+     "\"n_routed_experts\":128},\"quantization_config\":{\"quant_method\":\"fp8\"}}",
+     "config.json:1: text_config.model_type: \"mistral4\"" NEAREST "Qwen3-30B-A3B"},
     {"{\"model_type\":\"mistral3\",\"quantization_config\":{\"quant_method\":\"fp8\"}}",
      "config.json:1: quantization_config.quant_method: \"fp8\" is not supported: use a "
      "bitsandbytes NF4 checkpoint, or the unquantized model with \"quantize\" in the job's "
