@@ -31,19 +31,14 @@ enum { FAMILY_COUNT = sizeof families / sizeof *families };
 const char gm_model_head_name[] = "lm_head.weight";
 const char gm_model_routed_text[] = "routed experts and their routers stay frozen";
 
-static const struct gm_model_family *family_find(const json_t *config)
+const struct gm_model_family *gm_model_family_of(const struct gm_json *doc)
 {
-    const char *type = json_string_value(json_object_get(config, "model_type"));
+    const char *type = json_string_value(json_object_get(doc->root, "model_type"));
     for (size_t i = 0; i < FAMILY_COUNT && type != NULL; i++) {
         if (strcmp(type, families[i]->model_type) == 0)
             return families[i];
     }
     return NULL;
-}
-
-const struct gm_model_family *gm_model_family_of(const struct gm_json *doc)
-{
-    return family_find(doc->root);
 }
 
 static enum gm_status family_refuse(const struct gm_json *doc, struct gm_error *err)
@@ -135,14 +130,9 @@ static enum gm_status model_fill(struct gm_model *model, const struct gm_json *d
     model->params = gm_mem_new(GM_MODEL_PARAMS_MAX, sizeof *model->params);
     if (config == NULL || model->config_text == NULL || model->params == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", doc->name);
-    /* A wrapper may refuse its text model, and then no other format of the weights would help. */
-    const json_t *text = json_object_get(doc->root, "text_config");
-    const bool unknown = json_object_get(text, "model_type") != NULL && family_find(text) == NULL;
-    if (!unknown)
-        GM_TRY(gm_bnb_config_read(doc, &model->bnb, err));
+    /* If the architecture is refused, no other format of the weights would help. */
     GM_TRY(model->family->parse(doc, dropout_off, config, err));
-    if (unknown)
-        GM_TRY(gm_bnb_config_read(doc, &model->bnb, err));
+    GM_TRY(gm_bnb_config_read(doc, &model->bnb, err));
     enum gm_status status = model->family->describe(model, err);
     if (status != GM_OK)
         return gm_error_at(err, status, "%s", doc->name);
