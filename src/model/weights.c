@@ -332,7 +332,7 @@ void gm_weights_expect_types(struct gm_model *model, bool f32)
         char layer[GM_PARAM_NAME_MAX + 1];
         enum gm_dtype quant = quant_choose(model, param);
         if (model->bnb && gm_adapter_fits(model, param) &&
-            !gm_bnb_config_skips(config, gm_adapter_layer(layer, param)))
+            !gm_wrapper_bnb_skips(model, config, gm_adapter_layer(layer, param)))
             quant = GM_DTYPE_NF4;
         enum gm_dtype dtype = param->desc.rank == 2 ? config_dtype(config) : GM_DTYPE_F32;
         if (gm_dtype_is_quant(quant))

@@ -3,6 +3,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "model/bitsandbytes.h"
 #include "model/families/family.h"
 
 /* How names in the text model and in its head begin. */
@@ -60,6 +61,15 @@ void gm_wrapper_spell(char out[static GM_SAFETENSORS_NAME_MAX + 1], const struct
                         file, respell(out, model, model->family->table, &spellings[i])) == NULL)
         i--;
     (void)respell(out, model, name, &spellings[i]);
+}
+
+bool gm_wrapper_bnb_skips(const struct gm_model *model, const json_t *config, const char *layer)
+{
+    char other[GM_SAFETENSORS_NAME_MAX + 1];
+    bool skips = gm_bnb_config_skips(config, layer);
+    for (size_t i = 0; i < SPELLINGS && !skips && model->family->tower != NULL; i++)
+        skips = gm_bnb_config_skips(config, respell(other, model, layer, &spellings[i]));
+    return skips;
 }
 
 bool gm_wrapper_in_tower(const struct gm_model *model, const char *name)

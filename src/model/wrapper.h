@@ -20,6 +20,9 @@ const struct gm_safetensors_entry *gm_wrapper_find(const struct gm_model *model,
 void gm_wrapper_spell(char out[static GM_SAFETENSORS_NAME_MAX + 1], const struct gm_model *model,
                       const struct gm_safetensors *file, const char *name);
 
+/* Whether the config of a bitsandbytes checkpoint leaves the layer unquantized, in any spelling. */
+bool gm_wrapper_bnb_skips(const struct gm_model *model, const json_t *config, const char *layer);
+
 bool gm_wrapper_in_tower(const struct gm_model *model, const char *name);
 
 #endif

@@ -220,7 +220,8 @@ static const struct {
     {"{\"model_type\":\"mistral3\",\"text_config\":{\"model_type\":\"mistral4\","
      "\"n_routed_experts\":128},\"quantization_config\":{\"quant_method\":\"fp8\"}}",
      "config.json:1: text_config.model_type: \"mistral4\"" NEAREST "Qwen3-30B-A3B"},
-    {"{\"model_type\":\"mistral3\",\"quantization_config\":{\"quant_method\":\"fp8\"}}",
+    {"{\"model_type\":\"mistral3\",\"text_config\":{\"num_key_value_heads\":1" LLAMA_SHAPE "},"
+     "\"quantization_config\":{\"quant_method\":\"fp8\"}}",
      "config.json:1: quantization_config.quant_method: \"fp8\" is not supported: use a "
      "bitsandbytes NF4 checkpoint, or the unquantized model with \"quantize\" in the job's "
      "\"model\"; that one's name often ends in -BF16, or lacks -FP8"},
@@ -396,6 +397,32 @@ static enum gm_status weights_open(const struct gm_folder *folder, const struct 
     enum gm_status status = gm_weights_open(model, gm_folder_path(folder, "w"), &weights, err);
     gm_weights_close(weights);
     return status;
+}
+
+Test(config, layers_that_bitsandbytes_skipped_are_known_in_any_spelling)
+{
+    static const char *const spellings[] = {"model.language_model", "language_model.model"};
+    for (size_t i = 0; i < sizeof spellings / sizeof *spellings; i++) {
+        char text[1024];
+        struct gm_error err = {0};
+        struct gm_model *model;
+        (void)snprintf(
+            text, sizeof text,
+            "{\"model_type\":\"mistral3\",\"text_config\":{\"hidden_size\":64,\"head_dim\":32,"
+            "\"intermediate_size\":64,\"num_hidden_layers\":2,\"num_attention_heads\":2,"
+            "\"num_key_value_heads\":2,\"vocab_size\":11,\"max_position_embeddings\":32},"
+            "\"quantization_config\":{"
+            "\"quant_method\":\"bitsandbytes\",\"load_in_4bit\":true,"
+            "\"bnb_4bit_quant_type\":\"nf4\",\"llm_int8_skip_modules\":[\"%s.layers.1.mlp\"]}}",
+            spellings[i]);
+        cr_assert_eq(load(text, false, &model, &err), GM_OK, "%s", err.text);
+        gm_weights_expect_types(model, false);
+        cr_expect(gm_dtype_is_quant(
+            param(model, "model.language_model.layers.0.mlp.up_proj.weight")->desc.dtype));
+        cr_expect_eq(param(model, "model.language_model.layers.1.mlp.up_proj.weight")->desc.dtype,
+                     GM_DTYPE_F32, "%s", spellings[i]);
+        gm_model_free(model);
+    }
 }
 
 Test(config, weights_are_found_under_the_names_that_others_write)
