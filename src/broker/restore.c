@@ -21,6 +21,7 @@
 #include "broker/state/records/record.h"
 #include "broker/state/reply.h"
 #include "broker/state/segment/dispute_records.h"
+#include "broker/state/segment/doubt.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 #include "message/reasons.h"
@@ -281,6 +282,15 @@ static enum gm_status decisions_apply(struct gm_broker *broker, struct gm_broker
     return GM_OK;
 }
 
+/* A standby may have taken the cancel, and then the first broker's ledger.db does not know it. */
+static enum gm_status cancel_record_again(struct gm_broker *broker, struct gm_broker_job *job)
+{
+    struct gm_broker_job_record record;
+    GM_TRY(gm_broker_job_record_find(broker, &job->id, &job->owner, &record));
+    job->dropped_contradicted |= record.contradicted;
+    return gm_broker_job_record(broker, job);
+}
+
 /* `before` receives the budget that the job had left at the backup; 0 if nothing has moved since.
  */
 static enum gm_status job_reconcile(struct gm_broker *broker, struct gm_broker_job *job,
@@ -297,7 +307,10 @@ static enum gm_status job_reconcile(struct gm_broker *broker, struct gm_broker_j
         GM_TRY(job_balance(broker, job, history));
     }
     GM_TRY(debt_set(broker, &job->id, &job->owner, job->restore.owed_nano));
-    return job->state == GM_JOB_RUNNING ? decisions_apply(broker, job, history->cancelled) : GM_OK;
+    if (job->state == GM_JOB_RUNNING)
+        GM_TRY(decisions_apply(broker, job, history->cancelled));
+    return gm_broker_job_shown_state(job) == GM_JOB_CANCELLED ? cancel_record_again(broker, job)
+                                                              : GM_OK;
 }
 
 static enum gm_status jobs_reconcile(struct gm_broker *broker,

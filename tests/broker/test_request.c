@@ -110,6 +110,61 @@ Test(request, a_restore_brings_ids_back_with_their_postings)
     gm_desk_fini(desk);
 }
 
+/* A broker starts on this database, with that ledger.db. */
+static void broker_start(struct gm_store *database, struct gm_store *ledger)
+{
+    bool copied;
+    cr_assert_eq(gm_broker_ledger_copy(ledger, database, true, &copied, NULL), GM_OK);
+    if (database != desk->store)
+        gm_store_close(desk->store);
+    desk->store = database;
+    desk->config.books = (struct gm_broker_books){database, gm_broker_ledger_query};
+    gm_desk_restart(desk);
+    gm_desk_tick(desk, 1);
+    cr_assert_eq(gm_broker_ledger_copy(database, ledger, false, &copied, NULL), GM_OK);
+}
+
+static void cancel(const uint8_t job[static GM_ID_BYTES])
+{
+    struct gm_message message = {.type = GM_MESSAGE_CANCEL};
+    memcpy(message.cancel.job, job, GM_ID_BYTES);
+    cr_assert_eq(ask(OPERATOR, &message), GM_OK);
+}
+
+/* The job is free, so its cancel has no posting that would show the two histories to differ. The
+   first broker's ledger.db is longer than the database's ledger, or just as long. */
+Test(request, a_cancel_at_the_standby_survives_a_later_restore)
+{
+    const struct gm_lab_options options = {.name = "free",
+                                           .shard_count = 2,
+                                           .step_count = 2,
+                                           .checkpoint_every = 2,
+                                           .diverge_step = UINT32_MAX};
+    for (int loses_credit = 0; loses_credit < 2; loses_credit++) {
+        struct gm_lab lab;
+        uint8_t job[GM_ID_BYTES], other[GM_ID_BYTES];
+        gm_desk_init(desk);
+        gm_lab_init(&lab, &options);
+        gm_desk_submit(desk, &lab, job);
+        gm_desk_submit(desk, &lab, other);
+        struct gm_store *backup = gm_desk_store_copy(desk), *replica = gm_desk_store_copy(desk);
+        if (loses_credit)
+            cr_assert_eq(credit(GM_DESK_WORKER, 5, false, 1), GM_OK);
+        else
+            cancel(other);
+        struct gm_store *first_ledger = gm_desk_store_copy(desk);
+
+        broker_start(replica, backup); /* the standby knows no more than the replica */
+        cancel(job);
+        broker_start(replica, first_ledger);
+        broker_start(backup, first_ledger);
+        cr_assert_eq(gm_desk_job(desk, job).state, GM_JOB_CANCELLED, "case %d", loses_credit);
+        gm_store_close(first_ledger);
+        gm_desk_fini(desk);
+        gm_lab_fini(&lab);
+    }
+}
+
 Test(request, a_retry_after_an_upgrade_books_once)
 {
     gm_desk_init(desk);

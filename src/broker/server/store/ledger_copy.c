@@ -170,11 +170,11 @@ enum gm_status gm_broker_ledger_copy(struct gm_store *from, struct gm_store *to,
     GM_TRY(gm_store_revision_read(from, ours, err));
     GM_TRY(gm_store_revision_read(to, theirs, err));
     *copied = end > next || (end == next && gm_load_u64(ours) > gm_load_u64(theirs));
-    /* A copy may be younger than its broker, so it takes the current state in any case. */
+    /* A copy may be younger than its broker, or have missed what a standby recorded without a
+       posting. So it takes the current state and the newest records in any case. */
     if (!*copied && (restores || end < next))
         return GM_OK;
-    if (*copied)
-        GM_TRY(gm_store_requests_copy(from, to, next, end, err));
+    GM_TRY(gm_store_requests_copy(from, to, next, end, err));
     gm_broker_out_init(&load.out);
     enum gm_status status = log_copy(from, &load, next, end, err);
     if (status == GM_OK && restores)
