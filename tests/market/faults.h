@@ -126,6 +126,7 @@ struct gm_faults_job {
     uint64_t approved;  /* the first moment at which its buyer agreed to pay for a recheck */
     uint64_t cancelled; /* the moment at which its buyer saw that it was */
     uint64_t done;      /* the first at which its buyer saw that it was */
+    uint64_t cut_short; /* the last moment at which it was cancelled while it lacked blobs */
     struct gm_message fed[2]; /* its buyer's newest feed, and an older one; type 0: none */
 };
 

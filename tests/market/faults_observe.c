@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/mem.h"
+#include "broker/state/table.h"
 #include "faults.h"
 #include "job/cost.h"
 #include "trust/blake3/blake3.h"
@@ -293,6 +294,13 @@ static bool says_unbooked(struct gm_bytes warning)
     return strstr(text, "nothing is booked") != NULL;
 }
 
+static void cancel_observe(struct gm_faults *faults, const struct gm_msg_cancel *cancel)
+{
+    const struct gm_broker_id id = gm_broker_id_of(cancel->job);
+    if (gm_broker_job_find(faults->sim->at->broker, &id)->broken)
+        gm_faults_job_find(faults, cancel->job)->cut_short = faults->sim->figures.decisions;
+}
+
 static void command_observe(struct gm_faults *faults, struct gm_faults_command *command,
                             const struct gm_message *reply)
 {
@@ -313,6 +321,8 @@ static void command_observe(struct gm_faults *faults, struct gm_faults_command *
             (struct gm_faults_job){.buyer = command->buyer, .redo_ppm = request->submit.redo_ppm};
         memcpy(job->id, reply->submitted.job, GM_ID_BYTES);
     }
+    if (request->type == GM_MESSAGE_CANCEL)
+        cancel_observe(faults, &request->cancel);
     if (request->type == GM_MESSAGE_BUDGET) {
         struct gm_faults_job *job = gm_faults_job_find(faults, request->budget.job);
         if (request->budget.redo_ppm != GM_AS_IT_IS && request->budget.redo_ppm > job->redo_ppm)

@@ -244,10 +244,12 @@ static void unpaid_check(struct gm_faults *faults, const struct gm_faults_lease 
         faults->counts[GM_FAULTS_UNPAID_FOLLOWER]++;
         return;
     }
-    /* A result cannot be audited once its blobs are lost. */
+    /* A result cannot be audited once its blobs are lost, or while its job is paused for others.
+       A worker whose audit had passed before the failover does not ask again, and is not told. */
+    const uint64_t voided = refused != 0 ? refused : faults->jobs[lease->job].cut_short;
     GM_FAULTS_CHECK(faults,
                     gm_faults_noted(faults, lease, GM_FAULTS_DELIVERED, true) == 0 ||
-                        (refused != 0 && was_restored(faults, lease->granted, refused, true)),
+                        was_restored(faults, lease->granted, voided, true),
                     "pay: lease %zu was delivered in time and is not paid%s", index,
                     faults->jobs[lease->job].cancelled != 0 ? ", and its job was cancelled" : "");
     /* A result without a verdict is in the state alone, so it is lost with it. */
