@@ -18,8 +18,12 @@ static const struct gm_lab_options usual = {
     .diverge_step = UINT32_MAX,
 };
 
-/* Returns how often the broker has crashed. */
-static uint64_t losses_expect(const struct gm_sim_options *options)
+struct tally {
+    uint64_t crashes;       /* of the broker */
+    uint64_t provider_jobs; /* with segments that no trusted worker computed */
+};
+
+static void losses_expect(const struct gm_sim_options *options, struct tally *tally)
 {
     const struct gm_lab *lab = options->labs;
     const uint32_t last = gm_lab_last_step(lab);
@@ -32,15 +36,15 @@ static uint64_t losses_expect(const struct gm_sim_options *options)
                      gm_graph_evaluates(&lab->recipe, step) ? gm_f32_bits(alone) : GM_LOSS_UNKNOWN,
                      "seed %llu, step %u", (unsigned long long)options->seed, step);
     }
-    cr_assert_eq(job->segments.steps > 0, options->segments);
-    const uint64_t crashes = gm_sim_crashes(sim);
+    cr_assert_eq(job->segments.chosen, options->segments);
+    tally->crashes += gm_sim_crashes(sim);
+    tally->provider_jobs += job->segments.steps > 0;
     gm_sim_free(sim);
-    return crashes;
 }
 
 static void storms_run(struct gm_lab_options job, bool segments)
 {
-    uint64_t crashes = 0;
+    struct tally tally = {0};
     for (uint64_t seed = 1; seed <= gm_sim_seeds(24); seed++) {
         struct gm_lab lab;
         job.seed = seed;
@@ -49,10 +53,15 @@ static void storms_run(struct gm_lab_options job, bool segments)
         struct gm_sim_options options = gm_sim_stormy(&lab, 1, seed);
         options.crash_ppm = 20000;
         options.segments = segments;
-        crashes += losses_expect(&options);
+        losses_expect(&options, &tally);
         gm_lab_fini(&lab);
     }
-    gm_sim_expect_more(crashes, 12, "crashes of the broker");
+    gm_sim_expect_more(tally.crashes, 12, "crashes of the broker");
+    /* After a crash, a trusted worker may be the first to ask, and compute the whole job. */
+    if (segments)
+        gm_sim_expect_more(tally.provider_jobs, 18, "jobs with segments of providers");
+    else
+        cr_assert_eq(tally.provider_jobs, 0);
 }
 
 Test(evaluation, trusted_workers_share_its_tasks_through_crashes)
@@ -76,12 +85,14 @@ Test(evaluation, the_largest_one_fits_every_message)
 {
     struct gm_lab_options job = usual;
     struct gm_lab lab;
+    struct tally tally = {0};
     job.step_count = 1;
     job.evaluate_tasks = GM_EVALUATION_TASKS_MAX;
     gm_lab_init(&lab, &job);
     struct gm_sim_options options = gm_sim_calm(&lab, 1, 1);
     options.segments = true;
     options.check_every = 100;
-    (void)losses_expect(&options);
+    losses_expect(&options, &tally);
+    cr_assert_eq(tally.provider_jobs, 1);
     gm_lab_fini(&lab);
 }
