@@ -443,6 +443,12 @@ job_says() { job_text text | grep -q -e "$1"; }
 # has_label TEXT: the operator's list has it. The labels of workers that share a key are joined by commas.
 has_label() { operate status --json | grep -qE "\"label\":\"([^\"]*, )?$1[\",]"; }
 
+# Returns once the liar waits for a task. The trusted worker may finish a short job before another worker has started.
+liar_start() { # NAME LIE
+    worker_start "$1" --lie "$2"
+    until_true grep -q 'no task' "$dir/$1.log"
+}
+
 # liar_convict LIE WHAT SUBMIT...: a liar is banned with a fraud proof that holds, and the job has the weights of train.
 # On a busy machine two replays may convict it before it has answered its audit. That leaves no proof, so another tries.
 # $after_ban may name a function that runs once the liar is banned.
@@ -450,8 +456,7 @@ liar_convict() {
     lie=$1 story=$2
     shift 2
     for liar in liar1 liar2 liar3 liar4 liar5; do
-        worker_start $liar --lie "$lie"
-        until_true grep -q 'no task' "$dir/$liar.log"
+        liar_start $liar "$lie"
         "$@"
         until_true grep -q "key $(key_hex $liar) is banned" "$dir/broker.log"
         "${after_ban:-true}"

@@ -38,7 +38,7 @@ dpo_learned() {
 
 broker_start
 worker_start house
-worker_start liar --lie element
+liar_start liar element
 job_make whole pairs '"objective": "dpo", "chat_template": "own.jinja",'
 dpo_learned
 job_submit whole

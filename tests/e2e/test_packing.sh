@@ -15,7 +15,7 @@ train_alone packed
 
 broker_start
 worker_start house
-worker_start liar --lie element
+liar_start liar element
 job_submit packed
 until_true grep -q "key $(key_hex liar) is banned" "$dir/broker.log"
 worker_start a

@@ -26,7 +26,7 @@ through_broker() { # JOB HOW
 train_alone sft
 broker_start
 worker_start house
-worker_start liar --lie element
+liar_start liar element
 job_submit sft
 until_true grep -q "key $(key_hex liar) is banned" "$dir/broker.log"
 worker_start a
