@@ -18,6 +18,8 @@ hosts_open() {
     market_open "$(realpath "$1")"
     chmod 755 "$dir"
     mount -t tmpfs -o mode=755 tmpfs /run && mkdir /run/sshd || exit 77
+    # Where the check hides OpenCL's drivers, its variable does not reach a host. Intel's ends a program with sanitizers.
+    [ -z "${OCL_ICD_VENDORS:-}" ] || [ ! -d /etc/OpenCL/vendors ] || mount -t tmpfs tmpfs /etc/OpenCL/vendors
     mkdir -p "$dir/laptop/.ssh" "$dir/laptop/tmp" "$dir/bin"
     accounts_write "$dir/laptop" /nonexistent >"$dir/passwd"
     mount --bind "$dir/passwd" /etc/passwd
