@@ -126,7 +126,10 @@ check_archive() {
 check_part() { # PART
     ctest_launcher=
     if [ "$1" = sanitizers ]; then
+        # The stories that .ci/run shortens under a sanitizer are longer here. ctest allows them 900 seconds.
+        export GM_E2E_PATIENCE_S=870
         check_sanitized all "-LE ^(long|lint)$" few
+        unset GM_E2E_PATIENCE_S
         check_fuzz 10
         return
     fi
