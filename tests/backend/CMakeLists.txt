@@ -63,7 +63,7 @@ gm_test(NAME test_selftest SOURCES test_selftest.c devices.c DEPENDS gm_registry
 gm_test(NAME test_device SOURCES test_device.c DEPENDS gm_backend_kit)
 gm_test(NAME test_fallback SOURCES test_fallback.c DEPENDS gm_registry gm_backend LABELS ci_once opencl)
 gm_test(NAME test_large SOURCES test_large.c DEPENDS gm_backend_kit LABELS ci)
-gm_test(NAME test_memory_plan SOURCES test_memory_plan.c shapes.c subject.c DEPENDS gm_backend_kit gm_model LABELS ci)
+gm_test(NAME test_memory_plan SOURCES test_memory_plan.c shapes.c subject.c DEPENDS gm_backend_kit gm_model LABELS ci_once)
 gm_test(NAME test_fusion SOURCES test_fusion.c shapes.c subject.c DEPENDS gm_backend_kit gm_model)
 gm_test(NAME test_memory_8b SOURCES test_memory_8b.c shapes.c DEPENDS gm_model LABELS ci_once)
 gm_test(NAME test_scratch SOURCES test_scratch.c shapes.c DEPENDS gm_backend gm_job gm_model LABELS ci_once)

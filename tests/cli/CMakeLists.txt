@@ -65,7 +65,7 @@ gm_script_test(NAME cli_plain_text SCRIPT plain_text.sh
 gm_script_test(NAME cli_buyer_report SCRIPT buyer_report.sh
                ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:cli_hostile_broker> LABELS asan)
 gm_script_test(NAME cli_json_limits SCRIPT json_limits.sh ARGS $<TARGET_FILE:gradmill> LABELS asan ci)
-gm_script_test(NAME cli_dry_run SCRIPT dry_run.sh ARGS $<TARGET_FILE:gradmill> LABELS asan ci)
+gm_script_test(NAME cli_dry_run SCRIPT dry_run.sh ARGS $<TARGET_FILE:gradmill> LABELS asan ci_once)
 gm_script_test(NAME cli_eval SCRIPT eval.sh ARGS $<TARGET_FILE:gradmill> LABELS ci_once asan)
 gm_script_test(NAME cli_compare_eval SCRIPT compare_eval.sh ARGS $<TARGET_FILE:gradmill> LABELS all peers)
 gm_script_test(NAME cli_init SCRIPT init.sh ARGS $<TARGET_FILE:gradmill> LABELS ci_once)
@@ -77,10 +77,10 @@ gm_script_test(NAME cli_version_2 SCRIPT version_2.sh ARGS $<TARGET_FILE:gradmil
 gm_script_test(NAME cli_prompting SCRIPT prompting.sh ARGS $<TARGET_FILE:gradmill> LABELS ci_once)
 gm_script_test(NAME cli_validation SCRIPT validation.sh ARGS $<TARGET_FILE:gradmill> LABELS ci_once)
 gm_script_test(NAME cli_packing SCRIPT packing.sh ARGS $<TARGET_FILE:gradmill> LABELS asan)
-gm_script_test(NAME cli_sharing SCRIPT sharing.sh ARGS $<TARGET_FILE:gradmill> LABELS asan ci)
+gm_script_test(NAME cli_sharing SCRIPT sharing.sh ARGS $<TARGET_FILE:gradmill> LABELS asan ci_once)
 gm_script_test(NAME cli_dry_run_large SCRIPT dry_run_large.sh ARGS $<TARGET_FILE:gradmill> LABELS ci_once)
 gm_script_test(NAME cli_dry_run_all SCRIPT dry_run.sh ARGS $<TARGET_FILE:gradmill> all LABELS all)
-gm_test(NAME test_cli_memory SOURCES test_memory.c DEPENDS gm_registry gm_train LABELS ci)
+gm_test(NAME test_cli_memory SOURCES test_memory.c DEPENDS gm_registry gm_train LABELS ci_once)
 gm_test(NAME test_cli_sampler SOURCES test_sampler.c DEPENDS gm_train)
 gm_test(NAME test_cli_shard_scheduler SOURCES test_shard_scheduler.c DEPENDS gm_train)
 gm_test(NAME test_cli_data_parallel SOURCES test_data_parallel.c bench_job.c

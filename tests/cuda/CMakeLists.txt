@@ -27,7 +27,7 @@ if(GM_SANITIZE MATCHES "thread") # none of these starts a thread
   return()
 endif()
 gm_test(NAME test_tensor_model SOURCES test_tensor_model.c DEPENDS gm_backend)
-gm_test(NAME test_cuda_traffic SOURCES test_traffic.c traffic.c ../backend/shapes.c DEPENDS gm_cuda gm_model LABELS ci)
+gm_test(NAME test_cuda_traffic SOURCES test_traffic.c traffic.c ../backend/shapes.c DEPENDS gm_cuda gm_model LABELS ci_once)
 gm_program(NAME cuda_launches SOURCES ../../bench/gpu/launches.c traffic.c
   DEPENDS gm_cuda gm_hw gm_rollout gm_rules)
 gm_script_test(NAME cuda_count SCRIPT count.sh ARGS $<TARGET_FILE:cuda_launches> LABELS ci_once)

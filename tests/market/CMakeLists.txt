@@ -9,21 +9,21 @@ target_link_libraries(gm_market_kit PUBLIC gm_signatures gm_test_kit gm_worker g
 
 gm_test(NAME market SOURCES test_market.c DEPENDS gm_market_kit)
 gm_test(NAME market_audit SOURCES test_audit.c DEPENDS gm_market_kit LABELS ci_once)
-gm_test(NAME market_capacity SOURCES test_capacity.c DEPENDS gm_market_kit LABELS ci)
+gm_test(NAME market_capacity SOURCES test_capacity.c DEPENDS gm_market_kit LABELS ci_once)
 if(NOT GM_SANITIZE) # whole nights, to count alarms; the market's other tests go the same ways
   gm_test(NAME market_alarm SOURCES test_alarm.c DEPENDS gm_market_kit LABELS all)
 endif()
 gm_test(NAME market_economy SOURCES test_economy.c DEPENDS gm_market_kit)
 gm_test(NAME market_shares SOURCES test_shares.c DEPENDS gm_market_kit LABELS ci_once)
 gm_test(NAME market_advice SOURCES test_advice.c DEPENDS gm_market_kit gm_client)
-gm_test(NAME market_diloco SOURCES test_diloco.c rounds.c DEPENDS gm_market_kit LABELS ci)
+gm_test(NAME market_diloco SOURCES test_diloco.c rounds.c DEPENDS gm_market_kit LABELS ci_once)
 gm_test(NAME market_evaluation SOURCES test_evaluation.c DEPENDS gm_market_kit)
 gm_test(NAME market_groups SOURCES test_groups.c DEPENDS gm_market_kit)
 gm_test(NAME market_fed SOURCES test_fed.c DEPENDS gm_market_kit)
 gm_test(NAME market_pool SOURCES test_pool.c DEPENDS gm_market_kit gm_client)
 gm_test(NAME market_adversary SOURCES test_adversary.c DEPENDS gm_market_kit LABELS ci_once)
 gm_test(NAME market_restore SOURCES test_restore.c backups.c DEPENDS gm_market_kit LABELS ci_once)
-gm_test(NAME market_random SOURCES test_random.c DEPENDS gm_market_kit LABELS ci)
+gm_test(NAME market_random SOURCES test_random.c DEPENDS gm_market_kit LABELS ci_once)
 gm_test(NAME market_faults SOURCES test_faults.c faults_clients.c faults_disk.c faults_invariants.c faults_ledger.c
         faults_observe.c faults_oracle.c faults_reports.c DEPENDS gm_market_kit)
 if(TARGET market_faults) # the server's loading code reads the simulated clock
