@@ -244,7 +244,7 @@ static void unpaid_check(struct gm_faults *faults, const struct gm_faults_lease 
         faults->counts[GM_FAULTS_UNPAID_FOLLOWER]++;
         return;
     }
-    /* A result cannot be audited once its blobs are lost, or while its job is paused for others.
+    /* A result cannot be audited once its blobs are lost, or while its job lacks other blobs.
        A worker whose audit had passed before the failover does not ask again, and is not told. */
     const uint64_t voided = refused != 0 ? refused : faults->jobs[lease->job].cut_short;
     GM_FAULTS_CHECK(faults,
