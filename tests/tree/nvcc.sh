@@ -6,10 +6,10 @@ set -eu
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 mkdir "$work/bin" "$work/a clone"
-cp -R scripts "$work/a clone/"
+cp -R run scripts cmake/cuda.cmake "$work/a clone/"
 cd "$work/a clone"
 sed -i 's,/usr/local/cuda,/none,; s,/opt/cuda,/none,; s,/usr/lib/wsl,/none,' scripts/nvcc.sh scripts/install-deps
-for tool in awk cat cp dirname grep head ln mkdir mktemp paste realpath rm sed sort tr uname; do
+for tool in awk cat cmake cp date dirname grep head ln mkdir mktemp ninja nproc paste realpath rm sed sh sleep sort tr uname; do
     ln -s "$(command -v $tool)" "$work/bin/"
 done
 
@@ -72,3 +72,19 @@ command_new pip 'exit 1'
 expect 580 8.9 'unsupported GNU version'
 ! grep 'CUDA toolkit' said || exit 1 # another toolkit would bring no g++
 [ "$(env -i PATH="$work/bin" scripts/cuda-here 2>/dev/null)" = -DGM_CUDA=OFF ]
+
+# The build for a host takes an nvcc that suits the host's driver, although this machine's driver and nvcc are newer.
+nvcc_new nvcc 13.0 75
+cat >CMakeLists.txt <<'END'
+cmake_minimum_required(VERSION 3.22)
+project(choice NONE)
+include(cuda.cmake)
+gm_nvcc_find()
+message("${GM_CUDA_ARCHITECTURES} with ${GM_NVCC}")
+END
+portable_expect() { # CAPABILITIES DRIVER PATTERN
+    env -i PATH="$work/bin" ./run portable "$1" "$2" >said 2>&1 || true # the project has no program to build
+    grep -q "$3" build-portable/build.log || { cat said && echo "FAILED: portable $1 $2: expected \"$3\"" && exit 1; }
+}
+portable_expect 75,89 550 '^75;89 with .*a clone/build-nvcc-12/bin/nvcc$'
+portable_expect 120 580 "^120 with .*${work##*/}/bin/nvcc$"
