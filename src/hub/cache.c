@@ -175,8 +175,27 @@ static void ref_read(const char *model, const char *revision, char out[REVISION_
     gm_mem_free(path);
 }
 
-/* The revision's folder; NULL: there is none with a config and, if asked for, weights. */
-static char *snapshot_find(const char *model, const char *revision, bool weights)
+static bool holds_config(const char *folder)
+{
+    return holds(folder, "config.json");
+}
+
+static bool holds_model(const char *folder)
+{
+    return holds_config(folder) &&
+           (holds(folder, "model.safetensors") || holds(folder, "model.safetensors.index.json"));
+}
+
+static bool holds_any(const char *folder)
+{
+    return holds_model(folder) ||
+           (holds(folder, "adapter_config.json") && holds(folder, "adapter_model.safetensors"));
+}
+
+typedef bool snapshot_test(const char *folder);
+
+/* The revision's folder; NULL: there is none that passes the test. */
+static char *snapshot_find(const char *model, const char *revision, snapshot_test *suits)
 {
     char commit[REVISION_MAX + 1], below[REVISION_MAX + 16];
     if (gm_hub_is_commit(revision))
@@ -185,16 +204,15 @@ static char *snapshot_find(const char *model, const char *revision, bool weights
         ref_read(model, revision, commit);
     (void)snprintf(below, sizeof below, "snapshots/%s", commit);
     char *folder = gm_hub_is_file_name(commit) ? gm_path_join(model, below) : NULL;
-    if (folder != NULL && holds(folder, "config.json") &&
-        (!weights || holds(folder, "model.safetensors") ||
-         holds(folder, "model.safetensors.index.json")))
+    if (folder != NULL && suits(folder))
         return folder;
     gm_mem_free(folder);
     return NULL;
 }
 
 /* Some revision that is here, a branch or tag before a commit; "": none is. */
-static void revision_suggest(const char *model, char out[GM_HUB_REVISION_SIZE])
+static void revision_suggest(const char *model, snapshot_test *suits,
+                             char out[GM_HUB_REVISION_SIZE])
 {
     static const char *const patterns[] = {"refs/*", "snapshots/*"};
     struct gm_names found = {0};
@@ -208,7 +226,7 @@ static void revision_suggest(const char *model, char out[GM_HUB_REVISION_SIZE])
     for (size_t i = 0; i < found.count && out[0] == '\0'; i++) {
         const char *name = gm_path_name(found.names[i]);
         char *folder =
-            revision_check(name, NULL) == GM_OK ? snapshot_find(model, name, true) : NULL;
+            revision_check(name, NULL) == GM_OK ? snapshot_find(model, name, suits) : NULL;
         if (folder != NULL)
             (void)snprintf(out, GM_HUB_REVISION_SIZE, "%s", name);
         gm_mem_free(folder);
@@ -223,20 +241,21 @@ char *gm_hub_find_config(const char *text)
     if (gm_hub_model_read(text, NULL, &wanted, NULL) != GM_OK ||
         gm_hub_model_folder(wanted.name, &model, NULL) != GM_OK)
         return NULL;
-    char *folder = snapshot_find(model, wanted.revision, false);
+    char *folder = snapshot_find(model, wanted.revision, holds_config);
     gm_mem_free(model);
     return folder;
 }
 
-enum gm_status gm_hub_find(const char *text, char **folder, struct gm_error *err)
+static enum gm_status pulled_find(const char *text, snapshot_test *suits, char **folder,
+                                  struct gm_error *err)
 {
     struct gm_hub_model wanted;
     char *model, other[GM_HUB_REVISION_SIZE] = "";
     GM_TRY(gm_hub_model_read(text, NULL, &wanted, err));
     GM_TRY(gm_hub_model_folder(wanted.name, &model, err));
-    *folder = snapshot_find(model, wanted.revision, true);
+    *folder = snapshot_find(model, wanted.revision, suits);
     if (*folder == NULL)
-        revision_suggest(model, other);
+        revision_suggest(model, suits, other);
     gm_mem_free(model);
     if (*folder != NULL)
         return GM_OK;
@@ -253,4 +272,14 @@ enum gm_status gm_hub_find(const char *text, char **folder, struct gm_error *err
         (void)gm_error_set(err, GM_NOT_FOUND,
                            "%s is not on this machine: `gradmill pull %s` fetches it", text, text);
     return gm_error_because(err, GM_REASON_NOT_PULLED, GM_NOT_FOUND);
+}
+
+enum gm_status gm_hub_find(const char *text, char **folder, struct gm_error *err)
+{
+    return pulled_find(text, holds_model, folder, err);
+}
+
+enum gm_status gm_hub_find_any(const char *text, char **folder, struct gm_error *err)
+{
+    return pulled_find(text, holds_any, folder, err);
 }

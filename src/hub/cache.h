@@ -10,8 +10,6 @@
    first of them no '.'. */
 bool gm_hub_is_file_name(const char *text);
 
-/* Whether the revision is a commit's whole hash, and so no branch or tag. */
-bool gm_hub_is_commit(const char *revision);
 /* For a revision that was not found: the end of the message if it looks like an abbreviated commit
    hash, else "". */
 const char *gm_hub_short_commit_hint(const char *revision);

@@ -28,6 +28,9 @@ struct gm_hub_model {
 enum gm_status gm_hub_model_read(const char *text, const char *revision, struct gm_hub_model *out,
                                  struct gm_error *err) GM_MUST_USE;
 
+/* Whether the revision is a commit's whole hash, and so no branch or tag. */
+bool gm_hub_is_commit(const char *revision);
+
 /* That cache, whether it is there or not; on the heap, NULL when nothing says where. */
 char *gm_hub_cache_folder(void) GM_MUST_USE;
 
@@ -36,7 +39,9 @@ char *gm_hub_cache_folder(void) GM_MUST_USE;
    the text cannot be a name; GM_NOT_FOUND says which command fetches the model. No revision ever
    stands in for another. */
 enum gm_status gm_hub_find(const char *text, char **folder, struct gm_error *err) GM_MUST_USE;
-/* The same folder, even if it has no weights; NULL: there is none with a config.json. */
+/* The same for a model or an adapter. */
+enum gm_status gm_hub_find_any(const char *text, char **folder, struct gm_error *err) GM_MUST_USE;
+/* The folder of a model, even if it has no weights; NULL: there is none with a config.json. */
 char *gm_hub_find_config(const char *text) GM_MUST_USE;
 
 /* A Hub that a broker or a worker asks on a stranger's behalf: without a token, into a cache of its
@@ -64,12 +69,16 @@ struct gm_hub_watch {
     enum gm_status (*reuse)(void *ctx, uint64_t size_bytes, struct gm_error *err);
     /* Gets the path of config.json before any weights are fetched; a failure ends the pull. */
     enum gm_status (*config_check)(void *ctx, const char *path, struct gm_error *err);
+    /* The same for tokenizer.json, if there is one. */
+    enum gm_status (*tokenizer_check)(void *ctx, const char *path, struct gm_error *err);
+    /* The other files to fetch if there is a provenance.json; the list ends with NULL. */
+    const char *const *recorded_names;
     void *ctx;
 };
 
-/* Fetches what training needs of a model: configs, tokenizer, chat template and weights in
-   safetensors, each checked by its hash. What is there already is not fetched again; what a stopped
-   pull left is continued, and several pulls at once share the work. HF_ENDPOINT says
+/* Fetches what training needs of a model or an adapter: configs, tokenizer, chat template and
+   weights in safetensors, each checked by its hash. What is there already is not fetched again;
+   what a stopped pull left is continued, and several pulls at once share the work. HF_ENDPOINT says
    where from, and hub/login.h as whom. `folder` as above. */
 enum gm_status gm_hub_pull(const struct gm_hub_model *model, const struct gm_hub_watch *watch,
                            char **folder, struct gm_error *err) GM_MUST_USE;

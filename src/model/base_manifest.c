@@ -7,7 +7,7 @@
 
 #include "base/mem.h"
 #include "base/os/memory.h"
-#include "hub/cache.h"
+#include "hub/hub.h"
 #include "trust/blake3/blake3.h"
 #include "trust/cbor/schema.h"
 

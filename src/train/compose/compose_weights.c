@@ -6,7 +6,7 @@
 #include "base/mem.h"
 #include "base/os/path.h"
 #include "core/tensor_band.h"
-#include "hub/cache.h"
+#include "hub/hub.h"
 #include "kernels/num/random.h"
 #include "model/adapter_ends.h"
 #include "model/fingerprint.h"

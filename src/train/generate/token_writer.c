@@ -7,6 +7,7 @@
 #include "model/adapter.h"
 #include "model/programs/train_programs.h"
 #include "train/generate/late_merge.h"
+#include "train/result/result_job.h"
 
 enum { SEQ_MIN = 16, ROOM_MIN = 256, PIECE_MAX = 512 };
 enum { LOAD_PART = 1 << 20 }; /* weights that are read at a time: whole blocks of any type */
@@ -150,7 +151,7 @@ static uint32_t late_first(const struct gm_writer *writer, uint64_t memory_bytes
 static enum gm_status source_open(struct gm_writer *writer, const char *path, const char *base,
                                   uint32_t window, bool apart, struct gm_error *err)
 {
-    GM_TRY(gm_pretrained_open(path, base, &writer->source, err));
+    GM_TRY(gm_result_open(path, base, &writer->source, err));
     writer->model = writer->source.model;
     const struct gm_model *adapted = writer->source.adapted;
     const bool quantized = gm_model_is_quantized(writer->model);

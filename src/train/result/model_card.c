@@ -15,6 +15,7 @@ enum { CARD_MAX = 8 << 20, WORD_CHARS = 200, SEAL_CHARS = 96 };
 
 static const char readme[] = "README.md";
 static const char base_line[] = "- Base model: ";
+static const char revision_line[] = "- Revision of the base model: `";
 static const char merged_line[] =
     "This model is a LoRA adapter that Gradmill merged into its base model.";
 static const char training_heading[] = "\n## Training\n";
@@ -203,7 +204,7 @@ static void summary_put(struct card *card, const struct gm_provenance *record)
     if (card->base[0] != '\0')
         put(card, "%s%s`%s`\n", base_line, card->published ? "" : "the local folder ", card->base);
     if (card->revision[0] != '\0')
-        put(card, "- Revision of the base model: `%s`\n", card->revision);
+        put(card, "%s%s`\n", revision_line, card->revision);
     if (card->license[0] != '\0')
         put(card, "- License of the base model: `%s`\n",
             card->license_name[0] != '\0' ? card->license_name : card->license);
@@ -254,6 +255,16 @@ json_t *gm_model_card_job_read(const char *folder)
     json_t *job = at != NULL ? json_loads(at + strlen(fence), JSON_DISABLE_EOF_CHECK, NULL) : NULL;
     gm_mem_free(text);
     return job;
+}
+
+const char *gm_model_card_revision_read(const char *folder, char out[static GM_HUB_REVISION_SIZE])
+{
+    char *text = readme_read(folder);
+    const char *at = text != NULL ? strstr(text, revision_line) : NULL;
+    at = at != NULL ? at + strlen(revision_line) : "";
+    (void)snprintf(out, GM_HUB_REVISION_SIZE, "%.*s", (int)strcspn(at, "`"), at);
+    gm_mem_free(text);
+    return out;
 }
 
 static void job_put(struct card *card, const json_t *job)

@@ -4,6 +4,7 @@
 #ifndef GM_TRAIN_MODEL_CARD_H
 #define GM_TRAIN_MODEL_CARD_H
 
+#include "hub/hub.h"
 #include "train/result/provenance.h"
 
 /* Whether the folder has a card of ours, unedited: any, of a fine-tuned model, or of a merged one.
@@ -16,6 +17,8 @@ bool gm_model_card_says(const char *folder, enum gm_card_kind kind);
 char *gm_model_card_job(const struct gm_job *job) GM_MUST_USE;
 /* Returns the job file that the folder's card shows, or NULL. */
 json_t *gm_model_card_job_read(const char *folder) GM_MUST_USE;
+/* Returns `out`, with the revision of the base that the folder's card shows, or empty. */
+const char *gm_model_card_revision_read(const char *folder, char out[static GM_HUB_REVISION_SIZE]);
 
 /* The card of a run's result, whose config is in the folder. An adapter must still be there. */
 enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts *run,

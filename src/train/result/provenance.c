@@ -232,13 +232,12 @@ static enum gm_status rewards_add(json_t *inputs, const char *folder, struct gm_
 enum gm_status gm_provenance_make(const struct gm_run_facts *run, struct gm_provenance *out,
                                   struct gm_error *err)
 {
-    json_t *inputs = json_object_get(run->origin, "inputs");
     json_t *definition = json_pack(
         "{s:s, s:{s:O*, s:I, s:b, s:b}, s:{s:b}, s:o}", "buildType", build_type,
         "externalParameters", "job", json_object_get(run->origin, "job"), "step",
         (json_int_t)run->step, "merge", run->merge, "half", run->half, "internalParameters",
         "as_released", json_is_true(json_object_get(run->origin, "as_released")),
-        "resolvedDependencies", inputs != NULL ? json_copy(inputs) : json_array());
+        "resolvedDependencies", gm_origin_inputs(run->origin));
     json_t *root =
         json_pack("{s:s, s:[], s:s, s:{s:o, s:{s:{s:s, s:{s:s}}, s:o}}}", "_type", statement_type,
                   "subject", "predicateType", predicate_type, "predicate", "buildDefinition",

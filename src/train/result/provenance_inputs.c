@@ -173,8 +173,9 @@ enum gm_status gm_origin_make(const struct gm_job *job, const atomic_bool *cance
     source.text = job->doc->text;
     GM_TRY(gm_job_source_load(&source, &written, err));
     (void)json_object_del(written->root, "$schema");
-    json_t *origin = json_pack("{s:O, s:[], s:b}", "job", written->root, "inputs", "as_released",
-                               source.as_released);
+    json_t *origin = json_pack("{s:O, s:[], s:b, s:s*}", "job", written->root, "inputs",
+                               "as_released", source.as_released, "commit",
+                               job->base_pulled ? gm_path_last_part(job->base) : NULL);
     const enum gm_status status =
         origin == NULL || (job->objective == GM_OBJECTIVE_GRPO && !record_name(written->root))
             ? gm_error_no_memory(err)
@@ -207,6 +208,32 @@ static bool input_next(const json_t *list, const char *role, size_t *at, struct 
             return true;
     }
     return false;
+}
+
+/* Returns the annotations of the list's entry if that is a file of the base, or NULL. */
+static json_t *base_annotations(const json_t *list, size_t index)
+{
+    struct input input;
+    json_t *entry = json_array_get(list, index);
+    return input_read(entry, &input) && strcmp(input.role, gm_input_roles->name) == 0
+               ? json_object_get(entry, "annotations")
+               : NULL;
+}
+
+/* An origin keeps the commit apart, because the same files at another commit are the same job. */
+json_t *gm_origin_inputs(const json_t *origin)
+{
+    const json_t *inputs = json_object_get(origin, "inputs");
+    json_t *list = inputs != NULL ? json_deep_copy(inputs) : json_array();
+    for (size_t i = 0; i < json_array_size(list); i++)
+        (void)json_object_set(base_annotations(list, i), "commit",
+                              json_object_get(origin, "commit"));
+    return list;
+}
+
+const char *gm_inputs_base_commit(const json_t *list)
+{
+    return json_string_value(json_object_get(base_annotations(list, 0), "commit"));
 }
 
 bool gm_input_is_listed(const json_t *list, const char *role, uint64_t *size_bytes)

@@ -44,6 +44,8 @@ bool gm_input_is_listed(const json_t *list, const char *role, uint64_t *size_byt
    that `pattern` matches, or NULL. Only files of a recorded size are read. */
 const char *gm_input_find(const json_t *list, const char *role, const char *pattern,
                           const atomic_bool *cancelled);
+/* Returns the commit on the Hub that the base's files are annotated with, or NULL. */
+const char *gm_inputs_base_commit(const json_t *list);
 bool gm_inputs_are_valid(const json_t *list);
 /* GM_UNTRUSTED names the first file of the role in which the lists differ. */
 enum gm_status gm_inputs_compare(const json_t *recorded, const json_t *found,
@@ -51,9 +53,12 @@ enum gm_status gm_inputs_compare(const json_t *recorded, const json_t *found,
                                  struct gm_error *err) GM_MUST_USE;
 
 /* Makes a result's origin: an object with the "job" after --set and without private paths, its
-   "inputs" except for rewards, and the flag "as_released". The job's base must have been found.
-   A federated job has none, since its sites and their data are not to be published. */
+   "inputs" except for rewards, the flag "as_released", and the "commit" of a pulled base. The job's
+   base must have been found. A federated job has none, since its sites and their data are not to be
+   published. */
 enum gm_status gm_origin_make(const struct gm_job *job, const atomic_bool *cancelled, json_t **out,
                               struct gm_error *err) GM_MUST_USE;
+/* Returns a new list of the inputs as a record has them, or NULL. `origin` may be NULL. */
+json_t *gm_origin_inputs(const json_t *origin) GM_MUST_USE;
 
 #endif

@@ -9,6 +9,7 @@
 #include "train/result/provenance_files.h"
 #include "train/result/provenance_inputs.h"
 #include "train/result/result_files.h"
+#include "train/result/result_job.h"
 #include "train/result/result_modelfile.h"
 #include "train/result/result_sentencepiece.h"
 #include "train/result/result_weights.h"
@@ -243,7 +244,7 @@ enum gm_status gm_result_merge(const struct gm_merge_order *order, struct gm_res
             "%s has no %s; name the adapter's own folder, such as a checkpoint-N in it",
             order->adapter, gm_adapter_config_file);
     const char *base = gm_result_files_lack_tower(order->adapter) ? NULL : order->base;
-    GM_TRY(gm_pretrained_open(order->adapter, base, &model, err));
+    GM_TRY(gm_result_open(order->adapter, base, &model, err));
     notes->warnings = model.warnings;
     struct gm_provenance record = {.root = NULL};
     enum gm_status status = model_merge(&model, order, notes, err);
