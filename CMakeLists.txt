@@ -11,10 +11,14 @@ set(GM_SANITIZE "" CACHE STRING "sanitizers to build with: '', 'address,undefine
 
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_CURRENT_SOURCE_DIR}/cmake)
 include(gradmill)
-include(needs)
+if(WIN32)
+  include(windows/windows)
+else()
+  include(needs)
+endif()
 
-# ThreadSanitizer's tests bring a runner of their own.
-if(GM_TESTS STREQUAL "AUTO" AND NOT GM_SANITIZE MATCHES "thread" AND NOT GM_FUZZ)
+# ThreadSanitizer's and Windows' tests bring a runner of their own.
+if(GM_TESTS STREQUAL "AUTO" AND NOT WIN32 AND NOT GM_SANITIZE MATCHES "thread" AND NOT GM_FUZZ)
   pkg_check_modules(GM_CRITERION QUIET criterion)
   if(NOT GM_CRITERION_FOUND)
     message(STATUS "No Criterion (Debian: libcriterion-dev): the tests are left out")
@@ -43,10 +47,13 @@ endif()
 # In the order of the arrows: a folder may link only what stands above it.
 add_subdirectory(kernels)
 add_subdirectory(src)
-include(library)
-if(SKBUILD)
+if(WIN32)
+  add_subdirectory(packaging/windows)
+elseif(SKBUILD)
+  include(library)
   include(wheel)
 else()
+  include(library)
   include(install)
 endif()
 if(GM_PORTABLE)

@@ -26,3 +26,19 @@ function(gm_needs_check)
   endif()
 endfunction()
 gm_needs_check()
+
+pkg_check_modules(SODIUM REQUIRED IMPORTED_TARGET libsodium)
+pkg_check_modules(HWLOC REQUIRED IMPORTED_TARGET hwloc)
+pkg_check_modules(SQLITE REQUIRED IMPORTED_TARGET sqlite3)
+pkg_check_modules(CBOR REQUIRED IMPORTED_TARGET libcbor)
+pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
+pkg_check_modules(JANSSON REQUIRED IMPORTED_TARGET jansson>=2.13)
+if(JANSSON_VERSION VERSION_LESS 2.14)
+  set_property(TARGET PkgConfig::JANSSON APPEND PROPERTY INTERFACE_COMPILE_OPTIONS
+    "SHELL:-include ${PROJECT_SOURCE_DIR}/cmake/jansson_2_13.h")
+endif()
+
+# nng has no pkg-config file in Debian 12, and a different one in Debian 13, so it is found by its parts.
+find_library(NNG_LIBRARY nng REQUIRED)
+add_library(nng::nng UNKNOWN IMPORTED)
+set_target_properties(nng::nng PROPERTIES IMPORTED_LOCATION ${NNG_LIBRARY} INTERFACE_INCLUDE_DIRECTORIES ${NNG_INCLUDE})

@@ -6,6 +6,12 @@ if(GM_FUZZ)
   return()
 endif()
 
+# So is Windows, whose tests run under Wine.
+if(WIN32)
+  add_subdirectory(windows)
+  return()
+endif()
+
 # There are hundreds of test programs, and lld links each in a quarter of the time.
 include(CheckLinkerFlag)
 check_linker_flag(C -fuse-ld=lld GM_HAS_LLD)

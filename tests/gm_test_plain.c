@@ -1,16 +1,21 @@
-/* The runner behind gm_test.h under ThreadSanitizer: every test in a process of its own, so that a
-   crash or a reported race fails that test alone. The parent never starts a thread, which keeps
-   fork safe under the sanitizer.
+/* The runner behind gm_test.h under ThreadSanitizer and on Windows: every test in a process of its
+   own, so that a crash or a reported race fails that test alone. The parent never starts a thread,
+   which keeps fork safe under the sanitizer.
 
-   Arguments: --list; --filter SUITE/NAME, where either may be '*'. Exit code: 0, or 1 when a test
-   failed or none ran. */
+   Arguments: --list; --filter SUITE/NAME, where either may be '*'; --here SUITE/NAME, which runs
+   one test in this process. Exit code: 0, or 1 when a test failed or none ran. */
 #include "gm_test.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/wait.h>
 #include <unistd.h>
+
+#if defined(_WIN32)
+#include <process.h>
+#else
+#include <sys/wait.h>
+#endif
 
 enum { EXIT_SKIPPED = 77 };
 
@@ -61,9 +66,17 @@ void gm_test_skip(const char *file, int line, const char *format, ...)
     _exit(getenv("GM_SKIPS") == NULL ? EXIT_SKIPPED : EXIT_FAILURE);
 }
 
-static void test_run(const struct gm_test *test, struct tally *tally)
+/* Runs a test in another process, and returns its exit code, or 128 plus a signal's number. */
+#if defined(_WIN32)
+static int process_run(const struct gm_test *test)
 {
-    (void)fflush(NULL);
+    char name[512];
+    (void)snprintf(name, sizeof name, "%s/%s", test->suite, test->name);
+    return (int)_spawnl(_P_WAIT, _pgmptr, "test", "--here", name, NULL);
+}
+#else
+static int process_run(const struct gm_test *test)
+{
     pid_t child = fork();
     if (child < 0) {
         perror("fork");
@@ -76,20 +89,24 @@ static void test_run(const struct gm_test *test, struct tally *tally)
     int status = 0;
     while (waitpid(child, &status, 0) < 0)
         ;
-    const char *verdict = "FAILED";
-    if (WIFEXITED(status) && WEXITSTATUS(status) == EXIT_SUCCESS) {
+    return WIFSIGNALED(status) ? 128 + WTERMSIG(status) : WEXITSTATUS(status);
+}
+#endif
+
+static void test_run(const struct gm_test *test, struct tally *tally)
+{
+    (void)fflush(NULL);
+    const int code = process_run(test);
+    if (code == EXIT_SUCCESS) {
         tally->passed++;
-        verdict = "passed";
-    } else if (WIFEXITED(status) && WEXITSTATUS(status) == EXIT_SKIPPED) {
+        (void)printf("%s/%s passed\n", test->suite, test->name);
+    } else if (code == EXIT_SKIPPED) {
         tally->skipped++;
-        verdict = "skipped";
+        (void)printf("%s/%s skipped\n", test->suite, test->name);
     } else {
         tally->failed++;
+        (void)printf("%s/%s FAILED (exit code %d)\n", test->suite, test->name, code);
     }
-    if (WIFSIGNALED(status))
-        (void)printf("%s/%s %s (signal %d)\n", test->suite, test->name, verdict, WTERMSIG(status));
-    else
-        (void)printf("%s/%s %s\n", test->suite, test->name, verdict);
 }
 
 /* "suite/name" with '*' for either half; NULL takes every test. */
@@ -109,7 +126,8 @@ static int filter_takes(const char *filter, const struct gm_test *test)
 int main(int argc, char **argv)
 {
     int list = argc == 2 && strcmp(argv[1], "--list") == 0;
-    const char *filter = argc == 3 && strcmp(argv[1], "--filter") == 0 ? argv[2] : NULL;
+    int here = argc == 3 && strcmp(argv[1], "--here") == 0;
+    const char *filter = here || (argc == 3 && strcmp(argv[1], "--filter") == 0) ? argv[2] : NULL;
     if (argc != 1 && !list && filter == NULL) {
         (void)fprintf(stderr, "usage: %s [--list | --filter SUITE/NAME]\n", argv[0]);
         return 2;
@@ -118,7 +136,10 @@ int main(int argc, char **argv)
     for (const struct gm_test *test = test_first; test != NULL; test = test->next) {
         if (list)
             (void)printf("%s/%s\n", test->suite, test->name);
-        else if (filter_takes(filter, test))
+        else if (here && filter_takes(filter, test)) {
+            test->run();
+            return EXIT_SUCCESS;
+        } else if (filter_takes(filter, test))
             test_run(test, &tally);
     }
     if (list)

@@ -3,26 +3,41 @@
 #if defined(__x86_64__)
 #include <cpuid.h>
 
-/* Not every compiler's __builtin_cpu_supports knows it. Real CPUs with AVX2 have it, but an
-   emulated one may not. The answer is kept, since CPUID takes microseconds in a virtual machine. */
-static bool has_f16c(void)
+enum { ASKED = 1, AVX2 = 2, AVX2_DOT = 4, AVX512 = 8, AVX512_DOT = 16 };
+
+static bool has_all(unsigned bits, unsigned wanted)
 {
-    static _Atomic int known = -1;
-    unsigned a, b, c, d;
-    if (known < 0)
-        known = __get_cpuid(1, &a, &b, &c, &d) != 0 && (c & bit_F16C) != 0;
-    return known != 0;
+    return (bits & wanted) == wanted;
 }
 
-/* Likewise. */
-static bool has_avx_vnni(void)
+/* An instruction counts only if the system also saves its registers, which XGETBV tells. Some
+   toolchains' __builtin_cpu_supports finds nothing, and others lack F16C and AVX-VNNI. */
+static unsigned features_ask(void)
 {
-    enum { AVX_VNNI = 1 << 4 };
-    static _Atomic int known = -1;
-    unsigned a, b, c, d;
-    if (known < 0)
-        known = __get_cpuid_count(7, 1, &a, &b, &c, &d) != 0 && (a & AVX_VNNI) != 0;
-    return known != 0;
+    enum { SAVES_YMM = 0x06, SAVES_ZMM = 0xe6, AVX_VNNI = 1 << 4 };
+    unsigned a, b, c, d, saved;
+    if (!__get_cpuid(1, &a, &b, &c, &d) || !has_all(c, bit_OSXSAVE | bit_AVX | bit_FMA | bit_F16C))
+        return ASKED;
+    __asm__ volatile("xgetbv" : "=a"(saved), "=d"(d) : "c"(0));
+    if (!has_all(saved, SAVES_YMM) || !__get_cpuid_count(7, 0, &a, &b, &c, &d) ||
+        !has_all(b, bit_AVX2))
+        return ASKED;
+    unsigned features = ASKED | AVX2;
+    if (has_all(saved, SAVES_ZMM) &&
+        has_all(b, bit_AVX512F | bit_AVX512VL | bit_AVX512BW | bit_AVX512DQ))
+        features |= AVX512 | (has_all(c, bit_AVX512VNNI) ? AVX512_DOT : 0);
+    if (a >= 1 && __get_cpuid_count(7, 1, &a, &b, &c, &d) && has_all(a, AVX_VNNI))
+        features |= AVX2_DOT;
+    return features;
+}
+
+/* The answer is kept, since CPUID takes microseconds in a virtual machine. */
+static bool has(unsigned feature)
+{
+    static _Atomic unsigned features;
+    if (features == 0)
+        features = features_ask();
+    return has_all(features, feature);
 }
 #elif defined(__aarch64__)
 #include "base/os/machine.h"
@@ -34,7 +49,6 @@ const char *gm_cpu_level_name(enum gm_cpu_level level)
     return level < GM_CPU_LEVEL_COUNT ? names[level] : "?";
 }
 
-/* __builtin_cpu_supports reads CPUID and asks XGETBV whether the system saves the registers. */
 bool gm_cpu_level_available(enum gm_cpu_level level)
 {
     switch (level) {
@@ -42,11 +56,9 @@ bool gm_cpu_level_available(enum gm_cpu_level level)
         return true;
 #if defined(__x86_64__)
     case GM_CPU_AVX2:
-        return __builtin_cpu_supports("avx2") && __builtin_cpu_supports("fma") && has_f16c();
+        return has(AVX2);
     case GM_CPU_AVX512:
-        return __builtin_cpu_supports("avx512f") && __builtin_cpu_supports("avx512vl") &&
-               __builtin_cpu_supports("avx512bw") && __builtin_cpu_supports("avx512dq") &&
-               has_f16c();
+        return has(AVX512);
 #elif defined(__aarch64__)
     case GM_CPU_NEON:
         return true; /* part of the base architecture */
@@ -61,9 +73,9 @@ bool gm_cpu_has_dot(enum gm_cpu_level level)
     switch (level) {
 #if defined(__x86_64__)
     case GM_CPU_AVX2:
-        return has_avx_vnni();
+        return has(AVX2_DOT);
     case GM_CPU_AVX512:
-        return __builtin_cpu_supports("avx512vnni");
+        return has(AVX512_DOT);
 #elif defined(__aarch64__)
     case GM_CPU_NEON:
         return gm_machine_has_arm_dot();

@@ -5,8 +5,7 @@ gm_program(NAME gradmill
           billing/settle.c billing/terms.c
           buyer/amount.c buyer/budget.c buyer/cancel.c buyer/explain.c buyer/fetch.c buyer/offers.c
           buyer/broker_call.c buyer/recheck.c buyer/status.c buyer/submit.c buyer/watch.c
-          buyer/priority.c buyer/share.c buyer/sweep.c operator/quota_options.c
-          demo/demo.c demo/demo_stage.c
+          buyer/priority.c buyer/share.c buyer/sweep.c
           hardware/bench.c hardware/bench_print.c
           hardware/devices.c hardware/price.c hardware/price_table.c
           hardware/selftest.c hardware/selftest_bench.c
@@ -14,9 +13,8 @@ gm_program(NAME gradmill
           local/generate.c local/generate_file.c local/grad.c local/grad_write.c local/dry_run.c
           local/convert.c local/eval.c local/init.c local/merge.c
           local/pull.c local/train.c local/train_ssh.c local/stoppable.c
-          operator/broker.c operator/broker_backup.c operator/members.c operator/segment_options.c operator/simulate.c
-          operator/up.c
-          provider/control_client.c provider/data.c
+          operator/members.c
+          provider/control_client.c
           provider/pause.c provider/service.c provider/top.c
           provider/worker_folder.c hardware/price_broker.c
           provider/worker.c
@@ -24,5 +22,14 @@ gm_program(NAME gradmill
           verify/verify.c
           verify/verify_print.c
   DEPENDS gm_api gm_base gm_trust gm_tlog gm_hub gm_settlement gm_core gm_registry gm_hw gm_pricing gm_model gm_conformance gm_data
-          gm_job gm_wire gm_client gm_worker_server gm_broker_server gm_limits_server gm_proof gm_simulate gm_web gm_desktop gm_service)
+          gm_job gm_wire gm_client gm_worker_server gm_limits_server gm_proof gm_web gm_desktop gm_service)
 gm_include_root(gradmill cli PRIVATE)
+
+if(WIN32)
+  target_sources(gradmill PRIVATE linux_verbs.c)
+  add_dependencies(gradmill curl)
+else()
+  target_sources(gradmill PRIVATE demo/demo.c demo/demo_stage.c operator/broker.c operator/broker_backup.c
+    operator/quota_options.c operator/segment_options.c operator/simulate.c operator/up.c provider/data.c)
+  target_link_libraries(gradmill PRIVATE gm_broker_server gm_simulate)
+endif()

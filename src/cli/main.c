@@ -2,6 +2,7 @@
 #include <stdio.h>
 #include <string.h>
 
+#include "base/linux_only.h"
 #include "base/os/stop.h"
 #include "base/plain_text.h"
 #include "call/environment.h"
@@ -70,8 +71,11 @@ static void warning_print(void *ctx, const char *line)
 static int verb_run(const struct gm_verb *verb, int argc, char **argv)
 {
     struct gm_error err = {.status = GM_OK};
-    struct gm_args args;
-    enum gm_status status = gm_args_parse(&verb->text, argc - 2, argv + 2, &args, &err);
+    struct gm_args args = {.text = &verb->text};
+    /* A verb without work is one of cli/linux_verbs.c, whose options are not known here. */
+    enum gm_status status = verb->run == NULL && verb->at_broker == NULL
+                                ? gm_linux_require("this verb", &err)
+                                : gm_args_parse(&verb->text, argc - 2, argv + 2, &args, &err);
     args.program = argv[0];
     if (status == GM_OK && args.help) {
         gm_args_help(&verb->text, args.help_all, stdout);

@@ -1,4 +1,3 @@
-pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
 gm_library(NAME gm_data FOLDER data
   SOURCES batch_tasks.c batching.c
     csv.c csv_records.c dataset.c documents.c files.c gzip.c held_out.c import_arrays.c import_text.c import_tokens.c

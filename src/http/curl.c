@@ -5,6 +5,9 @@
 
 #include "base/os/library.h"
 
+#define LIBRARY_NAME   GM_LIBRARY_NAME("libcurl.so.4", "libcurl.dll")
+#define LIBRARY_REMEDY GM_LIBRARY_NAME("install curl", "unpack the whole zip")
+
 enum { CONNECT_S = 20, SILENCE_S = 30 };
 
 /* Before 7.84, two threads that make their first handles at once race to start the library. */
@@ -19,7 +22,7 @@ static void curl_start(const struct gm_curl *curl)
 
 enum gm_status gm_curl_load(struct gm_curl *curl, struct gm_error *err)
 {
-    static const char *const names[] = {"libcurl.so.4", "libcurl-gnutls.so.4", NULL};
+    static const char *const names[] = {LIBRARY_NAME, "libcurl-gnutls.so.4", NULL};
     const struct gm_library_entry entries[] = {
 #define GM_CURL(result, name, parameters) {#name, &curl->name},
 #include "http/curl.def"
@@ -27,7 +30,8 @@ enum gm_status gm_curl_load(struct gm_curl *curl, struct gm_error *err)
     };
     if (!gm_library_load(names, entries, sizeof entries / sizeof *entries))
         return gm_error_set(err, GM_UNAVAILABLE,
-                            "libcurl.so.4 was not found, and HTTP requests need it: install curl");
+                            LIBRARY_NAME
+                            " was not found, and HTTP requests need it: " LIBRARY_REMEDY);
     curl_start(curl);
     return GM_OK;
 }

@@ -1,4 +1,3 @@
-pkg_check_modules(HWLOC REQUIRED IMPORTED_TARGET hwloc)
 gm_library(NAME gm_hw FOLDER hw
   SOURCES busy.c conditions.c figure.c kernel_times.c lora.c memory.c place.c plot.c plot_room.c price.c rate.c report.c
     report_format.c report_read.c report_write.c sensors.c sensors_cpu.c sensors_drm.c sensors_fdinfo.c

@@ -73,7 +73,7 @@ struct nvml_sensors {
 static void *library_open(void)
 {
     static const char *const paths[] = {
-        "libnvidia-ml.so.1",
+        GM_LIBRARY_NAME("libnvidia-ml.so.1", "nvml.dll"),
         "/usr/lib/wsl/lib/libnvidia-ml.so.1", /* where Windows puts the drivers of its guests */
         "/usr/local/nvidia/lib64/libnvidia-ml.so.1",
     };

@@ -1,6 +1,3 @@
-pkg_check_modules(SODIUM REQUIRED IMPORTED_TARGET GLOBAL libsodium)
-pkg_check_modules(CBOR REQUIRED IMPORTED_TARGET libcbor)
-
 # One text, compiled once per instruction level. -O3: its plain loops over lanes must be unrolled.
 # AVX2 has just as many registers as the hash has words of state, so gcc orders instructions for few.
 set(lanes blake3/blake3_portable.c)

@@ -4,6 +4,7 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/linux_only.h"
 #include "base/mem.h"
 #include "base/os/library.h"
 #include "base/os/socket.h"
@@ -54,6 +55,7 @@ static enum gm_status library_load(struct gm_http *http, struct gm_error *err)
     };
     if (gm_library_load(names, entries, sizeof entries / sizeof *entries))
         return GM_OK;
+    GM_TRY(gm_linux_require("the status page", err));
     return gm_error_set(
         err, GM_UNAVAILABLE,
         "libmicrohttpd.so.12 was not found, and the status page needs it: install libmicrohttpd12");

@@ -1,7 +1,3 @@
-# nng has no pkg-config file in Debian 12 and a different one in Debian 13: found by its parts.
-find_path(NNG_INCLUDE nng/nng.h REQUIRED)
-find_library(NNG_LIBRARY nng REQUIRED)
-
 gm_library(NAME gm_wire FOLDER wire
   SOURCES address.c client.c frame.c handshake.c http_head.c lookup.c meter.c proxy.c server.c
           session_table.c standbys.c
@@ -9,5 +5,4 @@ gm_library(NAME gm_wire FOLDER wire
           transport_listener.c transport_nng.c transport_socket.c transport_tcp.c
           websocket.c websocket_upgrade.c
   DEPENDS gm_base gm_trust gm_http gm_message
-  PRIVATE ${NNG_LIBRARY})
-target_include_directories(gm_wire PRIVATE ${NNG_INCLUDE})
+  PRIVATE nng::nng)

@@ -1,4 +1,3 @@
-pkg_check_modules(SODIUM REQUIRED IMPORTED_TARGET libsodium)
 
 # The same text, compiled as differently as compilers allow: the bits must not notice.
 function(test_apply name)

@@ -1,5 +1,4 @@
 # Which levels exist is decided here, by architecture; which run, by feature bits at run time.
-pkg_check_modules(HWLOC REQUIRED IMPORTED_TARGET hwloc)
 
 set(GM_CPU_GEMM_SOURCES
   memory.c pool.c topology.c

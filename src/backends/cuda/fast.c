@@ -1,4 +1,5 @@
 #include "backends/cuda/fast.h"
+#include "backends/cuda/library.h"
 
 #include <stdio.h>
 
@@ -28,7 +29,7 @@ static enum gm_status fast_open(struct gm_cuda_device *device, struct gm_error *
     if (gm_cuda_lt_load(&fast->lt, &fast->handle, NULL) != GM_OK) {
         if (device->base.reason[0] == '\0') /* else it is said already, or worse is */
             snprintf(device->base.reason, sizeof device->base.reason,
-                     "%s on tensor cores: no libcublasLt.so.13, .12 or .11 starts, so it "
+                     "%s on tensor cores: no " GM_CUDA_LT_NAMES " starts, so it "
                      "multiplies as %s does",
                      gm_profile_name(GM_PROFILE_FAST), gm_profile_name(GM_PROFILE_EXACT));
         return GM_OK;

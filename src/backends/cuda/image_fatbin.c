@@ -1,17 +1,24 @@
 /* GM_CUDA_FATBIN is the path of the fatbin, GM_CUDA_TOOLKIT the version of what made it. */
 #include "backends/cuda/image.h"
 
-__asm__(".section .rodata\n"
+/* Windows' objects have another name for the section, and export nothing unasked. */
+#if defined(_WIN32)
+#define SECTION      ".section .rdata, \"dr\"\n"
+#define SYMBOL(name) ".globl " name "\n" name ":\n"
+#else
+#define SECTION      ".section .rodata\n"
+#define SYMBOL(name) ".globl " name "\n.hidden " name "\n" name ":\n"
+#endif
+
+/* clang-format off */
+__asm__(SECTION
         ".balign 64\n"
-        ".globl gm_cuda_fatbin_first\n"
-        ".hidden gm_cuda_fatbin_first\n"
-        "gm_cuda_fatbin_first:\n"
+        SYMBOL("gm_cuda_fatbin_first")
         ".incbin \"" GM_CUDA_FATBIN "\"\n"
-        ".globl gm_cuda_fatbin_last\n"
-        ".hidden gm_cuda_fatbin_last\n"
-        "gm_cuda_fatbin_last:\n"
+        SYMBOL("gm_cuda_fatbin_last")
         ".byte 0\n"
         ".text\n");
+/* clang-format on */
 
 extern const unsigned char gm_cuda_fatbin_first[];
 extern const unsigned char gm_cuda_fatbin_last[];

@@ -2,6 +2,12 @@
 #ifndef GM_CUDA_LIBRARY_H
 #define GM_CUDA_LIBRARY_H
 
+#include "base/os/library.h"
+
+/* The versions of cuBLASLt that are tried, for messages. */
+#define GM_CUDA_LT_NAMES                                                                           \
+    GM_LIBRARY_NAME("libcublasLt.so.13, .12 or .11", "cublasLt64_13.dll, _12 or _11")
+
 #include <stdbool.h>
 
 /* Opens the first of `names` (ended by NULL) that the loader finds by itself, or else in one of the

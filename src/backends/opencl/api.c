@@ -4,8 +4,10 @@
 
 #include "base/os/library.h"
 
+#define LOADER_NAME GM_LIBRARY_NAME("libOpenCL.so.1", "OpenCL.dll")
+
 const char *const gm_opencl_library_paths[] = {
-    "libOpenCL.so.1",
+    LOADER_NAME,
     "/usr/lib/x86_64-linux-gnu/libOpenCL.so.1",
     "/usr/lib/aarch64-linux-gnu/libOpenCL.so.1",
     "/usr/lib64/libOpenCL.so.1",
@@ -29,7 +31,7 @@ enum gm_status gm_opencl_api_load(const char *const *paths, struct gm_opencl_api
 {
     void *library = library_open(paths);
     if (library == NULL)
-        return gm_error_set(err, GM_NOT_FOUND, "no libOpenCL.so.1 was found");
+        return gm_error_set(err, GM_NOT_FOUND, "no " LOADER_NAME " was found");
     const char *missing = NULL;
 #define GM_CL(result, name, parameters)                                                            \
     if (!gm_library_entry_find(library, #name, &api->name))                                        \

@@ -10,7 +10,7 @@ enum { ROW_MAJOR = 101, AS_IT_IS = 111, TRANSPOSED = 112 };
 void gm_opencl_blast_load(struct gm_opencl_blast *blast)
 {
     *blast = (struct gm_opencl_blast){0};
-    void *library = gm_library_open("libclblast.so.1");
+    void *library = gm_library_open(GM_LIBRARY_NAME("libclblast.so.1", "clblast.dll"));
     if (library == NULL)
         return;
     if (!gm_library_entry_find(library, "CLBlastSgemm", &blast->gemm) ||

@@ -6,6 +6,13 @@
 #include <stdbool.h>
 #include <stddef.h>
 
+/* Chooses a library's name on this system. */
+#if defined(_WIN32)
+#define GM_LIBRARY_NAME(on_linux, on_windows) on_windows
+#else
+#define GM_LIBRARY_NAME(on_linux, on_windows) on_linux
+#endif
+
 struct gm_library_entry {
     const char *name;
     void *function; /* a pointer to a pointer to a function, which is set */

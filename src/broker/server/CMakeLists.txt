@@ -1,5 +1,3 @@
-pkg_check_modules(SQLITE REQUIRED IMPORTED_TARGET sqlite3)
-
 gm_library(NAME gm_broker_server FOLDER broker/server
   SOURCES checker.c checker_segment.c clock_thread.c open.c outage.c pages.c queue.c runner.c status_reads.c
           backup/backup.c backup/check.c backup/dry_run.c backup/file_names.c backup/link_tree.c backup/snapshot.c

@@ -7,10 +7,12 @@
 #include "backends/cuda/library.h"
 #include "base/os/library.h"
 
-static const char *const DRIVER_NAMES[] = {"libcuda.so.1", NULL};
-static const char *const LT_NAMES[] = {"libcublasLt.so.13", "libcublasLt.so.12",
-                                       "libcublasLt.so.11"};
-static const char *const NVML_NAMES[] = {"libnvidia-ml.so.1", NULL};
+#define DRIVER_NAME      GM_LIBRARY_NAME("libcuda.so.1", "nvcuda.dll")
+#define LT_NAME(version) GM_LIBRARY_NAME("libcublasLt.so." version, "cublasLt64_" version ".dll")
+
+static const char *const DRIVER_NAMES[] = {DRIVER_NAME, NULL};
+static const char *const LT_NAMES[] = {LT_NAME("13"), LT_NAME("12"), LT_NAME("11")};
+static const char *const NVML_NAMES[] = {GM_LIBRARY_NAME("libnvidia-ml.so.1", "nvml.dll"), NULL};
 
 /* ---- the driver ---- */
 
@@ -40,7 +42,7 @@ static enum gm_status check_version(void *library, const char *missing, struct g
     int version = 0;
     if (!gm_library_entry_find(library, "cuDriverGetVersion", &get_version) ||
         get_version(&version) != GM_CUDA_SUCCESS)
-        return gm_error_set(err, GM_UNAVAILABLE, "cuda: libcuda.so.1 does not tell its version");
+        return gm_error_set(err, GM_UNAVAILABLE, "cuda: " DRIVER_NAME " does not tell its version");
     if (version < GM_CUDA_VERSION_MIN)
         return gm_error_set(err, GM_UNSUPPORTED,
                             "cuda: the driver serves CUDA %d.%d, expected %d.%d or later "
@@ -57,7 +59,7 @@ enum gm_status gm_cuda_driver_load(struct gm_cuda_driver *driver, struct gm_erro
 {
     void *library = gm_cuda_library_open(DRIVER_NAMES);
     if (library == NULL)
-        return gm_error_set(err, GM_NOT_FOUND, "cuda: no libcuda.so.1 was found");
+        return gm_error_set(err, GM_NOT_FOUND, "cuda: no " DRIVER_NAME " was found");
     enum gm_status status = check_version(library, driver_entries(library, driver), err);
     gm_library_close(library);
     if (status != GM_OK)
@@ -95,7 +97,7 @@ enum gm_status gm_cuda_lt_load(struct gm_cuda_lt *lt, struct cublasLtContext **h
             return GM_OK;
     }
     *handle = NULL;
-    return gm_error_set(err, GM_NOT_FOUND, "cuda: no libcublasLt.so.13, .12 or .11 starts");
+    return gm_error_set(err, GM_NOT_FOUND, "cuda: no " GM_CUDA_LT_NAMES " starts");
 }
 
 /* ---- NVML ---- */

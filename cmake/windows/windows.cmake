@@ -1,0 +1,33 @@
+# What a build for Windows changes about the rules of gradmill.cmake. See docs/adr/WINADR.md.
+
+# A zip has no debugger to read line tables. "Check" is for .ci/run, which wants only the errors and one short job.
+set(CMAKE_C_FLAGS_RELEASE "-O2")
+set(CMAKE_C_FLAGS_CHECK "-O0")
+add_compile_options(-ffile-prefix-map=${PROJECT_SOURCE_DIR}/= -ffile-prefix-map=${GM_WINDOWS_TOOLS}/=)
+add_compile_definitions(_WIN32_WINNT=0x0A00)
+foreach(step CREATE APPEND)
+  string(REPLACE "<CMAKE_AR>" "<CMAKE_AR> ar" CMAKE_C_ARCHIVE_${step} "${CMAKE_C_ARCHIVE_${step}}")
+endforeach()
+
+# ccache would take the script's date for the compiler's identity.
+if(CMAKE_C_COMPILER_LAUNCHER)
+  file(MD5 ${CMAKE_C_COMPILER} script)
+  set(CMAKE_C_COMPILER_LAUNCHER env CCACHE_COMPILERCHECK=string:${CMAKE_C_COMPILER_VERSION}-${script}
+    ${CMAKE_C_COMPILER_LAUNCHER})
+  set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_C_COMPILER_LAUNCHER})
+endif()
+
+# The linker imports only the DLLs that a program calls.
+set(CMAKE_C_STANDARD_LIBRARIES "-lws2_32 -lmswsock -liphlpapi -ladvapi32 -lbcrypt -lshell32 -lole32 -loleaut32 -luuid \
+-luser32 -lgdi32 -luserenv -lpsapi -lntdll -lpowrprof -lsetupapi -lwtsapi32")
+# Threads inherit this size, which is Linux's. Windows' own is 1 MB.
+add_link_options(LINKER:--stack,8388608)
+
+target_compile_definitions(gm_options INTERFACE WIN32_LEAN_AND_MEAN NOMINMAX UNICODE _UNICODE)
+
+# Every program gets the manifest and the version.
+set(GM_WINDOWS_RESOURCES ${PROJECT_BINARY_DIR}/gradmill.rc)
+configure_file(${PROJECT_SOURCE_DIR}/packaging/windows/gradmill.rc.in ${GM_WINDOWS_RESOURCES} @ONLY)
+configure_file(${PROJECT_SOURCE_DIR}/packaging/windows/gradmill.manifest gradmill.manifest COPYONLY)
+
+add_subdirectory(${CMAKE_CURRENT_LIST_DIR}/libraries libraries)

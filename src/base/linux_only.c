@@ -1,0 +1,17 @@
+#include "base/linux_only.h"
+
+#include <string.h>
+
+#include "base/os/machine.h"
+
+enum gm_status gm_linux_require(const char *what, struct gm_error *err)
+{
+    struct gm_machine_names names;
+    gm_machine_names_read(&names);
+    if (strcmp(names.system, "Windows") != 0)
+        return GM_OK;
+    return gm_error_set(err, GM_UNAVAILABLE,
+                        "%s is not available on Windows; use Gradmill for Linux under WSL2 "
+                        "(docs/guides/windows.md)",
+                        what);
+}

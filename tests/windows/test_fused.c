@@ -1,0 +1,78 @@
+/* The C library's fused multiply-add gives the bits of the instruction. */
+#include <math.h>
+#include <stdint.h>
+#include <string.h>
+
+#include "base/cpu.h"
+#include "gm_test.h"
+
+enum { ROUNDS = 2000000 };
+
+static float (*volatile library_fmaf)(float, float, float) = fmaf;
+static double (*volatile library_fma)(double, double, double) = fma;
+
+__attribute__((target("fma"))) static float machine_fmaf(float a, float b, float c)
+{
+    return __builtin_fmaf(a, b, c);
+}
+
+__attribute__((target("fma"))) static double machine_fma(double a, double b, double c)
+{
+    return __builtin_fma(a, b, c);
+}
+
+static uint64_t draw(uint64_t *state)
+{
+    *state = *state * 6364136223846793005u + 1442695040888963407u;
+    return *state >> 32;
+}
+
+/* Few set bits make ties common, which random significands would hardly ever meet. */
+static double number_draw(uint64_t *state, int digits, int exponent)
+{
+    double significand = 1;
+    for (uint64_t terms = draw(state) % 4; terms > 0; terms--)
+        significand += ldexp(draw(state) % 2 ? 1 : -1, -(int)(draw(state) % (uint64_t)digits));
+    return ldexp(draw(state) % 2 ? significand : -significand, exponent);
+}
+
+static bool same(double a, double b)
+{
+    return memcmp(&a, &b, sizeof a) == 0 || (isnan(a) && isnan(b));
+}
+
+Test(fused, a_subnormal_result_is_rounded_once)
+{
+    /* The product is just below half of the smallest step, and is lost in a sum of doubles. */
+    const float c = 0x1p-127f + 0x1p-149f;
+    cr_assert(library_fmaf(0x1.000002p-75f, 0x1.fffffcp-76f, c) == c);
+}
+
+Test(fused, floats_of_every_size_give_the_bits_of_the_instruction)
+{
+    if (!gm_cpu_level_available(GM_CPU_AVX2))
+        cr_skip_test("this CPU has no fused multiply-add");
+    uint64_t state = 1;
+    for (int i = 0; i < ROUNDS; i++) {
+        const int size = (int)(draw(&state) % 290) - 160;
+        const float a = (float)number_draw(&state, 24, size / 2);
+        const float b = (float)number_draw(&state, 24, size - size / 2);
+        const float c = (float)number_draw(&state, 24, size + (int)(draw(&state) % 100) - 50);
+        cr_assert(same(library_fmaf(a, b, c), machine_fmaf(a, b, c)), "%a * %a + %a", a, b, c);
+    }
+}
+
+/* merge_lora sums products of floats in doubles. */
+Test(fused, doubles_in_the_range_of_such_products_do_too)
+{
+    if (!gm_cpu_level_available(GM_CPU_AVX2))
+        cr_skip_test("this CPU has no fused multiply-add");
+    uint64_t state = 1;
+    for (int i = 0; i < ROUNDS; i++) {
+        const int size = (int)(draw(&state) % 560) - 300;
+        const double a = number_draw(&state, 53, size / 2);
+        const double b = number_draw(&state, 53, size - size / 2);
+        const double c = number_draw(&state, 53, size + (int)(draw(&state) % 240) - 120);
+        cr_assert(same(library_fma(a, b, c), machine_fma(a, b, c)), "%a * %a + %a", a, b, c);
+    }
+}
