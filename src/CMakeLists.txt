@@ -4,7 +4,7 @@ foreach(layer base trust web tlog http hub s3 text settlement core backend backe
         pricing message wire executor drill transfer source federated train segment/engine client limits worker broker simulate
         call device inference train/run weights eval buyer sweep diagnostics verify/token verify billing pool/ssh pool init
         desktop service provider api cli)
-  if(NOT (WIN32 AND layer MATCHES "^(broker|simulate)$")) # A broker runs only on Linux.
+  if(NOT (WIN32 AND layer MATCHES "^(broker|simulate|pool/ssh)$")) # A broker runs only on Linux.
     add_subdirectory(${layer})
   endif()
 endforeach()

@@ -1,8 +1,6 @@
 # What a build for Windows changes about the rules of gradmill.cmake. See docs/adr/WINADR.md.
 
-# A zip has no debugger to read line tables. "Check" is for .ci/run, which wants only the errors and one short job.
-set(CMAKE_C_FLAGS_RELEASE "-O2")
-set(CMAKE_C_FLAGS_CHECK "-O0")
+set(CMAKE_C_FLAGS_RELEASE "-O2") # Nothing in the zip would read line tables.
 add_compile_options(-ffile-prefix-map=${PROJECT_SOURCE_DIR}/= -ffile-prefix-map=${GM_WINDOWS_TOOLS}/=)
 add_compile_definitions(_WIN32_WINNT=0x0A00)
 foreach(step CREATE APPEND)

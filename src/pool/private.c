@@ -2,7 +2,6 @@
 
 #include <string.h>
 
-#include "base/linux_only.h"
 #include "base/scratch.h"
 #include "base/text.h"
 #include "buyer/calls.h"
@@ -22,7 +21,6 @@ static struct gm_log log_of(struct gm_call *call)
 enum gm_status gm_hosts_survey(struct gm_call *call, struct gm_host_devices *out, size_t *count,
                                struct gm_error *err)
 {
-    GM_TRY(gm_linux_require("--ssh", err));
     const struct gm_log log = log_of(call);
     struct gm_hosts_config config = {.log = &log, .stop = call->cancelled};
     struct gm_hosts *hosts;

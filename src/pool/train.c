@@ -5,7 +5,6 @@
 #include <string.h>
 
 #include "base/file.h"
-#include "base/linux_only.h"
 #include "base/mem.h"
 #include "base/scratch.h"
 #include "base/text.h"
@@ -472,7 +471,6 @@ static enum gm_status run_do(struct run *run, struct gm_error *err)
 
 enum gm_status gm_train_over_ssh(struct gm_call *call, const char *job_path, struct gm_error *err)
 {
-    GM_TRY(gm_linux_require("--ssh", err));
     struct run *run = gm_mem_new(1, sizeof *run);
     if (run == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");

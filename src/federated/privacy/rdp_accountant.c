@@ -1,6 +1,7 @@
 #include "federated/privacy/rdp_accountant.h"
 
 #include <math.h>
+#include <pthread.h>
 
 /* That more people are drawn than there is room for, in one step. */
 static const double LOST_MAX = 1e-18;
@@ -14,8 +15,12 @@ static double log_add(double a, double b)
 
 static double log_factorial(int n)
 {
-    int sign; /* lgamma leaves it where every thread would write */
-    return lgamma_r(n + 1.0, &sign);
+    /* lgamma writes its sign to a global variable, and Windows has no lgamma_r. */
+    static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+    (void)pthread_mutex_lock(&lock);
+    const double result = lgamma(n + 1.0);
+    (void)pthread_mutex_unlock(&lock);
+    return result;
 }
 
 static double log_choose(int n, int k)

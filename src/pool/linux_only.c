@@ -1,0 +1,58 @@
+/* On Windows, this takes the place of everything here that starts a broker or logs in to a host. */
+#include "base/linux_only.h"
+
+#include "pool/folder.h"
+#include "pool/pool.h"
+#include "pool/private.h"
+#include "pool/train.h"
+
+enum gm_status gm_train_over_ssh(struct gm_call *call, const char *job_path, struct gm_error *err)
+{
+    (void)call, (void)job_path;
+    return gm_linux_require("--ssh", err);
+}
+
+enum gm_status gm_hosts_survey(struct gm_call *call, struct gm_host_devices *out, size_t *count,
+                               struct gm_error *err)
+{
+    (void)call, (void)out;
+    *count = 0;
+    return gm_linux_require("--ssh", err);
+}
+
+bool gm_pool_address_find(const struct gm_key_public *broker, char out[static GM_ADDRESSES_CHARS])
+{
+    (void)broker, (void)out;
+    return false;
+}
+
+/* No folder is a pool's here, so nobody calls the functions that follow. */
+bool gm_pool_folder_is(const char *folder)
+{
+    (void)folder;
+    return false;
+}
+
+gradmill_status gm_pool_folder_status(gradmill_context *context, const char *folder)
+{
+    (void)context, (void)folder;
+    return GRADMILL_UNAVAILABLE;
+}
+
+gradmill_status gm_pool_folder_cancel(gradmill_context *context, const char *folder)
+{
+    return gm_pool_folder_status(context, folder);
+}
+
+gradmill_status gm_pool_folder_verify(gradmill_context *context, const char *folder,
+                                      gradmill_options options)
+{
+    (void)options;
+    return gm_pool_folder_status(context, folder);
+}
+
+gradmill_status gm_pool_folder_fetch(gradmill_context *context, const char *folder,
+                                     gradmill_options options)
+{
+    return gm_pool_folder_verify(context, folder, options);
+}
