@@ -130,6 +130,9 @@ gradmill_status gradmill_init(gradmill_context *context, gradmill_broker *broker
 /* Trains the job of a job file, into the folder of the option "out". */
 gradmill_status gradmill_train(gradmill_context *context, const char *job_file,
                                gradmill_options options);
+/* Writes the loss and the gradients of one batch of a job, into the file of the option "out". */
+gradmill_status gradmill_grad(gradmill_context *context, const char *job_file,
+                              gradmill_options options);
 /* Compares a model, named as for gradmill_model_open, with its base on the files of `data`. If the
    context has a reward function, that judges the greedy answers of both. */
 gradmill_status gradmill_eval(gradmill_context *context, const char *model, const char *data,

@@ -6,6 +6,7 @@
 #include "init/calls.h"
 #include "sweep/local.h"
 #include "train/run/dry_run.h"
+#include "train/run/grad.h"
 #include "train/run/train.h"
 
 static enum gm_status train_run(struct gm_call *call, void *ctx, struct gm_error *err)
@@ -26,6 +27,12 @@ gradmill_status gradmill_train(gradmill_context *context, const char *job_file,
                                gradmill_options options)
 {
     return gm_call_run(context, "train", gm_train_options, options, train_run, (void *)&job_file);
+}
+
+gradmill_status gradmill_grad(gradmill_context *context, const char *job_file,
+                              gradmill_options options)
+{
+    return gm_call_run(context, "grad", gm_grad_options, options, gm_grad_run, (void *)&job_file);
 }
 
 const struct gm_option gm_init_options[] = {GM_INIT_OPTIONS, {NULL, NULL, NULL, NULL}};

@@ -8,6 +8,7 @@
 #include "client/weights_file.h"
 #include "job/diloco.h"
 #include "model/adapter.h"
+#include "model/families/exported.h"
 #include "source/market_source.h"
 #include "train/result/file_hash.h"
 #include "train/result/result_files.h"
@@ -19,6 +20,7 @@ struct fetch {
     struct gm_recipe recipe;
     struct gm_program *gradient; /* its first inputs are the parameters, with names and shapes */
     struct gm_state_view state;
+    bool exported; /* Its config, once that has been fetched, is a graph. */
 };
 
 static enum gm_status blob_get(struct fetch *fetch, const struct gm_hash *root, size_t bytes_max,
@@ -141,6 +143,10 @@ static enum gm_status config_write(struct fetch *fetch, const char *dir, struct 
     if (gm_hash_equal(&fetch->recipe.config, &none))
         return GM_OK;
     GM_TRY(blob_get(fetch, &fetch->recipe.config, CONFIG_BYTES_MAX, &text, err));
+    struct gm_json *config; /* A graph is never too large for this. */
+    fetch->exported = gm_json_parse("config", gm_buf_view(&text), &config, NULL) == GM_OK &&
+                      gm_exported_is_config(config->root);
+    gm_json_free(config);
     enum gm_status status;
     uint32_t retries = 0;
     do
@@ -150,11 +156,12 @@ static enum gm_status config_write(struct fetch *fetch, const char *dir, struct 
     return status;
 }
 
-/* A whole model may have frozen tensors, too: the reference model of DPO. */
+/* A whole model may have frozen tensors, too: the reference model of DPO. An exported model
+   is written as a whole one, even if PEFT has named its tensors. */
 static bool is_adapter(const struct fetch *fetch)
 {
     static const char peft[] = "base_model.model.";
-    return fetch->recipe.frozen_count > 0 &&
+    return fetch->recipe.frozen_count > 0 && !fetch->exported &&
            strncmp(fetch->gradient->inputs[0].name, peft, strlen(peft)) == 0;
 }
 
@@ -177,14 +184,13 @@ static enum gm_status files_write(struct fetch *fetch, const char *dir, struct g
 {
     const struct gm_weights_list weights = {fetch->recipe.param_count, fetch->gradient->inputs,
                                             fetch->state.roots};
+    GM_TRY(gm_dir_make(dir, 0755, err));
+    GM_TRY(config_write(fetch, dir, err));
     char *model =
         gm_path_join(dir, is_adapter(fetch) ? gm_adapter_weights_file : "model.safetensors");
-    enum gm_status status = model != NULL ? gm_dir_make(dir, 0755, err)
-                                          : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    if (status == GM_OK)
-        status = config_write(fetch, dir, err);
-    if (status == GM_OK)
-        status = gm_weights_file_fetch(fetch->market, weights, model, err);
+    enum gm_status status = model != NULL
+                                ? gm_weights_file_fetch(fetch->market, weights, model, err)
+                                : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     if (status == GM_OK && !is_adapter(fetch))
         status = adapter_set_aside(dir, err);
     if (status == GM_OK)

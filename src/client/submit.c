@@ -16,6 +16,7 @@
 #include "job/best.h"
 #include "job/diloco.h"
 #include "job/evaluation.h"
+#include "model/families/exported.h"
 #include "train/compose/compose_words.h"
 #include "trust/blake3/blake3.h"
 
@@ -511,6 +512,11 @@ static enum gm_status job_use(struct gm_market *market, const struct gm_job_sour
         if (market->tell != NULL)
             (composed.recipe.fed == GM_FED_PROMPTS ? gm_composed_warn : gm_composed_tell_marked)(
                 &composed, market->tell, market->tell_ctx);
+        if (market->tell != NULL && gm_exported_of(composed.model) != NULL)
+            market->tell(market->tell_ctx, GM_WARNING
+                         "audits of an exported model are incomplete, because they skip operations "
+                         "that are too expensive to check; for workers that you do not trust, set "
+                         "\"verify\": {\"replicate\": 1}");
         status = use(ctx, &composed, err);
         gm_composed_fini(&composed);
     }

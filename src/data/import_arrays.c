@@ -1,17 +1,20 @@
 /* Arrays from .npy files. Elements become those of the data set: f32, u8 or u32. */
+#include "data/import_arrays.h"
+
 #include <inttypes.h>
 #include <string.h>
 
 #include "base/mem.h"
-#include "data/dataset.h"
 #include "data/files.h"
 #include "data/npy.h"
+
+enum { IGNORE_INDEX = -100 }; /* PyTorch's mark of a label that is left out */
 
 struct array {
     struct gm_source_file file;
     struct gm_npy npy;
     struct gm_tensor_desc desc; /* in the data set */
-    uint64_t limit;             /* classes are below it; 0: no classes */
+    const struct gm_array_needs *needs;
 };
 
 static enum gm_status array_open(struct array *array, const char *path, struct gm_error *err)
@@ -44,25 +47,19 @@ static bool is_real(enum gm_npy_type type)
     return type == GM_NPY_F32 || type == GM_NPY_F64;
 }
 
-/* Classes: any whole numbers, kept as u32. Inputs and targets: f32, or u8 as it is for inputs. */
-static enum gm_status dtype_choose(struct array *array, bool classes, bool input,
-                                   struct gm_error *err)
+/* Any whole numbers may stand for u32, and f64 for f32. */
+static enum gm_status dtype_choose(struct array *array, struct gm_error *err)
 {
-    enum gm_npy_type type = array->npy.type;
-    enum gm_dtype dtype = GM_DTYPE_F32;
-    bool fits = is_real(type);
-    if (classes) {
-        fits = !is_real(type);
-        dtype = GM_DTYPE_U32;
-    } else if (input && type == GM_NPY_U8) {
-        fits = true;
-        dtype = GM_DTYPE_U8;
-    }
-    if (!fits)
+    const enum gm_npy_type type = array->npy.type;
+    const bool takes_bytes = array->needs->takes_bytes;
+    const enum gm_dtype dtype =
+        takes_bytes && type == GM_NPY_U8 ? GM_DTYPE_U8 : array->needs->desc.dtype;
+    if (dtype == GM_DTYPE_U8 ? type != GM_NPY_U8 : is_real(type) != (dtype == GM_DTYPE_F32))
         return gm_error_set(err, GM_INVALID, "%s: expected %s", array->file.path,
-                            classes ? "class numbers (u8, u16, i32, i64 or u32)"
-                            : input ? "f32, f64 or u8 elements"
-                                    : "f32 or f64 elements");
+                            dtype == GM_DTYPE_U32  ? "class numbers (u8, u16, i32, i64 or u32)"
+                            : dtype == GM_DTYPE_U8 ? "u8 elements"
+                            : takes_bytes          ? "f32, f64 or u8 elements"
+                                                   : "f32 or f64 elements");
     array->desc = gm_tensor_desc_make(dtype, array->npy.rank, array->npy.dims);
     if (!gm_tensor_desc_valid(&array->desc) || array->npy.count == 0)
         return gm_error_set(err, GM_INVALID, "%s: is empty, or larger than 2^48 bytes",
@@ -98,17 +95,34 @@ static int64_t whole_load(enum gm_npy_type type, const uint8_t *at)
     return type == GM_NPY_I32 ? (int32_t)gm_load_u32(at) : (int64_t)gm_load_u64(at);
 }
 
+static enum gm_status class_refuse(const struct array *array, const struct gm_array_span *span,
+                                   uint64_t element, int64_t value, struct gm_error *err)
+{
+    if (span->field != NULL)
+        return gm_error_set(err, GM_INVALID,
+                            "%s: sample %" PRIu64 " has %" PRId64 " in \"%.100s\", where the model "
+                            "takes 0 to %" PRIu64,
+                            array->file.path, element / array->desc.dims[1], value, span->field,
+                            span->limit - 1);
+    return gm_error_set(err, GM_INVALID,
+                        "%s: element %" PRIu64 " is %" PRId64 ", the model has the classes "
+                        "0 to %" PRIu64,
+                        array->file.path, element, value, span->limit - 1);
+}
+
 static enum gm_status classes_convert(const struct array *array, const uint8_t *raw, uint64_t first,
                                       uint64_t count, uint32_t *out, struct gm_error *err)
 {
+    const uint64_t width = array->npy.count / array->desc.dims[0];
     for (uint64_t i = 0; i < count; i++) {
-        int64_t value = whole_load(array->npy.type, raw + i * array->npy.element_bytes);
-        if (value < 0 || (uint64_t)value >= array->limit)
-            return gm_error_set(err, GM_INVALID,
-                                "%s: element %" PRIu64 " is %" PRId64 ", the model has the classes "
-                                "0 to %" PRIu64,
-                                array->file.path, first + i, value, array->limit - 1);
-        out[i] = (uint32_t)value;
+        const int64_t value = whole_load(array->npy.type, raw + i * array->npy.element_bytes);
+        const struct gm_array_span *span = array->needs->spans;
+        while (span->end <= (first + i) % width)
+            span++;
+        const bool omitted = span->may_omit && (value == UINT32_MAX || value == IGNORE_INDEX);
+        if (!omitted && (value < 0 || (uint64_t)value >= span->limit))
+            return class_refuse(array, span, first + i, value, err);
+        out[i] = omitted ? UINT32_MAX : (uint32_t)value;
     }
     return GM_OK;
 }
@@ -173,30 +187,29 @@ static enum gm_status array_store(struct gm_blob_store *store, struct array *arr
 }
 
 static enum gm_status array_import(struct gm_blob_store *store, const char *path,
-                                   const struct gm_tensor_desc *needed, bool input, uint64_t vocab,
-                                   struct gm_dataset_field *out, struct gm_error *err)
+                                   const struct gm_array_needs *needs, struct gm_dataset_field *out,
+                                   struct gm_error *err)
 {
-    const bool classes = needed->dtype == GM_DTYPE_U32;
-    struct array array = {.limit = classes ? vocab : 0};
+    struct array array = {.needs = needs};
     GM_TRY(array_open(&array, path, err));
-    enum gm_status status = dtype_choose(&array, classes, input, err);
+    enum gm_status status = dtype_choose(&array, err);
     if (status == GM_OK)
-        status = shape_check(&array, needed, err);
+        status = shape_check(&array, &needs->desc, err);
     if (status == GM_OK)
         status = array_store(store, &array, out, err);
     gm_source_file_close(&array.file);
     return status;
 }
 
-enum gm_status gm_dataset_import_arrays(struct gm_blob_store *store, const char *x_path,
-                                        const char *y_path, const struct gm_dataset_needs *needs,
+enum gm_status gm_dataset_import_fields(struct gm_blob_store *store, const char *x_path,
+                                        const char *y_path,
+                                        const struct gm_array_needs needs[static 2],
                                         struct gm_dataset *out, struct gm_error *err)
 {
     *out = (struct gm_dataset){.store = store};
-    GM_TRY(array_import(store, x_path, &needs->x, true, needs->vocab, &out->fields[0], err));
+    GM_TRY(array_import(store, x_path, &needs[0], &out->fields[0], err));
     out->field_count = 1;
-    enum gm_status status =
-        array_import(store, y_path, &needs->y, false, needs->vocab, &out->fields[1], err);
+    enum gm_status status = array_import(store, y_path, &needs[1], &out->fields[1], err);
     if (status == GM_OK) {
         out->field_count = 2;
         uint64_t x_rows = out->fields[0].desc.dims[0], y_rows = out->fields[1].desc.dims[0];
@@ -207,4 +220,16 @@ enum gm_status gm_dataset_import_arrays(struct gm_blob_store *store, const char 
     if (status != GM_OK)
         gm_dataset_fini(out);
     return status;
+}
+
+enum gm_status gm_dataset_import_arrays(struct gm_blob_store *store, const char *x_path,
+                                        const char *y_path, const struct gm_dataset_needs *needs,
+                                        struct gm_dataset *out, struct gm_error *err)
+{
+    const struct gm_array_span classes = {.end = UINT64_MAX, .limit = needs->vocab};
+    struct gm_array_needs both[] = {{needs->x, needs->x.dtype != GM_DTYPE_U32, &classes},
+                                    {needs->y, false, &classes}};
+    for (int i = 0; i < 2; i++) /* A description of any shape may name no type. */
+        both[i].desc.dtype = both[i].desc.dtype == GM_DTYPE_U32 ? GM_DTYPE_U32 : GM_DTYPE_F32;
+    return gm_dataset_import_fields(store, x_path, y_path, both, out, err);
 }

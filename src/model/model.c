@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "core/packed/packed.h"
 #include "model/bitsandbytes.h"
+#include "model/families/exported.h"
 #include "model/families/family.h"
 
 static const struct gm_model_family *const families[] = {
@@ -38,7 +39,8 @@ const struct gm_model_family *gm_model_family_of(const struct gm_json *doc)
         if (strcmp(type, families[i]->model_type) == 0)
             return families[i];
     }
-    return NULL;
+    /* Nobody writes its config by hand, so a refusal does not offer it. */
+    return gm_exported_is_config(doc->root) ? &gm_family_exported : NULL;
 }
 
 static enum gm_status family_refuse(const struct gm_json *doc, struct gm_error *err)
@@ -183,6 +185,8 @@ void gm_model_free(struct gm_model *model)
 {
     if (model == NULL)
         return;
+    if (model->base == NULL && model->config != NULL && model->family->fini != NULL)
+        model->family->fini((void *)model->config);
     if (model->base == NULL) /* else it is the base's */
         gm_mem_free((void *)model->config);
     gm_model_free(model->base);
@@ -228,6 +232,8 @@ uint32_t gm_model_param_find(const struct gm_model *model, const char *name)
 
 uint32_t gm_model_value_count(const struct gm_model *model)
 {
+    if (gm_exported_of(model) != NULL)
+        return gm_exported_of(model)->tensor_count;
     return model->param_count + (model->base != NULL ? model->base->param_count : 0);
 }
 
@@ -246,6 +252,8 @@ uint64_t gm_model_size_bytes(const struct gm_model *model)
 
 struct gm_tensor_desc gm_model_x_desc(const struct gm_model *model, uint64_t batch, uint64_t seq)
 {
+    if (gm_exported_of(model) != NULL)
+        return gm_exported_input_desc(gm_exported_of(model), 0, batch);
     if (model->tokens)
         return gm_tensor_desc_make(GM_DTYPE_U32, 2, (uint64_t[]){batch, seq});
     uint64_t dims[GM_RANK_MAX] = {batch};
@@ -256,6 +264,8 @@ struct gm_tensor_desc gm_model_x_desc(const struct gm_model *model, uint64_t bat
 
 struct gm_tensor_desc gm_model_y_desc(const struct gm_model *model, uint64_t batch, uint64_t seq)
 {
+    if (gm_exported_of(model) != NULL)
+        return gm_exported_input_desc(gm_exported_of(model), 1, batch);
     if (model->tokens)
         return gm_tensor_desc_make(GM_DTYPE_U32, 2, (uint64_t[]){batch, seq});
     if (model->loss == GM_LOSS_CROSS_ENTROPY)

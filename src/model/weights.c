@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "core/quant.h"
 #include "model/adapter_ends.h"
+#include "model/families/exported.h"
 #include "model/families/family.h"
 #include "model/wrapper.h"
 
@@ -225,6 +226,10 @@ static enum gm_status strangers_check(const struct gm_weights *weights, struct g
         const struct gm_safetensors_entry *entry = &weights->file->entries[i];
         if (is_read(weights, entry) || is_buffer(model, entry->name) ||
             is_unshared(model, entry->name))
+            continue;
+        /* One file holds the trained tensors of an exported model and the frozen ones. */
+        if (gm_exported_of(model) != NULL &&
+            gm_exported_has_tensor(gm_exported_of(model), entry->name))
             continue;
         if (model->base != NULL ? gm_adapter_is_extra(model, weights->file, entry)
                                 : gm_wrapper_in_tower(model, entry->name))

@@ -2,9 +2,9 @@ gm_library(NAME gm_train FOLDER train
   SOURCES inner_steps.c job_memory.c job_runs.c step.c
     compose/compose.c compose/compose_batches.c compose/compose_data.c compose/compose_prompts.c compose/compose_sites.c
     compose/compose_documents.c compose/compose_feeds.c compose/compose_weights.c compose/compose_words.c compose/untrained_rows.c
-    compose/compose_classes.c compose/compose_validation.c
+    compose/compose_classes.c compose/compose_exported.c compose/compose_validation.c
     generate/executor_decode.c generate/late_merge.c generate/sampler.c generate/token_writer.c
-    local/checkpoint.c local/local_evaluation.c local/local_executor.c local/local_job.c local/local_memory.c
+    local/checkpoint.c local/local_evaluation.c local/local_executor.c local/exported_run.c local/local_job.c local/local_memory.c
     local/local_rollouts.c local/placement.c local/refusal.c local/local_spread.c local/saver.c
     parallel/data_parallel.c parallel/evaluation.c parallel/sampling.c parallel/shard_scheduler.c parallel/shards.c
     result/file_hash.c result/model_card.c result/result_files.c result/result_finish.c result/result_rounding.c

@@ -7,7 +7,7 @@
 struct gm_net;          /* below */
 struct gm_decoder_kind; /* decoder.h */
 
-struct gm_model_family {    /* static const; every function is mandatory */
+struct gm_model_family {    /* static const; every function but `fini` is mandatory */
     const char *model_type; /* the config's "model_type" */
     size_t config_bytes;    /* size of its config struct, which starts zeroed */
     /* Reads and checks the config. */
@@ -16,6 +16,7 @@ struct gm_model_family {    /* static const; every function is mandatory */
     /* Sets the model's input and output fields and adds every parameter, in any order. */
     enum gm_status (*describe)(struct gm_model *model, struct gm_error *err);
     gm_value (*forward)(const struct gm_net *net, gm_value x);
+    void (*fini)(void *config); /* Frees what the config owns, also after `parse` has failed. */
 
     const struct gm_decoder_kind *decoder; /* what gm_decoder_parse reads it as, or NULL */
 
@@ -59,6 +60,7 @@ extern const struct gm_model_family gm_family_qwen3_5_moe;
 extern const struct gm_model_family gm_family_qwen3_5_moe_text;
 extern const struct gm_model_family gm_family_mlp;
 extern const struct gm_model_family gm_family_convnet;
+extern const struct gm_model_family gm_family_exported;
 
 /* By the config's "model_type"; NULL: there is none. */
 const struct gm_model_family *gm_model_family_of(const struct gm_json *doc);

@@ -88,9 +88,34 @@ static enum gm_status validation_parse(struct gm_job *job, const json_t *value,
                             path);
     if (job->data.kind == GM_DATA_ARRAYS)
         return gm_json_fail(job->doc, "data.validation", GM_INVALID, err,
-                            "arrays have no validation file; give a share, such as 0.1");
+                            "arrays have no validation file; give a share, such as 0.1, or "
+                            "\"validation_x\" and \"validation_y\"");
     job->data.held_out = GM_HELD_OUT_FILES;
     job->data.validation_path = path;
+    return GM_OK;
+}
+
+/* Arrays come in pairs, so their validation samples have two fields of their own. */
+static enum gm_status validation_arrays_parse(struct gm_job *job, const json_t *object,
+                                              struct gm_error *err)
+{
+    static const char *const names[] = {"validation_x", "validation_y"};
+    if (json_object_get(object, names[0]) == NULL && json_object_get(object, names[1]) == NULL)
+        return GM_OK;
+    for (size_t i = 0; i < GM_FIELD_COUNT(names); i++) {
+        char path[GM_JSON_PATH_CHARS];
+        const char *why = job->data.kind != GM_DATA_ARRAYS ? "is for \"arrays\" alone"
+                          : json_object_get(object, "validation") != NULL
+                              ? "cannot be combined with \"validation\"; leave one of them out"
+                          : json_string_length(json_object_get(object, names[i])) == 0
+                              ? "expected a .npy file, since x and y come as a pair"
+                              : NULL;
+        if (why != NULL)
+            return gm_json_fail(job->doc, gm_json_path(path, "data", names[i]), GM_INVALID, err,
+                                "%s", why);
+    }
+    job->data.held_out = GM_HELD_OUT_FILES;
+    job->data.validation_path = json_string_value(json_object_get(object, names[0]));
     return GM_OK;
 }
 
@@ -208,6 +233,8 @@ static enum gm_status fields_read(struct gm_job *job, const json_t *object, stru
         json_is_array(paths) ? (struct gm_field)GM_IGNORED("path") : path,
         GM_JOB_TEXT(x, struct gm_job_data, false),
         GM_JOB_TEXT(y, struct gm_job_data, false),
+        GM_IGNORED("validation_x"),
+        GM_IGNORED("validation_y"),
         GM_NODE(sets, struct gm_job_data),
         GM_NODE(columns, struct gm_job_data),
         GM_FLAG(packing, struct gm_job_data),
@@ -233,6 +260,7 @@ static enum gm_status fields_read(struct gm_job *job, const json_t *object, stru
     if (job->traits->packs_steps && job->objective != GM_OBJECTIVE_GRPO)
         batching_choose(job, object);
     GM_TRY(packing_check(job, object, err));
+    GM_TRY(validation_arrays_parse(job, object, err));
     return job->data.kind == GM_DATA_PRIVATE ? GM_OK : validation_parse(job, validation, err);
 }
 

@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "model/adapter.h"
 #include "model/config_file.h"
+#include "model/families/exported.h"
 #include "model/hf_fields.h"
 #include "model/job/job_adapter.h"
 #include "model/job/job_base.h"
@@ -149,7 +150,8 @@ static enum gm_status job_fill(struct gm_job *job, struct gm_error *err)
     if (parts.train == NULL)
         return gm_json_fail(job->doc, "train", GM_INVALID, err, "is missing");
     GM_TRY(gm_job_data_parse(job, parts.data, err));
-    GM_TRY(gm_job_int8_check(job, err));
+    if (job->data.kind != GM_DATA_ARRAYS || job->model.weights == NULL) /* else see fit_check */
+        GM_TRY(gm_job_int8_check(job, err));
     if (job->objective == GM_OBJECTIVE_DPO && job->data.kind != GM_DATA_TEXT)
         return gm_json_fail(job->doc, "objective", GM_INVALID, err,
                             "DPO needs preference pairs, as data of the kind \"text\"");
@@ -230,6 +232,22 @@ char *gm_job_start_path(const struct gm_job *job)
     return job->model.weights != NULL ? gm_job_path(job, job->model.weights) : NULL;
 }
 
+static enum gm_status exported_check(const struct gm_job *job, const struct gm_exported *graph,
+                                     struct gm_error *err)
+{
+    if (job->model.base != NULL)
+        return gm_json_fail(job->doc, "model.base", GM_UNSUPPORTED, err,
+                            "an exported model is no base; to train it further, load it into "
+                            "PyTorch with load_into, and export it again");
+    if (job->model.weights == NULL)
+        return gm_json_fail(job->doc, "model.weights", GM_INVALID, err,
+                            "is missing: an exported model starts from the weights that it had");
+    if (job->data.kind == GM_DATA_PRIVATE)
+        return gm_json_fail(job->doc, "data.kind", GM_UNSUPPORTED, err,
+                            "a federated job cannot train an exported model");
+    return graph->frozen.param_count > graph->constant_count ? GM_OK : gm_job_int8_check(job, err);
+}
+
 static enum gm_status fit_check(const struct gm_job *job, const struct gm_model *model,
                                 struct gm_error *err)
 {
@@ -237,6 +255,8 @@ static enum gm_status fit_check(const struct gm_job *job, const struct gm_model 
     const char *kind = kinds[job->data.kind];
     const bool at_sites = job->data.kind == GM_DATA_PRIVATE;
     const bool arrays = job->data.kind == GM_DATA_ARRAYS || (at_sites && !model->tokens);
+    if (gm_exported_of(model) == NULL) /* An exported model can have frozen weights of its own. */
+        GM_TRY(gm_job_int8_check(job, err));
     if (at_sites && model->tokens && job->model.base == NULL)
         return gm_json_fail(job->doc, "data.kind", GM_INVALID, err,
                             "sites with texts need \"base\" in \"model\": a published model, whose "
@@ -276,6 +296,8 @@ enum gm_status gm_job_model_load(struct gm_job *job, struct gm_model **out, stru
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", job->doc->name);
     enum gm_status status = gm_model_config_load(path, &options, out, err);
     gm_mem_free(path);
+    if (status == GM_OK && gm_exported_of(*out) != NULL)
+        status = exported_check(job, gm_exported_of(*out), err);
     if (status == GM_OK && (*out)->bnb && !job->adapter.wanted)
         status = gm_json_fail(job->doc, "model", GM_INVALID, err,
                               "its weights are quantized and cannot be trained: name it as "

@@ -5,6 +5,8 @@
 #include "base/mem.h"
 #include "core/autodiff.h"
 #include "kernels/num/prompt_row.h"
+#include "model/families/exported.h"
+#include "model/programs/words_cut.h"
 
 /* What every builder function here starts with and what it must give back. */
 struct draft {
@@ -36,7 +38,10 @@ static enum gm_status draft_finish(struct draft *draft, struct gm_program **out,
 void gm_train_params_input(const struct gm_model *model, struct gm_builder *builder,
                            gm_value *values)
 {
-    for (const struct gm_model *part = model; part != NULL; part = part->base) {
+    const struct gm_exported *graph = gm_exported_of(model);
+    const struct gm_model *const parts[] = {model, graph != NULL ? &graph->frozen : model->base};
+    for (size_t k = 0; k < sizeof parts / sizeof(struct gm_model *) && parts[k] != NULL; k++) {
+        const struct gm_model *part = parts[k];
         const enum gm_source source =
             part == model && !gm_model_is_quantized(part) ? GM_SOURCE_TENSOR : GM_SOURCE_FROZEN;
         for (uint32_t i = 0; i < part->param_count; i++)
@@ -91,6 +96,19 @@ static enum gm_status loss_finish(struct draft *draft, struct gm_dpo_loss built,
     return draft_finish(draft, out, err);
 }
 
+static enum gm_status exported_finish(struct draft *draft, enum gm_loss_outputs outputs,
+                                      uint64_t batch, struct gm_program **out, struct gm_error *err)
+{
+    const bool trains = outputs == GM_LOSS_WITH_GRADIENTS;
+    const struct gm_exported_outputs built =
+        gm_exported_build(draft->model, draft->builder, draft->params, batch, trains);
+    gm_builder_output(draft->builder, "loss", built.loss);
+    gm_builder_output(draft->builder, "count", built.count);
+    if (trains && built.loss != GM_VALUE_NONE)
+        gradients_output(draft, built.loss);
+    return draft_finish(draft, out, err);
+}
+
 enum gm_status gm_train_loss_program(const struct gm_model *model, const struct gm_dpo *dpo,
                                      enum gm_loss_outputs outputs, uint64_t batch, uint64_t seq,
                                      struct gm_program **out, struct gm_error *err)
@@ -99,6 +117,8 @@ enum gm_status gm_train_loss_program(const struct gm_model *model, const struct 
     struct gm_dpo_loss built = {.rewards = GM_VALUE_NONE};
     GM_TRY(draft_init(&draft, model, err));
     params_input(&draft);
+    if (gm_exported_of(model) != NULL)
+        return exported_finish(&draft, outputs, batch, out, err);
     if (model->tokens && seq > model->positions)
         gm_builder_fail(draft.builder, GM_INVALID,
                         "a sequence of %llu tokens is longer than the model's %u positions",
@@ -196,24 +216,6 @@ enum gm_status gm_train_rollout_program(const struct gm_model *model,
     return gm_train_short_rollout_program(model, sampling, batch, seq, seq, out, err);
 }
 
-/* Joins the first `kept` words of `count` rows of a vector, since slice_cols takes no u32 matrix.
- */
-static gm_value rows_cut(struct gm_builder *builder, gm_value words, uint64_t first, uint64_t count,
-                         uint64_t width, uint64_t kept)
-{
-    enum { PARTS = 8 };
-    const uint64_t each = (count + PARTS - 1) / PARTS;
-    gm_value parts[PARTS];
-    uint32_t part_count = 0;
-    if (count == 1)
-        return gm_builder_node(builder, GM_OP_SLICE_COLS, 1, &words,
-                               (uint64_t[]){first * width, kept}, 0, NULL);
-    for (uint64_t at = 0; at < count; at += each)
-        parts[part_count++] =
-            rows_cut(builder, words, first + at, gm_u64_min(each, count - at), width, kept);
-    return gm_builder_node(builder, GM_OP_CONCAT_COLS, part_count, parts, NULL, 0, NULL);
-}
-
 enum gm_status gm_train_short_rollout_program(const struct gm_model *model,
                                               const struct gm_rollout_sampling *sampling,
                                               uint64_t batch, uint64_t seq, uint64_t length,
@@ -236,7 +238,7 @@ enum gm_status gm_train_short_rollout_program(const struct gm_model *model,
         const uint64_t width = GM_PROMPT_HEAD + seq + 1, count = batch * width;
         const uint64_t dims[] = {batch, GM_PROMPT_HEAD + length + 1};
         prompts = gm_builder_node(builder, GM_OP_RESHAPE, 1, &prompts, NULL, 1, &count);
-        prompts = rows_cut(builder, prompts, 0, batch, width, dims[1]);
+        prompts = gm_words_cut(builder, prompts, 0, batch, width, dims[1]);
         prompts = gm_builder_node(builder, GM_OP_RESHAPE, 1, &prompts, NULL, 2, dims);
     }
     const gm_value rows = gm_builder_node(builder, GM_OP_ANSWER_ROWS, 2,

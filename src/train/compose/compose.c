@@ -10,6 +10,7 @@
 #include "job/evaluation.h"
 #include "job/secagg.h"
 #include "model/description.h"
+#include "model/families/exported.h"
 #include "model/job/job_base.h"
 #include "train/compose/compose_batches.h"
 #include "train/compose/compose_classes.h"
@@ -262,7 +263,8 @@ static void numbers_set(struct gm_composed *out, enum gm_compose_aim aim)
     const struct gm_job *job = out->job;
     struct gm_recipe *recipe = &out->recipe;
     (void)snprintf(recipe->name, sizeof recipe->name, "%s", job->name);
-    recipe->seed = job->model.init_seed;
+    /* An exported model brings its weights, and all that it draws is dropout. */
+    recipe->seed = gm_exported_of(out->model) != NULL ? job->train.seed : job->model.init_seed;
     recipe->step_count = (uint32_t)job->train.steps;
     recipe->shard_count = (uint32_t)job->train.shards;
     recipe->samples_per_step = (uint32_t)job->train.batch;

@@ -7,9 +7,11 @@
 #include "base/mem.h"
 #include "data/held_out.h"
 #include "data/packing.h"
+#include "model/families/exported.h"
 #include "text/model_files.h"
 #include "train/compose/compose_batches.h"
 #include "train/compose/compose_documents.h"
+#include "train/compose/compose_exported.h"
 #include "train/compose/compose_validation.h"
 #include "train/compose/compose_weights.h"
 #include "train/result/result_prompting.h"
@@ -187,7 +189,7 @@ enum gm_status gm_compose_rules_open(const struct gm_composed *composed, bool va
 
 /* The job's files, with their paths as they can be opened; NULL where it names none. */
 struct paths {
-    char *training, *y, *validation;
+    char *training, *y, *validation, *validation_y;
 };
 
 static enum gm_status files_import(struct gm_composed *out, const struct paths *paths,
@@ -202,8 +204,11 @@ static enum gm_status files_import(struct gm_composed *out, const struct paths *
         .x = gm_model_x_desc(out->model, job->train.batch, job->train.seq),
         .y = gm_model_y_desc(out->model, job->train.batch, job->train.seq),
     };
+    const char *y_path = validation ? paths->validation_y : paths->y;
+    if (gm_exported_of(out->model) != NULL)
+        return gm_compose_fields_import(out, path, y_path, dataset, err);
     if (job->data.x != NULL)
-        return gm_dataset_import_arrays(out->store, path, paths->y, &needs, dataset, err);
+        return gm_dataset_import_arrays(out->store, path, y_path, &needs, dataset, err);
     if (job->data.kind == GM_DATA_BYTES)
         return gm_dataset_import_bytes(out->store, path, dataset, err);
     if (job->data.kind == GM_DATA_TOKENS)
@@ -371,7 +376,7 @@ static enum gm_status data_import(struct gm_composed *out, const struct paths *p
                                   struct gm_error *err)
 {
     struct gm_dataset validation = {0};
-    if (paths->validation != NULL)
+    if (paths->validation != NULL && paths->y == NULL)
         GM_TRY(gm_dataset_files_apart(paths->training, paths->validation, err));
     struct gm_record_sizes sizes;
     gm_buf_init(&sizes.list, SIZE_MAX);
@@ -389,23 +394,34 @@ static enum gm_status data_import(struct gm_composed *out, const struct paths *p
     return status;
 }
 
+/* Returns NULL if the job does not name the field. It also clears *made without memory. */
+static char *path_make(const struct gm_job *job, const char *field, bool named, bool *made)
+{
+    const json_t *given = json_object_get(json_object_get(job->doc->root, "data"), field);
+    if (!named)
+        return NULL;
+    char *path = job->data.x != NULL ? gm_job_path(job, json_string_value(given))
+                                     : gm_compose_files_pattern(job, field);
+    *made = *made && path != NULL;
+    return path;
+}
+
 static enum gm_status paths_import(struct gm_composed *out, struct gm_error *err)
 {
     const struct gm_job *job = out->job;
-    const struct gm_job_data *data = &job->data;
-    const struct paths paths = {.training = data->x != NULL ? gm_job_path(job, data->x)
-                                                            : gm_compose_files_pattern(job, "path"),
-                                .y = data->y != NULL ? gm_job_path(job, data->y) : NULL,
-                                .validation = data->validation_path != NULL
-                                                  ? gm_compose_files_pattern(job, "validation")
-                                                  : NULL};
-    const bool made = paths.training != NULL && (data->y == NULL || paths.y != NULL) &&
-                      (data->validation_path == NULL || paths.validation != NULL);
+    const bool arrays = job->data.x != NULL, apart = job->data.validation_path != NULL;
+    bool made = true;
+    struct paths paths;
+    paths.training = path_make(job, arrays ? "x" : "path", true, &made);
+    paths.y = path_make(job, "y", arrays, &made);
+    paths.validation = path_make(job, arrays ? "validation_x" : "validation", apart, &made);
+    paths.validation_y = path_make(job, "validation_y", arrays && apart, &made);
     const enum gm_status status =
         made ? data_import(out, &paths, err) : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     gm_mem_free(paths.training);
     gm_mem_free(paths.y);
     gm_mem_free(paths.validation);
+    gm_mem_free(paths.validation_y);
     return status;
 }
 

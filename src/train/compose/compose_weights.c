@@ -9,6 +9,7 @@
 #include "hub/hub.h"
 #include "kernels/num/random.h"
 #include "model/adapter_ends.h"
+#include "model/families/exported.h"
 #include "model/fingerprint.h"
 #include "train/compose/untrained_rows.h"
 #include "train/result/model_card.h"
@@ -182,8 +183,12 @@ static enum gm_status weights_import(struct gm_composed *out, enum gm_compose_ai
         gm_weights_keep_types(*frozen, base, f32);
     else if (base != NULL)
         gm_weights_expect_types(base, f32);
-    if (base != NULL)
-        GM_TRY(model_put(out, base, outline ? NULL : *frozen, &recipe->frozen,
+    const struct gm_exported *graph = gm_exported_of(out->model);
+    const struct gm_model *fixed = graph != NULL ? &graph->frozen : base;
+    if (graph != NULL)
+        GM_TRY(file_open(aim, fixed, gm_job_start_path(job), frozen, err));
+    if (fixed != NULL && fixed->param_count > 0)
+        GM_TRY(model_put(out, fixed, outline ? NULL : *frozen, &recipe->frozen,
                          &recipe->frozen_count, err));
     if (!from_file && (base == NULL || !has_copies(out->model)))
         return GM_OK;

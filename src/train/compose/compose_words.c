@@ -11,6 +11,7 @@
 #include "base/warnings.h"
 #include "job/evaluation.h"
 #include "model/adapter.h"
+#include "model/families/exported.h"
 #include "train/compose/compose_prompts.h"
 #include "train/compose/compose_validation.h"
 #include "train/result/result_prompting.h"
@@ -231,6 +232,17 @@ static void prompts_warn(const struct gm_composed *composed, const struct tellin
             prompts->positions, prompts->positions - split->longest);
 }
 
+static void coupling_warn(const struct gm_composed *composed, const struct telling *to)
+{
+    const struct gm_exported *graph = gm_exported_of(composed->model);
+    const struct gm_job_train *train = &composed->job->train;
+    if (graph != NULL && graph->couples_samples && train->shards > 1)
+        say(to,
+            GM_WARNING "the loss couples samples, and sees only the %" PRIu64
+                       " of one shard, not the %" PRIu64 " of the batch",
+            train->batch / train->shards, train->batch);
+}
+
 void gm_composed_warn(const struct gm_composed *composed, void (*tell)(void *ctx, const char *line),
                       void *ctx)
 {
@@ -245,6 +257,7 @@ void gm_composed_warn(const struct gm_composed *composed, void (*tell)(void *ctx
     rope_warn(composed, &to);
     batch_warn(composed, &to);
     gain_warn(composed, &to);
+    coupling_warn(composed, &to);
     prompting_warn(composed->job, &to);
     if (composed->job->data.join == GM_JOIN_ALL)
         say(&to,
@@ -413,12 +426,26 @@ void gm_composed_tell_native(const struct gm_recipe *recipe, bool adapter, enum 
             devices, gm_profile_name(latest), int8);
 }
 
+static void exported_tell(const struct gm_composed *composed, const struct gm_exported *graph,
+                          const struct telling *to)
+{
+    const struct gm_sample_counts counts = gm_composed_sample_counts(composed);
+    say(to,
+        "exported model: %.100s, with %" PRIu64 " trained and %" PRIu64 " frozen numbers; %" PRIu64
+        " samples, and %" PRIu64 " more for validation",
+        graph->source != NULL ? graph->source : "a graph", gm_model_element_count(composed->model),
+        gm_model_element_count(&graph->frozen), counts.training, counts.validation);
+    for (size_t i = 0; i < json_array_size(graph->notes); i++)
+        say(to, "unlike in PyTorch: %s", json_string_value(json_array_get(graph->notes, i)));
+}
+
 static void job_tell(const struct gm_composed *composed, struct telling to, struct telling warn)
 {
     static const char *const schedules[] = {"constant", "linear decay", "cosine decay"};
     const struct gm_job_train *train = &composed->job->train;
     const struct gm_update_config *update = &train->update;
     const struct gm_recipe *recipe = &composed->recipe;
+    const struct gm_exported *graph = gm_exported_of(composed->model);
     if (recipe->diloco.replicas != 0)
         say(&to, "DiLoCo: %u replicas, %u round%s of %u inner step%s", recipe->diloco.replicas,
             recipe->step_count, gm_text_s(recipe->step_count), recipe->diloco.inner_steps,
@@ -433,9 +460,11 @@ static void job_tell(const struct gm_composed *composed, struct telling to, stru
         prompts_tell(composed, &to);
     else if (composed->job->data.kind == GM_DATA_TEXT)
         text_tell(composed, &to);
+    else if (graph != NULL)
+        exported_tell(composed, graph, &to);
     gm_composed_warn(composed, warn.say, warn.ctx);
     evaluation_tell(composed, &to);
-    if (composed->job->base == NULL)
+    if (composed->job->base == NULL && graph == NULL)
         return;
     const struct gm_model *base = composed->model->base;
     if (base != NULL)

@@ -23,6 +23,8 @@ const struct gm_input_role gm_input_roles[] = {
     {"validation", "data", "validation", GM_INPUT_PATTERN, NULL},
     {"x", "data", "x", GM_INPUT_FILE, NULL},
     {"y", "data", "y", GM_INPUT_FILE, NULL},
+    {"validation_x", "data", "validation_x", GM_INPUT_FILE, NULL},
+    {"validation_y", "data", "validation_y", GM_INPUT_FILE, NULL},
     {"rewards", "objective", "record", GM_INPUT_LOG, "the rewards"},
     {NULL, NULL, NULL, GM_INPUT_FILE, NULL},
 };

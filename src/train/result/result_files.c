@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "model/adapter.h"
 #include "model/config_file.h"
+#include "model/families/exported.h"
 #include "model/fingerprint.h"
 #include "model/wrapper.h"
 #include "text/chat_defaults.h"
@@ -469,7 +470,7 @@ enum gm_status gm_result_files_halve(const char *folder, struct gm_error *err)
                                          : gm_file_read(path, &text, err);
     json_t *config =
         status == GM_OK ? json_loadb((const char *)text.data, text.size_bytes, 0, NULL) : NULL;
-    if (config != NULL) {
+    if (config != NULL && !gm_exported_is_config(config)) { /* A graph names no type. */
         if (!type_mend(config, "bfloat16"))
             (void)json_object_set_new(config, "dtype", json_string("bfloat16"));
         status = json_append(config, JSON_INDENT(2), &out, err);

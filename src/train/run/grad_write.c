@@ -1,4 +1,4 @@
-#include "cli/local/grad_write.h"
+#include "train/run/grad_write.h"
 
 #include <string.h>
 

@@ -1,6 +1,6 @@
 /* Gradients, and the batch they are of, as safetensors files. */
-#ifndef GM_CLI_LOCAL_GRAD_WRITE_H
-#define GM_CLI_LOCAL_GRAD_WRITE_H
+#ifndef GM_TRAIN_RUN_GRAD_WRITE_H
+#define GM_TRAIN_RUN_GRAD_WRITE_H
 
 #include "train/local/local_job.h"
 

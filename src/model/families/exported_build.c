@@ -1,0 +1,405 @@
+/* Interprets the nodes of an exported model for one batch size. The shape rules of the operations
+   check every node, so this file only checks what they take for granted. */
+#include <math.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "core/autodiff.h"
+#include "model/families/exported.h"
+#include "model/programs/words_cut.h"
+
+/* With one sample, a dimension that ignores the batch would pass for one that follows it. */
+enum { TRIAL_BATCH = 2 };
+
+/* These are the parts of a node. */
+enum { NAME, OPERANDS, ATTRS, DIMS, PARTS };
+
+static const enum gm_op allowed[] = {
+    GM_OP_FILL,          GM_OP_IOTA,         GM_OP_RESHAPE,      GM_OP_SLICE_COLS,
+    GM_OP_CONCAT_COLS,   GM_OP_ADD,          GM_OP_SUB,          GM_OP_MUL,
+    GM_OP_DIV,           GM_OP_SCALE,        GM_OP_SCALE_BY,     GM_OP_ADD_ROW,
+    GM_OP_ADD_CHANNEL,   GM_OP_RELU,         GM_OP_RELU_GRAD,    GM_OP_GELU,
+    GM_OP_GELU_TANH,     GM_OP_SILU,         GM_OP_SIGMOID,      GM_OP_SOFTPLUS,
+    GM_OP_EXP,           GM_OP_TANH,         GM_OP_MATMUL,       GM_OP_SUM,
+    GM_OP_SUM_SQUARES,   GM_OP_SUM_ROWS,     GM_OP_SUM_CHANNELS, GM_OP_EMBEDDING,
+    GM_OP_PADDING,       GM_OP_LAYERNORM,    GM_OP_RMSNORM,      GM_OP_ATTENTION,
+    GM_OP_CROSS_ENTROPY, GM_OP_TOKEN_LOSSES, GM_OP_MSE,          GM_OP_RECIPROCAL_COUNT,
+    GM_OP_CONV2D,        GM_OP_MAX_POOL2D,
+};
+
+/* What a number of the graph stands for. */
+struct slot {
+    gm_value value;
+    bool counts;                     /* The next value is the count of this loss. */
+    struct gm_exported_field *field; /* In a trial, the value is this field in some shape. */
+};
+
+struct build {
+    const struct gm_exported *graph;
+    struct gm_builder *builder;
+    uint64_t batch;
+    bool drops;
+    gm_value seed; /* It is GM_VALUE_NONE until a node needs it. */
+    struct slot *slots;
+    uint32_t slot_count;
+};
+
+/* A node with its numbers worked out. */
+struct call {
+    const struct gm_op_desc *desc;
+    uint32_t input_count, dim_count;
+    const struct slot *slots[GM_OP_INPUTS_MAX];
+    gm_value inputs[GM_OP_INPUTS_MAX];
+    struct gm_tensor_desc shapes[GM_OP_INPUTS_MAX];
+    uint64_t attrs[GM_OP_ATTRS_MAX], dims[GM_RANK_MAX];
+};
+
+struct gm_tensor_desc gm_exported_input_desc(const struct gm_exported *graph, uint32_t array,
+                                             uint64_t batch)
+{
+    struct gm_tensor_desc desc = graph->arrays[array];
+    desc.dims[0] = batch;
+    desc.dtype = desc.dtype == GM_DTYPE_U8 ? GM_DTYPE_F32 : desc.dtype;
+    return desc;
+}
+
+static gm_value fill_add(struct build *b, float value, uint32_t rank, const uint64_t *dims)
+{
+    const uint64_t attr = gm_attr_from_f32(value);
+    return gm_builder_node(b->builder, GM_OP_FILL, 0, NULL, &attr, rank, dims);
+}
+
+static gm_value pair_add(struct build *b, enum gm_op op, gm_value left, gm_value right)
+{
+    return gm_builder_node(b->builder, op, 2, (gm_value[]){left, right}, NULL, 0, NULL);
+}
+
+/* ---- fields ---- */
+
+static gm_value field_cut(struct build *b, const struct gm_exported_field *field, gm_value rows)
+{
+    const uint64_t width = b->graph->arrays[field->array].dims[1], all = b->batch * width;
+    const uint64_t columns[] = {field->first, gm_tensor_count(&field->desc)};
+    struct gm_tensor_desc desc = field->desc;
+    desc.dims[0] = b->batch;
+    if (columns[1] < width && desc.dtype == GM_DTYPE_U32) {
+        rows = gm_builder_node(b->builder, GM_OP_RESHAPE, 1, &rows, NULL, 1, &all);
+        rows = gm_words_cut(b->builder, rows, field->first, b->batch, width, columns[1]);
+    } else if (columns[1] < width) {
+        rows = gm_builder_node(b->builder, GM_OP_SLICE_COLS, 1, &rows, columns, 0, NULL);
+    }
+    rows = gm_builder_node(b->builder, GM_OP_RESHAPE, 1, &rows, NULL, desc.rank, desc.dims);
+    if (desc.dtype != GM_DTYPE_U8)
+        return rows;
+    /* A slice divides bytes by 255. For each of the 256, this product rounds back to the byte. */
+    return gm_builder_node(b->builder, GM_OP_SCALE, 1, &rows, (uint64_t[]){gm_attr_from_f32(255)},
+                           0, NULL);
+}
+
+static void fields_add(struct build *b, struct gm_exported_field *noted)
+{
+    static const char *const names[GM_EXPORTED_ARRAYS] = {"x", "y"};
+    gm_value arrays[GM_EXPORTED_ARRAYS];
+    for (uint32_t i = 0; i < GM_EXPORTED_ARRAYS; i++)
+        arrays[i] = gm_builder_input(b->builder, GM_SOURCE_DATA, names[i],
+                                     gm_exported_input_desc(b->graph, i, b->batch));
+    for (uint32_t i = 0; i < b->graph->field_count; i++) {
+        const struct gm_exported_field *field = &b->graph->fields[i];
+        b->slots[b->slot_count++] =
+            (struct slot){.value = field_cut(b, field, arrays[field->array]),
+                          .field = noted != NULL ? &noted[i] : NULL};
+    }
+}
+
+/* A bad id would otherwise stop the job at the step that meets it, without saying where it is. */
+static void limit_note(const struct call *call)
+{
+    const enum gm_op op = call->desc->op;
+    if (op != GM_OP_EMBEDDING && op != GM_OP_CROSS_ENTROPY && op != GM_OP_TOKEN_LOSSES)
+        return;
+    struct gm_exported_field *field = call->slots[1]->field;
+    if (field == NULL)
+        return;
+    field->indexes |= op == GM_OP_EMBEDDING;
+    field->limit = gm_u64_min(field->limit, op == GM_OP_EMBEDDING ? call->shapes[0].dims[0]
+                                                                  : gm_tensor_cols(call->shapes));
+}
+
+/* ---- numbers ---- */
+
+/* Returns NaN for what is none of the three forms. */
+static double number_of(const json_t *value, uint64_t batch)
+{
+    const size_t count = json_array_size(value);
+    double terms[] = {0, 0, 1, 0};
+    if (count != 2 && count != 4)
+        return json_is_number(value) ? json_number_value(value) : (double)NAN;
+    for (size_t i = 0; i < count; i++) {
+        const json_t *term = json_array_get(value, i);
+        terms[i] = json_is_number(term) ? json_number_value(term) : (double)NAN;
+    }
+    return (terms[0] + terms[1] * (double)batch) / (terms[2] + terms[3] * (double)batch);
+}
+
+static enum gm_status number_read(const struct build *b, const json_t *value,
+                                  enum gm_attr_kind kind, uint64_t *out, struct gm_error *err)
+{
+    const double number = number_of(value, b->batch);
+    if (kind == GM_ATTR_F32 ? !(fabs(number) <= 0x1.fffffep127)
+                            : !(number >= 0 && number <= 0x1p48 && number == floor(number)))
+        return gm_error_set(err, GM_INVALID, "an attribute or dimension gives %g, expected %s",
+                            number, kind == GM_ATTR_F32 ? "a finite f32" : "a whole number");
+    *out = kind == GM_ATTR_F32 ? gm_attr_from_f32((float)number) : (uint64_t)number;
+    return GM_OK;
+}
+
+/* ---- nodes ---- */
+
+static enum gm_status slot_find(const struct build *b, uint64_t number, bool count,
+                                const struct slot **out, gm_value *value, struct gm_error *err)
+{
+    if (number >= b->slot_count)
+        return gm_error_set(err, GM_INVALID, "expected one of the values 0 to %u",
+                            b->slot_count - 1);
+    *out = &b->slots[number];
+    *value = (*out)->value + count;
+    return !count || (*out)->counts
+               ? GM_OK
+               : gm_error_set(err, GM_INVALID, "value %u has no count, since it is no loss",
+                              (uint32_t)number);
+}
+
+static enum gm_status call_read(const struct build *b, const json_t *node, struct call *call,
+                                struct gm_error *err)
+{
+    const json_t *operands = json_array_get(node, OPERANDS), *attrs = json_array_get(node, ATTRS);
+    const json_t *dims = json_array_get(node, DIMS);
+    const struct gm_op_desc *desc = call->desc;
+    if (json_array_size(operands) < desc->input_count_min ||
+        json_array_size(operands) > desc->input_count_max ||
+        json_array_size(attrs) != desc->attr_count ||
+        json_array_size(dims) > (desc->has_dims ? GM_RANK_MAX : 0))
+        return gm_error_set(err, GM_INVALID,
+                            "%s: expected %u to %u operands, %u attributes and %s dimensions",
+                            desc->name, desc->input_count_min, desc->input_count_max,
+                            desc->attr_count, desc->has_dims ? "1 to 8" : "no");
+    call->input_count = (uint32_t)json_array_size(operands);
+    call->dim_count = (uint32_t)json_array_size(dims);
+    for (uint32_t i = 0; i < call->input_count; i++) {
+        const json_t *operand = json_array_get(operands, i);
+        const uint64_t number =
+            json_is_integer(operand) ? (uint64_t)json_integer_value(operand) : UINT64_MAX;
+        GM_TRY(slot_find(b, number, desc->op == GM_OP_RECIPROCAL_COUNT, &call->slots[i],
+                         &call->inputs[i], err));
+        call->shapes[i] = *gm_builder_desc(b->builder, call->inputs[i]);
+    }
+    for (uint32_t i = 0; i < desc->attr_count; i++)
+        GM_TRY(number_read(b, json_array_get(attrs, i), desc->attrs[i].kind, &call->attrs[i], err));
+    for (uint32_t i = 0; i < call->dim_count; i++)
+        GM_TRY(number_read(b, json_array_get(dims, i), GM_ATTR_U64, &call->dims[i], err));
+    return GM_OK;
+}
+
+static enum gm_status dropout_add(struct build *b, const json_t *node, uint64_t stream,
+                                  struct slot *out, struct gm_error *err)
+{
+    static const struct gm_op_desc desc = {.name = "dropout",
+                                           .input_count_min = 1,
+                                           .input_count_max = 1,
+                                           .attr_count = 1,
+                                           .attrs = {{"p", GM_ATTR_F32, 0}}};
+    struct call call = {.desc = &desc};
+    GM_TRY(call_read(b, node, &call, err));
+    const struct gm_tensor_desc *x = &call.shapes[0];
+    const float p = gm_attr_to_f32(call.attrs[0]);
+    if (p < 0 || p >= 1 || x->dtype != GM_DTYPE_F32)
+        return gm_error_set(err, GM_INVALID, "dropout: expected an f32, and p from 0 to below 1");
+    out->value = call.inputs[0];
+    if (!b->drops || p == 0)
+        return GM_OK;
+    if (b->seed == GM_VALUE_NONE)
+        b->seed = gm_builder_input(b->builder, GM_SOURCE_SEED, "seed",
+                                   gm_tensor_desc_make(GM_DTYPE_U32, 1, (uint64_t[]){2}));
+    /* A draw is above 0 with the probability 1 - p, and relu_grad keeps the factor only there. */
+    const uint64_t range[] = {stream, gm_attr_from_f32(-p), gm_attr_from_f32(1 - p)};
+    const gm_value draws =
+        gm_builder_node(b->builder, GM_OP_RANDOM_UNIFORM, 1, &b->seed, range, x->rank, x->dims);
+    const gm_value factor = fill_add(b, 1 / (1 - p), x->rank, x->dims);
+    out->value = pair_add(b, GM_OP_MUL, out->value, pair_add(b, GM_OP_RELU_GRAD, draws, factor));
+    return GM_OK;
+}
+
+static const struct gm_op_desc *operation_find(const char *name)
+{
+    for (size_t i = 0; i < sizeof allowed / sizeof *allowed; i++) {
+        if (strcmp(gm_op_find(allowed[i])->name, name) == 0)
+            return gm_op_find(allowed[i]);
+    }
+    return NULL;
+}
+
+static enum gm_status node_add(struct build *b, size_t index, struct slot *out,
+                               struct gm_error *err)
+{
+    const json_t *node = json_array_get(b->graph->nodes, index);
+    const char *name = json_string_value(json_array_get(node, NAME));
+    bool formed = name != NULL && json_array_size(node) <= PARTS;
+    for (size_t i = OPERANDS; i < json_array_size(node); i++)
+        formed = formed && json_is_array(json_array_get(node, i));
+    if (!formed)
+        return gm_error_set(err, GM_INVALID, "expected [name, operands, attributes, dims]");
+    if (strcmp(name, "dropout") == 0)
+        return dropout_add(b, node, index, out, err);
+    struct call call = {.desc = operation_find(name)};
+    if (call.desc == NULL)
+        return gm_error_set(err, GM_UNSUPPORTED, "a graph may not have the operation \"%.40s\"",
+                            name);
+    GM_TRY(call_read(b, node, &call, err));
+    /* The builder checks this too, but its fault could not name the node. */
+    struct gm_tensor_desc results[GM_OP_OUTPUTS_MAX];
+    const struct gm_op_call checked = {call.input_count, call.shapes, call.attrs, call.dim_count,
+                                       call.dims};
+    GM_TRY(gm_op_infer(call.desc, &checked, results, err));
+    limit_note(&call);
+    const enum gm_op op = call.desc->op;
+    out->value = gm_builder_node(b->builder, op, call.input_count, call.inputs, call.attrs,
+                                 call.dim_count, call.dims);
+    out->counts = op == GM_OP_CROSS_ENTROPY || op == GM_OP_TOKEN_LOSSES || op == GM_OP_MSE;
+    out->field = op == GM_OP_RESHAPE ? call.slots[0]->field : NULL;
+    return GM_OK;
+}
+
+/* ---- the graph ---- */
+
+static gm_value output_find(struct build *b, const char *name, uint64_t number, bool count)
+{
+    struct gm_error err;
+    const struct slot *slot;
+    gm_value value = GM_VALUE_NONE;
+    if (number == GM_EXPORTED_ABSENT)
+        return GM_VALUE_NONE;
+    if (slot_find(b, number, count, &slot, &value, &err) == GM_OK)
+        return value;
+    gm_builder_fail(b->builder, err.status, "%s: %s", name, err.text);
+    return GM_VALUE_NONE;
+}
+
+/* No operation gives a constant u32, but a loss counts its elements. */
+static gm_value samples_count(struct build *b)
+{
+    const gm_value zeros = fill_add(b, 0, 1, &b->batch);
+    return pair_add(b, GM_OP_MSE, zeros, zeros) + 1;
+}
+
+static struct gm_exported_outputs outputs_find(struct build *b)
+{
+    const struct gm_exported *graph = b->graph;
+    struct gm_exported_outputs out = {.loss = output_find(b, "loss", graph->loss, false)};
+    out.count = graph->count == GM_EXPORTED_ABSENT ? samples_count(b)
+                                                   : output_find(b, "count", graph->count, true);
+    out.logits = output_find(b, "logits", graph->logits, false);
+    out.labels = output_find(b, "labels", graph->labels, false);
+    const struct gm_tensor_desc *loss = gm_builder_desc(b->builder, out.loss);
+    const struct gm_tensor_desc *logits = gm_builder_desc(b->builder, out.logits);
+    const struct gm_tensor_desc *labels = gm_builder_desc(b->builder, out.labels);
+    if (logits != NULL && labels != NULL &&
+        (logits->dtype != GM_DTYPE_F32 || labels->dtype != GM_DTYPE_U32 ||
+         gm_tensor_rows(logits) != gm_tensor_count(labels)))
+        gm_builder_fail(b->builder, GM_INVALID,
+                        "labels: expected a u32 for each row of f32 logits");
+    if (loss != NULL && (loss->dtype != GM_DTYPE_F32 || loss->rank != 1 || loss->dims[0] != 1))
+        gm_builder_fail(b->builder, GM_INVALID, "loss: expected a value that is f32 (1)");
+    return out;
+}
+
+/* The slots hold the tensors already. `noted` is NULL, or gets the limits of the fields. */
+static struct gm_exported_outputs graph_add(struct build *b, struct gm_exported_field *noted)
+{
+    const struct gm_exported *graph = b->graph;
+    /* int8/1 quantizes the frozen inputs that a matmul reads directly. */
+    for (uint32_t i = graph->tensor_count - graph->constant_count; i < graph->tensor_count; i++) {
+        const struct gm_tensor_desc *desc = &graph->tensors[i].desc;
+        b->slots[i].value = gm_builder_node(b->builder, GM_OP_RESHAPE, 1, &b->slots[i].value, NULL,
+                                            desc->rank, desc->dims);
+    }
+    b->slot_count = graph->tensor_count;
+    fields_add(b, noted);
+    for (size_t i = 0; i < json_array_size(graph->nodes) && gm_builder_status(b->builder) == GM_OK;
+         i++) {
+        struct gm_error err;
+        if (node_add(b, i, &b->slots[b->slot_count], &err) != GM_OK)
+            gm_builder_fail(b->builder, err.status, "nodes[%zu], with %llu samples: %s", i,
+                            (unsigned long long)b->batch, err.text);
+        b->slot_count++;
+    }
+    const struct gm_exported_outputs out = outputs_find(b);
+    return gm_builder_status(b->builder) == GM_OK
+               ? out
+               : (struct gm_exported_outputs){GM_VALUE_NONE, GM_VALUE_NONE, GM_VALUE_NONE,
+                                              GM_VALUE_NONE};
+}
+
+/* Its slots are NULL without memory. */
+static struct build build_begin(const struct gm_exported *graph, struct gm_builder *builder,
+                                uint64_t batch, bool drops)
+{
+    const size_t count = graph->tensor_count + graph->field_count + json_array_size(graph->nodes);
+    return (struct build){.graph = graph,
+                          .builder = builder,
+                          .batch = batch,
+                          .drops = drops,
+                          .seed = GM_VALUE_NONE,
+                          .slots = gm_mem_new(count, sizeof(struct slot))};
+}
+
+struct gm_exported_outputs gm_exported_build(const struct gm_model *model,
+                                             struct gm_builder *builder, const gm_value *params,
+                                             uint64_t batch, bool trains)
+{
+    const struct gm_exported *graph = gm_exported_of(model);
+    struct build b = build_begin(graph, builder, batch, trains && !graph->dropout_off);
+    if (b.slots == NULL) {
+        gm_builder_fail(builder, GM_NO_MEMORY, "not enough memory to build a program");
+        return (struct gm_exported_outputs){GM_VALUE_NONE, GM_VALUE_NONE, GM_VALUE_NONE,
+                                            GM_VALUE_NONE};
+    }
+    for (uint32_t i = 0; i < graph->tensor_count; i++)
+        b.slots[i].value =
+            params[i < graph->trained_count ? gm_model_param_find(model, graph->tensors[i].name)
+                                            : i];
+    const struct gm_exported_outputs out = graph_add(&b, NULL);
+    gm_mem_free(b.slots);
+    return out;
+}
+
+/* `values` has room for the tensors, and then for the gradients. */
+static void trial_build(struct build *b, struct gm_exported *graph, gm_value *values)
+{
+    for (uint32_t i = 0; i < graph->tensor_count; i++)
+        values[i] = b->slots[i].value = gm_builder_input(
+            b->builder, GM_SOURCE_TENSOR, graph->tensors[i].name, graph->tensors[i].desc);
+    const gm_value loss = graph_add(b, graph->fields).loss;
+    if (loss == GM_VALUE_NONE)
+        return;
+    gm_builder_output(b->builder, "loss", loss);
+    gm_autodiff(b->builder, loss, graph->trained_count, values, values + graph->tensor_count);
+}
+
+enum gm_status gm_exported_try(struct gm_exported *graph, struct gm_error *err)
+{
+    struct build b = build_begin(graph, gm_builder_new(), TRIAL_BATCH, true);
+    gm_value *values = gm_mem_new(graph->tensor_count + graph->trained_count, sizeof *values);
+    struct gm_program *program = NULL;
+    enum gm_status status;
+    if (b.builder != NULL && b.slots != NULL && values != NULL) {
+        trial_build(&b, graph, values);
+        status = gm_builder_finish(b.builder, &program, err);
+    } else {
+        gm_builder_free(b.builder);
+        status = gm_error_no_memory_for(err, "a graph");
+    }
+    gm_program_free(program);
+    gm_mem_free(values);
+    gm_mem_free(b.slots);
+    return status;
+}

@@ -1,0 +1,258 @@
+/* Reads the config of an exported model, all but its nodes, which exported_build.c interprets. */
+#include <stddef.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "base/text.h"
+#include "model/families/exported.h"
+#include "model/families/family.h"
+#include "model/hf_fields.h"
+
+enum { NOTES_MAX = 32, VALUES_MAX = 1 << 16 };
+static const uint64_t WIDTH_MAX = UINT32_MAX;
+
+/* Programs have inputs and outputs of these names beside the tensors'. */
+static const char reserved[] = "x y seed step loss count";
+
+/* The top level of the file. */
+struct parts {
+    uint64_t version, loss, count, logits, labels;
+    uint32_t x, y;
+    const json_t *parameters, *frozen, *constants, *fields, *nodes, *notes;
+    const char *source;
+    bool couples_samples;
+};
+
+const struct gm_exported *gm_exported_of(const struct gm_model *model)
+{
+    return model->family == &gm_family_exported ? model->config : NULL;
+}
+
+bool gm_exported_is_config(const json_t *config)
+{
+    const char *type = json_string_value(json_object_get(config, "model_type"));
+    return type != NULL && strcmp(type, gm_family_exported.model_type) == 0;
+}
+
+bool gm_exported_has_tensor(const struct gm_exported *graph, const char *name)
+{
+    for (uint32_t i = 0; i < graph->tensor_count; i++) {
+        if (strcmp(graph->tensors[i].name, name) == 0)
+            return true;
+    }
+    return false;
+}
+
+static enum gm_status list_check(const struct gm_json *doc, const json_t *list, const char *path,
+                                 size_t least, size_t most, struct gm_error *err)
+{
+    const size_t count = json_array_size(list);
+    if ((list == NULL || json_is_array(list)) && count >= least && count <= most)
+        return GM_OK;
+    return gm_json_fail(doc, path, count > most ? GM_LIMIT : GM_INVALID, err,
+                        "expected a list of %zu to %zu entries, and found %zu", least, most, count);
+}
+
+/* Appends the dimensions of `shape` to those that `desc` has. */
+static enum gm_status shape_read(const struct gm_json *doc, const json_t *shape, const char *path,
+                                 struct gm_tensor_desc *desc, struct gm_error *err)
+{
+    size_t rank;
+    GM_TRY(gm_json_read_u64s(doc, shape, path, desc->rank == 0, GM_RANK_MAX - desc->rank, 1,
+                             WIDTH_MAX, desc->dims + desc->rank, &rank, err));
+    desc->rank += (uint32_t)rank;
+    return gm_tensor_desc_valid(desc)
+               ? GM_OK
+               : gm_json_fail(doc, path, GM_LIMIT, err, "is larger than 2^48 bytes");
+}
+
+static enum gm_status tensors_read(const struct gm_json *doc, const json_t *list, const char *name,
+                                   struct gm_exported *graph, struct gm_error *err)
+{
+    for (size_t i = 0; i < json_array_size(list); i++) {
+        struct gm_param tensor = {.desc.dtype = GM_DTYPE_F32};
+        char path[GM_JSON_PATH_CHARS];
+        const char *text;
+        json_t *shape;
+        (void)snprintf(path, sizeof path, "%s[%zu]", name, i);
+        if (json_unpack(json_array_get(list, i), "[so!]", &text, &shape) != 0)
+            return gm_json_fail(doc, path, GM_INVALID, err, "expected [name, shape]");
+        if (strlen(text) > GM_PARAM_NAME_MAX)
+            return gm_json_fail(doc, path, GM_LIMIT, err,
+                                "the name \"%.60s...\" has more than %d bytes", text,
+                                GM_PARAM_NAME_MAX);
+        if (gm_text_word_find(reserved, text) != NULL || gm_exported_has_tensor(graph, text))
+            return gm_json_fail(doc, path, GM_INVALID, err, "the name \"%s\" is taken", text);
+        (void)snprintf(tensor.name, sizeof tensor.name, "%s", text);
+        GM_TRY(shape_read(doc, shape, path, &tensor.desc, err));
+        tensor.decay = tensor.desc.rank > 1;
+        graph->tensors[graph->tensor_count++] = tensor;
+    }
+    return GM_OK;
+}
+
+static enum gm_status weights_read(const struct gm_json *doc, const struct parts *parts,
+                                   struct gm_exported *graph, struct gm_error *err)
+{
+    const size_t frozen_count = json_array_size(parts->frozen);
+    GM_TRY(list_check(doc, parts->parameters, "parameters", 1, GM_MODEL_PARAMS_MAX, err));
+    GM_TRY(list_check(doc, parts->frozen, "frozen", 0, GM_MODEL_PARAMS_MAX, err));
+    GM_TRY(
+        list_check(doc, parts->constants, "constants", 0, GM_MODEL_PARAMS_MAX - frozen_count, err));
+    graph->trained_count = (uint32_t)json_array_size(parts->parameters);
+    graph->constant_count = (uint32_t)json_array_size(parts->constants);
+    graph->tensors = gm_mem_new(graph->trained_count + frozen_count + graph->constant_count,
+                                sizeof *graph->tensors);
+    if (graph->tensors == NULL)
+        return gm_error_no_memory_for(err, "a graph");
+    GM_TRY(tensors_read(doc, parts->parameters, "parameters", graph, err));
+    GM_TRY(tensors_read(doc, parts->frozen, "frozen", graph, err));
+    GM_TRY(tensors_read(doc, parts->constants, "constants", graph, err));
+    graph->frozen = (struct gm_model){.family = &gm_family_exported,
+                                      .config = graph,
+                                      .params = graph->tensors + graph->trained_count,
+                                      .param_count = graph->tensor_count - graph->trained_count};
+    return GM_OK;
+}
+
+static enum gm_status fields_read(const struct gm_json *doc, const struct parts *parts,
+                                  struct gm_exported *graph, struct gm_error *err)
+{
+    static const enum gm_dtype types[] = {GM_DTYPE_U8, GM_DTYPE_U32, GM_DTYPE_F32};
+    const enum gm_dtype dtypes[GM_EXPORTED_ARRAYS] = {types[parts->x], types[parts->y]};
+    uint64_t widths[GM_EXPORTED_ARRAYS] = {0};
+    GM_TRY(list_check(doc, parts->fields, "fields", 1, GM_EXPORTED_FIELDS_MAX, err));
+    for (size_t i = 0; i < json_array_size(parts->fields); i++) {
+        struct gm_exported_field *field = &graph->fields[graph->field_count++];
+        char path[GM_JSON_PATH_CHARS];
+        const char *array;
+        json_t *shape;
+        (void)snprintf(path, sizeof path, "fields[%zu]", i);
+        if (json_unpack(json_array_get(parts->fields, i), "[sso!]", &field->name, &array, &shape) !=
+                0 ||
+            (strcmp(array, "x") != 0 && strcmp(array, "y") != 0))
+            return gm_json_fail(doc, path, GM_INVALID, err,
+                                "expected [name, \"x\" or \"y\", shape]");
+        field->array = array[0] == 'y';
+        field->first = widths[field->array];
+        field->desc = gm_tensor_desc_make(dtypes[field->array], 1, (uint64_t[]){1});
+        field->limit = UINT32_MAX;
+        GM_TRY(shape_read(doc, shape, path, &field->desc, err));
+        widths[field->array] += gm_tensor_count(&field->desc);
+        if (widths[field->array] > WIDTH_MAX)
+            return gm_json_fail(doc, path, GM_LIMIT, err, "a sample has 2^32 elements or more");
+    }
+    for (int i = 0; i < GM_EXPORTED_ARRAYS; i++)
+        graph->arrays[i] =
+            gm_tensor_desc_make(dtypes[i], 2, (uint64_t[]){1, gm_u64_max(widths[i], 1)});
+    return GM_OK;
+}
+
+static enum gm_status notes_check(const struct gm_json *doc, const json_t *notes,
+                                  struct gm_error *err)
+{
+    GM_TRY(list_check(doc, notes, "notes", 0, NOTES_MAX, err));
+    for (size_t i = 0; i < json_array_size(notes); i++) {
+        if (!json_is_string(json_array_get(notes, i)))
+            return gm_json_fail(doc, "notes", GM_INVALID, err, "expected a list of texts");
+    }
+    return GM_OK;
+}
+
+#define ARRAY_TYPE(name_)                                                                          \
+    {                                                                                              \
+        .name = #name_, .kind = GM_FIELD_CHOICE, .offset = offsetof(struct parts, name_),          \
+        .required = true, .choices = "u8|u32|f32"                                                  \
+    }
+
+static enum gm_status parts_read(const struct gm_json *doc, struct parts *out, struct gm_error *err)
+{
+    static const struct gm_field fields[] = {
+        GM_IGNORED("model_type"),
+        GM_IGNORED("pytorch"),
+        GM_COUNT(version, struct parts, true, 1, 1),
+        ARRAY_TYPE(x),
+        ARRAY_TYPE(y),
+        GM_NODE(parameters, struct parts),
+        GM_NODE(frozen, struct parts),
+        GM_NODE(constants, struct parts),
+        GM_NODE(fields, struct parts),
+        GM_NODE(nodes, struct parts),
+        GM_NODE(notes, struct parts),
+        GM_COUNT(loss, struct parts, true, 0, VALUES_MAX),
+        GM_COUNT_OR_NULL(count, struct parts, 0, VALUES_MAX),
+        GM_COUNT_OR_NULL(logits, struct parts, 0, VALUES_MAX),
+        GM_COUNT_OR_NULL(labels, struct parts, 0, VALUES_MAX),
+        GM_FLAG(couples_samples, struct parts),
+        {.name = "source", .kind = GM_FIELD_TEXT, .offset = offsetof(struct parts, source)},
+    };
+    const json_int_t version = json_integer_value(json_object_get(doc->root, "version"));
+    if (version > 1) /* This comes before any field that such a version may have added. */
+        return gm_json_fail(doc, "version", GM_UNSUPPORTED, err,
+                            "a newer Gradmill has exported this graph; update gradmill");
+    *out = (struct parts){
+        .count = GM_EXPORTED_ABSENT, .logits = GM_EXPORTED_ABSENT, .labels = GM_EXPORTED_ABSENT};
+    GM_TRY(gm_json_read(doc, doc->root, "", fields, sizeof fields / sizeof *fields, out, err));
+    if ((out->logits == GM_EXPORTED_ABSENT) != (out->labels == GM_EXPORTED_ABSENT))
+        return gm_json_fail(doc, "logits", GM_INVALID, err,
+                            "a graph names both \"logits\" and \"labels\", or neither");
+    GM_TRY(list_check(doc, out->nodes, "nodes", 1, GM_EXPORTED_NODES_MAX, err));
+    return notes_check(doc, out->notes, err);
+}
+
+static enum gm_status exported_parse(const struct gm_json *doc, bool dropout_off, void *config,
+                                     struct gm_error *err)
+{
+    struct gm_exported *graph = config;
+    struct parts parts;
+    GM_TRY(parts_read(doc, &parts, err));
+    *graph = (struct gm_exported){.root = json_incref(doc->root),
+                                  .nodes = parts.nodes,
+                                  .notes = parts.notes,
+                                  .source = parts.source,
+                                  .loss = parts.loss,
+                                  .count = parts.count,
+                                  .logits = parts.logits,
+                                  .labels = parts.labels,
+                                  .couples_samples = parts.couples_samples,
+                                  .dropout_off = dropout_off};
+    GM_TRY(weights_read(doc, &parts, graph, err));
+    GM_TRY(fields_read(doc, &parts, graph, err));
+    const enum gm_status status = gm_exported_try(graph, err);
+    return status == GM_OK ? GM_OK : gm_error_at(err, status, "%s", doc->name);
+}
+
+static enum gm_status exported_describe(struct gm_model *model, struct gm_error *err)
+{
+    const struct gm_exported *graph = model->config;
+    (void)err;
+    model->positions = 1;
+    model->param_count = graph->trained_count;
+    memcpy(model->params, graph->tensors, graph->trained_count * sizeof *model->params);
+    return GM_OK;
+}
+
+static void exported_fini(void *config)
+{
+    struct gm_exported *graph = config;
+    json_decref(graph->root);
+    gm_mem_free(graph->tensors);
+}
+
+/* The graph reads both arrays, so x alone gives it no logits. */
+static gm_value exported_forward(const struct gm_net *net, gm_value x)
+{
+    (void)x;
+    gm_builder_fail(net->builder, GM_UNSUPPORTED, "an exported model computes only its own loss");
+    return GM_VALUE_NONE;
+}
+
+const struct gm_model_family gm_family_exported = {
+    .model_type = "gradmill-graph",
+    .config_bytes = sizeof(struct gm_exported),
+    .parse = exported_parse,
+    .describe = exported_describe,
+    .forward = exported_forward,
+    .fini = exported_fini,
+};

@@ -1,0 +1,36 @@
+/* Runs programs of a job's exported model outside its training, with weights from files and samples
+   from the job's data. */
+#ifndef GM_TRAIN_LOCAL_EXPORTED_RUN_H
+#define GM_TRAIN_LOCAL_EXPORTED_RUN_H
+
+#include "backend/exec.h"
+#include "train/compose/compose.h"
+
+struct gm_exported_run {
+    const struct gm_composed *composed; /* It may be an outline. It is not owned, */
+    struct gm_device *device;           /* and neither is this. */
+    struct gm_program *program;
+    struct gm_exec *exec;
+    struct gm_buffer **inputs, **outputs;
+};
+
+/* Takes the program, whose inputs are the model's tensors, x and y, and gives it the job's starting
+   weights. Call gm_exported_run_fini also after a failure. */
+enum gm_status gm_exported_run_init(struct gm_exported_run *run, const struct gm_composed *composed,
+                                    struct gm_device *device, struct gm_program *program,
+                                    struct gm_error *err) GM_MUST_USE;
+void gm_exported_run_fini(struct gm_exported_run *run);
+
+/* Replaces the trained weights with those of a file. */
+enum gm_status gm_exported_run_load(struct gm_exported_run *run, const char *path,
+                                    struct gm_error *err) GM_MUST_USE;
+/* Computes under another exact profile from now on. */
+void gm_exported_run_profile_set(struct gm_exported_run *run, enum gm_profile profile);
+/* Runs the program on as many samples as it takes, from this position of the slices of x and y. */
+enum gm_status gm_exported_run_do(struct gm_exported_run *run, const struct gm_slice *slices,
+                                  uint64_t position, struct gm_error *err) GM_MUST_USE;
+/* Copies all of one output of the last run. */
+enum gm_status gm_exported_run_read(const struct gm_exported_run *run, uint32_t output, void *out,
+                                    struct gm_error *err) GM_MUST_USE;
+
+#endif

@@ -1,0 +1,159 @@
+"""Holds the jobs in exported/ to what record_exported.py got from PyTorch, and checks what the
+verbs say about them. It needs nothing but Python.
+
+  compare_exported.py GRADMILL
+"""
+import array
+import json
+import math
+import os
+import shutil
+import struct
+import subprocess
+import sys
+import tempfile
+from pathlib import Path
+
+from compare_recorded import error, tensors
+
+HERE = Path(__file__).resolve().parent / "exported"
+GRADMILL = Path(sys.argv[1]).resolve()
+PLAIN = "train.dropout=0"
+
+
+def run(*arguments, code=0):
+    """Returns the standard output, and all that was said on one line."""
+    done = subprocess.run([GRADMILL, *arguments], capture_output=True, text=True, check=False)
+    assert done.returncode == code, (arguments, done.returncode, done.stderr)
+    return done.stdout, " ".join((done.stdout + done.stderr).split())
+
+
+def refused(code, text, *arguments):
+    said = run(*arguments, code=code)[1]
+    assert text in said, (arguments, said)
+
+
+def sets(*settings):
+    return [word for setting in settings for word in ("--set", setting)]
+
+
+def recorded(name, prefix):
+    found = tensors(f"{name}/recorded.safetensors")
+    return {key.removeprefix(prefix): value for key, value in found.items() if key.startswith(prefix)}
+
+
+def floats(tensor):
+    return array.array("f", tensor[2])
+
+
+def worst(found, wanted):
+    assert set(found) == set(wanted) and len(wanted) > 1, set(found) ^ set(wanted)
+    errors = [error(found[key], wanted[key]) for key in wanted]
+    assert all(map(math.isfinite, errors))
+    return max(errors)
+
+
+def gradients(name, *settings, step=0):
+    Path("gradients").unlink(missing_ok=True)
+    run("grad", f"{name}/job.json", "--out", "gradients", "--step", str(step), *sets(*settings))
+    return tensors("gradients")
+
+
+def train(name, out, *settings, options=()):
+    lines = run("train", f"{name}/job.json", "--out", out, "--json", *sets(*settings), *options)[0]
+    return json.loads(lines.splitlines()[-1])
+
+
+def npy_write(path, code, rows):
+    header = str({"descr": {"B": "|u1", "i": "<i4", "I": "<u4", "f": "<f4"}[code],
+                  "fortran_order": False, "shape": (len(rows), len(rows[0]))}).ljust(117) + "\n"
+    values = array.array(code, [value for row in rows for value in row])
+    Path(path).write_bytes(b"\x93NUMPY\1\0v\0" + header.encode() + values.tobytes())
+
+
+def tiny_write(name, graph, weight, rows):
+    """Writes a job with one parameter "w", whose only batch is these rows of bytes."""
+    os.mkdir(name)
+    graph = {"model_type": "gradmill-graph", "version": 1, "x": "u8", "y": "u8",
+             "parameters": [["w", [len(weight)]]], **graph}
+    header = json.dumps({"w": {"dtype": "F32", "shape": [len(weight)], "data_offsets": [0, 4 * len(weight)]}})
+    Path(name, "model.safetensors").write_bytes(
+        struct.pack("<Q", len(header)) + header.encode() + array.array("f", weight).tobytes())
+    Path(name, "graph.json").write_text(json.dumps(graph))
+    npy_write(f"{name}/x.npy", "B", rows)
+    npy_write(f"{name}/y.npy", "B", [[0]] * len(rows))
+    job = json.loads(Path("regressor/job.json").read_text())
+    job["data"] = {"kind": "arrays", "x": "x.npy", "y": "y.npy"}
+    job["train"]["batch"] = len(rows)
+    Path(name, "job.json").write_text(json.dumps(job))
+
+
+def test_gradients_are_those_of_pytorch_at_every_batch_size():
+    for name in "tagger", "regressor":
+        for shards in 1, 3, 48:
+            assert worst(gradients(name, PLAIN, f"train.shards={shards}"), recorded(name, "grad.")) < 1e-5
+
+
+def test_training_and_validation_are_those_of_pytorch():
+    for name in "tagger", "regressor":
+        done = train(name, f"{name}-plain", PLAIN, "train.shards=2")
+        assert worst(tensors(f"{name}-plain/model.safetensors"), recorded(name, "trained.")) < 1e-5
+        assert math.isclose(done["loss_validation"], floats(recorded(name, "result.")["loss"])[0], rel_tol=1e-5)
+
+
+def test_every_byte_arrives_as_its_own_number():
+    nodes = [["sum_rows", [1]], ["mul", [0, 2]], ["sum", [3]]]
+    tiny_write("bytes", {"fields": [["all", "x", [256]]], "nodes": nodes, "loss": 4}, [1] * 256, [range(256)])
+    assert list(floats(gradients("bytes")["w"])) == list(range(256))
+
+
+def test_dropout_has_its_rate_and_draws_anew_for_each_node_shard_step_and_seed():
+    count = 8192
+    nodes = [["fill", [], [0], [[0, 1], count]], ["add_row", [2, 0]], ["dropout", [3], [0.2]],
+             ["dropout", [4], [0.5]], ["sum", [5]]]
+    tiny_write("drops", {"fields": [["none", "x", []]], "nodes": nodes, "loss": 6}, [1] * count, [[0], [1]])
+
+    def masks(*settings, step=0):
+        return list(floats(gradients("drops", *settings, step=step)["w"]))
+
+    # The gradient is the mean of two masks, each of which is 2.5 with the probability 0.4.
+    draws = [masks(), masks(step=1), masks("train.seed=2"), masks("train.shards=2")]
+    for draw in draws:
+        for value, share in (0, 0.36), (1.25, 0.48), (2.5, 0.16):
+            assert abs(draw.count(value) / count - share) < 0.035, value  # six deviations
+    assert len({tuple(draw) for draw in draws}) == 4 and masks() == draws[0]
+    assert masks(PLAIN) == [1] * count
+
+
+def test_validation_has_no_dropout():
+    done = train("tagger", "still", "train.optimizer.lr=0")
+    assert math.isclose(done["loss_validation"], floats(recorded("tagger", "base.")["loss"])[0], rel_tol=1e-5)
+    assert not math.isclose(done["loss_first"], floats(recorded("tagger", "grad.")["loss"])[0], rel_tol=1e-5)
+
+
+def test_ids_and_labels_are_checked_with_their_sample_and_field():
+    for column, value, text in ((1, 11, 'sample 2 has 11 in "ids", where the model takes 0 to 10'),
+                                (1, -100, 'has -100 in "ids"'), (7, 5, 'has 5 in "tags", where the model takes 0 to 4'),
+                                (4, -1, 'has -1 in "tags"')):
+        rows = [[0] * 8 for _ in range(23)]
+        rows[2][column] = value
+        npy_write("tagger/bad.npy", "i", rows)
+        refused(3, text, "train", "tagger/job.json", "--dry-run", *sets("data.validation_y=bad.npy"))
+    npy_write("tagger/bad.npy", "I", [[0] * 4 + [0xFFFFFFFF, 4, 4, 4]] * 23)
+    run("train", "tagger/job.json", "--dry-run", *sets("data.validation_y=bad.npy"))
+    npy_write("tagger/bad.npy", "B", [[0] * 19] * 48)
+    refused(3, "the model needs u8 (48, 20)", "train", "tagger/job.json", "--dry-run", *sets("data.x=bad.npy"))
+    refused(3, "expected u8 elements", "train", "tagger/job.json", "--dry-run", *sets("data.x=../regressor/x.npy"))
+
+
+if __name__ == "__main__":
+    for variable in [key for key in os.environ if key.startswith("GRADMILL_")]:
+        del os.environ[variable]
+    os.environ["GRADMILL_THREADS"] = "1"
+    with tempfile.TemporaryDirectory() as temporary:
+        os.chdir(shutil.copytree(HERE, temporary, dirs_exist_ok=True))
+        os.environ["XDG_CACHE_HOME"] = os.environ["XDG_CONFIG_HOME"] = temporary
+        for title, test in list(globals().items()):
+            if title.startswith("test_"):
+                test()
+                print("ok:", title)
