@@ -127,7 +127,9 @@ enum gm_status gm_dir_make(const char *path, gm_file_mode mode, struct gm_error 
         return gm_error_set(err, GM_NO_MEMORY, "%s: not enough memory", path);
     struct gm_error why;
     enum gm_status status = GM_OK;
-    for (char *at = copy + 1; status == GM_OK && *copy != '\0'; at++) {
+    gm_path_import(copy);
+    char *const below_root = copy + gm_path_root_length(copy);
+    for (char *at = below_root + 1; status == GM_OK && *below_root != '\0'; at++) {
         char here = *at;
         if (here != '/' && here != '\0')
             continue;
@@ -160,11 +162,11 @@ char *gm_path_join(const char *folder, const char *name)
 
 char *gm_path_folder(const char *path)
 {
-    const char *slash = strrchr(path, '/');
-    if (slash == NULL)
+    const size_t name_at = (size_t)(gm_path_name(path) - path), root = gm_path_root_length(path);
+    if (name_at == 0)
         return gm_mem_copy_text(".");
     char *folder = gm_mem_copy_text(path);
     if (folder != NULL)
-        folder[slash == path ? 1 : slash - path] = '\0';
+        folder[name_at > root ? name_at - 1 : root] = '\0';
     return folder;
 }

@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/linux_only.h"
+#include "base/os/process.h"
 #include "base/os/stop.h"
 #include "base/plain_text.h"
 #include "call/environment.h"
@@ -102,6 +103,11 @@ static int verb_run(const struct gm_verb *verb, int argc, char **argv)
 
 int main(int argc, char **argv)
 {
+    struct gm_error err;
+    if (gm_process_start(&err) != GM_OK) {
+        (void)fprintf(stderr, "gradmill: %s\n", err.text);
+        return gm_status_exit_code(err.status);
+    }
     gm_write_signals_ignore();
     if (argc < 2) {
         help_print(stderr);

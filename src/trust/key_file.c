@@ -49,9 +49,7 @@ static enum gm_status check_mode(struct gm_file *file, const char *path, struct 
         return GM_OK;
     if (holds_public_key(file))
         return gm_error_set(err, GM_REFUSED, "%s: this is a public key; give the secret one", path);
-    return gm_error_set(err, GM_REFUSED,
-                        "%s: mode %04o lets other users read the secret key; run: chmod 600 %s",
-                        path, info.mode, path);
+    return gm_error_not_private(err, path, info.mode, "secret key");
 }
 
 enum gm_status gm_key_load(struct gm_key *key, const char *path, struct gm_error *err)

@@ -20,7 +20,7 @@ uses_check() ( # ROOT
     calls=$(listed call system_headers.txt) names=$(listed name system_headers.txt)
     # shellcheck disable=SC2086 # one path per word
     faults=$(
-        grep -HnE '^ *# *include *(<|"base/os/posix/)' $files | grep -vE "$portable" || true
+        grep -HnE '^ *# *include *(<|"base/os/(posix|windows)/)' $files | grep -vE "$portable" || true
         LC_ALL=C awk -f "$here/code.awk" $files | grep -E "[^A-Za-z0-9_.>](($calls) *\(|($names)\b)"
     ) || true
     [ -z "$faults" ] || { printf '%s\n    src/base/os/ is the way to the operating system\n' "$faults"; exit 1; }
@@ -55,6 +55,7 @@ END
 #include <signal.h>
 #include <sys/time.h>
 #include "base/os/posix/native.h"
+#include "base/os/windows/native.h"
 FILE *file = fopen(path, "r");
 rename (a, b);
 char path[PATH_MAX];

@@ -1,5 +1,6 @@
 /* Connections between processes of one machine. A server is found by a folder and a name, and the
-   system lets only its user connect. On POSIX it is a Unix socket of that name in that folder. */
+   system lets only its user connect. On POSIX it is a Unix socket of that name in that folder, and
+   on Windows a named pipe that a file of that name leads to. */
 #ifndef GM_BASE_OS_CHANNEL_H
 #define GM_BASE_OS_CHANNEL_H
 
@@ -11,8 +12,8 @@
 struct gm_channel;
 struct gm_channel_server;
 
-/* With `group`, the user's group may connect too. The name is taken over from a process that was
-   killed, so the caller must have the folder to itself. */
+/* With `group`, the user's POSIX group may connect too. The name is taken over from a process that
+   was killed, so the caller must have the folder to itself. */
 enum gm_status gm_channel_listen(const char *folder, const char *name, bool group,
                                  struct gm_channel_server **out, struct gm_error *err) GM_MUST_USE;
 /* Waits for a client, and returns NULL once the server is stopped or broken. */

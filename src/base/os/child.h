@@ -1,5 +1,5 @@
-/* Child processes. A child is killed when the thread that started it ends. It inherits no signal
-   handler, and no open file but its three standard streams. */
+/* Child processes. A child is killed when the thread that started it ends, or on Windows the
+   process. It inherits no signal handler, and no open file but its three standard streams. */
 #ifndef GM_BASE_OS_CHILD_H
 #define GM_BASE_OS_CHILD_H
 
@@ -64,7 +64,7 @@ void gm_child_pipes_close(struct gm_child *child);
 void gm_child_stop(const struct gm_child *child);
 void gm_child_kill(const struct gm_child *child);
 /* Kills a child without `prompts`, and all that it has started or left behind. */
-void gm_child_kill_group(const struct gm_child *child);
+void gm_child_kill_group(struct gm_child *child);
 
 /* Whether it still runs. One that has ended is collected. */
 bool gm_child_runs(struct gm_child *child);

@@ -33,8 +33,9 @@ bool gm_pattern_matches(const char *pattern, const char *text);
 
 /* ---- an open folder ---- */
 
-/* It stays the same folder after it was moved or removed, or another was mounted over it. Threads
-   may share it. Errors about a file in it give only that file's name. */
+/* On POSIX it stays the same folder after it was moved or removed, or another was mounted over it.
+   On Windows it is whatever has the absolute path that it had. Threads may share it. Errors about a
+   file in it give only that file's name. */
 struct gm_dir;
 
 /* On failure, *out is NULL. */

@@ -19,6 +19,10 @@ enum gm_status gm_error_reword(struct gm_error *err, enum gm_status status, cons
 /* Reports why a function of <stdio.h> has just failed, in the same form. */
 enum gm_status gm_error_stdio(struct gm_error *err, const char *path, const char *what);
 
+/* Returns GM_REFUSED, and says how a file that holds the `secret` is made private. */
+enum gm_status gm_error_not_private(struct gm_error *err, const char *path, unsigned mode,
+                                    const char *secret);
+
 /* Whether the disk itself could not read the data. Unlike a lack of rights, that will not pass. */
 bool gm_error_is_disk_damage(const struct gm_error *err);
 

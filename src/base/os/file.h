@@ -1,7 +1,7 @@
 /* Open files. They are binary, may be larger than 4 GiB, and are not inherited by children. An open
    file does not keep others from renaming, replacing or removing it. It remembers its name for its
    errors, which base/os/error.h describes. Threads may share one for the calls that take an offset.
- */
+   On Windows, a call waits some seconds for a file that another program keeps to itself. */
 #ifndef GM_BASE_OS_FILE_H
 #define GM_BASE_OS_FILE_H
 
@@ -29,7 +29,7 @@ enum gm_file_flag {
 };
 
 /* Who may use a file or folder, written as the octal mode of chmod. A system without such modes
-   only tells private ones, such as 0600 and 0700, from the others. */
+   only tells private ones, such as 0600 and 0700, from those that have their folder's rights. */
 typedef unsigned gm_file_mode;
 
 enum gm_file_kind {
@@ -49,8 +49,10 @@ struct gm_file_info {
     enum gm_file_kind kind;
     struct gm_file_id id;
     uint64_t size_bytes;
-    uint64_t stored_bytes; /* The room that it takes on the disk. */
-    uint64_t name_count;   /* Its hard links. An open file that was removed has none. */
+    /* The room that it takes on the disk. On Windows, where hard links stand in for symbolic ones,
+       each of its names has an equal share. */
+    uint64_t stored_bytes;
+    uint64_t name_count; /* Its hard links. An open file that was removed has none. */
     uint64_t accessed_unix_s;
     uint64_t written_unix_s;
     uint64_t changed_ns; /* This differs after any change, also after one that restores times. */

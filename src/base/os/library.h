@@ -24,7 +24,8 @@ bool gm_library_load(const char *const *names, const struct gm_library_entry *en
                      size_t count);
 
 /* Loads a library by its name or path, or returns NULL. Drivers keep threads that cannot be
-   stopped, so its code stays loaded to the end of the process, even after it is closed. */
+   stopped, so its code stays loaded to the end of the process, even after it is closed. Windows
+   takes only a name, and looks for it in the program's folder and in the system's. */
 void *gm_library_open(const char *name);
 void gm_library_close(void *library);
 /* Sets `function`, which is a pointer to a pointer to a function, from an open library. */

@@ -23,6 +23,16 @@ uint32_t gm_machine_tick_rate(void);
 /* Whether an Arm CPU has the dot product instructions. Only the system may ask the CPU. */
 bool gm_machine_has_arm_dot(void);
 
+/* ---- what Linux tells in /proc and /sys ---- */
+
+/* Callers read those files first, and ask here if they are missing. On Linux all return false. */
+bool gm_machine_cpu_name(char out[static GM_MACHINE_TEXT_SIZE]);
+/* Finds how much can be had without pushing anybody's memory to the disk. */
+bool gm_machine_memory_available(uint64_t *out_bytes);
+/* Finds the time of all CPUs together since the boot, and the part of it that was idle. */
+bool gm_machine_cpu_times(double *all_s, double *idle_s);
+bool gm_machine_has_gpu(unsigned pci_vendor);
+
 /* ---- the user's folders ---- */
 
 enum gm_user_folder { GM_USER_CONFIG, GM_USER_CACHE, GM_USER_STATE };

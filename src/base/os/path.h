@@ -8,6 +8,12 @@
 
 enum { GM_PATH_MAX = 4096 }; /* The longest path, with its terminating zero. */
 
+/* Rewrites a path as this system's users write it into the program's form, which is never longer.
+   On Windows backslashes become slashes. The functions of base/os/ also take the users' form. */
+void gm_path_import(char *path);
+/* Returns the length of the beginning that is no folder's name, such as "/", "C:/" or
+   "//server/share/". It is 0 for a relative path. */
+size_t gm_path_root_length(const char *path);
 bool gm_path_is_absolute(const char *path);
 /* Returns the part after the last separator, which is the whole path if it has none. */
 const char *gm_path_name(const char *path);
@@ -41,7 +47,10 @@ enum gm_status gm_path_disk(const char *path, struct gm_disk *out,
 /* ---- changes ---- */
 
 /* Gives a file or folder another name in one step. A file that had the name is replaced, even while
-   it is open, and no reader finds the name missing. Errors name `to`. */
+   it is open, and no reader finds the name missing. Errors name `to`.
+
+   Windows has two exceptions, which take several steps. Outside NTFS, an open file is moved aside
+   before it is replaced. A folder with open files in it is moved file by file. */
 enum gm_status gm_path_rename(const char *from, const char *to, struct gm_error *err) GM_MUST_USE;
 /* Removes a file or a link. One that is missing is GM_NOT_FOUND. */
 enum gm_status gm_path_remove(const char *path, struct gm_error *err) GM_MUST_USE;
@@ -50,7 +59,7 @@ void gm_path_discard(const char *path);
 /* Gives the file a second name, as a hard link. Not every file system can. */
 enum gm_status gm_path_link(const char *from, const char *to, struct gm_error *err) GM_MUST_USE;
 /* Makes `path` lead to `target`, which is absolute or relative to the folder of `path`. This is a
-   symbolic link where users may make those. */
+   symbolic link where users may make those, and otherwise a hard link. */
 enum gm_status gm_path_alias(const char *target, const char *path,
                              struct gm_error *err) GM_MUST_USE;
 /* Syncs the folder of `path`, so that a file that was made or renamed there keeps its name. */

@@ -4,6 +4,13 @@
 
 #include "base/os/path.h"
 
+/* A program calls this first. On Windows it makes the standard streams binary, has the console take
+   UTF-8 and escape sequences, and keeps DLLs of other folders out. It fails on a Windows that is
+   too old to give arguments and variables in UTF-8. */
+enum gm_status gm_process_start(struct gm_error *err) GM_MUST_USE;
+
+uint32_t gm_process_id(void);
+
 /* Ends the process as a power cut would. Only a drill does that. */
 void gm_process_crash(void);
 

@@ -45,7 +45,11 @@ enum gm_status gm_host_resolve_timeout(struct gm_error *err);
 /* ---- sockets ---- */
 
 /* This is the system's own type, since the libraries take and return it. */
+#ifdef _WIN32
+typedef uintptr_t gm_socket;
+#else
 typedef int gm_socket;
+#endif
 #define GM_SOCKET_NONE ((gm_socket)-1)
 
 /* Makes a socket that children do not inherit, from the system's numbers as libcurl gives them. */

@@ -220,7 +220,7 @@ void gm_child_kill(const struct gm_child *child)
     gm_child_signal(child, SIGKILL);
 }
 
-void gm_child_kill_group(const struct gm_child *child)
+void gm_child_kill_group(struct gm_child *child)
 {
     if (child->group > 0)
         (void)kill((pid_t)-child->group, SIGKILL);

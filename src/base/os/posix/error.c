@@ -37,6 +37,14 @@ enum gm_status gm_error_stdio(struct gm_error *err, const char *path, const char
     return gm_error_errno(err, errno, path, what);
 }
 
+enum gm_status gm_error_not_private(struct gm_error *err, const char *path, unsigned mode,
+                                    const char *secret)
+{
+    return gm_error_set(err, GM_REFUSED,
+                        "%s: mode %04o lets other users read the %s; run: chmod 600 %s", path, mode,
+                        secret, path);
+}
+
 bool gm_error_is_disk_damage(const struct gm_error *err)
 {
     return err->os_code == EIO;

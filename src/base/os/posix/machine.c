@@ -45,6 +45,32 @@ bool gm_machine_has_arm_dot(void)
     return (getauxval(AT_HWCAP) & ARM_DOT) != 0;
 }
 
+/* ---- what Linux tells in /proc and /sys ---- */
+
+bool gm_machine_cpu_name(char out[static GM_MACHINE_TEXT_SIZE])
+{
+    out[0] = '\0';
+    return false;
+}
+
+bool gm_machine_memory_available(uint64_t *out_bytes)
+{
+    *out_bytes = 0;
+    return false;
+}
+
+bool gm_machine_cpu_times(double *all_s, double *idle_s)
+{
+    *all_s = *idle_s = 0;
+    return false;
+}
+
+bool gm_machine_has_gpu(unsigned pci_vendor)
+{
+    (void)pci_vendor;
+    return false;
+}
+
 /* ---- the user's folders ---- */
 
 /* The XDG specification says to ignore a relative path. */

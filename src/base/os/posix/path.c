@@ -18,6 +18,17 @@ static enum gm_status outcome(bool done, const char *path, const char *what, str
     return done ? GM_OK : gm_error_errno(err, errno, path, what);
 }
 
+/* NOLINTNEXTLINE(readability-non-const-parameter): Windows rewrites it. */
+void gm_path_import(char *path)
+{
+    (void)path;
+}
+
+size_t gm_path_root_length(const char *path)
+{
+    return path[0] == '/';
+}
+
 bool gm_path_is_absolute(const char *path)
 {
     return path[0] == '/';

@@ -11,6 +11,17 @@
 
 static const char SELF[] = "/proc/self/exe";
 
+enum gm_status gm_process_start(struct gm_error *err)
+{
+    (void)err;
+    return GM_OK;
+}
+
+uint32_t gm_process_id(void)
+{
+    return (uint32_t)getpid();
+}
+
 void gm_process_crash(void)
 {
     (void)raise(SIGKILL);

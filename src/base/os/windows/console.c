@@ -1,0 +1,132 @@
+/* The standard streams, and the console behind them. */
+#include <fcntl.h>
+#include <io.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/mem.h"
+#include "base/os/machine.h"
+#include "base/os/windows/native.h"
+
+enum { OUTPUTS = 2, TYPED_CHARS = 8192, CTRL_Z = 0x1a };
+
+/* The console belongs to the shell, which gets it back as it was. */
+static struct {
+    UINT code_page;
+    HANDLE outputs[OUTPUTS]; /* NULL for a stream that is no console */
+    DWORD modes[OUTPUTS];
+} before;
+
+/* Returns the stream's console, or NULL. _isatty would also take the null device for one. */
+static HANDLE console_of(FILE *stream)
+{
+    const int fd = _fileno(stream);
+    HANDLE handle = fd >= 0 ? (HANDLE)_get_osfhandle(fd) : NULL;
+    DWORD mode;
+    return handle != NULL && GetConsoleMode(handle, &mode) ? handle : NULL;
+}
+
+void gm_console_restore(void)
+{
+    for (int i = OUTPUTS - 1; i >= 0; i--) { /* Both may be the same console. */
+        if (before.outputs[i] != NULL)
+            (void)SetConsoleMode(before.outputs[i], before.modes[i]);
+    }
+    if (before.code_page != 0)
+        (void)SetConsoleOutputCP(before.code_page);
+}
+
+/* This handler is asked last, so it runs only when the process is about to be ended. */
+static BOOL WINAPI console_leave(DWORD what)
+{
+    (void)what;
+    gm_console_restore();
+    return FALSE;
+}
+
+void gm_console_prepare(void)
+{
+    FILE *const streams[] = {stdout, stderr, stdin};
+    for (size_t i = 0; i < ARRAYSIZE(streams); i++) {
+        if (_fileno(streams[i]) >= 0)
+            (void)_setmode(_fileno(streams[i]), _O_BINARY);
+    }
+    for (int i = 0; i < OUTPUTS; i++) {
+        HANDLE console = before.outputs[i] = console_of(streams[i]);
+        if (console == NULL || !GetConsoleMode(console, &before.modes[i]))
+            continue;
+        /* A line feed must also return to the first column. */
+        (void)SetConsoleMode(console, (before.modes[i] & ~(DWORD)DISABLE_NEWLINE_AUTO_RETURN) |
+                                          ENABLE_PROCESSED_OUTPUT |
+                                          ENABLE_VIRTUAL_TERMINAL_PROCESSING);
+    }
+    /* PowerShell also decodes a program's piped output by this code page. */
+    before.code_page = GetConsoleOutputCP();
+    (void)SetConsoleOutputCP(CP_UTF8);
+    (void)SetConsoleCtrlHandler(console_leave, TRUE);
+    (void)atexit(gm_console_restore);
+}
+
+bool gm_terminal_is(FILE *stream)
+{
+    return console_of(stream) != NULL;
+}
+
+unsigned gm_terminal_columns(FILE *stream)
+{
+    CONSOLE_SCREEN_BUFFER_INFO screen;
+    HANDLE console = console_of(stream);
+    if (console == NULL || !GetConsoleScreenBufferInfo(console, &screen))
+        return 0;
+    return (unsigned)(screen.srWindow.Right - screen.srWindow.Left + 1);
+}
+
+/* ---- lines ---- */
+
+static bool room_ensure(char **line, size_t *room_bytes, size_t size_bytes)
+{
+    if (*line != NULL && size_bytes <= *room_bytes)
+        return true;
+    char *grown = gm_mem_resize(*line, 2, size_bytes);
+    if (grown == NULL)
+        return false;
+    *line = grown;
+    *room_bytes = 2 * size_bytes;
+    return true;
+}
+
+/* A console gives letters beyond ASCII reliably only in UTF-16. Ctrl-Z is its end of input. */
+static size_t typed_line_read(HANDLE console, char **line, size_t *room_bytes)
+{
+    wchar_t typed[TYPED_CHARS + 1];
+    DWORD count;
+    if (!ReadConsoleW(console, typed, TYPED_CHARS, &count, NULL) || count == 0 ||
+        typed[0] == CTRL_Z)
+        return 0;
+    if (count >= 2 && typed[count - 2] == L'\r' && typed[count - 1] == L'\n')
+        typed[--count - 1] = L'\n';
+    typed[count] = L'\0';
+    return room_ensure(line, room_bytes, 3 * (size_t)count + 1) &&
+                   gm_text_from_wide(typed, *line, *room_bytes) == ERROR_SUCCESS
+               ? strlen(*line)
+               : 0;
+}
+
+size_t gm_stdio_line_read(FILE *stream, char **line, size_t *room_bytes)
+{
+    HANDLE console = stream == stdin ? console_of(stream) : NULL;
+    size_t size_bytes = 0;
+    if (console != NULL)
+        return typed_line_read(console, line, room_bytes);
+    _lock_file(stream);
+    for (int c = 0; c != '\n' && (c = _fgetc_nolock(stream)) != EOF;) {
+        if (!room_ensure(line, room_bytes, size_bytes + 2)) {
+            size_bytes = 0;
+            break;
+        }
+        (*line)[size_bytes++] = (char)c;
+        (*line)[size_bytes] = '\0';
+    }
+    _unlock_file(stream);
+    return size_bytes;
+}

@@ -1,0 +1,108 @@
+#include "base/os/error.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/os/windows/native.h"
+
+enum { HOLD_PATIENCE_MS = 10000, HOLD_LOOK_MAX_MS = 200 };
+
+const char *gm_win32_reason(DWORD code, char out[static GM_ERROR_TEXT_SIZE])
+{
+    wchar_t words[GM_ERROR_TEXT_SIZE];
+    DWORD count = FormatMessageW(FORMAT_MESSAGE_FROM_SYSTEM | FORMAT_MESSAGE_IGNORE_INSERTS |
+                                     FORMAT_MESSAGE_MAX_WIDTH_MASK,
+                                 NULL, code, 0, words, ARRAYSIZE(words), NULL);
+    while (count > 0 && wcschr(L". \r\n", words[count - 1]) != NULL)
+        words[--count] = L'\0';
+    if (count == 0 || gm_text_from_wide(words, out, GM_ERROR_TEXT_SIZE) != ERROR_SUCCESS)
+        (void)snprintf(out, GM_ERROR_TEXT_SIZE, "Windows error %lu", code);
+    return out;
+}
+
+static enum gm_status status_of(DWORD code)
+{
+    switch (code) {
+    case ERROR_FILE_NOT_FOUND:
+    case ERROR_PATH_NOT_FOUND:
+    case ERROR_INVALID_NAME: /* No file can have such a name, as with a pattern or a URL. */
+    case ERROR_INVALID_DRIVE:
+    case ERROR_BAD_PATHNAME:
+    case ERROR_BAD_NET_NAME:
+        return GM_NOT_FOUND;
+    case ERROR_FILE_EXISTS:
+    case ERROR_ALREADY_EXISTS:
+        return GM_EXISTS;
+    case ERROR_DISK_FULL:
+    case ERROR_HANDLE_DISK_FULL:
+    case ERROR_DISK_QUOTA_EXCEEDED:
+    case ERROR_FILE_TOO_LARGE:
+        return GM_NO_SPACE;
+    case ERROR_NOT_ENOUGH_MEMORY:
+    case ERROR_OUTOFMEMORY:
+    case ERROR_COMMITMENT_LIMIT:
+        return GM_NO_MEMORY;
+    default:
+        return GM_IO;
+    }
+}
+
+enum gm_status gm_error_win32(struct gm_error *err, DWORD code, const char *path, const char *what)
+{
+    char reason[GM_ERROR_TEXT_SIZE];
+    if (code == ERROR_SUCCESS)
+        return GM_OK;
+    const enum gm_status status = status_of(code);
+    if (err == NULL)
+        return status;
+    (void)gm_error_set(err, status, "%s: %s: %s", path, what, gm_win32_reason(code, reason));
+    err->os_code = (int)code;
+    const bool full = status == GM_NO_SPACE && code != ERROR_FILE_TOO_LARGE;
+    return full ? gm_error_because(err, GM_REASON_DISK_FULL, status) : status;
+}
+
+enum gm_status gm_error_reword(struct gm_error *err, enum gm_status status, const char *place,
+                               const char *what)
+{
+    if (status != GM_OK && err != NULL && err->os_code != 0)
+        (void)gm_error_win32(err, (DWORD)err->os_code, place, what);
+    return status;
+}
+
+/* The C library keeps the system's code beside errno, unless the failure was its own. */
+enum gm_status gm_error_stdio(struct gm_error *err, const char *path, const char *what)
+{
+    const DWORD code = errno == ENOSPC   ? ERROR_DISK_FULL
+                       : errno == ENOMEM ? ERROR_NOT_ENOUGH_MEMORY
+                                         : _doserrno;
+    return gm_error_win32(err, code != ERROR_SUCCESS ? code : ERROR_INVALID_FUNCTION, path, what);
+}
+
+enum gm_status gm_error_not_private(struct gm_error *err, const char *path, unsigned mode,
+                                    const char *secret)
+{
+    const char *user = getenv("USERNAME");
+    (void)mode;
+    return gm_error_set(err, GM_REFUSED,
+                        "%s: its access list lets other users read the %s; run `icacls FILE "
+                        "/reset`, and then `icacls FILE /inheritance:r /grant \"%s:F\"`",
+                        path, secret, user != NULL ? user : "USER");
+}
+
+bool gm_error_is_disk_damage(const struct gm_error *err)
+{
+    return err->os_code == ERROR_CRC || err->os_code == ERROR_SECTOR_NOT_FOUND ||
+           err->os_code == ERROR_READ_FAULT || err->os_code == ERROR_IO_DEVICE ||
+           err->os_code == ERROR_FILE_CORRUPT || err->os_code == ERROR_DATA_CHECKSUM_ERROR;
+}
+
+bool gm_hold_wait(unsigned *waited_ms)
+{
+    if (*waited_ms >= HOLD_PATIENCE_MS)
+        return false;
+    const unsigned wait_ms = *waited_ms < HOLD_LOOK_MAX_MS ? *waited_ms + 1 : HOLD_LOOK_MAX_MS;
+    Sleep(wait_ms);
+    *waited_ms += wait_ms;
+    return true;
+}

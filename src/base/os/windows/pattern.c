@@ -1,0 +1,142 @@
+/* The shell's patterns, which Windows lacks. They compare bytes and tell capitals from small
+   letters, so that a job's pattern finds the same files as on Linux. */
+#include <ctype.h>
+#include <string.h>
+
+#include "base/os/dir.h"
+#include "base/os/path.h"
+
+/* ---- matching ---- */
+
+/* Reads one character of a pattern, with its escape. */
+static unsigned char literal_take(const char **at)
+{
+    *at += (*at)[0] == '\\' && (*at)[1] != '\0';
+    return (unsigned char)*(*at)++;
+}
+
+/* Reads a class such as "[:digit:]" if one is at *at, and adds to *found whether it has `c`. */
+static bool class_take(const char **at, unsigned char c, bool *found)
+{
+    static const struct {
+        const char *name;
+        int (*has)(int);
+    } classes[] = {{"[:alnum:]", isalnum}, {"[:alpha:]", isalpha}, {"[:blank:]", isblank},
+                   {"[:cntrl:]", iscntrl}, {"[:digit:]", isdigit}, {"[:graph:]", isgraph},
+                   {"[:lower:]", islower}, {"[:print:]", isprint}, {"[:punct:]", ispunct},
+                   {"[:space:]", isspace}, {"[:upper:]", isupper}, {"[:xdigit:]", isxdigit}};
+    for (size_t i = 0; i < sizeof classes / sizeof *classes; i++) {
+        if (strncmp(*at, classes[i].name, strlen(classes[i].name)) == 0) {
+            *at += strlen(classes[i].name);
+            *found |= classes[i].has(c) != 0;
+            return true;
+        }
+    }
+    return false;
+}
+
+/* Reads one element other than a star, and returns whether it matches `c`. */
+static bool element_take(const char **at, unsigned char c)
+{
+    if (**at == '?') {
+        ++*at;
+        return true;
+    }
+    if (**at == '[') {
+        const bool negated = (*at)[1] == '!' || (*at)[1] == '^';
+        const char *const first = *at + 1 + negated, *in = first;
+        bool found = false;
+        while (*in != '\0' && (*in != ']' || in == first)) {
+            if (class_take(&in, c, &found))
+                continue;
+            unsigned char low = literal_take(&in), high = low;
+            if (in[0] == '-' && in[1] != ']' && in[1] != '\0') {
+                in++;
+                high = literal_take(&in);
+            }
+            found |= low <= c && c <= high;
+        }
+        if (*in == ']') { /* Otherwise the bracket is an ordinary character. */
+            *at = in + 1;
+            return found != negated;
+        }
+    }
+    return strcmp(*at, "\\") != 0 && literal_take(at) == c;
+}
+
+/* Only the last star ever needs to take more, so the time is at most the product of the lengths. */
+bool gm_pattern_matches(const char *pattern, const char *text)
+{
+    const char *after_star = NULL, *star_end = NULL;
+    while (*text != '\0') {
+        if (*pattern == '*') {
+            after_star = ++pattern;
+            star_end = text;
+        } else if (*pattern != '\0' && element_take(&pattern, (unsigned char)*text)) {
+            text++;
+        } else if (after_star != NULL) {
+            pattern = after_star;
+            text = ++star_end;
+        } else {
+            return false;
+        }
+    }
+    return pattern[strspn(pattern, "*")] == '\0';
+}
+
+/* ---- finding ---- */
+
+/* Moves the parts before the first wildcard from *pattern to the end of `path`. Returns false if
+   they do not fit. */
+static bool literals_move(const char **pattern, char path[static GM_PATH_MAX])
+{
+    size_t length = strlen(path), kept = length;
+    for (const char *at = *pattern; length < GM_PATH_MAX - 1;) {
+        if (*at == '\0' || (at > *pattern && at[-1] == '/')) {
+            *pattern = at;
+            kept = length;
+        }
+        if (*at == '\0' || strchr("*?[", *at) != NULL) {
+            path[kept] = '\0';
+            return true;
+        }
+        path[length++] = (char)literal_take(&at);
+    }
+    return false;
+}
+
+/* `path` is what has been matched so far. It is empty, or ends in a slash, or `pattern` begins with
+   one. */
+static enum gm_status matches_add(char path[static GM_PATH_MAX], const char *pattern,
+                                  struct gm_names *out)
+{
+    char part[GM_PATH_MAX];
+    struct gm_names names;
+    if (!literals_move(&pattern, path))
+        return GM_OK;
+    if (*pattern == '\0')
+        return gm_path_is_taken(path) ? gm_names_add(out, path) : GM_OK;
+    const size_t part_length = strcspn(pattern, "/"), length = strlen(path);
+    const size_t room = GM_PATH_MAX - length;
+    (void)snprintf(part, sizeof part, "%.*s", (int)part_length, pattern);
+    const bool finds_hidden = literal_take(&(const char *){part}) == '.';
+    enum gm_status status =
+        gm_dir_list(length > 0 ? path : ".", &names, NULL) == GM_NO_MEMORY ? GM_NO_MEMORY : GM_OK;
+    for (size_t i = 0; i < names.count && status == GM_OK; i++) {
+        const char *name = names.names[i];
+        if ((name[0] != '.' || finds_hidden) && gm_pattern_matches(part, name) &&
+            (size_t)snprintf(path + length, room, "%s", name) < room)
+            status = matches_add(path, pattern + part_length, out);
+    }
+    gm_names_fini(&names);
+    return status;
+}
+
+enum gm_status gm_pattern_find(const char *pattern, struct gm_names *out)
+{
+    char path[GM_PATH_MAX] = "";
+    const size_t first = out->count;
+    const enum gm_status status = matches_add(path, pattern, out);
+    gm_names_sort(out, first);
+    return status;
+}

@@ -1,0 +1,90 @@
+#include "base/os/process.h"
+
+#include <stdlib.h>
+
+#include "base/os/windows/native.h"
+
+enum { KILLED_CODE = 128 + 9, STREAMS_MAX = 2048 };
+
+/* The C library would end the process for an argument that others answer with EINVAL, such as a
+   year that strftime cannot write. */
+static void argument_forgive(const wchar_t *expression, const wchar_t *function,
+                             const wchar_t *file, unsigned line, uintptr_t reserved)
+{
+    (void)expression, (void)function, (void)file, (void)line, (void)reserved;
+}
+
+/* The program's manifest asks for UTF-8, so that main, getenv and the libraries all have it. */
+enum gm_status gm_process_start(struct gm_error *err)
+{
+    (void)SetDefaultDllDirectories(LOAD_LIBRARY_SEARCH_APPLICATION_DIR |
+                                   LOAD_LIBRARY_SEARCH_SYSTEM32);
+    /* Nobody may be there to close a dialog about an empty drive or a failed assertion. */
+    (void)SetErrorMode(SEM_FAILCRITICALERRORS | SEM_NOOPENFILEERRORBOX);
+    (void)_set_error_mode(_OUT_TO_STDERR);
+    (void)_set_invalid_parameter_handler(argument_forgive);
+    (void)_setmaxstdio(STREAMS_MAX);
+    gm_console_prepare();
+    return GetACP() == CP_UTF8
+               ? GM_OK
+               : gm_error_set(err, GM_UNSUPPORTED, "Windows 10 version 1903 or later is needed");
+}
+
+uint32_t gm_process_id(void)
+{
+    return GetCurrentProcessId();
+}
+
+void gm_process_crash(void)
+{
+    (void)TerminateProcess(GetCurrentProcess(), KILLED_CODE);
+}
+
+double gm_filetime_s(FILETIME time)
+{
+    return (double)((uint64_t)time.dwHighDateTime << 32 | time.dwLowDateTime) * 1e-7;
+}
+
+double gm_process_cpu_s(void)
+{
+    FILETIME began, ended, kernel, user;
+    return GetProcessTimes(GetCurrentProcess(), &began, &ended, &kernel, &user)
+               ? gm_filetime_s(kernel) + gm_filetime_s(user)
+               : -1;
+}
+
+enum gm_status gm_process_program(char out[static GM_PATH_MAX], struct gm_error *err)
+{
+    wchar_t wide[GM_PATH_MAX];
+    const DWORD length = GetModuleFileNameW(NULL, wide, ARRAYSIZE(wide));
+    return gm_error_win32(
+        err, length > 0 && length < ARRAYSIZE(wide) ? gm_path_from_wide(wide, out) : GetLastError(),
+        "gradmill", "cannot find the running program");
+}
+
+static BOOL CALLBACK program_note(INIT_ONCE *once, void *path, void **context)
+{
+    (void)once, (void)context;
+    return gm_process_program(path, NULL) == GM_OK;
+}
+
+/* The library is always linked into the program here. */
+const char *gm_process_module(void)
+{
+    static INIT_ONCE once = INIT_ONCE_STATIC_INIT;
+    static char path[GM_PATH_MAX];
+    return InitOnceExecuteOnce(&once, program_note, path, NULL) ? path : NULL;
+}
+
+/* Nothing can overwrite a running program. If it was moved aside, this starts its successor. */
+const char *gm_process_program_again(void)
+{
+    const char *path = gm_process_module();
+    return path != NULL ? path : "gradmill";
+}
+
+/* The Task Scheduler asks for no signs of life. */
+void gm_process_notify(const char *message)
+{
+    (void)message;
+}

@@ -1,0 +1,221 @@
+/* Renaming and removing. NTFS can take the name from an open file in one step. FAT, network shares
+   and Wine cannot, so there the file is first moved aside, and goes when its last user closes it.
+ */
+#include <stddef.h>
+#include <string.h>
+
+#include "base/file.h"
+#include "base/mem.h"
+#include "base/os/windows/native.h"
+
+enum { ASIDE_LETTERS = 12 };
+
+/* Windows 10 has these, which MinGW's headers lack in part. */
+enum {
+    DISPOSITION_INFO_EX = 21,
+    DISPOSE_DELETE = 0x1,
+    DISPOSE_WHILE_OPEN = 0x2,
+    DISPOSE_READ_ONLY = 0x10,
+    RENAME_INFO_EX = 22,
+    RENAME_REPLACE = 0x1,
+    RENAME_WHILE_OPEN = 0x2,
+};
+
+static bool is_unsupported(DWORD code)
+{
+    return code == ERROR_INVALID_PARAMETER || code == ERROR_INVALID_FUNCTION ||
+           code == ERROR_NOT_SUPPORTED || code == ERROR_CALL_NOT_IMPLEMENTED;
+}
+
+/* A hold on the target of a rename, or on a file in a folder, is reported as a lack of rights. */
+static bool may_be_held(DWORD code)
+{
+    return code == ERROR_SHARING_VIOLATION || code == ERROR_ACCESS_DENIED;
+}
+
+static bool is_folder(const wchar_t *path)
+{
+    const DWORD attributes = GetFileAttributesW(path);
+    return attributes != INVALID_FILE_ATTRIBUTES && (attributes & FILE_ATTRIBUTE_DIRECTORY) != 0;
+}
+
+/* Opens the name itself, and not where a link leads. */
+static DWORD name_open(const wchar_t *path, HANDLE *out)
+{
+    return gm_handle_open(path, DELETE | FILE_READ_ATTRIBUTES, OPEN_EXISTING,
+                          FILE_FLAG_OPEN_REPARSE_POINT | FILE_FLAG_BACKUP_SEMANTICS, false, out);
+}
+
+/* Gives a file a hidden name in its folder, and writes the new path to `aside`. */
+static DWORD aside_move(const wchar_t *path, wchar_t aside[static GM_WIDE_PATH_MAX])
+{
+    char name[sizeof ".gone-" + ASIDE_LETTERS] = ".gone-";
+    const size_t folder_length = (size_t)(wcsrchr(path, L'\\') + 1 - path);
+    gm_letters_draw(name + strlen(name), ASIDE_LETTERS);
+    memcpy(aside, path, folder_length * sizeof *path);
+    const DWORD code =
+        gm_wide_from_text(name, aside + folder_length, GM_WIDE_PATH_MAX - folder_length);
+    return code != ERROR_SUCCESS ? code : gm_win32_code(MoveFileExW(path, aside, 0));
+}
+
+/* A file that cannot be deleted, as a running program, stays under its hidden name. */
+static void aside_delete(const wchar_t *aside)
+{
+    if (!DeleteFileW(aside) && SetFileAttributesW(aside, FILE_ATTRIBUTE_NORMAL))
+        (void)DeleteFileW(aside);
+}
+
+/* ---- removing ---- */
+
+/* Removes a file or a link, or with `folder` an empty folder. */
+static DWORD name_remove(const char *path, bool folder)
+{
+    wchar_t wide[GM_WIDE_PATH_MAX], aside[GM_WIDE_PATH_MAX];
+    DWORD flags = DISPOSE_DELETE | DISPOSE_WHILE_OPEN | DISPOSE_READ_ONLY;
+    struct gm_file_info info;
+    HANDLE handle;
+    DWORD code = gm_wide_from_path(path, wide);
+    if (code != ERROR_SUCCESS || (code = name_open(wide, &handle)) != ERROR_SUCCESS)
+        return code;
+    code = gm_handle_info(handle, &info);
+    if (code == ERROR_SUCCESS && (info.kind == GM_KIND_FOLDER) != folder)
+        code = folder ? ERROR_DIRECTORY : ERROR_DIRECTORY_NOT_SUPPORTED;
+    if (code == ERROR_SUCCESS)
+        code = gm_win32_code(SetFileInformationByHandle(
+            handle, (FILE_INFO_BY_HANDLE_CLASS)DISPOSITION_INFO_EX, &flags, sizeof flags));
+    (void)CloseHandle(handle);
+    /* Access is denied to a file that somebody has mapped. */
+    if (!is_unsupported(code) && code != ERROR_ACCESS_DENIED)
+        return code;
+    if (is_folder(wide))
+        return gm_win32_code(RemoveDirectoryW(wide));
+    code = aside_move(wide, aside);
+    if (code == ERROR_SUCCESS)
+        aside_delete(aside);
+    return code;
+}
+
+enum gm_status gm_path_remove(const char *path, struct gm_error *err)
+{
+    return gm_error_win32(err, name_remove(path, false), path, "cannot remove");
+}
+
+void gm_path_discard(const char *path)
+{
+    (void)name_remove(path, false);
+}
+
+enum gm_status gm_dir_remove(const char *path, struct gm_error *err)
+{
+    return gm_error_win32(err, name_remove(path, true), path, "cannot remove");
+}
+
+/* ---- renaming ---- */
+
+static DWORD rename_in_one_step(HANDLE handle, const wchar_t *to)
+{
+    const size_t to_bytes = wcslen(to) * sizeof *to, size = sizeof(FILE_RENAME_INFO) + to_bytes;
+    const DWORD flags = RENAME_REPLACE | RENAME_WHILE_OPEN;
+    FILE_RENAME_INFO *request = gm_mem_new(1, size);
+    if (request == NULL)
+        return ERROR_NOT_ENOUGH_MEMORY;
+    memcpy(request, &flags, sizeof flags);
+    request->FileNameLength = (DWORD)to_bytes;
+    memcpy((uint8_t *)request + offsetof(FILE_RENAME_INFO, FileName), to, to_bytes);
+    const DWORD code = gm_win32_code(SetFileInformationByHandle(
+        handle, (FILE_INFO_BY_HANDLE_CLASS)RENAME_INFO_EX, request, (DWORD)size));
+    gm_mem_free(request);
+    return code;
+}
+
+static DWORD rename_in_two_steps(const wchar_t *from, const wchar_t *to)
+{
+    wchar_t aside[GM_WIDE_PATH_MAX];
+    if (aside_move(to, aside) != ERROR_SUCCESS)
+        return ERROR_ACCESS_DENIED;
+    const DWORD code = gm_win32_code(MoveFileExW(from, to, MOVEFILE_WRITE_THROUGH));
+    if (code == ERROR_SUCCESS)
+        aside_delete(aside);
+    else
+        (void)MoveFileExW(aside, to, 0);
+    return code;
+}
+
+/* Two steps are taken only if the target stays open, and not for the moment of a scanner. */
+static DWORD rename_patiently(const wchar_t *from, const wchar_t *to)
+{
+    enum { ONE_STEP_PATIENCE_MS = 100 };
+    const bool of_folder = is_folder(from);
+    for (unsigned waited_ms = 0;;) {
+        HANDLE handle;
+        DWORD code = name_open(from, &handle);
+        if (code != ERROR_SUCCESS)
+            return code;
+        code = rename_in_one_step(handle, to);
+        (void)CloseHandle(handle);
+        if (is_unsupported(code))
+            code = gm_win32_code(
+                MoveFileExW(from, to, MOVEFILE_REPLACE_EXISTING | MOVEFILE_WRITE_THROUGH));
+        if (may_be_held(code) && is_folder(to))
+            return of_folder ? ERROR_DIR_NOT_EMPTY : ERROR_DIRECTORY_NOT_SUPPORTED;
+        if (code == ERROR_ACCESS_DENIED && !of_folder && waited_ms >= ONE_STEP_PATIENCE_MS)
+            code = rename_in_two_steps(from, to);
+        if (!may_be_held(code) || !gm_hold_wait(&waited_ms))
+            return code;
+    }
+}
+
+/* No file system of Windows moves a folder while a file in it is open, as a checkpoint's may be. */
+static DWORD name_change(const char *from, const char *to)
+{
+    wchar_t old[GM_WIDE_PATH_MAX], fresh[GM_WIDE_PATH_MAX];
+    struct gm_file_info info;
+    DWORD code = gm_wide_from_path(from, old);
+    if (code != ERROR_SUCCESS || (code = gm_wide_from_path(to, fresh)) != ERROR_SUCCESS)
+        return code;
+    code = rename_patiently(old, fresh);
+    if (code == ERROR_ACCESS_DENIED && gm_path_link_info(from, &info, NULL) == GM_OK &&
+        info.kind == GM_KIND_FOLDER)
+        code = gm_folder_move_by_entries(from, to);
+    return code;
+}
+
+static DWORD entry_move(const char *from, const char *to, const char *name)
+{
+    char *old = gm_path_join(from, name), *fresh = gm_path_join(to, name);
+    const DWORD code =
+        old != NULL && fresh != NULL ? name_change(old, fresh) : ERROR_NOT_ENOUGH_MEMORY;
+    gm_mem_free(fresh);
+    gm_mem_free(old);
+    return code;
+}
+
+DWORD gm_folder_move_by_entries(const char *from, const char *to)
+{
+    struct gm_error why = {.os_code = ERROR_SUCCESS};
+    struct gm_file_info info;
+    struct gm_names names = {0};
+    size_t moved = 0;
+    const bool made = gm_path_info(from, &info, &why) == GM_OK &&
+                      gm_dir_list(from, &names, &why) == GM_OK &&
+                      gm_dir_create(to, info.mode, &why) == GM_OK;
+    DWORD code = (DWORD)why.os_code;
+    while (code == ERROR_SUCCESS && moved < names.count) {
+        code = entry_move(from, to, names.names[moved]);
+        moved += code == ERROR_SUCCESS;
+    }
+    if (code == ERROR_SUCCESS)
+        code = name_remove(from, true);
+    if (code != ERROR_SUCCESS && made) {
+        while (moved > 0)
+            (void)entry_move(to, from, names.names[--moved]);
+        (void)name_remove(to, true);
+    }
+    gm_names_fini(&names);
+    return code;
+}
+
+enum gm_status gm_path_rename(const char *from, const char *to, struct gm_error *err)
+{
+    return gm_error_win32(err, name_change(from, to), to, "cannot rename into place");
+}

@@ -1,0 +1,161 @@
+/* Owners and access lists. Questions about Linux's device files and posted files are answered here
+   too, in the negative. */
+#include <assert.h>
+
+#include "base/mem.h"
+#include "base/os/access.h"
+#include "base/os/link.h"
+#include "base/os/posted.h"
+#include "base/os/windows/native.h"
+
+#include <aclapi.h>
+
+enum {
+    WRITE_RIGHTS = FILE_WRITE_DATA | FILE_APPEND_DATA | FILE_DELETE_CHILD | DELETE | WRITE_DAC |
+                   WRITE_OWNER | GENERIC_WRITE | GENERIC_ALL,
+    USUAL_DESCRIPTOR_BYTES = 1024,
+};
+
+/* ---- this user ---- */
+
+static struct {
+    union {
+        TOKEN_USER token;
+        uint8_t room[sizeof(TOKEN_USER) + SECURITY_MAX_SID_SIZE];
+    } user;
+    /* The files of an elevated process belong to the administrators' group. */
+    union {
+        TOKEN_OWNER token;
+        uint8_t room[sizeof(TOKEN_OWNER) + SECURITY_MAX_SID_SIZE];
+    } owner;
+    union {
+        ACL list;
+        DWORD room[(sizeof(ACL) + sizeof(ACCESS_ALLOWED_ACE) + SECURITY_MAX_SID_SIZE) / 4];
+    } rights;
+    SECURITY_DESCRIPTOR descriptor;
+    SECURITY_ATTRIBUTES attributes;
+} us;
+
+/* A process may always read its own token, and nothing here allocates. */
+static BOOL CALLBACK us_find(INIT_ONCE *once, void *parameter, void **context)
+{
+    HANDLE token = NULL;
+    DWORD size;
+    (void)once, (void)parameter, (void)context;
+    const bool found =
+        OpenProcessToken(GetCurrentProcess(), TOKEN_QUERY, &token) &&
+        GetTokenInformation(token, TokenUser, &us.user, sizeof us.user, &size) &&
+        GetTokenInformation(token, TokenOwner, &us.owner, sizeof us.owner, &size) &&
+        InitializeAcl(&us.rights.list, sizeof us.rights, ACL_REVISION) &&
+        AddAccessAllowedAceEx(&us.rights.list, ACL_REVISION,
+                              OBJECT_INHERIT_ACE | CONTAINER_INHERIT_ACE, FILE_ALL_ACCESS,
+                              us.user.token.User.Sid) &&
+        InitializeSecurityDescriptor(&us.descriptor, SECURITY_DESCRIPTOR_REVISION) &&
+        SetSecurityDescriptorOwner(&us.descriptor, us.user.token.User.Sid, FALSE) &&
+        SetSecurityDescriptorDacl(&us.descriptor, TRUE, &us.rights.list, FALSE) &&
+        SetSecurityDescriptorControl(&us.descriptor, SE_DACL_PROTECTED, SE_DACL_PROTECTED);
+    assert(found);
+    us.attributes = (SECURITY_ATTRIBUTES){sizeof us.attributes, &us.descriptor, FALSE};
+    (void)CloseHandle(token);
+    return found;
+}
+
+SECURITY_ATTRIBUTES *gm_security_private(void)
+{
+    static INIT_ONCE once = INIT_ONCE_STATIC_INIT;
+    (void)InitOnceExecuteOnce(&once, us_find, NULL, NULL);
+    return &us.attributes;
+}
+
+/* ---- objects ---- */
+
+/* An empty list that is not protected is filled from the folder's. */
+void gm_security_inherit(wchar_t *path)
+{
+    ACL empty;
+    if (InitializeAcl(&empty, sizeof empty, ACL_REVISION))
+        (void)SetNamedSecurityInfoW(
+            path, SE_FILE_OBJECT, DACL_SECURITY_INFORMATION | UNPROTECTED_DACL_SECURITY_INFORMATION,
+            NULL, NULL, &empty, NULL);
+}
+
+/* The owner's rights are those of a user who is judged separately. */
+static bool is_stranger(PSID sid)
+{
+    return !EqualSid(sid, us.user.token.User.Sid) && !IsWellKnownSid(sid, WinLocalSystemSid) &&
+           !IsWellKnownSid(sid, WinBuiltinAdministratorsSid) &&
+           !IsWellKnownSid(sid, WinCreatorOwnerRightsSid);
+}
+
+/* Entries that deny are passed over, so this errs only towards caution. */
+static ACCESS_MASK strangers_rights(ACL *list)
+{
+    ACCESS_MASK rights = 0;
+    ACCESS_ALLOWED_ACE *entry;
+    for (DWORD i = 0; i < list->AceCount && GetAce(list, i, (void **)&entry); i++) {
+        const BYTE type = entry->Header.AceType;
+        if (type != ACCESS_DENIED_ACE_TYPE && (entry->Header.AceFlags & INHERIT_ONLY_ACE) == 0 &&
+            (type != ACCESS_ALLOWED_ACE_TYPE || is_stranger(&entry->SidStart)))
+            rights |= entry->Mask;
+    }
+    return rights;
+}
+
+/* An owner may change the list, and a file system without lists lets everybody in. */
+static void descriptor_describe(PSECURITY_DESCRIPTOR descriptor, struct gm_file_info *info)
+{
+    PSID owner;
+    ACL *list;
+    BOOL has_list, defaulted;
+    if (!GetSecurityDescriptorOwner(descriptor, &owner, &defaulted) || owner == NULL)
+        return;
+    info->is_ours =
+        EqualSid(owner, us.user.token.User.Sid) || EqualSid(owner, us.owner.token.Owner);
+    if (is_stranger(owner) ||
+        !GetSecurityDescriptorDacl(descriptor, &has_list, &list, &defaulted) || !has_list ||
+        list == NULL)
+        return;
+    const ACCESS_MASK rights = strangers_rights(list);
+    info->others_write = (rights & WRITE_RIGHTS) != 0;
+    info->is_private = !info->others_write && (rights & (FILE_READ_DATA | GENERIC_READ)) == 0;
+}
+
+void gm_security_describe(HANDLE handle, struct gm_file_info *info)
+{
+    const SECURITY_INFORMATION parts = OWNER_SECURITY_INFORMATION | DACL_SECURITY_INFORMATION;
+    DWORD code = ERROR_INSUFFICIENT_BUFFER, size = USUAL_DESCRIPTOR_BYTES;
+    (void)gm_security_private();
+    info->is_ours = info->is_private = false;
+    info->others_write = true;
+    for (int try = 0; try < 2 && code == ERROR_INSUFFICIENT_BUFFER; try++) {
+        void *descriptor = gm_mem_new(size, 1);
+        if (descriptor == NULL)
+            return;
+        code = gm_win32_code(GetKernelObjectSecurity(handle, parts, descriptor, size, &size));
+        if (code == ERROR_SUCCESS)
+            descriptor_describe(descriptor, info);
+        gm_mem_free(descriptor);
+    }
+}
+
+/* ---- what only Linux has ---- */
+
+bool gm_access_lasts(const char *path, char group[static GM_GROUP_NAME_SIZE])
+{
+    (void)path;
+    group[0] = '\0';
+    return false;
+}
+
+bool gm_link_read(const char *path, char *out, size_t size_bytes)
+{
+    (void)path, (void)size_bytes;
+    out[0] = '\0';
+    return false;
+}
+
+bool gm_posted_read(const char *path, void *out, size_t size_bytes, struct gm_poster *poster)
+{
+    (void)path, (void)out, (void)size_bytes, (void)poster;
+    return false;
+}

@@ -1,0 +1,129 @@
+/* The console reports Ctrl-C, Ctrl-Break and the closing of its window. A parent needs no console:
+   it sets an event that is named after this process. That and Ctrl-Break stand for SIGTERM. */
+#include "base/os/stop.h"
+
+#include <string.h>
+
+#include "base/os/clock.h"
+#include "base/os/windows/native.h"
+
+/* The events are indexed by the requests, and one more wakes the thread at its end. */
+enum { CLOSING = GM_STOP_HANGUP + 1, EVENT_COUNT, NAME_SIZE = 48 };
+
+static atomic_bool has_grace;
+/* They stay open once they are made, because the console's thread may set one at any time. */
+static HANDLE events[EVENT_COUNT];
+
+static const char *event_name(DWORD process_id, char out[static NAME_SIZE])
+{
+    (void)snprintf(out, NAME_SIZE, "Local\\gradmill-stop-%lu", process_id);
+    return out;
+}
+
+bool gm_stop_send(DWORD process_id)
+{
+    char name[NAME_SIZE];
+    HANDLE event = OpenEventA(EVENT_MODIFY_STATE, FALSE, event_name(process_id, name));
+    const bool sent = event != NULL && SetEvent(event);
+    if (event != NULL)
+        (void)CloseHandle(event);
+    return sent;
+}
+
+/* After anything but a key, the system ends the process once this returns, or after some seconds.
+ */
+static BOOL WINAPI console_hear(DWORD what)
+{
+    (void)SetEvent(events[what == CTRL_C_EVENT       ? GM_STOP_INTERRUPT
+                          : what == CTRL_CLOSE_EVENT ? GM_STOP_HANGUP
+                                                     : GM_STOP_TERMINATE]);
+    if (what != CTRL_C_EVENT && what != CTRL_BREAK_EVENT)
+        Sleep(INFINITE);
+    return TRUE;
+}
+
+/* An event of our name that exists already is somebody else's, and is not listened to. */
+static bool events_make(void)
+{
+    char name[NAME_SIZE];
+    if (events[GM_STOP_TERMINATE] == NULL) {
+        HANDLE named = CreateEventA(gm_security_private(), FALSE, FALSE,
+                                    event_name(GetCurrentProcessId(), name));
+        if (named != NULL && GetLastError() == ERROR_ALREADY_EXISTS)
+            (void)CloseHandle(named);
+        else
+            events[GM_STOP_TERMINATE] = named;
+    }
+    for (int i = 0; i < EVENT_COUNT; i++) {
+        if (events[i] == NULL && (events[i] = CreateEventW(NULL, FALSE, FALSE, NULL)) == NULL)
+            return false;
+    }
+    return true;
+}
+
+/* ExitProcess would run the drivers' and the C library's handlers, which may block. */
+static void process_end(int code)
+{
+    gm_console_restore();
+    (void)TerminateProcess(GetCurrentProcess(), (UINT)code);
+}
+
+static void *stop_main(void *arg)
+{
+    static const int codes[] = {[GM_STOP_INTERRUPT] = 128 + 2, [GM_STOP_TERMINATE] = 128 + 15};
+    struct gm_stop *stop = arg;
+    struct gm_stop_history history = {.asked = false};
+    for (uint64_t overdue_ms = UINT64_MAX;;) {
+        uint64_t now_ms = gm_clock_monotonic_ns() / 1000000;
+        if (now_ms >= overdue_ms)
+            process_end(stop->calls.overdue(stop->calls.ctx));
+        const DWORD wait_ms =
+            overdue_ms - now_ms < INFINITE ? (DWORD)(overdue_ms - now_ms) : INFINITE;
+        const DWORD which = WaitForMultipleObjects(EVENT_COUNT, events, FALSE, wait_ms);
+        if (which == WAIT_TIMEOUT)
+            continue;
+        if (which >= CLOSING)
+            return NULL;
+        now_ms = gm_clock_monotonic_ns() / 1000000;
+        const enum gm_stop_request request = (enum gm_stop_request)which;
+        const enum gm_stop_action action =
+            gm_stop_decide(&history, request, atomic_load(&has_grace), now_ms);
+        if (action == GM_STOP_AT_ONCE)
+            process_end(codes[request]);
+        if (action != GM_STOP_BEGIN)
+            continue;
+        if (stop->calls.overdue != NULL)
+            overdue_ms = now_ms + stop->calls.overdue_ms;
+        stop->request = request;
+        atomic_store(&stop->asked, true);
+        if (stop->calls.heard != NULL)
+            stop->calls.heard(stop->calls.ctx);
+    }
+}
+
+void gm_stop_grace_set(void)
+{
+    atomic_store(&has_grace, true);
+}
+
+enum gm_status gm_stop_start(struct gm_stop *stop, struct gm_stop_calls calls, struct gm_error *err)
+{
+    memset(stop, 0, sizeof *stop);
+    stop->calls = calls;
+    if (!events_make() || pthread_create(&stop->thread, NULL, stop_main, stop) != 0)
+        return gm_error_set(err, GM_NO_MEMORY, "no thread for requests to stop");
+    (void)SetConsoleCtrlHandler(console_hear, TRUE);
+    return GM_OK;
+}
+
+void gm_stop_end(struct gm_stop *stop)
+{
+    (void)SetConsoleCtrlHandler(console_hear, FALSE);
+    (void)SetEvent(events[CLOSING]);
+    (void)pthread_join(stop->thread, NULL);
+}
+
+/* A write raises no signal here. */
+void gm_write_signals_ignore(void)
+{
+}
