@@ -27,7 +27,9 @@ gm_include_root(gradmill cli PRIVATE)
 
 if(WIN32)
   target_sources(gradmill PRIVATE linux_verbs.c)
-  add_dependencies(gradmill curl)
+  add_dependencies(gradmill curl gradmill-tray)
+  gm_program(NAME gradmill-tray SOURCES tray/main.c DEPENDS gm_base gm_service)
+  target_link_options(gradmill-tray PRIVATE -Wl,--subsystem,windows)
 else()
   target_sources(gradmill PRIVATE demo/demo.c demo/demo_stage.c operator/broker.c operator/broker_backup.c
     operator/quota_options.c operator/segment_options.c operator/simulate.c operator/up.c provider/data.c)

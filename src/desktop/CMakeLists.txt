@@ -1,1 +1,6 @@
-gm_library(NAME gm_desktop FOLDER desktop SOURCES bus.c report.c wayland.c x11.c DEPENDS gm_base gm_limits_server)
+if(WIN32)
+  set(sources report_windows.c)
+else()
+  set(sources bus.c report.c wayland.c x11.c)
+endif()
+gm_library(NAME gm_desktop FOLDER desktop SOURCES ${sources} DEPENDS gm_base gm_limits_server)

@@ -6,6 +6,7 @@
 
 #include "backend/share.h"
 #include "base/mem.h"
+#include "base/os/gpu_counters.h"
 #include "base/text.h"
 #include "device/gpu_presence.h"
 
@@ -285,7 +286,8 @@ static enum gm_status options_find(struct gm_devices *devices, uint32_t index, u
     for (uint32_t i = 0; i < devices->count; i++)
         infos[i] = &devices->infos[i];
     const struct gm_room_free is_free = {ram_bytes,
-                                         gm_room_own_free_bytes(infos[index], &devices->limits)};
+                                         gm_room_own_free_bytes(infos[index], &devices->limits),
+                                         gm_gpu_memory_is_paged()};
     /* A card that did not answer shows no memory, and opening it gives the true reason. */
     if (!gm_room_share(infos, devices->count, index, &devices->limits, is_free, options) &&
         infos[index]->memory_bytes != 0)

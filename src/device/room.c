@@ -6,11 +6,13 @@
 #include "backend/share.h"
 #include "backends/cpu/memory.h"
 #include "base/mem.h"
+#include "base/os/gpu_counters.h"
 #include "hw/memory.h"
 
 /* A worker that planned 8.74 GB peaked at 9.10 GB (bench/results/cpu.md). */
 #define PROCESS_BYTES (UINT64_C(512) << 20)
 #define DRIVER_BYTES  (UINT64_C(256) << 20)
+#define CONTEXT_BYTES (UINT64_C(384) << 20)
 
 static bool is_cuda(const struct gm_device_info *device)
 {
@@ -64,6 +66,14 @@ static bool takes_ram_part(const struct gm_device_info *device, const struct gm_
                                (limits->offered || !gm_device_is_processor(device)));
 }
 
+/* Windows begins to page before a card is full, and a plan would never learn of it. So a sixteenth
+   of the card stays free beside the driver's context, and even --memory gets no more. */
+static uint64_t unpaged_bytes(const struct gm_device_info *device, uint64_t free_bytes)
+{
+    return rest_of(gm_u64_min(free_bytes, device->memory_bytes),
+                   CONTEXT_BYTES + device->memory_bytes / 16);
+}
+
 bool gm_room_share(const struct gm_device_info *const *devices, uint32_t count, uint32_t index,
                    const struct gm_room_limits *limits, struct gm_room_free is_free,
                    struct gm_device_options *out)
@@ -84,6 +94,10 @@ bool gm_room_share(const struct gm_device_info *const *devices, uint32_t count, 
             rest_of(gm_device_usable_bytes(is_free.own_bytes), reserve_bytes);
         out->memory_bytes_max = gm_u64_min(given_bytes != 0 ? given_bytes : device->memory_bytes,
                                            gm_u64_max(part_bytes, own_bytes));
+    } else if (is_free.paged && !gm_room_is_ram(device)) {
+        out->memory_bytes_max =
+            gm_device_leave_free(devices, count, index, given_bytes,
+                                 unpaged_bytes(device, is_free.own_bytes), reserve_bytes);
     } else if (reserve_bytes != 0) {
         const uint64_t free_bytes =
             gm_u64_max(is_free.own_bytes, gm_room_is_ram(device) ? is_free.ram_bytes : 0);
@@ -115,8 +129,9 @@ uint64_t gm_room_own_free_bytes(const struct gm_device_info *device,
     struct gm_device *opened;
     if (gm_device_is_processor(device) || (is_cuda(device) && !device->discrete))
         return 0;
-    /* Only a CUDA context can tell what is left beside it, and it can do so without NVML. */
-    if (is_cuda(device) && limits->reserve_bytes != 0 &&
+    /* Only a CUDA context can tell what is left beside it, and it can do so without NVML. Where
+       memory is paged, it may count that of other programs as free. */
+    if (is_cuda(device) && limits->reserve_bytes != 0 && !gm_gpu_memory_is_paged() &&
         gm_device_open_untested(device, &(struct gm_device_options){0}, &opened, NULL) == GM_OK) {
         opened->ops->info(opened, &asked);
         opened->ops->close(opened);

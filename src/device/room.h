@@ -20,6 +20,7 @@ struct gm_room_limits {
 struct gm_room_free {
     uint64_t ram_bytes; /* under the machine and this process's control groups */
     uint64_t own_bytes; /* of the memory that only this device has */
+    bool paged;         /* Its driver pages that memory to RAM, and refuses no allocation. */
 };
 
 /* Whether the device's tensors are in the machine's RAM: the CPU, or an integrated GPU. */

@@ -43,7 +43,7 @@ uint64_t gm_hw_memory_free(const struct gm_device_info *device, const char *proc
     uint64_t bytes, total;
     if (gm_device_is_processor(device))
         return machine_free(proc, &bytes) ? bytes : device->memory_bytes;
-    if (gm_hw_nvml_memory_free(device, &bytes))
+    if (gm_hw_nvml_memory_free(device, &bytes) || gm_hw_wddm_memory_free(device, &bytes))
         return bytes;
     if (device->pci[0] != '\0' && vram_read(device, sys, "total", &total) &&
         vram_read(device, sys, "used", &bytes) && bytes <= total)

@@ -12,5 +12,7 @@ uint64_t gm_hw_memory_free(const struct gm_device_info *device, const char *proc
 
 /* False where there is no NVML, or no such device for it. */
 bool gm_hw_nvml_memory_free(const struct gm_device_info *device, uint64_t *out_bytes);
+/* This subtracts what Windows counts for all programs, and is false on other systems. */
+bool gm_hw_wddm_memory_free(const struct gm_device_info *device, uint64_t *out_bytes);
 
 #endif

@@ -65,7 +65,9 @@ static enum gm_status driver_seek(struct gpu_sensors *gpu, struct gm_error *err)
 {
     gm_sensors_close(gpu->driver);
     gpu->driver = NULL;
-    GM_TRY(gm_sensors_drm_open(gpu->folder, &gpu->driver, err));
+    GM_TRY(gm_sensors_wddm_open(&gpu->device, &gpu->driver, err));
+    if (gpu->driver == NULL)
+        GM_TRY(gm_sensors_drm_open(gpu->folder, &gpu->driver, err));
     if (gpu->driver == NULL)
         GM_TRY(gm_sensors_nvml_open(&gpu->device, &gpu->driver, err));
     if (gpu->driver == NULL)
@@ -153,6 +155,8 @@ void gm_sensors_programs_read(const struct gm_sensors_reading *reading, uint64_t
     const bool exact = gpu->driver->ops->programs(gpu->driver, now_ns, out);
     if (out->known)
         gpu->heard_ns = now_ns;
+    if (out->complete)
+        return;
     uint64_t memory_bytes = reading->memory_used_bytes;
     uint32_t percent = reading->has_utilization ? reading->utilization_percent : 0;
     bool own_memory = false;

@@ -1,7 +1,7 @@
 /* What a device reports of itself while it works: clock, temperature, power, and why it was held
    back. The processor and the GPUs of AMD and Intel are read from /sys, and NVIDIA's GPUs through
-   its management library (NVML, opened at run time). A reading that is not there is left out, never
-   guessed, and is looked for again later.
+   its management library (NVML, opened at run time). Windows counts what programs use of any GPU. A
+   reading that is not there is left out, never guessed, and is looked for again later.
 
    Threads: one at a time for each gm_sensors. */
 #ifndef GM_HW_SENSORS_H
@@ -49,7 +49,8 @@ struct gm_sensors_program {
 
 /* This describes who uses a GPU. */
 struct gm_sensors_programs {
-    bool known; /* Something is known, about single programs or about the whole GPU. */
+    bool known;    /* Something is known, about single programs or about the whole GPU. */
+    bool complete; /* No program that matters is hidden, so none counts as unseen. */
     /* The ids name processes in this folder. It is NULL if they belong to a container's host. */
     const char *proc;
     uint32_t count;
@@ -112,6 +113,8 @@ struct gm_sensors_program *gm_sensors_program_of(struct gm_sensors_programs *pro
 enum gm_status gm_sensors_cpu_open(const char *sys, struct gm_sensors **out,
                                    struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_sensors_nvml_open(const struct gm_device_info *device, struct gm_sensors **out,
+                                    struct gm_error *err) GM_MUST_USE;
+enum gm_status gm_sensors_wddm_open(const struct gm_device_info *device, struct gm_sensors **out,
                                     struct gm_error *err) GM_MUST_USE;
 /* `folder` is the GPU's folder under /sys/bus/pci/devices. */
 enum gm_status gm_sensors_drm_open(const char *folder, struct gm_sensors **out,

@@ -89,10 +89,10 @@ static void refresh(struct gm_earnings_feed *feed, uint64_t fresh_ms, bool wait)
     }
 }
 
-json_t *gm_earnings_feed_json(struct gm_earnings_feed *feed, bool fresh)
+static json_t *feed_json(struct gm_earnings_feed *feed, uint64_t fresh_ms, bool wait)
 {
     (void)pthread_mutex_lock(&feed->lock);
-    refresh(feed, FRESH_MS, fresh);
+    refresh(feed, fresh_ms, wait);
     const bool late = feed->wanted && feed->trouble[0] == '\0';
     json_t *json = gm_earnings_json(feed->known ? &feed->earned : NULL,
                                     late ? "it has not answered yet" : feed->trouble);
@@ -100,6 +100,16 @@ json_t *gm_earnings_feed_json(struct gm_earnings_feed *feed, bool fresh)
         (void)json_object_set_new(json, "free", json_true());
     (void)pthread_mutex_unlock(&feed->lock);
     return json;
+}
+
+json_t *gm_earnings_feed_json(struct gm_earnings_feed *feed, bool fresh)
+{
+    return feed_json(feed, FRESH_MS, fresh);
+}
+
+json_t *gm_earnings_feed_glance(struct gm_earnings_feed *feed)
+{
+    return feed_json(feed, TERMS_FRESH_MS, false);
 }
 
 bool gm_earnings_feed_terms(struct gm_earnings_feed *feed, uint64_t *price, uint64_t *fee_ppm)

@@ -26,6 +26,8 @@ enum gm_status gm_earnings_feed_start(struct gm_earnings_feed *feed, const struc
                                       struct gm_error *err) GM_MUST_USE;
 /* From any thread. With `fresh` it waits a moment for current figures. */
 json_t *gm_earnings_feed_json(struct gm_earnings_feed *feed, bool fresh);
+/* Gives figures of the last five minutes without waiting, for a caller that looks all day. */
+json_t *gm_earnings_feed_glance(struct gm_earnings_feed *feed);
 /* Gives the broker's price and fee as of the last five minutes, and returns false until the broker
    has told them. It never waits, and any thread may call it. */
 bool gm_earnings_feed_terms(struct gm_earnings_feed *feed, uint64_t *price, uint64_t *fee_ppm);

@@ -152,6 +152,20 @@ static void pause_ends_add(struct gm_keeper *keeper, json_t *view)
     pause_end_add(view, first_s);
 }
 
+/* Returns the name of the worker's state, and completes the reason in its order. */
+static const char *state_read(struct gm_owner *owner, struct gm_limits_order *order)
+{
+    gm_keeper_order(owner->lending->keeper, order);
+    if (order->why[0] == '\0' && gm_lending_awaited_ms(owner->lending) > 0)
+        (void)snprintf(order->why, sizeof order->why,
+                       "waits for the broker, to redeem its invitation");
+    if (order->why[0] == '\0' && all_are_rested(owner)) {
+        order->still = true;
+        (void)snprintf(order->why, sizeof order->why, "its work keeps failing");
+    }
+    return gm_lending_has_ended(owner->lending) ? "ended" : state_name(order);
+}
+
 json_t *gm_owner_view(struct gm_owner *owner, bool fresh)
 {
     struct gm_limits_order order;
@@ -159,15 +173,7 @@ json_t *gm_owner_view(struct gm_owner *owner, bool fresh)
     json_t *earnings = gm_earnings_feed_json(owner->feed, fresh);
     const char *total = json_string_value(json_object_get(earnings, "total"));
     const struct gm_earnings_sum sum = gm_earnings_sum(&owner->earnings);
-    gm_keeper_order(owner->lending->keeper, &order);
-    if (order.why[0] == '\0' && gm_lending_awaited_ms(owner->lending) > 0)
-        (void)snprintf(order.why, sizeof order.why,
-                       "waits for the broker, to redeem its invitation");
-    if (order.why[0] == '\0' && all_are_rested(owner)) {
-        order.still = true;
-        (void)snprintf(order.why, sizeof order.why, "its work keeps failing");
-    }
-    const char *state = gm_lending_has_ended(owner->lending) ? "ended" : state_name(&order);
+    const char *state = state_read(owner, &order);
     const char *currency = json_string_value(json_object_get(earnings, "currency"));
     json_t *view = json_pack(
         "{s:s, s:s, s:o, s:I, s:I, s:I, s:I, s:s, s:o, s:o, s:o, s:o}", "worker",
@@ -182,6 +188,40 @@ json_t *gm_owner_view(struct gm_owner *owner, bool fresh)
     pause_ends_add(owner->lending->keeper, view);
     gm_tally_view_add(&owner->tally, view);
     return view;
+}
+
+static void glance_row_add(void *lines, const char *name, const char *text)
+{
+    char line[GM_ERROR_TEXT_SIZE];
+    if (strcmp(name, "fee") == 0 || strcmp(name, "escrow") == 0 || text[0] == '\0')
+        return;
+    (void)snprintf(line, sizeof line, "%s%s%s", name, name[0] != '\0' ? ": " : "", text);
+    (void)json_array_append_new(lines, gm_json_text(line, strlen(line)));
+}
+
+/* The tray icon asks for this every second. Unlike the whole view, it wakes no GPU to read its
+   sensors, and seldom asks the broker. */
+static json_t *glance_view(struct gm_owner *owner)
+{
+    struct gm_limits_order order;
+    struct gm_runner_look look;
+    const char *state = state_read(owner, &order);
+    json_t *lines = json_array(), *earnings = gm_earnings_feed_glance(owner->feed);
+    gm_earnings_rows(earnings, glance_row_add, lines);
+    if (json_is_true(json_object_get(earnings, "free")))
+        glance_row_add(lines, "earned", "nothing, because this broker's tasks are unpaid");
+    json_decref(earnings);
+    (void)gm_lending_look(owner->lending, &look);
+    glance_row_add(lines, "trouble", look.failure);
+    glance_row_add(lines, "warning", look.warning);
+    (void)pthread_mutex_lock(&owner->lock);
+    const bool troubled = look.failure[0] != '\0' || owner->unreachable[0] != '\0';
+    glance_row_add(lines, "trouble", owner->unreachable);
+    (void)pthread_mutex_unlock(&owner->lock);
+    return json_pack("{s:s, s:o, s:b, s:b, s:o}", "state", state, "why",
+                     gm_json_text(order.why, strlen(order.why)), "paused",
+                     gm_keeper_pause_end_s(owner->lending->keeper, 0) != 0, "troubled", troubled,
+                     "lines", lines);
 }
 
 /* ---- commands ---- */
@@ -336,9 +376,8 @@ static enum gm_status obey(struct gm_owner *owner, const char *ask, struct gm_er
     return GM_OK;
 }
 
-static void answer(void *ctx, const char *ask, struct gm_buf *out)
+static json_t *command_view(struct gm_owner *owner, const char *ask)
 {
-    struct gm_owner *owner = ctx;
     struct gm_error err;
     const bool looks = strcmp(ask, "top") == 0;
     const enum gm_status status = looks ? GM_OK : obey(owner, ask, &err);
@@ -347,6 +386,12 @@ static void answer(void *ctx, const char *ask, struct gm_buf *out)
                        : json_pack("{s:o}", "error", gm_json_text(err.text, strlen(err.text)));
     if (status != GM_OK && status != GM_USAGE)
         (void)json_object_set_new(view, "warning", gm_json_text(err.text, strlen(err.text)));
+    return view;
+}
+
+static void answer(void *ctx, const char *ask, struct gm_buf *out)
+{
+    json_t *view = strcmp(ask, "glance") == 0 ? glance_view(ctx) : command_view(ctx, ask);
     char *text = view != NULL ? json_dumps(view, JSON_COMPACT | JSON_ENSURE_ASCII) : NULL;
     if (text != NULL)
         gm_buf_append(out, text, strlen(text));

@@ -1,5 +1,10 @@
+if(WIN32)
+  set(system logon_task.c tray.c)
+else()
+  set(system systemd.c)
+endif()
 gm_library(NAME gm_service FOLDER service
-  SOURCES access.c command.c key.c options.c place.c plan.c service.c systemd.c texts.c
+  SOURCES access.c command.c key.c options.c place.c plan.c service.c texts.c tray_rule.c ${system}
   DEPENDS gm_base gm_backend gm_limits_server gm_call gm_device gm_buyer gm_diagnostics)
 
 # A user's service has the same time to stop as the package's, whose unit derives it.
@@ -11,3 +16,5 @@ if(NOT found)
   message(FATAL_ERROR "${unit} does not give --grace and TimeoutStopSec in seconds")
 endif()
 target_compile_definitions(gm_service PRIVATE GM_SERVICE_GRACE_S=${CMAKE_MATCH_1} GM_SERVICE_STOP_S=${CMAKE_MATCH_2})
+# On Windows the service lives in the user's session and watches that itself.
+target_compile_definitions(gm_service PRIVATE GM_SERVICE_HAS_TRAY=$<BOOL:${WIN32}>)

@@ -140,6 +140,10 @@ enum gm_status gm_service_allow(const char *user, bool *regrouped, struct gm_err
     static const char letters[] =
         "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-@";
     *regrouped = false;
+    if (GM_SERVICE_HAS_TRAY)
+        return gm_error_set(err, GM_USAGE,
+                            "allow is only for Linux: on Windows the service runs while you are "
+                            "logged on, and needs no permission");
     /* The name becomes part of a path and of a script that polkit runs. */
     if (user[strspn(user, letters)] != '\0' || strchr("-.", user[0]) != NULL ||
         strlen(user) >= GM_GROUP_NAME_SIZE || !gm_service_command_succeeds(GM_WORDS("id", user)))

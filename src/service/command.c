@@ -34,6 +34,21 @@ bool gm_service_command_succeeds(const char *const *words)
     return gm_service_command(words, &ignored) == GM_OK;
 }
 
+enum gm_status gm_service_env_read(const char *path, struct gm_buf *out, struct gm_error *err)
+{
+    GM_TRY(gm_file_read(path, out, err));
+    const size_t size_bytes = out->size_bytes;
+    if (size_bytes > 0 && memchr(out->data, '\0', size_bytes) != NULL)
+        return gm_error_set(err, GM_INVALID, "%s: save this file as UTF-8", path);
+    const bool marked = size_bytes >= 3 && memcmp(out->data, "\xEF\xBB\xBF", 3) == 0;
+    out->size_bytes = 0;
+    for (size_t i = marked ? 3 : 0; i < size_bytes; i++) {
+        if (out->data[i] != '\r')
+            out->data[out->size_bytes++] = out->data[i];
+    }
+    return GM_OK;
+}
+
 enum gm_status gm_service_file_write(const char *path, unsigned mode, struct gm_buf *text,
                                      struct gm_error *err)
 {

@@ -13,6 +13,10 @@ enum gm_status gm_service_command(const char *const *words, struct gm_error *err
 /* Whether the program exits with 0. */
 bool gm_service_command_succeeds(const char *const *words);
 
+/* Reads worker.env into an empty buffer, without the byte order mark and the carriage returns that
+   Notepad may add. It refuses UTF-16. */
+enum gm_status gm_service_env_read(const char *path, struct gm_buf *out,
+                                   struct gm_error *err) GM_MUST_USE;
 /* Writes the buffer to a file whose folder is made if need be, and frees the buffer. */
 enum gm_status gm_service_file_write(const char *path, unsigned mode, struct gm_buf *text,
                                      struct gm_error *err) GM_MUST_USE;

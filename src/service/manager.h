@@ -1,5 +1,5 @@
 /* A service, and the part of the system that keeps it running. systemd.c has two such managers, and
-   another system adds its own. */
+   logon_task.c has that of Windows. */
 #ifndef GM_SERVICE_MANAGER_H
 #define GM_SERVICE_MANAGER_H
 
@@ -31,6 +31,8 @@ struct gm_service_manager {
     /* A service of the whole machine has this fixed folder and this user, and only root may change
        it. Both are NULL for a user's service. */
     const char *folder, *user;
+    /* This fails if the service cannot be installed, before anything is changed. */
+    enum gm_status (*check)(struct gm_error *err);
     bool (*runs)(void);
     /* This waits until the worker has handed in its task. */
     enum gm_status (*stop)(struct gm_error *err);
@@ -43,8 +45,14 @@ struct gm_service_manager {
     enum gm_status (*uninstall)(struct gm_error *err);
 };
 
-/* Returns the manager of this user's service if that is installed, else that of the Debian
-   package's, else this user's, and NULL if systemd does not answer. */
-const struct gm_service_manager *gm_systemd_find(void);
+/* Under Linux, this returns the manager of this user's service if that is installed, else that of
+   the Debian package's, else this user's, and NULL if systemd does not answer. */
+const struct gm_service_manager *gm_service_manager_find(void);
+/* Says what to do about an installed service whose worker does not run, or returns NULL. */
+const char *gm_service_absence_advice(void);
+
+/* Returns the folder in which the worker must start, or NULL if any will do. */
+const char *gm_service_working_folder(const struct gm_service *service,
+                                      char room[static GM_PATH_MAX]);
 
 #endif

@@ -4,12 +4,15 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/file.h"
 #include "base/os/machine.h"
 #include "base/os/process.h"
 #include "base/text.h"
 #include "limits/server/control.h"
 #include "limits/server/whereabouts.h"
 #include "service/access.h"
+#include "service/command.h"
+#include "service/manager.h"
 
 static const char DEFAULT_FOLDER[] = "gradmill-worker";
 static const char RUNTIME_FOLDER[] = "/run/gradmill";
@@ -27,8 +30,15 @@ bool gm_service_user_folder_find(char out[static GM_PATH_MAX])
 {
     char link[GM_PATH_MAX];
     struct gm_error ignored;
-    return gm_service_config_path(GM_SERVICE_LINK, link, &ignored) == GM_OK &&
-           gm_path_resolve(link, out, &ignored) == GM_OK;
+    struct gm_buf named;
+    if (gm_service_config_path(GM_SERVICE_LINK, link, &ignored) != GM_OK)
+        return false;
+    gm_buf_init(&named, GM_PATH_MAX);
+    const bool is_file = gm_path_is_file(link) && gm_file_read(link, &named, &ignored) == GM_OK;
+    const bool found =
+        gm_path_resolve(is_file ? gm_service_text(&named) : link, out, &ignored) == GM_OK;
+    gm_buf_fini(&named);
+    return found;
 }
 
 bool gm_service_folder_find(char out[static GM_PATH_MAX])
@@ -38,27 +48,6 @@ bool gm_service_folder_find(char out[static GM_PATH_MAX])
     (void)snprintf(out, GM_PATH_MAX, "%s", GM_SERVICE_SYSTEM_FOLDER);
     return gm_path_exists(GM_SERVICE_SYSTEM_FOLDER "/worker.json") ||
            gm_path_exists(RUNTIME_FOLDER);
-}
-
-static bool config_has(const char *name)
-{
-    char path[GM_PATH_MAX];
-    struct gm_error ignored;
-    return gm_service_config_path(name, path, &ignored) == GM_OK && gm_path_exists(path);
-}
-
-static const char *absence_advice(void)
-{
-    if (config_has(GM_SERVICE_USER_UNIT))
-        return "your service gradmill-worker is installed, and its log says why it has stopped: "
-               "journalctl --user -u gradmill-worker";
-    if (gm_path_exists("/etc/systemd/system/multi-user.target.wants/" GM_SERVICE_UNIT))
-        return "the system's service gradmill-worker is installed, and its log says why it has "
-               "stopped: journalctl -u gradmill-worker";
-    if (config_has(GM_SERVICE_AUTOSTART) && config_has(GM_SERVICE_LINK))
-        return "your service is installed without systemd, so start it with the command that "
-               "gradmill service install has printed";
-    return "name its folder with --dir";
 }
 
 enum gm_status gm_service_ask(const char *ask, struct gm_buf *answer, struct gm_error *err)
@@ -73,11 +62,12 @@ enum gm_status gm_service_ask(const char *ask, struct gm_buf *answer, struct gm_
         status = gm_control_ask(RUNTIME_FOLDER, ask, answer, err);
     if (status == GM_NOT_FOUND && gm_whereabouts_exist(DEFAULT_FOLDER))
         return gm_whereabouts_explain(DEFAULT_FOLDER, err);
-    return status != GM_NOT_FOUND ? status
-                                  : gm_error_set(err, status,
-                                                 "no worker is running in ./gradmill-worker or as "
-                                                 "a service: %s",
-                                                 absence_advice());
+    if (status != GM_NOT_FOUND)
+        return status;
+    const char *advice = gm_service_absence_advice();
+    return gm_error_set(err, status,
+                        "no worker is running in ./gradmill-worker or as a service: %s",
+                        advice != NULL ? advice : "name its folder with --dir");
 }
 
 enum gm_status gm_service_path_absolute(const char *path, char out[static GM_PATH_MAX],
@@ -109,6 +99,15 @@ enum gm_status gm_service_program_find(const char *called, char out[static GM_PA
         folders = folders[length] == ':' ? folders + length + 1 : NULL;
     }
     return gm_process_program(out, err);
+}
+
+enum gm_status gm_service_sibling_path(const char *name, char out[static GM_PATH_MAX],
+                                       struct gm_error *err)
+{
+    GM_TRY(gm_process_program(out, err));
+    out[gm_path_name(out) - out] = '\0';
+    gm_text_append(out, GM_PATH_MAX, "%s", name);
+    return GM_OK;
 }
 
 void gm_service_gaps(char out[static GM_SERVICE_GAPS_SIZE])

@@ -10,8 +10,10 @@ enum { GM_SERVICE_GAPS_SIZE = 512 };
 /* The folder of the Debian package's service, which only it and root can read. */
 #define GM_SERVICE_SYSTEM_FOLDER "/var/lib/gradmill"
 /* In the user's config folder, this link leads to the folder of the user's service. It outlasts the
-   service, as the key does. */
+   service, as the key does. On Windows it is a file that holds the folder's path. */
 #define GM_SERVICE_LINK "gradmill/service"
+/* The service's settings lie beside it. */
+#define GM_SERVICE_ENV "gradmill/worker.env"
 /* These are there too while the service is installed, though the unit only under systemd. */
 #define GM_SERVICE_AUTOSTART "autostart/gradmill-desktop.desktop"
 #define GM_SERVICE_UNIT      "gradmill-worker.service"
@@ -33,6 +35,9 @@ enum gm_status gm_service_config_path(const char *name, char out[static GM_PATH_
 /* Finds the path by which the running program was called. Unlike its real path, that usually stays
    the same after an upgrade. `called` is its argv[0]. */
 enum gm_status gm_service_program_find(const char *called, char out[static GM_PATH_MAX],
+                                       struct gm_error *err) GM_MUST_USE;
+/* Finds the path of a file in the folder of the running program. */
+enum gm_status gm_service_sibling_path(const char *name, char out[static GM_PATH_MAX],
                                        struct gm_error *err) GM_MUST_USE;
 /* Makes a path absolute without following its links. */
 enum gm_status gm_service_path_absolute(const char *path, char out[static GM_PATH_MAX],

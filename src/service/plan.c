@@ -90,25 +90,21 @@ static enum gm_status folder_default(const struct gm_service *service, char out[
                                      struct gm_error *err)
 {
     char link[GM_PATH_MAX];
-    const char *state = getenv("XDG_STATE_HOME");
     if (service->manager->folder != NULL) {
         (void)snprintf(out, GM_PATH_MAX, "%s", service->manager->folder);
         return GM_OK;
     }
     GM_TRY(gm_service_config_path(GM_SERVICE_LINK, link, err));
     if (gm_path_is_taken(link))
-        return gm_path_resolve(link, out, err) == GM_OK
+        return gm_service_user_folder_find(out)
                    ? GM_OK
                    : gm_error_set(err, GM_NOT_FOUND,
                                   "the folder with the service's key, to which %s leads, is "
                                   "missing: bring it back, or name another with --dir",
                                   link);
-    if (state != NULL && gm_path_is_absolute(state))
-        (void)snprintf(out, GM_PATH_MAX, "%s/gradmill", state);
-    else if (gm_user_home() != NULL)
-        (void)snprintf(out, GM_PATH_MAX, "%s/.local/state/gradmill", gm_user_home());
-    else
+    if (gm_user_folder(GM_USER_STATE, out) != GM_OK)
         return gm_error_set(err, GM_USAGE, "--dir is needed, because HOME is not set");
+    gm_text_append(out, GM_PATH_MAX, "/gradmill");
     return GM_OK;
 }
 
@@ -146,10 +142,22 @@ static enum gm_status paths_settle(struct gm_service *service, struct gm_error *
     return GM_OK;
 }
 
+/* A policy may name its programs by relative paths. */
+const char *gm_service_working_folder(const struct gm_service *service,
+                                      char room[static GM_PATH_MAX])
+{
+    struct gm_error ignored;
+    const bool stays = gm_args_has(&service->args, "--policy") &&
+                       gm_path_current(room, &ignored) == GM_OK && gm_service_is_plain(room);
+    return stays ? room : NULL;
+}
+
 enum gm_status gm_service_plan(struct gm_service *service, const struct gm_args *args,
                                const char *line, struct gm_error *err)
 {
-    const enum gm_status status = gm_file_read(service->env_path, &service->env, err);
+    if (service->manager->check != NULL)
+        GM_TRY(service->manager->check(err));
+    const enum gm_status status = gm_service_env_read(service->env_path, &service->env, err);
     if (status != GM_OK && status != GM_NOT_FOUND)
         return status;
     service->args = *args;

@@ -62,13 +62,13 @@ enum gm_status gm_service_open(struct gm_service *service, const char *called,
                                struct gm_device_notes notes, struct gm_error *err)
 {
     static const struct gm_service_manager none = {.install = command_tell};
-    const struct gm_service_manager *manager = gm_systemd_find();
+    const struct gm_service_manager *manager = gm_service_manager_find();
     service->manager = manager != NULL ? manager : &none;
     service->notes = notes;
     gm_buf_init(&service->env, GM_SERVICE_FILE_BYTES);
     GM_TRY(gm_service_program_find(called, service->program, err));
     if (service->manager->folder == NULL)
-        GM_TRY(gm_service_config_path("gradmill/worker.env", service->env_path, err));
+        GM_TRY(gm_service_config_path(GM_SERVICE_ENV, service->env_path, err));
     else if (gm_dir_write_check(service->manager->folder, err) == GM_OK)
         gm_text_append(service->env_path, GM_PATH_MAX, "%s/worker.env", service->manager->folder);
     else
@@ -262,20 +262,27 @@ static enum gm_status env_write(struct gm_service *service, struct gm_error *err
     return gm_service_file_write(service->env_path, 0600, &service->env, err);
 }
 
+static enum gm_status link_write(const struct gm_service *service, struct gm_error *err)
+{
+    char path[GM_PATH_MAX], real[GM_PATH_MAX];
+    GM_TRY(gm_service_config_path(GM_SERVICE_LINK, path, err));
+    GM_TRY(gm_path_resolve(gm_args_value(&service->args, "--dir"), real, err));
+    if (GM_SERVICE_HAS_TRAY)
+        return gm_file_write(path, 0644, (struct gm_bytes){(const uint8_t *)real, strlen(real)},
+                             err);
+    gm_path_discard(path);
+    return gm_path_alias(real, path, err);
+}
+
 /* The package has an autostart entry for all users. setsid lets the reporter outlive this process.
  */
-static enum gm_status user_files_write(const struct gm_service *service, struct gm_error *err)
+static enum gm_status reporter_install(const struct gm_service *service, struct gm_error *err)
 {
     const char *const *words = GM_WORDS("setsid", "--fork", service->program, "service", "desktop");
     const struct gm_child_setup setup = {.program = words[0], .words = words, .log = "/dev/null"};
-    const char *folder = gm_args_value(&service->args, "--dir");
     struct gm_child child = {.pid = 0};
-    char path[GM_PATH_MAX], real[GM_PATH_MAX];
+    char path[GM_PATH_MAX];
     struct gm_buf text;
-    GM_TRY(gm_service_config_path(GM_SERVICE_LINK, path, err));
-    GM_TRY(gm_path_resolve(folder, real, err));
-    gm_path_discard(path);
-    GM_TRY(gm_path_alias(real, path, err));
     GM_TRY(gm_service_config_path(GM_SERVICE_AUTOSTART, path, err));
     gm_buf_init(&text, GM_SERVICE_FILE_BYTES);
     gm_service_autostart_text(&text, service->program);
@@ -294,7 +301,7 @@ static void settings_tell(const struct gm_service *service)
     gm_service_options_write(&text, &service->args, false, gm_service_shell_word);
     buffer_tell(service, &text);
     gm_device_note(service->notes, "Its pay goes to the key %s: back that file up.", service->key);
-    if (!gm_args_has(&service->args, "--idle"))
+    if (!gm_args_has(&service->args, "--idle") || GM_SERVICE_HAS_TRAY)
         return;
     gm_buf_init(&text, GM_SERVICE_FILE_BYTES);
     gm_buf_print(&text, "Sway and its relatives do not autostart the process that reports "
@@ -373,7 +380,9 @@ enum gm_status gm_service_install(struct gm_service *service, struct gm_error *e
     if (gm_service_folder_find(earlier))
         (void)stray_tell(service, earlier);
     if (service->manager->user == NULL)
-        GM_TRY(user_files_write(service, err));
+        GM_TRY(link_write(service, err));
+    if (service->manager->user == NULL && !GM_SERVICE_HAS_TRAY)
+        GM_TRY(reporter_install(service, err));
     GM_TRY(service->manager->install(service, err));
     settings_tell(service);
     warnings_tell(service);

@@ -126,12 +126,10 @@ static enum gm_status user_install(const struct gm_service *service, struct gm_e
     char path[GM_PATH_MAX], here[GM_PATH_MAX], gaps[GM_SERVICE_GAPS_SIZE];
     struct gm_buf text;
     GM_TRY(gm_service_config_path(USER_UNIT, path, err));
-    /* A policy may name its programs by relative paths. */
-    const bool stays = gm_args_has(&service->args, "--policy") &&
-                       gm_path_current(here, err) == GM_OK && gm_service_is_plain(here);
     gm_buf_init(&text, GM_SERVICE_FILE_BYTES);
     gm_service_unit_text(&text, &(struct gm_service_unit){service->program, service->env_path,
-                                                          stays ? here : NULL, service->needs});
+                                                          gm_service_working_folder(service, here),
+                                                          service->needs});
     GM_TRY(gm_service_file_write(path, 0644, &text, err));
     /* With its path, the unit is also found by a manager that has another XDG_CONFIG_HOME. */
     GM_TRY(gm_service_command(GM_WORDS("systemctl", "--user", "enable", path), err));
@@ -161,7 +159,7 @@ static enum gm_status user_uninstall(struct gm_error *err)
     return gm_service_command(GM_WORDS("systemctl", "--user", "daemon-reload"), err);
 }
 
-const struct gm_service_manager *gm_systemd_find(void)
+const struct gm_service_manager *gm_service_manager_find(void)
 {
     static const struct gm_service_manager package = {.folder = GM_SERVICE_SYSTEM_FOLDER,
                                                       .user = "gradmill",
@@ -189,4 +187,25 @@ const struct gm_service_manager *gm_systemd_find(void)
                    gm_service_command_succeeds(GM_WORDS("systemctl", "--user", "show-environment"))
                ? &user
                : NULL;
+}
+
+static bool config_has(const char *name)
+{
+    char path[GM_PATH_MAX];
+    struct gm_error ignored;
+    return gm_service_config_path(name, path, &ignored) == GM_OK && gm_path_exists(path);
+}
+
+const char *gm_service_absence_advice(void)
+{
+    if (config_has(GM_SERVICE_USER_UNIT))
+        return "your service gradmill-worker is installed, and its log says why it has stopped: "
+               "journalctl --user -u gradmill-worker";
+    if (gm_path_exists("/etc/systemd/system/multi-user.target.wants/" GM_SERVICE_UNIT))
+        return "the system's service gradmill-worker is installed, and its log says why it has "
+               "stopped: journalctl -u gradmill-worker";
+    if (config_has(GM_SERVICE_AUTOSTART) && config_has(GM_SERVICE_LINK))
+        return "your service is installed without systemd, so start it with the command that "
+               "gradmill service install has printed";
+    return NULL;
 }

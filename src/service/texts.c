@@ -60,6 +60,28 @@ void gm_service_options_word(struct gm_buf *out, const char *word)
         quoted_append(out, word, "\"\\", "\\", "");
 }
 
+enum gm_status gm_service_options_split(const char *options, struct gm_names *words)
+{
+    enum gm_status status = GM_OK;
+    for (const char *at = options; status == GM_OK && *(at += strspn(at, " \t")) != '\0';) {
+        struct gm_buf word;
+        gm_buf_init(&word, strlen(at) + 1);
+        for (char quote = '\0'; *at != '\0' && (quote != '\0' || strchr(" \t", *at) == NULL);
+             at++) {
+            if (quote != '\0' ? *at == quote : *at == '"' || *at == '\'') {
+                quote = (char)(quote != '\0' ? '\0' : *at);
+                continue;
+            }
+            at += *at == '\\' && at[1] != '\0';
+            gm_buf_append(&word, at, 1);
+        }
+        gm_buf_append(&word, "", 1);
+        status = word.status == GM_OK ? gm_names_add(words, (const char *)word.data) : word.status;
+        gm_buf_fini(&word);
+    }
+    return status;
+}
+
 /* ---- worker.env ---- */
 
 /* Reads a value as systemd does, and returns the start of the next line. Quotation marks count only
@@ -112,6 +134,18 @@ bool gm_service_env_get(const char *env, const char *name, char *out, size_t siz
     }
     out[length < size_bytes ? length : 0] = '\0';
     return out[0] != '\0';
+}
+
+bool gm_service_env_name_next(const char **rest, char *out, size_t size_bytes)
+{
+    while (**rest != '\0') {
+        const char *value, *name = *rest + strspn(*rest, " \t");
+        (void)snprintf(out, size_bytes, "%.*s", (int)strcspn(name, "= \t\n"), name);
+        *rest = line_scan(*rest, out, &value);
+        if (value != NULL && out[0] != '\0')
+            return true;
+    }
+    return false;
 }
 
 static void assignment_append(struct gm_buf *out, const char *name, const char *value)
@@ -197,6 +231,47 @@ void gm_service_autostart_text(struct gm_buf *out, const char *program)
     else
         quoted_append(out, program, "\"`$\\", "\\\\", "%\\");
     gm_buf_print(out, " service desktop\n");
+}
+
+/* The Task Scheduler wants backslashes in a path. */
+static void path_element_append(struct gm_buf *out, const char *name, const char *text)
+{
+    gm_buf_print(out, "<%s>", name);
+    for (; *text != '\0'; text++) {
+        if (strchr("&<>", *text) != NULL)
+            gm_buf_print(out, "&#%d;", *text);
+        else
+            gm_buf_append(out, *text == '/' ? "\\" : text, 1);
+    }
+    gm_buf_print(out, "</%s>", name);
+}
+
+/* A trigger without a user would be for all users, which only an administrator may register. By
+   default a task ends on battery and after three days, but the worker decides such things. */
+void gm_service_task_text(struct gm_buf *out, const char *user, const char *program,
+                          const char *working_folder)
+{
+    gm_buf_print(out,
+                 "<Task version=\"1.2\" "
+                 "xmlns=\"http://schemas.microsoft.com/windows/2004/02/mit/task\">\n"
+                 "<RegistrationInfo><Description>Gradmill lends this machine while nobody needs "
+                 "it. gradmill service uninstall removes this task.</Description>"
+                 "</RegistrationInfo>\n"
+                 "<Triggers><LogonTrigger><Enabled>true</Enabled><UserId>%s</UserId>"
+                 "</LogonTrigger></Triggers>\n"
+                 "<Principals><Principal id=\"Owner\"><UserId>%s</UserId>"
+                 "<LogonType>InteractiveToken</LogonType><RunLevel>LeastPrivilege</RunLevel>"
+                 "</Principal></Principals>\n"
+                 "<Settings><MultipleInstancesPolicy>IgnoreNew</MultipleInstancesPolicy>"
+                 "<DisallowStartIfOnBatteries>false</DisallowStartIfOnBatteries>"
+                 "<StopIfGoingOnBatteries>false</StopIfGoingOnBatteries>"
+                 "<ExecutionTimeLimit>PT0S</ExecutionTimeLimit></Settings>\n"
+                 "<Actions Context=\"Owner\"><Exec>",
+                 user, user);
+    path_element_append(out, "Command", program);
+    if (working_folder != NULL)
+        path_element_append(out, "WorkingDirectory", working_folder);
+    gm_buf_print(out, "</Exec></Actions>\n</Task>\n");
 }
 
 void gm_service_polkit_text(struct gm_buf *out, const char *user, bool pkla)

@@ -26,7 +26,7 @@ static uint64_t alone(const struct gm_device_info *device, struct gm_room_limits
                       uint64_t ram_bytes, uint64_t own_bytes)
 {
     struct gm_device_options options;
-    const struct gm_room_free is_free = {ram_bytes, own_bytes};
+    const struct gm_room_free is_free = {ram_bytes, own_bytes, false};
     return gm_room_share(&device, 1, 0, &limits, is_free, &options) ? options.memory_bytes_max
                                                                     : REFUSED;
 }
@@ -49,6 +49,30 @@ Test(room, a_given_limit_stands_unless_it_could_hang_the_machine)
     cr_assert_eq(alone(&card, given, 8 * GIB, 8 * GIB), 20 * GIB);
     cr_assert_eq(alone(&spark, given, 100 * GIB, 0), 20 * GIB);
     cr_assert_eq(alone(&spark, given, 8 * GIB, 0), 7 * GIB);
+}
+
+static uint64_t paged(const struct gm_device_info *device, struct gm_room_limits limits,
+                      uint64_t own_bytes)
+{
+    struct gm_device_options options;
+    const struct gm_room_free is_free = {32 * GIB, own_bytes, true};
+    return gm_room_share(&device, 1, 0, &limits, is_free, &options) ? options.memory_bytes_max
+                                                                    : REFUSED;
+}
+
+Test(room, a_card_that_pages_gets_only_what_stays_in_the_card)
+{
+    const uint64_t margin = 384 * MIB + 24 * GIB / 16;
+    struct gm_room_limits given = WORKER, reserving = WORKER;
+    given.all.memory_bytes_max = 20 * GIB;
+    reserving.reserve_bytes = 2 * GIB;
+    cr_assert_eq(paged(&card, LOCAL, 22 * GIB), 22 * GIB - margin, "CUDA is not asked");
+    cr_assert_eq(paged(&opencl_card, WORKER, 22 * GIB), 22 * GIB - margin);
+    cr_assert_eq(paged(&card, given, 24 * GIB), 20 * GIB);
+    cr_assert_eq(paged(&card, given, 8 * GIB), 8 * GIB - margin, "no allocation would fail");
+    cr_assert_eq(paged(&card, reserving, 8 * GIB), 6 * GIB - margin);
+    cr_assert_eq(paged(&card, WORKER, GIB), REFUSED);
+    cr_assert_eq(paged(&cpu, WORKER, 0), alone(&cpu, WORKER, 32 * GIB, 0));
 }
 
 Test(room, an_integrated_gpu_keeps_to_the_available_ram_in_every_verb)
@@ -80,7 +104,7 @@ static uint64_t ram_claimed(const struct gm_device_info *const *devices, uint32_
     *refused = 0;
     for (uint32_t i = 0; i < count; i++) {
         const bool ram = devices[i] != &card && devices[i] != &opencl_card;
-        const struct gm_room_free is_free = {ram_bytes, ram ? 0 : 24 * GIB};
+        const struct gm_room_free is_free = {ram_bytes, ram ? 0 : 24 * GIB, false};
         struct gm_device_options options;
         if (!gm_room_share(devices, count, i, limits, is_free, &options)) {
             ++*refused;

@@ -1,4 +1,4 @@
-gm_test(NAME test_service SOURCES test_texts.c DEPENDS gm_service)
+gm_test(NAME test_service SOURCES test_texts.c test_tray.c DEPENDS gm_service)
 if(TARGET test_service)
   target_compile_definitions(test_service PRIVATE GM_DEBIAN="${PROJECT_SOURCE_DIR}/packaging/debian")
 endif()

@@ -9,7 +9,7 @@
 #include "base/os/clock.h"
 #include "base/week.h"
 #include "hw/sensors.h"
-#include "limits/server/read.h"
+#include "limits/server/presence.h"
 #include "limits/server/rivals.h"
 
 enum {
@@ -45,7 +45,7 @@ struct gm_keeper {
     bool closing;
     struct gm_limits_readings readings;
     struct gm_limits_order order;
-    struct gm_logind logind;
+    struct gm_presence *presence;
     struct gm_awake *awake;
     struct watched devices[GM_DEVICES_MAX]; /* the first decides before any is watched, too */
     uint32_t device_count;
@@ -122,11 +122,10 @@ static void sight_take(struct gm_keeper *keeper, const struct gm_limits_event *e
     readings->now_ms = now_ns / 1000000;
     readings->week_s = gm_week_local_s(unix_s);
     if (limits->idle_ms != 0)
-        readings->untouched = gm_idle_read(root, root[0] == '\0' ? &keeper->logind : NULL, unix_s,
-                                           &readings->quiet_ms);
+        gm_presence_input_read(keeper->presence, readings);
     keeper->config.look(keeper->config.ctx, readings);
     if (limits->mains || (!limits->allows_sleep && readings->leased_ms != 0))
-        readings->battery = gm_battery_read(root);
+        readings->battery = gm_presence_battery_read(keeper->presence);
     readings->sleeps = gm_awake_sleeps(keeper->awake);
     if (keeper->config.yields_to != NULL && readings->now_ms - keeper->named_ms >= NAMED_EVERY_MS) {
         keeper->named_ms = readings->now_ms;
@@ -224,7 +223,7 @@ static void keeper_free(struct gm_keeper *keeper)
 {
     for (uint32_t i = 0; i < keeper->device_count; i++)
         gm_sensors_close(keeper->devices[i].sensors);
-    gm_logind_close(&keeper->logind);
+    gm_presence_close(keeper->presence);
     gm_awake_close(keeper->awake);
     (void)pthread_cond_destroy(&keeper->wake);
     (void)pthread_mutex_destroy(&keeper->lock);
@@ -241,13 +240,14 @@ enum gm_status gm_keeper_start(const struct gm_keeper_config *config, struct gm_
     }
     keeper->config = *config;
     keeper->awake = gm_awake_open(!config->limits.allows_sleep, config->log);
-    if (keeper->awake == NULL) {
+    keeper->presence = gm_presence_open(config->root);
+    if (keeper->awake == NULL || keeper->presence == NULL) {
         keeper_free(keeper);
         return gm_error_no_memory(err);
     }
     keeper->devices[0] = (struct watched){.rival = GM_LIMITS_NO, .state.limits = config->limits};
     keeper->readings.rival = GM_LIMITS_NO;
-    keeper->readings.in_wsl = gm_wsl_read(config->root);
+    keeper->readings.in_wsl = gm_presence_is_in_wsl(keeper->presence);
     step(keeper, ALL_DEVICES, (struct gm_limits_event){.kind = GM_LIMITS_LOOK});
     if (pthread_create(&keeper->thread, NULL, keeper_main, keeper) != 0) {
         keeper_free(keeper);
@@ -262,7 +262,7 @@ enum gm_status gm_keeper_watch(struct gm_keeper *keeper, const struct gm_device_
 {
     struct gm_sensors *sensors;
     struct gm_sensors_reading first;
-    char sys[GM_READ_PATH_SIZE];
+    char sys[GM_SENSORS_PATH_SIZE];
     (void)snprintf(sys, sizeof sys, "%s/sys", keeper->config.root);
     GM_TRY(gm_sensors_open(device, sys, &sensors, err));
     gm_sensors_read(sensors, gm_clock_monotonic_ns(), &first); /* power is what changed since */

@@ -4,71 +4,23 @@
 #include <stdio.h>
 #include <string.h>
 
-#include "base/file.h"
-#include "base/os/link.h"
+#include "base/os/path.h"
 #include "base/plain_text.h"
+#include "limits/server/programs.h"
 
-enum { COMM_MAX = 15, ARGUMENTS_SIZE = 1024, PATH_SIZE = 2 * GM_SENSORS_PATH_SIZE };
-
-/* These draw the desktop, or are open on it all day. The first two hold the compositor's device for
-   it. Chromium and the programs that are built on it are known by an argument instead. */
-static const char DESKTOP[] =
-    "systemd,systemd-logind,Xorg,X,Xwayland,gnome-shell,mutter,mutter-x11-frames,kwin,kwin_x11,"
-    "kwin_wayland,plasmashell,kscreenlocker_greet,sddm-greeter,sddm-greeter-qt6,sway,Hyprland,niri,"
-    "river,labwc,wayfire,weston,cosmic-comp,cinnamon,muffin,marco,xfwm4,gala,budgie-wm,picom,"
-    "compiz,gamescope,gamescope-wl,steam,steamwebhelper,firefox,firefox-bin,firefox-esr,librewolf,"
-    "zen,zen-bin,thunderbird,GPU Process,RDD Process,WebKitWebProcess,WebKitGPUProcess,chrome,"
-    "chromium,brave,msedge,opera,vivaldi-bin";
+/* These are open on a desktop all day. Chromium and the programs that are built on it are also
+   known by an argument. */
+static const char ALWAYS_OPEN[] =
+    "steam,steamwebhelper,firefox,firefox-bin,firefox-esr,librewolf,zen,zen-bin,thunderbird,"
+    "GPU Process,RDD Process,WebKitWebProcess,WebKitGPUProcess,chrome,chromium,brave,msedge,opera,"
+    "vivaldi,vivaldi-bin";
 
 /* ---- a process's names ---- */
 
-struct process {
-    char arguments[ARGUMENTS_SIZE]; /* Zeros separate them, and at least two follow them. */
-    const char *file;               /* This is the first argument without its folders. */
-    const char *second;             /* This is the next argument, or is empty. */
-    char comm[GM_LIMITS_NAME_SIZE]; /* This is the kernel's name for the process. */
-    bool cut;                       /* The kernel may have cut that name short. */
-};
-
-/* Fills `out` with zeros after the beginning of a process's file. */
-static bool start_read(const char *proc, const char *pid, const char *name, char *out, size_t size)
-{
-    char path[PATH_SIZE];
-    struct gm_file *file;
-    size_t got = 0;
-    memset(out, 0, size);
-    (void)snprintf(path, sizeof path, "%.400s/%.20s/%s", proc, pid, name);
-    const bool done = gm_file_open(path, GM_FILE_READ, &file, NULL) == GM_OK &&
-                      gm_file_read_some(file, out, size - 2, &got, NULL) == GM_OK;
-    gm_file_close(&file);
-    return done && got > 0;
-}
-
-/* Programs under Wine and Proton have Windows paths. */
-static const char *file_name(const char *path)
+const char *gm_program_file_name(const char *path)
 {
     const char *name = gm_path_name(path), *backslash = strrchr(name, '\\');
     return backslash != NULL ? backslash + 1 : name;
-}
-
-/* This fails for a zombie and for a thread of the kernel, since those have no arguments. */
-static bool process_read(const char *proc, const char *pid, struct process *out)
-{
-    if (!start_read(proc, pid, "cmdline", out->arguments, sizeof out->arguments) ||
-        !start_read(proc, pid, "comm", out->comm, sizeof out->comm))
-        return false;
-    out->comm[strcspn(out->comm, "\n")] = '\0';
-    out->file = file_name(out->arguments);
-    out->second = out->arguments + strlen(out->arguments) + 1;
-    out->cut = strlen(out->comm) == COMM_MAX;
-    /* The whole name is that of the program, or of the script that an interpreter runs. */
-    const char *const wholes[] = {out->file, file_name(out->second)};
-    for (size_t i = 0; i < 2 && out->cut; i++) {
-        out->cut = strncmp(wholes[i], out->comm, COMM_MAX) != 0 || strstr(wholes[i], " -") != NULL;
-        if (!out->cut)
-            (void)snprintf(out->comm, sizeof out->comm, "%s", wholes[i]);
-    }
-    return true;
 }
 
 static bool letters_match(const char *a, const char *b, size_t length)
@@ -107,14 +59,14 @@ static void name_take(const char **rest, char out[static GM_LIMITS_NAME_SIZE])
 }
 
 /* Finds the first of `names` by which the process is known. */
-static bool process_is_among(const struct process *process, const char *names,
+static bool process_is_among(const struct gm_program_names *process, const char *names,
                              char name[static GM_LIMITS_NAME_SIZE])
 {
     while (names != NULL) {
         name_take(&names, name);
         if (name[0] != '\0' &&
             (names_match(name, process->comm) || names_match(name, process->file) ||
-             (process->cut && letters_match(name, process->comm, COMM_MAX))))
+             (process->cut && letters_match(name, process->comm, GM_PROGRAM_COMM_MAX))))
             return true;
     }
     name[0] = '\0';
@@ -128,7 +80,7 @@ enum gm_status gm_rival_names_check(const char *names, struct gm_error *err)
     char name[GM_LIMITS_NAME_SIZE];
     while (names != NULL) {
         name_take(&names, name);
-        if (name[0] == '\0' || file_name(name) != name)
+        if (name[0] == '\0' || gm_program_file_name(name) != name)
             return gm_error_set(err, GM_USAGE,
                                 "--yield-to takes names of programs, without folders and of at "
                                 "most %d bytes each, such as blender,Game.exe",
@@ -137,27 +89,23 @@ enum gm_status gm_rival_names_check(const char *names, struct gm_error *err)
     return GM_OK;
 }
 
+struct wanted {
+    const char *names;
+    char *found;
+};
+
+static bool is_wanted(void *ctx, const struct gm_program_names *process)
+{
+    const struct wanted *wanted = ctx;
+    return process_is_among(process, wanted->names, wanted->found);
+}
+
 enum gm_limits_answer gm_rival_named(const char *root, const char *names,
                                      char name[static GM_LIMITS_NAME_SIZE])
 {
-    char proc[PATH_SIZE], self[GM_LIMITS_NAME_SIZE];
-    struct gm_names pids;
-    struct process process;
-    enum gm_limits_answer answer = GM_LIMITS_UNKNOWN;
     name[0] = '\0';
-    (void)snprintf(proc, sizeof proc, "%s/proc/self", root);
-    (void)gm_link_read(proc, self, sizeof self);
-    (void)snprintf(proc, sizeof proc, "%s/proc", root);
-    (void)gm_dir_list(proc, &pids, NULL);
-    for (size_t i = 0; i < pids.count && answer != GM_LIMITS_YES; i++) {
-        const char *pid = pids.names[i];
-        if (!isdigit((unsigned char)pid[0]))
-            continue;
-        const bool runs = strcmp(pid, self) != 0 && process_read(proc, pid, &process) &&
-                          process_is_among(&process, names, name);
-        answer = runs ? GM_LIMITS_YES : GM_LIMITS_NO;
-    }
-    gm_names_fini(&pids);
+    const enum gm_limits_answer answer =
+        gm_programs_search(root, is_wanted, &(struct wanted){names, name});
     gm_plain_text(name);
     return answer;
 }
@@ -165,29 +113,28 @@ enum gm_limits_answer gm_rival_named(const char *root, const char *names,
 /* ---- --yield ---- */
 
 /* Two workers that yielded to each other would both never work. The owner's `train` does count. */
-static bool is_worker(const struct process *process)
+static bool is_worker(const struct gm_program_names *process)
 {
-    return strcmp(process->file, "gradmill") == 0 &&
+    return names_match(process->file, "gradmill") &&
            (strcmp(process->second, "worker") == 0 || strcmp(process->second, "join") == 0);
 }
 
-static bool is_desktop(const struct process *process)
+static bool is_desktop(const struct gm_program_names *process)
 {
     static const char mark[] = "--type=gpu-process";
     char name[GM_LIMITS_NAME_SIZE];
-    return process_is_among(process, DESKTOP, name) || strstr(process->arguments, mark) != NULL ||
-           strcmp(process->second, mark) == 0;
+    return process_is_among(process, gm_programs_of_desktop, name) ||
+           process_is_among(process, ALWAYS_OPEN, name) ||
+           strstr(process->arguments, mark) != NULL || strcmp(process->second, mark) == 0;
 }
 
 /* Describes another program's use, and returns false for a worker's. */
 static bool use_describe(const char *proc, const struct gm_sensors_program *program,
                          struct gm_yield_use *out)
 {
-    char pid[16];
-    struct process process;
+    struct gm_program_names process;
     *out = (struct gm_yield_use){GM_YIELD_UNNAMED, program->memory_bytes, program->percent, ""};
-    (void)snprintf(pid, sizeof pid, "%u", program->pid);
-    if (program->own || proc == NULL || !process_read(proc, pid, &process))
+    if (program->own || proc == NULL || !gm_program_names_read(proc, program->pid, &process))
         return !program->own;
     /* Games for Windows often rename their first thread, and thereby their process. */
     const char *name =

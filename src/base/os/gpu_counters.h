@@ -1,0 +1,31 @@
+/* What each program uses of a GPU, as Windows' display driver model (WDDM) counts it for every
+   vendor. These are the figures of the Task Manager. Other systems have no such counters. */
+#ifndef GM_BASE_OS_GPU_COUNTERS_H
+#define GM_BASE_OS_GPU_COUNTERS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* Whether a GPU that runs out of memory pages to RAM. It then becomes many times slower, and no
+   allocation fails. */
+bool gm_gpu_memory_is_paged(void);
+
+/* A program may have several of these, one for its memory and one for each engine of the GPU. */
+struct gm_gpu_count {
+    uint32_t pid;
+    bool is_ours;
+    uint64_t memory_bytes; /* It has so much in the card's own memory. */
+    uint32_t percent; /* It kept an engine busy for this share of the time since the last read. */
+};
+
+struct gm_gpu_counters;
+
+/* `pci` is the GPU's address, such as "0000:65:00.0". Returns NULL if that GPU has no counters. */
+struct gm_gpu_counters *gm_gpu_counters_open(const char *pci);
+void gm_gpu_counters_close(struct gm_gpu_counters *counters); /* It may be NULL. */
+/* Passes every count to `take`, except those of the video engines, on which nothing computes.
+   Returns false if the counters could not be read. */
+bool gm_gpu_counters_read(struct gm_gpu_counters *counters,
+                          void (*take)(void *ctx, const struct gm_gpu_count *count), void *ctx);
+
+#endif

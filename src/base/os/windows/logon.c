@@ -1,0 +1,158 @@
+#include "base/os/logon.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define COBJMACROS
+#include <windows.h>
+
+#include <objbase.h>
+#include <oleauto.h>
+#include <sddl.h>
+#include <taskschd.h>
+
+static enum gm_status failure(struct gm_error *err, const char *what, HRESULT result)
+{
+    char reason[256];
+    DWORD length = FormatMessageA(FORMAT_MESSAGE_FROM_SYSTEM | FORMAT_MESSAGE_IGNORE_INSERTS, NULL,
+                                  (DWORD)result, 0, reason, sizeof reason, NULL);
+    while (length > 0 && strchr("\r\n. ", reason[length - 1]) != NULL)
+        length--;
+    return gm_error_set(err, GM_IO, "%s: %.*s (0x%08lx)", what, (int)length, reason,
+                        (unsigned long)result);
+}
+
+static enum gm_status last_failure(struct gm_error *err, const char *what)
+{
+    return failure(err, what, HRESULT_FROM_WIN32(GetLastError()));
+}
+
+/* Returns a string of COM, which any function for wide strings takes too, or NULL. */
+static BSTR text_widen(const char *text)
+{
+    const int chars = MultiByteToWideChar(CP_UTF8, 0, text, -1, NULL, 0);
+    BSTR wide = chars > 0 ? SysAllocStringLen(NULL, (UINT)chars - 1) : NULL;
+    if (wide != NULL)
+        (void)MultiByteToWideChar(CP_UTF8, 0, text, -1, wide, chars);
+    return wide;
+}
+
+enum gm_status gm_logon_user_read(char out[static GM_LOGON_USER_SIZE], struct gm_error *err)
+{
+    union {
+        TOKEN_USER user;
+        char room[sizeof(TOKEN_USER) + SECURITY_MAX_SID_SIZE];
+    } token;
+    DWORD size_bytes;
+    char *text;
+    if (!GetTokenInformation(GetCurrentProcessToken(), TokenUser, &token, sizeof token,
+                             &size_bytes) ||
+        !ConvertSidToStringSidA(token.user.User.Sid, &text))
+        return last_failure(err, "cannot identify this user");
+    (void)snprintf(out, GM_LOGON_USER_SIZE, "%s", text);
+    (void)LocalFree(text);
+    return GM_OK;
+}
+
+/* ---- the Task Scheduler ---- */
+
+static HRESULT folder_open(ITaskFolder **out)
+{
+    static const CLSID scheduler = {
+        0x0f87369f, 0xa4e5, 0x4cfc, {0xbd, 0x3e, 0x73, 0xe6, 0x15, 0x45, 0x72, 0xdd}};
+    static const IID service_interface = {
+        0x2faba4c7, 0x4da9, 0x4013, {0x96, 0x97, 0x20, 0xcc, 0x3f, 0xd4, 0x0f, 0x85}};
+    const VARIANT none = {.vt = VT_EMPTY};
+    ITaskService *service;
+    HRESULT result = CoCreateInstance(&scheduler, NULL, CLSCTX_INPROC_SERVER, &service_interface,
+                                      (void **)&service);
+    if (FAILED(result))
+        return result;
+    BSTR root = text_widen("\\");
+    result = ITaskService_Connect(service, none, none, none, none);
+    if (SUCCEEDED(result))
+        result = ITaskService_GetFolder(service, root, out);
+    SysFreeString(root);
+    (void)ITaskService_Release(service);
+    return result;
+}
+
+static HRESULT task_register(ITaskFolder *folder, BSTR name, const char *xml)
+{
+    const VARIANT none = {.vt = VT_EMPTY};
+    IRegisteredTask *task = NULL;
+    BSTR definition = text_widen(xml);
+    const HRESULT result =
+        ITaskFolder_RegisterTask(folder, name, definition, TASK_CREATE_OR_UPDATE, none, none,
+                                 TASK_LOGON_INTERACTIVE_TOKEN, none, &task);
+    if (task != NULL)
+        (void)IRegisteredTask_Release(task);
+    SysFreeString(definition);
+    return result;
+}
+
+/* Without `xml`, the task is removed. */
+static HRESULT task_change(const char *name, const char *xml)
+{
+    ITaskFolder *folder;
+    const HRESULT joined = CoInitializeEx(NULL, COINIT_MULTITHREADED);
+    HRESULT result = folder_open(&folder);
+    if (SUCCEEDED(result)) {
+        BSTR wide = text_widen(name);
+        result = xml != NULL ? task_register(folder, wide, xml)
+                             : ITaskFolder_DeleteTask(folder, wide, 0);
+        SysFreeString(wide);
+        (void)ITaskFolder_Release(folder);
+    }
+    if (SUCCEEDED(joined))
+        CoUninitialize();
+    return result;
+}
+
+enum gm_status gm_logon_task_write(const char *name, const char *xml, struct gm_error *err)
+{
+    const HRESULT result = task_change(name, xml);
+    return SUCCEEDED(result) ? GM_OK : failure(err, "the Task Scheduler refuses the task", result);
+}
+
+enum gm_status gm_logon_task_remove(const char *name, struct gm_error *err)
+{
+    const HRESULT result = task_change(name, NULL);
+    return SUCCEEDED(result) || result == HRESULT_FROM_WIN32(ERROR_FILE_NOT_FOUND)
+               ? GM_OK
+               : failure(err, "the Task Scheduler does not remove the task", result);
+}
+
+/* ---- the program ---- */
+
+/* A terminal may keep its programs in a job that ends with it, and not every job may be left. */
+enum gm_status gm_logon_program_start(const char *program, const char *folder, struct gm_error *err)
+{
+    STARTUPINFOW startup = {.cb = sizeof startup};
+    PROCESS_INFORMATION process;
+    BSTR wide_program = text_widen(program), wide_folder = text_widen(folder);
+    const DWORD flags = DETACHED_PROCESS | CREATE_NEW_PROCESS_GROUP;
+    const bool started =
+        CreateProcessW(wide_program, NULL, NULL, NULL, FALSE, flags | CREATE_BREAKAWAY_FROM_JOB,
+                       NULL, wide_folder, &startup, &process) ||
+        CreateProcessW(wide_program, NULL, NULL, NULL, FALSE, flags, NULL, wide_folder, &startup,
+                       &process);
+    const enum gm_status status = started ? GM_OK : last_failure(err, program);
+    if (started) {
+        (void)CloseHandle(process.hThread);
+        (void)CloseHandle(process.hProcess);
+    }
+    SysFreeString(wide_program);
+    SysFreeString(wide_folder);
+    return status;
+}
+
+enum gm_status gm_logon_variable_set(const char *name, const char *value, struct gm_error *err)
+{
+    BSTR wide_name = text_widen(name), wide_value = text_widen(value);
+    const enum gm_status status =
+        SetEnvironmentVariableW(wide_name, wide_value) ? GM_OK : last_failure(err, name);
+    SysFreeString(wide_name);
+    SysFreeString(wide_value);
+    return status;
+}

@@ -1,0 +1,66 @@
+#include "base/os/windows/window.h"
+
+static const wchar_t CLASS[] = L"Gradmill";
+
+enum { MESSAGE_END = WM_APP + 0x100 };
+
+static LRESULT CALLBACK window_call(HWND hwnd, UINT message, WPARAM wparam, LPARAM lparam)
+{
+    struct gm_window *window = (struct gm_window *)GetWindowLongPtrW(hwnd, GWLP_USERDATA);
+    if (message == MESSAGE_END) {
+        (void)EndMenu();
+        PostQuitMessage(0);
+        return 0;
+    }
+    /* By default WM_CLOSE would destroy the window under its owner. */
+    if ((window != NULL && window->handle(window->ctx, message, wparam, lparam)) ||
+        message == WM_CLOSE)
+        return 0;
+    return DefWindowProcW(hwnd, message, wparam, lparam);
+}
+
+/* This is a top-level window, because a message-only one gets no broadcasts. */
+static DWORD WINAPI window_main(void *arg)
+{
+    struct gm_window *window = arg;
+    const WNDCLASSW class = {
+        .lpfnWndProc = window_call, .hInstance = GetModuleHandleW(NULL), .lpszClassName = CLASS};
+    (void)RegisterClassW(&class); /* It fails for a second window, which finds the class there. */
+    const HWND hwnd = CreateWindowExW(WS_EX_TOOLWINDOW, CLASS, window->title, WS_POPUP, 0, 0, 0, 0,
+                                      NULL, NULL, class.hInstance, NULL);
+    window->hwnd = hwnd;
+    if (hwnd != NULL)
+        (void)SetWindowLongPtrW(hwnd, GWLP_USERDATA, (LONG_PTR)window);
+    (void)SetEvent(window->ready);
+    if (hwnd == NULL)
+        return 1;
+    for (MSG message; GetMessageW(&message, NULL, 0, 0) > 0;)
+        (void)DispatchMessageW(&message);
+    (void)DestroyWindow(hwnd);
+    return 0;
+}
+
+bool gm_window_open(struct gm_window *window)
+{
+    window->hwnd = NULL;
+    window->ready = CreateEventW(NULL, TRUE, FALSE, NULL);
+    if (window->ready == NULL)
+        return false;
+    window->thread = CreateThread(NULL, 0, window_main, window, 0, NULL);
+    if (window->thread != NULL)
+        (void)WaitForSingleObject(window->ready, INFINITE);
+    if (window->hwnd == NULL)
+        gm_window_close(window);
+    return window->hwnd != NULL;
+}
+
+void gm_window_close(struct gm_window *window)
+{
+    if (window->hwnd != NULL)
+        (void)PostMessageW(window->hwnd, MESSAGE_END, 0, 0);
+    if (window->thread != NULL) {
+        (void)WaitForSingleObject(window->thread, INFINITE);
+        (void)CloseHandle(window->thread);
+    }
+    (void)CloseHandle(window->ready);
+}

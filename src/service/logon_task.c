@@ -1,0 +1,142 @@
+/* The service of Windows: a task that starts the tray program at the user's logon. A service of the
+   system could see neither the user's input nor a game, and would need an administrator. */
+#include <stdio.h>
+
+#include "base/file.h"
+#include "base/os/clock.h"
+#include "base/os/logon.h"
+#include "limits/server/control.h"
+#include "service/command.h"
+#include "service/manager.h"
+#include "service/texts.h"
+#include "service/tray.h"
+
+enum { LOOK_MS = 100, START_WAIT_MS = 30000, NAME_SIZE = GM_LOGON_USER_SIZE + 32 };
+
+static const char TRAY_PROGRAM[] = "gradmill-tray.exe";
+
+static bool tray_runs(void)
+{
+    char path[GM_PATH_MAX];
+    struct gm_error ignored;
+    struct gm_file *lock = NULL;
+    const bool taken = gm_service_config_path(GM_TRAY_LOCK, path, &ignored) == GM_OK &&
+                       gm_path_exists(path) && gm_file_lock(path, &lock, &ignored) == GM_BUSY;
+    gm_file_close(&lock);
+    return taken;
+}
+
+static uint64_t now_ms(void)
+{
+    return gm_clock_monotonic_ns() / 1000000;
+}
+
+/* The request is repeated, since a tray program that has just started does not listen yet. */
+static enum gm_status tray_stop(struct gm_error *err)
+{
+    char folder[GM_PATH_MAX];
+    const uint64_t end_ms = now_ms() + GM_SERVICE_STOP_S * UINT64_C(1000) + START_WAIT_MS;
+    GM_TRY(gm_service_config_path(GM_TRAY_FOLDER, folder, err));
+    for (bool asked = false; tray_runs(); gm_clock_wait_ms(LOOK_MS)) {
+        struct gm_buf answer;
+        if (now_ms() > end_ms)
+            return gm_error_set(err, GM_BUSY, "%s does not end: end it in the Task Manager",
+                                TRAY_PROGRAM);
+        gm_buf_init(&answer, GM_CONTROL_ANSWER_BYTES);
+        asked = asked || gm_control_ask(folder, "quit", &answer, err) == GM_OK;
+        gm_buf_fini(&answer);
+    }
+    return GM_OK;
+}
+
+/* The program would otherwise keep the terminal's folder from being removed. */
+static enum gm_status tray_start_in(const char *working_folder, struct gm_error *err)
+{
+    char program[GM_PATH_MAX], folder[GM_PATH_MAX];
+    const uint64_t end_ms = now_ms() + START_WAIT_MS;
+    GM_TRY(gm_service_sibling_path(TRAY_PROGRAM, program, err));
+    GM_TRY(gm_service_sibling_path(".", folder, err));
+    GM_TRY(gm_logon_program_start(program, working_folder != NULL ? working_folder : folder, err));
+    while (!tray_runs()) {
+        if (now_ms() > end_ms)
+            return gm_error_set(err, GM_UNAVAILABLE,
+                                "%s did not start: a virus scanner may have stopped it", program);
+        gm_clock_wait_ms(LOOK_MS);
+    }
+    return GM_OK;
+}
+
+static enum gm_status tray_start(struct gm_error *err)
+{
+    return tray_start_in(NULL, err);
+}
+
+/* All users of a machine share one list of tasks. */
+static enum gm_status task_name_make(char user[static GM_LOGON_USER_SIZE],
+                                     char out[static NAME_SIZE], struct gm_error *err)
+{
+    GM_TRY(gm_logon_user_read(user, err));
+    (void)snprintf(out, NAME_SIZE, "Gradmill worker %s", user);
+    return GM_OK;
+}
+
+static enum gm_status task_install(const struct gm_service *service, struct gm_error *err)
+{
+    char user[GM_LOGON_USER_SIZE], name[NAME_SIZE], program[GM_PATH_MAX], room[GM_PATH_MAX];
+    const char *working_folder = gm_service_working_folder(service, room);
+    struct gm_buf xml;
+    GM_TRY(task_name_make(user, name, err));
+    GM_TRY(gm_service_sibling_path(TRAY_PROGRAM, program, err));
+    gm_buf_init(&xml, GM_SERVICE_FILE_BYTES);
+    gm_service_task_text(&xml, user, program, working_folder);
+    const enum gm_status status = gm_logon_task_write(name, gm_service_text(&xml), err);
+    gm_buf_fini(&xml);
+    GM_TRY(status);
+    GM_TRY(tray_start_in(working_folder, err));
+    gm_device_note(service->notes,
+                   "The worker runs now and whenever you are logged on, also while the screen is "
+                   "locked. Its icon beside the taskbar's clock pauses it and opens its log.");
+    gm_device_note(service->notes, "If you move the folder of %s, install the service again.",
+                   program);
+    return GM_OK;
+}
+
+static enum gm_status task_uninstall(struct gm_error *err)
+{
+    char user[GM_LOGON_USER_SIZE], name[NAME_SIZE];
+    GM_TRY(task_name_make(user, name, err));
+    GM_TRY(gm_logon_task_remove(name, err));
+    return tray_stop(err);
+}
+
+/* A zip's program that is run without being extracted is alone in a temporary folder. */
+static enum gm_status tray_check(struct gm_error *err)
+{
+    char program[GM_PATH_MAX];
+    GM_TRY(gm_service_sibling_path(TRAY_PROGRAM, program, err));
+    return gm_path_is_file(program)
+               ? GM_OK
+               : gm_error_set(err, GM_NOT_FOUND,
+                              "%s is missing: extract the whole zip into a folder that will stay",
+                              program);
+}
+
+const struct gm_service_manager *gm_service_manager_find(void)
+{
+    static const struct gm_service_manager task = {.check = tray_check,
+                                                   .runs = tray_runs,
+                                                   .stop = tray_stop,
+                                                   .resume = tray_start,
+                                                   .install = task_install,
+                                                   .uninstall = task_uninstall};
+    return &task;
+}
+
+const char *gm_service_absence_advice(void)
+{
+    char folder[GM_PATH_MAX];
+    if (!gm_service_user_folder_find(folder))
+        return NULL;
+    return tray_runs() ? "your service's icon says why it has stopped, and opens its log"
+                       : "to start your service, open gradmill-tray.exe";
+}

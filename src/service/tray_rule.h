@@ -1,0 +1,58 @@
+/* Decides what the tray program of Windows does with its worker, and what its icon shows. It takes
+   the place of systemd's rules for restarts, and adds one: the worker never starts without the
+   icon. Both functions are pure. */
+#ifndef GM_SERVICE_TRAY_RULE_H
+#define GM_SERVICE_TRAY_RULE_H
+
+#include <jansson.h>
+
+#include "base/os/tray.h"
+
+enum { GM_TRAY_RESTART_MS = 10000 };
+
+/* The menu offers these. */
+enum gm_tray_command {
+    GM_TRAY_NONE,
+    GM_TRAY_PAUSE,
+    GM_TRAY_PAUSE_HOUR,
+    GM_TRAY_RESUME,
+    GM_TRAY_RETRY, /* The worker is started again at once. */
+    GM_TRAY_LOG,
+    GM_TRAY_QUIT,
+    GM_TRAY_QUIT_NOW,
+};
+
+/* The initial state is all zeros. */
+struct gm_tray_state {
+    bool runs;         /* The worker's process exists. */
+    int exit_code;     /* The last worker ended with this code. */
+    bool given_up;     /* A restart would only meet the same mistake. */
+    uint64_t start_ms; /* The next worker does not start before this time. */
+    bool quits;
+    uint64_t kill_ms; /* While the tray program quits, the worker is killed at this time. */
+};
+
+struct gm_tray_event {
+    uint64_t now_ms;
+    bool icon_is_shown;
+    bool worker_ended;
+    int exit_code;
+    enum gm_tray_command command;
+};
+
+enum gm_tray_action {
+    GM_TRAY_WAIT,
+    GM_TRAY_START,
+    GM_TRAY_STOP, /* The worker is asked to hand in its work and to end. */
+    GM_TRAY_KILL,
+    GM_TRAY_WARN, /* The user is told that the worker will not be restarted. */
+    GM_TRAY_EXIT,
+};
+
+enum gm_tray_action gm_tray_step(struct gm_tray_state *state, const struct gm_tray_event *event);
+
+/* `glance` is the worker's answer to the request "glance", or NULL if it has given none. */
+void gm_tray_face_make(const struct gm_tray_state *state, const json_t *glance,
+                       struct gm_tray_face *out);
+
+#endif

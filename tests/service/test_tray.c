@@ -1,0 +1,200 @@
+/* The decisions and texts of the service on Windows. tests/windows/service.sh runs the programs. */
+#include <string.h>
+
+#include "base/buf_print.h"
+#include "base/file.h"
+#include "gm_folder.h"
+#include "gm_test.h"
+#include "service/command.h"
+#include "service/texts.h"
+#include "service/tray_rule.h"
+
+static struct gm_tray_state state;
+static uint64_t now_ms = 1000;
+
+static enum gm_tray_action after(uint64_t wait_ms, enum gm_tray_command command)
+{
+    now_ms += wait_ms;
+    return gm_tray_step(&state, &(struct gm_tray_event){now_ms, true, false, 0, command});
+}
+
+static enum gm_tray_action ends(int exit_code)
+{
+    return gm_tray_step(&state, &(struct gm_tray_event){now_ms, true, true, exit_code, 0});
+}
+
+static void begin(void)
+{
+    state = (struct gm_tray_state){0};
+    cr_assert_eq(after(0, GM_TRAY_NONE), GM_TRAY_START);
+}
+
+Test(tray, no_worker_starts_without_the_icon)
+{
+    state = (struct gm_tray_state){0};
+    for (int i = 0; i < 100; i++, now_ms += 60000)
+        cr_assert_eq(gm_tray_step(&state, &(struct gm_tray_event){.now_ms = now_ms}), GM_TRAY_WAIT);
+    cr_assert_eq(after(0, GM_TRAY_NONE), GM_TRAY_START);
+    cr_assert_eq(after(60000, GM_TRAY_RETRY), GM_TRAY_WAIT, "one worker is enough");
+}
+
+/* The unit is the reference, so that both systems restart after the same failures. */
+Test(tray, a_worker_is_restarted_as_systemd_would_restart_it)
+{
+    struct gm_buf unit;
+    gm_buf_init(&unit, GM_SERVICE_FILE_BYTES);
+    gm_service_unit_text(&unit, &(struct gm_service_unit){"/g", "/e", NULL, ""});
+    cr_assert_not_null(strstr(gm_service_text(&unit), "=10\nRestartPreventExitStatus=2 3 7\n"));
+    gm_buf_fini(&unit);
+    for (int code = -1; code < 256; code += code == -1 ? 2 : 1) {
+        const bool lasting = code == 2 || code == 3 || code == 7;
+        begin();
+        cr_assert_eq(ends(code), lasting ? GM_TRAY_WARN : GM_TRAY_WAIT, "%d", code);
+        cr_assert_eq(after(9999, GM_TRAY_NONE), GM_TRAY_WAIT);
+        cr_assert_eq(after(1, GM_TRAY_NONE), lasting ? GM_TRAY_WAIT : GM_TRAY_START, "%d", code);
+        cr_assert_eq(after(0, GM_TRAY_RETRY), lasting ? GM_TRAY_START : GM_TRAY_WAIT);
+    }
+    begin();
+    cr_assert_eq(ends(0), GM_TRAY_EXIT);
+}
+
+Test(tray, quitting_waits_for_the_work_unless_the_owner_insists)
+{
+    begin();
+    cr_assert_eq(after(0, GM_TRAY_QUIT), GM_TRAY_STOP);
+    cr_assert_eq(after(600000, GM_TRAY_QUIT), GM_TRAY_WAIT, "the grace is ten minutes");
+    cr_assert_eq(after(600000, GM_TRAY_NONE), GM_TRAY_KILL);
+    cr_assert_eq(ends(1), GM_TRAY_EXIT);
+    begin();
+    cr_assert_eq(after(0, GM_TRAY_QUIT), GM_TRAY_STOP);
+    cr_assert_eq(after(1, GM_TRAY_QUIT_NOW), GM_TRAY_KILL);
+    begin();
+    cr_assert_eq(after(0, GM_TRAY_QUIT), GM_TRAY_STOP);
+    cr_assert_eq(ends(75), GM_TRAY_EXIT, "a stopped worker reports a preemption");
+    begin();
+    cr_assert_eq(ends(6), GM_TRAY_WAIT);
+    cr_assert_eq(after(0, GM_TRAY_QUIT), GM_TRAY_EXIT);
+}
+
+static struct gm_tray_face face_of(const char *text)
+{
+    struct gm_tray_face face;
+    json_t *glance = text != NULL ? json_loads(text, 0, NULL) : NULL;
+    cr_assert(text == NULL || glance != NULL);
+    gm_tray_face_make(&state, glance, &face);
+    json_decref(glance);
+    return face;
+}
+
+static bool offers(const struct gm_tray_face *face, enum gm_tray_command command)
+{
+    for (unsigned i = 0; i < face->item_count; i++) {
+        if (face->items[i].command == (int)command)
+            return true;
+    }
+    return false;
+}
+
+Test(tray, the_icon_shows_the_state_and_the_earnings_and_always_offers_to_quit)
+{
+    begin();
+    const struct gm_tray_face silent = face_of(NULL);
+    const struct gm_tray_face works =
+        face_of("{\"state\": \"working\", \"lines\": [\"earned: 2 EUR in all\", \"held: 1 EUR\"]}");
+    const struct gm_tray_face waits = face_of("{\"state\": \"waiting\", \"why\": \"on battery\"}");
+    const struct gm_tray_face paused = face_of("{\"state\": \"waiting\", \"paused\": true}");
+    cr_assert_eq(ends(7), GM_TRAY_WARN);
+    const struct gm_tray_face failed = face_of(NULL);
+    cr_assert_str_eq(works.tip, "Gradmill: working\nearned: 2 EUR in all");
+    cr_assert_str_eq(works.items[2].text, "held: 1 EUR");
+    cr_assert_str_eq(waits.tip, "Gradmill: waiting, on battery");
+    cr_assert_not_null(strstr(failed.tip, "code 7"));
+    cr_assert(offers(&works, GM_TRAY_PAUSE) && !offers(&works, GM_TRAY_RESUME));
+    cr_assert(offers(&paused, GM_TRAY_RESUME) && offers(&failed, GM_TRAY_RETRY));
+    const struct gm_tray_face *faces[] = {&works, &waits, &paused, &failed};
+    for (int i = 0; i < 4; i++) {
+        cr_assert(offers(faces[i], GM_TRAY_QUIT) && offers(faces[i], GM_TRAY_LOG));
+        for (int j = 0; j < i; j++)
+            cr_assert_neq(faces[i]->color, faces[j]->color);
+    }
+    cr_assert(offers(&silent, GM_TRAY_QUIT));
+}
+
+Test(tray, no_text_of_a_broker_crowds_out_or_forges_a_command)
+{
+    struct gm_buf text;
+    gm_buf_init(&text, GM_SERVICE_FILE_BYTES);
+    gm_buf_print(&text, "{\"state\": \"working\", \"lines\": [\"\"");
+    for (int i = 0; i < 40; i++)
+        gm_buf_print(&text, ", \"a\\nQuit\\t%0900d\"", i);
+    gm_buf_print(&text, "]}");
+    begin();
+    const struct gm_tray_face face = face_of(gm_service_text(&text));
+    gm_buf_fini(&text);
+    cr_assert(offers(&face, GM_TRAY_QUIT) && offers(&face, GM_TRAY_PAUSE));
+    for (unsigned i = 0; i < face.item_count; i++)
+        cr_assert_null(strpbrk(face.items[i].text, "\n\t"));
+}
+
+Test(tray, options_come_back_as_the_words_that_were_written)
+{
+    static const char *const words[] = {
+        "--dir", "C:/Users/Zo\u00eb M/a'b", "", "\"a\" \\b", "end\\", "$HOME %PATH%"};
+    struct gm_buf text;
+    struct gm_names split = {0};
+    gm_buf_init(&text, GM_SERVICE_FILE_BYTES);
+    for (size_t i = 0; i < 6; i++) {
+        gm_service_options_word(&text, words[i]);
+        gm_buf_print(&text, " \t");
+    }
+    cr_assert_eq(gm_service_options_split(gm_service_text(&text), &split), GM_OK);
+    cr_assert_eq(split.count, 6);
+    for (size_t i = 0; i < 6; i++)
+        cr_assert_str_eq(split.names[i], words[i]);
+    gm_names_fini(&split);
+    gm_buf_fini(&text);
+}
+
+Test(tray, settings_are_read_as_notepad_saves_them)
+{
+    static const char saved[] = "\xEF\xBB\xBF"
+                                "A=1\r\n# B=2\r\n\r\n  C = \"x\r\nD=y\"\r\nnonsense\r\nE=last";
+    struct gm_folder folder = gm_folder_new();
+    const char *path = gm_folder_path(&folder, "worker.env");
+    struct gm_buf env;
+    struct gm_error err;
+    char name[16], value[16], names[16] = "";
+    gm_buf_init(&env, GM_SERVICE_FILE_BYTES);
+    cr_assert_eq(
+        gm_file_write(path, 0600, (struct gm_bytes){(const uint8_t *)saved, strlen(saved)}, NULL),
+        GM_OK);
+    cr_assert_eq(gm_service_env_read(path, &env, &err), GM_OK);
+    for (const char *rest = gm_service_text(&env); gm_service_env_name_next(&rest, name, 16);)
+        names[strlen(names)] = name[0];
+    cr_assert_str_eq(names, "ACE");
+    cr_assert(gm_service_env_get(gm_service_text(&env), "A", value, sizeof value));
+    cr_assert_str_eq(value, "1");
+    gm_buf_fini(&env);
+    gm_buf_init(&env, GM_SERVICE_FILE_BYTES);
+    cr_assert_eq(gm_file_write(path, 0600,
+                               (struct gm_bytes){(const uint8_t *)"\xFF\xFE"
+                                                                  "A\0",
+                                                 4},
+                               NULL),
+                 GM_OK);
+    cr_assert_eq(gm_service_env_read(path, &env, &err), GM_INVALID);
+    cr_assert_not_null(strstr(err.text, "UTF-8"));
+    gm_buf_fini(&env);
+    gm_folder_free(&folder);
+}
+
+Test(tray, a_path_stays_text_in_the_task)
+{
+    struct gm_buf xml;
+    gm_buf_init(&xml, GM_SERVICE_FILE_BYTES);
+    gm_service_task_text(&xml, "S-1-5-21-1", "C:/R&D <1>/gradmill-tray.exe", NULL);
+    cr_assert_not_null(strstr(gm_service_text(&xml),
+                              "<Exec><Command>C:\\R&#38;D &#60;1&#62;\\gradmill-tray.exe</Command>"
+                              "</Exec>"));
+    gm_buf_fini(&xml);
+}
