@@ -5,3 +5,11 @@ target_compile_definitions(gm_test_kit PUBLIC GM_TEST_PLAIN)
 target_link_libraries(gm_test_kit PRIVATE gm_options)
 
 gm_test(NAME windows_fused SOURCES test_fused.c DEPENDS gm_base)
+
+# The stand-in for the GPU counters lies beside the one test that is to find it.
+gm_test(NAME windows_wddm SOURCES test_wddm.c DEPENDS gm_limits_server)
+add_library(fake_pdh SHARED fake_pdh.c)
+set_target_properties(fake_pdh PROPERTIES PREFIX "" OUTPUT_NAME pdh)
+set_target_properties(windows_wddm fake_pdh PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_CURRENT_BINARY_DIR}/wddm)
+add_dependencies(windows_wddm fake_pdh)
+set_property(TEST windows_wddm APPEND PROPERTY ENVIRONMENT WINEDLLOVERRIDES=pdh=n)

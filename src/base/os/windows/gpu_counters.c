@@ -1,6 +1,8 @@
 #include "base/os/gpu_counters.h"
 
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <wchar.h>
 
 #include <windows.h>
@@ -39,6 +41,18 @@ static bool property_read(HDEVINFO set, SP_DEVINFO_DATA *device, const DEVPROPKE
     return SetupDiGetDevicePropertyW(set, device, key, &type, out, size_bytes, NULL, 0);
 }
 
+/* Windows gives a device's slot and function as one address. */
+static bool pci_parse(const char *pci, uint32_t *bus, uint32_t *address)
+{
+    char *end = strchr(pci, ':');
+    if (end == NULL)
+        return false;
+    *bus = strtoul(end + 1, &end, 16);
+    *address = *end == ':' ? strtoul(end + 1, &end, 16) << 16 : 0;
+    *address |= *end == '.' ? strtoul(end + 1, NULL, 16) : 0;
+    return *end == '.';
+}
+
 /* The counters name an adapter by an identifier that lasts only until its driver restarts. */
 static bool luid_find(const char *pci, LUID *out)
 {
@@ -50,9 +64,9 @@ static bool luid_find(const char *pci, LUID *out)
         {0xa45c254e, 0xdf1c, 0x4efd, {0x80, 0x20, 0x67, 0xd1, 0x46, 0xa8, 0x50, 0xe0}}, 23};
     const DEVPROPKEY address_key = {bus_key.fmtid, 30};
     SP_DEVINFO_DATA device = {.cbSize = sizeof device};
-    unsigned bus, slot, function;
+    uint32_t bus, address;
     bool found = false;
-    if (sscanf(pci, "%*x:%x:%x.%x", &bus, &slot, &function) != 3)
+    if (!pci_parse(pci, &bus, &address))
         return false;
     const HDEVINFO set = SetupDiGetClassDevsW(&display, NULL, NULL, DIGCF_PRESENT);
     if (set == INVALID_HANDLE_VALUE)
@@ -61,7 +75,7 @@ static bool luid_find(const char *pci, LUID *out)
         DWORD its_bus, its_address;
         found = property_read(set, &device, &bus_key, &its_bus, sizeof its_bus) &&
                 property_read(set, &device, &address_key, &its_address, sizeof its_address) &&
-                its_bus == bus && its_address == (slot << 16 | function) &&
+                its_bus == bus && its_address == address &&
                 property_read(set, &device, &luid_key, out, sizeof *out);
     }
     (void)SetupDiDestroyDeviceInfoList(set);

@@ -41,7 +41,7 @@ static void text_widen(const char *text, wchar_t *out, size_t chars)
 /* The icon is a mill wheel, with a rim, a hub and eight paddles. Its radius is 1. */
 static bool wheel_covers(double x, double y)
 {
-    const double radius = hypot(x, y);
+    const double radius = sqrt(x * x + y * y);
     const double off_spoke = fmin(fmin(fabs(x), fabs(y)), fabs(fabs(x) - fabs(y)) / sqrt(2));
     return radius < 0.3 || (radius > 0.56 && radius < 0.78) || (radius < 1 && off_spoke < 0.11);
 }
