@@ -11,7 +11,7 @@
 
 #define EXPORT __declspec(dllexport) LONG WINAPI
 
-enum { TEXT_CHARS = 16384, MORE_DATA = (int)0x800007D2, NO_DATA = (int)0x800007D5 };
+enum { TEXT_CHARS = 16384, MORE_DATA = (int)0x800007D2, NOTHING = (int)0x800007D5 };
 enum { INVALID_DATA = (int)0xC0000BC6, NO_COUNTER = (int)0xC0000BB9, FORMAT_LARGE = 0x400 };
 
 struct item {
@@ -61,7 +61,7 @@ EXPORT PdhAddEnglishCounterW(struct query *query, const wchar_t *path, DWORD_PTR
 EXPORT PdhCollectQueryData(struct query *query)
 {
     query->collections++;
-    return GetEnvironmentVariableW(L"GM_FAKE_PDH", query->text, TEXT_CHARS) > 0 ? 0 : NO_DATA;
+    return GetEnvironmentVariableW(L"GM_FAKE_PDH", query->text, TEXT_CHARS) > 0 ? 0 : NOTHING;
 }
 
 EXPORT PdhGetFormattedCounterArrayW(struct counter *counter, DWORD format, DWORD *size_bytes,

@@ -1,11 +1,13 @@
 /* gradmill-tray.exe is a program of its own, because Windows gives gradmill.exe a console window.
  */
+#include "base/os/process.h"
 #include "base/os/tray.h"
 #include "service/tray.h"
 
 int main(void)
 {
     struct gm_error err = {.status = GM_OK};
+    gm_process_start();
     const enum gm_status status = gm_service_tray_run(&err);
     if (status != GM_OK)
         gm_tray_alert(err.text);

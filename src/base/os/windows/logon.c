@@ -1,7 +1,6 @@
 #include "base/os/logon.h"
 
 #include <stdio.h>
-#include <string.h>
 
 #define COBJMACROS
 #include <windows.h>
@@ -11,15 +10,13 @@
 #include <sddl.h>
 #include <taskschd.h>
 
+#include "base/os/windows/native.h"
+
 static enum gm_status failure(struct gm_error *err, const char *what, HRESULT result)
 {
-    char reason[256];
-    DWORD length = FormatMessageA(FORMAT_MESSAGE_FROM_SYSTEM | FORMAT_MESSAGE_IGNORE_INSERTS, NULL,
-                                  (DWORD)result, 0, reason, sizeof reason, NULL);
-    while (length > 0 && strchr("\r\n. ", reason[length - 1]) != NULL)
-        length--;
-    return gm_error_set(err, GM_IO, "%s: %.*s (0x%08lx)", what, (int)length, reason,
-                        (unsigned long)result);
+    char reason[GM_ERROR_TEXT_SIZE];
+    return gm_error_set(err, GM_IO, "%s: %s (0x%08lx)", what,
+                        gm_win32_reason((DWORD)result, reason), (unsigned long)result);
 }
 
 static enum gm_status last_failure(struct gm_error *err, const char *what)

@@ -1,0 +1,130 @@
+#!/bin/sh
+# An owner installs the service from the zip, uses the machine and the tray icon, and removes the service.
+# The icon is found and clicked by its colour, on a real X server. Its screenshots stay beside the zip.
+#
+#   service.sh ZIP LINUX-PROGRAM DESK
+. tests/e2e/market.sh
+. tests/limits/machine.sh
+. tests/windows/zip.sh
+machine_needs Xvfb xdotool
+market_open "$2"
+zip_open "$1" "$dir"
+desk=$3 shots=$(dirname "$1") screen=$PWD/tests/windows/screen.py
+green=2ea043 blue=3b82f6 grey=8b949e red=e5484d
+
+# The task and the user's folders are in the prefix, so this story has one of its own.
+export GM_WINE_PREFIX="$dir/wine" OCL_ICD_VENDORS=/dev/null
+unset XDG_CONFIG_HOME XDG_STATE_HOME
+trap 'WINEPREFIX=$GM_WINE_PREFIX wineserver -k; market_close' EXIT
+machine_run xvfb Xvfb -displayfd 9 -screen 0 800x400x24 -fbdir "$dir" -noreset -nolisten tcp -extension GLX 9>"$dir/display"
+until_true test -s "$dir/display"
+DISPLAY=:$(cat "$dir/display")
+export DISPLAY
+
+icon_is() { place=$(python3 "$screen" "$dir/Xvfb_screen0" find "$1"); }
+icon_is_gone() { ! icon_is $green && ! icon_is $blue && ! icon_is $grey && ! icon_is $red; }
+menu_is_open() { [ "$(xdotool search --onlyvisible --name '' 2>/dev/null | wc -l)" -gt "$windows" ]; }
+# Opens the menu of the icon that was last found, and chooses the command with that number from the end.
+menu_choose() { # NUMBER [SCREENSHOT]
+    windows=$(xdotool search --onlyvisible --name '' 2>/dev/null | wc -l)
+    # shellcheck disable=SC2086 # two coordinates
+    xdotool mousemove $place click 3
+    until_true menu_is_open
+    for _ in $(seq "$1"); do xdotool key --delay 200 Up; done
+    [ -z "${2:-}" ] || python3 "$screen" "$dir/Xvfb_screen0" save "$shots/$2"
+    xdotool key Return
+}
+top_says() { "$exe" top --json 2>/dev/null | grep -q -e "$1"; }
+worker_pid() { pgrep -f -- "gradmill.exe.* worker .*$(basename "$dir")"; }
+worker_is_gone() { ! worker_pid >/dev/null; }
+worker_is_new() { [ -n "$(worker_pid)" ] && [ "$(worker_pid)" != "$pid" ]; }
+task() { cat "$GM_WINE_PREFIX"/drive_c/windows/system32/Tasks/Gradmill\ worker\ S-1-5-* 2>/dev/null; }
+expect() { # CODE PATTERN ARGUMENT...
+    wanted=$1 pattern=$2 code=0
+    shift 2
+    "$exe" "$@" >"$dir/said.log" 2>&1 || code=$?
+    [ "$code" = "$wanted" ] || fail "$* ended with $code, and not with $wanted"
+    grep -q -e "$pattern" "$dir/said.log" || fail "nothing was said of \"$pattern\""
+}
+install() { expect 0 'Its icon' service install "$@" --threads 1 --memory 64MiB --test-for 0 --label "$label"; }
+label="Zoë's \"PC\" & $(basename "$dir")"
+
+job_write job 100000 2 0
+broker_start --price 1000 --segments always
+operate credit "$(key_hex requester)" 1000 >/dev/null || fail "the buyer got no credit"
+line="broker $(key_hex broker) at $address"
+
+# ---- The installation ----
+
+expect 2 'only for Linux' service desktop
+expect 2 'only for Linux' service allow somebody
+mv "$unpacked/gradmill-tray.exe" "$dir"
+expect 4 'extract the whole zip' service install "$line"
+mv "$dir/gradmill-tray.exe" "$unpacked"
+install "$line" --idle 3s
+! grep -i 'systemd\|sway' "$dir/said.log" || fail "the installation speaks of Linux"
+task | grep -q '<LogonTrigger>.*<UserId>S-1-5-' || fail "no task waits for this user's logon"
+command=$(task | sed -n 's,.*<Command>\(.*\)</Command>.*,\1,p')
+[ "$command" = "$(windows_path "$unpacked/gradmill-tray.exe")" ] || fail "the task starts $command"
+until_true icon_is $green
+until_true has_label "Zoë's .\"PC.\" & $(basename "$dir")"
+log=$(echo "$GM_WINE_PREFIX"/drive_c/users/*/AppData/Local/gradmill/worker.log)
+ln -s "$log" "$dir/service.log"
+
+# ---- A game, sleep and a shutdown ----
+
+ask submit "$dir/job.json" --budget 900 --json >"$dir/submit.log" || fail "no job was submitted"
+until_true top_says '"segment_steps":[1-9]'
+machine_run game "$wine" "$desk" game
+until_true top_says 'somebody is at this machine'
+sleep 4 # The game gives no input for longer than --idle.
+top_says 'somebody is at this machine' || fail "the worker computes beside a game"
+finish KILL game
+until_true icon_is $green
+
+until_true top_says '"segment_steps":[1-9]'
+"$wine" "$desk" sleep || fail "the worker does not hear of a sleep"
+until_true top_says 'the machine goes to sleep'
+until_true icon_is $blue
+"$wine" "$desk" wake
+until_true top_says '"segment_steps":[1-9]'
+"$wine" "$desk" shutdown || fail "the worker does not allow a shutdown"
+! top_says '"segment_steps":[1-9]' || fail "the shutdown did not wait for the segment"
+until_true top_says '"accepted":[1-9]'
+
+# ---- A crash, and the menu ----
+
+pid=$(worker_pid)
+kill -KILL "$pid"
+until_true icon_is $red
+until_true worker_is_new
+until_true icon_is $green
+menu_choose 4 tray-menu.png
+until_true top_says 'paused by its owner'
+until_true icon_is $grey
+menu_choose 3
+until_true top_says 'somebody is at this machine'
+until_true icon_is $green
+python3 "$screen" "$dir/Xvfb_screen0" save "$shots/tray-icon.png"
+menu_choose 1
+until_true worker_is_gone
+until_true icon_is_gone
+expect 4 'open gradmill-tray.exe' top
+
+# ---- The next logon, a change of settings, and the removal ----
+
+machine_run logon "$wine" "$command"
+until_true icon_is $green
+kill -KILL "$(pid_of logon)"
+until_true worker_is_gone
+machine_run logon "$wine" "$command"
+until_true icon_is $green
+key=$("$exe" top --json | text_field worker) pid=$(worker_pid)
+install --no-idle
+grep -q 'no longer apply: --idle 3s' "$dir/said.log" || fail "the dropped option was not named"
+until_true worker_is_new
+until_true top_says "\"worker\":\"$key\""
+expect 0 'no longer runs' service uninstall
+worker_is_gone || fail "the worker outlives its service"
+[ -z "$(task)" ] || fail "the task is still there"
+until_true icon_is_gone
