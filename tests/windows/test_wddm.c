@@ -144,7 +144,7 @@ Test(wddm, a_game_gets_the_card_by_its_load_or_while_paused_by_its_memory)
     uses_reset();
     cr_assert_eq(after(31), GM_LIMITS_NO);
     cr_assert_eq(gm_rival_named("", "blender,spi\u00e9l", name), GM_LIMITS_YES);
-    cr_assert_eq(gm_rival_named("", "blender,windows_wddm", name), GM_LIMITS_NO);
+    cr_assert_eq(gm_rival_named("", "blender,spi", name), GM_LIMITS_NO);
 }
 
 Test(wddm, nothing_is_guessed_without_counters)

@@ -7,8 +7,9 @@
 int main(void)
 {
     struct gm_error err = {.status = GM_OK};
-    gm_process_start();
-    const enum gm_status status = gm_service_tray_run(&err);
+    enum gm_status status = gm_process_start(&err);
+    if (status == GM_OK)
+        status = gm_service_tray_run(&err);
     if (status != GM_OK)
         gm_tray_alert(err.text);
     return gm_status_exit_code(status);
