@@ -1,11 +1,12 @@
-"""The first LoRA steps on a published mixture of experts have the loss that PEFT has.
+"""The first LoRA steps on published Granites, with experts and without, have PEFT's loss.
 
-  compare_granite.py GRADMILL DIR
+  compare_granite.py GRADMILL DIR [MODEL...]
 
 PEFT starts from Gradmill's adapter after one step, and both take three more with the same batch.
 It runs in float64, which takes 11 GB: in float32 its own third loss is off by 1e-4.
 """
 import json
+import os
 import subprocess
 import sys
 
@@ -17,7 +18,7 @@ import transformers as hf
 from compare_peft import run
 from safetensors.torch import load_file
 
-MODEL = "ibm-granite/granite-3.1-1b-a400m-instruct"
+MODELS = ("ibm-granite/granite-4.0-350m", "ibm-granite/granite-3.1-1b-a400m-instruct")
 TEXT = ("A mixture of experts sends each token to a few of its many small networks, so that a large "
         "model costs little for each token. A router chooses them, and weighs what they return.")
 RATE, STEPS, SEQ = 2e-4, 3, 32
@@ -33,6 +34,19 @@ def job_write(path, base, adapter, steps):
     with open(path, "w", encoding="utf-8") as file:
         json.dump(job, file)
     return path
+
+
+def losses(gradmill, job, out):
+    events = map(json.loads, run(gradmill, "train", job, "--out", out, "--json").splitlines())
+    return [event["loss"] for event in events if event.get("event") == "step"]
+
+
+def bare_loss(base, batch):
+    model = hf.AutoModelForCausalLM.from_pretrained(base, dtype=torch.float64,
+                                                    experts_implementation="eager")
+    with torch.no_grad():
+        logits = model(input_ids=batch["x"].long(), use_cache=False).logits
+    return F.cross_entropy(logits.flatten(0, 1), batch["y"].long().flatten()).item()
 
 
 def peft_losses(base, adapter, batch):
@@ -51,26 +65,31 @@ def peft_losses(base, adapter, batch):
         yield loss.item()
 
 
-def check(gradmill, at):
-    pulled = subprocess.run([gradmill, "pull", MODEL, "--json"], check=False, capture_output=True)
+def check(gradmill, at, model):
+    os.mkdir(at)
+    pulled = subprocess.run([gradmill, "pull", model, "--json"], check=False, capture_output=True)
     if pulled.returncode != 0:
-        print(f"SKIPPED: {MODEL} cannot be pulled")
+        print(f"SKIPPED: {model} cannot be pulled")
         sys.exit(77)
     base = json.loads(pulled.stdout.splitlines()[-1])["folder"]
     np.save(at + "/tokens.npy", hf.AutoTokenizer.from_pretrained(base)(TEXT).input_ids[:SEQ + 1])
-    run(gradmill, "train", job_write(at + "/first.json", base, {"rank": 8}, 1), "--out", at + "/first")
+    (bare,) = losses(gradmill, job_write(at + "/first.json", base, {"rank": 8}, 1), at + "/first")
     job = job_write(at + "/more.json", base, {"from": "first"}, STEPS)
     run(gradmill, "grad", job, "--out", at + "/grads", "--batch-out", at + "/batch")
-    events = map(json.loads, run(gradmill, "train", job, "--out", at + "/more", "--json").splitlines())
-    ours = [event["loss"] for event in events if event.get("event") == "step"]
+    ours = losses(gradmill, job, at + "/more")
     theirs = list(peft_losses(base, at + "/first", load_file(at + "/batch")))
     print(f"Gradmill {ours}\nPEFT     {theirs}")
+    # A new adapter changes nothing, so the first loss is that of the published model.
+    theirs_bare = bare_loss(base, load_file(at + "/batch"))
+    print(f"without an adapter: Gradmill {bare}, transformers {theirs_bare}")
+    assert abs(bare / theirs_bare - 1) <= 1e-5
     assert len(ours) == STEPS and ours[-1] < 0.98 * ours[0], "nothing was learned"
     assert all(abs(a / b - 1) <= 1e-5 for a, b in zip(ours, theirs, strict=True))
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 3:
+    if len(sys.argv) < 3:
         sys.exit(__doc__)
     hf.utils.logging.disable_progress_bar()
-    check(sys.argv[1], sys.argv[2])
+    for number, name in enumerate(sys.argv[3:] or MODELS):
+        check(sys.argv[1], f"{sys.argv[2]}/{number}", name)

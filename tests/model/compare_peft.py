@@ -39,6 +39,7 @@ ADAPTERS = {
     "olmo2": {"target_modules": ["k_proj", "up_proj"]},
     "olmo3": {"target_modules": "all-linear"},
     "granite": {"target_modules": "all-linear"},
+    "granite4": {"target_modules": "all-linear"},
 }
 TIE = {"ensure_weight_tying": True}
 ENDS = ["embed_tokens", "lm_head"]

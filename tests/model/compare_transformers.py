@@ -29,6 +29,8 @@ SLIDES = ["sliding_attention", "full_attention", "sliding_attention"]
 # The 33 tokens reach the seventh of these lengths, each of which scales the queries further.
 MINISTRAL = YARN | {"original_max_position_embeddings": 5, "llama_4_scaling_beta": 0.3,
                     "mscale": 1.0, "mscale_all_dim": 1.0}
+GRANITE4 = {"num_local_experts": 0, "num_experts_per_tok": 0, "shared_intermediate_size": 56,
+            "layer_types": ["attention"] * 3, "mamba_n_heads": 4}
 CASES = {
     "gpt2": hf.GPT2Config(n_layer=2, n_head=4, n_embd=48, n_positions=40, vocab_size=97,
                           resid_pdrop=0.0, embd_pdrop=0.0, attn_pdrop=0.0, initializer_range=0.15),
@@ -72,6 +74,11 @@ CASES = {
                                 tie_word_embeddings=True),
     "granite-plain": hf.GraniteConfig(**SHAPE | {"hidden_size": 24}, attention_bias=True,
                                       mlp_bias=True),
+    "granite4": hf.GraniteMoeHybridConfig(**SHAPE, **GRANITE4, position_embedding_type="rope",
+                                          embedding_multiplier=12.0, attention_multiplier=0.125,
+                                          residual_multiplier=0.22, logits_scaling=4.0,
+                                          tie_word_embeddings=True, attention_bias=True),
+    "granite4-without-positions": hf.GraniteMoeHybridConfig(**SHAPE, **GRANITE4),
     "ministral3": hf.Ministral3Config(**SHAPE | {"pad_token_id": 11}, head_dim=16),
     "ministral3-beyond": hf.Ministral3Config(**SHAPE, head_dim=16, sliding_window=12,
                                              rope_parameters=MINISTRAL, tie_word_embeddings=True),

@@ -60,6 +60,9 @@ static const char *const family_configs[] = {
     FAMILY("lfm2", ",\"full_attn_idxs\":[1],\"block_multiple_of\":4"),
     FAMILY("lfm2", ",\"layer_types\":[\"full_attention\",\"conv\"],\"conv_L_cache\":5,"
                    "\"conv_bias\":true,\"block_auto_adjust_ff_dim\":false"),
+    FAMILY("granitemoehybrid",
+           ",\"num_local_experts\":0,\"shared_intermediate_size\":10,"
+           "\"layer_types\":[\"attention\",\"attention\"],\"position_embedding_type\":\"rope\""),
 };
 enum { FAMILY_CONFIGS = sizeof family_configs / sizeof *family_configs };
 

@@ -12,14 +12,16 @@
 #define LLAMA_SHAPE                                                                                \
     ",\"hidden_size\":12,\"intermediate_size\":20,\"num_hidden_layers\":1,"                        \
     "\"num_attention_heads\":2,\"vocab_size\":11,\"max_position_embeddings\":32"
-#define LLAMA "\"model_type\":\"llama\"" LLAMA_SHAPE
-#define PHI3  "\"model_type\":\"phi3\"" LLAMA_SHAPE
-#define LFM2  "\"model_type\":\"lfm2\",\"num_key_value_heads\":1" LLAMA_SHAPE
+#define LLAMA          "\"model_type\":\"llama\"" LLAMA_SHAPE
+#define PHI3           "\"model_type\":\"phi3\"" LLAMA_SHAPE
+#define LFM2           "\"model_type\":\"lfm2\",\"num_key_value_heads\":1" LLAMA_SHAPE
+#define GRANITE4       "\"model_type\":\"granitemoehybrid\"" LLAMA_SHAPE
+#define GRANITE4_DENSE "Granite 4.0 without \"-h-\" in its name"
 #define TYPES                                                                                      \
     "gpt2, llama, mistral, qwen2, qwen3, smollm3, gemma3, gemma3_text, phi3, olmo2, olmo3, "       \
     "granite, qwen3_5, qwen3_5_text, gemma4, gemma4_text, gemma4_unified, gemma4_unified_text, "   \
     "granitemoe, qwen3_moe, qwen3_5_moe, qwen3_5_moe_text, ministral3, mistral3, lfm2, "           \
-    "gradmill-mlp or gradmill-convnet"
+    "granitemoehybrid, gradmill-mlp or gradmill-convnet"
 #define NEAREST " is not supported; the nearest model that works is "
 #define CONVNET                                                                                    \
     "\"model_type\":\"gradmill-convnet\",\"input\":[1,9,9],\"channels\":[3,4],"                    \
@@ -210,8 +212,14 @@ static const struct {
      "config.json:1: model_type: \"gemma3n\"" NEAREST "Gemma 4 E2B or E4B"},
     {"{\"model_type\":\"qwen3_vl_moe\",\"text_config\":{\"num_experts\":128}}",
      "config.json:1: model_type: \"qwen3_vl_moe\"" NEAREST "Qwen3.5-35B-A3B"},
-    {"{\"model_type\":\"granitemoehybrid\",\"num_local_experts\":0}",
-     "config.json:1: model_type: \"granitemoehybrid\"" NEAREST "Granite 3"},
+    {"{\"model_type\":\"granitemoeshared\",\"num_local_experts\":0}",
+     "config.json:1: model_type: \"granitemoeshared\"" NEAREST "Granite 3"},
+    {"{" GRANITE4 ",\"num_local_experts\":0}",
+     "config.json:1: layer_types: layer 0 has no attention, and Mamba" NEAREST GRANITE4_DENSE},
+    {"{" GRANITE4 ",\"num_local_experts\":0,\"layer_types\":[\"mamba\"]}",
+     "config.json:1: layer_types: layer 0 has no attention, and Mamba" NEAREST GRANITE4_DENSE},
+    {"{" GRANITE4 ",\"layer_types\":[\"attention\"]}",
+     "config.json:1: num_local_experts: a Granite 4.0 with experts" NEAREST GRANITE4_DENSE},
     {"{\"model_type\":\"glm4\",\"architectures\":[\"Glm4ForCausalLM\"]}",
      "config.json:1: model_type: \"glm4\"" NEAREST "Qwen3"},
     {"{\"model_type\":\"mistral3\",\"text_config\":{\"model_type\":\"mistral4\","

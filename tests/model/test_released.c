@@ -178,6 +178,7 @@ static const struct {
     {"3767c83239b9f325", "1b0f6903d4bd5ed3"}, /* mistral3 */
     {"16d71820f6547ea9", "8f5e3fca745b150d"}, /* lfm2 */
     {"1896c4e824f5a3bd", "5a9e0b01e3135300"}, /* lfm2 with biases */
+    {"cf06c3deb09fa8bd", "4864ad96ff0c557c"}, /* granitemoehybrid */
 };
 _Static_assert(sizeof pinned / sizeof *pinned == FAMILY_CONFIGS, "every family is pinned");
 

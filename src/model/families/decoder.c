@@ -142,9 +142,9 @@ static enum gm_status mlp_add(struct gm_model *model, unsigned layer, struct gm_
     }
     if (mlp.inner == 0)
         return GM_OK;
-    if (c->fused) {
-        GM_TRY(
-            gm_decoder_linear_add(model, in, 2 * mlp.inner, bias, layer, "mlp.gate_up_proj", err));
+    if (c->names->gate_up_proj != NULL) {
+        GM_TRY(gm_decoder_linear_add(model, in, 2 * mlp.inner, bias, layer, c->names->gate_up_proj,
+                                     err));
     } else {
         GM_TRY(gm_decoder_linear_add(model, in, mlp.inner, bias, layer, mlp.gate, err));
         GM_TRY(gm_decoder_linear_add(model, in, mlp.inner, bias, layer, mlp.up, err));
@@ -346,8 +346,8 @@ static gm_value mlp(const struct pass *p, gm_value x, unsigned layer)
     const struct gm_decoder *c = p->c;
     const struct mlp names = mlp_of(c, layer);
     gm_value gate, up;
-    if (c->fused) {
-        const gm_value both = gm_decoder_linear(net, x, c->mlp_bias, layer, "mlp.gate_up_proj");
+    if (c->names->gate_up_proj != NULL) {
+        const gm_value both = gm_decoder_linear(net, x, c->mlp_bias, layer, c->names->gate_up_proj);
         gate = gm_net_cols(net, both, 0, names.inner);
         up = gm_net_cols(net, both, names.inner, names.inner);
     } else {

@@ -21,6 +21,7 @@ enum gm_qk_norm { GM_QK_NORM_NONE, GM_QK_NORM_HEAD, GM_QK_NORM_WHOLE };
 struct gm_decoder_names {
     const char *norms[4]; /* before and after attention, and before and after the MLP, or NULL */
     const char *q_norm, *k_norm, *o_proj, *gate_proj, *up_proj, *down_proj, *final_norm;
+    const char *gate_up_proj; /* one matrix in place of gate_proj and up_proj, or NULL */
 };
 
 /* Where a layer's norms stand: before attention and MLP, after them (inside the residual branch),
@@ -60,7 +61,7 @@ struct gm_decoder {
        their hashes must not change. */
     bool seq_within_window;
     bool qkv_bias; /* queries, keys and values have a bias; attention_bias: the output, too */
-    bool fused;    /* qkv_proj and gate_up_proj in place of five matrices */
+    bool fused;    /* qkv_proj in place of three matrices */
     const struct gm_decoder_names *names; /* a kind may leave out gm_norms_before */
     enum gm_qk_norm qk_norm;
     bool norms_plus_one; /* norms multiply by 1 + w */

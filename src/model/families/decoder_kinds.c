@@ -25,6 +25,14 @@
                                                      .config_bytes = sizeof(struct gm_decoder),    \
                                                      .linears = (linears_)}
 
+/* The names of a layer like Llama's, whose MLP has its gate and its up projection in one matrix. */
+#define FUSED_MLP(gate_up, down)                                                                   \
+    {                                                                                              \
+        {"input_layernorm", NULL, "post_attention_layernorm", NULL},                               \
+            .o_proj = "self_attn.o_proj", .gate_up_proj = (gate_up), .down_proj = (down),          \
+            .final_norm = "norm"                                                                   \
+    }
+
 /* ---- Llama, Mistral, Qwen 2 and 3, SmolLM3 ---- */
 
 static const struct gm_field llama_fields[] = {
@@ -309,6 +317,7 @@ static const struct gm_field phi3_fields[] = {
     GM_UNUSED("full_attn_mod", "1"),
     GM_UNUSED("interpolate_factor", "1"),
 };
+static const struct gm_decoder_names phi3_names = FUSED_MLP("mlp.gate_up_proj", "mlp.down_proj");
 static const struct gm_decoder_kind phi3 = {
     GM_DECODER_FIELDS(phi3_fields),
     .absent = {.rope = {.rope_theta = 1e4,
@@ -318,6 +327,7 @@ static const struct gm_decoder_kind phi3 = {
                .rms_norm_eps = 1e-5,
                .use_sliding_window = true,
                .fused = true,
+               .names = &phi3_names,
                .has_padding = true,
                .padding = 32000},
 };
@@ -382,3 +392,68 @@ static const struct gm_decoder_kind granitemoe = {
                .norm_topk_prob = true},
 };
 FAMILY(granitemoe, "q_proj|k_proj|v_proj|o_proj");
+
+/* Granite 4.0 has this type even where it has neither Mamba's layers nor experts. */
+static const struct gm_field granitemoehybrid_fields[] = {
+    GRANITE,
+    TYPES,
+    GM_DECODER_AS("shared_intermediate_size", GM_FIELD_U64, shared_expert_intermediate_size,
+                  .min = 1, .max = 1 << 20),
+    GM_DECODER_AS("num_local_experts", GM_FIELD_U64, num_experts, .max = GM_EXPERTS_MAX),
+    GM_IGNORED("position_embedding_type"), /* granitemoehybrid_layers reads it */
+    GM_UNUSED("normalization_function", "\"rmsnorm\""),
+    GM_IGNORED("init_method"),
+    GM_IGNORED("num_experts_per_tok"),
+    GM_IGNORED("output_router_logits"),
+    GM_IGNORED("router_aux_loss_coef"),
+    GM_IGNORED("mamba_chunk_size"),
+    GM_IGNORED("mamba_conv_bias"),
+    GM_IGNORED("mamba_d_conv"),
+    GM_IGNORED("mamba_d_head"),
+    GM_IGNORED("mamba_d_state"),
+    GM_IGNORED("mamba_expand"),
+    GM_IGNORED("mamba_n_groups"),
+    GM_IGNORED("mamba_n_heads"),
+    GM_IGNORED("mamba_proj_bias"),
+    GM_IGNORED("time_step_limit"),
+};
+
+/* Without "layer_types", every layer is Mamba's. Any other kind of positions than "rope" is none.
+ */
+static enum gm_status granitemoehybrid_layers(const struct gm_json *doc, const char *path,
+                                              struct gm_decoder *c, struct gm_error *err)
+{
+    static const char nearest[] =
+        "the nearest model that works is Granite 4.0 without \"-h-\" in its name";
+    const char *positions =
+        json_string_value(json_object_get(doc->root, "position_embedding_type"));
+    (void)path;
+    for (size_t i = 0; i < c->num_hidden_layers; i++) {
+        const char *type = json_string_value(json_array_get(c->layer_types, i));
+        if (type == NULL || (strcmp(type, "attention") != 0 && strcmp(type, "full_attention") != 0))
+            return gm_json_fail(doc, "layer_types", GM_UNSUPPORTED, err,
+                                "layer %zu has no attention, and Mamba is not supported; %s", i,
+                                nearest);
+        c->no_rope[i] = positions == NULL || strcmp(positions, "rope") != 0;
+    }
+    if (c->num_experts > 0)
+        return gm_json_fail(doc, "num_local_experts", GM_UNSUPPORTED, err,
+                            "a Granite 4.0 with experts is not supported; %s", nearest);
+    c->intermediate_size = c->shared_expert_intermediate_size;
+    c->shared_expert_intermediate_size = 0;
+    return GM_OK;
+}
+
+static const struct gm_decoder_names granitemoehybrid_names =
+    FUSED_MLP("shared_mlp.input_linear", "shared_mlp.output_linear");
+static const struct gm_decoder_kind granitemoehybrid = {
+    GM_DECODER_FIELDS(granitemoehybrid_fields),
+    .layers = granitemoehybrid_layers,
+    .absent = {.rope.rope_theta = 1e4,
+               .attention_multiplier = 1,
+               .intermediate_size = 11008,
+               .shared_expert_intermediate_size = 1024,
+               .num_experts = 8,
+               .names = &granitemoehybrid_names},
+};
+FAMILY(granitemoehybrid, "q_proj|k_proj|v_proj|o_proj|input_linear|output_linear");

@@ -55,6 +55,7 @@ extern const struct gm_model_family gm_family_gemma4_text;
 extern const struct gm_model_family gm_family_gemma4_unified;
 extern const struct gm_model_family gm_family_gemma4_unified_text;
 extern const struct gm_model_family gm_family_granitemoe;
+extern const struct gm_model_family gm_family_granitemoehybrid;
 extern const struct gm_model_family gm_family_qwen3_moe;
 extern const struct gm_model_family gm_family_qwen3_5_moe;
 extern const struct gm_model_family gm_family_qwen3_5_moe_text;
