@@ -45,9 +45,14 @@ static const struct rule {
 static const char llama3_short[] = "'(?i:[sdmt]|ll|ve|re)|" LEAD "\\p{L}+|\\p{N}{1,3}|"
                                    " ?[^\\s\\p{L}\\p{N}]+[\\r\\n]*|\\s*[\\r\\n]|\\s+(?!\\S)|\\s";
 
-bool gm_pretokenize_find(const char *regex, enum gm_pretokenize *out)
+/* MiniCPM5's rule equals Llama 3's on a text without longer numbers. */
+static const char llama3_any_number[] =
+    CONTRACTIONS "|" LEAD "\\p{L}+|\\p{N}+| ?[^\\s\\p{L}\\p{N}]+[\\r\\n]*|" SPACES;
+
+bool gm_pretokenize_find(const char *regex, bool short_numbers, enum gm_pretokenize *out)
 {
-    if (strcmp(regex, llama3_short) == 0) {
+    if (strcmp(regex, llama3_short) == 0 ||
+        (short_numbers && strcmp(regex, llama3_any_number) == 0)) {
         *out = GM_PRETOKENIZE_LLAMA3;
         return true;
     }

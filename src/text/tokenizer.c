@@ -43,7 +43,7 @@ static enum gm_status words_encode(struct encode *encode, struct gm_bytes text)
     return GM_OK;
 }
 
-/* The digit's neighbours do not see it: each side is cut as if it were alone. */
+/* The neighbours of a group of digits do not see it: each side is cut as if it were alone. */
 static enum gm_status digits_encode(struct encode *encode, struct gm_bytes text)
 {
     size_t from = 0;
@@ -54,6 +54,12 @@ static enum gm_status digits_encode(struct encode *encode, struct gm_bytes text)
             return GM_INVALID;
         if (gm_char_class(code) != GM_CHAR_NUMBER)
             continue;
+        for (uint8_t count = 1; count < encode->tokenizer->digits; count++) {
+            const size_t next = gm_utf8_read(part(text, at + size, text.size_bytes), &code);
+            if (next == 0 || gm_char_class(code) != GM_CHAR_NUMBER)
+                break;
+            size += next;
+        }
         GM_TRY(words_encode(encode, part(text, from, at)));
         GM_TRY(words_encode(encode, part(text, at, at + size)));
         from = at + size;
@@ -223,7 +229,7 @@ static enum gm_status normal_encode(struct encode *encode, struct gm_bytes text,
                                     enum gm_place place)
 {
     (void)place;
-    return encode->tokenizer->digits ? digits_encode(encode, text) : words_encode(encode, text);
+    return encode->tokenizer->digits > 0 ? digits_encode(encode, text) : words_encode(encode, text);
 }
 
 static enum gm_status piece_normalize(struct encode *encode, struct gm_bytes text,

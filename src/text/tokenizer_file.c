@@ -91,7 +91,14 @@ static enum gm_status split_read(struct load *load, const json_t *object)
     const char *behavior = flag_of(object, "invert") ? "Removed" : "Isolated";
     if (regex == NULL || !is(text_of(object, "behavior"), behavior))
         return refuse(load, "the way to split", text_of(object, "behavior"));
-    return gm_pretokenize_find(regex, &load->tokenizer->cut)
+    struct gm_tokenizer *t = load->tokenizer;
+    /* This one matches only a part of a text, and must be the first step that cuts. */
+    if (is(regex, "\\p{N}{1,3}") && !flag_of(object, "invert") && t->digits == 0 &&
+        t->cut == GM_PRETOKENIZE_NONE && !t->spaces && !load->by_bytes) {
+        t->digits = 3;
+        return GM_OK;
+    }
+    return gm_pretokenize_find(regex, t->digits > 0, &t->cut)
                ? GM_OK
                : refuse(load, "the expression", regex);
 }
@@ -99,7 +106,7 @@ static enum gm_status split_read(struct load *load, const json_t *object)
 /* Nothing has changed or split the text so far. */
 static bool is_untouched(const struct gm_tokenizer *t)
 {
-    return !t->nfc && !t->spaces && !t->digits && t->prefix == GM_PREFIX_NONE &&
+    return !t->nfc && !t->spaces && t->digits == 0 && t->prefix == GM_PREFIX_NONE &&
            t->cut == GM_PRETOKENIZE_NONE;
 }
 
@@ -155,7 +162,7 @@ static enum gm_status pre_tokenizer_read(struct load *load, const json_t *object
     if (is(type, "Metaspace"))
         return metaspace_read(load, object);
     if (is(type, "Digits") && flag_of(object, "individual_digits")) {
-        load->tokenizer->digits = true;
+        load->tokenizer->digits = 1;
         return GM_OK;
     }
     return is(type, "ByteLevel") ? byte_level_read(load, object)
@@ -482,7 +489,8 @@ static enum gm_status root_read(struct load *load, const json_t *root)
     GM_TRY(version_check(load, root));
     GM_TRY(normalizer_read(load, json_object_get(root, "normalizer")));
     GM_TRY(pre_tokenizer_read(load, json_object_get(root, "pre_tokenizer")));
-    if (t->spaces && t->cut != GM_PRETOKENIZE_NONE && t->cut != GM_PRETOKENIZE_EVERY_SPACE)
+    if (t->spaces &&
+        (t->digits > 1 || (t->cut != GM_PRETOKENIZE_NONE && t->cut != GM_PRETOKENIZE_EVERY_SPACE)))
         return refuse(load, "beside an expression that splits, a mark for spaces such as",
                       space_mark);
     if (t->nfc && t->spaces)

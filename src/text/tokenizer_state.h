@@ -41,9 +41,9 @@ struct gm_tokenizer {
     bool nfc;
     bool spaces; /* U+2581 stands for a space: in the vocabulary, and so in texts */
     enum gm_prefix prefix;
-    bool late;   /* prefix and spaces are the pre-tokenizer's, which runs after all added tokens are
-                    cut out */
-    bool digits; /* each is a word */
+    bool late; /* prefix and spaces are the pre-tokenizer's, which runs after all added tokens are
+                  cut out */
+    uint8_t digits; /* not 0: groups of up to so many are cut out before `cut` applies */
     enum gm_pretokenize cut;
     enum gm_token_strip strip;
     bool joins_space[256]; /* a token has a space after this byte, as Gemma's "> </" */

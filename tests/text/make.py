@@ -20,6 +20,7 @@ CONTRACTIONS = "(?i:'s|'t|'re|'ve|'m|'ll|'d)"
 REST = r"| ?[^\s\p{L}\p{N}]+[\r\n]*|\s*[\r\n]+|\s+(?!\S)|\s+"
 LLAMA3 = CONTRACTIONS + r"|[^\r\n\p{L}\p{N}]?\p{L}+|\p{N}{1,3}" + REST
 QWEN2 = CONTRACTIONS + r"|[^\r\n\p{L}\p{N}]?\p{L}+|\p{N}" + REST
+MINICPM5 = CONTRACTIONS + r"|[^\r\n\p{L}\p{N}]?\p{L}+|\p{N}+" + REST
 SPECIAL = ["<|end|>", "<|im_start|>", "<|im_end|>"]
 MERGES = 120
 
@@ -89,17 +90,17 @@ def byte_level(use_regex):
     }
 
 
-def split(regex):
+def split(*regexes):
     parts = [
         {
             "type": "Split",
             "pattern": {"Regex": regex},
             "behavior": "Isolated",
             "invert": False,
-        },
-        byte_level(False),
+        }
+        for regex in regexes
     ]
-    return {"type": "Sequence", "pretokenizers": parts}
+    return {"type": "Sequence", "pretokenizers": [*parts, byte_level(False)]}
 
 
 def families(text):
@@ -141,6 +142,18 @@ def families(text):
         {**level, "normalizer": {"type": "NFC"}, "pre_tokenizer": split(QWEN2)},
     )
     yield "mistral", mistral(text)
+    # These merges show where numbers, and the spaces before them, are cut.
+    more = [[a, b] for a, b in ("12", "34", "56", "67", names[32] * 2)] + [["12", "3"]]
+    merges = merges + [pair for pair in more if pair not in merges]
+    vocab = vocabulary(names.values(), merges)
+    yield (
+        "minicpm5",
+        {
+            "model": {**model, "vocab": vocab, "merges": merges},
+            "added_tokens": added(len(vocab)),
+            "pre_tokenizer": split(r"\p{N}{1,3}", MINICPM5),
+        },
+    )
 
 
 def mistral(text):
@@ -207,6 +220,7 @@ def cases():
     draw = random.Random(1)
     for _ in range(25):
         yield "".join(draw.choice(pieces) for _ in range(draw.randint(2, 9)))
+    yield "a  1234567   12 \u00bd\u0663123\t\t5"
 
 
 def make():

@@ -201,6 +201,10 @@ Test(tokenizer, refuses_by_name_what_it_does_not_have)
         {"{\"pre_tokenizer\":{\"type\":\"Split\",\"behavior\":\"Isolated\",\"invert\":false,"
          "\"pattern\":{\"Regex\":\"[a-z]+\"}}}",
          "the expression \"[a-z]+\""},
+        {"{\"pre_tokenizer\":{\"type\":\"Sequence\",\"pretokenizers\":[{\"type\":\"ByteLevel\"},"
+         "{\"type\":\"Split\",\"behavior\":\"Isolated\",\"pattern\":{\"Regex\":\"\\\\p{N}{1,3}\"}}]"
+         "}}",
+         "the expression \"\\p{N}{1,3}\""},
         {"{\"model\":{\"type\":\"BPE\",\"vocab\":{\"a\":0},\"merges\":[\"a b\"]}}",
          "merge 0 is not of the vocabulary"},
         {"{\"model\":{\"type\":\"BPE\",\"vocab\":{\"a\":-1},\"merges\":[]}}", ""},
