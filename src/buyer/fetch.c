@@ -226,7 +226,7 @@ static enum gm_status result_finish(struct gm_buyer *buyer, const struct gm_fetc
 {
     facts->origin = claim->origin != NULL ? json_incref(claim->origin)
                                           : origin_find(buyer, &fetched->job_hash, folder);
-    gm_origin_mark_own(&fetched->job_hash);
+    gm_origin_mark_own(&fetched->job_hash, view->job, &buyer->market.broker);
     facts->states = states_ask(&buyer->market, view->job, fetched, claim);
     facts->broker = report_json(view);
     if (gm_submission_is_of(folder, &fetched->job_hash, view->job))

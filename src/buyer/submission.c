@@ -158,7 +158,9 @@ enum gm_status gm_submission_send(struct gm_submission *submission, struct gm_ma
     if (status == GM_OK) {
         memcpy(submission->job, sent->id, GM_ID_BYTES);
         GM_TRY(submission_write(submission, err));
-        gm_origin_keep(submission->buyer->call, submission->composed, submission->folder);
+        gm_origin_keep(submission->buyer->call, submission->composed, submission->folder,
+                       submission->buyer->is_private);
+        gm_origin_mark_own(&submission->composed->recipe_name, sent->id, &market->broker);
         return settings_write(submission, err);
     }
     if (submission->is_new && status != GM_CANCELLED && err->reason != GM_REASON_OUTCOME_UNKNOWN)

@@ -93,7 +93,8 @@ static enum gm_status job_send(void *ctx, const struct gm_composed *composed, ui
                                      .first_step = first_step};
     if (recorded.folder == NULL) {
         GM_TRY(gm_market_send(&s->buyer->market, composed, first_step, s->budget, s->sent, err));
-        gm_origin_keep(s->buyer->call, composed, NULL);
+        gm_origin_keep(s->buyer->call, composed, NULL, false);
+        gm_origin_mark_own(&composed->recipe_name, s->sent->id, &s->buyer->market.broker);
         return GM_OK;
     }
     GM_TRY(folder_check(s->buyer->call, recorded.folder, err));

@@ -27,10 +27,14 @@ enum {
 static const char CONFIG[] = "config.json";
 static const char WEIGHTS[] = "model.safetensors";
 static const char INDEX[] = "model.safetensors.index.json";
+static const char ADAPTER_CONFIG[] = "adapter_config.json";
+static const char ADAPTER_WEIGHTS[] = "adapter_model.safetensors";
+static const char TOKENIZER[] = "tokenizer.json";
+static const char RECORD[] = "provenance.json";
 /* What a model may have besides. */
 static const char *const EXTRAS[] = {
     "generation_config.json",
-    "tokenizer.json",
+    TOKENIZER,
     "tokenizer.model",
     "tokenizer_config.json",
     "special_tokens_map.json",
@@ -109,12 +113,23 @@ static enum gm_status size_count(void *ctx, uint64_t offset, const void *data, s
                : gm_error_set(err, GM_PEER, "the hub does not say how long a large file is");
 }
 
-/* Adds the file to the list. GM_NOT_FOUND: the model has none of this name. */
+static const struct file *listed_find(const struct pull *pull, const char *name)
+{
+    for (uint32_t i = 0; i < pull->file_count; i++) {
+        if (strcmp(pull->files[i].name, name) == 0)
+            return &pull->files[i];
+    }
+    return NULL;
+}
+
+/* Adds the file to the list, unless it is there. GM_NOT_FOUND: the model has none of this name. */
 static enum gm_status file_find(struct pull *pull, const char *name, struct gm_error *err)
 {
     char path[PATH_SIZE];
     struct gm_hub_answer answer;
     struct file *file = &pull->files[pull->file_count];
+    if (listed_find(pull, name) != NULL)
+        return GM_OK;
     if (pull->file_count == FILES_MAX)
         return gm_error_set(err, GM_UNSUPPORTED, "%s: more than %d files", pull->name, FILES_MAX);
     file_path(pull, name, path);
@@ -246,10 +261,6 @@ static enum gm_status shard_find(struct pull *pull, const char *name, struct gm_
     if (name == NULL || !gm_hub_is_file_name(name) || strlen(name) >= GM_HUB_WORD_SIZE)
         return gm_error_set(err, GM_INVALID, "%s: %s names a file that cannot be one of the model",
                             pull->name, INDEX);
-    for (uint32_t i = 0; i < pull->file_count; i++) {
-        if (strcmp(pull->files[i].name, name) == 0)
-            return GM_OK;
-    }
     return file_find(pull, name, err);
 }
 
@@ -300,14 +311,18 @@ static enum gm_status weights_find(struct pull *pull, struct gm_error *err)
     return shards_find(pull, err);
 }
 
-static enum gm_status config_check(struct pull *pull, struct gm_error *err)
+/* Fetches a listed file ahead of the others, and shows it to the caller. */
+static enum gm_status file_check(struct pull *pull, const char *name,
+                                 enum gm_status (*check)(void *, const char *, struct gm_error *),
+                                 struct gm_error *err)
 {
-    GM_TRY(file_get(pull, &pull->files[0], err));
-    if (pull->watch->config_check == NULL)
+    const struct file *file = listed_find(pull, name);
+    if (file == NULL || check == NULL)
         return GM_OK;
-    char *path = gm_path_join(pull->snapshot, CONFIG);
+    GM_TRY(file_get(pull, file, err));
+    char *path = gm_path_join(pull->snapshot, name);
     const enum gm_status status = path != NULL
-                                      ? pull->watch->config_check(pull->watch->ctx, path, err)
+                                      ? check(pull->watch->ctx, path, err)
                                       : gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     gm_mem_free(path);
     return status;
@@ -325,18 +340,57 @@ static enum gm_status folders_make(struct pull *pull, struct gm_error *err)
     return gm_dir_make(pull->snapshot, 0755, err);
 }
 
-/* The first answer says which commit the revision is; all others are asked for that. */
+static enum gm_status optional_find(struct pull *pull, const char *name, struct gm_error *err)
+{
+    const enum gm_status status = file_find(pull, name, err);
+    return status == GM_NOT_FOUND ? GM_OK : status;
+}
+
+/* The record of a result comes with all that it may list. The weights stay the last files, since
+   they make a snapshot look whole. */
+static enum gm_status extras_find(struct pull *pull, struct gm_error *err)
+{
+    for (size_t i = 0; i < sizeof EXTRAS / sizeof *EXTRAS; i++)
+        GM_TRY(optional_find(pull, EXTRAS[i], err));
+    const char *const *name = pull->watch->recorded_names;
+    if (name != NULL)
+        GM_TRY(optional_find(pull, RECORD, err));
+    for (; name != NULL && *name != NULL && listed_find(pull, RECORD) != NULL; name++) {
+        if (strcmp(*name, WEIGHTS) != 0 && strcmp(*name, ADAPTER_WEIGHTS) != 0)
+            GM_TRY(optional_find(pull, *name, err));
+    }
+    return GM_OK;
+}
+
+/* `instead` is the failure to find a whole model, which stands if there is no adapter either. */
+static enum gm_status adapter_find(struct pull *pull, enum gm_status instead, struct gm_error *err)
+{
+    struct gm_error why;
+    const enum gm_status status = file_find(pull, ADAPTER_CONFIG, &why);
+    if (status != GM_OK && status != GM_NOT_FOUND && err != NULL)
+        *err = why;
+    return status == GM_NOT_FOUND ? instead : status;
+}
+
+/* The first answer says which commit the revision is; all others are asked for that. Some adapters
+   are published with the config of their base. */
 static enum gm_status files_find(struct pull *pull, struct gm_error *err)
 {
-    GM_TRY(file_find(pull, CONFIG, err));
+    enum gm_status status = file_find(pull, CONFIG, err);
+    const bool has_config = status == GM_OK;
+    GM_TRY(status == GM_NOT_FOUND ? adapter_find(pull, status, err) : status);
     GM_TRY(folders_make(pull, err));
-    GM_TRY(config_check(pull, err));
-    for (size_t i = 0; i < sizeof EXTRAS / sizeof *EXTRAS; i++) {
-        enum gm_status status = file_find(pull, EXTRAS[i], err);
-        if (status != GM_OK && status != GM_NOT_FOUND)
-            return status;
-    }
-    return weights_find(pull, err);
+    GM_TRY(file_check(pull, CONFIG, pull->watch->config_check, err));
+    GM_TRY(extras_find(pull, err));
+    GM_TRY(file_check(pull, TOKENIZER, pull->watch->tokenizer_check, err));
+    status = has_config ? weights_find(pull, err) : GM_UNSUPPORTED;
+    if (status != GM_UNSUPPORTED || listed_find(pull, INDEX) != NULL)
+        return status;
+    GM_TRY(adapter_find(pull, status, err));
+    status = file_find(pull, ADAPTER_WEIGHTS, err);
+    return status == GM_NOT_FOUND
+               ? gm_error_set(err, GM_UNSUPPORTED, "%s has no weights in safetensors", pull->name)
+               : status;
 }
 
 static bool is_here(const struct pull *pull, const struct file *file)

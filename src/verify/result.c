@@ -5,6 +5,7 @@
 
 #include "base/mem.h"
 #include "base/plain_text.h"
+#include "base/scratch.h"
 #include "base/text.h"
 #include "buyer/buyer.h"
 #include "call/version.h"
@@ -16,7 +17,7 @@
 #include "train/run/resume.h"
 #include "verify/verify.h"
 
-enum { SENTENCE_CHARS = 512 };
+enum { SENTENCE_CHARS = 1024 };
 
 static bool has_inputs(const struct gm_args *args)
 {
@@ -46,6 +47,23 @@ bool gm_verify_has_record(const char *folder)
     return gm_pretrained_has(folder, gm_provenance_file);
 }
 
+bool gm_verify_is_pulled(const char *operand)
+{
+    char *folder = strchr(operand, '/') != NULL ? gm_result_locate(operand) : NULL;
+    const bool pulled = folder != NULL && strcmp(folder, operand) != 0;
+    gm_mem_free(folder);
+    return pulled;
+}
+
+enum gm_status gm_verify_pull_advise(const char *operand, struct gm_error *err)
+{
+    struct gm_hub_model model;
+    if (strchr(operand, '/') != NULL && gm_hub_model_read(operand, NULL, &model, NULL) == GM_OK)
+        gm_text_append(err->text, sizeof err->text,
+                       "; if it is on the Hub, `gradmill pull %s` fetches it", operand);
+    return GM_NOT_FOUND;
+}
+
 enum gm_status gm_verify_unfinished_refuse(const char *folder, struct gm_error *err)
 {
     if (gm_verify_has_record(folder) || gm_verify_has_model(folder))
@@ -63,15 +81,23 @@ enum gm_status gm_verify_unfinished_refuse(const char *folder, struct gm_error *
 
 /* ---- doubts ---- */
 
-static bool is_own_submission(const struct gm_provenance *record)
+/* Returns why the user's configured broker is not asked about the job, or NULL if it is. */
+static const char *asking_obstacle(const struct gm_result_check *check, const char *job)
 {
     struct gm_hash recipe;
-    json_t *origin = record->job_hash != NULL && gm_hash_from_hex(&recipe, record->job_hash)
-                         ? gm_origin_find(&recipe, NULL)
-                         : NULL;
-    const bool found = origin != NULL;
+    struct gm_market_settings settings;
+    uint8_t id[GM_ID_BYTES];
+    const char *hash = check->record.job_hash;
+    json_t *origin = gm_hash_from_hex(&recipe, hash) ? gm_origin_find(&recipe, NULL) : NULL;
+    const bool own = origin != NULL;
     json_decref(origin);
-    return found;
+    if (!own)
+        return "was not submitted from here";
+    return gm_hex_decode(id, sizeof id, job) &&
+                   gm_market_broker_read(&check->call->args, NULL, &settings, NULL) == GM_OK &&
+                   gm_origin_is_elsewhere(&recipe, id, &settings.line.broker)
+               ? "did not run at your broker"
+               : NULL;
 }
 
 /* The broker is the one that the user has named. The record gives only the id of the job. */
@@ -102,9 +128,10 @@ static enum gm_status doubt_find(const struct gm_result_check *check, json_t **r
         gm_call_log(call, GM_LOG_WARN, "a result is not signed, so --key checks no signer");
     if (!named && (job == NULL || !gm_market_named(&call->args)))
         return GM_OK;
-    if (!named && !is_own_submission(record)) {
-        gm_call_log(call, GM_LOG_INFO,
-                    "the job was not submitted from here, so only --broker asks for a new report");
+    const char *obstacle = named ? NULL : asking_obstacle(check, job);
+    if (obstacle != NULL) {
+        gm_call_log(call, GM_LOG_INFO, "the job %s, so only --broker asks for a new report",
+                    obstacle);
         return GM_OK;
     }
     const enum gm_status status = broker_ask(call, job, err);
@@ -149,27 +176,73 @@ static const struct {
      "Not reproduced: the inputs match the record, but the replay does not."},
     {"all", "Reproduced: the recorded job and these inputs give these files.", NULL}};
 
+/* Adds to the sentence what the level does not cover. */
+static void scope_tell(const struct gm_result_check *check, char sentence[static SENTENCE_CHARS])
+{
+    if (check->pulled && check->level >= GM_LEVEL_FILES)
+        gm_text_append(sentence, SENTENCE_CHARS,
+                       " Files on the Hub that were not pulled were not checked.");
+    if (check->card_claim != NULL)
+        gm_text_append(sentence, SENTENCE_CHARS, " The model card contradicts the record (%s).",
+                       check->card_claim);
+    if (json_array_size(check->unchecked_files) > 0)
+        gm_text_append(sentence, SENTENCE_CHARS,
+                       " That covers only the files that %s lists. The folder has others that "
+                       "could be loaded or run, and these were not checked.",
+                       gm_provenance_file);
+}
+
+/* `before` is the text of the broker's report, or NULL. */
+static json_t *text_json(const struct gm_result_check *check, const char *before,
+                         const char *sentence)
+{
+    static const char lead[] = "not checked: ";
+    struct gm_buf text;
+    gm_buf_init(&text, SIZE_MAX);
+    gm_buf_append(&text, before, before != NULL ? strlen(before) : 0);
+    for (size_t i = 0; i < json_array_size(check->unchecked_files); i++) {
+        const json_t *name = json_array_get(check->unchecked_files, i);
+        gm_buf_append(&text, lead, strlen(lead));
+        gm_buf_append(&text, json_string_value(name), json_string_length(name));
+        gm_buf_append(&text, "\n", 1);
+    }
+    gm_buf_append(&text, sentence, strlen(sentence));
+    gm_buf_append(&text, "\n", 1);
+    json_t *whole =
+        text.status == GM_OK ? json_stringn((const char *)text.data, text.size_bytes) : NULL;
+    gm_buf_fini(&text);
+    return whole;
+}
+
 /* Takes the broker's report, whose fields stay as they are without a record. */
 static json_t *outcome_json(const struct gm_result_check *check, bool refuted, json_t *report,
                             const struct gm_error *doubt)
 {
     const bool complete = check->level == GM_LEVEL_ALL;
     char sentence[SENTENCE_CHARS] = "";
+    if (check->subfolder.status != GM_OK)
+        gm_text_append(sentence, sizeof sentence,
+                       "A subfolder does not match its own record. The rest was checked. ");
     gm_text_append(sentence, sizeof sentence, "%s",
                    refuted ? levels[check->level].refuted : levels[check->level].established);
     if (check->base_renamed && check->level >= GM_LEVEL_INPUTS)
         gm_text_append(sentence, sizeof sentence, " %s adapter's name for its base differs.",
                        complete ? "Only the" : "The");
+    if (check->base_pinned && check->level >= GM_LEVEL_INPUTS)
+        gm_text_append(sentence, sizeof sentence, " The base was taken at its recorded commit, %s.",
+                       check->pinned);
     if (doubt->status != GM_OK && !complete)
         gm_text_append(sentence, sizeof sentence, " The weights are in doubt.");
     json_t *unchecked = unchecked_list(check, sentence);
+    scope_tell(check, sentence);
     const char *before = json_string_value(json_object_get(report, "text"));
     json_t *outcome = json_pack(
-        "{s:s, s:s, s:s, s:o, s:b, s:o?, s:o}", "kind", "result", "level",
-        levels[check->level].name, "established", sentence, "unchecked", unchecked, "doubt",
-        doubt->status != GM_OK, "interval",
+        "{s:s, s:s, s:s, s:o, s:O, s:b, s:b, s:o?, s:o}", "kind", "result", "level",
+        levels[check->level].name, "established", sentence, "unchecked", unchecked,
+        "unchecked_files", check->unchecked_files, "card_differs", check->card_claim != NULL,
+        "doubt", doubt->status != GM_OK, "interval",
         check->interval[1] > 0 ? json_pack("[i, i]", check->interval[0], check->interval[1]) : NULL,
-        "text", json_sprintf("%s%s\n", before != NULL ? before : "", sentence));
+        "text", text_json(check, before, sentence));
     (void)json_object_update_missing(outcome, report);
     json_decref(report);
     return outcome;
@@ -207,39 +280,61 @@ static enum gm_status result_check(struct gm_result_check *check, struct gm_erro
     enum gm_status status = doubt_find(check, &report, &doubt, err);
     if (status == GM_OK)
         status = levels_check(check, err);
+    if (status == GM_OK)
+        status = gm_result_others_check(check, err);
     json_t *outcome = outcome_json(check, status == GM_UNTRUSTED, report, &doubt);
     GM_TRY(gm_call_result(check->call, outcome, err));
+    if (status == GM_OK && check->subfolder.status != GM_OK)
+        return gm_error_set(err, GM_UNTRUSTED, "%s", check->subfolder.text);
     if (status != GM_OK || doubt.status == GM_OK || check->level == GM_LEVEL_ALL)
         return status;
     return gm_error_set(err, GM_UNTRUSTED, "%s; a complete replay settles it", doubt.text);
 }
 
-enum gm_status gm_verify_result_folder(struct gm_call *call, const char *folder,
+static enum gm_status folder_check(struct gm_result_check *check, const char *operand,
+                                   struct gm_error *err)
+{
+    if (!gm_pretrained_has(check->folder, ".")) {
+        (void)gm_error_set(err, GM_NOT_FOUND,
+                           "%s: no such folder; for a job at a broker, fetch its result first",
+                           operand);
+        return gm_verify_pull_advise(operand, err);
+    }
+    GM_TRY(gm_verify_unfinished_refuse(check->folder, err));
+    if (!gm_verify_has_record(check->folder))
+        return gm_error_set(err, GM_NOT_FOUND, "%s has no %s, so nothing can be checked; %s",
+                            operand, gm_provenance_file,
+                            check->pulled ? "if the Hub shows one, pull the model again"
+                                          : "results of earlier releases have none");
+    GM_TRY(gm_provenance_read(check->folder, &check->record, err));
+    return result_check(check, err);
+}
+
+enum gm_status gm_verify_result_folder(struct gm_call *call, const char *operand,
                                        struct gm_error *err)
 {
-    struct gm_result_check check = {.call = call, .folder = folder};
     const char *replay = gm_args_given(&call->args, "--replay");
     if (replay != NULL && !replays_all(&call->args) && strcmp(replay, "0") != 0)
         return gm_error_set(err, GM_USAGE,
                             "--replay: a result is replayed whole, with --replay all; a number "
                             "needs a job at its broker");
-    if (!gm_pretrained_has(folder, "."))
-        return gm_error_set(err, GM_NOT_FOUND,
-                            "%s: no such folder; for a job at a broker, fetch its result first",
-                            folder);
-    GM_TRY(gm_verify_unfinished_refuse(folder, err));
-    if (!gm_verify_has_record(folder))
-        return gm_error_set(err, GM_NOT_FOUND,
-                            "%s has no %s, so nothing can be checked; results of earlier releases "
-                            "have none",
-                            folder, gm_provenance_file);
-    enum gm_status status = gm_provenance_read(folder, &check.record, err);
-    if (status == GM_OK)
-        status = result_check(&check, err);
+    char *folder = gm_result_locate(operand);
+    struct gm_result_check check = {.call = call,
+                                    .folder = folder,
+                                    .pulled = folder != NULL && strcmp(folder, operand) != 0,
+                                    .unchecked_files = json_array()};
+    const enum gm_status status = folder != NULL && check.unchecked_files != NULL
+                                      ? folder_check(&check, operand, err)
+                                      : gm_error_no_memory(err);
     if (status != GM_OK)
         gm_plain_text(err->text);
     gm_provenance_fini(&check.record);
+    json_decref(check.unchecked_files);
+    if (check.base_links != NULL)
+        gm_tree_remove(check.base_links);
+    gm_mem_free(check.base_links);
     gm_mem_free(check.job_text);
     gm_mem_free(check.job_path);
+    gm_mem_free(folder);
     return status;
 }

@@ -59,7 +59,11 @@ static enum gm_status role_bind(const struct gm_args *args, const struct gm_inpu
         const char *option = args->repeats[i].name;
         const char *path =
             is_input_option(option) ? role_path(role->name, option, args->repeats[i].value) : NULL;
+        char *parent =
+            path != NULL && strcmp(role->name, "parent") == 0 ? gm_result_locate(path) : NULL;
+        path = parent != NULL ? parent : path;
         failed |= path != NULL && json_array_append_new(paths, path_json(role, here, path)) != 0;
+        gm_mem_free(parent);
     }
     const size_t count = json_array_size(paths);
     const bool listed = role->kind == GM_INPUT_PATTERN;
@@ -99,8 +103,12 @@ static enum gm_status paths_bind(const struct gm_args *args, json_t *job, struct
 static enum gm_status source_make(struct gm_result_check *check, struct gm_error *err)
 {
     json_t *job = json_deep_copy(check->record.job);
-    const enum gm_status status =
+    enum gm_status status =
         job != NULL ? paths_bind(&check->call->args, job, err) : gm_error_no_memory(err);
+    if (status == GM_OK)
+        status = gm_result_base_choose(check, job, err);
+    else if (gm_args_given(&check->call->args, "--base") == NULL)
+        status = gm_result_base_advise(check, status, err);
     check->job_text = json_dumps(job, JSON_INDENT(2));
     check->job_path = gm_path_join(check->folder, "provenance.json/job");
     json_decref(job);
@@ -124,7 +132,9 @@ static enum gm_status digests_compare(const struct gm_result_check *check, const
     const bool listed = gm_input_is_listed(check->record.inputs, "rewards", &rewards.prefix_bytes);
     if (job->grpo.record != NULL)
         GM_TRY(gm_input_add(found, "rewards", job->grpo.record, rewards, err));
-    for (const struct gm_input_role *role = gm_input_roles; role->name != NULL; role++) {
+    const enum gm_status base = gm_inputs_compare(check->record.inputs, found, gm_input_roles, err);
+    GM_TRY(gm_result_base_advise(check, base, err));
+    for (const struct gm_input_role *role = gm_input_roles + 1; role->name != NULL; role++) {
         if (role->kind != GM_INPUT_LOG || listed)
             GM_TRY(gm_inputs_compare(check->record.inputs, found, role, err));
     }
@@ -141,7 +151,7 @@ static enum gm_status job_check(const struct gm_result_check *check, struct gm_j
                             "follow from its inputs alone",
                             gm_profile_name(job->profile));
     if (job->model.base != NULL)
-        GM_TRY(gm_job_base_find(job, err));
+        GM_TRY(gm_result_base_advise(check, gm_job_base_find(job, err), err));
     GM_TRY(gm_origin_make(job, check->call->cancelled, &origin, err));
     const enum gm_status status =
         digests_compare(check, job, json_object_get(origin, "inputs"), err);
@@ -171,7 +181,7 @@ enum gm_status gm_result_files_compare(const struct gm_result_check *check, cons
         const char *made = gm_subject_digest(own, *name);
         const bool skipped = (!trained && needs_weights(*name)) ||
                              (claimed == NULL && (made == NULL || is_optional(*name))) ||
-                             (check->base_renamed && strcmp(*name, gm_adapter_config_file) == 0);
+                             (check->config_checked && strcmp(*name, gm_adapter_config_file) == 0);
         if (!skipped && (claimed == NULL || made == NULL || strcmp(claimed, made) != 0))
             return gm_error_set(err, GM_UNTRUSTED, "the job and these inputs give %s %s%s",
                                 made == NULL      ? "no"
@@ -195,13 +205,16 @@ static const char *label_take(json_t *config, char out[static LABEL_CHARS])
     return out;
 }
 
-/* Whether the label is the pulled base of the verifier's own job, at any revision if it has none.
- */
-static bool label_is_pulled(const char *label, const struct gm_job *job)
+/* Whether the label is the pulled base of the verifier's own job. Without a revision it fits any
+   commit, and with the recorded branch or tag it fits the recorded commit. */
+static bool label_is_pulled(const struct gm_result_check *check, const char *label,
+                            const struct gm_job *job)
 {
     const size_t length = strcspn(job->model.base, "@");
     return strncmp(label, job->model.base, length) == 0 &&
            (label[length] == '\0' ||
+            (label[length] == '@' && !gm_hub_is_commit(label + length + 1) &&
+             strcmp(job->model.base, check->pinned) == 0) ||
             (label[length] == '@' &&
              strcmp(label + length + 1, gm_path_last_part(job->base)) == 0));
 }
@@ -219,11 +232,15 @@ static enum gm_status base_name_check(struct gm_result_check *check, const struc
         return GM_OK; /* The digests decide. */
     if (label[0] != '/' && label[0] != '.' &&
         (recorded == NULL || strcmp(label, recorded) != 0 ||
-         (job->base_pulled && !label_is_pulled(label, job))))
+         (job->base_pulled && !label_is_pulled(check, label, job))))
         return gm_error_set(err, GM_UNTRUSTED,
                             "the adapter names the base \"%.200s\", which is not both the recorded "
                             "job's and the one that --base names",
                             label);
+    check->config_checked = true;
+    if (recorded != NULL && strcmp(label, recorded) == 0 &&
+        (check->base_links != NULL || (job->base_pulled && label_is_pulled(check, label, job))))
+        return GM_OK; /* The verifier has only been more exact about the revision. */
     check->base_renamed = true;
     gm_call_log(check->call, GM_LOG_WARN,
                 "the adapter names its base \"%.200s\", and only the files that --base names are "
@@ -312,6 +329,10 @@ enum gm_status gm_result_inputs_check(struct gm_result_check *check, bool replay
             err, GM_UNSUPPORTED,
             "%s lacks its vision tower: add it with gradmill merge, and replay that",
             check->folder);
+    struct gm_result_job recorded;
+    gm_result_job_read(check->folder, &recorded);
+    memcpy(check->pinned, recorded.pinned, sizeof check->pinned);
+    gm_result_job_fini(&recorded);
     GM_TRY(source_make(check, err));
     GM_TRY(gm_job_open(&check->source, &job, err));
     const enum gm_status status = job_check(check, job, replays, err);

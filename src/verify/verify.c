@@ -74,7 +74,8 @@ enum gm_status gm_verify_run(struct gm_call *call, void *path, struct gm_error *
     struct gm_buf bytes;
     if (path == NULL)
         return gm_error_set(err, GM_USAGE, "verify needs the path of a file or folder");
-    if (gm_verify_has_record(path) || gm_verify_asks_for_result(&call->args))
+    if (gm_verify_has_record(path) || gm_verify_is_pulled(path) ||
+        gm_verify_asks_for_result(&call->args))
         return gm_verify_result_folder(call, path, err);
     /* Never from the environment, where GRADMILL_KEY is a secret key. */
     GM_TRY(gm_args_keys(&call->args, "--key", verify.keys, &verify.key_count, err));
@@ -88,6 +89,8 @@ enum gm_status gm_verify_run(struct gm_call *call, void *path, struct gm_error *
     }
     gm_buf_init(&bytes, GM_FRAUD_BYTES_MAX);
     enum gm_status status = gm_file_read(path, &bytes, err);
+    if (status == GM_NOT_FOUND)
+        status = gm_verify_pull_advise(path, err);
     if (status == GM_LIMIT)
         status = too_long(path, err);
     if (status == GM_OK)

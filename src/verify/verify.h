@@ -46,11 +46,15 @@ enum gm_status gm_verify_papers(const struct gm_verify *verify, struct gm_error 
 bool gm_verify_asks_for_result(const struct gm_args *args);
 bool gm_verify_has_model(const char *folder);
 bool gm_verify_has_record(const char *folder);
+/* Whether the operand is no path, but the ORG/NAME of a model or adapter that was pulled. */
+bool gm_verify_is_pulled(const char *operand);
+/* Adds the command that would pull a missing operand to the error, and returns GM_NOT_FOUND. */
+enum gm_status gm_verify_pull_advise(const char *operand, struct gm_error *err) GM_MUST_USE;
 /* GM_NOT_FOUND: the folder is that of a run that has no result yet, or of a sweep. */
 enum gm_status gm_verify_unfinished_refuse(const char *folder, struct gm_error *err) GM_MUST_USE;
-/* Checks a model's folder against its provenance.json. If that is well-formed, there is a result,
-   which says what was established before any failure. */
-enum gm_status gm_verify_result_folder(struct gm_call *call, const char *folder,
+/* Checks a folder or a pulled model against its provenance.json. If that is well-formed, there is a
+   result, which says what was established before any failure. */
+enum gm_status gm_verify_result_folder(struct gm_call *call, const char *operand,
                                        struct gm_error *err) GM_MUST_USE;
 /* The broker's report on the job that is the buyer's `value`. GM_UNTRUSTED, with a result: the
    weights are in doubt. */

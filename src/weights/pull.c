@@ -5,7 +5,11 @@
 #include "base/mem.h"
 #include "base/os/clock.h"
 #include "hub/hub.h"
+#include "model/adapter.h"
 #include "model/config_file.h"
+#include "text/tokenizer.h"
+#include "train/result/provenance_files.h"
+#include "train/result/result_job.h"
 #include "train/run/value.h"
 #include "weights/calls.h"
 
@@ -65,6 +69,49 @@ static enum gm_status config_check(void *ctx, const char *path, struct gm_error 
     return GM_OK;
 }
 
+/* Such a model can still be trained on token ids, so the pull goes on. */
+static enum gm_status tokenizer_check(void *ctx, const char *path, struct gm_error *err)
+{
+    const struct pull *pull = ctx;
+    struct gm_tokenizer *tokenizer;
+    struct gm_error why;
+    (void)err;
+    if (gm_tokenizer_open(path, &tokenizer, &why) != GM_OK)
+        gm_call_log(pull->call, GM_LOG_WARN,
+                    "this model can be trained only on token ids, and not on text, so stop the "
+                    "download unless you have those: %s",
+                    why.text);
+    gm_tokenizer_free(tokenizer);
+    return GM_OK;
+}
+
+/* The adapter's publisher has chosen the base, which is large, so the user decides on it. */
+static void base_advise(struct gm_call *call, const char *folder)
+{
+    struct gm_result_job result;
+    struct gm_hub_model base;
+    struct gm_json *config = gm_json_find(folder, gm_adapter_config_file);
+    if (config == NULL)
+        return;
+    char name[GM_RESULT_BASE_CHARS], *found = NULL;
+    gm_result_job_read(folder, &result);
+    const bool pinned = result.pinned[0] != '\0';
+    const char *text =
+        pinned ? result.pinned
+               : json_string_value(json_object_get(config->root, "base_model_name_or_path"));
+    const char *revision =
+        pinned ? NULL : json_string_value(json_object_get(config->root, "revision"));
+    if (text != NULL && gm_hub_model_read(text, revision, &base, NULL) == GM_OK) {
+        (void)snprintf(name, sizeof name, "%s@%s", base.name, base.revision);
+        if (gm_hub_find(name, &found, NULL) != GM_OK)
+            gm_call_log(call, GM_LOG_INFO,
+                        "this is an adapter, and `gradmill pull %s` fetches its base", name);
+    }
+    gm_mem_free(found);
+    gm_result_job_fini(&result);
+    gm_json_free(config);
+}
+
 static json_t *result_json(const struct gm_hub_model *model, const char *folder)
 {
     char base[GM_HUB_NAME_SIZE + GM_HUB_REVISION_SIZE];
@@ -84,6 +131,8 @@ static enum gm_status pull_run(struct gm_call *call, void *ctx, struct gm_error 
                                        .waits = pull_waits,
                                        .stopped = pull_stopped,
                                        .config_check = config_check,
+                                       .tokenizer_check = tokenizer_check,
+                                       .recorded_names = gm_subject_names,
                                        .ctx = &pull};
     struct gm_hub_model model;
     char *folder;
@@ -91,6 +140,7 @@ static enum gm_status pull_run(struct gm_call *call, void *ctx, struct gm_error 
         return gm_error_set(err, GM_USAGE, "pull needs the name of a model");
     GM_TRY(gm_hub_model_read(name, gm_args_value(&call->args, "--revision"), &model, err));
     GM_TRY(gm_hub_pull(&model, &watch, &folder, err));
+    base_advise(call, folder);
     json_t *result = result_json(&model, folder);
     gm_mem_free(folder);
     return gm_call_result(call, result, err);

@@ -18,7 +18,8 @@ foreach(part train disk forms generate selftest screen slept descriptors revisio
   gm_script_test(NAME cli_${part} SCRIPT ${part}.sh ARGS $<TARGET_FILE:gradmill>)
 endforeach()
 gm_script_test(NAME cli_results SCRIPT results.sh ARGS $<TARGET_FILE:gradmill>)
-gm_script_test(NAME cli_provenance SCRIPT provenance.sh ARGS $<TARGET_FILE:gradmill> Quick LABELS asan)
+gm_script_test(NAME cli_provenance SCRIPT provenance.sh ARGS $<TARGET_FILE:gradmill> Quick Scope LABELS asan)
+gm_script_test(NAME cli_provenance_stranger SCRIPT provenance.sh ARGS $<TARGET_FILE:gradmill> Stranger LABELS ci_once asan)
 gm_script_test(NAME cli_provenance_all SCRIPT provenance.sh ARGS $<TARGET_FILE:gradmill> Modes Copies Forgeries Folders
   LABELS all asan)
 gm_script_test(NAME cli_provenance_in_toto SCRIPT provenance.sh ARGS $<TARGET_FILE:gradmill> InToto LABELS all peers)

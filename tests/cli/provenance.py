@@ -10,6 +10,7 @@ import os
 import shutil
 import signal
 import subprocess
+import sys
 import tempfile
 import unittest
 from pathlib import Path
@@ -23,7 +24,8 @@ ALL = ("--replay", "all")
 BYTES = ("--data", "text.txt", "--input", "config=gpt.json")
 REWARDED = ("--data", "prompts.jsonl", "--input", "config=config.json")
 WEIGHTS = "adapter_model.safetensors"
-COMMIT = "1" * 40
+COMMIT, NEWER = "1" * 40, "2" * 40
+PULLED = ("--base", "org/base", "--data", "data.jsonl")
 
 
 def definition(record):
@@ -83,6 +85,12 @@ def pulled(name, seed=1):
     cache = Path(os.environ["HF_HOME"], "hub", "models--" + name.replace("/", "--"))
     tiny.model(cache / "snapshots" / COMMIT, seed)
     tiny.write(cache / "refs/main", COMMIT)
+
+
+def stored_unpack(name):
+    os.mkdir("stored")
+    os.chdir("stored")
+    subprocess.run(["tar", "--no-same-owner", "-xJf", STORED / name], check=True)
 
 
 class Case(unittest.TestCase):
@@ -175,11 +183,189 @@ class Quick(Case):
 
     def test_a_stored_result_replays(self):
         """No release may lose this: it is what published models rely on."""
-        os.mkdir("stored")
-        os.chdir("stored")
-        subprocess.run(["tar", "--no-same-owner", "-xJf", STORED / "provenance1.txz"], check=True)
+        stored_unpack("provenance1.txz")
         self.replays("adapter")
         self.replays("merged")
+
+    def test_stored_results_with_a_modelfile_and_prompt_defaults_replay(self):
+        """Their records have no commit, so that of their cards finds the base after it has moved."""
+        stored_unpack("provenance1-prompted.txz")
+        os.environ["HF_HUB_CACHE"] = str(Path("hub").resolve())
+        self.assertIn("<not text>", Path("data.jsonl").read_text())
+        for folder in ("adapter", "merged", "direct", "whole"):
+            listed = {file["name"] for file in record_of(folder)["subject"]}
+            self.assertIn("chat_template.original.jinja", listed)
+            self.assertEqual("Modelfile" in listed, folder != "adapter")
+            outcome = self.replays(folder, *PULLED)
+            self.assertRegex(outcome["established"], r"give these files\.$")
+        tiny.model(f"hub/models--org--base/snapshots/{NEWER}", seed=2)
+        tiny.write("hub/models--org--base/refs/main", NEWER)
+        self.assertIn(COMMIT, self.replays("adapter", *PULLED)["established"])
+        self.run_("merge", "adapter", "--out", "again")
+        self.assertIn(COMMIT, self.replays("again", *PULLED)["established"])
+
+
+class Scope(Case):
+    """The output says what a downloader may load although nothing has checked it."""
+
+    def test_files_that_could_be_loaded_or_run_are_named(self):
+        self.train("model")
+        for name in ("notes.md", "plots/loss.png", ".git/HEAD", ".cache/huggingface/a.metadata"):
+            tiny.write(f"model/{name}", "Nobody loads this.")
+        self.assertEqual(self.replays("model")["unchecked_files"], [])
+        added = ["a?Reproduced.py", "deep/er/x.safetensors", "model.gguf", "requirements.txt", "run"]
+        for name in added:
+            tiny.write("model/" + name.replace("?", "\n"), "")
+        tiny.write("model/checkpoint-2/handler.py", "")
+        tiny.write("model/weights.txt", "GGUF")
+        os.symlink("/", "model/root")
+        named = sorted([*added, "checkpoint-2/handler.py", "root/", "weights.txt"])
+        for words in ((), INPUTS, (*INPUTS, *ALL)):
+            self.run_("verify", "model/", *words)
+            *lines, last = self.out.splitlines()
+            self.assertEqual(lines, [f"not checked: {name}" for name in named])
+            self.assertIn("The folder has others that could be loaded or run", last)
+        self.assertEqual(self.verify("files", "model")["unchecked_files"], named)
+
+    def test_a_subfolder_is_held_to_its_own_record_and_not_called_reproduced(self):
+        self.train("model")
+        self.train("other", "--set", "train.seed=9")
+        shutil.copytree("model", "best")
+        os.rename("best", "model/best")
+        self.assertEqual(self.replays("model")["unchecked_files"], [])
+        shutil.copy(f"other/{WEIGHTS}", "model/best")
+        outcome = self.verify("all", "model", *INPUTS, *ALL, code=7, says=f"best/{WEIGHTS}: does")
+        self.assertRegex(outcome["established"], "^A subfolder does not match")
+        with forged("model/best"):
+            pass
+        self.assertEqual(self.verify("files", "model")["unchecked_files"], [])
+        self.assertEqual(self.replays("model")["unchecked_files"], ["best/"])
+        os.remove("model/best/provenance.json")
+        self.assertIn(f"best/{WEIGHTS}", self.verify("files", "model")["unchecked_files"])
+
+    def test_a_card_that_contradicts_the_record_is_reported(self):
+        self.train("model")
+        card, run = Path("model/README.md").read_text(), notes(record_of("model"))
+        loss = run["figures"]["loss_last"]
+        shown = f"Last training loss: {loss:.4f}"
+        for old, new, claim in (
+            (shown, f"Last training loss: {loss:.2f}", None),
+            ("\n", "\r\n", None),
+            (card, "# Mine\n\n## Training\n\n```json\n{}\n```\n", None),
+            (shown, f"Last training loss: {loss - 0.001:.4f}", "Last training loss"),
+            (shown, f"{shown}\n- Validation loss: 0.01", "Validation loss"),
+            (run["job_hash"], "0" * 64, "Hash of the job"),
+            (run["figures"]["params"], "0" * 64, "Hash of the trained weights"),
+            ('"steps": 2', '"steps": 2000', "the job"),
+        ):
+            self.assertIn(old, card)
+            tiny.write("model/README.md", card.replace(old, new))
+            outcome = self.verify("files", "model", says=f"the record ({claim})" if claim else "")
+            self.assertEqual(outcome["card_differs"], claim is not None, new)
+        os.remove("model/README.md")
+        os.mkfifo("model/README.md")
+        self.replays("model")
+
+
+class Stranger(Case):
+    """A result is published, and somebody with an empty cache checks it."""
+
+    def setUp(self):
+        super().setUp()
+        os.makedirs("site/org")
+        words = [sys.executable, Path(tiny.__file__).with_name("hub_server.py"), "site"]
+        server = subprocess.Popen(words, stdout=subprocess.PIPE, text=True)
+        self.addCleanup(server.communicate)
+        self.addCleanup(server.kill)
+        for name in [name for name in os.environ if name.lower().endswith("_proxy")]:
+            del os.environ[name]
+        os.environ["HF_ENDPOINT"] = f"http://127.0.0.1:{server.stdout.readline().strip()}"
+
+    def pull(self, name):
+        self.run_("pull", name, "--json")
+        return Path(json.loads(self.out.splitlines()[-1])["folder"])
+
+    def test_an_adapter_is_pulled_and_replayed_after_its_base_has_changed(self):
+        tiny.model("site/org/base@then")
+        tiny.model("site/org/base", seed=2)
+        commit = self.pull("org/base@then").name
+        tiny.write("home/hub/hub/models--org--base/refs/main", commit)  # The branch was there.
+        self.train("site/org/tuned", "--set", "model.base=org/base")
+        tiny.write("site/org/tuned/README.md", "The publisher has rewritten the card.")
+        prompt = ("--prompt", "fog", "--tokens", "9", "--temperature", "0")
+        self.run_("generate", "site/org/tuned", *prompt)
+        answer, advice = self.out, f"`gradmill pull org/base@{commit}`"
+        shutil.rmtree("home/hub")
+
+        for words in ((), ALL):
+            self.run_("verify", "org/tuned", *words, code=4, says="`gradmill pull org/tuned`")
+        self.run_("pull", "org/tuned", says=advice)
+        self.verify("files", "org/tuned", says="Files on the Hub that were not pulled")
+        self.verify("files", "org/tuned", *ALL, code=2, says=advice)
+        self.verify("files", "org/tuned", *PULLED, code=4, says=advice)
+        self.run_("generate", "site/org/tuned", *prompt, code=4, says=advice)
+        self.pull("org/base")
+        self.verify("files", "org/tuned", *PULLED, code=7, says=advice)
+        self.run_("generate", "site/org/tuned", *prompt, says=advice)
+        self.assertNotEqual(self.out, answer)
+
+        self.pull(f"org/base@{commit}")
+        requests = Path("site/log").read_text()
+        outcome = self.replays("org/tuned", *PULLED)
+        self.assertIn(f"org/base@{commit}", outcome["established"])
+        self.assertNotRegex(self.said, "warning|base differs")
+        self.verify("files", "org/tuned", "--base=org/base@main", "--data=data.jsonl", code=7)
+        self.run_("generate", "site/org/tuned", *prompt)
+        self.assertEqual(self.out, answer)
+        self.run_("merge", "site/org/tuned", "--out", "merged")
+        self.assertIn(f"--base org/base@{commit}", Path("merged/README.md").read_text())
+        self.replays("merged", *PULLED)
+        self.assertEqual(Path("site/log").read_text(), requests)
+
+    def test_a_whole_model_comes_with_its_record_and_a_parent_is_found_by_name(self):
+        tiny.job(version=3, data={"system": "Be brief."}, train={"seq": 96})
+        self.train("site/org/whole", "--merge")
+        self.train("site/org/parent")
+        shutil.copy("base/config.json", "site/org/parent")  # Some publishers add the base's.
+        listed = {file["name"] for file in record_of("site/org/whole")["subject"]}
+        self.assertLessEqual({"Modelfile", "prompt_defaults.json"}, listed)
+        self.assertLessEqual(listed, {path.name for path in self.pull("org/whole").iterdir()})
+        self.replays("org/whole")
+        self.train("child", "--set", f"adapter.from={self.pull('org/parent')}")
+        self.replays("child", *INPUTS, "--input", "parent=org/parent")
+        self.verify("none", "org/parent", code=7, says="config.json: a loader may read it")
+        tiny.model("site/org/plain")
+        self.pull("org/plain")
+        self.run_("verify", "org/plain", code=4, says="org/plain has no provenance.json")
+
+    def test_a_base_that_an_earlier_release_pulled_without_its_defaults_still_serves(self):
+        tiny.job(version=3, data={"system": "Be brief."}, train={"seq": 96})
+        self.train("site/org/base", "--merge")
+        snapshot = self.pull("org/base")
+        for name in ("prompt_defaults.json", "chat_template.original.jinja", "provenance.json"):
+            (snapshot / name).unlink()
+        tiny.job(version=3, model={"base": "org/base"}, train={"seq": 96})
+        self.train("new")
+        with forged("old", "new") as record:
+            for file in definition(record)["resolvedDependencies"]:
+                file["annotations"].pop("commit", None)
+        self.assertTrue((self.pull("org/base") / "prompt_defaults.json").exists())
+        self.assertRegex(self.replays("old", *PULLED)["established"], r"give these files\.$")
+        self.assertFalse(list(Path("home/cache").glob("gradmill/bases/*")))
+        self.assertTrue((snapshot / "model.safetensors").exists())
+        self.verify("files", "new", *PULLED, code=7, says='the input "base"')
+
+    def test_a_tokenizer_is_judged_before_the_weights_are_fetched(self):
+        tiny.model("site/org/good")
+        self.pull("org/good")
+        self.assertNotIn("warning", self.said)
+        tiny.model("site/slow/odd")  # The server stalls in the middle of these weights.
+        with edited("site/slow/odd/tokenizer.json") as tokenizer:
+            tokenizer["normalizer"] = {"type": "Lowercase"}
+        with subprocess.Popen([PROGRAM, "pull", "slow/odd"], stderr=subprocess.PIPE) as run:
+            said = run.stderr.readline()
+            run.kill()
+        self.assertRegex(said, b'warning: .* not on text.* the normalizer "Lowercase"')
 
 
 class Modes(Case):

@@ -65,7 +65,12 @@ written() { "$gradmill" generate "$1" --prompt line --tokens 20 --seed 1 2>/dev/
 [ "$(written good/tiny@v1)" = "$(written v1)" ] || fail "generate does not take a revision"
 expect 4 'gradmill pull good/other' generate good/other --prompt 1
 
+# The record has the tag's commit. Without it, no other revision stands in.
+before=$(written adapter)
 rm ${cache}good--tiny/refs/v1
+expect 0 '' generate adapter --prompt 1 --tokens 1
+[ "$(written adapter)" = "$before" ] || fail "the adapter has lost its commit"
+rm adapter/provenance.json adapter/README.md
 expect 4 'revision v1 of good/tiny is not on this machine' generate adapter --prompt 1 --tokens 1
 
 # A folder may have '@' in its name.

@@ -45,7 +45,8 @@ diff -r "$published" home/hub/models--*/snapshots/* || fail "the two hubs gave d
 alone=$(grep -o 'params  *[0-9a-f]\{64\}' readme.log | tail -n 1 | sed 's/.* //')
 [ -n "$alone" ] || fail "training named no params"
 grep -q '^The result is better than its base' readme.log || fail "eval found no gain"
-grep -qxF "$(grep '^Reproduced' "$sources/README.md")" readme.log || fail "verify does not end as the README says"
+sed 's/ That covers only the files that provenance.json lists.*//' readme.log | grep -qxF "$(grep '^Reproduced' "$sources/README.md")" ||
+    fail "verify does not say what the README says"
 tail -n 12 readme.log >&2
 passed "the README's lines"
 

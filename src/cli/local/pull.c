@@ -97,7 +97,9 @@ const struct gm_verb gm_verb_pull = {
          .details =
              "Downloads the configs, tokenizer, chat template and safetensors weights into the "
              "Hugging Face cache (HF_HOME), where transformers finds them too. Each file is "
-             "checked against its hash, and an interrupted download is resumed.\n"
+             "checked against its hash, and an interrupted download is resumed. A LoRA adapter is "
+             "fetched without its base. A result of Gradmill comes with its provenance.json, so "
+             "that `verify` can check it by its name.\n"
              "\n"
              "A job names a revision other than main as ORG/NAME@REV. HF_ENDPOINT selects another "
              "server. Private and gated models need `hf auth login`, or a token in HF_TOKEN.",

@@ -34,7 +34,8 @@ static bool names_job(const struct gm_args *args)
 
 static bool names_result(const struct gm_args *args)
 {
-    return gm_verify_asks_for_result(args) || gm_verify_has_record(args->operands[0]);
+    return gm_verify_asks_for_result(args) || gm_verify_has_record(args->operands[0]) ||
+           gm_verify_is_pulled(args->operands[0]);
 }
 
 static const char *verify_form(const struct gm_args *args)
@@ -142,9 +143,11 @@ static const struct gm_option verify_options[] = {
 };
 
 static const char verify_details[] =
-    "For the folder of a trained model, it compares the files with their digests in "
+    "For the folder of a trained model, or the name of a pulled one, it compares the files with "
+    "their digests in "
     "provenance.json. Given the inputs, it checks these too, and with --replay all it trains the "
-    "job again. The last line says what was established. The exit code is 7 for a mismatch or a "
+    "job again. It names the other files that could be loaded or run, and the last line says what "
+    "was established. The exit code is 7 for a mismatch or a "
     "doubt, and 3 if the record is malformed (docs/reference/provenance.md).\n"
     "\n"
     "Files are verified offline. A token is valid if it is strictly encoded and signed by the key "

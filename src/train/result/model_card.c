@@ -1,7 +1,9 @@
 #include "train/result/model_card.h"
 
 #include <ctype.h>
+#include <math.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
 
 #include "base/file.h"
@@ -18,6 +20,9 @@ static const char base_line[] = "- Base model: ";
 static const char revision_line[] = "- Revision of the base model: `";
 static const char merged_line[] =
     "This model is a LoRA adapter that Gradmill merged into its base model.";
+static const char job_hash_label[] = "Hash of the job";
+static const char params_label[] =
+    "Hash of the trained weights (`params`), before any merging or rounding";
 static const char training_heading[] = "\n## Training\n";
 
 /* Each word is safe between quotes in YAML and between backticks in Markdown; "": not known. */
@@ -57,7 +62,7 @@ static char *readme_read(const char *folder)
     struct gm_buf text;
     char *path = gm_path_join(folder, readme), *copy = NULL;
     gm_buf_init(&text, CARD_MAX);
-    if (path != NULL && gm_file_read(path, &text, NULL) == GM_OK)
+    if (path != NULL && gm_path_is_file(path) && gm_file_read(path, &text, NULL) == GM_OK)
         gm_buf_append(&text, "", 1);
     if (text.status == GM_OK && text.size_bytes > 0 && text.data[text.size_bytes - 1] == '\0')
         copy = gm_mem_copy_text((const char *)text.data);
@@ -310,18 +315,21 @@ static const char *method_of(const json_t *job)
                                                        : "supervised training";
 }
 
+/* Each figure has a label in the card, and a name in the record. */
+static const char *const figure_lines[][2] = {
+    {"First training loss", "loss_first"},
+    {"Last training loss", "loss_last"},
+    {"Validation loss before training", "loss_validation_first"},
+    {"Validation loss", "loss_validation"},
+    {"First training reward", "reward_first"},
+    {"Last training reward", "reward_last"},
+    {"Validation reward before training", "reward_validation_first"},
+    {"Validation reward", "reward_validation"},
+};
+enum { FIGURE_LINES = sizeof figure_lines / sizeof *figure_lines };
+
 static void figures_put(struct card *card, const struct gm_provenance *record)
 {
-    static const char *const lines[][2] = {
-        {"First training loss", "loss_first"},
-        {"Last training loss", "loss_last"},
-        {"Validation loss before training", "loss_validation_first"},
-        {"Validation loss", "loss_validation"},
-        {"First training reward", "reward_first"},
-        {"Last training reward", "reward_last"},
-        {"Validation reward before training", "reward_validation_first"},
-        {"Validation reward", "reward_validation"},
-    };
     const json_t *figures = record->figures;
     int replicas, inner_steps, steps;
     const bool rounds =
@@ -332,11 +340,10 @@ static void figures_put(struct card *card, const struct gm_provenance *record)
             inner_steps, steps);
     put(card, "- %s: %lld of %lld\n", rounds ? "Rounds" : "Steps", record->step,
         json_integer_value(json_object_get(figures, "steps")));
-    for (size_t i = 0; i < sizeof lines / sizeof *lines; i++)
-        figure_put(card, lines[i][0], json_object_get(figures, lines[i][1]));
-    word_put(card, "Hash of the job", record->job_hash);
-    word_put(card, "Hash of the trained weights (`params`), before any merging or rounding",
-             json_string_value(json_object_get(figures, "params")));
+    for (size_t i = 0; i < FIGURE_LINES; i++)
+        figure_put(card, figure_lines[i][0], json_object_get(figures, figure_lines[i][1]));
+    word_put(card, job_hash_label, record->job_hash);
+    word_put(card, params_label, json_string_value(json_object_get(figures, "params")));
 }
 
 static void command_put(struct card *card, const struct gm_provenance *record)
@@ -420,10 +427,76 @@ enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts
         base_note(&card, run->job->model.base, run->job->base, run->job->base_pulled);
     else
         base_find(&card, NULL);
+    if (card.published && gm_inputs_base_commit(record->inputs) != NULL)
+        word_set(card.revision, gm_inputs_base_commit(record->inputs));
     summary_put(&card, record);
     training_put(&card, record);
     return card_finish(&card, folder, err);
 }
+
+/* ---- a card beside its record ---- */
+
+/* Returns what follows the label in the next line of the list that has it, or NULL. */
+static const char *value_next(const char *text, const char *label)
+{
+    char lead[WORD_CHARS];
+    (void)snprintf(lead, sizeof lead, "\n- %s: ", label);
+    const char *at = strstr(text, lead);
+    return at != NULL ? at + strlen(lead) : NULL;
+}
+
+/* A publisher may have rounded a figure, so it counts with the digits that it has. */
+static bool figure_differs(const char *text, const char *label, const json_t *figure)
+{
+    const json_t *mean = json_object_get(figure, "mean");
+    for (const char *at = text; (at = value_next(at, label)) != NULL;) {
+        char *end;
+        at += strspn(at, " *`");
+        const double shown = strtod(at, &end);
+        const char *point = memchr(at, '.', (size_t)(end - at));
+        const double unit = pow(10, point != NULL ? -(double)strspn(point + 1, "0123456789") : 0);
+        if (end != at &&
+            (figure == NULL ||
+             !(fabs(shown - json_number_value(mean != NULL ? mean : figure)) <= 0.51 * unit)))
+            return true;
+    }
+    return false;
+}
+
+static bool hash_differs(const char *text, const char *label, const char *hash)
+{
+    const char *at = value_next(text, label);
+    return at != NULL && hash != NULL && strncmp(at + (at[0] == '`'), hash, strlen(hash)) != 0;
+}
+
+static const char *claim_find(const char *text, const struct gm_provenance *record)
+{
+    for (size_t i = 0; i < FIGURE_LINES; i++) {
+        if (figure_differs(text, figure_lines[i][0],
+                           json_object_get(record->figures, figure_lines[i][1])))
+            return figure_lines[i][0];
+    }
+    if (hash_differs(text, job_hash_label, record->job_hash))
+        return job_hash_label;
+    return hash_differs(text, params_label,
+                        json_string_value(json_object_get(record->figures, "params")))
+               ? "Hash of the trained weights"
+               : NULL;
+}
+
+const char *gm_model_card_contradiction(const char *folder, const struct gm_provenance *record)
+{
+    char *text = record->figures != NULL ? readme_read(folder) : NULL;
+    const char *claim = text != NULL ? claim_find(text, record) : NULL;
+    json_t *job = record->job != NULL ? gm_model_card_job_read(folder) : NULL;
+    if (claim == NULL && json_object_get(job, "data") != NULL && !json_equal(job, record->job))
+        claim = "the job";
+    json_decref(job);
+    gm_mem_free(text);
+    return claim;
+}
+
+/* ---- the card of a merged model ---- */
 
 /* `eval` and `init` still learn from the job how the adapter was prompted. */
 static void unchecked_put(struct card *card, const char *adapter)

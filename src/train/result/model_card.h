@@ -19,6 +19,9 @@ char *gm_model_card_job(const struct gm_job *job) GM_MUST_USE;
 json_t *gm_model_card_job_read(const char *folder) GM_MUST_USE;
 /* Returns `out`, with the revision of the base that the folder's card shows, or empty. */
 const char *gm_model_card_revision_read(const char *folder, char out[static GM_HUB_REVISION_SIZE]);
+/* Returns the name of a figure, hash or job that the folder's card shows otherwise than the record,
+   or NULL. A card that a publisher has written is read as far as it has kept our lines. */
+const char *gm_model_card_contradiction(const char *folder, const struct gm_provenance *record);
 
 /* The card of a run's result, whose config is in the folder. An adapter must still be there. */
 enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts *run,

@@ -26,6 +26,14 @@ static const char *const foreign_patterns[] = {
     "additional_chat_templates", "vocab.*", "merges.txt", "tekken.json", "tokenizer.*.json",
     "params.json", "*quant*_config.json", "modeling*.py", "configuration*.py", "tokenization*.py",
     "custom_generate", NULL};
+
+/* These are documents, pictures, logs and signatures, and the notes of Gradmill and of desktops. */
+static const char *const inert_patterns[] = {
+    "*.md", "*.txt", "LICENSE*", "NOTICE", "*.png", "*.jpg", "*.jpeg", "loss.svg", "*.jsonl",
+    "*.csv", "*.log", "events.out.tfevents.*", "*.sig", "*.cbor", "provenance.json",
+    "checkpoint.json", "submitted-inputs.json", ".gitattributes", ".gitignore", ".DS_Store",
+    "Thumbs.db", NULL};
+static const char *const installed_patterns[] = {"*requirements*", "CMakeLists.txt", NULL};
 /* clang-format on */
 
 static bool matches(const char *const *patterns, const char *name)
@@ -106,6 +114,17 @@ static bool is_apple_double(const char *folder, const char *name)
     char head[HEAD_BYTES + 1];
     head_read(folder, name, head);
     return strncmp(name, "._", 2) == 0 && memcmp(head, "\0\5\26\7\0\2\0\0", 8) == 0;
+}
+
+/* llama.cpp and the system go by a file's first bytes, whatever its name is. */
+bool gm_file_is_inert(const char *folder, const char *name)
+{
+    static const char *const beginnings[] = {"GGUF*", "#!*", "\177ELF*", NULL};
+    char head[HEAD_BYTES + 1];
+    head_read(folder, name, head);
+    return is_apple_double(folder, name) ||
+           (matches(inert_patterns, name) && !matches(installed_patterns, name) &&
+            !matches(foreign_patterns, name) && !matches(beginnings, head));
 }
 
 /* Returns the end of a message about a changed file, if Git may have changed it. */

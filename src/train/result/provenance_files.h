@@ -22,5 +22,8 @@ bool gm_subject_is_valid(const json_t *list);
    the list lacks it. */
 enum gm_status gm_subject_check(const char *folder, const json_t *list,
                                 const atomic_bool *cancelled, struct gm_error *err) GM_MUST_USE;
+/* Whether a file is of a kind that is only read by people or by Gradmill, and neither loaded into a
+   model nor run. An unknown kind is not. */
+bool gm_file_is_inert(const char *folder, const char *name);
 
 #endif

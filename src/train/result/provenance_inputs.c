@@ -246,6 +246,16 @@ bool gm_input_is_listed(const json_t *list, const char *role, uint64_t *size_byt
     return listed;
 }
 
+bool gm_input_has_name(const json_t *list, const char *role, const char *name)
+{
+    struct input input;
+    for (size_t at = 0; input_next(list, role, &at, &input);) {
+        if (strcmp(input.name, name) == 0)
+            return true;
+    }
+    return false;
+}
+
 static const char *contents_find(const json_t *list, const char *role, const char *path,
                                  const atomic_bool *cancelled)
 {

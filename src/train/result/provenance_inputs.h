@@ -40,6 +40,7 @@ enum gm_status gm_input_folder_add(json_t *list, const char *role, const char *f
                                    const atomic_bool *cancelled, struct gm_error *err) GM_MUST_USE;
 /* Whether the list has a file in the role. *size_bytes is that of the first, or 0. */
 bool gm_input_is_listed(const json_t *list, const char *role, uint64_t *size_bytes);
+bool gm_input_has_name(const json_t *list, const char *role, const char *name);
 /* Returns the recorded name of an input in the role that has the same contents as one of the files
    that `pattern` matches, or NULL. Only files of a recorded size are read. */
 const char *gm_input_find(const json_t *list, const char *role, const char *pattern,

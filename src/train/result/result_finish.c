@@ -1,6 +1,7 @@
 #include "train/result/result_finish.h"
 
 #include <math.h>
+#include <string.h>
 
 #include "base/file.h"
 #include "base/mem.h"
@@ -28,13 +29,14 @@ static void rounding_note(const struct gm_rounding *rounding, struct gm_result_n
 }
 
 /* The pairs of a new adapter start at zero or at random, and lose nothing but their last digits. */
-static enum gm_status rounding_measure(const char *folder, const struct gm_job *job,
-                                       struct gm_result_notes *notes, struct gm_error *err)
+static enum gm_status rounding_measure(const char *folder, const char *base,
+                                       const struct gm_job *job, struct gm_result_notes *notes,
+                                       struct gm_error *err)
 {
     struct gm_pretrained result = {0};
     struct gm_weights *given = NULL;
     struct gm_rounding rounding = {0};
-    const bool opened = gm_pretrained_open(folder, NULL, &result, NULL) == GM_OK;
+    const bool opened = gm_pretrained_open(folder, base, &result, NULL) == GM_OK;
     const struct gm_weights *trained = result.adapted != NULL ? result.adapter : result.weights;
     char *path = opened && job != NULL ? gm_job_start_path(job) : NULL;
     enum gm_status status = GM_OK;
@@ -255,18 +257,20 @@ enum gm_status gm_result_merge(const struct gm_merge_order *order, struct gm_res
         status = gm_result_modelfile_update(order->out, err);
     if (status == GM_OK)
         status = gm_provenance_write(&record, order->out, err);
+    char pinned[GM_RESULT_BASE_CHARS];
+    base = order->base != NULL ? order->base : gm_result_base_find(order->adapter, pinned);
     if (status == GM_OK)
-        status = gm_model_card_derive(order->out, order->adapter, order->base, &record, err);
+        status = gm_model_card_derive(order->out, order->adapter, base, &record, err);
     gm_provenance_fini(&record);
     return status;
 }
 
-static enum gm_status adapter_merge(const char *folder, bool half, struct gm_result_notes *notes,
-                                    struct gm_error *err)
+static enum gm_status adapter_merge(const char *folder, const char *base, bool half,
+                                    struct gm_result_notes *notes, struct gm_error *err)
 {
     struct gm_pretrained model;
     const struct gm_merge_order order = {.adapter = folder, .out = folder, .half = half};
-    GM_TRY(gm_pretrained_open(folder, NULL, &model, err));
+    GM_TRY(gm_pretrained_open(folder, base, &model, err));
     const enum gm_status status =
         model.adapted == NULL
             ? gm_error_set(err, GM_USAGE, "--merge: %s holds no adapter, but a whole model", folder)
@@ -291,15 +295,67 @@ static enum gm_status adapter_complete(const char *folder, struct gm_error *err)
     return status == GM_OK ? gm_result_file_remove(folder, gm_fingerprint_file, err) : status;
 }
 
+/* Changes a field of a JSON file, which keeps the form that `flags` gave it. */
+static enum gm_status field_replace(const char *folder, const char *file, const char *field,
+                                    const char *value, size_t flags, struct gm_error *err)
+{
+    struct gm_json *doc = gm_json_find(folder, file);
+    if (doc == NULL)
+        return GM_OK;
+    char *path = gm_path_join(folder, file);
+    char *text = json_object_set_new(doc->root, field, json_string(value)) == 0
+                     ? json_dumps(doc->root, flags)
+                     : NULL;
+    const size_t size = text != NULL ? strlen(text) + 1 : 0;
+    if (text != NULL)
+        text[size - 1] = '\n';
+    const enum gm_status status =
+        text != NULL && path != NULL
+            ? gm_file_write(path, 0644, (struct gm_bytes){(const uint8_t *)text, size}, err)
+            : gm_error_no_memory_for(err, "a model's files");
+    gm_mem_free(text);
+    gm_mem_free(path);
+    gm_json_free(doc);
+    return status;
+}
+
+/* A broker's files name a local base as the job file does, which leads nowhere from another folder.
+   A base that lacks its own tower has passed on its note, and that names another model. */
+static enum gm_status base_rename(const char *folder, const char *base, struct gm_error *err)
+{
+    if (base == NULL || !gm_pretrained_has(base, "config.json"))
+        return GM_OK;
+    GM_TRY(field_replace(folder, gm_adapter_config_file, "base_model_name_or_path", base,
+                         JSON_INDENT(2), err));
+    return gm_pretrained_has(base, gm_result_tower_file)
+               ? GM_OK
+               : field_replace(folder, gm_result_tower_file, "base", base, 0, err);
+}
+
+/* A `pull` during the run may have moved the base's name to another commit. Returns the one that
+   was trained on, or NULL if the adapter's own name for its base must do. */
+static const char *adapter_base(const char *folder, const json_t *origin,
+                                char out[static GM_RESULT_BASE_CHARS])
+{
+    char *found = NULL;
+    const json_t *model = json_object_get(json_object_get(origin, "job"), "model");
+    const bool here = gm_pretrained_has(folder, gm_adapter_config_file) &&
+                      gm_result_base_pin(out, json_string_value(json_object_get(model, "base")),
+                                         json_string_value(json_object_get(origin, "commit"))) &&
+                      gm_hub_find(out, &found, NULL) == GM_OK;
+    gm_mem_free(found);
+    return here ? out : NULL;
+}
+
 /* The files that come from the base on this machine, where it is at hand, and not from the job. */
-static enum gm_status base_files_add(const char *folder, const struct gm_job *job,
+static enum gm_status base_files_add(const char *folder, const char *base, const struct gm_job *job,
                                      struct gm_warnings *warnings, struct gm_error *err)
 {
     struct gm_pretrained model = {0};
     enum gm_status status = GM_OK;
     if (gm_pretrained_has(folder, gm_adapter_config_file)) {
         GM_TRY(adapter_complete(folder, err));
-        if (gm_pretrained_open(folder, NULL, &model, NULL) == GM_OK)
+        if (gm_pretrained_open(folder, base, &model, NULL) == GM_OK)
             status = gm_fingerprint_write(model.weights, folder, err);
     }
     if (status == GM_OK && (job == NULL || job->base != NULL))
@@ -323,17 +379,20 @@ static enum gm_status folder_describe(const char *folder, const struct gm_run_fa
 enum gm_status gm_result_finish(const char *folder, const struct gm_run_facts *run,
                                 struct gm_result_notes *notes, struct gm_error *err)
 {
-    char decline[GM_RUN_DECLINE_CHARS];
+    char decline[GM_RUN_DECLINE_CHARS], pinned[GM_RESULT_BASE_CHARS];
     struct gm_result_notes unheard;
     const bool heard = notes != NULL;
     notes = heard ? notes : &unheard;
     *notes = (struct gm_result_notes){.update_kept = NAN};
     if (gm_run_decline(run, decline))
         gm_warn(&notes->warnings, "%s", decline);
-    GM_TRY(base_files_add(folder, run->job, &notes->warnings, err));
+    GM_TRY(
+        base_rename(folder, json_string_value(json_object_get(run->origin, "base_folder")), err));
+    const char *base = adapter_base(folder, run->origin, pinned);
+    GM_TRY(base_files_add(folder, base, run->job, &notes->warnings, err));
     if (heard && run->half && !run->merge)
-        GM_TRY(rounding_measure(folder, run->job, notes, err));
-    GM_TRY(run->merge ? adapter_merge(folder, run->half, notes, err)
+        GM_TRY(rounding_measure(folder, base, run->job, notes, err));
+    GM_TRY(run->merge ? adapter_merge(folder, base, run->half, notes, err)
                       : folder_rewrite(folder, run->half, err));
     struct gm_provenance record;
     const enum gm_status status = folder_describe(folder, run, &record, err);

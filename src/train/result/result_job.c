@@ -25,18 +25,24 @@ const char *gm_result_job_base(const struct gm_result_job *result)
                : json_string_value(gm_result_job_field(result, "model", "base"));
 }
 
+bool gm_result_base_pin(char out[static GM_RESULT_BASE_CHARS], const char *name, const char *commit)
+{
+    struct gm_hub_model model;
+    const bool valid = name != NULL && commit != NULL && gm_hub_is_commit(commit) &&
+                       gm_hub_model_read(name, NULL, &model, NULL) == GM_OK;
+    if (valid)
+        (void)snprintf(out, GM_RESULT_BASE_CHARS, "%s@%.40s", model.name, commit);
+    return valid;
+}
+
 /* The first records had no commit, and then only the model card has it. */
 static void base_pin(struct gm_result_job *result, const char *folder)
 {
     char shown[GM_HUB_REVISION_SIZE];
-    struct gm_hub_model model;
-    const char *name = gm_result_job_base(result);
     const char *commit = gm_inputs_base_commit(result->record.inputs);
     if (commit == NULL)
         commit = gm_model_card_revision_read(folder, shown);
-    if (name != NULL && gm_hub_is_commit(commit) &&
-        gm_hub_model_read(name, NULL, &model, NULL) == GM_OK)
-        (void)snprintf(result->pinned, sizeof result->pinned, "%s@%.40s", model.name, commit);
+    (void)gm_result_base_pin(result->pinned, gm_result_job_base(result), commit);
 }
 
 static void prompting_add(json_t *job, const char *folder)
@@ -137,6 +143,19 @@ static bool names_pinned_base(const char *folder, const struct gm_result_job *re
         strcmp(named.name, recorded.name) == 0 && strcmp(named.revision, recorded.revision) == 0;
     gm_json_free(doc);
     return names;
+}
+
+const char *gm_result_base_find(const char *folder, char out[static GM_RESULT_BASE_CHARS])
+{
+    struct gm_result_job result;
+    char *base = NULL;
+    gm_result_job_read(folder, &result);
+    const bool found =
+        names_pinned_base(folder, &result) && gm_hub_find(result.pinned, &base, NULL) == GM_OK;
+    memcpy(out, result.pinned, sizeof result.pinned);
+    gm_mem_free(base);
+    gm_result_job_fini(&result);
+    return found ? out : NULL;
 }
 
 static enum gm_status pinned_open(const char *folder, const char *pinned, struct gm_pretrained *out,

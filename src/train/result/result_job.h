@@ -43,6 +43,13 @@ const char *gm_result_job_base(const struct gm_result_job *result);
 bool gm_result_job_had_input(const struct gm_result_job *result, const char *role,
                              const char *folder, const atomic_bool *cancelled);
 
+/* Writes the name of a pulled base at this commit as NAME@COMMIT. False: either is not valid. */
+bool gm_result_base_pin(char out[static GM_RESULT_BASE_CHARS], const char *name,
+                        const char *commit);
+/* Returns the base that gm_result_open gives the adapter in `folder`, if that is its recorded
+   commit, and otherwise NULL. */
+const char *gm_result_base_find(const char *folder, char out[static GM_RESULT_BASE_CHARS]);
+
 /* Returns the folder of a pulled model or adapter if `path` is its name and no file, and otherwise
    a copy of `path`. The caller frees it; it is NULL without memory. */
 char *gm_result_locate(const char *path) GM_MUST_USE;

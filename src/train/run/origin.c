@@ -1,5 +1,6 @@
 #include "train/run/origin.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #include "base/file.h"
@@ -50,10 +51,16 @@ static bool cache_save(const json_t *origin, const struct gm_hash *recipe, struc
            gm_provenance_save(origin, path, origin_file, err) == GM_OK;
 }
 
-void gm_origin_keep(struct gm_call *call, const struct gm_composed *composed, const char *folder)
+void gm_origin_keep(struct gm_call *call, const struct gm_composed *composed, const char *folder,
+                    bool as_local)
 {
+    char base[GM_PATH_MAX];
+    const struct gm_job *job = composed->job;
     struct gm_error why = {.text = "there is no cache folder"};
-    json_t *origin = composed->job != NULL ? gm_origin_of(call, composed->job) : NULL;
+    json_t *origin = job != NULL ? gm_origin_of(call, job) : NULL;
+    if (as_local && origin != NULL && job->base != NULL && !job->base_pulled &&
+        gm_path_resolve(job->base, base, NULL) == GM_OK)
+        (void)json_object_set_new(origin, "base_folder", json_string(base));
     if (json_object_set_new(origin, "recipe",
                             gm_json_hex(composed->recipe_name.bytes, GM_HASH_SIZE)) == 0) {
         const bool cached = cache_save(origin, &composed->recipe_name, &why);
@@ -79,13 +86,47 @@ json_t *gm_origin_find(const struct gm_hash *recipe, const char *folder)
     return origin;
 }
 
-void gm_origin_mark_own(const struct gm_hash *recipe)
+enum { NOTE_CHARS = (2 * GM_ID_BYTES) + sizeof "job-.json" };
+
+static const char *note_name(char out[static NOTE_CHARS], const uint8_t job[static GM_ID_BYTES])
 {
+    char hex[(2 * GM_ID_BYTES) + 1];
+    gm_hex_encode(hex, job, GM_ID_BYTES);
+    (void)snprintf(out, NOTE_CHARS, "job-%s.json", hex);
+    return out;
+}
+
+static json_t *note_make(const struct gm_key_public *broker)
+{
+    return json_pack("{s:o}", "broker", gm_json_hex(broker->bytes, sizeof broker->bytes));
+}
+
+bool gm_origin_is_elsewhere(const struct gm_hash *recipe, const uint8_t job[static GM_ID_BYTES],
+                            const struct gm_key_public *broker)
+{
+    char path[GM_PATH_MAX], name[NOTE_CHARS];
+    json_t *noted = NULL, *asked = note_make(broker);
+    const bool elsewhere = cached_folder(path, recipe) != NULL &&
+                           gm_provenance_load(path, note_name(name, job), &noted, NULL) == GM_OK &&
+                           !json_equal(noted, asked);
+    json_decref(asked);
+    json_decref(noted);
+    return elsewhere;
+}
+
+void gm_origin_mark_own(const struct gm_hash *recipe, const uint8_t job[static GM_ID_BYTES],
+                        const struct gm_key_public *broker)
+{
+    char path[GM_PATH_MAX], name[NOTE_CHARS];
     json_t *origin = gm_origin_find(recipe, NULL);
     if (origin == NULL) {
         origin = json_pack("{s:o}", "recipe", gm_json_hex(recipe->bytes, GM_HASH_SIZE));
         (void)cache_save(origin, recipe, NULL);
     }
+    json_t *note = note_make(broker);
+    if (cached_folder(path, recipe) != NULL)
+        (void)!gm_provenance_save(note, path, note_name(name, job), NULL);
+    json_decref(note);
     json_decref(origin);
 }
 

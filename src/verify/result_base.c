@@ -1,0 +1,124 @@
+/* Which snapshot of a pulled base the verifier's name for it means. The record chooses only among
+   the commits of that name that are on this machine. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/file.h"
+#include "base/mem.h"
+#include "base/scratch.h"
+#include "base/text.h"
+#include "call/cache.h"
+#include "train/result/provenance_inputs.h"
+#include "train/result/result_files.h"
+#include "train/result/result_prompting.h"
+#include "verify/result.h"
+
+/* Returns the folder of a pulled model on the heap, or NULL. */
+static char *pulled_folder(const char *name)
+{
+    char *folder;
+    return gm_hub_find(name, &folder, NULL) == GM_OK ? folder : NULL;
+}
+
+/* A name means the recorded commit if it has no revision, or the job's own, which may have moved.
+   Where that commit is missing and the name is not, the name may still have the same files. */
+static bool means_recorded_commit(const struct gm_result_check *check, const char *given)
+{
+    const char *recorded =
+        json_string_value(json_object_get(json_object_get(check->record.job, "model"), "base"));
+    const size_t length = strcspn(check->pinned, "@");
+    const bool bare = strlen(given) == length && strncmp(given, check->pinned, length) == 0;
+    if (length == 0 || (!bare && strcmp(given, recorded) != 0) || strcmp(given, check->pinned) == 0)
+        return false;
+    char *named = pulled_folder(given), *pinned = pulled_folder(check->pinned);
+    const bool means = named == NULL || (pinned != NULL && strcmp(named, pinned) != 0);
+    gm_mem_free(pinned);
+    gm_mem_free(named);
+    return means;
+}
+
+/* ---- a base as an earlier release pulled it ---- */
+
+/* Releases whose records have no commit did not pull these files of a published result. A job that
+   had such a result as its base is therefore replayed on a folder of links that lacks them. */
+static bool was_not_pulled(const struct gm_result_check *check, const char *name)
+{
+    return (strcmp(name, gm_prompting_file) == 0 || strcmp(name, gm_prompting_original_file) == 0 ||
+            strcmp(name, gm_result_tower_file) == 0) &&
+           !gm_input_has_name(check->record.inputs, gm_input_roles->name, name);
+}
+
+static enum gm_status link_make(const char *from, const char *to, const char *name,
+                                struct gm_error *err)
+{
+    char target[GM_PATH_MAX], *source = gm_path_join(from, name), *link = gm_path_join(to, name);
+    enum gm_status status = source != NULL && link != NULL ? gm_path_resolve(source, target, err)
+                                                           : gm_error_no_memory(err);
+    if (status == GM_OK)
+        status = gm_path_alias(target, link, err);
+    gm_mem_free(link);
+    gm_mem_free(source);
+    return status;
+}
+
+/* The folder has the same path in every run, so that a stopped replay can continue. */
+static enum gm_status links_make(struct gm_result_check *check, const char *snapshot,
+                                 const struct gm_names *names, struct gm_error *err)
+{
+    char folder[GM_PATH_MAX];
+    if (gm_cache_path(folder, "bases", check->record.job_hash) == NULL)
+        return gm_error_set(err, GM_NOT_FOUND, "there is no cache folder: HOME is not set");
+    if ((check->base_links = gm_mem_copy_text(folder)) == NULL)
+        return gm_error_no_memory(err);
+    gm_tree_remove(folder);
+    GM_TRY(gm_dir_make(folder, 0700, err));
+    for (size_t i = 0; i < names->count; i++) {
+        if (!was_not_pulled(check, names->names[i]))
+            GM_TRY(link_make(snapshot, folder, names->names[i], err));
+    }
+    return GM_OK;
+}
+
+static enum gm_status earlier_pull_restore(struct gm_result_check *check, const char *name,
+                                           struct gm_error *err)
+{
+    struct gm_names names = {0};
+    bool has_more = false;
+    char *snapshot =
+        gm_inputs_base_commit(check->record.inputs) == NULL ? pulled_folder(name) : NULL;
+    if (snapshot != NULL)
+        (void)gm_dir_list(snapshot, &names, NULL);
+    for (size_t i = 0; i < names.count; i++)
+        has_more = has_more || was_not_pulled(check, names.names[i]);
+    const enum gm_status status = has_more ? links_make(check, snapshot, &names, err) : GM_OK;
+    gm_names_fini(&names);
+    gm_mem_free(snapshot);
+    return status;
+}
+
+/* ---- the choice ---- */
+
+enum gm_status gm_result_base_choose(struct gm_result_check *check, json_t *job,
+                                     struct gm_error *err)
+{
+    json_t *base = json_object_get(json_object_get(job, "model"), "base");
+    const char *name = json_string_value(base);
+    if (name == NULL || gm_path_is_absolute(name))
+        return GM_OK;
+    check->base_pinned = means_recorded_commit(check, name);
+    name = check->base_pinned ? check->pinned : name;
+    GM_TRY(earlier_pull_restore(check, name, err));
+    return json_string_set(base, check->base_links != NULL ? check->base_links : name) == 0
+               ? GM_OK
+               : gm_error_no_memory(err);
+}
+
+enum gm_status gm_result_base_advise(const struct gm_result_check *check, enum gm_status status,
+                                     struct gm_error *err)
+{
+    if (status != GM_OK && status != GM_CANCELLED && check->pinned[0] != '\0' &&
+        strstr(err->text, check->pinned) == NULL)
+        gm_text_append(err->text, sizeof err->text,
+                       "; `gradmill pull %s` fetches the base of this job", check->pinned);
+    return status;
+}
