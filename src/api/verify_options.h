@@ -20,7 +20,8 @@
     {"--base", "MODEL", "for a result: its base, as a folder or the name of a pulled model", NULL},\
     {"--data", "FILE", "for a result: its data, or a pattern; may be given several times", NULL},  \
     {"--input", "ROLE=PATH",                                                                       \
-     "for a result: another input, such as validation, template, parent, rewards or config", NULL}
+     "for a result: another input, such as validation, template, parent, rewards or config; "      \
+     "folder=DIR names all single files at once", NULL}
 /* clang-format on */
 
 extern const struct gm_option gm_verify_options[];

@@ -48,6 +48,25 @@ static json_t *path_json(const struct gm_input_role *role, const char *here, con
     return absolute;
 }
 
+/* Returns the folder that has the job's files under their recorded names, or NULL. */
+static const char *folder_find(const struct gm_args *args)
+{
+    const char *folder = NULL;
+    for (size_t i = 0; folder == NULL && i < args->repeat_count; i++)
+        folder = role_path("folder", args->repeats[i].name, args->repeats[i].value);
+    return folder;
+}
+
+/* Only the last part of the recorded path is used, so a record cannot lead out of the folder. */
+static json_t *member_json(const struct gm_input_role *role, const char *here, const char *folder,
+                           const char *recorded)
+{
+    char *path = gm_path_join(folder, gm_path_name(recorded));
+    json_t *member = path != NULL ? path_json(role, here, path) : NULL;
+    gm_mem_free(path);
+    return member;
+}
+
 /* Adds the number of options that it has used to *used. */
 static enum gm_status role_bind(const struct gm_args *args, const struct gm_input_role *role,
                                 const char *here, json_t *holder, size_t *used,
@@ -65,12 +84,17 @@ static enum gm_status role_bind(const struct gm_args *args, const struct gm_inpu
         failed |= path != NULL && json_array_append_new(paths, path_json(role, here, path)) != 0;
         gm_mem_free(parent);
     }
+    const char *folder = folder_find(args);
+    const char *recorded = json_string_value(json_object_get(holder, role->field));
+    *used += json_array_size(paths);
+    if (json_array_size(paths) == 0 && folder != NULL && recorded != NULL &&
+        role->kind == GM_INPUT_FILE)
+        failed |= json_array_append_new(paths, member_json(role, here, folder, recorded));
     const size_t count = json_array_size(paths);
     const bool listed = role->kind == GM_INPUT_PATTERN;
     failed |= count > 0 &&
               json_object_set(holder, role->field, listed ? paths : json_array_get(paths, 0)) != 0;
     json_decref(paths);
-    *used += count;
     if (failed != 0)
         return gm_error_set(err, GM_USAGE, "the path of the input \"%s\" is not UTF-8", role->name);
     if (count == 1 || (count > 1 && listed))
@@ -84,7 +108,7 @@ static enum gm_status role_bind(const struct gm_args *args, const struct gm_inpu
 static enum gm_status paths_bind(const struct gm_args *args, json_t *job, struct gm_error *err)
 {
     char here[GM_PATH_MAX], roles[128] = "";
-    size_t given = 0, used = 0;
+    size_t given = 0, used = folder_find(args) != NULL;
     GM_TRY(gm_path_current(here, err));
     for (size_t i = 0; i < args->repeat_count; i++)
         given += is_input_option(args->repeats[i].name);

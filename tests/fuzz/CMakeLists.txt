@@ -32,6 +32,7 @@ gm_fuzz(NAME fuzz_provenance SOURCES fuzz_provenance.c DEPENDS gm_train)
 gm_fuzz(NAME fuzz_job_file SOURCES fuzz_job_file.c DEPENDS gm_model)
 gm_fuzz(NAME fuzz_manifest SOURCES fuzz_manifest.c DEPENDS gm_model)
 gm_fuzz(NAME fuzz_config SOURCES fuzz_config.c DEPENDS gm_model)
+gm_fuzz(NAME fuzz_graph SOURCES fuzz_graph.c DEPENDS gm_model)
 gm_fuzz(NAME fuzz_answer SOURCES fuzz_answer.c zero_case.c DEPENDS gm_proof gm_backend)
 gm_fuzz(NAME fuzz_fraud SOURCES fuzz_fraud.c zero_case.c DEPENDS gm_proof gm_backend)
 gm_fuzz(NAME fuzz_evidence SOURCES fuzz_evidence.c zero_case.c ../segment/kit.c

@@ -15,6 +15,10 @@ if(TARGET test_model_examples)
   target_compile_definitions(test_model_examples
     PRIVATE GM_SOURCE_FOLDER="${PROJECT_SOURCE_DIR}")
 endif()
+gm_test(NAME test_model_exported SOURCES test_exported.c DEPENDS gm_model)
+if(TARGET test_model_exported)
+  target_compile_definitions(test_model_exported PRIVATE GM_SOURCE_FOLDER="${PROJECT_SOURCE_DIR}")
+endif()
 gm_test(NAME test_model_programs SOURCES test_programs.c run.c
         DEPENDS gm_model gm_backend gm_registry)
 gm_test(NAME test_model_combine SOURCES test_combine.c run.c

@@ -8,6 +8,7 @@
 #include "base/warnings.h"
 #include "data/held_out.h"
 #include "job/evaluation.h"
+#include "model/families/exported.h"
 
 /* The defaults of version 3. */
 enum {
@@ -250,8 +251,12 @@ enum gm_status gm_compose_evaluation_rows(struct gm_composed *out, uint64_t vali
                                           struct gm_error *err)
 {
     const struct gm_job *job = out->job;
-    const uint64_t rows = evaluated_count(out, validation_count);
+    const struct gm_exported *graph = gm_exported_of(out->model);
+    uint64_t rows = evaluated_count(out, validation_count);
     uint64_t each = job->traits->evaluates_in_tasks ? job->train.batch / job->train.shards : rows;
+    /* Smaller tasks would give a loss that couples samples another meaning. */
+    if (graph != NULL && graph->couples_samples && rows > each)
+        rows -= rows % each;
     while (rows % each != 0)
         each--;
     /* The first rows of a sorted file do not stand for all. Before version 3, the draw of a share

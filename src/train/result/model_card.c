@@ -10,6 +10,7 @@
 #include "base/mem.h"
 #include "hub/hub.h"
 #include "model/adapter.h"
+#include "model/families/exported.h"
 #include "model/pretrained.h"
 #include "train/result/provenance_inputs.h"
 
@@ -32,6 +33,7 @@ struct card {
     bool published;          /* `base` is a name on the Hub, not that of a folder */
     bool merged, language;   /* `language`: a model that transformers generates text with */
     struct gm_json *adapter; /* its config; NULL: a whole model was trained */
+    const json_t *graph;     /* the config of an exported model, or NULL */
     struct gm_buf text;
 };
 
@@ -328,6 +330,26 @@ static const char *const figure_lines[][2] = {
 };
 enum { FIGURE_LINES = sizeof figure_lines / sizeof *figure_lines };
 
+/* The graph may be anybody's, so its texts stay between backticks. */
+static void graph_put(struct card *card)
+{
+    const json_t *notes = json_object_get(card->graph, "notes");
+    const char *source = json_string_value(json_object_get(card->graph, "source"));
+    put(card, "`config.json` is the graph of a model that was exported from PyTorch, and "
+              "`model.safetensors` has its trained parameters, but no frozen ones. The Python "
+              "package's `load_into` copies them into that model.\n\n");
+    if (source != NULL)
+        word_put(card, "Exported from", source);
+    for (size_t i = 0; i < json_array_size(notes); i++) {
+        const char *text = json_string_value(json_array_get(notes, i));
+        char note[1024];
+        (void)snprintf(note, sizeof note, "%s", text != NULL ? text : "");
+        for (char *at = note; *at != '\0'; at++)
+            *at = (char)(*at >= ' ' && *at <= '~' && *at != '`' ? *at : '?');
+        put(card, "- Unlike in PyTorch: `%s`\n", note);
+    }
+}
+
 static void figures_put(struct card *card, const struct gm_provenance *record)
 {
     const json_t *figures = record->figures;
@@ -351,7 +373,7 @@ static void command_put(struct card *card, const struct gm_provenance *record)
     char usage[GM_INPUT_USAGE_CHARS];
     put(card, "\n```sh\ngradmill verify FOLDER");
     for (const struct gm_input_role *role = gm_input_roles; role->name != NULL; role++) {
-        if (gm_input_role_holder(role, record->job) == NULL)
+        if (gm_input_role_holder(role, record->job) == NULL || card->graph != NULL)
             continue;
         if (role == gm_input_roles && card->published)
             put(card, " --base %s%s%s", card->base, card->revision[0] != '\0' ? "@" : "",
@@ -360,7 +382,7 @@ static void command_put(struct card *card, const struct gm_provenance *record)
             put(card, " %s%s", gm_input_role_usage(role, usage),
                 role->kind == GM_INPUT_LOG ? "FOLDER/rollouts.jsonl" : "PATH");
     }
-    put(card, " --replay all\n```\n\n");
+    put(card, "%s --replay all\n```\n\n", card->graph != NULL ? " --input folder=EXPORTED" : "");
 }
 
 static void check_put(struct card *card, const struct gm_provenance *record, const char *profile)
@@ -397,7 +419,10 @@ static void training_put(struct card *card, const struct gm_provenance *record)
     put(card, "%s\n", training_heading);
     if (record->job != NULL)
         put(card, "- Method: %s of %s\n- Profile: `%s`\n", method_of(record->job),
-            card->adapter != NULL ? "a LoRA adapter" : "all weights", profile);
+            card->adapter != NULL ? "a LoRA adapter"
+            : card->graph != NULL ? "the graph's parameters"
+                                  : "all weights",
+            profile);
     figures_put(card, record);
     if (record->warning != NULL)
         put(card, "\n**Warning:** %s.\n", record->warning);
@@ -420,7 +445,7 @@ enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts
     struct gm_json *config = gm_json_find(folder, "config.json");
     const char *type = text_get(config, "model_type");
     card.language = card.adapter != NULL || (type != NULL && strstr(type, "gradmill-") != type);
-    gm_json_free(config);
+    card.graph = config != NULL && gm_exported_is_config(config->root) ? config->root : NULL;
     gm_buf_init(&card.text, CARD_MAX);
     word_set(card.name, run->name);
     if (run->job != NULL && run->job->base != NULL)
@@ -430,7 +455,10 @@ enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts
     if (card.published && gm_inputs_base_commit(record->inputs) != NULL)
         word_set(card.revision, gm_inputs_base_commit(record->inputs));
     summary_put(&card, record);
+    if (card.graph != NULL)
+        graph_put(&card);
     training_put(&card, record);
+    gm_json_free(config);
     return card_finish(&card, folder, err);
 }
 

@@ -1,0 +1,65 @@
+#!/bin/sh
+# An exported model with dropout and frozen tensors ends in one hash: alone, in a pool, in segments, beside a liar, and in
+# a stranger's replay. GM_RELEASED names an earlier release, which then runs the brokers and the workers.
+# shellcheck source=tests/e2e/market.sh
+. "$(dirname "$0")/market.sh"
+stored=$(realpath "$(dirname "$0")/../model/exported/tagger")
+market_open "$(realpath "$1")"
+cd "$dir" || exit 1
+export XDG_CACHE_HOME="$dir/cache" XDG_CONFIG_HOME="$dir/settings" GRADMILL_THREADS=1
+current=$gradmill
+
+ends() { # CODE TEXT COMMAND...
+    wanted=$1 text=$2 code=0
+    shift 2
+    "$@" >said.txt 2>&1 || code=$?
+    { [ $code -eq "$wanted" ] && tr -s '\n ' ' ' <said.txt | grep -q -e "$text"; } ||
+        fail "$* ended with $code: $(cat said.txt)"
+}
+peer() { # FUNCTION ARGUMENTS
+    gradmill=${GM_RELEASED:-$current}
+    "$@"
+    gradmill=$current
+}
+
+cp -r "$stored" export
+sed -i 's/"steps": 8/"steps": 12, "shards": 2, "eval_every": 6, "eval_batches": 1/; s/"batch": 48/"batch": 16/' export/job.json
+sed 's/"\([a-z_]*\.\(json\|npy\|safetensors\)\)"/"export\/\1"/' export/job.json >job.json
+train_alone job
+
+peer start up up --listen "$address"
+until_true grep -q 'verify.replicate=1' up.log
+peer start member worker --join "$(grep ' invitation .* gradmill worker' up.log | cut -d "'" -f 2)" --dir member
+until_true grep -q 'no task' member.log
+ends 0 "audits of an exported model are incomplete.*params  *$alone" "$gradmill" submit export/job.json --out pooled
+cmp pooled/model.safetensors alone-job/model.safetensors || fail "the pool gives another file"
+cmp pooled/config.json export/graph.json || fail "the result lacks its graph"
+grep -q 'Tagger' pooled/README.md || fail "the model card does not name the model"
+ends 4 'has a model already' "$gradmill" submit export/job.json --out export
+cmp export/model.safetensors "$stored/model.safetensors" || fail "a result has replaced the starting weights"
+finish TERM member
+finish TERM up
+
+export XDG_CACHE_HOME="$dir/stranger" XDG_CONFIG_HOME="$dir/stranger"
+ends 0 Reproduced "$gradmill" verify pooled --input folder=export --replay all
+ends 0 Reproduced "$gradmill" verify alone-job --input folder=export --input y="$stored/y.npy" --replay all
+ends 7 'validation_y.* another digest' "$gradmill" verify pooled --input folder=export --input validation_y=export/y.npy
+sed -i 's/\[0\.25\]/[0.26]/' export/graph.json
+ends 7 'config.* another digest' "$gradmill" verify pooled --input folder=export
+cp "$stored/graph.json" export
+
+port_draw
+peer broker_start
+peer worker_start house
+honest_start() { [ -e a.pid ] || peer worker_start a --level scalar; }
+after_ban=honest_start
+liar_convict scaled "shards beside a liar" job_submit job
+finish TERM a
+finish TERM house
+finish TERM broker
+
+peer broker_start --segments always --segment-time 100ms
+peer worker_start house --no-segments
+peer worker_start a
+job_until job grep -q ': ran [0-9]* step' a.log
+[ "$(job_number rejected)" -eq 0 ] || fail "an honest segment was rejected"

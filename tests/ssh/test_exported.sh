@@ -1,0 +1,14 @@
+#!/bin/sh
+# An exported model trains over SSH, where its frozen tensors go through the tunnel.
+# shellcheck source=tests/ssh/hosts.sh
+. "$(dirname "$0")/hosts.sh"
+stored=$(realpath "$(dirname "$0")/../model/exported/tagger")
+hosts_open "$@"
+cp "$stored"/* .
+train_alone job
+host_make box
+host_own box
+host_boot box
+laptop train job.json --ssh box --out model
+has_trained model job
+says 'audits of an exported model are incomplete'
