@@ -482,7 +482,10 @@ static bool figure_differs(const char *text, const char *label, const json_t *fi
         at += strspn(at, " *`");
         const double shown = strtod(at, &end);
         const char *point = memchr(at, '.', (size_t)(end - at));
-        const double unit = pow(10, point != NULL ? -(double)strspn(point + 1, "0123456789") : 0);
+        double unit = 1;
+        for (size_t digits = point != NULL ? strspn(point + 1, "0123456789") : 0; digits > 0;
+             digits--)
+            unit /= 10;
         if (end != at &&
             (figure == NULL ||
              !(fabs(shown - json_number_value(mean != NULL ? mean : figure)) <= 0.51 * unit)))
