@@ -5,6 +5,7 @@
 
 #include "call/ssh_option.h"
 #include "device/device.h"
+#include "train/run/data_options.h"
 #include "train/run/job_options.h"
 #include "train/run/options.h"
 #include "weights/calls.h"
@@ -12,6 +13,9 @@
 /* clang-format off */
 #define GM_INIT_OPTIONS                                                                            \
     {"--out", "FILE", "the job file to write", "job.json"},                                        \
+    {"--columns", "JSON",                                                                          \
+     "the fields of a record, each with its column or a Jinja template over the columns", NULL},   \
+    GM_DATA_OPTIONS,                                                                               \
     GM_SSH_OPTION("choose for the GPUs of a machine that you can log in to"),                      \
     GM_SET_OPTION,                                                                                 \
     GM_DEVICES_OPTIONS

@@ -7,6 +7,7 @@
 #include "base/mem.h"
 #include "data/dataset.h"
 #include "data/text/text_record.h"
+#include "data/text/text_record_templates.h"
 #include "data/text/text_record_values.h"
 #include "text/chat_json.h"
 
@@ -20,8 +21,11 @@ enum {
 void gm_csv_records_init(struct gm_csv_records *records, struct gm_text_file *text,
                          const json_t *columns, char separator)
 {
-    *records = (struct gm_csv_records){
-        .text = text, .columns = columns, .separator = separator, .line = 1};
+    *records = (struct gm_csv_records){.text = text,
+                                       .columns = columns,
+                                       .separator = separator,
+                                       .line = 1,
+                                       .templated = gm_columns_have_template(columns)};
     gm_csv_init(&records->csv);
     gm_buf_init(&records->buffer, (size_t)ROW_BYTES_MAX);
 }
@@ -30,6 +34,7 @@ void gm_csv_records_fini(struct gm_csv_records *records)
 {
     json_decref(records->names);
     json_decref(records->header);
+    json_decref(records->cells);
     gm_csv_fini(&records->csv);
     gm_buf_fini(&records->buffer);
 }
@@ -117,6 +122,8 @@ static enum gm_status mapped_name(struct gm_csv_records *records, struct gm_byte
         if (json_is_null(column))
             continue;
         GM_TRY(gm_csv_column_find(&records->csv, json_string_value(column), &at, err));
+        if (at == records->csv.count && gm_column_is_template(column))
+            continue;
         if (at == records->csv.count)
             return header_refuse(header, json_string_value(column), err);
         if (json_array_set_new(records->names, at, json_string(field)) != 0)
@@ -125,14 +132,19 @@ static enum gm_status mapped_name(struct gm_csv_records *records, struct gm_byte
     return GM_OK;
 }
 
+static char *case_lower(char *name)
+{
+    for (char *c = name; *c != '\0'; c++)
+        *c = (char)tolower((unsigned char)*c);
+    return name;
+}
+
 /* Any other column is the field of its own name, unless the job gives that field another column. */
 static enum gm_status own_name(struct gm_csv_records *records, size_t index, char *name,
                                struct gm_error *err)
 {
     size_t at = index;
-    for (char *c = name; *c != '\0'; c++)
-        *c = (char)tolower((unsigned char)*c);
-    if (name[0] == '\0' || json_object_get(records->columns, name) != NULL)
+    if (name[0] == '\0' || json_object_get(records->columns, case_lower(name)) != NULL)
         return GM_OK;
     if (gm_dataset_field_known(name))
         GM_TRY(gm_csv_column_find(&records->csv, name, &at, err));
@@ -212,6 +224,24 @@ static enum gm_status value_read(const char *field, struct gm_bytes cell, json_t
     return *out != NULL ? GM_OK : gm_error_no_memory(err);
 }
 
+static enum gm_status cells_take(struct gm_csv_records *records, struct gm_error *err)
+{
+    json_decref(records->cells);
+    records->cells = json_object();
+    int failed = 0;
+    for (size_t i = 0; i < records->csv.count && failed == 0; i++) {
+        const char *written = json_string_value(json_array_get(records->header, i));
+        char *lower = gm_mem_copy_text(written);
+        json_t *value = gm_cell_value(gm_csv_cell(&records->csv, i));
+        failed = lower == NULL || json_object_set_nocheck(records->cells, written, value) != 0;
+        if (failed == 0 && json_object_get(records->cells, case_lower(lower)) == NULL)
+            failed = json_object_set_nocheck(records->cells, lower, value);
+        json_decref(value);
+        gm_mem_free(lower);
+    }
+    return failed == 0 ? GM_OK : gm_error_no_memory(err);
+}
+
 static enum gm_status row_take(struct gm_csv_records *records, struct gm_bytes row, json_t *out,
                                struct gm_error *err)
 {
@@ -230,7 +260,7 @@ static enum gm_status row_take(struct gm_csv_records *records, struct gm_bytes r
             json_object_get(out, written) == NULL && json_object_set(out, written, value) != 0)
             return gm_error_no_memory(err);
     }
-    return GM_OK;
+    return records->templated ? cells_take(records, err) : GM_OK;
 }
 
 enum gm_status gm_csv_records_next(struct gm_csv_records *records, json_t **out, uint64_t *line,

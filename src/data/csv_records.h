@@ -16,6 +16,9 @@ struct gm_csv_records {
     json_t *names;  /* by column: its field, or null; NULL before the header */
     json_t *header; /* by column: its name as it is written */
     bool spells;    /* the caller wants a cell under that name too */
+    bool templated; /* some entry of `columns` is a template */
+    json_t
+        *cells; /* then: the last row for templates, by the header as written and in lower case */
     struct gm_buf buffer;
     size_t at;     /* in `buffer`; what lies before it was given */
     uint64_t line; /* of `at`, from 1 */

@@ -27,6 +27,7 @@
 #include "core/slice.h"
 #include "data/blob/blob_store.h"
 #include "data/prefixes.h"
+#include "data/subset.h"
 #include "data/text/text_record.h"
 
 struct gm_dataset_field {
@@ -114,8 +115,12 @@ struct gm_text_rules {
     bool site;      /* only what a federated site can read is allowed */
     enum gm_text_join join;
     /* NULL, or an object of up to 64 fields of records, each with the name that the files have for
-       it, or with null if it is to be ignored. */
+       it, with a template (data/text/text_record_templates.h), or with null to ignore it. */
     const json_t *columns;
+    struct gm_subset subset;
+    /* NULL, or what is told the number of records so far, now and then, on the caller's thread. */
+    void (*on_records)(void *ctx, uint64_t count);
+    void *ctx;
     struct gm_record_defaults defaults;
     uint32_t thread_count; /* that tokenize; 0 counts as 1 */
     bool validation;       /* the facts are those of the training data, and are added to */

@@ -12,6 +12,8 @@
 #include "data/text/text_record_values.h"
 #include "data/text/text_rows.h"
 
+enum { QUIET_RECORDS = 100000, QUIET_TOKENS = 10000000 }; /* either takes some seconds */
+
 struct import {
     const struct gm_text_rules *rules;
     struct gm_text_facts *facts;
@@ -20,10 +22,12 @@ struct import {
     struct gm_text_rows *rows; /* NULL: only the documents are wanted */
     struct gm_record_reader *reader;
     struct gm_text_queue *queue;
-    uint32_t record_number;         /* in its file */
-    struct gm_sample_tokens lesson; /* a plain file, or the next part of it */
-    struct gm_buf text;             /* of a plain file, not yet tokens */
-    struct gm_error label_zero;     /* the refusal of the first such record, unless it is GM_OK */
+    struct gm_subset_draw draw;
+    uint64_t record_count, told_tokens; /* in all files; when progress was last told */
+    uint32_t record_number;             /* in its file */
+    struct gm_sample_tokens lesson;     /* a plain file, or the next part of it */
+    struct gm_buf text;                 /* of a plain file, not yet tokens */
+    struct gm_error label_zero; /* the refusal of the first such record, unless it is GM_OK */
     /* Plain files: */
     uint64_t plain_count;
     char plain_names[300];
@@ -127,6 +131,7 @@ static enum gm_status records_import(struct import *import, struct gm_text_file 
     struct gm_records records;
     import->record_number = 0;
     gm_records_init(&records, file, format, import->rules->columns);
+    records.draw = &import->draw;
     const enum gm_status status = gm_text_queue_read(import->queue, &records, err);
     gm_records_fini(&records);
     return status;
@@ -244,6 +249,17 @@ static enum gm_status plain_import(struct import *import, struct gm_text_file *f
 
 /* ---- files ---- */
 
+static void progress_tell(struct import *import)
+{
+    const uint64_t tokens = import->facts->tokens;
+    if ((++import->record_count % QUIET_RECORDS != 0 &&
+         tokens - import->told_tokens < QUIET_TOKENS) ||
+        import->rules->on_records == NULL)
+        return;
+    import->told_tokens = tokens;
+    import->rules->on_records(import->rules->ctx, import->record_count);
+}
+
 static enum gm_status item_take(void *ctx, const struct gm_text_item *item, struct gm_error *err)
 {
     struct import *import = ctx;
@@ -256,6 +272,7 @@ static enum gm_status item_take(void *ctx, const struct gm_text_item *item, stru
                    : gm_error_set(err, status, "%s", item->error.text);
     if (item->record == NULL)
         return part_take(import, item, err);
+    progress_tell(import);
     if (import->rules->records == NULL)
         return record_take(import, item, err);
     uint64_t row = import->rows->row_count;
@@ -284,7 +301,8 @@ static enum gm_status files_import(struct import *import, const char *pattern, s
 {
     struct gm_files files;
     GM_TRY(gm_files_find(pattern, &files, err));
-    enum gm_status status = GM_OK;
+    enum gm_status status = gm_records_draw_begin(
+        &files, import->rules->columns, import->rules->subset, import->stop, &import->draw, err);
     for (size_t i = 0; i < files.count && status == GM_OK; i++)
         status = file_import(import, files.paths[i], err);
     status = gm_text_queue_drain(import->queue, status, err);
@@ -340,6 +358,7 @@ static enum gm_status import_run(struct import *import, struct gm_blob_store *st
     if (!rules->validation)
         *import->facts =
             (struct gm_text_facts){.turn_end = GM_TOKEN_NONE, .spaced = rules->model->spaced};
+    import->told_tokens = import->facts->tokens;
     import->stop = gm_blob_store_cancelled(store);
     GM_TRY(gm_documents_begin(import->documents, store, rules, err));
     GM_TRY(gm_record_reader_new(&options, &import->reader, err));

@@ -1,11 +1,17 @@
 #include "data/record_survey.h"
 
+#include <strings.h>
+
 #include "data/records.h"
 #include "data/text/text_record_columns.h"
 #include "data/text/text_record_fields.h"
+#include "data/text/text_record_values.h"
 #include "text/chat_json.h"
 
-enum { RECORDS_TRIED = 32 }; /* the first ones may be empty, or be refused for their own sake */
+enum {
+    RECORDS_TRIED = 32,    /* the first ones may be empty, or be refused for their own sake */
+    RECORDS_SEARCHED = 256 /* for columns that are left out */
+};
 
 struct surveying {
     const struct gm_text_rules *rules;
@@ -56,9 +62,9 @@ static bool teaches(const struct gm_sample_tokens *tokens)
     return learned->size_bytes > 0 && memchr(learned->data, 1, learned->size_bytes) != NULL;
 }
 
-/* *out becomes the first of the records that gives something of this kind, if one does. */
-static enum gm_status reading_try(const struct surveying *s, enum gm_survey_kind kind,
-                                  const json_t *columns, json_t **out, struct gm_error *err)
+static enum gm_status reader_open(const struct surveying *s, enum gm_survey_kind kind,
+                                  const json_t *columns, struct gm_record_reader **out,
+                                  struct gm_error *err)
 {
     const struct gm_record_options options = {.model = s->rules->model,
                                               .vocab = s->rules->vocab,
@@ -66,22 +72,179 @@ static enum gm_status reading_try(const struct surveying *s, enum gm_survey_kind
                                               .preference = kind == GM_SURVEY_PAIRS,
                                               .prompts = kind == GM_SURVEY_PROMPTS,
                                               .defaults = s->rules->defaults};
+    return gm_record_reader_new(&options, out, err);
+}
+
+/* *out becomes the first of the records that gives something of this kind, if one does. */
+static enum gm_status reading_try(const struct surveying *s, enum gm_survey_kind kind,
+                                  const json_t *columns, json_t **out, struct gm_error *err)
+{
     struct gm_record_reader *reader;
-    if (options.model->tokenizer == NULL)
+    if (s->rules->model->tokenizer == NULL)
         return GM_OK;
-    GM_TRY(gm_record_reader_new(&options, &reader, err));
+    GM_TRY(reader_open(s, kind, columns, &reader, err));
     json_t *records = records_read(s, columns, RECORDS_TRIED);
     for (size_t i = 0; *out == NULL && i < json_array_size(records); i++) {
         json_t *record = json_array_get(records, i);
         const struct gm_text_record *read;
         struct gm_error why;
         if (gm_record_reader_encode(reader, record, &read, &why) == GM_OK &&
-            (options.prompts ? s->wanted == kind || only_asks(record) : teaches(&read->tokens)))
+            (kind == GM_SURVEY_PROMPTS ? s->wanted == kind || only_asks(record)
+                                       : teaches(&read->tokens)))
             *out = json_incref(record);
     }
     json_decref(records);
     gm_record_reader_free(reader);
     return GM_OK;
+}
+
+/* ---- what the samples lack ---- */
+
+/* In a table, numbers are strings too. */
+static bool has_text(const json_t *value)
+{
+    const char *key, *text = json_string_value(value);
+    json_t *member;
+    size_t i;
+    bool found = text != NULL && text[strspn(text, "0123456789+-. ")] != '\0';
+    json_object_foreach((json_t *)value, key, member) found = found || has_text(member);
+    json_array_foreach(value, i, member) found = found || has_text(member);
+    return found && !gm_record_is_not_text(value);
+}
+
+static bool is_identifier(const char *column)
+{
+    const size_t size = strlen(column);
+    return strcasecmp(column, "id") == 0 || strcasecmp(column, "uuid") == 0 ||
+           (size > 3 && strcasecmp(column + size - 3, "_id") == 0);
+}
+
+static int left_out_note(const json_t *record, const json_t *columns, const json_t *unread,
+                         json_t *out)
+{
+    const char *field;
+    json_t *value;
+    int failed = 0;
+    json_object_foreach((json_t *)record, field, value)
+    {
+        const char *column = gm_record_column_name(columns, field);
+        if (json_object_get(unread, column) != NULL && has_text(value) && !is_identifier(column))
+            failed |= json_object_set_new_nocheck(out, column, json_null());
+    }
+    return failed;
+}
+
+static enum gm_status samples_describe(const struct surveying *s, struct gm_survey *out,
+                                       struct gm_error *err)
+{
+    const json_t *columns = out->columns != NULL ? out->columns : s->rules->columns;
+    struct gm_record_reader *reader;
+    GM_TRY(reader_open(s, out->kind, columns, &reader, err));
+    json_t *records = records_read(s, columns, RECORDS_SEARCHED), *record;
+    size_t i;
+    int failed = (out->left_out = json_object()) == NULL;
+    json_array_foreach(records, i, record)
+    {
+        const struct gm_text_record *read;
+        struct gm_error why;
+        if (gm_record_reader_encode(reader, record, &read, &why) == GM_OK)
+            failed |=
+                left_out_note(record, columns, gm_record_reader_unread(reader), out->left_out);
+    }
+    out->chats = gm_record_reader_turn_end(reader) != GM_TOKEN_NONE;
+    json_decref(records);
+    gm_record_reader_free(reader);
+    return failed == 0 ? GM_OK : gm_error_no_memory(err);
+}
+
+/* ---- reasoning ---- */
+
+bool gm_templates_mention(const struct gm_model_files *model, const char *name)
+{
+    const char *key;
+    json_t *source;
+    json_object_foreach(model->templates, key, source)
+    {
+        if (json_is_string(source) && strstr(json_string_value(source), name) != NULL)
+            return true;
+    }
+    return false;
+}
+
+/* A block of reasoning that is not empty, or the switch of SmolLM3 and Qwen3. */
+static bool text_reasons(const char *text)
+{
+    for (const char *end = text; (end = strstr(end, "</think>")) != NULL; end++) {
+        const char *last = end;
+        while (last > text && (unsigned char)last[-1] <= ' ')
+            last--;
+        const size_t size = strlen("<think>");
+        if ((size_t)(last - text) < size || strncmp(last - size, "<think>", size) != 0)
+            return true;
+    }
+    return strncmp(text, "/think", strlen("/think")) == 0 || strstr(text, " /think") != NULL ||
+           strstr(text, "\n/think") != NULL;
+}
+
+static bool reasons(const char *key, const json_t *value)
+{
+    static const char *const keys[] = {"reasoning", "reasoning_content", "thinking", "thought"};
+    const char *inner;
+    json_t *member;
+    size_t i;
+    bool found = (json_is_string(value) && text_reasons(json_string_value(value))) ||
+                 (strcmp(key, "enable_thinking") == 0 && json_is_true(value));
+    for (i = 0; i < sizeof keys / sizeof *keys; i++)
+        found = found || (strcmp(key, keys[i]) == 0 && json_string_length(value) > 0);
+    json_object_foreach((json_t *)value, inner, member) found = found || reasons(inner, member);
+    json_array_foreach(value, i, member) found = found || reasons("", member);
+    return found;
+}
+
+static bool file_reasons(const char *path, const json_t *columns, const atomic_bool *stop)
+{
+    const enum gm_text_format format = gm_text_format_of(path, columns, stop);
+    struct gm_text_file file;
+    struct gm_records records;
+    json_t *record;
+    uint64_t line;
+    bool found = false;
+    if (format == GM_FORMAT_PLAIN || gm_text_file_open(&file, path, NULL) != GM_OK)
+        return false;
+    file.stop = stop;
+    gm_records_init(&records, &file, format, columns);
+    while (!found && gm_records_next(&records, &record, &line, NULL) == GM_OK && record != NULL) {
+        found = reasons("", record);
+        json_decref(record);
+    }
+    gm_records_fini(&records);
+    gm_text_file_close(&file);
+    return found;
+}
+
+bool gm_records_have_reasoning(const char *pattern, const json_t *columns, const atomic_bool *stop)
+{
+    struct gm_files files;
+    bool found = false;
+    if (gm_files_find(pattern, &files, NULL) != GM_OK)
+        return false;
+    for (size_t i = 0; i < files.count && !found; i++)
+        found = file_reasons(files.paths[i], columns, stop);
+    gm_files_fini(&files);
+    return found;
+}
+
+/* ---- the survey ---- */
+
+/* Only a template that writes reasoning can take a column of it. */
+static json_t *columns_propose(const struct surveying *s, const json_t *first, bool answered)
+{
+    const char *thought = gm_record_reasoning_column(first);
+    json_t *columns = gm_record_columns_plain(first, answered);
+    if (columns != NULL && answered && thought != NULL &&
+        gm_templates_mention(s->rules->model, "reasoning_content"))
+        (void)json_object_set_new(columns, "reasoning", json_string(thought));
+    return columns;
 }
 
 static bool is_document(const json_t *record)
@@ -107,7 +270,7 @@ static enum gm_status file_survey(const struct surveying *s, const json_t *first
             continue;
         json_decref(out->columns);
         out->columns = ways[i].renames && given == NULL
-                           ? gm_record_columns_plain(first, kind == GM_SURVEY_SAMPLES)
+                           ? columns_propose(s, first, kind == GM_SURVEY_SAMPLES)
                            : NULL;
         if (!ways[i].renames || out->columns != NULL)
             GM_TRY(reading_try(s, kind, ways[i].renames ? out->columns : given, &record, err));
@@ -125,7 +288,7 @@ static enum gm_status file_survey(const struct surveying *s, const json_t *first
     if (out->kind == GM_SURVEY_SAMPLES && given == NULL && (record == NULL || is_document(record)))
         out->labels = gm_record_columns_labelled(first);
     json_decref(record);
-    return GM_OK;
+    return out->unreadable ? GM_OK : samples_describe(s, out, err);
 }
 
 enum gm_status gm_records_survey(const char *pattern, const struct gm_text_rules *rules,
@@ -155,4 +318,5 @@ void gm_survey_fini(struct gm_survey *survey)
 {
     json_decref(survey->columns);
     json_decref(survey->labels);
+    json_decref(survey->left_out);
 }

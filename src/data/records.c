@@ -115,14 +115,16 @@ bool gm_plain_is_table(const char *path, const atomic_bool *stop)
 void gm_records_init(struct gm_records *records, struct gm_text_file *text,
                      enum gm_text_format format, const json_t *columns)
 {
-    assert(format != GM_FORMAT_PLAIN && json_object_size(columns) <= 8 * sizeof records->found);
-    *records = (struct gm_records){.format = format, .columns = columns};
+    assert(format != GM_FORMAT_PLAIN && json_object_size(columns) <= GM_COLUMNS_MAX);
+    *records = (struct gm_records){
+        .format = format, .columns = columns, .templates = {columns, format != GM_FORMAT_JSON}};
     gm_json_records_init(&records->json, text);
     gm_csv_records_init(&records->table, text, columns, format == GM_FORMAT_TSV ? '\t' : ',');
 }
 
 void gm_records_fini(struct gm_records *records)
 {
+    gm_record_templates_fini(&records->templates);
     gm_json_records_fini(&records->json);
     gm_csv_records_fini(&records->table);
 }
@@ -138,7 +140,7 @@ static bool fields_rename(struct gm_records *records, json_t *record)
     {
         json_t *value = json_object_get(record, json_string_value(column));
         done = done && (value == NULL || json_object_set(renamed, field, value) == 0);
-        records->found |= value != NULL ? bit : 0;
+        records->found |= value != NULL || gm_column_is_template(column) ? bit : 0;
         bit <<= 1;
     }
     json_object_foreach((json_t *)records->columns, field, column)
@@ -151,20 +153,81 @@ static bool fields_rename(struct gm_records *records, json_t *record)
     return done;
 }
 
-enum gm_status gm_records_next(struct gm_records *records, json_t **out, uint64_t *line,
-                               struct gm_error *err)
+/* *row becomes what templates read, if there are any. */
+static enum gm_status renamed_next(struct gm_records *records, json_t **out, json_t **row,
+                                   uint64_t *line, struct gm_error *err)
 {
-    if (records->format != GM_FORMAT_JSON)
-        return gm_csv_records_next(&records->table, out, line, err);
+    if (records->format != GM_FORMAT_JSON) {
+        GM_TRY(gm_csv_records_next(&records->table, out, line, err));
+        *row = json_incref(records->table.cells);
+        return GM_OK;
+    }
     records->ended = true;
     GM_TRY(gm_json_records_next(&records->json, out, line, err));
     records->ended = *out == NULL;
     records->count += *out != NULL;
-    if (*out == NULL || records->columns == NULL || fields_rename(records, *out))
+    if (*out == NULL || records->columns == NULL)
         return GM_OK;
-    json_decref(*out);
-    *out = NULL;
-    return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
+    if (records->table.templated && (*row = json_copy(*out)) == NULL)
+        return gm_error_no_memory(err);
+    return fields_rename(records, *out) ? GM_OK : gm_error_no_memory(err);
+}
+
+enum gm_status gm_records_next(struct gm_records *records, json_t **out, uint64_t *line,
+                               struct gm_error *err)
+{
+    records->templates.keeps_sources = records->table.spells;
+    for (;;) {
+        json_t *record = NULL, *row = NULL;
+        enum gm_status status = renamed_next(records, &record, &row, line, err);
+        const bool skips = status == GM_OK && record != NULL && records->draw != NULL &&
+                           !gm_subset_draw_takes(records->draw);
+        if (status == GM_OK && record != NULL && row != NULL && !skips) {
+            status = gm_record_templates_apply(&records->templates, row, record, err);
+            if (status != GM_OK)
+                (void)gm_error_at(err, status, "%s:%" PRIu64, records->json.text->file.path, *line);
+        }
+        json_decref(row);
+        *out = status == GM_OK && !skips ? json_incref(record) : NULL;
+        json_decref(record);
+        if (!skips)
+            return status;
+    }
+}
+
+/* `draw` wants no record, so one call passes over the whole file. */
+static enum gm_status file_count(const char *path, const json_t *columns, const atomic_bool *stop,
+                                 struct gm_subset_draw *draw, struct gm_error *err)
+{
+    const enum gm_text_format format = gm_text_format_of(path, columns, stop);
+    struct gm_text_file file;
+    struct gm_records records;
+    json_t *none;
+    uint64_t line;
+    if (format == GM_FORMAT_PLAIN)
+        return gm_error_set(err, GM_INVALID,
+                            "%s: is plain text, and a random sample can only be drawn of records",
+                            path);
+    GM_TRY(gm_text_file_open(&file, path, err));
+    file.stop = stop;
+    gm_records_init(&records, &file, format, columns);
+    records.json.big_integers = true;
+    records.draw = draw;
+    const enum gm_status status = gm_records_next(&records, &none, &line, err);
+    gm_records_fini(&records);
+    gm_text_file_close(&file);
+    return status;
+}
+
+enum gm_status gm_records_draw_begin(const struct gm_files *files, const json_t *columns,
+                                     struct gm_subset subset, const atomic_bool *stop,
+                                     struct gm_subset_draw *out, struct gm_error *err)
+{
+    struct gm_subset_draw counting = {.left = UINT64_MAX};
+    for (size_t i = 0; i < files->count && subset.count > 0; i++)
+        GM_TRY(file_count(files->paths[i], columns, stop, &counting, err));
+    *out = (struct gm_subset_draw){UINT64_MAX - counting.left, subset.count, subset.seed};
+    return GM_OK;
 }
 
 /* The first field that `columns` names and no record has had, or NULL. */

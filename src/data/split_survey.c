@@ -8,6 +8,7 @@
 #include "base/mem.h"
 #include "data/dataset.h"
 #include "data/files.h"
+#include "data/survey/listing.h"
 
 enum { LISTED_MAX = 16 }; /* more patterns than these give way to wider ones */
 
@@ -25,32 +26,12 @@ static const struct format {
                {".markdown", DOCUMENTS}, {".tex", DOCUMENTS},  {"", OTHER}};
 enum { FORMAT_OTHER = sizeof formats / sizeof *formats - 1 };
 
-struct file {
-    const char *name;      /* from the root on */
-    const char *extension; /* the end of the name, with any ".gz" */
-    unsigned format;
-    enum gm_file_use split; /* that the name has; GM_USE_NONE: none */
-    bool plainly;           /* the split is no part of a longer title, as in "test-plan.md" */
-    enum gm_file_use use;
-};
-
-struct listing {
-    struct file *files;
-    size_t count;
-    bool folder; /* otherwise a pattern has named the files, so all of them are data */
-};
-
 static enum kind kind_of(const struct file *file)
 {
     return formats[file->format].kind;
 }
 
 /* ---- names ---- */
-
-static bool word_is(const char *word, size_t size, const char *wanted)
-{
-    return strlen(wanted) == size && strncasecmp(word, wanted, size) == 0;
-}
 
 /* Returns the size of the word without an ending such as that of "testset". */
 static size_t stem_size(const char *word, size_t size)
@@ -121,6 +102,8 @@ static void split_find(struct file *file)
         const enum gm_file_use split = word_split(at, size);
         if (split > here) {
             file->split = here = split;
+            file->word = (size_t)(at - file->name);
+            file->word_end = file->word + size;
             file->plainly = (at == file->name || strchr("./", at[-1]) != NULL) &&
                             strchr("./", at[size + strspn(at + size, "-_0123456789")]) != NULL;
         }
@@ -348,13 +331,19 @@ static enum gm_status listing_survey(struct listing *list, struct gm_split_surve
     if (list->folder && !(extras_drop(list) && copies_drop(list)))
         return gm_error_no_memory(err);
     titles_discount(list);
+    for (struct file *file = list->files; file < list->files + list->count; file++)
+        file->has_records = kind_of(file) == RECORDS || kind_of(file) == TABLES;
     uses_assign(list);
+    GM_TRY(gm_listing_choose(list, out, err));
     for (const struct file *file = list->files; file < list->files + list->count; file++) {
         out->of[file->use].count += file->use != GM_USE_NONE || kind_of(file) != OTHER;
-        out->tables |= kind_of(file) == TABLES && file->use == GM_USE_TRAINING;
+        out->tables |= kind_of(file) == TABLES &&
+                       (file->use == GM_USE_TRAINING ||
+                        (list->choice->split != NULL && file->use == list->choice->use));
     }
     const size_t trained = out->of[GM_USE_TRAINING].count;
-    out->as_given = !list->folder && (trained == 0 || trained == list->count);
+    out->as_given = !list->folder && list->choice->config == NULL && list->choice->split == NULL &&
+                    (trained == 0 || trained == list->count);
     for (size_t i = 0; i < list->count && trained == 0; i++)
         out->tables |= kind_of(&list->files[i]) == TABLES;
     for (enum gm_file_use use = GM_USE_TRAINING; use < GM_USE_COUNT && !out->as_given; use++)
@@ -363,12 +352,14 @@ static enum gm_status listing_survey(struct listing *list, struct gm_split_surve
 }
 
 /* `root` is a folder, or NULL if a pattern has found the files. */
-static enum gm_status files_survey(const struct gm_files *found, const char *root,
-                                   struct gm_split_survey *out, struct gm_error *err)
+static enum gm_status files_survey(struct listing list, const struct gm_files *found,
+                                   const char *root, struct gm_split_survey *out,
+                                   struct gm_error *err)
 {
     const size_t size = root != NULL ? strlen(root) + 1 : shared_size(found);
-    struct listing list = {gm_mem_new(found->count, sizeof *list.files), found->count,
-                           root != NULL};
+    list.files = gm_mem_new(found->count, sizeof *list.files);
+    list.count = found->count;
+    list.folder = root != NULL;
     out->root = gm_mem_copy_text(size > 0 ? found->paths[0] : ".");
     if (out->root != NULL && size > 0)
         out->root[size] = '\0';
@@ -384,7 +375,7 @@ static enum gm_status files_survey(const struct gm_files *found, const char *roo
     return status;
 }
 
-static enum gm_status pattern_survey(const char *pattern, const char *root,
+static enum gm_status pattern_survey(struct listing list, const char *pattern, const char *root,
                                      struct gm_split_survey *out, struct gm_error *err)
 {
     struct gm_files found;
@@ -392,17 +383,19 @@ static enum gm_status pattern_survey(const char *pattern, const char *root,
     if (status == GM_NOT_FOUND && root != NULL)
         return gm_error_set(err, status, "%s: the folder has no files", root);
     GM_TRY(status);
-    status = files_survey(&found, root, out, err);
+    status = files_survey(list, &found, root, out, err);
     gm_files_fini(&found);
     return status;
 }
 
-enum gm_status gm_splits_survey(const char *data, struct gm_split_survey *out, struct gm_error *err)
+enum gm_status gm_splits_choose(const char *data, const struct gm_split_choice *choice,
+                                struct gm_split_survey *out, struct gm_error *err)
 {
+    const struct listing list = {.data = data, .choice = choice};
     struct gm_file_info info;
     *out = (struct gm_split_survey){0};
     if (gm_path_info(data, &info, NULL) != GM_OK)
-        return pattern_survey(data, NULL, out, err);
+        return pattern_survey(list, data, NULL, out, err);
     const bool folder = info.kind == GM_KIND_FOLDER;
     char *name = gm_mem_copy_text(data);
     for (size_t size = strlen(data); name != NULL && size > 1 && name[size - 1] == '/';)
@@ -410,12 +403,17 @@ enum gm_status gm_splits_survey(const char *data, struct gm_split_survey *out, s
     char *escaped = name != NULL ? gm_pattern_escape(name) : NULL;
     char *tree = escaped != NULL ? gm_path_join(escaped, "**/*") : NULL;
     const enum gm_status status =
-        tree != NULL ? pattern_survey(folder ? tree : escaped, folder ? name : NULL, out, err)
+        tree != NULL ? pattern_survey(list, folder ? tree : escaped, folder ? name : NULL, out, err)
                      : gm_error_no_memory(err);
     gm_mem_free(tree);
     gm_mem_free(escaped);
     gm_mem_free(name);
     return status;
+}
+
+enum gm_status gm_splits_survey(const char *data, struct gm_split_survey *out, struct gm_error *err)
+{
+    return gm_splits_choose(data, &(struct gm_split_choice){GM_USE_NONE, NULL, NULL}, out, err);
 }
 
 void gm_split_survey_fini(struct gm_split_survey *survey)

@@ -2,6 +2,7 @@
 #include "init/init_draft.h"
 
 #include <ctype.h>
+#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -16,9 +17,10 @@
 #include "train/compose/compose_data.h"
 #include "train/result/model_card.h"
 #include "train/result/result_prompting.h"
+#include "train/run/data_options.h"
 #include "train/run/job_options.h"
 
-enum { NAME_CHARS = 64, SHOWN_CHARS = 200 };
+enum { NAME_CHARS = 64, SHOWN_CHARS = 400 };
 
 static const char hub_prefix[] = "hf://";
 
@@ -256,6 +258,7 @@ static enum gm_status splits_explain(struct gm_draft *draft, const struct places
     const bool validates =
         of[GM_USE_VALIDATION].count > 0 && gm_draft_get(draft, "data", "validation") == NULL;
     const size_t unused = of[GM_USE_NONE].count + (validates ? 0 : of[GM_USE_VALIDATION].count);
+    const char *rival = of[GM_USE_VALIDATION].name;
     char text[SHOWN_CHARS], rest[2 * SHOWN_CHARS] = "";
     if (of[GM_USE_TEST].count > 0)
         gm_text_append(rest, sizeof rest, "; the test split is left out (%zu file%s)",
@@ -271,15 +274,41 @@ static enum gm_status splits_explain(struct gm_draft *draft, const struct places
     json_t *path = patterns_json(places, splits->root, of[GM_USE_VALIDATION].patterns);
     if (path == NULL)
         return utf8_refuse(err);
-    gm_draft_explain(draft, "validation", "%s, because that is the dataset's validation split",
-                     shown(text, path));
+    gm_draft_explain(draft, "validation", "%s, because that is the dataset's validation split%s",
+                     shown(text, path),
+                     rival[0] != '\0' ? " that goes best with the training split" : "");
     return gm_draft_set(draft, "data", "validation", path, err);
 }
 
 /* ---- records ---- */
 
-static enum gm_status job_survey(struct gm_composed *partial, enum gm_survey_kind wanted,
-                                 struct gm_survey *out, struct gm_error *err)
+/* Such a template writes an empty reasoning before the answers of these samples, but would end a
+   prompt inside an open one, in a state that the training has never seen. */
+static enum gm_status thinking_choose(struct gm_draft *draft, const char *pattern,
+                                      const struct gm_text_rules *rules,
+                                      const struct gm_survey *survey, struct gm_error *err)
+{
+    static const char name[] = "enable_thinking";
+    const json_t *given = rules->defaults.variables;
+    if (!survey->chats || survey->kind == GM_SURVEY_PROMPTS ||
+        json_object_get(given, name) != NULL || !gm_templates_mention(rules->model, name) ||
+        gm_records_have_reasoning(pattern,
+                                  survey->columns != NULL ? survey->columns : rules->columns,
+                                  draft->call->cancelled))
+        return GM_OK;
+    json_t *variables = given != NULL ? json_deep_copy(given) : json_object();
+    if (json_object_set_new(variables, name, json_false()) != 0) {
+        json_decref(variables);
+        return gm_error_no_memory(err);
+    }
+    gm_draft_explain(draft, "thinking", "off (\"%s\": false), because no record has reasoning",
+                     name);
+    return gm_draft_set(draft, "data", "chat_template_kwargs", variables, err);
+}
+
+static enum gm_status job_survey(struct gm_draft *draft, struct gm_composed *partial,
+                                 enum gm_survey_kind wanted, struct gm_survey *out,
+                                 struct gm_error *err)
 {
     struct gm_model_files files;
     struct gm_text_rules rules;
@@ -293,15 +322,16 @@ static enum gm_status job_survey(struct gm_composed *partial, enum gm_survey_kin
         rules = (struct gm_text_rules){.model = &files, .columns = partial->job->data.columns};
     }
     char *pattern = gm_compose_files_pattern(partial->job, "path");
-    const enum gm_status status = pattern != NULL
-                                      ? gm_records_survey(pattern, &rules, wanted, out, err)
-                                      : gm_error_no_memory(err);
+    enum gm_status status = pattern != NULL ? gm_records_survey(pattern, &rules, wanted, out, err)
+                                            : gm_error_no_memory(err);
+    if (status == GM_OK)
+        status = thinking_choose(draft, pattern, &rules, out, err);
     gm_mem_free(pattern);
     gm_model_files_close(&files);
     return status;
 }
 
-static enum gm_status records_survey(const struct gm_draft *draft, struct gm_survey *out,
+static enum gm_status records_survey(struct gm_draft *draft, struct gm_survey *out,
                                      struct gm_error *err)
 {
     static const enum gm_survey_kind kinds[] = {[GM_OBJECTIVE_SUPERVISED] = GM_SURVEY_SAMPLES,
@@ -314,8 +344,8 @@ static enum gm_status records_survey(const struct gm_draft *draft, struct gm_sur
     enum gm_status status =
         text != NULL ? gm_job_open(&source, &partial.job, err) : gm_error_no_memory(err);
     if (status == GM_OK && partial.job->data.kind == GM_DATA_TEXT)
-        status =
-            job_survey(&partial, chooses ? GM_SURVEY_ANY : kinds[partial.job->objective], out, err);
+        status = job_survey(draft, &partial,
+                            chooses ? GM_SURVEY_ANY : kinds[partial.job->objective], out, err);
     gm_composed_fini(&partial);
     gm_mem_free(text);
     return status;
@@ -337,6 +367,28 @@ static enum gm_status labels_propose(struct gm_draft *draft, const char *data,
                 advice);
     gm_draft_explain(draft, "columns", "none, so \"%s\" is ignored; %s", label, advice);
     return GM_OK;
+}
+
+/* A guess by the names of columns may leave out the one on which the answers depend. */
+static void left_out_explain(struct gm_draft *draft, const struct gm_survey *survey)
+{
+    char names[GM_ERROR_TEXT_SIZE] = "";
+    const char *name;
+    json_t *value;
+    size_t shown_count = 0;
+    const size_t count = json_object_size(survey->left_out);
+    json_object_foreach(survey->left_out, name, value)
+    {
+        if (strlen(names) + 100 < sizeof names)
+            gm_text_append(names, sizeof names, "%s\"%.60s\"", shown_count++ > 0 ? ", " : "", name);
+    }
+    if (shown_count < count)
+        gm_text_append(names, sizeof names, " and %zu more", count - shown_count);
+    if (count > 0)
+        gm_draft_explain(draft, "left_out",
+                         "%s %s text that the model will not see; --columns can add it with a "
+                         "template, as in '{\"instruction\": \"{{ title }}: {{ question }}\"}'",
+                         names, count == 1 ? "has" : "have");
 }
 
 static enum gm_status survey_apply(struct gm_draft *draft, const char *data,
@@ -368,6 +420,31 @@ static enum gm_status survey_apply(struct gm_draft *draft, const char *data,
 
 /* ---- the draft ---- */
 
+/* These options are short forms of --set, which goes first if both are given. */
+static enum gm_status options_apply(struct gm_draft *draft, struct gm_error *err)
+{
+    const struct gm_args *args = &draft->call->args;
+    const char *text = gm_args_value(args, "--columns");
+    struct gm_subset subset;
+    GM_TRY(gm_args_subset(args, &subset, err));
+    if (subset.count > 0) {
+        gm_draft_explain(draft, "sample",
+                         "at most %" PRIu64 " records, drawn with the seed %" PRIu64, subset.count,
+                         subset.seed);
+        GM_TRY(gm_draft_set(draft, "data", "sample", json_integer((json_int_t)subset.count), err));
+        GM_TRY(
+            gm_draft_set(draft, "data", "sample_seed", json_integer((json_int_t)subset.seed), err));
+    }
+    json_t *columns = text != NULL ? json_loads(text, JSON_REJECT_DUPLICATES, NULL) : NULL;
+    if (json_is_object(columns))
+        return gm_draft_set(draft, "data", "columns", columns, err);
+    json_decref(columns);
+    return text == NULL ? GM_OK
+                        : gm_error_set(err, GM_USAGE,
+                                       "--columns: expected a JSON object such as "
+                                       "{\"instruction\": \"question\", \"output\": \"answer\"}");
+}
+
 static enum gm_status settings_apply(struct gm_draft *draft, struct gm_error *err)
 {
     struct gm_job_source source = gm_args_job(&draft->call->args, draft->path);
@@ -397,6 +474,7 @@ static enum gm_status data_choose(struct gm_draft *draft, const char *base, cons
         json_pack("{s:i, s:o, s:{}, s:{}}", "version", 3, "name", name_json(data), "model", "data");
     GM_TRY(model_name(draft, &places, base, err));
     GM_TRY(training_name(draft, &places, data, splits, err));
+    GM_TRY(options_apply(draft, err));
     GM_TRY(settings_apply(draft, err));
     if (!splits->as_given)
         GM_TRY(splits_explain(draft, &places, splits, err));
@@ -406,6 +484,7 @@ static enum gm_status data_choose(struct gm_draft *draft, const char *base, cons
     enum gm_status status = records_survey(draft, &survey, err);
     if (status == GM_OK)
         status = survey_apply(draft, data, &survey, err);
+    left_out_explain(draft, &survey);
     gm_survey_fini(&survey);
     return status;
 }
@@ -416,7 +495,8 @@ enum gm_status gm_draft_begin(struct gm_draft *draft, const char *base, const ch
     struct gm_split_survey splits;
     if (strncmp(data, hub_prefix, strlen(hub_prefix)) == 0)
         return conversion_ask(draft, data, err);
-    enum gm_status status = gm_splits_survey(data, &splits, err);
+    const struct gm_split_choice choice = gm_args_split(&draft->call->args, GM_USE_TRAINING);
+    enum gm_status status = gm_splits_choose(data, &choice, &splits, err);
     if (status == GM_OK)
         status = data_choose(draft, base, data, &splits, err);
     gm_split_survey_fini(&splits);

@@ -46,6 +46,11 @@ char *gm_draft_text(const struct gm_draft *draft)
     return json_dumps(draft->job, JSON_INDENT(2) | JSON_REAL_PRECISION(15));
 }
 
+static void records_tell(void *call, uint64_t count)
+{
+    gm_call_log(call, GM_LOG_INFO, "%llu records are tokenized", (unsigned long long)count);
+}
+
 enum gm_status gm_draft_try(struct gm_draft *draft, const struct gm_draft_target *target,
                             enum gm_draft_fit *fit, struct gm_error *err)
 {
@@ -56,6 +61,8 @@ enum gm_status gm_draft_try(struct gm_draft *draft, const struct gm_draft_target
         .has_rewards = true,
         .feeds = target->remote,
         .lengths_only = true,
+        .on_records = records_tell,
+        .ctx = draft->call,
         .thread_count = gm_args_job(&draft->call->args, draft->path).thread_count};
     struct gm_composed composed;
     if (text == NULL)

@@ -17,6 +17,7 @@ struct reading {
     struct gm_record_reader *reader;
     struct gm_text_queue *queue; /* NULL: the rules of version 1 read each record first */
     struct gm_prompt_v1 v1;
+    struct gm_subset_draw draw;
     uint64_t differing;         /* records that version 2 would refuse, or give other tokens */
     struct gm_error difference; /* of the first */
 };
@@ -82,13 +83,7 @@ static enum gm_status record_keep(struct reading *r, json_t *record, json_t *pro
     if (gm_toolset_exists(&r->out->toolset))
         GM_TRY(gm_toolset_prompt_check(&r->out->toolset, record, prompt, err));
     int failed = roles_standardize(r, record, prompt);
-    json_object_foreach((json_t *)r->options->columns, field, value)
-    {
-        const char *column = json_string_value(value);
-        json_t *cell = json_object_get(record, field);
-        if (column != NULL && cell != NULL && json_object_get(record, column) == NULL)
-            failed |= json_object_set(record, column, cell);
-    }
+    failed |= !gm_record_columns_restore(record, r->options->columns);
     failed |= json_object_set(record, "prompt", prompt);
     json_object_foreach(record, field, value) failed |=
         json_object_set_new(r->out->columns, field, json_null());
@@ -181,6 +176,7 @@ static enum gm_status records_read(struct reading *r, struct gm_text_file *text,
 {
     struct gm_records records;
     gm_records_init(&records, text, format, r->options->columns);
+    records.draw = &r->draw;
     records.json.big_integers = true;
     records.table.spells = r->options->rewarded;
     const enum gm_status status = r->queue != NULL ? gm_text_queue_read(r->queue, &records, err)
@@ -299,7 +295,10 @@ static enum gm_status files_read(const char *pattern, const struct gm_prompt_opt
     const size_t before = gm_prompts_count(out);
     GM_TRY(gm_files_find(pattern, &files, err));
     gm_buf_init(&r.v1.ids, SIZE_MAX);
-    enum gm_status status = gm_record_reader_new(&reading, &r.reader, err);
+    enum gm_status status = gm_records_draw_begin(&files, options->columns, options->subset,
+                                                  options->stop, &r.draw, err);
+    if (status == GM_OK)
+        status = gm_record_reader_new(&reading, &r.reader, err);
     if (status == GM_OK && options->rules == GM_PROMPTS_VERSION_2 &&
         options->speech->kind == GM_TOKEN_IO_WORDS)
         status = gm_text_queue_new(r.reader, options->thread_count, item_take, &r, &r.queue, err);

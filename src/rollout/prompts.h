@@ -12,6 +12,7 @@
 #include <jansson.h>
 
 #include "base/warnings.h"
+#include "data/subset.h"
 #include "data/text/text_record.h"
 #include "rollout/decode.h"
 #include "rollout/toolset.h"
@@ -27,7 +28,8 @@ enum gm_prompt_rules {
 struct gm_prompt_options {
     const struct gm_model *model;
     const struct gm_token_io *speech;
-    const json_t *columns; /* This optional object renames fields, as in data/dataset.h. */
+    const json_t *columns;   /* This optional object renames fields, as in data/dataset.h. */
+    struct gm_subset subset; /* Only these of the records are read. */
     struct gm_record_defaults defaults;
     struct gm_tool_rules tools; /* Without schemas, there are none. */
     enum gm_prompt_rules rules;

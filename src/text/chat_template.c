@@ -395,7 +395,7 @@ static enum gm_status whole_render(struct gm_chat_template *template,
                                   .writes_reasoning = template->writes_reasoning};
     const struct gm_jinja_output output = {&template->text,
                                            wants_mask(conversation) ? &template->generations : NULL,
-                                           gm_chat_check_on_read, &check};
+                                           gm_chat_check_on_read, &check, false};
     template->generations.size_bytes = 0;
     enum gm_status status = check.reads == NULL
                                 ? gm_error_no_memory(err)

@@ -3,6 +3,7 @@
 init.py GRADMILL
 """
 
+import csv
 import json
 import pathlib
 import random
@@ -87,9 +88,121 @@ def test_a_table_that_is_named_as_a_text_gets_a_warning():
 def test_doubtful_columns_are_left_to_the_user():
     for row in (
         {"problem": "Q", "solution": "As 1 + 1 is 2, it is 2.", "answer": "2"},
-        {"question": "Q", "choices": ["Y", "N"], "answer": 0},
+        {"question": "Q", "choices": "Y or N", "answer": 0},
     ):
         assert "--set 'data.columns=" in init(save("a.jsonl", [row] * 9), code=3)
+
+
+def table(path, rows):
+    with open(path, "w", newline="", encoding="utf-8") as file:
+        cells = (
+            [json.dumps(v) if isinstance(v, (list, dict)) else v for v in r.values()] for r in rows
+        )
+        csv.writer(file).writerows([list(rows[0]), *cells])
+    return path
+
+
+def test_published_shapes_need_no_script_and_every_command_builds_the_same_prompt():
+    lettered, four = "Q\nA. w\nB. x\nC. y", dict(zip(("opa", "opb", "opc"), "wxy"))
+    arc = {"text": ["w", "x"], "label": ["1", "2"]}
+    for row, prompt, answer in (
+        ({"answer": False, "passage": "P"}, "P\n\nQ", "False"),
+        ({"context": "P", "answers": {"text": ["Y", "Z"], "answer_start": [0, 1]}}, "Q\n\nP", "Y"),
+        ({"choices": list("wxy"), "answer": 2}, lettered, "C"),
+        ({"context": "P", "options": list("wxy"), "answer": "B"}, f"P\n\n{lettered}", "B"),
+        ({"options": dict(zip("ABC", "wxy")), "answer": "x"}, lettered, "x"),
+        (four | {"cop": 0}, lettered, "A"),
+        (dict(zip("ABC", "wxy")) | {"answer": "C"}, lettered, "C"),
+        ({"choices": arc, "answerKey": "2"}, "Q\n1. w\n2. x", "2"),
+    ):
+        rows = [{"question": "Q"} | row] * 3
+        for data in (save("a.jsonl", rows), table("a.csv", rows)):
+            result = init(data, "data.validation=0")
+            asked = f"<|im_start|>user\n{prompt}<|im_end|>\n<|im_start|>assistant\n"
+            assert (spans(result, False), spans(result, True)) == (asked, f"{answer}<|im_end|>\n")
+            assert "left_out" not in result["choices"] and "not read" not in result["warned"]
+            columns = ("--columns", json.dumps(result["job"]["data"]["columns"]))
+            out, _ = run("generate", "base", "--prompts", data, "--tokens", "1", *columns)
+            tokens = json.loads(out.splitlines()[0])["prompt_tokens"]
+            assert "".join(chr(t) if t < 256 else tiny.MARKS[t - 256] for t in tokens) == asked
+    from_one = save("a.jsonl", [{"question": "Q", "cop": n} | four for n in (1, 2, 3)])
+    assert "a.jsonl:3: the template" in init(from_one, code=3)
+
+
+def test_columns_of_text_that_are_left_out_are_named():
+    more = {"id": "a1", "score": "0.5", "Title": "T", "meta": {"tags": ["t"]}}
+    rows = [{"question": "Q", "answer": "Y"} | more] * 9
+    assert init(save("a.jsonl", rows))["choices"]["left_out"].startswith('"Title", "meta" have')
+    columns = {"instruction": "{{ Title }}{{ meta.tags[0] }}: {{ question }}", "output": "answer"}
+    result = init("a.jsonl", more=["--columns", json.dumps(columns)])
+    assert "left_out" not in result["choices"] and "Tt: Q" in spans(result, False)
+    result = init(save("a.jsonl", [{"text": "Long.", "summary": "Short."}] * 9))
+    assert result["choices"]["left_out"].startswith('"summary" has')
+    result = init(save("a.jsonl", [{"Question": "Q", "Complex_CoT": "Hm.", "Response": "Y"}] * 9))
+    assert spans(result, True).startswith("<think>Hm.</think>Y")
+
+
+def test_thinking_is_off_unless_some_record_reasons():
+    def chosen(rows, *settings, base="thinker"):
+        data = init(save("a.jsonl", rows), *settings, base=base)["job"]["data"]
+        return data.get("chat_template_kwargs")
+
+    tiny.model("thinker")
+    opening = "{% if add_generation_prompt and enable_thinking is not false %}<think>{% endif %}"
+    tiny.tokenizer("thinker", chat_template=tiny.TEMPLATE + opening)
+    off, many = {"enable_thinking": False}, tiny.CHATS * 40
+    assert chosen(many) == chosen(tiny.PAIRS) == off
+    assert chosen(many, 'data.chat_template_kwargs={"a": 1}') == {"a": 1} | off
+    assert chosen(many, 'data.chat_template_kwargs={"enable_thinking": true}') != off
+    for last, wanted in (
+        (said("assistant", "Y", reasoning_content="Hm."), None),
+        (said("assistant", "<think>Hm.</think>Y"), None),
+        (said("assistant", "<think>\n</think>Y"), off),
+    ):
+        assert chosen([*many, {"messages": [said("user", "Q"), last]}]) == wanted
+    assert chosen(many, base="base") is chosen([{"text": "Aye."}] * 9) is None
+    assert chosen([{"prompt": [said("user", "Q")]}] * 9) is None
+
+
+def test_a_config_a_split_and_a_sample_can_be_chosen():
+    def chats(word, count):
+        return [{"question": f"{word} {n}?", "answer": "Y"} for n in range(count)]
+
+    def first(*more):
+        return spans(init("parts", more=["--config", "a", "--split", "train_sft", *more]), False)
+
+    for config in "ab":
+        for number in range(2):
+            save(f"parts/{config}/train_sft-{number}.jsonl", chats(f"{config}{number}", 100))
+        save(f"parts/{config}/train_gen.jsonl", chats("gen", 30))
+        save(f"parts/{config}/dev.jsonl", chats("dev", 20))
+    assert "a, b; choose one with --config" in init("parts", code=2)
+    assert "train_gen, train_sft" in init("parts", more=["--config", "a"], code=2)
+    assert "\na" in first() and plan()["data"]["training_samples"] == 200
+    drawn = [first("--sample", "5", "--sample-seed", str(seed)) for seed in (*range(12), 0)]
+    assert drawn[0] == drawn[-1] and len(set(drawn)) > 6
+    counts = plan()["data"]
+    assert (counts["training_samples"], counts["validation_samples"]) == (5, 20)
+    assert init("parts/a/train_sft*", "objective=grpo", "data.validation=0", "data.sample=7")
+    assert plan()["data"]["documents"] == 7
+    tiny.write("plain.txt", "Aye. " * 99)
+    assert "plain text" in init("plain.txt", more=["--sample", "2"], code=3)
+
+
+def test_a_long_reading_tells_its_progress():
+    tiny.write("long.jsonl", '{"text": "a"}\n' * 100_000)
+    warned = init("long.jsonl", "data.packing=false", "data.validation=0")["warned"]
+    assert "100000 records are tokenized" in warned
+
+
+def test_shared_prefixes_are_only_mentioned_where_they_save_something():
+    savings = []
+    for length in range(1, 40, 3):
+        rows = [{"prompt": "a" * length + f"{n}", "completion": "b"} for n in range(16)]
+        init(save("a.jsonl", rows), "train.batch=2")
+        told = " ".join(run("train", "new.json", "--dry-run"))
+        savings += re.findall(r"computes (\d+) distinct tokens instead of (\d+)", told)
+    assert savings and all(int(distinct) < int(whole) for distinct, whole in savings)
 
 
 def test_a_label_beside_a_text_is_proposed():

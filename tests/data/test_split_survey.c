@@ -126,3 +126,67 @@ Test(split_survey, leaves_a_choice_of_one_split_to_the_user)
     }
     gm_folder_free(&folder);
 }
+
+Test(split_survey, never_joins_splits_that_exclude_each_other)
+{
+    static const char stages[] = "d/train_sft-0-of-2.jsonl d/train_sft-1-of-2.jsonl "
+                                 "d/train_gen-0-of-1.jsonl d/val_gen.jsonl d/val_sft.jsonl "
+                                 "d/test_gen.jsonl d/test_sft.jsonl";
+    static const char configs[] = "main/train.csv main/dev.csv hard/train.csv hard/dev.csv";
+    static const struct {
+        const char *data, *files;
+        struct gm_split_choice choice;
+        const char *used, *validation; /* or NULL, and a part of the refusal */
+    } cases[] = {
+        {"", stages, {GM_USE_TRAINING, NULL, NULL}, NULL, "train_gen, train_sft; choose one"},
+        {"/*/*", stages, {GM_USE_TRAINING, NULL, NULL}, NULL, "--split"},
+        {"", stages, {GM_USE_TEST, NULL, NULL}, NULL, "test_gen, test_sft"},
+        {"", stages, {GM_USE_TRAINING, NULL, "train"}, NULL, "no split \"train\"; it has test_gen"},
+        {"",
+         stages,
+         {GM_USE_TRAINING, NULL, "train_sft"},
+         "d/train_sft-0-of-2.jsonl d/train_sft-1-of-2.jsonl",
+         "d/val_sft.jsonl"},
+        {"", stages, {GM_USE_TEST, NULL, "val_gen"}, "d/val_gen.jsonl", "d/val_sft.jsonl"},
+        {"", configs, {GM_USE_TRAINING, NULL, NULL}, NULL, "configs: hard, main; choose one"},
+        {"", configs, {GM_USE_TEST, NULL, NULL}, NULL, "--config"},
+        {"", configs, {GM_USE_TRAINING, "easy", NULL}, NULL, "no config \"easy\""},
+        {"", configs, {GM_USE_TRAINING, "main", NULL}, "main/train.csv", "main/dev.csv"},
+        {"", configs, {GM_USE_TRAINING, "hard", "dev"}, "hard/dev.csv", ""},
+        {"",
+         "fold1/train.csv fold2/train.csv",
+         {GM_USE_TRAINING, NULL, NULL},
+         NULL,
+         "fold1, fold2"},
+        {"", "train.csv extra.csv", {GM_USE_TRAINING, NULL, "extra"}, "extra.csv", ""},
+        {"",
+         "train.csv dev_matched.csv dev_other.csv",
+         {GM_USE_TRAINING, NULL, NULL},
+         "train.csv",
+         "dev_matched.csv"},
+        {"",
+         "2023/train.csv data/train.part2.csv k=1/train_a.csv train/x.csv train1.csv",
+         {GM_USE_TRAINING, NULL, NULL},
+         "2023/train.csv data/train.part2.csv k=1/train_a.csv train/x.csv train1.csv",
+         ""},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct gm_folder folder = gm_folder_new();
+        struct gm_split_survey survey;
+        struct gm_error err = {0};
+        char data[LIST_CHARS], found[LIST_CHARS];
+        files_put(&folder, cases[i].files);
+        (void)snprintf(data, sizeof data, "%s%s", gm_folder_path(&folder, "."), cases[i].data);
+        const enum gm_status status = gm_splits_choose(data, &cases[i].choice, &survey, &err);
+        cr_assert_eq(status, cases[i].used != NULL ? GM_OK : GM_USAGE, "%zu: %s", i, err.text);
+        cr_assert(status == GM_OK || strstr(err.text, cases[i].validation) != NULL, "%s", err.text);
+        if (status == GM_OK) {
+            (void)files_match(&survey, cases[i].choice.use, found);
+            cr_assert_str_eq(found, cases[i].used);
+            (void)files_match(&survey, GM_USE_VALIDATION, found);
+            cr_assert_str_eq(found, cases[i].validation);
+        }
+        gm_split_survey_fini(&survey);
+        gm_folder_free(&folder);
+    }
+}

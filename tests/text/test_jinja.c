@@ -34,7 +34,7 @@ static enum gm_status render(const char *source, json_t *variables)
     struct gm_jinja *template;
     GM_TRY(gm_jinja_parse((struct gm_bytes){(const uint8_t *)source, strlen(source)}, &template,
                           &err));
-    struct gm_jinja_output out = {&text, &spans, note_read, variables};
+    struct gm_jinja_output out = {&text, &spans, note_read, variables, false};
     enum gm_status status = gm_jinja_render(template, variables, &out, &err);
     cr_assert_eq(gm_jinja_has_generation(template), strstr(source, "endgeneration") != NULL);
     gm_jinja_free(template);

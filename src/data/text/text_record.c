@@ -8,6 +8,7 @@
 #include "data/text/text_record_messages.h"
 #include "data/text/text_record_prompt.h"
 #include "data/text/text_record_site.h"
+#include "data/text/text_record_values.h"
 #include "text/chat_json.h"
 
 enum { ID_BYTES = 4 };
@@ -382,12 +383,6 @@ static enum gm_status chat_encode(struct gm_record_reader *reader,
 
 /* ---- notes ---- */
 
-static bool is_nan(const json_t *value)
-{
-    return json_string_length(value) == 3 && (strcmp(json_string_value(value), "NaN") == 0 ||
-                                              strcmp(json_string_value(value), "nan") == 0);
-}
-
 /* Llama 2 and Mistral 7B have no token for their marks. */
 static bool bypasses_template(const struct gm_record_reader *reader,
                               const struct gm_record_format *format)
@@ -445,7 +440,7 @@ static enum gm_status notes_count(struct gm_record_reader *reader, const json_t 
     json_object_foreach((json_t *)record, key, value)
     {
         if (gm_record_format_reads(format, key))
-            reader->noted[GM_NOTE_NAN] |= is_nan(value);
+            gm_record_value_note(value, reader->noted);
         else if (!asks && gm_json_is_filled(value))
             GM_TRY(gm_json_count(reader->unread,
                                  gm_record_column_name(reader->options.columns, key), err));
@@ -464,6 +459,11 @@ enum gm_status gm_record_reader_adopt(struct gm_record_reader *reader,
 void gm_record_reader_notes(const struct gm_record_reader *reader, struct gm_buf *lines)
 {
     gm_record_notes_write(&reader->notes, &reader->options, lines);
+}
+
+const json_t *gm_record_reader_unread(const struct gm_record_reader *reader)
+{
+    return reader->unread;
 }
 
 /* ---- the reader ---- */
@@ -555,6 +555,7 @@ static enum gm_status record_encode(struct gm_record_reader *reader, const json_
     reader->prompt_ids.size_bytes = 0;
     enum gm_status status =
         gm_record_format_find(record, &reader->options, reader->noted, &format, err);
+    status = gm_record_format_texts_check(&format, record, status, err);
     if (status == GM_OK)
         status = format_encode(reader, &format, err);
     if (status == GM_OK)

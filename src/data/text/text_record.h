@@ -69,6 +69,9 @@ enum gm_status gm_record_reader_adopt(struct gm_record_reader *reader,
  */
 void gm_record_reader_notes(const struct gm_record_reader *reader, struct gm_buf *lines);
 
+/* An object with a key for each column of the last record that has a value and was not read. */
+const json_t *gm_record_reader_unread(const struct gm_record_reader *reader);
+
 /* The token that ends the assistant's turns if some record was a conversation, or GM_TOKEN_NONE. A
    model that is trained on these records stops there. */
 uint32_t gm_record_reader_turn_end(const struct gm_record_reader *reader);

@@ -3,6 +3,8 @@
 #include <stdio.h>
 #include <strings.h>
 
+#include "base/buf_print.h"
+#include "data/text/text_record_templates.h"
 #include "text/chat_json.h"
 
 /* What published datasets call these things. */
@@ -14,7 +16,11 @@ static const char *const systems[] = {"system", "system_prompt", "system_message
 static const char *const inputs[] = {"input", NULL}, *const contexts[] = {"context", NULL};
 static const char *const chosen[] = {"chosen", "chosen_response", "response_chosen", NULL};
 static const char *const rejected[] = {"rejected", "rejected_response", "response_rejected", NULL};
-static const char *const options[] = {"choices", "options", "A", "option_a", NULL};
+static const char *const options[] = {"choices", "options", "A", "option_a", "opa", NULL};
+static const char *const solutions[] = {"answer", "answerKey", "cop", "label", NULL};
+static const char *const passages[] = {"passage", "paragraph", "article", "story", NULL};
+static const char *const several[] = {"answers", NULL};
+static const char *const thoughts[] = {"complex_cot", "cot", "chain_of_thought", NULL};
 static const char *const texts[] = {"text", "sentence", "utterance", "review", "content", NULL};
 static const char *const labels[] = {"label_text", "label_name", "category", "intent", "sentiment",
                                      "emotion",    "topic",      "class",    "label",  NULL};
@@ -89,29 +95,160 @@ static void column_set(json_t **columns, const char *field, struct found column)
     *columns = NULL;
 }
 
-/* Beside another question, "input" is its material, as in Alpaca. The answer to a multiple-choice
-   question means nothing without the options, which no field of a record takes. */
-json_t *gm_record_columns_plain(const json_t *record, bool answered)
+/* ---- templates ---- */
+
+static const char letters[] = "ABCDEFGHIJKLMNOPQRSTUVWXYZ";
+
+/* A new reference to the value as a template will see it, also if it is a table's cell. */
+static json_t *value_seen(const json_t *value)
+{
+    return json_is_string(value) ? gm_cell_value(gm_json_bytes(value))
+                                 : json_incref((json_t *)value);
+}
+
+/* Takes the text, unless it is empty. */
+static void template_set(json_t **columns, const char *field, struct gm_buf *text)
+{
+    if (text->status != GM_OK ||
+        (text->size_bytes > 0 &&
+         json_object_set_new(*columns, field, gm_json_from_bytes(gm_buf_view(text))) != 0)) {
+        json_decref(*columns);
+        *columns = NULL;
+    }
+    gm_buf_fini(text);
+}
+
+/* A line for each of the columns "opa", "opb" and so on. Returns their number. */
+static int option_columns_write(const json_t *record, const char *first, struct gm_buf *question)
+{
+    char name[16];
+    int count = 0;
+    (void)snprintf(name, sizeof name, "%s", first);
+    for (; letters[count] != '\0' && json_object_get(record, name) != NULL; count++) {
+        gm_buf_print(question, "\n%c. {{ %s }}", letters[count], name);
+        name[strlen(name) - 1]++;
+    }
+    return count;
+}
+
+/* Adds a line for each option to the question, and to `marks` an expression for the list of their
+   marks. False: the options have no known form. */
+static bool options_write(const json_t *record, struct found given, struct gm_buf *question,
+                          char marks[static 80])
+{
+    const char *name = given.name;
+    json_t *value = value_seen(given.value);
+    bool known = true;
+    if (json_is_array(value)) {
+        gm_buf_print(question, "{%% for c in %s %%}{{ '\\n' ~ '%s'[loop.index0] }}. {{ c }}", name,
+                     letters);
+        (void)snprintf(marks, 80, "'%s'[:%s | length]", letters, name);
+    } else if (json_is_array(json_object_get(value, "text")) &&
+               json_is_array(json_object_get(value, "label"))) { /* ARC */
+        gm_buf_print(question,
+                     "{%% for c in %s.text %%}{{ '\\n' ~ %s.label[loop.index0] }}. {{ c }}", name,
+                     name);
+    } else if (json_object_get(value, "A") != NULL) { /* MedQA */
+        gm_buf_print(question, "{%% for c in %s %%}{{ '\\n' ~ c }}. {{ %s[c] }}", name, name);
+    } else {
+        const bool lettered = strcasecmp(name + strlen(name) - 1, "a") == 0;
+        const int count = lettered ? option_columns_write(record, name, question) : 0;
+        (void)snprintf(marks, 80, "'%.*s'", count, letters);
+        known = count > 1;
+    }
+    if (json_is_array(value) || json_is_object(value))
+        gm_buf_print(question, "{%% endfor %%}");
+    json_decref(value);
+    return known;
+}
+
+/* The answer to a multiple-choice question means nothing without the options. A number counts them
+   from 0. If it counts from 1, the first record whose last option is right is refused. */
+static bool choice_map(const json_t *record, bool answered, struct gm_buf *question,
+                       json_t **columns)
+{
+    const struct found solution = field_among(record, solutions);
+    char marks[80] = "";
+    struct gm_buf output;
+    if (!options_write(record, field_among(record, options), question, marks) ||
+        (answered && solution.count != 1))
+        return false;
+    if (!answered)
+        return true;
+    json_t *value = value_seen(solution.value);
+    gm_buf_init(&output, SIZE_MAX);
+    if (json_is_integer(value) && marks[0] != '\0')
+        gm_buf_print(&output, "{{ %s[%s] }}", marks, solution.name);
+    else
+        column_set(columns, "output", solution);
+    template_set(columns, "output", &output);
+    json_decref(value);
+    return true;
+}
+
+/* SQuAD and its like have a list of right answers. */
+static bool answer_map(const json_t *record, bool chats, json_t **columns)
+{
+    const struct found answer = field_among(record, answers), all = field_among(record, several);
+    if (answer.count > 0 || all.count != 1) {
+        column_set(columns, chats ? "completion" : "output", answer);
+        return answer.count == 1;
+    }
+    struct gm_buf output;
+    json_t *value = value_seen(all.value);
+    const bool nested = json_is_array(json_object_get(value, "text"));
+    const bool known = !chats && (nested || json_is_string(json_array_get(value, 0)));
+    json_decref(value);
+    gm_buf_init(&output, SIZE_MAX);
+    gm_buf_print(&output, "{{ %s%s[0] }}", all.name, nested ? ".text" : "");
+    template_set(columns, "output", &output);
+    return known;
+}
+
+/* ---- whole records ---- */
+
+/* Beside another question, "input" is its material, as in Alpaca. A passage comes before its
+   question. Options come after all else, so a "context" is then the passage. */
+static bool question_map(const json_t *record, bool answered, json_t **columns)
 {
     const struct found question = field_among(record, questions);
-    const struct found input = field_among(record, inputs), answer = field_among(record, answers);
-    const struct found conversation = conversation_find(record);
+    const struct found input = field_among(record, inputs), context = field_among(record, contexts);
     const bool has_material = input.count > 0 && question.count > input.count;
     const bool chats = holds_messages(question.value);
+    const bool chooses = field_among(record, options).count > 0;
+    const struct found passage =
+        chooses && context.count > 0 ? context : field_among(record, passages);
+    const bool builds = !chats && (chooses || json_is_string(passage.value));
+    struct gm_buf built;
+    if (question.count - has_material != 1 || (chats && chooses))
+        return false;
+    gm_buf_init(&built, SIZE_MAX);
+    if (builds && json_is_string(passage.value))
+        gm_buf_print(&built, "{{ %s }}\n\n", passage.name);
+    if (builds)
+        gm_buf_print(&built, "{{ %s }}", question.name);
+    /* This also keeps the entry's place, before the answer's. */
+    column_set(columns, chats ? "prompt" : "instruction", question);
+    column_set(columns, "input", has_material ? input : (struct found){0});
+    column_set(columns, "context", passage.name != context.name ? context : (struct found){0});
+    const bool known = chooses ? choice_map(record, answered, &built, columns)
+                               : !answered || answer_map(record, chats, columns);
+    template_set(columns, "instruction", &built);
+    if (!answered) {
+        column_set(columns, "chosen", field_among(record, chosen));
+        column_set(columns, "rejected", field_among(record, rejected));
+    }
+    return known;
+}
+
+json_t *gm_record_columns_plain(const json_t *record, bool answered)
+{
+    const struct found conversation = conversation_find(record);
     json_t *columns = json_object();
-    if (question.count - has_material == 1 && (!answered || answer.count == 1) &&
-        field_among(record, options).count == 0) {
-        column_set(&columns, chats ? "prompt" : "instruction", question);
-        column_set(&columns, "input", has_material ? input : (struct found){0});
-        column_set(&columns, "context", field_among(record, contexts));
-        if (answered) {
-            column_set(&columns, chats ? "completion" : "output", answer);
-        } else {
-            column_set(&columns, "chosen", field_among(record, chosen));
-            column_set(&columns, "rejected", field_among(record, rejected));
-        }
-    } else if (conversation.count == 1 && answer.count == 0) {
-        column_set(&columns, "messages", conversation);
+    if (!question_map(record, answered, &columns)) {
+        (void)json_object_clear(columns);
+        if (conversation.count == 1 && field_among(record, answers).count == 0)
+            column_set(&columns, "messages", conversation);
     }
     if (json_object_size(columns) > 0) {
         column_set(&columns, "system", field_among(record, systems));
@@ -119,6 +256,12 @@ json_t *gm_record_columns_plain(const json_t *record, bool answered)
     }
     json_decref(columns);
     return NULL;
+}
+
+const char *gm_record_reasoning_column(const json_t *record)
+{
+    const struct found thought = field_among(record, thoughts);
+    return json_is_string(thought.value) ? thought.name : NULL;
 }
 
 /* A "label" of 0 that stayed in the record would mark it as bad. */

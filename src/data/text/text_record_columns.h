@@ -14,6 +14,9 @@ void gm_record_columns_guess(const json_t *record, bool answered, char *out, siz
    `answered`, they make a prompt or a preference pair. */
 json_t *gm_record_columns_plain(const json_t *record, bool answered);
 
+/* The column with the reasoning before the answer, under a name that says so; NULL: none. */
+const char *gm_record_reasoning_column(const json_t *record);
+
 /* Returns those that make a label the answer to the text beside it, or NULL if there are no such
    fields. */
 json_t *gm_record_columns_labelled(const json_t *record);

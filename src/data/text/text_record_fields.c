@@ -4,6 +4,7 @@
 
 #include "data/dataset.h"
 #include "data/text/text_record.h"
+#include "data/text/text_record_templates.h"
 #include "text/chat_json.h"
 
 static bool has(const json_t *record, const char *key)
@@ -86,8 +87,9 @@ bool gm_record_has_answer(const json_t *record)
 
 const char *gm_record_column_name(const json_t *columns, const char *field)
 {
-    const char *column = json_string_value(json_object_get(columns, field));
-    return column != NULL ? column : field;
+    const json_t *column = json_object_get(columns, field);
+    return json_is_string(column) && !gm_column_is_template(column) ? json_string_value(column)
+                                                                    : field;
 }
 
 enum gm_status gm_record_fields_choose(const json_t *record, const json_t *columns, json_t **out,

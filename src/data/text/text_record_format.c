@@ -30,6 +30,19 @@ bool gm_record_format_reads(const struct gm_record_format *format, const char *k
     return false;
 }
 
+enum gm_status gm_record_format_texts_check(const struct gm_record_format *format,
+                                            const json_t *record, enum gm_status status,
+                                            struct gm_error *err)
+{
+    for (size_t i = 0; i < format->read_count; i++) {
+        const json_t *value = json_object_get(record, format->read[i]);
+        if (gm_record_is_not_text(value))
+            return gm_record_not_text_refuse(
+                gm_record_column_name(format->options->columns, format->read[i]), value, err);
+    }
+    return status;
+}
+
 static json_t *take(struct gm_record_format *format, const json_t *record, const char *key)
 {
     assert(format->read_count < GM_RECORD_FIELDS_MAX);
@@ -500,7 +513,7 @@ static enum gm_status unread_refuse(const struct gm_record_format *format, const
         if (gm_json_is_filled(json_object_get(record, media[i])))
             return gm_error_set(err, GM_UNSUPPORTED,
                                 "\"%s\" is not read: only text can be trained on. Remove the field "
-                                "to train on the text alone",
+                                "to train on the text alone, or set it to null in \"columns\"",
                                 media[i]);
     }
     for (size_t i = 0; i < sizeof chat / sizeof *chat; i++) {

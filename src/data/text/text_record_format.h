@@ -31,6 +31,11 @@ enum gm_status gm_record_format_find(const json_t *record, const struct gm_recor
                                      struct gm_error *err) GM_MUST_USE;
 void gm_record_format_fini(struct gm_record_format *format);
 
+/* Returns the `status` of gm_record_format_find, unless a field that was read has no text. */
+enum gm_status gm_record_format_texts_check(const struct gm_record_format *format,
+                                            const json_t *record, enum gm_status status,
+                                            struct gm_error *err) GM_MUST_USE;
+
 bool gm_record_format_reads(const struct gm_record_format *format, const char *key);
 
 #endif

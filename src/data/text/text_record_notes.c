@@ -38,6 +38,8 @@ static const char *const sentences[GM_NOTE_COUNT] = {
                       "records unless you want that",
     [GM_NOTE_NAN] = "a field is just \"NaN\", which is read as text. If it stands for a missing "
                     "value, empty the cell or remove the record",
+    [GM_NOTE_PLACEHOLDER] = "a field is just \"<not text>\", which earlier releases wrote in place "
+                            "of a column of bytes. Give the Parquet files to init again",
     [GM_NOTE_NUMBER] = "a field is a number or a boolean, which is read as the text that Python "
                        "prints for it: 4, 4.0 or True",
     [GM_NOTE_MESSAGES_AS_TEXT] =

@@ -104,6 +104,29 @@ json_t *gm_record_scalar_text(const json_t *value)
     return json_string(text);
 }
 
+/* ---- values without text ---- */
+
+static const char not_text_key[] = "$not_text";
+
+bool gm_record_is_not_text(const json_t *value)
+{
+    return json_object_size(value) == 1 && json_is_string(json_object_get(value, not_text_key));
+}
+
+enum gm_status gm_record_not_text_refuse(const char *column, const json_t *value,
+                                         struct gm_error *err)
+{
+    return gm_error_set(err, GM_INVALID, "\"%.100s\" is read, but has no text: it holds %.100s",
+                        column, json_string_value(json_object_get(value, not_text_key)));
+}
+
+void gm_record_value_note(const json_t *value, bool noted[GM_NOTE_COUNT])
+{
+    const char *text = json_is_string(value) ? json_string_value(value) : "";
+    noted[GM_NOTE_NAN] |= strcmp(text, "NaN") == 0 || strcmp(text, "nan") == 0;
+    noted[GM_NOTE_PLACEHOLDER] |= strcmp(text, "<not text>") == 0;
+}
+
 /* ---- marks ---- */
 
 static bool says(const json_t *value, const char *word)

@@ -18,6 +18,15 @@ bool gm_record_holds_messages(const char *text);
 /* A number or a boolean as pandas writes it into a table; NULL: no memory. */
 json_t *gm_record_scalar_text(const json_t *value) GM_MUST_USE;
 
+/* The Python package writes a value that has no text, such as an image, as an object whose only key
+   is "$not_text". That blocks no job, unless the job reads the column. */
+bool gm_record_is_not_text(const json_t *value);
+enum gm_status gm_record_not_text_refuse(const char *column, const json_t *value,
+                                         struct gm_error *err);
+
+/* Notes a text that is read, but probably stands for something else. */
+void gm_record_value_note(const json_t *value, bool noted[GM_NOTE_COUNT]);
+
 /* GM_UNSUPPORTED: the record is marked as bad, or has a weight. A mark that may also mean something
    else is only noted. */
 enum gm_status gm_record_marks_check(const json_t *record, enum gm_record_kind kind,

@@ -158,9 +158,10 @@ static enum gm_status columns_check(const struct gm_job *job, struct gm_error *e
     return GM_OK;
 }
 
-static enum gm_status chat_check(struct gm_job *job, const json_t *object, struct gm_error *err)
+static enum gm_status texts_check(struct gm_job *job, const json_t *object, struct gm_error *err)
 {
-    static const char *const names[] = {"chat", "system", "chat_template_kwargs"};
+    static const char *const names[] = {"chat", "system", "chat_template_kwargs", "sample",
+                                        "sample_seed"};
     const json_t *variables = job->data.chat_template_kwargs;
     for (size_t i = 0; i < GM_FIELD_COUNT(names); i++) {
         char path[GM_JSON_PATH_CHARS];
@@ -237,6 +238,8 @@ static enum gm_status fields_read(struct gm_job *job, const json_t *object, stru
         GM_IGNORED("validation_y"),
         GM_NODE(sets, struct gm_job_data),
         GM_NODE(columns, struct gm_job_data),
+        GM_COUNT(sample, struct gm_job_data, false, 1, UINT32_MAX),
+        GM_COUNT(sample_seed, struct gm_job_data, false, 0, INT64_MAX),
         GM_FLAG(packing, struct gm_job_data),
         GM_FLAG(chat, struct gm_job_data),
         GM_JOB_TEXT(system, struct gm_job_data, false),
@@ -254,7 +257,7 @@ static enum gm_status fields_read(struct gm_job *job, const json_t *object, stru
     if (json_is_array(paths))
         GM_TRY(patterns_parse(job, paths, "data.path", &job->data.path, err));
     GM_TRY(columns_check(job, err));
-    GM_TRY(chat_check(job, object, err));
+    GM_TRY(texts_check(job, object, err));
     if (job->objective == GM_OBJECTIVE_GRPO)
         job->data.held_out = GM_HELD_OUT_SHUFFLED;
     if (job->traits->packs_steps && job->objective != GM_OBJECTIVE_GRPO)

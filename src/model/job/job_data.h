@@ -21,9 +21,10 @@ struct gm_job_data {
     double validation;    /* share of the samples that is held out */
     bool validation_open; /* the file leaves it to the default */
     enum gm_held_out held_out;
-    const char *validation_path; /* GM_HELD_OUT_FILES: a pattern */
-    const json_t *columns;       /* TEXT: NULL, or fields and what the files call them */
-    bool chat;                   /* TEXT: these three are struct gm_record_defaults */
+    const char *validation_path;  /* GM_HELD_OUT_FILES: a pattern */
+    const json_t *columns;        /* TEXT: NULL, or fields and what the files call them */
+    uint64_t sample, sample_seed; /* TEXT: a random subset of the training records; 0: all */
+    bool chat;                    /* TEXT: these three are struct gm_record_defaults */
     const char *system;
     const json_t *chat_template_kwargs;
     bool packing;  /* TEXT: whole samples share rows, which "batch" counts */

@@ -20,6 +20,9 @@ struct gm_job_source {
     bool feeds;               /* it does so by feeding a job at a broker */
     bool lengths_only;        /* the job is only planned, so its packed steps are not written */
     uint32_t thread_count;    /* that tokenize its text; 0 counts as 1 */
+    /* NULL, or what hears how many records of its text have been read (data/dataset.h). */
+    void (*on_records)(void *ctx, uint64_t count);
+    void *ctx;
 };
 
 /* Reads the file and applies the settings in order. GM_USAGE names one that is malformed. */

@@ -19,6 +19,9 @@ void gm_jinja_free(struct gm_jinja *template); /* NULL is allowed */
 /* Whether it has a {% generation %} block. */
 bool gm_jinja_has_generation(const struct gm_jinja *template);
 
+/* Whether it takes a variable of this name from its caller, under any condition. */
+bool gm_jinja_names(const struct gm_jinja *template, const char *name);
+
 struct gm_jinja_output {
     struct gm_buf *text; /* is appended to */
     /* NULL, or where the begin and the end of each {% generation %} block are appended, as size_t
@@ -28,6 +31,9 @@ struct gm_jinja_output {
        the variables themselves. `key` is NULL when it takes all of them, as tojson does. */
     void (*on_read)(void *ctx, const json_t *object, const char *key);
     void *ctx;
+    /* For templates over the rows of a dataset. What Jinja would silently turn into an empty text,
+       Python's notation or the wrong item is an error. */
+    bool strict;
 };
 
 /* `variables` is an object, and is not changed. GM_INVALID carries the text of raise_exception, or

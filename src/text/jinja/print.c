@@ -146,6 +146,7 @@ static void put_repr(struct machine *m, struct value v)
 
 void gm_jj_print(struct machine *m, struct value v)
 {
+    gm_jj_check_printed(m, v);
     if (v.kind == STRING)
         gm_jj_put(m, v.text, v.size);
     else if (v.kind == NONE)

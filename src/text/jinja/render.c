@@ -249,6 +249,19 @@ static bool evaluate_comparison(struct render *r, struct frame *f, const struct 
     return true;
 }
 
+/* Datasets hide a label as -1, which must not choose the last of the classes. */
+static struct value evaluate_subscript(struct render *r, struct frame *f, const struct node *n,
+                                       struct value a)
+{
+    struct value key = evaluate(r, f, n->b);
+    gm_jj_check_sequence(&r->m, a);
+    if (gm_jj_is_strict(&r->m) && a.kind != DICT && key.kind == INT && key.integer < 0 &&
+        n->b->kind != N_SIGN && n->b->kind != N_CONSTANT)
+        gm_jj_raise(&r->m, "the index %lld is negative, as that of a hidden label is",
+                    (long long)key.integer);
+    return gm_jj_subscript(&r->m, a, key);
+}
+
 /* A node whose first operand has the value `a`. */
 static struct value evaluate_on(struct render *r, struct frame *f, const struct node *n,
                                 struct value a)
@@ -258,7 +271,7 @@ static struct value evaluate_on(struct render *r, struct frame *f, const struct 
     case N_ATTRIBUTE:
         return gm_jj_attribute(m, a, n->value);
     case N_SUBSCRIPT:
-        return gm_jj_subscript(m, a, evaluate(r, f, n->b));
+        return evaluate_subscript(r, f, n, a);
     case N_SLICE: {
         struct value bounds[3];
         for (size_t i = 0; i < 3; i++) {
@@ -272,7 +285,7 @@ static struct value evaluate_on(struct render *r, struct frame *f, const struct 
             gm_jj_refuse_unknown(m, n);
         return call_with_arguments(r, f, n, n->builtin, a);
     case N_NOT:
-        return BOOL_OF(!gm_jj_truth(a));
+        return BOOL_OF(!gm_jj_truth(gm_jj_check_condition(m, a)));
     case N_SIGN:
         return n->op == OP_SUBTRACT ? gm_jj_negate(m, a)
                : a.kind == FLOAT    ? a
@@ -283,13 +296,20 @@ static struct value evaluate_on(struct render *r, struct frame *f, const struct 
     case N_COMPARE:
         return BOOL_OF(evaluate_comparison(r, f, n, a));
     case N_CHOICE:
-        return evaluate(r, f, gm_jj_truth(a) ? n->b : n->c);
+        return evaluate(r, f, gm_jj_truth(gm_jj_check_condition(m, a)) ? n->b : n->c);
     default:
         return gm_jj_operate(m, n->op, a, evaluate(r, f, n->b));
     }
 }
 
-static struct value evaluate(struct render *r, struct frame *f, const struct node *n)
+static bool takes_undefined(const struct node *n)
+{
+    return n->kind == N_BUILTIN &&
+           (gm_jj_spells(n->value, "default") || gm_jj_spells(n->value, "d") ||
+            gm_jj_spells(n->value, "defined") || gm_jj_spells(n->value, "undefined"));
+}
+
+static struct value evaluate_loosely(struct render *r, struct frame *f, const struct node *n)
 {
     struct value v;
     r->m.line = n->line;
@@ -305,9 +325,20 @@ static struct value evaluate(struct render *r, struct frame *f, const struct nod
     else if (n->kind == N_LIST || n->kind == N_TUPLE || n->kind == N_DICT)
         v = evaluate_display(r, f, n);
     else
-        v = evaluate_on(r, f, n, evaluate(r, f, n->a));
+        v = evaluate_on(r, f, n,
+                        takes_undefined(n) ? evaluate_loosely(r, f, n->a) : evaluate(r, f, n->a));
     r->m.depth--;
     return v;
+}
+
+/* A strict render has Jinja's StrictUndefined. */
+static struct value evaluate(struct render *r, struct frame *f, const struct node *n)
+{
+    struct value v = evaluate_loosely(r, f, n);
+    return v.kind == UNDEFINED && gm_jj_is_strict(&r->m) && n->kind != N_CHOICE &&
+                   n->kind != N_CONSTANT
+               ? gm_jj_defined(&r->m, v)
+               : v;
 }
 
 /* ---- loops ---- */
@@ -435,7 +466,7 @@ static enum flow execute_one(struct render *r, struct frame *f, const struct nod
         return GO_ON;
     case N_IF:
         for (const struct node *branch = n->a; branch; branch = branch->next)
-            if (!branch->a || gm_jj_truth(evaluate(r, f, branch->a)))
+            if (!branch->a || gm_jj_truth(gm_jj_check_condition(&r->m, evaluate(r, f, branch->a))))
                 return execute(r, f, branch->b);
         return GO_ON;
     case N_FOR:

@@ -84,3 +84,14 @@ void gm_jj_bind(struct machine *m, struct scope *root)
         }
     }
 }
+
+bool gm_jinja_names(const struct gm_jinja *template, const char *name)
+{
+    for (const struct scope *scope = template->root.scope; scope; scope = scope->next) {
+        for (const struct symbol *s = scope->symbols; s; s = s->next) {
+            if (!s->outer && !s->starts_undefined && gm_jj_spells(s->name, name))
+                return true;
+        }
+    }
+    return false;
+}

@@ -306,6 +306,7 @@ struct value gm_jj_items(struct machine *m, struct value v)
         return rest;
     }
     case STRING:
+        gm_jj_check_sequence(m, v);
         for (size_t at = 0, width; at < v.size; at += width) {
             uint32_t code;
             width = gm_jj_read(v, at, &code);

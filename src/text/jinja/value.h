@@ -127,6 +127,12 @@ static inline void gm_jj_descend(struct machine *m)
         gm_jj_fail(m, GM_LIMIT, "the template exceeds the limit on nesting");
 }
 
+/* The parser's machine has no output. */
+static inline bool gm_jj_is_strict(const struct machine *m)
+{
+    return m->out && m->out->strict;
+}
+
 static inline size_t gm_jj_mark(const struct machine *m)
 {
     return m->stack.size_bytes;
@@ -305,6 +311,12 @@ struct value gm_jj_dict_view(struct machine *m, const struct dict *dict, enum si
 void gm_jj_check_attribute(struct machine *m, struct value name); /* of a namespace */
 struct value gm_jj_tojson(struct machine *m, const struct call *c);
 struct value gm_jj_format(struct machine *m, const struct call *c);
+
+/* ---- strict.c: each of these raises only in a strict render ---- */
+
+void gm_jj_check_printed(struct machine *m, struct value v);
+void gm_jj_check_sequence(struct machine *m, struct value v);
+struct value gm_jj_check_condition(struct machine *m, struct value v);
 
 /* ---- variables.c ---- */
 

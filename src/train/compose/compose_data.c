@@ -163,17 +163,21 @@ enum gm_status gm_compose_rules_open(const struct gm_composed *composed, bool va
     const struct gm_job *job = composed->job;
     GM_TRY(columns_check(job, err));
     GM_TRY(gm_compose_files_open(job, files, err));
-    *out = (struct gm_text_rules){.model = files,
-                                  .vocab = composed->model->vocab,
-                                  .seq = job->train.seq,
-                                  .pairs = job->objective == GM_OBJECTIVE_DPO,
-                                  .site = job->data.kind == GM_DATA_PRIVATE,
-                                  .join = (enum gm_text_join)job->data.join,
-                                  .columns = job->data.columns,
-                                  .defaults = gm_compose_record_defaults(job),
-                                  .thread_count = job->source.thread_count,
-                                  .validation = validation,
-                                  .as_released = job->source.as_released};
+    *out =
+        (struct gm_text_rules){.model = files,
+                               .vocab = composed->model->vocab,
+                               .seq = job->train.seq,
+                               .pairs = job->objective == GM_OBJECTIVE_DPO,
+                               .site = job->data.kind == GM_DATA_PRIVATE,
+                               .join = (enum gm_text_join)job->data.join,
+                               .columns = job->data.columns,
+                               .subset = {validation ? 0 : job->data.sample, job->data.sample_seed},
+                               .on_records = job->source.on_records,
+                               .ctx = job->source.ctx,
+                               .defaults = gm_compose_record_defaults(job),
+                               .thread_count = job->source.thread_count,
+                               .validation = validation,
+                               .as_released = job->source.as_released};
     const uint32_t vocab = gm_tokenizer_vocab(files->tokenizer);
     if (vocab <= out->vocab)
         return GM_OK;

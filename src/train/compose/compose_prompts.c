@@ -64,7 +64,9 @@ static enum gm_status files_read(struct gm_job_prompts *prompts,
         return GM_OK;
     GM_TRY(gm_dataset_files_apart(training, validation, err));
     prompts->validation_first = gm_prompts_count(&prompts->read);
-    GM_TRY(gm_prompts_read(validation, options, &prompts->read, err));
+    struct gm_prompt_options whole = *options;
+    whole.subset.count = 0;
+    GM_TRY(gm_prompts_read(validation, &whole, &prompts->read, err));
     return lacks_find(prompts, err);
 }
 
@@ -148,6 +150,7 @@ static enum gm_status prompts_read(struct gm_composed *out, struct gm_error *err
         .model = out->model,
         .speech = &prompts->speech,
         .columns = job->data.columns,
+        .subset = {job->data.sample, job->data.sample_seed},
         .defaults = gm_compose_record_defaults(job),
         .tools = {job->grpo.tools, job->grpo.tool_turns, job->grpo.result_bytes},
         .rules = rules_of(job),

@@ -297,7 +297,8 @@ static void prompts_tell(const struct gm_composed *composed, const struct tellin
 static void sharing_tell(const struct gm_packed_shape *shape, const char *task,
                          const struct telling *to)
 {
-    if (shape->distinct > 0)
+    /* Short rows are rounded up to whole blocks, which may leave no saving to tell of. */
+    if (shape->distinct > 0 && shape->distinct < gm_packed_x_words(shape))
         say(to, "shared prefixes: %s computes %u distinct tokens instead of %" PRIu64, task,
             shape->distinct, gm_packed_x_words(shape));
 }

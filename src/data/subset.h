@@ -1,0 +1,32 @@
+/* A random subset of a dataset's records. It depends only on its size, its seed and the number of
+   records, and it keeps their order. */
+#ifndef GM_DATA_SUBSET_H
+#define GM_DATA_SUBSET_H
+
+#include <stdbool.h>
+
+#include "base/draw.h"
+
+struct gm_subset {
+    uint64_t count; /* 0: all records */
+    uint64_t seed;
+};
+
+/* A zeroed draw takes every record. */
+struct gm_subset_draw {
+    uint64_t left, wanted; /* of the records that are still to come */
+    uint64_t state;
+};
+
+/* Whether the next record is in the subset. This is Knuth's selection sampling, under which all
+   subsets are equally likely. Jobs are known by their samples, so it must never change. */
+static inline bool gm_subset_draw_takes(struct gm_subset_draw *draw)
+{
+    if (draw->left == 0)
+        return true;
+    const bool takes = gm_draw_next(&draw->state) % draw->left-- < draw->wanted;
+    draw->wanted -= takes;
+    return takes;
+}
+
+#endif

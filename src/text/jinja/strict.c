@@ -1,0 +1,34 @@
+/* The uses of a dataset's values that Jinja allows, but that would silently spoil a sample. */
+#include "text/jinja/value.h"
+
+#include <strings.h>
+
+void gm_jj_check_printed(struct machine *m, struct value v)
+{
+    if (!gm_jj_is_strict(m))
+        return;
+    if (v.kind == UNDEFINED && !gm_jj_spells(v, "else")) /* which an `if` without it gives */
+        gm_jj_defined(m, v);
+    if (v.kind == NONE)
+        gm_jj_raise(m, "a value is null; remove the record, or write {{ VALUE or '' }}");
+    if (v.kind == LIST || v.kind == TUPLE || v.kind == DICT)
+        gm_jj_raise(m, "a value is a %s; take a part of it, or use the filter join or tojson",
+                    gm_jj_type_name(v));
+}
+
+/* pandas writes a list into a CSV file as Python prints it. */
+void gm_jj_check_sequence(struct machine *m, struct value v)
+{
+    if (gm_jj_is_strict(m) && v.kind == STRING && v.size > 1 && v.text[0] == '[' &&
+        v.text[v.size - 1] == ']')
+        gm_jj_raise(m, "this text is no list, so its items would be single characters: %.*s",
+                    SHOWN(v));
+}
+
+struct value gm_jj_check_condition(struct machine *m, struct value v)
+{
+    if (gm_jj_is_strict(m) && v.kind == STRING && v.size == strlen("false") &&
+        strncasecmp(v.text, "false", v.size) == 0)
+        gm_jj_raise(m, "the text '%.*s' would count as true; compare it with ==", SHOWN(v));
+    return v;
+}
