@@ -6,119 +6,66 @@ Files and splits keep their names, so that the library alone decides which are t
 from __future__ import annotations
 
 import argparse
+import fnmatch
 import glob
 import hashlib
-import importlib
+import itertools
 import json
 import os
 import re
 import shutil
 import sys
 import tempfile
+import urllib.parse
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from pathlib import Path
+from types import ModuleType
 from typing import Any, NamedTuple
 
-from . import _data
+from . import _data, _format1, _tables
 from ._errors import Error, error
 from ._library import Record, StrPath, logger
 from ._progress import Progress
 
+_FORMAT = 2
+_READERS: dict[int, ModuleType] = {1: _format1, _FORMAT: _tables}
 _SOURCE_FILE = "gradmill_source.json"
-_HUB = re.compile(r"hf://datasets/(\w[\w.-]*/\w[\w.-]*)(?:@([\w.-]+))?(?:/(\w[\w.+-]*))?/?")
-_ARROW = (".arrow", ".feather")
-_TABLES = (".parquet", ".pq", *_ARROW)
+_HUB = re.compile(r"hf://datasets/(\w[\w.-]*/\w[\w.-]*)(?:@([\w.%-]+))?(?:/(.*?))?/?")
 _RECORDS = re.compile(r".*\.(jsonl?|ndjson|csv|tsv)(\.gz)?", re.IGNORECASE)
-_BATCH_ROWS = 256
 
-Rows = Callable[[], Iterable[Record]]
+# By the file that each becomes. A file that the library can read itself is only copied.
+Tables = dict[Path, "Callable[[], Iterable[Record]] | Path"]
+
+
+class Choice(NamedTuple):
+    """Only the Hub needs a config and a split here. Of other data, the library chooses."""
+
+    config: str | None = None
+    split: str | None = None
+    format: int = _FORMAT
+
+
+class _Contents(NamedTuple):
+    tables: Tables
+    pattern: str = ""  # of the files that the user has named; "": the whole folder
 
 
 class _Source(NamedTuple):
     name: str
     origin: Record  # its "source" and "revision"
-    tables: Callable[[], dict[Path, Rows]]  # by the file that each becomes
-    pattern: str = ""  # of the files that the user has named; "": the whole folder
+    contents: Callable[[], _Contents]
+    pattern: str = ""  # as in the contents, if it is known before them
 
 
-def _module(name: str) -> Any:
-    try:
-        return importlib.import_module(name)
-    except ImportError:
-        message = f"this data needs {name.split('.')[0]}: pip install 'gradmill[data]'"
-        raise error("UNSUPPORTED", message) from None
-
-
-# ---- rows ----
-
-
-def _decoded(value: Any, feature: Any) -> Any:
-    """`datasets` stores values of mixed types as JSON strings, and says so in its features."""
-    if not isinstance(feature, dict):
-        return value
-    if isinstance(value, str) and feature.get("_type") == "Json":
-        return json.loads(value)
-    if isinstance(value, list):
-        return [_decoded(item, feature.get("feature")) for item in value]
-    if isinstance(value, dict):
-        return {name: _decoded(item, feature.get(name)) for name, item in value.items()}
-    return value
-
-
-def _record(row: Record, features: Record) -> Record:
-    """A class gets its name beside its number. An image leaves a mark, which a job then refuses."""
-    record = {}
-    for name, value in row.items():
-        feature = features.get(name)
-        try:
-            record[name] = _data.plain(_decoded(value, feature))
-        except TypeError:
-            record[name] = "<not text>"
-        classes = feature.get("names") if isinstance(feature, dict) else None
-        if isinstance(classes, list) and isinstance(value, int) and 0 <= value < len(classes):
-            record.setdefault(f"{name}_text", classes[value])
-    return record
-
-
-def _records(rows: Iterable[Record], schema: Any) -> Iterator[Record]:
-    described = json.loads((schema.metadata or {}).get(b"huggingface", "{}"))
-    features = described.get("info", {}).get("features", {})
-    return (_record(row, features) for row in rows)
-
-
-def _batch_rows(batches: Iterable[Any]) -> Iterator[Record]:
-    for batch in batches:
-        for first in range(0, batch.num_rows, _BATCH_ROWS):
-            yield from batch.slice(first, _BATCH_ROWS).to_pylist()
-
-
-def _file_rows(path: Path, root: Path) -> Iterator[Record]:
-    arrow, parquet = _module("pyarrow"), _module("pyarrow.parquet")
-    try:
-        with arrow.memory_map(str(path)) as file:
-            if path.suffix.lower() not in _ARROW:
-                reader = parquet.ParquetFile(file, pre_buffer=False)
-                schema, batches = reader.schema_arrow, reader.iter_batches(_BATCH_ROWS)
-            elif file.read_at(6, 0) == b"ARROW1":
-                reader = arrow.ipc.open_file(file)
-                schema = reader.schema
-                batches = map(reader.get_batch, range(reader.num_record_batches))
-            else:
-                batches = arrow.ipc.open_stream(file)
-                schema = batches.schema
-            outer = _data.partition(str(path), str(root))
-            yield from _records((outer | row for row in _batch_rows(batches)), schema)
-    except (arrow.ArrowException, OSError) as cause:
-        raise error("INVALID", f"{path}: {cause}") from None
-
-
-# ---- sources ----
+# ---- files ----
 
 
 def _is_table(path: Path) -> bool:
     """`datasets` keeps the results of `map` beside a saved dataset."""
-    return path.suffix.lower() in _TABLES and not re.fullmatch(r"cache-\w+\.arrow", path.name)
+    return path.suffix.lower() in _tables.SUFFIXES and not re.fullmatch(
+        r"cache-\w+\.arrow", path.name
+    )
 
 
 def _digest(files: list[Path], root: Path) -> str:
@@ -147,7 +94,7 @@ def _others_warn(paths: Iterable[Path], tables: list[Path]) -> None:
         logger.warning("left out, because the data is in Parquet or Arrow: %s%s", others[0], more)
 
 
-def _local(data: str) -> _Source:
+def _local(data: str, choice: Choice) -> _Source:
     folder = os.path.isdir(data)
     found = _data.files(os.path.join(glob.escape(data), "**", "*") if folder else data)
     files = [Path(path).absolute() for path in found if _is_table(Path(path))]
@@ -158,74 +105,176 @@ def _local(data: str) -> _Source:
     else:
         _data.others_refuse(data, [path for path in found if not _is_table(Path(path))])
     root = Path(data).absolute() if folder else Path(os.path.commonpath([f.parent for f in files]))
-    tables: dict[Path, Rows] = {
-        path.relative_to(root).with_suffix(".jsonl"): partial(_file_rows, path, root)
+    read = _READERS[choice.format].file_rows
+    tables: Tables = {
+        path.relative_to(root).with_suffix(".jsonl"): partial(read, str(path), str(root))
         for path in files
     }
     origin = {"source": os.path.abspath(data), "revision": _digest(files, root)}
+    contents = partial(_Contents, tables)
     if not folder and len(files) == 1:
-        return _Source(files[0].stem, origin, lambda: tables, str(*tables))
-    return _Source(root.resolve().name, origin, lambda: tables, "" if folder else "**/*.jsonl")
+        return _Source(files[0].stem, origin, contents, str(*tables))
+    return _Source(root.resolve().name, origin, contents, "" if folder else "**/*.jsonl")
 
 
-def _split_rows(split: Any) -> Iterator[Record]:
-    batches = split.with_format("arrow").iter(_BATCH_ROWS)
-    return _records(_batch_rows(batches), split.features.arrow_schema)
+# ---- the Hub ----
 
 
-def _hub_tables(name: str, subset: str | None, commit: str) -> dict[Path, Rows]:
-    datasets = _module("datasets")
+def _hub_files(name: str, commit: str, files: list[str], choice: Choice) -> _Contents:
+    hub = _tables.module("huggingface_hub")
+    tables: Tables = {}
+    for file in files:
+        path = hub.hf_hub_download(name, file, repo_type="dataset", revision=commit)
+        if file.lower().endswith(_tables.SUFFIXES):
+            root = path[: -len(file)]
+            rows = partial(_READERS[choice.format].file_rows, path, root)
+            tables[Path(file).with_suffix(".jsonl")] = rows
+        else:
+            tables[Path(file)] = Path(path)
+    return _Contents(tables, str(*tables) if len(tables) == 1 else "**/*.*")
+
+
+def _hub_splits(name: str, commit: str, choice: Choice, alone: bool) -> _Contents:
+    """Beside a named split, this takes those that could validate it, unless it is wanted `alone`."""
+    datasets = _tables.module("datasets")
+    more: Record = {}
+    if choice.split is not None:
+        files = datasets.load_dataset_builder(
+            name, choice.config, revision=commit
+        ).config.data_files
+        if choice.split not in files:
+            known = ", ".join(map(str, files))
+            raise error("USAGE", f'{name} has no split "{choice.split}"; it has {known}')
+        wanted = (w for w in files if w == choice.split or not (alone or "train" in str(w)))
+        more = {"data_files": {str(w): list(files[w]) for w in wanted}}
+        more["verification_mode"] = "no_checks"  # which would miss the other splits
+    splits = datasets.load_dataset(name, choice.config, revision=commit, **more)
+    read = _READERS[choice.format].dataset_rows
+    tables: Tables = {Path(f"{word}.jsonl"): partial(read, split) for word, split in splits.items()}
+    return _Contents(tables, str(*tables) if alone else "")
+
+
+def _hub_contents(name: str, commit: str, rest: str, choice: Choice) -> _Contents:
+    """`rest` is a file or a pattern, as the Hub reads it, or else a config, a split or a folder."""
+    files = _tables.module("huggingface_hub").list_repo_files if rest else None
+    listed = files(name, repo_type="dataset", revision=commit) if files else []
+    listed = [path for path in listed if not {"..", ""} & set(re.split(r"[/\\:]", path))]
+    named = [path for path in listed if path == rest or fnmatch.fnmatchcase(path, rest)]
+    if not named and "/" not in rest and not _RECORDS.fullmatch(rest):
+        datasets = _tables.module("datasets")
+        if not rest or rest in datasets.get_dataset_config_names(name, revision=commit):
+            config = rest or choice.config
+            return _hub_splits(name, commit, choice._replace(config=config), alone=False)
+        if not any(path.startswith(f"{rest}/") for path in listed):
+            return _hub_splits(name, commit, choice._replace(split=rest), alone=True)
+    named = named or [path for path in listed if path.startswith(f"{rest}/")]
+    if not named:
+        raise error("NOT_FOUND", f'{name} has no file "{rest}"')
+    return _hub_files(name, commit, named, choice)
+
+
+def _hub_load(name: str, commit: str, rest: str, choice: Choice) -> _Contents:
     try:
-        splits = datasets.load_dataset(name, subset, revision=commit)
-    except (ValueError, RuntimeError, datasets.exceptions.DatasetsError) as cause:
+        contents = _hub_contents(name, commit, rest, choice)
+    except (Error, OSError):
+        raise
+    except Exception as cause:  # noqa: BLE001 - `datasets` raises many kinds
         reason = str(cause).partition("\nExample of usage")[0].replace("\n", " ")
         advice = f"; name one as hf://datasets/{name}/CONFIG" if "onfig" in reason else ""
         raise error("INVALID", f"{name}: {reason}{advice}") from None
-    return {Path(f"{word}.jsonl"): partial(_split_rows, split) for word, split in splits.items()}
+    if choice.config is None or "/" in rest:
+        return contents
+    tables = {Path(choice.config, path): rows for path, rows in contents.tables.items()}
+    return _Contents(tables, contents.pattern and f"{choice.config}/{contents.pattern}")
 
 
-def _hub(data: str) -> _Source:
-    named = _HUB.fullmatch(data)
-    if named is None:
-        raise error("USAGE", f"{data}: expected hf://datasets/ORG/NAME[@REVISION][/CONFIG]")
-    name, revision, subset = named.groups()
-    hub, errors = _module("huggingface_hub"), _module("huggingface_hub.errors")
+def _hub_commit(data: str, name: str, revision: str | None) -> str:
+    if revision is not None and re.fullmatch(r"[0-9a-f]{40}", revision):
+        return revision
+    hub, errors = _tables.module("huggingface_hub"), _tables.module("huggingface_hub.errors")
     try:
-        commit = hub.HfApi().dataset_info(name, revision=revision).sha
+        return str(hub.HfApi().dataset_info(name, revision=revision).sha)
     except (errors.RepositoryNotFoundError, errors.RevisionNotFoundError):
         message = f"{data}: the Hub has no such dataset; a private one needs `hf auth login`"
         raise error("NOT_FOUND", message) from None
     except Exception as cause:  # noqa: BLE001 - the HTTP library differs between versions
         raise error("UNAVAILABLE", f"{data}: the Hub does not answer: {cause}") from None
-    short = "-".join(filter(None, (name.split("/")[1], subset)))
-    origin = {"source": data, "revision": commit}
-    return _Source(short, origin, partial(_hub_tables, name, subset, commit))
+
+
+def _hub(data: str, choice: Choice, parent: StrPath | None = None) -> _Source:
+    """While the Hub does not answer, the latest conversion in `parent` stands for the dataset."""
+    named = _HUB.fullmatch(data)
+    if named is None:
+        expected = "hf://datasets/ORG/NAME[@REVISION][/CONFIG], or a split or a file for CONFIG"
+        raise error("USAGE", f"{data}: expected {expected}")
+    name, revision, rest = named[1], named[2] and urllib.parse.unquote(named[2]), named[3] or ""
+    chosen = {"config": choice.config, "split": choice.split}
+    words = (name.split("/")[1], rest if "/" not in rest else "", choice.config)
+
+    def source(commit: str) -> _Source:
+        origin = {"source": data, "revision": commit} | {k: v for k, v in chosen.items() if v}
+        load = partial(_hub_load, name, commit, rest, choice)
+        return _Source("-".join(filter(None, words)), origin, load)
+
+    try:
+        return source(_hub_commit(data, name, revision))
+    except Error as failure:
+        if failure.status == "NOT_FOUND" or parent is None:
+            raise
+        notes = sorted(Path(parent).glob(f"*/{_SOURCE_FILE}"), key=os.path.getmtime, reverse=True)
+        for note in notes:
+            earlier = source(str(_note_read(note.parent).get("revision")))
+            if _folder_name(earlier, choice) == note.parent.name:
+                logger.warning(
+                    "%s; its earlier conversion %s is used", failure.message, note.parent
+                )
+                return earlier
+        raise
 
 
 # ---- the conversion ----
 
 
+def _note_read(folder: Path) -> Record:
+    try:
+        return dict(json.loads((folder / _SOURCE_FILE).read_bytes()))
+    except (OSError, ValueError, TypeError):
+        return {}
+
+
+def _folder_name(source: _Source, choice: Choice) -> str:
+    """The format is part of the name, so that a new job never takes an outdated conversion."""
+    name = re.sub(r"[^\w-]+", "-", source.name).strip("-")[:64] or "data"
+    key = json.dumps(source.origin if choice.format == 1 else [choice.format, source.origin])
+    return f"{name}.{hashlib.sha256(key.encode()).hexdigest()[:8]}"
+
+
 def _write(source: _Source, folder: Path, progress: Progress) -> None:
-    for name, rows in source.tables().items():
+    contents = source.contents()
+    for name, rows in contents.tables.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
+        if isinstance(rows, Path):
+            shutil.copyfile(rows, folder / name)
+            continue
         with (folder / name).open("xb") as file:
             _data.write(name.stem, rows(), file, progress, may_be_empty=True)
-    (folder / _SOURCE_FILE).write_text(json.dumps(source.origin, indent=2) + "\n")
+    note = source.origin | ({"files": contents.pattern} if contents.pattern else {})
+    (folder / _SOURCE_FILE).write_text(json.dumps(note, indent=2) + "\n")
 
 
-def convert(data: StrPath, parent: StrPath, progress: Progress) -> str:
+def convert(
+    data: StrPath, parent: StrPath, progress: Progress, choice: Choice | None = None
+) -> str:
     """Returns the file, pattern or folder that takes the place of `data`.
 
     It lies in a folder of `parent` that is named after the revision, so that is converted once.
     """
-    given = os.path.expanduser(os.fsdecode(data))
-    source = _hub(given) if given.startswith("hf://") else _local(given)
-    name = re.sub(r"[^\w-]+", "-", source.name).strip("-")[:64] or "data"
-    key = hashlib.sha256(json.dumps(source.origin).encode()).hexdigest()[:8]
-    folder = Path(parent, f"{name}.{key}")
+    given, choice = os.path.expanduser(os.fsdecode(data)), choice or Choice()
+    source = _hub(given, choice, parent) if given.startswith("hf://") else _local(given, choice)
+    folder = Path(parent, _folder_name(source, choice))
     try:
         if not (folder / _SOURCE_FILE).is_file():
-            work = Path(tempfile.mkdtemp(prefix=f".{name}.", dir=parent))
+            work = Path(tempfile.mkdtemp(prefix=f".{folder.name}.", dir=parent))
             try:
                 (work / "whole").mkdir()
                 _write(source, work / "whole", progress)
@@ -234,8 +283,48 @@ def convert(data: StrPath, parent: StrPath, progress: Progress) -> str:
                 shutil.rmtree(work)
     except OSError as cause:
         raise error("IO", f"{given} could not be converted: {cause}") from None
-    place = glob.escape(str(folder)) if "*" in source.pattern else folder
-    return str(Path(place, source.pattern))
+    pattern = source.pattern or _note_read(folder).get("files", "")
+    return str(Path(glob.escape(str(folder)) if "*" in pattern else folder, pattern))
+
+
+class _Rows:
+    """The rows of several tables, which can be read more than once."""
+
+    def __init__(self) -> None:
+        self.parts: list[Any] = []
+
+    def __iter__(self) -> Iterator[Record]:
+        return itertools.chain.from_iterable(part() for part in self.parts)
+
+
+def published(data: Any, choice: Choice) -> Any:
+    """Gives `train` a dataset of the Hub or of `save_to_disk`: its splits by name, or one of them.
+
+    Other data is returned as it is. A test split stays untouched, as it does under `init`.
+    """
+    given = os.path.expanduser(os.fsdecode(data)) if _data.is_path(data) else ""
+    has_splits = os.path.isfile(os.path.join(given, "dataset_dict.json"))
+    if given.startswith("hf://"):
+        try:
+            tables, pattern = _hub(given, choice).contents()
+        except OSError as cause:
+            raise error("IO", f"{given} could not be loaded: {cause}") from None
+    elif choice.config is not None:
+        raise error("USAGE", "config= is for a dataset of the Hub; init also takes it for a folder")
+    elif given and (has_splits or os.path.isfile(os.path.join(given, "state.json"))):
+        tables, pattern = _local(given, choice).contents().tables, "" if has_splits else "*"
+    else:
+        return data
+    if any(isinstance(rows, Path) for rows in tables.values()):
+        if len(tables) > 1:
+            raise error("USAGE", f"{given}: name one of these files, or give them to init")
+        return next(iter(tables.values()))
+    splits: dict[str, _Rows] = {}
+    for path, rows in tables.items():
+        name = "" if pattern else path.parts[0] if has_splits else path.stem
+        if name == choice.split or "test" not in name:
+            splits.setdefault(name, _Rows()).parts.append(rows)
+    return splits.get("", splits)
 
 
 def main() -> None:
@@ -247,10 +336,22 @@ def main() -> None:
         "data", help="Parquet or Arrow files, their folder, or hf://datasets/ORG/NAME"
     )
     parser.add_argument("folder", help="where the new folder is made")
+    parser.add_argument("--config", help="of a dataset of the Hub")
+    parser.add_argument(
+        "--split", help="of a dataset of the Hub; its other training splits are left"
+    )
+    parser.add_argument(
+        "--format",
+        type=int,
+        choices=list(_READERS),
+        default=_FORMAT,
+        help="1 gives the bytes of earlier releases, with their faults, to verify their results",
+    )
     parser.add_argument("--json", action="store_true", help="print the path or the error as JSON")
     given = parser.parse_args()
     try:
-        path = convert(given.data, given.folder, Progress(None, None, None))
+        choice = Choice(given.config, given.split, given.format)
+        path = convert(given.data, given.folder, Progress(None, None, None), choice)
     except Error as failure:
         if given.json:
             print(json.dumps({"status": failure.status, "message": failure.message}))

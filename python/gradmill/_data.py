@@ -10,16 +10,16 @@ import math
 import os
 import re
 import sys
-import urllib.parse
 import uuid
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from typing import IO, Any
 
+from . import _tables
 from ._errors import error
 from ._library import logger
 from ._progress import Progress
 
-_PARQUET_BATCH_ROWS = 256
+_NOT_JSON = " cannot be written as JSON"
 _NO_DATA = re.compile(
     r"(README|LICENSE|_SUCCESS|dataset_infos?\.json|state\.json|.*\.(md|py|yaml)$).*", re.IGNORECASE
 )
@@ -32,16 +32,21 @@ def _is_a(value: object, module: str, *classes: str) -> bool:
     return loaded is not None and isinstance(value, tuple(getattr(loaded, c) for c in classes))
 
 
-def plain(value: Any) -> Any:
-    """The value in JSON's types. Whatever stands for a missing value becomes None."""
+def plain(value: Any, exact: Callable[[Any], Any] | None = None) -> Any:
+    """The value in JSON's types. Whatever stands for a missing value becomes None.
+
+    `exact` may first replace each value of another type than these.
+    """
     if value is None or isinstance(value, (str, int)):
         return value
     if isinstance(value, float):
         return value if math.isfinite(value) else None
     if isinstance(value, Mapping):
-        return {key if isinstance(key, str) else plain(key): plain(v) for key, v in value.items()}
+        return {plain(key, exact): plain(item, exact) for key, item in value.items()}
     if isinstance(value, (list, tuple)):
-        return [plain(item) for item in value]
+        return [plain(item, exact) for item in value]
+    if exact is not None and (replaced := exact(value)) is not value:
+        return plain(replaced, exact)
     pandas = sys.modules.get("pandas")
     if pandas is not None and (value is pandas.NA or value is pandas.NaT):
         return None
@@ -54,21 +59,45 @@ def plain(value: Any) -> Any:
     if isinstance(value, os.PathLike):
         return os.fsdecode(value)
     if hasattr(value, "tolist"):  # numpy, PyTorch and Arrow
-        return plain(value.tolist())
-    raise TypeError(f"a value of type {type(value).__name__} cannot be written as JSON")
+        return plain(value.tolist(), exact)
+    raise TypeError(f"a value of type {type(value).__name__}{_NOT_JSON}")
 
 
-def splits(data: Any) -> tuple[Any, Any]:
+def _digits(value: Any) -> Any:
+    """A number keeps its own digits, which for a decimal such as 12.50 only a text can do."""
+    if isinstance(value, decimal.Decimal):
+        return format(value, "f") if value.is_finite() else None
+    kind = str(getattr(value, "dtype", "")).rpartition(".")[2]  # numpy and PyTorch
+    return _tables.narrowed(value.tolist(), kind) if kind in ("float32", "float16") else value
+
+
+def _cell(value: Any) -> Any:
+    """Some databases export their text as bytes."""
+    if not isinstance(value, (bytes, bytearray)):
+        return _digits(value)
+    try:
+        return value.decode()
+    except UnicodeDecodeError:
+        raise TypeError("bytes that are not UTF-8") from None
+
+
+def splits(data: Any, split: str | None = None) -> tuple[Any, Any]:
     """The training and validation data of a DatasetDict. Other data has only the first."""
     if not isinstance(data, Mapping):
+        if split is not None:
+            raise error("USAGE", "split= needs a dataset that has splits")
         return data, None
-    if "train" not in data:
+    name = split or "train"
+    if name not in data:
         raise error(
             "USAGE",
-            f'data: a dict needs a split "train", but has {list(data)[:8]}; '
-            "pass one split or a list of rows",
+            f'data: a dict needs a split "{name}", but has {list(data)[:8]}; '
+            "name one as split=, or pass one split or a list of rows",
         )
-    return data["train"], next((data[name] for name in _VALIDATION_SPLITS if name in data), None)
+    held = (
+        word + ending for ending in (name.partition("train")[2], "") for word in _VALIDATION_SPLITS
+    )
+    return data[name], next((data[each] for each in held if each in data and each != name), None)
 
 
 def is_path(data: object) -> bool:
@@ -81,13 +110,13 @@ def files(pattern: str) -> list[str]:
     return [path for path in found if os.path.isfile(path)]
 
 
-def _is_named_parquet(path: str) -> bool:
-    return path.lower().endswith((".parquet", ".pq"))
+def _is_named_table(path: str) -> bool:
+    return path.lower().endswith(_tables.SUFFIXES)
 
 
-def is_parquet(data: Any) -> bool:
+def is_table(data: Any) -> bool:
     pattern = os.fsdecode(data) if is_path(data) else ""
-    return bool(pattern) and any(map(_is_named_parquet, [pattern, *files(pattern)]))
+    return bool(pattern) and any(map(_is_named_table, [pattern, *files(pattern)]))
 
 
 def others_refuse(pattern: str, others: list[str]) -> None:
@@ -102,19 +131,12 @@ def others_refuse(pattern: str, others: list[str]) -> None:
         logger.warning("%s is left out, because the data is in Parquet files", path)
 
 
-def _parquet_files(pattern: str) -> list[str]:
+def table_files(pattern: str) -> list[str]:
     found = files(pattern)
     if not found:
         raise error("NOT_FOUND", f"{pattern}: no such file")
-    others_refuse(pattern, [path for path in found if not _is_named_parquet(path)])
-    return [path for path in found if _is_named_parquet(path)]
-
-
-def partition(path: str, pattern: str) -> dict[str, str | None]:
-    """A partitioned table has some of its columns in the names of folders, as in label=1/."""
-    folders = [name for name in path.split(os.sep)[:-1] if name not in pattern.split(os.sep)]
-    pairs = (map(urllib.parse.unquote, name.split("=", 1)) for name in folders if "=" in name)
-    return {key: None if value == "__HIVE_DEFAULT_PARTITION__" else value for key, value in pairs}
+    others_refuse(pattern, [path for path in found if not _is_named_table(path)])
+    return [path for path in found if _is_named_table(path)]
 
 
 def is_plain(value: Any) -> bool:
@@ -136,25 +158,8 @@ def _frame_rows(what: str, frame: Any) -> Iterator[Any]:
     return (dict(zip(names, row)) for row in frame.itertuples(index=False, name=None))
 
 
-def _parquet_rows(pattern: str) -> Iterator[Any]:
-    paths = _parquet_files(pattern)
-    try:
-        import pyarrow.parquet  # type: ignore[import-not-found,import-untyped,unused-ignore]
-    except ImportError:
-        raise error("UNSUPPORTED", f"{pattern}: Parquet needs `pip install pyarrow`") from None
-    for path in paths:
-        outer = partition(path, pattern)
-        try:
-            with pyarrow.parquet.ParquetFile(path, pre_buffer=False, buffer_size=1 << 20) as file:
-                for batch in file.iter_batches(_PARQUET_BATCH_ROWS):
-                    yield from (outer | row for row in batch.to_pylist())
-        except (pyarrow.ArrowException, OSError) as cause:
-            raise error("INVALID", f"{path}: {cause}") from None
-
-
-def _rows(what: str, data: Any) -> Any:
-    if is_parquet(data):
-        return _parquet_rows(os.fsdecode(data))
+def bare_rows(what: str, data: Any) -> Any:
+    """The rows as their library gives them."""
     if _is_a(data, "pandas", "DataFrame"):
         return _frame_rows(what, data)
     if _is_a(data, "polars", "DataFrame"):  # iterating over it would give the columns
@@ -170,23 +175,47 @@ def _rows(what: str, data: Any) -> Any:
     )
 
 
+def _rows(what: str, data: Any) -> Any:
+    if is_table(data):
+        root = os.fsdecode(data)
+        return (row for path in table_files(root) for row in _tables.file_rows(path, root))
+    if _is_a(data, "datasets", "Dataset", "IterableDataset"):
+        return _tables.dataset_rows(data)
+    if _is_a(data, "pyarrow", "Table"):
+        return _tables.table_rows(data)
+    rows = bare_rows(what, data)
+    if not (_is_a(data, "pandas", "DataFrame") or _is_a(data, "polars", "DataFrame")):
+        return rows
+    kinds = {name: str(kind).partition("[")[0] for name, kind in zip(data.columns, data.dtypes)}
+    return (_tables.Row({k: _tables.narrowed(v, kinds.get(k)) for k, v in r.items()}) for r in rows)
+
+
 def prompt_rows(what: str, data: Any) -> Iterator[Any]:
     """A row that is a list, of messages or of token ids, is a prompt without other columns."""
     rows = _rows(what, data)
     return ({"prompt": row} if isinstance(row, (list, tuple)) else row for row in rows)
 
 
-def _line(row: Any, columns: Mapping[str, Any]) -> bytes:
+def _is_for_rewards(name: str, columns: Mapping[str, Any]) -> bool:
+    named = ("prompt", "instruction", "input", "context", "text", "system")
+    return name not in named and not any(name in str(column) for column in columns.values())
+
+
+def _line(row: Any, columns: Mapping[str, Any], rewarded: bool) -> bytes:
     if isinstance(row, str):
         row = {"text": row}
     if not isinstance(row, Mapping):
         raise TypeError(f"expected a dict or a string, not {type(row).__name__}")
-    record = {}
+    record, of_table = {}, isinstance(row, _tables.Row)
     for name, value in row.items():
+        if rewarded and isinstance(value, decimal.Decimal) and _is_for_rewards(str(name), columns):
+            value = float(value)  # a reward function computes with it
         try:
-            record[str(name)] = plain(value)
+            record[str(name)] = plain(value, _cell if of_table else _digits)
         except (TypeError, RecursionError) as cause:
-            if columns.get(name, name) is not None or name in columns.values():
+            if of_table:  # the library refuses this mark where a job reads it
+                record[str(name)] = {"$not_text": str(cause).removesuffix(_NOT_JSON)}
+            elif columns.get(name, name) is not None or name in columns.values():
                 advice = f'columns={{"{name}": None}} leaves it out'
                 raise TypeError(f'"{name}": {cause}; {advice}') from None
     return json.dumps(record, ensure_ascii=False).encode() + b"\n"
@@ -199,6 +228,7 @@ def write(
     progress: Progress,
     columns: Any = None,
     may_be_empty: bool = False,
+    rewarded: bool = False,
 ) -> None:
     """Row N, counted from 0, becomes line N + 1. `columns` is the job's."""
     columns = columns if isinstance(columns, Mapping) else {}
@@ -213,7 +243,7 @@ def write(
                     'or pattern, such as "data/*.jsonl"',
                 )
             try:
-                file.write(_line(row, columns))
+                file.write(_line(row, columns, rewarded))
             except (TypeError, ValueError) as cause:
                 raise error("INVALID", f"{what}, row {count}: {cause}") from None
             count += 1

@@ -9,7 +9,7 @@ from pathlib import Path
 from typing import Any
 
 from . import _data, _job
-from ._convert import convert
+from ._convert import Choice, convert
 from ._errors import Error, error
 from ._library import Listener, Record, StrPath, options, text
 from ._market import Broker
@@ -31,12 +31,13 @@ def init(
 ) -> Record:
     """Writes the job file `out` for this machine, for `broker`, or for the hosts of `ssh`.
 
-    `data` and `settings` are as for `train`, but `data` may also be a folder, Arrow files or
-    hf://datasets/ORG/NAME. Rows and converted tables are saved beside the job file. The result has
+    `data` and `settings` are as for `train`, but `data` may be any folder, of which `config` and
+    `split` choose a part. Rows and converted tables are saved beside the job file. The result has
     its `path`, the reasons for its `choices`, and the estimated `seconds`. No file is overwritten.
     """
     path, watch = Path(out).expanduser(), Progress(progress, cancel, on_event)
     given = {"base": base, "data": "a path" if _data.is_path(data) else data}  # tables stay files
+    part = {n: settings.pop(n, None) for n in ("config", "split") if _data.is_path(data)}
     job = _job.JobFile(None, {**settings, **given}, _OPTIONS, watch)
     fields = job.changed_fields()
     written: list[Path] = []
@@ -47,11 +48,13 @@ def init(
                 raise error("EXISTS", f"{file} exists already; out= names another job file")
             with file.open("xb") as stream:
                 written.append(file)
-                _data.write(what, rows, stream, watch, fields.get("data.columns"))
+                _data.write(
+                    what, rows, stream, watch, fields.get("data.columns"), rewarded=job.rewarded
+                )
             fields[_job.FIELDS[what]] = file.name
-        source = written[0] if "data" in job.rows else _data.splits(data)[0]
+        source = written[0] if "data" in job.rows else _data.splits(data, settings.get("split"))[0]
         del fields["model.base"], fields["data.path"]
-        chosen = {name: settings.get(name) for name in _OPTIONS}
+        chosen = part | {name: settings.get(name) for name in _OPTIONS}
         chosen |= {"out": path, "set": [f"{k}={_value(k, v)}" for k, v in fields.items()]}
         return _write(base, source, path.parent, broker, chosen, watch)
     except BaseException:
@@ -84,7 +87,7 @@ def _write(
         if remedy == "not_pulled":
             watch.call("pull", text(result["base"]), options({}))
         else:
-            data = convert(data, folder, watch)
+            data = convert(data, folder, watch, Choice(chosen.get("config"), chosen.get("split")))
 
 
 def _value(field: str, value: Any) -> str:

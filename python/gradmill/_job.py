@@ -13,7 +13,7 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from . import _data, _folder, _library, _terms, _tools
+from . import _convert, _data, _folder, _library, _terms, _tools
 from ._errors import Error, error
 from ._library import Record, StrPath, options, text
 from ._progress import Progress
@@ -22,7 +22,7 @@ from ._progress import Progress
 _KEYWORDS = {
     "": "version name adapter objective chat_template precision profile verify",
     "model.": "base quantize",
-    "data.": "validation columns packing join chat system chat_template_kwargs",
+    "data.": "validation columns packing join chat system chat_template_kwargs sample sample_seed",
     "train.": "steps epochs batch seq shards seed clip_norm dropout eval_every eval_batches "
     "save_every early_stopping optimizer schedule diloco",
     "train.diloco.": "replicas inner_steps",
@@ -193,7 +193,12 @@ class JobFile:
         self.rows: Record = {}
         self._row_files: dict[str, Path] = {}
         self._job = _read(Path(path)) if path is not None else {}
-        known = [*FIELDS, "set", *verb_options]
+        known = [
+            *FIELDS,
+            "set",
+            *verb_options,
+            *(("config", "split") if "data" in keywords else ()),
+        ]
         for keyword in keywords.keys() - known:
             hint = _hint(keyword, known, self._objective(keywords))
             raise error("USAGE", f'unknown keyword "{keyword}"{hint}')
@@ -230,13 +235,15 @@ class JobFile:
 
     def _changes(self, given: Record) -> Record:
         if "data" in given:
-            given["data"], validation = _data.splits(given["data"])
+            choice = _convert.Choice(given.get("config"), given.get("split"))
+            data = _convert.published(given["data"], choice)
+            given["data"], validation = _data.splits(data, choice.split)
             if validation is not None and "validation" not in given:
                 self._split_take(given, validation)
         for what in ("data", "validation"):
             value = given.get(what)
             is_share = what == "validation" and isinstance(value, (numbers.Real, Mapping))
-            is_file = _data.is_path(value) and not _data.is_parquet(value)
+            is_file = _data.is_path(value) and not _data.is_table(value)
             if value is not None and not is_share and not is_file:
                 self.rows[what] = given.pop(what)
         if "tools" in given:
@@ -283,7 +290,7 @@ class JobFile:
         for what, rows in self.rows.items():
             with self.files.new(f"{what}.jsonl") as file:
                 given = _data.prompt_rows(what, rows) if self.samples else rows
-                _data.write(what, given, file, self._progress, columns)
+                _data.write(what, given, file, self._progress, columns, rewarded=self.rewarded)
             self._row_files[what] = self.files.used[-1]
             _put(self._job, FIELDS[what], self.files.used[-1].name)
         with self.files.new("job.json") as file:

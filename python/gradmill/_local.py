@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, TypeVar
 
-from . import _batch, _data, _folder, _job, _reward, _tools
+from . import _batch, _data, _folder, _job, _reward, _tables, _tools
 from ._errors import error
 from ._library import Handle, Listener, Record, StrPath, call, logger, options, text
 from ._progress import Callback, Progress
@@ -32,7 +32,7 @@ _SAMPLING_HINTS = {
     "do_sample": "temperature=0 is greedy",
     "max_new_tokens": 'did you mean "tokens"?',
     "max_tokens": 'did you mean "tokens"?',
-    "num_return_sequences": 'gradmill.generate takes answers=N',
+    "num_return_sequences": "gradmill.generate takes answers=N",
     "enable_thinking": 'chat takes chat_template_kwargs={"enable_thinking": ...}',
 }
 
@@ -221,7 +221,7 @@ def generate(
     with tempfile.TemporaryDirectory(prefix="gradmill-") as folder:
         rows = Path(folder, "prompts.jsonl")
         answers = Path(out).expanduser() if out is not None else Path(folder, "answers.jsonl")
-        if _data.is_path(prompts) and not _data.is_parquet(prompts):
+        if _data.is_path(prompts) and not _data.is_table(prompts):
             settings["prompts"] = Path(prompts).expanduser()
         else:
             settings["prompts"] = rows
@@ -240,7 +240,7 @@ def generate(
 
 def _writable(row: Any) -> Any:
     """Other columns need not be such as JSON can hold. Media are kept as a mark, to be noticed."""
-    if not isinstance(row, Mapping):
+    if not isinstance(row, Mapping) or isinstance(row, _tables.Row):
         return row
     marks = {name: "?" for name in _MEDIA_FIELDS if name in row}
     return marks | {k: v for k, v in row.items() if k in _PROMPT_FIELDS or _data.is_plain(v)}

@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import filecmp
+import itertools
 import json
 import os
 import tempfile
 import threading
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from pathlib import Path
 from typing import Any
 
-from . import _data
+from . import _convert, _data, _format1
+from ._errors import Error
 from ._library import Listener, Record, StrPath, options, text
 from ._progress import Progress
 
@@ -23,26 +26,43 @@ def _recorded_job(folder: StrPath) -> Record:
     try:
         if not path.is_file() or not 0 < path.stat().st_size <= _RECORD_BYTES_MAX:
             return {}
-        job = json.loads(path.read_bytes())["predicate"]["buildDefinition"]["externalParameters"]
-        objective = job["job"].get("objective")
+        definition = json.loads(path.read_bytes())["predicate"]["buildDefinition"]
+        job = definition["externalParameters"]["job"]
+        objective = job.get("objective")
         rewarded = isinstance(objective, dict) and objective.get("name") == "grpo"
-        return {"columns": job["job"]["data"].get("columns"), "rewarded": rewarded}
+        inputs = (each.get("annotations", {}) for each in definition["resolvedDependencies"])
+        sizes = [(each.get("role"), each.get("bytes")) for each in inputs]
+        return {"columns": job["data"].get("columns"), "rewarded": rewarded, "sizes": sizes}
     except (OSError, ValueError, LookupError, TypeError, AttributeError, RecursionError):
         return {}
 
 
-def _paths(role: str, given: Any, result: StrPath, scratch: str, watch: Progress) -> list[str]:
-    """Rows become the file that `train` has made of them."""
+def _files(role: str, given: Any) -> list[str] | None:
+    """The files of an input, or None if it is rows."""
     is_list = isinstance(given, (list, tuple))
     if is_list and given and all(isinstance(each, os.PathLike) for each in given):
         return [os.path.expanduser(each) for each in given]
-    if role not in ("data", "validation") or (_data.is_path(given) and not _data.is_parquet(given)):
+    if role not in ("data", "validation") or (_data.is_path(given) and not _data.is_table(given)):
         return [os.path.expanduser(Path(given))]
-    job, path = _recorded_job(result), os.path.join(scratch, f"{role}.jsonl")
-    with open(path, "wb") as file:
-        rows = _data.prompt_rows(role, given) if job.get("rewarded") else given
-        _data.write(role, rows, file, watch, job.get("columns"))
-    return [path]
+    return None
+
+
+def _readings(role: str, given: Any, job: Record, scratch: str, watch: Progress) -> list[str]:
+    """Rows become the file that `train` has made of them, today or in an earlier release.
+
+    This returns each file that may be the recorded one by its size, or else today's.
+    """
+    today, earlier = itertools.tee(given) if isinstance(given, Iterator) else (given, given)
+    ways = (False, True) if _data.is_table(given) else (False,)
+    rewarded, paths = job.get("rewarded", False), []
+    for rows in (today, *(_format1.rows(role, earlier, converts) for converts in ways)):
+        paths.append(os.path.join(tempfile.mkdtemp(dir=scratch), f"{role}.jsonl"))
+        with open(paths[-1], "wb") as file:
+            read = _data.prompt_rows(role, rows) if rewarded else rows
+            _data.write(role, read, file, watch, job.get("columns"), rewarded=rewarded)
+        if any(filecmp.cmp(paths[-1], other, shallow=False) for other in paths[:-1]):
+            os.remove(paths.pop())
+    return [p for p in paths if (role, os.path.getsize(p)) in job.get("sizes", ())] or paths[:1]
 
 
 def verify(
@@ -61,13 +81,26 @@ def verify(
     the other roles, are checked too, and `replay="all"` trains the job again. The field
     "established" says what that shows. A failed check raises an exception.
     """
-    watch = Progress(progress, cancel, on_event)
-    given = dict(zip(("data", "validation"), _data.splits(data))) | dict(inputs or {})
+    watch, job = Progress(progress, cancel, on_event), _recorded_job(path)
+    choice = _convert.Choice(settings.pop("config", None), settings.pop("split", None))
+    splits = _data.splits(_convert.published(data, choice), choice.split)
+    given = dict(zip(("data", "validation"), splits)) | dict(inputs or {})
     with tempfile.TemporaryDirectory(prefix="gradmill-") as scratch:
-        roles = [
-            f"{role}={each}"
+        choices = [
+            [[f"{role}={each}" for each in files]]
+            if (files := _files(role, value)) is not None
+            else [[f"{role}={each}"] for each in _readings(role, value, job, scratch, watch)]
             for role, value in given.items()
             if value is not None
-            for each in _paths(role, value, path, scratch, watch)
         ]
-        return watch.call("verify", text(path), options({"input": roles} | settings))
+        *first, last = (
+            options({"input": [*itertools.chain(*roles)]} | settings)
+            for roles in itertools.product(*choices)
+        )
+        for chosen in first:  # only the library knows a digest, which it checks before all else
+            try:
+                return watch.call("verify", text(path), chosen)
+            except Error as failure:
+                if "with another digest" not in failure.message:
+                    raise
+        return watch.call("verify", text(path), last)

@@ -9,10 +9,12 @@ import io
 import json
 import os
 import pathlib
+import re
 import subprocess
 import sys
 import threading
 import urllib.parse
+from unittest import mock
 
 import tiny_chat as tiny
 
@@ -26,9 +28,15 @@ configs:
 - config_name: other
   data_files:
   - {split: train, path: other/*}
+- config_name: stages
+  data_files:
+  - {split: train_sft, path: stages/train_sft-*}
+  - {split: train_gen, path: stages/train_gen-*}
 ---
 """
 FILES = {"README.md": CARD.encode()}
+ASKED = []
+COLUMNS = {"instruction": "question", "output": "answer"}
 
 
 def entry(path):
@@ -59,6 +67,7 @@ class Hub(http.server.BaseHTTPRequestHandler):
 
     def do_GET(self):
         url = urllib.parse.urlsplit(self.path)
+        ASKED.append(url.path)
         paths = sorted({*FILES, *(name.split("/")[0] for name in FILES)})
         match urllib.parse.unquote(url.path).strip("/").split("/"):
             case ["api", "datasets", "org", "sums", "tree", _, *folder]:
@@ -94,6 +103,14 @@ def init(data, *more, code=0):
     return json.loads(done.stdout) if code == 0 else " ".join(done.stderr.split())
 
 
+def documents(data, *more):
+    return init(data, *more)["dry_run"]["data"]["documents"]
+
+
+def trained(data, **more):
+    return gradmill.dry_run(version=3, base="base", data=data, progress=False, **more)["data"]
+
+
 def evaluated(data):
     words = [sys.argv[1], "eval", "base", data, "--json"]
     return json.loads(subprocess.run(words, stdout=subprocess.PIPE, check=True).stdout)["records"]
@@ -121,6 +138,38 @@ def test_a_dataset_of_the_hub():
     assert "no such dataset" in init("hf://datasets/org/nothing", code=4)
 
 
+def test_a_split_or_a_file_of_the_hub():
+    for name, count in (("stages/train_sft-0", 11), ("stages/train_gen-0", 5)):
+        sums(count).to_parquet(file := io.BytesIO())
+        FILES[f"{name}.parquet"] = file.getvalue()
+    FILES["raw.csv"] = b"question,answer\n" + b"1?,007\n" * 4
+    stages = ("--config", "stages")
+    assert documents("hf://datasets/org/sums", *stages, "--split", "train_sft") == 11
+    assert not [path for path in ASKED if "train_gen-0.parquet" in path and "/resolve/" in path]
+    assert "train_gen, train_sft" in init("hf://datasets/org/sums/stages", code=2)
+    assert documents("hf://datasets/org/sums/train_gen", *stages) == 5
+    assert "has no split" in init("hf://datasets/org/sums/main", "--split", "dev", code=2)
+    assert documents("hf://datasets/org/sums/main/test-0.parquet") == 7
+    assert documents("hf://datasets/org/sums/stages/train_*") == 16
+    assert documents("hf://datasets/org/sums/raw.csv") == 4
+    assert "has no file" in init("hf://datasets/org/sums/main/no.parquet", code=4)
+    for data, more, count in (
+        ("", {"config": "stages", "split": "train_gen"}, 5),
+        ("/main", {}, 30),
+        ("/main/test-0.parquet", {}, 7),
+        ("/raw.csv", {}, 4),
+    ):
+        assert (
+            trained(f"hf://datasets/org/sums{data}", columns=COLUMNS, **more)["documents"] == count
+        )
+
+
+def test_a_converted_dataset_needs_no_hub():
+    with mock.patch.dict(os.environ, HF_HUB_OFFLINE="1"):
+        assert documents("hf://datasets/org/sums/main") == 30
+        assert "does not answer" in init("hf://datasets/org/sums/other", code=6)
+
+
 def test_a_saved_dataset():
     rows = [{"text": word, "label": n % 2} for n, word in enumerate(tiny.WORDS)]
     classes = datasets.ClassLabel(names=["even", "odd"])
@@ -132,9 +181,14 @@ def test_a_saved_dataset():
     data = init("saved", "--set", setting)["dry_run"]["data"]
     assert data["documents"] == 7 and evaluated("saved") == 3
     assert any(span["text"].startswith(("even", "odd")) for span in data["samples"][0]["spans"])
+    columns = json.loads(setting.partition("=")[2])
+    for given in ("saved", "saved/train", splits["train"], splits["train"].to_iterable_dataset()):
+        assert trained(given, columns=columns)["samples"] == data["samples"]
     mixed = datasets.Features({"messages": datasets.List(datasets.Json())})
     datasets.Dataset.from_list(tiny.CHATS, features=mixed).save_to_disk("chats")
     assert init("chats")["dry_run"]["data"]["documents"] == len(tiny.CHATS)
+    chats = datasets.load_from_disk("chats")
+    assert trained(chats) == trained("chats") == trained(tiny.CHATS)
 
 
 def test_a_validator_takes_the_schema_and_our_jobs():
@@ -149,6 +203,28 @@ def test_a_validator_takes_the_schema_and_our_jobs():
     for job in (*examples, tiny.read("job.json")):
         validator.validate(job)
         assert not validator.is_valid(job | {"train": {"epoch": 1}})
+    table = (sources / "src/data/text/text_record_fields.c").read_text()
+    fields = re.findall(r'\{"(\w+)", [A-Z]+, ', table)
+    job = {"name": "a", "model": {"base": "base"}, "data": {"path": "a.jsonl"}}
+    assert len(fields) > 20
+    validator.validate(
+        job | {"data": job["data"] | {"columns": {f: f for f in fields} | {"a": None}}}
+    )
+    tiny.write("a.jsonl", "".join(json.dumps(chat) + "\n" for chat in tiny.CHATS))
+    for change in (
+        {},
+        {"data": {}},
+        {"data": {"kind": "arrays", "x": "x.npy"}},
+        {"data": {"path": "a.jsonl", "x": "x.npy"}},
+        {"data": {"path": "a.jsonl", "columns": {"question": "instruction"}}},
+        {"train": {"steps": 1, "epochs": 1}},
+        {"adapter": {"from": "first", "rank": 4}},
+        {"model": {"base": "base", "weights": "w.safetensors"}},
+    ):
+        tiny.write("tried.json", job | change)
+        words = [sys.argv[1], "train", "tried.json", "--dry-run"]
+        taken = subprocess.run(words, capture_output=True, check=False).returncode == 0
+        assert taken == validator.is_valid(job | change) == (not change), change
 
 
 if __name__ == "__main__":
@@ -170,6 +246,7 @@ if __name__ == "__main__":
         no_proxy="127.0.0.1",
     )
     import datasets
+    import gradmill
     import jsonschema
 
     tiny.model("base")

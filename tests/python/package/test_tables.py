@@ -1,0 +1,140 @@
+"""Every command reads a table alike, and a value arrives as its text or is refused."""
+
+import json
+import pathlib
+import subprocess
+import sys
+from decimal import Decimal
+
+import gradmill
+import numpy as np
+import pandas as pd
+import pyarrow as pa
+import pyarrow.feather
+import pyarrow.parquet as pq
+import pytest
+
+STORED = pathlib.Path(__file__).parents[2] / "stored"
+COLUMNS = {"instruction": "q", "output": "a"}
+
+
+def texts(report):
+    return [span["text"] for span in report["data"]["samples"][0]["spans"]]
+
+
+def readings(base, table, columns=COLUMNS):
+    """The first sample through `init`, and through `train` from a file and from memory."""
+    pq.write_table(table, "t.parquet")
+    pyarrow.feather.write_feather(table, "t.arrow")
+    settings = {"columns": columns, "validation": 0}
+    yield lambda: texts(gradmill.init(base, "t.parquet", **settings)["dry_run"])
+    for data in ("t.parquet", "t.arrow", table):
+        yield lambda data=data: texts(gradmill.dry_run(base=base, data=data, version=3, **settings))
+
+
+def described(table, **features):
+    metadata = json.dumps({"info": {"features": features}})
+    return table.replace_schema_metadata({"huggingface": metadata})
+
+
+@pytest.mark.parametrize(
+    ("value", "kind", "text"),
+    [
+        ("é!".encode(), pa.binary(), "é!"),
+        (Decimal(42), pa.decimal128(5, 0), "42"),
+        (Decimal("12.50"), pa.decimal128(5, 2), "12.50"),
+        (Decimal("0.00000001"), pa.decimal128(9, 8), "0.00000001"),
+        (Decimal(12345678901234567891), pa.decimal128(20, 0), "12345678901234567891"),
+        (3.8, pa.float32(), "3.8"),
+        (np.float16(0.1), pa.float16(), "0.1"),
+        (3.799999952316284, pa.float64(), "3.799999952316284"),
+    ],
+)
+def test_a_value_keeps_its_text(base, value, kind, text):
+    table = pa.table({"q": ["?"], "a": pa.array([value], kind), "scan": [b"\xff"]})
+    for read in readings(base, table):
+        assert read()[1] == f"{text}<|im_end|>"
+    frame = table.to_pandas()
+    assert texts(
+        gradmill.dry_run(base=base, data=frame, columns=COLUMNS, version=3, validation=0)
+    ) == [
+        "user:?<|im_end|>assistant:",
+        f"{text}<|im_end|>",
+    ]
+
+
+def test_nested_values_keep_their_text(base):
+    kind = pa.struct({"x": pa.list_(pa.float32()), "b": pa.binary()})
+    table = pa.table({"q": ["?"], "a": pa.array([{"x": [0.1], "b": b"m"}], kind)})
+    for read in readings(base, table, COLUMNS | {"output": "{{ a.x[0] }}{{ a.b }}"}):
+        assert read()[1] == "0.1m<|im_end|>"
+
+
+@pytest.mark.parametrize("output", ["a", "{{ a }}"])
+def test_a_value_without_text_is_refused_where_it_is_read(base, output):
+    table = pa.table({"q": ["?", "?"], "a": [b"fine", b"\x89PNG\xff"]})
+    for read in readings(base, table, COLUMNS | {"output": output}):
+        with pytest.raises(gradmill.InputError, match=r'(:2|row 1): .*"a" is read.* not UTF-8'):
+            read()
+
+
+def test_the_features_of_datasets_count_everywhere(base):
+    turns = [json.dumps({"role": role, "content": "x"}) for role in ("user", "assistant")]
+    table = pa.table({"q": ["?"], "label": [1], "turns": [turns]})
+    classes, mixed = {"names": ["no", "yes"]}, {"_type": "List", "feature": {"_type": "Json"}}
+    table = described(table, label=classes, turns=mixed)
+    for columns, text in (
+        ({"instruction": "q", "output": "label_text"}, "yes"),
+        ({"messages": "turns"}, "x"),
+    ):
+        for read in readings(base, table, columns):
+            assert read()[1] == f"{text}<|im_end|>"
+        pathlib.Path("job.json").unlink()
+
+
+def test_a_reward_still_computes_with_a_decimal(base):
+    def reward(prompts, price, size, **_):
+        seen.append((prompts[0], price[0], size[0]))
+        return [0.0, 1.0]
+
+    seen, frame = [], pd.DataFrame({"price": [Decimal("2.50")], "size": [Decimal("1.0")]})
+    objective = {"name": "grpo", "answers": 2, "tokens": 2}
+    settings = {
+        "objective": objective,
+        "steps": 1,
+        "batch": 2,
+        "columns": {"prompt": "{{ size }}?"},
+    }
+    gradmill.train(base=base, data=frame, reward=reward, out="run", **settings)
+    assert seen == [("1.0?", 2.5, "1.0")]
+
+
+def converted(*words):
+    program = [sys.executable, "-c", "from gradmill._convert import main; main()"]
+    return subprocess.check_output([*program, *words, "."], text=True).strip()
+
+
+def test_results_of_the_first_format_replay_from_their_tables(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    subprocess.run(["tar", "--no-same-owner", "-xJf", STORED / "parquet1.txz"], check=True)
+    old = converted("--format", "1", "a.parquet")
+    for result, data in (
+        ("trained", "a.parquet"),
+        ("trained", pd.read_parquet("a.parquet")),
+        ("alike", "b.parquet"),
+        ("alike", iter(pq.read_table("b.parquet").to_pylist())),
+        ("converted", "a.parquet"),
+        ("converted", old),
+    ):
+        assert gradmill.verify(result, base="base", data=data, replay="all")["level"] == "all"
+    with pytest.raises(gradmill.Error, match="another digest"):
+        gradmill.verify("trained", base="base", data="b.parquet")
+
+    job = {"columns": {"instruction": "price", "output": "note"}, "validation": 0}
+    new = gradmill.init("base", "a.parquet", **job)
+    assert new["job"]["data"]["path"] != old and "<not text>" not in json.dumps(new["dry_run"])
+    events = []
+    gradmill.init("base", old, out="old.json", on_event=events.append, **job)
+    assert "earlier releases wrote" in json.dumps(events)
+    gradmill.train(base="base", data="a.parquet", steps=1, batch=2, out="new", **job)
+    assert gradmill.verify("new", base="base", data="a.parquet", replay="all")["level"] == "all"
