@@ -3,6 +3,7 @@
 from . import _library
 from ._errors import CancelledError, Error, InputError, NotFoundError, RefusedError
 from ._eval import evaluate
+from ._export import export, load_into
 from ._init import init
 from ._local import Model, Run, bench, devices, dry_run, generate, merge, pull, train
 from ._market import Broker, Job, Worker, join
@@ -26,9 +27,11 @@ __all__ = [
     "devices",
     "dry_run",
     "evaluate",
+    "export",
     "generate",
     "init",
     "join",
+    "load_into",
     "merge",
     "pull",
     "sweep",

@@ -39,7 +39,7 @@ DEVICE_OPTIONS = (
 _GLOBS = ("data.path", "data.validation")
 _PATHS = (
     *("chat_template", "model.config", "model.weights", "adapter.from"),
-    *("data.x", "data.y", "objective.record"),
+    *("data.x", "data.y", "data.validation_x", "data.validation_y", "objective.record"),
 )
 _REPLACES = {
     "train.steps": "train.epochs",
@@ -188,6 +188,8 @@ class JobFile:
     ) -> None:
         if path is not None and not _data.is_path(path):
             raise error("USAGE", f"job: expected a job file's path, not {type(path).__name__}")
+        if path is not None and Path(path, "graph.json").is_file():
+            path = Path(path, "job.json")  # This is the folder of an exported model.
         self._options = {k: v for k, v in keywords.items() if k in verb_options}
         self._progress = progress
         self.rows: Record = {}

@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, TypeVar
 
-from . import _batch, _data, _folder, _job, _reward, _tables, _tools
+from . import _batch, _data, _export, _folder, _job, _reward, _tables, _tools
 from ._errors import error
 from ._library import Handle, Listener, Record, StrPath, call, logger, options, text
 from ._progress import Callback, Progress
@@ -66,6 +66,10 @@ class Run:
 
     def __fspath__(self) -> str:
         return str(self.out)
+
+    def load_into(self, model: Any) -> None:
+        """Copies the trained weights into the PyTorch model that was exported, or one like it."""
+        _export.load_into(self.out, model)
 
 
 def train(

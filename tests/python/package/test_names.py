@@ -6,6 +6,7 @@ import pathlib
 import pickle
 import re
 import subprocess
+import sys
 
 import gradmill
 import pytest
@@ -68,6 +69,17 @@ def test_errors_pickle():
     copy = pickle.loads(pickle.dumps(caught.value))
     assert (type(copy), copy.status, copy.result) == (caught.type, "NOT_FOUND", {"step": 3})
     assert str(copy) == copy.message == caught.value.message
+
+
+def test_only_export_needs_torch():
+    code = """import sys
+sys.modules["torch"] = None
+import gradmill
+try:
+    gradmill.export(None, [], out="job")
+except gradmill.InputError as failure:
+    print(failure)"""
+    assert "gradmill[torch]" in subprocess.check_output([sys.executable, "-c", code], text=True)
 
 
 def test_devices():

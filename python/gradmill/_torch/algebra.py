@@ -1,0 +1,351 @@
+"""Views, broadcasting, sums and slices, in operations that know no strides or broadcasting."""
+
+from __future__ import annotations
+
+import contextlib
+import hashlib
+import math
+from collections.abc import Sequence
+from math import prod
+
+import torch
+
+from .graph import Data, Graph, Node, Number, Operand, Shape, Unsupported, Value
+
+_CONCAT_PARTS_MAX = 8
+# Transposing is a product with an identity, whose work grows with the shorter side.
+_TRANSPOSE_SIDE_MAX = 4096
+
+
+def shape_of(x: Operand) -> list[int]:
+    return [] if isinstance(x, (int, float)) else list(x.shape)
+
+
+def fill(g: Graph, value: Number, shape: Shape) -> Value:
+    return Value(g.add("fill", [], [float(value)], shape), shape)
+
+
+def _constant(g: Graph, tensor: torch.Tensor) -> Value:
+    tensor = tensor.detach().float().clone(memory_format=torch.contiguous_format)
+    if not tensor.isfinite().all():
+        raise Unsupported("with an infinite constant")
+    if tensor.numel() == 1:
+        return fill(g, tensor.item(), tensor.shape)
+    key = hashlib.sha256(tensor.numpy()).digest(), tensor.shape
+    node = g.once(key, lambda: g.add("constants", [], [], tensor.shape, content=tensor))
+    return Value(node, tensor.shape)
+
+
+def without_repeats(tensor: torch.Tensor) -> torch.Tensor:
+    """Shortens the axes along which a constant only repeats, as it must along the batch."""
+    for axis in range(tensor.dim()):
+        first = tensor.narrow(axis, 0, 1)
+        if (tensor == first).all():
+            tensor = first
+    return tensor
+
+
+def field(g: Graph, data: Data) -> Value:
+    """Stores Data with the samples. Its type must be uint8, float32, or int64 for a u32."""
+    if not data.is_per_sample():
+        raise Unsupported("with data that is computed from several rows together")
+    shape = data.shape
+    each = shape[1:] if shape[0] == g.samples else [prod(shape) // g.samples]
+    return Value(g.add("fields", [], [], [g.samples, *each], content=data), shape)
+
+
+def _is_bytes(data: Data) -> bool:
+    return data.example.dtype in (torch.uint8, torch.bool)
+
+
+def _size_bytes(data: Data) -> float:
+    if not data.is_per_sample():
+        return math.inf
+    return prod(data.shape) * (1 if _is_bytes(data) else 4)
+
+
+def _sources_size_bytes(g: Graph, data: Data) -> float:
+    """The least that must be stored if the graph computes this Data."""
+
+    def least(source: Data) -> float:
+        return min(_size_bytes(source), _sources_size_bytes(g, source))
+
+    if data.translate is None:
+        return math.inf
+    return g.once((data, "size"), lambda: sum(map(least, data.sources)))
+
+
+def _real_data(g: Graph, data: Data) -> Value:
+    """The graph computes what would take more room than its sources. So images stay bytes."""
+    if data.translate is not None and _sources_size_bytes(g, data) < _size_bytes(data):
+        with contextlib.suppress(Unsupported):
+            return real(g, data.translate())
+    dtype = torch.uint8 if torch.is_tensor(data.example) and _is_bytes(data) else torch.float32
+    return field(g, data.then(lambda x: torch.as_tensor(x).to(dtype)))
+
+
+def compact(g: Graph, x: Operand) -> Value:
+    """The operand as an f32 Value, which may still need broadcasting to the operand's shape."""
+    if isinstance(x, Value):
+        return x
+    if isinstance(x, Data):
+        return g.once((x, "real"), lambda: _real_data(g, x))
+    if isinstance(x, (int, float)):
+        return fill(g, x, [])
+    return _constant(g, without_repeats(x))
+
+
+def real(g: Graph, x: Operand) -> Value:
+    """The operand as an f32 Value."""
+    return broadcast(g, compact(g, x), shape_of(x))
+
+
+def _reshaped(g: Graph, node: Node, shape: Shape) -> Node:
+    dims = tuple(shape) or (1,)
+    if node.shape == dims:
+        return node
+    return g.once((node, "reshape", dims), lambda: g.add("reshape", [node], [], dims))
+
+
+def stored(g: Graph, x: Operand) -> Node:
+    """The node that has the operand in row-major order and in its own shape."""
+    value = plain(g, real(g, x))
+    return _reshaped(g, value.node, value.shape)
+
+
+def apply(
+    g: Graph, op: str, operands: Sequence[Operand | None], attrs: Sequence[Number], shape: Shape
+) -> Value:
+    """Adds an operation of op.def whose result has this shape. Absent operands are left out."""
+    inputs = [stored(g, x) for x in operands if x is not None]
+    return Value(g.add(op, inputs, attrs, shape), shape)
+
+
+def permute(x: Value, axes: Sequence[int]) -> Value:
+    axes = [axis % len(x.shape) for axis in axes]
+    return Value(x.node, [x.shape[axis] for axis in axes], map(axes.index, x.order))
+
+
+def _restored(x: Value, order: Sequence[int]) -> Value:
+    """Undoes `permute(x, order)`."""
+    return permute(x, [order.index(axis) for axis in range(len(order))])
+
+
+def _transposed_product(g: Graph, node: Node) -> Node | None:
+    """The transpose of a product is the product in the other order, which needs no identity."""
+    shape = node.shape[::-1]
+    if node.op in ("scale", "scale_by"):
+        inner = _transposed_product(g, node.inputs[0])
+        return inner and g.add(node.op, [inner, *node.inputs[1:]], node.attrs, shape)
+    if node.op == "matmul" and len(node.inputs) == 2:
+        return g.add("matmul", node.inputs[::-1], [1 - node.attrs[1], 1 - node.attrs[0], 0], shape)
+    return None
+
+
+def _transposed(g: Graph, node: Node, count: int, rows: int, cols: int) -> Node:
+    if node.shape == (rows, cols) and (product := _transposed_product(g, node)):
+        return product
+    side = min(rows, cols)
+    if side > _TRANSPOSE_SIDE_MAX:
+        raise Unsupported(f"after the transposition of a matrix of {rows} by {cols}")
+    x = Value(node, [count, rows, cols])
+    identity = broadcast(g, _constant(g, torch.eye(side)), [count, side, side])
+    pair, attrs = ([x, identity], [1, 0, 1]) if side == rows else ([identity, x], [0, 1, 1])
+    return apply(g, "matmul", pair, attrs, [count, cols, rows]).node
+
+
+def plain(g: Graph, x: Value) -> Value:
+    """Moves the elements into row-major order. It can only swap the last two groups of axes."""
+    if x.plain:
+        return x
+    axes = [axis for axis in x.order if x.shape[axis] != 1]
+    wanted = sorted(axes)
+    start = next(at for at, axis in enumerate(axes) if axis != wanted[at])
+    middle = axes.index(wanted[start])
+    outer, first, second = axes[:start], axes[start:middle], axes[middle:]
+    if outer + second + first != wanted:
+        raise Unsupported("after a permutation that is more than a transposition of matrices")
+    count, rows, cols = (prod(x.shape[axis] for axis in group) for group in (outer, first, second))
+    key = x.node, "transpose", count, rows
+    return Value(g.once(key, lambda: _transposed(g, x.node, count, rows, cols)), x.shape)
+
+
+def view(g: Graph, x: Value, shape: Shape) -> Value:
+    if x.plain:
+        return Value(x.node, shape)
+    try:
+        strides = torch.empty_permuted(x.shape, x.order, device="meta").view(list(shape)).stride()
+    except (RuntimeError, ValueError):
+        return Value(plain(g, x).node, shape)
+    return Value(x.node, shape, sorted(range(len(shape)), key=lambda axis: -strides[axis]))
+
+
+def _with_rank(g: Graph, x: Value, rank: int) -> Value:
+    return view(g, x, [1] * (rank - len(x.shape)) + x.shape)
+
+
+def _aligned(g: Graph, values: Sequence[Value]) -> tuple[list[Value], list[int]]:
+    """Permutes all values by one order so that they are plain, without moving them if it can."""
+    for order in (x.order for x in values):
+        turned = [permute(x, order) for x in values]
+        if all(x.plain for x in turned):
+            return turned, order
+    return [plain(g, x) for x in values], list(range(len(values[0].shape)))
+
+
+def _span(x: Value) -> range:
+    """The axes from the first that is longer than 1 to the last."""
+    long = [axis for axis, size in enumerate(x.shape) if size != 1]
+    return range(long[0], long[-1] + 1) if long else range(0)
+
+
+def _gaps(x: Value, shape: Shape) -> list[int]:
+    """The axes inside its span along which x has to repeat."""
+    return [axis for axis in _span(x) if x.shape[axis] != shape[axis]]
+
+
+def _add_vector(g: Graph, x: Value, vector: Value) -> Value:
+    """Both are plain and have one rank, and the vector has no gaps."""
+    span, size = _span(vector), prod(vector.shape)
+    outer, inner = x.shape[: span.start], x.shape[span.stop :]
+    if prod(inner) == 1:
+        op, dims = "add_row", [*outer, size]
+    else:
+        op, dims = "add_channel", [prod(outer), size, *inner]
+    y = apply(g, op, [Value(x.node, dims), Value(vector.node, [size])], [], dims)
+    return Value(y.node, x.shape)
+
+
+def broadcast(g: Graph, x: Value, shape: Shape) -> Value:
+    x = _with_rank(g, x, len(shape))
+    if x.shape == list(shape):
+        return x
+    if x.node.op == "fill":
+        return fill(g, x.node.attrs[0], shape)
+    if prod(x.shape) == 1:
+        return apply(g, "scale_by", [fill(g, 1, shape), Value(x.node, [1])], [], shape)
+    x = plain(g, x)
+    for axis in _gaps(x, shape):
+        outer, size, inner = prod(x.shape[:axis]), shape[axis], prod(x.shape[axis:])
+        pair = [fill(g, 1, [outer, size, 1]), Value(x.node, [outer, 1, inner])]
+        repeated = apply(g, "matmul", pair, [0, 0, 1], [outer, size, inner])
+        x = Value(repeated.node, resized(x.shape, axis, size))
+    return x if x.shape == list(shape) else _add_vector(g, fill(g, 0, shape), x)
+
+
+def resized(shape: Shape, axis: int, size: int) -> list[int]:
+    dims = list(shape)
+    dims[axis] = size
+    return dims
+
+
+def unary(g: Graph, op: str, x: Operand, attrs: Sequence[Number] = ()) -> Value:
+    value = real(g, x)
+    return Value(g.add(op, [value.node], attrs, value.node.shape), value.shape, value.order)
+
+
+def scale(g: Graph, x: Operand, factor: Number) -> Value:
+    return real(g, x) if factor == 1 else unary(g, "scale", x, [float(factor)])
+
+
+def binary(g: Graph, op: str, left: Operand, right: Operand) -> Value:
+    """Adds, subtracts, multiplies or divides, with PyTorch's broadcasting."""
+    shape = list(torch.broadcast_shapes(shape_of(left), shape_of(right)))
+    a, b = (_with_rank(g, compact(g, x), len(shape)) for x in (left, right))
+    if op in ("add", "mul") and (a.node.op == "fill" or a.shape != shape == b.shape):
+        a, b = b, a
+    if op in ("mul", "div") and b.node.op == "fill" and (number := b.node.attrs[0]):
+        return scale(g, broadcast(g, a, shape), number if op == "mul" else 1 / number)
+    if op == "sub" and _span(b) and b.shape != shape:
+        op, b = "add", scale(g, b, -1)
+    (a, b), order = _aligned(g, [a, b])
+    dims = [shape[axis] for axis in order]
+    a = broadcast(g, a, dims)
+    if op == "add" and _span(b) and b.shape != dims and not _gaps(b, dims):
+        return _restored(_add_vector(g, a, b), order)
+    if op == "mul" and not _span(b):
+        op, other = "scale_by", _reshaped(g, b.node, [1])
+    else:
+        other = _reshaped(g, broadcast(g, b, dims).node, a.node.shape)
+    return _restored(Value(g.add(op, [a.node, other], [], a.node.shape), dims), order)
+
+
+def _sum_of_span(g: Graph, x: Value, start: int, stop: int) -> Value:
+    outer, summed, inner = prod(x.shape[:start]), x.shape[start:stop], prod(x.shape[stop:])
+    if outer == inner == 1:
+        y = apply(g, "sum", [x], [], [1])
+    elif outer == 1:
+        y = apply(g, "sum_rows", [Value(x.node, [*summed, inner])], [], [inner])
+    elif inner == 1:
+        y = apply(g, "sum_channels", [Value(x.node, [1, outer, *summed])], [], [outer])
+    else:
+        pair = [fill(g, 1, [outer, 1, prod(summed)]), Value(x.node, [outer, prod(summed), inner])]
+        y = apply(g, "matmul", pair, [0, 0, 1], [outer, 1, inner])
+    return Value(y.node, x.shape[:start] + [1] * len(summed) + x.shape[stop:])
+
+
+def total(g: Graph, x: Value, axes: Sequence[int] | None = None) -> Value:
+    """Sums over the axes, or over all if there are none. They stay, with the size 1."""
+    rank = len(x.shape)
+    left = {x.order.index(axis % rank) for axis in axes} if axes and rank else set(range(rank))
+    y = permute(x, x.order)
+    while left:
+        start = stop = max(left) + 1
+        while start - 1 in left:
+            start -= 1
+            left.remove(start)
+        y = _sum_of_span(g, y, start, stop)
+    return _restored(y, x.order)
+
+
+def mean(g: Graph, x: Value, axes: Sequence[int] | None = None) -> Value:
+    y = total(g, x, axes)
+    return scale(g, y, prod(y.shape) / prod(x.shape))
+
+
+def narrow(g: Graph, x: Value, axis: int, start: int, size: int) -> Value:
+    if size == x.shape[axis]:
+        return x
+    if size == 0:
+        raise Unsupported("with an empty result")
+    at, y = x.order.index(axis % len(x.shape)), permute(x, x.order)
+    outer, inner = y.shape[:at], prod(y.shape[at + 1 :])
+    rows = Value(y.node, [*outer, y.shape[at] * inner])
+    part = apply(g, "slice_cols", [rows], [start * inner, size * inner], [*outer, size * inner])
+    return _restored(Value(part.node, resized(y.shape, at, size)), x.order)
+
+
+def concat(g: Graph, parts: Sequence[Value], axis: int) -> Value:
+    if len(parts) == 1:
+        return parts[0]
+    if len(parts) > _CONCAT_PARTS_MAX:
+        starts = range(0, len(parts), _CONCAT_PARTS_MAX)
+        return concat(g, [concat(g, parts[i : i + _CONCAT_PARTS_MAX], axis) for i in starts], axis)
+    parts, order = _aligned(g, parts)
+    at = order.index(axis % len(order))
+    dims = resized(parts[0].shape, at, sum(x.shape[at] for x in parts))
+    rows = [Value(x.node, [*dims[:at], prod(x.shape[at:])]) for x in parts]
+    y = apply(g, "concat_cols", rows, [], [*dims[:at], prod(dims[at:])])
+    return _restored(Value(y.node, dims), order)
+
+
+def pad(g: Graph, x: Value, axis: int, before: int, after: int, value: Number) -> Value:
+    def border(size: int) -> list[Value]:
+        return [fill(g, value, resized(x.shape, axis, size))] if size else []
+
+    return concat(g, [*border(before), x, *border(after)], axis)
+
+
+def contract(g: Graph, x: Value, axis: int, matrix: torch.Tensor) -> Value:
+    """Multiplies one axis by a constant matrix with a row for each new position."""
+    at, y = x.order.index(axis), permute(x, x.order)
+    outer, (new, old), inner = prod(y.shape[:at]), matrix.shape, prod(y.shape[at + 1 :])
+    if inner == 1:
+        y = apply(g, "matmul", [Value(y.node, [outer, old]), matrix], [0, 1, 0], [outer, new])
+    else:
+        pair = [
+            broadcast(g, real(g, matrix), [outer, new, old]),
+            Value(y.node, [outer, old, inner]),
+        ]
+        y = apply(g, "matmul", pair, [0, 0, 1], [outer, new, inner])
+    return Value(y.node, resized(x.shape, axis, new), x.order if not x.plain else ())

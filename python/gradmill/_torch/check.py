@@ -1,0 +1,147 @@
+"""Compares the loss and the gradients of an exported graph with PyTorch's."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable
+from pathlib import Path
+
+import safetensors
+import torch
+
+from .._errors import error
+from .._library import logger, options, text
+from .._progress import Progress
+from . import files
+from .document import Document
+from .rows import Batch
+from .step import Step
+
+_LOSS_TOLERANCE = 1e-4
+# Rounding can flip a ReLU, which moves a gradient of ResNet-50 by some thousandths. A wrong rule
+# moves it by about its size.
+_TENSOR_TOLERANCE = 2e-2
+# Some gradients, such as that of the keys' bias, are zero but for rounding.
+_NOISE_TOLERANCE = 1e-5
+
+
+def _close(a: float, b: float) -> bool:
+    return math.isclose(a, b, rel_tol=_LOSS_TOLERANCE, abs_tol=1e-5)
+
+
+def _refuse_strangers(loss: torch.Tensor, weights: Iterable[torch.Tensor]) -> None:
+    """torch.export takes a tensor outside the model for a constant, which would never learn."""
+    known, seen, waiting = set(map(id, weights)), set(), [loss.grad_fn]
+    while waiting:
+        if (function := waiting.pop()) is None or function in seen:
+            continue
+        seen.add(function)
+        waiting += [before for before, _ in function.next_functions]
+        leaf = getattr(function, "variable", None)
+        if leaf is not None and id(leaf) not in known:
+            raise error(
+                "USAGE",
+                f"the loss uses a tensor {list(leaf.shape)} with requires_grad that is not part of "
+                "the model; make it a parameter of the model, or freeze it",
+            )
+
+
+class Reference:
+    """PyTorch's loss and gradients for a few rows, in training mode without dropout."""
+
+    def __init__(self, step: Step, batch: Batch) -> None:
+        self._step, self._batch = step, batch
+        # A tensor that starts at zero, as half of LoRA does, would hide the gradients before it.
+        generator = torch.Generator().manual_seed(0)
+        names = sorted(step.trained)
+        self._changed = {
+            name: 0.02 * torch.randn(step.weights[name].shape, generator=generator)
+            for name in names
+            if not step.weights[name].any()
+        }
+        with step.running(self._changed), torch.enable_grad():
+            loss = step.loss(batch)
+            _refuse_strangers(loss, step.weights.values())
+            wanted = [step.weights[name] for name in names if loss.requires_grad]
+            found = torch.autograd.grad(loss, wanted, allow_unused=True) if wanted else ()
+        self.loss = float(loss.detach())
+        self.gradients = {name: each for name, each in zip(names, found) if each is not None}
+        if not self.gradients:
+            raise error("USAGE", "the loss depends on no parameter of the model with requires_grad")
+        if not math.isfinite(self.loss):
+            where = f"rows {list(batch.indices)} of {batch.what}"
+            raise error("INVALID", f"PyTorch's loss on {where} is {self.loss}")
+
+    def _loss(self, batch: Batch, training: bool = True) -> float:
+        with self._step.running(self._changed, training), torch.no_grad():
+            return float(self._step.loss(batch))
+
+    def differs_in_eval_mode(self) -> bool:
+        return not _close(self._loss(self._batch, training=False), self.loss)
+
+    def _filled(self, document: Document, before: int) -> Batch:
+        """Repeats rows until there are as many as the fields were traced for."""
+        count, samples = len(self._batch.indices), document.translation.graph.samples
+        return self._batch.select([(at - before) % count for at in range(samples)])
+
+    def couples_samples(self, document: Document) -> bool:
+        """Whether the loss is other than the mean of its samples' losses.
+
+        Each sample is given twice, since some models squeeze a batch of one away.
+        """
+        made, positions = document.translation, range(len(self._batch.indices))
+        if any(node.couples for node in made.nodes):
+            return True
+        counts = [1] * len(positions)
+        if made.count is not None and (labels := made.count.inputs[1].origin).op == "fields":
+            rows = labels.content.on(self._filled(document, 0)).reshape(labels.shape[0], -1)
+            counts = (rows[: len(positions)] != 0xFFFFFFFF).sum(1).tolist()
+        alone = [n * self._loss(self._batch.select([at, at])) for at, n in enumerate(counts) if n]
+        return not _close(sum(alone) / sum(counts), self.loss)
+
+    def compare(self, document: Document, folder: Path, progress: Progress) -> None:
+        """Runs the graph as training will, from a scratch folder, and raises if it differs."""
+        count = len(self._batch.indices)
+        files.write_model(
+            folder, document.graph, document.tensors(self._step.weights | self._changed)
+        )
+        files.write_arrays(folder, "", document, [(self._filled(document, 1), count)], count)
+        train = {"steps": 1, "batch": count, "dropout": 0, "optimizer": {"lr": 0}}
+        job, out = files.write_job(folder, "check", {}, train), folder / "gradients.safetensors"
+        result = progress.call(
+            "grad",
+            text(job),
+            options({"out": out}),
+            reword=lambda message: message.replace(f"{folder}/", ""),
+        )
+        with safetensors.safe_open(out, "pt") as ours:
+            errors = dict.fromkeys(self.gradients, math.inf)
+            for stored, name in document.trained().items():
+                difference = ours.get_tensor(stored).flatten() - self.gradients[name].flatten()
+                errors[name] = float(difference.norm())
+        out.unlink()
+        self._judge(math.nan if result["loss"] is None else result["loss"], errors)
+
+    def _judge(self, loss: float, errors: dict[str, float]) -> None:
+        sizes = {name: float(gradient.norm()) for name, gradient in self.gradients.items()}
+        size = math.hypot(*sizes.values())
+        allowed = {
+            name: _TENSOR_TOLERANCE * sizes[name] + _NOISE_TOLERANCE * size for name in sizes
+        }
+        wrong = [
+            name for name in self._step.weights if not errors.get(name, 0) <= allowed.get(name, 0)
+        ]
+        found = f"the loss is {loss:.7g} here and {self.loss:.7g} in PyTorch"
+        if wrong or not _close(loss, self.loss):
+            if wrong:
+                found += (
+                    f", and {len(wrong)} of {len(sizes)} gradients differ, last that of {wrong[-1]}"
+                )
+            raise error(
+                "UNSUPPORTED",
+                f"the exported graph is not the model, so nothing was written: on rows "
+                f"{list(self._batch.indices)} {found}. The model may depend on something that "
+                "torch.export does not record, such as a hook, Python's state or the batch size",
+            )
+        relative = math.hypot(*errors.values()) / (size or 1)
+        logger.info("%s, and the gradients have a relative error of %.1e", found, relative)

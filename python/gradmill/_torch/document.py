@@ -1,0 +1,144 @@
+"""Makes graph.json of the translations for two batch sizes. See docs/internals/format-graph.md."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Any
+
+import torch
+
+from .._errors import Error, error
+from .._library import Record
+from .graph import Node, Number
+from .translate import Translation
+
+_TENSORS = ("parameters", "frozen", "constants")
+_WITH_DIMS = ("fill", "iota", "reshape")
+_TYPES = {torch.uint8: "u8", torch.int64: "u32", torch.float32: "f32"}
+_RESERVED_NAMES = ("x", "y", "seed", "step", "loss", "count")
+_NAME_BYTES_MAX = 120
+
+
+def _varies(node: Node) -> Error:
+    place = node.place
+    return error(
+        "UNSUPPORTED",
+        f"{place.operation}, in {place.module} ({place.line}), depends on the batch size in a way "
+        "that one graph cannot have: sizes must be linear in it, and constants the same for every "
+        "sample",
+    )
+
+
+def _line(values: Sequence[float], sizes: Sequence[int]) -> list[float]:
+    slope = (values[1] - values[0]) / (sizes[1] - sizes[0])
+    start = values[0] - slope * sizes[0]
+    return [0.0 if abs(start) < 1e-9 * abs(slope) else start, slope]
+
+
+def _number(node: Node, values: Sequence[Number], sizes: Sequence[int]) -> Any:
+    """A float that falls with the batch is taken for a mean's factor, which `check` tests."""
+    if values[0] == values[1]:
+        return values[0]
+    if isinstance(values[0], float):
+        if 0 < abs(values[1]) < abs(values[0]):
+            return [1.0, 0.0, *_line([1 / value for value in values], sizes)]
+        return _line(values, sizes)
+    start, slope = _line(values, sizes)
+    if slope % 1 or slope < 0 or start + slope < 0:
+        raise _varies(node)
+    return [int(start), int(slope)]
+
+
+def _check_same(small: Translation, large: Translation) -> None:
+    numbers = {node: at for each in (small, large) for at, node in enumerate(each.nodes)}
+
+    def outline(node: Node) -> object:
+        shape = node.shape[1:] if node.op == "fields" else len(node.shape)
+        return node.op, node.name, shape, [numbers[each] for each in node.inputs]
+
+    # Both lists end with the loss, so lists of different lengths differ before that.
+    for a, b in zip(small.nodes, large.nodes):
+        if outline(a) != outline(b) or (a.op == "constants" and not a.content.equal(b.content)):
+            raise _varies(a)
+    if len(small.nodes) != len(large.nodes):
+        raise _varies(small.loss)
+
+
+class Document:
+    """`graph` is the JSON, and `arrays` has the type and the fields of "x" and of "y"."""
+
+    def __init__(self, small: Translation, large: Translation) -> None:
+        _check_same(small, large)
+        self.translation = large
+        self.notes = list(dict.fromkeys(node.note for node in large.nodes if node.note))
+        self._sources = {op: [n for n in large.nodes if n.op == op] for op in (*_TENSORS, "fields")}
+        self.arrays = self._arrays()
+        self._names = self._tensor_names()
+        fields = [(array, node) for array, (_, nodes) in self.arrays.items() for node in nodes]
+        pairs = [pair for pair in zip(small.nodes, large.nodes) if pair[0].op not in self._sources]
+        order = [*self._names, *(node for _, node in fields), *(node for _, node in pairs)]
+        self._numbers = {node: at for at, node in enumerate(order)}
+        sizes = small.graph.samples, large.graph.samples
+        self.graph: Record = {
+            "model_type": "gradmill-graph",
+            "version": 1,
+            **{op: [[self._names[n], n.shape] for n in self._sources[op]] for op in _TENSORS},
+            **{array: dtype for array, (dtype, _) in self.arrays.items()},
+            "fields": [[f"field.{at}", a, node.shape[1:]] for at, (a, node) in enumerate(fields)],
+            "nodes": [self._node(a, b, sizes) for a, b in pairs],
+            **self._outputs(),
+        }
+
+    def _arrays(self) -> dict[str, tuple[str, list[Node]]]:
+        """Fields of one type share an array, and there are two arrays."""
+        by_type: dict[str, list[Node]] = {}
+        for node in self._sources["fields"]:
+            by_type.setdefault(_TYPES[node.content.example.dtype], []).append(node)
+        if not by_type:
+            raise error("USAGE", "the loss does not depend on the data")
+        if len(by_type) == len(_TYPES):
+            by_type["f32"] += by_type.pop("u8")
+            self.notes.append(
+                "Bytes are stored as f32, since the rows also have indices and floats."
+            )
+        return dict(zip(("x", "y"), [*by_type.items(), ("u8", [])]))
+
+    def _tensor_names(self) -> dict[Node, str]:
+        """A name that the format does not allow is replaced, and `load_into` is told."""
+        names = {}
+        for at, node in enumerate(node for op in _TENSORS for node in self._sources[op]):
+            fits = 0 < len(node.name.encode()) <= _NAME_BYTES_MAX
+            taken = node.name in _RESERVED_NAMES or node.name.startswith(("tensor.", "field."))
+            names[node] = node.name if fits and not taken else f"tensor.{at}"
+        return names
+
+    def _node(self, small: Node, large: Node, sizes: Sequence[int]) -> list[Any]:
+        attrs = [_number(large, pair, sizes) for pair in zip(small.attrs, large.attrs)]
+        dims = zip(small.shape, large.shape) if large.op in _WITH_DIMS else ()
+        entry = [large.op, [self._numbers[node] for node in large.inputs], attrs]
+        entry.append([_number(large, pair, sizes) for pair in dims])
+        while not entry[-1]:
+            entry.pop()
+        return entry
+
+    def _outputs(self) -> Record:
+        made = self.translation
+        nodes = {"loss": made.loss, "count": made.count}
+        if made.classifier is not None:
+            nodes.update(zip(("logits", "labels"), made.classifier.inputs))
+        renamed = {
+            name: node.name for node, name in self._names.items() if node.name not in ("", name)
+        }
+        outputs = {key: self._numbers[node] for key, node in nodes.items() if node is not None}
+        return {**outputs, "pytorch": {"version": str(torch.__version__), "names": renamed}}
+
+    def trained(self) -> dict[str, str]:
+        """Gives the name in the model for each trained parameter's name in the files."""
+        return {self._names[node]: node.name for node in self._sources["parameters"]}
+
+    def tensors(self, weights: dict[str, torch.Tensor]) -> dict[str, torch.Tensor]:
+        """The content of model.safetensors."""
+        return {
+            name: (weights[node.name] if node.name else node.content).detach().reshape(node.shape)
+            for node, name in self._names.items()
+        }

@@ -1,0 +1,167 @@
+"""The steps of `gradmill.export`."""
+
+from __future__ import annotations
+
+import numbers
+import re
+import tempfile
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Any
+
+import torch
+
+from .. import _data
+from .._errors import error
+from .._library import Record, logger
+from .._progress import Progress
+from . import files
+from .check import Reference
+from .document import Document
+from .rows import Batch, Rows
+from .step import Loss, Step
+from .translate import translate
+
+# Tracing computes nothing, so large batches cost no more than small ones. Primes are seldom
+# mistaken for another dimension.
+_TRACED_SAMPLES = (11, 13)
+_CHECKED_SAMPLES = 3
+_BATCH = 32
+# The job file comes last, so that a folder that has one is complete.
+_FILES = (
+    *("graph.json", "model.safetensors", "x.npy", "y.npy"),
+    *("validation_x.npy", "validation_y.npy", "job.json"),
+)
+_COUPLED = (
+    "The loss of a batch is not the mean of its samples' losses. It sees the samples of one shard "
+    "at a time, so the result depends on train.shards."
+)
+
+
+def _checked_rows(rows: Rows) -> Batch:
+    """They are spread over the dataset, and are none of the traced rows if there are enough."""
+    first = max(_TRACED_SAMPLES) + 1
+    first = first if rows.count >= first + _CHECKED_SAMPLES else 0
+    stride = max(1, (rows.count - first) // _CHECKED_SAMPLES)
+    return rows.batch([first + at * stride for at in range(_CHECKED_SAMPLES)])
+
+
+def _inner(model: torch.nn.Module) -> torch.nn.Module:
+    """PEFT's wrapper passes its arguments on to this."""
+    return model.get_base_model() if _data._is_a(model, "peft", "PeftModel") else model
+
+
+def _document(step: Step, rows: Rows, reference: Reference, copies: int) -> Document:
+    document = Document(*(translate(step, rows.batch(range(size + 1))) for size in _TRACED_SAMPLES))
+    notes = document.notes
+    if rows.is_augmented():
+        notes.append(
+            f"The dataset changes a row each time that it is read. With copies={copies}, so many "
+            "draws of each row are stored, and every epoch repeats them."
+        )
+    if reference.differs_in_eval_mode():
+        notes.append(
+            "The model has another loss in eval mode. Validation and eval run it in training mode, "
+            "without dropout."
+        )
+    coupled = reference.couples_samples(document)
+    notes += [_COUPLED] * coupled
+    document.graph.update(notes=notes, couples_samples=coupled)
+    return document
+
+
+def _write_rows(folder: Path, document: Document, rows: Rows, copies: int, watch: Progress) -> None:
+    count = rows.count * copies
+
+    def batches() -> Iterator[tuple[Batch, int]]:
+        done = 0
+        for batch, new in rows.batches(document.translation.graph.samples, count):
+            watch.check()
+            yield batch, new
+            done += new
+            watch.show(rows.what, done, count, " rows")
+
+    try:
+        prefix = "" if rows.what == "data" else "validation_"
+        files.write_arrays(folder, prefix, document, batches(), count)
+    finally:
+        watch.end_bar()
+
+
+def _write_job(folder: Path, name: str, samples: int, validation: Any) -> None:
+    data: Record = {}
+    if isinstance(validation, Rows):
+        data = {"validation_x": "validation_x.npy", "validation_y": "validation_y.npy"}
+    elif validation:
+        data = {"validation": float(validation)}
+        samples = int(samples * (1 - validation))
+    train = {"epochs": 3, "batch": max(1, min(_BATCH, samples)), "clip_norm": 1}
+    defaults = {"optimizer": {"lr": 5e-5}, "schedule": {"name": "linear"}}
+    name = re.sub(r"[^A-Za-z0-9._-]+", "-", name).lstrip(".-")[:64] or "job"
+    files.write_job(folder, name, data, {**train, **defaults})
+
+
+def _validation(given: Any, rows: Rows, copies: int) -> Rows | float | None:
+    if given is None:
+        return None
+    if not isinstance(given, numbers.Real):
+        held_out = Rows("validation", given)
+        held_out.columns = rows.columns
+        return held_out
+    if not 0 <= float(given) <= 0.5:
+        raise error("USAGE", f"validation: expected a dataset or a share up to 0.5, not {given}")
+    if copies > 1:
+        raise error(
+            "USAGE", "validation: a share would have copies of training rows; pass a dataset"
+        )
+    return float(given)
+
+
+def export(
+    model: torch.nn.Module,
+    data: Any,
+    out: Path,
+    loss: Loss | None,
+    validation: Any,
+    copies: int,
+    overwrite: bool,
+    watch: Progress,
+) -> Path:
+    if not isinstance(model, torch.nn.Module):
+        raise error("USAGE", f"model: expected a torch.nn.Module, not {type(model).__name__}")
+    if not isinstance(copies, int) or copies < 1:
+        raise error("USAGE", f"copies: expected a whole number from 1, not {copies!r}")
+    if not overwrite and (taken := [name for name in _FILES if (out / name).exists()]):
+        raise error("EXISTS", f"{out} already has {taken[0]}; overwrite=True replaces it")
+    has_splits = isinstance(data, Mapping) and "train" in data
+    data, split = _data.splits(data) if has_splits else (data, None)
+    rows = Rows("data", data)
+    rows.choose_columns(loss or _inner(model).forward, loss is not None)
+    validation = _validation(split if validation is None else validation, rows, copies)
+
+    step = Step(model, loss, rows.columns)
+    reference = Reference(step, _checked_rows(rows))
+    step.trained = set(reference.gradients)  # PyTorch's optimizers skip the others too.
+    document = _document(step, rows, reference, copies)
+    document.graph["source"] = type(_inner(model)).__name__
+
+    # The scratch folder is on the file system of `out`, so that its files can be moved there.
+    nearest = next(folder for folder in (out, *out.parents) if folder.exists())
+    with tempfile.TemporaryDirectory(prefix=".gradmill-", dir=nearest) as name:
+        scratch = Path(name)
+        reference.compare(document, scratch, watch)
+        del reference
+        files.write_model(scratch, document.graph, document.tensors(step.weights))
+        _write_rows(scratch, document, rows, copies, watch)
+        if isinstance(validation, Rows):
+            _write_rows(scratch, document, validation, 1, watch)
+        _write_job(scratch, out.name, rows.count * copies, validation)
+        out.mkdir(parents=True, exist_ok=True)
+        for file in reversed(_FILES):
+            (out / file).unlink(missing_ok=True)
+        for file in _FILES:
+            if (scratch / file).exists():
+                (scratch / file).replace(out / file)
+    for note in document.notes:
+        logger.warning("%s", note)
+    return out / "job.json"

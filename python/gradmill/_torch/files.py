@@ -1,0 +1,79 @@
+"""Writes the files of an exported job."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import shutil
+from collections.abc import Iterable, Mapping, Sequence
+from math import prod
+from pathlib import Path
+
+import numpy.lib.format
+import safetensors.torch
+import torch
+
+from .._errors import error
+from .._library import Record
+from .document import Document
+from .graph import Node, agree
+from .rows import Batch
+
+_NUMPY_TYPES = {"u8": "|u1", "u32": "<u4", "f32": "<f4"}
+
+
+def _packed(fields: Sequence[Node], batch: Batch) -> torch.Tensor:
+    """The fields side by side. An array without fields has one column of zeros."""
+    samples = len(batch.indices)
+    parts = [node.content.on(batch).reshape(samples, -1) for node in fields]
+    rows = torch.cat(parts or [torch.zeros(samples, 1)], 1)
+    if rows.is_floating_point() and not rows.isfinite().all():
+        position = int((~rows.isfinite()).nonzero()[0, 0])
+        raise batch.error(position, "it has, or the model derives from it, a NaN or an infinity")
+    return rows
+
+
+def write_arrays(
+    folder: Path, prefix: str, document: Document, batches: Iterable[tuple[Batch, int]], count: int
+) -> None:
+    """Streams `count` samples into two .npy files. The batches are those of `Rows.batches`."""
+    with contextlib.ExitStack() as stack:
+        files = {}
+        for array, (dtype, fields) in document.arrays.items():
+            files[array] = stack.enter_context((folder / f"{prefix}{array}.npy").open("wb"))
+            shape = count, sum(prod(node.shape[1:]) for node in fields) or 1
+            header = {"descr": _NUMPY_TYPES[dtype], "fortran_order": False, "shape": shape}
+            numpy.lib.format.write_array_header_1_0(files[array], header)
+        last: dict[str, torch.Tensor] = {}
+        for batch, new in batches:
+            for array, (dtype, fields) in document.arrays.items():
+                rows = _packed(fields, batch)
+                # The translation has seen only the first rows, which may have agreed by chance.
+                if not agree(rows[0], last.get(array, rows[0])):
+                    raise batch.error(0, "what the model derives from it depends on the other rows")
+                last[array] = rows[new]
+                files[array].write(rows[1 : new + 1].numpy().astype(_NUMPY_TYPES[dtype]).tobytes())
+
+
+def write_model(folder: Path, graph: Record, tensors: Mapping[str, torch.Tensor]) -> None:
+    (folder / "graph.json").write_text(json.dumps(graph, separators=(",", ":")) + "\n")
+    try:
+        dense = {name: tensor.contiguous() for name, tensor in tensors.items()}
+        safetensors.torch.save_file(dense, folder / "model.safetensors")
+    except RuntimeError as cause:
+        message = f"parameters may share memory only by being one Parameter: {cause}"
+        raise error("UNSUPPORTED", message) from None
+    # The library writes a file that only its owner can read.
+    shutil.copymode(folder / "graph.json", folder / "model.safetensors")
+
+
+def write_job(folder: Path, name: str, data: Record, train: Record) -> Path:
+    job = {
+        "version": 3,
+        "name": name,
+        "model": {"config": "graph.json", "weights": "model.safetensors"},
+        "data": {"kind": "arrays", "x": "x.npy", "y": "y.npy", **data},
+        "train": train,
+    }
+    (folder / "job.json").write_text(json.dumps(job, indent=2) + "\n")
+    return folder / "job.json"

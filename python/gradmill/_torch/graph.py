@@ -1,0 +1,181 @@
+"""The graph that is being built for one batch size, and the kinds of values that rules work on.
+
+An operand is a `Value` if the graph computes it, `Data` if it depends on the rows alone, and
+otherwise a constant tensor or number. PyTorch computes Data while the dataset is written, so masks,
+positions and shifted labels need no operation of ours.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Hashable, Iterable, Sequence
+from dataclasses import dataclass, field
+from typing import Any, TypeVar, Union
+
+import torch
+
+from .rows import Batch
+
+Shape = Sequence[int]
+Number = Union[int, float]
+
+_T = TypeVar("_T")
+
+
+class Unsupported(Exception):
+    """The message continues a sentence that begins with the name of PyTorch's operation."""
+
+
+class BadRow(Exception):
+    """The row at `position` of a batch cannot be stored."""
+
+    def __init__(self, position: int, message: str) -> None:
+        super().__init__(message)
+        self.position = position
+
+
+def require_rows(good: torch.Tensor, message: str) -> None:
+    """`good` has the same number of flags for each row of a batch, in its first dimension."""
+    if not good.all():
+        raise BadRow(int((~good).nonzero()[0, 0]), message)
+
+
+@dataclass(frozen=True)
+class Place:
+    """Where the model calls an operation."""
+
+    operation: str = ""
+    module: str = ""
+    line: str = ""
+
+
+@dataclass(eq=False)
+class Node:
+    """An operation of op.def, or one of the sources "parameters", "frozen", "constants" and
+    "fields". The operation "refused" stands in for one that could not be translated.
+    """
+
+    op: str
+    inputs: Sequence[Node]
+    attrs: Sequence[Number]
+    shape: tuple[int, ...]
+    place: Place
+    trained: bool  # It depends on a trained parameter.
+    note: str = ""  # It says how the node differs from PyTorch's, or why it is refused.
+    couples: bool = False  # It mixes samples in a way that a few rows may not show.
+    name: str = ""  # Parameters have one.
+    content: Any = None  # A constant has its tensor, and a field its Data.
+
+    @property
+    def origin(self) -> Node:
+        return self.inputs[0] if self.op == "reshape" else self
+
+
+class Value:
+    """A node's elements, seen in another shape. `order` lists the axes as they are stored.
+
+    Views and permutations only make a new Value, so those around attention cancel at no cost.
+    """
+
+    def __init__(self, node: Node, shape: Shape, order: Iterable[int] = ()) -> None:
+        self.node = node
+        self.shape = list(shape)
+        long = [axis for axis in order if shape[axis] != 1]
+        self.plain = long == sorted(long)
+        short = [axis for axis, size in enumerate(shape) if size == 1]
+        self.order = list(range(len(shape))) if self.plain else short + long
+
+
+@dataclass(eq=False)
+class Data:
+    """A value that `compute` derives from a batch. `example` is that of the first probe.
+
+    If the graph could compute it from `sources` instead, `translate` adds the nodes for that.
+    """
+
+    compute: Callable[[Batch], Any]
+    probes: tuple[Batch, Batch]
+    sources: Sequence[Data] = ()
+    translate: Callable[[], Any] | None = None
+
+    def on(self, batch: Batch) -> Any:
+        if self not in batch.computed:
+            try:
+                batch.computed[self] = self.compute(batch)
+            except BadRow as bad:
+                raise batch.error(bad.position, str(bad)) from None
+        return batch.computed[self]
+
+    @property
+    def example(self) -> Any:
+        return self.on(self.probes[0])
+
+    @property
+    def shape(self) -> list[int]:
+        return list(getattr(self.example, "shape", ()))  # Tensor.item() gives a plain number.
+
+    def then(self, function: Callable[[torch.Tensor], torch.Tensor]) -> Data:
+        return Data(lambda batch: function(self.on(batch)), self.probes)
+
+    def is_per_sample(self) -> bool:
+        """Whether it has a part for each row that moves with the row, and so can be stored.
+
+        The second probe is the first without its first row, and with a new last one.
+        """
+        first, second = (self.on(batch) for batch in self.probes)
+        rows = len(self.probes[0].indices)
+        if not torch.is_tensor(first) or first.shape != second.shape or first.numel() % rows:
+            return False
+        return agree(first.reshape(rows, -1)[1:], second.reshape(rows, -1)[:-1])
+
+
+def agree(a: torch.Tensor, b: torch.Tensor) -> bool:
+    """PyTorch may round a row differently at another position in the batch."""
+    if a.is_floating_point():
+        return bool(torch.allclose(a, b, rtol=1e-4, atol=1e-5, equal_nan=True))
+    return bool(torch.equal(a, b))
+
+
+Operand = Union[Value, Data, torch.Tensor, Number]
+
+
+def then(x: Operand, function: Callable[[torch.Tensor], torch.Tensor]) -> Any:
+    """Lets PyTorch apply a function to Data or a constant, and returns the same kind."""
+    if isinstance(x, Value):
+        raise Unsupported("with indices or a mask that depend on the weights")
+    return x.then(function) if isinstance(x, Data) else function(torch.as_tensor(x))
+
+
+@dataclass
+class Graph:
+    samples: int
+    nodes: list[Node] = field(default_factory=list)
+    place: Place = Place()
+    # A mean cross-entropy has here the node of its sum, and the node that counts its labels.
+    means: dict[Node, tuple[Node, Node]] = field(default_factory=dict)
+    _made: dict[Hashable, Any] = field(default_factory=dict)
+
+    def once(self, key: Hashable, make: Callable[[], _T]) -> _T:
+        if key not in self._made:
+            self._made[key] = make()
+        result: _T = self._made[key]
+        return result
+
+    def add(
+        self, op: str, inputs: Sequence[Node], attrs: Sequence[Number], shape: Shape, **more: Any
+    ) -> Node:
+        if not all(map(math.isfinite, attrs)):
+            raise Unsupported("with an infinite number")
+        trained = op == "parameters" or any(node.trained for node in inputs)
+        self.nodes.append(
+            Node(op, inputs, attrs, tuple(shape) or (1,), self.place, trained, **more)
+        )
+        return self.nodes[-1]
+
+    def needed(self, outputs: Iterable[Node]) -> list[Node]:
+        """The nodes that the outputs depend on, in their order."""
+        found = set(outputs)
+        for node in reversed(self.nodes):
+            if node in found:
+                found.update(node.inputs)
+        return [node for node in self.nodes if node in found]

@@ -1,0 +1,247 @@
+"""The table of rules, and the rules for shapes and arithmetic.
+
+To translate another operation of ATen, write a function under `@rule("name")`. It gets the graph,
+the operation's first argument, and those of the others that it names as the operation's schema
+does. An argument that it does not name must have its default, or the operation is refused, unless
+the rule takes `**_`. A rule may also ask for `result`, which is the shape of the result or a list
+of shapes, and for `call`, which runs the operation in PyTorch on another first argument.
+"""
+
+from __future__ import annotations
+
+import itertools
+from collections.abc import Callable, Sequence
+from math import prod
+from typing import Any, TypeVar
+
+import torch
+
+from . import algebra
+from .algebra import binary, real, scale, shape_of, unary, view
+from .graph import Graph, Number, Operand, Shape, Unsupported, Value, then
+
+_Rule = TypeVar("_Rule", bound=Callable[..., Any])
+
+RULES: dict[str, Callable[..., Any]] = {}
+# These give the same numbers for integers and flags as for the f32 values that the graph has.
+EXACT: set[str] = set()
+
+
+def rule(names: str, *, exact: bool = False) -> Callable[[_Rule], _Rule]:
+    def enter(function: _Rule) -> _Rule:
+        RULES.update(dict.fromkeys(names.split(), function))
+        EXACT.update(names.split() if exact else ())
+        return function
+
+    return enter
+
+
+@rule("alias clone contiguous", exact=True)
+@rule("to _to_copy type_as")
+def _same(g: Graph, x: Operand, **_: Any) -> Value:
+    return real(g, x)
+
+
+@rule("detach")
+def detach(g: Graph, x: Operand) -> Value:
+    """`padding` stops the gradient of the rows whose id is its attribute, and all ids are 0."""
+    value = real(g, x)
+    if not value.node.trained:
+        return value
+    rows = Value(value.node, [1, *value.node.shape])
+    ids = Value(g.add("iota", [], [1], rows.shape[:-1]), rows.shape[:-1])
+    node = algebra.apply(g, "padding", [rows, ids], [0, 0], rows.shape).node
+    node.trained = False
+    return Value(node, value.shape, value.order)
+
+
+@rule(
+    "view view_as _unsafe_view reshape reshape_as flatten unflatten squeeze unsqueeze", exact=True
+)
+def _view(g: Graph, x: Operand, result: Shape, **_: Any) -> Value:
+    return view(g, real(g, x), result)
+
+
+@rule("expand expand_as broadcast_to", exact=True)
+def _expand(g: Graph, x: Operand, result: Shape, **_: Any) -> Value:
+    return algebra.broadcast(g, algebra.compact(g, x), result)
+
+
+@rule("repeat", exact=True)
+def _repeat(g: Graph, x: Operand, repeats: Shape, result: Shape) -> Value:
+    y = view(g, real(g, x), [1] * (len(repeats) - len(shape_of(x))) + shape_of(x))
+    for axis, count in enumerate(repeats):
+        if y.shape[axis] > 1:
+            y = algebra.concat(g, [y] * count, axis)
+    return algebra.broadcast(g, y, result)
+
+
+@rule("permute transpose swapaxes movedim t numpy_T mT", exact=True)
+def _permute(g: Graph, x: Operand, call: Callable[..., torch.Tensor], **_: Any) -> Value:
+    """PyTorch shows the order on a tensor whose axes have the sizes 2, 3 and so on."""
+    marked = torch.empty([axis + 2 for axis in range(len(shape_of(x)))], device="meta")
+    return algebra.permute(real(g, x), [size - 2 for size in call(marked).shape])
+
+
+@rule("slice", exact=True)
+def _slice(g: Graph, x: Operand, dim: int, start: int | None, end: int | None) -> Value:
+    kept = range(shape_of(x)[dim])[start:end]
+    return algebra.narrow(g, real(g, x), dim, kept.start, len(kept))
+
+
+@rule("select", exact=True)
+def _select(g: Graph, x: Operand, dim: int, index: int, result: Shape) -> Value:
+    return view(g, algebra.narrow(g, real(g, x), dim, index % shape_of(x)[dim], 1), result)
+
+
+@rule("split split_with_sizes chunk unbind")
+def _split(g: Graph, x: Operand, dim: int, result: Sequence[Shape], **_: Any) -> list[Value]:
+    whole = real(g, x)
+    sizes = [prod(shape) * whole.shape[dim] // prod(whole.shape) for shape in result]
+    parts = zip(itertools.accumulate(sizes, initial=0), sizes, result)
+    return [view(g, algebra.narrow(g, whole, dim, at, size), shape) for at, size, shape in parts]
+
+
+@rule("cat concat", exact=True)
+def _cat(g: Graph, parts: Sequence[Operand], dim: int) -> Value:
+    return algebra.concat(g, [real(g, x) for x in parts if prod(shape_of(x))], dim)
+
+
+@rule("stack", exact=True)
+def _stack(g: Graph, parts: Sequence[Operand], dim: int, result: Shape) -> Value:
+    each = algebra.resized(result, dim, 1)
+    return algebra.concat(g, [view(g, real(g, x), each) for x in parts], dim)
+
+
+@rule("pad constant_pad_nd")
+def _pad(g: Graph, x: Operand, pad: Sequence[int], value: Number | None) -> Value:
+    if min(pad) < 0:
+        raise Unsupported("with negative padding")
+    y = real(g, x)
+    for at in range(0, len(pad), 2):
+        y = algebra.pad(g, y, -1 - at // 2, pad[at], pad[at + 1], value or 0)
+    return y
+
+
+@rule("add")
+def _add(g: Graph, x: Operand, other: Operand, alpha: Number) -> Value:
+    return binary(g, "add", x, other if alpha == 1 else scale(g, other, alpha))
+
+
+@rule("sub")
+def _sub(g: Graph, x: Operand, other: Operand) -> Value:
+    return binary(g, "sub", x, other)
+
+
+@rule("rsub")
+def _rsub(g: Graph, x: Operand, other: Operand) -> Value:
+    return binary(g, "sub", other, x)
+
+
+@rule("mul")
+def _mul(g: Graph, x: Operand, other: Operand) -> Value:
+    return binary(g, "mul", x, other)
+
+
+@rule("div")
+def _div(g: Graph, x: Operand, other: Operand) -> Value:
+    return binary(g, "div", x, other)
+
+
+@rule("reciprocal")
+def _reciprocal(g: Graph, x: Operand) -> Value:
+    return binary(g, "div", 1, x)
+
+
+@rule("neg")
+def _neg(g: Graph, x: Operand) -> Value:
+    return scale(g, x, -1)
+
+
+@rule("pow square")
+def power(g: Graph, x: Operand, exponent: Operand = 2) -> Value:
+    if not isinstance(exponent, (int, float)) or exponent not in (1, 2, 3, 4):
+        raise Unsupported("with an exponent other than 1, 2, 3 or 4")
+    return real(g, x) if exponent == 1 else binary(g, "mul", power(g, x, exponent - 1), x)
+
+
+def _activation(op: str) -> Callable[[Graph, Operand], Value]:
+    return lambda g, x: unary(g, op, x)
+
+
+for _op in ("relu", "silu", "sigmoid", "tanh", "exp", "softplus"):
+    rule(_op)(_activation(_op))
+
+
+@rule("gelu")
+def _gelu(g: Graph, x: Operand, approximate: str) -> Value:
+    return unary(g, "gelu_tanh" if approximate == "tanh" else "gelu", x)
+
+
+@rule("leaky_relu")
+def _leaky_relu(g: Graph, x: Operand, negative_slope: float) -> Value:
+    positive = scale(g, unary(g, "relu", x), 1 - negative_slope)
+    return binary(g, "add", positive, scale(g, x, negative_slope))
+
+
+@rule("abs")
+def absolute(g: Graph, x: Operand) -> Value:
+    return binary(g, "add", unary(g, "relu", x), unary(g, "relu", scale(g, x, -1)))
+
+
+@rule("clamp clamp_min clamp_max")
+def _clamp(g: Graph, x: Operand, min: Operand | None = None, max: Operand | None = None) -> Value:
+    y = real(g, x)
+    if min is not None:
+        y = binary(g, "add", y, unary(g, "relu", binary(g, "sub", min, y)))
+    if max is not None:
+        y = binary(g, "sub", y, unary(g, "relu", binary(g, "sub", y, max)))
+    return y
+
+
+@rule("masked_fill")
+def _masked_fill(g: Graph, x: Operand, mask: Operand, value: Operand) -> Value:
+    kept = binary(g, "mul", x, then(mask, torch.logical_not))
+    return binary(g, "add", kept, binary(g, "mul", mask, value))
+
+
+@rule("sum", exact=True)
+def _sum(g: Graph, x: Operand, result: Shape, dim: Shape | None = None, **_: Any) -> Value:
+    return view(g, algebra.total(g, real(g, x), dim), result)
+
+
+@rule("mean")
+def _mean(g: Graph, x: Operand, result: Shape, dim: Shape | None = None, **_: Any) -> Value:
+    return view(g, algebra.mean(g, real(g, x), dim), result)
+
+
+def _is_flipped(x: Value) -> bool:
+    """Whether its matrices are stored transposed, which matmul can read as they are."""
+    return not x.plain and _flip(x).plain
+
+
+def _flip(x: Value) -> Value:
+    return algebra.permute(x, [*range(len(x.shape) - 2), -1, -2])
+
+
+@rule("matmul mm bmm")
+def matmul(
+    g: Graph, x: Operand, result: Shape, other: Operand | None = None, mat2: Operand | None = None
+) -> Value:
+    a, b = real(g, x), real(g, mat2 if other is None else other)
+    a = view(g, a, [1, *a.shape]) if len(a.shape) == 1 else a
+    b = view(g, b, [*b.shape, 1]) if len(b.shape) == 1 else b
+    batched = len(b.shape) > 2
+    outer = list(torch.broadcast_shapes(a.shape[:-2], b.shape[:-2]))
+    if batched:
+        a, b = (algebra.broadcast(g, each, outer + each.shape[-2:]) for each in (a, b))
+    flip_a, flip_b = _is_flipped(a) and (batched or not outer), _is_flipped(b)
+    pair = [_flip(a) if flip_a else a, _flip(b) if flip_b else b]
+    attrs = [int(flip_a), int(flip_b), int(batched)]
+    y = algebra.apply(g, "matmul", pair, attrs, [*outer, a.shape[-2], b.shape[-1]])
+    return Value(y.node, result)
+
+
+@rule("addmm")
+def _addmm(g: Graph, bias: Operand, mat1: Operand, mat2: Operand, result: Shape) -> Value:
+    return binary(g, "add", matmul(g, mat1, result, mat2), bias)

@@ -1,0 +1,287 @@
+"""Walks the graph of torch.export, and translates what depends on the weights."""
+
+from __future__ import annotations
+
+import inspect
+import operator
+import os
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from typing import Any
+
+import torch
+from torch.fx.node import map_aggregate, map_arg
+from torch.multiprocessing.reductions import StorageWeakRef
+
+from .._errors import error
+from . import algebra, layers, losses  # noqa: F401 - they enter their rules into the table
+from .graph import Data, Graph, Node, Place, Unsupported, Value
+from .rows import Batch
+from .rules import EXACT, RULES, detach
+from .step import Step
+
+# These arguments do not change the numbers. The type of each result is checked instead.
+_IGNORED = ("dtype", "layout", "device", "memory_format", "cudnn_enable", "cudnn_enabled")
+_OWN_FOLDERS = tuple(os.path.dirname(path) + os.sep for path in (torch.__file__, __file__))
+
+
+@dataclass
+class Translation:
+    """`loss` is the sum over a batch. Without `count`, the number of samples divides it."""
+
+    graph: Graph
+    nodes: list[Node]
+    loss: Node
+    count: Node | None
+    classifier: Node | None  # This cross-entropy has the logits and labels for an accuracy.
+
+
+def _name(target: Any) -> str:
+    """Overloads share a rule, and so do the forms that work in place."""
+    name = str(getattr(getattr(target, "overloadpacket", target), "__name__", target))
+    return name if name.endswith("__") else name.removesuffix("_")
+
+
+def _place(node: torch.fx.Node) -> Place:
+    modules = [path for path, _ in (node.meta.get("nn_module_stack") or {}).values()]
+    frames = re.findall(r'File "(.*)", line (\d+)', node.meta.get("stack_trace") or "")
+    lines = [f"{file}:{line}" for file, line in frames if not file.startswith(_OWN_FOLDERS)]
+    return Place(_name(node.target), "".join(modules[-1:]) or "the loss", "".join(lines[-1:]))
+
+
+def _leaves(structure: Any, kind: type) -> list[Any]:
+    found: list[Any] = []
+    map_aggregate(structure, found.append)
+    return [leaf for leaf in found if isinstance(leaf, kind)]
+
+
+def _result_shape(result: Any) -> Any:
+    if isinstance(result, (list, tuple)):
+        return [_result_shape(each) for each in result]
+    if not torch.is_tensor(result) or not all(isinstance(size, int) for size in result.shape):
+        raise Unsupported("with a result whose shape or value Python takes from the data")
+    return list(result.shape)
+
+
+def _is_default(argument: Any, value: Any) -> bool:
+    default = argument.default_value
+    if isinstance(value, (list, tuple)) and isinstance(default, list):
+        return set(value) == set(default)
+    return value is None or (isinstance(value, (int, float, str)) and value == default)
+
+
+def _apply_rule(
+    g: Graph, node: torch.fx.Node, args: Sequence[Any], kwargs: Mapping[str, Any]
+) -> Any:
+    function = RULES.get(_name(node.target))
+    if function is None:
+        raise Unsupported("")
+    result = node.meta.get("val")
+    offered = {
+        "result": _result_shape(result),
+        "call": lambda first: node.target(first, *args[1:], **kwargs),
+    }
+    parameters = inspect.signature(function).parameters
+    takes_all = any(p.kind == p.VAR_KEYWORD for p in parameters.values())
+    chosen = {name: value for name, value in offered.items() if name in parameters}
+    for at, argument in enumerate(node.target._schema.arguments[1:], 1):
+        value = args[at] if at < len(args) else kwargs.get(argument.name, argument.default_value)
+        if takes_all or argument.name in parameters:
+            chosen[argument.name] = value
+        elif argument.name not in _IGNORED and not _is_default(argument, value):
+            shown = "" if isinstance(value, (Value, Data, torch.Tensor)) else f"={value!r}"
+            raise Unsupported(f"with {argument.name}{shown}")
+    return function(g, args[0], **chosen)
+
+
+def _other_types(node: torch.fx.Node) -> set[torch.dtype]:
+    return {each.dtype for each in _leaves(node.meta.get("val"), torch.Tensor)} - {torch.float32}
+
+
+def _is_random(node: torch.fx.Node) -> bool:
+    return torch.Tag.nondeterministic_seeded in getattr(node.target, "tags", ())
+
+
+def _writes(node: torch.fx.Node) -> bool:
+    schema = getattr(node.target, "_schema", None)
+    return schema is not None and schema.is_mutable and _name(node.target) != "detach"
+
+
+def _storage(node: torch.fx.Node) -> StorageWeakRef | None:
+    value = node.meta.get("val")
+    return StorageWeakRef(value.untyped_storage()) if torch.is_tensor(value) else None
+
+
+def _shapes_only(node: torch.fx.Node, args: list[Any]) -> list[Any]:
+    """Replaces an argument of which the operation reads only the shape and the type."""
+    name = _name(node.target)
+    at = (
+        0
+        if name.startswith("new_") or name.endswith("_like")
+        else 1
+        if name.endswith("_as")
+        else -1
+    )
+    if at >= 0 and isinstance(args[at], (Value, Data)):
+        like = node.args[at].meta["val"]
+        args[at] = torch.zeros((), dtype=like.dtype).expand(args[at].shape)
+    return args
+
+
+class _Walk:
+    def __init__(self, probes: tuple[Batch, Batch]) -> None:
+        self.graph = Graph(len(probes[0].indices))
+        self.probes = probes
+        self.side_effects: list[Node] = []
+        self._state: set[StorageWeakRef | None] = set()
+
+    def inputs(self, program: Any, step: Step) -> list[Any]:
+        tensors = {**program.state_dict, **program.constants}
+        placeholders = [node for node in program.graph.nodes if node.op == "placeholder"]
+        columns = iter(range(len(self.probes[0].columns)))
+        values: list[Any] = []
+        for node, spec in zip(placeholders, program.graph_signature.input_specs):
+            if spec.kind.name == "USER_INPUT":
+                values.append(self._column(next(columns)))
+                continue
+            self._state.add(_storage(node))
+            if spec.kind.name == "PARAMETER":
+                values.append(self._parameter(step, spec.target))
+            else:
+                values.append(tensors[spec.target].detach().clone())
+        return values
+
+    def _column(self, at: int) -> Data:
+        return Data(lambda batch: batch.columns[at], self.probes)
+
+    def _parameter(self, step: Step, path: str) -> Value:
+        name = step.name_of(path)
+        tensor, g = step.weights[name], self.graph
+        source = "parameters" if name in step.trained else "frozen"
+        return Value(
+            g.once(name, lambda: g.add(source, [], [], tensor.shape, name=name)), tensor.shape
+        )
+
+    def run(self, module: torch.fx.GraphModule, inputs: Sequence[Any]) -> list[Any]:
+        values: dict[torch.fx.Node, Any] = {}
+        aliases: dict[StorageWeakRef | None, list[torch.fx.Node]] = {}
+        given = iter(inputs)
+        for node in module.graph.nodes:
+            args, kwargs = map_arg((node.args, node.kwargs), values.__getitem__)
+            if node.op == "output":
+                return list(args[0])
+            if node.op == "placeholder":
+                values[node] = next(given)
+            elif node.op == "get_attr":
+                values[node] = operator.attrgetter(node.target)(module)
+            else:
+                self.graph.place = _place(node)
+                if _writes(node):
+                    self._check_write(node, aliases.get(_storage(node), []), (args, kwargs))
+                values[node] = self._call(node, _shapes_only(node, list(args)), kwargs)
+            aliases.setdefault(_storage(node), []).append(node)
+        raise AssertionError("the graph has no output")
+
+    def _check_write(self, node: torch.fx.Node, aliases: list[torch.fx.Node], given: Any) -> None:
+        """A rule returns a new value, which is right only if nobody reads the old memory again."""
+        is_constant = not (_leaves(given, Value) or _leaves(given, Data) or _is_random(node))
+        if _storage(node) in self._state:
+            reason = "that changes a parameter or a buffer"
+        elif not is_constant and any(user > node for alias in aliases for user in alias.users):
+            reason = "that changes a part or a view of a tensor in place"
+        else:
+            return
+        self.side_effects.append(self.graph.add("refused", [], [], [1], note=reason))
+
+    def _call(self, node: torch.fx.Node, args: list[Any], kwargs: Mapping[str, Any]) -> Any:
+        name = _name(node.target)
+        if name.startswith(("_assert", "sym_constrain")):
+            return None
+        if name in ("wrap_with_set_grad_enabled", "wrap_with_autocast"):
+            at = next(i for i, each in enumerate(args) if isinstance(each, torch.fx.GraphModule))
+            results = self.run(args[at], args[at + 1 :])
+            if name == "wrap_with_autocast" or args[0]:
+                return results
+            return [detach(self.graph, x) if isinstance(x, Value) else x for x in results]
+        if node.target is operator.getitem and not isinstance(args[0], Data):
+            return args[0][args[1]]
+        if _leaves((args, kwargs), Value) or _is_random(node):
+            return self._translated(node, args, kwargs)
+        if _leaves((args, kwargs), Data):
+            return self._data(node, args, kwargs)
+        return node.target(*args, **kwargs)
+
+    def _translated(self, node: torch.fx.Node, args: list[Any], kwargs: Mapping[str, Any]) -> Any:
+        try:
+            result = _apply_rule(self.graph, node, args, kwargs)
+            if others := _other_types(node):
+                raise Unsupported(f"with a result of {others.pop()}")
+            return result
+        except Unsupported as reason:
+            # The walk goes on with a stand-in, so that one message lists all that is missing.
+            inputs = [value.node for value in _leaves((args, kwargs), Value)]
+            refused = self.graph.add("refused", inputs, [], [1], note=str(reason))
+
+            def stand_in(result: Any) -> Value:
+                sizes = getattr(result, "shape", ())
+                return Value(refused, [size if isinstance(size, int) else 1 for size in sizes])
+
+            return map_aggregate(node.meta.get("val"), stand_in)
+
+    def _data(self, node: torch.fx.Node, args: list[Any], kwargs: Mapping[str, Any]) -> Data:
+        # A later operation may change a constant in place before this one is computed.
+        args, kwargs = map_aggregate(
+            (args, kwargs), lambda x: x.clone() if torch.is_tensor(x) else x
+        )
+
+        def compute(batch: Batch) -> Any:
+            given, named = map_aggregate(
+                (args, kwargs), lambda x: x.on(batch) if isinstance(x, Data) else x
+            )
+            return node.target(given[0].clone() if _writes(node) else given[0], *given[1:], **named)
+
+        data, name = Data(compute, self.probes, _leaves((args, kwargs), Data)), _name(node.target)
+        has_rule = name in RULES and torch.is_tensor(node.meta.get("val"))
+        if has_rule and (name in EXACT or not _other_types(node)):
+            data.translate = lambda: _apply_rule(self.graph, node, args, kwargs)
+        return data
+
+
+def _refuse(refused: Sequence[Node]) -> None:
+    modules: dict[tuple[str, str], list[str]] = {}
+    for node in refused:
+        what = f"{node.place.operation} {node.note}".strip()
+        modules.setdefault((what, node.place.line), []).append(node.place.module)
+    lines = []
+    for (what, line), (first, *others) in modules.items():
+        more = f" and {len(others)} more times" if others else ""
+        lines.append(f"  {what}, in {first}{more}" + (f" ({line})" if line else ""))
+    if lines:
+        raise error(
+            "UNSUPPORTED", "\n".join(["Gradmill has no rule for these operations:", *lines])
+        )
+
+
+def _classifier(nodes: Sequence[Node], logits: Any) -> Node | None:
+    """This is the one cross-entropy with labels from the data, or the one over the given logits."""
+    found = [node for node in nodes if node.op in ("cross_entropy", "token_losses")]
+    found = [node for node in found if node.inputs[1].origin.op == "fields"]
+    if len(found) > 1 and isinstance(logits, Value):
+        found = [node for node in found if node.inputs[0].origin is logits.node]
+    return found[0] if len(found) == 1 else None
+
+
+def translate(step: Step, rows: Batch) -> Translation:
+    """Translates the step for a batch of one sample less than there are rows."""
+    samples = len(rows.indices) - 1
+    walk = _Walk((rows.select(range(samples)), rows.select(range(1, samples + 1))))
+    g, program = walk.graph, step.traced(walk.probes[0])
+    mean, *logits = walk.run(program.graph_module, walk.inputs(program, step))
+    _refuse([n for n in g.needed([mean.node, *walk.side_effects]) if n.op == "refused"])
+    loss, count = g.means.get(mean.node) or (
+        algebra.stored(g, algebra.scale(g, mean, samples)),
+        None,
+    )
+    nodes = g.needed([loss])
+    return Translation(g, nodes, loss, count, _classifier(nodes, logits[0] if logits else None))

@@ -1,0 +1,88 @@
+"""The published checkpoints that docs/reference/pytorch.md promises, against PyTorch's training."""
+
+import peft
+import pytest
+import timm
+import torch
+import torch.nn.functional as F
+import transformers
+
+MINILM = "sentence-transformers/all-MiniLM-L6-v2"
+TEXTS = ["Where is my card?", "I was charged twice for one payment, and want my money back.", "Hi"]
+# One step shows the gradient. The rate is high so that rounding the weights does not hide it.
+ONE_STEP = {"steps": 1, "lr": 1.0}
+Classifier = transformers.AutoModelForSequenceClassification
+
+
+def texts(name):
+    tokenizer = transformers.AutoTokenizer.from_pretrained(name)
+    rows = [tokenizer(text, padding="max_length", max_length=20) for text in TEXTS]
+    rows = [{**row, "labels": at} for at, row in enumerate(rows)]
+    return [{column: torch.tensor(value) for column, value in row.items()} for row in rows]
+
+
+def images(side):
+    coarse = torch.rand(2, 3, side // 8, side // 8)
+    pixels = (F.interpolate(coarse, side, mode="bilinear") * 255).to(torch.uint8)
+    return list(zip(pixels, [1, 3]))
+
+
+def image_loss(model, image, label):
+    logits = model((image / 255 - 0.45) / 0.225)
+    logits = getattr(logits, "logits", logits)
+    return F.cross_entropy(logits, label), logits
+
+
+def assert_same_weights(a, b):
+    torch.testing.assert_close(a.state_dict(), b.state_dict(), rtol=0, atol=0)
+
+
+@pytest.mark.parametrize(
+    "name",
+    [
+        MINILM,
+        "distilbert/distilbert-base-uncased",
+        "google-bert/bert-base-uncased",
+        "FacebookAI/roberta-base",
+    ],
+)
+def test_text(name, trains_like_pytorch):
+    trains_like_pytorch(Classifier.from_pretrained(name, num_labels=5), texts(name), **ONE_STEP)
+
+
+def test_lora(trains_like_pytorch):
+    config = peft.LoraConfig(task_type="SEQ_CLS", lora_dropout=0.1)
+    model = peft.get_peft_model(Classifier.from_pretrained(MINILM, num_labels=5), config)
+    rows = texts(MINILM)
+    # The first step moves only lora_B, and the second lora_A too.
+    run = trains_like_pytorch(model, rows, steps=2, lr=0.5)
+    assert (run.out / "model.safetensors").stat().st_size < 1e6
+
+    model.save_pretrained("adapter")
+    again = peft.PeftModel.from_pretrained(
+        Classifier.from_pretrained(MINILM, num_labels=5), "adapter"
+    )
+    batch = torch.utils.data.default_collate(rows)
+    torch.testing.assert_close(again.eval()(**batch).logits, model.eval()(**batch).logits)
+
+
+@pytest.mark.parametrize(
+    ("name", "side", "changes"),
+    [
+        ("facebook/dinov2-small", 56, {}),
+        ("google/vit-base-patch16-224", 224, {}),
+        ("microsoft/resnet-50", 64, {"tolerance": 1e-2}),  # Rounding flips a few ReLUs.
+    ],
+)
+def test_images_of_transformers(name, side, changes, trains_like_pytorch):
+    kind = transformers.AutoModelForImageClassification
+    model = kind.from_pretrained(name, num_labels=5, ignore_mismatched_sizes=True)
+    trains_like_pytorch(model, images(side), image_loss, **ONE_STEP, **changes)
+    model.save_pretrained("saved")
+    assert_same_weights(kind.from_pretrained("saved"), model)
+
+
+@pytest.mark.parametrize("name", ["resnet18.a1_in1k", "resnet50.a1_in1k"])
+def test_images_of_timm(name, trains_like_pytorch):
+    model = timm.create_model(name, pretrained=True, num_classes=5)
+    trains_like_pytorch(model, images(64), image_loss, **ONE_STEP, tolerance=1e-2)

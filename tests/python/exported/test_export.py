@@ -1,0 +1,360 @@
+"""What `export` and `load_into` say, refuse and write."""
+
+import copy
+import json
+import pathlib
+import threading
+import tracemalloc
+
+import datasets
+import gradmill
+import numpy
+import PIL.Image
+import pytest
+import torch
+import torch.nn.functional as F
+import transformers
+from gradmill._torch import algebra, rules
+from torch import nn
+
+
+def classify(model, x, y):
+    return F.cross_entropy(model(x), y)
+
+
+def points(count=20):
+    return [(torch.randn(4), at % 3) for at in range(count)]
+
+
+def mlp():
+    return nn.Sequential(nn.Linear(4, 8), nn.Tanh(), nn.Linear(8, 3))
+
+
+def bert():
+    sizes = {"hidden_size": 8, "num_attention_heads": 2, "intermediate_size": 8, "vocab_size": 50}
+    config = transformers.BertConfig(num_hidden_layers=1, num_labels=3, **sizes)
+    return transformers.BertForSequenceClassification(config)
+
+
+def texts(count=30):
+    return [
+        {
+            "text": "a",
+            "input_ids": [5, at + 1, 7, 0],
+            "attention_mask": [1, 1, 1, 0],
+            "label": at % 3,
+        }
+        for at in range(count)
+    ]
+
+
+def refused(message, model, rows, loss=classify, **more):
+    """A refusal leaves no file behind."""
+    with pytest.raises(gradmill.InputError, match=message) as caught:
+        gradmill.export(model, rows, loss=loss, out="deep/job", **more)
+    assert not list(pathlib.Path().iterdir())
+    return caught.value.message
+
+
+def notes():
+    return " ".join(json.loads(pathlib.Path("job/graph.json").read_text())["notes"])
+
+
+class Odd(nn.Module):
+    def __init__(self):
+        super().__init__()
+        self.convs = nn.Sequential(*(nn.Conv2d(4, 4, 1, groups=2) for _ in range(3)))
+        self.head = nn.Linear(4, 3)
+
+    def forward(self, x):
+        x = self.convs(x.view(-1, 4, 1, 1)).flatten(1)
+        return self.head(torch.sin(x))  # sine
+
+
+def test_all_operations_without_a_rule_are_listed_with_module_and_line():
+    def loss(model, x, y):
+        logits = model.odd(x)
+        logits.argmax(1).eq(y).sum()  # The loss does not depend on this.
+        return F.cross_entropy(logits.cumsum(1), y)  # cumulative
+
+    def line(mark):
+        lines = pathlib.Path(__file__).read_text().splitlines()
+        return f"{__file__}:{next(at for at, text in enumerate(lines, 1) if text.endswith(mark))}"
+
+    message = refused("no rule", nn.ModuleDict({"odd": Odd()}), points(), loss)
+    assert message.splitlines()[1:] == [
+        f"  conv2d with groups=2, in model.odd.convs.0 and 2 more times ({line('.flatten(1)')})",
+        f"  sin, in model.odd ({line('# sine')})",
+        f"  cumsum, in the loss ({line('# cumulative')})",
+    ]
+
+
+def changes_a_slice(model, x, y):
+    logits = model(x)
+    logits[:, 0] *= 2
+    return F.cross_entropy(logits, y)
+
+
+def changes_the_labels(model, x, y):
+    y = torch.stack([y, y], 1)
+    y[:, 0] = 1
+    return F.cross_entropy(model(x), y[:, 0])
+
+
+def counts_its_calls(model, x, y):
+    model.calls += 1
+    return classify(model, x, y)
+
+
+def attends(model, x, y, mask):
+    h = model(x).view(-1, 1, 3, 1)
+    return F.cross_entropy(F.scaled_dot_product_attention(h, h, h, mask).flatten(1), y)
+
+
+@pytest.mark.parametrize(
+    ("loss", "message"),
+    [
+        (changes_a_slice, "changes a part or a view"),
+        (changes_the_labels, "changes a part or a view"),
+        (counts_its_calls, "changes a parameter or a buffer"),
+        (lambda m, x, y: classify(m, x + torch.randn_like(x), y), "randn_like, in the loss"),
+        (lambda m, x, y: classify(m, x, y).half().float(), "torch.float16"),
+        (lambda m, x, y: classify(m, x / x.std(), y), "several rows together"),
+        (lambda m, x, y: classify(m, x, y) * y.sum().item(), "several rows together"),
+        (lambda m, x, y: m(x)[y > 0].square().mean(), "index"),
+        (
+            lambda m, x, y: (m(x) * torch.arange(len(x)).view(-1, 1)).mean(),
+            "depends on the batch size",
+        ),
+        (lambda m, x, y: classify(m, x, y) * len(x) ** 0.5, "the exported graph is not the model"),
+        (lambda m, x, y: classify(m, x, y) if x.sum() > 0 else m(x).mean(), "cannot trace"),
+        (lambda m, x, y: attends(m, x, y, torch.eye(3).bool()), "hides more than padding"),
+        (lambda m, x, y: attends(m, x, y, torch.eye(3)), "adds a bias"),
+        (
+            lambda m, x, y: m[0](x).view(-1, 2, 2, 2).transpose(1, 2).flatten(1).mean(),
+            "permutation",
+        ),
+        (lambda m, x, y: m(x).sum(1), "must return one number"),
+        (lambda m, x, y: x.mean(), "no parameter"),
+        (lambda m, x, y: m(x).mean() / 0, "loss on rows .* is -?inf"),
+    ],
+)
+def test_losses_that_are_refused(loss, message):
+    model = mlp()
+    model.register_buffer("calls", torch.zeros(1))
+    refused(message, model, points(), loss)
+
+
+def test_models_that_are_refused():
+    refused(r"float\(\)", mlp().bfloat16(), points())
+    refused("torch.nn.Module", "bert-base-uncased", points())
+    refused("no parameter", mlp().requires_grad_(False), points())
+    refused("returns no loss", mlp(), [x for x, _ in points()], None)
+    norm = nn.BatchNorm1d(4, track_running_stats=False)
+    refused("batch_norm with the statistics of the batch", nn.Sequential(norm, mlp()), points())
+
+
+class Reversed(torch.autograd.Function):
+    """torch.export records the forward pass, and drops this gradient."""
+
+    @staticmethod
+    def forward(_, x):
+        return x * 1
+
+    @staticmethod
+    def backward(_, dy):
+        return -dy
+
+
+def test_a_gradient_that_the_graph_lacks_is_noticed():
+    def loss(model, x, y):
+        return F.cross_entropy(model[2](Reversed.apply(model[0](x))), y)
+
+    refused("not the model.* 2 of 4 gradients differ, last that of 0.bias", mlp(), points(), loss)
+
+
+def test_a_wrong_rule_is_noticed_behind_a_layer_of_zeros(monkeypatch):
+    model = mlp()
+    nn.init.zeros_(model[2].weight)
+    monkeypatch.setitem(rules.RULES, "tanh", lambda g, x: algebra.unary(g, "sigmoid", x))
+    refused("not the model", model, points())
+
+
+@pytest.mark.parametrize(
+    ("change", "message"),
+    [
+        ({"input_ids": [5, 6, 7]}, r"row 27: the column 'input_ids' is .*\[3\].*max_length"),
+        ({"input_ids": [5, 50, 7, 0]}, "row 27: an index of an embedding is 50, .* 0 to 49"),
+        ({"label": -1}, "row 27: a label is -1"),
+        ({"label": 0.5}, "row 27: the column 'label' is torch.float32"),
+        ({"label": None}, "row 27: the column 'label' has a NoneType"),
+        ({"attention_mask": [0, 0, 0, 0]}, "row 27: the attention mask"),
+    ],
+)
+def test_a_bad_row_is_named(change, message):
+    rows = texts()
+    rows[27].update(change)
+    refused("data, " + message, bert(), rows, None)
+    refused("validation, " + message, bert(), texts(), None, validation=rows)
+
+
+def test_data_that_is_refused():
+    refused("has no rows", mlp(), [])
+    refused("has a length, not generator", mlp(), (row for row in points()))
+    refused("has a length, not dict", mlp(), {"x": [[1.0] * 4], "y": [1]})
+    refused("has a length, not str", mlp(), "data.csv")
+    refused('the loss takes "y", but the rows have only', mlp(), [{"x": [1.0] * 4, "label": 1}])
+    refused("copies of training rows", mlp(), points(), copies=2, validation=0.2)
+    rows = points(40)
+    rows[37][0][2] = torch.nan
+    refused("row 37: .*NaN", mlp(), rows)
+    # Only a late row shows that this divides by something of the whole batch.
+    rows = [(torch.tensor([1.0, 0, 0, 9 if at == 36 else 1]), 0) for at in range(40)]
+    refused("depends on the other rows", mlp(), rows, lambda m, x, y: classify(m, x / x.max(), y))
+
+
+@pytest.mark.parametrize("count", [1, 11, 12, 13, 24, 25, 40])
+def test_every_row_is_stored_once_and_in_order(count):
+    rows = points(count)
+    gradmill.export(mlp(), rows, loss=classify, validation=rows[::-1], out="job")
+    for prefix, expected in (("", rows), ("validation_", rows[::-1])):
+        assert numpy.array_equal(numpy.load(f"job/{prefix}x.npy"), [x for x, _ in expected])
+        assert numpy.load(f"job/{prefix}y.npy").tolist() == [[y] for _, y in expected]
+    assert notes() == ""
+
+
+class Augmenting(torch.utils.data.Dataset):
+    """It makes its images when they are read, and each draw differs in one pixel."""
+
+    def __init__(self, count):
+        self.count, self.draws = count, 0
+
+    def __len__(self):
+        return self.count
+
+    def __getitem__(self, at):
+        self.draws += 1
+        image = numpy.full((3, 32, 32), at % 256, numpy.uint8)
+        image[0, 0, 0] = self.draws % 251
+        return image, at % 3
+
+
+def test_a_dataset_is_streamed_and_its_draws_are_stored(caplog):
+    model = nn.Sequential(nn.Conv2d(3, 3, 32), nn.Flatten())
+    job = {"loss": lambda m, x, y: classify(m, x / 255, y), "out": "job", "overwrite": True}
+    gradmill.export(model, Augmenting(4), **job)
+    tracemalloc.start()
+    gradmill.export(model, Augmenting(3000), copies=2, **job)
+    peak = tracemalloc.get_traced_memory()[1]
+    tracemalloc.stop()
+    stored = numpy.load("job/x.npy")
+    assert (stored.shape, stored.dtype) == ((6000, 3 * 32 * 32), numpy.uint8)
+    assert peak < stored.nbytes / 4
+    assert (stored[:3000, 1:] == stored[3000:, 1:]).all()
+    assert (stored[:3000, 0] != stored[3000:, 0]).all()
+    assert "copies=2" in notes()
+    assert "copies=2" in caplog.text
+
+
+def test_a_dataset_dict_with_text_and_other_columns(caplog):
+    table = datasets.Dataset.from_list([{**row, "id": 1} for row in texts()])
+    job = gradmill.export(bert(), table.train_test_split(0.2), out="job")
+    assert job == pathlib.Path("job/job.json").absolute()
+    assert "does not take the columns ['id']" in caplog.text
+    for difference in ("padded to 4 tokens", "other random numbers", "attention weights"):
+        assert difference in notes()
+        assert difference in caplog.text
+    assert [len(numpy.load(f"job/{name}.npy")) for name in ("x", "validation_x")] == [24, 6]
+    assert "loss_validation" in gradmill.train("job", out="result", batch=3).history[-1]
+
+
+def test_pil_images_have_their_channels_first():
+    pixels = numpy.arange(24, dtype=numpy.uint8).reshape(2, 4, 3)
+    table = datasets.Dataset.from_list([{"image": PIL.Image.fromarray(pixels), "y": 1}] * 3)
+    model = nn.Sequential(nn.Conv2d(3, 3, (2, 4)), nn.BatchNorm2d(3), nn.Flatten())
+    gradmill.export(model, table, loss=lambda m, image, y: classify(m, image / 255, y), out="job")
+    assert numpy.load("job/x.npy")[0].tolist() == pixels.transpose(2, 0, 1).flatten().tolist()
+    assert "Batch norm uses its running statistics" in notes()
+
+
+def test_a_model_that_differs_in_eval_mode_is_trained_in_training_mode():
+    def loss(model, x, y):
+        return classify(model, x, y) * (2 if model.training else 1)
+
+    model, rows = mlp().eval(), points(4)
+    job = gradmill.export(model, rows, loss=loss, out="job")
+    assert "another loss in eval mode" in notes()
+    expected = 2 * classify(model, *torch.utils.data.default_collate(rows)).item()
+    assert gradmill.train(job, out="result").history[0]["loss"] == pytest.approx(expected)
+
+
+def test_a_parameter_outside_the_model_is_refused():
+    temperature = nn.Parameter(torch.ones(1))
+    refused(
+        "not part of the model", mlp(), points(), lambda m, x, y: classify(m, x * temperature, y)
+    )
+
+
+def test_dropout_has_the_models_rate():
+    model = nn.Sequential(nn.Linear(1, 4000, bias=False), nn.Dropout(0.25))
+    nn.init.ones_(model[0].weight)
+    job = gradmill.export(
+        model, [torch.ones(1)] * 4, loss=lambda m, x: m(x).square().mean(), out="job"
+    )
+    loss = gradmill.train(job, out="result", steps=1).history[0]["loss"]
+    assert loss == pytest.approx(1 / 0.75, rel=0.03)  # That is over six standard deviations.
+
+
+def test_the_model_is_left_as_it_was_and_the_export_repeats():
+    model = nn.Sequential(nn.BatchNorm1d(4), nn.Dropout(), mlp().eval())
+    before, modes, rows = (
+        copy.deepcopy(model.state_dict()),
+        [m.training for m in model.modules()],
+        points(),
+    )
+    first, second = (
+        gradmill.export(model, rows, loss=classify, out=f"{n}/job").parent for n in "ab"
+    )
+    torch.testing.assert_close(model.state_dict(), before, rtol=0, atol=0)
+    assert modes == [module.training for module in model.modules()]
+    assert all(parameter.grad is None for parameter in model.parameters())
+    files = {path.name: path.read_bytes() for path in first.iterdir()}
+    assert files == {path.name: path.read_bytes() for path in second.iterdir()}
+    assert len({path.stat().st_mode for path in first.iterdir()}) == 1
+
+
+def test_a_folder_is_replaced_only_on_request():
+    job = {"loss": classify, "out": "job"}
+    gradmill.export(mlp(), points(), validation=points(), **job)
+    pathlib.Path("job/mine.txt").write_text("kept")
+    before = {path: path.read_bytes() for path in pathlib.Path("job").iterdir()}
+    with pytest.raises(gradmill.Error, match="overwrite=True"):
+        gradmill.export(mlp(), points(), **job)
+    cancel = threading.Event()
+    cancel.set()
+    with pytest.raises(gradmill.CancelledError):
+        gradmill.export(mlp(), points(), overwrite=True, cancel=cancel, **job)
+    assert before == {path: path.read_bytes() for path in pathlib.Path("job").iterdir()}
+    gradmill.export(mlp(), points(), validation=0.2, overwrite=True, **job)
+    names = "graph.json job.json mine.txt model.safetensors x.npy y.npy"
+    assert sorted(path.name for path in pathlib.Path("job").iterdir()) == names.split()
+    assert "loss_validation" in gradmill.train("job", out="result", batch=4).history[-1]
+
+
+def test_load_into_another_model():
+    model = mlp()
+    run = gradmill.train(gradmill.export(model, points(), loss=classify, out="job"), out="result")
+    run.load_into(model)
+    fresh = mlp().double()
+    gradmill.load_into("result", fresh)
+    torch.testing.assert_close(fresh.float().state_dict(), model.state_dict(), rtol=0, atol=0)
+
+    other = nn.Sequential(nn.Linear(4, 8), nn.Tanh(), nn.Linear(8, 4))
+    before = copy.deepcopy(other.state_dict())
+    with pytest.raises(gradmill.InputError, match=r"2.weight is \[4, 8\] in the model"):
+        run.load_into(other)
+    torch.testing.assert_close(other.state_dict(), before, rtol=0, atol=0)
+    with pytest.raises(gradmill.InputError, match="no parameter 0.weight"):
+        run.load_into(nn.Linear(4, 3))
+    with pytest.raises(gradmill.InputError, match="not the result"):
+        gradmill.load_into("job", model)

@@ -1,0 +1,343 @@
+"""Every rule, and small random models of the supported classes, against PyTorch's training."""
+
+import json
+import pathlib
+
+import peft
+import pytest
+import timm
+import torch
+import torch.nn.functional as F
+import transformers
+from gradmill._torch import rules, translate
+from torch import nn
+
+SMALL = {"hidden_size": 16, "num_hidden_layers": 2, "num_attention_heads": 2, "num_labels": 5}
+TEXT = {**SMALL, "intermediate_size": 24, "vocab_size": 50, "initializer_range": 0.3}
+
+
+def texts(labels, count=4, length=7):
+    rows = []
+    for at in range(count):
+        mask = (torch.arange(length) < length - at).long()
+        ids = torch.where(mask == 1, torch.randint(3, 50, [length]), 1)
+        rows.append({"input_ids": ids, "attention_mask": mask, "labels": labels(ids, mask)})
+    return rows
+
+
+def one_class(ids, mask):
+    return ids[0] % 5
+
+
+def token_classes(ids, mask):
+    return torch.where(mask == 1, ids % 5, -100)
+
+
+def bert(head=transformers.BertForSequenceClassification, **changes):
+    return head(transformers.BertConfig(**{**TEXT, **changes}))
+
+
+def checkpointing():
+    model = bert()
+    model.activation_checkpointing_enable()
+    return model
+
+
+TEXT_MODELS = {
+    "bert with checkpointing": (checkpointing, one_class),
+    "bert": (bert, one_class),
+    "bert tagger": (lambda: bert(transformers.BertForTokenClassification), token_classes),
+    "bert with tied weights": (lambda: bert(transformers.BertForMaskedLM), token_classes),
+    "bert regressor": (lambda: bert(num_labels=1), lambda ids, _: ids[0] / 50),
+    "bert with several labels": (bert, lambda ids, _: (ids[:5] % 2).float()),
+    "lora": (
+        lambda: peft.get_peft_model(bert(), peft.LoraConfig(task_type="SEQ_CLS", lora_dropout=0.1)),
+        one_class,
+    ),
+    "roberta": (
+        lambda: transformers.RobertaForSequenceClassification(transformers.RobertaConfig(**TEXT)),
+        one_class,
+    ),
+    "distilbert": (
+        lambda: transformers.DistilBertForSequenceClassification(
+            transformers.DistilBertConfig(hidden_dim=24, **TEXT)
+        ),
+        one_class,
+    ),
+    "gpt2": (
+        lambda: transformers.GPT2LMHeadModel(
+            transformers.GPT2Config(use_cache=False, bos_token_id=0, eos_token_id=0, **TEXT)
+        ),
+        token_classes,
+    ),
+}
+
+
+@pytest.mark.parametrize("name", TEXT_MODELS)
+def test_text_models(name, trains_like_pytorch):
+    make, labels = TEXT_MODELS[name]
+    trains_like_pytorch(make(), texts(labels), shards=2)
+
+
+def test_sentence_embeddings_with_a_contrastive_loss(trains_like_pytorch, caplog):
+    def loss(model, input_ids, attention_mask, labels):
+        def embed(ids):
+            hidden = model(input_ids=ids, attention_mask=attention_mask).last_hidden_state
+            mask = attention_mask.unsqueeze(-1).expand(hidden.shape).float()
+            return F.normalize((hidden * mask).sum(1) / mask.sum(1).clamp(min=1e-9), dim=1)
+
+        return F.cross_entropy(embed(input_ids) @ embed(labels).T * 20, torch.arange(len(labels)))
+
+    trains_like_pytorch(bert(transformers.BertModel), texts(lambda ids, _: ids.roll(1)), loss)
+    assert "one shard at a time" in caplog.text
+    # The mask is stored before it is expanded.
+    assert sum(path.stat().st_size - 128 for path in pathlib.Path("job").glob("*.npy")) < 4 * 200
+
+
+def resnet():
+    blocks = timm.models.resnet.BasicBlock, (1, 1, 1, 1)
+    return timm.models.resnet.ResNet(*blocks, num_classes=5, channels=(8,) * 4, drop_path_rate=0.2)
+
+
+IMAGE_MODELS = {
+    "vit": lambda: transformers.ViTForImageClassification(
+        transformers.ViTConfig(image_size=28, patch_size=7, intermediate_size=24, **SMALL)
+    ),
+    "dinov2": lambda: transformers.Dinov2ForImageClassification(
+        transformers.Dinov2Config(image_size=70, patch_size=14, **SMALL)
+    ),
+    "resnet": lambda: transformers.ResNetForImageClassification(
+        transformers.ResNetConfig(
+            embedding_size=8, hidden_sizes=[8, 16], depths=[1, 1], num_labels=5
+        )
+    ),
+    "timm's resnet": resnet,
+    "timm's vit": lambda: timm.models.VisionTransformer(
+        28, 7, num_classes=5, embed_dim=16, depth=1, num_heads=2
+    ),
+}
+
+
+def image_loss(model, image, label):
+    mean = torch.tensor([0.4, 0.5, 0.6]).view(3, 1, 1)
+    logits = model((image / 255 - mean) / 0.25)
+    logits = getattr(logits, "logits", logits)
+    return F.cross_entropy(logits, label), logits
+
+
+@pytest.mark.parametrize("name", IMAGE_MODELS)
+def test_image_models(name, trains_like_pytorch):
+    model = IMAGE_MODELS[name]()
+    for module in model.modules():
+        if isinstance(module, nn.BatchNorm2d):
+            module.running_mean.normal_(0, 0.1)
+            module.running_var.uniform_(0.5, 2)
+    rows = [(torch.randint(256, [3, 28, 28], dtype=torch.uint8), at) for at in range(4)]
+    trains_like_pytorch(model, rows, image_loss, shards=4)
+    graph = json.loads(pathlib.Path("job/graph.json").read_text())
+    assert (graph["x"], graph["y"], graph["couples_samples"]) == ("u8", "u32", False)
+    assert pathlib.Path("job/x.npy").stat().st_size == 128 + 4 * 3 * 28 * 28
+
+
+class Weights(nn.Module):
+    def __init__(self):
+        super().__init__()
+        self.w = nn.Parameter(torch.randn(4, 6, 6))
+        self.v = nn.Parameter(torch.randn(6))
+        self.c = nn.Parameter(torch.randn(4))
+        self.s = nn.Parameter(torch.tensor(0.7))
+        self.k = nn.Parameter(torch.randn(2, 4, 3, 3) / 3)
+
+
+def frozen_part(m, h):
+    with torch.no_grad():
+        part = h * m.v
+    return part + h.tanh()
+
+
+def attention(h, **options):
+    q = h.transpose(1, 2)
+    return F.scaled_dot_product_attention(q, q * 0.5, q.tanh(), **options).transpose(1, 2)
+
+
+LATER = torch.ones(4, 4, dtype=torch.bool).tril()
+# Each gets the weights, and a tensor (batch, 4, 6, 6) that depends on them.
+EXPRESSIONS = {
+    "views": lambda m, h: [
+        h.flatten(1).unflatten(1, [12, 12]).unsqueeze(1).squeeze(1).clone(),
+        h.reshape(-1, 6).view_as(h).reshape_as(h).type_as(h).to(torch.float32)[:],
+        h.transpose(1, 3).unflatten(1, [2, 3]).flatten(1, 2).swapaxes(1, 3).contiguous(),
+    ],
+    "transposes": lambda m, h: [
+        h.mT,
+        h.movedim(1, 3),
+        h.permute(0, 2, 3, 1) * m.c,
+        h[:, 0] @ m.w[0].T,
+    ],
+    "a transposed operand": lambda m, h: [h.mT @ h, h @ h.mT, h[:, 0] @ (m.w[0].t() @ m.w[1])],
+    "products": lambda m, h: [
+        *(h @ m.v, m.v @ h, h @ m.w, torch.bmm(h[:, 0], h[:, 1]), torch.mm(h[:, 0, 0], m.w[0])),
+        torch.addmm(m.v, h[:, 0, 0], m.w[0]),
+    ],
+    "broadcasts": lambda m, h: [
+        *(h * m.v, h - m.v.view(6, 1), m.c.view(4, 1, 1) - h, h / (m.s + 2), h * m.s, m.s + h),
+        *(h * h[:, :, :1], h[:, :1] + h[:, :, :, :1], h.mT + m.v, h.mT * h, 2 / (h * h + 1), 1 - h),
+        *(h[:, :1].expand_as(h), h[:, :1].repeat(1, 3, 2, 1), h.broadcast_to(h.shape), h * 0),
+    ],
+    "sums": lambda m, h: [
+        *(h.sum(1), h.sum([1, 3]), h.mean([2, 3], keepdim=True), h.mT.mean(2)),
+        *(h.movedim(1, 3).sum([1, 2]), h * m.w.sum(0), h * m.w.mean()),
+    ],
+    "slices": lambda m, h: [
+        *(h[:, 1:-1], h[:, :, -1], h.mT[..., 2:], *h.chunk(4, 2), *h.split([1, 3], 1)),
+        *(*h.split(3, 3), *h.unbind(1), torch.stack(h.unbind(1), 2), torch.concat([h, h.mT], 2)),
+        *(torch.cat([h[:, :1]] * 10 + [h], 1), F.pad(h, [1, 2, 0, 1], value=0.5)),
+    ],
+    "functions": lambda m, h: [
+        *(h.relu(), F.silu(h), h.sigmoid(), h.tanh(), (h / 9).exp(), F.softplus(h), F.gelu(h), -h),
+        *(F.gelu(h, approximate="tanh"), F.leaky_relu(h, 0.2), h.abs(), h**3 / 9, h.square()),
+        *(h.clamp(-0.5, 0.5), h.clamp_min(0.1), h.clamp_max(0.1), torch.add(h, m.v, alpha=2)),
+        h.masked_fill(torch.eye(6, dtype=torch.bool), 0.5),
+    ],
+    "in place": lambda m, h: [(h + 1).mul_(2).add_(m.v).div_(3).relu_()],
+    "no gradient": lambda m, h: [h * h.detach(), frozen_part(m, h)],
+    "norms": lambda m, h: [
+        *(F.layer_norm(h, [6, 6], m.w[0], m.w[1]), F.layer_norm(h, [6]), F.rms_norm(h, [6], m.v)),
+        *(F.group_norm(h, 2, m.c, m.c), F.normalize(h, dim=-1)),
+    ],
+    "convolutions": lambda m, h: [
+        *(F.conv2d(h, m.k, m.c[:2], (2, 1), (1, 0)), F.conv2d(h, m.k, padding="same")),
+        F.conv1d(h[:, :, 0], m.k[:, :, 0], stride=2, padding=1),
+    ],
+    "pooling": lambda m, h: [
+        *(F.max_pool2d(h, 2), F.max_pool2d(h, 3, 2, 1), F.avg_pool2d(h, 3, 2, 1)),
+        *(F.adaptive_avg_pool2d(h, 1), F.adaptive_avg_pool2d(h, (4, 1)), F.avg_pool2d(h, 8, 8, 1)),
+        F.avg_pool2d(h, 3, 2, 1, count_include_pad=False),
+    ],
+    "interpolation": lambda m, h: [
+        *(F.interpolate(h, (9, 4), mode=mode) for mode in ("nearest", "nearest-exact")),
+        *(
+            F.interpolate(h, (3, 8), mode=mode, antialias=aa)
+            for mode in ("bilinear", "bicubic")
+            for aa in (False, True)
+        ),
+    ],
+    "attention": lambda m, h: [
+        *(attention(h), attention(h, is_causal=True), attention(h, attn_mask=LATER, scale=0.3)),
+        attention(h, attn_mask=torch.tensor([[0, 0, -torch.inf, 0]])),
+    ],
+    "constant indices": lambda m, h: [
+        h[:, 0] * F.embedding(torch.tensor([3, 1, 1, 0, 5, 2]), m.w[0]),
+    ],
+    "dropout": lambda m, h: [F.dropout(h, 0.3, m.training), F.dropout2d(h, 0.3, m.training)],
+}
+
+
+def graph_of_job():
+    return json.loads(pathlib.Path("job/graph.json").read_text())
+
+
+@pytest.mark.parametrize("name", EXPRESSIONS)
+def test_expressions(name, trains_like_pytorch):
+    def loss(model, x):
+        parts = EXPRESSIONS[name](model, x * model.w)
+        # Every element gets another weight, so that one in a wrong place changes the loss.
+        weights = [
+            torch.arange(p[0].numel()).view(p[0].shape).add(at).cos() for at, p in enumerate(parts)
+        ]
+        return sum((part * weight).mean() for part, weight in zip(parts, weights))
+
+    trains_like_pytorch(
+        Weights(), [(torch.randn(4, 6, 6),) for _ in range(4)], loss, lr=1, shards=2
+    )
+    assert not graph_of_job()["couples_samples"]
+
+
+def ignoring(y):
+    return y.masked_fill(y == 2, -100)
+
+
+def clip_loss(z, y):
+    a, b = F.normalize(z[:, 0], dim=-1), F.normalize(z[:, 1], dim=-1)
+    logits, labels = a @ b.T * 5, torch.arange(len(a))
+    return (F.cross_entropy(logits, labels) + F.cross_entropy(logits.T, labels)) / 2
+
+
+# Each gets logits (batch, 6, 4) and labels (batch, 4). The flag says whether it couples samples.
+LOSSES = {
+    "pixels": (lambda z, y: F.cross_entropy(z, ignoring(y)), False),
+    "ignore_index": (lambda z, y: F.cross_entropy(z, y, ignore_index=1), False),
+    "smoothing": (lambda z, y: F.cross_entropy(z, ignoring(y), label_smoothing=0.1), False),
+    "each": (lambda z, y: (F.cross_entropy(z, y, reduction="none") * y).mean(), False),
+    "first": (
+        lambda z, y: F.cross_entropy(z[..., 0], torch.zeros(len(z), dtype=torch.long)),
+        False,
+    ),
+    "by length": (lambda z, y: F.cross_entropy(z, y, reduction="sum") / len(z), False),
+    "regression": (lambda z, y: F.mse_loss(z[:, 0], y.float()) + F.l1_loss(z[:, 1], y / 2), False),
+    "binary": (
+        lambda z, y: F.binary_cross_entropy_with_logits(
+            z[:, 0], y / 5, pos_weight=torch.arange(4.0)
+        ),
+        False,
+    ),
+    "weights": (lambda z, y: F.cross_entropy(z, ignoring(y), torch.arange(1.0, 7.0)), True),
+    "sum": (lambda z, y: F.cross_entropy(z, y, reduction="sum") / 9, True),
+    "masked mean": (lambda z, y: (z[:, 0] * (y > 1)).sum() / (y > 1).sum(), True),
+    "centred": (lambda z, y: F.cross_entropy(z - z.mean(0), y), True),
+    "contrastive": (lambda z, y: clip_loss(z, y) + (z[:, 2] * y).mean(), True),
+}
+
+
+@pytest.mark.parametrize("name", LOSSES)
+def test_losses(name, trains_like_pytorch, caplog):
+    function, couples = LOSSES[name]
+    labels = [[0, 1, 2, 3], [2, 2, 5, 1], [4, 1, 1, 0], [5, 3, 3, 4]]
+    rows = [(torch.randn(6, 4), torch.tensor(each)) for each in labels]
+    loss = lambda model, x, y: function(model(x), y)
+    trains_like_pytorch(nn.Linear(4, 4), rows, loss, shards=1 if couples else 2)
+    assert graph_of_job()["couples_samples"] == couples
+    assert ("one shard at a time" in caplog.text) == couples
+
+
+def test_bytes_as_masks_and_as_undivided_pixels(trains_like_pytorch):
+    def loss(model, pixels, mask):
+        hidden = model(pixels.float()).tanh() * mask.unsqueeze(-1).expand(-1, -1, 3).float()
+        return (hidden.sum(1) / mask.sum(1, keepdim=True)).square().mean()
+
+    model = nn.Linear(64, 3)
+    model.weight.data /= 100
+    pixels = torch.arange(256, dtype=torch.uint8).view(4, 64)
+    masks = torch.tensor([[1, 1, 0, 0], [1, 0, 1, 1], [0, 0, 0, 1]], dtype=torch.uint8)
+    trains_like_pytorch(model, [(pixels.roll(at), masks[at]) for at in range(3)], loss, lr=1e-5)
+    assert graph_of_job()["x"] == "u8"
+
+
+def test_three_types_of_data(trains_like_pytorch, caplog):
+    def loss(model, image, age, label):
+        return F.cross_entropy(model(torch.cat([image / 255, age.unsqueeze(1)], 1)), label)
+
+    rows = [(torch.randint(256, [9], dtype=torch.uint8), torch.rand([]), at) for at in range(3)]
+    trains_like_pytorch(nn.Linear(10, 3), rows, loss)
+    assert "Bytes are stored as f32" in caplog.text
+
+
+def test_names_that_the_format_does_not_allow(trains_like_pytorch):
+    model = nn.ParameterDict({name: nn.Parameter(torch.randn(3)) for name in ("x", "w" * 121)})
+    rows = [(torch.randn(3),) for _ in range(3)]
+    trains_like_pytorch(model, rows, lambda m, x: (x * m["x"] + m["w" * 121]).square().mean())
+
+
+@pytest.fixture(scope="module", autouse=True)
+def every_rule_is_tested(request):
+    used, apply_rule = set(), translate._apply_rule
+
+    def noting(graph, node, *rest):
+        used.add(rules.RULES.get(translate._name(node.target)))
+        return apply_rule(graph, node, *rest)
+
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(translate, "_apply_rule", noting)
+        yield
+    if not request.config.option.keyword:
+        assert not [name for name, rule in rules.RULES.items() if rule not in used]
