@@ -28,6 +28,7 @@
 #include "data/blob/blob_store.h"
 #include "data/prefixes.h"
 #include "data/subset.h"
+#include "data/text/text_prompting.h"
 #include "data/text/text_record.h"
 
 struct gm_dataset_field {
@@ -164,7 +165,8 @@ struct gm_text_facts {
         char name[40];
     } marks[GM_TEXT_MARKS_MAX];
     uint32_t mark_count;
-    char notes[GM_TEXT_NOTES_CHARS]; /* for the user: lines that quote the data */
+    struct gm_text_prompting prompting; /* of the training files */
+    char notes[GM_TEXT_NOTES_CHARS];    /* for the user: lines that quote the data */
 };
 void gm_text_facts_length_add(struct gm_text_facts *facts, uint64_t length);
 /* Adds a line to the notes, unless they have it. */

@@ -22,6 +22,7 @@ struct import {
     struct gm_text_rows *rows; /* NULL: only the documents are wanted */
     struct gm_record_reader *reader;
     struct gm_text_queue *queue;
+    struct gm_prompting_tally prompting;
     struct gm_subset_draw draw;
     uint64_t record_count, told_tokens; /* in all files; when progress was last told */
     uint32_t record_number;             /* in its file */
@@ -273,6 +274,7 @@ static enum gm_status item_take(void *ctx, const struct gm_text_item *item, stru
     if (item->record == NULL)
         return part_take(import, item, err);
     progress_tell(import);
+    gm_prompting_tally_add(&import->prompting, item->read->settings, item->read->bypasses);
     if (import->rules->records == NULL)
         return record_take(import, item, err);
     uint64_t row = import->rows->row_count;
@@ -372,6 +374,10 @@ static enum gm_status import_run(struct import *import, struct gm_blob_store *st
         status = blank_add(import, err);
     if (status == GM_OK)
         status = notes_take(import, err);
+    if (!rules->validation)
+        gm_prompting_tally_end(&import->prompting, rules->defaults.system,
+                               rules->defaults.variables, &import->facts->prompting);
+    json_decref(import->prompting.shared);
     gm_text_queue_free(import->queue);
     gm_buf_fini(&import->text);
     gm_sample_tokens_fini(&import->lesson);

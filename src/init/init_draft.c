@@ -92,6 +92,19 @@ void gm_draft_fini(struct gm_draft *draft)
     gm_mem_free(draft->text);
 }
 
+/* Only a reading of all records shows that they share a system prompt. The samples stay as they
+   are, since a job's system prompt goes only to conversations that have none. */
+static enum gm_status system_keep(struct gm_draft *draft, const struct gm_draft_target *target,
+                                  enum gm_draft_fit *fit, struct gm_error *err)
+{
+    const char *system = draft->composed.text.prompting.system;
+    if (system[0] == '\0' || gm_draft_get(draft, "data", "system") != NULL)
+        return GM_OK;
+    gm_draft_explain(draft, "system", "that of all conversations, so that the result keeps it");
+    GM_TRY(gm_draft_set(draft, "data", "system", json_string(system), err));
+    return gm_draft_try(draft, target, fit, err);
+}
+
 /* ---- choices for the devices ---- */
 
 static enum gm_status version_choose(struct gm_draft *draft, const struct gm_draft_target *target,
@@ -164,6 +177,7 @@ enum gm_status gm_draft_suit(struct gm_draft *draft, const struct gm_draft_targe
     GM_TRY(version_choose(draft, target, err));
     GM_TRY(precision_choose(draft, target, err));
     GM_TRY(gm_draft_try(draft, target, fit, err));
+    GM_TRY(system_keep(draft, target, fit, err));
     const bool shards_open = draft->composed.job->train.shards_open;
     GM_TRY(cards_share(draft, target, fit, err));
     return *fit == GM_DRAFT_FITS ? GM_OK : gm_draft_shrink(draft, target, shards_open, fit, err);

@@ -2,6 +2,7 @@
 
 #include <stdio.h>
 
+#include "data/text/text_prompting.h"
 #include "data/text/text_record_arrow.h"
 #include "data/text/text_record_format.h"
 #include "data/text/text_record_ids.h"
@@ -375,6 +376,7 @@ static enum gm_status chat_encode(struct gm_record_reader *reader,
         status = conversation_encode(reader, format, variables, i, err);
     if (status == GM_OK)
         status = variables_note(reader, variables, err);
+    reader->record.settings = gm_conversation_settings(reader->messages.list, variables);
     json_decref(variables);
     if (status == GM_OK && format->kind == GM_RECORD_PAIR)
         pair_mask(reader);
@@ -429,8 +431,8 @@ static enum gm_status notes_count(struct gm_record_reader *reader, const json_t 
     const char *key;
     json_t *value;
     const bool asks = reader->options.prompts; /* then other fields are for the reward functions */
-    reader->noted[asks ? GM_NOTE_PROMPT_BYPASS : GM_NOTE_BYPASS] =
-        bypasses_template(reader, format);
+    reader->record.bypasses = bypasses_template(reader, format);
+    reader->noted[asks ? GM_NOTE_PROMPT_BYPASS : GM_NOTE_BYPASS] = reader->record.bypasses;
     marks_note(reader, format);
     reader->noted[GM_NOTE_RAW_TEXT] =
         format->kind == GM_RECORD_TEXT && gm_record_has_answer(format->source);
@@ -503,6 +505,7 @@ void gm_record_reader_free(struct gm_record_reader *reader)
     json_decref(reader->messages.list);
     json_decref(reader->unread);
     json_decref(reader->record.prompt);
+    json_decref(reader->record.settings);
     json_decref(reader->notes.unread);
     gm_buf_fini(&reader->messages.learned);
     gm_buf_fini(&reader->prompt_ids);
@@ -572,7 +575,8 @@ enum gm_status gm_record_reader_encode(struct gm_record_reader *reader, const js
     struct gm_text_record *result = &reader->record;
     *out = result;
     json_decref(result->prompt);
-    result->prompt = NULL;
+    json_decref(result->settings);
+    result->prompt = result->settings = NULL;
     gm_sample_tokens_clear(&result->tokens);
     gm_sample_tokens_clear(&result->rejected);
     GM_TRY(reader->options.site ? site_encode(reader, record, err)

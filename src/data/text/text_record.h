@@ -23,7 +23,9 @@ struct gm_text_record {
     /* It has an answer and "label": 0, which marks it as bad unless the labels are classes; it has
        a label that is neither 0 nor 1, so they are. */
     bool label_zero, label_class;
-    json_t *prompt; /* of a reader of prompts: the text, messages or ids that the tokens are of */
+    json_t *prompt;   /* of a reader of prompts: the text, messages or ids that the tokens are of */
+    json_t *settings; /* of a conversation, as in data/text/text_prompting.h; otherwise NULL */
+    bool bypasses;    /* its prompt is a string without the marks of the model's chat template */
 };
 
 /* What a job says of all its records. */

@@ -113,6 +113,32 @@ static enum gm_status prompts_split(struct gm_composed *out, bool skips, struct 
                         split->validation_count, split->skipped_count, split->limit);
 }
 
+/* A string may have been through the chat template before it got into the file. */
+static bool prompt_is_plain(const struct gm_job_prompts *prompts, size_t index)
+{
+    const struct gm_tokenizer *tokenizer = prompts->speech.voice.tokenizer;
+    const struct gm_decode_request prompt = gm_prompts_request(&prompts->read, index, 0, 0, 0);
+    for (uint32_t i = 1; tokenizer != NULL && i < prompt.count; i++) {
+        if (gm_tokenizer_special(tokenizer, prompt.tokens[i]))
+            return false;
+    }
+    return !gm_prompts_at(&prompts->read, index)->chat;
+}
+
+static void prompting_note(struct gm_composed *out)
+{
+    const struct gm_prompts *prompts = &out->prompts->read;
+    struct gm_prompting_tally tally = {0};
+    for (size_t i = 0; i < gm_prompts_count(prompts); i++) {
+        const json_t *prompt = json_object_get(json_array_get(prompts->records, i), "prompt");
+        json_t *settings =
+            gm_prompts_at(prompts, i)->chat ? gm_conversation_settings(prompt, NULL) : NULL;
+        gm_prompting_tally_add(&tally, settings, prompt_is_plain(out->prompts, i));
+        json_decref(settings);
+    }
+    gm_prompting_tally_end(&tally, out->job->data.system, NULL, &out->text.prompting);
+}
+
 /* What the dry run shows, and the mark that the model has to write. */
 static void facts_note(struct gm_composed *out)
 {
@@ -123,6 +149,7 @@ static void facts_note(struct gm_composed *out)
     facts->tokens = prompts->tokens.size_bytes / sizeof(uint32_t);
     facts->dropped = out->prompts->split.skipped_count;
     facts->turn_end = prompts->turn_end;
+    prompting_note(out);
     if (prompts->turn_end >= out->model->vocab || out->job->grpo.only_answers)
         return;
     const struct gm_bytes name =

@@ -206,10 +206,27 @@ static void prompting_warn(const struct gm_job *job, const struct telling *to)
     if (!job->traits->records_prompting && (system || variables) && !job->grpo.only_answers &&
         !gm_prompting_is_recorded(job))
         say(to,
-            GM_WARNING "the result will not remember %s%s%s, so every chat with it must pass the "
-                       "same again; \"version\": 3 writes that into its chat template",
+            GM_WARNING
+            "the result will not remember %s%s%s, so a chat in another program must pass "
+            "the same again; \"version\": 3 writes that into its chat template",
             system ? "\"system\"" : "", system && variables ? " and " : "",
             variables ? "\"chat_template_kwargs\"" : "");
+}
+
+static void shared_warn(const struct gm_composed *composed, const struct telling *to)
+{
+    const struct gm_text_prompting *shared = &composed->text.prompting;
+    const char *given = composed->job->data.system;
+    const bool others = shared->others[0] != '\0';
+    const bool system =
+        shared->system[0] != '\0' && (given == NULL || strcmp(given, shared->system) != 0);
+    if ((system || others) && !composed->job->grpo.only_answers)
+        say(to,
+            GM_WARNING
+            "all conversations have the same %s%s%s, but the result's defaults come only "
+            "from the job; set them there, in \"system\" and \"chat_template_kwargs\" "
+            "of \"data\", or else pass them in every chat",
+            system ? "\"system\"" : "", system && others ? ", " : "", shared->others);
 }
 
 static void prompts_warn(const struct gm_composed *composed, const struct telling *to)
@@ -259,6 +276,7 @@ void gm_composed_warn(const struct gm_composed *composed, void (*tell)(void *ctx
     gain_warn(composed, &to);
     coupling_warn(composed, &to);
     prompting_warn(composed->job, &to);
+    shared_warn(composed, &to);
     if (composed->job->data.join == GM_JOIN_ALL)
         say(&to,
             GM_WARNING "with \"join\": \"all\", samples attend to each other and are cut "
