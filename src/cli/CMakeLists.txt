@@ -11,7 +11,7 @@ gm_program(NAME gradmill
           hardware/selftest.c hardware/selftest_bench.c
           hardware/selftest_load.c hardware/selftest_report.c
           local/generate.c local/generate_file.c local/grad.c local/dry_run.c
-          local/convert.c local/eval.c local/init.c local/merge.c
+          local/companion.c local/convert.c local/eval.c local/init.c local/merge.c
           local/pull.c local/train.c local/train_ssh.c local/stoppable.c
           operator/members.c
           provider/control_client.c
