@@ -10,7 +10,7 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Any, TypeVar
 
-from . import _batch, _data, _export, _folder, _job, _reward, _tables, _tools
+from . import _batch, _data, _export, _folder, _gguf, _job, _reward, _tables, _tools
 from ._errors import error
 from ._library import Handle, Listener, Record, StrPath, call, logger, options, text
 from ._progress import Callback, Progress
@@ -172,14 +172,25 @@ def _stopped_run(folder: Path) -> Record:
 def merge(
     adapter: StrPath,
     *,
-    out: StrPath,
+    out: StrPath | None = None,
     base: StrPath | None = None,
     half: bool = False,
+    gguf: bool = False,
+    gguf_type: str | None = None,
     overwrite: bool = False,
 ) -> Record:
-    """Merges a LoRA adapter, a folder or a `Run`, into its base, and writes that model to `out`."""
-    chosen = {"out": Path(out).expanduser(), "base": base, "half": half, "overwrite": overwrite}
-    return call("merge", text(Path(adapter).expanduser()), options(chosen))
+    """Merges a LoRA adapter, a folder or a `Run`, into its base, and writes that model to `out`.
+
+    `gguf=True` adds model.gguf for Ollama and llama.cpp, in the `gguf_type` "f32", "f16", "bf16"
+    or "q8_0". A whole model gets that file in its own folder, and needs no `out`.
+    """
+    source = Path(adapter).expanduser()
+    folder = None if out is None else Path(out).expanduser()
+    chosen = {"out": folder, "base": base, "half": half, "overwrite": overwrite}
+    result = call("merge", text(source), options(chosen | {"gguf": gguf, "gguf_type": gguf_type}))
+    if gguf:
+        _gguf.write((folder or source) / result["gguf"], result["gguf_type"])
+    return result
 
 
 def dry_run(

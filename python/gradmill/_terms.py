@@ -5,11 +5,11 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
-_SWITCHES = "resume overwrite merge half truncate keep wait chat match"
+_SWITCHES = "resume overwrite merge half truncate keep wait chat match gguf"
 _VALUES = (
     "out base keep-checkpoints device threads memory host-memory reserve-memory window tokens "
     "temperature top-k top-p seed budget max-price redo workers revision rewards "
-    "tool-turns result-bytes"
+    "tool-turns result-bytes gguf-type"
 )
 # A command that is to be typed keeps its options, and so do a leading path and what is quoted.
 _OPTION = re.compile(

@@ -16,6 +16,9 @@ const struct gm_option gm_merge_options[] = {
      "names",
      NULL},
     GM_HALF_OPTION,
+    {"--gguf", NULL, "also write model.gguf for Ollama and llama.cpp; needs the Python package",
+     NULL},
+    {"--gguf-type", "T", "f32, f16, bf16 or q8_0; by default f32, or bf16 with --half", NULL},
     GM_OVERWRITE_OPTION,
     {NULL, NULL, NULL, NULL},
 };

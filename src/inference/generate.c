@@ -89,10 +89,9 @@ static enum gm_status prompt_read(struct generation *run, struct gm_error *err)
 
 /* ---- a conversation ---- */
 
-static enum gm_status system_add(const struct gm_args *args, struct gm_record_messages *messages,
+static enum gm_status system_add(const char *text, struct gm_record_messages *messages,
                                  struct gm_error *err)
 {
-    const char *text = gm_args_value(args, "--system");
     const json_t *first = json_array_get(messages->list, 0);
     if (text == NULL || gm_json_has_role(first, "system") || gm_json_has_role(first, "developer"))
         return GM_OK;
@@ -123,7 +122,7 @@ static enum gm_status messages_read(const struct generation *run, json_t *list,
                  ? gm_record_messages_add(&messages, given, "user", false, err)
                  : gm_error_set(err, GM_INVALID, "expected a list of at least one message");
     if (status == GM_OK)
-        status = system_add(&run->call->args, &messages, err);
+        status = system_add(gm_model_system(run->model, &run->call->args), &messages, err);
     gm_buf_fini(&messages.learned);
     json_decref(given);
     return status;
@@ -196,6 +195,9 @@ static enum gm_status conversation_read(struct generation *run, struct gm_error 
     enum gm_status status = messages_read(run, conversation.messages, err);
     if (status == GM_OK)
         status = gm_chat_variables_read(&run->call->args, conversation.variables, err);
+    if (status == GM_OK)
+        status = gm_model_variables_add(run->model, &run->call->args, conversation.variables, err);
+    gm_model_chat_warn(run->model, run->call);
     if (status == GM_OK)
         status = conversation_fit(run, &conversation, err);
     json_decref(conversation.messages);

@@ -12,9 +12,13 @@
 #include "inference/model.h"
 #include "model/job/job_profile.h"
 #include "model/job/job_traits.h"
+#include "train/result/result_job.h"
 #include "train/result/result_prompting.h"
 
 enum { ANSWERS_MAX = 1 << 16, COLUMNS_MAX = 64 };
+
+/* How much of the recorded job's settings the prompts are read with. */
+enum recorded { RECORDED_NOTHING, RECORDED_PROMPTING, RECORDED_COLUMNS };
 
 struct batch {
     const char *name, *prompts_path;
@@ -23,6 +27,7 @@ struct batch {
     uint64_t answers;            /* to each prompt */
     uint64_t version;            /* of the job file, by whose rules the prompts are read */
     json_t *columns, *variables; /* NULL: not given */
+    enum recorded recorded;
     enum gm_profile profile;
     gradmill_model *model;
     struct gm_prompts prompts;
@@ -62,11 +67,21 @@ static enum gm_status object_read(const struct gm_args *args, const char *name, 
                : gm_error_set(err, GM_USAGE, "%s: expected a JSON object", name);
 }
 
+static bool columns_are_valid(json_t *columns)
+{
+    const char *field;
+    json_t *column;
+    json_object_foreach(columns, field, column)
+    {
+        if (!json_is_null(column) && json_string_length(column) == 0)
+            return false;
+    }
+    return json_object_size(columns) <= COLUMNS_MAX;
+}
+
 static enum gm_status rules_read(struct batch *run, struct gm_error *err)
 {
     const struct gm_args *args = &run->call->args;
-    const char *field;
-    json_t *column;
     const uint64_t recorded = gm_prompting_job_version(run->name);
     run->version = gm_job_traits_get(recorded)->passes_prompt_rules_on ? recorded : 1;
     if (gm_args_value(args, "--job-version") != NULL)
@@ -78,14 +93,9 @@ static enum gm_status rules_read(struct batch *run, struct gm_error *err)
         GM_TRY(gm_chat_variables_read(args, run->variables, err));
     }
     GM_TRY(object_read(args, "--columns", &run->columns, err));
-    json_object_foreach(run->columns, field, column)
-    {
-        if (json_object_size(run->columns) > COLUMNS_MAX ||
-            (!json_is_null(column) && json_string_length(column) == 0))
-            return gm_error_set(
-                err, GM_USAGE,
-                "--columns: expected an object such as {\"instruction\": \"question\"}");
-    }
+    if (!columns_are_valid(run->columns))
+        return gm_error_set(
+            err, GM_USAGE, "--columns: expected an object such as {\"instruction\": \"question\"}");
     return GM_OK;
 }
 
@@ -123,19 +133,57 @@ static enum gm_status options_read(struct batch *run, struct gm_error *err)
     return GM_OK;
 }
 
+/* Returns the job's columns without those of answers, which prompts need not have, or NULL. */
+static json_t *recorded_columns(const struct batch *run)
+{
+    static const char *const answers[] = {"output", "response",  "completion",
+                                          "chosen", "reasoning", "rejected"};
+    json_t *columns = json_copy(json_object_get(run->model->data, "columns"));
+    for (size_t i = 0; i < sizeof answers / sizeof *answers; i++)
+        (void)json_object_del(columns, answers[i]);
+    if (run->columns == NULL && json_object_size(columns) > 0 && columns_are_valid(columns))
+        return columns;
+    json_decref(columns);
+    return NULL;
+}
+
+/* The caller frees *variables, even after a failure. */
+static enum gm_status defaults_choose(const struct batch *run, struct gm_record_defaults *out,
+                                      json_t **variables, struct gm_error *err)
+{
+    const struct gm_args *args = &run->call->args;
+    *out = (struct gm_record_defaults){gm_args_has(args, "--chat"), gm_args_value(args, "--system"),
+                                       run->variables};
+    if (run->recorded == RECORDED_NOTHING)
+        return GM_OK;
+    *variables = run->variables != NULL ? json_copy(run->variables) : json_object();
+    GM_TRY(gm_model_variables_add(run->model, args, *variables, err));
+    out->system = gm_model_system(run->model, args);
+    out->variables = json_object_size(*variables) > 0 ? *variables : run->variables;
+    /* Tools make every prompt a conversation, as they did in training. */
+    out->chat |= json_is_true(json_object_get(run->model->data, "chat")) ||
+                 (!gm_args_has(args, "--tools") && json_object_get(*variables, "tools") != NULL &&
+                  json_object_get(run->variables, "tools") == NULL);
+    return GM_OK;
+}
+
 static enum gm_status prompts_read(struct batch *run, enum gm_prompt_rules rules,
                                    struct gm_error *err)
 {
-    const struct gm_args *args = &run->call->args;
-    const struct gm_prompt_options options = {
-        .model = run->model->writer.model,
-        .speech = &run->model->speech,
-        .columns = run->columns,
-        .defaults = {gm_args_has(args, "--chat"), gm_args_value(args, "--system"), run->variables},
-        .rules = rules,
-        .positions = run->model->writer.window,
-        .stop = run->call->cancelled};
-    GM_TRY(gm_prompts_read(run->prompts_path, &options, &run->prompts, err));
+    json_t *variables = NULL;
+    json_t *columns = run->recorded == RECORDED_COLUMNS ? recorded_columns(run) : NULL;
+    struct gm_prompt_options options = {.model = run->model->writer.model,
+                                        .speech = &run->model->speech,
+                                        .columns = columns != NULL ? columns : run->columns,
+                                        .rules = rules,
+                                        .positions = run->model->writer.window,
+                                        .stop = run->call->cancelled};
+    enum gm_status status = defaults_choose(run, &options.defaults, &variables, err);
+    if (status == GM_OK)
+        status = gm_prompts_read(run->prompts_path, &options, &run->prompts, err);
+    json_decref(variables);
+    json_decref(columns);
+    GM_TRY(status);
     run->total = gm_prompts_count(&run->prompts) * run->answers;
     if (run->total > UINT32_MAX)
         return gm_error_set(err, GM_LIMIT, "one run makes at most %u answers", UINT32_MAX);
@@ -311,7 +359,7 @@ static enum gm_status files_open(struct batch *run, enum gm_prompt_rules rules,
 }
 
 /* A file with lines that only an earlier release would write is continued in its way. */
-static enum gm_status batch_begin(struct batch *run, struct gm_error *err)
+static enum gm_status version_begin(struct batch *run, struct gm_error *err)
 {
     struct gm_error ignored;
     if (gm_job_traits_get(run->version)->reads_prompts_as_records)
@@ -323,6 +371,40 @@ static enum gm_status batch_begin(struct batch *run, struct gm_error *err)
                                                                                            : status;
 }
 
+static enum gm_status batch_retry(struct batch *run, enum recorded recorded, struct gm_error *err)
+{
+    json_decref(run->last);
+    run->last = NULL;
+    run->next = 0;
+    run->recorded = recorded;
+    return version_begin(run, err);
+}
+
+/* Prompts need not have the columns of the training data, and an earlier release began its files
+   without any of the job's settings. */
+static enum gm_status batch_begin(struct batch *run, struct gm_error *err)
+{
+    struct gm_error why, ignored;
+    json_t *columns = recorded_columns(run);
+    const bool has_columns = columns != NULL;
+    json_decref(columns);
+    const enum gm_status status = batch_retry(run, RECORDED_COLUMNS, &why);
+    if (status == GM_OK)
+        return GM_OK;
+    if (status != GM_CANCELLED && has_columns &&
+        batch_retry(run, RECORDED_PROMPTING, &ignored) == GM_OK) {
+        gm_call_log(run->call, GM_LOG_WARN,
+                    "the prompts are read without the job's \"columns\", which fail: %s", why.text);
+        return GM_OK;
+    }
+    if (status == GM_STALE && batch_retry(run, RECORDED_NOTHING, &ignored) == GM_OK) {
+        gm_call_log(run->call, GM_LOG_WARN,
+                    "the answers were begun without the job's settings, and go on so");
+        return GM_OK;
+    }
+    return gm_error_set(err, status, "%s", why.text);
+}
+
 static enum gm_status batch_do(struct batch *run, struct gm_error *err)
 {
     const char *out = gm_args_value(&run->call->args, "--out");
@@ -330,6 +412,8 @@ static enum gm_status batch_do(struct batch *run, struct gm_error *err)
     GM_TRY(gm_model_open_apart(run->call, run->name, &run->model, err));
     GM_TRY(batch_begin(run, err));
     gm_call_warn(run->call, &run->prompts.warnings);
+    if (gm_prompts_at(&run->prompts, 0)->chat)
+        gm_model_chat_warn(run->model, run->call);
     const enum gm_status status = answers_make(run, err);
     if (status != GM_OK && status != GM_CANCELLED)
         return status;
@@ -369,6 +453,9 @@ static enum gm_status batch_run(struct gm_call *call, struct batch *run, struct 
 
 enum gm_status gm_generate_file_run(struct gm_call *call, void *model, struct gm_error *err)
 {
-    struct batch run = {.name = model};
-    return batch_run(call, &run, err);
+    char *folder = model != NULL ? gm_result_locate(model) : NULL;
+    struct batch run = {.name = folder};
+    const enum gm_status status = batch_run(call, &run, err);
+    gm_mem_free(folder);
+    return status;
 }

@@ -7,7 +7,54 @@
 #include "device/gpu_choice.h"
 #include "inference/calls.h"
 #include "model/job/job_traits.h"
+#include "train/result/result_job.h"
 #include "train/result/result_prompting.h"
+
+/* ---- the settings of its training ---- */
+
+/* A result without a recorded job is prompted only as its own files say. */
+static enum gm_status training_read(struct gm_call *call, gradmill_model *model, const char *folder,
+                                    struct gm_error *err)
+{
+    struct gm_provenance record = {.root = NULL};
+    struct gm_error why;
+    if (gm_pretrained_has(folder, gm_provenance_file) &&
+        gm_provenance_read(folder, &record, &why) != GM_OK)
+        gm_call_log(call, GM_LOG_WARN, "the settings of the training are not used: %s", why.text);
+    model->defaults = gm_prompting_beyond_template(folder, record.job);
+    model->data = json_incref(json_object_get(record.job, "data"));
+    model->trained_plain = json_is_true(json_object_get(record.samples, "plain"));
+    gm_provenance_fini(&record);
+    return model->defaults != NULL ? GM_OK : gm_error_no_memory(err);
+}
+
+const char *gm_model_system(const gradmill_model *model, const struct gm_args *args)
+{
+    const char *given = gm_args_value(args, "--system");
+    return given != NULL ? given : json_string_value(json_object_get(model->defaults, "system"));
+}
+
+enum gm_status gm_model_variables_add(const gradmill_model *model, const struct gm_args *args,
+                                      json_t *variables, struct gm_error *err)
+{
+    json_t *trained = json_deep_copy(json_object_get(model->defaults, "chat_template_kwargs"));
+    if (gm_args_has(args, "--tools"))
+        (void)json_object_del(trained, "tools");
+    const bool added = json_object_update_missing(variables, trained) == 0;
+    json_decref(trained);
+    return added ? GM_OK : gm_error_no_memory(err);
+}
+
+void gm_model_chat_warn(gradmill_model *model, struct gm_call *call)
+{
+    if (model->trained_plain)
+        gm_call_log(call, GM_LOG_WARN,
+                    "the model was trained on plain prompts, and a chat puts its template around "
+                    "them; give the prompt without --chat");
+    model->trained_plain = false;
+}
+
+/* ---- opening ---- */
 
 static enum gm_status speech_open(gradmill_model *model, const char *name, struct gm_error *err)
 {
@@ -66,9 +113,8 @@ static enum gm_status apart_choose(const struct gm_args *args, const char *name,
 }
 
 static enum gm_status model_load(struct gm_call *call, const struct gm_model_opening *opening,
-                                 gradmill_model *model, struct gm_error *err)
+                                 const char *name, gradmill_model *model, struct gm_error *err)
 {
-    const char *name = opening->name;
     const struct gm_args *args = &call->args;
     struct gm_writer *writer = &model->writer;
     struct loading loading = {
@@ -86,6 +132,7 @@ static enum gm_status model_load(struct gm_call *call, const struct gm_model_ope
     }
     gm_call_warn(call, &writer->source.warnings);
     GM_TRY(speech_open(model, name, err));
+    GM_TRY(training_read(call, model, name, err));
     const struct gm_model *adapted = writer->source.adapted;
     const char *mode = writer->model == adapted ? "unmerged" : "merged";
     return gm_call_result(call,
@@ -104,7 +151,10 @@ enum gm_status gm_model_open_run(struct gm_call *call, void *ctx, struct gm_erro
     gradmill_model *model = gm_mem_new(1, sizeof *model);
     if (model == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
-    const enum gm_status status = model_load(call, opening, model, err);
+    char *folder = gm_result_locate(opening->name);
+    const enum gm_status status =
+        folder != NULL ? model_load(call, opening, folder, model, err) : gm_error_no_memory(err);
+    gm_mem_free(folder);
     if (status == GM_OK)
         *opening->out = model;
     else
@@ -122,6 +172,8 @@ void gm_model_close(gradmill_model *model)
 {
     if (model == NULL)
         return;
+    json_decref(model->defaults);
+    json_decref(model->data);
     gm_chat_template_free(model->template);
     gm_token_io_close(&model->speech);
     if (model->writer.model != NULL)

@@ -14,6 +14,9 @@ struct gradmill_model {
     struct gm_token_io speech;
     struct gm_chat_template *template;
     struct gm_error no_template; /* why it is NULL */
+    json_t *defaults;            /* as from gm_prompting_beyond_template */
+    json_t *data;                /* NULL, or that section of the recorded job */
+    bool trained_plain;          /* The user has yet to be told that its prompts were no chats. */
 };
 
 struct gm_sampling {
@@ -29,6 +32,14 @@ enum gm_status gm_model_open_apart(struct gm_call *call, const char *name, gradm
 /* Sets the object `variables` from --tools and --chat-template-kwargs. */
 enum gm_status gm_chat_variables_read(const struct gm_args *args, json_t *variables,
                                       struct gm_error *err) GM_MUST_USE;
+
+/* These two complete what the caller gives with the settings of the model's training. The first
+   returns the system prompt or NULL. --tools replaces the job's tools, even if it lists none. */
+const char *gm_model_system(const gradmill_model *model, const struct gm_args *args);
+enum gm_status gm_model_variables_add(const gradmill_model *model, const struct gm_args *args,
+                                      json_t *variables, struct gm_error *err) GM_MUST_USE;
+/* Warns once if a model is asked to chat although it was trained on plain prompts. */
+void gm_model_chat_warn(gradmill_model *model, struct gm_call *call);
 
 /* Reads GM_SAMPLING_OPTIONS. */
 enum gm_status gm_sampling_read(const struct gm_args *args, struct gm_sampling *out,

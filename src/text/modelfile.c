@@ -6,6 +6,7 @@
 #include "text/chat_json.h"
 #include "text/unicode.h"
 
+static const char no_penalty[] = "PARAMETER repeat_penalty 1\n";
 static const char system_mark[] = "GradmillProbeSystem";
 static const char *const roles[] = {"user", "assistant"};
 static const char *const marks[] = {"GradmillProbeQuestion", "GradmillProbeAnswer"};
@@ -266,7 +267,17 @@ static void instructions_put(struct gm_buf *out, const struct layout *without,
     put(out, with != NULL ? "\n{{- end }}\"\"\"\n" : "\"\"\"\n");
     if (with != NULL)
         system_put(out, without->pieces[BEFORE_ONLY], with->pieces[BEFORE_ONLY]);
-    put(out, "PARAMETER repeat_penalty 1\n");
+    put(out, no_penalty);
+}
+
+/* With .Prompt, Ollama would put the earlier turns of a chat before it, which no sample had. */
+void gm_modelfile_plain_write(const struct gm_model_files *model, struct gm_buf *out)
+{
+    put(out, "TEMPLATE \"\"\"{{- range $i, $_ := .Messages }}\n"
+             "  {{- if eq (len (slice $.Messages $i)) 1 }}{{ .Content }}{{ end }}\n"
+             "{{- end }}\"\"\"\n");
+    put(out, no_penalty);
+    stops_put(out, model, GM_TOKEN_NONE);
 }
 
 bool gm_modelfile_write(const struct gm_model_files *model, struct gm_buf *out)

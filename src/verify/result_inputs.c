@@ -14,6 +14,7 @@
 #include "train/result/provenance_inputs.h"
 #include "train/result/result_files.h"
 #include "train/result/result_finish.h"
+#include "train/result/result_modelfile.h"
 #include "train/result/result_sentencepiece.h"
 #include "train/run/job_options.h"
 #include "verify/result.h"
@@ -203,9 +204,11 @@ enum gm_status gm_result_files_compare(const struct gm_result_check *check, cons
     for (const char *const *name = gm_subject_names; *name != NULL; name++) {
         const char *claimed = gm_subject_digest(check->record.files, *name);
         const char *made = gm_subject_digest(own, *name);
-        const bool skipped = (!trained && needs_weights(*name)) ||
-                             (claimed == NULL && (made == NULL || is_optional(*name))) ||
-                             (check->config_checked && strcmp(*name, gm_adapter_config_file) == 0);
+        /* Only the sketch, which comes first, has the Modelfile in the recorded form. */
+        const bool skipped =
+            (trained ? strcmp(*name, gm_modelfile_name) == 0 : needs_weights(*name)) ||
+            (claimed == NULL && (made == NULL || is_optional(*name))) ||
+            (check->config_checked && strcmp(*name, gm_adapter_config_file) == 0);
         if (!skipped && (claimed == NULL || made == NULL || strcmp(claimed, made) != 0))
             return gm_error_set(err, GM_UNTRUSTED, "the job and these inputs give %s %s%s",
                                 made == NULL      ? "no"
@@ -312,7 +315,7 @@ static enum gm_status outline_check(struct gm_result_check *check,
     (void)snprintf(merged, sizeof merged, "%s/merged", scratch);
     GM_TRY(gm_dir_make(folder, 0700, err));
     GM_TRY(gm_dir_make(merged, 0700, err));
-    GM_TRY(gm_result_sketch(composed, record->export, folder, merged, err));
+    GM_TRY(gm_result_sketch(composed, record, folder, merged, err));
     return sketch_compare(check, composed, record->export.later_merge ? merged : folder, err);
 }
 

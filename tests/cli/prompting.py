@@ -155,7 +155,13 @@ def test_an_older_job_warns_and_leaves_nothing_of_an_earlier_result():
     assert 'not remember "system" and "chat_template_kwargs"' in train("old", version=2)[1]
     left = {path.name for path in Path("old").iterdir()}
     assert not left & {"prompt_defaults.json", "chat_template.original.jinja", "Modelfile"}
-    assert chat("old") == chat("base")
+    assert chat("old") == batch("old") == told()  # Gradmill itself reads them in the record.
+    run("merge", "old", "--out", "old-merged")
+    assert "7 * 7" in Path("old-merged/Modelfile").read_text(encoding="utf-8")
+    tiny.write("old-merged/provenance.json", "{")
+    words = ("generate", "old-merged", "--chat", "--prompt", "fog?", "--tokens", "1", "--json")
+    line, warned = run(*words)
+    assert text_of(line) == chat("base") and "settings of the training are not used" in warned
 
 
 def test_a_users_file_with_the_originals_name_stays():
@@ -209,6 +215,80 @@ def test_the_modelfile():
     tiny.write("counts.jinja", tiny.TURN + "{{ loop.index }}: {{ m.content }}" + tiny.CLOSE)
     train("counted", data={}, adapter=None, chat_template="counts.jinja")
     assert not Path("counted/Modelfile").exists()
+
+
+def test_init_keeps_the_system_prompt_of_all_records():
+    def chats(*systems, **more):
+        rows = zip(systems, tiny.CHATS)
+        return [{"messages": [said("system", s), *row["messages"]], **more} for s, row in rows]
+
+    def init(rows):
+        tiny.job(rows)
+        Path("made.json").unlink(missing_ok=True)
+        words = ("--out", "made.json", "--set", "train.steps=1", "--set", "data.validation=0")
+        warned = run("init", "base", "data.jsonl", *words)[1]
+        return tiny.read("made.json")["data"].get("system"), "all conversations" in warned
+
+    same = chats(*["Shout."] * 9)
+    assert init([row | {"system": "Shout."} for row in tiny.CHATS]) == ("Shout.", False)
+    assert init(same + tiny.CHATS[:1]) == init(same + chats("Whisper.")) == (None, False)
+    assert init(same) == ("Shout.", False)
+    run("train", "made.json", "--out", "next", "--overwrite")
+    assert chat("next") == chat("base", "--system", "Shout.")
+    without, warned = train("next", rows=same, data={})
+    assert 'all conversations have the same "system", but' in warned
+    assert train("next", rows=same, data={"system": "Shout."})[0] == without
+    with_tools = chats("Shout.", "Whisper.", tools=json.loads(TOOLS))
+    assert 'have the same "tools", but' in train("next", rows=with_tools, data={})[1]
+
+
+def test_plain_prompts_stay_plain():
+    rows = [{"prompt": f"{word}?", "completion": " Aye."} for word in tiny.WORDS]
+    marked = [row | {"prompt": f"<|im_start|>{row['prompt']}"} for row in rows]
+    for data, plain in ((rows, True), (marked, False), (rows + tiny.CHATS, False)):
+        train("next", rows=data, data={})
+        run("merge", "next", "--out", "next-merged", "--overwrite")
+        assert ("<|im_start|>user" in Path("next-merged/Modelfile").read_text()) != plain
+        warned = run("generate", "next", "--chat", "--prompt", "fog?", "--tokens", "1")[1]
+        assert ("trained on plain prompts" in warned) == plain
+
+
+def test_the_modelfile_has_room_for_the_samples():
+    tiny.model("long", max_position_embeddings=16384)
+    for length, context in ((10, 4096), (2100, 8192)):
+        rows = [{"messages": [said("user", "x" * length), said("assistant", "Aye.")]}]
+        tiny.job(rows, version=3, model={"base": "long"}, train={"steps": 1})
+        job = tiny.read("job.json")
+        del job["train"]["seq"]
+        tiny.write("job.json", job)
+        run("train", "job.json", "--out", "next", "--overwrite", "--merge")
+        assert f"\nPARAMETER num_ctx {context}\n" in Path("next/Modelfile").read_text()
+
+
+def test_a_file_of_prompts_is_read_as_the_job_read_its_data():
+    def ask(row, *words):
+        tiny.write("prompts.jsonl", row)
+        line, warned = run(
+            "generate", "next", "--prompts", "prompts.jsonl", "--tokens", "1", *words
+        )
+        return text_of(line), "without the job's" in warned
+
+    rows = [{"q": f"{word}?", "a": "Aye."} for word in tiny.WORDS]
+    train("next", rows=rows, data={"columns": {"prompt": "q", "completion": "a"}, "chat": True})
+    assert ask({"q": "fog?"}) == ask({"q": "fog?", "a": "No."}) == (chat("base"), False)
+    assert ask({"prompt": "fog?"}) == (chat("base"), True)
+    assert ask({"q": "a", "z": "fog?"}, "--columns", '{"prompt": "z"}') == (chat("base"), False)
+
+
+def test_answers_that_were_begun_without_the_record_go_on_so():
+    tiny.write("prompts.jsonl", '{"prompt": "fog?"}\n{"prompt": "tide?"}\n')
+    words = ("--chat", "--prompts", "prompts.jsonl", "--tokens", "3", "--out", "answers.jsonl")
+    shutil.copytree("old", "unrecorded", ignore=shutil.ignore_patterns("provenance.json"))
+    run("generate", "unrecorded", *words)
+    whole = Path("answers.jsonl").read_text(encoding="utf-8")
+    tiny.write("answers.jsonl", whole.split("\n")[0] + "\n")
+    assert "begun without the job's settings" in run("generate", "old", *words, "--resume")[1]
+    assert Path("answers.jsonl").read_text(encoding="utf-8") == whole
 
 
 def test_only_a_result_of_version_3_stays_unmerged():

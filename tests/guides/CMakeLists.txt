@@ -13,7 +13,10 @@ gm_script_test(NAME guides_rent_out SCRIPT rent-out-a-gpu.sh ARGS $<TARGET_FILE:
 guide_test(price price-your-hardware ci_once)
 guide_test(ssh train-over-ssh all)
 guide_test(rent_cards rent-cards ci_once)
-guide_test(elsewhere run-a-result-elsewhere all peers)
+gm_script_test(NAME guides_elsewhere SCRIPT run-a-result-elsewhere.sh ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:gradmill_shared>
+               LABELS all peers docs/guides/run-a-result-elsewhere.md)
+gm_script_test(NAME guides_table_to_ollama SCRIPT from-a-table-to-ollama.sh ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:gradmill_shared>
+               LABELS all peers docs/guides/from-a-table-to-ollama.md)
 guide_test(lend_cluster lend-a-cluster all)
 if(TARGET fake_cuda)
   gm_script_test(NAME guides_cluster SCRIPT run-on-a-cluster.sh ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:fake_cuda>

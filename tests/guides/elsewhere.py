@@ -1,4 +1,5 @@
-"""Ollama, llama.cpp and transformers give a result the prompt that it was trained with.
+"""Ollama, llama.cpp and transformers give a result the prompt that it was trained with, and
+Ollama gives its greedy answers. Ollama gets every Modelfile as Gradmill has written it.
 
 elsewhere.py FREE_PORT, in the folder of run-a-result-elsewhere.sh
 """
@@ -17,7 +18,7 @@ from pathlib import Path
 import tiny_chat as tiny
 from prompting import SYSTEM, VARIABLES, text_of
 from tiny_chat import said
-from transformers import AutoTokenizer
+from transformers import AutoConfig, AutoModelForCausalLM, AutoTokenizer, set_seed
 from transformers.utils.chat_template_utils import render_jinja_template
 
 OLLAMA, LLAMA = os.environ["OLLAMA_HOST"], f"127.0.0.1:{sys.argv[1]}"
@@ -56,7 +57,7 @@ def post(address, path, **body):
 
 
 def ollama_chat(model, messages, **more):
-    options = {"temperature": 0, "num_predict": 24, "num_thread": 1, "num_ctx": 2048}
+    options = {"temperature": 0, "num_predict": 24, "num_thread": 1}
     asked = {"model": model, "messages": messages, "stream": False, "options": options}
     return post(OLLAMA, "/api/chat", **asked, **more)
 
@@ -71,25 +72,77 @@ def ours(model, chats, tokens):
     return run("gradmill", "generate", model, *words).splitlines()
 
 
+def answers_compare(name, folder, chats):
+    """Returns our lines. Ollama gives text, and the number of tokens on both sides of the prompt."""
+    lines = list(map(json.loads, ours(folder, chats, 24)))
+    assert len(lines) == len(chats)
+    for chat, line in zip(chats, lines):
+        plain = isinstance(chat, str)
+        reply = ollama_chat(name, [said("user", chat)] if plain else chat)
+        answer = line["completion"] if plain else line["completion"][0]["content"]
+        found = reply["message"]["content"].strip(), reply["prompt_eval_count"], reply["eval_count"]
+        assert found == (answer.strip(), len(line["prompt_tokens"]), len(line["tokens"])), line
+    print(f"{name}: Ollama gives all {len(chats)} greedy answers", flush=True)
+    return lines
+
+
 def test_the_tuned_model_in_ollama():
     chats = [[said("user", question)] for question in QUESTIONS] + CHATS[1:]
-    tokenizer, agreed, counted = AutoTokenizer.from_pretrained("keeper-merged"), 0, 0
-    for chat, line in zip(chats, map(json.loads, ours("keeper-merged", chats, 24))):
+    tokenizer = AutoTokenizer.from_pretrained("keeper-merged")
+    for chat, line in zip(chats, answers_compare("keeper", "keeper-merged", chats)):
         prompt = tokenizer.apply_chat_template(chat, tokenize=False, add_generation_prompt=True)
         assert ("You keep a lighthouse." in prompt) == (chat[0]["role"] == "user")
         assert tokenizer(prompt)["input_ids"] == line["prompt_tokens"]
         assert ollama_prompt("keeper", chat) == prompt
-        reply = ollama_chat("keeper", chat)
-        counted += reply["prompt_eval_count"] == len(line["prompt_tokens"])
-        agreed += reply["message"]["content"].strip() == line["completion"][0]["content"].strip()
-    print(f"of {len(chats)} prompts, Ollama has our count of tokens for {counted}")
-    print(f"of {len(chats)} greedy answers, {agreed} agree")
-    assert agreed > 0
+
+
+def tokenizer_write(folder, **settings):
+    """llama.cpp refuses a tokenizer without merges, so this one has one that no text needs."""
+    tiny.tokenizer(folder, **settings)
+    file = tiny.read(f"{folder}/tokenizer.json")
+    file["model"]["vocab"]["ÿÿ"] = 256 + len(tiny.MARKS)
+    file["model"]["merges"] = ["ÿ ÿ"]
+    tiny.write(f"{folder}/tokenizer.json", file)
+
+
+def result_import(folder):
+    run("gradmill", "merge", folder, "--gguf")
+    run("ollama", "create", folder, "-f", f"{folder}/Modelfile")
+
+
+def test_a_tiny_qwen3_in_ollama():
+    """It learns to repeat the word of each question, so every answer depends on attention."""
+    sizes = {"hidden_size": 64, "intermediate_size": 128, "num_hidden_layers": 2, "head_dim": 32}
+    sizes |= {"num_attention_heads": 4, "num_key_value_heads": 2, "vocab_size": tiny.ROWS}
+    config = AutoConfig.for_model("qwen3", **sizes, max_position_embeddings=16384, eos_token_id=258)
+    set_seed(0)
+    AutoModelForCausalLM.from_config(config).save_pretrained("qwen3-base")
+    tokenizer_write("qwen3-base", chat_template=(TEMPLATES / "qwen3.jinja").read_text("utf-8"))
+    answers = [f"Aye, {word}." for word in tiny.WORDS]
+    plain = [{"prompt": f"{w}?", "completion": answer} for w, answer in zip(tiny.WORDS, answers)]
+    data = {"system": "Be brief.", "chat_template_kwargs": {"enable_thinking": False}}
+    train = {"steps": 300, "batch": 10, "seq": 128, "optimizer": {"lr": 0.003}}
+    job = {"version": 3, "model": {"base": "qwen3-base"}, "adapter": None, "train": train}
+    for name, rows, more in (("chats", tiny.CHATS, data), ("plain", plain, {})):
+        tiny.job(rows, data=more, **job)
+        run("gradmill", "train", "job.json", "--out", name)
+        result_import(name)
+        prompts = [row.get("prompt") or row["messages"][:1] for row in rows]
+        lines = answers_compare(name, name, prompts)
+        assert sum(answer in str(line["completion"]) for answer, line in zip(answers, lines)) > 5
+
+    long = [said("user", "fog " * 1100)]
+    job["train"] = {"steps": 1, "seq": 4600}
+    tiny.job([{"messages": [*long, said("assistant", "Aye.")]}], data=data, **job)
+    run("gradmill", "train", "job.json", "--out", "long")
+    result_import("long")
+    count = len(json.loads(ours("long", [long], 1)[0])["prompt_tokens"])
+    assert ollama_chat("long", long)["prompt_eval_count"] == count > 4096
 
 
 @contextlib.contextmanager
-def llama_server(weights, template):
-    words = ["llama-server", "-m", weights, "--jinja", "--chat-template-file", template]
+def llama_server(weights):
+    words = ["llama-server", "-m", weights, "--jinja"]
     words += ["--host", "127.0.0.1", "--port", sys.argv[1], "-t", "1", "-c", "256", "--no-warmup"]
     with open("llama.log", "wb") as log:
         server = subprocess.Popen([*words, "--reasoning", "off"], stdout=log, stderr=log)
@@ -117,26 +170,20 @@ def rendered(template, chat, **variables):
 
 
 def test_the_prompts_of_other_families():
-    """Only templates are compared, so both programs use the weights that Ollama has converted."""
-    shown = run("ollama", "show", "--modelfile", "keeper").splitlines()
-    (weights,) = (line.removeprefix("FROM ") for line in shown if line.startswith("FROM "))
-    tiny.write("Modelfile", f"FROM {weights}\n")
-    run("ollama", "create", "plain", "-f", "Modelfile")
+    """Only templates are compared, so a tiny Llama carries each."""
     variables = VARIABLES | {"enable_thinking": False}
     tiny.model("base", max_position_embeddings=2048)
     originals = {
         name: (TEMPLATES / f"{name}.jinja").read_text("utf-8") for name in FAMILIES.split()
     }
     for family, original in (originals | {"late": LATE}).items():
-        tiny.tokenizer("base", chat_template=original, bos_token="<|im_start|>")
+        tokenizer_write("base", chat_template=original, bos_token="<|im_start|>")
         data = {"system": SYSTEM, "chat_template_kwargs": variables}
         tiny.job([{"text": "fog"}], version=3, adapter=None, data=data)
         run("gradmill", "train", "job.json", "--out", family)
         path = Path(family, "chat_template.jinja")
-        modelfile = Path(family, "Modelfile").read_text(encoding="utf-8")
-        tiny.write("Modelfile", modelfile.replace("\nFROM .\n", "\nFROM plain\n"))
-        run("ollama", "create", family, "-f", "Modelfile")
-        with llama_server(weights, path):
+        result_import(family)
+        with llama_server(f"{family}/model.gguf"):
             for chat, line in zip(CHATS, ours(family, CHATS, 1)):
                 whole = chat if chat[0]["role"] == "system" else [said("system", SYSTEM), *chat]
                 wanted = rendered(original, whole, **variables)
@@ -176,5 +223,6 @@ def test_the_defaults_give_the_samples_of_training():
 
 if __name__ == "__main__":
     test_the_tuned_model_in_ollama()
+    test_a_tiny_qwen3_in_ollama()
     test_the_prompts_of_other_families()
     test_the_defaults_give_the_samples_of_training()

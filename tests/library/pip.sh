@@ -31,6 +31,7 @@ if [ "$2" = wheel ]; then
     "$dir/venv/bin/gradmill-server" --help >/dev/null || fail "gradmill-server does not start"
     "$dir/venv/bin/gradmill-solana" --help >/dev/null || fail "gradmill-solana does not start"
     "$dir/venv/bin/gradmill-convert" --help >/dev/null || fail "gradmill-convert does not start"
+    "$dir/venv/bin/gradmill-gguf" --help >/dev/null || fail "gradmill-gguf does not start"
     [ -f "$dir/venv/share/bash-completion/completions/gradmill" ] || fail "the wheel has no completion"
 else
     "$dir/venv/bin/pip" install -v "git+file://$sources" >"$dir/pip.log" 2>&1 || fail "pip did not build the commit"

@@ -53,6 +53,8 @@ gm_script_test(NAME model_config_fields SCRIPT with_transformers.sh
   ARGS compare_config_fields.py $<TARGET_FILE:gradmill> LABELS all)
 gm_script_test(NAME model_published SCRIPT with_transformers.sh
   ARGS compare_published.py $<TARGET_FILE:gradmill> build-llama-source LABELS all)
+gm_script_test(NAME model_gguf SCRIPT with_transformers.sh
+  ARGS compare_gguf.py $<TARGET_FILE:gradmill> build-llama-source LABELS all)
 gm_script_test(NAME model_experts SCRIPT with_transformers.sh
   ARGS compare_experts.py $<TARGET_FILE:gradmill> LABELS all)
 gm_script_test(NAME model_granite SCRIPT with_transformers.sh

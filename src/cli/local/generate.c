@@ -126,7 +126,9 @@ static enum gm_status answer_end(struct gm_cli_call *call, gradmill_status statu
                                        json_object_get(result, "reasoning_content"), "tool_calls",
                                        json_object_get(result, "tool_calls")),
                              call->err);
-    if (gm_args_has(call->args, "--tools"))
+    if (gm_args_has(call->args, "--tools") ||
+        json_object_get(json_object_get(run->model->defaults, "chat_template_kwargs"), "tools") !=
+            NULL)
         calls_print(run, json_object_get(result, "tool_calls"));
     (void)fputc('\n', stdout);
     return gm_stdout_flush(call->err);

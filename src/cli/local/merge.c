@@ -1,19 +1,55 @@
 /* gradmill merge: an adapter and its base as one model. */
 #include <stdio.h>
+#include <string.h>
 
 #include "api/local_options.h"
+#include "base/file.h"
+#include "base/mem.h"
 #include "base/plain_text.h"
 #include "cli/call.h"
 #include "cli/figure.h"
+#include "cli/local/companion.h"
 #include "cli/verb.h"
+
+/* A command that is to be pasted must not have a path that the shell would take apart. */
+static const char *as_word(const char *folder)
+{
+    return strpbrk(folder, " \t\n\"'`$\\;&|<>()[]{}*?!#~") == NULL ? folder : "FOLDER";
+}
+
+static enum gm_status gguf_write(const char *folder, const char *name, const char *type,
+                                 struct gm_error *err)
+{
+    char written[GM_PATH_MAX], *path = gm_path_join(folder, name);
+    const char *words[] = {"gradmill-gguf", "--", path, type, NULL};
+    if (path == NULL)
+        return gm_error_no_memory(err);
+    struct gm_error why;
+    (void)gm_error_set(&why, GM_UNSUPPORTED,
+                       "a GGUF file needs the Python package: run `pip install 'gradmill[gguf]'`, "
+                       "and then `gradmill merge %s --gguf --gguf-type %s`",
+                       as_word(folder), type);
+    const enum gm_status status = gm_companion_run(words, folder, written, &why);
+    gm_mem_free(path);
+    if (status != GM_OK)
+        return gm_error_set(err, status, "%s", why.text);
+    gm_plain_print(stdout, "gguf    %s\n", written);
+    return GM_OK;
+}
 
 static enum gm_status merge_work(struct gm_cli_call *call)
 {
     GM_TRY(
         gm_cli_status(call, gradmill_merge(call->context, call->args->operands[0], call->options)));
-    gm_plain_print(stdout, "model   %s/model.safetensors\n", gm_args_value(call->args, "--out"));
-    gm_figure_print_losses(gradmill_context_result(call->context));
-    return GM_OK;
+    const gradmill_record *result = gradmill_context_result(call->context);
+    const char *out = gm_args_value(call->args, "--out");
+    const char *folder = out != NULL ? out : call->args->operands[0];
+    gm_plain_print(stdout, "model   %s/model.safetensors\n", folder);
+    gm_figure_print_losses(result);
+    return gm_args_has(call->args, "--gguf")
+               ? gguf_write(folder, gradmill_record_text(result, "gguf"),
+                            gradmill_record_text(result, "gguf_type"), call->err)
+               : GM_OK;
 }
 
 static enum gm_status merge_run(const struct gm_args *args, struct gm_error *err)
@@ -25,11 +61,14 @@ const struct gm_verb gm_verb_merge = {
     .text = {.name = "merge",
              .usage = "ADAPTER --out DIR [options]",
              .summary = "merge a LoRA adapter into its base model",
-             .details = "ADAPTER is a folder that Gradmill or PEFT wrote; it is not changed. DIR "
-                        "receives a full model with its tokenizer, which transformers loads and "
-                        "llama.cpp converts. The weights are those that train --merge writes. One "
-                        "tensor at a time is held in memory. Given a model that was fetched "
-                        "without its vision tower, it adds the tower from the base.",
+             .details =
+                 "ADAPTER is a folder that Gradmill or PEFT wrote; it is not changed. DIR "
+                 "receives a full model with its tokenizer, which transformers loads and "
+                 "llama.cpp converts. The weights are those that train --merge writes. One "
+                 "tensor at a time is held in memory. Given a model that was fetched "
+                 "without its vision tower, it adds the tower from the base.\n\n"
+                 "--gguf adds a GGUF file of a Llama, Qwen 2 or Qwen 3, and a Modelfile that "
+                 "names it. A whole model gets them in its own folder, without --out.",
              .options = gm_merge_options,
              .operands_min = 1,
              .operands_max = 1},

@@ -84,7 +84,7 @@ static enum gm_status marks_judge(const struct gm_composed *composed, struct hea
                 "this adapter cannot learn to write %s%s, because the base has an untrained row "
                 "for that token; take an instruction-tuned base, or in a new adapter set "
                 "\"adapter.modules\" to [%s\"lm_head\"] or \"adapter.modules_to_save\" to "
-                "[\"lm_head\"]",
+                "[\"lm_head\"], which vLLM serves only merged",
                 mark->name, mark->id == composed->text.turn_end ? ", and so to stop" : "", kinds);
     }
     return GM_OK;

@@ -38,9 +38,10 @@ static bool states_are_valid(const struct gm_provenance *record)
 static enum gm_status run_take(struct gm_provenance *out, json_t *run, struct gm_error *err)
 {
     json_error_t fault;
-    if (json_unpack_ex(run, &fault, 0, "{s:{s:o, s:o, s:s, s?s, s?o}}", "annotations", "figures",
-                       &out->figures, "states", &out->states, "job_hash", &out->job_hash, "warning",
-                       &out->warning, "broker", &out->broker) != 0)
+    if (json_unpack_ex(run, &fault, 0, "{s:{s:o, s:o, s:s, s?s, s?o, s?o}}", "annotations",
+                       "figures", &out->figures, "states", &out->states, "job_hash", &out->job_hash,
+                       "warning", &out->warning, "broker", &out->broker, "samples",
+                       &out->samples) != 0)
         return gm_error_set(err, GM_INVALID, "its run is malformed: %s", fault.text);
     if (!json_is_object(out->figures) || !gm_hash_from_hex(&(struct gm_hash){{0}}, out->job_hash))
         return gm_error_set(err, GM_INVALID, "its figures or its job's hash are malformed");
@@ -210,12 +211,12 @@ static json_t *byproducts_json(const struct gm_run_facts *run)
     char params[GM_HASH_HEX_SIZE], job[GM_HASH_HEX_SIZE], decline[GM_RUN_DECLINE_CHARS];
     if (run->step_count == 0)
         return json_array();
-    return json_pack("[{s:s, s:{s:s}, s:{s:o, s:o, s:s, s:s*, s:O*}}]", "name", "run", "digest",
-                     "blake3", gm_hash_hex(params, &run->params), "annotations", "figures",
-                     figures_json(run), "states",
-                     run->states != NULL ? json_incref(run->states) : json_array(), "job_hash",
-                     gm_hash_hex(job, &run->job_hash), "warning",
-                     gm_run_decline(run, decline) ? decline : NULL, "broker", run->broker);
+    return json_pack(
+        "[{s:s, s:{s:s}, s:{s:o, s:o, s:s, s:s*, s:O*, s:O*}}]", "name", "run", "digest", "blake3",
+        gm_hash_hex(params, &run->params), "annotations", "figures", figures_json(run), "states",
+        run->states != NULL ? json_incref(run->states) : json_array(), "job_hash",
+        gm_hash_hex(job, &run->job_hash), "warning", gm_run_decline(run, decline) ? decline : NULL,
+        "broker", run->broker, "samples", json_object_get(run->origin, "samples"));
 }
 
 static enum gm_status rewards_add(json_t *inputs, const char *folder, struct gm_error *err)

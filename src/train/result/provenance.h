@@ -31,6 +31,7 @@ struct gm_provenance {
     json_t *figures; /* that a replay must give too; NULL: the record claims only its files */
     json_t *states;  /* as in struct gm_run_facts, and so is `broker` */
     json_t *broker;
+    json_t *samples; /* as from gm_result_samples; earlier releases recorded none */
     const char *job_hash, *warning;
 };
 

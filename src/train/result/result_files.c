@@ -596,5 +596,5 @@ enum gm_status gm_result_files_remove(const char *folder, const char *base,
     GM_TRY(gm_result_file_remove(folder, gm_provenance_file, err));
     GM_TRY(gm_result_files_adapter_remove(folder, err));
     GM_TRY(gm_result_file_remove(folder, "model.safetensors", err));
-    return gm_result_modelfile_update(folder, err);
+    return gm_result_modelfile_remove(folder, kept, err);
 }

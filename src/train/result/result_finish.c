@@ -254,7 +254,8 @@ enum gm_status gm_result_merge(const struct gm_merge_order *order, struct gm_res
         status = record_inherit(&model, order, &record, &notes->warnings, err);
     gm_pretrained_close(&model);
     if (status == GM_OK)
-        status = gm_result_modelfile_update(order->out, err);
+        status = gm_result_modelfile_update(
+            order->out, &record, order->gguf ? GM_MODELFILE_GGUF : GM_MODELFILE_FOLDER, err);
     if (status == GM_OK)
         status = gm_provenance_write(&record, order->out, err);
     char pinned[GM_RESULT_BASE_CHARS];
@@ -372,7 +373,7 @@ static enum gm_status folder_describe(const char *folder, const struct gm_run_fa
     GM_TRY(gm_model_card_write(folder, run, record, err));
     if (run->merge)
         GM_TRY(gm_result_files_adapter_remove(folder, err));
-    GM_TRY(gm_result_modelfile_update(folder, err));
+    GM_TRY(gm_result_modelfile_update(folder, record, GM_MODELFILE_FOLDER, err));
     return gm_provenance_write(record, folder, err);
 }
 
@@ -414,14 +415,35 @@ static enum gm_status sketch_merge(const struct gm_composed *composed, const cha
     return status == GM_OK ? gm_result_files_adapter_remove(folder, err) : status;
 }
 
-enum gm_status gm_result_sketch(const struct gm_composed *composed, struct gm_export export,
-                                const char *first, const char *merged, struct gm_error *err)
+json_t *gm_result_samples(const struct gm_composed *composed)
 {
+    return composed->job->data.kind == GM_DATA_TEXT
+               ? json_pack("{s:b, s:I}", "plain", composed->text.prompting.plain, "tokens",
+                           (json_int_t)composed->job->train.seq)
+               : NULL;
+}
+
+static enum gm_status samples_check(const struct gm_composed *composed, const json_t *claimed,
+                                    struct gm_error *err)
+{
+    json_t *own = gm_result_samples(composed);
+    const bool same = claimed == NULL || json_equal(claimed, own);
+    json_decref(own);
+    return same ? GM_OK
+                : gm_error_set(err, GM_UNTRUSTED, "the recorded \"samples\" are not the job's");
+}
+
+enum gm_status gm_result_sketch(const struct gm_composed *composed,
+                                const struct gm_provenance *record, const char *first,
+                                const char *merged, struct gm_error *err)
+{
+    const struct gm_export export = record->export;
     const struct gm_job *job = composed->job;
     const bool adapter = composed->model->base != NULL;
     const bool merges = adapter && (export.merge || export.later_merge);
     const char *out = export.later_merge ? merged : first;
     struct gm_buf files;
+    GM_TRY(samples_check(composed, record->samples, err));
     gm_buf_init(&files, SIZE_MAX);
     enum gm_status status = gm_result_files_pack_local(composed, &files, err);
     if (status == GM_OK)
@@ -439,5 +461,5 @@ enum gm_status gm_result_sketch(const struct gm_composed *composed, struct gm_ex
     status = path != NULL ? gm_file_write(path, 0644, (struct gm_bytes){NULL, 0}, err)
                           : gm_error_no_memory_for(err, "a model's files");
     gm_mem_free(path);
-    return status == GM_OK ? gm_result_modelfile_update(out, err) : status;
+    return status == GM_OK ? gm_result_modelfile_repeat(out, record, err) : status;
 }

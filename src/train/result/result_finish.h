@@ -23,16 +23,22 @@ struct gm_merge_order {
     const char *out;
     const char *release; /* of the program */
     bool half;
+    bool gguf;      /* the Modelfile names a GGUF file, which the caller adds */
     bool overwrite; /* an earlier merged model in `out` */
 };
 /* The merged model inherits the adapter's record if the adapter and the base match that. */
 enum gm_status gm_result_merge(const struct gm_merge_order *order, struct gm_result_notes *notes,
                                struct gm_error *err) GM_MUST_USE;
 
+/* Returns what a record says of the job's samples, for the Modelfile: whether their prompts are
+   "plain", and how many "tokens" each may have. It is NULL unless they are text. */
+json_t *gm_result_samples(const struct gm_composed *composed) GM_MUST_USE;
+
 /* Writes the files that a job's result will have, but an empty one for its weights and no
-   fingerprint. They end up in `first`, or after a later merge in `merged`. Both must exist. */
-enum gm_status gm_result_sketch(const struct gm_composed *composed, struct gm_export export,
-                                const char *first, const char *merged,
-                                struct gm_error *err) GM_MUST_USE;
+   fingerprint, if it is exported as `record` says. They end up in `first`, or after a later merge
+   in `merged`. Both must exist. GM_UNTRUSTED: the record describes other samples. */
+enum gm_status gm_result_sketch(const struct gm_composed *composed,
+                                const struct gm_provenance *record, const char *first,
+                                const char *merged, struct gm_error *err) GM_MUST_USE;
 
 #endif

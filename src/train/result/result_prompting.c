@@ -39,6 +39,20 @@ bool gm_prompting_is_original(const char *folder, const struct gm_model_files *g
     return gm_bytes_equal(source_of(given), original);
 }
 
+json_t *gm_prompting_beyond_template(const char *folder, const json_t *job)
+{
+    json_t *record = gm_prompting_read(folder);
+    const json_t *data = record == NULL ? json_object_get(job, "data") : NULL;
+    json_t *system = json_object_get(data, "system"), *variables = json_object();
+    json_t *tools = json_object_get(json_object_get(job, "objective"), "tools");
+    json_decref(record);
+    (void)json_object_update(variables, json_object_get(data, variables_field));
+    if (json_array_size(tools) > 0)
+        (void)json_object_set(variables, "tools", tools);
+    return json_pack("{s:O*, s:o}", "system", json_is_string(system) ? system : NULL,
+                     variables_field, variables);
+}
+
 static json_t *record_make(const struct gm_job *job)
 {
     const struct gm_job_data *data = &job->data;

@@ -20,6 +20,11 @@ uint64_t gm_prompting_job_version(const char *folder);
 bool gm_prompting_is_original(const char *folder, const struct gm_model_files *given,
                               const struct gm_model_files *result);
 
+/* Returns the "system" and "chat_template_kwargs" with which the recorded `job` prompted the result
+   in `folder`, as far as its chat template does not have them as defaults. GRPO's tools are among
+   the variables. `job` is untrusted, and may be NULL. The object is NULL only without memory. */
+json_t *gm_prompting_beyond_template(const char *folder, const json_t *job) GM_MUST_USE;
+
 struct gm_prompting {
     json_t *record;              /* NULL: the result has none */
     json_t *template, *original; /* with and without defaults; NULL: the template stays as it is */

@@ -10,6 +10,7 @@
 #include "client/own_replays.h"
 #include "train/result/provenance.h"
 #include "train/result/provenance_inputs.h"
+#include "train/result/result_finish.h"
 #include "train/run/job_options.h"
 
 static const char origin_file[] = "submitted-inputs.json";
@@ -33,12 +34,15 @@ static enum gm_status size_check(const json_t *origin, struct gm_error *err)
                         json_array_size(json_object_get(origin, "inputs")));
 }
 
-json_t *gm_origin_of(struct gm_call *call, const struct gm_job *job)
+json_t *gm_origin_of(struct gm_call *call, const struct gm_composed *composed)
 {
     struct gm_error why;
     json_t *origin;
-    if (gm_origin_make(job, NULL, &origin, &why) == GM_OK && size_check(origin, &why) == GM_OK)
+    if (gm_origin_make(composed->job, NULL, &origin, &why) == GM_OK &&
+        size_check(origin, &why) == GM_OK) {
+        (void)json_object_set_new(origin, "samples", gm_result_samples(composed));
         return origin;
+    }
     gm_call_log(call, GM_LOG_WARN, "the result's provenance will lack its job: %s", why.text);
     json_decref(origin);
     return NULL;
@@ -57,7 +61,7 @@ void gm_origin_keep(struct gm_call *call, const struct gm_composed *composed, co
     char base[GM_PATH_MAX];
     const struct gm_job *job = composed->job;
     struct gm_error why = {.text = "there is no cache folder"};
-    json_t *origin = job != NULL ? gm_origin_of(call, job) : NULL;
+    json_t *origin = job != NULL ? gm_origin_of(call, composed) : NULL;
     if (as_local && origin != NULL && job->base != NULL && !job->base_pulled &&
         gm_path_resolve(job->base, base, NULL) == GM_OK)
         (void)json_object_set_new(origin, "base_folder", json_string(base));
@@ -147,7 +151,7 @@ static enum gm_status source_match(struct gm_call *call, const struct gm_job_sou
         if (!gm_hash_equal(&composed.recipe_name, recipe))
             status = gm_error_set(err, GM_UNTRUSTED, GM_RECIPE_DIFFERS);
         else if (origin != NULL)
-            *origin = gm_origin_of(call, composed.job);
+            *origin = gm_origin_of(call, &composed);
         gm_composed_fini(&composed);
     }
     gm_blob_store_close(store);

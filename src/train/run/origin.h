@@ -10,7 +10,7 @@
 
 /* Makes the origin of a job. If an input cannot be read again, or the list is too long for a
    record, it warns and returns NULL. */
-json_t *gm_origin_of(struct gm_call *call, const struct gm_job *job) GM_MUST_USE;
+json_t *gm_origin_of(struct gm_call *call, const struct gm_composed *composed) GM_MUST_USE;
 /* `folder` may be NULL. The job is at its broker already, so a failure is only a warning. With
    `as_local`, the origin also has the "base_folder" of a base that was not pulled, and the result
    will name that, as one of a local run does. */

@@ -333,7 +333,7 @@ static enum gm_status train_prepare(struct gm_training *train, struct gm_error *
                                      .rewards = &train->rewards.history,
                                      .half = gm_args_has(train->args, "--half")};
     if (train->replay == NULL)
-        train->saver.origin = gm_origin_of(train->call, train->composed.job);
+        train->saver.origin = gm_origin_of(train->call, &train->composed);
     GM_TRY(gm_saver_begin(&train->saver, err));
     return gm_local_spread(train->local, &train->devices.placement, gm_clock_monotonic_ns, err);
 }

@@ -143,6 +143,21 @@ def test_a_template_that_makes_control_tokens_of_a_result_does_not_get_it():
     assert all(r.count(ids["<|im_end|>"]) == r.count(ids["<tool_response>"]) for r in replies)
 
 
+def test_the_result_is_shown_the_tools_of_its_training(cli):
+    job = grpo()
+    tool_model.write("base", tool_model.table(SHORT), "{{ tools | tojson }}" + tool_model.TEMPLATE)
+    gradmill.train(**job)
+    pathlib.Path("prompts.txt").write_text("1?")
+    chat = ("--chat", "--prompt", "1?", "--tokens", 1)
+    bare = cli("generate", "base", *chat)["prompt_tokens"]
+    schemas = json.dumps([gradmill.tool_schema(add)])
+    wanted = cli("generate", "base", *chat, "--tools", schemas)["prompt_tokens"]
+    assert cli("generate", "out", *chat)["prompt_tokens"] == wanted != bare
+    assert cli("generate", "out", *chat, "--tools", "[]")["prompt_tokens"] == bare
+    cli("generate", "out", "--prompts", "prompts.txt", "--tokens", 1, "--out", "answers.jsonl")
+    assert lines("answers.jsonl")[0]["prompt_tokens"] == wanted
+
+
 def test_turns_and_results_have_limits():
     tools = [like_add(lambda **_: "é" * 10**6)]
     run = gradmill.train(**grpo(tools=tools, tool_turns=1, result_bytes=33, tokens=100, batch=32))
