@@ -183,7 +183,8 @@ def test_published_byte_pairs():
     for family, kind in (("qwen2", "f16"), ("qwen3", "q8_0")):
         adapter_train(family, qwen, spare_rows=7, tie_word_embeddings=True, head_dim=8)
         assert compare(kind)[0]["tokenizer.ggml.pre"] == "qwen2"
-    smollm = hf.AutoTokenizer.from_pretrained("HuggingFaceTB/SmolLM2-135M-Instruct")
+    # Its own class would save the tokenizer without the step that cuts out digits.
+    smollm = hf.PreTrainedTokenizerFast.from_pretrained("HuggingFaceTB/SmolLM2-135M-Instruct")
     adapter_train("llama", smollm, tie_word_embeddings=True)
     assert compare("f32")[0]["tokenizer.ggml.pre"] == "smollm"
 
