@@ -3,6 +3,7 @@
 #include <assert.h>
 
 #include "base/utf8.h"
+#include "text/chat.h"
 #include "text/chat_json.h"
 #include "text/tool_calls.h"
 
@@ -256,4 +257,30 @@ json_t *gm_episode_json(struct gm_episodes *episodes, const struct gm_answer *an
                      "finish_reason", reason, "tool_calls", (json_int_t)episode->call_count,
                      "tool_failures", (json_int_t)episode->failure_count, "tool_spans",
                      spans_make(answer), "tool_results", episode->results);
+}
+
+/* ---- earlier records ---- */
+
+static json_t *arguments_at(const json_t *message, size_t call)
+{
+    const json_t *calls = json_object_get(message, "tool_calls");
+    return json_object_get(json_object_get(json_array_get(calls, call), "function"), "arguments");
+}
+
+void gm_episode_trim_like(json_t *messages, const json_t *recorded)
+{
+    for (size_t i = 0; i < json_array_size(messages); i++) {
+        json_t *arguments, *value;
+        const char *key;
+        for (size_t k = 0; (arguments = arguments_at(json_array_get(messages, i), k)) != NULL;
+             k++) {
+            json_object_foreach(arguments, key, value)
+            {
+                json_t *was = json_object_get(arguments_at(json_array_get(recorded, i), k), key);
+                if (json_is_string(value) && json_is_string(was) &&
+                    gm_bytes_equal(gm_chat_trim(gm_json_bytes(value)), gm_json_bytes(was)))
+                    (void)json_object_set(arguments, key, was);
+            }
+        }
+    }
 }

@@ -60,4 +60,8 @@ void gm_episodes_free(struct gm_episodes *episodes); /* NULL is allowed. */
    memory: "completion", "finish_reason", and those that begin with "tool_". */
 json_t *gm_episode_json(struct gm_episodes *episodes, const struct gm_answer *answer) GM_MUST_USE;
 
+/* Earlier releases trimmed the strings in Qwen3.5's calls, and their records must still replay.
+   This trims each argument in the list of messages that the recorded list has in that form. */
+void gm_episode_trim_like(json_t *messages, const json_t *recorded);
+
 #endif

@@ -115,12 +115,12 @@ static bool allows(const json_t *schema, const char *type)
 }
 
 /* As in transformers, a value stays text unless the schema allows another type that it can have.
-   `parsed` is the text as JSON, or NULL. */
-static json_t *value_type(json_t *text, json_t *parsed, const json_t *schema)
+   `text` is trimmed, and `parsed` is that text as JSON, or NULL. Returns NULL if it stays text. */
+static json_t *value_type(const json_t *text, json_t *parsed, const json_t *schema)
 {
     const double number = json_real_value(parsed);
     if (is_big_integer(parsed))
-        return json_incref(allows(schema, "integer") || allows(schema, "number") ? parsed : text);
+        return allows(schema, "integer") || allows(schema, "number") ? json_incref(parsed) : NULL;
     if (allows(schema, "integer") && json_is_real(parsed) && number == trunc(number) &&
         fabs(number) < 0x1p63)
         return json_integer((json_int_t)number);
@@ -134,7 +134,16 @@ static json_t *value_type(json_t *text, json_t *parsed, const json_t *schema)
         return json_boolean(yes);
     if (allows(schema, "null") && (is_word(text, "null") || is_word(text, "None")))
         return json_null();
-    return json_incref(text);
+    return NULL;
+}
+
+/* The template writes one line feed on each side of a value. Any other white space is its own. */
+static json_t *string_unwrap(struct gm_bytes written)
+{
+    const size_t from = written.size_bytes > 0 && written.data[0] == '\n';
+    const size_t to = written.size_bytes -
+                      (written.size_bytes > from && written.data[written.size_bytes - 1] == '\n');
+    return gm_json_from_bytes((struct gm_bytes){written.data + from, to - from});
 }
 
 /* Without schemas, a parameter that is no JSON is a string. */
@@ -151,7 +160,8 @@ static json_t *tags_read(const char *text, const json_t *tools)
         json_t *parsed = json_read(bytes, tools);
         json_t *value = tools != NULL ? value_type(string, parsed,
                                                    json_object_get(schemas, json_string_value(key)))
-                                      : json_incref(parsed != NULL ? parsed : string);
+                                      : json_incref(parsed);
+        value = value != NULL ? value : string_unwrap(gm_json_bytes(written));
         failed = json_object_set_new(arguments, json_string_value(key), value);
         json_decref(parsed);
         json_decref(string);

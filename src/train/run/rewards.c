@@ -245,6 +245,8 @@ static enum gm_status line_take(const struct gm_reward_source *source, const cha
                                          "tokens",     "completion", "tool_results",
                                          "tool_spans", "tool_calls", "tool_failures"};
     json_t *number = json_object_get(line, "reward"), *named = json_object_get(line, "rewards");
+    gm_episode_trim_like(json_object_get(sampled, "completion"),
+                         json_object_get(line, "completion"));
     for (size_t i = 0; i < sizeof fields / sizeof *fields; i++) {
         const json_t *was = json_object_get(line, fields[i]),
                      *is = json_object_get(sampled, fields[i]);
