@@ -49,6 +49,28 @@ enum gm_char_case gm_char_case(uint32_t code)
     return (enum gm_char_case)value_at(case_starts, COUNT_OF(case_starts), 2, code);
 }
 
+bool gm_char_is_punctuation(uint32_t code)
+{
+    return value_at(punctuation_starts, COUNT_OF(punctuation_starts), 1, code) != 0;
+}
+
+void gm_text_case_fold(struct gm_bytes text, struct gm_buf *out)
+{
+    enum { INDEX_BITS = 11 };
+    for (size_t at = 0, size; at < text.size_bytes; at += size) {
+        uint32_t code = 0;
+        size = gm_utf8_read((struct gm_bytes){text.data + at, text.size_bytes - at}, &code);
+        size += size == 0;
+        const uint32_t index = value_at(fold_starts, COUNT_OF(fold_starts), INDEX_BITS, code);
+        if (index == 0)
+            gm_buf_append(out, text.data + at, size);
+        for (uint64_t parts = folds[index]; parts != 0; parts >>= 21) {
+            uint8_t bytes[4];
+            gm_buf_append(out, bytes, gm_utf8_write(bytes, parts & 0x1fffff));
+        }
+    }
+}
+
 static uint32_t order_of(uint32_t code)
 {
     return code < 0x300 ? 0 : value_at(order_starts, COUNT_OF(order_starts), 8, code);

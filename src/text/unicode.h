@@ -25,6 +25,12 @@ enum gm_char_case gm_char_case(uint32_t code);
    planes, as in Python and Go. */
 bool gm_char_is_printable(uint32_t code);
 
+bool gm_char_is_punctuation(uint32_t code); /* \p{P} */
+
+/* Appends the text in a form that is the same for all its cases, as Python's casefold does. `text`
+   is valid UTF-8. Faults stick to `out`. */
+void gm_text_case_fold(struct gm_bytes text, struct gm_buf *out);
+
 /* Appends the text in Normalization Form C; `text` is valid UTF-8. Faults stick to `out`. */
 void gm_text_nfc(struct gm_bytes text, struct gm_buf *out);
 
