@@ -30,18 +30,19 @@ def evaluate(
     on_event: Listener | None = None,
     **settings: Any,
 ) -> Record:
-    """Compares a model with its base on held-out data, as `gradmill eval` does.
+    """Compares a model with the one that its job began with, as `gradmill eval` does.
 
     `data` is a path, a folder of splits, hf://datasets/ORG/NAME, or rows as `train` takes them.
-    `match=True` counts the greedy answers that equal the record's, and `reward` judges them as in
-    GRPO. Both models may call `tools`, as in `train`. The result has the "metrics" with their
-    intervals, a "verdict" and its "summary".
+    `against` names another baseline. `match=True` counts the greedy answers that equal the
+    record's, and `reward` judges them as in GRPO, with the job's weights or `reward_weights`. Both
+    models may call `tools`, as in `train`. The result has the "metrics" with their intervals, a
+    "verdict" and its "summary".
     """
-    _sampling_check(settings, ("match", "chat", "overwrite"))
+    _sampling_check(settings, ("match", "ignore_case", "ignore_punctuation", "chat", "overwrite"))
     columns = settings.get("columns")
     settings["tools"] = None if tools is None else _tools.schemas(tools) or None
-    _encode(settings, ("columns", "chat_template_kwargs", "tools"))
-    for path in ("out", "base"):
+    _encode(settings, ("columns", "chat_template_kwargs", "tools", "reward_weights"))
+    for path in ("out", "base", "against", "training_data"):
         if settings.get(path) is not None:
             settings[path] = os.path.expanduser(settings[path])
     watch = Progress(progress, cancel, on_event)

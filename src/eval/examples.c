@@ -7,9 +7,10 @@
 #include "base/scratch.h"
 #include "base/text.h"
 #include "data/records.h"
+#include "data/text/text_record_prompt.h"
 #include "data/text/text_record_values.h"
 
-enum { ID_BYTES = 4 };
+enum { ID_BYTES = 4, COLUMNS_MAX = 64 };
 
 struct reading {
     const struct gm_example_source *source;
@@ -54,8 +55,10 @@ static enum gm_status example_give(struct reading *r, const struct gm_example *e
                    : gm_error_at(err, status, "%s", example->path);
     if (atomic_load(r->source->stop))
         return gm_error_set(err, GM_CANCELLED, "the evaluation was stopped");
+    struct gm_example shown = *example;
+    shown.path = r->source->shown_path != NULL ? r->source->shown_path : example->path;
     r->taken++;
-    return r->take(r->ctx, example, err);
+    return r->take(r->ctx, &shown, err);
 }
 
 /* ---- windows ---- */
@@ -242,6 +245,20 @@ bool gm_example_is_answered(const struct gm_example *example)
            memcmp(asked->data, sample->ids.data, end * ID_BYTES) != 0;
 }
 
+struct gm_token_run gm_example_answer(const struct gm_example *example)
+{
+    const struct gm_sample_tokens *tokens = example->sides[0];
+    const struct gm_buf *asked = example->prompt != NULL ? &example->prompt->tokens.ids : NULL;
+    size_t from = gm_record_prompt_tokens(tokens), to = tokens->learned.size_bytes;
+    if (asked != NULL && asked->size_bytes < tokens->ids.size_bytes &&
+        memcmp(asked->data, tokens->ids.data, asked->size_bytes) == 0)
+        from = asked->size_bytes / ID_BYTES;
+    while (to > from && tokens->learned.data[to - 1] == 0)
+        to--;
+    return (struct gm_token_run){(const uint32_t *)(const void *)tokens->ids.data + from,
+                                 to - from};
+}
+
 /* Whether each side has a target within its positions, and the prompt leaves room for an answer. */
 static bool is_usable(const struct reading *r, const struct gm_example *example, bool *truncated)
 {
@@ -291,26 +308,60 @@ static enum gm_status records_read(struct reading *r, struct gm_records *records
     return status;
 }
 
-bool gm_examples_have_columns(const char *pattern, const json_t *columns)
+/* ---- columns ---- */
+
+bool gm_examples_are_columns(const json_t *columns)
+{
+    const char *field;
+    json_t *column;
+    bool valid = json_is_object(columns) && json_object_size(columns) <= COLUMNS_MAX;
+    json_object_foreach((json_t *)columns, field, column)
+    {
+        valid &= json_is_null(column) ||
+                 (json_string_length(column) > 0 && gm_dataset_field_known(field));
+    }
+    return valid;
+}
+
+static enum gm_status first_record_read(const char *pattern, const json_t *columns, json_t **record,
+                                        struct gm_error *err)
 {
     struct gm_files files;
     struct gm_text_file file;
     struct gm_records records;
-    json_t *record = NULL;
     uint64_t line;
-    bool found = false;
-    if (gm_files_find(pattern, &files, NULL) != GM_OK)
-        return false;
-    if (gm_text_file_open(&file, files.paths[0], NULL) == GM_OK) {
+    *record = NULL;
+    GM_TRY(gm_files_find(pattern, &files, err));
+    enum gm_status status = gm_text_file_open(&file, files.paths[0], err);
+    if (status == GM_OK) {
         gm_records_init(&records, &file, gm_text_format_of(files.paths[0], columns, NULL), columns);
-        found = gm_records_next(&records, &record, &line, NULL) == GM_OK &&
-                gm_records_check(&records, NULL) == GM_OK;
-        json_decref(record);
+        status = gm_records_next(&records, record, &line, err);
+        if (status == GM_OK)
+            status = gm_records_check(&records, err);
         gm_records_fini(&records);
         gm_text_file_close(&file);
     }
     gm_files_fini(&files);
-    return found;
+    return status;
+}
+
+enum gm_status gm_examples_columns_check(const char *pattern, const json_t *columns,
+                                         struct gm_error *err)
+{
+    json_t *record;
+    const enum gm_status status = first_record_read(pattern, columns, &record, err);
+    json_decref(record);
+    return status;
+}
+
+/* With an empty object as its columns, a table may have any header. */
+json_t *gm_examples_first_record(const char *pattern)
+{
+    json_t *none = json_object(), *record = NULL;
+    if (none != NULL)
+        (void)first_record_read(pattern, none, &record, NULL);
+    json_decref(none);
+    return record;
 }
 
 /* ---- files ---- */

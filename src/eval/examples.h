@@ -11,6 +11,7 @@
 #include "base/warnings.h"
 #include "data/record_survey.h"
 #include "text/token_io.h"
+#include "text/tool_chat.h"
 
 /* It is valid only during the callback that receives it. */
 struct gm_example {
@@ -27,9 +28,13 @@ struct gm_example {
 /* Whether some target lies beyond the prompt. None does in a conversation that ends with a
    question, or with an answer of weight 0. */
 bool gm_example_is_answered(const struct gm_example *example);
+/* Returns the answer of an example that has one: what follows its prompt, or else its last run of
+   targets. */
+struct gm_token_run gm_example_answer(const struct gm_example *example);
 
 struct gm_example_source {
-    const char *pattern; /* It is as in data/dataset.h. */
+    const char *pattern;    /* It is as in data/dataset.h. */
+    const char *shown_path; /* If this is not NULL, examples have it as their path. */
     const struct gm_token_io *speech;
     uint32_t vocab;
     const json_t *columns;
@@ -47,8 +52,13 @@ typedef enum gm_status gm_example_take(void *ctx, const struct gm_example *examp
 
 /* Whether the files hold bytes or token ids, for which no tokenizer is needed. */
 bool gm_examples_are_ids(const struct gm_example_source *source);
-/* Whether the first file has every column that `columns` names. */
-bool gm_examples_have_columns(const char *pattern, const json_t *columns);
+/* Whether the value is well-formed as a job's "columns". */
+bool gm_examples_are_columns(const json_t *columns);
+/* Fails unless the first file has every column that `columns` names. */
+enum gm_status gm_examples_columns_check(const char *pattern, const json_t *columns,
+                                         struct gm_error *err) GM_MUST_USE;
+/* Returns the first record as its file has it, or NULL. */
+json_t *gm_examples_first_record(const char *pattern) GM_MUST_USE;
 
 /* Hands over each example that has something to evaluate. `warnings`, which may be NULL, gets what
    was left out or truncated. An error in the data names its file and line. */

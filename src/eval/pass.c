@@ -5,7 +5,6 @@
 
 #include "base/mem.h"
 #include "data/text/text_record_messages.h"
-#include "data/text/text_record_prompt.h"
 #include "eval/eval.h"
 #include "inference/answer_json.h"
 #include "rollout/episodes.h"
@@ -14,7 +13,8 @@
 #include "train/run/reward_call.h"
 
 enum { BATCH = 256 }; /* The decoder's slots stay full for most of so many answers. */
-enum { ID_BYTES = 4, SPARE_TOKENS = 16, REWARDED_TOKENS = 256 };
+enum { ID_BYTES = 4, SPARE_TOKENS = 16 };
+enum { FREE_TOKENS = 256 }; /* An answer that need not resemble the record's may have so many. */
 
 struct item {
     json_t *about, *figures;
@@ -23,8 +23,7 @@ struct item {
     uint32_t *prompt;
     bool chat;
     json_t *record;
-    json_t *reference; /* This is the record's answer as a message, or NULL. */
-    json_t *rewarded;  /* This is what reward functions get of the answer, or NULL. */
+    json_t *rewarded; /* This is what reward functions get of the answer, or NULL. */
 };
 
 struct pass {
@@ -53,75 +52,56 @@ static void progress_tell(struct pass *pass, uint32_t scored)
     pass->told = done;
     gm_call_event(pass->eval->call, json_pack("{s:s, s:s, s:I, s:I}", "event", "progress", "model",
                                               pass->name, "done", (json_int_t)pass->first + done,
-                                              "records", (json_int_t)pass->eval->count));
+                                              "records", (json_int_t)pass->eval->counts.examples));
 }
 
 /* ---- answers as text ---- */
 
-static void text_begin(const struct pass *pass, uint32_t index, struct gm_answer_text *text)
+/* Returns a new message. For matching, its tool calls are taken out of its content. */
+static json_t *message_read(const struct pass *pass, uint32_t index, struct gm_token_run answer,
+                            bool for_matching)
 {
     const struct gm_decode_request *request = &pass->requests[index];
-    gm_answer_text_init(text, pass->eval->source.speech,
-                        pass->items[index].chat ? GM_ANSWER_CHAT : GM_ANSWER_TEXT, request->tokens,
-                        request->count);
-}
-
-static json_t *text_end(struct gm_answer_text *text)
-{
-    json_t *message = gm_answer_text_end(text);
-    gm_answer_text_fini(text);
+    const enum gm_answer_kind kind = !pass->items[index].chat ? GM_ANSWER_TEXT
+                                     : for_matching           ? GM_ANSWER_PARSED_CHAT
+                                                              : GM_ANSWER_CHAT;
+    struct gm_answer_text text;
+    gm_answer_text_init(&text, pass->eval->source.speech, kind, request->tokens, request->count);
+    for (size_t i = 0; i < answer.count; i++)
+        gm_answer_text_add(&text, answer.tokens[i]);
+    json_t *message = gm_answer_text_end(&text);
+    gm_answer_text_fini(&text);
     return message;
 }
 
-/* The content without the reasoning before it, and without white space around it. */
-static struct gm_bytes final_text(const json_t *message)
+/* Returns what is compared of an answer or a reference, as gm_matching_value does. */
+static json_t *value_read(const struct pass *pass, uint32_t index, struct gm_token_run answer,
+                          bool reference)
 {
-    static const char mark[] = "</think>";
-    const struct gm_bytes all = gm_json_bytes(json_object_get(message, "content"));
-    size_t from = all.size_bytes;
-    while (from >= strlen(mark) && memcmp(all.data + from - strlen(mark), mark, strlen(mark)) != 0)
-        from--;
-    return gm_chat_trim(
-        from < strlen(mark) ? all : (struct gm_bytes){all.data + from, all.size_bytes - from});
-}
-
-static bool answers_equal(const json_t *a, const json_t *b)
-{
-    const json_t *calls[] = {json_object_get(a, "tool_calls"), json_object_get(b, "tool_calls")};
-    return gm_bytes_equal(final_text(a), final_text(b)) &&
-           (calls[0] == calls[1] || json_equal(calls[0], calls[1]));
+    json_t *message = message_read(pass, index, answer, true);
+    json_t *value = gm_matching_value(&pass->eval->matching, message, reference);
+    json_decref(message);
+    return value;
 }
 
 /* ---- adding a record ---- */
 
-/* The record's answer is what follows its prompt, or else its last run of targets. It is decoded as
-   a model's answer is, so that both lose the same marks. */
-static enum gm_status reference_read(struct pass *pass, const struct gm_example *example,
-                                     size_t *length, struct gm_error *err)
+/* The record's answer is decoded as a model's answer is, so that both lose the same marks. */
+static enum gm_status reference_read(struct pass *pass, struct gm_token_run answer,
+                                     struct gm_error *err)
 {
-    const struct gm_sample_tokens *tokens = example->sides[0];
-    const struct gm_buf *asked = example->prompt != NULL ? &example->prompt->tokens.ids : NULL;
     struct item *item = &pass->items[pass->count];
-    struct gm_answer_text text;
-    size_t from = gm_record_prompt_tokens(tokens), to = tokens->learned.size_bytes;
-    if (asked != NULL && asked->size_bytes < tokens->ids.size_bytes &&
-        memcmp(asked->data, tokens->ids.data, asked->size_bytes) == 0)
-        from = asked->size_bytes / ID_BYTES;
-    while (to > from && tokens->learned.data[to - 1] == 0)
-        to--;
-    *length = to - from;
-    text_begin(pass, pass->count, &text);
-    for (size_t i = from; i < to; i++) {
-        const uint32_t token = gm_load_u32(tokens->ids.data + i * ID_BYTES);
-        if (gm_decode_is_end(&pass->ends[item->chat], token))
-            break;
-        gm_answer_text_add(&text, token);
-    }
-    item->reference = text_end(&text);
-    return json_object_set(item->about, "reference", json_object_get(item->reference, "content")) ==
-                   0
-               ? GM_OK
-               : gm_error_no_memory(err);
+    size_t count = 0;
+    while (count < answer.count && !gm_decode_is_end(&pass->ends[item->chat], answer.tokens[count]))
+        count++;
+    answer.count = count;
+    json_t *message = message_read(pass, pass->count, answer, false);
+    int failed = json_object_set(item->about, "reference", json_object_get(message, "content"));
+    json_decref(message);
+    if (pass->eval->matches)
+        failed |= json_object_set_new(item->about, "compared",
+                                      value_read(pass, pass->count, answer, true));
+    return failed == 0 ? GM_OK : gm_error_no_memory(err);
 }
 
 static void end_add(struct gm_decode_ends *ends, uint32_t token)
@@ -187,13 +167,13 @@ static enum gm_status prompt_read(struct pass *pass, const struct gm_example *ex
 /* An answer that is much longer than the record's cannot equal it, so it need not be finished. */
 static uint32_t tokens_allowed(const struct gm_eval *eval, size_t reference, uint32_t prompt)
 {
-    const uint64_t usual =
-        gm_u64_max(2 * reference + SPARE_TOKENS, eval->source.rewarded ? REWARDED_TOKENS : 0);
+    const bool is_free = eval->source.rewarded || eval->matching.slot != GM_SLOT_NONE;
+    const uint64_t usual = gm_u64_max(2 * reference + SPARE_TOKENS, is_free ? FREE_TOKENS : 0);
     return (uint32_t)gm_u64_min(eval->tokens_max > 0 ? eval->tokens_max : usual,
                                 eval->source.seq - prompt);
 }
 
-static enum gm_status sides_score(struct pass *pass, const struct gm_example *example,
+static enum gm_status sides_queue(struct pass *pass, const struct gm_example *example,
                                   struct gm_error *err)
 {
     const struct gm_example_source *source = &pass->eval->source;
@@ -205,12 +185,23 @@ static enum gm_status sides_score(struct pass *pass, const struct gm_example *ex
             GM_TRY(gm_scorer_add(&pass->scorer, example->sides[i], from,
                                  gm_u64_min(length, from + seq + 1), &item->scores[i], err));
     }
-    if (pass->count > 0 && item[-1].scores[0].targets > 0)
-        progress_tell(pass, pass->count);
     return GM_OK;
 }
 
 /* ---- finishing a batch ---- */
+
+static enum gm_status queue_score(struct pass *pass, struct gm_error *err)
+{
+    struct gm_scorer *scorer = &pass->scorer;
+    while (scorer->count > 0) {
+        GM_TRY(gm_scorer_step(scorer, err));
+        const size_t scored = pass->count * scorer->scored / gm_u64_max(scorer->count, 1);
+        if (scored > 0)
+            progress_tell(pass, (uint32_t)scored);
+    }
+    progress_tell(pass, pass->count);
+    return GM_OK;
+}
 
 static enum gm_status losses_note(struct item *item, struct gm_error *err)
 {
@@ -228,17 +219,36 @@ static enum gm_status losses_note(struct item *item, struct gm_error *err)
     return failed == 0 ? GM_OK : gm_error_no_memory(err);
 }
 
+static struct gm_token_run without_end(const struct gm_answer *answer)
+{
+    return (struct gm_token_run){answer->tokens, answer->count - answer->stopped};
+}
+
 /* Returns the answer's "completion" as a list of messages, and its "finish_reason". */
 static json_t *outcome_make(const struct pass *pass, const struct gm_answer *answer)
 {
-    struct gm_answer_text text;
     if (pass->episodes != NULL)
         return gm_episode_json(pass->episodes, answer);
-    text_begin(pass, answer->number, &text);
-    for (uint32_t i = 0; i + answer->stopped < answer->count; i++)
-        gm_answer_text_add(&text, answer->tokens[i]);
-    return json_pack("{s:[o], s:s}", "completion", text_end(&text), "finish_reason",
-                     answer->stopped ? "stop" : "length");
+    return json_pack("{s:[o], s:s}", "completion",
+                     message_read(pass, answer->number, without_end(answer), false),
+                     "finish_reason", answer->stopped ? "stop" : "length");
+}
+
+/* An answer that was cut off has no value, and so is wrong. */
+static int match_note(const struct pass *pass, const struct gm_answer *answer,
+                      const json_t *message)
+{
+    const struct item *item = &pass->items[answer->number];
+    const json_t *reference = json_object_get(item->about, "compared");
+    if (reference == NULL)
+        return 0;
+    json_t *value = !answer->stopped ? json_null()
+                    : pass->episodes != NULL
+                        ? gm_matching_value(&pass->eval->matching, message, false)
+                        : value_read(pass, answer->number, without_end(answer), false);
+    const int equal = json_equal(value, reference);
+    return json_object_update_new(item->figures,
+                                  json_pack("{s:o, s:i}", "compared", value, "exact_match", equal));
 }
 
 /* An episode's answer is its last message. */
@@ -255,10 +265,8 @@ static enum gm_status answer_take(void *ctx, const struct gm_answer *answer, str
                                                   json_object_get(outcome, "finish_reason")));
     if (failed == 0 && pass->episodes != NULL)
         failed = json_object_update(item->figures, outcome);
-    if (failed == 0 && pass->eval->matches && item->reference != NULL)
-        failed = json_object_set_new(
-            item->figures, "exact_match",
-            json_integer(answer->stopped && answers_equal(message, item->reference)));
+    if (failed == 0)
+        failed = match_note(pass, answer, message);
     if (failed == 0 && item->rewarded != NULL)
         failed = json_object_update(item->rewarded, outcome) ||
                  json_object_update_new(item->rewarded,
@@ -322,7 +330,12 @@ static enum gm_status rewards_note(const struct pass *pass, uint32_t index, cons
         if (!gm_reward_is_valid(reward))
             return gm_error_set(err, GM_INVALID, "the reward of the answer to record %llu is %g",
                                 (unsigned long long)pass->first + index, reward);
-        const double sum = json_number_value(json_object_get(figures, "reward")) + reward;
+        const json_t *weight = json_array_get(pass->eval->reward_weights, i);
+        const double sum = json_number_value(json_object_get(figures, "reward")) +
+                           reward * (weight != NULL ? json_number_value(weight) : 1);
+        if (!isfinite(sum))
+            return gm_error_set(err, GM_INVALID, "the weighted reward of record %llu is %g",
+                                (unsigned long long)pass->first + index, sum);
         int failed = json_object_set_new(figures, "reward", json_real(sum));
         if (named > 1) {
             json_t *key = json_sprintf("rewards_%s", names[i]);
@@ -367,7 +380,6 @@ static void batch_clear(struct pass *pass)
         json_decref(item->about);
         json_decref(item->record);
         json_decref(item->figures);
-        json_decref(item->reference);
         json_decref(item->rewarded);
         gm_mem_free(item->prompt);
         *item = (struct item){0};
@@ -380,8 +392,7 @@ static enum gm_status batch_finish(struct pass *pass, struct gm_error *err)
 {
     if (pass->count == 0)
         return GM_OK;
-    GM_TRY(gm_scorer_flush(&pass->scorer, err));
-    progress_tell(pass, pass->count);
+    GM_TRY(queue_score(pass, err));
     for (uint32_t i = 0; i < pass->count; i++)
         GM_TRY(losses_note(&pass->items[i], err));
     if (pass->eval->source.asks)
@@ -394,30 +405,44 @@ static enum gm_status batch_finish(struct pass *pass, struct gm_error *err)
     return GM_OK;
 }
 
+static json_t *about_make(const struct gm_eval *eval, const struct gm_example *example,
+                          uint64_t index)
+{
+    const struct gm_eval_mark *mark = gm_eval_mark_at(eval, index);
+    const bool repeats = mark != NULL && mark->first != index;
+    return json_pack("{s:I, s:o, s:o*, s:o*, s:o*}", "index", (json_int_t)index, "file",
+                     gm_json_text(example->path, strlen(example->path)), "line",
+                     example->line > 0 ? json_integer((json_int_t)example->line) : NULL, "repeats",
+                     repeats ? json_integer((json_int_t)mark->first) : NULL, "trained_on",
+                     mark != NULL && mark->trained ? json_true() : NULL);
+}
+
 static enum gm_status example_take(void *ctx, const struct gm_example *example,
                                    struct gm_error *err)
 {
     struct pass *pass = ctx;
     struct item *item = &pass->items[pass->count];
     struct gm_decode_request *request = &pass->requests[pass->count];
-    size_t reference = 0;
+    const bool answered = gm_example_is_answered(example) && !example->document;
+    const struct gm_token_run reference =
+        answered ? gm_example_answer(example) : (struct gm_token_run){NULL, 0};
     item->figures = json_object();
-    item->about = json_pack("{s:I, s:o, s:o*}", "index", (json_int_t)pass->first + pass->count,
-                            "file", gm_json_text(example->path, strlen(example->path)), "line",
-                            example->line > 0 ? json_integer((json_int_t)example->line) : NULL);
+    item->about = about_make(pass->eval, example, pass->first + pass->count);
     if (item->about == NULL || item->figures == NULL)
         return gm_error_no_memory(err);
     if (example->prompt != NULL)
         GM_TRY(prompt_read(pass, example, err));
-    if (gm_example_is_answered(example) && !example->document)
-        GM_TRY(reference_read(pass, example, &reference, err));
-    request->tokens_max = tokens_allowed(pass->eval, reference, request->count);
-    GM_TRY(sides_score(pass, example, err));
-    return ++pass->count == BATCH ? batch_finish(pass, err) : GM_OK;
+    if (answered)
+        GM_TRY(reference_read(pass, reference, err));
+    request->tokens_max = tokens_allowed(pass->eval, reference.count, request->count);
+    GM_TRY(sides_queue(pass, example, err));
+    return ++pass->count == BATCH || gm_scorer_is_full(&pass->scorer) ? batch_finish(pass, err)
+                                                                      : GM_OK;
 }
 
 enum gm_status gm_eval_pass(const struct gm_eval *eval, const struct gm_scoring *model,
-                            const char *name, gm_eval_take *take, void *ctx, struct gm_error *err)
+                            const char *name, gm_eval_take *take, void *ctx,
+                            uint64_t *computed_tokens, struct gm_error *err)
 {
     const struct gm_model_files *voice = &eval->source.speech->voice;
     struct pass *pass = gm_mem_new(1, sizeof *pass);
@@ -438,6 +463,7 @@ enum gm_status gm_eval_pass(const struct gm_eval *eval, const struct gm_scoring 
     if (status == GM_OK)
         status = batch_finish(pass, err);
     batch_clear(pass);
+    *computed_tokens += pass->scorer.computed_tokens;
     gm_scorer_fini(&pass->scorer);
     gm_mem_free(pass);
     return status == GM_LIMIT ? gm_error_at(err, status, "lower --seq, or raise --memory") : status;

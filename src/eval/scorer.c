@@ -1,96 +1,219 @@
 #include "eval/scorer.h"
 
+#include <assert.h>
+#include <stdlib.h>
+#include <string.h>
+
 #include "backend/exec.h"
 #include "base/mem.h"
-#include "data/packing.h"
+#include "core/packed/packed.h"
+#include "data/batching.h"
 #include "data/text/text_rows.h"
+#include "kernels/num/dot.h"
+#include "kernels/num/sum.h"
 #include "model/programs/train_programs.h"
 
-enum { ROW_TOKENS = 1024 }; /* A longer sequence has a row to itself. */
-enum { TOKENS, TARGETS, PLACES, INPUTS };
+enum { WORD_BYTES = 4, QUEUE_BYTES = 8 << 20 };
+enum { ROW_TOKENS = 1024 }; /* A row computes about so many, unless a sequence is longer. */
+enum { X, Y, INPUTS };
 enum { LOSSES, LIKELIEST, OUTPUTS };
 
-struct owner {
+struct sequence {
+    size_t offset_bytes; /* Its tokens begin here in `words`, and its targets follow them. */
+    struct gm_packed_sequence packed;
+    uint32_t target_count;
     struct gm_score *score;
 };
 
-/* What a row needs on the device. */
-struct run {
+struct row {
+    struct sequence *sequences;
+    size_t count;
+    struct gm_packed_shape shape;
+    /* The rest is what the row needs on the device. */
     struct gm_program *program;
     struct gm_exec *exec;
-    struct gm_buffer **inputs; /* The row's own follow the weights. */
+    struct gm_buffer **inputs; /* The weights come first, and then the row's own inputs. */
     struct gm_buffer *own[INPUTS], *outputs[OUTPUTS];
 };
 
-static uint64_t count_of(const struct gm_scorer *scorer, int input)
-{
-    return scorer->inputs[input].size_bytes / sizeof(uint32_t);
-}
-
-static void word_add(struct gm_scorer *scorer, int input, uint32_t word)
-{
-    gm_buf_append(&scorer->inputs[input], &word, sizeof word);
-}
-
 void gm_scorer_init(struct gm_scorer *scorer, const struct gm_scoring *scoring)
 {
-    *scorer = (struct gm_scorer){.scoring = *scoring, .workspace.device = scoring->device};
-    for (int i = 0; i < INPUTS; i++)
-        gm_buf_init(&scorer->inputs[i], SIZE_MAX);
-    gm_buf_init(&scorer->owners, SIZE_MAX);
+    *scorer = (struct gm_scorer){.scoring = *scoring,
+                                 .workspace.device = scoring->device,
+                                 .row_tokens_max = GM_SHARED_ROWS_TIMES * GM_TASK_TOKENS};
+    gm_buf_init(&scorer->queue, SIZE_MAX);
+    gm_buf_init(&scorer->words, SIZE_MAX);
 }
 
 void gm_scorer_fini(struct gm_scorer *scorer)
 {
     (void)gm_workspace_release(&scorer->workspace);
-    for (int i = 0; i < INPUTS; i++)
-        gm_buf_fini(&scorer->inputs[i]);
-    gm_buf_fini(&scorer->owners);
+    gm_buf_fini(&scorer->queue);
+    gm_buf_fini(&scorer->words);
 }
 
-/* ---- one row ---- */
+/* ---- the queue ---- */
+
+enum gm_status gm_scorer_add(struct gm_scorer *scorer, const struct gm_sample_tokens *tokens,
+                             size_t from, size_t to, struct gm_score *score, struct gm_error *err)
+{
+    assert(scorer->scored == 0);
+    while (to > from + 1 && tokens->learned.data[to - 1] == 0)
+        to--;
+    if (to <= from + 1)
+        return GM_OK;
+    struct sequence sequence = {.offset_bytes = scorer->words.size_bytes,
+                                .packed.length = (uint32_t)(to - from - 1),
+                                .score = score};
+    uint8_t none[WORD_BYTES];
+    gm_store_u32(none, GM_TARGET_NONE);
+    gm_buf_append(&scorer->words, tokens->ids.data + from * WORD_BYTES,
+                  (to - from - 1) * WORD_BYTES);
+    for (size_t i = from + 1; i < to; i++) {
+        const bool learned = tokens->learned.data[i] != 0;
+        gm_buf_append(&scorer->words, learned ? tokens->ids.data + i * WORD_BYTES : none,
+                      WORD_BYTES);
+        sequence.target_count += learned;
+    }
+    gm_buf_append(&scorer->queue, &sequence, sizeof sequence);
+    if (scorer->words.status != GM_OK || scorer->queue.status != GM_OK)
+        return gm_error_no_memory(err);
+    scorer->count++;
+    return GM_OK;
+}
+
+bool gm_scorer_is_full(const struct gm_scorer *scorer)
+{
+    return scorer->words.size_bytes >= QUEUE_BYTES;
+}
+
+static int sequences_compare(const void *left, const void *right)
+{
+    const struct sequence *a = left, *b = right;
+    const int order = memcmp(a->packed.tokens, b->packed.tokens,
+                             gm_u64_min(a->packed.length, b->packed.length) * WORD_BYTES);
+    if (order != 0)
+        return order;
+    if (a->packed.length != b->packed.length)
+        return a->packed.length < b->packed.length ? -1 : 1;
+    return (a->offset_bytes > b->offset_bytes) - (a->offset_bytes < b->offset_bytes);
+}
+
+static struct sequence *queue_of(const struct gm_scorer *scorer)
+{
+    return (struct sequence *)(void *)scorer->queue.data;
+}
+
+static void queue_sort(struct gm_scorer *scorer)
+{
+    for (struct sequence *at = queue_of(scorer); at < queue_of(scorer) + scorer->count; at++) {
+        at->packed.tokens = scorer->words.data + at->offset_bytes;
+        at->packed.targets = at->packed.tokens + (size_t)at->packed.length * WORD_BYTES;
+    }
+    qsort(queue_of(scorer), scorer->count, sizeof(struct sequence), sequences_compare);
+}
+
+/* ---- choosing a row ---- */
+
+static uint32_t common_length(const struct gm_packed_sequence *a,
+                              const struct gm_packed_sequence *b)
+{
+    size_t count = 0;
+    while (count < a->length && count < b->length &&
+           memcmp(a->tokens + count * WORD_BYTES, b->tokens + count * WORD_BYTES, WORD_BYTES) == 0)
+        count++;
+    return (uint32_t)count;
+}
+
+static uint32_t multiple_up(uint32_t count, uint32_t unit)
+{
+    return (count + unit - 1) / unit * unit;
+}
+
+/* Attention adds up its keys in parts that begin at fixed places of the row. A sequence therefore
+   gets the first free place at which they cut it as they would at the row's start, and keeps its
+   bits. The smallest parts are the steps of tensor cores. */
+static uint32_t position_choose(uint32_t position, uint32_t length, enum gm_profile profile)
+{
+    static const uint32_t parts[] = {GM_DOT_SEGMENT, GM_SUM_BLOCK};
+    if (profile != GM_PROFILE_EXACT)
+        position = multiple_up(position, GM_PACKED_BLOCK);
+    for (size_t i = 0; i < sizeof parts / sizeof *parts; i++) {
+        if (position % parts[i] + length > parts[i])
+            position = multiple_up(position, parts[i]);
+    }
+    return position;
+}
+
+/* However long the first sequence is, it leaves room for others that share its prefix. */
+static struct row row_choose(const struct gm_scorer *scorer)
+{
+    struct row row = {.sequences = queue_of(scorer) + scorer->scored};
+    const uint64_t most = gm_u64_max(ROW_TOKENS, row.sequences->packed.length + ROW_TOKENS / 2);
+    uint32_t tokens = 0, distinct = 0, targets = 0, longest = 0;
+    for (; scorer->scored + row.count < scorer->count; row.count++) {
+        struct sequence *next = &row.sequences[row.count];
+        struct gm_packed_sequence *packed = &next->packed;
+        packed->position = position_choose(tokens, packed->length, scorer->scoring.profile);
+        packed->common = row.count > 0 ? common_length(&next[-1].packed, packed) : 0;
+        packed->like = row.count > 0 ? next[-1].packed.position : 0;
+        if (row.count > 0 && (distinct + packed->length - packed->common > most ||
+                              targets + next->target_count > most ||
+                              packed->position + packed->length > scorer->row_tokens_max))
+            break;
+        tokens = packed->position + packed->length;
+        distinct += packed->length - packed->common;
+        targets += next->target_count;
+        longest = (uint32_t)gm_u64_max(longest, packed->length);
+    }
+    const bool shares =
+        100 * (uint64_t)(tokens - distinct) >= GM_SHARING_PERCENT * (uint64_t)tokens;
+    row.shape =
+        (struct gm_packed_shape){.rows = 1,
+                                 .length = multiple_up(tokens, GM_PACKED_BLOCK),
+                                 .head = multiple_up(targets, GM_PACKED_BLOCK),
+                                 .longest = longest,
+                                 .distinct = shares ? multiple_up(distinct, GM_PACKED_BLOCK) : 0};
+    return row;
+}
+
+/* ---- scoring a row ---- */
 
 /* Greedy sampling finds the likeliest token. Unlike argmax, it lets a plan compute the logits in
    bands, which a long sequence needs. */
-static void program_build(const struct gm_scorer *scorer, struct gm_builder *builder,
-                          gm_value *params)
+static void program_build(const struct gm_model *model, const struct gm_packed_shape *shape,
+                          struct gm_builder *builder, gm_value *params)
 {
-    const struct gm_model *model = scorer->scoring.model;
-    const uint64_t head = count_of(scorer, TARGETS), greedy[] = {0, gm_attr_from_f32(0)};
-    const struct gm_tensor_desc list = gm_tensor_desc_make(GM_DTYPE_U32, 1, &head);
+    const uint64_t head = gm_packed_head_tokens(shape), greedy[] = {0, gm_attr_from_f32(0)};
     gm_train_params_input(model, builder, params);
-    const gm_value x = gm_builder_input(builder, GM_SOURCE_DATA, "x",
-                                        gm_model_x_desc(model, 1, count_of(scorer, TOKENS)));
-    const gm_value targets = gm_builder_input(builder, GM_SOURCE_DATA, "targets", list);
-    const gm_value places = gm_builder_input(builder, GM_SOURCE_DATA, "places", list);
+    const struct gm_packed_inputs data = gm_packed_inputs_add(builder, shape);
     const gm_value draws =
         gm_builder_node(builder, GM_OP_IOTA, 0, NULL, (uint64_t[]){1}, 2, (uint64_t[]){head, 2});
-    const struct gm_packed_inputs row = {
-        .x = x, .positions = places, .ids = GM_VALUE_NONE, .longest = scorer->longest};
-    const gm_value logits = gm_model_forward_packed(model, builder, params, &row);
+    const gm_value logits = gm_model_forward_packed(model, builder, params, &data);
     const gm_value likeliest =
         gm_builder_node(builder, GM_OP_SAMPLE, 2, (gm_value[]){logits, draws}, greedy, 0, NULL);
     gm_builder_output(builder, "losses",
-                      gm_builder_node(builder, GM_OP_TOKEN_LOSSES, 2, (gm_value[]){logits, targets},
-                                      NULL, 0, NULL));
+                      gm_builder_node(builder, GM_OP_TOKEN_LOSSES, 2,
+                                      (gm_value[]){logits, data.targets}, NULL, 0, NULL));
     gm_builder_output(builder, "likeliest", likeliest);
 }
 
-static enum gm_status program_make(const struct gm_scorer *scorer, struct gm_program **out,
+static enum gm_status program_make(const struct gm_scoring *scoring, struct row *row,
                                    struct gm_error *err)
 {
-    gm_value *params = gm_mem_new(gm_model_value_count(scorer->scoring.model), sizeof *params);
+    gm_value *params = gm_mem_new(gm_model_value_count(scoring->model), sizeof *params);
     struct gm_builder *builder = params != NULL ? gm_builder_new() : NULL;
     if (builder != NULL)
-        program_build(scorer, builder, params);
+        program_build(scoring->model, &row->shape, builder, params);
     gm_mem_free(params);
-    GM_TRY(builder != NULL ? gm_builder_finish(builder, out, err) : gm_error_no_memory(err));
-    gm_program_profile_set(*out, scorer->scoring.profile);
+    GM_TRY(builder != NULL ? gm_builder_finish(builder, &row->program, err)
+                           : gm_error_no_memory(err));
+    gm_program_profile_set(row->program, scoring->profile);
     return GM_OK;
 }
 
 /* The plan may take half of the memory beside the weights, which stay where they are. */
-static enum gm_status run_plan(struct gm_scorer *scorer, struct run *run, struct gm_error *err)
+static enum gm_status row_plan(struct gm_scorer *scorer, struct row *row, struct gm_error *err)
 {
     const struct gm_scoring *scoring = &scorer->scoring;
     struct gm_device_info info;
@@ -102,43 +225,71 @@ static enum gm_status run_plan(struct gm_scorer *scorer, struct run *run, struct
         weights_bytes += scoring->weights[i]->size_bytes;
     const struct gm_plan_limits limits = {.device_bytes =
                                               weights_bytes / 2 + info.memory_bytes / 2};
-    GM_TRY(program_make(scorer, &run->program, err));
-    GM_TRY(gm_exec_plan_within(scoring->device, run->program, scoring->profile, GM_TRACE_NONE,
+    GM_TRY(program_make(scoring, row, err));
+    GM_TRY(gm_exec_plan_within(scoring->device, row->program, scoring->profile, GM_TRACE_NONE,
                                limits, &plan, &memory, err));
-    GM_TRY(gm_exec_unprepared(scoring->device, plan, scoring->profile, &run->exec, err));
-    return gm_exec_prepare(run->exec, &scorer->workspace, err);
+    GM_TRY(gm_exec_unprepared(scoring->device, plan, scoring->profile, &row->exec, err));
+    return gm_exec_prepare(row->exec, &scorer->workspace, err);
 }
 
-static enum gm_status run_do(struct gm_scorer *scorer, struct run *run, struct gm_error *err)
+static enum gm_status row_write(struct gm_device *device, struct row *row, struct gm_error *err)
+{
+    const size_t sizes[INPUTS] = {gm_packed_x_words(&row->shape) * WORD_BYTES,
+                                  gm_packed_y_words(&row->shape) * WORD_BYTES};
+    uint8_t *x = gm_mem_new(sizes[X] + sizes[Y], 1);
+    if (x == NULL)
+        return gm_error_no_memory(err);
+    struct gm_packed_writer writer = gm_packed_writer_begin(&row->shape, x, x + sizes[X]);
+    for (size_t i = 0; i < row->count; i++)
+        gm_packed_writer_add(&writer, &row->sequences[i].packed);
+    enum gm_status status = GM_OK;
+    for (int i = 0; status == GM_OK && i < INPUTS; i++) {
+        status = device->ops->buffer_new(device, sizes[i], &row->own[i], err);
+        if (status == GM_OK)
+            status =
+                device->ops->write(row->own[i], 0, i == X ? writer.x : writer.y, sizes[i], err);
+    }
+    gm_mem_free(x);
+    return status;
+}
+
+static enum gm_status row_run(struct gm_scorer *scorer, struct row *row, struct gm_error *err)
 {
     struct gm_device *device = scorer->scoring.device;
     const uint32_t weight_count = gm_model_value_count(scorer->scoring.model);
-    run->inputs = gm_mem_new(weight_count + INPUTS, sizeof(struct gm_buffer *));
-    if (run->inputs == NULL)
+    row->inputs = gm_mem_new(weight_count + INPUTS, sizeof(struct gm_buffer *));
+    if (row->inputs == NULL)
         return gm_error_no_memory(err);
-    for (uint32_t i = 0; i < weight_count; i++)
-        run->inputs[i] = scorer->scoring.weights[i];
-    for (uint32_t i = 0; i < INPUTS; i++) {
-        const struct gm_buf *words = &scorer->inputs[i];
-        GM_TRY(device->ops->buffer_new(device, words->size_bytes, &run->own[i], err));
-        GM_TRY(device->ops->write(run->own[i], 0, words->data, words->size_bytes, err));
-        run->inputs[weight_count + i] = run->own[i];
-    }
+    GM_TRY(row_write(device, row, err));
+    for (uint32_t i = 0; i < weight_count + INPUTS; i++)
+        row->inputs[i] = i < weight_count ? scorer->scoring.weights[i] : row->own[i - weight_count];
     for (int i = 0; i < OUTPUTS; i++)
-        GM_TRY(device->ops->buffer_new(device, scorer->inputs[TARGETS].size_bytes, &run->outputs[i],
-                                       err));
-    GM_TRY(run_plan(scorer, run, err));
-    return gm_exec_run(run->exec, &(struct gm_exec_args){.iterations = 1}, run->inputs,
-                       run->outputs, NULL, err);
+        GM_TRY(device->ops->buffer_new(device, gm_packed_head_tokens(&row->shape) * WORD_BYTES,
+                                       &row->outputs[i], err));
+    GM_TRY(row_plan(scorer, row, err));
+    return gm_exec_run(row->exec, &(struct gm_exec_args){.iterations = 1}, row->inputs,
+                       row->outputs, NULL, err);
 }
 
-static enum gm_status scores_add(const struct gm_scorer *scorer, const struct run *run,
-                                 struct gm_error *err)
+/* The outputs have an entry for each target, in the order of the sequences. */
+static void scores_add(const struct row *row, const float *losses, const uint32_t *likeliest)
 {
-    const struct gm_device_ops *ops = scorer->scoring.device->ops;
-    const struct owner *owners = (const void *)scorer->owners.data;
-    const uint32_t *targets = (const void *)scorer->inputs[TARGETS].data;
-    const size_t count = scorer->owners.size_bytes / sizeof *owners;
+    for (const struct sequence *at = row->sequences; at < row->sequences + row->count; at++) {
+        for (size_t i = 0; i < at->packed.length; i++) {
+            const uint32_t target = gm_load_u32(at->packed.targets + i * WORD_BYTES);
+            if (target == GM_TARGET_NONE)
+                continue;
+            at->score->loss += (double)*losses++;
+            at->score->targets++;
+            at->score->right += *likeliest++ == target;
+        }
+    }
+}
+
+static enum gm_status row_read(const struct gm_device_ops *ops, const struct row *row,
+                               struct gm_error *err)
+{
+    const size_t count = row->shape.head;
     float *losses = gm_mem_new(count, sizeof *losses);
     uint32_t *likeliest = gm_mem_new(count, sizeof *likeliest);
     if (losses == NULL || likeliest == NULL) {
@@ -146,80 +297,48 @@ static enum gm_status scores_add(const struct gm_scorer *scorer, const struct ru
         gm_mem_free(likeliest);
         return gm_error_no_memory(err);
     }
-    enum gm_status status = ops->read(run->outputs[LOSSES], 0, losses, count * sizeof *losses, err);
+    enum gm_status status = ops->read(row->outputs[LOSSES], 0, losses, count * sizeof *losses, err);
     if (status == GM_OK)
-        status = ops->read(run->outputs[LIKELIEST], 0, likeliest, count * sizeof *likeliest, err);
-    for (size_t i = 0; status == GM_OK && i < count; i++) {
-        owners[i].score->loss += (double)losses[i];
-        owners[i].score->targets++;
-        owners[i].score->right += likeliest[i] == targets[i];
-    }
+        status = ops->read(row->outputs[LIKELIEST], 0, likeliest, count * sizeof *likeliest, err);
+    if (status == GM_OK)
+        scores_add(row, losses, likeliest);
     gm_mem_free(losses);
     gm_mem_free(likeliest);
     return status;
 }
 
-static void run_free(const struct gm_device_ops *ops, struct run *run)
+static void row_free(const struct gm_device_ops *ops, struct row *row)
 {
-    gm_exec_free(run->exec);
-    gm_program_free(run->program);
+    gm_exec_free(row->exec);
+    gm_program_free(row->program);
     for (int i = 0; i < INPUTS; i++)
-        ops->buffer_free(run->own[i]);
+        ops->buffer_free(row->own[i]);
     for (int i = 0; i < OUTPUTS; i++)
-        ops->buffer_free(run->outputs[i]);
-    gm_mem_free(run->inputs);
+        ops->buffer_free(row->outputs[i]);
+    gm_mem_free(row->inputs);
 }
 
-static enum gm_status row_pad(struct gm_scorer *scorer, struct gm_error *err)
+enum gm_status gm_scorer_step(struct gm_scorer *scorer, struct gm_error *err)
 {
-    static const uint32_t padding[INPUTS] = {
-        [TOKENS] = GM_TOKEN_BEGINS, [TARGETS] = GM_TARGET_NONE};
-    for (int i = 0; i < INPUTS; i++) {
-        for (uint64_t at = count_of(scorer, i); at % GM_PACKED_BLOCK != 0; at++)
-            word_add(scorer, i, padding[i]);
-        if (scorer->inputs[i].status != GM_OK)
-            return gm_error_no_memory(err);
-    }
-    return scorer->owners.status == GM_OK ? GM_OK : gm_error_no_memory(err);
-}
-
-enum gm_status gm_scorer_flush(struct gm_scorer *scorer, struct gm_error *err)
-{
-    struct run run = {0};
-    if (scorer->longest == 0)
-        return GM_OK;
+    const struct gm_device_ops *ops = scorer->scoring.device->ops;
+    assert(scorer->scored < scorer->count);
     if (atomic_load(scorer->scoring.stop))
         return gm_error_set(err, GM_CANCELLED, "the evaluation was stopped");
-    GM_TRY(row_pad(scorer, err));
-    enum gm_status status = run_do(scorer, &run, err);
+    if (scorer->scored == 0)
+        queue_sort(scorer);
+    struct row row = row_choose(scorer);
+    enum gm_status status = row_run(scorer, &row, err);
     if (status == GM_OK)
-        status = scores_add(scorer, &run, err);
-    run_free(scorer->scoring.device->ops, &run);
-    for (int i = 0; i < INPUTS; i++)
-        scorer->inputs[i].size_bytes = 0;
-    scorer->owners.size_bytes = scorer->longest = 0;
-    return status;
-}
-
-enum gm_status gm_scorer_add(struct gm_scorer *scorer, const struct gm_sample_tokens *tokens,
-                             size_t from, size_t to, struct gm_score *score, struct gm_error *err)
-{
-    while (to > from + 1 && tokens->learned.data[to - 1] == 0)
-        to--;
-    if (to <= from + 1)
+        status = row_read(ops, &row, err);
+    row_free(ops, &row);
+    if (status == GM_LIMIT && row.count > 1) { /* The next step tries a shorter row. */
+        scorer->row_tokens_max = (uint32_t)gm_u64_min(scorer->row_tokens_max, row.shape.length) / 2;
         return GM_OK;
-    const size_t length = to - from - 1;
-    if (count_of(scorer, TOKENS) + length > ROW_TOKENS)
-        GM_TRY(gm_scorer_flush(scorer, err));
-    for (size_t i = from; i + 1 < to; i++) {
-        const uint8_t *id = tokens->ids.data + i * sizeof(uint32_t);
-        if (tokens->learned.data[i + 1] != 0) {
-            word_add(scorer, TARGETS, gm_load_u32(id + sizeof(uint32_t)));
-            word_add(scorer, PLACES, (uint32_t)count_of(scorer, TOKENS));
-            gm_buf_append(&scorer->owners, &(struct owner){score}, sizeof(struct owner));
-        }
-        word_add(scorer, TOKENS, gm_load_u32(id) | (i == from ? GM_TOKEN_BEGINS : 0));
     }
-    scorer->longest = (uint32_t)gm_u64_max(scorer->longest, length);
+    GM_TRY(status);
+    scorer->computed_tokens += gm_packed_computed_tokens(&row.shape);
+    scorer->scored += row.count;
+    if (scorer->scored == scorer->count)
+        scorer->count = scorer->scored = scorer->queue.size_bytes = scorer->words.size_bytes = 0;
     return GM_OK;
 }

@@ -1,14 +1,15 @@
-/* Adds up the records' figures, and says whether the result is better than its base. */
+#include "eval/summary.h"
+
+#include <assert.h>
 #include <math.h>
-#include <stdio.h>
 #include <string.h>
 
 #include "base/mem.h"
 #include "base/text.h"
-#include "eval/eval.h"
+#include "eval/labels.h"
 #include "eval/paired.h"
 
-enum { EXTREMES = 3, SENTENCE_CHARS = 300 };
+enum { EXTREMES = 3, SUMMARY_CHARS = 1000 };
 
 /* Results list them in this order. */
 static const struct kind {
@@ -29,42 +30,40 @@ enum { KINDS = sizeof kinds / sizeof *kinds };
 struct metric {
     const struct kind *kind;
     json_t *name;
-    struct gm_paired paired;
+    struct gm_paired all, distinct; /* The second leaves out the records that repeat another. */
+    struct gm_paired alone[2]; /* Each model's own figures, whether the other has one or not. */
 };
 
 struct gm_eval_summary {
+    struct gm_eval_judging judging;
+    struct gm_labels labels;
     uint64_t records, tokens;
     uint64_t truncated[2]; /* So many answers of the result and of the base did not end. */
-    bool compares, answers;
+    bool compares;
     const struct metric *deciding;
     json_t *extremes[2]; /* These lines have gained most, and lost most. */
     size_t metric_count;
     struct metric metrics[]; /* Each of several reward functions follows the kinds. */
 };
 
-struct gm_eval_summary *gm_eval_summary_new(const struct gm_eval *eval)
+struct gm_eval_summary *gm_eval_summary_new(const struct gm_eval_judging *judging)
 {
-    size_t named;
-    const char *const *names = gm_call_reward_names(eval->call, &named);
-    const size_t count = KINDS + (named > 1 ? named : 0);
+    const char *const *names = judging->reward_names;
+    const size_t count = KINDS + (judging->reward_count > 1 ? judging->reward_count : 0);
     struct gm_eval_summary *summary =
         gm_mem_new(1, sizeof *summary + count * sizeof *summary->metrics);
     if (summary == NULL)
         return NULL;
+    summary->judging = *judging;
     summary->metric_count = count;
     for (size_t i = 0; i < count; i++) {
         summary->metrics[i].kind = &kinds[i < KINDS ? i : 0];
         summary->metrics[i].name =
             i < KINDS ? json_string(kinds[i].name) : json_sprintf("rewards_%s", names[i - KINDS]);
+        if (i < KINDS && strcmp(kinds[i].name, judging->metric) == 0)
+            summary->deciding = &summary->metrics[i];
     }
-    const char *deciding = eval->source.rewarded                  ? "reward"
-                           : eval->matches                        ? "exact_match"
-                           : eval->source.kind == GM_SURVEY_PAIRS ? "margin"
-                                                                  : "loss";
-    for (summary->deciding = summary->metrics;
-         strcmp(summary->deciding->kind->name, deciding) != 0;)
-        summary->deciding++;
-    summary->answers = eval->source.asks;
+    assert(summary->deciding != NULL);
     summary->extremes[0] = json_array();
     summary->extremes[1] = json_array();
     return summary;
@@ -78,6 +77,7 @@ void gm_eval_summary_free(struct gm_eval_summary *summary)
         json_decref(summary->metrics[i].name);
     json_decref(summary->extremes[0]);
     json_decref(summary->extremes[1]);
+    gm_labels_fini(&summary->labels);
     gm_mem_free(summary);
 }
 
@@ -125,11 +125,28 @@ static enum gm_status extremes_add(struct gm_eval_summary *summary, json_t *line
     return GM_OK;
 }
 
+static void metric_add(struct metric *metric, const json_t *const figures[static 2], double weight,
+                       bool repeats)
+{
+    const double result = json_number_value(figures[0]), base = json_number_value(figures[1]);
+    for (int i = 0; i < 2; i++) {
+        if (figures[i] != NULL)
+            gm_paired_add(&metric->alone[i], json_number_value(figures[i]), 0, weight);
+    }
+    if (figures[0] == NULL || figures[1] == NULL)
+        return;
+    gm_paired_add(&metric->all, result, base, weight);
+    if (!repeats)
+        gm_paired_add(&metric->distinct, result, base, weight);
+}
+
 enum gm_status gm_eval_summary_add(struct gm_eval_summary *summary, json_t *line,
                                    struct gm_error *err)
 {
     const json_int_t tokens = json_integer_value(json_object_get(line, "tokens"));
     const char *const models[] = {"result", json_object_get(line, "base") ? "base" : "result"};
+    const json_t *reference = json_object_get(line, "compared");
+    const bool repeats = json_object_get(line, "repeats") != NULL;
     summary->compares = json_object_get(line, "base") != NULL;
     summary->records++;
     summary->tokens += (uint64_t)tokens;
@@ -139,62 +156,119 @@ enum gm_status gm_eval_summary_add(struct gm_eval_summary *summary, json_t *line
     }
     for (size_t i = 0; i < summary->metric_count; i++) {
         struct metric *metric = &summary->metrics[i];
-        const json_t *result = figure_of(line, models[0], json_string_value(metric->name));
-        const json_t *base = figure_of(line, models[1], json_string_value(metric->name));
-        if (result != NULL && base != NULL)
-            gm_paired_add(&metric->paired, json_number_value(result), json_number_value(base),
-                          metric->kind->by_token ? (double)tokens : 1);
+        const char *name = json_string_value(metric->name);
+        const json_t *const figures[] = {figure_of(line, models[0], name),
+                                         figure_of(line, models[1], name)};
+        metric_add(metric, figures, metric->kind->by_token ? (double)tokens : 1, repeats);
     }
-    return extremes_add(summary, line, err);
+    const json_t *const answers[] = {figure_of(line, "result", "compared"),
+                                     figure_of(line, "base", "compared")};
+    if (reference != NULL)
+        GM_TRY(gm_labels_add(&summary->labels, reference, answers, err));
+    return repeats ? GM_OK : extremes_add(summary, line, err);
 }
 
 /* ---- the result ---- */
 
+static json_t *mean_json(const struct gm_paired *alone)
+{
+    return alone->count > 0 ? json_real(alone->sums[0] / alone->weight) : json_null();
+}
+
 static json_t *metric_json(const struct metric *metric, bool compares)
 {
-    const struct gm_paired *paired = &metric->paired;
+    const struct gm_paired *all = &metric->all;
     const bool falls = metric->kind->falls;
-    const double result = paired->sums[0] / paired->weight, base = paired->sums[1] / paired->weight;
+    if (all->count == 0)
+        return json_pack("{s:o, s:o, s:n, s:n, s:i, s:i, s:i}", "result",
+                         mean_json(&metric->alone[0]), "base", mean_json(&metric->alone[1]),
+                         "difference", "interval", "records", 0, "gained", 0, "lost", 0);
+    const double result = all->sums[0] / all->weight, base = all->sums[1] / all->weight;
     if (!compares)
-        return json_pack("{s:f, s:I}", "result", result, "records", (json_int_t)paired->count);
+        return json_pack("{s:f, s:I}", "result", result, "records", (json_int_t)all->count);
     json_t *interval = json_null();
-    if (paired->count >= 2) {
-        const struct gm_interval ends = gm_paired_interval(paired);
+    if (metric->distinct.count >= 2) {
+        const struct gm_interval ends = gm_paired_interval(&metric->distinct);
         const double most = metric->kind->share ? 1 : INFINITY;
         interval = json_pack("[f, f]", fmax(-most, ends.low), fmin(most, ends.high));
     }
     return json_pack("{s:f, s:f, s:f, s:o, s:I, s:I, s:I}", "result", result, "base", base,
                      "difference", result - base, "interval", interval, "records",
-                     (json_int_t)paired->count, "gained",
-                     (json_int_t)(falls ? paired->lower : paired->higher), "lost",
-                     (json_int_t)(falls ? paired->higher : paired->lower));
+                     (json_int_t)all->count, "gained",
+                     (json_int_t)(falls ? all->lower : all->higher), "lost",
+                     (json_int_t)(falls ? all->higher : all->lower));
+}
+
+/* Writes the verdict's sentence, and returns its word. */
+static const char *comparison_write(const struct gm_eval_summary *summary,
+                                    char text[static SUMMARY_CHARS])
+{
+    const struct kind *kind = summary->deciding->kind;
+    const struct gm_paired *paired = &summary->deciding->distinct;
+    const char *baseline = summary->judging.baseline, *unit = kind->share ? " %" : "";
+    const double scale = (kind->share ? 100 : 1) / paired->weight;
+    const struct gm_interval ends =
+        paired->count >= 2 ? gm_paired_interval(paired) : (struct gm_interval){0, 0};
+    const bool rose = ends.low > 0, fell = ends.high < 0;
+    const char *verdict = rose != kind->falls ? "better" : "worse";
+    if (rose || fell)
+        gm_text_append(text, SUMMARY_CHARS,
+                       "The result is %s than %s: its %s %s from %.4g%s to %.4g%s, which is more "
+                       "than chance explains.",
+                       verdict, baseline != NULL ? baseline : "its base", kind->words,
+                       rose ? "rose" : "fell", paired->sums[1] * scale, unit,
+                       paired->sums[0] * scale, unit);
+    else
+        gm_text_append(text, SUMMARY_CHARS,
+                       "On %llu record%s, the result's %s cannot be told apart from %s%s.",
+                       (unsigned long long)paired->count, gm_text_s(paired->count), kind->words,
+                       baseline != NULL ? "that of " : "its base's",
+                       baseline != NULL ? baseline : "");
+    if (paired->count < summary->deciding->all.count)
+        gm_text_append(text, SUMMARY_CHARS, " This counts each repeated record once.");
+    return rose || fell ? verdict : "unclear";
+}
+
+/* A reward function may decline to judge an answer, and its record then has no pair of figures. */
+static void unpaired_write(const struct gm_eval_summary *summary, char text[static SUMMARY_CHARS])
+{
+    const struct metric *metric = summary->deciding;
+    const uint64_t paired = metric->all.count;
+    if (paired > 0 && metric->alone[0].count == paired && metric->alone[1].count == paired)
+        return;
+    gm_text_append(text, SUMMARY_CHARS,
+                   "%s There is a %s for %llu of the result's answers and for %llu of the "
+                   "baseline's, and only the %llu records with both can be compared.",
+                   paired == 0 ? "There is no verdict." : "", metric->kind->words,
+                   (unsigned long long)metric->alone[0].count,
+                   (unsigned long long)metric->alone[1].count, (unsigned long long)paired);
 }
 
 static json_t *verdict_json(const struct gm_eval_summary *summary)
 {
-    const struct kind *kind = summary->deciding->kind;
-    const struct gm_paired *paired = &summary->deciding->paired;
-    const struct gm_interval ends =
-        paired->count >= 2 ? gm_paired_interval(paired) : (struct gm_interval){0, 0};
-    const bool rose = ends.low > 0, fell = ends.high < 0, better = rose != kind->falls;
-    char text[SENTENCE_CHARS];
-    if (rose || fell)
-        (void)snprintf(
-            text, sizeof text,
-            "The result is %s than its base: its %s %s from %.4g%s to %.4g%s, which is "
-            "more than chance explains.",
-            better ? "better" : "worse", kind->words, rose ? "rose" : "fell",
-            paired->sums[1] / paired->weight * (kind->share ? 100 : 1), kind->share ? " %" : "",
-            paired->sums[0] / paired->weight * (kind->share ? 100 : 1), kind->share ? " %" : "");
-    else
-        (void)snprintf(text, sizeof text,
-                       "On %llu record%s, the result's %s cannot be told apart from its base's.",
-                       (unsigned long long)paired->count, gm_text_s(paired->count), kind->words);
-    return json_pack("{s:s, s:s, s:s, s:O, s:O}", "metric", kind->name, "verdict",
-                     !rose && !fell ? "unclear"
-                     : better       ? "better"
-                                    : "worse",
+    const struct gm_eval_judging *judging = &summary->judging;
+    char text[SUMMARY_CHARS] = "";
+    const char *verdict = !judging->withholds && summary->deciding->all.count > 0
+                              ? comparison_write(summary, text)
+                              : NULL;
+    unpaired_write(summary, text);
+    if (judging->caveat != NULL && judging->caveat[0] != '\0')
+        gm_text_append(text, sizeof text, "%s%s", text[0] != '\0' ? " " : "", judging->caveat);
+    return json_pack("{s:s, s:s?, s:s, s:O, s:O}", "metric", judging->metric, "verdict", verdict,
                      "summary", text, "gained", summary->extremes[0], "lost", summary->extremes[1]);
+}
+
+/* Adds TRL's figure for pairs: how often the result prefers the chosen answer more than its
+   reference model does. It is about both models, so it has no place among the metrics. */
+static int reward_accuracy_add(json_t *result)
+{
+    const json_t *margin = json_object_get(json_object_get(result, "metrics"), "margin");
+    const json_t *gained = json_object_get(margin, "gained");
+    if (gained == NULL)
+        return 0;
+    return json_object_set_new(result, "rewards/accuracies",
+                               json_real(json_number_value(gained) /
+                                         json_number_value(json_object_get(margin, "records"))));
 }
 
 json_t *gm_eval_summary_json(const struct gm_eval_summary *summary)
@@ -204,12 +278,14 @@ json_t *gm_eval_summary_json(const struct gm_eval_summary *summary)
     int failed = 0;
     for (size_t i = 0; i < summary->metric_count; i++) {
         const struct metric *metric = &summary->metrics[i];
-        if (metric->paired.count > 0)
+        if (metric->alone[0].count + metric->alone[1].count > 0)
             failed |= json_object_set_new(json_object_get(result, "metrics"),
                                           json_string_value(metric->name),
                                           metric_json(metric, summary->compares));
     }
-    if (summary->answers)
+    failed |= reward_accuracy_add(result);
+    failed |= !gm_labels_report(&summary->labels, result);
+    if (summary->judging.answers)
         failed |= json_object_set_new(
             result, "truncated",
             json_pack("{s:I, s:o*}", "result", (json_int_t)summary->truncated[0], "base",

@@ -79,7 +79,7 @@ static void held_put(struct gm_answer_text *text, bool all)
 static bool is_named(const struct gm_answer_text *text, uint32_t token, const char *name)
 {
     const struct gm_model_files *voice = &text->speech->voice;
-    return (voice->parses ? gm_tokenizer_added : gm_tokenizer_special)(voice->tokenizer, token) &&
+    return (text->parses ? gm_tokenizer_added : gm_tokenizer_special)(voice->tokenizer, token) &&
            gm_bytes_equal(gm_tokenizer_text(voice->tokenizer, token),
                           (struct gm_bytes){(const uint8_t *)name, strlen(name)});
 }
@@ -106,7 +106,7 @@ static void part_end(struct gm_answer_text *text)
     if (text->open == NULL || text->open->part != GM_PART_CALL)
         return;
     if (!gm_tool_calls_read(gm_buf_view(call), NULL, text->calls) ||
-        (text->open->stays && !text->speech->voice.parses))
+        (text->open->stays && !text->parses))
         gm_buf_append(&text->parts[GM_PART_CONTENT], call->data, call->size_bytes);
     call->size_bytes = 0;
 }
@@ -130,9 +130,10 @@ void gm_answer_text_init(struct gm_answer_text *text, const struct gm_token_io *
         gm_buf_init(&text->parts[i], SIZE_MAX);
     if (speech->kind != GM_TOKEN_IO_WORDS || kind == GM_ANSWER_CONTINUATION)
         return;
-    text->kind = kind;
+    text->kind = kind == GM_ANSWER_PARSED_CHAT ? GM_ANSWER_CHAT : kind;
+    text->parses = kind == GM_ANSWER_PARSED_CHAT || speech->voice.parses;
     text->strip = gm_tokenizer_strip(speech->voice.tokenizer);
-    text->trims = kind == GM_ANSWER_CHAT && speech->voice.parses;
+    text->trims = text->kind == GM_ANSWER_CHAT && text->parses;
     for (size_t i = prompt_count - gm_u64_min(prompt_count, OPENING_TOKENS); i < prompt_count; i++)
         part_begin(text, marks_after(text, prompt[i]));
 }

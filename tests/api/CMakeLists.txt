@@ -1,5 +1,7 @@
 gm_test(NAME api_context SOURCES test_context.c DEPENDS gm_api LABELS tsan)
 gm_test(NAME api_init_cards SOURCES test_init_cards.c DEPENDS gm_api)
+gm_test(NAME api_match SOURCES test_match.c DEPENDS gm_api)
+gm_test(NAME api_scorer SOURCES test_scorer.c ../model/run.c DEPENDS gm_api)
 gm_test(NAME api_paired SOURCES test_paired.c DEPENDS gm_api)
 gm_test(NAME api_pool SOURCES test_pool.c DEPENDS gm_api)
 gm_test(NAME api_sweep SOURCES test_sweep.c DEPENDS gm_api)

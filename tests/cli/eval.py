@@ -9,33 +9,9 @@ import math
 import os
 import pathlib
 import shutil
-import subprocess
-import sys
 
 import tiny_chat as tiny
-
-
-def run(*words, code=0):
-    done = subprocess.run([sys.argv[1], *words], capture_output=True, text=True, check=False)
-    assert done.returncode == 0 if code == 0 else done.returncode > 0, (words, done.stderr)
-    return done.stdout, " ".join(done.stderr.split())
-
-
-def evaluate(*words):
-    return json.loads(run("eval", *words, "--json")[0])
-
-
-def refusal(*words):
-    return run("eval", *words, code=1)[1]
-
-
-def write(path, rows):
-    tiny.write(path, "".join(json.dumps(row) + "\n" for row in rows))
-    return path
-
-
-def lines(path):
-    return [json.loads(line) for line in pathlib.Path(path).read_text("utf-8").splitlines()]
+from eval_runs import evaluate, lines, refusal, run, write
 
 
 def train(out, rows, held, *more, steps=40, data=None, **fields):
@@ -91,7 +67,8 @@ def only_the_data_that_was_trained_on_is_warned_of():
         run("train", "job.json", "--out", "far")
         assert warning("unrelated.jsonl") is None
         assert warning(learned) == warning("copy.jsonl") == "certain"
-        assert warning("learned.jsonl") == namesake
+        # A wildcard finds the copy of the training file, which shows these records to be in it.
+        assert warning("learned.jsonl") == (namesake or "certain")
         os.remove("far/provenance.json")  # The results of earlier builds have none.
         assert (warning("unrelated.jsonl"), warning("learned.jsonl")) == (None, namesake)
         shutil.rmtree("far")
@@ -241,6 +218,8 @@ def the_system_prompt_is_the_one_that_is_shown():
     tiny.job(version=2, data={"system": "Be brief."})
     run("train", "job.json", "--out", "older")
     tiny.write("older/README.md", "# My model\n")
+    assert asked("older")[0] == "Be brief."
+    os.remove("older/provenance.json")
     assert "the model card has no job" in asked("older")[2]
     assert "has no job" not in trained[2] + asked("base")[2]
 

@@ -1,4 +1,4 @@
-/* gradmill eval: a result beside its base. */
+/* gradmill eval: a result beside the model that its job began with. */
 #include <math.h>
 #include <string.h>
 
@@ -40,7 +40,7 @@ static const char *number_text(char out[static NUMBER_CHARS], const char *metric
                                const json_t *number, bool sign)
 {
     const bool share = strcmp(metric, "exact_match") == 0 || strcmp(metric, "accuracy") == 0 ||
-                       strcmp(metric, "token_accuracy") == 0;
+                       strcmp(metric, "token_accuracy") == 0 || strcmp(metric, "macro_f1") == 0;
     const double value = json_number_value(number);
     (void)snprintf(out, NUMBER_CHARS, "%s%.*f%s", sign && value >= 0 ? "+" : "", share ? 1 : 4,
                    share ? 100 * value : value, share ? " %" : "");
@@ -66,6 +66,24 @@ static void metrics_print(const gradmill_record *result, bool compares)
             (void)printf("  %s to %s", number_text(a, name, json_array_get(interval, 0), true),
                          number_text(b, name, json_array_get(interval, 1), true));
         (void)putchar('\n');
+    }
+    const json_t *accuracy = json_object_get(result->object, "rewards/accuracies");
+    if (accuracy != NULL)
+        (void)printf(
+            "rewards/accuracies %6s of the pairs have a larger margin than with the base\n",
+            number_text((char[NUMBER_CHARS]){0}, "accuracy", accuracy, false));
+}
+
+static void confusions_print(const gradmill_record *result)
+{
+    for (size_t i = 0; i < gradmill_record_count(result, "confused"); i++) {
+        const gradmill_record pair = gm_field_item(result, "confused", i);
+        const bool labelled = json_is_string(json_object_get(pair.object, "answer"));
+        if (i == 0)
+            (void)printf("\nThe result confuses these labels most:\n");
+        gm_plain_print(stdout, "  %6llu  %s, answered with %s\n", gm_field_count(&pair, "records"),
+                       gradmill_record_text(&pair, "reference"),
+                       labelled ? gradmill_record_text(&pair, "answer") : "no label");
     }
 }
 
@@ -117,11 +135,15 @@ static void result_print(const gradmill_record *result)
     const unsigned long long base_cut = gm_field_count(&truncated, "base");
     gm_plain_print(stdout, "result  %s\n", gradmill_record_text(result, "model"));
     if (compares)
-        gm_plain_print(stdout, "base    %s\n", gradmill_record_text(result, "base"));
+        gm_plain_print(stdout, "base    %s%s\n", gradmill_record_text(result, "base"),
+                       strcmp(gradmill_record_text(result, "baseline"), "parent") == 0
+                           ? ", the adapter that the job continued"
+                           : "");
     (void)printf("data    %llu record%s, with %llu tokens to predict\n", records,
                  gm_text_s(records), gm_field_count(result, "tokens"));
     extremes_print(result, "gained");
     extremes_print(result, "lost");
+    confusions_print(result);
     (void)putchar('\n');
     metrics_print(result, compares);
     if (compares || cut > 0)
@@ -182,7 +204,9 @@ const struct gm_verb gm_verb_eval = {
              .usage = "MODEL DATA [options]",
              .summary = "compare a trained model with its base on held-out data",
              .details =
-                 "MODEL is a result, an adapter or a pulled model. DATA is what init takes; of a "
+                 "MODEL is a result, an adapter or a pulled model. It is compared with the model "
+                 "that its job began with. "
+                 "DATA is what init takes, or a pipe with JSON Lines; of a "
                  "folder, the test split is read, or else the validation split. Both models get "
                  "the prompts that the result was trained with. The output has the loss and token "
                  "accuracy, or the margin and accuracy of pairs, each with the 95 % interval of "

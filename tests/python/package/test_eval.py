@@ -69,6 +69,39 @@ def test_a_reward_function_gets_the_answer_under_its_own_name(run):
     assert result["verdict"] == "unclear"
 
 
+def test_rewards_have_the_weights_of_the_job_by_their_names(base, caplog):
+    def one(prompts):
+        return [1] * len(prompts)
+
+    def ten(prompts):
+        return [10] * len(prompts)
+
+    def reward_of(*functions, **settings):
+        result = gradmill.evaluate(run, rows[1:], reward=functions, tokens=1, **settings)
+        assert result["trained_on"] == 3
+        return result["metrics"]["reward"]["result"]
+
+    rows = [{"prompt": f"{n}?"} for n in range(6)]
+    job = {"version": 3, "base": base, "data": rows[:4], "validation": 0, "adapter": {"rank": 2}}
+    job |= {"objective": {"name": "grpo", "answers": 2, "tokens": 2}, "steps": 1, "batch": 4}
+    run = gradmill.train(**job, reward=[ten, one], reward_weights=[-1, 2], out="weighted")
+    assert reward_of(ten, one) == reward_of(one, ten) == run.history[0]["reward"] == -8
+    assert reward_of(one, ten, reward_weights=[3, 0.5]) == 8
+    assert "weight 1" not in caplog.text
+    assert reward_of(lambda prompts: one(prompts), ten) == -9 and "weight 1" in caplog.text
+    with pytest.raises(gradmill.InputError, match="each of the 2 reward functions"):
+        reward_of(one, ten, reward_weights=[1])
+
+
+def test_a_model_whose_rewards_are_all_none_gives_no_verdict(run):
+    rewards = iter([2, None])
+    rows = [{"prompt": f"{n}?"} for n in range(4)]
+    result = gradmill.evaluate(run, rows, reward=lambda **_: [next(rewards)] * 4, tokens=1)
+    reward = result["metrics"]["reward"]
+    assert (result["verdict"], reward["result"], reward["base"]) == (None, 2, None)
+    assert "for 4 of the result's answers and for 0 of the baseline's" in result["summary"]
+
+
 def test_failures_name_the_row_and_leave_no_file(run, chats):
     with pytest.raises(gradmill.Error, match="result's answers to prompt 0 .*ZeroDivisionError"):
         gradmill.evaluate(run, chats, reward=lambda **_: 1 / 0, tokens=1, out="lines.jsonl")

@@ -101,6 +101,52 @@ def test_integers_of_any_size_reach_tools_and_rewards(cli):
     assert cli(*replay, "--out", "again")["params"] == run.params
 
 
+def test_a_string_keeps_its_white_space_and_trimmed_records_still_replay(cli):
+    def replay(argument, out):
+        edited = record.replace(
+            json.dumps({"text": code})[1:-1], json.dumps({"text": argument})[1:-1]
+        )
+        assert edited != record
+        pathlib.Path("out/rollouts.jsonl").write_text(edited)
+        job = {"set": {"objective.record": "out/rollouts.jsonl"}, "out": out}
+        params = gradmill.train("out/job.json", **job).params
+        assert lines(f"{out}/rollouts.jsonl") == lines("out/rollouts.jsonl")
+        return params
+
+    def edit(text: str, line: int):
+        """Edits.
+
+        Args:
+            text: The new text.
+            line: Its place.
+        """
+        seen.add((text, line))
+
+    code, seen = "    x = 1\n", set()
+    tags = f"<parameter=text>\n{code}\n</parameter><parameter=line>\n 7 \n</parameter>"
+    run = gradmill.train(**grpo([f"<function=edit>{tags}</function>"], tools=[edit], tokens=400))
+    assert seen == {(code, 7)}
+    record = "".join(json.dumps(line) + "\n" for line in lines("out/rollouts.jsonl"))
+    assert replay(code.strip(), "as_released") == run.params
+    with pytest.raises(gradmill.Error, match="has been changed"):
+        replay("x = 2", "changed")
+
+
+@pytest.mark.parametrize("special", [False, True])
+def test_calls_match_by_their_values(special):
+    marks = {"special": tool_model.SPECIAL + tool_model.MARKS} if special else {}
+    begin, close = tool_model.MARKS[:2]
+    turns = {None: [begin], begin: [SHORT[1]], SHORT[1]: [close], close: tool_model.SPECIAL[:1]}
+    tool_model.write("base", turns, **marks)
+
+    def match(**arguments):
+        answer = {"role": "assistant", "tool_calls": [{"name": "add", "arguments": arguments}]}
+        rows = [{"messages": [*ROWS[0]["prompt"], answer]}]
+        return gradmill.evaluate("base", rows, match=True)["metrics"]["exact_match"]["result"]
+
+    assert [match(a=2, b=3), match(b=3.0, a=2), match(a=3, b=2)] == [1, 1, 0]
+
+
 def test_an_exception_without_a_text_does_not_stop_the_run():
     class StatusError(Exception):
         def __str__(self):

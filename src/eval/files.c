@@ -1,0 +1,153 @@
+/* Which files an evaluation reads, and where it looks for those of the result's job. */
+#include <stdio.h>
+#include <string.h>
+
+#include "base/file.h"
+#include "base/mem.h"
+#include "base/scratch.h"
+#include "base/text.h"
+#include "data/split_survey.h"
+#include "eval/eval.h"
+
+const char *gm_eval_place_path(const struct gm_eval *eval, enum gm_eval_place place,
+                               const char *name, char out[static GM_PATH_MAX])
+{
+    static const char *const steps[] = {[GM_PLACE_BESIDE_RESULT] = "/../",
+                                        [GM_PLACE_CURRENT] = "",
+                                        [GM_PLACE_ABOVE_RESULT] = "/../../",
+                                        [GM_PLACE_IN_RESULT] = "/"};
+    (void)snprintf(out, GM_PATH_MAX, "%s%s%s", place == GM_PLACE_CURRENT ? "" : eval->folder,
+                   steps[place], name);
+    return out;
+}
+
+/* ---- pipes ---- */
+
+static bool names_stdin(const char *data)
+{
+    return strcmp(data, "-") == 0 || strcmp(data, "/dev/stdin") == 0;
+}
+
+static bool is_pipe(const char *data)
+{
+    struct gm_file_info info;
+    return names_stdin(data) ||
+           (gm_path_info(data, &info, NULL) == GM_OK && info.kind == GM_KIND_PIPE);
+}
+
+static enum gm_status bytes_copy(const struct gm_eval *eval, struct gm_file *from,
+                                 struct gm_file *to, struct gm_error *err)
+{
+    uint8_t piece[1 << 14];
+    for (size_t size_bytes = 1; size_bytes > 0;) {
+        if (atomic_load(eval->call->cancelled))
+            return gm_error_set(err, GM_CANCELLED, "the evaluation was stopped");
+        GM_TRY(gm_file_read_some(from, piece, sizeof piece, &size_bytes, err));
+        GM_TRY(gm_file_write_all(to, piece, size_bytes, err));
+    }
+    return GM_OK;
+}
+
+static enum gm_status pipe_copy(const struct gm_eval *eval, const char *data, const char *path,
+                                struct gm_error *err)
+{
+    struct gm_file *from, *to = NULL;
+    GM_TRY(names_stdin(data) ? gm_file_open_stdin(data, &from, err)
+                             : gm_file_open(data, GM_FILE_READ, &from, err));
+    enum gm_status status = gm_file_open(path, GM_FILE_WRITE | GM_FILE_NEW, &to, err);
+    if (status == GM_OK)
+        status = bytes_copy(eval, from, to, err);
+    if (status == GM_OK)
+        status = gm_file_finish(&to, err);
+    gm_file_close(&to);
+    gm_file_close(&from);
+    return status;
+}
+
+/* The data is read several times, which a pipe does not allow. A name decides how a file is read,
+   so the copy of a pipe whose name has no ending is called JSON Lines. */
+static enum gm_status pipe_take(struct gm_eval *eval, const char *data, struct gm_error *err)
+{
+    const char *name = gm_path_name(data);
+    GM_TRY(gm_scratch_make(&eval->spool, err));
+    char *path = gm_path_join(eval->spool, strchr(name, '.') != NULL ? name : "pipe.jsonl");
+    eval->pattern = path != NULL ? gm_pattern_escape(path) : NULL;
+    eval->source.shown_path = data;
+    const enum gm_status status =
+        eval->pattern != NULL ? pipe_copy(eval, data, path, err) : gm_error_no_memory(err);
+    gm_mem_free(path);
+    return status;
+}
+
+/* ---- splits ---- */
+
+static enum gm_status conversion_ask(struct gm_eval *eval, const char *data, struct gm_error *err)
+{
+    GM_TRY(gm_call_result(eval->call, json_pack("{s:b}", "needs_conversion", true), err));
+    return gm_error_set(err, GM_UNSUPPORTED,
+                        "%.200s has to be converted to JSON Lines, which needs the Python package: "
+                        "pip install 'gradmill[data]'",
+                        data);
+}
+
+static char *patterns_join(const char *root, const json_t *patterns)
+{
+    char *folder = gm_pattern_escape(root);
+    struct gm_buf list;
+    gm_buf_init(&list, SIZE_MAX);
+    for (size_t i = 0; folder != NULL && i < json_array_size(patterns); i++) {
+        const char *pattern = json_string_value(json_array_get(patterns, i));
+        gm_buf_append(&list, "\n", i > 0);
+        gm_buf_append(&list, folder, strlen(folder));
+        gm_buf_append(&list, "/", folder[strlen(folder) - 1] != '/');
+        gm_buf_append(&list, pattern, strlen(pattern));
+    }
+    gm_buf_append(&list, "", 1);
+    char *joined =
+        folder != NULL && list.status == GM_OK ? gm_mem_copy_text((const char *)list.data) : NULL;
+    gm_buf_fini(&list);
+    gm_mem_free(folder);
+    return joined;
+}
+
+static enum gm_status split_choose(struct gm_eval *eval, const char *data,
+                                   const struct gm_split_survey *splits, struct gm_error *err)
+{
+    const enum gm_file_use use = splits->of[GM_USE_TEST].count > 0         ? GM_USE_TEST
+                                 : splits->of[GM_USE_VALIDATION].count > 0 ? GM_USE_VALIDATION
+                                                                           : GM_USE_TRAINING;
+    const size_t count = splits->of[use].count;
+    if (splits->tables)
+        return conversion_ask(eval, data, err);
+    if (!splits->as_given && count == 0)
+        return gm_error_set(err, GM_NOT_FOUND, "%.200s: the folder has no data; name its files",
+                            data);
+    if (!splits->as_given && use == GM_USE_TRAINING)
+        gm_call_log(eval->call, GM_LOG_WARN,
+                    "%.200s has no test or validation split, so its other data is evaluated; a "
+                    "gain on records that were trained on means little",
+                    data);
+    else if (!splits->as_given)
+        gm_call_log(eval->call, GM_LOG_INFO, "evaluating the %s split of %.200s (%zu file%s)",
+                    use == GM_USE_TEST ? "test" : "validation", data, count, gm_text_s(count));
+    eval->pattern = splits->as_given ? gm_mem_copy_text(data)
+                                     : patterns_join(splits->root, splits->of[use].patterns);
+    if (!splits->as_given && use == GM_USE_TEST && splits->of[GM_USE_VALIDATION].count > 0)
+        eval->spare_pattern = patterns_join(splits->root, splits->of[GM_USE_VALIDATION].patterns);
+    return eval->pattern != NULL ? GM_OK : gm_error_no_memory(err);
+}
+
+enum gm_status gm_eval_files_choose(struct gm_eval *eval, const char *data, struct gm_error *err)
+{
+    static const char hub_prefix[] = "hf://";
+    struct gm_split_survey splits;
+    if (is_pipe(data))
+        return pipe_take(eval, data, err);
+    if (strncmp(data, hub_prefix, strlen(hub_prefix)) == 0)
+        return conversion_ask(eval, data, err);
+    enum gm_status status = gm_splits_survey(data, &splits, err);
+    if (status == GM_OK)
+        status = split_choose(eval, data, &splits, err);
+    gm_split_survey_fini(&splits);
+    return status;
+}

@@ -1,0 +1,348 @@
+/* Finds the examples that are not new: those that repeat an earlier one, and those that are in the
+   training data. Examples are compared by digests of their tokens, so it does not matter how a
+   file stores them or which further columns it has. */
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#include "base/file.h"
+#include "base/mem.h"
+#include "base/text.h"
+#include "data/files.h"
+#include "data/text/text_record_prompt.h"
+#include "eval/eval.h"
+#include "train/result/provenance_inputs.h"
+#include "trust/blake3/blake3.h"
+
+/* More training data is read only on request, since tokenizing it takes minutes. */
+enum { SEARCHED_BYTES_MAX = 128 << 20 };
+
+static struct gm_eval_mark *marks_of(const struct gm_eval *eval)
+{
+    return (struct gm_eval_mark *)(void *)eval->marks.data;
+}
+
+static size_t mark_count(const struct gm_eval *eval)
+{
+    return eval->marks.size_bytes / sizeof(struct gm_eval_mark);
+}
+
+const struct gm_eval_mark *gm_eval_mark_at(const struct gm_eval *eval, uint64_t index)
+{
+    return index < mark_count(eval) ? &marks_of(eval)[index] : NULL;
+}
+
+/* ---- digests ---- */
+
+static uint64_t digest_add(uint64_t digest, const uint8_t *data, size_t size_bytes)
+{
+    struct gm_blake3 hasher;
+    gm_blake3_init(&hasher);
+    gm_blake3_update(&hasher, &digest, sizeof digest);
+    gm_blake3_update(&hasher, data, size_bytes);
+    return gm_load_u64(gm_blake3_final(&hasher).bytes);
+}
+
+/* Reinforcement learning sees only prompts, and so does an evaluation by rewards alone. */
+static bool compares_prompts(const struct gm_eval *eval)
+{
+    return eval->source.kind == GM_SURVEY_PROMPTS || gm_eval_objective_is(eval, "grpo");
+}
+
+static uint64_t lesson_digest(const struct gm_eval *eval, const struct gm_example *example)
+{
+    const struct gm_sample_tokens *sample = example->sides[0];
+    if (!compares_prompts(eval))
+        return digest_add(0, sample->ids.data, sample->ids.size_bytes);
+    if (example->prompt == NULL)
+        return digest_add(0, sample->ids.data, gm_record_prompt_tokens(sample) * sizeof(uint32_t));
+    return digest_add(0, example->prompt->tokens.ids.data, example->prompt->tokens.ids.size_bytes);
+}
+
+enum gm_status gm_eval_mark_add(struct gm_eval *eval, const struct gm_example *example,
+                                struct gm_error *err)
+{
+    struct gm_eval_mark mark = {.lesson = lesson_digest(eval, example), .index = mark_count(eval)};
+    mark.digest = mark.lesson;
+    for (int i = 0; i < 2 && example->sides[i] != NULL; i++) {
+        const struct gm_sample_tokens *side = example->sides[i];
+        mark.digest = digest_add(mark.digest, side->ids.data, side->ids.size_bytes);
+        mark.digest = digest_add(mark.digest, side->learned.data, side->learned.size_bytes);
+    }
+    gm_buf_append(&eval->marks, &mark, sizeof mark);
+    return eval->marks.status == GM_OK ? GM_OK : gm_error_no_memory(err);
+}
+
+static int order_of(uint64_t a, uint64_t b)
+{
+    return (a > b) - (a < b);
+}
+
+static int indices_compare(const void *left, const void *right)
+{
+    const struct gm_eval_mark *a = left, *b = right;
+    return order_of(a->index, b->index);
+}
+
+static int lessons_compare(const void *left, const void *right)
+{
+    const struct gm_eval_mark *a = left, *b = right;
+    return order_of(a->lesson, b->lesson);
+}
+
+/* Equal examples have equal lessons, so this order serves both searches. */
+static int marks_compare(const void *left, const void *right)
+{
+    const struct gm_eval_mark *a = left, *b = right;
+    if (a->lesson != b->lesson)
+        return lessons_compare(a, b);
+    return a->digest != b->digest ? order_of(a->digest, b->digest) : indices_compare(a, b);
+}
+
+/* ---- finding the training files ---- */
+
+struct search {
+    const struct gm_eval *eval;
+    size_t listed; /* The record lists so many files, with so many bytes. */
+    uint64_t size_bytes;
+    json_t *found;         /* Its keys are the addresses of the recorded names that were found. */
+    struct gm_buf pattern; /* It matches those files. */
+};
+
+/* Returns the name of the record's input if that is a file of training data, or else NULL. */
+static const char *training_name(json_t *input, json_int_t *size_bytes)
+{
+    const char *name, *role;
+    return json_unpack(input, "{s:s, s:{s:s, s:I}}", "name", &name, "annotations", "role", &role,
+                       "bytes", size_bytes) == 0 &&
+                   strcmp(role, "data") == 0
+               ? name
+               : NULL;
+}
+
+static void file_try(struct search *search, const char *path)
+{
+    const struct gm_eval *eval = search->eval;
+    char key[32];
+    char *pattern =
+        json_object_size(search->found) < search->listed ? gm_pattern_escape(path) : NULL;
+    const char *name = pattern != NULL ? gm_input_find(eval->made.record.inputs, "data", pattern,
+                                                       eval->call->cancelled)
+                                       : NULL;
+    (void)snprintf(key, sizeof key, "%p", (const void *)name);
+    if (name != NULL && json_object_get(search->found, key) == NULL &&
+        json_object_set_new(search->found, key, json_null()) == 0) {
+        gm_buf_append(&search->pattern, "\n", search->pattern.size_bytes > 0);
+        gm_buf_append(&search->pattern, pattern, strlen(pattern));
+    }
+    gm_mem_free(pattern);
+}
+
+static void pattern_try(struct search *search, const char *pattern)
+{
+    struct gm_files files;
+    if (gm_files_find(pattern, &files, NULL) != GM_OK)
+        return;
+    for (size_t i = 0; i < files.count; i++)
+        file_try(search, files.paths[i]);
+    gm_files_fini(&files);
+}
+
+/* The job's patterns are untrusted, so none may walk a whole tree of folders. */
+static void folder_try(struct search *search, const char *folder)
+{
+    const struct gm_result_job *made = &search->eval->made;
+    const json_t *paths = gm_result_job_field(made, "data", "path");
+    char *escaped = gm_pattern_escape(folder), path[GM_PATH_MAX];
+    json_int_t size_bytes;
+    for (size_t i = 0; escaped != NULL && i < gm_u64_max(1, json_array_size(paths)); i++) {
+        const char *given =
+            json_string_value(json_is_array(paths) ? json_array_get(paths, i) : paths);
+        if (given == NULL || strstr(given, "**") != NULL || strchr(given, '\n') != NULL)
+            continue;
+        (void)snprintf(path, sizeof path, "%s/%s", escaped, given);
+        pattern_try(search, path);
+    }
+    gm_mem_free(escaped);
+    for (size_t i = 0; i < json_array_size(made->record.inputs); i++) {
+        const char *name = training_name(json_array_get(made->record.inputs, i), &size_bytes);
+        if (name != NULL && snprintf(path, sizeof path, "%s/%s", folder, name) > 0)
+            file_try(search, path);
+    }
+}
+
+/* The training files often lie beside those that are evaluated, or are among them. */
+static void files_search(struct search *search)
+{
+    const struct gm_eval *eval = search->eval;
+    struct gm_files files;
+    char path[GM_PATH_MAX];
+    for (enum gm_eval_place place = 0; place < GM_PLACE_COUNT; place++)
+        folder_try(search, gm_eval_place_path(eval, place, ".", path));
+    if (gm_files_find(eval->pattern, &files, NULL) != GM_OK)
+        return;
+    char *folder = gm_path_folder(files.paths[0]);
+    for (int up = 0; folder != NULL && up < 2; up++) {
+        (void)snprintf(path, sizeof path, "%s%s", folder, up > 0 ? "/.." : "");
+        folder_try(search, path);
+    }
+    gm_mem_free(folder);
+    gm_files_fini(&files);
+    pattern_try(search, eval->pattern);
+}
+
+/* Returns the pattern of the files that have the recorded digests, on the heap, or NULL. */
+static char *training_files_find(const struct gm_eval *eval)
+{
+    const json_t *inputs = eval->made.record.inputs;
+    struct search search = {.eval = eval, .found = json_object()};
+    json_int_t size_bytes;
+    for (size_t i = 0; i < json_array_size(inputs); i++) {
+        if (training_name(json_array_get(inputs, i), &size_bytes) == NULL)
+            continue;
+        search.listed++;
+        search.size_bytes += gm_u64_min((uint64_t)size_bytes, UINT32_MAX);
+    }
+    gm_buf_init(&search.pattern, SIZE_MAX);
+    if (search.listed > 0 && search.size_bytes <= SEARCHED_BYTES_MAX)
+        files_search(&search);
+    const size_t found = json_object_size(search.found);
+    if (found < search.listed)
+        gm_call_log(eval->call, GM_LOG_INFO,
+                    "%s, so records that were trained on may go unnoticed; --training-data names "
+                    "the files to search",
+                    search.size_bytes > SEARCHED_BYTES_MAX ? "the training data is large"
+                    : found > 0 ? "only a part of the training data is at hand"
+                                : "the training data is not at hand");
+    gm_buf_append(&search.pattern, "", 1);
+    char *pattern = found > 0 && search.pattern.status == GM_OK
+                        ? gm_mem_copy_text((const char *)search.pattern.data)
+                        : NULL;
+    gm_buf_fini(&search.pattern);
+    json_decref(search.found);
+    return pattern;
+}
+
+/* ---- reading them ---- */
+
+static enum gm_status lesson_take(void *ctx, const struct gm_example *example, struct gm_error *err)
+{
+    struct gm_eval *eval = ctx;
+    const struct gm_eval_mark key = {.lesson = lesson_digest(eval, example)};
+    struct gm_eval_mark *marks = marks_of(eval), *end = marks + mark_count(eval);
+    struct gm_eval_mark *at = bsearch(&key, marks, mark_count(eval), sizeof key, lessons_compare);
+    (void)err;
+    if (at == NULL || at->trained)
+        return GM_OK;
+    while (at > marks && at[-1].lesson == key.lesson)
+        at--;
+    for (; at < end && at->lesson == key.lesson; at++, eval->counts.trained++)
+        at->trained = true;
+    return GM_OK;
+}
+
+/* The files are read with their job's columns, but with the evaluation's prompts. */
+static enum gm_status training_read(struct gm_eval *eval, const char *pattern, struct gm_error *err)
+{
+    const struct gm_example_source *own = &eval->source;
+    const bool known = eval->made.source != GM_RESULT_UNKNOWN, prompts = compares_prompts(eval);
+    const bool pairs = known ? gm_eval_objective_is(eval, "dpo") : own->kind == GM_SURVEY_PAIRS;
+    const json_t *columns = gm_result_job_field(&eval->made, "data", "columns");
+    const struct gm_example_source source = {.pattern = pattern,
+                                             .speech = own->speech,
+                                             .vocab = own->vocab,
+                                             .columns = !known ? own->columns
+                                                        : gm_examples_are_columns(columns) ? columns
+                                                                                           : NULL,
+                                             .defaults = own->defaults,
+                                             .kind = prompts ? GM_SURVEY_PROMPTS
+                                                     : pairs ? GM_SURVEY_PAIRS
+                                                             : GM_SURVEY_SAMPLES,
+                                             .asks = prompts,
+                                             .rewarded = own->rewarded,
+                                             .seq = own->seq,
+                                             .document_seq = own->document_seq,
+                                             .stop = own->stop};
+    GM_TRY(gm_examples_read(&source, lesson_take, eval, NULL, err));
+    eval->counts.searched = true;
+    return GM_OK;
+}
+
+/* Only files that the caller has named can make the evaluation fail. */
+static enum gm_status training_search(struct gm_eval *eval, struct gm_error *err)
+{
+    const char *given = gm_args_value(&eval->call->args, "--training-data");
+    struct gm_error why;
+    if (given != NULL) {
+        const enum gm_status status = training_read(eval, given, err);
+        return status == GM_OK ? GM_OK : gm_error_at(err, status, "--training-data");
+    }
+    char *pattern = training_files_find(eval);
+    const enum gm_status status = pattern != NULL ? training_read(eval, pattern, &why) : GM_OK;
+    gm_mem_free(pattern);
+    if (status == GM_CANCELLED)
+        return gm_error_set(err, status, "%s", why.text);
+    if (status != GM_OK)
+        gm_call_log(eval->call, GM_LOG_INFO, "the training data could not be searched: %s",
+                    why.text);
+    return GM_OK;
+}
+
+/* ---- warnings ---- */
+
+/* `paths` is a job's pattern, or its list of them. A record keeps only the last part of an absolute
+   path, so a wildcard without a folder may be about any folder, and says nothing about this one.
+   NOLINTNEXTLINE(misc-no-recursion): as deep as the parser */
+static void names_warn(const struct gm_eval *eval, const json_t *paths)
+{
+    const char *trained = json_string_value(paths);
+    if (trained != NULL && (strchr(trained, '/') != NULL || strpbrk(trained, "*?[") == NULL) &&
+        gm_dataset_files_apart(eval->pattern, trained, NULL) == GM_INVALID)
+        gm_call_log(eval->call, GM_LOG_WARN,
+                    "the job's data was named %.200s too; if the model has learned these records, "
+                    "a gain on them means little",
+                    trained);
+    for (size_t i = 0; i < json_array_size(paths); i++)
+        names_warn(eval, json_array_get(paths, i));
+}
+
+/* A file's name is only a hint, for want of the training data itself. */
+static void training_warn(const struct gm_eval *eval)
+{
+    const struct gm_eval_counts *counts = &eval->counts;
+    const char *file =
+        gm_input_find(eval->made.record.inputs, "data", eval->pattern, eval->call->cancelled);
+    if (file != NULL)
+        gm_call_log(eval->call, GM_LOG_WARN,
+                    "the model was trained on %.200s, so a gain on it means little", file);
+    else if (counts->trained > 0)
+        gm_call_log(eval->call, GM_LOG_WARN,
+                    "%llu of the %llu records %s in the data that the model was trained on, so a "
+                    "gain on them means little",
+                    (unsigned long long)counts->trained, (unsigned long long)counts->examples,
+                    counts->trained == 1 ? "is" : "are");
+    else if (!counts->searched)
+        names_warn(eval, gm_result_job_field(&eval->made, "data", "path"));
+}
+
+enum gm_status gm_eval_overlap_find(struct gm_eval *eval, struct gm_error *err)
+{
+    struct gm_eval_mark *marks = marks_of(eval);
+    struct gm_eval_counts *counts = &eval->counts;
+    qsort(marks, mark_count(eval), sizeof *marks, marks_compare);
+    for (size_t i = 0; i < mark_count(eval); i++) {
+        const bool repeats = i > 0 && marks[i].digest == marks[i - 1].digest;
+        marks[i].first = repeats ? marks[i - 1].first : marks[i].index;
+        counts->repeated += repeats;
+    }
+    GM_TRY(training_search(eval, err));
+    qsort(marks, mark_count(eval), sizeof *marks, indices_compare);
+    training_warn(eval);
+    if (counts->repeated > 0)
+        gm_call_log(eval->call, GM_LOG_WARN,
+                    "%llu of the %llu records repeat%s an earlier one; the intervals count each "
+                    "record once",
+                    (unsigned long long)counts->repeated, (unsigned long long)counts->examples,
+                    counts->repeated == 1 ? "s" : "");
+    return GM_OK;
+}
