@@ -155,8 +155,11 @@ char *gm_path_join(const char *folder, const char *name)
 {
     size_t size = strlen(folder) + strlen(name) + 2;
     char *path = gm_mem_new(size, 1);
+    /* On Windows "//name" would be a server, and "C:/name" is not in the folder "C:". */
+    const bool is_root = folder[0] != '\0' && gm_path_name(folder)[0] == '\0' &&
+                         folder[gm_path_root_length(folder)] == '\0';
     if (path != NULL)
-        (void)snprintf(path, size, "%s/%s", folder, name);
+        (void)snprintf(path, size, "%s%s%s", folder, is_root ? "" : "/", name);
     return path;
 }
 

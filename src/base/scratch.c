@@ -111,6 +111,7 @@ void gm_scratch_remove(char *path)
     struct scratch *scratch = (void *)(path - offsetof(struct scratch, path));
     gm_tree_remove(path);
     gm_file_close(&scratch->lock);
+    (void)gm_dir_remove(path, NULL); /* On some file systems the open mark has kept the folder. */
     gm_mem_free(scratch);
 }
 

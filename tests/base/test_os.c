@@ -1,62 +1,16 @@
 /* The contract of base/os/, as every system must keep it. These tests use nothing else of the
    system, so that a port can run them unchanged. */
-#include "gm_test.h"
+#include "os_fixture.h"
 
 #include <pthread.h>
 
-#include "base/file.h"
-#include "base/mem.h"
 #include "base/os/channel.h"
 #include "base/os/clock.h"
-#include "base/os/machine.h"
 #include "base/os/memory.h"
 #include "base/os/socket.h"
 #include "base/os/thread.h"
-#include "base/scratch.h"
-#include "base/text.h"
 
-#define OK(call) cr_assert_eq(call, GM_OK, "%s", err.text)
-
-static struct gm_error err;
-
-static char *folder_new(void)
-{
-    char *folder = NULL;
-    OK(gm_scratch_make(&folder, &err));
-    return folder;
-}
-
-#define IN(folder, name) path_in((char[GM_PATH_MAX]){0}, folder, name)
-
-static char *path_in(char out[static GM_PATH_MAX], const char *folder, const char *name)
-{
-    (void)snprintf(out, GM_PATH_MAX, "%s/%s", folder, name);
-    return out;
-}
-
-static void text_write(const char *path, const char *text)
-{
-    OK(gm_file_write(path, 0644, (struct gm_bytes){(const uint8_t *)text, strlen(text)}, &err));
-}
-
-static void text_is(struct gm_file *file, const char *expected)
-{
-    char text[64] = "";
-    size_t got;
-    OK(gm_file_read_at(file, 0, text, sizeof text - 1, &got, &err));
-    cr_assert_eq(got, strlen(expected));
-    cr_assert_str_eq(text, expected);
-}
-
-/* Compares the last parts of the names with words that each end in a blank, and frees the list. */
-static void names_are(struct gm_names *names, const char *expected)
-{
-    char text[256] = "";
-    for (size_t i = 0; i < names->count; i++)
-        gm_text_append(text, sizeof text, "%s ", gm_path_name(names->names[i]));
-    cr_assert_str_eq(text, expected);
-    gm_names_fini(names);
-}
+enum { FLOOD_BYTES = 1 << 20 };
 
 /* ---- files ---- */
 
@@ -116,7 +70,7 @@ Test(os, a_new_private_file_replaces_nothing_and_is_its_owners_alone)
     cr_assert(info.kind == GM_KIND_FILE && info.is_ours && info.is_private && !info.others_write);
     text_write(IN(folder, "public"), "x");
     OK(gm_path_info(IN(folder, "public"), &info, &err));
-    cr_assert(!info.is_private);
+    cr_assert(!info.is_private || is_windows()); /* There it has its private folder's rights. */
     gm_file_close(&file);
     gm_scratch_remove(folder);
 }
@@ -239,9 +193,11 @@ Test(os, an_open_folder_follows_a_move_until_it_is_redirected)
     struct gm_dir *dir, *other;
     struct gm_file *file;
     struct gm_names names;
-    OK(gm_dir_create(IN(folder, "store"), 0755, &err));
-    OK(gm_dir_open(IN(folder, "store"), &dir, &err));
-    OK(gm_path_rename(IN(folder, "store"), IN(folder, "moved"), &err));
+    const bool moves = !is_windows(); /* There an open folder is only its path. */
+    OK(gm_dir_create(IN(folder, moves ? "store" : "moved"), 0755, &err));
+    OK(gm_dir_open(IN(folder, moves ? "store" : "moved"), &dir, &err));
+    if (moves)
+        OK(gm_path_rename(IN(folder, "store"), IN(folder, "moved"), &err));
     OK(gm_dir_create(IN(folder, "store"), 0755, &err));
     OK(gm_dir_file_open(dir, "part", GM_FILE_WRITE | GM_FILE_CREATE, &file, &err));
     OK(gm_dir_file_rename(dir, "part", "whole", &err));
@@ -291,6 +247,42 @@ Test(os, a_channel_is_found_by_its_folder_until_its_server_stops)
     cr_assert_eq(pthread_join(thread, NULL), 0);
     gm_channel_server_free(server);
     cr_assert_eq(gm_channel_connect(folder, "echo", 60, &channel, &err), GM_UNAVAILABLE);
+    gm_scratch_remove(folder);
+}
+
+static void *flood_main(void *server)
+{
+    struct gm_channel *client = gm_channel_accept(server, 60);
+    uint8_t *flood = gm_mem_new(FLOOD_BYTES, 1);
+    cr_assert(client != NULL && gm_channel_write(client, flood, FLOOD_BYTES));
+    gm_channel_close(client);
+    gm_mem_free(flood);
+    return NULL;
+}
+
+Test(os, a_long_answer_outlives_its_sender_and_a_silent_server_is_given_up)
+{
+    char *folder = folder_new(), piece[4096];
+    struct gm_channel_server *server;
+    struct gm_channel *channel;
+    pthread_t thread;
+    size_t total_bytes = 0;
+    OK(gm_channel_listen(folder, "flood", false, &server, &err));
+    gm_channel_server_free(server); /* A killed server leaves its name behind. */
+    cr_assert_eq(gm_channel_connect(folder, "flood", 60, &channel, &err), GM_UNAVAILABLE);
+    OK(gm_channel_listen(folder, "flood", false, &server, &err));
+    cr_assert_eq(pthread_create(&thread, NULL, flood_main, server), 0);
+    OK(gm_channel_connect(folder, "flood", 60, &channel, &err));
+    for (size_t got; (got = gm_channel_read(channel, piece, sizeof piece)) > 0;)
+        total_bytes += got;
+    cr_assert_eq(total_bytes, FLOOD_BYTES);
+    gm_channel_close(channel);
+    cr_assert_eq(pthread_join(thread, NULL), 0);
+    OK(gm_channel_connect(folder, "flood", 1, &channel, &err));
+    cr_assert_eq(gm_channel_read(channel, piece, sizeof piece), 0);
+    gm_channel_close(channel);
+    gm_channel_server_free(server);
+    cr_assert_eq(gm_channel_connect(IN(folder, "none"), "flood", 1, &channel, &err), GM_NOT_FOUND);
     gm_scratch_remove(folder);
 }
 
@@ -357,4 +349,42 @@ Test(os, pages_are_zeroed_and_a_locale_is_restored)
     cr_assert(before == gm_locale_host() && gm_locale_current() == c);
     cr_assert_eq(gm_locale_use(before), c);
     gm_locale_free(c);
+}
+
+/* Two letters give the most periodic parts, which are the hard case of a linear search. */
+Test(os, a_search_in_memory_finds_the_first_place_in_all_short_texts)
+{
+    enum { WHOLE = 11, PART_MAX = 7 };
+    char whole[WHOLE], part[PART_MAX];
+    for (unsigned text = 0; text < 1 << WHOLE; text++) {
+        for (unsigned i = 0; i < WHOLE; i++)
+            whole[i] = (char)('a' + (text >> i & 1));
+        for (unsigned word = 1; word < 2 << PART_MAX; word++) { /* Its highest bit ends it. */
+            size_t size = 0, at = 0;
+            for (unsigned rest = word; rest > 1; rest >>= 1)
+                part[size++] = (char)('a' + (rest & 1));
+            while (at + size <= WHOLE && memcmp(whole + at, part, size) != 0)
+                at++;
+            cr_assert_eq(gm_mem_find(whole, WHOLE, part, size),
+                         at + size <= WHOLE ? whole + at : NULL, "%u in %u", word, text);
+        }
+    }
+}
+
+Test(os, a_wait_for_a_condition_ends_at_its_deadline)
+{
+    pthread_mutex_t lock;
+    pthread_cond_t never;
+    struct timespec until;
+    cr_assert(gm_clock_locks_init(&lock, &never));
+    const uint64_t began_ns = gm_clock_monotonic_ns();
+    gm_clock_deadline(&until, 1);
+    (void)pthread_mutex_lock(&lock);
+    while (pthread_cond_timedwait(&never, &lock, &until) == 0)
+        continue;
+    (void)pthread_mutex_unlock(&lock);
+    gm_clock_wait_ms(20);
+    cr_assert_ge(gm_clock_monotonic_ns() - began_ns, 20000000);
+    (void)pthread_cond_destroy(&never);
+    (void)pthread_mutex_destroy(&lock);
 }

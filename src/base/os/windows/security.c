@@ -111,7 +111,7 @@ static void descriptor_describe(PSECURITY_DESCRIPTOR descriptor, struct gm_file_
         return;
     info->is_ours =
         EqualSid(owner, us.user.token.User.Sid) || EqualSid(owner, us.owner.token.Owner);
-    if (is_stranger(owner) ||
+    if ((!info->is_ours && is_stranger(owner)) ||
         !GetSecurityDescriptorDacl(descriptor, &has_list, &list, &defaulted) || !has_list ||
         list == NULL)
         return;
