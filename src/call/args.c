@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/os/path.h"
 #include "base/text.h"
 #include "call/environment.h"
 
@@ -48,27 +49,35 @@ static enum gm_status value_take(struct gm_args *args, size_t index, const char 
     return GM_OK;
 }
 
+/* The help's word for a value tells whether it can be a path. */
+static char *value_import(const struct gm_option *option, char *value)
+{
+    if (gm_text_word_find("DIR FILE KEY MODEL ROLE=PATH", option->value) != NULL)
+        gm_path_import(value);
+    return value;
+}
+
 /* One option at argv[*at]; moves past its value. */
 static enum gm_status option_parse(struct gm_args *args, int argc, char **argv, int *at,
                                    struct gm_error *err)
 {
-    const char *argument = argv[*at];
-    const char *equals = strchr(argument, '=');
+    char *argument = argv[*at];
+    char *equals = strchr(argument, '=');
     size_t length = equals != NULL ? (size_t)(equals - argument) : strlen(argument);
     size_t index = option_index(args->text, argument, length);
     if (index == SIZE_MAX)
         return unknown_option(args->text, argument, err);
-    if (args->text->options[index].value == NULL) {
+    const struct gm_option *option = &args->text->options[index];
+    if (option->value == NULL) {
         if (equals != NULL)
             return gm_error_set(err, GM_USAGE, "%.*s takes no value", (int)length, argument);
         return value_take(args, index, "", err);
     }
     if (equals != NULL)
-        return value_take(args, index, equals + 1, err);
+        return value_take(args, index, value_import(option, equals + 1), err);
     if (*at + 1 >= argc)
-        return gm_error_set(err, GM_USAGE, "%s needs a value: %s", argument,
-                            args->text->options[index].value);
-    return value_take(args, index, argv[++*at], err);
+        return gm_error_set(err, GM_USAGE, "%s needs a value: %s", argument, option->value);
+    return value_take(args, index, value_import(option, argv[++*at]), err);
 }
 
 static void defaults_take(struct gm_args *args)
@@ -114,6 +123,7 @@ enum gm_status gm_args_parse(const struct gm_verb_text *text, int argc, char **a
                                 "more than %d arguments; to read many files, name their folder",
                                 GM_ARGS_VALUES_MAX);
         } else {
+            gm_path_import(argv[at]);
             out->operands[out->operand_count++] = argument;
         }
     }

@@ -7,6 +7,7 @@
 #include "backend/registry.h"
 #include "backend/share.h"
 #include "base/os/dir.h"
+#include "base/os/machine.h"
 #include "base/os/path.h"
 
 enum { PCI_DISPLAY = 0x03, PCI_NVIDIA = 0x10de, PCI_AMD = 0x1002, PCI_INTEL = 0x8086 };
@@ -35,7 +36,8 @@ static bool path_exists(const char *root, const char *pattern)
 bool gm_gpu_node_exists(const char *root)
 {
     return path_exists(root, NVIDIA_NODES) || path_exists(root, "/dev/dri/renderD*") ||
-           path_exists(root, "/dev/dxg");
+           path_exists(root, "/dev/dxg") || gm_machine_has_gpu(PCI_NVIDIA) ||
+           gm_machine_has_gpu(PCI_AMD) || gm_machine_has_gpu(PCI_INTEL);
 }
 
 /* Returns 0 if the attribute cannot be read. */
@@ -55,7 +57,7 @@ static unsigned long pci_attribute(const char *folder, const char *name)
 static bool pci_has_gpu(const char *root, unsigned long vendor)
 {
     struct gm_names devices;
-    bool found = false;
+    bool found = gm_machine_has_gpu((unsigned)vendor);
     paths_find(root, "/sys/bus/pci/devices/*", &devices);
     for (size_t i = 0; i < devices.count && !found; i++)
         found = pci_attribute(devices.names[i], "class") >> 16 == PCI_DISPLAY &&

@@ -6,6 +6,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/os/file_name.h"
 #include "base/os/machine.h"
 #include "hub/hub.h"
 
@@ -17,7 +18,8 @@ enum { WORD_MAX = 96, REVISION_MAX = 128, COMMIT_DIGITS = 40, SHORT_DIGITS_MIN =
 
 bool gm_hub_is_file_name(const char *text)
 {
-    return text[0] != '\0' && text[0] != '.' && text[strspn(text, WORD "-.")] == '\0';
+    return text[0] != '.' && text[strspn(text, WORD "-.")] == '\0' &&
+           gm_file_name_is_safe(text, strlen(text));
 }
 
 bool gm_hub_is_commit(const char *revision)
@@ -58,9 +60,10 @@ static enum gm_status name_check(const char *name, struct gm_error *err)
 static enum gm_status revision_check(const char *revision, struct gm_error *err)
 {
     size_t length = strspn(revision, WORD "-./");
-    if (length > 0 && length < WORD_MAX && revision[length] == '\0' && revision[0] != '/' &&
-        revision[length - 1] != '/' && strstr(revision, "..") == NULL &&
-        strstr(revision, "//") == NULL)
+    bool right = length < WORD_MAX && revision[length] == '\0' && strstr(revision, "..") == NULL;
+    for (size_t at = 0; right && at <= length; at += strcspn(revision + at, "/") + 1)
+        right = gm_file_name_is_safe(revision + at, strcspn(revision + at, "/"));
+    if (right)
         return GM_OK;
     return gm_error_set(err, GM_INVALID,
                         "this is not a revision, expected a branch, tag or commit");
@@ -93,9 +96,14 @@ static char *path_of(const char *value)
     const char *home = gm_user_home();
     if (value == NULL || value[0] == '\0')
         return NULL;
-    if (strncmp(value, "~/", 2) != 0 || home == NULL)
-        return gm_mem_copy_text(value);
-    return gm_path_join(home, value + 2);
+    char *path = gm_mem_copy_text(value);
+    if (path != NULL)
+        gm_path_import(path);
+    if (path == NULL || strncmp(path, "~/", 2) != 0 || home == NULL)
+        return path;
+    char *below_home = gm_path_join(home, path + 2);
+    gm_mem_free(path);
+    return below_home;
 }
 
 /* A file or folder in Hugging Face's home folder. */

@@ -233,7 +233,8 @@ static enum gm_status file_place(struct pull *pull, const struct file *file, con
     (void)snprintf(target, sizeof target, "../../blobs/%s", file->hash);
     struct gm_error why;
     const enum gm_status status = gm_path_alias(target, link, &why);
-    if (status == GM_OK || status == GM_EXISTS)
+    /* A disk without links, such as exFAT, gets the file itself, as from huggingface_hub. */
+    if (status == GM_OK || status == GM_EXISTS || gm_path_rename(blob, link, NULL) == GM_OK)
         return GM_OK;
     if (err != NULL)
         *err = why;
@@ -393,11 +394,15 @@ static enum gm_status files_find(struct pull *pull, struct gm_error *err)
                : status;
 }
 
+/* Where huggingface_hub cannot make links, as on most Windows PCs, it keeps no blobs. */
 static bool is_here(const struct pull *pull, const struct file *file)
 {
-    char *path = gm_path_join(pull->blobs, file->hash);
-    bool here = path != NULL && gm_path_exists(path);
-    gm_mem_free(path);
+    char *blob = gm_path_join(pull->blobs, file->hash);
+    char *link = gm_path_join(pull->snapshot, file->name);
+    const bool here =
+        (blob != NULL && gm_path_exists(blob)) || (link != NULL && gm_path_exists(link));
+    gm_mem_free(link);
+    gm_mem_free(blob);
     return here;
 }
 

@@ -16,8 +16,10 @@ enum gm_status gm_hw_busy_read(const char *proc, struct gm_hw_busy *out)
     unsigned long long ticks[FIELDS] = {0};
     struct gm_file *file;
     (void)snprintf(path, sizeof path, "%s/stat", proc);
-    if (gm_file_open(path, GM_FILE_READ | GM_FILE_STDIO, &file, NULL) != GM_OK)
-        return GM_NOT_FOUND;
+    if (gm_file_open(path, GM_FILE_READ | GM_FILE_STDIO, &file, NULL) != GM_OK) {
+        *out = (struct gm_hw_busy){.own_s = gm_process_cpu_s()};
+        return gm_machine_cpu_times(&out->all_s, &out->idle_s) ? GM_OK : GM_NOT_FOUND;
+    }
     const int found =
         fscanf(gm_file_stdio(file), "cpu %llu %llu %llu %llu %llu %llu %llu %llu", &ticks[0],
                &ticks[1], &ticks[2], &ticks[IDLE], &ticks[IOWAIT], &ticks[5], &ticks[6], &ticks[7]);

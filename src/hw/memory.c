@@ -6,6 +6,7 @@
 
 #include "backend/share.h"
 #include "base/os/file.h"
+#include "base/os/machine.h"
 
 enum { PATH_CHARS = 256, LINE_CHARS = 128 };
 
@@ -22,7 +23,7 @@ static bool machine_free(const char *proc, uint64_t *out_bytes)
         found = sscanf(line, "MemAvailable: %" SCNu64, &kib) == 1;
     gm_file_close(&file);
     *out_bytes = kib * 1024;
-    return found;
+    return found || gm_machine_memory_available(out_bytes);
 }
 
 static bool vram_read(const struct gm_device_info *device, const char *sys, const char *what,

@@ -141,7 +141,7 @@ static enum gm_status model_name(struct gm_draft *draft, const struct places *pl
         !gm_pretrained_has(base, "config.json") && gm_pretrained_has(base, gm_adapter_config_file);
     struct gm_json *config = continues ? gm_json_find(base, gm_adapter_config_file) : NULL;
     const json_t *root = config != NULL ? config->root : NULL;
-    const char *name = json_string_value(json_object_get(root, "base_model_name_or_path"));
+    const char *name = gm_pretrained_base_named(base, root);
     json_t *model = base_json(places, name != NULL ? name : base,
                               json_string_value(json_object_get(root, "revision")));
     json_t *from = continues ? path_json(places, base, false) : NULL;

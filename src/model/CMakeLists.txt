@@ -7,7 +7,7 @@ gm_library(NAME gm_model FOLDER model
     families/gemma4.c families/gpt2.c families/lfm2.c families/mlp.c families/nearest.c
     families/net.c families/qwen35.c families/rotary.c families/rotary_config.c
     job/job_adapter.c job/job_base.c job/job_data.c job/job_diloco.c job/job_file.c job/job_hints.c
-    job/job_objective.c job/job_profile.c job/job_source.c job/job_train.c job/job_traits.c
+    job/job_objective.c job/job_profile.c job/job_paths.c job/job_source.c job/job_train.c job/job_traits.c
     programs/diloco_programs.c programs/dpo.c programs/reduce_program.c programs/robust_aggregate.c
     programs/train_programs.c programs/tree_sum.c programs/update_program.c programs/words_cut.c
     safetensors/safetensors_header.c safetensors/safetensors_index.c safetensors/safetensors_read.c

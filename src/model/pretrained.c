@@ -30,6 +30,25 @@ enum gm_status gm_pretrained_find(const char *path, const char *name, char **fol
     return *folder != NULL ? GM_OK : gm_error_no_memory(err);
 }
 
+/* Only Windows has roots that are longer than a slash and name no drive. */
+static bool is_on_server(const char *path)
+{
+    return gm_path_root_length(path) > 1 && path[1] != ':';
+}
+
+/* Windows logs in to a server, with a hash of the user's password, as soon as a path on it is
+   looked at. */
+const char *gm_pretrained_base_named(const char *adapter, const json_t *config)
+{
+    char real[GM_PATH_MAX];
+    const char *name = json_string_value(json_object_get(config, "base_model_name_or_path"));
+    if (name == NULL || !is_on_server(name))
+        return name;
+    const bool shares_root = gm_path_resolve(adapter, real, NULL) == GM_OK && is_on_server(real) &&
+                             strncmp(real, name, gm_path_root_length(real)) == 0;
+    return shares_root ? name : NULL;
+}
+
 /* ---- opening ---- */
 
 /* `adapter`: the folder of one that stands beside the model, or NULL. */
@@ -70,9 +89,16 @@ static enum gm_status base_find(struct gm_pretrained *out, const char *folder, s
     char pinned[2 * (GM_HUB_NAME_SIZE + GM_HUB_REVISION_SIZE)]; /* what is cut short is no name */
     if (name != NULL)
         (void)snprintf(pinned, sizeof pinned, "%s@%s", name, revision == NULL ? "" : revision);
-    status = name == NULL ? GM_INVALID
-                          : gm_pretrained_find(name, revision == NULL ? name : pinned, &out->folder,
-                                               &pulled, err);
+    if (name == NULL)
+        status = GM_INVALID;
+    else if (gm_pretrained_base_named(folder, doc->root) == NULL)
+        status = gm_json_fail(
+            doc, "base_model_name_or_path", GM_REFUSED, err,
+            "\"%.200s\" is on another machine; if you trust that one, give the path with --base",
+            name);
+    else
+        status =
+            gm_pretrained_find(name, revision == NULL ? name : pinned, &out->folder, &pulled, err);
     if (status == GM_INVALID)
         status = gm_json_fail(
             doc, "base_model_name_or_path", GM_NOT_FOUND, err,

@@ -12,6 +12,10 @@ bool gm_pretrained_has(const char *folder, const char *name);
    was pulled as `name`, and *pulled is set. GM_INVALID: neither a folder nor a name. */
 enum gm_status gm_pretrained_find(const char *path, const char *name, char **folder, bool *pulled,
                                   struct gm_error *err) GM_MUST_USE;
+/* Returns the base that the config of the adapter in this folder names, or NULL. A path on a
+   network share of Windows counts only if the adapter lies there too, since anybody may have
+   written it. */
+const char *gm_pretrained_base_named(const char *adapter, const json_t *config);
 
 struct gm_pretrained {
     char *folder;                /* that config.json is in */

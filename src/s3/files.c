@@ -3,6 +3,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/os/file_name.h"
 #include "s3/escape.h"
 #include "s3/multipart.h"
 
@@ -18,7 +19,7 @@ static enum gm_status paths_make(struct transfer *transfer, const char *folder, 
 {
     char beside[GM_BUCKET_NAME_MAX + 8];
     struct gm_error *err = &transfer->request.err;
-    if (!gm_s3_is_plain(name, GM_BUCKET_NAME_MAX))
+    if (!gm_s3_is_plain(name, GM_BUCKET_NAME_MAX) || !gm_file_name_is_safe(name, strlen(name)))
         return gm_error_set(err, GM_INVALID, "\"%s\": no name for an object", name);
     (void)snprintf(beside, sizeof beside, ".new-%s", name);
     transfer->path = gm_path_join(folder, name);

@@ -4,6 +4,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/os/file_name.h"
 #include "base/scratch.h"
 #include "base/text.h"
 #include "model/adapter.h"
@@ -257,7 +258,7 @@ static enum gm_status base_name_check(struct gm_result_check *check, const struc
     if (strcmp(label_take(claimed, label), label_take(own, own_label)) == 0 ||
         !json_equal(claimed, own))
         return GM_OK; /* The digests decide. */
-    if (label[0] != '/' && label[0] != '.' &&
+    if (!gm_path_is_absolute_somewhere(label) && label[0] != '.' &&
         (recorded == NULL || strcmp(label, recorded) != 0 ||
          (job->base_pulled && !label_is_pulled(check, label, job))))
         return gm_error_set(err, GM_UNTRUSTED,

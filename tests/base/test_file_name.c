@@ -1,6 +1,6 @@
 #include "gm_test.h"
 
-#include "base/file_name.h"
+#include "base/os/file_name.h"
 
 Test(file_name, what_any_system_would_not_take_for_one_file_is_unsafe)
 {

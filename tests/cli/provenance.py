@@ -596,6 +596,7 @@ class Forgeries(Case):
         self.verify("files", "model")
         added = ("chat_template.jinja", "adapter_config.json", "model.safetensors.index.json")
         added += ("modeling_phi3.py", "tokenization_qwen.py", "custom_generate")
+        added += ("Config.JSON", "Adapter_Config.json", "Modeling_x.PY", "config.json.")
         for name in (*added, "pytorch_model.bin", "x.safetensors", "additional_chat_templates"):
             tiny.write(f"model/{name}", "{}")
             self.verify("none", "model", code=7, says=f"{name}: a loader may read it")

@@ -6,6 +6,7 @@
 
 #include "base/mem.h"
 #include "gm_folder.h"
+#include "hub/cache.h"
 #include "hub/hub.h"
 
 static void file_put(const struct gm_folder *folder, const char *name)
@@ -105,4 +106,13 @@ Test(hub, a_name_that_could_leave_the_folder_is_none)
     for (size_t i = 0; i < sizeof refused / sizeof *refused; i++)
         cr_assert_eq(gm_hub_find(refused[i], &folder, &err), GM_INVALID, "\"%s\"", refused[i]);
     cr_assert_null(strchr(err.text, '\\'), "the message repeats it: %s", err.text);
+}
+
+Test(hub, no_name_from_a_server_or_a_config_is_a_device_of_windows)
+{
+    struct gm_hub_model model;
+    cr_assert(gm_hub_is_file_name("model-1.safetensors") && !gm_hub_is_file_name("nul.json"));
+    cr_assert_eq(gm_hub_model_read("org/name", "refs/pr/1", &model, NULL), GM_OK);
+    cr_assert_eq(gm_hub_model_read("org/name", "con", &model, NULL), GM_INVALID);
+    cr_assert_eq(gm_hub_model_read("org/name", "a/COM1/b", &model, NULL), GM_INVALID);
 }

@@ -284,6 +284,9 @@ Test(safetensors, tensors_are_found_in_the_files_that_an_index_names)
         {"{\"d\":\"1.st\"}", "tensor \"d\" is not in 1.st"},
         {"{\"a\":\"../1.st\"}", "\"../1.st\" is not the name of a file beside the index"},
         {"{\"a\":\"/1.st\"}", "\"/1.st\" is not the name of a file beside the index"},
+        {"{\"a\":\"x\\\\..\\\\1.st\"}", "is not the name of a file beside the index"},
+        {"{\"a\":\"C:1.st\"}", "\"C:1.st\" is not the name of a file beside the index"},
+        {"{\"a\":\"con.st\"}", "\"con.st\" is not the name of a file beside the index"},
         {"{\"a\":1}", "\"?\" is not the name of a file beside the index"},
         {"{\"a\":\"3.st\"}", "3.st: cannot open"},
     };

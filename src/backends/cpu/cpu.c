@@ -11,6 +11,7 @@
 #include "backends/cpu/topology.h"
 #include "base/mem.h"
 #include "base/os/file.h"
+#include "base/os/machine.h"
 
 static void cpu_close(struct gm_device *device)
 {
@@ -65,8 +66,10 @@ static const struct gm_device_ops CPU_DEVICE_OPS = {
 /* The model's name, for people; decisions never look at it. */
 static void cpu_name(char *out, size_t size, const char *level)
 {
-    char line[256];
+    char line[GM_MACHINE_TEXT_SIZE];
     char name[sizeof line] = "CPU";
+    if (gm_machine_cpu_name(line))
+        memcpy(name, line, sizeof name);
     struct gm_file *file;
     const bool opened =
         gm_file_open("/proc/cpuinfo", GM_FILE_READ | GM_FILE_STDIO, &file, NULL) == GM_OK;

@@ -2,6 +2,8 @@
 
 #include <string.h>
 
+#include "model/job/job_paths.h"
+
 static bool is_key(const char *setting, const char *key)
 {
     return strncmp(setting, key, strlen(key)) == 0 && setting[strlen(key)] == '=';
@@ -70,13 +72,14 @@ enum gm_status gm_job_source_load(const struct gm_job_source *source, struct gm_
                              out, err));
     else
         GM_TRY(gm_json_load(source->path, out, err));
-    for (size_t i = 0; i < source->setting_count; i++) {
-        const enum gm_status status = setting_apply(*out, source->settings[i], err);
-        if (status != GM_OK) {
-            gm_json_free(*out);
-            *out = NULL;
-            return status;
-        }
+    enum gm_status status = GM_OK;
+    for (size_t i = 0; i < source->setting_count && status == GM_OK; i++)
+        status = setting_apply(*out, source->settings[i], err);
+    if (status == GM_OK)
+        status = gm_job_paths_import(*out, err);
+    if (status != GM_OK) {
+        gm_json_free(*out);
+        *out = NULL;
     }
-    return GM_OK;
+    return status;
 }

@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/os/file_name.h"
 #include "model/hf_fields.h"
 #include "model/safetensors/safetensors_types.h"
 
@@ -33,7 +34,7 @@ static uint32_t part_find(const struct reader *r, const char *name)
 static enum gm_status part_open(struct reader *r, const json_t *value, struct gm_error *err)
 {
     const char *name = json_string_value(value);
-    if (name == NULL || name[0] == '\0' || name[0] == '.' || strchr(name, '/') != NULL)
+    if (name == NULL || name[0] == '.' || !gm_file_name_is_safe(name, strlen(name)))
         return gm_json_fail(r->doc, "weight_map", GM_INVALID, err,
                             "\"%.80s\" is not the name of a file beside the index",
                             name == NULL ? "?" : name);

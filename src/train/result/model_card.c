@@ -160,9 +160,10 @@ static void base_note(struct card *card, const char *name, const char *folder, b
 }
 
 /* `base` NULL: the one that the adapter names. */
-static void base_find(struct card *card, const char *base)
+static void base_find(struct card *card, const char *adapter, const char *base)
 {
-    const char *path = base != NULL ? base : text_get(card->adapter, "base_model_name_or_path");
+    const json_t *config = card->adapter != NULL ? card->adapter->root : NULL;
+    const char *path = base != NULL ? base : gm_pretrained_base_named(adapter, config);
     const char *revision = base != NULL ? NULL : text_get(card->adapter, "revision");
     char pinned[2 * (GM_HUB_NAME_SIZE + GM_HUB_REVISION_SIZE)], *folder;
     bool pulled = false;
@@ -451,7 +452,7 @@ enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts
     if (run->job != NULL && run->job->base != NULL)
         base_note(&card, run->job->model.base, run->job->base, run->job->base_pulled);
     else
-        base_find(&card, NULL);
+        base_find(&card, folder, NULL);
     if (card.published && gm_inputs_base_commit(record->inputs) != NULL)
         word_set(card.revision, gm_inputs_base_commit(record->inputs));
     summary_put(&card, record);
@@ -549,7 +550,7 @@ enum gm_status gm_model_card_derive(const char *folder, const char *adapter, con
     card.merged = card.adapter != NULL; /* else only a vision tower was added */
     gm_buf_init(&card.text, CARD_MAX);
     word_set(card.name, gm_path_last_part(folder));
-    base_find(&card, base);
+    base_find(&card, adapter, base);
     summary_put(&card, record);
     if (record->figures != NULL)
         training_put(&card, record);

@@ -1,9 +1,11 @@
 #include "train/result/provenance_files.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/os/file_name.h"
 #include "data/files.h"
 #include "model/pretrained.h"
 #include "train/result/file_hash.h"
@@ -36,11 +38,18 @@ static const char *const inert_patterns[] = {
 static const char *const installed_patterns[] = {"*requirements*", "CMakeLists.txt", NULL};
 /* clang-format on */
 
+/* On Windows and macOS, a loader that asks for config.json is also given Config.JSON. */
 static bool matches(const char *const *patterns, const char *name)
 {
-    while (*patterns != NULL && !gm_pattern_matches(*patterns, name))
-        patterns++;
-    return *patterns != NULL;
+    char folded_name[GM_PATH_MAX], folded_pattern[GM_PATH_MAX];
+    assert(strlen(name) < GM_PATH_MAX); /* It comes from a folder's listing. */
+    gm_file_name_fold(name, folded_name);
+    for (; *patterns != NULL; patterns++) {
+        gm_file_name_fold(*patterns, folded_pattern);
+        if (gm_pattern_matches(folded_pattern, folded_name) || gm_pattern_matches(*patterns, name))
+            return true;
+    }
+    return false;
 }
 
 static enum gm_status file_add(const char *folder, const char *name, const atomic_bool *cancelled,

@@ -133,7 +133,7 @@ static bool names_pinned_base(const char *folder, const struct gm_result_job *re
     struct gm_hub_model named, recorded;
     struct gm_json *doc = gm_json_find(folder, gm_adapter_config_file);
     const json_t *config = doc != NULL ? doc->root : NULL;
-    const char *name = json_string_value(json_object_get(config, "base_model_name_or_path"));
+    const char *name = gm_pretrained_base_named(folder, config);
     const char *revision = json_string_value(json_object_get(config, "revision"));
     const char *base = json_string_value(gm_result_job_field(result, "model", "base"));
     const bool names =

@@ -1,4 +1,4 @@
-#include "base/file_name.h"
+#include "base/os/file_name.h"
 
 #include <string.h>
 

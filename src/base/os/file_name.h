@@ -1,7 +1,7 @@
 /* Names and paths that arrive in other people's files. They are judged alike on every system, so
    that a file means the same wherever it is read. */
-#ifndef GM_BASE_FILE_NAME_H
-#define GM_BASE_FILE_NAME_H
+#ifndef GM_BASE_OS_FILE_NAME_H
+#define GM_BASE_OS_FILE_NAME_H
 
 #include <stdbool.h>
 #include <stddef.h>
