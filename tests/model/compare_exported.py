@@ -131,6 +131,66 @@ def test_validation_has_no_dropout():
     assert not math.isclose(done["loss_first"], floats(recorded("tagger", "grad.")["loss"])[0], rel_tol=1e-5)
 
 
+def test_each_profile_gives_nearly_the_gradients_of_pytorch():
+    for profile in "tensor24/2", "tensor25/2", "int8/1":
+        assert 1e-5 < worst(gradients("tagger", PLAIN, f"profile={profile}"), recorded("tagger", "grad.")) < 0.02
+        train("tagger", profile.replace("/", "-"), f"profile={profile}")
+
+
+def test_a_profile_that_spoils_a_graph_is_refused():
+    assert worst(gradients("regressor", "precision=bf16"), recorded("regressor", "grad.")) > 0.5
+    for setting in "precision=bf16", "profile=tensor25/2", "profile=fast/1":
+        refused(3, "would spoil this model", "train", "regressor/job.json", "--out", "spoilt", *sets(setting))
+    refused(3, "int8 is for the matmuls with a frozen base", "train", "regressor/job.json", "--dry-run",
+            *sets("precision=int8"))
+
+
+def test_a_job_in_less_memory_or_in_two_runs_has_the_same_hash():
+    plan = json.loads(run("train", "tagger/job.json", "--dry-run", "--json")[0])
+    assert plan["least_bytes"] < plan["peak_bytes"]
+    whole = train("tagger", "whole")["params"]
+    assert train("tagger", "tight", options=["--memory", str(plan["least_bytes"])])["params"] == whole
+
+    long = ["train.steps=1500", "train.batch=4"]
+    with subprocess.Popen([GRADMILL, "train", "tagger/job.json", "--out", "halves", "--json", *sets(*long)],
+                          stdout=subprocess.PIPE, stderr=subprocess.DEVNULL) as process:
+        # The run has more lines than the pipe holds, so it cannot end before it is stopped.
+        next(line for line in process.stdout if b'"event":"step"' in line)
+        process.terminate()
+        process.stdout.read()
+    assert process.returncode == 9
+    assert train("tagger", "halves", *long, options=["--resume"])["params"] == train("tagger", "once", *long)["params"]
+
+
+def test_early_stopping_and_sweeps_read_the_validation_arrays():
+    done = train("tagger", "early", "train.steps=40", "train.eval_every=1", "train.early_stopping=2", "train.optimizer.lr=0")
+    assert done["step"] == 3, done
+    lines = run("train", "tagger/job.json", "--out", "sweep", "--sweep", "train.optimizer.lr=0,0.2")[0].splitlines()
+    assert [line.split()[1] for line in lines if line.split()[2:3] == ["done"]] == ["lr-0.2", "lr-0"], lines
+
+
+def test_a_loss_that_couples_samples_is_validated_in_whole_shards():
+    shutil.copytree("tagger", "coupled")
+    graph = json.loads(Path("tagger/graph.json").read_text()) | {"couples_samples": True, "notes": ["`<b>`\n# a\x1b"]}
+    Path("coupled/graph.json").write_text(json.dumps(graph))
+    said = run("train", "coupled/job.json", "--out", "coupled-out", *sets("train.batch=10", "train.shards=2"))[1]
+    assert "sees only the 5 of one shard" in said and "of 20 samples in 4 tasks" in said and "\x1b" not in said, said
+    assert "- Unlike in PyTorch: `?<b>??# a?`\n" in Path("coupled-out/README.md").read_text()
+
+
+def test_what_makes_no_sense_for_a_graph_is_refused():
+    train("tagger", "result")
+    refused(3, "not a model of text", "generate", "result", "--prompt", "a")
+    refused(2, "load_into", "merge", "result", "--out", "merged")
+    job = ["train", "tagger/job.json", "--out", "never"]
+    refused(3, "starts from the weights that it had", *job, *sets("model.weights=null"))
+    refused(3, 'tensor "query" is missing', *job, *sets("model.weights=../result/model.safetensors"))
+    refused(3, "an exported model is no base", *job, *sets('model={"base": "../result"}', 'data={"path": "a.txt"}'))
+    refused(3, "come as a pair", *job, *sets("data.validation_y=null"))
+    refused(3, "leave one of them out", *job, *sets("data.validation=0.1"))
+    refused(3, "a federated job cannot", *job, *sets('data={"kind": "private", "sets": ["a"]}'))
+
+
 def test_ids_and_labels_are_checked_with_their_sample_and_field():
     for column, value, text in ((1, 11, 'sample 2 has 11 in "ids", where the model takes 0 to 10'),
                                 (1, -100, 'has -100 in "ids"'), (7, 5, 'has 5 in "tags", where the model takes 0 to 4'),

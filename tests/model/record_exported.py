@@ -87,10 +87,10 @@ def tagger(weights, x, y):
 
 
 def regressor_graph():
-    """It subtracts the mean from years around 2000, by products with ones, which bf16 spoils."""
-    g = Graph({"weight": [2, 8], "gain": [1]}, {}, {}, [["years", "x", [8]], ["target", "x", [2]]])
-    mean = g("matmul", [g["years"], g("fill", [], [1], [8, 8])], [0, 0, 0])
-    centred = g("sub", [g["years"], g("scale", [mean], [1 / 8])])
+    """It subtracts the mean from readings around 20000, by products with ones, which bf16 spoils."""
+    g = Graph({"weight": [2, 8], "gain": [1]}, {}, {}, [["readings", "x", [8]], ["target", "x", [2]]])
+    mean = g("matmul", [g["readings"], g("fill", [], [1], [8, 8])], [0, 0, 0])
+    centred = g("sub", [g["readings"], g("scale", [mean], [1 / 8])])
     y = g("scale_by", [g("tanh", [g("matmul", [g("scale", [centred], [0.25]), g["weight"]], [0, 1, 0])]), g["gain"]])
     squares = g("sum_squares", [g("reshape", [g("sub", [y, g["target"]])], [], [[0, 2]])])
     loss = g("scale", [g("scale", [squares], [[1, 0, 0, 2]])], [B])
@@ -99,14 +99,14 @@ def regressor_graph():
 
 
 def regressor_rows(draw, count):
-    years = 2000 + draw.integers(8, size=(count, 8))
-    target = (years[:, :2] - years[:, 2:4]) / 8
-    return np.hstack([years, target]).astype(np.float32), np.zeros((count, 1), np.uint8)
+    readings = 20000 + draw.integers(8, size=(count, 8))
+    target = (readings[:, :2] - readings[:, 2:4]) / 8
+    return np.hstack([readings, target]).astype(np.float32), np.zeros((count, 1), np.uint8)
 
 
 def regressor(w, x, _):
-    years = x[:, :8].double()
-    y = torch.tanh((years - years.mean(1, keepdim=True)) / 4 @ w["weight"].T) * w["gain"]
+    readings = x[:, :8].double()
+    y = torch.tanh((readings - readings.mean(1, keepdim=True)) / 4 @ w["weight"].T) * w["gain"]
     return F.mse_loss(y, x[:, 8:].double()), None
 
 

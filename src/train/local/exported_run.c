@@ -44,7 +44,7 @@ enum gm_status gm_exported_run_init(struct gm_exported_run *run, const struct gm
                                     struct gm_error *err)
 {
     const struct gm_exported *graph = gm_exported_of(composed->model);
-    assert(program->input_count == graph->tensor_count + GM_EXPORTED_ARRAYS);
+    assert(program->input_count >= graph->tensor_count + GM_EXPORTED_ARRAYS);
     *run = (struct gm_exported_run){
         .composed = composed,
         .device = device,
@@ -53,7 +53,7 @@ enum gm_status gm_exported_run_init(struct gm_exported_run *run, const struct gm
         .outputs = gm_mem_new(program->output_count, sizeof(struct gm_buffer *))};
     if (run->inputs == NULL || run->outputs == NULL)
         return gm_error_no_memory(err);
-    for (uint32_t i = 0; i < program->input_count; i++)
+    for (uint32_t i = 0; i < graph->tensor_count + GM_EXPORTED_ARRAYS; i++)
         GM_TRY(device->ops->buffer_new(device, gm_tensor_size_bytes(&program->inputs[i].desc),
                                        &run->inputs[i], err));
     for (uint32_t i = 0; i < program->output_count; i++)
@@ -80,11 +80,10 @@ void gm_exported_run_fini(struct gm_exported_run *run)
     gm_program_free(run->program);
 }
 
-void gm_exported_run_profile_set(struct gm_exported_run *run, enum gm_profile profile)
+void gm_exported_run_unprepare(struct gm_exported_run *run)
 {
     gm_exec_free(run->exec);
     run->exec = NULL;
-    gm_program_profile_set(run->program, profile);
 }
 
 static enum gm_status samples_put(struct gm_exported_run *run, uint32_t input,
@@ -112,7 +111,7 @@ enum gm_status gm_exported_run_do(struct gm_exported_run *run, const struct gm_s
     if (run->exec == NULL)
         GM_TRY(gm_exec_new(run->device, program, program->profile, GM_TRACE_NONE, &run->exec, err));
     for (uint32_t i = 0; i < GM_EXPORTED_ARRAYS; i++)
-        GM_TRY(samples_put(run, program->input_count - GM_EXPORTED_ARRAYS + i, slices[i], position,
+        GM_TRY(samples_put(run, gm_model_value_count(run->composed->model) + i, slices[i], position,
                            err));
     return gm_exec_run(run->exec, &(struct gm_exec_args){.iterations = 1}, run->inputs,
                        run->outputs, NULL, err);

@@ -14,7 +14,7 @@ struct gm_exported_run {
     struct gm_buffer **inputs, **outputs;
 };
 
-/* Takes the program, whose inputs are the model's tensors, x and y, and gives it the job's starting
+/* Takes the program, whose inputs are those of gm_exported_build, and gives it the job's starting
    weights. Call gm_exported_run_fini also after a failure. */
 enum gm_status gm_exported_run_init(struct gm_exported_run *run, const struct gm_composed *composed,
                                     struct gm_device *device, struct gm_program *program,
@@ -24,8 +24,8 @@ void gm_exported_run_fini(struct gm_exported_run *run);
 /* Replaces the trained weights with those of a file. */
 enum gm_status gm_exported_run_load(struct gm_exported_run *run, const char *path,
                                     struct gm_error *err) GM_MUST_USE;
-/* Computes under another exact profile from now on. */
-void gm_exported_run_profile_set(struct gm_exported_run *run, enum gm_profile profile);
+/* After this the caller may change how the program's nodes round. */
+void gm_exported_run_unprepare(struct gm_exported_run *run);
 /* Runs the program on as many samples as it takes, from this position of the slices of x and y. */
 enum gm_status gm_exported_run_do(struct gm_exported_run *run, const struct gm_slice *slices,
                                   uint64_t position, struct gm_error *err) GM_MUST_USE;
