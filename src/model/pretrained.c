@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/os/file_name.h"
 #include "hub/hub.h"
 #include "model/adapter_ends.h"
 #include "model/config_file.h"
@@ -30,21 +31,14 @@ enum gm_status gm_pretrained_find(const char *path, const char *name, char **fol
     return *folder != NULL ? GM_OK : gm_error_no_memory(err);
 }
 
-/* Only Windows has roots that are longer than a slash and name no drive. */
-static bool is_on_server(const char *path)
-{
-    return gm_path_root_length(path) > 1 && path[1] != ':';
-}
-
-/* Windows logs in to a server, with a hash of the user's password, as soon as a path on it is
-   looked at. */
 const char *gm_pretrained_base_named(const char *adapter, const json_t *config)
 {
     char real[GM_PATH_MAX];
     const char *name = json_string_value(json_object_get(config, "base_model_name_or_path"));
-    if (name == NULL || !is_on_server(name))
+    if (name == NULL || !gm_path_is_on_server(name))
         return name;
-    const bool shares_root = gm_path_resolve(adapter, real, NULL) == GM_OK && is_on_server(real) &&
+    const bool shares_root = gm_path_resolve(adapter, real, NULL) == GM_OK &&
+                             gm_path_is_on_server(real) &&
                              strncmp(real, name, gm_path_root_length(real)) == 0;
     return shares_root ? name : NULL;
 }

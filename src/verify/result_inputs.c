@@ -60,10 +60,16 @@ static const char *folder_find(const struct gm_args *args)
 }
 
 /* Only the last part of the recorded path is used, so a record cannot lead out of the folder. */
-static json_t *member_json(const struct gm_input_role *role, const char *here, const char *folder,
-                           const char *recorded)
+static const char *member_name(const char *recorded)
 {
-    char *path = gm_path_join(folder, gm_path_name(recorded));
+    const char *name = recorded != NULL ? gm_path_last_part(recorded) : "";
+    return gm_file_name_is_safe(name, strlen(name)) ? name : NULL;
+}
+
+static json_t *member_json(const struct gm_input_role *role, const char *here, const char *folder,
+                           const char *name)
+{
+    char *path = gm_path_join(folder, name);
     json_t *member = path != NULL ? path_json(role, here, path) : NULL;
     gm_mem_free(path);
     return member;
@@ -87,7 +93,7 @@ static enum gm_status role_bind(const struct gm_args *args, const struct gm_inpu
         gm_mem_free(parent);
     }
     const char *folder = folder_find(args);
-    const char *recorded = json_string_value(json_object_get(holder, role->field));
+    const char *recorded = member_name(json_string_value(json_object_get(holder, role->field)));
     *used += json_array_size(paths);
     if (json_array_size(paths) == 0 && folder != NULL && recorded != NULL &&
         role->kind == GM_INPUT_FILE)

@@ -16,3 +16,4 @@ set_property(TEST windows_wddm APPEND PROPERTY ENVIRONMENT WINEDLLOVERRIDES=pdh=
 gm_test(NAME windows_os SOURCES ../base/test_os.c ../base/test_os_names.c DEPENDS gm_base)
 gm_test(NAME windows_files SOURCES test_files.c DEPENDS gm_base)
 gm_test(NAME windows_processes SOURCES test_processes.c DEPENDS gm_base)
+gm_test(NAME windows_foreign SOURCES test_foreign.c DEPENDS gm_train)

@@ -2,6 +2,7 @@
 
 #include <string.h>
 
+#include "base/os/path.h"
 #include "base/text.h"
 
 enum { STEM_SIZE = 8 };
@@ -55,4 +56,9 @@ bool gm_path_is_absolute_somewhere(const char *path)
     const bool has_drive = lower(path[0]) >= 'a' && lower(path[0]) <= 'z' && path[1] == ':';
     const char first = path[has_drive ? 2 : 0];
     return first == '/' || first == '\\';
+}
+
+bool gm_path_is_on_server(const char *path)
+{
+    return gm_path_root_length(path) > 1 && path[1] != ':';
 }

@@ -1,4 +1,4 @@
-/* Names and paths that arrive in other people's files. They are judged alike on every system, so
+/* Names and paths that arrive in other people's files. Names are judged alike on every system, so
    that a file means the same wherever it is read. */
 #ifndef GM_BASE_OS_FILE_NAME_H
 #define GM_BASE_OS_FILE_NAME_H
@@ -17,5 +17,9 @@ void gm_file_name_fold(const char *name, char *out);
 
 /* Whether Linux or Windows would call the path absolute. */
 bool gm_path_is_absolute_somewhere(const char *path);
+
+/* Whether this system would look for the path on another machine or a raw device, as only Windows
+   does. It logs in to that machine, with a hash of the user's password, at the first look. */
+bool gm_path_is_on_server(const char *path);
 
 #endif

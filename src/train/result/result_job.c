@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/os/file_name.h"
 #include "model/adapter.h"
 #include "train/result/model_card.h"
 #include "train/result/provenance_inputs.h"
@@ -55,6 +56,16 @@ static void prompting_add(json_t *job, const char *folder)
     json_decref(prompting);
 }
 
+/* Callers look for the job's inputs, and a stranger's record must not send them to a server. */
+static void servers_drop(json_t *paths)
+{
+    const char *path = json_string_value(paths);
+    if (path != NULL && gm_path_is_on_server(path))
+        (void)json_string_set(paths, gm_path_name(path)); /* It copies before it frees. */
+    for (size_t i = 0; i < json_array_size(paths); i++)
+        servers_drop(json_array_get(paths, i));
+}
+
 void gm_result_job_read(const char *folder, struct gm_result_job *out)
 {
     struct gm_error why;
@@ -76,6 +87,8 @@ void gm_result_job_read(const char *folder, struct gm_result_job *out)
         json_decref(out->job);
         out->job = json_object();
     }
+    for (const struct gm_input_role *role = gm_input_roles; role->name != NULL; role++)
+        servers_drop(json_object_get(gm_input_role_holder(role, out->job), role->field));
     prompting_add(out->job, folder);
     base_pin(out, folder);
 }

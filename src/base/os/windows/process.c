@@ -17,8 +17,9 @@ static void argument_forgive(const wchar_t *expression, const wchar_t *function,
 /* The program's manifest asks for UTF-8, so that main, getenv and the libraries all have it. */
 enum gm_status gm_process_start(struct gm_error *err)
 {
-    (void)SetDefaultDllDirectories(LOAD_LIBRARY_SEARCH_APPLICATION_DIR |
-                                   LOAD_LIBRARY_SEARCH_SYSTEM32);
+    /* These are the program's folder, the system's, and any that a driver adds for its own parts.
+     */
+    (void)SetDefaultDllDirectories(LOAD_LIBRARY_SEARCH_DEFAULT_DIRS);
     /* Nobody may be there to close a dialog about an empty drive or a failed assertion. */
     (void)SetErrorMode(SEM_FAILCRITICALERRORS | SEM_NOOPENFILEERRORBOX);
     (void)_set_error_mode(_OUT_TO_STDERR);

@@ -2,6 +2,7 @@
    it sets an event that is named after this process. That and Ctrl-Break stand for SIGTERM. */
 #include "base/os/stop.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "base/os/clock.h"
@@ -10,7 +11,7 @@
 /* The events are indexed by the requests, and one more wakes the thread at its end. */
 enum { CLOSING = GM_STOP_HANGUP + 1, EVENT_COUNT, NAME_SIZE = 48 };
 
-static atomic_bool has_grace;
+static atomic_bool has_grace, listening;
 /* They stay open once they are made, because the console's thread may set one at any time. */
 static HANDLE events[EVENT_COUNT];
 
@@ -34,6 +35,8 @@ bool gm_stop_send(DWORD process_id)
  */
 static BOOL WINAPI console_hear(DWORD what)
 {
+    if (!atomic_load(&listening))
+        return FALSE;
     (void)SetEvent(events[what == CTRL_C_EVENT       ? GM_STOP_INTERRUPT
                           : what == CTRL_CLOSE_EVENT ? GM_STOP_HANGUP
                                                      : GM_STOP_TERMINATE]);
@@ -42,23 +45,24 @@ static BOOL WINAPI console_hear(DWORD what)
     return TRUE;
 }
 
-/* An event of our name that exists already is somebody else's, and is not listened to. */
-static bool events_make(void)
+/* An event of our name that exists already is somebody else's, and is not listened to. The handler
+   is never removed, because that would wait for one that is running. */
+static BOOL CALLBACK events_make(INIT_ONCE *once, void *parameter, void **context)
 {
     char name[NAME_SIZE];
-    if (events[GM_STOP_TERMINATE] == NULL) {
-        HANDLE named = CreateEventA(gm_security_private(), FALSE, FALSE,
-                                    event_name(GetCurrentProcessId(), name));
-        if (named != NULL && GetLastError() == ERROR_ALREADY_EXISTS)
-            (void)CloseHandle(named);
-        else
-            events[GM_STOP_TERMINATE] = named;
-    }
+    (void)once, (void)parameter, (void)context;
+    HANDLE named =
+        CreateEventA(gm_security_private(), FALSE, FALSE, event_name(GetCurrentProcessId(), name));
+    if (named != NULL && GetLastError() == ERROR_ALREADY_EXISTS)
+        (void)CloseHandle(named);
+    else
+        events[GM_STOP_TERMINATE] = named;
     for (int i = 0; i < EVENT_COUNT; i++) {
         if (events[i] == NULL && (events[i] = CreateEventW(NULL, FALSE, FALSE, NULL)) == NULL)
-            return false;
+            return FALSE;
     }
-    return true;
+    (void)SetConsoleCtrlHandler(console_hear, TRUE);
+    return TRUE;
 }
 
 /* ExitProcess would run the drivers' and the C library's handlers, which may block. */
@@ -108,17 +112,20 @@ void gm_stop_grace_set(void)
 
 enum gm_status gm_stop_start(struct gm_stop *stop, struct gm_stop_calls calls, struct gm_error *err)
 {
+    static INIT_ONCE once = INIT_ONCE_STATIC_INIT;
+    assert(!atomic_load(&listening));
     memset(stop, 0, sizeof *stop);
     stop->calls = calls;
-    if (!events_make() || pthread_create(&stop->thread, NULL, stop_main, stop) != 0)
+    if (!InitOnceExecuteOnce(&once, events_make, NULL, NULL) ||
+        pthread_create(&stop->thread, NULL, stop_main, stop) != 0)
         return gm_error_set(err, GM_NO_MEMORY, "no thread for requests to stop");
-    (void)SetConsoleCtrlHandler(console_hear, TRUE);
+    atomic_store(&listening, true);
     return GM_OK;
 }
 
 void gm_stop_end(struct gm_stop *stop)
 {
-    (void)SetConsoleCtrlHandler(console_hear, FALSE);
+    atomic_store(&listening, false);
     (void)SetEvent(events[CLOSING]);
     (void)pthread_join(stop->thread, NULL);
 }
