@@ -116,8 +116,10 @@ void gm_records_init(struct gm_records *records, struct gm_text_file *text,
                      enum gm_text_format format, const json_t *columns)
 {
     assert(format != GM_FORMAT_PLAIN && json_object_size(columns) <= GM_COLUMNS_MAX);
-    *records = (struct gm_records){
-        .format = format, .columns = columns, .templates = {columns, format != GM_FORMAT_JSON}};
+    *records =
+        (struct gm_records){.format = format,
+                            .columns = columns,
+                            .templates = {.columns = columns, .table = format != GM_FORMAT_JSON}};
     gm_json_records_init(&records->json, text);
     gm_csv_records_init(&records->table, text, columns, format == GM_FORMAT_TSV ? '\t' : ',');
 }
