@@ -37,6 +37,17 @@ def _recorded_job(folder: StrPath) -> Record:
         return {}
 
 
+def _folder(path: StrPath) -> StrPath:
+    """Only the library knows where a pulled result lies. The check itself reports any failure."""
+    if os.path.exists(path):
+        return path
+    try:
+        found = Progress(False, None, None).call("verify", text(path), options({}))
+    except Error:
+        return path
+    return str(found["folder"])
+
+
 def _files(role: str, given: Any) -> list[str] | None:
     """The files of an input, or None if it is rows."""
     is_list = isinstance(given, (list, tuple))
@@ -81,7 +92,8 @@ def verify(
     the other roles, are checked too, and `replay="all"` trains the job again. The field
     "established" says what that shows. A failed check raises an exception.
     """
-    watch, job = Progress(progress, cancel, on_event), _recorded_job(path)
+    watch = Progress(progress, cancel, on_event)
+    job = _recorded_job(_folder(path)) if data is not None or inputs else {}
     choice = _convert.Choice(settings.pop("config", None), settings.pop("split", None))
     splits = _data.splits(_convert.published(data, choice), choice.split)
     given = dict(zip(("data", "validation"), splits)) | dict(inputs or {})

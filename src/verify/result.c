@@ -243,6 +243,8 @@ static json_t *outcome_json(const struct gm_result_check *check, bool refuted, j
         "doubt", doubt->status != GM_OK, "interval",
         check->interval[1] > 0 ? json_pack("[i, i]", check->interval[0], check->interval[1]) : NULL,
         "text", text_json(check, before, sentence));
+    (void)json_object_set_new(outcome, "folder",
+                              gm_json_text(check->folder, strlen(check->folder)));
     (void)json_object_update_missing(outcome, report);
     json_decref(report);
     return outcome;

@@ -28,4 +28,5 @@ done
 export GRADMILL_KEY=own.key GRADMILL_BROKER=tcp://127.0.0.1:1 GRADMILL_BROKER_KEY=own.key.pub
 ends 0 'did not run at your broker' verify model --base project/base --data text.txt --replay all
 says '^Reproduced'
+[ "$(grep '^not checked' last.log)" = 'not checked: checkpoint-2/' ] || fail "verify names other files than the checkpoint"
 ! grep 'name for its base\|no report\|127.0.0.1' last.log || fail "verify has found another base, or has asked the broker"

@@ -33,7 +33,8 @@ static const char *const foreign_patterns[] = {
 static const char *const inert_patterns[] = {
     "*.md", "*.txt", "LICENSE*", "NOTICE", "*.png", "*.jpg", "*.jpeg", "loss.svg", "*.jsonl",
     "*.csv", "*.log", "events.out.tfevents.*", "*.sig", "*.cbor", "provenance.json",
-    "checkpoint.json", "submitted-inputs.json", ".gitattributes", ".gitignore", ".DS_Store",
+    "checkpoint.json", "job.json", "job.html", "run.json", "states.json", "submission.ended",
+    "submitted-inputs.json", "submitted-job.json", ".gitattributes", ".gitignore", ".DS_Store",
     "Thumbs.db", NULL};
 static const char *const installed_patterns[] = {"*requirements*", "CMakeLists.txt", NULL};
 /* clang-format on */

@@ -1,6 +1,8 @@
 """Results are verified from Python."""
 
+import os
 import pathlib
+import shutil
 import threading
 
 import gradmill
@@ -33,3 +35,15 @@ def test_a_cancelled_replay_continues_and_a_changed_file_raises(base, tmp_path, 
     pathlib.Path("out/tokenizer.json").write_text("{}")
     with pytest.raises(gradmill.Error, match=r"tokenizer\.json: does not have the digest"):
         gradmill.verify(run.out)
+
+
+def test_a_pulled_result_takes_rows_with_the_columns_of_its_record(base, tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
+    rows = [{"ask": "tide", "say": f" {n}", "picture": b"\xff"} for n in range(9)]
+    columns = {"prompt": "ask", "completion": "say", "picture": None}
+    gradmill.train(base=base, data=rows, columns=columns, adapter={}, steps=2, batch=2, out="out")
+    cache = pathlib.Path(os.environ["HF_HOME"], "hub", "models--org--tuned")
+    snapshot = shutil.copytree("out", cache / "snapshots" / ("1" * 40))
+    outcome = gradmill.verify(f"org/tuned@{snapshot.name}", base=base, data=rows, replay="all")
+    assert (outcome["level"], outcome["folder"]) == ("all", str(snapshot))
+    assert "job.json" not in outcome["unchecked_files"]
