@@ -14,6 +14,7 @@
 #include "device/gpu_choice.h"
 #include "eval/baseline.h"
 #include "eval/calls.h"
+#include "eval/exported.h"
 #include "eval/summary.h"
 #include "model/job/job_profile.h"
 #include "rollout/decode.h"
@@ -73,7 +74,8 @@ static enum gm_status out_open(struct run *run, struct gm_error *err)
     if (gm_path_info(path, &info, NULL) == GM_OK) {
         if (info.kind != GM_KIND_FILE)
             return gm_error_set(err, GM_USAGE, "--out: %s is not a regular file", path);
-        if (gm_dataset_files_apart(run->eval.pattern, path, NULL) == GM_INVALID)
+        if (run->eval.pattern != NULL &&
+            gm_dataset_files_apart(run->eval.pattern, path, NULL) == GM_INVALID)
             return gm_error_set(err, GM_USAGE, "--out: %s is among the files of data", path);
         if (!gm_args_has(args, "--overwrite"))
             return gm_error_set(err, GM_EXISTS, "%s: exists already; --overwrite replaces it",
@@ -166,8 +168,9 @@ static int bytes_write(const char *bytes, size_t size, void *buffer)
     return ((struct gm_buf *)buffer)->status == GM_OK ? 0 : -1;
 }
 
-static enum gm_status line_write(struct run *run, const json_t *line, struct gm_error *err)
+static enum gm_status line_write(void *ctx, const json_t *line, struct gm_error *err)
 {
+    struct run *run = ctx;
     struct gm_buf text;
     gm_buf_init(&text, SIZE_MAX);
     const bool whole = json_dump_callback(line, bytes_write, &text, JSON_COMPACT) == 0 &&
@@ -297,6 +300,28 @@ static json_t *facts_json(const struct run *run, uint64_t start_ns)
         "reward_weights", eval->reward_weights);
 }
 
+static enum gm_status out_commit(struct run *run, struct gm_error *err)
+{
+    struct gm_file_writer out = run->out;
+    run->out.path = NULL;
+    return out.path != NULL ? gm_file_writer_commit(&out, err) : GM_OK;
+}
+
+static enum gm_status exported_do(struct run *run, struct gm_error *err)
+{
+    const struct gm_eval_operands given = {.model = run->model, .data = run->data};
+    json_t *result;
+    GM_TRY(out_open(run, err));
+    enum gm_status status = gm_eval_exported(
+        run->eval.call, &given, run->out.path != NULL ? line_write : NULL, run, &result, err);
+    if (status == GM_OK)
+        status = out_commit(run, err);
+    if (status == GM_OK)
+        return gm_call_result(run->eval.call, result, err);
+    json_decref(result);
+    return status;
+}
+
 static enum gm_status eval_do(struct run *run, struct gm_error *err)
 {
     const uint64_t start_ns = gm_clock_monotonic_ns();
@@ -305,11 +330,7 @@ static enum gm_status eval_do(struct run *run, struct gm_error *err)
     GM_TRY(summary_begin(run, err));
     GM_TRY(result_load(run, err));
     GM_TRY(passes_run(run, err));
-    if (run->out.path != NULL) {
-        struct gm_file_writer out = run->out;
-        run->out.path = NULL;
-        GM_TRY(gm_file_writer_commit(&out, err));
-    }
+    GM_TRY(out_commit(run, err));
     json_t *result = facts_json(run, start_ns);
     if (json_object_update_new(result, gm_eval_summary_json(run->summary)) == 0)
         return gm_call_result(run->eval.call, result, err);
@@ -363,7 +384,8 @@ static enum gm_status eval_run(struct gm_call *call, struct run *run, struct gm_
     if (run->model == NULL || run->data == NULL)
         return gm_error_set(err, GM_USAGE, "an evaluation needs a model and data");
     run->eval.call = call;
-    const enum gm_status status = eval_do(run, err);
+    const enum gm_status status =
+        gm_eval_is_exported(run->model) ? exported_do(run, err) : eval_do(run, err);
     /* Messages about records ask for changes to a job file, which an evaluation does not have. */
     if (status == GM_INVALID && strstr(err->text, "\"columns\"") != NULL)
         gm_text_append(err->text, sizeof err->text, "; give that as --columns '{...}'");

@@ -159,7 +159,9 @@ enum gm_status gm_eval_summary_add(struct gm_eval_summary *summary, json_t *line
         const char *name = json_string_value(metric->name);
         const json_t *const figures[] = {figure_of(line, models[0], name),
                                          figure_of(line, models[1], name)};
-        metric_add(metric, figures, metric->kind->by_token ? (double)tokens : 1, repeats);
+        const json_t *labels = metric->kind->share ? json_object_get(line, "labels") : NULL;
+        const double weight = labels != NULL ? json_number_value(labels) : (double)tokens;
+        metric_add(metric, figures, metric->kind->by_token ? weight : 1, repeats);
     }
     const json_t *const answers[] = {figure_of(line, "result", "compared"),
                                      figure_of(line, "base", "compared")};

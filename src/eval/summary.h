@@ -24,8 +24,8 @@ struct gm_eval_summary;
 struct gm_eval_summary *gm_eval_summary_new(const struct gm_eval_judging *judging) GM_MUST_USE;
 void gm_eval_summary_free(struct gm_eval_summary *summary); /* NULL is allowed. */
 /* Adds a record's line, which has the figures of "result", and those of "base" if there is a
-   baseline. Its "tokens" weigh its loss. A line that "repeats" an earlier one enters the means, but
-   not the intervals. */
+   baseline. Its "tokens" weigh its loss, and its token accuracy unless it has "labels". A line that
+   "repeats" an earlier one enters the means, but not the intervals. */
 enum gm_status gm_eval_summary_add(struct gm_eval_summary *summary, json_t *line,
                                    struct gm_error *err) GM_MUST_USE;
 /* Returns the call's result, or NULL without memory. */

@@ -51,6 +51,8 @@ if(TARGET fake_cuda)
   endif()
   gm_script_test(NAME cli_notebook SCRIPT notebook.sh
     ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS all devices)
+  gm_script_test(NAME cli_exported_cuda SCRIPT ../model/exported_backend.sh
+    ARGS $<TARGET_FILE:gradmill> cuda $<TARGET_FILE_DIR:fake_cuda> LABELS all devices)
   gm_script_test(NAME cli_unused_gpu SCRIPT unused_gpu.sh
     ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE_DIR:fake_cuda> LABELS ci_once devices)
   gm_script_test(NAME cli_defaults_cuda SCRIPT defaults_cuda.sh

@@ -47,6 +47,8 @@ gm_script_test(NAME test_model_bitsandbytes SCRIPT compare_bitsandbytes.sh
 gm_script_test(NAME test_model_qwen35 SCRIPT compare_qwen35.sh ARGS $<TARGET_FILE:gradmill> LABELS all)
 gm_script_test(NAME test_model_exported_jobs SCRIPT exported.sh ARGS $<TARGET_FILE:gradmill> LABELS asan)
 gm_script_test(NAME test_model_exported_again SCRIPT exported.sh ARGS --again LABELS all)
+gm_script_test(NAME test_model_exported_opencl SCRIPT exported_backend.sh ARGS $<TARGET_FILE:gradmill> opencl
+               LABELS all opencl devices)
 gm_script_test(NAME test_model_recorded SCRIPT recorded.sh ARGS $<TARGET_FILE:gradmill>)
 gm_script_test(NAME test_model_recorded_again SCRIPT recorded.sh ARGS --again LABELS all)
 gm_script_test(NAME model_config_fields SCRIPT with_transformers.sh

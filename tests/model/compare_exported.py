@@ -175,6 +175,8 @@ def test_a_loss_that_couples_samples_is_validated_in_whole_shards():
     Path("coupled/graph.json").write_text(json.dumps(graph))
     said = run("train", "coupled/job.json", "--out", "coupled-out", *sets("train.batch=10", "train.shards=2"))[1]
     assert "sees only the 5 of one shard" in said and "of 20 samples in 4 tasks" in said and "\x1b" not in said, said
+    found = evaluate("coupled-out", "coupled")
+    assert (found["records"], found["samples"]) == (4, 20), found
     assert "- Unlike in PyTorch: `?<b>??# a?`\n" in Path("coupled-out/README.md").read_text()
 
 
@@ -189,6 +191,49 @@ def test_what_makes_no_sense_for_a_graph_is_refused():
     refused(3, "come as a pair", *job, *sets("data.validation_y=null"))
     refused(3, "leave one of them out", *job, *sets("data.validation=0.1"))
     refused(3, "a federated job cannot", *job, *sets('data={"kind": "private", "sets": ["a"]}'))
+
+
+def evaluate(*arguments):
+    return json.loads(run("eval", *arguments, "--json")[0])
+
+
+def test_eval_has_the_figures_of_pytorch_for_the_result_and_the_starting_weights():
+    for name, metrics in ("tagger", {"loss": "loss", "token_accuracy": "accuracy"}), ("regressor", {"loss": "loss"}):
+        train(name, f"{name}-scored", PLAIN)
+        found = evaluate(f"{name}-scored", name, "--out", f"{name}.jsonl")
+        assert set(found["metrics"]) == set(metrics) and found["samples"] == 23, found
+        for metric, key in metrics.items():
+            for side in "result", "base":
+                wanted = floats(recorded(name, f"{side}.")[key])[0]
+                assert math.isclose(found["metrics"][metric][side], wanted, rel_tol=1e-5), (name, metric, side)
+    lines = [json.loads(line) for line in Path("tagger.jsonl").read_text().splitlines()]
+    assert [line["index"] for line in lines] == list(range(23)) and lines[3]["result"] == {}
+
+    train("tagger", "learned", "train.steps=150")
+    said = run("eval", "learned", "tagger/job.json")[1]
+    assert "better than the starting model: its token accuracy rose" in said and ", sample " in said, said
+    assert evaluate("tagger-scored", "tagger", "--against", "learned")["verdict"] == "worse"
+    refused(2, "--match is not for an exported model", "eval", "learned", "tagger", "--match")
+    refused(2, "is no job file", "eval", "learned", "tagger/x.npy")
+    refused(3, "is missing", "eval", "learned", "regressor")
+
+
+def test_eval_scores_the_share_that_the_result_was_not_trained_on():
+    nodes = [["reshape", [0], [], [1, 2]], ["matmul", [1, 3], [0, 0, 0]], ["cross_entropy", [4, 2]]]
+    tiny_write("share", {"y": "u32", "fields": [["value", "x", [1]], ["label", "y", []]], "nodes": nodes,
+                         "loss": 5, "count": 5, "logits": 4, "labels": 2}, [0.01, 0], [[i] for i in range(60)])
+    npy_write("share/y.npy", "B", [[i % 2] for i in range(60)])
+    settings = ["train.batch=8", "train.optimizer.lr=1e-5"]
+    done = train("share", "held", *settings, "train.seed=7", "data.validation=0.25")
+    found = evaluate("held", "share", "--out", "held.jsonl")
+    assert found["samples"] == 15 and found["metric"] == "accuracy"
+    assert math.isclose(found["metrics"]["loss"]["result"], done["loss_validation"], rel_tol=1e-5)
+    for line in map(json.loads, Path("held.jsonl").read_text().splitlines()):
+        assert line["base"]["prediction"] == 0 and line["base"]["accuracy"] == (line["label"] == 0)
+    train("share", "all", *settings)
+    refused(3, "no validation samples", "eval", "all", "share")
+    shutil.copy("all/model.safetensors", "share")
+    assert "other starting weights" in evaluate("held", "share")["summary"]
 
 
 def test_ids_and_labels_are_checked_with_their_sample_and_field():

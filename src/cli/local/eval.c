@@ -109,11 +109,12 @@ static void extremes_print(const gradmill_record *result, const char *list)
         const json_t *base = json_object_get(line.object, "base");
         const json_t *own = json_object_get(line.object, "result");
         const bool window = gm_field_count(&line, "line") == 0;
+        const char *unit = gm_field_count(result, "samples") > 0 ? ", sample " : ", window ";
         char from[NUMBER_CHARS], to[NUMBER_CHARS];
         if (i == 0)
             (void)printf("\nThese %s most in %s:\n", list, metric);
         gm_plain_print(stdout, "  %s%s%llu, from %s to %s\n", gradmill_record_text(&line, "file"),
-                       window ? ", window " : ":", gm_field_count(&line, window ? "index" : "line"),
+                       window ? unit : ":", gm_field_count(&line, window ? "index" : "line"),
                        number_text(from, metric, json_object_get(base, metric), false),
                        number_text(to, metric, json_object_get(own, metric), false));
         if (json_is_array(prompt))
@@ -139,8 +140,12 @@ static void result_print(const gradmill_record *result)
                        strcmp(gradmill_record_text(result, "baseline"), "parent") == 0
                            ? ", the adapter that the job continued"
                            : "");
-    (void)printf("data    %llu record%s, with %llu tokens to predict\n", records,
-                 gm_text_s(records), gm_field_count(result, "tokens"));
+    if (gm_field_count(result, "samples") > 0)
+        (void)printf("data    %llu of the job's validation samples\n",
+                     gm_field_count(result, "samples"));
+    else
+        (void)printf("data    %llu record%s, with %llu tokens to predict\n", records,
+                     gm_text_s(records), gm_field_count(result, "tokens"));
     extremes_print(result, "gained");
     extremes_print(result, "lost");
     confusions_print(result);
@@ -210,7 +215,8 @@ const struct gm_verb gm_verb_eval = {
                  "folder, the test split is read, or else the validation split. Both models get "
                  "the prompts that the result was trained with. The output has the loss and token "
                  "accuracy, or the margin and accuracy of pairs, each with the 95 % interval of "
-                 "its difference, and the records that gained and lost most.",
+                 "its difference, and the records that gained and lost most. For an exported "
+                 "PyTorch model, DATA is its job, whose validation samples are scored.",
              .options = eval_options,
              .operands_min = 2,
              .operands_max = 2},

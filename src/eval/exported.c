@@ -1,0 +1,376 @@
+/* A graph gives only the sum of a loss, so the samples run one at a time, which gives each its own
+   figures to pair. If the loss couples samples, a shard of them stands for one. */
+#include "eval/exported.h"
+
+#include <string.h>
+
+#include "base/file.h"
+#include "base/mem.h"
+#include "base/os/clock.h"
+#include "base/text.h"
+#include "device/gpu_choice.h"
+#include "eval/summary.h"
+#include "model/families/exported.h"
+#include "train/local/exported_run.h"
+#include "train/result/provenance_inputs.h"
+#include "train/result/result_job.h"
+#include "train/run/dry_run.h"
+#include "train/run/job_options.h"
+#include "train/run/value.h"
+
+enum { CAVEAT_CHARS = 400 };
+enum { LOSS, COUNT, PREDICTIONS, LABELS }; /* These are the program's outputs. */
+enum { RESULT, BASE, MODELS };
+
+struct score {
+    float loss; /* This is the sum over `count` things. */
+    uint32_t count, labels, right;
+    uint32_t label, prediction; /* These are the first ones. */
+};
+
+struct arrays {
+    struct gm_call *call;
+    const char *model, *against; /* The second is NULL for the starting weights. */
+    gm_eval_line_fn *write;
+    void *ctx;
+    struct gm_result_job made;
+    char caveat[CAVEAT_CHARS];
+
+    const struct gm_composed *composed;
+    struct gm_slice slices[GM_EXPORTED_ARRAYS];
+    uint64_t group, group_count; /* So many samples run at once, so many times. */
+    uint64_t label_count;        /* A group has so many places for labels. */
+    struct gm_device *device;
+    struct gm_exported_run run;
+    char *weights[MODELS];
+    struct score *scores[MODELS];
+    uint32_t *words; /* A run's predictions, and then its labels. */
+    struct gm_eval_summary *summary;
+    json_t *result;
+};
+
+bool gm_eval_is_exported(const char *model)
+{
+    struct gm_json *config = gm_json_find(model, "config.json");
+    const bool exported = config != NULL && gm_exported_is_config(config->root);
+    gm_json_free(config);
+    return exported;
+}
+
+static enum gm_status options_check(const struct gm_call *call, struct gm_error *err)
+{
+    static const char *const of_text[] = {"--match",   "--ignore-case",   "--ignore-punctuation",
+                                          "--extract", "--training-data", "--columns",
+                                          "--chat",    "--system",        "--chat-template-kwargs",
+                                          "--tokens",  "--seq",           "--precision"};
+    for (size_t i = 0; i < sizeof of_text / sizeof *of_text; i++) {
+        if (gm_args_given(&call->args, of_text[i]) != NULL)
+            return gm_error_set(err, GM_USAGE, "%s is not for an exported model", of_text[i]);
+    }
+    return gm_call_has_reward(call) || gm_call_has_tools(call)
+               ? gm_error_set(err, GM_USAGE, "rewards and tools are not for an exported model")
+               : GM_OK;
+}
+
+/* ---- the job ---- */
+
+/* The settings that the result was trained with decide which samples were held out. None of these
+   fields is a path, so the record cannot choose a file. */
+static bool settings_adopt(json_t *job, const json_t *recorded)
+{
+    static const char *const names[] = {"version", "train", "precision", "profile"};
+    json_t *data = json_object_get(job, "data");
+    json_t *share = json_object_get(json_object_get(recorded, "data"), "validation");
+    int failed = 0;
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
+        json_t *value = json_object_get(recorded, names[i]);
+        (void)json_object_del(job, names[i]);
+        failed |= value != NULL && json_object_set(job, names[i], value) != 0;
+    }
+    (void)json_object_del(data, "validation");
+    if (json_object_get(data, "validation_x") == NULL &&
+        (json_is_number(share) || json_is_object(share)))
+        failed |= json_object_set(data, "validation", share) != 0;
+    return failed == 0;
+}
+
+static enum gm_status job_read(const struct arrays *a, const char *path, char **text,
+                               struct gm_error *err)
+{
+    struct gm_json *doc;
+    const enum gm_status status = gm_json_load(path, &doc, NULL);
+    const bool is_job = status == GM_OK && json_object_get(doc->root, "data") != NULL;
+    if (is_job && (a->made.source == GM_RESULT_UNKNOWN || settings_adopt(doc->root, a->made.job)))
+        *text = json_dumps(doc->root, JSON_INDENT(2));
+    gm_json_free(doc);
+    if (!is_job)
+        return gm_error_set(err, status == GM_NOT_FOUND ? status : GM_USAGE,
+                            "%s is no job file; an exported model is evaluated on the folder that "
+                            "gradmill.export wrote, or on its job.json",
+                            path);
+    return *text != NULL ? GM_OK : gm_error_no_memory(err);
+}
+
+static bool is_recorded(const struct arrays *a, const char *role, const char *path)
+{
+    char *pattern = gm_pattern_escape(path);
+    const bool found = pattern != NULL && gm_input_find(a->made.record.inputs, role, pattern,
+                                                        a->call->cancelled) != NULL;
+    gm_mem_free(pattern);
+    return found;
+}
+
+static void caveat_write(struct arrays *a, const char *start_path)
+{
+    const uint64_t leaked = a->composed->split.repeats.leaked;
+    if (a->made.source == GM_RESULT_RECORD && !is_recorded(a, "weights", start_path))
+        gm_text_append(a->caveat, CAVEAT_CHARS,
+                       "This job has other starting weights than the result's had.");
+    if (leaked > 0)
+        gm_text_append(a->caveat, CAVEAT_CHARS, "%sThe training data has %llu of the %llu samples.",
+                       a->caveat[0] != '\0' ? " " : "", (unsigned long long)leaked,
+                       (unsigned long long)a->slices[0].samples_total);
+}
+
+static enum gm_status samples_choose(struct arrays *a, struct gm_error *err)
+{
+    const struct gm_composed *composed = a->composed;
+    const struct gm_exported *graph = gm_exported_of(composed->model);
+    const struct gm_job *job = composed->job;
+    if (graph == NULL)
+        return gm_error_set(err, GM_USAGE, "%s is not the job of an exported model",
+                            job->doc->name);
+    if (composed->recipe.evaluate_every == 0)
+        return gm_error_set(err, GM_INVALID,
+                            "%s has no validation samples, or the result was trained on them; give "
+                            "gradmill.export some as validation=",
+                            job->doc->name);
+    for (int i = 0; i < GM_EXPORTED_ARRAYS; i++) {
+        a->slices[i] = composed->recipe.evaluate[i];
+        a->slices[i].shuffle = false;
+    }
+    const uint64_t count = a->slices[0].samples_total;
+    a->group = graph->couples_samples ? gm_u64_min(job->train.batch / job->train.shards, count) : 1;
+    a->group_count = count / a->group;
+    return GM_OK;
+}
+
+/* ---- scoring ---- */
+
+static void program_build(const struct arrays *a, struct gm_builder *builder, gm_value *params)
+{
+    gm_train_params_input(a->composed->model, builder, params);
+    const struct gm_exported_outputs built =
+        gm_exported_build(a->composed->model, builder, params, a->group, false);
+    gm_builder_output(builder, "loss", built.loss);
+    gm_builder_output(builder, "count", built.count);
+    if (built.logits == GM_VALUE_NONE)
+        return;
+    gm_builder_output(builder, "predictions",
+                      gm_builder_node(builder, GM_OP_ARGMAX, 1, &built.logits, NULL, 0, NULL));
+    gm_builder_output(builder, "labels", built.labels);
+}
+
+/* Makes the device ready, with the result's weights, and tries it. */
+static enum gm_status device_try(void *ctx, struct gm_devices *one, struct gm_error *err)
+{
+    struct arrays *a = ctx;
+    struct gm_program *program;
+    gm_value *params = gm_mem_new(gm_model_value_count(a->composed->model), sizeof *params);
+    struct gm_builder *builder = params != NULL ? gm_builder_new() : NULL;
+    if (builder != NULL)
+        program_build(a, builder, params);
+    gm_mem_free(params);
+    if (builder == NULL)
+        return gm_error_no_memory(err);
+    GM_TRY(gm_builder_finish(builder, &program, err));
+    if (program->output_count > LABELS)
+        a->label_count = gm_program_outputs_bytes(program, LABELS, 1) / sizeof(uint32_t);
+    enum gm_status status =
+        gm_exported_run_init(&a->run, a->composed, one->devices[0], program, err);
+    if (status == GM_OK)
+        status = gm_exported_run_load(&a->run, a->weights[RESULT], err);
+    if (status == GM_OK)
+        status = gm_exported_run_do(&a->run, a->slices, 0, err);
+    if (status != GM_OK) {
+        gm_exported_run_fini(&a->run);
+        a->run = (struct gm_exported_run){0};
+    }
+    return status;
+}
+
+static enum gm_status device_open(struct arrays *a, struct gm_error *err)
+{
+    struct gm_call *call = a->call;
+    struct gm_devices one = {.count = 0};
+    GM_TRY(gm_gpu_choose(&call->args, gm_call_device_notices(call), device_try, a, &one, err));
+    if (one.count == 0)
+        GM_TRY(gm_device_from_args(&call->args, gm_call_device_notes(call), &one.devices[0], err));
+    a->device = one.devices[0];
+    return one.count == 0 ? device_try(a, &one, err) : GM_OK;
+}
+
+static enum gm_status group_score(struct arrays *a, uint64_t index, struct score *out,
+                                  struct gm_error *err)
+{
+    uint32_t *predictions = a->words, *labels = a->words + a->label_count;
+    GM_TRY(gm_exported_run_do(&a->run, a->slices, index * a->group, err));
+    GM_TRY(gm_exported_run_read(&a->run, LOSS, &out->loss, err));
+    GM_TRY(gm_exported_run_read(&a->run, COUNT, &out->count, err));
+    if (a->label_count == 0)
+        return GM_OK;
+    GM_TRY(gm_exported_run_read(&a->run, PREDICTIONS, predictions, err));
+    GM_TRY(gm_exported_run_read(&a->run, LABELS, labels, err));
+    for (uint64_t i = 0; i < a->label_count; i++) {
+        out->labels += labels[i] != UINT32_MAX;
+        out->right += labels[i] == predictions[i];
+    }
+    out->label = labels[0];
+    out->prediction = predictions[0];
+    return GM_OK;
+}
+
+static enum gm_status pass_run(struct arrays *a, int model, struct gm_error *err)
+{
+    for (uint64_t done = 0;; done++) {
+        gm_call_event(a->call, json_pack("{s:s, s:s, s:I, s:I}", "event", "progress", "model",
+                                         model == RESULT ? "result" : "base", "done",
+                                         (json_int_t)done, "records", (json_int_t)a->group_count));
+        if (done == a->group_count)
+            return GM_OK;
+        if (atomic_load(a->call->cancelled))
+            return gm_error_set(err, GM_CANCELLED, "the evaluation was stopped");
+        GM_TRY(group_score(a, done, &a->scores[model][done], err));
+    }
+}
+
+/* ---- the result ---- */
+
+static const char *metric_of(const struct arrays *a)
+{
+    return a->label_count == 0          ? "loss"
+           : a->label_count == a->group ? "accuracy"
+                                        : "token_accuracy";
+}
+
+/* A sample whose labels are all left out has no figures. */
+static json_t *figures_json(const struct arrays *a, const struct score *score)
+{
+    return json_pack("{s:o*, s:o*, s:o*}", "loss",
+                     score->count > 0 ? json_real((double)score->loss / score->count) : NULL,
+                     a->label_count > 0 ? metric_of(a) : "accuracy",
+                     score->labels > 0 ? json_real((double)score->right / score->labels) : NULL,
+                     "prediction", a->label_count == 1 ? json_integer(score->prediction) : NULL);
+}
+
+static enum gm_status line_add(struct arrays *a, uint64_t index, struct gm_error *err)
+{
+    const struct score *own = &a->scores[RESULT][index];
+    const char *file = a->composed->job->data.validation_path;
+    json_t *line =
+        json_pack("{s:I, s:o, s:I, s:I, s:o*, s:o, s:o}", "index", (json_int_t)(index * a->group),
+                  "file", gm_value_text(file != NULL ? file : "validation"), "tokens",
+                  (json_int_t)own->count, "labels", (json_int_t)own->labels, "label",
+                  a->label_count == 1 && own->labels == 1 ? json_integer(own->label) : NULL,
+                  "result", figures_json(a, own), "base", figures_json(a, &a->scores[BASE][index]));
+    enum gm_status status =
+        line != NULL ? gm_eval_summary_add(a->summary, line, err) : gm_error_no_memory(err);
+    if (status == GM_OK && a->write != NULL)
+        status = a->write(a->ctx, line, err);
+    json_decref(line);
+    return status;
+}
+
+static enum gm_status models_compare(struct arrays *a, struct gm_error *err)
+{
+    const struct gm_eval_judging judging = {.metric = metric_of(a),
+                                            .baseline = a->against != NULL ? "the other model"
+                                                                           : "the starting model",
+                                            .caveat = a->caveat};
+    a->summary = gm_eval_summary_new(&judging);
+    a->words = gm_mem_new(2 * a->label_count + 1, sizeof *a->words);
+    for (int i = 0; i < MODELS; i++)
+        a->scores[i] = gm_mem_new(a->group_count, sizeof(struct score));
+    if (a->summary == NULL || a->words == NULL || a->scores[RESULT] == NULL ||
+        a->scores[BASE] == NULL)
+        return gm_error_no_memory(err);
+    GM_TRY(pass_run(a, RESULT, err));
+    GM_TRY(gm_exported_run_load(&a->run, a->weights[BASE], err));
+    GM_TRY(pass_run(a, BASE, err));
+    for (uint64_t i = 0; i < a->group_count; i++)
+        GM_TRY(line_add(a, i, err));
+    a->result = json_pack("{s:o, s:o, s:s, s:s, s:I}", "model", gm_value_text(a->model), "base",
+                          gm_value_text(a->against != NULL ? a->against : a->weights[BASE]),
+                          "baseline", a->against != NULL ? "named" : "weights", "profile",
+                          gm_profile_name(GM_PROFILE_EXACT), "samples",
+                          (json_int_t)(a->group * a->group_count));
+    return json_object_update_new(a->result, gm_eval_summary_json(a->summary)) == 0
+               ? GM_OK
+               : gm_error_no_memory(err);
+}
+
+static enum gm_status outline_use(void *ctx, const struct gm_composed *composed,
+                                  struct gm_error *err)
+{
+    struct arrays *a = ctx;
+    a->composed = composed;
+    GM_TRY(samples_choose(a, err));
+    char *start = gm_job_start_path(composed->job);
+    a->weights[RESULT] = gm_weights_path(a->model);
+    a->weights[BASE] =
+        a->against != NULL ? gm_weights_path(a->against) : gm_job_start_path(composed->job);
+    enum gm_status status = start != NULL && a->weights[RESULT] != NULL && a->weights[BASE] != NULL
+                                ? device_open(a, err)
+                                : gm_error_no_memory(err);
+    if (status == GM_OK) {
+        caveat_write(a, start);
+        status = models_compare(a, err);
+    }
+    gm_mem_free(start);
+    gm_exported_run_fini(&a->run);
+    if (a->device != NULL)
+        a->device->ops->close(a->device);
+    return status;
+}
+
+static enum gm_status job_use(struct arrays *a, const char *path, struct gm_error *err)
+{
+    struct gm_job_source source = gm_args_job(&a->call->args, path);
+    char *text = NULL;
+    GM_TRY(job_read(a, path, &text, err));
+    source.text = text;
+    const enum gm_status status = gm_outline_use(a->call, &source, outline_use, a, err);
+    gm_mem_free(text);
+    return status;
+}
+
+enum gm_status gm_eval_exported(struct gm_call *call, const struct gm_eval_operands *given,
+                                gm_eval_line_fn *write, void *ctx, json_t **out,
+                                struct gm_error *err)
+{
+    const uint64_t start_ns = gm_clock_monotonic_ns();
+    struct arrays a = {.call = call, .model = given->model, .write = write, .ctx = ctx};
+    *out = NULL;
+    GM_TRY(options_check(call, err));
+    a.against =
+        gm_args_value(&call->args, gm_args_has(&call->args, "--base") ? "--base" : "--against");
+    if (a.against != NULL && !gm_eval_is_exported(a.against))
+        return gm_error_set(err, GM_USAGE, "%s is no result of an exported model", a.against);
+    gm_result_job_read(a.model, &a.made);
+    gm_call_warn(call, &a.made.warnings);
+    char *path = gm_pretrained_has(given->data, "job.json") ? gm_path_join(given->data, "job.json")
+                                                            : gm_mem_copy_text(given->data);
+    const enum gm_status status = path != NULL ? job_use(&a, path, err) : gm_error_no_memory(err);
+    (void)json_object_set_new(a.result, "seconds",
+                              json_real((double)(gm_clock_monotonic_ns() - start_ns) * 1e-9));
+    *out = a.result;
+    for (int i = 0; i < MODELS; i++) {
+        gm_mem_free(a.weights[i]);
+        gm_mem_free(a.scores[i]);
+    }
+    gm_mem_free(a.words);
+    gm_mem_free(path);
+    gm_eval_summary_free(a.summary);
+    gm_result_job_fini(&a.made);
+    return status;
+}
