@@ -1,6 +1,6 @@
 # Sets GM_NVCC, unless the user has. A build for this machine takes one that suits its driver and cards.
 function(gm_nvcc_find)
-  if(NOT GM_NVCC AND NOT GM_PORTABLE AND NOT GM_CUDA STREQUAL "OFF")
+  if(NOT GM_NVCC AND NOT GM_PORTABLE AND NOT WIN32 AND NOT GM_CUDA STREQUAL "OFF")
     execute_process(COMMAND sh ${PROJECT_SOURCE_DIR}/scripts/cuda-here --nvcc
       OUTPUT_VARIABLE suitable OUTPUT_STRIP_TRAILING_WHITESPACE ERROR_QUIET)
     get_filename_component(folder "${suitable}" DIRECTORY)

@@ -4,11 +4,13 @@
 # shellcheck source=scripts/suite.sh
 . scripts/suite.sh
 
-parts="devices market peers sanitizers toolchains release"
+parts="devices market peers sanitizers toolchains windows release"
 asan=-DGM_SANITIZE=address,undefined
 tsan=-DGM_SANITIZE=thread
 asan_ahead=
 tsan_ahead=
+windows="--toolchain cmake/windows/toolchain.cmake -DGM_TESTS=ON -DGM_WERROR=ON"
+windows_ahead=
 
 # What the compilers and PoCL make is kept outside the clone, so a fresh clone of a small change compiles little.
 caches_use() {
@@ -74,9 +76,26 @@ check_sanitized() { # TARGET CHOICE TRIALS
 
 # Builds in the time that tests leave idle. Workers run at idle priority, so even the lowest nice level would starve
 # them. The suite builds again, and so reports what fails here.
-build_ahead() { # FOLDER TARGET CMAKE-OPTION
-    { chrt --idle 0 cmake -S . -B "$1" -G Ninja "$3" && chrt --idle 0 cmake --build "$1" --target "$2" -j "$(nproc)"; } \
+build_ahead() { # FOLDER TARGET CMAKE-OPTIONS
+    # shellcheck disable=SC2086 # options
+    { chrt --idle 0 cmake -S . -B "$1" -G Ninja $3 && chrt --idle 0 cmake --build "$1" --target "$2" -j "$(nproc)"; } \
         >/dev/null 2>&1 || true
+}
+
+# Wine runs only on x86-64. The zip takes its CUDA kernels from the ordinary build, whose program is its peer.
+check_windows() { # TARGET CHOICE
+    [ "$(uname -m)" = x86_64 ] || { note "Windows is tested only on x86-64" && return; }
+    ctest_launcher=
+    [ -z "$windows_ahead" ] || stage "windows: finishing the early build" wait "$windows_ahead"
+    # shellcheck disable=SC2086 # options
+    suite windows build-windows "$1" "$2" $windows $one_gpu -DGM_CUDA_FATBIN="$PWD/build/src/backends/cuda/kernels.fatbin"
+}
+
+# These stories need nothing but the zip, a shell, CMake, OpenSSL and Python.
+check_zip() { # ZIP
+    sh tests/windows/alone.sh "$1"
+    sh tests/windows/https.sh "$1"
+    sh tests/windows/readme.sh "$1"
 }
 
 check_fuzz() { # SECONDS
@@ -105,10 +124,13 @@ check_landing() {
     tsan_ahead=$!
     build_ahead build-asan landing $asan &
     asan_ahead=$!
+    build_ahead build-windows landing "$windows -DGM_CUDA=OFF" &
+    windows_ahead=$!
     # Only a real GPU may need the PTX, for which nvcc reads all kernels a second time.
     check_ordinary "tests" "-LE ^(all|long)$" "-DGM_CUDA_PTX=${gpus_here:+ON}"
     # A sanitizer needs each path once, and the ordinary build has made the other trials.
     check_sanitized landing "-LE ^(all|long|lint)$" least
+    check_windows landing "-LE ^all$"
     for file in $(tracked_sums | files_changed "$logs/tracked"); do
         suite_fail "$file was rewritten during the check"
     done
@@ -131,6 +153,12 @@ check_part() { # PART
         check_sanitized all "-LE ^(long|lint)$" few
         unset GM_E2E_PATIENCE_S
         check_fuzz 10
+        return
+    fi
+    if [ "$1" = windows ]; then
+        # shellcheck disable=SC2086 # options
+        stage "windows: building for Linux" build build gradmill $one_gpu || { suite_fail "the build in build" && return; }
+        check_windows all ""
         return
     fi
     check_ordinary "$1" "-L ^$1$ -LE ^long$"
@@ -186,8 +214,9 @@ check() {
         1:--landing) check_landing ;;
         1:--long) check_long ;;
         *:--all) shift && check_all "$@" ;;
+        2:--zip) check_zip "$2"; return ;;
         1:--help | 1:-h) usage && return ;;
-        *) usage_fail "check takes --all [PART...], --landing or --long, not \"$*\"" ;;
+        *) usage_fail "check takes --all [PART...], --landing, --long or --zip ZIP, not \"$*\"" ;;
     esac
     caches_report
     suites_report $(($(date +%s) - started))

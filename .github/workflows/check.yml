@@ -37,6 +37,27 @@ jobs:
         with:
           name: logs
           path: build/check/
+      - uses: actions/upload-artifact@v6
+        with:
+          name: windows
+          path: build-windows/dist/*.zip
+          if-no-files-found: error
+  windows: # The zip that has just run under Wine, on the real system.
+    needs: check
+    runs-on: windows-2025
+    timeout-minutes: 60
+    defaults:
+      run:
+        shell: bash
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v6
+        with:
+          name: windows
+          path: dist
+      - run: ./run check --zip dist/*.zip
   ubuntu: # The README's two commands, as a user with sudo runs them.
     runs-on: ubuntu-24.04
     timeout-minutes: 45

@@ -10,7 +10,7 @@ jobs:
   packages:
     strategy:
       matrix:
-        verb: [dist, wheel]
+        verb: [dist, wheel, windows]
     runs-on: ubuntu-24.04
     container: buildpack-deps:bookworm-scm # Debian 12 with git
     steps:

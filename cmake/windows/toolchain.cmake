@@ -8,7 +8,6 @@ if(NOT EXISTS ${GM_WINDOWS_TOOLS}/zig/home/zig OR NOT EXISTS ${GM_WINDOWS_TOOLS}
 endif()
 
 set(CMAKE_C_COMPILER ${CMAKE_CURRENT_LIST_DIR}/cc)
-set(CMAKE_CXX_COMPILER ${CMAKE_CURRENT_LIST_DIR}/cc)
 set(CMAKE_AR ${GM_WINDOWS_TOOLS}/zig/home/zig CACHE FILEPATH "")
 set(CMAKE_CROSSCOMPILING_EMULATOR ${CMAKE_CURRENT_LIST_DIR}/../../tests/windows/wine)
 # CMake asks for a compiler of resources, but gm_program gives those to the linker, which has its own.

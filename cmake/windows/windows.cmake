@@ -1,4 +1,4 @@
-# What a build for Windows changes about the rules of gradmill.cmake. See docs/adr/WINADR.md.
+# What a build for Windows changes about the rules of gradmill.cmake. See docs/adr/0014-windows.md.
 
 set(CMAKE_C_FLAGS_RELEASE "-O2") # Nothing in the zip would read line tables.
 add_compile_options(-ffile-prefix-map=${PROJECT_SOURCE_DIR}/= -ffile-prefix-map=${GM_WINDOWS_TOOLS}/=)
@@ -12,7 +12,6 @@ if(CMAKE_C_COMPILER_LAUNCHER)
   file(MD5 ${CMAKE_C_COMPILER} script)
   set(CMAKE_C_COMPILER_LAUNCHER env CCACHE_COMPILERCHECK=string:${CMAKE_C_COMPILER_VERSION}-${script}
     ${CMAKE_C_COMPILER_LAUNCHER})
-  set(CMAKE_CXX_COMPILER_LAUNCHER ${CMAKE_C_COMPILER_LAUNCHER})
 endif()
 
 # The linker imports only the DLLs that a program calls.

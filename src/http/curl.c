@@ -55,6 +55,9 @@ static const char *bundle_variable(void)
 
 void gm_curl_trust_set(const struct gm_curl *curl, void *handle)
 {
+    /* Windows would refuse a certificate whose revocation list it cannot fetch, as behind many
+       proxies. Linux does not look for one. */
+    (void)curl->curl_easy_setopt(handle, GM_CURL_SSL_OPTIONS, (long)GM_CURL_REVOKE_BEST_EFFORT);
     if (bundle_variable() != NULL)
         (void)curl->curl_easy_setopt(handle, GM_CURL_CAINFO, getenv(bundle_variable()));
     if (variable_get("SSL_CERT_DIR") != NULL)

@@ -17,3 +17,20 @@ gm_test(NAME windows_os SOURCES ../base/test_os.c ../base/test_os_names.c DEPEND
 gm_test(NAME windows_files SOURCES test_files.c DEPENDS gm_base)
 gm_test(NAME windows_processes SOURCES test_processes.c DEPENDS gm_base)
 gm_test(NAME windows_foreign SOURCES test_foreign.c DEPENDS gm_train)
+
+# zip_story(NAME SCRIPT [ARGS...] LABELS ...): its first arguments are the zip and a Linux program of the same sources.
+set(GM_LINUX_PROGRAM ${PROJECT_SOURCE_DIR}/build/src/cli/gradmill CACHE FILEPATH "the peer of the zip in its tests")
+add_dependencies(landing zip)
+function(zip_story name script)
+  gm_script_test(NAME windows_${name} SCRIPT ${script} ARGS ${GM_WINDOWS_ZIP} ${GM_LINUX_PROGRAM} ${ARGN})
+endfunction()
+
+add_subdirectory(../cuda/fake fake)
+
+zip_story(market market.sh LABELS ci_once)
+zip_story(segments market.sh segments LABELS all)
+zip_story(alone alone.sh LABELS all)
+zip_story(readme readme.sh LABELS all README.md)
+zip_story(cuda gpus.sh $<TARGET_FILE_DIR:fake_cuda> LABELS all)
+zip_story(opencl gpus.sh opencl LABELS all opencl)
+zip_story(https https.sh LABELS all)

@@ -31,19 +31,11 @@ endfunction()
 function(fake_library target file)
   add_library(${target} SHARED ${ARGN})
   set_target_properties(${target} PROPERTIES PREFIX "" SUFFIX "" OUTPUT_NAME ${file}
-    LIBRARY_OUTPUT_DIRECTORY ${folder} BUILD_RPATH ${folder})
+    LIBRARY_OUTPUT_DIRECTORY ${folder} RUNTIME_OUTPUT_DIRECTORY ${folder} BUILD_RPATH ${folder})
   fake_options(${target})
 endfunction()
 
 set(driver block.c driver.c driver_memory.c driver_work.c memory.c queue.c tensor_cores.c)
-find_package(Threads REQUIRED)
-fake_library(fake_cuda libcuda.so.1 ${driver} ${CMAKE_CURRENT_BINARY_DIR}/kernels.cpp order_untold.c
-  order_untouched.c)
-target_link_libraries(fake_cuda PRIVATE Threads::Threads)
-# A device stops where a vector is read or written beside its place.
-target_compile_options(fake_cuda PRIVATE
-  $<$<COMPILE_LANGUAGE:CXX>:-fsanitize=alignment$<SEMICOLON>-fno-sanitize-recover=alignment>)
-target_link_options(fake_cuda PRIVATE -fsanitize=alignment)
 # Read as C++, the kernels keep a word of CUDA's that C++ compilers warn of, and helpers that no
 # kernel uses.
 set(options -std=c++17 -O2 -Wno-unknown-pragmas -Wno-unused-function -fno-math-errno -fno-strict-aliasing)
@@ -57,6 +49,27 @@ endif()
 set_source_files_properties(${CMAKE_CURRENT_BINARY_DIR}/kernels.cpp PROPERTIES COMPILE_OPTIONS "${options};${vectors}")
 set_source_files_properties(tensor_cores.c PROPERTIES COMPILE_OPTIONS
   "-O2;-fno-trapping-math;-funroll-loops;-ftree-vectorize;${vectors}")
+set(whole ${driver} ${CMAKE_CURRENT_BINARY_DIR}/kernels.cpp order_untold.c order_untouched.c)
+
+# The kernels need only headers of the C++ library. Told of that language, CMake would have zig compile all of it.
+if(WIN32)
+  set_property(SOURCE ${CMAKE_CURRENT_BINARY_DIR}/kernels.cpp PROPERTY LANGUAGE C)
+  set_property(SOURCE ${CMAKE_CURRENT_BINARY_DIR}/kernels.cpp APPEND PROPERTY COMPILE_OPTIONS
+    -xc++ -fno-exceptions -fno-rtti -isystem${GM_WINDOWS_TOOLS}/zig/home/lib/libcxx/include -D_LIBCPP_ABI_VERSION=1
+    -D_LIBCPP_ABI_NAMESPACE=__1 -D_LIBCPP_HARDENING_MODE=_LIBCPP_HARDENING_MODE_NONE
+    -D_LIBCPP_ASSERTION_SEMANTIC_DEFAULT=_LIBCPP_ASSERTION_SEMANTIC_IGNORE)
+  fake_library(fake_cuda nvcuda.dll ${whole})
+  fake_library(fake_nvml nvml.dll nvml.c)
+  return()
+endif()
+
+find_package(Threads REQUIRED)
+fake_library(fake_cuda libcuda.so.1 ${whole})
+target_link_libraries(fake_cuda PRIVATE Threads::Threads)
+# A device stops where a vector is read or written beside its place.
+target_compile_options(fake_cuda PRIVATE
+  $<$<COMPILE_LANGUAGE:CXX>:-fsanitize=alignment$<SEMICOLON>-fno-sanitize-recover=alignment>)
+target_link_options(fake_cuda PRIVATE -fsanitize=alignment)
 foreach(version 12 13)
   fake_library(fake_cublaslt_${version} libcublasLt.so.${version} lt.c)
   target_link_libraries(fake_cublaslt_${version} PRIVATE fake_cuda)

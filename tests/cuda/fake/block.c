@@ -3,7 +3,6 @@
    meet where they exchange what they hold. */
 #include <stdio.h>
 #include <stdlib.h>
-#include <ucontext.h>
 
 #include "fake.h"
 #include "order.h"
@@ -19,7 +18,7 @@ enum coroutine_state { FRESH, AT_BARRIER, AT_EXCHANGE, ENDED };
 /* As __builtin_setjmp has it: sanitizers watch the library's. */
 typedef void *jump[5];
 
-/* Made once, with a stack of its own, by ucontext.h; from then on control goes back and forth by
+/* Made once, with a stack of its own, by coroutine_begin; from then on control goes back and forth by
    jumps, since each swapcontext is two calls of the system. */
 struct coroutine {
     bool made;
@@ -124,17 +123,29 @@ static void coroutine_main(void)
     }
 }
 
-static void coroutine_make(unsigned index)
+#if defined(_WIN32)
+/* Windows has no ucontext.h. A called function may use the 32 bytes above its return address. */
+static void coroutine_begin(unsigned char *stack)
+{
+    __asm__ volatile("mov %0, %%rsp; call *%1"
+                     :
+                     : "r"(stack + STACK_BYTES - 32), "r"(coroutine_main)
+                     : "memory");
+}
+#else
+#include <ucontext.h>
+
+static void coroutine_begin(unsigned char *stack)
 {
     ucontext_t context;
     getcontext(&context);
-    context.uc_stack.ss_sp = group.stacks + (size_t)index * STACK_BYTES;
+    context.uc_stack.ss_sp = stack;
     context.uc_stack.ss_size = STACK_BYTES;
     context.uc_link = NULL;
     makecontext(&context, coroutine_main, 0);
-    group.threads[index].made = true;
     setcontext(&context);
 }
+#endif
 
 static void coroutine_go(unsigned index)
 {
@@ -145,7 +156,8 @@ static void coroutine_go(unsigned index)
     fake_order_enter(index);
     if (group.threads[index].made)
         __builtin_longjmp(group.threads[index].away, 1);
-    coroutine_make(index);
+    group.threads[index].made = true;
+    coroutine_begin(group.stacks + (size_t)index * STACK_BYTES);
 }
 
 /* A warp's threads to the next barrier or to the end, which is returned. */

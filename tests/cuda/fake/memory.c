@@ -3,7 +3,6 @@
  */
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <unistd.h>
 
 #include "fake.h"
@@ -24,19 +23,60 @@ struct block {
 static struct block blocks[BLOCKS_MAX];
 static unsigned block_count;
 
+/* Maps whole pages, and one behind them that must not be touched. */
+#if defined(_WIN32)
+#include <windows.h>
+
+static size_t page_bytes(void)
+{
+    return 4096;
+}
+
+static void *pages_map(size_t size_bytes)
+{
+    void *mapped = VirtualAlloc(NULL, size_bytes + page_bytes(), MEM_RESERVE, PAGE_NOACCESS);
+    return mapped == NULL ? NULL : VirtualAlloc(mapped, size_bytes, MEM_COMMIT, PAGE_READWRITE);
+}
+
+static void pages_unmap(const struct block *block)
+{
+    VirtualFree(block->mapped, 0, MEM_RELEASE);
+}
+#else
+#include <sys/mman.h>
+
+static size_t page_bytes(void)
+{
+    return (size_t)sysconf(_SC_PAGESIZE);
+}
+
+static void *pages_map(size_t size_bytes)
+{
+    unsigned char *mapped = mmap(NULL, size_bytes + page_bytes(), PROT_READ | PROT_WRITE,
+                                 MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
+    if (mapped == MAP_FAILED)
+        return NULL;
+    if (mprotect(mapped + size_bytes, page_bytes(), PROT_NONE) != 0)
+        fake_fail("no guard page");
+    return mapped;
+}
+
+static void pages_unmap(const struct block *block)
+{
+    munmap(block->mapped, block->mapped_bytes);
+}
+#endif
+
 static struct block *block_new(int device, size_t size_bytes, bool pinned)
 {
-    size_t page = (size_t)sysconf(_SC_PAGESIZE);
+    size_t page = page_bytes();
     size_t room = (size_bytes + ALIGN_BYTES - 1) / ALIGN_BYTES * ALIGN_BYTES;
     size_t whole = (room + page - 1) / page * page;
     if (block_count == BLOCKS_MAX)
         fake_fail("more than %d allocations", BLOCKS_MAX);
-    unsigned char *mapped =
-        mmap(NULL, whole + page, PROT_READ | PROT_WRITE, MAP_PRIVATE | MAP_ANONYMOUS, -1, 0);
-    if (mapped == MAP_FAILED)
+    unsigned char *mapped = pages_map(whole);
+    if (mapped == NULL)
         return NULL;
-    if (mprotect(mapped + whole, page, PROT_NONE) != 0)
-        fake_fail("no guard page");
     struct block *block = &blocks[block_count++];
     *block = (struct block){.device = device,
                             .pinned = pinned,
@@ -50,7 +90,7 @@ static struct block *block_new(int device, size_t size_bytes, bool pinned)
 
 static void block_free(struct block *block)
 {
-    munmap(block->mapped, block->mapped_bytes);
+    pages_unmap(block);
     *block = blocks[--block_count];
 }
 

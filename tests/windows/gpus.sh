@@ -1,0 +1,38 @@
+#!/bin/sh
+# A job ends in Linux's hash through the stand-in for NVIDIA's driver, and through OpenCL, which Wine hands to PoCL.
+#
+#   gpus.sh ZIP LINUX-PROGRAM opencl|FOLDER-OF-THE-STAND-IN
+set -eu
+# shellcheck source=tests/windows/lib.sh
+. tests/windows/lib.sh
+job_write job 4
+
+same_hash() { # DEVICE
+    rm -rf cpu gpu
+    [ "$(params job.json gpu --device "$1")" = "$(on_linux params job.json cpu --device cpu)" ] ||
+        fail "$1 ends in other weights than Linux's CPU"
+}
+
+if [ "$3" = opencl ]; then
+    expect 0 '^opencl:0' devices --no-test
+    same_hash opencl:0
+    exit 0
+fi
+
+export OCL_ICD_VENDORS=/dev/null GM_FAKE_CUDA_CAPABILITY=89
+unset CUDA_VISIBLE_DEVICES
+cuda_kernels_need
+
+# Anybody may have written to the current folder, or to one on the PATH.
+cp "$3"/*.dll .
+WINEPATH=$(windows_path "$PWD")
+export WINEPATH
+expect 0 'no nvcuda.dll was found' devices --no-test
+
+mv ./*.dll "$unpacked/"
+expect 0 '^cuda:0' devices --no-test
+same_hash cuda:0
+sed -i 's,"name": "job",&\, "profile": "tensor24/2",' job.json
+same_hash cuda:0
+expect 0 'these cases have passed' selftest --report report.json --only relu
+grep driver report.json

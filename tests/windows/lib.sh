@@ -1,0 +1,28 @@
+# shellcheck shell=sh
+# tests/cli/lib.sh for a story whose arguments are ZIP [LINUX-PROGRAM]. Its helpers run the zip's program, and the
+# story's folder has spaces and accents in its name.
+linux=${2:+$(realpath "$2")}
+zip=$(realpath "$1")
+# shellcheck source=tests/windows/zip.sh
+. tests/windows/zip.sh
+# shellcheck source=tests/cli/lib.sh
+. tests/cli/lib.sh
+zip_open "$zip" "$folder"
+gradmill=$exe
+mkdir "Mes modèles"
+cd "Mes modèles" || exit 1
+
+# Runs a helper of tests/cli/lib.sh with the Linux program.
+on_linux() (
+    gradmill=$linux
+    "$@"
+)
+
+# Waits for a server that a story has started, and that prints its port into a file.
+port_wait() { # PID FILE
+    until [ -s "$2" ]; do
+        kill -0 "$1" 2>/dev/null || fail "the server has not started"
+        sleep 0.05
+    done
+    port=$(head -n 1 "$2")
+}
