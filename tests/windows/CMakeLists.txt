@@ -28,6 +28,7 @@ endfunction()
 add_subdirectory(../cuda/fake fake)
 
 zip_story(market market.sh LABELS ci_once)
+zip_story(unanswered unanswered.sh LABELS ci_once)
 zip_story(segments market.sh segments LABELS all)
 zip_story(alone alone.sh LABELS all)
 zip_story(readme readme.sh LABELS all README.md)

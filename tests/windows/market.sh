@@ -20,6 +20,7 @@ on_windows() {
 }
 
 in_segment() {
+    runs guest || fail "the worker has ended"
     steps=$("$exe" top --dir "$dir/guest" --json 2>/dev/null | number_field segment_steps)
     [ "${steps:-0}" -gt 4 ] || { ! job_over || fail "the job was over too early"; return 1; }
 }
@@ -31,7 +32,7 @@ segments_run() { grep -c ': ran [0-9]* step' "$dir/guest.log"; }
 guest_start() { on_windows worker_start guest --device cpu; }
 
 if [ "${3:-}" = segments ]; then
-    job_write job 3000 2 1.0
+    job_write job 1500 2 1.0
     train_alone job
     broker_start --segments always
     worker_start house --no-segments

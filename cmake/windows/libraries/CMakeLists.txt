@@ -79,9 +79,15 @@ add_library(PkgConfig::HWLOC ALIAS hwloc)
 library_add(nng STATIC
   SOURCES src/nng.c src/core/*.c src/platform/windows/*.c src/sp/*.c src/supplemental/tls/*.c
           src/supplemental/websocket/stub.c
-  EXCEPT "_test" HEADERS include INCLUDE src
+  EXCEPT "_test|core/aio" HEADERS include INCLUDE src
   DEFINE NNG_PRIVATE NNG_PLATFORM_WINDOWS NNG_ENABLE_IPV6 NNG_HAVE_TIMESPEC_GET _CRT_RAND_S NNG_RESOLV_CONCURRENCY=4
          NNG_MAX_TASKQ_THREADS=16 NNG_MAX_EXPIRE_THREADS=8 NNG_MAX_POLLER_THREADS=8)
+# When nng 1.10.1 stops an operation that was cancelled before, it does not wait for its end. On Windows that end comes
+# later, so a connection that timed out would crash the program. This makes it wait, as the older versions do.
+file(READ ${GM_WINDOWS_TOOLS}/sources/nng/src/core/aio.c aio)
+string(REGEX REPLACE "else {[\n\t]*nni_task_abort\\(&aio->a_task\\);" "else {" aio "${aio}")
+file(CONFIGURE OUTPUT aio.c CONTENT "@aio@" @ONLY)
+target_sources(nng PRIVATE ${made}/aio.c)
 target_compile_definitions(nng PUBLIC NNG_STATIC_LIB)
 add_library(nng::nng ALIAS nng)
 

@@ -18,7 +18,7 @@ enum coroutine_state { FRESH, AT_BARRIER, AT_EXCHANGE, ENDED };
 /* As __builtin_setjmp has it: sanitizers watch the library's. */
 typedef void *jump[5];
 
-/* Made once, with a stack of its own, by coroutine_begin; from then on control goes back and forth by
+/* Made once, with a stack of its own, by ucontext.h; from then on control goes back and forth by
    jumps, since each swapcontext is two calls of the system. */
 struct coroutine {
     bool made;
@@ -50,6 +50,37 @@ static void group_make(void)
         fake_fail("no memory for a block's threads");
 }
 
+static void coroutine_main(void);
+
+#if defined(_WIN32)
+/* Windows has fibers in place of ucontext.h, and clang's __builtin_longjmp restores a wrong frame
+   there. The first word of a jump holds the fiber. */
+#include <windows.h>
+
+static void leave(enum coroutine_state state)
+{
+    group.threads[group.current].state = state;
+    SwitchToFiber(group.home[0]);
+}
+
+static void fiber_main(void *unused)
+{
+    (void)unused;
+    coroutine_main();
+}
+
+static void coroutine_go(unsigned index)
+{
+    void **fiber = group.threads[index].away;
+    group.current = threadIdx.x = index;
+    group.home[0] = IsThreadAFiber() ? GetCurrentFiber() : ConvertThreadToFiber(NULL);
+    if (*fiber == NULL && (*fiber = CreateFiberEx(0, STACK_BYTES, 0, fiber_main, NULL)) == NULL)
+        fake_fail("no memory for a block's threads");
+    SwitchToFiber(*fiber);
+}
+#else
+#include <ucontext.h>
+
 static void leave(enum coroutine_state state)
 {
     struct coroutine *self = &group.threads[group.current];
@@ -59,6 +90,31 @@ static void leave(enum coroutine_state state)
     fake_order_leave();
     __builtin_longjmp(group.home, 1);
 }
+
+static void coroutine_make(unsigned index)
+{
+    ucontext_t context;
+    getcontext(&context);
+    context.uc_stack.ss_sp = group.stacks + (size_t)index * STACK_BYTES;
+    context.uc_stack.ss_size = STACK_BYTES;
+    context.uc_link = NULL;
+    makecontext(&context, coroutine_main, 0);
+    group.threads[index].made = true;
+    setcontext(&context);
+}
+
+static void coroutine_go(unsigned index)
+{
+    group.current = index;
+    threadIdx.x = index;
+    if (__builtin_setjmp(group.home) != 0)
+        return;
+    fake_order_enter(index);
+    if (group.threads[index].made)
+        __builtin_longjmp(group.threads[index].away, 1);
+    coroutine_make(index);
+}
+#endif
 
 /* Whether nobody is told of the barrier: see GM_FAKE_CUDA_DEAF. */
 static bool is_deaf(unsigned number)
@@ -121,43 +177,6 @@ static void coroutine_main(void)
         fake_order_give(FAKE_ENDING);
         leave(ENDED);
     }
-}
-
-#if defined(_WIN32)
-/* Windows has no ucontext.h. A called function may use the 32 bytes above its return address. */
-static void coroutine_begin(unsigned char *stack)
-{
-    __asm__ volatile("mov %0, %%rsp; call *%1"
-                     :
-                     : "r"(stack + STACK_BYTES - 32), "r"(coroutine_main)
-                     : "memory");
-}
-#else
-#include <ucontext.h>
-
-static void coroutine_begin(unsigned char *stack)
-{
-    ucontext_t context;
-    getcontext(&context);
-    context.uc_stack.ss_sp = stack;
-    context.uc_stack.ss_size = STACK_BYTES;
-    context.uc_link = NULL;
-    makecontext(&context, coroutine_main, 0);
-    setcontext(&context);
-}
-#endif
-
-static void coroutine_go(unsigned index)
-{
-    group.current = index;
-    threadIdx.x = index;
-    if (__builtin_setjmp(group.home) != 0)
-        return;
-    fake_order_enter(index);
-    if (group.threads[index].made)
-        __builtin_longjmp(group.threads[index].away, 1);
-    group.threads[index].made = true;
-    coroutine_begin(group.stacks + (size_t)index * STACK_BYTES);
 }
 
 /* A warp's threads to the next barrier or to the end, which is returned. */
