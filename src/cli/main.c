@@ -69,6 +69,16 @@ static void warning_print(void *ctx, const char *line)
     (void)fprintf(stderr, "gradmill %s: warning: %s\n", args->text->name, line);
 }
 
+/* Messages send people to the Python package, which Windows does not have. */
+static void failure_print(const struct gm_verb *verb, const char *text)
+{
+    struct gm_error note;
+    gm_plain_print(stderr, "gradmill %s: %s\n", verb->text.name, text);
+    if ((strstr(text, "Python package") != NULL || strstr(text, "Python's") != NULL) &&
+        gm_linux_require("the Python package", &note) != GM_OK)
+        (void)fprintf(stderr, "gradmill %s: %s\n", verb->text.name, note.text);
+}
+
 static int verb_run(const struct gm_verb *verb, int argc, char **argv)
 {
     struct gm_error err = {.status = GM_OK};
@@ -91,8 +101,7 @@ static int verb_run(const struct gm_verb *verb, int argc, char **argv)
     if (status == GM_USAGE)
         gm_environment_blame(&args, &err);
     if (status != GM_OK)
-        gm_plain_print(stderr, "gradmill %s: %s\n", verb->text.name,
-                       err.text[0] != '\0' ? err.text : gm_status_sentence(status));
+        failure_print(verb, err.text[0] != '\0' ? err.text : gm_status_sentence(status));
     /* A full disk behind stdout must not look like success. */
     if (fflush(stdout) != 0 && status == GM_OK) {
         (void)fprintf(stderr, "gradmill %s: standard output: cannot write\n", verb->text.name);

@@ -40,6 +40,9 @@ for words in 'broker --listen tcp://127.0.0.1:0' up demo simulate 'data show' 't
     # shellcheck disable=SC2086 # a verb and its options
     expect 5 'not available on Windows.* WSL2' $words
 done
+printf 'PAR1PAR1' >rows.parquet
+params job.json model >/dev/null
+expect 3 'Python package is not available on Windows.* WSL2' eval model rows.parquet
 
 # Without a GPU the report fails, but is written. It would take minutes if OpenCL had a device.
 report=$unpacked/gpu-report.json

@@ -19,7 +19,8 @@ certify -subj /CN=localhost -keyout hub.key -out hub.pem -CA authority.pem -CAke
 python3 "$sources/tests/cli/hub_server.py" hub hub.pem hub.key >port.txt 2>hub.log &
 server=$!
 trap 'kill $server; rm -rf "$folder"' EXIT
-port_wait $server port.txt
+first_line_wait $server port.txt
+port=$(tr -d '\r' <port.txt)
 
 export HF_HOME=cache HF_ENDPOINT="https://localhost:$port"
 [ -n "$wine" ] || expect 6 certificate pull org/model

@@ -18,11 +18,10 @@ on_linux() (
     "$@"
 )
 
-# Waits for a server that a story has started, and that prints its port into a file.
-port_wait() { # PID FILE
+# Waits until a process has written into a file.
+first_line_wait() { # PID FILE
     until [ -s "$2" ]; do
-        kill -0 "$1" 2>/dev/null || fail "the server has not started"
+        kill -0 "$1" 2>/dev/null || fail "nothing was written to $2"
         sleep 0.05
     done
-    port=$(head -n 1 "$2")
 }

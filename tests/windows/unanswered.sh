@@ -15,7 +15,8 @@ print(server.getsockname()[1], flush=True)
 signal.pause()' >port.txt &
 server=$!
 trap 'kill $server ${worker:-} 2>/dev/null; rm -rf "$folder"' EXIT
-port_wait $server port.txt
+first_line_wait $server port.txt
+port=$(tr -d '\r' <port.txt)
 
 expect 0 . key new worker.key
 "$exe" worker --broker "tcp://127.0.0.1:$port" --broker-key worker.key.pub --key worker.key --dir worker --device cpu \

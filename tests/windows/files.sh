@@ -1,0 +1,34 @@
+#!/bin/sh
+# A run replaces its checkpoint while another program has it open, and another one learns from a file of 5 GiB.
+#
+#   files.sh ZIP LINUX-PROGRAM HOLD.EXE
+set -eu
+# shellcheck source=tests/windows/lib.sh
+. tests/windows/lib.sh
+
+tar -xJf "$sources/tests/stored/version3.txz" --no-same-owner
+cp -R run linux
+mkfifo release
+"$wine" "$3" run/state/run.json <release >held.txt &
+exec 9>release
+first_line_wait $! held.txt
+"$exe" train job.json --out run --resume --device cpu --json --checkpoint-every 1 >run.txt 2>run.log 9>&- &
+run=$!
+# The new checkpoint lies beside the old one for as long as that cannot be replaced.
+until [ -n "$(find run/state -maxdepth 1 -name '*run.json?*')" ]; do
+    kill -0 $run 2>/dev/null || fail "the run has not waited for its checkpoint: $(cat run.log)"
+    sleep 0.02
+done
+sleep 0.3
+cmp run/state/run.json linux/state/run.json || fail "the file was not held"
+exec 9>&-
+wait $run || fail "the run has ended with $?: $(cat run.log)"
+[ "$(json params run.txt)" = "$(on_linux params job.json linux --resume --device cpu)" ] || fail "the run ends in other weights"
+
+# Only what lies beyond 4 GiB is not zero.
+truncate -s 4G text.txt
+seq 1 200000000 | head -c 1G >>text.txt
+job_write large 8
+[ "$(params large.json large --device cpu)" = "$(on_linux params large.json large-linux --device cpu)" ] ||
+    fail "the large file gives other weights"
+grep -q "$(sha256sum text.txt | cut -c 1-64)" large/provenance.json || fail "the record has another hash of the large file"
