@@ -6,24 +6,29 @@ set -eu
 # shellcheck source=tests/windows/lib.sh
 . tests/windows/lib.sh
 
-tar -xJf "$sources/tests/stored/version3.txz" --no-same-owner
+job_write job 3000 ', "save_every": 100'
+"$linux" train job.json --out run --device cpu --threads 1 >run.log 2>&1 &
+first_line_wait $! run/state/checkpoint.cbor
+kill -KILL $!
+wait $! || true
+rm -f run/state/*checkpoint.cbor?*
 cp -R run linux
 mkfifo release
-"$wine" "$3" run/state/run.json <release >held.txt &
+"$wine" "$3" run/state/checkpoint.cbor <release >held.txt &
 exec 9>release
 first_line_wait $! held.txt
-"$exe" train job.json --out run --resume --device cpu --json --checkpoint-every 1 >run.txt 2>run.log 9>&- &
+"$exe" train job.json --out run --resume --device cpu --json --threads 1 >run.txt 2>run.log 9>&- &
 run=$!
 # The new checkpoint lies beside the old one for as long as that cannot be replaced.
-until [ -n "$(find run/state -maxdepth 1 -name '*run.json?*')" ]; do
+until [ -n "$(find run/state -maxdepth 1 -name '*checkpoint.cbor?*')" ]; do
     kill -0 $run 2>/dev/null || fail "the run has not waited for its checkpoint: $(cat run.log)"
     sleep 0.02
 done
 sleep 0.3
-cmp run/state/run.json linux/state/run.json || fail "the file was not held"
+cmp run/state/checkpoint.cbor linux/state/checkpoint.cbor || fail "the file was not held"
 exec 9>&-
 wait $run || fail "the run has ended with $?: $(cat run.log)"
-[ "$(json params run.txt)" = "$(on_linux params job.json linux --resume --device cpu)" ] || fail "the run ends in other weights"
+[ "$(json params run.txt)" = "$(on_linux params job.json linux --resume --device cpu --threads 1)" ] || fail "the run ends in other weights"
 
 # Only what lies beyond 4 GiB is not zero.
 truncate -s 4G text.txt
