@@ -9,6 +9,7 @@
 #include "base/mem.h"
 #include "base/text.h"
 #include "buyer/job_json.h"
+#include "call/json_lines.h"
 #include "call/record.h"
 #include "client/market.h"
 #include "job/best.h"
@@ -18,6 +19,8 @@
 #include "web/report.h"
 
 enum { CURVE_POINTS_MAX = 500 };
+
+static const char accuracy_field[] = "rewards/accuracies";
 
 static double number_of(json_t *job, const char *name)
 {
@@ -51,28 +54,81 @@ static void size_hash(struct gm_blake3 *hasher, const struct gm_sample_size *siz
     gm_blake3_update(hasher, numbers, sizeof numbers);
 }
 
+/* Adds up the samples' own hashes, since the seed draws their order. */
+static void sizes_hash_in_any_order(struct gm_blake3 *hasher, const struct gm_sample_size *sizes,
+                                    uint64_t count)
+{
+    uint64_t sum = 0;
+    for (uint64_t i = 0; i < count; i++) {
+        struct gm_blake3 own;
+        gm_blake3_init(&own);
+        size_hash(&own, &sizes[i]);
+        sum += gm_load_u64(gm_blake3_final(&own).bytes);
+    }
+    gm_blake3_update(hasher, &sum, sizeof sum);
+}
+
+static bool seed_draws_samples(const struct gm_composed *composed)
+{
+    return composed->job->data.held_out == GM_HELD_OUT_SHUFFLED;
+}
+
 /* The batch size changes how samples are packed, but not their mean loss. So a job that evaluates
-   all its packed samples is known by their lengths, and not by the blob that holds them. */
-json_t *gm_sweep_validation_name(const struct gm_composed *composed)
+   all its packed samples is known by their lengths, and not by the blob that holds them.
+
+   Stored sweeps have the strict name. The `loose` one leaves out DPO's beta and the order of the
+   samples. */
+static json_t *validation_name(const struct gm_composed *composed, bool loose)
 {
     const struct gm_sample_counts counts = gm_composed_sample_counts(composed);
+    const struct gm_job *job = composed->job;
     struct gm_blake3 hasher;
     if (counts.evaluated == 0)
         return json_null();
     gm_blake3_init(&hasher);
-    section_hash(&hasher, composed, "objective");
+    if (!loose || job->objective != GM_OBJECTIVE_DPO)
+        section_hash(&hasher, composed, "objective");
     if (composed->recipe.fed) {
         section_hash(&hasher, composed, "data");
         gm_blake3_update(&hasher, &counts.evaluated, sizeof counts.evaluated);
-    } else if (composed->job->data.batched && counts.evaluated == counts.validation) {
+    } else if (job->data.batched && counts.evaluated == counts.validation) {
+        const struct gm_sample_size *sizes = composed->batches.sizes + counts.training;
         section_hash(&hasher, composed, "data");
-        for (uint64_t i = 0; i < counts.validation; i++)
-            size_hash(&hasher, &composed->batches.sizes[counts.training + i]);
+        for (uint64_t i = 0; !loose && i < counts.validation; i++)
+            size_hash(&hasher, &sizes[i]);
+        if (loose)
+            sizes_hash_in_any_order(&hasher, sizes, counts.validation);
+        if (loose && seed_draws_samples(composed))
+            gm_blake3_update(&hasher, &job->train.seed, sizeof job->train.seed);
     } else {
         for (size_t i = 0; i < GM_RECIPE_DATA_FIELDS; i++)
             slice_hash(&hasher, &composed->recipe.evaluate[i]);
     }
     return gm_json_hex(gm_blake3_final(&hasher).bytes, GM_HASH_SIZE);
+}
+
+static const json_t *swept_value(const json_t *job, const char *field)
+{
+    return json_object_get(json_object_get(job, "values"), field);
+}
+
+void gm_sweep_validation_note(struct gm_call *call, json_t *job, const struct gm_composed *composed)
+{
+    const struct gm_sample_counts counts = gm_composed_sample_counts(composed);
+    (void)json_object_set_new(job, "validation", validation_name(composed, false));
+    (void)json_object_set_new(job, "samples", validation_name(composed, true));
+    if (composed->job->objective == GM_OBJECTIVE_DPO)
+        (void)json_object_set_new(job, "beta", json_real(composed->job->beta));
+    if (swept_value(job, "train.seed") == NULL || counts.evaluated == 0)
+        return;
+    if (seed_draws_samples(composed) || counts.evaluated < counts.validation)
+        gm_call_log(call, GM_LOG_WARN,
+                    "%s: train.seed also draws the validation samples, so different seeds are not "
+                    "ranked against each other; %s",
+                    gm_sweep_job_text(job, "name"),
+                    seed_draws_samples(composed)
+                        ? "give data.validation a file, or \"shuffle\": false"
+                        : "raise train.eval_batches until all of them are evaluated");
 }
 
 /* ---- curves ---- */
@@ -158,12 +214,76 @@ static bool is_rewarded(json_t *job)
     return strcmp(gm_sweep_job_text(json_object_get(job, "curves"), "measure"), "reward") == 0;
 }
 
-static double score_of(json_t *job)
+static bool is_done(json_t *job)
 {
-    if (strcmp(gm_sweep_job_text(job, "state"), "done") != 0)
+    return strcmp(gm_sweep_job_text(job, "state"), "done") == 0;
+}
+
+/* Returns the last accuracy on the validation pairs in the job's log, or NULL. */
+static json_t *accuracy_read(const char *folder, json_t *job)
+{
+    struct gm_json_lines lines = {.file = NULL};
+    json_t *path = json_sprintf("%s/log.jsonl", gm_sweep_job_text(job, "name"));
+    char *whole = path != NULL ? gm_path_join(folder, json_string_value(path)) : NULL;
+    json_t *line, *last = NULL;
+    bool readable = whole != NULL && gm_json_lines_open(&lines, whole, NULL, NULL) == GM_OK;
+    while (readable && gm_json_lines_read(&lines, &line, NULL) == GM_OK && line != NULL) {
+        if (json_is_number(json_object_get(line, accuracy_field))) {
+            json_decref(last);
+            last = json_incref(json_object_get(line, accuracy_field));
+        }
+        json_decref(line);
+    }
+    gm_json_lines_close(&lines);
+    gm_mem_free(whole);
+    json_decref(path);
+    return last;
+}
+
+static bool betas_equal(const json_t *job, const json_t *other)
+{
+    return json_number_value(json_object_get(job, "beta")) ==
+           json_number_value(json_object_get(other, "beta"));
+}
+
+/* DPO's loss has beta as its scale, but its accuracy does not. So if the jobs differ in beta and
+   all have logged an accuracy, each gets that as a field, and is ranked by it. */
+static bool accuracies_add(const char *folder, json_t *jobs)
+{
+    json_t *job, *first = NULL;
+    size_t i;
+    bool differ = false, logged = true;
+    json_array_foreach(jobs, i, job)
+    {
+        if (json_object_get(job, "beta") == NULL)
+            continue;
+        first = first != NULL ? first : job;
+        differ = differ || !betas_equal(first, job);
+    }
+    json_array_foreach(differ ? jobs : NULL, i, job)
+    {
+        if (is_done(job))
+            logged &= json_object_set_new(job, accuracy_field, accuracy_read(folder, job)) == 0;
+    }
+    return differ && logged;
+}
+
+static bool are_comparable(const json_t *job, const json_t *other, bool by_accuracy)
+{
+    const json_t *samples = json_object_get(job, "samples");
+    if (!json_is_string(samples) || !json_is_string(json_object_get(other, "samples")))
+        return json_equal(json_object_get(job, "validation"), json_object_get(other, "validation"));
+    return json_equal(samples, json_object_get(other, "samples")) &&
+           (by_accuracy || betas_equal(job, other));
+}
+
+static double score_of(json_t *job, bool by_accuracy)
+{
+    if (!is_done(job))
         return NAN;
-    return is_rewarded(job) ? -number_of(job, "reward_validation")
-                            : number_of(job, "loss_validation");
+    return by_accuracy        ? -number_of(job, accuracy_field)
+           : is_rewarded(job) ? -number_of(job, "reward_validation")
+                              : number_of(job, "loss_validation");
 }
 
 static int entry_compare(const void *first, const void *second)
@@ -177,17 +297,18 @@ static int entry_compare(const void *first, const void *second)
 }
 
 /* Returns the number of validation sets. */
-static size_t entries_sort(json_t *jobs, struct entry entries[static GM_SWEEP_JOBS_MAX])
+static size_t entries_sort(json_t *jobs, bool by_accuracy,
+                           struct entry entries[static GM_SWEEP_JOBS_MAX])
 {
     size_t set_count = 0;
     for (size_t i = 0; i < json_array_size(jobs); i++) {
         json_t *job = json_array_get(jobs, i);
         const json_t *validation = json_object_get(job, "validation");
-        entries[i] = (struct entry){.job = job, .index = i, .score = score_of(job)};
+        entries[i] = (struct entry){.job = job, .index = i, .score = score_of(job, by_accuracy)};
         if (isnan(entries[i].score) || !json_is_string(validation))
             continue;
         for (size_t j = 0; j < i && entries[i].set == 0; j++) {
-            if (json_equal(validation, json_object_get(entries[j].job, "validation")))
+            if (are_comparable(job, entries[j].job, by_accuracy))
                 entries[i].set = entries[j].set;
         }
         if (entries[i].set == 0)
@@ -203,12 +324,12 @@ static json_t *count_or_null(size_t count)
 }
 
 /* Equal scores share a rank. A job has none if only other validations than its own are there. */
-static json_t *ranked_make(json_t *jobs, size_t *set_count)
+static json_t *ranked_make(json_t *jobs, bool by_accuracy, size_t *set_count)
 {
     struct entry entries[GM_SWEEP_JOBS_MAX];
     json_t *ranked = json_array();
     const size_t count = json_array_size(jobs);
-    *set_count = entries_sort(jobs, entries);
+    *set_count = entries_sort(jobs, by_accuracy, entries);
     for (const struct entry *at = entries; at < entries + count; at++) {
         size_t peers = 0, better = 0;
         for (const struct entry *other = entries; other < entries + count; other++) {
@@ -220,6 +341,7 @@ static json_t *ranked_make(json_t *jobs, size_t *set_count)
                                 "validation_set", count_or_null(at->set));
         (void)json_object_update(job, at->job);
         (void)json_object_del(job, "validation");
+        (void)json_object_del(job, "samples");
         (void)json_object_del(job, "fingerprint");
         (void)json_array_append_new(ranked, job);
     }
@@ -238,7 +360,7 @@ static void figure_write(FILE *out, int width, int decimals, double value)
         (void)fprintf(out, "  %*.*f", width, decimals, value);
 }
 
-static void row_write(FILE *out, json_t *job, int name_width, size_t set_count)
+static void row_write(FILE *out, json_t *job, int name_width, size_t set_count, bool by_accuracy)
 {
     const bool rewarded = is_rewarded(job);
     figure_write(out, 4, 0, number_of(job, "rank"));
@@ -248,6 +370,8 @@ static void row_write(FILE *out, json_t *job, int name_width, size_t set_count)
     figure_write(out, 10, 4, number_of(job, rewarded ? "reward_validation" : "loss_validation"));
     figure_write(out, 8, 4,
                  number_of(job, rewarded ? "best_reward_validation" : "best_loss_validation"));
+    if (by_accuracy)
+        figure_write(out, 8, 4, number_of(job, accuracy_field));
     if (set_count > 1)
         figure_write(out, 3, 0, number_of(job, "validation_set"));
     else if (set_count == 0)
@@ -259,13 +383,17 @@ static void row_write(FILE *out, json_t *job, int name_width, size_t set_count)
     (void)fputc('\n', out);
 }
 
-static const char *ranking_note(size_t set_count)
+static const char *ranking_note(size_t set_count, bool by_accuracy)
 {
     if (set_count == 0)
         return "No job has ended well with a validation, so none is ranked.";
+    if (by_accuracy)
+        return "Losses under different betas cannot be compared, so jobs with the same validation "
+               "pairs are ranked by the rewards/accuracies of their last weights.";
     return set_count == 1 ? "The jobs are ranked by the validation of their last weights."
                           : "Jobs are ranked only within their set, because other sets have other "
-                            "validation samples or another objective.";
+                            "validation samples or another objective. To compare two of them on "
+                            "the same data, use `gradmill eval JOB DATA --against OTHER`.";
 }
 
 /* Jobs with the same text, such as how they were checked, share one line. */
@@ -292,7 +420,7 @@ static void remarks_write(FILE *out, json_t *jobs, const char *field)
     }
 }
 
-static json_t *table_make(json_t *jobs, size_t set_count, const char *page)
+static json_t *table_make(json_t *jobs, size_t set_count, bool by_accuracy, const char *page)
 {
     struct gm_memory_stream memory;
     size_t name_width = strlen("job");
@@ -305,12 +433,13 @@ static json_t *table_make(json_t *jobs, size_t set_count, const char *page)
         name_width = gm_u64_max(name_width, strlen(gm_sweep_job_text(job, "name")));
         priced = priced || json_object_get(job, "cost") != NULL;
     }
-    (void)fprintf(out, "  rank  %-*s  state       steps  validation      best%s%s%s\n",
-                  (int)name_width, "job", set_count > 1 ? "  set" : "",
-                  set_count == 0 ? "  training" : "", priced ? "  cost" : "");
+    (void)fprintf(out, "  rank  %-*s  state       steps  validation      best%s%s%s%s\n",
+                  (int)name_width, "job", by_accuracy ? "  accuracy" : "",
+                  set_count > 1 ? "  set" : "", set_count == 0 ? "  training" : "",
+                  priced ? "  cost" : "");
     for (size_t i = 0; i < json_array_size(jobs); i++)
-        row_write(out, json_array_get(jobs, i), (int)name_width, set_count);
-    (void)fprintf(out, "%s\n", ranking_note(set_count));
+        row_write(out, json_array_get(jobs, i), (int)name_width, set_count, by_accuracy);
+    (void)fprintf(out, "%s\n", ranking_note(set_count, by_accuracy));
     remarks_write(out, jobs, "error");
     remarks_write(out, jobs, "assurance");
     (void)fprintf(out, "page    %s\n", page);
@@ -322,7 +451,7 @@ static json_t *table_make(json_t *jobs, size_t set_count, const char *page)
 
 /* ---- the page ---- */
 
-static enum gm_status page_write(const char *path, json_t *jobs, size_t set_count,
+static enum gm_status page_write(const char *path, json_t *jobs, const char *note,
                                  struct gm_error *err)
 {
     enum { DIGITS = 7 };
@@ -333,7 +462,7 @@ static enum gm_status page_write(const char *path, json_t *jobs, size_t set_coun
         if (json_object_get(json_array_get(shown, i), "local") != NULL)
             (void)json_object_del(json_array_get(shown, i), "params");
     }
-    json_t *sweep = json_pack("{s:o, s:s}", "jobs", shown, "note", ranking_note(set_count));
+    json_t *sweep = json_pack("{s:o, s:s}", "jobs", shown, "note", note);
     char *text = json_dumps(sweep, JSON_COMPACT | JSON_REAL_PRECISION(DIGITS));
     json_decref(sweep);
     if (text == NULL)
@@ -352,13 +481,15 @@ enum gm_status gm_sweep_compare(const char *folder, json_t *jobs, json_t **out,
                                 struct gm_error *err)
 {
     size_t set_count;
-    json_t *ranked = ranked_make(jobs, &set_count);
+    const bool by_accuracy = accuracies_add(folder, jobs);
+    json_t *ranked = ranked_make(jobs, by_accuracy, &set_count);
     char *page = gm_path_join(folder, "sweep.html");
-    const enum gm_status status = page != NULL && json_array_size(ranked) == json_array_size(jobs)
-                                      ? page_write(page, ranked, set_count, err)
-                                      : gm_error_no_memory(err);
+    const enum gm_status status =
+        page != NULL && json_array_size(ranked) == json_array_size(jobs)
+            ? page_write(page, ranked, ranking_note(set_count, by_accuracy), err)
+            : gm_error_no_memory(err);
     if (status == GM_OK) {
-        json_t *table = table_make(ranked, set_count, page);
+        json_t *table = table_make(ranked, set_count, by_accuracy, page);
         for (size_t i = 0; i < json_array_size(ranked); i++)
             (void)json_object_del(json_array_get(ranked, i), "curves");
         *out = json_pack("{s:s, s:O, s:o, s:o}", "event", "sweep", "jobs", ranked, "page",

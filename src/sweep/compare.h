@@ -2,13 +2,14 @@
 #ifndef GM_SWEEP_COMPARE_H
 #define GM_SWEEP_COMPARE_H
 
-#include "call/json.h"
+#include "call/context.h"
 #include "rollout/reward_history.h"
 #include "train/compose/compose.h"
 
-/* Jobs for which this is equal measure the same thing on the same samples. It is JSON's null for a
-   job without validation. */
-json_t *gm_sweep_validation_name(const struct gm_composed *composed);
+/* Notes in the job's record what its validation measures, and so with which others it can be
+   ranked. It warns if the sweep's values leave this job nothing to be ranked with. */
+void gm_sweep_validation_note(struct gm_call *call, json_t *job,
+                              const struct gm_composed *composed);
 
 /* A job's "curves": from the broker's points (gm_job_points_get), or from GRPO's rewards. */
 json_t *gm_sweep_loss_curves(struct gm_bytes points);

@@ -203,6 +203,27 @@ static enum gm_status name_set(struct gm_sweep_source *source, const char *name,
     return setting_add(source, setting, err);
 }
 
+static bool loads(const struct gm_job_source *source)
+{
+    struct gm_json *file;
+    if (gm_job_source_load(source, &file, NULL) != GM_OK)
+        return false;
+    gm_json_free(file);
+    return true;
+}
+
+/* Among a sweep's values, null is the job without the field, which the file may lack already. A
+   misspelt field is still refused with its other values. */
+static enum gm_status value_set(struct gm_sweep_source *source, const char *field,
+                                const char *value, struct gm_error *err)
+{
+    const bool removes = strcmp(value, "null") == 0 && loads(&source->job);
+    GM_TRY(setting_add(source, json_sprintf("%s=%s", field, value), err));
+    if (removes && !loads(&source->job))
+        source->job.setting_count--;
+    return GM_OK;
+}
+
 enum gm_status gm_sweep_source_make(const struct gm_job_source *shared, json_t *job,
                                     struct gm_sweep_source *out, struct gm_error *err)
 {
@@ -211,7 +232,7 @@ enum gm_status gm_sweep_source_make(const struct gm_job_source *shared, json_t *
     *out = (struct gm_sweep_source){*shared, json_array()};
     json_object_foreach(json_object_get(job, "values"), field, value)
     {
-        GM_TRY(setting_add(out, json_sprintf("%s=%s", field, json_string_value(value)), err));
+        GM_TRY(value_set(out, field, json_string_value(value), err));
     }
     return name_set(out, json_string_value(json_object_get(job, "name")), err);
 }

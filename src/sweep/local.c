@@ -156,7 +156,7 @@ static void step_note(void *ctx, uint32_t step)
 static void composed_note(void *ctx, const struct gm_composed *composed)
 {
     const struct sweep *sweep = ctx;
-    (void)json_object_set_new(sweep->job, "validation", gm_sweep_validation_name(composed));
+    gm_sweep_validation_note(sweep->call, sweep->job, composed);
 }
 
 static enum gm_status state_set(struct sweep *sweep, const char *state, const struct gm_error *why,

@@ -233,7 +233,7 @@ static enum gm_status composed_send(void *ctx, const struct gm_composed *compose
     budget.nano = gm_sweep_job_nano(job->record, "budget");
     budget.priority = priority_of(job);
     job->step_count = composed->recipe.step_count;
-    (void)json_object_set_new(job->record, "validation", gm_sweep_validation_name(composed));
+    gm_sweep_validation_note(buyer->call, job->record, composed);
     if (has_ended) /* a broker that has removed the job would train it again */
         return GM_OK;
     buyer->transfer.what = "sending";

@@ -1,0 +1,56 @@
+"""Sweeps over fields that a job lacks, or that change how it is validated.
+
+sweep_ranks.py GRADMILL
+"""
+
+import json
+
+import tiny_chat as tiny
+from eval_runs import lines, run, write
+
+
+def sweep(values, out):
+    """Returns the jobs, the best first, and the warnings."""
+    printed, said = run("train", "job.json", "--sweep", values, "--out", out, "--json")
+    return json.loads(printed.splitlines()[-1])["jobs"], printed + said
+
+
+def null_is_the_job_without_the_field():
+    tiny.job(version=3, data={"validation": 0.2})
+    jobs = {job["name"]: job["params"] for job in sweep("data.system=null,Hi", "absent")[0]}
+    alone = json.loads(run("train", "job.json", "--out", "alone", "--json")[0].splitlines()[-1])
+    assert jobs["system-null"] == alone["params"] != jobs["system-Hi"]
+    assert (
+        "sytem"
+        in run("train", "job.json", "--sweep", "data.sytem=null,Hi", "--out", "x", code=1)[1]
+    )
+
+
+def seeds_are_ranked_on_the_same_samples_only():
+    tiny.job(tiny.CHATS[:4], version=3, data={"validation": write("held.jsonl", HELD)})
+    jobs, said = sweep("train.seed=1,2,3", "file")
+    assert [job["rank"] for job in jobs] == [1, 2, 3] and "also draws" not in said
+    assert jobs == sorted(jobs, key=lambda job: job["loss_validation"])
+    equally_long = [chat for chat, word in zip(tiny.CHATS, tiny.WORDS) if len(word) == 4]
+    tiny.job(equally_long, version=3, data={"validation": {"share": 0.3, "shuffle": True}})
+    jobs, said = sweep("train.seed=1,2", "drawn")
+    assert [job["rank"] for job in jobs] == [None, None] and "also draws the validation" in said
+
+
+def betas_are_ranked_by_accuracy():
+    data = {"validation": write("pairs.jsonl", tiny.PAIRS[4:])}
+    tiny.job(tiny.PAIRS[:4], version=3, objective="dpo", data=data, train={"seq": 96})
+    jobs = sweep("objective.beta=0.1,5", "betas")[0]
+    logged = [lines(f"betas/{job['name']}/log.jsonl")[-1]["rewards/accuracies"] for job in jobs]
+    assert [job["rewards/accuracies"] for job in jobs] == logged == sorted(logged, reverse=True)
+    assert [job["rank"] for job in jobs] == [1, 1 + (logged[1] < logged[0])]
+    assert sweep("objective.beta=0.1,5", "betas")[0] == jobs
+
+
+HELD = [
+    {"messages": [tiny.said("user", "?"), tiny.said("assistant", "a" * n)]} for n in range(1, 7)
+]
+tiny.model("base")
+null_is_the_job_without_the_field()
+seeds_are_ranked_on_the_same_samples_only()
+betas_are_ranked_by_accuracy()
