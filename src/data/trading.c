@@ -13,6 +13,7 @@ enum {
     PARTNERS_MIN = 16,
     PARTNERS_MAX = 512,
     MOVES = 4, /* rows that it tries after those */
+    DRAWS_AHEAD = 16,
 };
 #define NONE UINT32_MAX
 
@@ -76,10 +77,23 @@ void gm_trading_fini(struct gm_trading *e)
 }
 
 /* Knuth's linear congruential generator, of which only the upper half is used. */
+static uint32_t state_draw(uint64_t *state, uint64_t limit)
+{
+    *state = *state * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
+    return (uint32_t)((*state >> 32) * limit >> 32);
+}
+
+/* Most draws choose a partner, and in a large dataset each is a miss in the cache, on which the
+   next branch waits. The coming draws are known, so their pieces are fetched first, and then the
+   loads of their rows. That changes no choice. */
 static uint32_t random_below(struct gm_trading *e, uint64_t limit)
 {
-    e->random = e->random * UINT64_C(6364136223846793005) + UINT64_C(1442695040888963407);
-    return (uint32_t)((e->random >> 32) * limit >> 32);
+    const uint32_t sooner = state_draw(&e->ahead[0], piece_count(e));
+    const uint32_t later = state_draw(&e->ahead[1], piece_count(e));
+    __builtin_prefetch(size_of(e, later));
+    __builtin_prefetch(&e->rows[later]);
+    __builtin_prefetch(&e->tokens[e->rows[sooner]]);
+    return state_draw(&e->random, limit);
 }
 
 /* A pair's first piece carries what counts for the task. */
@@ -97,6 +111,9 @@ static void load_add(struct gm_trading *e, uint32_t piece, int64_t sign)
 void gm_trading_resume(struct gm_trading *e, uint32_t number)
 {
     e->random = e->request->seed ^ (uint64_t)number << 32;
+    e->ahead[0] = e->ahead[1] = e->random;
+    for (int i = 0; i < 3 * DRAWS_AHEAD; i++)
+        (void)state_draw(&e->ahead[i >= DRAWS_AHEAD], 1);
     assert(row_count(e) <= e->rows_max);
     memset(e->tokens, 0, 3 * e->rows_max * sizeof *e->tokens);
     for (uint32_t i = 0; i < piece_count(e); i++)

@@ -14,6 +14,7 @@ struct gm_trading {
     int64_t *tokens;         /* by row */
     int64_t *targets, *own;  /* by task */
     uint64_t random;
+    uint64_t ahead[2]; /* the generator's states some draws later, and twice as many */
 };
 
 /* Returns false without memory. Otherwise call gm_trading_fini. */
