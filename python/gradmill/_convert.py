@@ -164,6 +164,8 @@ def _hub_contents(name: str, commit: str, rest: str, choice: Choice) -> _Content
         datasets = _tables.module("datasets")
         if not rest or rest in datasets.get_dataset_config_names(name, revision=commit):
             config = rest or choice.config
+            if choice.config not in (None, config):
+                raise error("USAGE", f'both "{rest}" and "{choice.config}" are named as the config')
             return _hub_splits(name, commit, choice._replace(config=config), alone=False)
         if not any(path.startswith(f"{rest}/") for path in listed):
             return _hub_splits(name, commit, choice._replace(split=rest), alone=True)
@@ -182,7 +184,7 @@ def _hub_load(name: str, commit: str, rest: str, choice: Choice) -> _Contents:
         reason = str(cause).partition("\nExample of usage")[0].replace("\n", " ")
         advice = f"; name one as hf://datasets/{name}/CONFIG" if "onfig" in reason else ""
         raise error("INVALID", f"{name}: {reason}{advice}") from None
-    if choice.config is None or "/" in rest:
+    if choice.config is None:
         return contents
     tables = {Path(choice.config, path): rows for path, rows in contents.tables.items()}
     return _Contents(tables, contents.pattern and f"{choice.config}/{contents.pattern}")

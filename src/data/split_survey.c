@@ -388,15 +388,29 @@ static enum gm_status pattern_survey(struct listing list, const char *pattern, c
     return status;
 }
 
+/* A path such as "set/main/train.jsonl" has chosen the config "main" already. */
+static bool leads_through(const char *path, const char *folder)
+{
+    for (const char *at = strchr(path, '/'); at != NULL; at = strchr(at + 1, '/')) {
+        if (strncmp(at + 1, folder, strlen(folder)) == 0 && at[1 + strlen(folder)] == '/')
+            return true;
+    }
+    return false;
+}
+
 enum gm_status gm_splits_choose(const char *data, const struct gm_split_choice *choice,
                                 struct gm_split_survey *out, struct gm_error *err)
 {
-    const struct listing list = {.data = data, .choice = choice};
+    struct gm_split_choice open = *choice;
+    const struct listing list = {.data = data, .choice = &open};
     struct gm_file_info info;
+    const bool exists = gm_path_info(data, &info, NULL) == GM_OK;
+    const bool folder = exists && info.kind == GM_KIND_FOLDER;
+    if (exists && !folder && open.config != NULL && leads_through(data, open.config))
+        open.config = NULL;
     *out = (struct gm_split_survey){0};
-    if (gm_path_info(data, &info, NULL) != GM_OK)
+    if (!exists)
         return pattern_survey(list, data, NULL, out, err);
-    const bool folder = info.kind == GM_KIND_FOLDER;
     char *name = gm_mem_copy_text(data);
     for (size_t size = strlen(data); name != NULL && size > 1 && name[size - 1] == '/';)
         name[--size] = '\0';

@@ -4,11 +4,22 @@
 #include "base/mem.h"
 #include "cli/local/companion.h"
 
-enum gm_status gm_cli_convert(const char *data, const char *beside, char out[static GM_PATH_MAX],
+enum gm_status gm_cli_convert(const struct gm_split_choice *choice, const char *data,
+                              const char *beside, char out[static GM_PATH_MAX],
                               struct gm_error *err)
 {
     char *folder = gm_path_folder(beside);
-    const char *words[] = {"gradmill-convert", "--json", "--", data, folder, NULL};
+    const char *const options[][2] = {{"--config", choice->config}, {"--split", choice->split}};
+    const char *words[10] = {"gradmill-convert", "--json"}, **word = words + 2;
+    for (size_t i = 0; i < sizeof options / sizeof *options; i++) {
+        if (options[i][1] != NULL) {
+            *word++ = options[i][0];
+            *word++ = options[i][1];
+        }
+    }
+    *word++ = "--";
+    *word++ = data;
+    *word = folder;
     const enum gm_status status =
         folder != NULL ? gm_companion_run(words, data, out, err) : gm_error_no_memory(err);
     gm_mem_free(folder);

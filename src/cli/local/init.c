@@ -79,7 +79,9 @@ static enum gm_status job_write(struct gm_cli_call *call, gradmill_broker *broke
     const char *data = call->args->operands[1];
     enum gm_status status = job_try(call, broker, data);
     if (status != GM_OK && asks_for(call, "needs_conversion")) {
-        GM_TRY(gm_cli_convert(data, gm_args_value(call->args, "--out"), converted, call->err));
+        const struct gm_split_choice choice = gm_args_split(call->args, GM_USE_TRAINING);
+        GM_TRY(gm_cli_convert(&choice, data, gm_args_value(call->args, "--out"), converted,
+                              call->err));
         data = converted;
         status = job_try(call, broker, data);
     }
