@@ -10,7 +10,7 @@ from pathlib import Path
 from typing import Any
 
 from . import _data, _job, _reward, _tools
-from ._convert import convert
+from ._convert import Choice, convert
 from ._errors import Error, error
 from ._library import Listener, Record, StrPath, logger, options, text
 from ._local import Run, _encode, _sampling_check
@@ -32,7 +32,8 @@ def evaluate(
 ) -> Record:
     """Compares a model with the one that its job began with, as `gradmill eval` does.
 
-    `data` is a path, a folder of splits, hf://datasets/ORG/NAME, or rows as `train` takes them.
+    `data` is a path, a folder of splits, hf://datasets/ORG/NAME, or rows as `train` takes them,
+    of which `config`, `split` and `sample` choose a part.
     `against` names another baseline. `match=True` counts the greedy answers that equal the
     record's, and `reward` judges them as in GRPO, with the job's weights or `reward_weights`. Both
     models may call `tools`, as in `train`. The result has the "metrics" with their intervals, a
@@ -48,6 +49,9 @@ def evaluate(
     watch = Progress(progress, cancel, on_event)
     watch.scorer = None if reward is None else _reward.Scorer(reward)
     watch.tools = _tools.runner(tools)
+    choice = Choice(settings.get("config"), settings.get("split"))
+    if not _data.is_path(data):
+        data = _split(data, settings.pop("split", None))
     name, chosen = text(os.path.expanduser(model)), options(settings)
     if _data.is_path(data):
         try:
@@ -55,11 +59,11 @@ def evaluate(
         except Error as failure:
             if not failure.result.get("needs_conversion"):
                 raise
-        return watch.call("eval", name, text(convert(data, ".", watch)), chosen)
+        return watch.call("eval", name, text(convert(data, ".", watch, choice)), chosen)
     with tempfile.TemporaryDirectory(prefix="gradmill-") as folder:
         rows = Path(folder, "rows.jsonl")
         with rows.open("wb") as file:
-            _data.write("data", _split(data), file, watch, columns)
+            _data.write("data", data, file, watch, columns, rewarded=reward is not None)
         return watch.call(
             "eval",
             name,
@@ -69,16 +73,16 @@ def evaluate(
         )
 
 
-def _split(data: Any) -> Any:
+def _split(data: Any, named: str | None) -> Any:
     """Of a DatasetDict, this is the split that the command takes of a folder."""
-    if not isinstance(data, Mapping):
-        return data
+    if named is not None or not isinstance(data, Mapping):
+        return _data.splits(data, named)[0]
     name = next((name for name in _SPLITS if name in data), None)
     if name is None:
         raise error(
             "USAGE",
             f'data: a dict needs a split "test" or "validation", but has {list(data)[:8]}; '
-            "pass one split or a list of rows",
+            "name one as split=, or pass one split or a list of rows",
         )
     logger.info("evaluating the %s split", name)
     return data[name]

@@ -3,6 +3,7 @@
 #define GM_API_EVAL_OPTIONS_H
 
 #include "device/device.h"
+#include "train/run/data_options.h"
 
 /* clang-format off */
 #define GM_EVAL_OPTIONS                                                                            \
@@ -18,6 +19,7 @@
     {"--out", "FILE", "write a line of JSON for each record", NULL},                               \
     {"--overwrite", NULL, "replace an earlier --out", NULL},                                       \
     {"--columns", "JSON", "fields and their columns, as in a job", NULL},                          \
+    GM_DATA_OPTIONS,                                                                               \
     {"--chat", NULL, "a prompt that is a text is the user's message", NULL},                       \
     {"--system", "TEXT", "the system prompt, instead of the one that was trained", NULL},          \
     {"--chat-template-kwargs", "JSON", "variables for the chat template", NULL},                   \

@@ -398,7 +398,7 @@ static bool leads_through(const char *path, const char *folder)
     return false;
 }
 
-enum gm_status gm_splits_choose(const char *data, const struct gm_split_choice *choice,
+enum gm_status gm_splits_survey(const char *data, const struct gm_split_choice *choice,
                                 struct gm_split_survey *out, struct gm_error *err)
 {
     struct gm_split_choice open = *choice;
@@ -423,11 +423,6 @@ enum gm_status gm_splits_choose(const char *data, const struct gm_split_choice *
     gm_mem_free(escaped);
     gm_mem_free(name);
     return status;
-}
-
-enum gm_status gm_splits_survey(const char *data, struct gm_split_survey *out, struct gm_error *err)
-{
-    return gm_splits_choose(data, &(struct gm_split_choice){GM_USE_NONE, NULL, NULL}, out, err);
 }
 
 void gm_split_survey_fini(struct gm_split_survey *survey)

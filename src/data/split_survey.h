@@ -26,11 +26,6 @@ struct gm_split_survey {
     bool tables;   /* the data is in Parquet or Arrow files, which have to be converted */
 };
 
-/* `data` is a folder or a pattern. A folder that has only a test split has no training files. Call
-   gm_split_survey_fini in every case. */
-enum gm_status gm_splits_survey(const char *data, struct gm_split_survey *out,
-                                struct gm_error *err) GM_MUST_USE;
-
 /* A dataset may have several configs, in folders of their own, and several splits for one use, such
    as "train_sft" and "train_prefs". Those exclude each other, while the shards of a split do not.
  */
@@ -40,9 +35,11 @@ struct gm_split_choice {
     const char *split;    /* NULL, or the split for `use`, whatever its name suggests */
 };
 
-/* Surveys likewise. GM_USAGE lists what there is if the choice leaves several splits for its use,
-   or none. Every other use gets the split that goes best with that one. */
-enum gm_status gm_splits_choose(const char *data, const struct gm_split_choice *choice,
+/* `data` is a folder or a pattern. A folder that has only a test split has no training files.
+   GM_USAGE lists what there is if the choice leaves several splits for its use, or names none.
+   Every other use gets the split that goes best with that one. Call gm_split_survey_fini in every
+   case. */
+enum gm_status gm_splits_survey(const char *data, const struct gm_split_choice *choice,
                                 struct gm_split_survey *out, struct gm_error *err) GM_MUST_USE;
 void gm_split_survey_fini(struct gm_split_survey *survey);
 

@@ -193,6 +193,8 @@ static enum gm_status examples_count(struct gm_eval *eval, struct gm_error *misf
     if (!gm_examples_are_ids(source)) {
         GM_TRY(columns_read(eval, misfit, err));
         GM_TRY(records_survey(eval, err));
+    } else if (source->subset.count > 0) {
+        return gm_error_set(err, GM_USAGE, "--sample: token ids and bytes have no records to draw");
     }
     guess_warn(eval, misfit, warnings);
     source->columns = eval->columns;

@@ -10,7 +10,7 @@
 #include "data/text/text_record_prompt.h"
 #include "data/text/text_record_values.h"
 
-enum { ID_BYTES = 4, COLUMNS_MAX = 64 };
+enum { ID_BYTES = 4 };
 
 struct reading {
     const struct gm_example_source *source;
@@ -18,6 +18,7 @@ struct reading {
     void *ctx;
     struct gm_record_reader *samples, *prompts; /* Either may be NULL. */
     struct gm_sample_tokens window;
+    struct gm_subset_draw draw;
     uint64_t taken, truncated, left_out;
     bool label_classes;
     struct gm_error label_zero; /* This is the refusal of the first record that has that label. */
@@ -283,6 +284,8 @@ static enum gm_status record_give(struct reading *r, struct gm_example *example,
     const enum gm_status status = record_encode(r, example, err);
     if (status != GM_OK)
         return gm_error_at(err, status, "%s:%" PRIu64, example->path, example->line);
+    if (r->source->rewarded && !gm_record_columns_restore(example->record, r->source->columns))
+        return gm_error_no_memory(err);
     const bool usable = is_usable(r, example, &truncated);
     r->left_out += !usable;
     r->truncated += usable && truncated;
@@ -293,6 +296,7 @@ static enum gm_status records_read(struct reading *r, struct gm_records *records
                                    struct gm_error *err)
 {
     enum gm_status status = GM_OK;
+    records->draw = &r->draw;
     records->json.big_integers = records->table.spells = r->source->rewarded;
     while (status == GM_OK) {
         struct gm_example example = {.path = path, .turn_end = GM_TOKEN_NONE};
@@ -314,7 +318,7 @@ bool gm_examples_are_columns(const json_t *columns)
 {
     const char *field;
     json_t *column;
-    bool valid = json_is_object(columns) && json_object_size(columns) <= COLUMNS_MAX;
+    bool valid = json_is_object(columns) && json_object_size(columns) <= GM_COLUMNS_MAX;
     json_object_foreach((json_t *)columns, field, column)
     {
         valid &= json_is_null(column) ||
@@ -406,7 +410,8 @@ static enum gm_status files_read(struct reading *r, struct gm_error *err)
     if (source->asks)
         GM_TRY(gm_record_reader_new(&options, &r->prompts, err));
     GM_TRY(gm_files_find(source->pattern, &files, err));
-    enum gm_status status = GM_OK;
+    enum gm_status status =
+        gm_records_draw_begin(&files, source->columns, source->subset, source->stop, &r->draw, err);
     for (size_t i = 0; i < files.count && status == GM_OK; i++)
         status = file_read(r, files.paths[i], err);
     gm_files_fini(&files);

@@ -38,6 +38,7 @@ struct gm_example_source {
     const struct gm_token_io *speech;
     uint32_t vocab;
     const json_t *columns;
+    struct gm_subset subset; /* Only these records are read. */
     struct gm_record_defaults defaults;
     enum gm_survey_kind kind;
     bool asks;             /* Each record's prompt is read too, as for batch generation. */

@@ -8,6 +8,7 @@
 #include "base/text.h"
 #include "data/split_survey.h"
 #include "eval/eval.h"
+#include "train/run/data_options.h"
 
 const char *gm_eval_place_path(const struct gm_eval *eval, enum gm_eval_place place,
                                const char *name, char out[static GM_PATH_MAX])
@@ -117,6 +118,7 @@ static enum gm_status split_choose(struct gm_eval *eval, const char *data,
                                  : splits->of[GM_USE_VALIDATION].count > 0 ? GM_USE_VALIDATION
                                                                            : GM_USE_TRAINING;
     const size_t count = splits->of[use].count;
+    const char *named = gm_args_value(&eval->call->args, "--split");
     if (splits->tables)
         return conversion_ask(eval, data, err);
     if (!splits->as_given && count == 0)
@@ -129,10 +131,14 @@ static enum gm_status split_choose(struct gm_eval *eval, const char *data,
                     data);
     else if (!splits->as_given)
         gm_call_log(eval->call, GM_LOG_INFO, "evaluating the %s split of %.200s (%zu file%s)",
-                    use == GM_USE_TEST ? "test" : "validation", data, count, gm_text_s(count));
+                    named != NULL        ? named
+                    : use == GM_USE_TEST ? "test"
+                                         : "validation",
+                    data, count, gm_text_s(count));
     eval->pattern = splits->as_given ? gm_mem_copy_text(data)
                                      : patterns_join(splits->root, splits->of[use].patterns);
-    if (!splits->as_given && use == GM_USE_TEST && splits->of[GM_USE_VALIDATION].count > 0)
+    if (!splits->as_given && named == NULL && use == GM_USE_TEST &&
+        splits->of[GM_USE_VALIDATION].count > 0)
         eval->spare_pattern = patterns_join(splits->root, splits->of[GM_USE_VALIDATION].patterns);
     return eval->pattern != NULL ? GM_OK : gm_error_no_memory(err);
 }
@@ -141,11 +147,13 @@ enum gm_status gm_eval_files_choose(struct gm_eval *eval, const char *data, stru
 {
     static const char hub_prefix[] = "hf://";
     struct gm_split_survey splits;
+    const struct gm_split_choice choice = gm_args_split(&eval->call->args, GM_USE_TEST);
+    GM_TRY(gm_args_subset(&eval->call->args, &eval->source.subset, err));
     if (is_pipe(data))
         return pipe_take(eval, data, err);
     if (strncmp(data, hub_prefix, strlen(hub_prefix)) == 0)
         return conversion_ask(eval, data, err);
-    enum gm_status status = gm_splits_survey(data, &splits, err);
+    enum gm_status status = gm_splits_survey(data, &choice, &splits, err);
     if (status == GM_OK)
         status = split_choose(eval, data, &splits, err);
     gm_split_survey_fini(&splits);

@@ -248,12 +248,16 @@ static enum gm_status training_read(struct gm_eval *eval, const char *pattern, s
     const bool known = eval->made.source != GM_RESULT_UNKNOWN, prompts = compares_prompts(eval);
     const bool pairs = known ? gm_eval_objective_is(eval, "dpo") : own->kind == GM_SURVEY_PAIRS;
     const json_t *columns = gm_result_job_field(&eval->made, "data", "columns");
+    const struct gm_subset subset = {
+        (uint64_t)json_integer_value(gm_result_job_field(&eval->made, "data", "sample")),
+        (uint64_t)json_integer_value(gm_result_job_field(&eval->made, "data", "sample_seed"))};
     const struct gm_example_source source = {.pattern = pattern,
                                              .speech = own->speech,
                                              .vocab = own->vocab,
                                              .columns = !known ? own->columns
                                                         : gm_examples_are_columns(columns) ? columns
                                                                                            : NULL,
+                                             .subset = subset,
                                              .defaults = own->defaults,
                                              .kind = prompts ? GM_SURVEY_PROMPTS
                                                      : pairs ? GM_SURVEY_PAIRS

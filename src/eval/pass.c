@@ -114,17 +114,8 @@ static void end_add(struct gm_decode_ends *ends, uint32_t token)
 /* As in GRPO, a row has every column of the data, and a renamed one under both of its names. */
 static json_t *row_make(const struct gm_eval *eval, json_t *record, json_t *prompt)
 {
-    json_t *row = json_copy(eval->fields), *column;
-    const char *field;
+    json_t *row = json_copy(eval->fields);
     int failed = json_object_update(row, record);
-    json_object_foreach(eval->columns, field, column)
-    {
-        const char *name = json_string_value(column);
-        if (name != NULL && json_object_get(row, name) == NULL) {
-            json_t *cell = json_object_get(record, field);
-            failed |= json_object_set(row, name, cell != NULL ? cell : json_null());
-        }
-    }
     failed |= json_object_set(row, "prompt", prompt);
     if (failed != 0)
         json_decref(row);

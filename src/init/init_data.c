@@ -496,7 +496,7 @@ enum gm_status gm_draft_begin(struct gm_draft *draft, const char *base, const ch
     if (strncmp(data, hub_prefix, strlen(hub_prefix)) == 0)
         return conversion_ask(draft, data, err);
     const struct gm_split_choice choice = gm_args_split(&draft->call->args, GM_USE_TRAINING);
-    enum gm_status status = gm_splits_choose(data, &choice, &splits, err);
+    enum gm_status status = gm_splits_survey(data, &choice, &splits, err);
     if (status == GM_OK)
         status = data_choose(draft, base, data, &splits, err);
     gm_split_survey_fini(&splits);

@@ -189,6 +189,36 @@ def test_a_config_a_split_and_a_sample_can_be_chosen():
     assert "plain text" in init("plain.txt", more=["--sample", "2"], code=3)
 
 
+def test_eval_takes_the_same_choices_and_the_jobs_templates():
+    def evaluated(*more):
+        words = ("eval", "reader", "quiz", "--out", "lines.jsonl", "--overwrite", "--json")
+        out, warned = run(*words, *more)
+        lines = pathlib.Path("lines.jsonl").read_text().splitlines()
+        return json.loads(out), [json.loads(line)["line"] for line in lines], warned
+
+    rows = [{"passage": f"P{n}", "question": "Q", "answer": n % 2 == 0} for n in range(60)]
+    for split, part in (("train", rows[:40]), ("test_new", rows[40:]), ("test_old", rows[:3])):
+        save(f"quiz/{split}.jsonl", part)
+    columns = {"instruction": "{{ question }} of {{ passage }}", "output": "{{ answer | lower }}"}
+    init(
+        "quiz",
+        "train.steps=1",
+        "data.validation=0",
+        "data.sample=6",
+        f"data.columns={json.dumps(columns)}",
+    )
+    run("train", "new.json", "--out", "reader")
+    assert "test_new, test_old; choose one with --split" in run("eval", "reader", "quiz", code=2)[1]
+    result, lines, warned = evaluated("--split", "test_new")
+    assert lines == list(range(1, 21)) and "columns" not in warned
+    assert result == evaluated("--split", "test_new", "--columns", json.dumps(columns))[0]
+    draws = [
+        evaluated("--split", "test_new", "--sample", "8", "--sample-seed", s)[1] for s in "010"
+    ]
+    assert draws[0] == draws[2] != draws[1] and all(len(set(draw)) == 8 for draw in draws)
+    assert evaluated("--split", "train")[0]["trained_on"] == 6
+
+
 def test_a_long_reading_tells_its_progress():
     tiny.write("long.jsonl", '{"text": "a"}\n' * 100_000)
     warned = init("long.jsonl", "data.packing=false", "data.validation=0")["warned"]

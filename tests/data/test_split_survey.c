@@ -12,6 +12,8 @@
 
 enum { LIST_CHARS = 2048 };
 
+static const struct gm_split_choice training = {GM_USE_TRAINING, NULL, NULL};
+
 /* `names` has spaces between the files. */
 static void files_put(const struct gm_folder *folder, const char *names)
 {
@@ -82,7 +84,7 @@ Test(split_survey, finds_the_splits_by_their_names)
         char data[LIST_CHARS], found[LIST_CHARS];
         files_put(&folder, cases[i].files);
         (void)snprintf(data, sizeof data, "%s%s", gm_folder_path(&folder, "."), cases[i].data);
-        cr_assert_eq(gm_splits_survey(data, &survey, NULL), GM_OK);
+        cr_assert_eq(gm_splits_survey(data, &training, &survey, NULL), GM_OK);
         cr_assert(!survey.as_given && !survey.tables, "%s", cases[i].files);
         cr_assert_eq(files_match(&survey, GM_USE_TRAINING, found),
                      survey.of[GM_USE_TRAINING].count);
@@ -105,7 +107,7 @@ Test(split_survey, names_many_files_by_few_patterns)
         (void)snprintf(names, sizeof names, "books/%d/text.md notes/%d.txt", i, i);
         files_put(&folder, names);
     }
-    cr_assert_eq(gm_splits_survey(gm_folder_path(&folder, "."), &survey, NULL), GM_OK);
+    cr_assert_eq(gm_splits_survey(gm_folder_path(&folder, "."), &training, &survey, NULL), GM_OK);
     cr_assert_eq(json_array_size(survey.of[GM_USE_TRAINING].patterns), 3);
     cr_assert_eq(files_match(&survey, GM_USE_TRAINING, names), 2 * COUNT + 1);
     gm_split_survey_fini(&survey);
@@ -119,7 +121,8 @@ Test(split_survey, leaves_a_choice_of_one_split_to_the_user)
     files_put(&folder, "a1.txt a2.bin test.jsonl test-2.jsonl train.parquet");
     for (size_t i = 0; i < sizeof given / sizeof *given; i++) {
         struct gm_split_survey survey;
-        cr_assert_eq(gm_splits_survey(gm_folder_path(&folder, given[i]), &survey, NULL), GM_OK);
+        cr_assert_eq(gm_splits_survey(gm_folder_path(&folder, given[i]), &training, &survey, NULL),
+                     GM_OK);
         cr_assert(survey.as_given);
         cr_assert_eq(survey.tables, i == 3);
         gm_split_survey_fini(&survey);
@@ -177,7 +180,7 @@ Test(split_survey, never_joins_splits_that_exclude_each_other)
         char data[LIST_CHARS], found[LIST_CHARS];
         files_put(&folder, cases[i].files);
         (void)snprintf(data, sizeof data, "%s%s", gm_folder_path(&folder, "."), cases[i].data);
-        const enum gm_status status = gm_splits_choose(data, &cases[i].choice, &survey, &err);
+        const enum gm_status status = gm_splits_survey(data, &cases[i].choice, &survey, &err);
         cr_assert_eq(status, cases[i].used != NULL ? GM_OK : GM_USAGE, "%zu: %s", i, err.text);
         cr_assert(status == GM_OK || strstr(err.text, cases[i].validation) != NULL, "%s", err.text);
         if (status == GM_OK) {

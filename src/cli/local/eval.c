@@ -180,8 +180,8 @@ static enum gm_status eval_work(struct gm_cli_call *call)
     if (status != GM_OK &&
         gm_field_is_true(gradmill_context_result(call->context), "needs_conversion")) {
         /* By default init converts into the working directory too, so the work is done once. */
-        GM_TRY(gm_cli_convert(&(struct gm_split_choice){0}, call->args->operands[1], "job.json",
-                              converted, call->err));
+        const struct gm_split_choice choice = gm_args_split(call->args, GM_USE_TEST);
+        GM_TRY(gm_cli_convert(&choice, call->args->operands[1], "job.json", converted, call->err));
         status = eval_try(call, converted);
     }
     GM_TRY(status);

@@ -185,7 +185,7 @@ enum gm_status gm_listing_choose(struct listing *list, struct gm_split_survey *o
     if (use == GM_USE_TEST && list->choice->split == NULL && first_of(list, use) == NULL)
         use = GM_USE_VALIDATION;
     const struct file *first = first_of(list, use);
-    if (use == GM_USE_NONE || !mixed)
+    if (!mixed)
         return GM_OK;
     GM_TRY(rivals_refuse(list, use, err));
     const struct variant leader =

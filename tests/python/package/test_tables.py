@@ -95,7 +95,7 @@ def test_the_features_of_datasets_count_everywhere(base):
 def test_a_reward_still_computes_with_a_decimal(base):
     def reward(prompts, price, size, **_):
         seen.append((prompts[0], price[0], size[0]))
-        return [0.0, 1.0]
+        return [0.0, 1.0][: len(prompts)]
 
     seen, frame = [], pd.DataFrame({"price": [Decimal("2.50")], "size": [Decimal("1.0")]})
     objective = {"name": "grpo", "answers": 2, "tokens": 2}
@@ -106,7 +106,15 @@ def test_a_reward_still_computes_with_a_decimal(base):
         "columns": {"prompt": "{{ size }}?"},
     }
     gradmill.train(base=base, data=frame, reward=reward, out="run", **settings)
-    assert seen == [("1.0?", 2.5, "1.0")]
+    gradmill.evaluate(
+        "run",
+        {"a": [], "b": frame},
+        split="b",
+        reward=reward,
+        tokens=2,
+        columns=settings["columns"],
+    )
+    assert len(seen) > 1 and set(seen) == {("1.0?", 2.5, "1.0")}
 
 
 def converted(*words):
