@@ -128,10 +128,10 @@ def _hub_files(name: str, commit: str, files: list[str], choice: Choice) -> _Con
         if file.lower().endswith(_tables.SUFFIXES):
             root = path[: -len(file)]
             rows = partial(_READERS[choice.format].file_rows, path, root)
-            tables[Path(file).with_suffix(".jsonl")] = rows
+            tables[Path("data", file).with_suffix(".jsonl")] = rows
         else:
-            tables[Path(file)] = Path(path)
-    return _Contents(tables, str(*tables) if len(tables) == 1 else "**/*.*")
+            tables[Path("data", file)] = Path(path)
+    return _Contents(tables, str(*tables) if len(tables) == 1 else "data/**/*")
 
 
 def _hub_splits(name: str, commit: str, choice: Choice, alone: bool) -> _Contents:
@@ -172,6 +172,8 @@ def _hub_contents(name: str, commit: str, rest: str, choice: Choice) -> _Content
     named = named or [path for path in listed if path.startswith(f"{rest}/")]
     if not named:
         raise error("NOT_FOUND", f'{name} has no file "{rest}"')
+    if choice.config is not None:
+        raise error("USAGE", f'"{rest}" names files, so no config can be chosen')
     return _hub_files(name, commit, named, choice)
 
 
@@ -317,10 +319,12 @@ def published(data: Any, choice: Choice) -> Any:
         tables, pattern = _local(given, choice).contents().tables, "" if has_splits else "*"
     else:
         return data
-    if any(isinstance(rows, Path) for rows in tables.values()):
-        if len(tables) > 1:
-            raise error("USAGE", f"{given}: name one of these files, or give them to init")
-        return next(iter(tables.values()))
+    copies = [rows for rows in tables.values() if isinstance(rows, Path)]
+    mixed = pattern and len({"train" in str(path) for path in tables}) > 1
+    if mixed or (copies and len(tables) > 1):
+        raise error("USAGE", f"{given}: name one file or the tables of one split, or use init")
+    if copies:
+        return copies[0]
     splits: dict[str, _Rows] = {}
     for path, rows in tables.items():
         name = "" if pattern else path.parts[0] if has_splits else path.stem

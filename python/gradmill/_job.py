@@ -195,12 +195,9 @@ class JobFile:
         self.rows: Record = {}
         self._row_files: dict[str, Path] = {}
         self._job = _read(Path(path)) if path is not None else {}
-        known = [
-            *FIELDS,
-            "set",
-            *verb_options,
-            *(("config", "split") if "data" in keywords else ()),
-        ]
+        known = [*FIELDS, "set", *verb_options, *(["split"] if "data" in keywords else [])]
+        if _data.is_path(data := keywords.get("data")) and str(data).startswith("hf://"):
+            known.append("config")
         for keyword in keywords.keys() - known:
             hint = _hint(keyword, known, self._objective(keywords))
             raise error("USAGE", f'unknown keyword "{keyword}"{hint}')

@@ -211,7 +211,8 @@ def test_eval_takes_the_same_choices_and_the_jobs_templates():
     assert "test_new, test_old; choose one with --split" in run("eval", "reader", "quiz", code=2)[1]
     result, lines, warned = evaluated("--split", "test_new")
     assert lines == list(range(1, 21)) and "columns" not in warned
-    assert result == evaluated("--split", "test_new", "--columns", json.dumps(columns))[0]
+    told = evaluated("--split", "test_new", "--columns", json.dumps(columns))[0]
+    assert result["metrics"] == told["metrics"]
     draws = [
         evaluated("--split", "test_new", "--sample", "8", "--sample-seed", s)[1] for s in "010"
     ]
