@@ -20,6 +20,7 @@ for file in chat_template.jinja chat_template.original.jinja prompt_defaults.jso
     cmp "$dir/alone-job/$file" "$dir/merged/$file" || fail "fetch --merge writes another $file"
 done
 grep -q '^SYSTEM """Be brief."""$' "$dir/merged/Modelfile" || fail "the Modelfile lacks the system prompt"
+grep -q '"plain": false' "$dir/merged/provenance.json" || fail "the fetched record does not describe the samples"
 (cd "$dir" && "$gradmill" init fetched data.jsonl --out more.json --threads 1) >/dev/null || fail "init wrote no job"
 grep -q '"system": "Be brief."' "$dir/more.json" || fail "init does not pass the system prompt on"
 
