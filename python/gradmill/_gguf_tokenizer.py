@@ -29,7 +29,7 @@ _SPLITTERS = {
 _CONTROL = re.compile(r"<\|.*\|>|<｜.*｜>|<unused.*>|<pad>|<mask>|<2mass>|\[@BOS@\]", re.DOTALL)
 _BYTE = re.compile(r"<0x[0-9A-Fa-f]{2}>")
 _ADDED_SCORE, _UNUSED_SCORE = -1000.0, -10000.0
-_SMOLLM_VOCAB, _CODE_LLAMA_VOCAB, _CODE_LLAMA_END = 49152, 32016, 32010
+_CODE_LLAMA_VOCAB, _CODE_LLAMA_END = 32016, 32010
 
 
 class _Token(NamedTuple):
@@ -122,16 +122,13 @@ def _pieces(folder: Path, file: Record, settings: Record) -> dict[int, _Token]:
     return tokens
 
 
-def _special_read(folder: Path, file: Record, size: int, splitter: str) -> gguf.SpecialVocab:
-    special = gguf.SpecialVocab(folder, load_merges=splitter != "default", n_vocab=size)
+def _special_read(folder: Path, file: Record, size: int, pieces: bool) -> gguf.SpecialVocab:
+    special = gguf.SpecialVocab(folder, load_merges=not pieces, n_vocab=size)
     adds, steps = special.add_special_token, _steps(file, "post_processor")
     if any(step["type"] == "ByteLevel" for step in steps):
-        adds.setdefault("bos", False)
         adds.setdefault("eos", False)
-    # A prompt must begin as it did in training, whatever the settings or llama.cpp's default say.
-    begins = any("SpecialToken" in step["single"][0] for step in steps if step.get("single"))
-    if begins != adds.get("bos", splitter in ("default", "llama-bpe")):
-        adds["bos"] = begins
+    # A prompt must begin as it did in training, and llama.cpp and Ollama have different defaults.
+    adds["bos"] = any("SpecialToken" in step["single"][0] for step in steps if step.get("single"))
     template = folder / "chat_template.jinja"
     if template.is_file():  # As in transformers, it goes before one in the settings.
         special.chat_template = template.read_text(encoding="utf-8")
@@ -171,9 +168,7 @@ def describe(writer: gguf.GGUFWriter, folder: Path, size: int) -> None:
         writer.add_token_scores([float(token.score) for token in tokens])
     writer.add_token_types([int(token.kind) for token in tokens])
 
-    special = _special_read(folder, file, size, splitter)
-    if llama and size == _SMOLLM_VOCAB:
-        special.add_special_token.setdefault("bos", False)
+    special = _special_read(folder, file, size, pieces)
     if llama and size == _CODE_LLAMA_VOCAB:
         special.special_token_ids["eot"] = _CODE_LLAMA_END
     special.add_to_gguf(writer, quiet=True)

@@ -81,7 +81,8 @@ def answers_compare(name, folder, chats):
         reply = ollama_chat(name, [said("user", chat)] if plain else chat)
         answer = line["completion"] if plain else line["completion"][0]["content"]
         found = reply["message"]["content"].strip(), reply["prompt_eval_count"], reply["eval_count"]
-        assert found == (answer.strip(), len(line["prompt_tokens"]), len(line["tokens"])), line
+        wanted = answer.strip(), len(line["prompt_tokens"]), len(line["tokens"])
+        assert found == wanted, (chat, found, wanted)
     print(f"{name}: Ollama gives all {len(chats)} greedy answers", flush=True)
     return lines
 
