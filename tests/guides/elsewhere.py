@@ -181,17 +181,17 @@ def test_the_prompts_of_other_families():
         tokenizer_write("base", chat_template=original, bos_token="<|im_start|>")
         data = {"system": SYSTEM, "chat_template_kwargs": variables}
         tiny.job([{"text": "fog"}], version=3, adapter=None, data=data)
-        run("gradmill", "train", "job.json", "--out", family)
-        path = Path(family, "chat_template.jinja")
-        result_import(family)
-        with llama_server(f"{family}/model.gguf"):
-            for chat, line in zip(CHATS, ours(family, CHATS, 1)):
+        run("gradmill", "train", "job.json", "--out", "llama", "--overwrite")
+        path = Path("llama", "chat_template.jinja")
+        result_import("llama")
+        with llama_server("llama/model.gguf"):
+            for chat, line in zip(CHATS, ours("llama", CHATS, 1)):
                 whole = chat if chat[0]["role"] == "system" else [said("system", SYSTEM), *chat]
                 wanted = rendered(original, whole, **variables)
                 found = {
                     "gradmill": text_of(line),
                     "transformers": rendered(path.read_text(encoding="utf-8"), chat),
-                    "ollama": ollama_prompt(family, chat),
+                    "ollama": ollama_prompt("llama", chat),
                     "llama.cpp": llama_prompt(chat),
                 }
                 for program, prompt in found.items():

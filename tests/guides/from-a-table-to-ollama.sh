@@ -23,7 +23,7 @@ rows = [
 ]
 random.Random(0).shuffle(rows)
 os.makedirs("boolq/data")
-for split, part in ("train", rows[:64]), ("validation", rows[64:]):
+for split, part in ("train", rows[:32]), ("validation", rows[32:48]):
     pyarrow.parquet.write_table(pyarrow.Table.from_pylist(part), f"boolq/data/{split}-00000-of-00001.parquet")
 END
 
