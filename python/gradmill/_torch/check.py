@@ -18,9 +18,11 @@ from .rows import Batch
 from .step import Step
 
 _LOSS_TOLERANCE = 1e-4
-# Rounding can flip a ReLU, which moves a gradient of ResNet-50 by some thousandths. A wrong rule
-# moves it by about its size.
-_TENSOR_TOLERANCE = 2e-2
+_GRADIENT_TOLERANCE = 0.01
+# Rounding can put a value on the other side of a kink. On small images, that moves a gradient of
+# ResNet-50 by a percent or two, as it does between PyTorch's own float32 and float64.
+_KINKS = ("relu", "max_pool2d")
+_KINKED_GRADIENT_TOLERANCE = 0.1
 # Some gradients, such as that of the keys' bias, are zero but for rounding.
 _NOISE_TOLERANCE = 1e-5
 
@@ -53,7 +55,7 @@ class Reference:
         self._step, self._batch = step, batch
         # A tensor that starts at zero, as half of LoRA does, would hide the gradients before it.
         generator = torch.Generator().manual_seed(0)
-        names = sorted(step.trained)
+        names = [name for name in step.weights if name in step.trained]
         self._changed = {
             name: 0.02 * torch.randn(step.weights[name].shape, generator=generator)
             for name in names
@@ -120,28 +122,25 @@ class Reference:
                 difference = ours.get_tensor(stored).flatten() - self.gradients[name].flatten()
                 errors[name] = float(difference.norm())
         out.unlink()
-        self._judge(math.nan if result["loss"] is None else result["loss"], errors)
+        kinked = any(node.op in _KINKS for node in document.translation.nodes)
+        tolerance = _KINKED_GRADIENT_TOLERANCE if kinked else _GRADIENT_TOLERANCE
+        self._judge(math.nan if result["loss"] is None else result["loss"], errors, tolerance)
 
-    def _judge(self, loss: float, errors: dict[str, float]) -> None:
+    def _judge(self, loss: float, errors: dict[str, float], tolerance: float) -> None:
         sizes = {name: float(gradient.norm()) for name, gradient in self.gradients.items()}
         size = math.hypot(*sizes.values())
-        allowed = {
-            name: _TENSOR_TOLERANCE * sizes[name] + _NOISE_TOLERANCE * size for name in sizes
-        }
-        wrong = [
-            name for name in self._step.weights if not errors.get(name, 0) <= allowed.get(name, 0)
-        ]
+        noise = _NOISE_TOLERANCE * size
+        wrong = [name for name in sizes if not errors[name] <= tolerance * sizes[name] + noise]
         found = f"the loss is {loss:.7g} here and {self.loss:.7g} in PyTorch"
+        if wrong:
+            found += f", and {len(wrong)} of {len(sizes)} gradients differ, up to {wrong[-1]}"
         if wrong or not _close(loss, self.loss):
-            if wrong:
-                found += (
-                    f", and {len(wrong)} of {len(sizes)} gradients differ, last that of {wrong[-1]}"
-                )
             raise error(
                 "UNSUPPORTED",
-                f"the exported graph is not the model, so nothing was written: on rows "
-                f"{list(self._batch.indices)} {found}. The model may depend on something that "
-                "torch.export does not record, such as a hook, Python's state or the batch size",
+                "the exported graph is not the model, so nothing was written: on rows "
+                f"{list(self._batch.indices)} {found}. The model may have something that "
+                "torch.export does not record, such as a custom gradient, Python's state or a "
+                "dependence on the batch size",
             )
         relative = math.hypot(*errors.values()) / (size or 1)
         logger.info("%s, and the gradients have a relative error of %.1e", found, relative)

@@ -11,6 +11,8 @@ MINILM = "sentence-transformers/all-MiniLM-L6-v2"
 TEXTS = ["Where is my card?", "I was charged twice for one payment, and want my money back.", "Hi"]
 # One step shows the gradient. The rate is high so that rounding the weights does not hide it.
 ONE_STEP = {"steps": 1, "lr": 1.0}
+# The error is about 2e-6, but some thousandths whenever rounding flips a ReLU.
+RELUS = {"tolerance": 3e-2}
 Classifier = transformers.AutoModelForSequenceClassification
 
 
@@ -71,7 +73,7 @@ def test_lora(trains_like_pytorch):
     [
         ("facebook/dinov2-small", 56, {}),
         ("google/vit-base-patch16-224", 224, {}),
-        ("microsoft/resnet-50", 64, {"tolerance": 1e-2}),  # Rounding flips a few ReLUs.
+        ("microsoft/resnet-50", 64, RELUS),
     ],
 )
 def test_images_of_transformers(name, side, changes, trains_like_pytorch):
@@ -85,4 +87,4 @@ def test_images_of_transformers(name, side, changes, trains_like_pytorch):
 @pytest.mark.parametrize("name", ["resnet18.a1_in1k", "resnet50.a1_in1k"])
 def test_images_of_timm(name, trains_like_pytorch):
     model = timm.create_model(name, pretrained=True, num_classes=5)
-    trains_like_pytorch(model, images(64), image_loss, **ONE_STEP, tolerance=1e-2)
+    trains_like_pytorch(model, images(64), image_loss, **ONE_STEP, **RELUS)

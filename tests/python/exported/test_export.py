@@ -170,7 +170,7 @@ def test_a_gradient_that_the_graph_lacks_is_noticed():
     def loss(model, x, y):
         return F.cross_entropy(model[2](Reversed.apply(model[0](x))), y)
 
-    refused("not the model.* 2 of 4 gradients differ, last that of 0.bias", mlp(), points(), loss)
+    refused("not the model.* 2 of 4 gradients differ, up to 0.bias", mlp(), points(), loss)
 
 
 def test_a_wrong_rule_is_noticed_behind_a_layer_of_zeros(monkeypatch):
