@@ -2,6 +2,6 @@
 
 `export` has the steps. `translate` walks the graph of torch.export, and looks each operation up in
 the table that `rules`, `layers` and `losses` fill. Those are written with `algebra`, which adds
-nodes to a `graph`. `document` makes one graph.json of the graphs for two batch sizes, `arrays`
-writes the `rows` of a dataset, and `check` compares the outcome with PyTorch.
+nodes to a `graph`. `document` makes one graph.json of the graphs for two batch sizes, `files`
+writes it with the `rows` of a dataset, and `check` compares the outcome with PyTorch.
 """

@@ -19,6 +19,7 @@ from . import algebra, layers, losses  # noqa: F401 - they enter their rules int
 from .graph import Data, Graph, Node, Place, Unsupported, Value
 from .rows import Batch
 from .rules import EXACT, RULES, detach
+from .shorten import shorten
 from .step import Step
 
 # These arguments do not change the numbers. The type of each result is checked instead.
@@ -283,5 +284,6 @@ def translate(step: Step, rows: Batch) -> Translation:
         algebra.stored(g, algebra.scale(g, mean, samples)),
         None,
     )
+    shorten(g, loss)
     nodes = g.needed([loss])
     return Translation(g, nodes, loss, count, _classifier(nodes, logits[0] if logits else None))

@@ -3,6 +3,7 @@
 import json
 import pathlib
 
+import gradmill
 import peft
 import pytest
 import timm
@@ -94,6 +95,13 @@ def test_sentence_embeddings_with_a_contrastive_loss(trains_like_pytorch, caplog
     assert sum(path.stat().st_size - 128 for path in pathlib.Path("job").glob("*.npy")) < 4 * 200
 
 
+def test_the_last_layer_computes_only_the_token_that_is_read():
+    gradmill.export(bert(), texts(one_class), out="job")
+    graph = graph_of_job()
+    cuts = [at for at, node in enumerate(graph["nodes"]) if node[0] == "slice_cols"]
+    assert "gelu" in [node[0] for node in graph["nodes"][cuts[-1] :]]
+
+
 def resnet():
     blocks = timm.models.resnet.BasicBlock, (1, 1, 1, 1)
     return timm.models.resnet.ResNet(*blocks, num_classes=5, channels=(8,) * 4, drop_path_rate=0.2)
@@ -160,6 +168,13 @@ def attention(h, **options):
     return F.scaled_dot_product_attention(q, q * 0.5, q.tanh(), **options).transpose(1, 2)
 
 
+def single_tokens(m, x):
+    """Slices move up through what only they read, and stop at what others read too."""
+    shared = F.linear(x, m.w[0]).tanh()
+    inner = F.layer_norm(F.linear(shared, m.w[1], m.v).relu() + shared, [6])[:, 1:4]
+    return [(inner * 2).tanh()[:, 1], (shared * x)[:, -1], shared.flatten(1), (x @ x).tanh()[:, 0]]
+
+
 LATER = torch.ones(4, 4, dtype=torch.bool).tril()
 # Each gets the weights, and a tensor (batch, 4, 6, 6) that depends on them.
 EXPRESSIONS = {
@@ -199,6 +214,7 @@ EXPRESSIONS = {
         *(h.clamp(-0.5, 0.5), h.clamp_min(0.1), h.clamp_max(0.1), torch.add(h, m.v, alpha=2)),
         h.masked_fill(torch.eye(6, dtype=torch.bool), 0.5),
     ],
+    "single tokens": lambda m, h: single_tokens(m, h[:, 0]),
     "in place": lambda m, h: [(h + 1).mul_(2).add_(m.v).div_(3).relu_()],
     "no gradient": lambda m, h: [h * h.detach(), frozen_part(m, h)],
     "norms": lambda m, h: [

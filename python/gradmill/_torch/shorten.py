@@ -1,0 +1,70 @@
+"""Leaves out work on tokens that nothing reads.
+
+A classifier takes the first token of the last layer, so what follows that layer's attention is
+needed for this token alone. That is a seventh of MiniLM's products.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Mapping, Sequence
+
+from .graph import Graph, Node
+
+# A row of the result depends on the same row of so many first operands, and on no other row.
+_ROW_OPERANDS = {
+    **dict.fromkeys(("add", "sub", "mul", "div"), 2),
+    **dict.fromkeys(("matmul", "layernorm", "rmsnorm", "add_row", "scale", "dropout"), 1),
+    **dict.fromkeys(("relu", "gelu", "gelu_tanh", "silu", "sigmoid", "tanh"), 1),
+}
+
+
+def _works_by_rows(node: Node) -> bool:
+    is_batched = node.op == "matmul" and node.attrs[2]
+    return node.op in _ROW_OPERANDS and len(node.shape) == 3 and not is_batched
+
+
+def _tokens(g: Graph, node: Node, start: int, size: int) -> Node:
+    """Unlike `algebra.narrow`, this reuses no node, which could come too late in the order."""
+    samples, length, width = node.shape
+    flat = g.add("reshape", [node], [], [samples, length * width])
+    cut = g.add("slice_cols", [flat], [start * width, size * width], [samples, size * width])
+    return g.add("reshape", [cut], [], [samples, size, width])
+
+
+def _move_up(g: Graph, cut: Node, nodes: Sequence[Node], users: Mapping[Node, set[Node]]) -> None:
+    """Moves a slice of tokens before the nodes whose other tokens nothing reads."""
+    flat, whole = cut.inputs[0], cut.inputs[0].origin
+    if not _works_by_rows(whole) or users[flat] != {cut} or users[whole] != {flat}:
+        return
+    samples, length, width = whole.shape
+    (start, before), (size, after) = (divmod(int(each), width) for each in cut.attrs)
+    if flat.shape != (samples, length * width) or before or after or 2 * size > length:
+        return
+    short = {whole}
+    for node in reversed(nodes):
+        if _works_by_rows(node) and users[node] and users[node] <= short:
+            short.add(node)
+
+    first_new, copies = len(g.nodes), {}
+    for node in (node for node in nodes if node in short):
+        inputs = list(node.inputs)
+        for at, source in enumerate(inputs[: _ROW_OPERANDS[node.op]]):
+            if source not in copies:
+                copies[source] = _tokens(g, source, start, size)
+            inputs[at] = copies[source]
+        shape = [samples, size, node.shape[2]]
+        copies[node] = g.add(node.op, inputs, node.attrs, shape, note=node.note)
+    cut.op, cut.inputs, cut.attrs = "reshape", [copies[whole]], []
+    at = g.nodes.index(cut)
+    g.nodes[at:] = g.nodes[first_new:] + g.nodes[at:first_new]
+
+
+def shorten(g: Graph, loss: Node) -> None:
+    nodes = g.needed([loss])
+    users: dict[Node, set[Node]] = {node: set() for node in nodes}
+    for node in nodes:
+        for source in node.inputs:
+            users[source].add(node)
+    for node in nodes:
+        if node.op == "slice_cols":
+            _move_up(g, node, nodes, users)
