@@ -225,3 +225,25 @@ Test(large, pooling_behind_a_relu_and_its_gradient_have_the_bits_of_the_referenc
         check_both(finished(builder), DY);
     }
 }
+
+/* The windows of a plane fill several segments of the dot rule, whose borders lie within rows and
+   between them. The first shape is ResNet's. */
+Test(large, overlapping_pools_add_their_gradients_by_segments)
+{
+    enum { DY = 1 };
+    static const uint64_t shapes[][6] = {
+        {3, 3, 2, 2, 114, 114}, {5, 5, 1, 1, 68, 68}, {3, 4, 1, 1, 5, 2500}, {2, 5, 3, 1, 200, 41}};
+    for (int i = 0; i < 4; i++) {
+        const uint64_t *attrs = shapes[i], h = attrs[4], w = attrs[5];
+        const uint64_t windows[] = {2, 5, (h - attrs[0]) / attrs[2] + 1,
+                                    (w - attrs[1]) / attrs[3] + 1};
+        struct gm_builder *builder = gm_builder_new();
+        gm_value x = input(builder, "x", GM_DTYPE_F32, 4, (uint64_t[]){2, 5, h, w});
+        gm_value dy = input(builder, "dy", GM_DTYPE_F32, 4, windows);
+        gm_value y = gm_builder_node(builder, GM_OP_MAX_POOL2D, 1, &x, attrs, 0, NULL);
+        gm_builder_output(builder, "dx",
+                          gm_builder_node(builder, GM_OP_MAX_POOL2D_GRAD, 2,
+                                          (gm_value[]){y + 1, dy}, attrs, 0, NULL));
+        check_both(finished(builder), DY);
+    }
+}

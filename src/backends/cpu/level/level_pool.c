@@ -267,12 +267,30 @@ static void scatter_plane(const struct pool *o, size_t plane, size_t end)
     }
 }
 
+/* Where windows of two segments meet, an element has two chains, so the reference redoes those few
+   rows. */
+static void scatter_segments(const struct pool *o, size_t plane, size_t end)
+{
+    const struct gm_cpu_call *call = o->call;
+    union gm_cpu_arg args[GM_LAUNCH_ARGS_MAX] = {
+        {.p = call->in[0]},   {.p = call->in[1]},   {.p = call->out[0]},  {.u64 = o->h},
+        {.u64 = o->w},        {.u64 = o->kernel_h}, {.u64 = o->kernel_w}, {.u64 = o->stride_h},
+        {.u64 = o->stride_w}, {.u64 = o->oh},       {.u64 = o->ow}};
+    size_t done = 0;
+    scatter_plane(o, plane, end);
+    for (size_t window = GM_DOT_SEGMENT; window < o->oh * o->ow; window += GM_DOT_SEGMENT) {
+        const size_t top = window / o->ow * o->stride_h;
+        const size_t first = top > done ? top : done;
+        done = (window - 1) / o->ow * o->stride_h + o->kernel_h;
+        if (first < done)
+            call->ops->kernels[GM_KERNEL_max_pool2d_grad](
+                args, &(struct gm_cpu_range){first * o->w, done * o->w, plane, plane + 1});
+    }
+}
+
 void GM_LEVEL(gm_cpu_max_pool2d_grad_run)(const struct gm_cpu_call *call)
 {
     struct pool o = pool_of(call, call->node->attrs, call->outputs, call->inputs[1]);
     bool apart = o.stride_h >= o.kernel_h && o.stride_w >= o.kernel_w;
-    if (!apart && o.oh * o.ow > GM_DOT_SEGMENT)
-        gm_cpu_launch_all(call);
-    else
-        planes_run(&o, scatter_plane);
+    planes_run(&o, apart ? scatter_plane : scatter_segments);
 }
