@@ -266,10 +266,11 @@ static json_t *figures_json(const struct arrays *a, const struct score *score)
 static enum gm_status line_add(struct arrays *a, uint64_t index, struct gm_error *err)
 {
     const struct score *own = &a->scores[RESULT][index];
+    const uint64_t sample = index * a->group;
     const char *file = a->composed->job->data.validation_path;
     json_t *line =
-        json_pack("{s:I, s:o, s:I, s:I, s:o*, s:o, s:o}", "index", (json_int_t)(index * a->group),
-                  "file", gm_value_text(file != NULL ? file : "validation"), "tokens",
+        json_pack("{s:I, s:o, s:I, s:I, s:o*, s:o, s:o}", "index", (json_int_t)sample, "file",
+                  gm_value_text(file != NULL ? file : "validation"), "tokens",
                   (json_int_t)own->count, "labels", (json_int_t)own->labels, "label",
                   a->label_count == 1 && own->labels == 1 ? json_integer(own->label) : NULL,
                   "result", figures_json(a, own), "base", figures_json(a, &a->scores[BASE][index]));
@@ -287,6 +288,7 @@ static enum gm_status models_compare(struct arrays *a, struct gm_error *err)
                                             .baseline = a->against != NULL ? "the other model"
                                                                            : "the starting model",
                                             .caveat = a->caveat};
+    const uint64_t sample_count = a->group * a->group_count;
     a->summary = gm_eval_summary_new(&judging);
     a->words = gm_mem_new(2 * a->label_count + 1, sizeof *a->words);
     for (int i = 0; i < MODELS; i++)
@@ -302,8 +304,7 @@ static enum gm_status models_compare(struct arrays *a, struct gm_error *err)
     a->result = json_pack("{s:o, s:o, s:s, s:s, s:I}", "model", gm_value_text(a->model), "base",
                           gm_value_text(a->against != NULL ? a->against : a->weights[BASE]),
                           "baseline", a->against != NULL ? "named" : "weights", "profile",
-                          gm_profile_name(GM_PROFILE_EXACT), "samples",
-                          (json_int_t)(a->group * a->group_count));
+                          gm_profile_name(GM_PROFILE_EXACT), "samples", (json_int_t)sample_count);
     return json_object_update_new(a->result, gm_eval_summary_json(a->summary)) == 0
                ? GM_OK
                : gm_error_no_memory(err);
