@@ -14,7 +14,7 @@ first = socket.create_connection(server.getsockname())
 print(server.getsockname()[1], flush=True)
 signal.pause()' >port.txt &
 server=$!
-trap 'kill $server ${worker:-} 2>/dev/null; rm -rf "$folder"' EXIT
+trap 'kill $server ${worker:-} 2>/dev/null || true; rm -rf "$folder"' EXIT
 first_line_wait $server port.txt
 port=$(tr -d '\r' <port.txt)
 
