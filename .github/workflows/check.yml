@@ -46,9 +46,6 @@ jobs:
     needs: check
     runs-on: windows-2025
     timeout-minutes: 60
-    defaults:
-      run:
-        shell: bash
     steps:
       - uses: actions/checkout@v5
         with:
@@ -58,6 +55,7 @@ jobs:
           name: windows
           path: dist
       - run: ./run check --zip dist/*.zip
+        shell: bash
   ubuntu: # The README's two commands, as a user with sudo runs them.
     runs-on: ubuntu-24.04
     timeout-minutes: 45

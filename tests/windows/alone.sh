@@ -18,7 +18,7 @@ done
 levels=scalar
 ! grep -qw avx2 /proc/cpuinfo || levels="$levels avx2"
 ! grep -qw avx512bw /proc/cpuinfo || levels="$levels avx512"
-expect 0 "${levels##* }" devices --backend cpu
+expect 0 "${levels##* }" devices --no-test
 for level in $levels; do
     expect 0 'all well' selftest --device cpu --level "$level"
     mkdir "$level"

@@ -6,8 +6,9 @@ set -eu
 # shellcheck source=tests/windows/lib.sh
 . tests/windows/lib.sh
 
-job_write job 3000 ', "save_every": 100'
-"$linux" train job.json --out run --device cpu --threads 1 >run.log 2>&1 &
+# Under a time limit, a run saves its first step.
+job_write job 2000
+"$linux" train job.json --out run --for 1h --device cpu --threads 1 >run.log 2>&1 &
 first_line_wait $! run/state/checkpoint.cbor
 kill -KILL $!
 wait $! || true
@@ -17,7 +18,7 @@ mkfifo release
 "$wine" "$3" run/state/checkpoint.cbor <release >held.txt &
 exec 9>release
 first_line_wait $! held.txt
-"$exe" train job.json --out run --resume --device cpu --json --threads 1 >run.txt 2>run.log 9>&- &
+"$exe" train job.json --out run --for 1h --device cpu --json --threads 1 >run.txt 2>run.log 9>&- &
 run=$!
 # The new checkpoint lies beside the old one for as long as that cannot be replaced.
 until [ -n "$(find run/state -maxdepth 1 -name '*checkpoint.cbor?*')" ]; do
