@@ -45,11 +45,11 @@ static enum gm_status adapter_put(const char *adapter, const char *base, struct 
 {
     struct gm_warnings misfit = {{0}};
     GM_TRY(gm_result_open(adapter, base, out, err));
-    char *folder = gm_result_locate(adapter);
-    enum gm_status status = folder != NULL
-                                ? gm_fingerprint_compare(out->weights, base, folder, &misfit, err)
+    char *located = gm_result_locate(adapter);
+    enum gm_status status = located != NULL
+                                ? gm_fingerprint_compare(out->weights, base, located, &misfit, err)
                                 : gm_error_no_memory(err);
-    gm_mem_free(folder);
+    gm_mem_free(located);
     if (status == GM_OK && misfit.text[0] != '\0')
         status = gm_error_set(err, GM_INVALID,
                               "%.200s has other weights than the base model that %.200s was "
@@ -300,11 +300,12 @@ enum gm_status gm_baseline_choose(struct gm_eval *eval, const struct gm_pretrain
                                   uint32_t *positions, struct gm_baseline *out,
                                   struct gm_error *err)
 {
-    const struct choice choice = {eval, result, positions, out};
+    struct choice choice = {.eval = eval, .result = result, .out = out};
     const struct gm_args *args = &eval->call->args;
     const char *against = gm_args_value(args, "--against");
     const char *base = json_string_value(gm_result_job_field(&eval->made, "model", "base"));
     const char *parent = json_string_value(gm_result_job_field(&eval->made, "adapter", "from"));
+    choice.positions = positions;
     *out = (struct gm_baseline){.kind = GM_BASELINE_NONE};
     if (against == NULL && gm_baseline_moved_base(args, eval->folder) == NULL)
         against = gm_args_value(args, "--base");

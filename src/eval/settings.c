@@ -57,18 +57,29 @@ static enum gm_status limit_read(const struct gm_eval *eval, const char *option,
     return GM_OK;
 }
 
+/* Without the tools' functions, the prompts are still those of training. */
+static enum gm_status schemas_show(struct gm_eval *eval, json_t *schemas, struct gm_error *err)
+{
+    if (eval->source.asks)
+        gm_call_log(
+            eval->call, GM_LOG_WARN,
+            "the model was trained with tools, and is evaluated without them: its prompts "
+            "list them, but no call is run; Python's gradmill.evaluate takes them as tools");
+    if (json_object_get(eval->variables, "tools") == NULL &&
+        json_object_set(eval->variables, "tools", schemas) != 0)
+        return gm_error_no_memory(err);
+    eval->source.defaults.chat = true;
+    eval->source.defaults.variables = eval->variables;
+    return GM_OK;
+}
+
 /* An episode may be far longer than the record's answer, so it gets the limit of training. */
 static enum gm_status tools_read(struct gm_eval *eval, struct gm_error *err)
 {
     const char *given = gm_args_value(&eval->call->args, "--tools");
     json_t *trained = job_field(eval, "objective", "tools");
-    if (!gm_call_has_tools(eval->call) && given == NULL) {
-        if (json_array_size(trained) > 0 && eval->source.asks)
-            gm_call_log(eval->call, GM_LOG_WARN,
-                        "the model was trained with tools, and is evaluated without them; "
-                        "Python's gradmill.evaluate takes them as tools");
-        return GM_OK;
-    }
+    if (!gm_call_has_tools(eval->call) && given == NULL)
+        return json_array_size(trained) > 0 ? schemas_show(eval, trained, err) : GM_OK;
     if (!gm_call_has_tools(eval->call) || !eval->source.asks)
         return gm_error_set(err, GM_USAGE, "tools need %s",
                             eval->source.asks ? "their functions, and not only their schemas"

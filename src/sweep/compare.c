@@ -258,7 +258,7 @@ static bool accuracies_add(const char *folder, json_t *jobs)
         if (json_object_get(job, "beta") == NULL)
             continue;
         first = first != NULL ? first : job;
-        differ = differ || !betas_equal(first, job);
+        differ = differ || !betas_equal(job, first);
     }
     json_array_foreach(differ ? jobs : NULL, i, job)
     {

@@ -308,6 +308,9 @@ def test_evaluate_calls_the_tools_for_both_models(caplog):
     assert "evaluated without them" not in caplog.text
     assert gradmill.evaluate(run, ROWS, reward=turns)["metrics"]["reward"]["result"] == 1
     assert "evaluated without them" in caplog.text
+    rows = [{"prompt": "Fog?", "completion": "Aye."}]
+    shown = gradmill.evaluate(run, rows, match=True, tools=[add])["metrics"]["loss"]
+    assert gradmill.evaluate(run, rows)["metrics"]["loss"] == shown
     with pytest.raises(gradmill.InputError, match="^tool_turns: "):
         gradmill.evaluate(run, ROWS, reward=turns, tools=[add], tool_turns=0)
     with pytest.raises(gradmill.InputError, match="need a reward function"):
