@@ -133,6 +133,16 @@ def the_job_comes_from_the_record_and_a_guess_is_announced():
         assert '"question"' in said.split("the job read")[0], said
 
 
+def built_prompts_and_a_sample_are_those_of_training():
+    rows = [{"question": f"{n}?", "passage": "fog", "answers": {"text": ["a"]}} for n in range(12)]
+    columns = {"instruction": "{{ passage }}: {{ question }}", "output": "{{ answers.text[0] }}"}
+    data = {"columns": columns, "sample": 5, "validation": write("built.jsonl", rows[8:])}
+    train("built", rows[:8], steps=2, data=data)
+    loss = evaluate("built", "built.jsonl")["metrics"]["loss"]["result"]
+    assert abs(loss - lines("built/log.jsonl")[-1]["loss_validation"]) < 1e-5
+    assert evaluate("built", write("all.jsonl", rows))["trained_on"] == 5
+
+
 def repeated_records_count_once():
     once = evaluate("first", write("once.jsonl", chats([100, 101])), "--match")
     rows = [row | {"id": i} for i, row in enumerate(chats([100, 101] * 10))]
@@ -233,6 +243,7 @@ a_dpo_stage_has_the_figures_of_its_log()
 a_whole_model_is_compared_with_its_starting_weights()
 another_model_never_changes_the_result()
 the_job_comes_from_the_record_and_a_guess_is_announced()
+built_prompts_and_a_sample_are_those_of_training()
 repeated_records_count_once()
 records_that_were_trained_on_are_counted()
 hidden_labels_get_no_verdict()
