@@ -77,6 +77,12 @@ service_do is-enabled >/dev/null || fail "the service would not start with the m
 for word in "$odd" "$PWD/state" "$PWD/my.policy" cpu --idle 5m --mains --yield --paid-only; do
     has_word "$word" || fail "the worker lacks $word: $(words)"
 done
+# The tray icon of Windows shows this answer.
+glance_says() {
+    python3 -c 'import socket; s = socket.socket(socket.AF_UNIX); s.connect("state/control"); s.send(b"glance\n")
+print(s.makefile().readline())' 2>/dev/null | grep -q -e "$1"
+}
+until_true glance_says '"paused":false,.*"lines":\["earned: 0 credits in all'
 ! { words && cat "$unit" "$env"; } | grep -e "${invitation##* }" || fail "the invitation was kept"
 [ "$(stat -c %a "$env")" = 600 ] || fail "others can read the settings"
 [ -s "$HOME/.config/autostart/gradmill-desktop.desktop" ] || fail "the desktop will not report"

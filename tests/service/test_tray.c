@@ -188,7 +188,7 @@ Test(tray, settings_are_read_as_notepad_saves_them)
     gm_folder_free(&folder);
 }
 
-Test(tray, a_path_stays_text_in_the_task)
+Test(tray, the_task_is_for_one_users_logon_and_its_path_stays_text)
 {
     struct gm_buf xml;
     gm_buf_init(&xml, GM_SERVICE_FILE_BYTES);
@@ -196,5 +196,6 @@ Test(tray, a_path_stays_text_in_the_task)
     cr_assert_not_null(strstr(gm_service_text(&xml),
                               "<Exec><Command>C:\\R&#38;D &#60;1&#62;\\gradmill-tray.exe</Command>"
                               "</Exec>"));
+    cr_assert_not_null(strstr(gm_service_text(&xml), "<UserId>S-1-5-21-1</UserId></LogonTrigger>"));
     gm_buf_fini(&xml);
 }

@@ -37,3 +37,6 @@ zip_story(readme readme.sh LABELS all README.md)
 zip_story(cuda gpus.sh $<TARGET_FILE_DIR:fake_cuda> LABELS all)
 zip_story(opencl gpus.sh opencl LABELS all opencl)
 zip_story(https https.sh LABELS all)
+
+gm_program(NAME desk SOURCES desk.c)
+zip_story(service service.sh $<TARGET_FILE:desk> LABELS all)

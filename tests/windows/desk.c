@@ -1,6 +1,7 @@
 /* Plays what Wine lacks or a script cannot do, for service.sh:
 
      desk sleep|wake|shutdown   tells the worker so, as Windows would, and waits for its answer
+     desk crash                 ends the worker as an access violation would
      desk game                  fills the screen without any input, until it is killed */
 #include <string.h>
 
@@ -26,6 +27,12 @@ int main(int argc, char **argv)
         return game_run();
     if (worker == NULL)
         return 1;
+    if (strcmp(what, "crash") == 0) {
+        DWORD pid;
+        GetWindowThreadProcessId(worker, &pid);
+        return !TerminateProcess(OpenProcess(PROCESS_TERMINATE, FALSE, pid),
+                                 STATUS_ACCESS_VIOLATION);
+    }
     if (strcmp(what, "shutdown") == 0) {
         if (!SendMessageW(worker, WM_QUERYENDSESSION, 0, 0))
             return 1;

@@ -15,7 +15,8 @@ green=2ea043 blue=3b82f6 grey=8b949e red=e5484d
 # The task and the user's folders are in the prefix, so this story has one of its own.
 export GM_WINE_PREFIX="$dir/wine" OCL_ICD_VENDORS=/dev/null
 unset XDG_CONFIG_HOME XDG_STATE_HOME
-trap 'WINEPREFIX=$GM_WINE_PREFIX wineserver -k; market_close' EXIT
+wine_end() { WINEPREFIX=$GM_WINE_PREFIX wineserver -k; return "$1"; }
+trap 'wine_end $?; market_close' EXIT
 machine_run xvfb Xvfb -displayfd 9 -screen 0 800x400x24 -fbdir "$dir" -noreset -nolisten tcp -extension GLX 9>"$dir/display"
 until_true test -s "$dir/display"
 DISPLAY=:$(cat "$dir/display")
@@ -23,10 +24,10 @@ export DISPLAY
 
 icon_is() { place=$(python3 "$screen" "$dir/Xvfb_screen0" find "$1"); }
 icon_is_gone() { ! icon_is $green && ! icon_is $blue && ! icon_is $grey && ! icon_is $red; }
-menu_is_open() { [ "$(xdotool search --onlyvisible --name '' 2>/dev/null | wc -l)" -gt "$windows" ]; }
+# The menu is white, and lies below the icon.
+menu_is_open() { white=$(python3 "$screen" "$dir/Xvfb_screen0" find ffffff) && [ "${white#* }" -gt $((${place#* } + 25)) ]; }
 # Opens the menu of the icon that was last found, and chooses the command with that number from the end.
 menu_choose() { # NUMBER [SCREENSHOT]
-    windows=$(xdotool search --onlyvisible --name '' 2>/dev/null | wc -l)
     # shellcheck disable=SC2086 # two coordinates
     xdotool mousemove $place click 3
     until_true menu_is_open
@@ -38,7 +39,7 @@ top_says() { "$exe" top --json 2>/dev/null | grep -q -e "$1"; }
 worker_pid() { pgrep -f -- "gradmill.exe.* worker .*$(basename "$dir")"; }
 worker_is_gone() { ! worker_pid >/dev/null; }
 worker_is_new() { [ -n "$(worker_pid)" ] && [ "$(worker_pid)" != "$pid" ]; }
-task() { cat "$GM_WINE_PREFIX"/drive_c/windows/system32/Tasks/Gradmill\ worker\ S-1-5-* 2>/dev/null; }
+task() { cat "$GM_WINE_PREFIX"/drive_c/windows/system32/[Tt]asks/Gradmill\ worker\ S-1-5-* 2>/dev/null; }
 expect() { # CODE PATTERN ARGUMENT...
     wanted=$1 pattern=$2 code=0
     shift 2
@@ -63,16 +64,21 @@ expect 4 'extract the whole zip' service install "$line"
 mv "$dir/gradmill-tray.exe" "$unpacked"
 install "$line" --idle 3s
 ! grep -i 'systemd\|sway' "$dir/said.log" || fail "the installation speaks of Linux"
-task | grep -q '<LogonTrigger>.*<UserId>S-1-5-' || fail "no task waits for this user's logon"
-command=$(task | sed -n 's,.*<Command>\(.*\)</Command>.*,\1,p')
-[ "$command" = "$(windows_path "$unpacked/gradmill-tray.exe")" ] || fail "the task starts $command"
+# Wine keeps a task's settings, but drops its triggers and actions, which test_service checks in the text.
+task | grep -q '<StopIfGoingOnBatteries>false' || fail "the Task Scheduler lacks the task"
 until_true icon_is $green
-until_true has_label "Zoë's .\"PC.\" & $(basename "$dir")"
+tr '\0' '\n' <"/proc/$(worker_pid)/cmdline" | grep -qxF -e "$label" || fail "an option has not arrived unchanged"
 log=$(echo "$GM_WINE_PREFIX"/drive_c/users/*/AppData/Local/gradmill/worker.log)
 ln -s "$log" "$dir/service.log"
 
-# ---- A game, sleep and a shutdown ----
+# ---- The mouse, a game, sleep and a shutdown ----
 
+# Wine sees input only in its own windows.
+# shellcheck disable=SC2086
+xdotool mousemove $place
+until_true icon_is $blue
+
+worker_start house --no-segments
 ask submit "$dir/job.json" --budget 900 --json >"$dir/submit.log" || fail "no job was submitted"
 until_true top_says '"segment_steps":[1-9]'
 machine_run game "$wine" "$desk" game
@@ -95,15 +101,14 @@ until_true top_says '"accepted":[1-9]'
 # ---- A crash, and the menu ----
 
 pid=$(worker_pid)
-kill -KILL "$pid"
+"$wine" "$desk" crash || fail "the worker cannot be ended"
 until_true icon_is $red
 until_true worker_is_new
 until_true icon_is $green
-menu_choose 4 tray-menu.png
+menu_choose 4
 until_true top_says 'paused by its owner'
 until_true icon_is $grey
-menu_choose 3
-until_true top_says 'somebody is at this machine'
+menu_choose 3 tray-menu.png
 until_true icon_is $green
 python3 "$screen" "$dir/Xvfb_screen0" save "$shots/tray-icon.png"
 menu_choose 1
@@ -113,12 +118,12 @@ expect 4 'open gradmill-tray.exe' top
 
 # ---- The next logon, a change of settings, and the removal ----
 
-machine_run logon "$wine" "$command"
+machine_run logon "$wine" "$unpacked/gradmill-tray.exe"
 until_true icon_is $green
 kill -KILL "$(pid_of logon)"
 until_true worker_is_gone
-machine_run logon "$wine" "$command"
-until_true icon_is $green
+machine_run logon "$wine" "$unpacked/gradmill-tray.exe"
+until_true top_says working
 key=$("$exe" top --json | text_field worker) pid=$(worker_pid)
 install --no-idle
 grep -q 'no longer apply: --idle 3s' "$dir/said.log" || fail "the dropped option was not named"
