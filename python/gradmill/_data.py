@@ -21,7 +21,8 @@ from ._progress import Progress
 
 _NOT_JSON = " cannot be written as JSON"
 _NO_DATA = re.compile(
-    r"(README|LICENSE|_SUCCESS|dataset_infos?\.json|state\.json|.*\.(md|py|yaml)$).*", re.IGNORECASE
+    r"(README|LICENSE|_SUCCESS|(dataset_infos?|dataset_dict|state)\.json|.*\.(md|py|yaml)$).*",
+    re.IGNORECASE,
 )
 _VALIDATION_SPLITS = ("validation", "valid", "val", "dev", "eval", "test")
 

@@ -167,7 +167,7 @@ def test_a_split_or_a_file_of_the_hub():
 def test_a_converted_dataset_needs_no_hub():
     with mock.patch.dict(os.environ, HF_HUB_OFFLINE="1"):
         assert documents("hf://datasets/org/sums/main") == 30
-        assert "does not answer" in init("hf://datasets/org/sums/other", code=6)
+        assert "does not answer" in init("hf://datasets/org/sums/other", code=5)
 
 
 def test_a_saved_dataset():

@@ -138,6 +138,11 @@ def test_results_of_the_first_format_replay_from_their_tables(tmp_path, monkeypa
     with pytest.raises(gradmill.Error, match="another digest"):
         gradmill.verify("trained", base="base", data="b.parquet")
 
+    # Results of the second format depend on these bytes in the same way.
+    assert (
+        pathlib.Path(converted("a.parquet")).read_bytes()
+        == (STORED / "parquet2.jsonl").read_bytes()
+    )
     job = {"columns": {"instruction": "price", "output": "note"}, "validation": 0}
     new = gradmill.init("base", "a.parquet", **job)
     assert new["job"]["data"]["path"] != old and "<not text>" not in json.dumps(new["dry_run"])
