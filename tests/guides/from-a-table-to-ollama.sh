@@ -30,7 +30,7 @@ END
 reader_follow from-a-table-to-ollama.md -e ''
 reader_saw '^exact_match '
 reader_saw '^The result is better than its base'
-reader_saw '\(than\|that of\) .*sft'
+reader_saw '^base  *sft, the adapter that the job continued'
 reader_saw '^gguf  *boolq-model/model.gguf$'
 
 # The guide's last command samples its answer, so the greedy one is asked for here.
