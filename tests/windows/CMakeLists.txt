@@ -40,3 +40,6 @@ zip_story(https https.sh LABELS all)
 
 gm_program(NAME desk SOURCES desk.c)
 zip_story(service service.sh $<TARGET_FILE:desk> LABELS all)
+zip_story(paths paths.sh LABELS all)
+zip_story(hub hub.sh LABELS all)
+zip_story(worker worker.sh LABELS all)
