@@ -228,13 +228,16 @@ static enum gm_status file_place(struct pull *pull, const struct file *file, con
     char target[GM_HUB_WORD_SIZE + 16];
     if (gm_path_exists(link))
         return GM_OK;
-    if (!gm_path_exists(blob))
+    const bool is_new = !gm_path_exists(blob);
+    if (is_new)
         GM_TRY(blob_fetch(pull, blob, file, err));
     (void)snprintf(target, sizeof target, "../../blobs/%s", file->hash);
     struct gm_error why;
     const enum gm_status status = gm_path_alias(target, link, &why);
-    /* A disk without links, such as exFAT, gets the file itself, as from huggingface_hub. */
-    if (status == GM_OK || status == GM_EXISTS || gm_path_rename(blob, link, NULL) == GM_OK)
+    /* A disk without links, such as exFAT, gets the file itself, as from huggingface_hub. An older
+       blob stays, since other revisions may lead to it. */
+    if (status == GM_OK || status == GM_EXISTS ||
+        (is_new && gm_path_rename(blob, link, NULL) == GM_OK))
         return GM_OK;
     if (err != NULL)
         *err = why;

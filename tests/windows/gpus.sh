@@ -14,12 +14,13 @@ same_hash() { # DEVICE
 }
 
 if [ "$3" = opencl ]; then
+    unset OCL_ICD_VENDORS
     expect 0 '^opencl:0' devices --no-test
     same_hash opencl:0
     exit 0
 fi
 
-export OCL_ICD_VENDORS=/dev/null GM_FAKE_CUDA_CAPABILITY=89
+export GM_FAKE_CUDA_CAPABILITY=89
 unset CUDA_VISIBLE_DEVICES
 cuda_kernels_need
 

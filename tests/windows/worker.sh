@@ -7,8 +7,6 @@
 . tests/e2e/market.sh
 # shellcheck source=tests/windows/zip.sh
 . tests/windows/zip.sh
-# Once it is loaded, PoCL takes the signal by which Wine completes a connection.
-export OCL_ICD_VENDORS=/dev/null
 market_open "$2"
 zip_open "$1" "$dir"
 # shellcheck disable=SC2119 # It needs no option.

@@ -8,6 +8,9 @@
 wine=$PWD/tests/windows/wine
 ! command -v cygpath >/dev/null || wine=
 
+# Once it is loaded, PoCL takes the signal by which Wine completes a connection, and a worker never reaches its broker.
+export OCL_ICD_VENDORS=/dev/null
+
 zip_open() {
     mkdir "$2/Prógram fïles"
     archive=$(realpath "$1")
