@@ -23,6 +23,10 @@ chmod +x bin/gradmill
 cp -R "$unpacked/examples" .
 tr -d '\r' <"$unpacked/README.md" | sed -n '/^head -n /,/^```/p' | sed '$d; s/ --ssh [^ ]*//' >lines.sh
 grep -q '^gradmill generate keeper --chat' lines.sh || fail "the README has other lines now"
+# The whole job takes minutes, and is run four times.
+short=${GM_TRIALS:+--set train.steps=4}
+[ -z "$short" ] || export GRADMILL_THREADS=1
+sed -i "s/^gradmill init .*/& $short/" lines.sh
 echo "Who are you?" | PATH=$PWD/bin:$PATH sh -ex lines.sh >readme.log 2>&1 || {
     cat readme.log
     fail "the README's lines have failed"
@@ -37,7 +41,8 @@ replay="--base $model --data train.jsonl --replay all"
 (
     export HF_HOME="$cache" HF_HUB_OFFLINE=1
     gradmill=$linux
-    expect 0 . init $model train.jsonl --out linux.json
+    # shellcheck disable=SC2086 # an option
+    expect 0 . init $model train.jsonl --out linux.json $short
     cmp job.json linux.json || fail "the systems wrote different job files"
     hash=$(params linux.json linux)
     grep -q "params  *$hash" readme.log || fail "Linux ends in other weights, $hash"

@@ -1,9 +1,11 @@
-/* The C library's fused multiply-add gives the bits of the instruction. */
+/* The C library's fused multiply-add gives the bits of the instruction, also on a CPU without it.
+ */
 #include <math.h>
 #include <stdint.h>
 #include <string.h>
 
 #include "base/cpu.h"
+#include "base/os/windows/fused.h"
 #include "gm_test.h"
 
 enum { ROUNDS = 2000000 };
@@ -46,6 +48,7 @@ Test(fused, a_subnormal_result_is_rounded_once)
     /* The product is just below half of the smallest step, and is lost in a sum of doubles. */
     const float c = 0x1p-127f + 0x1p-149f;
     cr_assert(library_fmaf(0x1.000002p-75f, 0x1.fffffcp-76f, c) == c);
+    cr_assert(gm_fmaf_emulate(0x1.000002p-75f, 0x1.fffffcp-76f, c) == c);
 }
 
 Test(fused, floats_of_every_size_give_the_bits_of_the_instruction)
@@ -59,6 +62,7 @@ Test(fused, floats_of_every_size_give_the_bits_of_the_instruction)
         const float b = (float)number_draw(&state, 24, size - size / 2);
         const float c = (float)number_draw(&state, 24, size + (int)(draw(&state) % 100) - 50);
         cr_assert(same(library_fmaf(a, b, c), machine_fmaf(a, b, c)), "%a * %a + %a", a, b, c);
+        cr_assert(same(gm_fmaf_emulate(a, b, c), machine_fmaf(a, b, c)), "%a * %a + %a", a, b, c);
     }
 }
 
@@ -74,5 +78,6 @@ Test(fused, doubles_in_the_range_of_such_products_do_too)
         const double b = number_draw(&state, 53, size - size / 2);
         const double c = number_draw(&state, 53, size + (int)(draw(&state) % 240) - 120);
         cr_assert(same(library_fma(a, b, c), machine_fma(a, b, c)), "%a * %a + %a", a, b, c);
+        cr_assert(same(gm_fma_emulate(a, b, c), machine_fma(a, b, c)), "%a * %a + %a", a, b, c);
     }
 }

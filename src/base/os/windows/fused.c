@@ -1,10 +1,12 @@
-/* These replace the toolchain's fmaf, which rounds twice where the result is subnormal, and its
-   fma, which drops a small product beside a power of two. Code that is compiled for no vector level
-   calls them, and must get the bits of the instruction. The method is Boldo and Melquiond's (2008):
-   a sum that is rounded to odd can be rounded again without harm. */
+/* The method is Boldo and Melquiond's (2008): a sum that is rounded to odd can be rounded again
+   without harm. */
+#include "base/os/windows/fused.h"
+
 #include <math.h>
 #include <stdint.h>
 #include <string.h>
+
+#include "base/cpu.h"
 
 /* Returns what a + b loses to rounding, or NaN if that sum is not finite. */
 static double sum_error(double a, double b)
@@ -25,7 +27,7 @@ static double sum_to_odd(double a, double b)
     return sum;
 }
 
-float fmaf(float a, float b, float c)
+float gm_fmaf_emulate(float a, float b, float c)
 {
     return (float)sum_to_odd((double)a * b, c);
 }
@@ -37,9 +39,7 @@ static double upper_half(double x)
     return shifted - (shifted - x);
 }
 
-/* This is exact unless a step leaves the range of doubles, which factors in the range of floats
-   cannot cause. We have no others. */
-double fma(double a, double b, double c)
+double gm_fma_emulate(double a, double b, double c)
 {
     const double a1 = upper_half(a), a2 = a - a1, b1 = upper_half(b), b2 = b - b1;
     const double product = a * b;
@@ -47,4 +47,28 @@ double fma(double a, double b, double c)
     if (error == 0 || !isfinite(product + c))
         return product + c;
     return (product + c) + sum_to_odd(sum_error(product, c), error);
+}
+
+/* The reference of the self-test calls fmaf billions of times, so the CPU is asked only once. */
+static bool has_instruction;
+
+__attribute__((constructor)) static void instruction_find(void)
+{
+    has_instruction = gm_cpu_level_available(GM_CPU_AVX2);
+}
+
+float fmaf(float a, float b, float c)
+{
+    if (!has_instruction)
+        return gm_fmaf_emulate(a, b, c);
+    __asm__ volatile("vfmadd231ss %2, %1, %0" : "+x"(c) : "x"(a), "x"(b));
+    return c;
+}
+
+double fma(double a, double b, double c)
+{
+    if (!has_instruction)
+        return gm_fma_emulate(a, b, c);
+    __asm__ volatile("vfmadd231sd %2, %1, %0" : "+x"(c) : "x"(a), "x"(b));
+    return c;
 }
