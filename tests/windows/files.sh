@@ -37,4 +37,4 @@ seq 1 200000000 | head -c 1G >>text.txt
 job_write large 8
 [ "$(params large.json large --device cpu)" = "$(on_linux params large.json large-linux --device cpu)" ] ||
     fail "the large file gives other weights"
-grep -q "$(sha256sum text.txt | cut -c 1-64)" large/provenance.json || fail "the record has another hash of the large file"
+grep -q "$(b3sum --no-names text.txt)" large/provenance.json || fail "the record has another hash of the large file"
