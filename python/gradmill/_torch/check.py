@@ -3,9 +3,12 @@
 from __future__ import annotations
 
 import math
+import pickle
+import random
 from collections.abc import Iterable
 from pathlib import Path
 
+import numpy
 import safetensors
 import torch
 
@@ -29,6 +32,10 @@ _NOISE_TOLERANCE = 1e-5
 
 def _close(a: float, b: float) -> bool:
     return math.isclose(a, b, rel_tol=_LOSS_TOLERANCE, abs_tol=1e-5)
+
+
+def _generator_states() -> bytes:
+    return pickle.dumps((random.getstate(), numpy.random.get_state()))
 
 
 def _refuse_strangers(loss: torch.Tensor, weights: Iterable[torch.Tensor]) -> None:
@@ -62,7 +69,11 @@ class Reference:
             if not step.weights[name].any()
         }
         with step.running(self._changed), torch.enable_grad():
+            generators = _generator_states()
             loss = step.loss(batch)
+            if generators != _generator_states():
+                message = "the model uses random or numpy.random, and a graph would keep one draw"
+                raise error("UNSUPPORTED", message)
             _refuse_strangers(loss, step.weights.values())
             wanted = [step.weights[name] for name in names if loss.requires_grad]
             found = torch.autograd.grad(loss, wanted, allow_unused=True) if wanted else ()

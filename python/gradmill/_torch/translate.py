@@ -117,14 +117,9 @@ def _storage(node: torch.fx.Node) -> StorageWeakRef | None:
 def _shapes_only(node: torch.fx.Node, args: list[Any]) -> list[Any]:
     """Replaces an argument of which the operation reads only the shape and the type."""
     name = _name(node.target)
-    at = (
-        0
-        if name.startswith("new_") or name.endswith("_like")
-        else 1
-        if name.endswith("_as")
-        else -1
-    )
-    if at >= 0 and isinstance(args[at], (Value, Data)):
+    at = int(name.endswith("_as"))
+    is_like = name.startswith("new_") or name.endswith(("_like", "_as"))
+    if is_like and isinstance(args[at], (Value, Data)):
         like = node.args[at].meta["val"]
         args[at] = torch.zeros((), dtype=like.dtype).expand(args[at].shape)
     return args
@@ -160,9 +155,8 @@ class _Walk:
         name = step.name_of(path)
         tensor, g = step.weights[name], self.graph
         source = "parameters" if name in step.trained else "frozen"
-        return Value(
-            g.once(name, lambda: g.add(source, [], [], tensor.shape, name=name)), tensor.shape
-        )
+        node = g.once(name, lambda: g.add(source, [], [], tensor.shape, name=name))
+        return Value(node, tensor.shape)
 
     def run(self, module: torch.fx.GraphModule, inputs: Sequence[Any]) -> list[Any]:
         values: dict[torch.fx.Node, Any] = {}
@@ -280,10 +274,8 @@ def translate(step: Step, rows: Batch) -> Translation:
     g, program = walk.graph, step.traced(walk.probes[0])
     mean, *logits = walk.run(program.graph_module, walk.inputs(program, step))
     _refuse([n for n in g.needed([mean.node, *walk.side_effects]) if n.op == "refused"])
-    loss, count = g.means.get(mean.node) or (
-        algebra.stored(g, algebra.scale(g, mean, samples)),
-        None,
-    )
+    by_samples = algebra.stored(g, algebra.scale(g, mean, samples)), None
+    loss, count = g.means.get(mean.node, by_samples)
     shorten(g, loss)
     nodes = g.needed([loss])
     return Translation(g, nodes, loss, count, _classifier(nodes, logits[0] if logits else None))

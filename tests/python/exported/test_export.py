@@ -3,6 +3,7 @@
 import copy
 import json
 import pathlib
+import random
 import threading
 import tracemalloc
 
@@ -30,10 +31,10 @@ def mlp():
     return nn.Sequential(nn.Linear(4, 8), nn.Tanh(), nn.Linear(8, 3))
 
 
-def bert():
+def bert(head=transformers.BertForSequenceClassification):
     sizes = {"hidden_size": 8, "num_attention_heads": 2, "intermediate_size": 8, "vocab_size": 50}
     config = transformers.BertConfig(num_hidden_layers=1, num_labels=3, **sizes)
-    return transformers.BertForSequenceClassification(config)
+    return head(config)
 
 
 def texts(count=30):
@@ -106,6 +107,13 @@ def counts_its_calls(model, x, y):
     return classify(model, x, y)
 
 
+def keeps_an_average(model, x, y):
+    logits = model(x)
+    with torch.no_grad():
+        model.calls.lerp_(logits.mean(), 1e-9)
+    return F.cross_entropy(logits, y)
+
+
 def attends(model, x, y, mask):
     h = model(x).view(-1, 1, 3, 1)
     return F.cross_entropy(F.scaled_dot_product_attention(h, h, h, mask).flatten(1), y)
@@ -117,6 +125,9 @@ def attends(model, x, y, mask):
         (changes_a_slice, "changes a part or a view"),
         (changes_the_labels, "changes a part or a view"),
         (counts_its_calls, "changes a parameter or a buffer"),
+        (keeps_an_average, "changes a parameter or a buffer"),
+        (lambda m, x, y: classify(m, -x if random.random() < 1e-9 else x, y), "keep one draw"),
+        (lambda m, x, y: classify(m, x * numpy.random.beta(9, 1), y), "keep one draw"),
         (lambda m, x, y: classify(m, x + torch.randn_like(x), y), "randn_like, in the loss"),
         (lambda m, x, y: classify(m, x, y).half().float(), "torch.float16"),
         (lambda m, x, y: classify(m, x / x.std(), y), "several rows together"),
@@ -266,6 +277,24 @@ def test_a_dataset_dict_with_text_and_other_columns(caplog):
         assert difference in caplog.text
     assert [len(numpy.load(f"job/{name}.npy")) for name in ("x", "validation_x")] == [24, 6]
     assert "loss_validation" in gradmill.train("job", out="result", batch=3).history[-1]
+
+
+def test_the_accuracy_over_tokens_is_that_of_pytorch():
+    model = bert(transformers.BertForTokenClassification)
+    ids = torch.randint(1, 50, [37, 6])
+    mask = torch.arange(6) < torch.randint(1, 7, [37, 1])
+    batch = {"input_ids": ids, "attention_mask": mask, "labels": torch.where(mask, ids % 3, -100)}
+    rows = [{name: column[at] for name, column in batch.items()} for at in range(37)]
+
+    def accuracy():
+        right = model.eval()(**batch).logits.argmax(-1) == batch["labels"]
+        return pytest.approx(right.sum().item() / mask.sum().item())
+
+    job, before = gradmill.export(model, rows, validation=rows, out="job"), accuracy()
+    run = gradmill.train(job, out="result", steps=20, lr=0.02)
+    run.load_into(model)
+    found = gradmill.evaluate(run, job)["metrics"]["token_accuracy"]
+    assert (found["base"], found["result"]) == (before, accuracy())
 
 
 def test_pil_images_have_their_channels_first():
