@@ -400,13 +400,10 @@ static enum gm_status files_find(struct pull *pull, struct gm_error *err)
 /* Where huggingface_hub cannot make links, as on most Windows PCs, it keeps no blobs. */
 static bool is_here(const struct pull *pull, const struct file *file)
 {
-    char *blob = gm_path_join(pull->blobs, file->hash);
-    char *link = gm_path_join(pull->snapshot, file->name);
-    const bool here =
-        (blob != NULL && gm_path_exists(blob)) || (link != NULL && gm_path_exists(link));
-    gm_mem_free(link);
-    gm_mem_free(blob);
-    return here;
+    char blob[GM_PATH_MAX], link[GM_PATH_MAX];
+    (void)snprintf(blob, sizeof blob, "%s/%s", pull->blobs, file->hash);
+    (void)snprintf(link, sizeof link, "%s/%s", pull->snapshot, file->name);
+    return gm_path_exists(blob) || gm_path_exists(link);
 }
 
 /* The owner of a source counts what an interrupted download has left as there already. */
