@@ -226,6 +226,29 @@ Test(large, pooling_behind_a_relu_and_its_gradient_have_the_bits_of_the_referenc
     }
 }
 
+/* Strides leave most terms out, and the rest must stay in the segments of the whole sum. An
+   infinite weight meets the padding. */
+Test(large, strided_convolutions_give_their_images_the_gradient_of_the_reference)
+{
+    enum { WEIGHTS, N = 0, C, H, W, O, KH, KW, SH, SW, PH, PW, COUNT };
+    static const uint64_t shapes[][COUNT] = {
+        {2, 16, 8, 8, 250, 3, 3, 2, 2, 1, 1},   {9, 19, 7, 9, 5, 1, 1, 2, 2, 0, 0},
+        {1, 33, 11, 6, 60, 7, 5, 3, 2, 3, 2},   {1, 17, 1, 13, 520, 2, 4, 4, 1, 1, 0},
+        {3, 16, 9, 10, 1030, 1, 2, 2, 3, 0, 1}, {1, 20, 40, 38, 3, 4, 4, 2, 2, 3, 2}};
+    for (size_t i = 0; i < sizeof shapes / sizeof *shapes; i++) {
+        const uint64_t *s = shapes[i], attrs[] = {s[SH], s[SW], s[PH], s[PW], s[H], s[W]};
+        const uint64_t dims[] = {s[N], s[O], (s[H] + 2 * s[PH] - s[KH]) / s[SH] + 1,
+                                 (s[W] + 2 * s[PW] - s[KW]) / s[SW] + 1};
+        struct gm_builder *builder = gm_builder_new();
+        gm_value w = input(builder, "w", GM_DTYPE_F32, 4, (uint64_t[]){s[O], s[C], s[KH], s[KW]});
+        gm_value dy = input(builder, "dy", GM_DTYPE_F32, 4, dims);
+        gm_builder_output(
+            builder, "dx",
+            gm_builder_node(builder, GM_OP_CONV2D_GRAD_X, 2, (gm_value[]){w, dy}, attrs, 0, NULL));
+        check_both(finished(builder), WEIGHTS);
+    }
+}
+
 /* The windows of a plane fill several segments of the dot rule, whose borders lie within rows and
    between them. The first shape is ResNet's. */
 Test(large, overlapping_pools_add_their_gradients_by_segments)
