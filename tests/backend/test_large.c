@@ -226,27 +226,58 @@ Test(large, pooling_behind_a_relu_and_its_gradient_have_the_bits_of_the_referenc
     }
 }
 
-/* Strides leave most terms out, and the rest must stay in the segments of the whole sum. An
-   infinite weight meets the padding. */
+enum { STRIDED_FLOATS = 1 << 17 };
+
+/* The last elements of a vector, in this shape. */
+static gm_value tail_of(struct gm_builder *builder, gm_value vector, const uint64_t dims[static 4])
+{
+    const uint64_t count = dims[0] * dims[1] * dims[2] * dims[3];
+    const gm_value tail = gm_builder_node(builder, GM_OP_SLICE_COLS, 1, &vector,
+                                          (uint64_t[]){STRIDED_FLOATS - count, count}, 0, NULL);
+    return gm_builder_node(builder, GM_OP_RESHAPE, 1, &tail, NULL, 4, dims);
+}
+
+/* Appends a gradient to the vector `all`. The inputs 0 and 1 hold its weights and its dy. */
+static gm_value strided_append(struct gm_builder *builder, gm_value all,
+                               const uint64_t s[static 11])
+{
+    enum { N, C, H, W, O, KH, KW, SH, SW, PH, PW };
+    const uint64_t attrs[] = {s[SH], s[SW], s[PH], s[PW], s[H], s[W]};
+    const uint64_t count = s[N] * s[C] * s[H] * s[W];
+    const uint64_t dims[] = {s[N], s[O], (s[H] + 2 * s[PH] - s[KH]) / s[SH] + 1,
+                             (s[W] + 2 * s[PW] - s[KW]) / s[SW] + 1};
+    const gm_value w = tail_of(builder, 0, (uint64_t[]){s[O], s[C], s[KH], s[KW]});
+    gm_value dx = gm_builder_node(builder, GM_OP_CONV2D_GRAD_X, 2,
+                                  (gm_value[]){w, tail_of(builder, 1, dims)}, attrs, 0, NULL);
+    dx = gm_builder_node(builder, GM_OP_RESHAPE, 1, &dx, NULL, 1, &count);
+    return gm_builder_node(builder, GM_OP_CONCAT_COLS, 2, (gm_value[]){all, dx}, NULL, 0, NULL);
+}
+
+/* Strides leave most terms out, and the rest must stay in the segments of the whole sum. The small
+   shapes go through every window, stride and padding up to 4. An infinite weight meets the padding.
+ */
 Test(large, strided_convolutions_give_their_images_the_gradient_of_the_reference)
 {
-    enum { WEIGHTS, N = 0, C, H, W, O, KH, KW, SH, SW, PH, PW, COUNT };
-    static const uint64_t shapes[][COUNT] = {
-        {2, 16, 8, 8, 250, 3, 3, 2, 2, 1, 1},   {9, 19, 7, 9, 5, 1, 1, 2, 2, 0, 0},
-        {1, 33, 11, 6, 60, 7, 5, 3, 2, 3, 2},   {1, 17, 1, 13, 520, 2, 4, 4, 1, 1, 0},
-        {3, 16, 9, 10, 1030, 1, 2, 2, 3, 0, 1}, {1, 20, 40, 38, 3, 4, 4, 2, 2, 3, 2}};
-    for (size_t i = 0; i < sizeof shapes / sizeof *shapes; i++) {
-        const uint64_t *s = shapes[i], attrs[] = {s[SH], s[SW], s[PH], s[PW], s[H], s[W]};
-        const uint64_t dims[] = {s[N], s[O], (s[H] + 2 * s[PH] - s[KH]) / s[SH] + 1,
-                                 (s[W] + 2 * s[PW] - s[KW]) / s[SW] + 1};
-        struct gm_builder *builder = gm_builder_new();
-        gm_value w = input(builder, "w", GM_DTYPE_F32, 4, (uint64_t[]){s[O], s[C], s[KH], s[KW]});
-        gm_value dy = input(builder, "dy", GM_DTYPE_F32, 4, dims);
-        gm_builder_output(
-            builder, "dx",
-            gm_builder_node(builder, GM_OP_CONV2D_GRAD_X, 2, (gm_value[]){w, dy}, attrs, 0, NULL));
-        check_both(finished(builder), WEIGHTS);
+    enum { WEIGHTS };
+    static const uint64_t shapes[][11] = {
+        {2, 16, 8, 8, 250, 3, 3, 2, 2, 1, 1},  {9, 19, 7, 9, 5, 1, 1, 2, 2, 0, 0},
+        {1, 33, 11, 6, 60, 7, 5, 3, 2, 3, 2},  {1, 17, 1, 13, 520, 2, 4, 4, 1, 1, 0},
+        {1, 16, 5, 7, 1030, 1, 2, 2, 3, 0, 1}, {1, 20, 40, 38, 3, 4, 4, 2, 2, 3, 2}};
+    struct gm_builder *builder = gm_builder_new();
+    (void)input(builder, "w", GM_DTYPE_F32, 1, (uint64_t[]){STRIDED_FLOATS});
+    (void)input(builder, "dy", GM_DTYPE_F32, 1, (uint64_t[]){STRIDED_FLOATS});
+    gm_value all =
+        gm_builder_node(builder, GM_OP_FILL, 0, NULL, (uint64_t[]){0}, 1, (uint64_t[]){1});
+    for (uint64_t i = 0; i < 80; i++) {
+        const uint64_t j = (i * 37 + 11) % 80;
+        all = strided_append(builder, all,
+                             (uint64_t[]){1, 16, 4 + i % 3, 4 + i % 7, 2, 1 + i % 4, 1 + j % 4,
+                                          1 + i / 4 % 4, 1 + j / 4 % 4, i / 16, j / 16});
     }
+    for (size_t i = 0; i < sizeof shapes / sizeof *shapes; i++)
+        all = strided_append(builder, all, shapes[i]);
+    gm_builder_output(builder, "all", all);
+    check_both(finished(builder), WEIGHTS);
 }
 
 /* The windows of a plane fill several segments of the dot rule, whose borders lie within rows and

@@ -45,7 +45,7 @@ gm_script_test(NAME test_model_trl_dpo SCRIPT compare_dpo.sh ARGS $<TARGET_FILE:
 gm_script_test(NAME test_model_bitsandbytes SCRIPT compare_bitsandbytes.sh
                ARGS $<TARGET_FILE:gradmill> LABELS all)
 gm_script_test(NAME test_model_qwen35 SCRIPT compare_qwen35.sh ARGS $<TARGET_FILE:gradmill> LABELS all)
-gm_script_test(NAME test_model_exported_jobs SCRIPT exported.sh ARGS $<TARGET_FILE:gradmill> LABELS asan)
+gm_script_test(NAME test_model_exported_jobs SCRIPT exported.sh ARGS $<TARGET_FILE:gradmill> LABELS ci_once asan)
 gm_script_test(NAME test_model_exported_again SCRIPT exported.sh ARGS --again LABELS all)
 gm_script_test(NAME test_model_exported_opencl SCRIPT exported_backend.sh ARGS $<TARGET_FILE:gradmill> opencl
                LABELS all opencl devices)

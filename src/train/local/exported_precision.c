@@ -91,7 +91,8 @@ static enum gm_status error_find(const struct gm_composed *composed, struct gm_p
     if (device != NULL)
         device->ops->close(device);
     gm_mem_free(values);
-    return status;
+    return status == GM_OK ? GM_OK
+                           : gm_error_at(err, status, "comparing gradients in bf16 and f32");
 }
 
 enum gm_status gm_exported_precision_check(const struct gm_composed *composed, struct gm_error *err)
