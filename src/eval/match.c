@@ -85,19 +85,39 @@ enum gm_status gm_matching_pattern_set(struct gm_matching *matching, const char 
                         "{number}, such as '#### {number}'; it is not a regular expression");
 }
 
-/* A sign or a point right after a letter or a digit belongs to no number, as in "3-5". */
-static size_t number_end(struct gm_bytes text, size_t from)
+/* Skips one of the words, whose list ends with NULL. */
+static size_t skip_one(struct gm_bytes text, size_t at, const char *const *words)
 {
+    while (*words != NULL && !has_at(text, at, bytes_of(*words)))
+        words++;
+    return at + (*words != NULL ? strlen(*words) : 0);
+}
+
+/* A minus may be the typographic one, and may stand before a currency, as in -$5. */
+static size_t sign_end(struct gm_bytes text, size_t from)
+{
+    static const char *const signs[] = {"-", "−", NULL};
+    static const char *const currencies[] = {"$", "\\$", "€", "£", "¥", NULL};
+    const size_t at = skip_one(text, from, signs);
+    return at > from ? skip_one(text, at, currencies) : from;
+}
+
+/* A sign or a point right after a letter or a digit belongs to no number, as in "3-5". With
+   `fractions`, 3/4 is one number, so that it does not match 1/4 by its last digit. */
+static size_t number_end(struct gm_bytes text, size_t from, bool fractions)
+{
+    static const char *const commas[] = {",", "{,}", NULL}; /* the second is LaTeX's */
     const bool attached = from > 0 && text.data[from - 1] < 0x80 &&
                           (is_digit(text, from - 1) || text.data[from - 1] == '.' ||
                            gm_char_class(text.data[from - 1]) == GM_CHAR_LETTER);
     if (attached && !is_digit(text, from))
         return from;
-    const size_t first = from + is_among(text, from, "-");
+    const size_t first = sign_end(text, from);
     size_t at = skip(text, first, "0123456789");
-    while (at > first && is_among(text, at, ",") && skip(text, at + 1, "0123456789") == at + 4)
-        at += 4;
-    if (is_among(text, at, ".") && is_digit(text, at + 1))
+    for (size_t group; at > first && (group = skip_one(text, at, commas)) > at &&
+                       skip(text, group, "0123456789") == group + 3;)
+        at = group + 3;
+    if (is_among(text, at, fractions && at > first ? "./" : ".") && is_digit(text, at + 1))
         at = skip(text, at + 1, "0123456789");
     return at > first ? at : from;
 }
@@ -135,13 +155,14 @@ static bool slot_find(const struct gm_matching *matching, struct gm_bytes text,
 {
     static const char spaces[] = " \t\r\n", marks[] = " \t\r\n*$(\"'`";
     const enum gm_match_slot slot = matching->slot;
+    const bool fractions = !is_among(matching->after, 0, "/"); /* unlike in "{number}/10" */
     bool found = false;
     for (size_t at = 0; (at = find(text, at, matching->before)) < text.size_bytes;) {
         const size_t from =
             skip(text, at + matching->before.size_bytes, slot == GM_SLOT_TEXT ? spaces : marks);
         const size_t to = slot == GM_SLOT_TEXT   ? text_end(text, from, matching->after)
                           : slot == GM_SLOT_WORD ? word_end(text, from)
-                                                 : number_end(text, from);
+                                                 : number_end(text, from, fractions);
         const size_t next = skip(text, to, spaces);
         const bool fits = to > from && has_at(text, next, matching->after);
         if (fits)
@@ -157,14 +178,15 @@ static bool slot_find(const struct gm_matching *matching, struct gm_bytes text,
 /* Equal numbers get equal texts, with any number of digits. */
 static void number_append(struct gm_buf *out, struct gm_bytes number)
 {
-    const size_t from = skip(number, 0, "-0,"), point = find(number, 0, bytes_of("."));
+    const size_t sign = sign_end(number, 0);
+    const size_t from = skip(number, sign, "0{,}"), point = find(number, 0, bytes_of("."));
     size_t to = number.size_bytes;
     while (to > point && is_among(number, to - 1, "0."))
         to--;
-    gm_buf_append(out, "-", from < to && is_among(number, 0, "-"));
-    gm_buf_append(out, "0", from >= point);
+    gm_buf_append(out, "-", from < to && sign > 0);
+    gm_buf_append(out, "0", from >= point || is_among(number, from, "/"));
     for (size_t i = from; i < to; i++)
-        gm_buf_append(out, number.data + i, number.data[i] != ',');
+        gm_buf_append(out, number.data + i, !is_among(number, i, "{,}"));
 }
 
 /* ---- case and punctuation ---- */
@@ -188,8 +210,8 @@ static void unpunctuated_append(struct gm_buf *out, struct gm_bytes text)
     for (size_t at = 0, next; at < text.size_bytes; at = next) {
         uint32_t code;
         next = character_read(text, at, &code);
-        const bool numeric = is_digit(text, next) &&
-                             ((at > 0 && is_digit(text, at - 1)) || number_end(text, at) > at);
+        const bool numeric = (at > 0 && is_digit(text, at - 1) && is_digit(text, next)) ||
+                             number_end(text, at, false) > at;
         if (gm_char_class(code) == GM_CHAR_SPACE) {
             spaced = out->size_bytes > before;
         } else if (numeric || !gm_char_is_punctuation(code)) {
@@ -209,7 +231,7 @@ static bool folded_append(const struct gm_matching *matching, struct gm_bytes te
     if (matching->slot != GM_SLOT_NONE && !slot_find(matching, text, &text) && !reference)
         return false;
     if (matching->slot == GM_SLOT_NUMBER && text.size_bytes > 0 &&
-        number_end(text, 0) == text.size_bytes)
+        number_end(text, 0, true) == text.size_bytes)
         number_append(out, text);
     else if (matching->ignores_punctuation)
         unpunctuated_append(out, text);

@@ -71,6 +71,17 @@ Test(match, a_pattern_takes_the_last_number)
           {"2", "1,2", true}, {"1234", "it is 1,234", true}, {"7", "seven", false});
 }
 
+Test(match, a_number_keeps_its_sign_and_all_of_its_parts)
+{
+    CHECK(exact, "{number}", {"-5", "It is -$5.", true}, {"5", "It is -$5.", false},
+          {"-5", "-\\$5", true}, {"5", "$3-$5", true}, {"1000", "\\boxed{1{,}000}", true},
+          {"0", "1{,}000", false}, {"1/4", "It is 3/4", false}, {"3/4", "It is 3/4.", true},
+          {"3/4", "3/40", false}, {"18", "$18/day", true});
+    CHECK(exact, "{number}", {"-7", "x = −7", true}, {"7", "−7", false});
+    CHECK(exact, "{number}/10", {"7", "I give it 7/10.", true}, {"7", "8/10", false});
+    CHECK(unpunctuated, NULL, {"$5", "-$5", false}, {".5", "-.5", false});
+}
+
 Test(match, a_pattern_takes_a_word_or_a_text)
 {
     CHECK(caseless, "Answer: {word}", {"B", "answer: A? No. ANSWER: **(b)** it is", true},
