@@ -194,6 +194,35 @@ static bool copies_drop(struct listing *list)
 
 /* ---- uses ---- */
 
+/* The split that is the whole name of the file's outermost folder, if any. */
+static enum gm_file_use folder_split(const struct file *file)
+{
+    const size_t size = strcspn(file->name, "/");
+    return file->name[size] == '/' ? word_split(file->name, size) : GM_USE_NONE;
+}
+
+/* Where there are folders for both training and the test, a title such as "train/blood_test.csv"
+   does not move a file from one of these splits to the other. */
+static void folders_prefer(struct listing *list)
+{
+    bool has[GM_USE_COUNT] = {false};
+    for (const struct file *file = list->files; file < list->files + list->count; file++)
+        has[folder_split(file)] |= kind_of(file) != OTHER;
+    if (!has[GM_USE_TRAINING] || !has[GM_USE_TEST])
+        return;
+    for (struct file *file = list->files; file < list->files + list->count; file++) {
+        const enum gm_file_use split = folder_split(file);
+        const bool crosses = (split == GM_USE_TEST && file->split == GM_USE_TRAINING) ||
+                             (split == GM_USE_TRAINING && file->split == GM_USE_TEST);
+        if (!crosses || file->plainly)
+            continue;
+        file->split = split;
+        file->plainly = true;
+        file->word = 0;
+        file->word_end = strcspn(file->name, "/");
+    }
+}
+
 /* The titles of documents may have any word. Unless most of them name a split, only a plain "test"
    counts. */
 static void titles_discount(struct listing *list)
@@ -330,6 +359,7 @@ static enum gm_status listing_survey(struct listing *list, struct gm_split_surve
 {
     if (list->folder && !(extras_drop(list) && copies_drop(list)))
         return gm_error_no_memory(err);
+    folders_prefer(list);
     titles_discount(list);
     for (struct file *file = list->files; file < list->files + list->count; file++)
         file->has_records = kind_of(file) == RECORDS || kind_of(file) == TABLES;

@@ -75,6 +75,10 @@ Test(split_survey, finds_the_splits_by_their_names)
          "CONTEST.csv Testimony.csv data.csv dataset.csv devices.csv", ""},
         {"", "a.md b.md c.md UnitTest.md TestSet.md", "UnitTest.md a.md b.md c.md", ""},
         {"", "test.jsonl", "", ""},
+        {"", "train/a.csv train/blood_test.csv test/train_times.csv train/my_val.csv",
+         "train/a.csv train/blood_test.csv", "train/my_val.csv"},
+        {"", "train/a.csv train/test.csv test/a.csv", "train/a.csv", ""},
+        {"", "train/sft_train.csv train/sft_test.csv", "train/sft_train.csv", ""},
         {"/*.jsonl", "train.jsonl more.jsonl dev.jsonl test.jsonl", "more.jsonl train.jsonl",
          "dev.jsonl"},
     };
