@@ -670,6 +670,10 @@ class Forgeries(Case):
         tiny.write("other.jsonl", Path("data.jsonl").read_text().replace("Aye", "Nay"))
         self.verify("files", "honest", "--base=base", "--data=other.jsonl", code=7, says="digest")
         self.assertIn("the check of the inputs failed", self.out)
+        self.assertNotIn("gradmill-convert", self.said)
+        tiny.write("data.parquet", "PAR1")
+        table = ("--base=base", "--data=data.parquet")
+        self.verify("files", "honest", *table, code=7, says="gradmill-convert")
         for setting in ("data.path=other.jsonl", "train.seed=2", "train.optimizer.lr=0.1"):
             self.train("model", "--overwrite", "--set", setting)
             with forged("model") as record:

@@ -308,6 +308,15 @@ static enum gm_text_format table_kind(const char *name)
     return format == GM_FORMAT_JSON ? GM_FORMAT_PLAIN : format;
 }
 
+/* The record of a job that `init` wrote for a table has the digests of its conversion. */
+static const char *conversion_advice(const char *recorded, const char *given)
+{
+    const bool converted = gm_text_format_named(recorded) == GM_FORMAT_JSON &&
+                           gm_text_format_named(given) == GM_FORMAT_PLAIN;
+    return converted ? "; for Parquet or Arrow, name the JSON Lines that gradmill-convert writes"
+                     : "";
+}
+
 /* Files that a job names may be called otherwise elsewhere, but those in a folder may not. */
 enum gm_status gm_inputs_compare(const json_t *recorded, const json_t *found,
                                  const struct gm_input_role *role, struct gm_error *err)
@@ -326,8 +335,9 @@ enum gm_status gm_inputs_compare(const json_t *recorded, const json_t *found,
         if (strcmp(was.digest, is.digest) != 0)
             return gm_error_set(err, GM_UNTRUSTED,
                                 "the input \"%s\" has %.200s with another digest than "
-                                "provenance.json lists for %.200s",
-                                role->name, is.name, was.name);
+                                "provenance.json lists for %.200s%s",
+                                role->name, is.name, was.name,
+                                conversion_advice(was.name, is.name));
         if (role->kind == GM_INPUT_PATTERN && table_kind(was.name) != table_kind(is.name))
             return gm_error_set(err, GM_USAGE,
                                 "the ending of %.200s decides how it is read: name your copy "
