@@ -29,13 +29,23 @@ static double number_of(json_t *job, const char *name)
 
 /* ---- what a validation measures ---- */
 
-static void section_hash(struct gm_blake3 *hasher, const struct gm_composed *composed,
-                         const char *name)
+static void section_hash(struct gm_blake3 *hasher, const json_t *section)
 {
-    char *text = json_dumps(json_object_get(composed->job->doc->root, name),
-                            JSON_SORT_KEYS | JSON_ENCODE_ANY);
+    char *text = json_dumps(section, JSON_SORT_KEYS | JSON_ENCODE_ANY);
     gm_blake3_update(hasher, text != NULL ? text : "", text != NULL ? strlen(text) + 1 : 1);
     gm_mem_free(text);
+}
+
+/* A random sample of the training data leaves validation files whole. */
+static void data_hash(struct gm_blake3 *hasher, const struct gm_job *job, bool loose)
+{
+    json_t *data = json_copy(json_object_get(job->doc->root, "data"));
+    if (loose && job->data.held_out == GM_HELD_OUT_FILES) {
+        (void)json_object_del(data, "sample");
+        (void)json_object_del(data, "sample_seed");
+    }
+    section_hash(hasher, data);
+    json_decref(data);
 }
 
 static void slice_hash(struct gm_blake3 *hasher, const struct gm_slice *slice)
@@ -76,8 +86,8 @@ static bool seed_draws_samples(const struct gm_composed *composed)
 /* The batch size changes how samples are packed, but not their mean loss. So a job that evaluates
    all its packed samples is known by their lengths, and not by the blob that holds them.
 
-   Stored sweeps have the strict name. The `loose` one leaves out DPO's beta and the order of the
-   samples. */
+   Stored sweeps have the strict name. The `loose` one leaves out DPO's beta, the order of the
+   samples, and what only chooses the training samples. */
 static json_t *validation_name(const struct gm_composed *composed, bool loose)
 {
     const struct gm_sample_counts counts = gm_composed_sample_counts(composed);
@@ -87,13 +97,13 @@ static json_t *validation_name(const struct gm_composed *composed, bool loose)
         return json_null();
     gm_blake3_init(&hasher);
     if (!loose || job->objective != GM_OBJECTIVE_DPO)
-        section_hash(&hasher, composed, "objective");
+        section_hash(&hasher, json_object_get(job->doc->root, "objective"));
     if (composed->recipe.fed) {
-        section_hash(&hasher, composed, "data");
+        data_hash(&hasher, job, loose);
         gm_blake3_update(&hasher, &counts.evaluated, sizeof counts.evaluated);
     } else if (job->data.batched && counts.evaluated == counts.validation) {
         const struct gm_sample_size *sizes = composed->batches.sizes + counts.training;
-        section_hash(&hasher, composed, "data");
+        data_hash(&hasher, job, loose);
         for (uint64_t i = 0; !loose && i < counts.validation; i++)
             size_hash(&hasher, &sizes[i]);
         if (loose)

@@ -37,6 +37,15 @@ def seeds_are_ranked_on_the_same_samples_only():
     assert [job["rank"] for job in jobs] == [None, None] and "also draws the validation" in said
 
 
+def samples_of_the_training_data_are_ranked_on_a_validation_file():
+    tiny.job(version=3, data={"validation": write("held.jsonl", HELD)})
+    ranks = [job["rank"] for job in sweep("data.sample=4,null", "sizes")[0]]
+    assert len(ranks) == 2 and None not in ranks
+    equally_long = [chat for chat, word in zip(tiny.CHATS, tiny.WORDS) if len(word) == 4]
+    tiny.job(equally_long, version=3, data={"validation": 0.3, "sample": 6})
+    assert [job["rank"] for job in sweep("data.sample_seed=1,2", "parts")[0]] == [None, None]
+
+
 def betas_are_ranked_by_accuracy():
     data = {"validation": write("pairs.jsonl", tiny.PAIRS[4:])}
     tiny.job(tiny.PAIRS[:4], version=3, objective="dpo", data=data, train={"seq": 96})
@@ -53,4 +62,5 @@ HELD = [
 tiny.model("base")
 null_is_the_job_without_the_field()
 seeds_are_ranked_on_the_same_samples_only()
+samples_of_the_training_data_are_ranked_on_a_validation_file()
 betas_are_ranked_by_accuracy()
