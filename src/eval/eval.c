@@ -262,6 +262,14 @@ static void caveat_write(struct run *run)
     if (run->baseline.misses_start)
         gm_text_append(text, CAVEAT_CHARS,
                        "The job continued an adapter, so this does not judge its last stage.");
+    /* Rounding the base can change the figures more than training did. */
+    if (run->baseline.kind == GM_BASELINE_BASE &&
+        json_is_string(gm_result_job_field(&run->eval.made, "model", "quantize")))
+        gm_text_append(
+            text, CAVEAT_CHARS, "%s%s", text[0] != '\0' ? " " : "",
+            run->baseline.shares_base
+                ? "The base is quantized as in training; --against compares with the original."
+                : "The job quantized its base, and this compares with the original.");
     if (counts->trained > 0)
         gm_text_append(text, CAVEAT_CHARS, "%sThe training data has %llu of the %llu records.",
                        text[0] != '\0' ? " " : "", (unsigned long long)counts->trained,

@@ -316,7 +316,10 @@ static void training_warn(const struct gm_eval *eval)
     const struct gm_eval_counts *counts = &eval->counts;
     const char *file =
         gm_input_find(eval->made.record.inputs, "data", eval->pattern, eval->call->cancelled);
-    if (file != NULL)
+    /* A job with a sample has learned only a part of its files. */
+    const bool is_part =
+        counts->searched && gm_result_job_field(&eval->made, "data", "sample") != NULL;
+    if (file != NULL && !is_part)
         gm_call_log(eval->call, GM_LOG_WARN,
                     "the model was trained on %.200s, so a gain on it means little", file);
     else if (counts->trained > 0)

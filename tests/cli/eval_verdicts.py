@@ -141,6 +141,18 @@ def built_prompts_and_a_sample_are_those_of_training():
     loss = evaluate("built", "built.jsonl")["metrics"]["loss"]["result"]
     assert abs(loss - lines("built/log.jsonl")[-1]["loss_validation"]) < 1e-5
     assert evaluate("built", write("all.jsonl", rows))["trained_on"] == 5
+    assert "5 of the 8 records are in" in judged("built", "data.jsonl")[1]
+
+
+def a_verdict_says_whether_its_base_is_quantized():
+    train("qlora", chats(range(8)), steps=1, model={"quantize": "q8"})
+    run("merge", "qlora", "--out", "decoded")
+    adapter, merged = evaluate("qlora", "test.jsonl"), evaluate("decoded", "test.jsonl")
+    named = evaluate("qlora", "test.jsonl", "--against", "base")
+    losses = [each["metrics"]["loss"]["base"] for each in (adapter, merged, named)]
+    assert losses[0] != losses[1] == losses[2]
+    assert "base is quantized" in adapter["summary"] and "quantized" not in named["summary"]
+    assert "this compares with the original" in merged["summary"]
 
 
 def repeated_records_count_once():
@@ -244,6 +256,7 @@ a_whole_model_is_compared_with_its_starting_weights()
 another_model_never_changes_the_result()
 the_job_comes_from_the_record_and_a_guess_is_announced()
 built_prompts_and_a_sample_are_those_of_training()
+a_verdict_says_whether_its_base_is_quantized()
 repeated_records_count_once()
 records_that_were_trained_on_are_counted()
 hidden_labels_get_no_verdict()
