@@ -6,6 +6,7 @@ Files and splits keep their names, so that the library alone decides which are t
 from __future__ import annotations
 
 import argparse
+import decimal
 import fnmatch
 import glob
 import hashlib
@@ -26,7 +27,7 @@ from typing import Any, NamedTuple
 from . import _data, _format1, _tables
 from ._errors import Error, error
 from ._library import Record, StrPath, logger
-from ._progress import Progress
+from ._progress import Progress, interrupt_on_signals
 
 _FORMAT = 2
 _READERS: dict[int, ModuleType] = {1: _format1, _FORMAT: _tables}
@@ -253,16 +254,37 @@ def _folder_name(source: _Source, choice: Choice) -> str:
     return f"{name}.{hashlib.sha256(key.encode()).hexdigest()[:8]}"
 
 
+def _decimals_noted(rows: Iterable[Record], names: set[str]) -> Iterator[Record]:
+    for row in rows:
+        names.update(name for name, value in row.items() if isinstance(value, decimal.Decimal))
+        yield row
+
+
+def decimals(paths: Iterable[StrPath], columns: Any) -> set[str]:
+    """The columns of converted data that are texts only to keep their digits.
+
+    A reward function gets them as numbers, as it does from the table itself.
+    """
+    folders = {each for path in paths for each in (Path(path), *Path(path).absolute().parents)}
+    noted = (_note_read(folder).get("decimals") for folder in folders)
+    names = {str(name) for listed in noted if isinstance(listed, list) for name in listed}
+    columns = columns if isinstance(columns, dict) else {}
+    return {name for name in names if _data.is_for_rewards(name, columns)}
+
+
 def _write(source: _Source, folder: Path, progress: Progress) -> None:
     contents = source.contents()
+    numbers: set[str] = set()
     for name, rows in contents.tables.items():
         (folder / name).parent.mkdir(parents=True, exist_ok=True)
         if isinstance(rows, Path):
             shutil.copyfile(rows, folder / name)
             continue
         with (folder / name).open("xb") as file:
-            _data.write(name.stem, rows(), file, progress, may_be_empty=True)
+            given = _decimals_noted(rows(), numbers)
+            _data.write(name.stem, given, file, progress, may_be_empty=True)
     note = source.origin | ({"files": contents.pattern} if contents.pattern else {})
+    note |= {"decimals": sorted(numbers)} if numbers else {}
     (folder / _SOURCE_FILE).write_text(json.dumps(note, indent=2) + "\n")
 
 
@@ -356,6 +378,7 @@ def main() -> None:
     parser.add_argument("--json", action="store_true", help="print the path or the error as JSON")
     given = parser.parse_args()
     try:
+        interrupt_on_signals()
         choice = Choice(given.config, given.split, given.format)
         path = convert(given.data, given.folder, Progress(None, None, None), choice)
     except Error as failure:

@@ -197,7 +197,7 @@ def prompt_rows(what: str, data: Any) -> Iterator[Any]:
     return ({"prompt": row} if isinstance(row, (list, tuple)) else row for row in rows)
 
 
-def _is_for_rewards(name: str, columns: Mapping[str, Any]) -> bool:
+def is_for_rewards(name: str, columns: Mapping[str, Any]) -> bool:
     named = ("prompt", "instruction", "input", "context", "text", "system")
     return name not in named and not any(name in str(column) for column in columns.values())
 
@@ -209,7 +209,7 @@ def _line(row: Any, columns: Mapping[str, Any], rewarded: bool) -> bytes:
         raise TypeError(f"expected a dict or a string, not {type(row).__name__}")
     record, of_table = {}, isinstance(row, _tables.Row)
     for name, value in row.items():
-        if rewarded and isinstance(value, decimal.Decimal) and _is_for_rewards(str(name), columns):
+        if rewarded and isinstance(value, decimal.Decimal) and is_for_rewards(str(name), columns):
             value = float(value)  # a reward function computes with it
         try:
             record[str(name)] = plain(value, _cell if of_table else _digits)

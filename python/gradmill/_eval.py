@@ -10,11 +10,12 @@ from pathlib import Path
 from typing import Any
 
 from . import _data, _job, _reward, _tools
-from ._convert import Choice, convert
+from ._convert import Choice, convert, decimals
 from ._errors import Error, error
 from ._library import Listener, Record, StrPath, logger, options, text
 from ._local import Run, _encode, _sampling_check
 from ._progress import Progress
+from ._verify import recorded_job
 
 _SPLITS = ("test", *_data._VALIDATION_SPLITS)
 
@@ -53,13 +54,20 @@ def evaluate(
     if not _data.is_path(data):
         data = _split(data, settings.pop("split", None))
     name, chosen = text(os.path.expanduser(model)), options(settings)
+    columns = recorded_job(os.path.expanduser(model)).get("columns") if columns is None else columns
+
+    def of_files(path: StrPath) -> Record:
+        if isinstance(watch.scorer, _reward.Scorer):
+            watch.scorer.decimals = decimals([path], columns)
+        return watch.call("eval", name, text(path), chosen)
+
     if _data.is_path(data):
         try:
-            return watch.call("eval", name, text(os.path.expanduser(data)), chosen)
+            return of_files(os.path.expanduser(data))
         except Error as failure:
             if not failure.result.get("needs_conversion"):
                 raise
-        return watch.call("eval", name, text(convert(data, ".", watch, choice)), chosen)
+        return of_files(convert(data, ".", watch, choice))
     with tempfile.TemporaryDirectory(prefix="gradmill-") as folder:
         rows = Path(folder, "rows.jsonl")
         with rows.open("wb") as file:

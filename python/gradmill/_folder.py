@@ -86,6 +86,16 @@ class Files:
         finally:
             partial.unlink(missing_ok=True)
 
+    def is_new(self, path: Path) -> bool:
+        return path in self._created
+
+    def drop(self, path: Path) -> None:
+        """Takes back one call of `new` that gave this file."""
+        self.used.remove(path)
+        if path not in self.used and self.is_new(path):
+            self._created.remove(path)
+            path.unlink()
+
     def keep(self) -> None:
         stamps = {path.name: _stamp(path) for path in self._created if path.exists()}
         with contextlib.suppress(OSError):  # without the list, no file is replaced

@@ -46,6 +46,8 @@ def rows(what: str, data: Any, converts: bool) -> Iterator[Any]:
     if _data.is_table(data):
         root = os.fsdecode(data)
         given = (row for path in _data.table_files(root) for row in file_rows(path, root, converts))
+    elif _data._is_a(data, "pyarrow", "Table"):  # Iterating over it would give the columns.
+        given = _tables.batch_rows([data])
     else:
         given = _data.bare_rows(what, data)
     return (_record(row, None) if isinstance(row, Mapping) else row for row in given)

@@ -14,6 +14,7 @@ import sys
 from pathlib import Path
 
 from ._errors import Error, error
+from ._progress import interrupt_on_signals
 
 
 def write(path: Path, type_name: str) -> None:
@@ -57,6 +58,7 @@ def main() -> None:
     parser.add_argument("type", choices=("f32", "f16", "bf16", "q8_0"))
     given = parser.parse_args()
     try:
+        interrupt_on_signals()
         write(given.path, given.type)
     except Error as failure:
         print(json.dumps({"status": failure.status, "message": failure.message}))

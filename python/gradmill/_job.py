@@ -9,11 +9,11 @@ import numbers
 import os
 import re
 import tempfile
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
-from . import _convert, _data, _folder, _library, _terms, _tools
+from . import _convert, _data, _folder, _format1, _library, _reward, _terms, _tools
 from ._errors import Error, error
 from ._library import Record, StrPath, options, text
 from ._progress import Progress
@@ -277,7 +277,24 @@ class JobFile:
         name = re.sub(r"[^A-Za-z0-9._-]+", "-", base).lstrip(".-")[:64] or "job"
         self._job = {"name": name, **self._job}
 
-    def write(self, folder: Path, overwrite: bool = False) -> None:
+    def _rows_write(self, what: str, rows: Any) -> Path:
+        columns = _get(self._job, "data.columns")
+        with self.files.new(f"{what}.jsonl") as file:
+            given = _data.prompt_rows(what, rows) if self.samples else rows
+            _data.write(what, given, file, self._progress, columns, rewarded=self.rewarded)
+        return self.files.used[-1]
+
+    def _rows_file(self, what: str, rows: Any, continues: bool) -> Path:
+        """A run that an earlier release has stopped keeps the rows as that release wrote them."""
+        today = self._rows_write(what, rows)
+        if not continues or not self.files.is_new(today) or isinstance(rows, Iterator):
+            return today
+        earlier = self._rows_write(what, _format1.rows(what, rows, converts=False))
+        kept, other = (today, earlier) if self.files.is_new(earlier) else (earlier, today)
+        self.files.drop(other)
+        return kept
+
+    def write(self, folder: Path, overwrite: bool = False, continues: bool = False) -> None:
         folder.mkdir(parents=True, exist_ok=True)
         self.files = _folder.Files(folder)
         if self._source is not None and self._source.resolve().parent == folder.resolve():
@@ -285,13 +302,9 @@ class JobFile:
             return
         if overwrite:
             self.files.set_aside(self._inputs())
-        columns = _get(self._job, "data.columns")
         for what, rows in self.rows.items():
-            with self.files.new(f"{what}.jsonl") as file:
-                given = _data.prompt_rows(what, rows) if self.samples else rows
-                _data.write(what, given, file, self._progress, columns, rewarded=self.rewarded)
-            self._row_files[what] = self.files.used[-1]
-            _put(self._job, FIELDS[what], self.files.used[-1].name)
+            self._row_files[what] = self._rows_file(what, rows, continues)
+            _put(self._job, FIELDS[what], self._row_files[what].name)
         with self.files.new("job.json") as file:
             file.write(text(json.dumps(self._job, indent=2, ensure_ascii=False) + "\n"))
         self.path = self.files.used[-1]
@@ -305,6 +318,9 @@ class JobFile:
             pattern = re.sub(r"\\(.)", lambda escaped: glob.escape(escaped[1]), pattern)
             found += map(Path, glob.glob(pattern, recursive=True))
         return found
+
+    def decimals(self) -> set[str]:
+        return _convert.decimals(self._inputs(), _get(self._job, "data.columns"))
 
     def _reworded(self, message: str) -> str:
         """Names rows and keywords, since the user has not written these files."""
@@ -320,6 +336,8 @@ class JobFile:
         """Gives the job to the library. If that lacks the base model, it is pulled."""
         arguments = (*handle, text(self._source or self.path), options({**self._options, **more}))
         base = _get(self._job, "model.base")
+        if isinstance(scorer := self._progress.scorer, _reward.Scorer):
+            scorer.decimals = self.decimals()
         try:
             return self._progress.call(function, *arguments, reword=self._reworded)
         except Error as failure:

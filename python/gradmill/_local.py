@@ -132,7 +132,9 @@ def train(
     saved_before = _has_state(folder)
     try:
         with batch.signals_taken():
-            job_file.write(folder, bool(settings.get("overwrite")))
+            overwrite = bool(settings.get("overwrite"))
+            continues = saved_before and not overwrite and bool(resume or remedy)
+            job_file.write(folder, overwrite, continues)
             result = job_file.call("train", out=folder, resume=bool(resume))
     except BaseException:
         started = watch.history or (_has_state(folder) and not saved_before)

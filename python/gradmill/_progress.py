@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import signal
 import sys
 import threading
+import time
 import warnings
 from collections.abc import Callable
 from typing import Any
@@ -148,3 +150,20 @@ class Progress:
                 self.show("training", 0, event["steps"], _unit(event))
         if self._on_event is not None:
             self._on_event(event)
+
+
+def interrupt_on_signals() -> None:
+    """Lets a command clean up after SIGTERM, as it does after Ctrl-C.
+
+    `gradmill` passes Ctrl-C on as SIGTERM, so signals within two seconds count as one.
+    """
+    heard: list[float] = []
+
+    def interrupt(*_: object) -> None:
+        if not heard or time.monotonic() - heard[-1] > 2:
+            heard.append(time.monotonic())
+            raise KeyboardInterrupt
+
+    for number in (signal.SIGINT, signal.SIGTERM):
+        if signal.getsignal(number) != signal.SIG_IGN:
+            signal.signal(number, interrupt)

@@ -180,6 +180,7 @@ class Scorer:
     def __init__(self, reward: Reward, remedy: str = "train with resume=True") -> None:
         self._remedy = remedy
         self._gaps_told = False
+        self.decimals: set[str] = set()  # The texts in these columns are numbers.
         given = list(reward) if isinstance(reward, (list, tuple)) else [reward]
         self._functions = [function for function in given if callable(function)]
         if not given or len(self._functions) < len(given):
@@ -210,6 +211,10 @@ class Scorer:
     def __call__(self, batch: Record) -> list[float]:
         self.warn_of_gaps(batch)
         batch = {**batch, "remedy": self._remedy}
+        for answer, name in itertools.product(batch["answers"], self.decimals):
+            if isinstance(value := answer["row"].get(name), str):
+                with contextlib.suppress(ValueError):  # Another split may have words here.
+                    answer["row"][name] = float(value)
         columns = [_numbers(function, batch) for function in self._functions]
         unscored = [
             answer

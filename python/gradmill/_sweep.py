@@ -96,7 +96,7 @@ def sweep(
     watch.tools = _tools.runner(tools)
     try:
         with batch.signals_taken():
-            job_file.write(folder)
+            job_file.write(folder, continues=(folder / "sweep.json").is_file())
             result = job_file.call("train", out=folder, sweep=grid)
     except Error as failure:
         if not is_partial(failure):

@@ -20,7 +20,7 @@ from ._progress import Progress
 _RECORD_BYTES_MAX = 16 << 20
 
 
-def _recorded_job(folder: StrPath) -> Record:
+def recorded_job(folder: StrPath) -> Record:
     """Returns nothing of a record that the library is going to refuse."""
     path = Path(folder, "provenance.json")
     try:
@@ -93,7 +93,7 @@ def verify(
     "established" says what that shows. A failed check raises an exception.
     """
     watch = Progress(progress, cancel, on_event)
-    job = _recorded_job(_folder(path)) if data is not None or inputs else {}
+    job = recorded_job(_folder(path)) if data is not None or inputs else {}
     choice = _convert.Choice(settings.pop("config", None), settings.pop("split", None))
     splits = _data.splits(_convert.published(data, choice), choice.split)
     given = dict(zip(("data", "validation"), splits)) | dict(inputs or {})

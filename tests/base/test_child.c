@@ -92,9 +92,9 @@ Test(child, a_capture_gives_the_output_or_says_that_the_program_is_missing)
     struct gm_buf output;
     gm_buf_init(&output, 100);
     const char *const fails[] = {"sh", "-c", "echo text; exit 1", NULL};
-    cr_assert_eq(gm_child_capture(fails, &output, NULL), GM_OK);
+    cr_assert_eq(gm_child_capture(fails, NULL, &output, NULL), GM_OK);
     cr_assert(output.size_bytes == 5 && memcmp(output.data, "text\n", 5) == 0);
     const char *const missing[] = {"gradmill-has-no-such-program", NULL};
-    cr_assert_eq(gm_child_capture(missing, &output, NULL), GM_NOT_FOUND);
+    cr_assert_eq(gm_child_capture(missing, NULL, &output, NULL), GM_NOT_FOUND);
     gm_buf_fini(&output);
 }

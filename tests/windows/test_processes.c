@@ -247,9 +247,9 @@ Test(code, a_program_is_found_on_the_path_and_never_in_the_current_folder)
     struct gm_buf output;
     gm_buf_init(&output, 100);
     cr_assert_eq(_putenv_s("PATH", ";.;C:\\none"), 0);
-    cr_assert_eq(gm_child_capture(words, &output, &err), GM_NOT_FOUND);
+    cr_assert_eq(gm_child_capture(words, NULL, &output, &err), GM_NOT_FOUND);
     cr_assert_eq(_putenv_s("PATH", folder), 0);
-    OK(gm_child_capture(words, &output, &err));
+    OK(gm_child_capture(words, NULL, &output, &err));
     cr_assert(output.size_bytes == 4 && memcmp(output.data, "<a>\n", 4) == 0);
     cr_assert(SetCurrentDirectoryA(gm_user_temporary()));
     gm_scratch_remove(folder);

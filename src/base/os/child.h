@@ -42,9 +42,10 @@ enum gm_status gm_child_spawn(struct gm_child *child, const struct gm_child_setu
                               struct gm_error *err) GM_MUST_USE;
 
 /* Runs a program as a shell would, with our terminal and Ctrl-C, and appends its output to `out`.
-   Returns GM_NOT_FOUND if there is no such program, and ignores its exit code. */
-enum gm_status gm_child_capture(const char *const *words, struct gm_buf *out,
-                                struct gm_error *err) GM_MUST_USE;
+   Returns GM_NOT_FOUND if there is no such program, and ignores its exit code. Once the optional
+   *stop is set, the program is asked to finish; on Windows, only the console does that. */
+enum gm_status gm_child_capture(const char *const *words, const atomic_bool *stop,
+                                struct gm_buf *out, struct gm_error *err) GM_MUST_USE;
 
 /* ---- its pipes, which never block ---- */
 

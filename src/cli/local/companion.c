@@ -8,6 +8,7 @@
 #include "base/file.h"
 #include "base/os/child.h"
 #include "base/os/process.h"
+#include "base/os/stop.h"
 
 enum { ANSWER_BYTES_MAX = 16 << 20 };
 
@@ -23,7 +24,8 @@ static void program_find(const char *name, char out[static GM_PATH_MAX])
 }
 
 /* *answer stays NULL unless the program prints JSON. */
-static enum gm_status program_run(const char **words, json_t **answer, struct gm_error *err)
+static enum gm_status program_run(const char **words, const atomic_bool *stop, json_t **answer,
+                                  struct gm_error *err)
 {
     char program[GM_PATH_MAX];
     const char *name = words[0];
@@ -32,7 +34,7 @@ static enum gm_status program_run(const char **words, json_t **answer, struct gm
     program_find(name, program);
     gm_buf_init(&output, ANSWER_BYTES_MAX);
     words[0] = program;
-    const enum gm_status status = gm_child_capture(words, &output, &why);
+    const enum gm_status status = gm_child_capture(words, stop, &output, &why);
     words[0] = name;
     if (status == GM_OK)
         *answer = json_loadb((const char *)output.data, output.size_bytes, 0, NULL);
@@ -65,8 +67,13 @@ enum gm_status gm_companion_run(const char **words, const char *subject,
                                 char out[static GM_PATH_MAX], struct gm_error *err)
 {
     json_t *answer = NULL;
-    enum gm_status status = program_run(words, &answer, err);
-    if (status == GM_OK)
+    struct gm_stop stop;
+    GM_TRY(gm_stop_start(&stop, (struct gm_stop_calls){.heard = NULL}, err));
+    enum gm_status status = program_run(words, &stop.asked, &answer, err);
+    gm_stop_end(&stop);
+    if (atomic_load(&stop.asked))
+        status = gm_error_set(err, GM_CANCELLED, "stopped");
+    else if (status == GM_OK)
         status = answer_read(answer, words[0], subject, out, err);
     json_decref(answer);
     return status;

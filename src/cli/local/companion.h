@@ -8,7 +8,7 @@
 
 /* `words` ends with NULL, and its first is the name of the program. `subject`
    names the work in a message. If the program is not installed, this returns GM_UNSUPPORTED and
-   leaves `err` as it is. */
+   leaves `err` as it is. Ctrl-C and SIGTERM stop the program, and give GM_CANCELLED. */
 enum gm_status gm_companion_run(const char **words, const char *subject,
                                 char out[static GM_PATH_MAX], struct gm_error *err) GM_MUST_USE;
 

@@ -31,6 +31,10 @@ static enum gm_status gguf_write(const char *folder, const char *name, const cha
                        as_word(folder), type);
     const enum gm_status status = gm_companion_run(words, folder, written, &why);
     gm_mem_free(path);
+    if (status == GM_CANCELLED)
+        return gm_error_set(err, status,
+                            "stopped; `gradmill merge %s --gguf --gguf-type %s` adds the GGUF file",
+                            as_word(folder), type);
     if (status != GM_OK)
         return gm_error_set(err, status, "%s", why.text);
     gm_plain_print(stdout, "gguf    %s\n", written);

@@ -1,9 +1,12 @@
 """Every command reads a table alike, and a value arrives as its text or is refused."""
 
 import json
+import os
 import pathlib
+import signal
 import subprocess
 import sys
+import time
 from decimal import Decimal
 
 import gradmill
@@ -117,6 +120,69 @@ def test_a_reward_still_computes_with_a_decimal(base):
     assert len(seen) > 1 and set(seen) == {("1.0?", 2.5, "1.0")}
 
 
+def test_a_reward_gets_the_same_from_a_converted_table(base):
+    def reward(prompts, price, size, **_):
+        seen.add((prompts[0], price[0], size[0]))
+        return [0.0, 1.0][: len(prompts)]
+
+    seen = set()
+    pq.write_table(pa.table({"price": [Decimal("2.50")], "size": [Decimal("1.00")]}), "t.parquet")
+    job = {"objective": {"name": "grpo", "answers": 2, "tokens": 2}, "steps": 1, "batch": 2}
+    job |= {"base": base, "columns": {"prompt": "{{ size }}?"}, "reward": reward}
+    gradmill.train(data=converted("t.parquet"), out="run", **job)
+    for data in ("t.parquet", pq.read_table("t.parquet")):
+        gradmill.evaluate("run", data, reward=reward, tokens=2)
+    assert seen == {("1.00?", 2.5, "1.00")}
+
+
+def test_a_run_that_was_stopped_with_the_first_format_resumes(base):
+    def stop(metrics):
+        if metrics["step"] == 2:
+            raise ZeroDivisionError
+
+    def priced(price):
+        return pa.table({"q": ["?", "!"], "a": [price, price]})
+
+    job = {"base": base, "steps": 4, "batch": 1, "seq": 32, "columns": COLUMNS, "validation": 0}
+    rounded = priced(2.5).to_pylist()  # The first format made these rows of 2.50.
+    with pytest.raises(ZeroDivisionError):
+        gradmill.train(data=rounded, out="run", callback=stop, **job)
+    with pytest.raises(gradmill.Error, match="have changed"):
+        gradmill.train(data=priced(Decimal("3.50")), out="run", resume=True, **job)
+    pq.write_table(priced(Decimal("2.50")), "t.parquet")
+    resumed = gradmill.train(data="t.parquet", out="run", resume=True, **job)
+    assert resumed.history[0]["step"] > 2
+    assert resumed.params == gradmill.train(data=rounded, out="whole", **job).params
+    assert [path.name for path in pathlib.Path("run").glob("data*")] == ["data.jsonl"]
+    assert gradmill.train(data="t.parquet", out="new", **job).params != resumed.params
+
+
+@pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGTERM])
+def test_a_signal_stops_a_conversion_and_leaves_nothing(base, number):
+    """The converter is the real one, but its table never ends."""
+    pathlib.Path("bin").mkdir()
+    converter = pathlib.Path("bin/gradmill-convert")
+    converter.write_text(
+        f"#!{sys.executable}\nimport time\nfrom gradmill import _convert, _tables\n"
+        "_tables.file_rows = lambda *_: iter(lambda: time.sleep(0.1) or {'q': '?'}, None)\n"
+        "_convert.main()\n"
+    )
+    converter.chmod(0o755)
+    pq.write_table(pa.table({"q": ["?"]}), "t.parquet")
+    words = [os.environ["GM_PROGRAM"], "init", base, "t.parquet"]
+    environment = os.environ | {"PATH": os.path.abspath("bin")}
+    with subprocess.Popen(words, env=environment, start_new_session=True) as init:
+        try:
+            while init.poll() is None and not list(pathlib.Path().glob(".t.*/whole/t.jsonl")):
+                time.sleep(0.01)
+            (os.killpg if number == signal.SIGINT else os.kill)(init.pid, number)
+            assert init.wait(60) == 9
+        finally:
+            if init.poll() is None:
+                os.killpg(init.pid, signal.SIGKILL)
+    assert sorted(os.listdir()) == ["bin", "t.parquet"]
+
+
 def converted(*words):
     program = [sys.executable, "-c", "from gradmill._convert import main; main()"]
     return subprocess.check_output([*program, *words, "."], text=True).strip()
@@ -129,6 +195,7 @@ def test_results_of_the_first_format_replay_from_their_tables(tmp_path, monkeypa
     for result, data in (
         ("trained", "a.parquet"),
         ("trained", pd.read_parquet("a.parquet")),
+        ("trained", pq.read_table("a.parquet")),
         ("alike", "b.parquet"),
         ("alike", iter(pq.read_table("b.parquet").to_pylist())),
         ("converted", "a.parquet"),

@@ -133,29 +133,50 @@ enum gm_status gm_child_spawn(struct gm_child *child, const struct gm_child_setu
     return status;
 }
 
-enum gm_status gm_child_capture(const char *const *words, struct gm_buf *out, struct gm_error *err)
+/* Returns 0 or the number of an error. The signals that we block for the thread that hears them
+   must still reach the program. */
+static int capture_spawn(const char *const *words, int output, pid_t *pid)
 {
     posix_spawn_file_actions_t actions;
+    posix_spawnattr_t attributes;
+    sigset_t none;
+    (void)sigemptyset(&none);
+    (void)posix_spawnattr_init(&attributes);
+    (void)posix_spawnattr_setsigmask(&attributes, &none);
+    (void)posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
+    (void)posix_spawn_file_actions_init(&actions);
+    (void)posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
+    const int failure =
+        posix_spawnp(pid, words[0], &actions, &attributes, (char *const *)words, environ);
+    (void)posix_spawn_file_actions_destroy(&actions);
+    (void)posix_spawnattr_destroy(&attributes);
+    return failure;
+}
+
+enum gm_status gm_child_capture(const char *const *words, const atomic_bool *stop,
+                                struct gm_buf *out, struct gm_error *err)
+{
     int ends[2];
-    pid_t pid;
+    pid_t pid = 0;
     if (pipe2(ends, O_CLOEXEC) != 0)
         return gm_error_errno(err, errno, words[0], "cannot run");
-    (void)posix_spawn_file_actions_init(&actions);
-    (void)posix_spawn_file_actions_adddup2(&actions, ends[1], STDOUT_FILENO);
-    const int failure = posix_spawnp(&pid, words[0], &actions, NULL, (char *const *)words, environ);
-    (void)posix_spawn_file_actions_destroy(&actions);
+    const int failure = capture_spawn(words, ends[1], &pid);
+    struct gm_child child = {.pid = pid, .output = ends[0] + 1};
     (void)close(ends[1]);
-    for (ssize_t got = 1; failure == 0 && out->status == GM_OK && got != 0;) {
+    (void)fcntl(ends[0], F_SETFL, O_NONBLOCK);
+    for (bool asked = false; failure == 0 && out->status == GM_OK && child.output != 0;) {
         uint8_t piece[4096];
-        got = read(ends[0], piece, sizeof piece);
-        if (got < 0 && errno != EINTR)
-            break;
-        gm_buf_append(out, piece, got < 0 ? 0 : (size_t)got);
+        if (!asked && stop != NULL && atomic_load(stop)) {
+            gm_child_stop(&child);
+            asked = true;
+        }
+        gm_child_pipes_wait(&child, false, POLL_MS);
+        gm_buf_append(out, piece, gm_child_read(&child, piece, sizeof piece));
     }
-    (void)close(ends[0]);
+    gm_child_pipes_close(&child);
     if (failure != 0)
         return gm_error_errno(err, failure, words[0], "cannot run");
-    (void)gm_child_wait(&(struct gm_child){.pid = pid});
+    (void)gm_child_wait(&child);
     return GM_OK;
 }
 

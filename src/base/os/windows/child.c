@@ -231,7 +231,8 @@ enum gm_status gm_child_spawn(struct gm_child *child, const struct gm_child_setu
     return status;
 }
 
-enum gm_status gm_child_capture(const char *const *words, struct gm_buf *out, struct gm_error *err)
+enum gm_status gm_child_capture(const char *const *words, const atomic_bool *stop,
+                                struct gm_buf *out, struct gm_error *err)
 {
     const struct gm_child_setup setup = {.program = words[0], .words = words};
     HANDLE ours,
@@ -239,6 +240,7 @@ enum gm_status gm_child_capture(const char *const *words, struct gm_buf *out, st
     struct gm_child child = {0};
     uint8_t piece[4096];
     DWORD got;
+    (void)stop;
     if (!CreatePipe(&ours, &streams[1], NULL, PIPE_BYTES))
         return gm_error_win32(err, GetLastError(), words[0], "cannot run");
     const DWORD code = child_start(&child, &setup, streams, 0);
