@@ -7,6 +7,7 @@
 #include "base/text.h"
 #include "call/version.h"
 #include "model/adapter.h"
+#include "model/families/exported.h"
 #include "train/result/result_files.h"
 #include "train/result/result_finish.h"
 #include "train/result/result_job.h"
@@ -55,10 +56,24 @@ static enum gm_status out_choose(const struct gm_args *args, struct gm_merge_ord
     return GM_OK;
 }
 
+static enum gm_status exported_refuse(const char *model, struct gm_error *err)
+{
+    char *folder = gm_result_locate(model);
+    const bool exported = folder != NULL && gm_exported_is_file(folder, "config.json");
+    gm_mem_free(folder);
+    if (exported)
+        return gm_error_set(err, GM_USAGE,
+                            "%s is an exported model: copy its weights into the PyTorch model with "
+                            "load_into, and merge or save that",
+                            model);
+    return GM_OK;
+}
+
 static enum gm_status folder_make(struct gm_call *call, struct gm_merge_order *order,
                                   struct gm_result_notes *notes, struct gm_error *err)
 {
     bool in_place;
+    GM_TRY(exported_refuse(order->adapter, err));
     GM_TRY(out_choose(&call->args, order, &in_place, err));
     GM_TRY(gm_outdir_idle_check(call, order->out, err));
     if (order->gguf && !order->overwrite && gm_pretrained_has(order->out, gm_gguf_name))

@@ -47,6 +47,8 @@ struct gm_exported {
 const struct gm_exported *gm_exported_of(const struct gm_model *model);
 /* Whether a config, which need not be valid, is that of an exported model. */
 bool gm_exported_is_config(const json_t *config);
+/* The same for a file, which need not exist: a result's config.json, or an export's graph.json. */
+bool gm_exported_is_file(const char *folder, const char *name);
 bool gm_exported_has_tensor(const struct gm_exported *graph, const char *name);
 /* What a program takes of array 0 or 1 for so many samples. Bytes arrive as f32. */
 struct gm_tensor_desc gm_exported_input_desc(const struct gm_exported *graph, uint32_t array,

@@ -35,6 +35,14 @@ bool gm_exported_is_config(const json_t *config)
     return type != NULL && strcmp(type, gm_family_exported.model_type) == 0;
 }
 
+bool gm_exported_is_file(const char *folder, const char *name)
+{
+    struct gm_json *config = gm_json_find(folder, name);
+    const bool exported = config != NULL && gm_exported_is_config(config->root);
+    gm_json_free(config);
+    return exported;
+}
+
 bool gm_exported_has_tensor(const struct gm_exported *graph, const char *name)
 {
     for (uint32_t i = 0; i < graph->tensor_count; i++) {

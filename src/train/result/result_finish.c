@@ -6,7 +6,6 @@
 #include "base/file.h"
 #include "base/mem.h"
 #include "model/adapter_ends.h"
-#include "model/families/exported.h"
 #include "model/fingerprint.h"
 #include "train/result/provenance_files.h"
 #include "train/result/provenance_inputs.h"
@@ -192,11 +191,6 @@ static enum gm_status model_merge(const struct gm_pretrained *model,
         GM_TRY(out_make(order, model->folder, notes, err));
         return merged_write(model, model, order, notes, err);
     }
-    if (gm_exported_of(model->model) != NULL)
-        return gm_error_set(err, GM_USAGE,
-                            "%s is an exported model: copy its weights into the PyTorch model with "
-                            "load_into, and merge or save that",
-                            order->adapter);
     if (!gm_result_files_lack_tower(order->adapter))
         return gm_error_set(err, GM_USAGE, "%s holds no adapter, but a whole model",
                             order->adapter);

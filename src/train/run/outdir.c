@@ -6,6 +6,7 @@
 #include "base/mem.h"
 #include "base/scratch.h"
 #include "model/adapter.h"
+#include "model/families/exported.h"
 #include "train/result/model_card.h"
 #include "train/run/loss_log.h"
 
@@ -39,9 +40,23 @@ static enum gm_status folder_try(const char *path, struct gm_error *err)
     return status;
 }
 
+/* An export keeps its starting weights under the name that a result has, and no result repeats the
+   frozen ones. */
+static enum gm_status export_check(const struct gm_outdir *dir, struct gm_error *err)
+{
+    if (gm_path_exists(dir->model) && !gm_path_exists(dir->config) &&
+        gm_exported_is_file(dir->path, "graph.json"))
+        return gm_error_set(err, GM_EXISTS,
+                            "%s: exists already, and has the starting weights of an exported "
+                            "model; choose another --out",
+                            dir->model);
+    return GM_OK;
+}
+
 enum gm_status gm_outdir_result_check(const struct gm_outdir *dir, enum gm_outdir_mode mode,
                                       struct gm_error *err)
 {
+    GM_TRY(export_check(dir, err));
     const char *there = gm_path_exists(dir->model) ? dir->model : dir->adapter;
     /* No result has both, so a model beside an adapter is somebody else's. */
     const bool ours = !(there == dir->model && gm_path_exists(dir->adapter)) &&
@@ -57,6 +72,8 @@ enum gm_status gm_outdir_result_check(const struct gm_outdir *dir, enum gm_outdi
                              ? "its run is complete or was cancelled, and --overwrite in place of "
                                "--resume starts anew"
                              : "choose another --out, or replace it with --overwrite";
+    if (gm_exported_is_file(dir->path, "config.json")) /* Such a model is no base. */
+        return gm_error_set(err, GM_EXISTS, "%s: exists already; %s", there, advice);
     return gm_error_set(
         err, GM_EXISTS,
         "%s: exists already; %s. To train it further, name its folder as \"%s\" in a job", there,
@@ -103,6 +120,8 @@ enum gm_status gm_outdir_idle_check(struct gm_call *call, const char *path, stru
 {
     struct gm_outdir dir = {0};
     enum gm_status status = paths_make(&dir, path, err);
+    if (status == GM_OK)
+        status = export_check(&dir, err);
     if (status == GM_OK)
         status = lock_take(&dir, err);
     if (status == GM_OK && gm_path_exists(dir.checkpoint))

@@ -34,7 +34,8 @@ enum gm_status gm_outdir_open(struct gm_outdir *dir, const char *path, enum gm_o
 /* GM_EXISTS: the folder has a model that `mode` has no use for. */
 enum gm_status gm_outdir_result_check(const struct gm_outdir *dir, enum gm_outdir_mode mode,
                                       struct gm_error *err) GM_MUST_USE;
-/* For other verbs that write a model. GM_BUSY: a run has the folder. Warns of a stopped one. */
+/* For other verbs that write a model. GM_BUSY: a run has the folder. Warns of a stopped one.
+   GM_EXISTS: gradmill.export wrote the folder. */
 enum gm_status gm_outdir_idle_check(struct gm_call *call, const char *path,
                                     struct gm_error *err) GM_MUST_USE;
 /* GM_EXISTS: a config.json is there already that is not `text`. */
