@@ -18,7 +18,7 @@
 #include "train/run/job_options.h"
 #include "train/run/value.h"
 
-enum { CAVEAT_CHARS = 400 };
+enum { CAVEAT_CHARS = 640 };
 enum { LOSS, COUNT, PREDICTIONS, LABELS }; /* These are the program's outputs. */
 enum { RESULT, BASE, MODELS };
 
@@ -51,10 +51,7 @@ struct arrays {
 
 bool gm_eval_is_exported(const char *model)
 {
-    struct gm_json *config = gm_json_find(model, "config.json");
-    const bool exported = config != NULL && gm_exported_is_config(config->root);
-    gm_json_free(config);
-    return exported;
+    return gm_exported_is_file(model, "config.json");
 }
 
 static enum gm_status options_check(const struct gm_call *call, struct gm_error *err)
@@ -111,21 +108,72 @@ static enum gm_status job_read(const struct arrays *a, const char *path, char **
     return *text != NULL ? GM_OK : gm_error_no_memory(err);
 }
 
-static bool is_recorded(const struct arrays *a, const char *role, const char *path)
+/* Whether a model's record has another file in the role than the job has at `path`. */
+static bool had_another(const struct arrays *a, const struct gm_result_job *made, const char *role,
+                        const char *path)
 {
-    char *pattern = gm_pattern_escape(path);
-    const bool found = pattern != NULL && gm_input_find(a->made.record.inputs, role, pattern,
+    if (made->source != GM_RESULT_RECORD)
+        return false;
+    char *whole = gm_job_path(a->composed->job, path);
+    char *pattern = whole != NULL ? gm_pattern_escape(whole) : NULL;
+    const bool found = pattern != NULL && gm_input_find(made->record.inputs, role, pattern,
                                                         a->call->cancelled) != NULL;
     gm_mem_free(pattern);
-    return found;
+    gm_mem_free(whole);
+    return !found;
 }
 
-static void caveat_write(struct arrays *a, const char *start_path)
+static bool are_same(const json_t *a, const json_t *b)
+{
+    return a == b || json_equal(a, b);
+}
+
+/* Other rows or settings hold out another share. The job has the settings of `a->made`. */
+static bool held_out_the_share(const struct arrays *a, const struct gm_result_job *made)
+{
+    const struct gm_job *job = a->composed->job;
+    return made->source != GM_RESULT_UNKNOWN &&
+           are_same(json_object_get(made->job, "version"),
+                    json_object_get(a->made.job, "version")) &&
+           are_same(gm_result_job_field(made, "train", "seed"),
+                    gm_result_job_field(&a->made, "train", "seed")) &&
+           are_same(gm_result_job_field(made, "data", "validation"),
+                    gm_result_job_field(&a->made, "data", "validation")) &&
+           !had_another(a, made, "x", job->data.x) && !had_another(a, made, "y", job->data.y);
+}
+
+static void caveat_add(struct arrays *a, const char *before, const char *name, const char *after)
+{
+    gm_text_append(a->caveat, CAVEAT_CHARS, "%s%s%s%s", a->caveat[0] != '\0' ? " " : "", before,
+                   name, after);
+}
+
+/* A result has only its trained parameters, and all else comes from this job. */
+static void model_caveats_add(struct arrays *a, const struct gm_result_job *made, const char *name)
+{
+    const struct gm_job *job = a->composed->job;
+    const bool lends = gm_exported_of(a->composed->model)->frozen.param_count > 0;
+    const bool starts = made == &a->made && a->against == NULL;
+    if ((lends || starts) && had_another(a, made, "weights", job->model.weights))
+        caveat_add(a, "This job has other starting weights than ", name,
+                   lends ? "'s had, and its frozen ones were used." : "'s had.");
+    if (had_another(a, made, "config", job->model.config))
+        caveat_add(a, "This job has another graph than ", name, "'s had.");
+    if (job->data.validation_path == NULL && !held_out_the_share(a, made))
+        caveat_add(a, "These samples are a share of the job's rows, and ", name,
+                   " may have been trained on them.");
+}
+
+static void caveat_write(struct arrays *a)
 {
     const uint64_t leaked = a->composed->split.repeats.leaked;
-    if (a->made.source == GM_RESULT_RECORD && !is_recorded(a, "weights", start_path))
-        gm_text_append(a->caveat, CAVEAT_CHARS,
-                       "This job has other starting weights than the result's had.");
+    model_caveats_add(a, &a->made, "the result");
+    if (a->against != NULL) {
+        struct gm_result_job other;
+        gm_result_job_read(a->against, &other);
+        model_caveats_add(a, &other, "the other model");
+        gm_result_job_fini(&other);
+    }
     if (leaked > 0)
         gm_text_append(a->caveat, CAVEAT_CHARS, "%sThe training data has %llu of the %llu samples.",
                        a->caveat[0] != '\0' ? " " : "", (unsigned long long)leaked,
@@ -316,18 +364,16 @@ static enum gm_status outline_use(void *ctx, const struct gm_composed *composed,
     struct arrays *a = ctx;
     a->composed = composed;
     GM_TRY(samples_choose(a, err));
-    char *start = gm_job_start_path(composed->job);
     a->weights[RESULT] = gm_weights_path(a->model);
     a->weights[BASE] =
         a->against != NULL ? gm_weights_path(a->against) : gm_job_start_path(composed->job);
-    enum gm_status status = start != NULL && a->weights[RESULT] != NULL && a->weights[BASE] != NULL
+    enum gm_status status = a->weights[RESULT] != NULL && a->weights[BASE] != NULL
                                 ? device_open(a, err)
                                 : gm_error_no_memory(err);
     if (status == GM_OK) {
-        caveat_write(a, start);
+        caveat_write(a);
         status = models_compare(a, err);
     }
-    gm_mem_free(start);
     gm_exported_run_fini(&a->run);
     if (a->device != NULL)
         a->device->ops->close(a->device);
