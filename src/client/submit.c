@@ -18,6 +18,7 @@
 #include "job/evaluation.h"
 #include "model/families/exported.h"
 #include "train/compose/compose_words.h"
+#include "train/local/exported_precision.h"
 #include "trust/blake3/blake3.h"
 
 static enum gm_status blob_read(void *ctx, const struct gm_hash *root, uint64_t offset_bytes,
@@ -496,6 +497,17 @@ enum gm_status gm_market_quote_composed(struct gm_market *market,
     return out->terms.price == 0 ? GM_OK : gm_market_balance_get(market, &out->balance_nano, err);
 }
 
+static void job_tell(const struct gm_market *market, const struct gm_composed *composed)
+{
+    (composed->recipe.fed == GM_FED_PROMPTS ? gm_composed_warn : gm_composed_tell_marked)(
+        composed, market->tell, market->tell_ctx);
+    if (gm_exported_of(composed->model) != NULL)
+        market->tell(market->tell_ctx, GM_WARNING
+                     "audits of an exported model are incomplete, because they skip operations "
+                     "that are too expensive to check; for workers that you do not trust, set "
+                     "\"verify\": {\"replicate\": 1}");
+}
+
 static enum gm_status job_use(struct gm_market *market, const struct gm_job_source *source,
                               bool outline, const char *scratch, gm_market_job_fn *use, void *ctx,
                               struct gm_error *err)
@@ -509,15 +521,11 @@ static enum gm_status job_use(struct gm_market *market, const struct gm_job_sour
     enum gm_status status = gm_compose_source(
         &asked, outline ? GM_COMPOSE_OUTLINE : GM_COMPOSE_TRAINING, store, &composed, err);
     if (status == GM_OK) {
-        if (market->tell != NULL)
-            (composed.recipe.fed == GM_FED_PROMPTS ? gm_composed_warn : gm_composed_tell_marked)(
-                &composed, market->tell, market->tell_ctx);
-        if (market->tell != NULL && gm_exported_of(composed.model) != NULL)
-            market->tell(market->tell_ctx, GM_WARNING
-                         "audits of an exported model are incomplete, because they skip operations "
-                         "that are too expensive to check; for workers that you do not trust, set "
-                         "\"verify\": {\"replicate\": 1}");
-        status = use(ctx, &composed, err);
+        status = gm_exported_precision_check(&composed, err);
+        if (status == GM_OK && market->tell != NULL)
+            job_tell(market, &composed);
+        if (status == GM_OK)
+            status = use(ctx, &composed, err);
         gm_composed_fini(&composed);
     }
     gm_blob_store_close(store);

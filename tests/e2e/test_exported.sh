@@ -36,6 +36,8 @@ cmp pooled/model.safetensors alone-job/model.safetensors || fail "the pool gives
 cmp pooled/config.json export/graph.json || fail "the result lacks its graph"
 grep -q 'Tagger' pooled/README.md || fail "the model card does not name the model"
 ends 4 'has a model already' "$gradmill" submit export/job.json --out export
+ends 4 'has the starting weights' "$gradmill" fetch tagger --out export
+ends 3 'would spoil' "$gradmill" submit "$stored/../regressor/job.json" --set precision=bf16 --dry-run
 cmp export/model.safetensors "$stored/model.safetensors" || fail "a result has replaced the starting weights"
 finish TERM member
 finish TERM up

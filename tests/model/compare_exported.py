@@ -11,6 +11,7 @@ import shutil
 import struct
 import subprocess
 import sys
+import tarfile
 import tempfile
 from pathlib import Path
 
@@ -141,8 +142,30 @@ def test_a_profile_that_spoils_a_graph_is_refused():
     assert worst(gradients("regressor", "precision=bf16"), recorded("regressor", "grad.")) > 0.5
     for setting in "precision=bf16", "profile=tensor25/2", "profile=fast/1":
         refused(3, "would spoil this model", "train", "regressor/job.json", "--out", "spoilt", *sets(setting))
+        refused(3, "would spoil this model", "train", "regressor/job.json", "--dry-run", *sets(setting))
+    run("train", "regressor/job.json", "--dry-run", *sets("precision=bf16", "model.weights=absent.safetensors"))
     refused(3, "int8 is for the matmuls with a frozen base", "train", "regressor/job.json", "--dry-run",
             *sets("precision=int8"))
+
+
+def test_a_profile_that_changes_the_models_own_products_much_is_warned_of():
+    # The two weights cancel once bf16 has rounded the first to 1.
+    nodes = [["reshape", [0], [], [1, 2]], ["matmul", [1, 2], [0, 1, 0]], ["reshape", [3], [], [[0, 1]]],
+             ["sum_squares", [4]]]
+    tiny_write("cancels", {"fields": [["pair", "x", [2]]], "nodes": nodes, "loss": 5}, [1.003, -1], [[3, 3]] * 2)
+    for options in ["--dry-run"], ["--out", "cancelled"]:
+        said = run("train", "cancels/job.json", *options, *sets("precision=bf16", "train.optimizer.lr=1e-3"))[1]
+        assert "warning: tensor24/2 changes the gradient of this model's first samples by 100 %" in said, said
+    for name, precision in ("cancels", "f32"), ("tagger", "bf16"), ("tagger", "int8"):
+        assert "changes the gradient" not in run("train", f"{name}/job.json", "--dry-run", *sets(f"precision={precision}"))[1]
+
+
+def test_a_stored_export_trains_to_its_hash():
+    with tarfile.open(HERE.parents[1] / "stored/graph1.txz") as archive:
+        os.mkdir("graph1")
+        for member in filter(tarfile.TarInfo.isfile, archive):
+            Path(member.name).write_bytes(archive.extractfile(member).read())
+    assert train("graph1", "stored")["params"] == Path("graph1/params.txt").read_text().strip()
 
 
 def test_a_job_in_less_memory_or_in_two_runs_has_the_same_hash():
@@ -184,6 +207,9 @@ def test_what_makes_no_sense_for_a_graph_is_refused():
     train("tagger", "result")
     refused(3, "not a model of text", "generate", "result", "--prompt", "a")
     refused(2, "load_into", "merge", "result", "--out", "merged")
+    refused(2, "load_into", "merge", "result", "--gguf")
+    refused(4, "has the starting weights", "train", "tagger/job.json", "--out", "tagger", "--overwrite")
+    assert "model.base" not in run("train", "tagger/job.json", "--out", "result", code=4)[1]
     job = ["train", "tagger/job.json", "--out", "never"]
     refused(3, "starts from the weights that it had", *job, *sets("model.weights=null"))
     refused(3, 'tensor "query" is missing', *job, *sets("model.weights=../result/model.safetensors"))
@@ -218,6 +244,19 @@ def test_eval_has_the_figures_of_pytorch_for_the_result_and_the_starting_weights
     refused(3, "is missing", "eval", "learned", "regressor")
 
 
+def test_eval_says_when_the_job_makes_another_model_of_a_result():
+    shutil.copytree("tagger", "changed")
+    weights, graph = Path("changed/model.safetensors"), Path("changed/graph.json")
+    weights.write_bytes(weights.read_bytes()[:-4] + bytes(4 * [1]))
+    graph.write_text(graph.read_text().replace("[0.25]", "[0.5]"))
+    train("tagger", "own")
+    train("changed", "foreign")
+    assert "This job" not in evaluate("own", "tagger", "--against", "own")["summary"]
+    said = evaluate("own", "tagger", "--against", "foreign")["summary"]
+    assert "than the other model's had, and its frozen ones were used" in said, said
+    assert "another graph than the result's" in evaluate("foreign", "tagger")["summary"]
+
+
 def test_eval_scores_the_share_that_the_result_was_not_trained_on():
     nodes = [["reshape", [0], [], [1, 2]], ["matmul", [1, 3], [0, 0, 0]], ["cross_entropy", [4, 2]]]
     tiny_write("share", {"y": "u32", "fields": [["value", "x", [1]], ["label", "y", []]], "nodes": nodes,
@@ -230,6 +269,13 @@ def test_eval_scores_the_share_that_the_result_was_not_trained_on():
     assert math.isclose(found["metrics"]["loss"]["result"], done["loss_validation"], rel_tol=1e-5)
     for line in map(json.loads, Path("held.jsonl").read_text().splitlines()):
         assert line["base"]["prediction"] == 0 and line["base"]["accuracy"] == (line["label"] == 0)
+    train("share", "twin", *settings, "train.seed=7", "data.validation=0.25", "train.steps=2")
+    train("share", "reseeded", *settings, "train.seed=8", "data.validation=0.25")
+    assert "may have" not in found["summary"] + evaluate("held", "share", "--against", "twin")["summary"]
+    assert "the other model may have been trained" in evaluate("held", "share", "--against", "reseeded")["summary"]
+    shutil.copytree("share", "reversed")
+    npy_write("reversed/x.npy", "B", [[59 - i] for i in range(60)])
+    assert "the result may have been trained" in evaluate("held", "reversed")["summary"]
     train("share", "all", *settings)
     refused(3, "no validation samples", "eval", "all", "share")
     shutil.copy("all/model.safetensors", "share")

@@ -21,7 +21,6 @@
 #include "train/compose/compose_sites.h"
 #include "train/compose/compose_validation.h"
 #include "train/compose/compose_weights.h"
-#include "train/local/exported_precision.h"
 #include "train/result/result_files.h"
 
 enum {
@@ -401,8 +400,6 @@ static enum gm_status compose(const struct gm_job_source *source, enum gm_compos
             (out->job->traits->evaluates_in_tasks ? 1 : train->eval_batches);
     }
     GM_TRY(gm_compose_weights(out, aim, err));
-    if (aim == GM_COMPOSE_TRAINING)
-        GM_TRY(gm_exported_precision_check(out, err));
     GM_TRY(programs_make(out, err));
     gm_compose_evaluations_space(out);
     return aim == GM_COMPOSE_OUTLINE && changes->seq != 0 ? GM_OK : recipe_put(out, err);

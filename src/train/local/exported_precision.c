@@ -3,6 +3,7 @@
 #include <math.h>
 
 #include "backend/registry.h"
+#include "base/file.h"
 #include "base/mem.h"
 #include "model/families/exported.h"
 #include "train/local/exported_run.h"
@@ -11,6 +12,14 @@ enum { SAMPLES = 4 };
 /* This is a share of the gradient's length. bench/results/accuracy.md has what published models
    give. */
 static const double ERROR_MAX = 0.1;
+/* The CPU emulates a whole profile slowly. This admits ResNet-50 at 224 pixels. */
+static const double WHOLE_FLOPS_MAX = 1.5e11;
+
+struct comparison {
+    enum gm_profile profile;
+    bool of_products, of_whole; /* These say which errors are measured. */
+    double products_error, whole_error;
+};
 
 /* Gives `tc` to the matmuls with an operand that depends on no weight, sample or draw. */
 static enum gm_status products_round(struct gm_program *program, const struct gm_exported *graph,
@@ -37,11 +46,13 @@ static enum gm_status products_round(struct gm_program *program, const struct gm
     return GM_OK;
 }
 
-/* Reads the gradients of the last run into `values`, one tensor after the other. */
-static enum gm_status gradients_read(const struct gm_exported_run *run, float *values,
-                                     struct gm_error *err)
+/* Writes the gradients into `values`, one tensor after the other. The program may then change. */
+static enum gm_status gradients_compute(struct gm_exported_run *run, float *values,
+                                        struct gm_error *err)
 {
     const struct gm_model *model = run->composed->model;
+    GM_TRY(gm_exported_run_do(run, run->composed->recipe.train, 0, err));
+    gm_exported_run_unprepare(run);
     for (uint32_t i = 0; i < model->param_count; i++) {
         GM_TRY(gm_exported_run_read(run, GM_OUTPUT_GRADIENTS + i, values, err));
         values += gm_tensor_count(&model->params[i].desc);
@@ -49,21 +60,14 @@ static enum gm_status gradients_read(const struct gm_exported_run *run, float *v
     return GM_OK;
 }
 
-/* `values` has room for two gradients. */
-static enum gm_status error_measure(struct gm_exported_run *run, uint8_t tc, float *values,
-                                    double *out, struct gm_error *err)
+/* Runs the program as it is now. `values` has the exact gradient, and room for a second one. */
+static enum gm_status error_measure(struct gm_exported_run *run, float *values, double *out,
+                                    struct gm_error *err)
 {
-    const struct gm_composed *composed = run->composed;
-    const uint64_t count = gm_model_element_count(composed->model);
+    const uint64_t count = gm_model_element_count(run->composed->model);
     const float *exact = values, *rounded = values + count;
     double length = 0, distance = 0;
-    uint32_t products;
-    GM_TRY(gm_exported_run_do(run, composed->recipe.train, 0, err));
-    GM_TRY(gradients_read(run, values, err));
-    gm_exported_run_unprepare(run);
-    GM_TRY(products_round(run->program, gm_exported_of(composed->model), tc, &products, err));
-    GM_TRY(gm_exported_run_do(run, composed->recipe.train, 0, err));
-    GM_TRY(gradients_read(run, values + count, err));
+    GM_TRY(gradients_compute(run, values + count, err));
     for (uint64_t i = 0; i < count; i++) {
         const double off = (double)rounded[i] - (double)exact[i];
         length += (double)exact[i] * (double)exact[i];
@@ -73,9 +77,25 @@ static enum gm_status error_measure(struct gm_exported_run *run, uint8_t tc, flo
     return GM_OK;
 }
 
+static enum gm_status errors_measure(struct gm_exported_run *run, float *values,
+                                     struct comparison *c, struct gm_error *err)
+{
+    uint32_t products;
+    GM_TRY(gradients_compute(run, values, err));
+    if (c->of_products) {
+        GM_TRY(products_round(run->program, gm_exported_of(run->composed->model),
+                              gm_profile_tc(c->profile), &products, err));
+        GM_TRY(error_measure(run, values, &c->products_error, err));
+    }
+    if (!c->of_whole)
+        return GM_OK;
+    gm_program_profile_set(run->program, c->profile);
+    return error_measure(run, values, &c->whole_error, err);
+}
+
 /* Takes the program. */
-static enum gm_status error_find(const struct gm_composed *composed, struct gm_program *program,
-                                 uint8_t tc, double *out, struct gm_error *err)
+static enum gm_status errors_find(const struct gm_composed *composed, struct gm_program *program,
+                                  struct comparison *c, struct gm_error *err)
 {
     const struct gm_device_options options = {.thread_count = composed->job->source.thread_count};
     struct gm_exported_run run = {.program = program};
@@ -86,36 +106,50 @@ static enum gm_status error_find(const struct gm_composed *composed, struct gm_p
     if (status == GM_OK)
         status = gm_exported_run_init(&run, composed, device, program, err);
     if (status == GM_OK)
-        status = error_measure(&run, tc, values, out, err);
+        status = errors_measure(&run, values, c, err);
     gm_exported_run_fini(&run);
     if (device != NULL)
         device->ops->close(device);
     gm_mem_free(values);
     return status == GM_OK ? GM_OK
-                           : gm_error_at(err, status, "comparing gradients in bf16 and f32");
+                           : gm_error_at(err, status, "comparing gradients with those in f32");
+}
+
+static bool has_weights(const struct gm_job *job)
+{
+    char *path = gm_job_start_path(job);
+    const bool found = path == NULL || gm_path_exists(path);
+    gm_mem_free(path);
+    return found;
 }
 
 enum gm_status gm_exported_precision_check(const struct gm_composed *composed, struct gm_error *err)
 {
-    const struct gm_job *job = composed->job;
+    struct gm_job *job = composed->job;
     const struct gm_exported *graph = gm_exported_of(composed->model);
+    if (graph == NULL || job->profile == GM_PROFILE_EXACT || !has_weights(job))
+        return GM_OK;
     /* Under fast/1 a GPU rounds to bf16 too. int8/1 leaves constants alone. */
-    const uint8_t tc =
-        gm_profile_tc(job->profile == GM_PROFILE_FAST ? GM_PROFILE_TENSOR24 : job->profile);
+    struct comparison c = {.profile = job->profile == GM_PROFILE_FAST ? GM_PROFILE_TENSOR24
+                                                                      : job->profile};
     const uint64_t samples = gm_u64_min(SAMPLES, job->train.batch / job->train.shards);
     struct gm_program *program;
     uint32_t products = 0;
-    double error = 0;
-    if (graph == NULL || tc == 0)
-        return GM_OK;
     GM_TRY(gm_train_grad_program(composed->model, samples, 0, &program, err));
     const enum gm_status status = products_round(program, graph, 0, &products, err);
-    if (products == 0) {
+    c.of_products = products > 0 && gm_profile_is_tensor(c.profile);
+    c.of_whole = (double)gm_program_flops(program) <= WHOLE_FLOPS_MAX;
+    if (status != GM_OK || !(c.of_products || c.of_whole)) {
         gm_program_free(program);
         return status;
     }
-    GM_TRY(error_find(composed, program, tc, &error, err));
-    if (error <= ERROR_MAX)
+    GM_TRY(errors_find(composed, program, &c, err));
+    if (!(c.whole_error <= ERROR_MAX))
+        gm_warn(&job->warnings,
+                "%s changes the gradient of this model's first samples by %.0f %%, so it may learn "
+                "less than in f32; compare a short run in both",
+                gm_profile_name(job->profile), 100 * c.whole_error);
+    if (c.products_error <= ERROR_MAX)
         return GM_OK;
     return gm_json_fail(
         job->doc, json_object_get(job->doc->root, "precision") != NULL ? "precision" : "profile",
@@ -123,5 +157,5 @@ enum gm_status gm_exported_precision_check(const struct gm_composed *composed, s
         "%s would spoil this model: its graph transposes, sums or broadcasts by matrix products, "
         "and rounding those to bf16 changes the gradient by %.0f %%; leave this out to train in "
         "f32",
-        gm_profile_name(job->profile), 100 * error);
+        gm_profile_name(job->profile), 100 * c.products_error);
 }

@@ -13,6 +13,7 @@
 #include "train/compose/compose_data.h"
 #include "train/compose/compose_documents.h"
 #include "train/compose/compose_words.h"
+#include "train/local/exported_precision.h"
 #include "train/local/refusal.h"
 #include "train/run/reward_call.h"
 #include "train/run/train_devices.h"
@@ -358,6 +359,7 @@ static enum gm_status outline_report(void *call, const struct gm_composed *compo
 {
     struct gm_train_devices devices = {0};
     json_t *report = NULL;
+    GM_TRY(gm_exported_precision_check(composed, err));
     enum gm_status status = gm_train_devices_open(&devices, call, composed, err);
     if (status == GM_OK)
         status = gm_dry_run_report(call, composed->job->source.path, composed,

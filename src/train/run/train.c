@@ -10,6 +10,7 @@
 #include "call/version.h"
 #include "job/diloco.h"
 #include "job/evaluation.h"
+#include "train/local/exported_precision.h"
 #include "train/local/local_job.h"
 #include "train/local/local_rollouts.h"
 #include "train/local/refusal.h"
@@ -314,6 +315,9 @@ static enum gm_status train_prepare(struct gm_training *train, struct gm_error *
         (merge || whole == train->composed.model))
         GM_TRY(gm_outdir_config_check(&train->dir, whole->config_text, err));
     GM_TRY(gm_train_devices_open(&train->devices, train->call, &train->composed, err));
+    /* A run that is resumed or replayed has passed this check before. */
+    if (train->replay == NULL && (train->replaces || !gm_path_exists(train->dir.checkpoint)))
+        GM_TRY(gm_exported_precision_check(&train->composed, err));
     gm_dry_run_tell(train->call, &train->composed, first);
     if (!first->memory.fits)
         return gm_local_refuse(job_path, &train->composed, first->device, &first->memory, err);
