@@ -5,12 +5,15 @@ from __future__ import annotations
 import math
 import pickle
 import random
-from collections.abc import Iterable
+from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
+from typing import Any
 
 import numpy
 import safetensors
 import torch
+from torch.autograd.function import BackwardCFunction
+from torch.overrides import TorchFunctionMode
 
 from .._errors import error
 from .._library import logger, options, text
@@ -38,14 +41,38 @@ def _generator_states() -> bytes:
     return pickle.dumps((random.getstate(), numpy.random.get_state()))
 
 
+def _backward_functions(loss: torch.Tensor) -> Iterator[Any]:
+    seen, waiting = set(), [loss.grad_fn]
+    while waiting:
+        if (function := waiting.pop()) is not None and function not in seen:
+            seen.add(function)
+            waiting += [before for before, _ in function.next_functions]
+            yield function
+
+
+class _HookWatch(TorchFunctionMode):  # type: ignore[misc,unused-ignore]
+    """Notices a gradient hook that the forward pass puts on a tensor."""
+
+    seen = False
+
+    def __torch_function__(self, op: Any, _types: Any, args: Any = (), kwargs: Any = None) -> Any:
+        self.seen |= op is torch.Tensor.register_hook
+        return op(*args, **(kwargs or {}))
+
+
+def _custom_gradient(loss: torch.Tensor, weights: Mapping[str, torch.Tensor]) -> str | None:
+    """Names one, since what clips or masks a gradient may do nothing on the compared rows."""
+    for name, tensor in weights.items():
+        if tensor._backward_hooks or getattr(tensor, "_post_accumulate_grad_hooks", None):
+            return f"a hook on {name}"
+    custom = (each for each in _backward_functions(loss) if isinstance(each, BackwardCFunction))
+    return next((type(each).__name__ for each in custom), None)
+
+
 def _refuse_strangers(loss: torch.Tensor, weights: Iterable[torch.Tensor]) -> None:
     """torch.export takes a tensor outside the model for a constant, which would never learn."""
-    known, seen, waiting = set(map(id, weights)), set(), [loss.grad_fn]
-    while waiting:
-        if (function := waiting.pop()) is None or function in seen:
-            continue
-        seen.add(function)
-        waiting += [before for before, _ in function.next_functions]
+    known = set(map(id, weights))
+    for function in _backward_functions(loss):
         leaf = getattr(function, "variable", None)
         if leaf is not None and id(leaf) not in known:
             raise error(
@@ -70,11 +97,13 @@ class Reference:
         }
         with step.running(self._changed), torch.enable_grad():
             generators = _generator_states()
-            loss = step.loss(batch)
+            with _HookWatch() as hooks:
+                loss = step.loss(batch)
             if generators != _generator_states():
                 message = "the model uses random or numpy.random, and a graph would keep one draw"
                 raise error("UNSUPPORTED", message)
             _refuse_strangers(loss, step.weights.values())
+            self.custom_gradient = "a hook" if hooks.seen else _custom_gradient(loss, step.weights)
             wanted = [step.weights[name] for name in names if loss.requires_grad]
             found = torch.autograd.grad(loss, wanted, allow_unused=True) if wanted else ()
         self.loss = float(loss.detach())
@@ -83,7 +112,9 @@ class Reference:
             raise error("USAGE", "the loss depends on no parameter of the model with requires_grad")
         if not math.isfinite(self.loss):
             where = f"rows {list(batch.indices)} of {batch.what}"
-            raise error("INVALID", f"PyTorch's loss on {where} is {self.loss}")
+            hint = ", as it is if all their labels are ignored; if so, leave such rows out"
+            message = f"PyTorch's loss on {where} is {self.loss}" + hint * math.isnan(self.loss)
+            raise error("INVALID", message)
 
     def _loss(self, batch: Batch, training: bool = True) -> float:
         with self._step.running(self._changed, training), torch.no_grad():

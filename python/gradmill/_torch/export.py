@@ -64,6 +64,12 @@ def _document(step: Step, rows: Rows, reference: Reference, copies: int) -> Docu
             "The model has another loss in eval mode. Validation and eval run it in training mode, "
             "without dropout."
         )
+    if reference.custom_gradient:
+        notes.append(
+            "Gradient hooks and custom backward functions are left out, and the model has "
+            f"{reference.custom_gradient}. That made no difference on "
+            f"{_CHECKED_SAMPLES} rows, but may on others."
+        )
     coupled = reference.couples_samples(document)
     notes += [_COUPLED] * coupled
     document.graph.update(notes=notes, couples_samples=coupled)

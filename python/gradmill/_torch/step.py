@@ -41,6 +41,12 @@ def _named_forward(loss: Loss) -> Loss:
     return copy
 
 
+def _has_other_values(now: torch.Tensor, before: torch.Tensor) -> bool:
+    if now.shape != before.shape:
+        return False
+    return bool(((now != before) & ~(now.isnan() & before.isnan())).any())
+
+
 class _Module(torch.nn.Module):  # type: ignore[misc,unused-ignore]
     def __init__(
         self, model: torch.nn.Module, loss: Loss | None, columns: Sequence[Column]
@@ -67,7 +73,10 @@ class _Module(torch.nn.Module):  # type: ignore[misc,unused-ignore]
 
 
 class Step:
-    """`weights` has the parameters by name, and `trained` the names of those with a gradient."""
+    """`weights` has the parameters by name, and `trained` the names of those with a gradient.
+
+    `changed_buffers` names those to which PyTorch has given other values while `running`.
+    """
 
     def __init__(
         self, model: torch.nn.Module, loss: Loss | None, columns: Sequence[Column]
@@ -75,6 +84,7 @@ class Step:
         self._module = _Module(model, loss, columns)
         self.weights: dict[str, torch.Tensor] = dict(model.named_parameters())
         self.trained = {name for name, tensor in self.weights.items() if tensor.requires_grad}
+        self.changed_buffers: set[str] = set()
         self._names = {id(tensor): name for name, tensor in self.weights.items()}
         for name, tensor in self.weights.items():
             if tensor.dtype != torch.float32 or tensor.device.type != "cpu":
@@ -102,6 +112,26 @@ class Step:
                 module.training = was_training
 
     @contextlib.contextmanager
+    def _buffers_kept(self) -> Iterator[None]:
+        """A buffer that gets another shape is taken for a cache, and may stay as it becomes."""
+        model = self._module.model
+        before = {
+            name: (buffer, buffer.detach().clone())
+            for name, buffer in model.named_buffers()
+            if buffer.layout == torch.strided
+        }
+        try:
+            yield
+        finally:
+            for name, now in list(model.named_buffers()):
+                if name in before and _has_other_values(now, before[name][1]):
+                    self.changed_buffers.add(name)
+                    buffer, values = before[name]
+                    buffer.detach().copy_(values)
+                    path, _, attribute = name.rpartition(".")
+                    setattr(model.get_submodule(path), attribute, buffer)
+
+    @contextlib.contextmanager
     def running(self, changed: Mapping[str, torch.Tensor], training: bool = True) -> Iterator[None]:
         """Lets PyTorch run without dropout, and with other values for some weights.
 
@@ -111,7 +141,7 @@ class Step:
         try:
             for name, tensor in changed.items():
                 self.weights[name].data = tensor
-            with self._mode(training), _WithoutDropout():
+            with self._mode(training), self._buffers_kept(), _WithoutDropout():
                 yield
         finally:
             for name, tensor in before.items():

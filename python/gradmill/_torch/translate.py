@@ -274,6 +274,9 @@ def translate(step: Step, rows: Batch) -> Translation:
     g, program = walk.graph, step.traced(walk.probes[0])
     mean, *logits = walk.run(program.graph_module, walk.inputs(program, step))
     _refuse([n for n in g.needed([mean.node, *walk.side_effects]) if n.op == "refused"])
+    if step.changed_buffers:  # An assignment to a buffer leaves no operation in the trace.
+        name = min(step.changed_buffers)
+        raise error("UNSUPPORTED", f"the model changes its buffer {name}, which a graph cannot do")
     by_samples = algebra.stored(g, algebra.scale(g, mean, samples)), None
     loss, count = g.means.get(mean.node, by_samples)
     shorten(g, loss)

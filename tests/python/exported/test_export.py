@@ -184,6 +184,58 @@ def test_a_gradient_that_the_graph_lacks_is_noticed():
     refused("not the model.* 2 of 4 gradients differ, up to 0.bias", mlp(), points(), loss)
 
 
+class Clipped(Reversed):
+    @staticmethod
+    def backward(_, dy):
+        return dy.clamp(-100, 100)
+
+
+def hooks_its_logits(model, x, y):
+    logits = model(x)
+    if logits.requires_grad:
+        logits.register_hook(lambda dy: dy.clamp(-100, 100))
+    return F.cross_entropy(logits, y)
+
+
+@pytest.mark.parametrize(
+    ("prepare", "loss", "name"),
+    [
+        (lambda m: m[0].bias.register_hook(lambda dy: dy.clamp(-100, 100)), classify, "on 0.bias"),
+        (lambda m: m[2].register_full_backward_hook(lambda *_: None), classify, "BackwardHook"),
+        (lambda m: None, lambda m, x, y: F.cross_entropy(Clipped.apply(m(x)), y), "Clipped"),
+        (lambda m: None, hooks_its_logits, "has a hook"),
+    ],
+)
+def test_a_custom_gradient_that_the_compared_rows_do_not_show_is_named(prepare, loss, name):
+    model = mlp()
+    prepare(model)
+    gradmill.export(model, points(), loss=loss, out="job")
+    assert name in notes()
+
+
+def assigns_an_average(model, x, y):
+    logits = model(x)
+    model.calls = 0.9 * model.calls + 0.1 * logits.detach().mean()
+    return F.cross_entropy(logits, y)
+
+
+@pytest.mark.parametrize(
+    ("loss", "message"),
+    [(assigns_an_average, "its buffer calls"), (counts_its_calls, "a parameter or a buffer")],
+)
+def test_a_buffer_that_changes_is_refused_and_restored(loss, message):
+    model, calls = mlp(), torch.zeros(1)
+    model.register_buffer("calls", calls)
+    model.register_buffer("absent", torch.tensor(torch.nan))
+    refused(f"changes {message}", model, points(), loss)
+    assert model.calls is calls
+    assert calls.item() == 0
+
+
+def test_compared_rows_without_labels_are_explained():
+    refused("nan, .* labels are ignored", mlp(), [(x, -100) for x, _ in points()])
+
+
 def test_a_wrong_rule_is_noticed_behind_a_layer_of_zeros(monkeypatch):
     model = mlp()
     nn.init.zeros_(model[2].weight)
