@@ -138,6 +138,40 @@ Test(holds, a_folder_moves_by_its_entries_or_stays_whole)
     gm_scratch_remove(folder);
 }
 
+struct watch {
+    HANDLE held;
+    const char *first;
+    bool stayed;
+};
+
+static void *watch_main(void *arg)
+{
+    struct watch *watch = arg;
+    Sleep(500);
+    watch->stayed = gm_path_is_file(watch->first);
+    cr_assert(CloseHandle(watch->held));
+    return NULL;
+}
+
+/* Its user may well kill a program that seems to hang. */
+Test(holds, a_folder_is_whole_while_it_waits_for_a_file)
+{
+    char *folder = folder_new();
+    pthread_t thread;
+    struct watch watch = {.first = IN(folder, "best/a")};
+    OK(gm_dir_make(IN(folder, "best"), 0755, &err));
+    text_write(watch.first, "a");
+    text_write(IN(folder, "best/z"), "z");
+    watch.held =
+        CreateFileW(WIDE(IN(folder, "best/z")), GENERIC_READ, 0, NULL, OPEN_EXISTING, 0, NULL);
+    cr_assert_eq(pthread_create(&thread, NULL, watch_main, &watch), 0);
+    cr_assert_eq(gm_folder_move_by_entries(IN(folder, "best"), IN(folder, "old")), ERROR_SUCCESS);
+    (void)pthread_join(thread, NULL);
+    cr_assert(watch.stayed);
+    file_is(IN(folder, "old/a"), "a");
+    gm_scratch_remove(folder);
+}
+
 /* ---- rights ---- */
 
 /* Asks the system, and not the layer, whether the list has one entry, which is the owner's. */

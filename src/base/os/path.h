@@ -49,8 +49,8 @@ enum gm_status gm_path_disk(const char *path, struct gm_disk *out,
 /* Gives a file or folder another name in one step. A file that had the name is replaced, even while
    it is open, and no reader finds the name missing. Errors name `to`.
 
-   Windows has two exceptions, which take several steps. Outside NTFS, an open file is moved aside
-   before it is replaced. A folder with open files in it is moved file by file. */
+   Windows takes several steps for an open file outside NTFS, which is first moved aside, and for a
+   folder with open files. It returns GM_BUSY for a folder that another program goes on holding. */
 enum gm_status gm_path_rename(const char *from, const char *to, struct gm_error *err) GM_MUST_USE;
 /* Removes a file or a link. One that is missing is GM_NOT_FOUND. */
 enum gm_status gm_path_remove(const char *path, struct gm_error *err) GM_MUST_USE;

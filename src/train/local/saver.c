@@ -161,8 +161,8 @@ static enum gm_status model_write(struct gm_saver *saver, const char *folder, bo
 /* ---- folders ---- */
 
 /* It is moved first, so that a crash leaves no part of it under its name. */
-static enum gm_status folder_remove(const struct gm_saver *saver, const char *name,
-                                    const char *replacement, struct gm_error *err)
+static enum gm_status folder_try_remove(const struct gm_saver *saver, const char *name,
+                                        const char *replacement, struct gm_error *err)
 {
     char path[GM_PATH_MAX], old[GM_PATH_MAX];
     gm_tree_remove(path_make(old, saver->scratch, "old"));
@@ -173,6 +173,20 @@ static enum gm_status folder_remove(const struct gm_saver *saver, const char *na
     GM_TRY(gm_path_name_sync(path, err));
     gm_tree_remove(old);
     return GM_OK;
+}
+
+/* On Windows, a terminal or a program that has loaded the model can keep its folder in place. */
+static enum gm_status folder_remove(const struct gm_saver *saver, const char *name,
+                                    const char *replacement, struct gm_error *err)
+{
+    const enum gm_status status = folder_try_remove(saver, name, replacement, err);
+    if (status != GM_BUSY)
+        return status;
+    return gm_error_set(err, GM_IO,
+                        "%s/%s: cannot be replaced while another program, such as a terminal, is "
+                        "using it; close that program, and %s",
+                        saver->out, name,
+                        replacement != NULL ? "continue with --resume" : "try again");
 }
 
 static enum gm_status folder_write(struct gm_saver *saver, const char *name, struct gm_error *err)
@@ -193,7 +207,7 @@ static enum gm_status folder_write(struct gm_saver *saver, const char *name, str
     return GM_OK;
 }
 
-/* This job's checkpoints up to the present step: how many they are, and the oldest. */
+/* Counts the job's checkpoints after a held one and up to the present step. Finds the oldest. */
 static uint32_t checkpoints_count(const struct gm_saver *saver, uint32_t *oldest)
 {
     uint32_t count = 0;
@@ -202,7 +216,8 @@ static uint32_t checkpoints_count(const struct gm_saver *saver, uint32_t *oldest
     *oldest = UINT32_MAX;
     for (size_t i = 0; i < names.count; i++) {
         const uint32_t step = step_of(names.names[i]);
-        if (step == 0 || step > saver->local->step || owner_of(saver, names.names[i]) != THIS_JOB)
+        if (step <= saver->held_step || step > saver->local->step ||
+            owner_of(saver, names.names[i]) != THIS_JOB)
             continue;
         count++;
         *oldest = step < *oldest ? step : *oldest;
@@ -217,8 +232,14 @@ enum gm_status gm_saver_checkpoint(struct gm_saver *saver, struct gm_error *err)
     if (saver->keep == 0)
         return GM_OK;
     GM_TRY(folder_write(saver, checkpoint_name(name, saver->local->step), err));
-    for (uint32_t oldest; checkpoints_count(saver, &oldest) > saver->keep;)
-        GM_TRY(folder_remove(saver, checkpoint_name(name, oldest), NULL, err));
+    for (uint32_t oldest; checkpoints_count(saver, &oldest) > saver->keep;) {
+        const enum gm_status status =
+            folder_try_remove(saver, checkpoint_name(name, oldest), NULL, err);
+        if (status == GM_BUSY) /* One checkpoint too many is no reason to end the run. */
+            saver->held_step = oldest;
+        else
+            GM_TRY(status);
+    }
     return GM_OK;
 }
 

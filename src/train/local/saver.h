@@ -24,6 +24,7 @@ struct gm_saver {
     /* The newest weights that were written; NULL: none. */
     char *weights;
     uint32_t step;
+    uint32_t held_step; /* Another program has kept this checkpoint from being removed. */
     struct gm_hash params;
     struct gm_result_notes notes; /* of the result */
 };

@@ -190,16 +190,34 @@ static DWORD entry_move(const char *from, const char *to, const char *name)
     return code;
 }
 
+/* Waits until nobody holds an entry, so that a folder does not wait while it is half moved. */
+static DWORD entries_await(const char *folder, const struct gm_names *names)
+{
+    DWORD code = ERROR_SUCCESS;
+    for (size_t i = 0; code == ERROR_SUCCESS && i < names->count; i++) {
+        wchar_t wide[GM_WIDE_PATH_MAX];
+        HANDLE handle;
+        char *path = gm_path_join(folder, names->names[i]);
+        code = path != NULL ? gm_wide_from_path(path, wide) : ERROR_NOT_ENOUGH_MEMORY;
+        if (code == ERROR_SUCCESS && (code = name_open(wide, &handle)) == ERROR_SUCCESS)
+            (void)CloseHandle(handle);
+        gm_mem_free(path);
+    }
+    return code;
+}
+
 DWORD gm_folder_move_by_entries(const char *from, const char *to)
 {
     struct gm_error why = {.os_code = ERROR_SUCCESS};
     struct gm_file_info info;
     struct gm_names names = {0};
     size_t moved = 0;
-    const bool made = gm_path_info(from, &info, &why) == GM_OK &&
-                      gm_dir_list(from, &names, &why) == GM_OK &&
-                      gm_dir_create(to, info.mode, &why) == GM_OK;
-    DWORD code = (DWORD)why.os_code;
+    const bool listed =
+        gm_path_info(from, &info, &why) == GM_OK && gm_dir_list(from, &names, &why) == GM_OK;
+    DWORD code = listed ? entries_await(from, &names) : (DWORD)why.os_code;
+    const bool made = code == ERROR_SUCCESS && gm_dir_create(to, info.mode, &why) == GM_OK;
+    if (code == ERROR_SUCCESS && !made)
+        code = (DWORD)why.os_code;
     while (code == ERROR_SUCCESS && moved < names.count) {
         code = entry_move(from, to, names.names[moved]);
         moved += code == ERROR_SUCCESS;
@@ -217,5 +235,8 @@ DWORD gm_folder_move_by_entries(const char *from, const char *to)
 
 enum gm_status gm_path_rename(const char *from, const char *to, struct gm_error *err)
 {
-    return gm_error_win32(err, name_change(from, to), to, "cannot rename into place");
+    const DWORD code = name_change(from, to);
+    if (code == ERROR_SHARING_VIOLATION && gm_path_is_folder(from))
+        return gm_error_set(err, GM_BUSY, "%s: another program is using this folder", from);
+    return gm_error_win32(err, code, to, "cannot rename into place");
 }
