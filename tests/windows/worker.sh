@@ -29,5 +29,8 @@ drawn_twice() { [ "$(sed 's/\x1b\[?25[hl]//g' "$dir/top.log" | grep -a -o 'cpu' 
     SHELL=/bin/sh script -qefc "stty cols 120 rows 40 && exec '$exe' top --dir '$dir/guest'" "$dir/top.log" >/dev/null ||
     fail "top ended with $?"
 drawn_twice || fail "top did not draw twice"
+# A console gets each letter whole.
+SHELL=/bin/sh script -qefc "stty cols 200 rows 40 && exec '$exe' key new '$dir/clé.key'" "$dir/key.log" >/dev/null </dev/null
+sed 's/\x1b\[?25[hl]//g' "$dir/key.log" | grep -aq 'clé.key' || fail "the console has garbled a letter"
 "$exe" finish --dir "$dir/guest" >/dev/null || fail "the worker was not told to finish"
 wait "$(pid_of guest)" || fail "the worker ended with $?"

@@ -1,6 +1,7 @@
 /* The standard streams, and the console behind them. */
 #include <fcntl.h>
 #include <io.h>
+#include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -79,6 +80,59 @@ unsigned gm_terminal_columns(FILE *stream)
     if (console == NULL || !GetConsoleScreenBufferInfo(console, &screen))
         return 0;
     return (unsigned)(screen.srWindow.Right - screen.srWindow.Left + 1);
+}
+
+/* ---- printing ---- */
+
+/* These replace MinGW's own printf, which hands over one byte at a time. A console and the standard
+   error have no buffer, so each byte would be a call of the system, and letters would be cut up. */
+
+static bool text_put(FILE *stream, const char *text, int length)
+{
+    const bool is_console = (stream == stdout && before.outputs[0] != NULL) ||
+                            (stream == stderr && before.outputs[1] != NULL);
+    if (!is_console)
+        return fwrite(text, 1, (size_t)length, stream) == (size_t)length;
+    /* Wine's fwrite would cut the text up again. */
+    return fflush(stream) == 0 && _write(_fileno(stream), text, (unsigned)length) >= 0;
+}
+
+int __mingw_vfprintf(FILE *restrict stream, const char *restrict format, va_list values)
+{
+    char room[1024], *text = room;
+    va_list again;
+    va_copy(again, values);
+    const int length = vsnprintf(room, sizeof room, format, values);
+    if (length >= (int)sizeof room && (text = gm_mem_new((size_t)length + 1, 1)) != NULL)
+        (void)vsnprintf(text, (size_t)length + 1, format, again);
+    va_end(again);
+    const bool written = length >= 0 && text != NULL && text_put(stream, text, length);
+    if (text != room)
+        gm_mem_free(text);
+    return written ? length : -1;
+}
+
+int __mingw_vprintf(const char *restrict format, va_list values)
+{
+    return __mingw_vfprintf(stdout, format, values);
+}
+
+int __mingw_fprintf(FILE *restrict stream, const char *restrict format, ...)
+{
+    va_list values;
+    va_start(values, format);
+    const int length = __mingw_vfprintf(stream, format, values);
+    va_end(values);
+    return length;
+}
+
+int __mingw_printf(const char *restrict format, ...)
+{
+    va_list values;
+    va_start(values, format);
+    const int length = __mingw_vfprintf(stdout, format, values);
+    va_end(values);
+    return length;
 }
 
 /* ---- lines ---- */
