@@ -174,6 +174,8 @@ enum gm_status gm_policy_parse(const char *what, struct gm_bytes text, gm_policy
     char word[WORD_SIZE];
     bool fits;
     out->count = 0;
+    if (text.size_bytes >= 3 && memcmp(text.data, "\xEF\xBB\xBF", 3) == 0) /* a byte order mark */
+        text = (struct gm_bytes){text.data + 3, text.size_bytes - 3};
     for (uint32_t number = 1; text.size_bytes > 0; number++, rest_skip(&text)) {
         if (!word_take(&text, word, &fits))
             continue;

@@ -72,7 +72,8 @@ enum gm_status gm_service_options_split(const char *options, struct gm_names *wo
                 quote = (char)(quote != '\0' ? '\0' : *at);
                 continue;
             }
-            at += *at == '\\' && at[1] != '\0';
+            /* Any other backslash is one of a Windows path. */
+            at += *at == '\\' && at[1] != '\0' && strchr("\"'\\ ", at[1]) != NULL;
             gm_buf_append(&word, at, 1);
         }
         gm_buf_append(&word, "", 1);

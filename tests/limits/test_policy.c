@@ -50,6 +50,15 @@ Test(policy, the_first_line_that_fits_decides)
     decides(&policy, (struct gm_policy_deal){.price = 500000001}, GM_POLICY_TAKE, 0);
 }
 
+Test(policy, a_file_is_read_as_powershell_saves_it)
+{
+    struct gm_policy policy;
+    struct gm_error err;
+    cr_assert_eq(parse("\xEF\xBB\xBFleave job=00ff\r\ntake\r\n", &policy, &err), GM_OK, "%s",
+                 err.text);
+    decides(&policy, (struct gm_policy_deal){.job = "00ff00"}, GM_POLICY_LEAVE, 1);
+}
+
 Test(policy, what_is_not_understood_is_refused_with_its_line)
 {
     static const char *const texts[] = {

@@ -155,6 +155,16 @@ Test(tray, options_come_back_as_the_words_that_were_written)
     gm_buf_fini(&text);
 }
 
+Test(tray, a_path_that_is_typed_into_the_options_keeps_its_backslashes)
+{
+    struct gm_names split = {0};
+    cr_assert_eq(gm_service_options_split("--dir D:\\work 'E:\\my models\\new'", &split), GM_OK);
+    cr_assert_eq(split.count, 3);
+    cr_assert_str_eq(split.names[1], "D:\\work");
+    cr_assert_str_eq(split.names[2], "E:\\my models\\new");
+    gm_names_fini(&split);
+}
+
 Test(tray, settings_are_read_as_notepad_saves_them)
 {
     static const char saved[] = "\xEF\xBB\xBF"
