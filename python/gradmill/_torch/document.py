@@ -136,6 +136,10 @@ class Document:
         """Gives the name in the model for each trained parameter's name in the files."""
         return {self._names[node]: node.name for node in self._sources["parameters"]}
 
+    def frozen(self) -> list[str]:
+        """The names in the model of the parameters that the graph uses and does not train."""
+        return [node.name for node in self._sources["frozen"]]
+
     def tensors(self, weights: dict[str, torch.Tensor]) -> dict[str, torch.Tensor]:
         """The content of model.safetensors."""
         return {

@@ -18,6 +18,7 @@ from .._progress import Progress
 from . import files
 from .check import Reference
 from .document import Document
+from .load import checksums
 from .rows import Batch, Rows
 from .step import Loss, Step
 from .translate import translate
@@ -150,6 +151,7 @@ def export(
     step.trained = set(reference.gradients)  # PyTorch's optimizers skip the others too.
     document = _document(step, rows, reference, copies)
     document.graph["source"] = type(_inner(model)).__name__
+    document.graph["pytorch"]["untrained"] = checksums(model, document.frozen())
 
     # The scratch folder is on the file system of `out`, so that its files can be moved there.
     nearest = next(folder for folder in (out, *out.parents) if folder.exists())

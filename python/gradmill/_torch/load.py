@@ -3,12 +3,50 @@
 from __future__ import annotations
 
 import json
+import zlib
+from collections.abc import Iterable
 from pathlib import Path
 
 import safetensors
 import torch
 
 from .._errors import error
+from .._library import logger
+
+# These types round to the same bfloat16, so a model may be loaded in any of them.
+_COMPARABLE = (torch.float64, torch.float32, torch.bfloat16)
+
+
+def _checksum(tensor: torch.Tensor) -> int:
+    rounded = tensor.detach().to("cpu", torch.bfloat16).flatten().contiguous()
+    return zlib.crc32(rounded.view(torch.int16).numpy().astype("<i2", copy=False).data)
+
+
+def _comparable(model: torch.nn.Module) -> dict[str, torch.Tensor]:
+    named = (*model.named_parameters(remove_duplicate=False), *model.named_buffers())
+    return {name: each for name, each in named if each.dtype in _COMPARABLE and not each.is_meta}
+
+
+def checksums(model: torch.nn.Module, frozen: Iterable[str]) -> dict[str, int]:
+    """Describes what a result relies on and lacks: frozen parameters, and the saved buffers."""
+    saved = model.state_dict().keys()
+    names = {*frozen, *(name for name, _ in model.named_buffers() if name in saved)}
+    return {name: _checksum(each) for name, each in _comparable(model).items() if name in names}
+
+
+def _compare_untrained(model: torch.nn.Module, exported: dict[str, int]) -> None:
+    tensors = _comparable(model)
+    differing = [
+        name for name in exported if name in tensors and _checksum(tensors[name]) != exported[name]
+    ]
+    if differing:
+        logger.warning(
+            "This is not the model that was trained: %s%s had other values in the export, and a "
+            "result has no frozen parameters or buffers. Build the model from the same checkpoint "
+            "and with the same seed.",
+            differing[0],
+            f" and {len(differing) - 1} more" if len(differing) > 1 else "",
+        )
 
 
 def load_into(folder: Path, model: torch.nn.Module) -> None:
@@ -34,7 +72,10 @@ def load_into(folder: Path, model: torch.nn.Module) -> None:
             )
         if (found := list(parameters[name].shape) or [1]) != shape:
             raise error("INVALID", f"{name} is {found} in the model, but {shape} in {folder}")
+        if parameters[name].is_meta:
+            raise error("INVALID", f"{name} is on the meta device, which holds no values")
         targets[stored] = parameters[name]
+    _compare_untrained(model, graph.get("pytorch", {}).get("untrained", {}))
     with safetensors.safe_open(folder / "model.safetensors", "pt") as weights, torch.no_grad():
         for stored, parameter in targets.items():
             parameter.copy_(weights.get_tensor(stored).view(parameter.shape))

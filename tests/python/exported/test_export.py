@@ -439,3 +439,24 @@ def test_load_into_another_model():
         run.load_into(nn.Linear(4, 3))
     with pytest.raises(gradmill.InputError, match="not the result"):
         gradmill.load_into("job", model)
+
+
+def test_other_frozen_parameters_and_buffers_are_warned_of(caplog):
+    model = nn.Sequential(nn.Linear(4, 8), nn.BatchNorm1d(8), nn.Linear(8, 3).requires_grad_(False))
+    rows = [(torch.randn(4), at % 3) for at in range(20)]
+    job = gradmill.export(model, rows, loss=lambda m, x, y: F.cross_entropy(m(x), y), out="job")
+    run = gradmill.train(job, out="result", lr=0.1)
+
+    def said(target):
+        caplog.clear()
+        run.load_into(target)
+        return caplog.text
+
+    for dtype in torch.float32, torch.float64, torch.bfloat16, torch.float16:
+        assert not said(copy.deepcopy(model).to(dtype))
+    model[1].running_mean += 1
+    assert "1.running_mean had other values" in said(model)
+    model[2].reset_parameters()
+    assert "2.weight and 2 more had other values" in said(model)
+    with pytest.raises(gradmill.InputError, match="meta device"):
+        run.load_into(model.to("meta"))
