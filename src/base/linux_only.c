@@ -4,11 +4,16 @@
 
 #include "base/os/machine.h"
 
-enum gm_status gm_linux_require(const char *what, struct gm_error *err)
+bool gm_system_is_windows(void)
 {
     struct gm_machine_names names;
     gm_machine_names_read(&names);
-    if (strcmp(names.system, "Windows") != 0)
+    return strcmp(names.system, "Windows") == 0;
+}
+
+enum gm_status gm_linux_require(const char *what, struct gm_error *err)
+{
+    if (!gm_system_is_windows())
         return GM_OK;
     return gm_error_set(err, GM_UNAVAILABLE,
                         "%s is not available on Windows; use Gradmill for Linux under WSL2 "

@@ -2,7 +2,12 @@
 #ifndef GM_BASE_LINUX_ONLY_H
 #define GM_BASE_LINUX_ONLY_H
 
+#include <stdbool.h>
+
 #include "base/status.h"
+
+/* Messages ask this where their advice depends on the shells and tools of the system. */
+bool gm_system_is_windows(void);
 
 /* On Windows, returns GM_UNAVAILABLE with a message that begins with `what` and points to WSL2. */
 enum gm_status gm_linux_require(const char *what, struct gm_error *err) GM_MUST_USE;

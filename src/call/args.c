@@ -3,6 +3,7 @@
 #include <assert.h>
 #include <string.h>
 
+#include "base/linux_only.h"
 #include "base/os/path.h"
 #include "base/text.h"
 #include "call/environment.h"
@@ -49,12 +50,24 @@ static enum gm_status value_take(struct gm_args *args, size_t index, const char 
     return GM_OK;
 }
 
-/* The help's word for a value tells whether it can be a path. */
-static char *value_import(const struct gm_option *option, char *value)
+/* The shells of Windows hand on some paths otherwise than their users mean them. A folder named "~"
+   must never come of that, because the command that seems to remove it removes the home folder. */
+static enum gm_status path_import(char *path, struct gm_error *err)
 {
-    if (gm_text_word_find("DIR FILE KEY MODEL ROLE=PATH", option->value) != NULL)
-        gm_path_import(value);
-    return value;
+    const bool has_quote = strchr(path, '"') != NULL;
+    const bool has_tilde = path[0] == '~' && strcspn(path, "/\\") == 1;
+    if (has_quote && gm_system_is_windows())
+        return gm_error_set(err, GM_USAGE,
+                            "%.200s: a path cannot contain a quote; if a backslash stands before a "
+                            "closing quote, leave that backslash out",
+                            path);
+    if (has_tilde && gm_system_is_windows())
+        return gm_error_set(err, GM_USAGE,
+                            "%.200s: the shell has not replaced ~ with your home folder; write "
+                            "$HOME in PowerShell, or %%USERPROFILE%% in cmd.exe",
+                            path);
+    gm_path_import(path);
+    return GM_OK;
 }
 
 /* One option at argv[*at]; moves past its value. */
@@ -73,11 +86,13 @@ static enum gm_status option_parse(struct gm_args *args, int argc, char **argv, 
             return gm_error_set(err, GM_USAGE, "%.*s takes no value", (int)length, argument);
         return value_take(args, index, "", err);
     }
-    if (equals != NULL)
-        return value_take(args, index, value_import(option, equals + 1), err);
-    if (*at + 1 >= argc)
+    if (equals == NULL && *at + 1 >= argc)
         return gm_error_set(err, GM_USAGE, "%s needs a value: %s", argument, option->value);
-    return value_take(args, index, value_import(option, argv[++*at]), err);
+    char *value = equals != NULL ? equals + 1 : argv[++*at];
+    /* The help's word for a value tells whether it can be a path. */
+    if (gm_text_word_find("DIR FILE KEY MODEL ROLE=PATH", option->value) != NULL)
+        GM_TRY(path_import(value, err));
+    return value_take(args, index, value, err);
 }
 
 static void defaults_take(struct gm_args *args)
@@ -123,7 +138,7 @@ enum gm_status gm_args_parse(const struct gm_verb_text *text, int argc, char **a
                                 "more than %d arguments; to read many files, name their folder",
                                 GM_ARGS_VALUES_MAX);
         } else {
-            gm_path_import(argv[at]);
+            GM_TRY(path_import(argv[at], err));
             out->operands[out->operand_count++] = argument;
         }
     }

@@ -67,13 +67,15 @@ const struct gm_verb gm_verb_join = {
     .text = {.name = "join",
              .usage = "LINE [options]",
              .summary = "join a broker, and remember it for the other verbs",
-             .details = "LINE is an invitation, or the line that a broker prints when it is ready: "
-                        "'broker KEY at tcp://HOST:7700'. With -, it is read from standard input.\n"
-                        "\n"
-                        "The broker, your key's path and --proxy are written to "
-                        "~/.config/gradmill/config.json, so that other verbs need no --broker, "
-                        "--broker-key or --key. Options take precedence over the environment, and "
-                        "the environment over that file.",
+             .details =
+                 "LINE is an invitation, or the line that a broker prints when it is ready: "
+                 "\"broker KEY at tcp://HOST:7700\". With -, it is read from standard input.\n"
+                 "\n"
+                 "The broker, your key's path and --proxy are written to "
+                 "~/.config/gradmill/config.json (on Windows in %APPDATA%), so that other verbs "
+                 "need no --broker, "
+                 "--broker-key or --key. Options take precedence over the environment, and "
+                 "the environment over that file.",
              .options = join_options,
              .operands_min = 1,
              .operands_max = GM_ARGS_VALUES_MAX},

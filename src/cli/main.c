@@ -79,10 +79,22 @@ static void failure_print(const struct gm_verb *verb, const char *text)
         (void)fprintf(stderr, "gradmill %s: %s\n", verb->text.name, note.text);
 }
 
+/* Single quotes would otherwise become part of a prompt or a folder's name without a word. */
+static void single_quotes_tell(struct gm_args *args, int argc, char **argv)
+{
+    bool found = false;
+    for (int at = 0; at < argc; at++)
+        found = found || argv[at][0] == '\'';
+    if (found && gm_system_is_windows())
+        warning_print(args, "an argument begins with a single quote, which cmd.exe takes for an "
+                            "ordinary character; use double quotes there");
+}
+
 static int verb_run(const struct gm_verb *verb, int argc, char **argv)
 {
     struct gm_error err = {.status = GM_OK};
     struct gm_args args = {.text = &verb->text};
+    single_quotes_tell(&args, argc - 2, argv + 2);
     /* A verb without work is one of cli/linux_verbs.c, whose options are not known here. */
     enum gm_status status = verb->run == NULL && verb->at_broker == NULL
                                 ? gm_linux_require("this verb", &err)

@@ -119,6 +119,11 @@ static enum gm_status nothing_explain(const char *pattern, struct gm_error *err)
             "%s: no file matches, but a folder; name its training files with a pattern, such as "
             "\"FOLDER/train*.jsonl\", or give the folder to `gradmill init`",
             pattern);
+    if (strpbrk(pattern, "\b\f\n\r\t") != NULL)
+        return gm_error_set(err, GM_NOT_FOUND,
+                            "%s: no file matches; JSON reads \\t or \\n as a control character, so "
+                            "write the path with slashes",
+                            pattern);
     const bool like_name = slash != NULL && strpbrk(slash, "*.") == NULL;
     return gm_error_set(err, GM_NOT_FOUND, "%s: no file matches%s", pattern,
                         like_name ? "; for a dataset on the Hub, give hf://datasets/ORG/NAME to "

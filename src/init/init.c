@@ -4,6 +4,7 @@
 
 #include "backend/share.h"
 #include "base/file.h"
+#include "base/linux_only.h"
 #include "base/mem.h"
 #include "base/scratch.h"
 #include "base/text.h"
@@ -301,7 +302,9 @@ static enum gm_status job_write(struct init *init, struct gm_error *err)
 static void settings_name(const struct gm_draft *draft, struct gm_error *err)
 {
     if (strstr(err->text, "\"columns\"") != NULL)
-        gm_text_append(err->text, sizeof err->text, "; give that as --set 'data.columns={...}'%s",
+        gm_text_append(err->text, sizeof err->text, "; give that as --set %s%s",
+                       gm_system_is_windows() ? "data.columns.FIELD=COLUMN, once for each field"
+                                              : "'data.columns={...}'",
                        draft->unreadable ? ", or use --set objective=grpo for prompts" : "");
     else if (strstr(err->text, draft->path) != NULL)
         gm_text_append(err->text, sizeof err->text, "; no file was written: use --set FIELD=VALUE");

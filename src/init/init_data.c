@@ -7,6 +7,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/linux_only.h"
 #include "base/mem.h"
 #include "base/text.h"
 #include "data/record_survey.h"
@@ -358,9 +359,20 @@ static enum gm_status labels_propose(struct gm_draft *draft, const char *data,
     const char *label = json_string_value(json_object_get(survey->labels, "output"));
     char columns[SHOWN_CHARS], advice[2 * SHOWN_CHARS];
     (void)snprintf(advice, sizeof advice,
-                   "to train a classifier that answers each text with its %s, use --set "
-                   "'data.columns=%s'",
-                   label, shown(columns, survey->labels));
+                   "to train a classifier that answers each text with its %s, use", label);
+    /* cmd.exe and Windows PowerShell both take the quotes out of JSON, and only JSON can hide a
+       column. */
+    if (gm_system_is_windows()) {
+        gm_text_append(advice, sizeof advice,
+                       " --set data.columns.instruction=%s --set data.columns.output=%s%s",
+                       json_string_value(json_object_get(survey->labels, "instruction")), label,
+                       json_object_get(survey->labels, "label") != NULL
+                           ? " on a copy of the data without the column \"label\""
+                           : "");
+    } else {
+        gm_text_append(advice, sizeof advice, " --set 'data.columns=%s'",
+                       shown(columns, survey->labels));
+    }
     if (survey->unreadable)
         return gm_error_set(err, GM_INVALID, "%.200s has texts with labels; %s", data, advice);
     gm_call_log(draft->call, GM_LOG_WARN, "only the texts are learned, and not \"%s\"; %s", label,

@@ -10,7 +10,7 @@
 #define GM_JOIN_OPTIONS                                                                            \
     {"--join", "LINE",                                                                             \
      "instead of --broker and --broker-key: an invitation, or the line that a broker prints when " \
-     "it is ready, 'broker KEY at tcp://HOST:7700'; without --key, a key is created in DIR",       \
+     "it is ready, \"broker KEY at tcp://HOST:7700\"; without --key, a key is created in DIR",     \
      NULL}
 /* clang-format on */
 

@@ -18,7 +18,7 @@
     {"--idle", "TIME",                                                                             \
      "work only after this machine has had no user input for this long, such as 5m", NULL},        \
     {"--schedule", "HOURS",                                                                        \
-     "work only during these hours, such as 'Mon-Fri 22:00-07:00, Sat, Sun'", NULL},               \
+     "work only during these hours, such as \"Mon-Fri 22:00-07:00, Sat, Sun\"", NULL},             \
     {"--mains", NULL, "work only on AC power, not on battery", NULL},                              \
     {"--gpu-alone", NULL, "do not work while another program computes on a GPU", NULL},            \
     {"--yield", NULL,                                                                              \

@@ -67,8 +67,8 @@ static enum gm_status broker_choose(struct gm_service *service, const char *line
     line = line != NULL ? line : gm_args_value(args, "--join");
     if (line == NULL && !gm_market_named(args))
         return gm_error_set(err, GM_USAGE,
-                            "a broker is needed: gradmill service install 'broker KEY at "
-                            "tcp://HOST:7700', or an invitation");
+                            "a broker is needed: gradmill service install \"broker KEY at "
+                            "tcp://HOST:7700\", or an invitation");
     GM_TRY(gm_market_broker_read(args, line, &settings, err));
     if (line == NULL)
         GM_TRY(joined_key_take(service, err));

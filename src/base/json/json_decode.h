@@ -4,6 +4,7 @@
 #define GM_BASE_JSON_DECODE_H
 
 #include <errno.h>
+#include <string.h>
 
 #include <jansson.h>
 
@@ -28,7 +29,14 @@ static inline enum gm_status gm_json_decode(struct gm_bytes text, size_t flags, 
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory to parse %zu bytes of JSON",
                             text.size_bytes);
     *line = fault.line > 0 ? fault.line : 1;
-    return gm_error_set(err, GM_INVALID, "not valid JSON: %s", fault.text);
+    const char *advice =
+        text.size_bytes >= 2 && memcmp(text.data, "\xff\xfe", 2) == 0
+            ? "; the text is UTF-16, as Windows PowerShell's > writes it, so save it as UTF-8"
+        : json_error_code(&fault) == json_error_invalid_utf8 ? "; save the text as UTF-8"
+        : strncmp(fault.text, "invalid escape", 14) == 0
+            ? "; double a backslash, or write a path with slashes"
+            : "";
+    return gm_error_set(err, GM_INVALID, "not valid JSON: %s%s", fault.text, advice);
 }
 
 #endif

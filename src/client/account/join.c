@@ -45,6 +45,10 @@ enum gm_status gm_join_line_parse(const char *line, struct gm_join_line *out, st
             memcpy(out->address, word, strlen(word) + 1);
         invited |= out->address[0] != '\0' && strcmp(word, "invitation") == 0;
     }
+    if (hex[0] == '\0' && starts_with(line, "\xff\xfe"))
+        return gm_error_set(
+            err, GM_USAGE,
+            "the line is UTF-16, as Windows PowerShell's > writes it, so save it as UTF-8");
     if (hex[0] == '\0' || out->address[0] == '\0')
         return gm_error_set(
             err, GM_USAGE, "\"%.200s\" is not of the form \"broker KEY at tcp://HOST:7700\"", line);

@@ -3,6 +3,7 @@
 #include <inttypes.h>
 #include <string.h>
 
+#include "base/linux_only.h"
 #include "text/unicode.h"
 
 enum { PIECE_BYTES = GM_GZIP_HEAD_BYTES_MAX, MARKS_BYTES = 8, TAR_MARK_AT = 257 };
@@ -139,9 +140,11 @@ static enum gm_status narrow_take(struct gm_text_file *text, struct gm_buf *out,
     if (raw.size_bytes - size >= (text->ended ? 1 : 4))
         return gm_error_set(err, GM_INVALID,
                             "%s: byte %" PRIu64
-                            " is not valid UTF-8; if the text was written on an old Windows, iconv "
-                            "-f WINDOWS-1252 -t UTF-8 converts it",
-                            text->file.path, offset_of(text, size));
+                            " is not valid UTF-8; if the text was written on an old Windows, %s",
+                            text->file.path, offset_of(text, size),
+                            gm_system_is_windows()
+                                ? "save it as UTF-8 in Notepad, or as \"CSV UTF-8\" in Excel"
+                                : "iconv -f WINDOWS-1252 -t UTF-8 converts it");
     gm_buf_append(out, raw.data, size);
     raw_drop(text, size);
     return GM_OK;

@@ -4,7 +4,9 @@
 #include <stdlib.h>
 #include <string.h>
 
+#include "base/os/file_name.h"
 #include "base/os/windows/native.h"
+#include "base/text.h"
 
 enum { HOLD_PATIENCE_MS = 10000, HOLD_LOOK_MAX_MS = 200 };
 
@@ -48,6 +50,21 @@ static enum gm_status status_of(DWORD code)
     }
 }
 
+/* Windows says only "Path not found" or "Invalid name" of a name that no file can have. */
+static void name_blame(const char *path, struct gm_error *err)
+{
+    for (const char *name = path + gm_path_root_length(path); *name != '\0';) {
+        const size_t length = strcspn(name, "/\\");
+        const bool is_dots = strspn(name, ".") == length;
+        if (!is_dots && !gm_file_name_is_safe(name, length)) {
+            gm_text_append(err->text, sizeof err->text,
+                           "; Windows does not allow the name \"%.*s\"", (int)length, name);
+            return;
+        }
+        name += length + (name[length] != '\0');
+    }
+}
+
 enum gm_status gm_error_win32(struct gm_error *err, DWORD code, const char *path, const char *what)
 {
     char reason[GM_ERROR_TEXT_SIZE];
@@ -58,6 +75,8 @@ enum gm_status gm_error_win32(struct gm_error *err, DWORD code, const char *path
         return status;
     (void)gm_error_set(err, status, "%s: %s: %s", path, what, gm_win32_reason(code, reason));
     err->os_code = (int)code;
+    if (code == ERROR_PATH_NOT_FOUND || code == ERROR_INVALID_NAME)
+        name_blame(path, err);
     const bool full = status == GM_NO_SPACE && code != ERROR_FILE_TOO_LARGE;
     return full ? gm_error_because(err, GM_REASON_DISK_FULL, status) : status;
 }
