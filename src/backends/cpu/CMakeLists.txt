@@ -18,6 +18,10 @@ if(CMAKE_SYSTEM_PROCESSOR MATCHES "x86_64|AMD64")
     gemm/gemm_micro_avx2.c gemm/gemm_micro_avx512.c gemm/gemm_pack_avx2.c gemm/gemm_pack_avx512.c)
   set_source_files_properties(gemm/gemm_micro_avx2.c gemm/gemm_pack_avx2.c
     PROPERTIES COMPILE_OPTIONS "${GM_CPU_FAST};${GM_AVX2_FLAGS}")
+  # The widest tile needs all 16 registers. clang's scheduler would make it spill one, which halves its speed.
+  if(CMAKE_C_COMPILER_ID STREQUAL "Clang")
+    set_property(SOURCE gemm/gemm_micro_avx2.c APPEND PROPERTY COMPILE_OPTIONS -mllvm -enable-misched=false)
+  endif()
   set_source_files_properties(gemm/gemm_micro_avx512.c gemm/gemm_pack_avx512.c
     PROPERTIES COMPILE_OPTIONS "${GM_CPU_FAST};${GM_AVX512_FLAGS}")
 elseif(CMAKE_SYSTEM_PROCESSOR MATCHES "aarch64|arm64")
