@@ -7,7 +7,7 @@
 #include "device/device.h"
 #include "service/place.h"
 
-enum { GM_SERVICE_PATHS = 5, GM_SERVICE_NEEDS_SIZE = 64 };
+enum { GM_SERVICE_PATHS = 6, GM_SERVICE_NEEDS_SIZE = 64 };
 
 struct gm_service {
     const struct gm_service_manager *manager;

@@ -110,8 +110,8 @@ static enum gm_status folder_default(const struct gm_service *service, char out[
 
 static enum gm_status paths_settle(struct gm_service *service, struct gm_error *err)
 {
-    static const char *const names[GM_SERVICE_PATHS] = {"--dir", "--key", "--policy", "--models",
-                                                        "--http-token"};
+    static const char *const names[GM_SERVICE_PATHS] = {"--dir",    "--key",        "--policy",
+                                                        "--models", "--http-token", "--cache"};
     char folder[GM_PATH_MAX];
     struct gm_file_info info;
     if (!gm_args_chosen(&service->args, "--dir")) {
@@ -126,13 +126,15 @@ static enum gm_status paths_settle(struct gm_service *service, struct gm_error *
     for (size_t i = 0; i < GM_SERVICE_PATHS; i++) {
         const char *value = gm_args_value(&service->args, names[i]);
         char *path = service->paths[i];
-        if (value == NULL)
+        const bool is_cache = strcmp(names[i], "--cache") == 0;
+        /* A task of Windows starts in the system's folder, where no cache can be made. */
+        if (value == NULL || (is_cache && !GM_SERVICE_HAS_TRAY))
             continue;
         GM_TRY(gm_service_path_absolute(value, path, err));
         GM_TRY(gm_service_option_set(&service->args, names[i], path, err));
         if (!gm_service_is_plain(path))
             return gm_error_set(err, GM_USAGE, "%s: a service cannot take this path", names[i]);
-        if (i == 0)
+        if (i == 0 || is_cache)
             continue;
         if (gm_path_info(path, &info, err) != GM_OK)
             return gm_error_at(err, err->status, "%s", names[i]);

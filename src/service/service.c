@@ -377,8 +377,8 @@ enum gm_status gm_service_install(struct gm_service *service, struct gm_error *e
         return gm_error_at(err, status, "nothing was installed");
     }
     char earlier[GM_PATH_MAX];
-    if (gm_service_folder_find(earlier))
-        (void)stray_tell(service, earlier);
+    if (!gm_service_folder_find(earlier) || !stray_tell(service, earlier))
+        (void)stray_tell(service, gm_args_value(&service->args, "--dir"));
     if (service->manager->user == NULL)
         GM_TRY(link_write(service, err));
     if (service->manager->user == NULL && !GM_SERVICE_HAS_TRAY)

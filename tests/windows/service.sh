@@ -125,7 +125,8 @@ until_true worker_is_gone
 machine_run logon "$wine" "$unpacked/gradmill-tray.exe"
 until_true top_says working
 key=$("$exe" top --json | text_field worker) pid=$(worker_pid)
-install --no-idle
+(cd "$dir" && install --no-idle --cache scratch) || exit 1
+grep -q -e "--cache Z:$dir/scratch" "$dir/said.log" || fail "the cache depends on the folder in which the task starts"
 grep -q 'no longer apply: --idle 3s' "$dir/said.log" || fail "the dropped option was not named"
 until_true worker_is_new
 until_true top_says "\"worker\":\"$key\""
@@ -133,3 +134,10 @@ expect 0 'no longer runs' service uninstall
 worker_is_gone || fail "the worker outlives its service"
 [ -z "$(task)" ] || fail "the task is still there"
 until_true icon_is_gone
+
+# ---- A worker that was started by hand has the folder ----
+
+machine_run hand "$exe" worker --join "$line" --dir "$dir/hand" --device cpu --threads 1
+until_true "$exe" top --dir "$dir/hand" >/dev/null 2>&1
+install --dir "$dir/hand"
+grep -q 'a worker still runs' "$dir/said.log" || fail "the installation has overlooked a worker in its folder"
