@@ -112,6 +112,13 @@ static void split_find(struct file *file)
     }
 }
 
+enum gm_file_use gm_listing_split_named(const char *name)
+{
+    struct file file = {.name = name};
+    split_find(&file);
+    return file.split;
+}
+
 static void format_find(struct file *file)
 {
     size_t size = strlen(file->name);
@@ -365,6 +372,8 @@ static enum gm_status listing_survey(struct listing *list, struct gm_split_surve
         file->has_records = kind_of(file) == RECORDS || kind_of(file) == TABLES;
     uses_assign(list);
     GM_TRY(gm_listing_choose(list, out, err));
+    if (list->choice->use == GM_USE_TRAINING)
+        GM_TRY(gm_listing_cards_check(list, out->root, err));
     for (const struct file *file = list->files; file < list->files + list->count; file++) {
         out->of[file->use].count += file->use != GM_USE_NONE || kind_of(file) != OTHER;
         out->tables |= kind_of(file) == TABLES &&

@@ -37,8 +37,8 @@ struct gm_split_choice {
 
 /* `data` is a folder or a pattern. A folder that has only a test split has no training files.
    GM_USAGE lists what there is if the choice leaves several splits for its use, or names none.
-   Every other use gets the split that goes best with that one. Call gm_split_survey_fini in every
-   case. */
+   Every other use gets the split that goes best with that one. GM_USAGE also refuses to train on a
+   file that the dataset's card holds out. Call gm_split_survey_fini in every case. */
 enum gm_status gm_splits_survey(const char *data, const struct gm_split_choice *choice,
                                 struct gm_split_survey *out, struct gm_error *err) GM_MUST_USE;
 void gm_split_survey_fini(struct gm_split_survey *survey);

@@ -197,3 +197,55 @@ Test(split_survey, never_joins_splits_that_exclude_each_other)
         gm_folder_free(&folder);
     }
 }
+
+#define CONFIG(files)                                                                              \
+    "---\nlicense: mit\nconfigs:\n- config_name: default\n" files "tags: [a]\n---\n"
+#define PARTS(train, test)                                                                         \
+    CONFIG("  data_files:\n  - split: train\n    path: " train                                     \
+           "\n  - split: test\n    path: " test "\n")
+
+Test(split_survey, never_trains_on_what_the_card_holds_out)
+{
+    static const char parts[] = "data/part-a.parquet data/part-b.parquet",
+                      named[] = "data/train-0.csv data/test-0.csv";
+    static const struct {
+        const char *data, *files, *card, *refused;
+    } cases[] = {
+        {"", parts, PARTS("data/part-a.parquet", "data/part-b.parquet"), "data/part-b.parquet"},
+        {"/data", parts, PARTS("data/part-a*", "'./data/part-b*' # c"), "data/part-b.parquet"},
+        {"/data/*", parts, PARTS("data/*", "\"**/data/*-b.*\""), "data/part-b.parquet"},
+        {"", parts, PARTS("x", "\n    - y\n    - data/part-b.parquet"), "data/part-b.parquet"},
+        {"", parts,
+         CONFIG("  data_files: [{path: [y, data/*-b.*], split: dev_x}, {split: train, path: z}]\n"),
+         "data/part-b.parquet"},
+        {"", parts, CONFIG("  data_files:\n    test: part-a.*\n  data_dir: data\n"),
+         "data/part-a.parquet"},
+        {"", "a.jsonl b.jsonl",
+         "\xef\xbb\xbf---\r\nconfigs:\r\n  - data_files:\r\n    - split: test\r\n      path: "
+         "b.jsonl\r\n---\r\n",
+         "b.jsonl"},
+        {"", named, PARTS("data/test-*", "data/train-*"), "data/train-0.csv"},
+        {"", named, PARTS("data/train-*", "data/test-*"), NULL},
+        {"", named, PARTS("data/train-*", "data/train-*"), NULL},
+        {"", "train/a.csv b.csv", PARTS("x", "'*.csv'"), NULL},
+        {"", parts, CONFIG("  data_files: data/*\n"), NULL},
+        {"", parts, "# An example\n" PARTS("data/part-a*", "data/part-b*"), NULL},
+        {"/data/part-a.parquet", parts, PARTS("data/part-a*", "data/part-b*"), NULL},
+        {"/data/*-b*", parts, PARTS("data/part-a*", "data/part-b*"), NULL},
+    };
+    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+        struct gm_folder folder = gm_folder_new();
+        struct gm_split_survey survey;
+        struct gm_error err = {0};
+        char data[LIST_CHARS];
+        files_put(&folder, cases[i].files);
+        gm_folder_write(&folder, "README.md", cases[i].card, strlen(cases[i].card));
+        (void)snprintf(data, sizeof data, "%s%s", gm_folder_path(&folder, "."), cases[i].data);
+        cr_assert_eq(gm_splits_survey(data, &training, &survey, &err),
+                     cases[i].refused != NULL ? GM_USAGE : GM_OK, "%zu: %s", i, err.text);
+        cr_assert(cases[i].refused == NULL || strstr(err.text, cases[i].refused) != NULL, "%s",
+                  err.text);
+        gm_split_survey_fini(&survey);
+        gm_folder_free(&folder);
+    }
+}

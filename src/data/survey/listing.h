@@ -35,4 +35,12 @@ static inline bool word_is(const char *word, size_t size, const char *wanted)
 enum gm_status gm_listing_choose(struct listing *list, struct gm_split_survey *out,
                                  struct gm_error *err) GM_MUST_USE;
 
+/* Returns the use that a split of this name has, or GM_USE_NONE. */
+enum gm_file_use gm_listing_split_named(const char *name);
+
+/* Returns GM_USAGE if a file would be trained on that a dataset's card holds out. The cards are
+   those among the files, in the folder `root`, and in the nearest folders above it. */
+enum gm_status gm_listing_cards_check(const struct listing *list, const char *root,
+                                      struct gm_error *err) GM_MUST_USE;
+
 #endif
