@@ -22,6 +22,10 @@ static const struct gm_answer_marks {
     {"<|python_tag|>", "", "", GM_PART_CALL, true},
 };
 
+/* These count only in an answer that is compared (gm_tool_calls_read_compared). */
+static const struct gm_answer_marks lfm2_marks = {"<|tool_call_start|>", "<|tool_call_end|>", "",
+                                                  GM_PART_CALL, true};
+
 /* ---- characters ---- */
 
 static void text_put(struct gm_answer_text *text, const void *data, size_t size_bytes)
@@ -95,7 +99,7 @@ static const struct gm_answer_marks *marks_after(const struct gm_answer_text *te
         if (is_named(text, token, all_marks[i].open))
             return &all_marks[i];
     }
-    return NULL;
+    return text->compared && is_named(text, token, lfm2_marks.open) ? &lfm2_marks : NULL;
 }
 
 /* Nothing that the model wrote is lost: a call that cannot be read is content. */
@@ -105,8 +109,9 @@ static void part_end(struct gm_answer_text *text)
     held_put(text, true);
     if (text->open == NULL || text->open->part != GM_PART_CALL)
         return;
-    if (!gm_tool_calls_read(gm_buf_view(call), NULL, text->calls) ||
-        (text->open->stays && !text->parses))
+    const bool read = text->compared ? gm_tool_calls_read_compared(gm_buf_view(call), text->calls)
+                                     : gm_tool_calls_read(gm_buf_view(call), NULL, text->calls);
+    if (!read || (text->open->stays && !text->parses))
         gm_buf_append(&text->parts[GM_PART_CONTENT], call->data, call->size_bytes);
     call->size_bytes = 0;
 }
@@ -130,8 +135,9 @@ void gm_answer_text_init(struct gm_answer_text *text, const struct gm_token_io *
         gm_buf_init(&text->parts[i], SIZE_MAX);
     if (speech->kind != GM_TOKEN_IO_WORDS || kind == GM_ANSWER_CONTINUATION)
         return;
-    text->kind = kind == GM_ANSWER_PARSED_CHAT ? GM_ANSWER_CHAT : kind;
-    text->parses = kind == GM_ANSWER_PARSED_CHAT || speech->voice.parses;
+    text->compared = kind == GM_ANSWER_PARSED_CHAT;
+    text->kind = text->compared ? GM_ANSWER_CHAT : kind;
+    text->parses = text->compared || speech->voice.parses;
     text->strip = gm_tokenizer_strip(speech->voice.tokenizer);
     text->trims = text->kind == GM_ANSWER_CHAT && text->parses;
     for (size_t i = prompt_count - gm_u64_min(prompt_count, OPENING_TOKENS); i < prompt_count; i++)

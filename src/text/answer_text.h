@@ -13,7 +13,7 @@ enum gm_answer_kind {
     GM_ANSWER_CONTINUATION, /* is shown behind its prompt, so it keeps a leading space */
     GM_ANSWER_TEXT,
     GM_ANSWER_CHAT,
-    GM_ANSWER_PARSED_CHAT, /* It is taken apart as if the tokenizer had a response template. */
+    GM_ANSWER_PARSED_CHAT, /* To be compared, it is taken apart even without a response template. */
 };
 
 enum gm_answer_part { GM_PART_CONTENT, GM_PART_REASONING, GM_PART_CALL, GM_PART_COUNT };
@@ -25,6 +25,7 @@ struct gm_answer_text {
     const struct gm_answer_marks *open; /* NULL: the content is being written */
     const char *heading;                /* of the reasoning */
     bool parses;                        /* Added tokens are marks too, and calls are no content. */
+    bool compared;                      /* The calls of Ministral 3 and LFM2 are read too. */
     bool trims;                         /* the content has no white space around it */
     struct gm_buf held;                 /* bytes whose meaning depends on what follows */
     bool held_fallback;                 /* they are a run of fallback tokens */

@@ -3,6 +3,7 @@
 #include <math.h>
 #include <strings.h>
 
+#include "base/buf_print.h"
 #include "text/big_integers.h"
 #include "text/chat.h"
 #include "text/chat_json.h"
@@ -187,20 +188,133 @@ static bool call_add(json_t *calls, const json_t *given, bool may_omit)
                                 "arguments", omits ? json_object() : json_incref(arguments))) == 0;
 }
 
-bool gm_tool_calls_read(struct gm_bytes text, const json_t *tools, json_t *calls)
+/* Takes `given`, which is a call or a list of calls. */
+static bool calls_add(json_t *calls, json_t *given, const json_t *tools)
 {
-    json_t *string = gm_json_from_bytes(text), *read = json_array();
-    const char *at = (const char *)gm_json_bytes(string).data;
-    json_t *given = word_take(&at, "call:") ? gemma_read(at, tools)
-                    : word_take(&at, "<function=")
-                        ? tags_read(at, tools)
-                        : json_read((struct gm_bytes){(const uint8_t *)at, strlen(at)}, tools);
+    json_t *read = json_array();
     bool valid = json_array_size(given) > 0 || call_add(read, given, tools != NULL);
     for (size_t i = 0; valid && i < json_array_size(given); i++)
         valid = call_add(read, json_array_get(given, i), tools != NULL);
     valid = valid && json_array_extend(calls, read) == 0;
     json_decref(given);
     json_decref(read);
+    return valid;
+}
+
+bool gm_tool_calls_read(struct gm_bytes text, const json_t *tools, json_t *calls)
+{
+    json_t *string = gm_json_from_bytes(text);
+    const char *at = (const char *)gm_json_bytes(string).data;
+    json_t *given = word_take(&at, "call:") ? gemma_read(at, tools)
+                    : word_take(&at, "<function=")
+                        ? tags_read(at, tools)
+                        : json_read((struct gm_bytes){(const uint8_t *)at, strlen(at)}, tools);
+    json_decref(string);
+    return calls_add(calls, given, tools);
+}
+
+/* ---- calls that are only compared ---- */
+
+static size_t name_size(const char *text)
+{
+    return strcspn(text, "{}[]()=,:'\" \t\r\n");
+}
+
+/* Ministral's marks are not in the text if they are special tokens. */
+static json_t *ministral_read(const char *text)
+{
+    json_t *calls = json_array();
+    for (const char *end = text + strlen(text); *(text += strspn(text, " \t\r\n")) != '\0';) {
+        const char *name = text;
+        const size_t size = name_size(name);
+        json_error_t read = {0};
+        text += size;
+        (void)word_take(&text, "[ARGS]");
+        json_t *arguments =
+            size > 0 ? json_loadb(text, (size_t)(end - text), JSON_DISABLE_EOF_CHECK, &read) : NULL;
+        if (json_array_append_new(
+                calls, json_pack("{s:s%, s:o}", "name", name, size, "arguments", arguments)) != 0) {
+            json_decref(calls);
+            return NULL;
+        }
+        text += read.position;
+        (void)word_take(&text, "[TOOL_CALLS]");
+    }
+    return calls;
+}
+
+/* Appends a string of Python as one of JSON, and returns its end. */
+static const char *python_string_append(struct gm_buf *json, const char *text)
+{
+    const char quote = *text++;
+    gm_buf_print(json, "\"");
+    for (; *text != '\0' && *text != quote; text++) {
+        const bool escapes = *text == '\\' && text[1] != '\0';
+        if (escapes && strchr("\"\\/bfnrtu", text[1]) != NULL)
+            gm_buf_append(json, text++, 2);
+        else if (escapes && text[1] == '\'')
+            gm_buf_append(json, ++text, 1);
+        else if (*text == '"' || *text == '\\' || (uint8_t)*text < ' ')
+            gm_buf_print(json, "\\u%04x", (unsigned)*text);
+        else
+            gm_buf_append(json, text, 1);
+    }
+    gm_buf_append(json, "\"", *text == quote);
+    return text + (*text == quote);
+}
+
+/* Appends a function's name, a keyword or a constant as JSON, and returns its end. */
+static const char *python_word_append(struct gm_buf *json, const char *word)
+{
+    static const char *const constants[][2] = {
+        {"True", "true"}, {"False", "false"}, {"None", "null"}};
+    const size_t size = name_size(word);
+    const char *end = word + size;
+    const bool calls = word_take(&end, "(");
+    if (calls || word_take(&end, "=")) {
+        gm_buf_print(json, "%s", calls ? "{\"name\":" : "");
+        quoted_append(json, json_stringn(word, size));
+        gm_buf_print(json, "%s", calls ? ",\"arguments\":{" : ":");
+        return end;
+    }
+    for (size_t i = 0; i < sizeof constants / sizeof *constants; i++) {
+        if (size == strlen(constants[i][0]) && strncmp(word, constants[i][0], size) == 0) {
+            gm_buf_print(json, "%s", constants[i][1]);
+            return end;
+        }
+    }
+    gm_buf_append(json, word, size);
+    return end;
+}
+
+/* LFM2 writes a list of calls in Python, whose values may also be JSON. */
+static json_t *python_read(const char *text)
+{
+    struct gm_buf json;
+    gm_buf_init(&json, SIZE_MAX);
+    while (*text != '\0') {
+        if (*text == '"' || *text == '\'') {
+            text = python_string_append(&json, text);
+        } else if (name_size(text) > 0) {
+            text = python_word_append(&json, text);
+        } else {
+            gm_buf_append(&json, *text == ')' ? "}}" : text, *text == ')' ? 2 : 1);
+            text++;
+        }
+    }
+    json_t *calls = json.status == GM_OK ? json_read(gm_buf_view(&json), NULL) : NULL;
+    gm_buf_fini(&json);
+    return calls;
+}
+
+bool gm_tool_calls_read_compared(struct gm_bytes text, json_t *calls)
+{
+    if (gm_tool_calls_read(text, NULL, calls))
+        return true;
+    json_t *string = gm_json_from_bytes(text);
+    const char *at = (const char *)gm_json_bytes(string).data;
+    const bool valid =
+        calls_add(calls, ministral_read(at), NULL) || calls_add(calls, python_read(at), NULL);
     json_decref(string);
     return valid;
 }

@@ -17,5 +17,9 @@ const json_t *gm_tool_find(const json_t *tools, const json_t *name);
    its arguments, and Qwen3.5's untyped values get the declared types instead of guessed ones. Its
    integers may then also be large (text/big_integers.h). */
 bool gm_tool_calls_read(struct gm_bytes text, const json_t *tools, json_t *calls);
+/* The same without schemas, which also reads Ministral 3's name[ARGS]{...} and LFM2's
+   [name(key=value)]. It only serves to compare answers, because the rewards of released jobs depend
+   on such calls staying text. */
+bool gm_tool_calls_read_compared(struct gm_bytes text, json_t *calls);
 
 #endif

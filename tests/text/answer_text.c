@@ -1,6 +1,7 @@
 /* Decodes chats' answers with the tokenizer in the folder that is named. Each line of standard
    input is a list of a prompt's ids and an answer's, and gives a line with the message. Fails if a
-   token changes text that an earlier one has given, which would garble a stream. */
+   token changes text that an earlier one has given, which would garble a stream. With a second
+   argument, the answers are taken apart as `eval` does to match them. */
 #include <stdio.h>
 
 #include "text/answer_text.h"
@@ -21,8 +22,8 @@ static bool parts_grow(const struct gm_answer_text *text, json_t *before[GM_PART
     return grown;
 }
 
-static bool answer_print(const struct gm_token_io *speech, const json_t *given,
-                         const json_t *answer)
+static bool answer_print(const struct gm_token_io *speech, enum gm_answer_kind kind,
+                         const json_t *given, const json_t *answer)
 {
     const size_t count = gm_u64_min(json_array_size(given), PROMPT_MAX);
     uint32_t prompt[PROMPT_MAX];
@@ -31,7 +32,7 @@ static bool answer_print(const struct gm_token_io *speech, const json_t *given,
     bool good = true;
     for (size_t i = 0; i < count; i++)
         prompt[i] = (uint32_t)json_integer_value(json_array_get(given, i));
-    gm_answer_text_init(&text, speech, GM_ANSWER_CHAT, prompt, count);
+    gm_answer_text_init(&text, speech, kind, prompt, count);
     for (size_t i = 0; i < json_array_size(answer); i++) {
         gm_answer_text_add(&text, (uint32_t)json_integer_value(json_array_get(answer, i)));
         good &= parts_grow(&text, before);
@@ -51,12 +52,13 @@ int main(int argc, char **argv)
     struct gm_error err = {0};
     struct gm_token_io speech;
     bool good = true;
-    if (argc != 2 || gm_token_io_open(argv[1], NULL, 0, &speech, &err) != GM_OK) {
+    const enum gm_answer_kind kind = argc > 2 ? GM_ANSWER_PARSED_CHAT : GM_ANSWER_CHAT;
+    if (argc < 2 || gm_token_io_open(argv[1], NULL, 0, &speech, &err) != GM_OK) {
         (void)fprintf(stderr, "answer_text: %s\n", err.text);
         return 2;
     }
     for (json_t *line; (line = json_loadf(stdin, JSON_DISABLE_EOF_CHECK, NULL)) != NULL;) {
-        good &= answer_print(&speech, json_array_get(line, 0), json_array_get(line, 1));
+        good &= answer_print(&speech, kind, json_array_get(line, 0), json_array_get(line, 1));
         json_decref(line);
     }
     gm_token_io_close(&speech);

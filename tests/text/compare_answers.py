@@ -62,9 +62,10 @@ def decoded(tokenizer, answer):
     return tokenizer.decode(answer, skip_special_tokens=True)
 
 
-def ours(pairs):
+def ours(pairs, *mode):
     given = "\n".join(map(json.dumps, pairs)).encode()
-    done = subprocess.run([PROGRAM, FOLDER], input=given, stdout=subprocess.PIPE, check=True)
+    words = [PROGRAM, FOLDER, *mode]
+    done = subprocess.run(words, input=given, stdout=subprocess.PIPE, check=True)
     messages = [json.loads(line) for line in done.stdout.splitlines()]
     assert [message.pop("role") for message in messages] == ["assistant"] * len(pairs)
     return messages
@@ -118,5 +119,38 @@ def parts_compare():
     assert ours([([], answer)]) == [CALLED | {"content": decoded(tokenizer, answer)}]
 
 
+def matched_calls_compare():
+    """Only `eval` reads the calls of Ministral 3 and LFM2. A reward function gets their text."""
+    marks = ["[TOOL_CALLS]", "[ARGS]", "<|tool_call_start|>", "<|tool_call_end|>"]
+    lfm2 = "<|tool_call_start|>{}<|tool_call_end|>".format
+    tide, ping = CALL, {"name": "a.ping", "arguments": {}}
+    odd = {"name": "f", "arguments": {"a": [True, None, False, -1.5], "b": {"c": "it's\n(\\d)"}}}
+    cases = {
+        "[TOOL_CALLS]tide[ARGS]" + json.dumps(CALL["arguments"]): [tide],
+        r'[TOOL_CALLS]tide[ARGS]{"days":[1,2],"port":"a: \"b\""}[TOOL_CALLS]a.ping[ARGS]{}': [
+            tide,
+            ping,
+        ],
+        lfm2("""[tide(port='a: "b"', days=[1, 2])]"""): [tide],
+        lfm2(r'[ a.ping(),tide( days = [1,2],port="a: \"b\"" ) ]'): [ping, tide],
+        lfm2(r"[f(a=[True, None, False, -1.5], b={'c': 'it\'s\n(\\d)'})]"): [odd],
+        lfm2('[f(b={"c": "it\'s\n(\\d)"}, a=[true, null, false, -1.5])]'): [odd],
+        "[TOOL_CALLS]f[ARGS]{}[TOOL_CALLS]g[ARGS]{": [],
+        "[TOOL_CALLS][ARGS]{}": [],
+        **{lfm2(text): [] for text in ("[f(1)]", "[f(a=b)]", "[f(a='\\", "[f(a=1 2)]", "[]", "")},
+    }
+    for special, visible in ((marks, ()), ((), marks)):
+        tokenizer = saved("gpt2", LEVEL, special, visible)
+        pairs = [([], ids(tokenizer, "So" + text)) for text in cases]
+        for (text, calls), message in zip(cases.items(), ours(pairs, "matched")):
+            assert [call["function"] for call in message.get("tool_calls", [])] == calls, text
+            assert message["content"] == "So" or not calls, text
+        assert ours(pairs) == [{"content": decoded(tokenizer, answer)} for _, answer in pairs]
+        draw = random.Random(1)
+        pieces = [*marks, "[f(a=", "'", "\\", ")]", "f{}"]
+        ours([([], drawn(tokenizer, draw, pieces)) for _ in range(400)], "matched")
+
+
 texts_compare()
 parts_compare()
+matched_calls_compare()
