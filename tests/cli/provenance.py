@@ -674,6 +674,7 @@ class Forgeries(Case):
         tiny.write("data.parquet", "PAR1")
         table = ("--base=base", "--data=data.parquet")
         self.verify("files", "honest", *table, code=7, says="gradmill-convert")
+        self.assertIn("--format 1", " ".join(self.said.split()))
         for setting in ("data.path=other.jsonl", "train.seed=2", "train.optimizer.lr=0.1"):
             self.train("model", "--overwrite", "--set", setting)
             with forged("model") as record:

@@ -313,7 +313,8 @@ static const char *conversion_advice(const char *recorded, const char *given)
 {
     const bool converted = gm_text_format_named(recorded) == GM_FORMAT_JSON &&
                            gm_text_format_named(given) == GM_FORMAT_PLAIN;
-    return converted ? "; for Parquet or Arrow, name the JSON Lines that gradmill-convert writes"
+    return converted ? "; for Parquet or Arrow, name the JSON Lines that gradmill-convert writes, "
+                       "with --format 1 for a result of an earlier release"
                      : "";
 }
 
