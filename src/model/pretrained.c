@@ -5,6 +5,7 @@
 
 #include "base/file.h"
 #include "base/mem.h"
+#include "base/os/error.h"
 #include "base/os/file_name.h"
 #include "hub/hub.h"
 #include "model/adapter_ends.h"
@@ -153,13 +154,26 @@ static enum gm_status whole_open(struct gm_pretrained *out, const char *path, bo
     return status;
 }
 
+/* A file of weights beside a config.json may stand for its shards. */
+static enum gm_status missing_open(struct gm_pretrained *out, const char *path,
+                                   struct gm_error *err)
+{
+    struct gm_file_info info;
+    char *folder = strstr(path, ".safetensors") != NULL ? gm_path_folder(path) : NULL;
+    const bool has_config = folder != NULL && gm_pretrained_has(folder, "config.json");
+    gm_mem_free(folder);
+    if (!has_config)
+        GM_TRY(gm_error_reword(err, gm_path_info(path, &info, err), path, "cannot open"));
+    return whole_open(out, path, false, err);
+}
+
 /* `name` is not a file or folder, so it may be ORG/NAME[@REV]. */
 static enum gm_status pulled_open(struct gm_pretrained *out, const char *name, struct gm_error *err)
 {
     char *folder;
     enum gm_status status = gm_hub_find(name, &folder, err);
     if (status == GM_INVALID || (status != GM_OK && strstr(name, ".safetensors") != NULL))
-        return whole_open(out, name, false, err); /* says which file is missing */
+        return missing_open(out, name, err);
     if (status != GM_OK)
         return gm_error_at(err, GM_NOT_FOUND, "%s: cannot open it as a file or folder", name);
     status = whole_open(out, folder, true, err);

@@ -50,6 +50,10 @@ expect 2 'needs --chat' generate model --prompt Hi --system 'Be brief.'
 expect 2 '"256" is not' generate model --prompt-tokens 1,256
 expect 2 -- '--window' generate model --prompt a --window 33
 expect 4 'nowhere' generate nowhere/model.safetensors --prompt a
+mkdir bare
+for missing in modèle 'my model' absent.safetensors; do
+    (cd bare && expect 4 "$missing: cannot" generate "$missing" --prompt a) || exit 1
+done
 head -c 3000 model/model.safetensors >cut.safetensors
 expect 3 'cut.safetensors' generate cut.safetensors --prompt a
 
