@@ -14,7 +14,7 @@
     {"--ignore-case", NULL, "match without regard to case", NULL},                                 \
     {"--ignore-punctuation", NULL, "match without regard to punctuation", NULL},                   \
     {"--extract", "PATTERN",                                                                       \
-     "match only the last {text}, {word} or {number} of a pattern such as '#### {number}'", NULL}, \
+     "match only the last {text}, {word} or {number} of a pattern like \"#### {number}\"", NULL}, \
     {"--training-data", "FILES", "where to look for records that were trained on", NULL},          \
     {"--out", "FILE", "write a line of JSON for each record", NULL},                               \
     {"--overwrite", NULL, "replace an earlier --out", NULL},                                       \

@@ -127,7 +127,8 @@ enum gm_status gm_args_parse(const struct gm_verb_text *text, int argc, char **a
             options_over = true;
         } else if (!options_over &&
                    (strcmp(argument, "--help") == 0 || strcmp(argument, "-h") == 0 ||
-                    strcmp(argument, "--help-all") == 0)) {
+                    strcmp(argument, "--help-all") == 0 ||
+                    (strcmp(argument, "/?") == 0 && gm_system_is_windows()))) {
             out->help = true;
             out->help_all = strcmp(argument, "--help-all") == 0;
             return GM_OK;

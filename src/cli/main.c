@@ -141,7 +141,8 @@ int main(int argc, char **argv)
         return 0;
     }
     if (strcmp(argv[1], "--help") == 0 || strcmp(argv[1], "-h") == 0 ||
-        strcmp(argv[1], "help") == 0 || strcmp(argv[1], "--help-all") == 0) {
+        strcmp(argv[1], "help") == 0 || strcmp(argv[1], "--help-all") == 0 ||
+        (strcmp(argv[1], "/?") == 0 && gm_system_is_windows())) {
         help_print(stdout);
         return 0;
     }

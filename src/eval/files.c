@@ -3,6 +3,7 @@
 #include <string.h>
 
 #include "base/file.h"
+#include "base/linux_only.h"
 #include "base/mem.h"
 #include "base/scratch.h"
 #include "base/text.h"
@@ -85,10 +86,10 @@ static enum gm_status pipe_take(struct gm_eval *eval, const char *data, struct g
 static enum gm_status conversion_ask(struct gm_eval *eval, const char *data, struct gm_error *err)
 {
     GM_TRY(gm_call_result(eval->call, json_pack("{s:b}", "needs_conversion", true), err));
-    return gm_error_set(err, GM_UNSUPPORTED,
-                        "%.200s has to be converted to JSON Lines, which needs the Python package: "
-                        "pip install 'gradmill[data]'",
-                        data);
+    return gm_error_set(
+        err, GM_UNSUPPORTED,
+        "%.200s has to be converted to JSON Lines, which needs the Python package%s", data,
+        gm_system_is_windows() ? "" : ": pip install 'gradmill[data]'");
 }
 
 static char *patterns_join(const char *root, const json_t *patterns)

@@ -82,7 +82,7 @@ enum gm_status gm_matching_pattern_set(struct gm_matching *matching, const char 
         return GM_OK;
     return gm_error_set(err, GM_USAGE,
                         "--extract: expected a text with exactly one of {text}, {word} and "
-                        "{number}, such as '#### {number}'; it is not a regular expression");
+                        "{number}, such as \"#### {number}\"; it is not a regular expression");
 }
 
 /* Skips one of the words, whose list ends with NULL. */

@@ -228,10 +228,10 @@ static enum gm_status adapter_choose(struct gm_draft *draft, const struct places
 static enum gm_status conversion_ask(struct gm_draft *draft, const char *data, struct gm_error *err)
 {
     draft->needs_conversion = true;
-    return gm_error_set(err, GM_UNSUPPORTED,
-                        "%.200s has to be converted to JSON Lines, which needs the Python package: "
-                        "pip install 'gradmill[data]'",
-                        data);
+    return gm_error_set(
+        err, GM_UNSUPPORTED,
+        "%.200s has to be converted to JSON Lines, which needs the Python package%s", data,
+        gm_system_is_windows() ? "" : ": pip install 'gradmill[data]'");
 }
 
 static enum gm_status training_name(struct gm_draft *draft, const struct places *places,

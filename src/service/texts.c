@@ -4,6 +4,7 @@
 #include <string.h>
 
 #include "base/buf_print.h"
+#include "base/linux_only.h"
 #include "base/os/path.h"
 #include "base/plain_text.h"
 
@@ -44,8 +45,25 @@ static bool is_bare(const char *word)
     return word[0] != '\0' && word[strspn(word, safe)] == '\0';
 }
 
+/* cmd.exe knows only double quotes. A program reads two of them as one, and halves the backslashes
+   before a quote. */
+static void windows_word_append(struct gm_buf *out, const char *word)
+{
+    gm_buf_print(out, "\"");
+    for (; *word != '\0'; word++) {
+        const char next = word[strspn(word, "\\")];
+        gm_buf_append(out, word, 1);
+        gm_buf_append(out, word, next == '"' || next == '\0');
+    }
+    gm_buf_print(out, "\"");
+}
+
 void gm_service_shell_word(struct gm_buf *out, const char *word)
 {
+    if (!is_bare(word) && gm_system_is_windows()) {
+        windows_word_append(out, word);
+        return;
+    }
     const char *quote = is_bare(word) ? "" : "'";
     gm_buf_print(out, "%s", quote);
     escaped_append(out, word, "'", "'\\'", "");

@@ -63,6 +63,7 @@ mv "$unpacked/gradmill-tray.exe" "$dir"
 expect 4 'extract the whole zip' service install "$line"
 mv "$dir/gradmill-tray.exe" "$unpacked"
 install "$line" --idle 3s
+grep -qF -e "--label \"Zoë's \"\"PC\"\" & " "$dir/said.log" || fail "cmd.exe cannot read the options as they are shown"
 ! grep -i 'systemd\|sway' "$dir/said.log" || fail "the installation speaks of Linux"
 # Wine keeps a task's settings, but drops its triggers and actions, which test_service checks in the text.
 task | grep -q '<StopIfGoingOnBatteries>false' || fail "the Task Scheduler lacks the task"

@@ -34,6 +34,10 @@ for verb in join generate service worker price; do
     ! grep "^example: .*'" said.txt || fail "cmd.exe cannot run the example of $verb"
 done
 
+expect 0 '^usage: ' '/?'
+expect 0 '^example: ' train '/?'
+expect 0 '"####' eval --help-all
+
 # The advice has no quotes for a shell to lose, and it works.
 tar -xJf "$sources/tests/stored/version3.txz" --no-same-owner base
 echo '{% for m in messages %}{{ m.content }}{{ eos_token }}{% endfor %}' >base/chat_template.jinja
@@ -47,3 +51,10 @@ sed '1s/$/,label/; 2,$s/$/,1/' labels.csv >numbers.csv
 expect '[03]' 'without the column "label"' init base numbers.csv --out numbers.json
 printf 'text\ncaf\351 noir\n' >excel.csv
 expect 3 'CSV UTF-8' init base excel.csv --out excel.json
+
+# No pip on Windows has the Python package.
+echo PAR1 >table.parquet
+expect 3 WSL2 init base table.parquet --out table.json
+! grep pip said.txt || fail "init advises pip"
+expect 3 WSL2 merge base --gguf
+! grep pip said.txt || fail "merge advises pip"

@@ -4,8 +4,10 @@
 
 #include "api/local_options.h"
 #include "base/file.h"
+#include "base/linux_only.h"
 #include "base/mem.h"
 #include "base/plain_text.h"
+#include "base/text.h"
 #include "cli/call.h"
 #include "cli/figure.h"
 #include "cli/local/companion.h"
@@ -25,8 +27,10 @@ static enum gm_status gguf_write(const char *folder, const char *name, const cha
     if (path == NULL)
         return gm_error_no_memory(err);
     struct gm_error why;
-    (void)gm_error_set(&why, GM_UNSUPPORTED,
-                       "a GGUF file needs the Python package: run `pip install 'gradmill[gguf]'`, "
+    (void)gm_error_set(&why, GM_UNSUPPORTED, "a GGUF file needs the Python package");
+    if (!gm_system_is_windows())
+        gm_text_append(why.text, sizeof why.text,
+                       ": run `pip install 'gradmill[gguf]'`, "
                        "and then `gradmill merge %s --gguf --gguf-type %s`",
                        as_word(folder), type);
     const enum gm_status status = gm_companion_run(words, folder, written, &why);
