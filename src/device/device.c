@@ -1,5 +1,6 @@
 #include "device/device.h"
 
+#include <assert.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <string.h>
@@ -283,6 +284,7 @@ static enum gm_status options_find(struct gm_devices *devices, uint32_t index, u
     const struct gm_device_info *infos[GM_DEVICES_MAX];
     struct gm_device_options *options = &devices->options[index];
     const struct gm_device_cap *cap = &devices->caps[index];
+    assert(index < devices->count);
     for (uint32_t i = 0; i < devices->count; i++)
         infos[i] = &devices->infos[i];
     const struct gm_room_free is_free = {ram_bytes,

@@ -33,12 +33,12 @@ of() { # NAMES [INTERPRETER]
             'FILENAME ~ names || $0 ~ first { print FILENAME } { nextfile }'
 }
 
-# A header stands alone, unless only a GPU's compiler takes it; a source is read as this machine compiles it,
+# A header stands alone, unless only a GPU's or Windows' compiler takes it; a source is read as this machine compiles it,
 # and where it does not, not at all. A new path in an #include line is no change.
 sources() { # BUILD
     of '[.][ch]$' | changed_only .clang-tidy -I '^#include "' | while read -r file; do
         case $file in
-            kernels/groups/*) ;;
+            kernels/groups/* | src/base/os/windows/*) ;;
             *.h) grep -q '^#include "backends/cuda/kernels/\(mma\|bf16\)[.]h"' "$file" || echo "$file" ;;
             *) ! grep -qF "\"$PWD/$file\"" "$1/compile_commands.json" || echo "$file" ;;
         esac

@@ -1,4 +1,5 @@
 /* A model in several files: which tensor is in which says "weight_map" of an index beside them. */
+#include <assert.h>
 #include <stddef.h>
 #include <stdlib.h>
 #include <string.h>
@@ -24,10 +25,12 @@ struct reader {
 /* The number of the part, or part_count. */
 static uint32_t part_find(const struct reader *r, const char *name)
 {
-    uint32_t i = 0;
-    while (i < r->file->part_count && strcmp(r->names[i], name) != 0)
-        i++;
-    return i;
+    for (uint32_t i = 0; i < r->file->part_count; i++) {
+        assert(r->names[i] != NULL);
+        if (strcmp(r->names[i], name) == 0)
+            return i;
+    }
+    return r->file->part_count;
 }
 
 /* An index comes from elsewhere: it names files of its own folder only. */

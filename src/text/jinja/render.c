@@ -43,8 +43,9 @@ static enum flow execute(struct render *r, struct frame *f, const struct node *n
 
 static struct value *slot_of(struct frame *f, const struct symbol *symbol)
 {
-    while (f->scope != symbol->scope)
+    while (f != NULL && f->scope != symbol->scope)
         f = f->parent;
+    assert(f != NULL); /* The parser has found the symbol in a scope around this one. */
     return &f->slots[symbol->slot];
 }
 
