@@ -1,4 +1,6 @@
 /* Walks the syntax tree. */
+#include <assert.h>
+
 #include "text/jinja/syntax.h"
 
 /* The variables of a scope while it runs. */
