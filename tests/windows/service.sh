@@ -15,7 +15,7 @@ green=2ea043 blue=3b82f6 grey=8b949e red=e5484d
 # The task and the user's folders are in the prefix, so this story has one of its own.
 export GM_WINE_PREFIX="$dir/wine" OCL_ICD_VENDORS=/dev/null
 unset XDG_CONFIG_HOME XDG_STATE_HOME
-wine_end() { WINEPREFIX=$GM_WINE_PREFIX wineserver -k; return "$1"; }
+wine_end() { env -u TMPDIR WINEPREFIX="$GM_WINE_PREFIX" wineserver -k; return "$1"; }
 trap 'wine_end $?; market_close' EXIT
 machine_run xvfb Xvfb -displayfd 9 -screen 0 800x400x24 -fbdir "$dir" -noreset -nolisten tcp -extension GLX 9>"$dir/display"
 until_true test -s "$dir/display"
