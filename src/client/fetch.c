@@ -20,7 +20,7 @@ struct fetch {
     struct gm_recipe recipe;
     struct gm_program *gradient; /* its first inputs are the parameters, with names and shapes */
     struct gm_state_view state;
-    bool exported; /* Its config, once that has been fetched, is a graph. */
+    bool exported; /* The model is an exported graph, as its fetched config shows. */
 };
 
 static enum gm_status blob_get(struct fetch *fetch, const struct gm_hash *root, size_t bytes_max,

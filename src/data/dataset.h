@@ -165,7 +165,7 @@ struct gm_text_facts {
         char name[40];
     } marks[GM_TEXT_MARKS_MAX];
     uint32_t mark_count;
-    struct gm_text_prompting prompting; /* of the training files */
+    struct gm_text_prompting prompting; /* This is how the training files prompt. */
     char notes[GM_TEXT_NOTES_CHARS];    /* for the user: lines that quote the data */
 };
 void gm_text_facts_length_add(struct gm_text_facts *facts, uint64_t length);

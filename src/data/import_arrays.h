@@ -8,7 +8,7 @@
 struct gm_array_span {
     const char *field; /* It is NULL if the array holds nothing else. */
     uint64_t end;      /* The span lies before this column, and behind the span before it. */
-    uint64_t limit;    /* Its elements are below this. */
+    uint64_t limit;    /* Every element of the span is below this. */
     bool may_omit;     /* An element may be 0xffffffff or -100, for a label that is left out. */
 };
 

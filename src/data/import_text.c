@@ -27,7 +27,7 @@ struct import {
     uint64_t record_count, told_tokens; /* in all files; when progress was last told */
     uint32_t record_number;             /* in its file */
     struct gm_sample_tokens lesson;     /* a plain file, or the next part of it */
-    struct gm_buf text;                 /* of a plain file, not yet tokens */
+    struct gm_buf text;                 /* This part of a plain file awaits the tokenizer. */
     struct gm_error label_zero; /* the refusal of the first such record, unless it is GM_OK */
     /* Plain files: */
     uint64_t plain_count;

@@ -14,7 +14,7 @@ struct gm_subset {
 
 /* A zeroed draw takes every record. */
 struct gm_subset_draw {
-    uint64_t left, wanted; /* of the records that are still to come */
+    uint64_t left, wanted; /* So many records remain, and so many of them will be drawn. */
     uint64_t state;
 };
 

@@ -72,8 +72,8 @@ static size_t k_count(const struct windows *s)
    those of the whole sum that it keeps, and it adds them up in the segments of the whole sum. */
 
 struct phase {
-    size_t row, col;      /* of its first weight */
-    size_t top, left;     /* of its first element */
+    size_t row, col;      /* The phase's first weight lies here. */
+    size_t top, left;     /* The phase's first element lies here. */
     size_t height, width; /* It has so many elements, which may be none. */
     size_t k_first, taps; /* where its k begin among those of all phases; its k for each plane */
 };
