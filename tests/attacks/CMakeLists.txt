@@ -1,5 +1,5 @@
 # Ways to cheat, with the real code on the other side. Those of the market are in tests/market and tests/e2e.
-add_library(gm_cheats STATIC cheats.c idle.c page.c segment_game.c shown.c)
+add_library(gm_cheats STATIC cheats.c graphs.c idle.c page.c segment_game.c shown.c)
 target_link_libraries(gm_cheats PUBLIC gm_proof_scene gm_segment)
 target_compile_definitions(gm_cheats PRIVATE GM_PAGE="${PROJECT_SOURCE_DIR}/docs/internals/audits.md")
 if(NOT GM_SANITIZE) # odds, measured over many audits; tests/proof has sanitizers look at audits of every kind
@@ -12,6 +12,7 @@ if(NOT GM_SANITIZE) # odds, measured over many audits; tests/proof has sanitizer
   gm_test(NAME attack_outputs SOURCES test_outputs.c DEPENDS gm_cheats LABELS all)
   gm_test(NAME attack_models SOURCES test_models.c DEPENDS gm_cheats LABELS all docs/internals/audits.md)
   gm_test(NAME attack_segments SOURCES test_segments.c segment_game.c DEPENDS gm_segment_kit)
+  gm_test(NAME attack_zeros SOURCES test_zeros.c DEPENDS gm_cheats LABELS ci_once)
   gm_test(NAME attack_capacity SOURCES test_capacity.c DEPENDS gm_proof_scene LABELS ci)
 endif()
 gm_test(NAME attack_paper SOURCES test_paper.c DEPENDS gm_proof_scene)

@@ -112,6 +112,18 @@ static void rows_put(struct scene *scene, uint32_t input, uint64_t vocab, struct
                                          .order_seed = 99}};
 }
 
+void scene_rows_set(struct scene *scene, uint32_t input, const struct gm_tensor *rows)
+{
+    const uint64_t size_bytes = gm_tensor_size_bytes(&rows->desc);
+    uint8_t *bytes = gm_mem_new(1, size_bytes);
+    memcpy(bytes, rows->data, size_bytes);
+    scene->task.inputs[input].slice = (struct gm_slice){.kind = GM_SLICE_ROWS,
+                                                        .root = blob_put(scene, bytes, size_bytes),
+                                                        .desc = rows->desc,
+                                                        .samples_total = rows->desc.dims[0],
+                                                        .count = rows->desc.dims[0]};
+}
+
 /* One data set serves x and y. */
 static void tokens_put(struct scene *scene, uint32_t input, uint64_t vocab, struct gm_draw *draw)
 {

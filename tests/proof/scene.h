@@ -47,6 +47,9 @@ void scene_init(struct scene *scene, const struct gm_program *program,
                 const struct gm_tensor *inputs, uint64_t vocab, uint32_t iterations, uint64_t seed);
 void scene_fini(struct scene *scene);
 
+/* Replaces the made-up data set of a DATA input by exactly these rows, which are copied. */
+void scene_rows_set(struct scene *scene, uint32_t input, const struct gm_tensor *rows);
+
 /* From now on the worker takes something else for the blob of an input, a tensor or a data set: a
    copy to be changed. */
 struct scene_blob *scene_fake(struct scene *scene, uint32_t input);

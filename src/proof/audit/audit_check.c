@@ -8,6 +8,8 @@
 #include "proof/operation.h"
 #include "trust/audit_seed.h"
 
+enum { BACKWARD_FACTOR_MAX = 4 };
+
 struct check {
     const struct gm_audit_case *audit;
     const struct gm_audit_known *known;
@@ -17,6 +19,7 @@ struct check {
     struct tally {
         uint32_t products, zeros; /* tiles of products; those that are nothing but zeros */
     } all, forward;
+    uint32_t forward_count;
 };
 
 /* The answer's fault, told; the check itself went well. */
@@ -116,13 +119,22 @@ static bool is_trivial(const struct check *c, uint32_t bits)
     return bits << 1 == 0 || (done && (bits & 0x7f800000) == 0x7f800000);
 }
 
-static bool is_forward(const struct gm_program *program, uint32_t node)
+/* Returns how many operations the forward pass has. It ends with the one that writes the first
+   output, which is the loss, whatever that is made of. A backward pass has at most three times the
+   products of its forward pass. A program with many more behind its first output would hide them
+   from the check, so all of it counts as forward. */
+static uint32_t forward_count(const struct gm_audit_view *view)
 {
-    for (uint32_t i = 0; i < node; i++) {
-        if (program->nodes[i].op == GM_OP_CROSS_ENTROPY || program->nodes[i].op == GM_OP_MSE)
-            return false;
+    const struct gm_program *program = view->program;
+    const uint32_t last = view->producers[program->outputs[0].value];
+    double flops[2] = {0, 0}; /* up to the first output, and behind it */
+    if (last == GM_AUDIT_NOTHING)
+        return program->node_count;
+    for (uint32_t n = 0; n < program->node_count; n++) {
+        if (gm_op_find(program->nodes[n].op)->heavy)
+            flops[n > last] += (double)gm_node_flops(program, &program->nodes[n]);
     }
-    return true;
+    return flops[1] > BACKWARD_FACTOR_MAX * flops[0] ? program->node_count : last + 1;
 }
 
 /* Notes whether a product's tile is trivial in all its elements. */
@@ -139,7 +151,7 @@ static void weigh(struct check *c, struct gm_audit_ground *ground, const struct 
         return;
     for (uint32_t i = words.first; i < words.first + words.count; i++)
         trivial = trivial && is_trivial(c, gm_load_u32(chunk + 4 * i));
-    const bool forward = is_forward(program, tile->node);
+    const bool forward = tile->node < c->forward_count;
     c->all.products++;
     c->all.zeros += trivial;
     c->forward.products += forward;
@@ -251,6 +263,7 @@ enum gm_status gm_audit_check(const struct gm_audit_case *audit, struct gm_bytes
     *out = (struct gm_audit_result){.outcome = GM_AUDIT_RIGHT};
     GM_TRY(gm_audit_case_check(audit, err));
     GM_TRY(gm_answer_shape_init(&c.shape, audit, err));
+    c.forward_count = forward_count(&c.shape.view);
     enum gm_status status = check_all(&c, answer, err);
     gm_answer_shape_fini(&c.shape);
     return status;
