@@ -1,6 +1,7 @@
 /* best_liar [PROGRAMS [SEED]]: what the best liar earns under draws by the trail, over gradient
    tasks of every model family, of models that people train, and random programs. Exit code 1 if he
-   earns more than a lie may.
+   earns more than a lie may. best_liar --job FOLDER SAMPLES plays only the gradient task of an
+   exported model, with so many samples.
 
    The player makes up one or two values of every task, wholly or for the first half of their rows,
    and goes on with them; idle.h says what he spares. He sees the challenge before he answers. Where
@@ -28,6 +29,7 @@
 #include "../proof/scene.h"
 #include "conformance/draw.h"
 #include "conformance/program_gen.h"
+#include "graphs.h"
 #include "segment_game.h"
 #include "shown.h"
 
@@ -456,11 +458,50 @@ static bool random_play(uint64_t seed)
     return holds;
 }
 
+static bool graphs_play(void)
+{
+    static const struct {
+        const char *name;
+        struct graph graph;
+    } graphs[] = {
+        {"exported encoder", {.loss = GRAPH_CROSS_ENTROPY}},
+        {"exported, LoRA", {.loss = GRAPH_LOGISTIC, .mean = true, .lora = true}},
+        {"exported, two losses", {.loss = GRAPH_AUXILIARY}},
+        {"exported convnet", {.body = GRAPH_CONVNET}},
+    };
+    bool holds = true;
+    for (size_t i = 0; i < sizeof graphs / sizeof *graphs; i++) {
+        struct gm_program *program = graph_program(&graphs[i].graph, 4);
+        holds = game_play(graphs[i].name, program, 1) && holds;
+        gm_program_free(program);
+    }
+    return holds;
+}
+
+static bool job_play(const char *folder, uint64_t samples)
+{
+    struct gm_model *model = NULL;
+    struct gm_program *program = NULL;
+    struct gm_error err = {.text = ""};
+    char path[4096];
+    (void)snprintf(path, sizeof path, "%s/graph.json", folder);
+    const bool made = gm_model_load(path, false, &model, &err) == GM_OK &&
+                      gm_train_grad_program(model, samples, 1, &program, &err) == GM_OK;
+    if (!made)
+        (void)printf("%s: %s\n", folder, err.text);
+    const bool holds = made && game_play(folder, program, 1);
+    gm_program_free(program);
+    gm_model_free(model);
+    return holds;
+}
+
 int main(int argc, char **argv)
 {
+    if (argc == 4 && strcmp(argv[1], "--job") == 0)
+        return job_play(argv[2], strtoull(argv[3], NULL, 10)) ? 0 : 1;
     uint64_t programs = argc > 1 ? strtoull(argv[1], NULL, 10) : PROGRAMS_DEFAULT;
     uint64_t seed = argc > 2 ? strtoull(argv[2], NULL, 10) : 1;
-    bool holds = true;
+    bool holds = graphs_play();
     for (uint32_t i = 0; i < 2 * PEOPLES_MODELS; i++)
         holds = batches_play(peoples_model(i / 2), i % 2 == 1) && holds;
     for (uint32_t i = 0; i < PEOPLES_MODELS; i++)
