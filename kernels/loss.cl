@@ -5,6 +5,7 @@
 #include "kernels/num/bits.h"
 #include "kernels/num/exp.h"
 #include "kernels/num/log.h"
+#include "kernels/num/softmax.h"
 #include "kernels/num/sum.h"
 
 #define GM_LOSS_IGNORED 0xffffffffu /* a target that takes no part */
@@ -25,15 +26,8 @@ GM_KERNEL void gm_k_cross_entropy_rows(gm_u64 count, GM_GLOBAL const float *x,
     if (row >= count)
         return;
     GM_GLOBAL const float *at = x + row * n;
-    float best = gm_bits_f32(GM_F32_INF_BITS | GM_F32_SIGN);
-    for (gm_u64 i = 0; i < n; i++)
-        best = gm_f32_max(best, at[i]);
-    best = gm_f32_max_end(best);
-    struct gm_sum sum;
-    gm_sum_begin(&sum);
-    for (gm_u64 i = 0; i < n; i++)
-        gm_sum_add(&sum, gm_f32_exp(at[i] - best));
-    float total = gm_sum_end(&sum);
+    float best;
+    float total = gm_softmax_sum(at, n, &best);
     gm_u32 t = target[row];
     m[row] = gm_f32_canonical(best);
     l[row] = gm_f32_canonical(total);

@@ -60,6 +60,18 @@ GM_KERNEL void gm_k_copy_cols(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL 
         y[row * y_cols + y_first + i] = gm_f32_canonical(x[row * x_cols + x_first + i]);
 }
 
+/* x (a, rows, cols, inner) becomes y (a, cols, rows, inner). A work-item has one element of y, as a
+   matrix of rows * inner columns. */
+GM_KERNEL void gm_k_permute(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL float *y, gm_u64 rows,
+                            gm_u64 cols, gm_u64 inner GM_ITEM_PARAMS)
+{
+    gm_u64 i = GM_ID(0);
+    gm_u64 line = GM_ID(1);
+    gm_u64 cell = (line / cols * rows + i / inner) * cols + line % cols;
+    if (i < count)
+        y[line * rows * inner + i] = gm_f32_canonical(x[cell * inner + i % inner]);
+}
+
 /* Work-item: one word. The eight items of a block each find its scale, from the same addresses at
    the same time, so x comes from memory once and no scratch memory is needed. */
 GM_KERNEL void gm_k_pack_int4(gm_u64 count, GM_GLOBAL const float *x, GM_GLOBAL gm_u32 *packed,

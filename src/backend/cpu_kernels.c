@@ -25,6 +25,7 @@
 #include "kernels/random.cl"
 #include "kernels/reduce.cl"
 #include "kernels/rope.cl"
+#include "kernels/softmax.cl"
 
 /* Arguments are copied first: what a kernel stores could otherwise be an argument, as far as the
    compiler knows, and no loop would be vectorised. */

@@ -41,5 +41,8 @@ void gm_case_make_max_pool2d_grad(struct gm_case *c);
 void gm_case_make_pack_int4(struct gm_case *c);
 void gm_case_make_unpack_int4(struct gm_case *c);
 void gm_case_make_concat_u32(struct gm_case *c);
+void gm_case_make_permute(struct gm_case *c);
+void gm_case_make_softmax(struct gm_case *c);
+void gm_case_make_log_softmax(struct gm_case *c);
 
 #endif

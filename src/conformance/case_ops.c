@@ -555,6 +555,12 @@ const struct gm_case_op gm_case_ops[] = {
      gm_reference_weighted_sum_grad_x, NULL},
     {GM_OP_WEIGHTED_SUM_GRAD_W, gm_case_make_weighted_sum, ULPS(16), false,
      gm_reference_weighted_sum_grad_w, NULL},
+    {GM_OP_PERMUTE, gm_case_make_permute, 0, true, gm_reference_permute, NULL},
+    {GM_OP_SOFTMAX, gm_case_make_softmax, ULPS(8), true, gm_reference_softmax, NULL},
+    {GM_OP_SOFTMAX, gm_case_make_log_softmax, ULPS(8), true, gm_reference_softmax, "log_softmax"},
+    {GM_OP_SOFTMAX_GRAD, gm_case_make_softmax, ULPS(16), false, gm_reference_softmax_grad, NULL},
+    {GM_OP_SOFTMAX_GRAD, gm_case_make_log_softmax, ULPS(16), false, gm_reference_softmax_grad,
+     "log_softmax_grad"},
 };
 
 const uint32_t gm_case_op_count = sizeof gm_case_ops / sizeof *gm_case_ops;

@@ -55,7 +55,8 @@ static void move(struct gm_gen *gen)
     uint64_t cols = gm_tensor_cols(&desc);
     uint64_t split = cols % 2 == 0 ? 2 : cols % 3 == 0 ? 3 : 1;
     uint64_t dims[] = {rows, cols / split, split};
-    gm_gen_keep(gen, gm_builder_node(gen->builder, GM_OP_RESHAPE, 1, &x, NULL, 3, dims));
+    const enum gm_op op = rows % 3 == 0 ? GM_OP_RESHAPE : GM_OP_PERMUTE;
+    gm_gen_keep(gen, gm_builder_node(gen->builder, op, 1, &x, dims, 3, dims));
 }
 
 /* Slices that cover x (kept apart or put together again), or one from the middle. */
@@ -238,6 +239,9 @@ static void norm(struct gm_gen *gen)
     uint64_t cols = gm_tensor_cols(&desc);
     uint64_t eps = f32(1e-3F);
     gm_value w = gm_gen_fresh(gen, 1, &cols);
+    const uint64_t choice = gm_tensor_rows(&desc) % 4;
+    if (choice < 2)
+        x = gm_gen_node(gen, GM_OP_SOFTMAX, 1, &x, &choice);
     gm_gen_keep(gen, gm_gen_random(gen, 2) == 0
                          ? gm_gen_node(gen, GM_OP_RMSNORM, 2, (gm_value[]){x, w}, &eps)
                          : gm_gen_node(gen, GM_OP_LAYERNORM, 3,

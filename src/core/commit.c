@@ -270,7 +270,8 @@ enum gm_status gm_commit_choose(struct gm_program *program)
         for (uint32_t j = desc->output_count; j-- > 0;) {
             gm_value value = node->output_first + j;
             /* A dispute could not open the logits of a whole chunk of tokens. */
-            bool commit = desc->heavy || p.is_output[value] || (node->op == GM_OP_SAMPLE && j == 1);
+            bool commit = desc->heavy || p.is_output[value] ||
+                          (node->op == GM_OP_SAMPLE && j == 1) || gm_reach_scatters(program, node);
             if (!commit) {
                 set_inner_cost(&p, node, j);
                 commit = is_worth_it(&p, value);

@@ -68,6 +68,13 @@ static struct gm_reach_need norm(const struct gm_node *node, uint32_t output, en
     return once(reach == GM_REACH_TILE ? GM_REACH_ROWS : reach);
 }
 
+/* Either direction is read like a norm, but its sums take all operands. */
+static struct gm_reach_need softmax(const struct gm_node *node, uint32_t output,
+                                    enum gm_reach reach, uint32_t slot)
+{
+    return norm(node, output, reach, slot < node->input_count ? 0 : slot);
+}
+
 /* x, [w], [mean], rstd, dy -> dx: sums of rows of x and dy. */
 static struct gm_reach_need norm_grad_x(const struct gm_program *program,
                                         const struct gm_node *node, enum gm_reach reach,
@@ -132,6 +139,50 @@ static struct gm_reach_need reshape(const struct gm_program *program, const stru
     if (reach == GM_REACH_TILE)
         return times(GM_REACH_TILE, GM_TILE_SIDE); /* every row lies elsewhere */
     return reach == GM_REACH_ROWS ? times(reach, (to + from - 1) / from) : once(GM_REACH_WHOLE);
+}
+
+/* These are the permutations under which the rows or columns of a tile stay neighbours. */
+enum permutation { SCATTERS, TRANSPOSES, SPLITS_HEADS, JOINS_HEADS };
+
+static enum permutation permutation_of(const struct gm_program *program, const struct gm_node *node)
+{
+    const uint64_t rows = node->attrs[GM_PERMUTE_ROWS], cols = node->attrs[GM_PERMUTE_COLS];
+    const uint64_t inner = node->attrs[GM_PERMUTE_INNER];
+    const uint64_t from = gm_tensor_cols(&program->values[node->inputs[0]]);
+    const uint64_t to = gm_tensor_cols(&program->values[node->output_first]);
+    if (from < GM_TILE_SIDE || to < GM_TILE_SIDE)
+        return SCATTERS;
+    if (inner == 1 && from == cols && to == rows)
+        return TRANSPOSES;
+    if (from == cols * inner && to == inner)
+        return SPLITS_HEADS;
+    return from == inner && to == rows * inner ? JOINS_HEADS : SCATTERS;
+}
+
+bool gm_reach_scatters(const struct gm_program *program, const struct gm_node *node)
+{
+    return node->op == GM_OP_PERMUTE && permutation_of(program, node) == SCATTERS;
+}
+
+static struct gm_reach_need permute(const struct gm_program *program, const struct gm_node *node,
+                                    enum gm_reach reach)
+{
+    const enum permutation kind = permutation_of(program, node);
+    const uint64_t rows = node->attrs[GM_PERMUTE_ROWS], cols = node->attrs[GM_PERMUTE_COLS];
+    const uint64_t inner = node->attrs[GM_PERMUTE_INNER];
+    const bool by_rows = reach == GM_REACH_ROWS;
+    /* The result is committed, so whatever its readers take, only tiles of it are computed. */
+    if (kind == SCATTERS)
+        return times(GM_REACH_TILE, GM_TILE_SIDE);
+    if (reach == GM_REACH_TILE || reach == GM_REACH_WHOLE)
+        return once(reach);
+    if (kind == SPLITS_HEADS)
+        return by_rows ? times(GM_REACH_TILE, (inner + GM_TILE_SIDE - 1) / GM_TILE_SIDE)
+                       : times(reach, cols);
+    if (kind == JOINS_HEADS)
+        return by_rows ? times(reach, rows) : part(reach, 1, rows);
+    const uint64_t matrices = gm_tensor_rows(&program->values[node->inputs[0]]) / rows;
+    return by_rows ? part(GM_REACH_COLUMNS, 1, matrices) : times(GM_REACH_ROWS, matrices);
 }
 
 /* ids, dy -> (vocab, C): a row may come from any sample. */
@@ -362,6 +413,11 @@ struct gm_reach_need gm_reach_need(const struct gm_program *program, const struc
     switch (node->op) {
     case GM_OP_RESHAPE:
         return slot == 0 ? reshape(program, node, reach) : NOTHING;
+    case GM_OP_PERMUTE:
+        return slot == 0 ? permute(program, node, reach) : NOTHING;
+    case GM_OP_SOFTMAX:
+    case GM_OP_SOFTMAX_GRAD:
+        return softmax(node, output, reach, slot);
     case GM_OP_MATMUL:
         return slot < node->input_count ? matmul(node, slot) : NOTHING;
     case GM_OP_ATTENTION:

@@ -35,5 +35,8 @@ uint64_t gm_reach_elements(const struct gm_tensor_desc *desc, enum gm_reach reac
 
 /* Every input is read where the output is written, one element for each. */
 bool gm_reach_is_elementwise(enum gm_op op);
+/* Whether the node is a permutation that tears tiles apart, as one that moves an image's channels
+   does. Its readers would open many times the bytes that they need, so its result is committed. */
+bool gm_reach_scatters(const struct gm_program *program, const struct gm_node *node);
 
 #endif

@@ -24,6 +24,9 @@ enum { GM_EXPERTS_MAX = 4096, GM_EXPERTS_CHOSEN_MAX = 32 };
 /* attention_cached's attributes. KEYS: of the longest sequence. A WINDOW of 0 hides none. */
 enum { GM_CACHED_HEADS, GM_CACHED_KV_HEADS, GM_CACHED_SCALE, GM_CACHED_WINDOW, GM_CACHED_KEYS };
 
+/* These are permute's attributes. */
+enum { GM_PERMUTE_ROWS, GM_PERMUTE_COLS, GM_PERMUTE_INNER };
+
 /* learning_rate's attribute `kind`; numbers are stable. */
 enum gm_schedule { GM_SCHEDULE_CONSTANT, GM_SCHEDULE_LINEAR, GM_SCHEDULE_COSINE };
 

@@ -60,6 +60,7 @@ enum gm_feature {
 #define GM_FEATURE_PRESENCE (UINT64_C(1) << 49)
 /* Version 3 of the job file: tasks share prefixes, and an evaluation has several tasks. */
 #define GM_FEATURE_VERSION_3 (UINT64_C(1) << 50)
-#define GM_FEATURES_ALL      ((UINT64_C(1) << 51) - 1)
+#define GM_FEATURE_SOFTMAX   (UINT64_C(1) << 51) /* a broker knows permute and softmax */
+#define GM_FEATURES_ALL      ((UINT64_C(1) << 52) - 1)
 
 #endif

@@ -27,8 +27,8 @@ gm_library(NAME gm_proof FOLDER proof
     part/part.c part/part_attention.c part/part_attention_grad.c part/part_causal_conv.c part/part_conv.c
     part/part_delta.c part/part_elementwise.c part/part_embedding.c part/part_experts.c part/part_heads.c
     part/part_int4.c part/part_loss.c part/part_matmul.c part/part_mix.c part/part_move.c part/part_norm.c
-    part/part_optimizer.c part/part_planes.c part/part_pool.c part/part_reduce.c part/part_rope.c part/part_sample.c
-    part/part_source.c part/part_whole.c
+    part/part_optimizer.c part/part_permute.c part/part_planes.c part/part_pool.c part/part_reduce.c part/part_rope.c
+    part/part_sample.c part/part_source.c part/part_whole.c
     ${GM_PROOF_LEVEL_OBJECTS} ${choice}
   DEPENDS gm_core gm_trust gm_base
   PRIVATE gm_backend gm_kernels)

@@ -4,6 +4,7 @@
 static gm_lower_gpu_rule *const RULES[GM_OP_LIMIT] = {
     [GM_OP_COPY] = gm_lower_gpu_map,
     [GM_OP_RESHAPE] = gm_lower_gpu_map,
+    [GM_OP_PERMUTE] = gm_lower_gpu_permute,
     [GM_OP_ADD] = gm_lower_gpu_map,
     [GM_OP_SUB] = gm_lower_gpu_map,
     [GM_OP_MUL] = gm_lower_gpu_map,
@@ -31,6 +32,8 @@ static gm_lower_gpu_rule *const RULES[GM_OP_LIMIT] = {
     [GM_OP_RMSNORM] = gm_lower_gpu_rmsnorm,
     [GM_OP_RMSNORM_GRAD_X] = gm_lower_gpu_norm_grad_x,
     [GM_OP_RMSNORM_GRAD_W] = gm_lower_gpu_columns,
+    [GM_OP_SOFTMAX] = gm_lower_gpu_softmax,
+    [GM_OP_SOFTMAX_GRAD] = gm_lower_gpu_softmax,
     [GM_OP_ATTENTION] = gm_lower_gpu_attention,
     [GM_OP_ATTENTION_GRAD] = gm_lower_gpu_attention_grad,
     [GM_OP_ATTENTION_CACHED] = gm_lower_gpu_attention_cached,

@@ -13,12 +13,14 @@ gm_lower_gpu_rule gm_lower_gpu;
 gm_lower_gpu_rule gm_lower_gpu_map;
 gm_lower_gpu_rule gm_lower_gpu_scale;
 gm_lower_gpu_rule gm_lower_gpu_adamw;
+gm_lower_gpu_rule gm_lower_gpu_permute;
 gm_lower_gpu_rule gm_lower_gpu_matmul;
 gm_lower_gpu_rule gm_lower_gpu_sum;
 gm_lower_gpu_rule gm_lower_gpu_columns; /* sum_rows, gradients of norms' weights */
 gm_lower_gpu_rule gm_lower_gpu_layernorm;
 gm_lower_gpu_rule gm_lower_gpu_rmsnorm;
 gm_lower_gpu_rule gm_lower_gpu_norm_grad_x;
+gm_lower_gpu_rule gm_lower_gpu_softmax; /* and its gradient */
 gm_lower_gpu_rule gm_lower_gpu_attention;
 gm_lower_gpu_rule gm_lower_gpu_attention_grad;
 gm_lower_gpu_rule gm_lower_gpu_attention_cached; /* on tensor cores too */

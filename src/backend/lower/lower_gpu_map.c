@@ -1,4 +1,5 @@
-/* Operations on single elements on GPUs: four neighbours per item (kernels/groups/map.cl). */
+/* Operations on single elements on GPUs: four neighbours per item (kernels/groups/map.cl and
+   permute.cl). */
 #include "backend/lower/lower_gpu.h"
 
 enum { GROUP_ELEMENTS = 1024 };
@@ -70,5 +71,42 @@ bool gm_lower_gpu_adamw(const struct gm_tuning *tuning, struct gm_lowering *l)
     gm_lower_u64(l, count);
     for (uint32_t attr = 0; attr < 4; attr++)
         gm_lower_attr_f32(l, attr);
+    return true;
+}
+
+/* A tile is 32 by 32, unless one side of the matrix is shorter and the other can make up for it. */
+static uint32_t tile_row_bits(uint64_t rows, uint64_t cols)
+{
+    enum { TILE_BITS = 10 };
+    uint32_t bits = 1;
+    while (bits < TILE_BITS / 2 && UINT64_C(1) << bits < (rows < cols ? rows : cols))
+        bits++;
+    return rows < cols ? bits : TILE_BITS - bits;
+}
+
+/* Other runs than these are left to the plain kernel, which writes neighbouring bytes too. */
+bool gm_lower_gpu_permute(const struct gm_tuning *tuning, struct gm_lowering *l)
+{
+    const uint64_t rows = l->node->attrs[GM_PERMUTE_ROWS], cols = l->node->attrs[GM_PERMUTE_COLS];
+    const uint64_t inner = l->node->attrs[GM_PERMUTE_INNER], count = gm_tensor_count(l->outputs);
+    const uint32_t row_bits = tile_row_bits(rows, cols);
+    const uint64_t height = UINT64_C(1) << row_bits, width = GROUP_ELEMENTS / height;
+    (void)tuning;
+    if (count > INT32_MAX || (inner != 1 && inner % 4 != 0))
+        return false;
+    if (inner == 1)
+        gm_lower_launch(l, GM_KERNEL_permute_tiles,
+                        (rows + height - 1) / height * ((cols + width - 1) / width),
+                        count / (rows * cols));
+    else
+        gm_lower_launch(l, GM_KERNEL_permute_fours, (count + GROUP_ELEMENTS - 1) / GROUP_ELEMENTS,
+                        1);
+    gm_lower_in(l, 0);
+    gm_lower_out(l, 0);
+    gm_lower_attr_u32(l, GM_PERMUTE_ROWS);
+    gm_lower_attr_u32(l, GM_PERMUTE_COLS);
+    gm_lower_u32(l, inner == 1 ? row_bits : (uint32_t)(inner / 4));
+    if (inner != 1)
+        gm_lower_u32(l, (uint32_t)(count / 4));
     return true;
 }

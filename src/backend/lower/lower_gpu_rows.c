@@ -1,5 +1,5 @@
 /* Operations along rows and down columns on GPUs: norms, losses, sums (kernels/groups/norm.cl,
-   loss.cl, sum.cl, columns.cl). */
+   softmax.cl, loss.cl, sum.cl, columns.cl). */
 #include "backend/lower/lower_gpu.h"
 
 #include "kernels/num/dot.h"
@@ -9,7 +9,7 @@ enum {
     ROW_SETS = 8,            /* rows or blocks of one group of 256 items */
     COLUMNS = 64,            /* of one group of columns.cl */
     LOSS_COLUMNS = 1024,     /* of one group of cross_entropy_grad_lanes */
-    LOSS_ROW_MAX = 1 << 22,  /* GM_LOSS_BLOCKS blocks of elements */
+    LOSS_ROW_MAX = 1 << 22,  /* GM_ROWS_BLOCKS blocks of elements */
     COLUMN_ROW_MAX = 1 << 30 /* no row is longer */
 };
 
@@ -65,6 +65,29 @@ bool gm_lower_gpu_norm_grad_x(const struct gm_tuning *tuning, struct gm_lowering
     (void)tuning;
     return lower_norm(l, layer ? GM_KERNEL_layernorm_grad_x_lanes : GM_KERNEL_rmsnorm_grad_x_lanes,
                       outputs, 1);
+}
+
+bool gm_lower_gpu_softmax(const struct gm_tuning *tuning, struct gm_lowering *l)
+{
+    static const uint32_t outputs[] = {0, 1, 2};
+    const bool forward = l->node->op == GM_OP_SOFTMAX;
+    const uint32_t output_count = forward ? 3 : 2;
+    const uint64_t n = gm_tensor_cols(l->inputs[0]);
+    (void)tuning;
+    if (n > LOSS_ROW_MAX)
+        return false;
+    if (!lower_norm(l, forward ? GM_KERNEL_softmax_lanes : GM_KERNEL_softmax_grad_lanes, outputs,
+                    output_count)) {
+        gm_lower_launch(l, forward ? GM_KERNEL_softmax_blocks : GM_KERNEL_softmax_grad_blocks,
+                        gm_tensor_rows(l->inputs[0]), 1);
+        for (uint32_t i = 0; i < l->node->input_count; i++)
+            gm_lower_in(l, i);
+        for (uint32_t j = 0; j < output_count; j++)
+            gm_lower_out(l, j);
+        gm_lower_u32(l, (uint32_t)n);
+    }
+    gm_lower_attr_u32(l, 0);
+    return true;
 }
 
 /* ---- down columns ---- */

@@ -21,6 +21,16 @@ void gm_lower_reshape(struct gm_lowering *l)
     gm_lower_copy(l);
 }
 
+void gm_lower_permute(struct gm_lowering *l)
+{
+    const uint64_t width = l->node->attrs[GM_PERMUTE_ROWS] * l->node->attrs[GM_PERMUTE_INNER];
+    gm_lower_launch(l, GM_KERNEL_permute, width, gm_tensor_count(l->outputs) / width);
+    gm_lower_in(l, 0);
+    gm_lower_out(l, 0);
+    for (uint32_t attr = GM_PERMUTE_ROWS; attr <= GM_PERMUTE_INNER; attr++)
+        gm_lower_attr_u64(l, attr);
+}
+
 void gm_lower_words_copy(struct gm_lowering *l, uint32_t input, uint64_t count, uint64_t from,
                          uint64_t to)
 {

@@ -43,6 +43,41 @@ void gm_lower_rmsnorm(struct gm_lowering *l)
     gm_lower_u64(l, x.n);
 }
 
+void gm_lower_softmax(struct gm_lowering *l)
+{
+    struct matrix x = matrix(l);
+    gm_lower_launch(l, GM_KERNEL_softmax_stats, x.rows, 1);
+    gm_lower_in(l, 0);
+    gm_lower_out(l, 1);
+    gm_lower_out(l, 2);
+    gm_lower_u64(l, x.n);
+    gm_lower_launch(l, GM_KERNEL_softmax, x.n, x.rows);
+    gm_lower_in(l, 0);
+    gm_lower_out(l, 1);
+    gm_lower_out(l, 2);
+    gm_lower_out(l, 0);
+    gm_lower_u64(l, x.n);
+    gm_lower_attr_u32(l, 0);
+}
+
+void gm_lower_softmax_grad(struct gm_lowering *l)
+{
+    struct matrix x = matrix(l);
+    gm_lower_launch(l, GM_KERNEL_softmax_grad_stats, x.rows, 1);
+    gm_lower_in(l, 0);
+    gm_lower_in(l, 1);
+    gm_lower_out(l, 1);
+    gm_lower_u64(l, x.n);
+    gm_lower_attr_u32(l, 0);
+    gm_lower_launch(l, GM_KERNEL_softmax_grad, x.n, x.rows);
+    gm_lower_in(l, 0);
+    gm_lower_in(l, 1);
+    gm_lower_out(l, 1);
+    gm_lower_out(l, 0);
+    gm_lower_u64(l, x.n);
+    gm_lower_attr_u32(l, 0);
+}
+
 /* Both gradients of x: sums of every row, then every element. */
 static void lower_grad_x(struct gm_lowering *l, enum gm_kernel stats, enum gm_kernel apply,
                          uint64_t sums_per_row)

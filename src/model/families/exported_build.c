@@ -24,7 +24,7 @@ static const enum gm_op allowed[] = {
     GM_OP_SUM_SQUARES,   GM_OP_SUM_ROWS,     GM_OP_SUM_CHANNELS, GM_OP_EMBEDDING,
     GM_OP_PADDING,       GM_OP_LAYERNORM,    GM_OP_RMSNORM,      GM_OP_ATTENTION,
     GM_OP_CROSS_ENTROPY, GM_OP_TOKEN_LOSSES, GM_OP_MSE,          GM_OP_RECIPROCAL_COUNT,
-    GM_OP_CONV2D,        GM_OP_MAX_POOL2D,
+    GM_OP_CONV2D,        GM_OP_MAX_POOL2D,   GM_OP_PERMUTE,      GM_OP_SOFTMAX,
 };
 
 /* What a number of the graph stands for. */

@@ -1,6 +1,6 @@
-/* Norms: statistics and the gradient of x need whole rows, the gradients of the weights whole
-   columns. Where statistics of the rows are known, an element of y needs nothing else of its row.
- */
+/* Norms and softmax: statistics and the gradient of x need whole rows, the gradients of the weights
+   whole columns. Where statistics of the rows are known, an element of y needs nothing else of its
+   row. */
 #include "proof/part/part.h"
 
 enum { X, W };
@@ -11,15 +11,21 @@ static struct gm_region stats_of(uint64_t first, uint64_t count)
     return (struct gm_region){0, 1, first, count};
 }
 
-/* y and `stats` statistics per row, from x and `weights` vectors of a row's width; launch 0 makes
-   the statistics, launch 1 the elements. */
+static void matrices_take(struct gm_part *part, uint32_t weights, struct gm_region region)
+{
+    for (uint32_t slot = 0; slot < part->node->input_count - weights; slot++)
+        gm_part_take(part, slot, region);
+}
+
+/* y and `stats` statistics per row, from matrices of y's shape, or from x and `weights` vectors of
+   a row's width; launch 0 makes the statistics, launch 1 the elements. */
 static void forward(struct gm_part *part, uint32_t weights, uint32_t stats)
 {
     const struct gm_region *w = &part->wanted;
     uint32_t inputs = part->node->input_count;
     uint64_t n = gm_tensor_cols(part->inputs[X]);
     if (part->output != 0) {
-        gm_part_take(part, X, gm_part_rows(w->col_first, w->col_count, n));
+        matrices_take(part, weights, gm_part_rows(w->col_first, w->col_count, n));
         gm_part_run(part, 0, 0, w->col_count, 0, 1);
         part->flops = 4 * w->col_count * n;
         return;
@@ -28,7 +34,7 @@ static void forward(struct gm_part *part, uint32_t weights, uint32_t stats)
     for (uint32_t j = 1; j <= stats; j++)
         known = known && part->known[inputs + j];
     if (known) {
-        gm_part_take(part, X, *w);
+        matrices_take(part, weights, *w);
         for (uint32_t i = 0; i < weights; i++)
             gm_part_take(part, W + i, gm_part_cols(1, w->col_first, w->col_count));
         for (uint32_t j = 1; j <= stats; j++)
@@ -37,7 +43,7 @@ static void forward(struct gm_part *part, uint32_t weights, uint32_t stats)
         part->flops = 4 * gm_region_count(w);
         return;
     }
-    gm_part_take(part, X, gm_part_rows(w->row_first, w->row_count, n));
+    matrices_take(part, weights, gm_part_rows(w->row_first, w->row_count, n));
     for (uint32_t i = 0; i < weights; i++)
         gm_part_operand(part, W + i, gm_part_cols(1, w->col_first, w->col_count), 0, w->col_first);
     gm_part_run(part, 0, 0, w->row_count, 0, 1);
@@ -54,6 +60,16 @@ void gm_part_layernorm(struct gm_part *part)
 void gm_part_rmsnorm(struct gm_part *part)
 {
     forward(part, 1, 1);
+}
+
+void gm_part_softmax(struct gm_part *part)
+{
+    forward(part, 0, 2);
+}
+
+void gm_part_softmax_grad(struct gm_part *part)
+{
+    forward(part, 0, 1);
 }
 
 /* From x, w, `stats` statistics per row, dy: whole rows. */

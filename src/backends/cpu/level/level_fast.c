@@ -11,6 +11,7 @@
 const struct gm_cpu_fast GM_LEVEL(gm_cpu_fast)[GM_OP_LIMIT] = {
     [GM_OP_RANDOM_UNIFORM] = ALONE(random_uniform),
     [GM_OP_RANDOM_NORMAL] = ALONE(random_normal),
+    [GM_OP_PERMUTE] = ALONE(permute),
     [GM_OP_RELU] = {GM_LEVEL(gm_cpu_relu_run), NULL, GM_OP_MAX_POOL2D},
     [GM_OP_GELU_TANH] = ALONE(activation),
     [GM_OP_GELU_TANH_GRAD] = ALONE(activation),
@@ -28,6 +29,8 @@ const struct gm_cpu_fast GM_LEVEL(gm_cpu_fast)[GM_OP_LIMIT] = {
     [GM_OP_LAYERNORM_GRAD_W] = ALONE(layernorm_grad_w),
     [GM_OP_RMSNORM_GRAD_X] = ALONE(rmsnorm_grad_x),
     [GM_OP_RMSNORM_GRAD_W] = ALONE(rmsnorm_grad_w),
+    [GM_OP_SOFTMAX] = ALONE(softmax),
+    [GM_OP_SOFTMAX_GRAD] = ALONE(softmax),
     [GM_OP_ROPE] = ALONE(rope),
     [GM_OP_ATTENTION] = WITH_SCRATCH(attention),
     [GM_OP_ATTENTION_GRAD] = WITH_SCRATCH(attention_grad),

@@ -1,0 +1,81 @@
+/* Softmax and its gradient. A row of one block of the Sum rule belongs to 32 items, so that a group
+   takes 8 rows. A longer one, of up to 1024 blocks, has a whole group. Either is read again for its
+   elements, and comes from the cache then. */
+#ifndef GM_KERNELS_GROUPS_SOFTMAX_CL
+#define GM_KERNELS_GROUPS_SOFTMAX_CL
+
+#include "kernels/groups/rows.h"
+#include "kernels/softmax.cl"
+
+/* Sets beyond the last row only join the barriers, since a result may replace what they read. */
+GM_FN gm_u32 gm_softmax_length(gm_u64 row, gm_u64 rows, gm_u32 n)
+{
+    return row < rows ? n : 0;
+}
+
+GM_FN void gm_softmax_row(GM_GLOBAL const float *x, GM_GLOBAL float *y, GM_GLOBAL float *m,
+                          GM_GLOBAL float *l, gm_u64 row, gm_u32 n, gm_u32 is_log, gm_u32 items,
+                          GM_LOCAL_MEM float *room)
+{
+    gm_u64 first = row * n;
+    float best = gm_rows_max(x + first, n, items, room);
+    float total = gm_rows_sum(GM_ROWS_EXP, x + first, x + first, best, n, items, room);
+    float norm = gm_softmax_norm(total, is_log);
+    for (gm_u32 i = GM_LOCAL_ID % items; i < n; i += items)
+        y[first + i] = gm_softmax_y(x[first + i], best, norm, is_log);
+    if (n > 0 && GM_LOCAL_ID % items == 0) {
+        m[row] = gm_f32_canonical(best);
+        l[row] = gm_f32_canonical(total);
+    }
+}
+
+GM_GROUP_KERNEL(256) void gm_k_softmax_lanes(GM_GLOBAL const float *x, GM_GLOBAL float *y,
+                                             GM_GLOBAL float *m, GM_GLOBAL float *l, gm_u64 rows,
+                                             gm_u32 n, gm_u32 is_log GM_GROUP_PARAMS)
+{
+    GM_LOCAL GM_ALIGNED16 float room[GM_ROWS_ROOM];
+    gm_u64 row = GM_GROUP(0) * 8 + GM_LOCAL_ID / 32;
+    gm_softmax_row(x, y, m, l, row, gm_softmax_length(row, rows, n), is_log, 32, room);
+}
+
+GM_GROUP_KERNEL(256) void gm_k_softmax_blocks(GM_GLOBAL const float *x, GM_GLOBAL float *y,
+                                              GM_GLOBAL float *m, GM_GLOBAL float *l, gm_u32 n,
+                                              gm_u32 is_log GM_GROUP_PARAMS)
+{
+    GM_LOCAL GM_ALIGNED16 float room[GM_ROWS_ROOM + GM_ROWS_BLOCKS];
+    gm_softmax_row(x, y, m, l, GM_GROUP(0), n, is_log, 256, room);
+}
+
+GM_FN void gm_softmax_grad_row(GM_GLOBAL const float *y, GM_GLOBAL const float *dy,
+                               GM_GLOBAL float *dx, GM_GLOBAL float *s, gm_u64 row, gm_u32 n,
+                               gm_u32 is_log, gm_u32 items, GM_LOCAL_MEM float *room)
+{
+    gm_u64 first = row * n;
+    gm_u32 terms = is_log ? GM_ROWS_PLAIN : GM_ROWS_PRODUCTS;
+    float total = gm_rows_sum(terms, dy + first, y + first, 0.0f, n, items, room);
+    for (gm_u32 i = GM_LOCAL_ID % items; i < n; i += items)
+        dx[first + i] = gm_softmax_dx(y[first + i], dy[first + i], total, is_log);
+    if (n > 0 && GM_LOCAL_ID % items == 0)
+        s[row] = gm_f32_canonical(total);
+}
+
+GM_GROUP_KERNEL(256) void gm_k_softmax_grad_lanes(GM_GLOBAL const float *y,
+                                                  GM_GLOBAL const float *dy, GM_GLOBAL float *dx,
+                                                  GM_GLOBAL float *s, gm_u64 rows, gm_u32 n,
+                                                  gm_u32 is_log GM_GROUP_PARAMS)
+{
+    GM_LOCAL GM_ALIGNED16 float room[GM_ROWS_ROOM];
+    gm_u64 row = GM_GROUP(0) * 8 + GM_LOCAL_ID / 32;
+    gm_softmax_grad_row(y, dy, dx, s, row, gm_softmax_length(row, rows, n), is_log, 32, room);
+}
+
+GM_GROUP_KERNEL(256) void gm_k_softmax_grad_blocks(GM_GLOBAL const float *y,
+                                                   GM_GLOBAL const float *dy, GM_GLOBAL float *dx,
+                                                   GM_GLOBAL float *s, gm_u32 n,
+                                                   gm_u32 is_log GM_GROUP_PARAMS)
+{
+    GM_LOCAL GM_ALIGNED16 float room[GM_ROWS_ROOM + GM_ROWS_BLOCKS];
+    gm_softmax_grad_row(y, dy, dx, s, GM_GROUP(0), n, is_log, 256, room);
+}
+
+#endif

@@ -1,0 +1,51 @@
+/* Cases of permute and softmax, the two operations of attention that is written by hand. */
+#include "conformance/case_make.h"
+
+/* The axes are grouped into three dimensions. So a row may be one axis, several, or the whole. */
+static void shape_draw(struct gm_case *c, const uint64_t axes[4], uint64_t dims[3])
+{
+    const uint64_t cut = gm_draw_range(&c->draw, 0, 3);
+    dims[0] = dims[1] = dims[2] = 1;
+    for (uint64_t axis = 0; axis < 4; axis++)
+        dims[axis >= cut ? 2 : axis > 0] *= axes[axis];
+}
+
+/* GPUs have a kernel for runs of one element, and one for multiples of four. */
+void gm_case_make_permute(struct gm_case *c)
+{
+    static const uint64_t inners[] = {1, 4, 3, 1, 64, 1, 17};
+    const uint64_t inner = inners[c->seed % 7], side = inner > 4 ? 17 : 130;
+    const uint64_t matrices = gm_draw_range(&c->draw, 1, 3);
+    const uint64_t rows = gm_case_dim(c, 9, c->seed % 7 == 3 ? 1025 : side);
+    const uint64_t cols = gm_case_dim(c, 9, c->seed % 7 == 5 ? 1025 : side);
+    uint64_t dims[3];
+    shape_draw(c, (uint64_t[]){matrices, rows, cols, inner}, dims);
+    gm_case_input(c, GM_FILL_NORMAL, 0, 3, dims);
+    gm_case_attr(c, rows);
+    gm_case_attr(c, cols);
+    gm_case_attr(c, inner);
+    c->dim_count = 3;
+    shape_draw(c, (uint64_t[]){matrices, cols, rows, inner}, c->dims);
+}
+
+/* Every fourth case at an edge has more blocks of the Sum rule than a GPU's group takes at once. */
+static void softmax_make(struct gm_case *c, bool is_log)
+{
+    const bool is_long = gm_case_is_edge(c) && c->seed % 4 == 3;
+    const uint64_t n = is_long ? 8 * 4096 + 1 + c->seed % 37 : gm_case_dim(c, 70, 5000);
+    const uint64_t rows = is_long ? 2 : gm_case_dim(c, 9, 40);
+    gm_case_input(c, GM_FILL_NORMAL, 0, DIMS(rows, n));
+    if (c->op == GM_OP_SOFTMAX_GRAD)
+        gm_case_input(c, GM_FILL_NORMAL, 0, DIMS(rows, n));
+    gm_case_attr(c, is_log);
+}
+
+void gm_case_make_softmax(struct gm_case *c)
+{
+    softmax_make(c, false);
+}
+
+void gm_case_make_log_softmax(struct gm_case *c)
+{
+    softmax_make(c, true);
+}
