@@ -54,4 +54,5 @@ if(GM_SANITIZE MATCHES "undefined")
   gm_script_test(NAME tree_seeded_overflow SCRIPT seeded.sh LABELS asan
                  ARGS $<TARGET_FILE:tree_seeded> overflow "signed integer overflow")
 endif()
+gm_script_test(NAME tree_site SCRIPT site.sh LABELS all docs)
 gm_script_test(NAME tree_workflows SCRIPT workflows.sh LABELS all)
