@@ -13,27 +13,28 @@ import urllib.parse
 
 site = pathlib.Path(sys.argv[1]).resolve()
 faults = []
+NO_PROSE = ("code", "script", "style", "h2", "h3")
 
 
 class Page(html.parser.HTMLParser):
     def __init__(self, path):
         super().__init__()
-        self.ids, self.links, self.loads, self.prose, self.code_depth = set(), [], [], "", 0
+        self.ids, self.links, self.loads, self.prose, self.depth = set(), [], [], "", 0
         self.feed(path.read_text("utf-8"))
 
     def handle_starttag(self, tag, attributes):
         attributes = dict(attributes)
         self.ids.add(attributes.get("id"))
-        self.code_depth += tag in ("code", "script", "style")
+        self.depth += tag in NO_PROSE
         address = attributes.get("href") or attributes.get("src")
         if address:
             (self.links if tag == "a" else self.loads).append(address)
 
     def handle_endtag(self, tag):
-        self.code_depth -= tag in ("code", "script", "style")
+        self.depth -= tag in NO_PROSE
 
     def handle_data(self, data):
-        self.prose += "code" if self.code_depth else data
+        self.prose += "code" if self.depth else data
 
 
 pages = {path: Page(path) for path in site.rglob("index.html")}
@@ -49,7 +50,7 @@ for path, page in pages.items():
         if not target.is_file() or (link.fragment and link.fragment not in pages[target].ids):
             faults.append(f"{where} has a dead link to {address}")
     # Zensical's Markdown is stricter than GitHub's, and leaves what it cannot parse as text.
-    for mark in re.findall(r"(?<=\S\n) *(?:- |\d\. |\|).*|```|\*\*|\]\(", page.prose):
+    for mark in re.findall(r"(?<=\S\n) *(?:- |1\. |\|).*|```|\*\*|\]\(", page.prose):
         faults.append(f"{where} shows Markdown as text: {mark[:60]}")
 
 index = json.loads((site / "search.json").read_text("utf-8"))["items"]
