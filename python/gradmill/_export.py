@@ -27,6 +27,7 @@ def export(
     loss: Callable[..., Any] | None = None,
     validation: Any = None,
     copies: int = 1,
+    precision: str = "f32",
     overwrite: bool = False,
     progress: bool | None = None,
     cancel: threading.Event | None = None,
@@ -36,6 +37,7 @@ def export(
     `data` and `validation` are sized datasets of dicts or tuples with fixed shapes. `loss(model,
     *row)`, or `loss(model, **row)`, returns the mean loss of a batch; a model that returns its own
     loss needs none. `copies` stores so many draws of a dataset that augments its rows.
+    `precision` is the job's, and "bf16" also gives a graph that rounds only the model's products.
 
     The loss and the gradients are first compared with PyTorch's, and warnings say how training will
     differ. Training the job needs no PyTorch, and `Run.load_into` brings the weights back.
@@ -44,7 +46,7 @@ def export(
     from ._torch.export import export as write
 
     folder, watch = Path(out).expanduser().absolute(), Progress(progress, cancel, None)
-    return write(model, data, folder, loss, validation, copies, overwrite, watch)
+    return write(model, data, folder, loss, validation, copies, precision, overwrite, watch)
 
 
 def load_into(result: StrPath, model: Any) -> None:

@@ -5,7 +5,8 @@ from __future__ import annotations
 import contextlib
 import hashlib
 import math
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
+from functools import partial
 from math import prod
 
 import torch
@@ -13,8 +14,13 @@ import torch
 from .graph import Data, Graph, Node, Number, Operand, Shape, Unsupported, Value
 
 _CONCAT_PARTS_MAX = 8
-# Transposing is a product with an identity, whose work grows with the shorter side.
+# The work of transposing by a product with an identity grows with the shorter side.
 _TRANSPOSE_SIDE_MAX = 4096
+_GATHER_SLICES_MAX = 64
+_ONE_HOT_ELEMENTS_MAX = 1 << 24
+# A graph has only finite numbers. This one hides a score as an infinity does, and unlike an
+# infinity it gives 0 when a mask multiplies it by 0.
+INFINITY = 2.0**100
 
 
 def shape_of(x: Operand) -> list[int]:
@@ -22,13 +28,15 @@ def shape_of(x: Operand) -> list[int]:
 
 
 def fill(g: Graph, value: Number, shape: Shape) -> Value:
-    return Value(g.add("fill", [], [float(value)], shape), shape)
+    number = math.copysign(INFINITY, value) if math.isinf(value) else float(value)
+    return Value(g.add("fill", [], [number], shape), shape)
 
 
 def _constant(g: Graph, tensor: torch.Tensor) -> Value:
     tensor = tensor.detach().float().clone(memory_format=torch.contiguous_format)
-    if not tensor.isfinite().all():
-        raise Unsupported("with an infinite constant")
+    if tensor.isnan().any():
+        raise Unsupported("with a constant that is NaN")
+    tensor.nan_to_num_(posinf=INFINITY, neginf=-INFINITY)
     if tensor.numel() == 1:
         return fill(g, tensor.item(), tensor.shape)
     key = hashlib.sha256(tensor.numpy()).digest(), tensor.shape
@@ -75,12 +83,23 @@ def _sources_size_bytes(g: Graph, data: Data) -> float:
     return g.once((data, "size"), lambda: sum(map(least, data.sources)))
 
 
+def _is_worth_computing(g: Graph, data: Data) -> bool:
+    """The graph computes what would take more room than its sources. So images stay bytes.
+
+    It also computes a sum of what it has already, since one more type of field would widen them.
+    """
+    if _sources_size_bytes(g, data) < _size_bytes(data):
+        return True
+    return not _is_bytes(data) and all(g.has_made((source, "real")) for source in data.sources)
+
+
 def _real_data(g: Graph, data: Data) -> Value:
-    """The graph computes what would take more room than its sources. So images stay bytes."""
-    if data.translate is not None and _sources_size_bytes(g, data) < _size_bytes(data):
+    if data.translate is not None and _is_worth_computing(g, data):
         with contextlib.suppress(Unsupported):
             return real(g, data.translate())
     dtype = torch.uint8 if torch.is_tensor(data.example) and _is_bytes(data) else torch.float32
+    if data.may_be_infinite and dtype == torch.float32:
+        data = data.then(lambda x: torch.as_tensor(x).float().clamp(-INFINITY, INFINITY))
     return field(g, data.then(lambda x: torch.as_tensor(x).to(dtype)))
 
 
@@ -154,20 +173,33 @@ def _transposed(g: Graph, node: Node, count: int, rows: int, cols: int) -> Node:
     return apply(g, "matmul", pair, attrs, [count, cols, rows]).node
 
 
-def plain(g: Graph, x: Value) -> Value:
-    """Moves the elements into row-major order. It can only swap the last two groups of axes."""
-    if x.plain:
-        return x
+def _swapped(g: Graph, x: Value) -> Value:
+    """Brings the first axes that are stored too late before those that they should precede."""
     axes = [axis for axis in x.order if x.shape[axis] != 1]
     wanted = sorted(axes)
     start = next(at for at, axis in enumerate(axes) if axis != wanted[at])
-    middle = axes.index(wanted[start])
-    outer, first, second = axes[:start], axes[start:middle], axes[middle:]
-    if outer + second + first != wanted:
+    middle = stop = axes.index(wanted[start])
+    while stop < len(axes) and axes[stop] == wanted[start + stop - middle]:
+        stop += 1
+    groups = axes[:start], axes[start:middle], axes[middle:stop], axes[stop:]
+    count, rows, cols, inner = (prod(x.shape[axis] for axis in group) for group in groups)
+    order = groups[0] + groups[2] + groups[1] + groups[3]
+    if g.for_older_peers and (order != wanted or inner != 1):
         raise Unsupported("after a permutation that is more than a transposition of matrices")
-    count, rows, cols = (prod(x.shape[axis] for axis in group) for group in (outer, first, second))
-    key = x.node, "transpose", count, rows
-    return Value(g.once(key, lambda: _transposed(g, x.node, count, rows, cols)), x.shape)
+
+    def move() -> Node:
+        if g.for_older_peers:
+            return _transposed(g, x.node, count, rows, cols)
+        return g.add("permute", [x.node], [rows, cols, inner], [x.shape[axis] for axis in order])
+
+    return Value(g.once((x.node, "swap", rows, cols, inner), move), x.shape, order)
+
+
+def plain(g: Graph, x: Value) -> Value:
+    """Moves the elements into row-major order."""
+    while not x.plain:
+        x = _swapped(g, x)
+    return x
 
 
 def view(g: Graph, x: Value, shape: Shape) -> Value:
@@ -216,6 +248,16 @@ def _add_vector(g: Graph, x: Value, vector: Value) -> Value:
     return Value(y.node, x.shape)
 
 
+def _repeated_rows(g: Graph, node: Node, outer: int, size: int, inner: int) -> Node:
+    """Makes (outer, size, inner) of (outer, inner)."""
+    shape = [outer, size, inner]
+    if g.for_older_peers:
+        pair = [fill(g, 1, [outer, size, 1]), Value(node, [outer, 1, inner])]
+        return apply(g, "matmul", pair, [0, 0, 1], shape).node
+    copies = _add_vector(g, fill(g, 0, [size, outer * inner]), Value(node, [1, outer * inner]))
+    return plain(g, Value(copies.node, shape, [1, 0, 2])).node
+
+
 def broadcast(g: Graph, x: Value, shape: Shape) -> Value:
     x = _with_rank(g, x, len(shape))
     if x.shape == list(shape):
@@ -226,10 +268,9 @@ def broadcast(g: Graph, x: Value, shape: Shape) -> Value:
         return apply(g, "scale_by", [fill(g, 1, shape), Value(x.node, [1])], [], shape)
     x = plain(g, x)
     for axis in _gaps(x, shape):
-        outer, size, inner = prod(x.shape[:axis]), shape[axis], prod(x.shape[axis:])
-        pair = [fill(g, 1, [outer, size, 1]), Value(x.node, [outer, 1, inner])]
-        repeated = apply(g, "matmul", pair, [0, 0, 1], [outer, size, inner])
-        x = Value(repeated.node, resized(x.shape, axis, size))
+        sizes = prod(x.shape[:axis]), shape[axis], prod(x.shape[axis:])
+        node = g.once((x.node, "repeat", sizes), partial(_repeated_rows, g, x.node, *sizes))
+        x = Value(node, resized(x.shape, axis, shape[axis]))
     return x if x.shape == list(shape) else _add_vector(g, fill(g, 0, shape), x)
 
 
@@ -278,9 +319,12 @@ def _sum_of_span(g: Graph, x: Value, start: int, stop: int) -> Value:
         y = apply(g, "sum_rows", [Value(x.node, [*summed, inner])], [], [inner])
     elif inner == 1:
         y = apply(g, "sum_channels", [Value(x.node, [1, outer, *summed])], [], [outer])
-    else:
+    elif g.for_older_peers:
         pair = [fill(g, 1, [outer, 1, prod(summed)]), Value(x.node, [outer, prod(summed), inner])]
         y = apply(g, "matmul", pair, [0, 0, 1], [outer, 1, inner])
+    else:
+        rows = plain(g, Value(x.node, [prod(summed), outer, inner], [1, 0, 2])).node
+        y = apply(g, "sum_rows", [Value(rows, [prod(summed), outer * inner])], [], [outer * inner])
     return Value(y.node, x.shape[:start] + [1] * len(summed) + x.shape[stop:])
 
 
@@ -301,6 +345,28 @@ def total(g: Graph, x: Value, axes: Sequence[int] | None = None) -> Value:
 def mean(g: Graph, x: Value, axes: Sequence[int] | None = None) -> Value:
     y = total(g, x, axes)
     return scale(g, y, prod(y.shape) / prod(x.shape))
+
+
+def along(g: Graph, x: Value, axis: int, function: Callable[[Value], Value]) -> Value:
+    """Applies a function of the last axis to another one, and moves as little as it can."""
+    axis %= len(x.shape)
+    order = [*(each for each in x.order if each != axis), axis]
+    return _restored(function(plain(g, permute(x, order))), order)
+
+
+def maximum(g: Graph, left: Operand, right: Operand) -> Value:
+    """Pooling selects exactly, whereas a sum with relu would lose a small number to a large one."""
+    shape = list(torch.broadcast_shapes(shape_of(left), shape_of(right))) or [1]
+    pair, order = _aligned(g, [broadcast(g, compact(g, x), shape) for x in (left, right)])
+    dims = pair[0].shape
+    line = [1, prod(dims[:-1]), 1, dims[-1]]
+    lines = concat(g, [Value(x.node, line) for x in pair], 2)
+    y = _restored(Value(apply(g, "max_pool2d", [lines], [2, 1, 2, 1], line).node, dims), order)
+    return y if shape_of(left) or shape_of(right) else view(g, y, [])
+
+
+def minimum(g: Graph, left: Operand, right: Operand) -> Value:
+    return scale(g, maximum(g, scale(g, left, -1), scale(g, right, -1)), -1)
 
 
 def narrow(g: Graph, x: Value, axis: int, start: int, size: int) -> Value:
@@ -330,10 +396,33 @@ def concat(g: Graph, parts: Sequence[Value], axis: int) -> Value:
 
 
 def pad(g: Graph, x: Value, axis: int, before: int, after: int, value: Number) -> Value:
-    def border(size: int) -> list[Value]:
-        return [fill(g, value, resized(x.shape, axis, size))] if size else []
+    """A negative border crops."""
 
-    return concat(g, [*border(before), x, *border(after)], axis)
+    def border(size: int) -> list[Value]:
+        return [fill(g, value, resized(x.shape, axis, size))] if size > 0 else []
+
+    kept = narrow(g, x, axis, max(-before, 0), x.shape[axis] + min(before, 0) + min(after, 0))
+    return concat(g, [*border(before), kept, *border(after)], axis)
+
+
+def repeat_each(g: Graph, x: Value, axis: int, count: int) -> Value:
+    """Repeats each position along an axis, as repeat_interleave does."""
+    axis %= len(x.shape)
+    single = view(g, x, [*x.shape[: axis + 1], 1, *x.shape[axis + 1 :]])
+    copies = concat(g, [Value(plain(g, single).node, single.shape)] * count, axis + 1)
+    return view(g, copies, resized(x.shape, axis, x.shape[axis] * count))
+
+
+def gather(g: Graph, x: Value, axis: int, ids: Sequence[int]) -> Value:
+    """Takes constant positions along an axis. They mostly count upwards, and so are a slice."""
+    starts = [at for at in range(len(ids)) if at == 0 or ids[at] != ids[at - 1] + 1]
+    if len(starts) <= _GATHER_SLICES_MAX:
+        runs = zip(starts, [*starts[1:], len(ids)])
+        return concat(g, [narrow(g, x, axis, ids[at], stop - at) for at, stop in runs], axis)
+    if len(ids) * x.shape[axis] > _ONE_HOT_ELEMENTS_MAX:
+        raise Unsupported("with many constant indices")
+    one_hot = torch.nn.functional.one_hot(torch.tensor(ids), x.shape[axis])
+    return contract(g, x, axis, one_hot.float())
 
 
 def contract(g: Graph, x: Value, axis: int, matrix: torch.Tensor) -> Value:

@@ -20,6 +20,7 @@ from .._library import logger, options, text
 from .._progress import Progress
 from . import files
 from .document import Document
+from .graph import Node
 from .rows import Batch
 from .step import Step
 
@@ -82,6 +83,31 @@ def _refuse_strangers(loss: torch.Tensor, weights: Iterable[torch.Tensor]) -> No
             )
 
 
+def _label_counts(labels: Node, batch: Batch) -> list[int]:
+    """How many labels of a field each row has that are not ignored."""
+    rows = labels.content.on(batch).reshape(len(batch.indices), -1)
+    return list((rows != 0xFFFFFFFF).sum(1).tolist())
+
+
+class InnerMeans:
+    """Watches the means over labels that are only a part of the loss, as in a sum of two losses.
+
+    They couple samples if rows have different numbers of labels, which a few rows may not show.
+    """
+
+    def __init__(self, document: Document) -> None:
+        means = (node for node in document.translation.nodes if node.op == "reciprocal_count")
+        labels = (node.inputs[0].inputs[1].origin for node in means)
+        self._counts: dict[Node, set[int]] = {n: set() for n in labels if n.op == "fields"}
+
+    def watch(self, batch: Batch) -> None:
+        for labels, counts in self._counts.items():
+            counts.update(_label_counts(labels, batch))
+
+    def couple_samples(self) -> bool:
+        return any(len(counts) > 1 for counts in self._counts.values())
+
+
 class Reference:
     """PyTorch's loss and gradients for a few rows, in training mode without dropout."""
 
@@ -138,8 +164,7 @@ class Reference:
             return True
         counts = [1] * len(positions)
         if made.count is not None and (labels := made.count.inputs[1].origin).op == "fields":
-            rows = labels.content.on(self._filled(document, 0)).reshape(labels.shape[0], -1)
-            counts = (rows[: len(positions)] != 0xFFFFFFFF).sum(1).tolist()
+            counts = _label_counts(labels, self._filled(document, 0))[: len(positions)]
         alone = [n * self._loss(self._batch.select([at, at])) for at, n in enumerate(counts) if n]
         return not _close(sum(alone) / sum(counts), self.loss)
 

@@ -13,7 +13,8 @@ from .graph import Node, Number
 from .translate import Translation
 
 _TENSORS = ("parameters", "frozen", "constants")
-_WITH_DIMS = ("fill", "iota", "reshape")
+_WITH_DIMS = ("fill", "iota", "reshape", "permute")
+_NEWER_OPERATIONS = ("permute", "softmax")
 _TYPES = {torch.uint8: "u8", torch.int64: "u32", torch.float32: "f32"}
 _RESERVED_NAMES = ("x", "y", "seed", "step", "loss", "count")
 _NAME_BYTES_MAX = 120
@@ -131,6 +132,10 @@ class Document:
         }
         outputs = {key: self._numbers[node] for key, node in nodes.items() if node is not None}
         return {**outputs, "pytorch": {"version": str(torch.__version__), "names": renamed}}
+
+    def newer_operations(self) -> list[str]:
+        """The operations of the graph that older brokers and workers lack."""
+        return [op for op in _NEWER_OPERATIONS if any(n.op == op for n in self.translation.nodes)]
 
     def trained(self) -> dict[str, str]:
         """Gives the name in the model for each trained parameter's name in the files."""

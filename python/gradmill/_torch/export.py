@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import numbers
 import re
 import tempfile
@@ -12,22 +13,23 @@ from typing import Any
 import torch
 
 from .. import _data
-from .._errors import error
+from .._errors import Error, error
 from .._library import Record, logger
 from .._progress import Progress
 from . import files
-from .check import Reference
+from .check import InnerMeans, Reference
 from .document import Document
 from .load import checksums
 from .rows import Batch, Rows
 from .step import Loss, Step
-from .translate import translate
+from .translate import Trace, translate
 
 # Tracing computes nothing, so large batches cost no more than small ones. Primes are seldom
 # mistaken for another dimension.
 _TRACED_SAMPLES = (11, 13)
 _CHECKED_SAMPLES = 3
 _BATCH = 32
+_PRECISIONS = ("f32", "bf16", "int8")
 # The job file comes last, so that a folder that has one is complete.
 _FILES = (
     *("graph.json", "model.safetensors", "x.npy", "y.npy"),
@@ -52,8 +54,21 @@ def _inner(model: torch.nn.Module) -> torch.nn.Module:
     return model.get_base_model() if _data._is_a(model, "peft", "PeftModel") else model
 
 
-def _document(step: Step, rows: Rows, reference: Reference, copies: int) -> Document:
-    document = Document(*(translate(step, rows.batch(range(size + 1))) for size in _TRACED_SAMPLES))
+def _translated(step: Step, rows: Rows, precision: str) -> Document:
+    """Older peers can run a graph whose permutations are products, but bf16 would round those."""
+    traces = [Trace(step, rows.batch(range(size + 1))) for size in _TRACED_SAMPLES]
+    document = Document(*(translate(step, trace) for trace in traces))
+    if precision != "bf16" and document.newer_operations():
+        with contextlib.suppress(Error):
+            older = Document(*(translate(step, trace, for_older_peers=True) for trace in traces))
+            return document if older.newer_operations() else older
+    return document
+
+
+def _document(
+    step: Step, rows: Rows, reference: Reference, copies: int, precision: str
+) -> Document:
+    document = _translated(step, rows, precision)
     notes = document.notes
     if rows.is_augmented():
         notes.append(
@@ -71,20 +86,27 @@ def _document(step: Step, rows: Rows, reference: Reference, copies: int) -> Docu
             f"{reference.custom_gradient}. That made no difference on "
             f"{_CHECKED_SAMPLES} rows, but may on others."
         )
-    coupled = reference.couples_samples(document)
-    notes += [_COUPLED] * coupled
-    document.graph.update(notes=notes, couples_samples=coupled)
+    document.graph.update(notes=notes, couples_samples=False)
+    if reference.couples_samples(document):
+        _mark_coupled(document)
     return document
 
 
+def _mark_coupled(document: Document) -> None:
+    if not document.graph["couples_samples"]:
+        document.graph["couples_samples"] = True
+        document.notes.append(_COUPLED)
+
+
 def _write_rows(folder: Path, document: Document, rows: Rows, copies: int, watch: Progress) -> None:
-    count = rows.count * copies
+    count, means = rows.count * copies, InnerMeans(document)
 
     def batches() -> Iterator[tuple[Batch, int]]:
         done = 0
         for batch, new in rows.batches(document.translation.graph.samples, count):
             watch.check()
             yield batch, new
+            means.watch(batch)
             done += new
             watch.show(rows.what, done, count, " rows")
 
@@ -93,9 +115,11 @@ def _write_rows(folder: Path, document: Document, rows: Rows, copies: int, watch
         files.write_arrays(folder, prefix, document, batches(), count)
     finally:
         watch.end_bar()
+    if means.couple_samples():
+        _mark_coupled(document)
 
 
-def _write_job(folder: Path, name: str, samples: int, validation: Any) -> None:
+def _write_job(folder: Path, name: str, samples: int, validation: Any, precision: str) -> None:
     data: Record = {}
     if isinstance(validation, Rows):
         data = {"validation_x": "validation_x.npy", "validation_y": "validation_y.npy"}
@@ -105,7 +129,8 @@ def _write_job(folder: Path, name: str, samples: int, validation: Any) -> None:
     train = {"epochs": 3, "batch": max(1, min(_BATCH, samples)), "clip_norm": 1}
     defaults = {"optimizer": {"lr": 5e-5}, "schedule": {"name": "linear"}}
     name = re.sub(r"[^A-Za-z0-9._-]+", "-", name).lstrip(".-")[:64] or "job"
-    files.write_job(folder, name, data, {**train, **defaults})
+    more = {} if precision == "f32" else {"precision": precision}
+    files.write_job(folder, name, data, {**train, **defaults}, **more)
 
 
 def _validation(given: Any, rows: Rows, copies: int) -> Rows | float | None:
@@ -131,6 +156,7 @@ def export(
     loss: Loss | None,
     validation: Any,
     copies: int,
+    precision: str,
     overwrite: bool,
     watch: Progress,
 ) -> Path:
@@ -138,6 +164,8 @@ def export(
         raise error("USAGE", f"model: expected a torch.nn.Module, not {type(model).__name__}")
     if not isinstance(copies, int) or copies < 1:
         raise error("USAGE", f"copies: expected a whole number from 1, not {copies!r}")
+    if precision not in _PRECISIONS:
+        raise error("USAGE", f'precision: expected "f32", "bf16" or "int8", not {precision!r}')
     if not overwrite and (taken := [name for name in _FILES if (out / name).exists()]):
         raise error("EXISTS", f"{out} already has {taken[0]}; overwrite=True replaces it")
     has_splits = isinstance(data, Mapping) and "train" in data
@@ -149,7 +177,7 @@ def export(
     step = Step(model, loss, rows.columns)
     reference = Reference(step, _checked_rows(rows))
     step.trained = set(reference.gradients)  # PyTorch's optimizers skip the others too.
-    document = _document(step, rows, reference, copies)
+    document = _document(step, rows, reference, copies, precision)
     document.graph["source"] = type(_inner(model)).__name__
     document.graph["pytorch"]["untrained"] = checksums(model, document.frozen())
 
@@ -159,11 +187,11 @@ def export(
         scratch = Path(name)
         reference.compare(document, scratch, watch)
         del reference
-        files.write_model(scratch, document.graph, document.tensors(step.weights))
         _write_rows(scratch, document, rows, copies, watch)
         if isinstance(validation, Rows):
             _write_rows(scratch, document, validation, 1, watch)
-        _write_job(scratch, out.name, rows.count * copies, validation)
+        files.write_model(scratch, document.graph, document.tensors(step.weights))
+        _write_job(scratch, out.name, rows.count * copies, validation, precision)
         out.mkdir(parents=True, exist_ok=True)
         for file in reversed(_FILES):
             (out / file).unlink(missing_ok=True)
@@ -172,4 +200,9 @@ def export(
                 (scratch / file).replace(out / file)
     for note in document.notes:
         logger.warning("%s", note)
+    if newer := document.newer_operations():
+        logger.warning(
+            "The graph uses %s, which older brokers and workers lack, so only newer ones can run it.",
+            " and ".join(newer),
+        )
     return out / "job.json"

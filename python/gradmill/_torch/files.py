@@ -67,13 +67,14 @@ def write_model(folder: Path, graph: Record, tensors: Mapping[str, torch.Tensor]
     shutil.copymode(folder / "graph.json", folder / "model.safetensors")
 
 
-def write_job(folder: Path, name: str, data: Record, train: Record) -> Path:
+def write_job(folder: Path, name: str, data: Record, train: Record, **more: str) -> Path:
     job = {
         "version": 3,
         "name": name,
         "model": {"config": "graph.json", "weights": "model.safetensors"},
         "data": {"kind": "arrays", "x": "x.npy", "y": "y.npy", **data},
         "train": train,
+        **more,
     }
     (folder / "job.json").write_text(json.dumps(job, indent=2) + "\n")
     return folder / "job.json"

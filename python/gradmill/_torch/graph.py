@@ -97,6 +97,7 @@ class Data:
     probes: tuple[Batch, Batch]
     sources: Sequence[Data] = ()
     translate: Callable[[], Any] | None = None
+    may_be_infinite: bool = False  # The model has put an infinity into it, as into a mask.
 
     def on(self, batch: Batch) -> Any:
         if self not in batch.computed:
@@ -115,7 +116,10 @@ class Data:
         return list(getattr(self.example, "shape", ()))  # Tensor.item() gives a plain number.
 
     def then(self, function: Callable[[torch.Tensor], torch.Tensor]) -> Data:
-        return Data(lambda batch: function(self.on(batch)), self.probes)
+        def compute(batch: Batch) -> torch.Tensor:
+            return function(self.on(batch))
+
+        return Data(compute, self.probes, may_be_infinite=self.may_be_infinite)
 
     def is_per_sample(self) -> bool:
         """Whether it has a part for each row that moves with the row, and so can be stored.
@@ -149,6 +153,8 @@ def then(x: Operand, function: Callable[[torch.Tensor], torch.Tensor]) -> Any:
 @dataclass
 class Graph:
     samples: int
+    # Older peers lack `permute`. For them, products with constants transpose, repeat and sum.
+    for_older_peers: bool = False
     nodes: list[Node] = field(default_factory=list)
     place: Place = Place()
     # A mean cross-entropy has here the node of its sum, and the node that counts its labels.
@@ -160,6 +166,9 @@ class Graph:
             self._made[key] = make()
         result: _T = self._made[key]
         return result
+
+    def has_made(self, key: Hashable) -> bool:
+        return key in self._made
 
     def add(
         self, op: str, inputs: Sequence[Node], attrs: Sequence[Number], shape: Shape, **more: Any

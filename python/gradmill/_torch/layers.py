@@ -11,13 +11,7 @@ import torch
 from . import algebra
 from .algebra import apply, binary, fill, pad, permute, real, shape_of, view
 from .graph import Data, Graph, Operand, Shape, Unsupported, Value, require_rows, then
-from .rules import rule
-
-# No score competes with this, and every profile represents it exactly.
-_HIDDEN_SCORE = -(2.0**30)
-# The kernels of attention work on so many columns at once.
-_MASK_COLUMNS = 8
-_ONE_HOT_ELEMENTS_MAX = 1 << 24
+from .rules import rule, take
 
 
 @rule("linear")
@@ -40,19 +34,6 @@ def indices(g: Graph, data: Data, limit: int, what: str, ignored: int | None = N
     return g.once((data, limit, ignored), lambda: algebra.field(g, data.then(checked)))
 
 
-def _constant_rows(g: Graph, table: Value, ids: torch.Tensor) -> Value:
-    """Constant indices mostly count positions, and then they are a slice of the table."""
-    flat, (count, width) = ids.flatten().long(), table.shape
-    first = int(flat[0])
-    if torch.equal(flat, torch.arange(first, first + len(flat))):
-        rows = algebra.narrow(g, table, 0, first, len(flat))
-    elif len(flat) * count <= _ONE_HOT_ELEMENTS_MAX:
-        rows = algebra.contract(g, table, 0, torch.nn.functional.one_hot(flat, count).float())
-    else:
-        raise Unsupported("with many constant indices")
-    return view(g, rows, [*ids.shape, width])
-
-
 @rule("embedding")
 def _embedding(g: Graph, table: Operand, padding_idx: int, result: Shape, **rest: Any) -> Value:
     ids = rest["indices"]
@@ -63,8 +44,7 @@ def _embedding(g: Graph, table: Operand, padding_idx: int, result: Shape, **rest
     if not isinstance(ids, Data):
         if (ids == padding_idx).any():
             raise Unsupported("with a constant index that is its padding_idx")
-        rows = _constant_rows(g, real(g, table), algebra.without_repeats(ids))
-        return algebra.broadcast(g, rows, result)
+        return take(g, table, 0, ids, result)
     field = indices(g, ids, shape_of(table)[0], "an index of an embedding")
     y = apply(g, "embedding", [table, field], [], result)
     if padding_idx < 0 or not y.node.trained:
@@ -72,7 +52,7 @@ def _embedding(g: Graph, table: Operand, padding_idx: int, result: Shape, **rest
     return apply(g, "padding", [y, field], [padding_idx, 0], result)
 
 
-def _dropout(g: Graph, x: Operand, p: float) -> Value:
+def dropout(g: Graph, x: Operand, p: float) -> Value:
     if p == 1:
         raise Unsupported("with p=1")
     y = algebra.unary(g, "dropout", x, [float(p)])
@@ -82,13 +62,13 @@ def _dropout(g: Graph, x: Operand, p: float) -> Value:
 
 @rule("dropout")
 def _element_dropout(g: Graph, x: Operand, p: float, train: bool) -> Operand:
-    return _dropout(g, x, p) if train and p else x
+    return dropout(g, x, p) if train and p else x
 
 
 @rule("feature_dropout")
 def _channel_dropout(g: Graph, x: Operand, p: float, train: bool, result: Shape) -> Operand:
     ones = fill(g, 1, [*result[:2], *[1] * len(result[2:])])
-    return binary(g, "mul", x, _dropout(g, ones, p)) if train and p else x
+    return binary(g, "mul", x, dropout(g, ones, p)) if train and p else x
 
 
 @rule("bernoulli")
@@ -96,7 +76,7 @@ def _bernoulli(g: Graph, _x: Operand, result: Shape, p: Operand | None = None) -
     """This is how timm and torchvision drop a residual branch."""
     if not isinstance(p, float):
         raise Unsupported("with a tensor of probabilities")
-    return algebra.scale(g, _dropout(g, fill(g, 1, result), 1 - p), p)
+    return algebra.scale(g, dropout(g, fill(g, 1, result), 1 - p), p)
 
 
 def _norm(
@@ -132,14 +112,19 @@ def _rms_norm(
     return _norm(g, x, prod(normalized_shape), _or(weight, 1), None, eps)
 
 
+def direction(g: Graph, x: Value, axis: int, eps: float) -> Value:
+    """Scales the vectors along an axis to the length 1, unless they are shorter than about eps."""
+    size = x.shape[axis]
+    return algebra.along(g, x, axis, lambda y: _norm(g, y, size, size**-0.5, None, eps**2 / size))
+
+
 @rule("linalg_vector_norm")
 def _length(g: Graph, x: Operand, dim: Shape | None, keepdim: bool, result: Shape) -> Value:
     """A length is the product of a vector with its direction, which an RMS norm gives."""
-    shape = shape_of(x)
-    if dim is None or list(dim) not in ([-1], [len(shape) - 1]):
-        raise Unsupported("over other dimensions than the last")
-    direction = _norm(g, x, shape[-1], shape[-1] ** -0.5, None, 1e-24)
-    return view(g, algebra.total(g, binary(g, "mul", x, direction), [-1]), result)
+    if dim is None or len(dim) != 1:
+        raise Unsupported("over several dimensions")
+    products = binary(g, "mul", direction(g, real(g, x), dim[0], 1e-12), x)
+    return view(g, algebra.total(g, products, dim), result)
 
 
 def _per_channel(g: Graph, x: Operand, factor: Operand | None, shift: Operand | None) -> Value:
@@ -170,6 +155,20 @@ def _batch_norm(g: Graph, x: Operand, weight: Any, bias: Any, eps: float, **rest
     y = _per_channel(g, x, factor, shift)
     y.node.note = "Batch norm uses its running statistics, as in eval mode, and they do not change."
     return y
+
+
+@rule("instance_norm")
+def _instance_norm(g: Graph, x: Operand, weight: Any, bias: Any, eps: float, **rest: Any) -> Value:
+    if rest["use_input_stats"]:
+        return _group_norm(g, x, shape_of(x)[1], weight, bias, eps)
+    return _batch_norm(g, x, weight, bias, eps, training=False, **rest)
+
+
+@rule("prelu")
+def _prelu(g: Graph, x: Operand, weight: Operand) -> Value:
+    positive = algebra.unary(g, "relu", x)
+    slopes = view(g, real(g, weight), [prod(shape_of(weight)), *[1] * len(positive.shape[2:])])
+    return binary(g, "add", positive, binary(g, "mul", binary(g, "sub", x, positive), slopes))
 
 
 def _pair(sizes: Shape) -> list[int]:
@@ -203,6 +202,39 @@ def _conv1d(
     return view(g, _conv2d(g, image, kernel, bias, [1, *stride], padding, flat(result)), result)
 
 
+@rule("conv_transpose2d")
+def _conv_transpose2d(
+    g: Graph,
+    x: Operand,
+    weight: Any,
+    bias: Any,
+    stride: Shape,
+    padding: Shape,
+    output_padding: Shape,
+    result: Shape,
+) -> Value:
+    """Each position within a stride has its own taps, so one convolution gives it a channel."""
+    if len(result) != 4:
+        raise Unsupported("without a batch dimension")
+    (samples, inputs, *sides), outputs, steps = shape_of(x), result[1], _pair(stride)
+    w = real(g, weight)
+    taps = [-(-side // step) for side, step in zip(w.shape[2:], steps)]
+    for at in (0, 1):
+        w = pad(g, w, 2 + at, 0, taps[at] * steps[at] - w.shape[2 + at], 0)
+    w = view(g, w, [inputs, outputs, taps[0], steps[0], taps[1], steps[1]])
+    for axis in (2, 4):
+        w = algebra.gather(g, w, axis, range(w.shape[axis])[::-1])
+    w = view(g, permute(w, [1, 3, 5, 0, 2, 4]), [outputs * prod(steps), inputs, *taps])
+    sides = [side + count - 1 for side, count in zip(sides, taps)]
+    attrs = [1, 1, taps[0] - 1, taps[1] - 1]
+    y = apply(g, "conv2d", [x, w], attrs, [samples, w.shape[0], *sides])
+    y = permute(view(g, y, [samples, outputs, *steps, *sides]), [0, 1, 4, 2, 5, 3])
+    y = view(g, y, [samples, outputs, sides[0] * steps[0], sides[1] * steps[1]])
+    for axis, border in zip((2, 3), _pair(padding)):
+        y = pad(g, y, axis, -border, result[axis] + border - y.shape[axis], 0)
+    return _per_channel(g, y, None, bias)
+
+
 @rule("max_pool2d")
 def _max_pool2d(
     g: Graph, x: Operand, kernel_size: Shape, stride: Shape, padding: Shape, result: Shape
@@ -212,6 +244,19 @@ def _max_pool2d(
         border = _pair(padding)[axis]
         y = pad(g, y, axis, border, border, torch.finfo(torch.float32).min)
     return apply(g, "max_pool2d", [y], _pair(kernel_size) + _pair(stride or kernel_size), result)
+
+
+def _resampled(g: Graph, x: Value, axis: int, matrix: torch.Tensor) -> Value:
+    """Plain repeats and means need no product, which bf16 would round."""
+    new, old = matrix.shape
+    ratio = max(new, old) // min(new, old)
+    blocks = torch.eye(min(new, old)).repeat_interleave(ratio, 0)
+    if new >= old and matrix.equal(blocks):
+        return algebra.repeat_each(g, x, axis, ratio)
+    if old == new * ratio and torch.allclose(matrix * ratio, blocks.T) and not g.for_older_peers:
+        groups = view(g, x, [*x.shape[:axis], new, ratio, *x.shape[axis + 1 :]])
+        return view(g, algebra.mean(g, groups, [axis + 1]), algebra.resized(x.shape, axis, new))
+    return algebra.contract(g, x, axis, matrix)
 
 
 @rule("adaptive_avg_pool2d avg_pool2d upsample_nearest2d upsample_bilinear2d upsample_bicubic2d")
@@ -229,68 +274,4 @@ def _resample(
     if list(result[2:]) == [1, 1] and (rows == rows[0, 0]).all() and (cols == cols[0, 0]).all():
         return algebra.scale(g, algebra.total(g, y, [2, 3]), float(rows[0, 0]) / width)
     # Each matrix includes the sum of the other's first row, which padding can make less than 1.
-    return algebra.contract(g, algebra.contract(g, y, 3, cols / cols[0].sum()), 2, rows)
-
-
-def _hidden(mask: torch.Tensor, samples: int, length: int) -> torch.Tensor:
-    """Says for each sample, head, query and key whether the mask hides the key."""
-    hidden = ~mask if mask.dtype == torch.bool else mask <= -1e4
-    if mask.is_floating_point() and mask[~hidden].any():
-        raise Unsupported("with a mask that adds a bias")
-    return hidden.expand(torch.broadcast_shapes(hidden.shape, [samples, 1, length, length]))
-
-
-def _fits(hidden: torch.Tensor, causal: bool) -> torch.Tensor:
-    """Says where the mask is what the padding of the last query, and perhaps causality, make it."""
-    later = torch.ones(hidden.shape[2:], dtype=torch.bool).triu(1) & causal
-    return (hidden == hidden[:, :1, -1:] | later) & ~hidden.all(-1, keepdim=True)
-
-
-def _padding(g: Graph, mask: Operand, samples: int, length: int) -> tuple[Value | None, bool]:
-    """Splits a mask into a score for each key of each sample, and whether it is causal."""
-    hidden = then(mask, lambda m: _hidden(m, samples, length))
-    example = hidden.example if isinstance(hidden, Data) else hidden
-    causal = length > 1 and bool(example[:, :, 0, 1:].all() and not _fits(example, False).all())
-
-    def keys(each: torch.Tensor) -> torch.Tensor:
-        if isinstance(hidden, Data):
-            message = "the attention mask must hide only padding, and leave each query a key"
-            require_rows(_fits(each, causal).reshape(g.samples, -1), message)
-        return each[:, 0, -1]
-
-    if not (_fits(example, causal) | example.all(-1, keepdim=True)).all():
-        raise Unsupported("with a mask that hides more than padding and later tokens")
-    if not isinstance(hidden, Data) and not keys(example).any():
-        return None, causal
-    return algebra.scale(g, then(hidden, keys), _HIDDEN_SCORE), causal
-
-
-@rule("scaled_dot_product_attention")
-def _attention(g: Graph, query: Operand, key: Operand, value: Operand, **rest: Any) -> Value:
-    """Padding is hidden by further columns in each head: ones in q, and the key's score in k."""
-    if len(shape_of(query)) != 4:
-        raise Unsupported("without dimensions for the batch and the heads")
-    (samples, heads, length, size), groups = shape_of(query), shape_of(key)[1]
-    if not shape_of(key) == shape_of(value) == [samples, groups, length, size]:
-        raise Unsupported("with keys or values of another shape than the queries")
-    mask, scores, causal = rest["attn_mask"], None, False
-    if mask is not None:
-        known = mask if isinstance(mask, (Data, Value)) else id(mask)
-        scores, causal, _ = g.once(
-            (known, length), lambda: (*_padding(g, mask, samples, length), mask)
-        )
-    q, k, v = (permute(real(g, x), [0, 2, 1, 3]) for x in (query, key, value))
-    if scores is not None:
-        scores.node.note = f"Every row is padded to {length} tokens, which all cost time."
-        shape = [samples, length, groups, _MASK_COLUMNS]
-        k = algebra.concat(
-            g, [k, algebra.broadcast(g, view(g, scores, [*shape[:2], 1, 1]), shape)], 3
-        )
-        q, v = pad(g, q, 3, 0, _MASK_COLUMNS, 1), pad(g, v, 3, 0, _MASK_COLUMNS, 0)
-    rows = [view(g, x, [samples, length, prod(x.shape[2:])]) for x in (q, k, v)]
-    factor = size**-0.5 if rest["scale"] is None else float(rest["scale"])
-    attrs = [heads, groups, int(causal or rest["is_causal"]), factor]
-    y = apply(g, "attention", rows, attrs, rows[0].shape)
-    if rest["dropout_p"]:
-        y.node.note = "The dropout of attention weights is left out."
-    return permute(algebra.narrow(g, view(g, y, q.shape), 3, 0, size), [0, 2, 1, 3])
+    return _resampled(g, _resampled(g, y, 3, cols / cols[0].sum()), 2, rows)

@@ -2,23 +2,29 @@
 
 from __future__ import annotations
 
-from math import prod
+from math import log, prod
 
 import torch
 
 from . import algebra
 from .algebra import apply, binary, real, scale, shape_of, total, unary, view
 from .graph import Data, Graph, Operand, Shape, Unsupported, Value, then
-from .layers import indices
-from .rules import absolute, power, rule
+from .layers import direction, indices
+from .rules import absolute, argument, detach, logarithm, power, rule, softmax
 
 _NONE, _MEAN, _SUM = range(3)  # These are ATen's numbers for `reduction`.
+# A smaller probability is taken for 0.
+_PROBABILITY_MIN = 2.0**-120
 
 
 def _reduced(g: Graph, losses: Value, reduction: int) -> Value:
     if reduction == _NONE:
         return losses
     return view(g, (algebra.mean if reduction == _MEAN else total)(g, losses), [])
+
+
+def _weighted(g: Graph, losses: Value, weight: Operand | None) -> Value:
+    return losses if weight is None else binary(g, "mul", losses, weight)
 
 
 @rule("mse_loss")
@@ -31,20 +37,89 @@ def _l1(g: Graph, x: Operand, target: Operand, reduction: int) -> Value:
     return _reduced(g, absolute(g, binary(g, "sub", x, target)), reduction)
 
 
+@rule("huber_loss")
+def _huber(g: Graph, x: Operand, target: Operand, reduction: int, delta: float) -> Value:
+    distance = absolute(g, binary(g, "sub", x, target))
+    near = algebra.minimum(g, distance, delta)
+    losses = binary(g, "mul", near, binary(g, "sub", distance, scale(g, near, 0.5)))
+    return _reduced(g, losses, reduction)
+
+
+@rule("smooth_l1_loss")
+def _smooth_l1(g: Graph, x: Operand, target: Operand, reduction: int, beta: float) -> Value:
+    if beta == 0:
+        return _l1(g, x, target, reduction)
+    return scale(g, _huber(g, x, target, reduction, beta), 1 / beta)
+
+
+@rule("cosine_similarity")
+def _cosine(g: Graph, x1: Operand, x2: Operand, dim: int, eps: float, result: Shape) -> Value:
+    shape = list(torch.broadcast_shapes(shape_of(x1), shape_of(x2)))
+    a, b = (direction(g, x, dim, eps) for x in _broadcast_tensors(g, [x1, x2], [shape]))
+    return view(g, total(g, binary(g, "mul", a, b), [dim]), result)
+
+
+@rule("cosine_embedding_loss")
+def _cosine_embedding(
+    g: Graph, x: Operand, input2: Operand, target: Operand, margin: float, reduction: int
+) -> Value:
+    cosine = _cosine(g, x, input2, -1, 1e-6, shape_of(target))
+    alike = binary(g, "mul", binary(g, "sub", 1, cosine), then(target, lambda y: y == 1))
+    excess = unary(g, "relu", binary(g, "sub", cosine, margin))
+    unlike = binary(g, "mul", excess, then(target, lambda y: y == -1))
+    return _reduced(g, binary(g, "add", alike, unlike), reduction)
+
+
 @rule("broadcast_tensors")
 def _broadcast_tensors(g: Graph, parts: list[Operand], result: list[Shape]) -> list[Value]:
     return [algebra.broadcast(g, algebra.compact(g, x), result[0]) for x in parts]
 
 
 @rule("binary_cross_entropy_with_logits")
-def _binary_cross_entropy(
-    g: Graph, x: Operand, target: Operand, pos_weight: Operand | None, reduction: int
+def _binary_with_logits(
+    g: Graph,
+    x: Operand,
+    target: Operand,
+    weight: Operand | None,
+    pos_weight: Operand | None,
+    reduction: int,
 ) -> Value:
     positive = binary(g, "mul", unary(g, "softplus", scale(g, x, -1)), target)
-    if pos_weight is not None:
-        positive = binary(g, "mul", positive, pos_weight)
+    positive = _weighted(g, positive, pos_weight)
     negative = binary(g, "mul", unary(g, "softplus", x), binary(g, "sub", 1, target))
-    return _reduced(g, binary(g, "add", positive, negative), reduction)
+    return _reduced(g, _weighted(g, binary(g, "add", positive, negative), weight), reduction)
+
+
+def _log_probability(g: Graph, p: Value) -> Value:
+    """This is -100 for 0, as in PyTorch's binary cross-entropy."""
+    is_zero = unary(g, "relu", binary(g, "sub", 1, scale(g, p, 1 / _PROBABILITY_MIN)))
+    rest = scale(g, detach(g, is_zero), -100 - log(_PROBABILITY_MIN))
+    return binary(g, "add", logarithm(g, algebra.maximum(g, p, _PROBABILITY_MIN)), rest)
+
+
+@rule("binary_cross_entropy")
+def _binary(g: Graph, x: Operand, target: Operand, weight: Operand | None, reduction: int) -> Value:
+    """The logits of a sigmoid still tell the loss where its result has been rounded to 1."""
+    if (logits := argument(x, "sigmoid")) is not None:
+        return _binary_with_logits(g, logits, target, weight, None, reduction)
+    positive = binary(g, "mul", _log_probability(g, real(g, x)), target)
+    negative = _log_probability(g, binary(g, "sub", 1, x))
+    both = binary(g, "add", positive, binary(g, "mul", negative, binary(g, "sub", 1, target)))
+    return _reduced(g, _weighted(g, scale(g, both, -1), weight), reduction)
+
+
+@rule("kl_div")
+def _kl_div(g: Graph, x: Operand, target: Operand, reduction: int, log_target: bool) -> Value:
+    logs: Operand
+    if log_target:
+        logs, target = target, unary(g, "exp", target)
+    elif not isinstance(target, Value):
+        logs = then(target, lambda p: p.log().masked_fill(p == 0, 0))
+    elif argument(target, "softmax", 0) is not None:
+        logs = logarithm(g, target)
+    else:
+        logs = _log_probability(g, target)
+    return _reduced(g, binary(g, "mul", binary(g, "sub", logs, x), target), reduction)
 
 
 def _iota(g: Graph, modulus: int, shape: Shape) -> Value:
@@ -73,6 +148,22 @@ def _label_weights(g: Graph, target: Operand, weight: Operand, ignore_index: int
     return view(g, rows, shape)
 
 
+def _equals(g: Graph, numbers: Value, count: int) -> Value:
+    """Compares whole numbers, in a last axis of the size 1, with each from 1 to `count`."""
+    distance = binary(g, "sub", numbers, torch.arange(1.0, count + 1))
+    return unary(g, "relu", binary(g, "sub", 1, power(g, distance, 2)))
+
+
+@rule("one_hot", exact=True)
+def _one_hot(g: Graph, labels: Operand, result: Shape, **_: int) -> Value:
+    """The rows store only the labels, which saves much room if every pixel has one."""
+    if not isinstance(labels, Data):
+        raise Unsupported("of labels that depend on the weights")
+    classes = result[-1]
+    pair = [torch.arange(1.0, classes + 1).view(-1, 1), indices(g, labels, classes, "a label")]
+    return _equals(g, apply(g, "embedding", pair, [], [*result[:-1], 1]), classes)
+
+
 def _token_losses(g: Graph, x: Value, labels: Value) -> Value:
     return view(g, apply(g, "token_losses", [x, labels], [], [prod(labels.shape)]), labels.shape)
 
@@ -82,6 +173,36 @@ def _uniform_losses(g: Graph, x: Value) -> Value:
     first = _token_losses(g, x, _iota(g, 1, x.shape[:-1]))
     linear = binary(g, "sub", algebra.narrow(g, x, -1, 0, 1), algebra.mean(g, x, [-1]))
     return binary(g, "add", first, view(g, linear, first.shape))
+
+
+def _classes_last(g: Graph, x: Operand) -> Value:
+    if (rank := len(shape_of(x))) < 2:
+        raise Unsupported("without a batch dimension")
+    return algebra.permute(real(g, x), [0, *range(2, rank), 1])
+
+
+def _expected_losses(g: Graph, x: Value, shares: Operand) -> Value:
+    """The cross-entropy with a share for every class."""
+    products = binary(g, "mul", softmax(g, x, -1, log=True), shares)
+    return view(g, scale(g, total(g, products, [-1]), -1), x.shape[:-1])
+
+
+def _by_labels(
+    g: Graph, losses: Value, counted: Value, weights: Value | None, reduction: int
+) -> Value:
+    """A mean divides by the labels' weights, or else by the labels that `counted` counts."""
+    if losses.shape:
+        losses = _reduced(g, losses, _NONE if reduction == _NONE else _SUM)
+    if reduction != _MEAN:
+        return losses
+    if weights is not None:
+        divisor = _reduced(g, weights, _SUM)
+        divisor.node.couples = True
+        return binary(g, "div", losses, divisor)
+    reciprocal = Value(g.add("reciprocal_count", [counted.node], [], [1]), [])
+    mean = apply(g, "scale_by", [losses, reciprocal], [], [])
+    g.means[mean.node] = algebra.stored(g, losses), counted.node
+    return mean
 
 
 @rule("cross_entropy_loss")
@@ -94,33 +215,43 @@ def _cross_entropy(
     ignore_index: int,
     label_smoothing: float,
 ) -> Value:
-    shape = shape_of(logits)
-    if len(shape_of(target)) != len(shape) - 1 or len(shape) < 2:
-        raise Unsupported("with probabilities as labels, or without a batch dimension")
-    if weight is not None and label_smoothing:
-        raise Unsupported("with both weights and label smoothing")
-    x = algebra.permute(real(g, logits), [0, *range(2, len(shape)), 1])
-    labels = _labels(g, target, shape[1], ignore_index)
-    if weight is None and not label_smoothing and reduction != _NONE:
-        result = counted = apply(g, "cross_entropy", [x, labels], [], [])
-    else:
-        result = counted = _token_losses(g, x, labels)
+    x = _classes_last(g, logits)
+    classes = x.shape[-1]
+    if shape_of(target) == shape_of(logits):
+        shares = _classes_last(g, target)
         if label_smoothing:
-            shares = torch.full([shape[1]], label_smoothing)
-            weights = _label_weights(g, target, shares, ignore_index)
-            spread = binary(g, "mul", _uniform_losses(g, x), weights)
-            result = binary(g, "add", scale(g, result, 1 - label_smoothing), spread)
-        elif weight is not None:
-            weights = _label_weights(g, target, weight, ignore_index)
-            result = binary(g, "mul", result, weights)
-        result = _reduced(g, result, _NONE if reduction == _NONE else _SUM)
-    if reduction != _MEAN:
-        return result
-    if weight is not None:
-        divisor = _reduced(g, weights, _SUM)
-        divisor.node.couples = True
-        return binary(g, "div", result, divisor)
-    reciprocal = Value(g.add("reciprocal_count", [counted.node], [], [1]), [])
-    mean = apply(g, "scale_by", [result, reciprocal], [], [])
-    g.means[mean.node] = algebra.stored(g, result), counted.node
-    return mean
+            kept = scale(g, shares, 1 - label_smoothing)
+            shares = binary(g, "add", kept, label_smoothing / classes)
+        return _reduced(g, _expected_losses(g, x, _weighted(g, shares, weight)), reduction)
+    labels = _labels(g, target, classes, ignore_index)
+    if weight is None and not label_smoothing and reduction != _NONE:
+        summed = apply(g, "cross_entropy", [x, labels], [], [])
+        return _by_labels(g, summed, summed, None, reduction)
+    counted = _token_losses(g, x, labels)
+    weights = None if weight is None else _label_weights(g, target, weight, ignore_index)
+    losses = _weighted(g, counted, weights)
+    if label_smoothing:
+        shares = _label_weights(g, target, torch.full([classes], label_smoothing), ignore_index)
+        if weight is None:
+            uniform = _uniform_losses(g, x)
+        else:
+            uniform = _expected_losses(g, x, scale(g, weight, 1 / classes))
+        spread = binary(g, "mul", uniform, shares)
+        losses = binary(g, "add", scale(g, losses, 1 - label_smoothing), spread)
+    return _by_labels(g, losses, counted, weights, reduction)
+
+
+@rule("nll_loss nll_loss_nd nll_loss2d")
+def _nll(
+    g: Graph, x: Operand, target: Operand, weight: Operand | None, reduction: int, ignore_index: int
+) -> Value:
+    logs = _classes_last(g, x)
+    classes, logits = logs.shape[-1], argument(x, "softmax", 1)
+    if logits is not None and logs.plain and logs.node.shape[-1] == classes:
+        return _cross_entropy(g, logits, target, weight, reduction, ignore_index, 0)
+    counted = _token_losses(g, logs, _labels(g, target, classes, ignore_index))
+    numbers = _label_weights(g, target, torch.arange(1.0, classes + 1), ignore_index)
+    chosen = binary(g, "mul", logs, _equals(g, view(g, numbers, [*numbers.shape, 1]), classes))
+    losses = view(g, scale(g, total(g, chosen, [-1]), -1), numbers.shape)
+    weights = None if weight is None else _label_weights(g, target, weight, ignore_index)
+    return _by_labels(g, _weighted(g, losses, weights), counted, weights, reduction)

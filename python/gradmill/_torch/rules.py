@@ -18,9 +18,11 @@ import torch
 
 from . import algebra
 from .algebra import binary, real, scale, shape_of, unary, view
-from .graph import Graph, Number, Operand, Shape, Unsupported, Value, then
+from .graph import Data, Graph, Number, Operand, Shape, Unsupported, Value, then
 
 _Rule = TypeVar("_Rule", bound=Callable[..., Any])
+
+_LOGARITHM_STEPS = (47, 23.3, 11.3, 5.2, 2, 2, 2, 2)
 
 RULES: dict[str, Callable[..., Any]] = {}
 # These give the same numbers for integers and flags as for the f32 values that the graph has.
@@ -94,6 +96,21 @@ def _select(g: Graph, x: Operand, dim: int, index: int, result: Shape) -> Value:
     return view(g, algebra.narrow(g, real(g, x), dim, index % shape_of(x)[dim], 1), result)
 
 
+def take(g: Graph, x: Operand, axis: int, ids: torch.Tensor, result: Shape) -> Value:
+    """Indexes one axis with a constant tensor, which may repeat for each sample."""
+    shape, ids = shape_of(x), algebra.without_repeats(ids)
+    y = algebra.gather(g, real(g, x), axis, (ids.flatten() % shape[axis]).tolist())
+    return algebra.broadcast(g, view(g, y, [*shape[:axis], *ids.shape, *shape[axis + 1 :]]), result)
+
+
+@rule("index")
+def _index(g: Graph, x: Operand, indices: Sequence[Any], result: Shape) -> Value:
+    (axis, ids), *others = [(axis, ids) for axis, ids in enumerate(indices) if ids is not None]
+    if others or not torch.is_tensor(ids) or ids.dtype in (torch.bool, torch.uint8):
+        raise Unsupported("with other indices than one constant tensor of integers")
+    return take(g, x, axis, ids, result)
+
+
 @rule("split split_with_sizes chunk unbind")
 def _split(g: Graph, x: Operand, dim: int, result: Sequence[Shape], **_: Any) -> list[Value]:
     whole = real(g, x)
@@ -115,8 +132,6 @@ def _stack(g: Graph, parts: Sequence[Operand], dim: int, result: Shape) -> Value
 
 @rule("pad constant_pad_nd")
 def _pad(g: Graph, x: Operand, pad: Sequence[int], value: Number | None) -> Value:
-    if min(pad) < 0:
-        raise Unsupported("with negative padding")
     y = real(g, x)
     for at in range(0, len(pad), 2):
         y = algebra.pad(g, y, -1 - at // 2, pad[at], pad[at + 1], value or 0)
@@ -191,18 +206,108 @@ def absolute(g: Graph, x: Operand) -> Value:
 
 @rule("clamp clamp_min clamp_max")
 def _clamp(g: Graph, x: Operand, min: Operand | None = None, max: Operand | None = None) -> Value:
-    y = real(g, x)
-    if min is not None:
-        y = binary(g, "add", y, unary(g, "relu", binary(g, "sub", min, y)))
-    if max is not None:
-        y = binary(g, "sub", y, unary(g, "relu", binary(g, "sub", y, max)))
+    y = real(g, x) if min is None else algebra.maximum(g, x, min)
+    return y if max is None else algebra.minimum(g, y, max)
+
+
+def softmax(g: Graph, x: Operand, axis: int, *, log: bool = False) -> Value:
+    if g.for_older_peers and isinstance(x, Data):
+        raise Unsupported("for older peers")  # PyTorch computes it instead.
+    return algebra.along(
+        g, real(g, x), axis, lambda y: algebra.apply(g, "softmax", [y], [int(log)], y.shape)
+    )
+
+
+@rule("softmax")
+def _softmax(g: Graph, x: Operand, dim: int) -> Value:
+    return softmax(g, x, dim)
+
+
+@rule("log_softmax")
+def _log_softmax(g: Graph, x: Operand, dim: int) -> Value:
+    return softmax(g, x, dim, log=True)
+
+
+def log_sigmoid(g: Graph, x: Operand) -> Value:
+    return scale(g, unary(g, "softplus", scale(g, x, -1)), -1)
+
+
+def argument(x: Operand, op: str, *attrs: Number) -> Value | None:
+    """If x is a view of this function's result, returns the same view of what the function read."""
+    if isinstance(x, Value) and x.node.op == op and list(x.node.attrs) == list(attrs):
+        return Value(x.node.inputs[0], x.shape, x.order)
+    return None
+
+
+def logarithm(g: Graph, x: Value) -> Value:
+    """Programs have no logarithm, so this solves exp(y) = x, to about 1e-7 for a normal number.
+
+    With q = x / exp(y), (q - 1) / (q + 1) is the tanh of half the error. Large multiples of it
+    bisect the range of f32, and twice it is Halley's step. The result is NaN unless x is positive.
+    """
+    if (scores := argument(x, "softmax", 0)) is not None:
+        return unary(g, "softmax", scores, [1])
+    if (scores := argument(x, "sigmoid")) is not None:
+        return log_sigmoid(g, scores)
+    x, y, one = unary(g, "relu", x), algebra.fill(g, 0, x.shape), algebra.fill(g, 1, x.shape)
+    for step in _LOGARITHM_STEPS:
+        q = binary(g, "mul", x, unary(g, "exp", scale(g, y, -1)))
+        error = binary(g, "div", binary(g, "sub", q, one), binary(g, "add", q, one))
+        y = binary(g, "add", scale(g, error, step), y)
     return y
 
 
+@rule("log")
+def _log(g: Graph, x: Operand) -> Value:
+    if not isinstance(x, Value):
+        raise Unsupported("of data")  # PyTorch computes it instead, and gives -inf for 0.
+    return logarithm(g, x)
+
+
+rule("log_sigmoid")(log_sigmoid)
+
+
+def _flags(x: Operand) -> Operand:
+    """The graph has a flag as 0 or 1. It combines masks, so that rows store only their parts."""
+    example = x.example if isinstance(x, Data) else x
+    if not torch.is_tensor(example) or example.dtype != torch.bool:
+        raise Unsupported("with a mask that depends on the weights, or with integers")
+    return x
+
+
+@rule("__invert__ bitwise_not logical_not", exact=True)
+def _not(g: Graph, x: Operand) -> Operand:
+    return binary(g, "sub", 1, _flags(x)) if isinstance(x, Data) else then(x, torch.logical_not)
+
+
+@rule("__and__ bitwise_and logical_and", exact=True)
+def _and(g: Graph, x: Operand, other: Operand) -> Value:
+    return binary(g, "mul", _flags(x), _flags(other))
+
+
+@rule("__or__ bitwise_or logical_or", exact=True)
+def _or(g: Graph, x: Operand, other: Operand) -> Value:
+    return binary(g, "sub", 1, binary(g, "mul", _not(g, _flags(x)), _not(g, _flags(other))))
+
+
+@rule("eq", exact=True)
+def _is_zero(g: Graph, x: Operand, other: Operand) -> Value:
+    if isinstance(x, Value) or not isinstance(other, (int, float)) or other != 0:
+        raise Unsupported("")
+    shape = shape_of(x)
+    nonzero = algebra.apply(g, "relu_grad", [absolute(g, x), algebra.fill(g, 1, shape)], [], shape)
+    return binary(g, "sub", 1, nonzero)
+
+
 @rule("masked_fill")
-def _masked_fill(g: Graph, x: Operand, mask: Operand, value: Operand) -> Value:
-    kept = binary(g, "mul", x, then(mask, torch.logical_not))
+def masked_fill(g: Graph, x: Operand, mask: Operand, value: Operand) -> Value:
+    kept = binary(g, "mul", x, _not(g, mask))
     return binary(g, "add", kept, binary(g, "mul", mask, value))
+
+
+@rule("where")
+def _where(g: Graph, condition: Operand, **rest: Operand) -> Value:
+    return masked_fill(g, rest["other"], condition, rest["self"])
 
 
 @rule("sum", exact=True)
@@ -245,3 +350,57 @@ def matmul(
 @rule("addmm")
 def _addmm(g: Graph, bias: Operand, mat1: Operand, mat2: Operand, result: Shape) -> Value:
     return binary(g, "add", matmul(g, mat1, result, mat2), bias)
+
+
+@rule("baddbmm")
+def _baddbmm(
+    g: Graph, x: Operand, batch1: Operand, batch2: Operand, beta: float, alpha: float, result: Shape
+) -> Value:
+    product = scale(g, matmul(g, batch1, result, batch2), alpha)
+    return binary(g, "add", product, scale(g, x, beta)) if beta else product
+
+
+def _subscripts(equation: str, ranks: Sequence[int]) -> tuple[list[str], str]:
+    """Gives a letter for every axis of each operand and of the result. Digits replace "..."."""
+    inputs, arrow, output = equation.replace(" ", "").partition("->")
+    terms = inputs.split(",")
+    hidden = [rank - len(term.replace("...", "")) for term, rank in zip(terms, ranks)]
+    digits = "0123456789"[: max(hidden)]
+    if not arrow:
+        output = "..." + "".join(sorted(c for c in inputs if c.isalpha() and inputs.count(c) == 1))
+    terms = [term.replace("...", digits[len(digits) - n :]) for term, n in zip(terms, hidden)]
+    return terms, output.replace("...", digits)
+
+
+def _product(g: Graph, a: Value, left: str, b: Value, right: str, kept: str) -> tuple[Value, str]:
+    """Multiplies two operands of einsum, and sums over the shared axes that are not kept."""
+    sizes = dict(zip(left, a.shape))
+    sizes.update((c, max(size, sizes.get(c, 1))) for c, size in zip(right, b.shape))
+    batch = [c for c in left if c in right and c in kept]
+    inner = [c for c in left if c in right and c not in kept]
+    rows, cols = [c for c in left if c not in right], [c for c in right if c not in left]
+
+    def matrices(x: Value, letters: str, *sides: list[str]) -> Value:
+        x = algebra.broadcast(g, x, [sizes[c] for c in letters])
+        x = algebra.permute(x, [letters.index(c) for c in itertools.chain(batch, *sides)])
+        return view(g, x, x.shape[: len(batch)] + [prod(sizes[c] for c in side) for side in sides])
+
+    letters = "".join(batch + rows + cols)
+    shape = [sizes[c] for c in letters]
+    return matmul(
+        g, matrices(a, left, rows, inner), shape, matrices(b, right, inner, cols)
+    ), letters
+
+
+@rule("einsum")
+def _einsum(g: Graph, equation: str, tensors: Sequence[Operand], result: Shape, **_: Any) -> Value:
+    terms, output = _subscripts(equation, [len(shape_of(x)) for x in tensors])
+    if any(len(set(term)) < len(term) for term in terms):
+        raise Unsupported("with a diagonal")
+    y, letters = real(g, tensors[0]), terms[0]
+    for at in range(1, len(terms)):
+        kept = output + "".join(terms[at + 1 :])
+        y, letters = _product(g, y, letters, real(g, tensors[at]), terms[at], kept)
+    summed = [axis for axis, c in enumerate(letters) if c not in output]
+    y = algebra.total(g, y, summed) if summed else y
+    return view(g, algebra.permute(y, [*map(letters.index, output), *summed]), result)

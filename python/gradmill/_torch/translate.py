@@ -8,6 +8,7 @@ import os
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 import torch
@@ -15,7 +16,7 @@ from torch.fx.node import map_aggregate, map_arg
 from torch.multiprocessing.reductions import StorageWeakRef
 
 from .._errors import error
-from . import algebra, layers, losses  # noqa: F401 - they enter their rules into the table
+from . import algebra, attention, layers, losses  # noqa: F401 - they enter their rules
 from .graph import Data, Graph, Node, Place, Unsupported, Value
 from .rows import Batch
 from .rules import EXACT, RULES, detach
@@ -114,6 +115,26 @@ def _storage(node: torch.fx.Node) -> StorageWeakRef | None:
     return StorageWeakRef(value.untyped_storage()) if torch.is_tensor(value) else None
 
 
+def _owns_memory(node: torch.fx.Node) -> bool:
+    """Whether the node makes a tensor that fills its storage, so that all its views are known."""
+    tensor = node.meta.get("val")
+    if node.op == "placeholder" or not torch.is_tensor(tensor):
+        return False
+    return bool(tensor.numel() * tensor.element_size() == tensor.untyped_storage().nbytes())
+
+
+def _part(whole: torch.Tensor, node: torch.fx.Node) -> torch.Tensor:
+    """The view of a whole tensor that the node had in the trace."""
+    view = node.meta["val"]
+    return whole.as_strided(view.shape, view.stride(), view.storage_offset())
+
+
+def _has_infinity(x: Any) -> bool:
+    if isinstance(x, Data):
+        return x.may_be_infinite
+    return (isinstance(x, float) or torch.is_tensor(x)) and bool(torch.as_tensor(x).isinf().any())
+
+
 def _shapes_only(node: torch.fx.Node, args: list[Any]) -> list[Any]:
     """Replaces an argument of which the operation reads only the shape and the type."""
     name = _name(node.target)
@@ -126,8 +147,8 @@ def _shapes_only(node: torch.fx.Node, args: list[Any]) -> list[Any]:
 
 
 class _Walk:
-    def __init__(self, probes: tuple[Batch, Batch]) -> None:
-        self.graph = Graph(len(probes[0].indices))
+    def __init__(self, probes: tuple[Batch, Batch], for_older_peers: bool) -> None:
+        self.graph = Graph(len(probes[0].indices), for_older_peers)
         self.probes = probes
         self.side_effects: list[Node] = []
         self._state: set[StorageWeakRef | None] = set()
@@ -172,22 +193,40 @@ class _Walk:
                 values[node] = operator.attrgetter(node.target)(module)
             else:
                 self.graph.place = _place(node)
-                if _writes(node):
-                    self._check_write(node, aliases.get(_storage(node), []), (args, kwargs))
                 values[node] = self._call(node, _shapes_only(node, list(args)), kwargs)
+                if _writes(node):
+                    self._write(node, aliases.get(_storage(node), []), values)
             aliases.setdefault(_storage(node), []).append(node)
         raise AssertionError("the graph has no output")
 
-    def _check_write(self, node: torch.fx.Node, aliases: list[torch.fx.Node], given: Any) -> None:
+    def _write(
+        self, node: torch.fx.Node, aliases: list[torch.fx.Node], values: dict[torch.fx.Node, Any]
+    ) -> None:
         """A rule returns a new value, which is right only if nobody reads the old memory again."""
-        is_constant = not (_leaves(given, Value) or _leaves(given, Data) or _is_random(node))
+        is_read = any(user > node for alias in aliases for user in alias.users)
         if _storage(node) in self._state:
             reason = "that changes a parameter or a buffer"
-        elif not is_constant and any(user > node for alias in aliases for user in alias.users):
-            reason = "that changes a part or a view of a tensor in place"
-        else:
+        elif not is_read or not isinstance(values[node], (Value, Data)):
             return
+        elif isinstance(values[node], Data) and _owns_memory(aliases[0]):
+            whole = self._written(aliases[0], values[aliases[0]], node, values[node])
+            values.update({each: whole.then(partial(_part, node=each)) for each in aliases})
+            return
+        else:
+            reason = "that changes a part or a view of a tensor in place"
         self.side_effects.append(self.graph.add("refused", [], [], [1], note=reason))
+
+    def _written(self, owner: torch.fx.Node, old: Any, node: torch.fx.Node, new: Data) -> Data:
+        """PyTorch repeats a write into a part of the data, as when a model shifts its labels."""
+        like = owner.meta["val"]
+
+        def compute(batch: Batch) -> torch.Tensor:
+            whole = torch.empty_strided(like.shape, like.stride(), dtype=like.dtype)
+            whole.copy_(old.on(batch) if isinstance(old, Data) else old)
+            _part(whole, node).copy_(new.on(batch))
+            return whole
+
+        return Data(compute, self.probes, may_be_infinite=_has_infinity(old) or _has_infinity(new))
 
     def _call(self, node: torch.fx.Node, args: list[Any], kwargs: Mapping[str, Any]) -> Any:
         name = _name(node.target)
@@ -237,8 +276,11 @@ class _Walk:
             return node.target(given[0].clone() if _writes(node) else given[0], *given[1:], **named)
 
         data, name = Data(compute, self.probes, _leaves((args, kwargs), Data)), _name(node.target)
+        data.may_be_infinite = any(map(_has_infinity, _leaves((args, kwargs), object)))
         has_rule = name in RULES and torch.is_tensor(node.meta.get("val"))
-        if has_rule and (name in EXACT or not _other_types(node)):
+        # A product combines masks of integers too, but one of bytes would wrap around.
+        exact_types = {torch.bool, torch.int64} if name == "mul" else set()
+        if has_rule and (name in EXACT or _other_types(node) <= exact_types):
             data.translate = lambda: _apply_rule(self.graph, node, args, kwargs)
         return data
 
@@ -267,18 +309,25 @@ def _classifier(nodes: Sequence[Node], logits: Any) -> Node | None:
     return found[0] if len(found) == 1 else None
 
 
-def translate(step: Step, rows: Batch) -> Translation:
-    """Translates the step for a batch of one sample less than there are rows."""
-    samples = len(rows.indices) - 1
-    walk = _Walk((rows.select(range(samples)), rows.select(range(1, samples + 1))))
-    g, program = walk.graph, step.traced(walk.probes[0])
+class Trace:
+    """What torch.export records of the step, for a batch of one sample less than there are rows."""
+
+    def __init__(self, step: Step, rows: Batch) -> None:
+        samples = len(rows.indices) - 1
+        self.probes = rows.select(range(samples)), rows.select(range(1, samples + 1))
+        self.program = step.traced(self.probes[0])
+
+
+def translate(step: Step, trace: Trace, *, for_older_peers: bool = False) -> Translation:
+    walk = _Walk(trace.probes, for_older_peers)
+    g, program = walk.graph, trace.program
     mean, *logits = walk.run(program.graph_module, walk.inputs(program, step))
     _refuse([n for n in g.needed([mean.node, *walk.side_effects]) if n.op == "refused"])
     if step.changed_buffers:  # An assignment to a buffer leaves no operation in the trace.
         name = min(step.changed_buffers)
         raise error("UNSUPPORTED", f"the model changes its buffer {name}, which a graph cannot do")
-    by_samples = algebra.stored(g, algebra.scale(g, mean, samples)), None
+    by_samples = algebra.stored(g, algebra.scale(g, mean, g.samples)), None
     loss, count = g.means.get(mean.node, by_samples)
     shorten(g, loss)
-    nodes = g.needed([loss])
+    nodes = g.needed([loss, count or loss])
     return Translation(g, nodes, loss, count, _classifier(nodes, logits[0] if logits else None))

@@ -1,6 +1,7 @@
 """What the tests of `gradmill.export` share. They need PyTorch, transformers, PEFT and timm."""
 
 import copy
+import json
 import os
 import pathlib
 
@@ -19,6 +20,14 @@ def empty_directory(tmp_path, monkeypatch):
     torch.manual_seed(0)
 
 
+def graph_of_job():
+    return json.loads(pathlib.Path("job/graph.json").read_text())
+
+
+def operations_of_job():
+    return {node[0] for node in graph_of_job()["nodes"]}
+
+
 def torch_loss(model, rows, loss):
     batch = torch.utils.data.default_collate(rows)
     if loss is None:
@@ -27,19 +36,23 @@ def torch_loss(model, rows, loss):
     return result[0] if isinstance(result, tuple) else result
 
 
-def compare_training(model, rows, loss=None, *, steps=2, lr=0.05, tolerance=1e-3, **settings):
+def compare_training(
+    model, rows, loss=None, *, steps=2, lr=0.05, tolerance=1e-3, graph_for="f32", **settings
+):
     """Trains on all rows at once with SGD, here and in PyTorch, and compares how the weights moved.
 
     It shares no code with the comparison inside `export`. Eval mode turns PyTorch's dropout off and
-    freezes its batch norm. The model ends with our weights.
+    freezes its batch norm. The model ends with our weights. `graph_for` is the precision of the
+    export, and training is always in f32.
     """
     theirs = copy.deepcopy(model).eval()
     start = copy.deepcopy(model.state_dict())
-    gradmill.export(model, rows, loss=loss, out="job", overwrite=True)
+    gradmill.export(model, rows, loss=loss, out="job", precision=graph_for, overwrite=True)
     run = gradmill.train(
         pathlib.Path("job"),
         out="result",
         overwrite=True,
+        precision="f32",
         steps=steps,
         batch=len(rows),
         dropout=0,

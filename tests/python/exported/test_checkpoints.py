@@ -52,6 +52,31 @@ def test_text(name, trains_like_pytorch):
     trains_like_pytorch(Classifier.from_pretrained(name, num_labels=5), texts(name), **ONE_STEP)
 
 
+def test_modernbert(trains_like_pytorch):
+    """Its window reaches 64 tokens to each side."""
+    name = "answerdotai/ModernBERT-base"
+    tokenizer = transformers.AutoTokenizer.from_pretrained(name)
+    options = {"padding": "max_length", "max_length": 144, "truncation": True}
+    rows = [tokenizer(text, **options) for text in (TEXTS[1] * 12, TEXTS[0])]
+    rows = [{**row, "labels": at} for at, row in enumerate(rows)]
+    rows = [{column: torch.tensor(value) for column, value in row.items()} for row in rows]
+    trains_like_pytorch(Classifier.from_pretrained(name, num_labels=5), rows, **ONE_STEP)
+
+
+def test_whisper(trains_like_pytorch):
+    name = "openai/whisper-tiny"
+    processor = transformers.AutoProcessor.from_pretrained(name)
+    rows = []
+    for at, text in enumerate(TEXTS[:2]):
+        sound = (torch.arange(32000) * 0.05 * (at + 1)).sin() + 0.1 * torch.randn(32000)
+        features = processor.feature_extractor(sound.numpy(), sampling_rate=16000).input_features
+        ids = torch.tensor(processor.tokenizer(text).input_ids)
+        labels = F.pad(ids, [0, 24 - len(ids)], value=-100)
+        rows.append({"input_features": torch.as_tensor(features[0]), "labels": labels})
+    model = transformers.WhisperForConditionalGeneration.from_pretrained(name)
+    trains_like_pytorch(model, rows, **ONE_STEP)
+
+
 def test_lora(trains_like_pytorch):
     config = peft.LoraConfig(task_type="SEQ_CLS", lora_dropout=0.1)
     model = peft.get_peft_model(Classifier.from_pretrained(MINILM, num_labels=5), config)

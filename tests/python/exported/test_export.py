@@ -96,10 +96,9 @@ def changes_a_slice(model, x, y):
     return F.cross_entropy(logits, y)
 
 
-def changes_the_labels(model, x, y):
-    y = torch.stack([y, y], 1)
-    y[:, 0] = 1
-    return F.cross_entropy(model(x), y[:, 0])
+def changes_its_rows(model, x, y):
+    x[:, 0] = 1
+    return classify(model, x, y)
 
 
 def counts_its_calls(model, x, y):
@@ -114,16 +113,11 @@ def keeps_an_average(model, x, y):
     return F.cross_entropy(logits, y)
 
 
-def attends(model, x, y, mask):
-    h = model(x).view(-1, 1, 3, 1)
-    return F.cross_entropy(F.scaled_dot_product_attention(h, h, h, mask).flatten(1), y)
-
-
 @pytest.mark.parametrize(
     ("loss", "message"),
     [
         (changes_a_slice, "changes a part or a view"),
-        (changes_the_labels, "changes a part or a view"),
+        (changes_its_rows, "changes a part or a view"),
         (counts_its_calls, "changes a parameter or a buffer"),
         (keeps_an_average, "changes a parameter or a buffer"),
         (lambda m, x, y: classify(m, -x if random.random() < 1e-9 else x, y), "keep one draw"),
@@ -139,12 +133,9 @@ def attends(model, x, y, mask):
         ),
         (lambda m, x, y: classify(m, x, y) * len(x) ** 0.5, "the exported graph is not the model"),
         (lambda m, x, y: classify(m, x, y) if x.sum() > 0 else m(x).mean(), "cannot trace"),
-        (lambda m, x, y: attends(m, x, y, torch.eye(3).bool()), "hides more than padding"),
-        (lambda m, x, y: attends(m, x, y, torch.eye(3)), "adds a bias"),
-        (
-            lambda m, x, y: m[0](x).view(-1, 2, 2, 2).transpose(1, 2).flatten(1).mean(),
-            "permutation",
-        ),
+        (lambda m, x, y: m(x)[torch.arange(len(y)), y].mean(), "index with other indices"),
+        (lambda m, x, y: m(x).masked_fill(m(x) > 0, 0).mean(), "gt, in the loss"),
+        (lambda m, x, y: torch.einsum("bii", m[0](x)[:, :4].view(-1, 2, 2)).mean(), "a diagonal"),
         (lambda m, x, y: m(x).sum(1), "must return one number"),
         (lambda m, x, y: x.mean(), "no parameter"),
         (lambda m, x, y: m(x).mean() / 0, "loss on rows .* is -?inf"),

@@ -1,6 +1,8 @@
 """Every rule, and small random models of the supported classes, against PyTorch's training."""
 
+import itertools
 import json
+import math
 import pathlib
 
 import gradmill
@@ -10,9 +12,11 @@ import timm
 import torch
 import torch.nn.functional as F
 import transformers
+from conftest import graph_of_job, operations_of_job
 from gradmill._torch import rules, translate
 from torch import nn
 
+NEWER = {"permute", "softmax"}
 SMALL = {"hidden_size": 16, "num_hidden_layers": 2, "num_attention_heads": 2, "num_labels": 5}
 TEXT = {**SMALL, "intermediate_size": 24, "vocab_size": 50, "initializer_range": 0.3}
 
@@ -78,6 +82,7 @@ TEXT_MODELS = {
 def test_text_models(name, trains_like_pytorch):
     make, labels = TEXT_MODELS[name]
     trains_like_pytorch(make(), texts(labels), shards=2)
+    assert not operations_of_job() & NEWER
 
 
 def test_sentence_embeddings_with_a_contrastive_loss(trains_like_pytorch, caplog):
@@ -145,6 +150,7 @@ def test_image_models(name, trains_like_pytorch):
     graph = json.loads(pathlib.Path("job/graph.json").read_text())
     assert (graph["x"], graph["y"], graph["couples_samples"]) == ("u8", "u32", False)
     assert pathlib.Path("job/x.npy").stat().st_size == 128 + 4 * 3 * 28 * 28
+    assert not operations_of_job() & NEWER
 
 
 class Weights(nn.Module):
@@ -244,28 +250,77 @@ EXPRESSIONS = {
     ],
     "constant indices": lambda m, h: [
         h[:, 0] * F.embedding(torch.tensor([3, 1, 1, 0, 5, 2]), m.w[0]),
+        *(h[:, [-1]], h[:, :, torch.tensor([[4, 5], [0, 2]])], h[..., torch.arange(70) * 5 % 6]),
     ],
     "dropout": lambda m, h: [F.dropout(h, 0.3, m.training), F.dropout2d(h, 0.3, m.training)],
+    "repeats and crops": lambda m, h: [
+        *(F.interpolate(h, scale_factor=(2, 3)), F.avg_pool2d(h, (3, 2)), F.pad(h, [-1, 2, 1, -2])),
+    ],
+    "more functions": lambda m, h: [
+        *(F.logsigmoid(h), h.sigmoid().log(), F.prelu(h, m.c), F.instance_norm(h, weight=m.c)),
+        *((h.square() * 10.0**power + 10.0**power).log() for power in (-30, -3, 0, 9, 30)),
+        *((h * 1e9).clamp(1e-3, 2e-3) * 1e3, h.clamp(m.v), h.clamp(0, torch.inf), h * m.s.clamp(max=0.9)),
+        *(torch.where(LATER[2].view(4, 1, 1), h, h.tanh()), torch.where(LATER[1, :1], 0.5, h)),
+    ],
+}
+# These need `permute` or `softmax` in every precision.
+NEWER_EXPRESSIONS = {
+    "permutations": lambda m, h: (
+        [
+            h.unflatten(3, [2, 3]).permute(0, *order).flatten(1)
+            for order in itertools.permutations([1, 2, 3, 4])
+        ]
+        + [h.transpose(0, 2).reshape(-1, 6).tanh().view(6, 4, -1, 6).transpose(0, 2)]
+    ),
+    "softmax": lambda m, h: [
+        *(function(h, axis) for function in (F.softmax, F.log_softmax) for axis in (1, 2, -1)),
+        *(h.mT.softmax(2), h.softmax(1).log(), F.normalize(h, dim=1)),
+        *((h + 1e4).softmax(3), (h - 1e4).log_softmax(3)),
+    ],
+    "einsum": lambda m, h: [
+        *(torch.einsum(each, h, m.w) for each in ("bcij,cjk->bkci", "...ij,...kj", "bcij,dik->bk")),
+        *(torch.einsum("bcij->bjc", h), torch.einsum("bcij,j,c->bi", h, m.v, m.c)),
+        torch.einsum("bcij,bcij->bc", h, h[:, :1]),
+        torch.baddbmm(m.v, h[:, 0], h[:, 1], beta=0.5, alpha=2),
+    ],
+    "transposed convolutions": lambda m, h: [
+        F.conv_transpose2d(h[:, :2], m.k, m.c, stride, padding, more)
+        for stride, padding, more in [(1, 0, 0), (2, 1, 1), (3, 0, 2), ((4, 2), (2, 0), (1, 0))]
+    ],
+    "attention with other masks and shapes": lambda m, h: [
+        *(
+            attention(h, attn_mask=mask)
+            for mask in (LATER.T, LATER.triu(1), LATER / 2, m.w[0, :4, :4])
+        ),
+        attention(h, attn_mask=LATER.T, dropout_p=0.5 * m.training),
+        F.scaled_dot_product_attention(h[:, 0], h[:, 1], h[:, 2, :, :3]),
+        F.scaled_dot_product_attention(
+            h[:, :, :4], h[:, :2], h[:, 2:], is_causal=True, enable_gqa=True
+        ),
+    ],
 }
 
 
-def graph_of_job():
-    return json.loads(pathlib.Path("job/graph.json").read_text())
+# The graphs of these have products with constants for older peers, and `permute` for bf16.
+TWO_WAYS = ("transposes", "broadcasts", "sums", "repeats and crops")
 
 
-@pytest.mark.parametrize("name", EXPRESSIONS)
-def test_expressions(name, trains_like_pytorch):
+@pytest.mark.parametrize(
+    ("name", "precision"),
+    [(name, "f32") for name in EXPRESSIONS | NEWER_EXPRESSIONS] + [(n, "bf16") for n in TWO_WAYS],
+)
+def test_expressions(name, precision, trains_like_pytorch):
     def loss(model, x):
-        parts = EXPRESSIONS[name](model, x * model.w)
+        parts = (EXPRESSIONS | NEWER_EXPRESSIONS)[name](model, x * model.w)
         # Every element gets another weight, so that one in a wrong place changes the loss.
         weights = [
             torch.arange(p[0].numel()).view(p[0].shape).add(at).cos() for at, p in enumerate(parts)
         ]
         return sum((part * weight).mean() for part, weight in zip(parts, weights))
 
-    trains_like_pytorch(
-        Weights(), [(torch.randn(4, 6, 6),) for _ in range(4)], loss, lr=1, shards=2
-    )
+    rows = [(torch.randn(4, 6, 6),) for _ in range(4)]
+    trains_like_pytorch(Weights(), rows, loss, lr=1, shards=2, graph_for=precision)
+    assert bool(operations_of_job() & NEWER) == (name in NEWER_EXPRESSIONS or precision == "bf16")
     assert not graph_of_job()["couples_samples"]
 
 
@@ -279,6 +334,11 @@ def clip_loss(z, y):
     return (F.cross_entropy(logits, labels) + F.cross_entropy(logits.T, labels)) / 2
 
 
+def shares(y):
+    return (F.one_hot(y, 6) * 0.75 + F.one_hot(5 - y, 6) * 0.25).transpose(1, 2)
+
+
+CLASSES = torch.arange(1.0, 7.0)
 # Each gets logits (batch, 6, 4) and labels (batch, 4). The flag says whether it couples samples.
 LOSSES = {
     "pixels": (lambda z, y: F.cross_entropy(z, ignoring(y)), False),
@@ -297,6 +357,49 @@ LOSSES = {
         ),
         False,
     ),
+    "log_softmax": (lambda z, y: F.nll_loss(z.log_softmax(1), ignoring(y)), False),
+    "logs of one's own": (lambda z, y: F.nll_loss((z.softmax(1) + 0.1).log(), ignoring(y)), False),
+    "logs of another axis": (lambda z, y: F.nll_loss(z.log_softmax(2), y), False),
+    "soft": (lambda z, y: F.cross_entropy(z, shares(y), CLASSES, label_smoothing=0.2), False),
+    "huber": (
+        lambda z, y: (
+            F.huber_loss(z[:, 0], y / 4, delta=0.5)
+            + sum(F.smooth_l1_loss(z[:, 1], y / 4, beta=beta) for beta in (0, 0.3, 1))
+        ),
+        False,
+    ),
+    "weighted binary": (
+        lambda z, y: F.binary_cross_entropy_with_logits(z[:, 0], y / 5, CLASSES[:4]),
+        False,
+    ),
+    "probabilities": (
+        lambda z, y: F.binary_cross_entropy(z.softmax(1), shares(y), CLASSES[:4]),
+        False,
+    ),
+    "divergence": (
+        lambda z, y: (
+            F.kl_div(z.log_softmax(1), shares(y), reduction="batchmean")
+            + F.kl_div(z.log_softmax(1), (z / 2).softmax(1), reduction="batchmean")
+            + F.kl_div(z.log_softmax(1), (z / 3).softmax(1).detach(), reduction="batchmean")
+            + F.kl_div(z.log_softmax(1), z.log_softmax(2), reduction="batchmean", log_target=True)
+        ),
+        False,
+    ),
+    "cosine": (
+        lambda z, y: (
+            F.cosine_similarity(z, y.unsqueeze(1) - 2.0, dim=2).mean()
+            + F.cosine_similarity(z, z.tanh() + 1).mean()
+            + F.cosine_embedding_loss(z[:, 0], z[:, 1], y[:, 0] // 4 * 2 - 1, margin=-0.5)
+        ),
+        False,
+    ),
+    "two losses": (lambda z, y: F.cross_entropy(z, y) + 0.3 * F.mse_loss(z[:, 0], y / 5), False),
+    "weighted logs": (lambda z, y: F.nll_loss(z.tanh(), ignoring(y), CLASSES), True),
+    "weights and smoothing": (
+        lambda z, y: F.cross_entropy(z, ignoring(y), CLASSES, label_smoothing=0.1),
+        True,
+    ),
+    "dice of the batch": (lambda z, y: (z.sigmoid() * shares(y)).sum() / z.sigmoid().sum(), True),
     "weights": (lambda z, y: F.cross_entropy(z, ignoring(y), torch.arange(1.0, 7.0)), True),
     "sum": (lambda z, y: F.cross_entropy(z, y, reduction="sum") / 9, True),
     "masked mean": (lambda z, y: (z[:, 0] * (y > 1)).sum() / (y > 1).sum(), True),
@@ -314,6 +417,86 @@ def test_losses(name, trains_like_pytorch, caplog):
     trains_like_pytorch(nn.Linear(4, 4), rows, loss, shards=1 if couples else 2)
     assert graph_of_job()["couples_samples"] == couples
     assert ("one shard at a time" in caplog.text) == couples
+
+
+LARGE = (
+    "log_softmax",
+    "soft",
+    "smoothing",
+    "binary",
+    "huber",
+    "divergence",
+    "weights and smoothing",
+)
+
+
+@pytest.mark.parametrize("name", LARGE)
+def test_losses_of_large_logits(name, trains_like_pytorch):
+    """Each label is once far ahead and once far behind, where exp overflows and underflows."""
+    function = LOSSES[name][0]
+    if name == "divergence":  # PyTorch's own gradient is NaN for a learning target that is 0.
+        function = lambda z, y: F.kl_div(
+            z.log_softmax(1), (z / 3).softmax(1).detach() / 2 + shares(y) / 2, reduction="batchmean"
+        )
+    rows = [(torch.randn(6, 4) * 3000, torch.arange(4) + at % 3) for at in range(4)]
+    loss = lambda model, x, y: function(model(x), y)
+    trains_like_pytorch(nn.Linear(4, 4), rows, loss, steps=1, lr=1e-3)
+
+
+def test_a_sigmoid_that_rounds_to_one_keeps_its_loss():
+    """PyTorch has the loss 100 for the last row, and no gradient. It is not among the compared."""
+    model = nn.Linear(1, 1, bias=False)
+    nn.init.ones_(model.weight)
+    x, y = torch.tensor([[1.0], [-2], [3], [500]]), torch.tensor([[1.0], [0], [0], [0]])
+    loss = lambda model, x, y: F.binary_cross_entropy(model(x).sigmoid(), y)
+    run = gradmill.train(
+        gradmill.export(model, list(zip(x, y)), loss=loss, out="job"), out="result"
+    )
+    assert run.history[0]["loss"] == pytest.approx(F.binary_cross_entropy_with_logits(x, y).item())
+
+
+def test_probabilities_of_exactly_zero_and_one(trains_like_pytorch):
+    loss = lambda model, x, y: F.binary_cross_entropy(model(x).clamp(0, 1), y)
+    model = nn.Linear(1, 1)
+    nn.init.ones_(model.weight), nn.init.constant_(model.bias, 0.1)
+    pairs = [(-5.0, 1.0), (5.0, 0.0), (0.3, 1.0), (5.0, 1.0), (-5.0, 0.0)]
+    trains_like_pytorch(model, [torch.tensor(pair).view(2, 1).unbind() for pair in pairs], loss)
+
+
+def test_only_a_late_row_shows_that_a_sum_of_losses_couples_samples(caplog):
+    def loss(model, x, y):
+        return F.cross_entropy(model(x), y) + model(x).square().mean()
+
+    rows = [(torch.randn(6, 4), torch.arange(4)) for _ in range(40)]
+    gradmill.export(nn.Linear(4, 4), rows, loss=loss, out="job")
+    assert not graph_of_job()["couples_samples"]
+    rows[39][1][0] = -100
+    gradmill.export(nn.Linear(4, 4), rows, loss=loss, out="job", overwrite=True)
+    assert graph_of_job()["couples_samples"]
+    assert "one shard at a time" in caplog.text
+
+
+def test_masks_are_combined_in_the_graph(trains_like_pytorch):
+    def loss(model, x, a, b):
+        pairs = (a.unsqueeze(1) & ~b.unsqueeze(2)) | (a.unsqueeze(2) * b.long().unsqueeze(1) == 0)
+        return model(x).expand(-1, 9, 9).masked_fill(pairs, 0.5).square().mean()
+
+    rows = [(torch.randn(1, 2), torch.rand(9) < 0.7, torch.rand(9) < 0.7) for _ in range(4)]
+    trains_like_pytorch(nn.Linear(2, 9), rows, loss, shards=2)
+    assert sum(math.prod(shape) for _, _, shape in graph_of_job()["fields"]) < 9 * 9
+
+
+def test_labels_that_are_changed_in_place(trains_like_pytorch):
+    def loss(model, x, y):
+        shifted = y.new_zeros(y.shape)
+        last = shifted[:, -1]
+        shifted[:, 1:] = y[:, :-1]
+        shifted[:, 0] = 5
+        shifted.masked_fill_(shifted == 2, 1)
+        return F.cross_entropy(model(x), shifted) + F.cross_entropy(model(x)[..., 0], last)
+
+    rows = [(torch.randn(6, 4), torch.arange(4).roll(at)) for at in range(4)]
+    trains_like_pytorch(nn.Linear(4, 4), rows, loss, shards=2)
 
 
 def test_bytes_as_masks_and_as_undivided_pixels(trains_like_pytorch):

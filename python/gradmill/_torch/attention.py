@@ -1,0 +1,132 @@
+"""The rule for scaled_dot_product_attention. Attention that is written by hand needs none."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from math import prod
+from typing import Any
+
+import torch
+
+from . import algebra
+from .algebra import apply, binary, pad, permute, real, resized, scale, view
+from .graph import Data, Graph, Operand, Shape, Value, require_rows, then
+from .layers import dropout
+from .rules import matmul, rule, softmax
+
+# No score competes with this, and every profile represents it exactly.
+_HIDDEN_SCORE = -(2.0**30)
+# The kernels of attention work on so many columns at once.
+_MASK_COLUMNS = 8
+
+
+def _hidden(mask: torch.Tensor, samples: int, length: int) -> torch.Tensor:
+    """Says for each sample, head, query and key whether the mask hides the key."""
+    hidden = ~mask if mask.dtype == torch.bool else mask <= -1e4
+    return hidden.expand(torch.broadcast_shapes(hidden.shape, [samples, 1, length, length]))
+
+
+def _only_hides(mask: torch.Tensor) -> torch.Tensor:
+    """Says where a mask adds no bias."""
+    return (mask == 0) | (mask <= -1e4) | (mask.dtype == torch.bool)
+
+
+def _fits(hidden: torch.Tensor, causal: bool) -> torch.Tensor:
+    """Says where the mask is what the padding of the last query, and perhaps causality, make it."""
+    later = torch.ones(hidden.shape[2:], dtype=torch.bool).triu(1) & causal
+    return (hidden == hidden[:, :1, -1:] | later) & ~hidden.all(-1, keepdim=True)
+
+
+def _padding(
+    g: Graph, mask: Operand, samples: int, length: int
+) -> tuple[Value | None, bool] | None:
+    """Splits a mask into a score for each key of each sample, and whether it is causal.
+
+    It returns None for a mask that does more than hide padding and later tokens.
+    """
+    given = mask.example if isinstance(mask, Data) else mask
+    if not torch.is_tensor(given) or not _only_hides(given).all():
+        return None
+    example = _hidden(given, samples, length)
+    causal = length > 1 and bool(example[:, :, 0, 1:].all() and not _fits(example, False).all())
+    if not _fits(example, causal).all():
+        return None
+
+    def keys(each: torch.Tensor) -> torch.Tensor:
+        hidden = _hidden(each, samples, length)
+        if isinstance(mask, Data):
+            message = "the attention mask must hide only padding, and leave each query a key"
+            good = _fits(hidden, causal) & _only_hides(each)
+            require_rows(good.reshape(g.samples, -1), message)
+        return hidden[:, 0, -1]
+
+    if not isinstance(mask, Data) and not keys(given).any():
+        return None, causal
+    return scale(g, then(mask, keys), _HIDDEN_SCORE), causal
+
+
+def _once(g: Graph, function: Callable[..., Any], mask: Operand, *sizes: int) -> Any:
+    """Lets all layers share what is made of a mask. The mask is kept, so its id is not reused."""
+    return g.once((function, id(mask), sizes), lambda: (function(g, mask, *sizes), mask))[0]
+
+
+def _fused(
+    g: Graph, qkv: list[Value], scores: Value | None, causal: bool, factor: float, p: float
+) -> Value:
+    """Padding is hidden by further columns in each head: ones in q, and the key's score in k."""
+    q, k, v = (permute(x, [0, 2, 1, 3]) for x in qkv)
+    (samples, length, heads, size), groups = q.shape, k.shape[2]
+    if scores is not None:
+        scores.node.note = f"Every row is padded to {length} tokens, which all cost time."
+        shape = [samples, length, groups, _MASK_COLUMNS]
+        k = algebra.concat(
+            g, [k, algebra.broadcast(g, view(g, scores, [*shape[:2], 1, 1]), shape)], 3
+        )
+        q, v = pad(g, q, 3, 0, _MASK_COLUMNS, 1), pad(g, v, 3, 0, _MASK_COLUMNS, 0)
+    rows = [view(g, x, [samples, length, prod(x.shape[2:])]) for x in (q, k, v)]
+    y = apply(g, "attention", rows, [heads, groups, int(causal), factor], rows[0].shape)
+    if p:
+        y.node.note = "The dropout of attention weights is left out."
+    return permute(algebra.narrow(g, view(g, y, q.shape), 3, 0, size), [0, 2, 1, 3])
+
+
+def _bias(g: Graph, mask: Operand) -> tuple[Operand, Operand]:
+    """Returns what a mask adds to the scores, and whether each query has a key left."""
+    if isinstance(mask, Value):
+        return mask, 1
+    if (mask.example if isinstance(mask, Data) else torch.as_tensor(mask)).is_floating_point():
+        return mask, then(mask, lambda m: (m > -torch.inf).any(-1, keepdim=True))
+    bias = scale(g, binary(g, "sub", algebra.compact(g, mask), 1), algebra.INFINITY)
+    return bias, then(mask, lambda m: m.any(-1, keepdim=True))
+
+
+def _unfused(
+    g: Graph, qkv: list[Value], bias: Operand | None, factor: float, p: float, result: Shape
+) -> Value:
+    """This keeps a weight for every query and key, which the operation `attention` avoids."""
+    q, k, v = qkv
+    if len(k.shape) > 2 and 1 < k.shape[-3] < q.shape[-3]:
+        k, v = (algebra.repeat_each(g, x, -3, q.shape[-3] // x.shape[-3]) for x in (k, v))
+    keys = permute(algebra.plain(g, k), [*range(len(k.shape) - 2), -1, -2])
+    scores = matmul(g, scale(g, q, factor), [*result[:-1], k.shape[-2]], keys)
+    weights = softmax(g, scores if bias is None else binary(g, "add", scores, bias), -1)
+    return matmul(g, dropout(g, weights, p) if p else weights, result, v)
+
+
+@rule("scaled_dot_product_attention")
+def _attention(
+    g: Graph, query: Operand, key: Operand, value: Operand, result: Shape, **rest: Any
+) -> Value:
+    q, k, v = qkv = [real(g, x) for x in (query, key, value)]
+    mask, causal, p = rest["attn_mask"], rest["is_causal"], rest["dropout_p"]
+    factor = q.shape[-1] ** -0.5 if rest["scale"] is None else float(rest["scale"])
+    if len(q.shape) == len(k.shape) == 4 and k.shape == v.shape == resized(q.shape, 1, k.shape[1]):
+        split = (None, False) if mask is None else _once(g, _padding, mask, q.shape[0], q.shape[2])
+        if split is not None and k.shape[1] <= q.shape[1]:
+            return _fused(g, qkv, split[0], causal or split[1], factor, p)
+    bias, has_key = (None, 1) if mask is None else _once(g, _bias, mask)
+    if causal:
+        later = torch.full([q.shape[-2], k.shape[-2]], -torch.inf).triu(1)
+        bias = later if bias is None else binary(g, "add", bias, later)
+    # PyTorch gives zeros to a query without keys, such as padding that is beyond a window.
+    return binary(g, "mul", _unfused(g, qkv, bias, factor, p, result), has_key)
