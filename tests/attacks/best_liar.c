@@ -467,6 +467,7 @@ static bool graphs_play(void)
         {"exported encoder", {.loss = GRAPH_CROSS_ENTROPY}},
         {"exported, LoRA", {.loss = GRAPH_LOGISTIC, .mean = true, .lora = true}},
         {"exported, two losses", {.loss = GRAPH_AUXILIARY}},
+        {"permute and softmax", {.body = GRAPH_HANDWRITTEN}},
         {"exported convnet", {.body = GRAPH_CONVNET}},
     };
     bool holds = true;

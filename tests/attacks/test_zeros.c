@@ -164,6 +164,7 @@ Test(zeros, of_pooling_adapters_and_relus_seldom_cause_a_replay)
         {"first token", {.padded = false}},
         {"mean of the tokens, padded", {.graph.mean = true, .padded = true}},
         {"new LoRA, padded", {.graph.lora = true, .padded = true}},
+        {"attention by hand, padded", {.graph.body = GRAPH_HANDWRITTEN, .padded = true}},
         {"ReLUs", {.graph.body = GRAPH_CONVNET}},
         {"ReLUs, black, biased", {.graph.body = GRAPH_CONVNET, .padded = true, .biased = true}},
     };
