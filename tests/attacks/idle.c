@@ -33,6 +33,7 @@ static uint32_t enough(const struct gm_node *node)
     case GM_OP_SILU_GRAD:
     case GM_OP_SIGMOID_GRAD:
     case GM_OP_TANH_GRAD:
+    case GM_OP_SOFTMAX_GRAD:
     case GM_OP_WEIGHTED_SUM:
     case GM_OP_WEIGHTED_SUM_GRAD_X:
     case GM_OP_WEIGHTED_SUM_GRAD_W:
@@ -68,7 +69,7 @@ static uint32_t enough(const struct gm_node *node)
     case GM_OP_TOKEN_LOSSES_GRAD:
     case GM_OP_MSE_GRAD:
         return last;
-    default:
+    default: /* A softmax of zeros has equal weights, and the liar is granted their products. */
         return 1;
     }
 }
@@ -92,8 +93,8 @@ static enum idle_state state_of(const struct gm_node *node, const uint8_t *state
 /* A committed statistic is taken as given by the value that it belongs to. */
 static bool makes_zeros(const struct gm_node *node, uint32_t output)
 {
-    bool belongs =
-        node->op == GM_OP_LAYERNORM || node->op == GM_OP_RMSNORM || node->op == GM_OP_ATTENTION;
+    bool belongs = node->op == GM_OP_LAYERNORM || node->op == GM_OP_RMSNORM ||
+                   node->op == GM_OP_ATTENTION || node->op == GM_OP_SOFTMAX;
     return belongs && output + 1 == output_count(node) && (node->commit >> output & 1) != 0;
 }
 

@@ -320,7 +320,8 @@ Test(cases, edges_go_beyond_a_block_wherever_an_operation_has_rows)
                                      GM_OP_ATTENTION,     GM_OP_ATTENTION_GRAD,
                                      GM_OP_EMBEDDING,     GM_OP_EMBEDDING_GRAD,
                                      GM_OP_SUM,           GM_OP_SUM_ROWS,
-                                     GM_OP_ADD_ROW,       GM_OP_MSE};
+                                     GM_OP_ADD_ROW,       GM_OP_MSE,
+                                     GM_OP_SOFTMAX,       GM_OP_SOFTMAX_GRAD};
     for (size_t n = 0; n < sizeof ops / sizeof *ops; n++) {
         for (uint32_t i = 0; i < gm_case_op_count; i++) {
             if (gm_case_ops[i].op == ops[n])

@@ -135,3 +135,41 @@ Test(operations, an_old_broker_is_refused_for_experts)
     cr_assert_null(gm_market_broker_lacks(&composed, GM_FEATURES_ALL));
     gm_program_free(composed.programs.gradient);
 }
+
+/* The set has bit 0 for permute, and bit 1 for softmax. */
+static struct gm_program *graph_program(uint32_t set)
+{
+    const uint64_t dims[] = {4, 4}, swap[] = {4, 4, 1}, is_log = 0;
+    struct gm_builder *b = gm_builder_new();
+    struct gm_program *program;
+    gm_value y =
+        gm_builder_input(b, GM_SOURCE_DATA, "x", gm_tensor_desc_make(GM_DTYPE_F32, 2, dims));
+    y = gm_builder_node(b, set & 1 ? GM_OP_PERMUTE : GM_OP_RESHAPE, 1, &y, swap, 2, dims);
+    y = gm_builder_node(b, set & 2 ? GM_OP_SOFTMAX : GM_OP_RELU, 1, &y, &is_log, 0, NULL);
+    gm_builder_output(b, "y", y);
+    cr_assert_eq(gm_builder_finish(b, &program, NULL), GM_OK);
+    return program;
+}
+
+Test(operations, older_peers_get_an_exported_graph_only_if_it_has_neither_permute_nor_softmax)
+{
+    static const char *const names[] = {"nothing", "the operation permute", "the operation softmax",
+                                        "the operations permute and softmax"};
+    static const enum gm_op added[] = {GM_OP_PERMUTE, GM_OP_SOFTMAX, GM_OP_SOFTMAX_GRAD};
+    struct gm_op_set now = {{0}};
+    gm_op_set_add_known(&now);
+    struct gm_op_set old = now;
+    for (size_t i = 0; i < sizeof added / sizeof *added; i++)
+        old.bytes[added[i] / 8] ^= (uint8_t)(1 << added[i] % 8);
+    for (uint32_t set = 0; set < 4; set++) {
+        const struct gm_composed composed = {.programs.gradient = graph_program(set)};
+        struct gm_broker_job job = {.work = 0};
+        gm_op_set_add_program(&job.needs.operations[GM_TASK_GRADIENT], composed.programs.gradient);
+        cr_assert(gm_broker_knows(NULL, &now, &job, GM_TASK_GRADIENT));
+        cr_assert_eq(gm_broker_knows(NULL, &old, &job, GM_TASK_GRADIENT), set == 0);
+        const char *what = gm_market_broker_lacks(&composed, GM_FEATURE_SOFTMAX - 1);
+        cr_assert_str_eq(what == NULL ? "nothing" : what, names[set]);
+        cr_assert_null(gm_market_broker_lacks(&composed, GM_FEATURES_ALL));
+        gm_program_free(composed.programs.gradient);
+    }
+}

@@ -145,3 +145,27 @@ Test(op, costs_count_two_per_product_and_saturate)
     cr_assert_eq(gm_op_infer(attention, &huge, y, NULL), GM_OK);
     cr_assert_eq(attention->flops(&huge, y), UINT64_MAX);
 }
+
+static const char *permute_fault(struct gm_tensor_desc x, const uint64_t *attrs, uint64_t count)
+{
+    static struct gm_error err;
+    struct gm_tensor_desc y;
+    const struct gm_op_call call = {1, &x, attrs, 1, &count};
+    return gm_op_infer(gm_op_find(GM_OP_PERMUTE), &call, &y, &err) == GM_OK ? "none" : err.text;
+}
+
+Test(op, permute_takes_whole_blocks_of_f32_and_keeps_their_count)
+{
+    const uint64_t wraps = (UINT64_C(1) << 63) + 1; /* Its square is 1 modulo 2^64. */
+    const uint64_t wrong[][3] = {{5, 1, 1}, {2, 3, 8}, {0, 3, 4}, {2, 3, 0}, {wraps, wraps, 1}};
+    const uint64_t right[] = {2, 3, 2};
+    struct gm_tensor_desc x = f32(DIMS(6, 4));
+    cr_assert_str_eq(permute_fault(x, right, 24), "none");
+    cr_assert_str_eq(permute_fault(x, wrong[0], 24),
+                     "permute: x is f32 (6, 4), expected whole blocks of 5 by 1 by 1 elements");
+    for (size_t i = 0; i < sizeof wrong / sizeof *wrong; i++)
+        cr_assert_not_null(strstr(permute_fault(x, wrong[i], 24), "whole blocks"));
+    cr_assert_not_null(strstr(permute_fault(x, right, 12), "as many elements"));
+    x.dtype = GM_DTYPE_BF16;
+    cr_assert_not_null(strstr(permute_fault(x, right, 24), "expected f32"));
+}

@@ -110,7 +110,7 @@ if(NOT GM_SANITIZE) # these look at what the kernels compute, which sanitizers d
     DEPENDS gm_cuda gm_registry gm_conformance gm_train)
   gm_cuda_test(NAME test_cuda_slices SOURCES ../backend/test_slices.c ../backend/devices.c image_fake.c
     DEPENDS gm_cuda gm_opencl gm_registry gm_conformance)
-  foreach(name matvec_groups late_merge)
+  foreach(name matvec_groups late_merge softmax)
     gm_cuda_test(NAME test_cuda_${name} SOURCES ../backend/test_${name}.c ../backend/devices.c image_fake.c
       DEPENDS gm_cuda gm_registry gm_conformance gm_train)
   endforeach()
