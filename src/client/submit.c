@@ -222,30 +222,17 @@ static struct gm_op_set operations_before_best(void)
     return set;
 }
 
-static struct gm_op_set operations_of(const struct gm_recipe_programs *programs)
+/* What in a job takes newer operations than those, as its owner would call it; NULL if nothing. */
+static const char *newer_operations(const struct gm_recipe_programs *programs)
 {
     const struct gm_program *const all[] = {programs->init, programs->gradient, programs->second,
                                             programs->update, programs->evaluate};
+    const struct gm_op_set old = operations_before_best();
     struct gm_op_set needed = {{0}};
     for (size_t i = 0; i < sizeof all / sizeof(const struct gm_program *); i++) {
         if (all[i] != NULL)
             gm_op_set_add_program(&needed, all[i]);
     }
-    return needed;
-}
-
-static bool set_has(const struct gm_op_set *set, enum gm_op op)
-{
-    struct gm_op_set one = {{0}};
-    gm_op_set_add(&one, op);
-    return gm_op_set_holds(set, &one);
-}
-
-/* What in a job takes newer operations than a broker without GM_FEATURE_BEST knows, as its owner
-   would call it; NULL if nothing. */
-static const char *newer_operations(const struct gm_recipe_programs *programs)
-{
-    const struct gm_op_set old = operations_before_best(), needed = operations_of(programs);
     if (gm_op_set_holds(&old, &needed))
         return NULL;
     if (has_operation(programs->gradient, GM_OP_TOKEN_LOSSES))
@@ -254,14 +241,13 @@ static const char *newer_operations(const struct gm_recipe_programs *programs)
                                                            : "newer operations for its model";
 }
 
-/* These came with exported graphs. Returns NULL if a job has neither. */
-static const char *graph_operations(const struct gm_recipe_programs *programs)
+/* Of an exported job's programs, that of the gradients has all of the graph. */
+static const char *graph_operations(const struct gm_program *gradient)
 {
-    static const char *const names[2][2] = {
-        {NULL, "the operation softmax"},
-        {"the operation permute", "the operations permute and softmax"}};
-    const struct gm_op_set needed = operations_of(programs);
-    return names[set_has(&needed, GM_OP_PERMUTE)][set_has(&needed, GM_OP_SOFTMAX)];
+    const bool has_softmax = has_operation(gradient, GM_OP_SOFTMAX);
+    if (has_operation(gradient, GM_OP_PERMUTE))
+        return has_softmax ? "the operations permute and softmax" : "the operation permute";
+    return has_softmax ? "the operation softmax" : NULL;
 }
 
 /* A job that is moved has no model. */
@@ -283,7 +269,6 @@ const char *gm_market_broker_lacks(const struct gm_composed *composed, uint64_t 
     const struct gm_recipe *recipe = &composed->recipe;
     const struct gm_program *gradient = composed->programs.gradient;
     const char *newer = newer_operations(&composed->programs);
-    const char *of_graph = graph_operations(&composed->programs);
     const char *lacks = NULL;
     if (gm_profile_is_tensor(recipe->profile) && recipe->profile >= GM_PROFILE_TENSOR25 &&
         (features & GM_FEATURE_TENSOR_2) == 0)
@@ -316,8 +301,8 @@ const char *gm_market_broker_lacks(const struct gm_composed *composed, uint64_t 
         lacks = "rollouts";
     if (shares_prefixes(&composed->programs) && (features & GM_FEATURE_VERSION_3) == 0)
         lacks = VERSION_3;
-    if (of_graph != NULL && (features & GM_FEATURE_SOFTMAX) == 0)
-        lacks = of_graph;
+    if (graph_operations(gradient) != NULL && (features & GM_FEATURE_SOFTMAX) == 0)
+        lacks = graph_operations(gradient);
     return lacks;
 }
 

@@ -35,7 +35,7 @@ if [ -n "${GM_RELEASED:-}" ]; then
     port_draw
 fi
 
-broker_start
+broker_start --segments never
 worker_start house
 if [ -n "${GM_RELEASED:-}" ]; then
     released worker_start old
