@@ -1,5 +1,6 @@
 #include "federated/per_record.h"
 
+#include <assert.h>
 #include <string.h>
 
 #include "base/mem.h"
@@ -28,6 +29,15 @@ static enum gm_status announce(void *ctx, const struct gm_hash *roots, size_t co
 {
     const struct gm_task_source *source = &((const struct gm_site_per_record *)ctx)->place->source;
     return source->announce == NULL ? GM_OK : source->announce(source->ctx, roots, count, err);
+}
+
+static enum gm_status frozen_read(void *ctx, const struct gm_input *input,
+                                  const struct gm_hash *root, const struct gm_tensor_sink *sink,
+                                  struct gm_error *err)
+{
+    const struct gm_task_source *source = &((const struct gm_site_per_record *)ctx)->place->source;
+    return source->frozen != NULL ? source->frozen(source->ctx, input, root, sink, err)
+                                  : gm_task_source_tensor(source, root, &input->desc, sink, err);
 }
 
 static uint64_t row_bytes(const struct gm_dataset_field *field)
@@ -85,6 +95,14 @@ bool gm_site_per_record_is_weight(const struct gm_site_per_record *trial, uint32
 {
     const struct gm_input *each = &trial->program->inputs[input];
     return each->source == GM_SOURCE_TENSOR && !each->frozen;
+}
+
+bool gm_site_per_record_is_seeded(const struct gm_site_per_record *trial)
+{
+    bool seeded = false;
+    for (uint32_t i = 0; i < trial->program->input_count; i++)
+        seeded = seeded || trial->program->inputs[i].source == GM_SOURCE_SEED;
+    return seeded;
 }
 
 /* Weights that are moved here have a gradient each, in their order. */
@@ -148,7 +166,8 @@ enum gm_status gm_site_per_record_begin(struct gm_site_per_record *trial, struct
     return gm_task_check(&trial->one, trial->program, err);
 }
 
-/* Weights stay on the device from run to run. */
+/* Weights stay on the device from run to run. Frozen ones are not announced, since the worker keeps
+   them on its disk from task to task. */
 static enum gm_status weights_load(struct gm_site_per_record *trial, struct gm_error *err)
 {
     const struct gm_program *program = trial->program;
@@ -157,7 +176,7 @@ static enum gm_status weights_load(struct gm_site_per_record *trial, struct gm_e
     if (roots == NULL)
         return gm_error_set(err, GM_NO_MEMORY, "private data: not enough memory");
     for (uint32_t i = 0; i < program->input_count; i++) {
-        if (trial->task->inputs[i].kind == GM_TASK_INPUT_TENSOR)
+        if (gm_site_per_record_is_weight(trial, i))
             roots[count++] = trial->task->inputs[i].root;
     }
     enum gm_status status = announce(trial, roots, count, err);
@@ -165,7 +184,7 @@ static enum gm_status weights_load(struct gm_site_per_record *trial, struct gm_e
     for (uint32_t i = 0; i < program->input_count && status == GM_OK; i++) {
         const struct gm_task_input *input = &trial->task->inputs[i];
         if (input->kind == GM_TASK_INPUT_TENSOR)
-            status = gm_executor_load(trial->executor, &input->root, &program->inputs[i].desc, err);
+            status = gm_executor_lend(trial->executor, &input->root, program, i, err);
     }
     return status;
 }
@@ -187,7 +206,8 @@ enum gm_status gm_site_per_record_open(struct gm_site_per_record *trial, struct 
                                           .program = program_get,
                                           .read = tensor_read,
                                           .data = data_read,
-                                          .announce = announce};
+                                          .announce = announce,
+                                          .frozen = frozen_read};
     GM_TRY(gm_executor_new(trial->place->device, &source, false, &trial->executor, err));
     gm_executor_set_alone(trial->executor);
     return weights_load(trial, err);
@@ -226,19 +246,21 @@ static enum gm_status gradient_read(struct gm_site_per_record *trial,
 enum gm_status gm_site_per_record_run(struct gm_site_per_record *trial,
                                       struct gm_site_record_at record, struct gm_error *err)
 {
-    const bool drawn = record.there;
+    assert(trial->has_run || !record.there);
     struct gm_task_result result;
     trial->record = record;
-    trial->one.seed = drawn ? trial->task->seed : ~trial->task->seed;
+    trial->one.seed = record.seed;
     enum gm_status status = gm_executor_run(trial->executor, &trial->one, &result, err);
-    /* The program ran from zeros: what is wrong now is in the record, and nobody is told of it. */
-    const bool counts = drawn && status == GM_OK;
+    const bool counts = record.there && status == GM_OK;
     if (status == GM_OK) {
         status = gradient_read(trial, &result, err);
         gm_task_result_drop(trial->executor, &result);
     }
-    if (status != GM_OK && !(drawn && status == GM_INVALID))
+    /* Only the first run may report an invalid index. A later fault would tell of a record, or, if
+       local steps have made the zeros fail, of how many people came before the first blank. */
+    if (status != GM_OK && !(trial->has_run && status == GM_INVALID))
         return status;
+    trial->has_run = true;
     if (!counts)
         memset(trial->gradient, 0, trial->size * sizeof *trial->gradient);
     gm_clip_add(trial->sums, trial->gradient, trial->size, trial->task->clip);

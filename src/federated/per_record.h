@@ -11,6 +11,7 @@ struct gm_site_record_at {
     bool there;
     uint32_t row;          /* of the data */
     const uint8_t *joined; /* NULL: it is the row; else its inputs, and behind them its target */
+    uint64_t seed;         /* The program draws this record's dropout from it. */
 };
 
 struct gm_site_per_record {
@@ -22,6 +23,7 @@ struct gm_site_per_record {
     struct gm_executor *executor; /* names nothing by its bytes */
     struct gm_task one;           /* the same task for one record */
     struct gm_site_record_at record;
+    bool has_run;  /* The program has run once, which it first does on zeros. */
     uint64_t size; /* numbers of all gradients */
     float *gradient;
     int64_t *sums;
@@ -45,6 +47,8 @@ enum gm_status gm_site_per_record_run(struct gm_site_per_record *trial,
 
 const struct gm_tensor_desc *gm_site_per_record_output(const struct gm_site_per_record *trial,
                                                        uint32_t index);
+/* Whether the program draws random numbers, as it does for dropout. */
+bool gm_site_per_record_is_seeded(const struct gm_site_per_record *trial);
 /* Whether the program's input is one that has a gradient. */
 bool gm_site_per_record_is_weight(const struct gm_site_per_record *trial, uint32_t input);
 

@@ -26,6 +26,7 @@ struct run {
     float *weights, *start; /* now, and as the task names them; where they are moved here */
     uint8_t *shares;        /* of what a result is hidden by; NULL: it is not */
     struct gm_stream stream;
+    struct gm_stream seeds; /* It is apart, so that the other stream gives what it always gave. */
 };
 
 static const struct gm_site_record_at nobody;
@@ -53,7 +54,8 @@ static struct gm_site_record_at record_pick(struct run *run, uint32_t person)
     return (struct gm_site_record_at){.there = true, .joined = gm_site_appended_row(joined, row)};
 }
 
-/* Poisson sampling of people, and one record of each. */
+/* Poisson sampling of people, and one record of each. Everybody gets a seed, drawn or not, since
+   one that followed the sample would let a person change the gradients of all who come later. */
 static enum gm_status people_run(struct run *run, struct gm_error *err)
 {
     const struct gm_site_dataset *set = run->set;
@@ -61,7 +63,8 @@ static enum gm_status people_run(struct run *run, struct gm_error *err)
         run->step.cost.rate >= 1 ? UINT64_MAX : (uint64_t)ldexp(run->step.cost.rate, 64);
     uint64_t done = 0;
     for (uint32_t person = 0; person < set->people; person++) {
-        const struct gm_site_record_at record = record_pick(run, person);
+        struct gm_site_record_at record = record_pick(run, person);
+        record.seed = gm_stream_u64(&run->seeds);
         if (gm_poisson_sample(&run->stream, chance) && done < run->step.slots) {
             GM_TRY(gm_site_per_record_run(&run->trial, record, err));
             done++;
@@ -261,11 +264,15 @@ static enum gm_status step_begin(struct gm_site *site, struct run *run, struct g
 {
     const struct gm_site_dataset *set = run->set;
     struct gm_blake3 hasher;
-    GM_TRY(gm_site_admit(site, set, run->trial.task, run->trial.place->log, &run->step, err));
+    GM_TRY(gm_site_admit(site, set, run->trial.task, gm_site_per_record_is_seeded(&run->trial),
+                         run->trial.place->log, &run->step, err));
     gm_blake3_init_keyed(&hasher, set->secret);
     gm_blake3_update(&hasher, run->step.name.bytes, GM_HASH_SIZE);
     const struct gm_hash key = gm_blake3_final(&hasher);
+    const struct gm_hash seeds_key =
+        gm_blake3_derive("gradmill 2027-01-04 seeds of a step's records 1", &key, sizeof key);
     gm_stream_init(&run->stream, key.bytes);
+    gm_stream_init(&run->seeds, seeds_key.bytes);
     return GM_OK;
 }
 
@@ -349,6 +356,7 @@ enum gm_status gm_site_run(struct gm_site *site, const struct gm_site_place *pla
     gm_site_per_record_fini(&run.trial);
     gm_site_appended_fini(&run.step.joined);
     gm_stream_wipe(&run.stream);
+    gm_stream_wipe(&run.seeds);
     gm_mem_free(run.weights);
     gm_mem_free(run.start);
     gm_mem_free(run.shares);

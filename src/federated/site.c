@@ -333,16 +333,21 @@ static enum gm_status spend(struct gm_budget_log *ledger, const struct gm_site_d
     return gm_budget_log_add(ledger, due, due_count, err);
 }
 
-static bool asked_hash(const struct gm_task *task, uint64_t deviation, struct gm_hash *out)
+/* Earlier releases gave every record the task's seed. If such a step came again with other seeds
+   and the same noise, the difference of the two results would have none. So it is another step. */
+static bool asked_hash(const struct gm_task *task, const struct gm_site_step *step,
+                       struct gm_hash *out)
 {
     struct {
         struct gm_hash task;
         uint8_t deviation[8];
     } text;
-    gm_store_u64(text.deviation, deviation);
+    gm_store_u64(text.deviation, step->deviation);
     if (gm_task_hash(task, &text.task) != GM_OK)
         return false;
-    *out = gm_blake3_derive("gradmill 2026-12-24 step of private data 1", &text, sizeof text);
+    *out = gm_blake3_derive(step->seeded ? "gradmill 2027-01-04 seeded step of private data 1"
+                                         : "gradmill 2026-12-24 step of private data 1",
+                            &text, sizeof text);
     return true;
 }
 
@@ -353,7 +358,7 @@ static enum gm_status step_pay(struct gm_budget_log *ledger, const struct gm_sit
 {
     struct gm_error fault = {0};
     struct gm_hash asked;
-    if (!asked_hash(task, step->deviation, &asked))
+    if (!asked_hash(task, step, &asked))
         return gm_error_set(err, GM_NO_MEMORY, "not enough memory");
     const enum gm_status status = gm_site_appended_read(
         set->folder, &set->card.commitment, set->people, set->policy.columns.count,
@@ -366,11 +371,11 @@ static enum gm_status step_pay(struct gm_budget_log *ledger, const struct gm_sit
 }
 
 enum gm_status gm_site_admit(struct gm_site *site, const struct gm_site_dataset *set,
-                             const struct gm_task *task, const struct gm_log *log,
+                             const struct gm_task *task, bool seeded, const struct gm_log *log,
                              struct gm_site_step *out, struct gm_error *err)
 {
     const uint64_t people = gm_card_people(&set->card);
-    *out = (struct gm_site_step){.expected = task->iterations};
+    *out = (struct gm_site_step){.expected = task->iterations, .seeded = seeded};
     GM_TRY(gm_site_policy_check(set, task, err));
     out->slots = gm_rdp_slots(out->expected, people, &out->cost.lost);
     out->deviation = (uint64_t)(set->policy.noise * GM_CLIP_UNIT + 1);

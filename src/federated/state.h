@@ -41,6 +41,7 @@ struct gm_site_step {
     uint64_t expected;              /* people */
     uint64_t slots;                 /* runs, whoever is drawn */
     uint64_t deviation;
+    bool seeded;
     struct gm_rdp_step cost;
 };
 
@@ -51,9 +52,9 @@ static inline uint64_t gm_site_steps(const struct gm_task *task)
 }
 
 /* The policy allows it, and it is paid for, now or before. out->joined is to be ended, after
-   failure too. */
+   failure too. `seeded` says that the task's program reads its seed. */
 enum gm_status gm_site_admit(struct gm_site *site, const struct gm_site_dataset *set,
-                             const struct gm_task *task, const struct gm_log *log,
+                             const struct gm_task *task, bool seeded, const struct gm_log *log,
                              struct gm_site_step *out, struct gm_error *err) GM_MUST_USE;
 /* GM_REFUSED: the dataset's policy does not allow the task, whatever is left of the budget. */
 enum gm_status gm_site_policy_check(const struct gm_site_dataset *set, const struct gm_task *task,
