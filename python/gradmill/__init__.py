@@ -3,7 +3,7 @@
 from . import _library
 from ._errors import CancelledError, Error, InputError, NotFoundError, RefusedError
 from ._eval import evaluate
-from ._export import export, load_into
+from ._export import export, load_into, write_records
 from ._init import init
 from ._local import Model, Run, bench, devices, dry_run, generate, merge, pull, train
 from ._market import Broker, Job, Worker, join
@@ -38,6 +38,7 @@ __all__ = [
     "tool_schema",
     "train",
     "verify",
+    "write_records",
 ]
 __version__: str = _library.version()
 

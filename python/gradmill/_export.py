@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import importlib.util
 import threading
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
 
@@ -28,6 +28,7 @@ def export(
     validation: Any = None,
     copies: int = 1,
     precision: str = "f32",
+    federated: bool = False,
     overwrite: bool = False,
     progress: bool | None = None,
     cancel: threading.Event | None = None,
@@ -38,6 +39,7 @@ def export(
     *row)`, or `loss(model, **row)`, returns the mean loss of a batch; a model that returns its own
     loss needs none. `copies` stores so many draws of a dataset that augments its rows.
     `precision` is the job's, and "bf16" also gives a graph that rounds only the model's products.
+    With `federated`, the rows are public examples, and sites can `write_records` for the graph.
 
     The loss and the gradients are first compared with PyTorch's, and warnings say how training will
     differ. Training the job needs no PyTorch, and `Run.load_into` brings the weights back.
@@ -46,7 +48,31 @@ def export(
     from ._torch.export import export as write
 
     folder, watch = Path(out).expanduser().absolute(), Progress(progress, cancel, None)
-    return write(model, data, folder, loss, validation, copies, precision, overwrite, watch)
+    return write(
+        model, data, folder, loss, validation, copies, precision, federated, overwrite, watch
+    )
+
+
+def write_records(
+    graph: StrPath,
+    data: Any,
+    *,
+    people: str | Sequence[Any],
+    out: StrPath,
+    progress: bool | None = None,
+    cancel: threading.Event | None = None,
+) -> Path:
+    """Writes a site's dataset into the new, private folder `out`, for `gradmill data add`.
+
+    `graph` is the graph.json of the buyer's `export(..., federated=True)`, and nothing in it is
+    run. `people` says whose record each row is: it names a column, or has an entry for each row.
+    """
+    _require_torch("write_records")
+    from ._torch.records import write_records as write
+
+    folder, watch = Path(out).expanduser().absolute(), Progress(progress, cancel, None)
+    write(Path(graph).expanduser(), data, people, folder, watch)
+    return folder
 
 
 def load_into(result: StrPath, model: Any) -> None:

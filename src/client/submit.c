@@ -512,7 +512,7 @@ static void job_tell(const struct gm_market *market, const struct gm_composed *c
 {
     (composed->recipe.fed == GM_FED_PROMPTS ? gm_composed_warn : gm_composed_tell_marked)(
         composed, market->tell, market->tell_ctx);
-    if (gm_exported_of(composed->model) != NULL)
+    if (gm_exported_of(composed->model) != NULL && composed->recipe.site_count == 0)
         market->tell(market->tell_ctx, GM_WARNING
                      "audits of an exported model are incomplete, because they skip operations "
                      "that are too expensive to check; for workers that you do not trust, set "

@@ -159,7 +159,8 @@ static void model_caveats_add(struct arrays *a, const struct gm_result_job *made
                    lends ? "'s had, and its frozen ones were used." : "'s had.");
     if (had_another(a, made, "config", job->model.config))
         caveat_add(a, "This job has another graph than ", name, "'s had.");
-    if (job->data.validation_path == NULL && !held_out_the_share(a, made))
+    if (job->data.validation_path == NULL && job->data.kind != GM_DATA_PRIVATE &&
+        !held_out_the_share(a, made))
         caveat_add(a, "These samples are a share of the job's rows, and ", name,
                    " may have been trained on them.");
 }

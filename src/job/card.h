@@ -4,7 +4,8 @@
    its name, what one record is, the number of classes (or what a target is, "f32[3]"), how many
    people it is about, rounded up, and a hash that only who has the data can explain. Behind that
    stands the site's public key, if its results are for secure aggregation, and then ":v2" if it
-   refuses version 1 of that protocol. */
+   refuses version 1 of that protocol. If the records are laid out for an exported model, the hash
+   begins with GM_CARD_LAYOUT_BYTES of that layout's name. */
 #ifndef GM_JOB_CARD_H
 #define GM_JOB_CARD_H
 
@@ -12,7 +13,7 @@
 #include "core/tensor.h"
 #include "trust/key.h"
 
-enum { GM_CARD_NAME_SIZE = 33, GM_CARD_TEXT_SIZE = 400 };
+enum { GM_CARD_NAME_SIZE = 33, GM_CARD_TEXT_SIZE = 400, GM_CARD_LAYOUT_BYTES = 4 };
 
 struct gm_card {
     char name[GM_CARD_NAME_SIZE]; /* letters, digits, "-" and "_" */

@@ -102,6 +102,7 @@ e2e_story(private_secure LABELS all)
 e2e_story(private_lost LABELS all)
 e2e_story(private_stored LABELS ci_once)
 e2e_story(private_text LABELS ci_once)
+e2e_story(private_exported LABELS ci_once)
 e2e_story(private_edge LABELS all)
 e2e_story(private_witness)
 if(NOT GM_SANITIZE AND NOT GM_PORTABLE) # a library is preloaded, to stand before libsodium

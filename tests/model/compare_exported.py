@@ -216,7 +216,7 @@ def test_what_makes_no_sense_for_a_graph_is_refused():
     refused(3, "an exported model is no base", *job, *sets('model={"base": "../result"}', 'data={"path": "a.txt"}'))
     refused(3, "come as a pair", *job, *sets("data.validation_y=null"))
     refused(3, "leave one of them out", *job, *sets("data.validation=0.1"))
-    refused(3, "a federated job cannot", *job, *sets('data={"kind": "private", "sets": ["a"]}'))
+    refused(3, "gradmill data show", *job, *sets('data={"kind": "private", "sets": ["a"]}'))
 
 
 def evaluate(*arguments):

@@ -88,6 +88,8 @@ def _is_worth_computing(g: Graph, data: Data) -> bool:
 
     It also computes a sum of what it has already, since one more type of field would widen them.
     """
+    if g.federated:
+        return data.reading is None
     if _sources_size_bytes(g, data) < _size_bytes(data):
         return True
     return not _is_bytes(data) and all(g.has_made((source, "real")) for source in data.sources)
@@ -100,7 +102,7 @@ def _real_data(g: Graph, data: Data) -> Value:
     dtype = torch.uint8 if torch.is_tensor(data.example) and _is_bytes(data) else torch.float32
     if data.may_be_infinite and dtype == torch.float32:
         data = data.then(lambda x: torch.as_tensor(x).float().clamp(-INFINITY, INFINITY))
-    return field(g, data.then(lambda x: torch.as_tensor(x).to(dtype)))
+    return field(g, data.converted(lambda x: torch.as_tensor(x).to(dtype)))
 
 
 def compact(g: Graph, x: Operand) -> Value:

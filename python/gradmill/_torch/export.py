@@ -16,7 +16,7 @@ from .. import _data
 from .._errors import Error, error
 from .._library import Record, logger
 from .._progress import Progress
-from . import files
+from . import columns, files
 from .check import InnerMeans, Reference
 from .document import Document
 from .load import checksums
@@ -157,6 +157,7 @@ def export(
     validation: Any,
     copies: int,
     precision: str,
+    federated: bool,
     overwrite: bool,
     watch: Progress,
 ) -> Path:
@@ -175,6 +176,7 @@ def export(
     validation = _validation(split if validation is None else validation, rows, copies)
 
     step = Step(model, loss, rows.columns)
+    step.federated = federated
     reference = Reference(step, _checked_rows(rows))
     step.trained = set(reference.gradients)  # PyTorch's optimizers skip the others too.
     document = _document(step, rows, reference, copies, precision)
@@ -190,6 +192,8 @@ def export(
         _write_rows(scratch, document, rows, copies, watch)
         if isinstance(validation, Rows):
             _write_rows(scratch, document, validation, 1, watch)
+        if federated:
+            document.graph["columns"] = columns.describe(document, rows)
         files.write_model(scratch, document.graph, document.tensors(step.weights))
         _write_job(scratch, out.name, rows.count * copies, validation, precision)
         out.mkdir(parents=True, exist_ok=True)

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Hashable, Iterable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, TypeVar, Union
 
 import torch
@@ -91,6 +91,7 @@ class Data:
     """A value that `compute` derives from a batch. `example` is that of the first probe.
 
     If the graph could compute it from `sources` instead, `translate` adds the nodes for that.
+    If it only has the elements of one column, `reading` has the checks that a site makes on them.
     """
 
     compute: Callable[[Batch], Any]
@@ -98,6 +99,7 @@ class Data:
     sources: Sequence[Data] = ()
     translate: Callable[[], Any] | None = None
     may_be_infinite: bool = False  # The model has put an infinity into it, as into a mask.
+    reading: dict[str, Any] | None = None
 
     def on(self, batch: Batch) -> Any:
         if self not in batch.computed:
@@ -120,6 +122,11 @@ class Data:
             return function(self.on(batch))
 
         return Data(compute, self.probes, may_be_infinite=self.may_be_infinite)
+
+    def converted(self, function: Callable[[torch.Tensor], torch.Tensor], **checks: Any) -> Data:
+        """This is `then` for a function that does no more than a site does with these checks."""
+        reading = None if self.reading is None else {**self.reading, **checks}
+        return replace(self.then(function), reading=reading)
 
     def is_per_sample(self) -> bool:
         """Whether it has a part for each row that moves with the row, and so can be stored.
@@ -157,6 +164,7 @@ class Graph:
     for_older_peers: bool = False
     nodes: list[Node] = field(default_factory=list)
     place: Place = Place()
+    federated: bool = False  # Sites run no PyTorch code, so the graph computes all that it can.
     # A mean cross-entropy has here the node of its sum, and the node that counts its labels.
     means: dict[Node, tuple[Node, Node]] = field(default_factory=dict)
     _made: dict[Hashable, Any] = field(default_factory=dict)

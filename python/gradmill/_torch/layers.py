@@ -31,7 +31,8 @@ def indices(g: Graph, data: Data, limit: int, what: str, ignored: int | None = N
             require_rows(good.reshape(g.samples, -1), message)
         return ids.masked_fill(left_out, 0xFFFFFFFF)
 
-    return g.once((data, limit, ignored), lambda: algebra.field(g, data.then(checked)))
+    stored = data.converted(checked, limit=limit, ignored=ignored)
+    return g.once((data, limit, ignored), lambda: algebra.field(g, stored))
 
 
 @rule("embedding")

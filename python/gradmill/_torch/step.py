@@ -85,6 +85,7 @@ class Step:
         self.weights: dict[str, torch.Tensor] = dict(model.named_parameters())
         self.trained = {name for name, tensor in self.weights.items() if tensor.requires_grad}
         self.changed_buffers: set[str] = set()
+        self.federated = False
         self._names = {id(tensor): name for name, tensor in self.weights.items()}
         for name, tensor in self.weights.items():
             if tensor.dtype != torch.float32 or tensor.device.type != "cpu":

@@ -25,6 +25,7 @@ from .step import Step
 
 # These arguments do not change the numbers. The type of each result is checked instead.
 _IGNORED = ("dtype", "layout", "device", "memory_format", "cudnn_enable", "cudnn_enabled")
+_VIEWS = "alias clone contiguous view view_as _unsafe_view reshape flatten squeeze unsqueeze"
 _OWN_FOLDERS = tuple(os.path.dirname(path) + os.sep for path in (torch.__file__, __file__))
 
 
@@ -101,6 +102,14 @@ def _other_types(node: torch.fx.Node) -> set[torch.dtype]:
     return {each.dtype for each in _leaves(node.meta.get("val"), torch.Tensor)} - {torch.float32}
 
 
+def _keeps_elements(name: str, before: torch.dtype, after: torch.dtype) -> bool:
+    """Whether an operation leaves the numbers of its first operand as they are, and in order."""
+    if name not in ("to", "_to_copy", "type_as"):
+        return name in _VIEWS.split() and before == after
+    is_whole = not before.is_floating_point
+    return after in (before, torch.float32) or (is_whole and after == torch.int64)
+
+
 def _is_random(node: torch.fx.Node) -> bool:
     return torch.Tag.nondeterministic_seeded in getattr(node.target, "tags", ())
 
@@ -170,7 +179,7 @@ class _Walk:
         return values
 
     def _column(self, at: int) -> Data:
-        return Data(lambda batch: batch.columns[at], self.probes)
+        return Data(lambda batch: batch.columns[at], self.probes, reading={})
 
     def _parameter(self, step: Step, path: str) -> Value:
         name = step.name_of(path)
@@ -282,6 +291,9 @@ class _Walk:
         exact_types = {torch.bool, torch.int64} if name == "mul" else set()
         if has_rule and (name in EXACT or _other_types(node) <= exact_types):
             data.translate = lambda: _apply_rule(self.graph, node, args, kwargs)
+        if has_rule and args and isinstance(args[0], Data) and args[0].reading is not None:
+            kept = _keeps_elements(name, args[0].example.dtype, node.meta["val"].dtype)
+            data.reading = args[0].reading if kept else None
         return data
 
 
@@ -321,6 +333,7 @@ class Trace:
 def translate(step: Step, trace: Trace, *, for_older_peers: bool = False) -> Translation:
     walk = _Walk(trace.probes, for_older_peers)
     g, program = walk.graph, trace.program
+    g.federated = step.federated
     mean, *logits = walk.run(program.graph_module, walk.inputs(program, step))
     _refuse([n for n in g.needed([mean.node, *walk.side_effects]) if n.op == "refused"])
     if step.changed_buffers:  # An assignment to a buffer leaves no operation in the trace.

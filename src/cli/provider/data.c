@@ -256,15 +256,17 @@ const struct gm_verb gm_verb_data = {
                  "add NAME FOLDER|TABLE --policy FILE | add NAME TABLE --follow | show [NAME] | "
                  "remove NAME | upgrade NAME | key",
              .summary = "manage this site's private datasets for federated learning",
-             .details = "The data never leaves this worker. FOLDER has x.npy and y.npy with one "
-                        "row per record, and people.txt with one line per record that names the "
-                        "person it belongs to. TABLE is a CSV or JSON Lines file; \"-\" is "
-                        "standard input. The first line printed identifies the dataset in a job "
-                        "file and may be shared. Privacy budget that was spent is never refunded.\n"
-                        "\n"
-                        "\"key\" prints the public key that other sites list in their policies for "
-                        "secure aggregation. \"upgrade\" makes a dataset refuse version 1 of "
-                        "secure aggregation; its budget stays.",
+             .details =
+                 "The data never leaves this worker. FOLDER has x.npy and y.npy with one "
+                 "row per record, and people.txt with one line per record that names the "
+                 "person it belongs to. For an exported model, Python's gradmill.write_records "
+                 "makes FOLDER. TABLE is a CSV or JSON Lines file; \"-\" is "
+                 "standard input. The first line printed identifies the dataset in a job "
+                 "file and may be shared. Privacy budget that was spent is never refunded.\n"
+                 "\n"
+                 "\"key\" prints the public key that other sites list in their policies for "
+                 "secure aggregation. \"upgrade\" makes a dataset refuse version 1 of "
+                 "secure aggregation; its budget stays.",
              .options = data_options,
              .operands_min = 1,
              .operands_max = 3},

@@ -10,6 +10,7 @@
 #include "federated/dataset/texts.h"
 #include "federated/privacy/secagg_rules.h"
 #include "model/json.h"
+#include "train/compose/compose_exported.h"
 #include "trust/blake3/blake3.h"
 #include "trust/random.h"
 
@@ -20,6 +21,8 @@ struct addition {
     struct gm_blob_store *store;
     struct gm_dataset data;
     bool text;
+    bool exported;         /* The records are laid out for an exported model. */
+    struct gm_hash layout; /* That layout has this name. */
     uint32_t people;
     struct gm_site_record record;
     struct gm_table_facts {
@@ -27,6 +30,25 @@ struct addition {
         struct gm_buf header, names; /* gm_site_appended_make */
     } table;
 };
+
+/* The graph says which types the arrays have, and which ids and labels are valid. */
+static enum gm_status fields_take(struct addition *add, const char *x, const char *y,
+                                  struct gm_error *err)
+{
+    struct gm_model *model = NULL;
+    char *path = gm_path_join(add->path, "graph.json");
+    enum gm_status status = path != NULL ? gm_model_load(path, false, &model, err)
+                                         : gm_error_no_memory_for(err, add->path);
+    if (status == GM_OK && gm_exported_of(model) == NULL)
+        status = gm_error_set(err, GM_INVALID, "%s: is no graph of an exported model", path);
+    if (status == GM_OK)
+        status = gm_compose_layout_name(gm_exported_of(model), &add->layout, err);
+    if (status == GM_OK)
+        status = gm_compose_fields_import(add->store, gm_exported_of(model), x, y, &add->data, err);
+    gm_model_free(model);
+    gm_mem_free(path);
+    return status;
+}
 
 static enum gm_status arrays_take(struct addition *add, struct gm_error *err)
 {
@@ -37,10 +59,11 @@ static enum gm_status arrays_take(struct addition *add, struct gm_error *err)
         .y = classes ? gm_tensor_desc_make(GM_DTYPE_U32, 1, &rows)
                      : (struct gm_tensor_desc){.dtype = GM_DTYPE_F32}};
     char *x = gm_path_join(add->path, "x.npy"), *y = gm_path_join(add->path, "y.npy");
+    add->exported = gm_exported_is_file(add->path, "graph.json");
     enum gm_status status =
-        x == NULL || y == NULL
-            ? gm_error_no_memory_for(err, add->path)
-            : gm_dataset_import_arrays(add->store, x, y, &needs, &add->data, err);
+        x == NULL || y == NULL ? gm_error_no_memory_for(err, add->path)
+        : add->exported        ? fields_take(add, x, y, err)
+                        : gm_dataset_import_arrays(add->store, x, y, &needs, &add->data, err);
     gm_mem_free(x);
     gm_mem_free(y);
     return status;
@@ -250,7 +273,7 @@ static struct gm_hash record_make(struct addition *add)
     struct gm_card card = {.x = add->data.fields[0].desc,
                            .y = add->data.fields[1].desc,
                            .text = add->text,
-                           .classes = add->policy.columns.classes,
+                           .classes = add->exported ? 0 : add->policy.columns.classes,
                            .hides = add->policy.peer_count > 0,
                            .key = add->key};
     card.sum_version = card.hides && !add->policy.allow_secagg_v1 ? GM_SECAGG_V2 : GM_SECAGG_V1;
@@ -262,6 +285,8 @@ static struct gm_hash record_make(struct addition *add)
     gm_blake3_update(&hasher, record->y.root.bytes, GM_HASH_SIZE);
     gm_blake3_update(&hasher, record->people.bytes, GM_HASH_SIZE);
     card.commitment = gm_blake3_final(&hasher);
+    if (add->exported)
+        memcpy(card.commitment.bytes, add->layout.bytes, GM_CARD_LAYOUT_BYTES);
     card.x.dims[0] = card.y.dims[0] = gm_card_round(add->people);
     (void)snprintf(card.name, sizeof card.name, "%s", add->name);
     (void)gm_card_text(record->card, &card);

@@ -26,7 +26,8 @@ struct gm_site_dataset {
 
 /* Takes what is in the folder `path`: x.npy and y.npy, a row for each record, and people.txt, which
    says on a line for each record whose it is, in any words; or the table `path`
-   (federated/dataset/table.h). The same name again replaces what it stood for; budgets stay. */
+   (federated/dataset/table.h). If the folder also has graph.json, the arrays are laid out for that
+   exported model. The same name again replaces what it stood for; budgets stay. */
 enum gm_status gm_site_dataset_add(const char *private_dir, const char *name, const char *path,
                                    const char *policy_path, struct gm_error *err) GM_MUST_USE;
 enum gm_status gm_site_dataset_open(const char *private_dir, const char *name,

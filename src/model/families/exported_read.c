@@ -179,6 +179,7 @@ static enum gm_status parts_read(const struct gm_json *doc, struct parts *out, s
     static const struct gm_field fields[] = {
         GM_IGNORED("model_type"),
         GM_IGNORED("pytorch"),
+        GM_IGNORED("columns"),
         GM_COUNT(version, struct parts, true, 1, 1),
         ARRAY_TYPE(x),
         ARRAY_TYPE(y),

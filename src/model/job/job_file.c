@@ -242,9 +242,10 @@ static enum gm_status exported_check(const struct gm_job *job, const struct gm_e
     if (job->model.weights == NULL)
         return gm_json_fail(job->doc, "model.weights", GM_INVALID, err,
                             "is missing: an exported model starts from the weights that it had");
-    if (job->data.kind == GM_DATA_PRIVATE)
+    if (job->data.kind == GM_DATA_PRIVATE && graph->couples_samples)
         return gm_json_fail(job->doc, "data.kind", GM_UNSUPPORTED, err,
-                            "a federated job cannot train an exported model");
+                            "a federated job cannot train a loss that couples samples, because a "
+                            "site runs one record at a time");
     return graph->frozen.param_count > graph->constant_count ? GM_OK : gm_job_int8_check(job, err);
 }
 

@@ -210,7 +210,8 @@ static enum gm_status files_import(struct gm_composed *out, const struct paths *
     };
     const char *y_path = validation ? paths->validation_y : paths->y;
     if (gm_exported_of(out->model) != NULL)
-        return gm_compose_fields_import(out, path, y_path, dataset, err);
+        return gm_compose_fields_import(out->store, gm_exported_of(out->model), path, y_path,
+                                        dataset, err);
     if (job->data.x != NULL)
         return gm_dataset_import_arrays(out->store, path, y_path, &needs, dataset, err);
     if (job->data.kind == GM_DATA_BYTES)

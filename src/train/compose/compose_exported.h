@@ -2,11 +2,18 @@
 #ifndef GM_TRAIN_COMPOSE_EXPORTED_H
 #define GM_TRAIN_COMPOSE_EXPORTED_H
 
-#include "train/compose/compose.h"
+#include "data/dataset.h"
+#include "model/families/exported.h"
 
 /* Imports two arrays as the graph lays them out, and checks their ids and labels. */
-enum gm_status gm_compose_fields_import(const struct gm_composed *composed, const char *x_path,
+enum gm_status gm_compose_fields_import(struct gm_blob_store *store,
+                                        const struct gm_exported *graph, const char *x_path,
                                         const char *y_path, struct gm_dataset *out,
                                         struct gm_error *err) GM_MUST_USE;
+
+/* Names what the elements of a row mean. Graphs that differ only in their tensors and nodes have
+   one name, and so read the same records. */
+enum gm_status gm_compose_layout_name(const struct gm_exported *graph, struct gm_hash *out,
+                                      struct gm_error *err) GM_MUST_USE;
 
 #endif

@@ -7,11 +7,32 @@
 #include "job/card.h"
 #include "text/model_files.h"
 #include "train/compose/compose_data.h"
+#include "train/compose/compose_exported.h"
+
+/* Equal shapes are not enough, since ids and their mask could have changed places. */
+static enum gm_status layout_fit(const struct gm_exported *graph, const struct gm_card *card,
+                                 struct gm_error *err)
+{
+    struct gm_hash layout;
+    struct gm_card wanted = {.x = graph->arrays[0], .y = graph->arrays[1]};
+    char have[GM_CARD_TEXT_SIZE], want[GM_CARD_TEXT_SIZE];
+    GM_TRY(gm_compose_layout_name(graph, &layout, err));
+    const bool alike = strcmp(gm_card_schema(have, card), gm_card_schema(want, &wanted)) == 0;
+    if (alike && memcmp(card->commitment.bytes, layout.bytes, GM_CARD_LAYOUT_BYTES) == 0)
+        return GM_OK;
+    return gm_error_set(
+        err, GM_INVALID,
+        "dataset \"%s\" (%.60s) was not made for this graph (%.60s%s); the site "
+        "must add the folder that gradmill.write_records makes with this graph.json",
+        card->name, have, want, alike ? ", with other fields" : "");
+}
 
 /* All are about the same: what a model reads, and what it is to say. */
 static enum gm_status site_fit(const struct gm_composed *out, const struct gm_card *card,
                                struct gm_error *err)
 {
+    if (gm_exported_of(out->model) != NULL)
+        return layout_fit(gm_exported_of(out->model), card, err);
     if (card->text || out->model->tokens)
         return card->text && out->model->tokens
                    ? GM_OK
@@ -127,8 +148,9 @@ void gm_compose_rounds(struct gm_composed *out)
         recipe->update_fanin = 1; /* the sum */
     if (rounds->combine == GM_JOB_MEAN || rounds->combine == GM_JOB_SECURE)
         return;
-    /* Models of texts would take a trusted worker too long. */
-    recipe->judges = recipe->evaluate_every > 0 && !out->model->tokens;
+    /* Models of texts would take a trusted worker too long, and so would exported ones. */
+    recipe->judges =
+        recipe->evaluate_every > 0 && !out->model->tokens && gm_exported_of(out->model) == NULL;
     recipe->update_fanin = recipe->shard_count;
     recipe->state_count += recipe->judges;
     out->job->train.update.combine = (struct gm_aggregate){

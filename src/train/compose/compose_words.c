@@ -449,11 +449,14 @@ static void exported_tell(const struct gm_composed *composed, const struct gm_ex
                           const struct telling *to)
 {
     const struct gm_sample_counts counts = gm_composed_sample_counts(composed);
+    char samples[LINE_SIZE] = "the sites' records";
+    if (composed->recipe.site_count == 0)
+        (void)snprintf(samples, sizeof samples, "%" PRIu64 " samples", counts.training);
     say(to,
-        "exported model: %.100s, with %" PRIu64 " trained and %" PRIu64 " frozen numbers; %" PRIu64
-        " samples, and %" PRIu64 " more for validation",
+        "exported model: %.100s, with %" PRIu64 " trained and %" PRIu64
+        " frozen numbers; %s, and %" PRIu64 " more for validation",
         graph->source != NULL ? graph->source : "a graph", gm_model_element_count(composed->model),
-        gm_model_element_count(&graph->frozen), counts.training, counts.validation);
+        gm_model_element_count(&graph->frozen), samples, counts.validation);
     for (size_t i = 0; i < json_array_size(graph->notes); i++)
         say(to, "unlike in PyTorch: %s", json_string_value(json_array_get(graph->notes, i)));
 }

@@ -127,7 +127,8 @@ enum gm_status gm_exported_precision_check(const struct gm_composed *composed, s
 {
     struct gm_job *job = composed->job;
     const struct gm_exported *graph = gm_exported_of(composed->model);
-    if (graph == NULL || job->profile == GM_PROFILE_EXACT || !has_weights(job))
+    const bool rounds = job->profile != GM_PROFILE_EXACT && job->profile != GM_PROFILE_PRIVATE;
+    if (graph == NULL || !rounds || !has_weights(job))
         return GM_OK;
     /* Under fast/1 a GPU rounds to bf16 too. int8/1 leaves constants alone. */
     struct comparison c = {.profile = job->profile == GM_PROFILE_FAST ? GM_PROFILE_TENSOR24

@@ -438,6 +438,24 @@ static void training_put(struct card *card, const struct gm_provenance *record)
     check_put(card, record, profile);
 }
 
+/* Only a site knows its noise and what it has spent, so the card can name no epsilon. */
+static void privacy_put(struct card *card, const struct gm_run_facts *run)
+{
+    const struct gm_recipe *recipe = run->federated;
+    put(card,
+        "\n## Privacy\n\nThe sites trained with person-level differential privacy (DP-SGD). Each "
+        "site's policy sets its noise and its budget of epsilon and delta, and `gradmill data "
+        "show` at the site gives the epsilon that all jobs have spent. The guarantee does not "
+        "cover the starting weights or the validation data, and does not make the model "
+        "anonymous.\n\n");
+    put(card,
+        "- Sites: %u\n- Noisy steps at each site: at most %llu\n"
+        "- Expected people in a site's step: %u\n- Clipping norm: %g\n- Secure aggregation: %s\n",
+        recipe->site_count, (unsigned long long)(run->step * gm_u64_max(recipe->local.count, 1)),
+        recipe->samples_per_step / recipe->site_count, (double)recipe->clip,
+        recipe->keys != NULL ? "yes" : "no, so the broker saw each site's noisy updates");
+}
+
 enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts *run,
                                    const struct gm_provenance *record, struct gm_error *err)
 {
@@ -459,6 +477,8 @@ enum gm_status gm_model_card_write(const char *folder, const struct gm_run_facts
     if (card.graph != NULL)
         graph_put(&card);
     training_put(&card, record);
+    if (run->federated != NULL)
+        privacy_put(&card, run);
     gm_json_free(config);
     return card_finish(&card, folder, err);
 }

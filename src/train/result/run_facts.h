@@ -21,6 +21,7 @@ struct gm_run_facts {
     struct gm_best best; /* of GRPO, its loss is the negated validation reward */
     const struct gm_reward_history *rewards; /* of GRPO; NULL: not known */
     const char *rewards_folder;              /* that has their record, or NULL */
+    const struct gm_recipe *federated;       /* This is NULL unless sites trained it. */
     bool merge, half;                        /* what is done to the weights */
 
     const char *release; /* of the program that writes the result */
