@@ -5,6 +5,8 @@ endfunction()
 
 guide_test(operate_a_broker operate-a-broker all)
 guide_test(federated_learning federated-learning ci)
+gm_script_test(NAME guides_federated_images SCRIPT federated-images.sh ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:gradmill_shared>
+               LABELS all peers docs/guides/federated-images.md)
 guide_test(fine_tune fine-tune-a-model ci docs/guides/buy-training.md)
 guide_test(classifier train-a-classifier ci_once)
 guide_test(rent_out_whole rent-out-a-gpu all)
