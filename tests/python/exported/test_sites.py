@@ -99,7 +99,7 @@ def test_images_and_labels_that_are_left_out():
         lambda x: x.clamp(max=100).log1p(),
         lambda x: torch.where(x > 100, 0, x),  # It changes none of the examples.
         lambda x: x.long().float(),
-        lambda x: (x == 0).float(),  # It looks like a mask's padding, but the column is no mask.
+        lambda x: (x < 0.5).float(),  # It looks like a mask's padding, but the column is no mask.
     ],
 )
 def test_the_buyer_hears_what_a_site_could_not_compute(derive):
