@@ -18,7 +18,7 @@ gm_library(NAME gm_proof FOLDER proof
     answer/answer_shape.c
     audit/audit_case.c audit/audit_check.c audit/audit_draw.c audit/audit_ground.c audit/audit_group.c
     audit/audit_input.c audit/audit_limit.c audit/audit_need.c audit/audit_outputs.c audit/audit_piece.c
-    audit/audit_strips.c audit/audit_trail.c audit/audit_view.c
+    audit/audit_reach.c audit/audit_strips.c audit/audit_trail.c audit/audit_view.c
     capacity/capacity.c capacity/capacity_memory.c capacity/capacity_proof.c capacity/capacity_shape.c
     capacity/capacity_together.c
     cone/cone.c cone/cone_run.c cone/cone_stage.c cone/cone_step.c cone/cone_step_run.c cone/cone_strip.c

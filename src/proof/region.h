@@ -51,6 +51,7 @@ struct gm_chunk_runs {
     uint32_t count;
     uint32_t capacity;
     uint64_t chunk_count; /* in all runs */
+    uint64_t moved_count; /* how often a run has had to make way, which measures the work */
 };
 
 void gm_chunk_runs_fini(struct gm_chunk_runs *list);

@@ -60,6 +60,7 @@ enum gm_status gm_chunk_runs_add(struct gm_chunk_runs *list, uint64_t first, uin
     if (next == at)
         GM_TRY(make_room(list, err));
     list->chunk_count += end - first - gm_opening_chunk_count(&list->runs[at], next - at);
+    list->moved_count += next == at + 1 ? 0 : list->count - next;
     memmove(&list->runs[at + 1], &list->runs[next], (list->count - next) * sizeof *list->runs);
     list->count = list->count - (next - at) + 1;
     list->runs[at] = (struct gm_chunk_run){first, end - first};

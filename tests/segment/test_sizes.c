@@ -191,7 +191,7 @@ static uint32_t node_find(const struct gm_program *program, uint32_t node, enum 
         struct gm_audit_tiles tiles;
         cr_assert_lt(node, program->node_count);
         const enum gm_status status =
-            gm_audit_strips(program, &(struct gm_audit_tile){.node = node}, &tiles, NULL);
+            gm_audit_strips(program, &(struct gm_audit_tile){.node = node}, NULL, &tiles, NULL);
         gm_audit_tiles_fini(&tiles);
         if (status == wanted)
             return node;

@@ -21,6 +21,7 @@ struct gm_answer_shape {
     struct gm_audit_view view;
     struct gm_audit_tiles tiles;
     struct gm_audit_needs needs;
+    struct gm_effort effort;
     gm_value *records;     /* committed values in the order of their records, record_count */
     uint32_t record_count; /* of one iteration */
     uint64_t root_count;   /* of all iterations */

@@ -11,8 +11,8 @@ static enum gm_status inputs_add(const struct gm_answer_shape *shape, uint64_t *
         const struct gm_audit_tile *tile = &shape->tiles.tiles[i];
         struct gm_cone *cone;
         uint32_t count;
-        GM_TRY(gm_cone_strip_new(program, program->nodes[tile->node].output_first + tile->output,
-                                 tile->chunk, tile->strip, &cone, err));
+        GM_TRY(gm_cone_outline_new(program, program->nodes[tile->node].output_first + tile->output,
+                                   tile->chunk, tile->strip, GM_CONE_WHOLE, NULL, &cone, err));
         for (const struct gm_cone_leaf *leaf = gm_cone_leaves(cone, &count); count-- > 0; leaf++) {
             if (leaf->value < program->input_count && !leaf->sparse)
                 opened_bytes[leaf->value] +=
@@ -53,10 +53,13 @@ enum gm_status gm_answer_cost(const struct gm_program *program,
 {
     const struct gm_task task = {.iterations = 1};
     const struct gm_attestation attestation = {0};
-    const struct gm_audit_case audit = {
-        .program = program, .task = &task, .attestation = &attestation, .challenge = challenge};
+    const struct gm_audit_case audit = {.program = program,
+                                        .task = &task,
+                                        .attestation = &attestation,
+                                        .challenge = challenge,
+                                        .bounded = true};
     struct gm_answer_shape shape;
-    *out = (struct gm_evidence_cost){0, 0};
+    *out = (struct gm_evidence_cost){0};
     GM_TRY(gm_answer_shape_init(&shape, &audit, err));
     const enum gm_status status = shape_cost(&shape, out, err);
     gm_answer_shape_fini(&shape);

@@ -7,9 +7,10 @@
 struct gm_evidence_cost {
     uint64_t size_bytes;
     uint64_t hashed_bytes; /* a value is hashed whole to open any of it */
+    bool limited;          /* in a simulation: a challenge exceeds the limits, and has no answer */
 };
 
-/* Takes about 0.1 s for the gradient of a model of 8B parameters. */
+/* Takes about 0.1 s for the gradient of a model of 8B parameters. GM_LIMIT as at a broker. */
 enum gm_status gm_answer_cost(const struct gm_program *program,
                               const struct gm_challenge_token *challenge,
                               struct gm_evidence_cost *out, struct gm_error *err) GM_MUST_USE;

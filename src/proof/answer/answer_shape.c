@@ -53,6 +53,7 @@ static void find_place(struct gm_answer_shape *shape, const struct gm_audit_case
 static enum gm_status list_needs(struct gm_answer_shape *shape, struct gm_error *err)
 {
     const struct gm_program *program = shape->view.program;
+    shape->needs.effort = &shape->effort;
     for (uint32_t i = 0; i < shape->tiles.count; i++)
         GM_TRY(gm_audit_needs_add_tile(&shape->needs, &shape->view, &shape->tiles.tiles[i], err));
     if (shape->has_place) {
@@ -93,10 +94,12 @@ enum gm_status gm_answer_shape_draw(struct gm_answer_shape *shape,
                                         .node = challenge->node,
                                         .output = challenge->output,
                                         .chunk = challenge->chunk};
+    shape->effort =
+        gm_audit_effort(audit->bounded || gm_challenge_draw_is_bounded(challenge->draw));
     GM_TRY(challenge->kind == GM_CHALLENGE_CHUNK
-               ? gm_audit_strips(audit->program, &named, &shape->tiles, err)
-               : gm_audit_draw(audit->program, audit->task->iterations, &seed, challenge->kind,
-                               challenge->samples, challenge->draw, &shape->tiles, err));
+               ? gm_audit_strips(audit->program, &named, &shape->effort, &shape->tiles, err)
+               : gm_audit_draw_within(audit->program, audit->task->iterations, &seed, challenge,
+                                      &shape->effort, &shape->tiles, err));
     shape->states_bytes = gm_answer_places_at(shape);
     if (shape->tiles.whole)
         shape->states_bytes +=

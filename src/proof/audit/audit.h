@@ -14,6 +14,7 @@
 
 #include "base/bytes.h"
 #include "core/task.h"
+#include "proof/effort.h"
 #include "trust/cbor/record.h"
 #include "trust/token/attestation.h"
 #include "trust/token/token_challenge.h"
@@ -46,6 +47,19 @@ enum {
 #define GM_AUDIT_SUM_FLOPS_MAX (UINT64_C(1) << 32)
 /* Operations for all strips of a named chunk together. */
 #define GM_AUDIT_CHUNK_FLOPS_MAX (UINT64_C(1) << 35)
+
+/* The steps (proof/effort.h) that a bounded draw may take. */
+enum {
+    GM_AUDIT_TILE_STEPS_MAX = 1 << 22,   /* to find the cone of a tile */
+    GM_AUDIT_STAGES_STEPS_MAX = 1 << 25, /* and those of all its stages */
+    GM_AUDIT_TRAIL_STEPS_MAX = 1 << 27,  /* in all, before the outputs' trail ends */
+    GM_AUDIT_STEPS_MAX = 1 << 29,        /* in all, with the list of what is opened */
+};
+
+static inline struct gm_effort gm_audit_effort(bool bounded)
+{
+    return (struct gm_effort){.limit = bounded ? GM_AUDIT_STEPS_MAX : UINT64_MAX};
+}
 
 /* ---- what is asked for ---- */
 
@@ -80,10 +94,17 @@ enum gm_status gm_audit_draw(const struct gm_program *program, uint64_t iteratio
                              const struct gm_hash *seed, enum gm_challenge_kind kind,
                              uint64_t samples, enum gm_challenge_draw draw,
                              struct gm_audit_tiles *out, struct gm_error *err) GM_MUST_USE;
+/* The same, as the first part of a plan that has `effort` for all of it. */
+enum gm_status gm_audit_draw_within(const struct gm_program *program, uint64_t iterations,
+                                    const struct gm_hash *seed,
+                                    const struct gm_challenge_token *challenge,
+                                    struct gm_effort *effort, struct gm_audit_tiles *out,
+                                    struct gm_error *err) GM_MUST_USE;
 /* What GM_CHALLENGE_CHUNK asks for: all strips of this tile's chunk. GM_INVALID: the trace has no
-   such chunk. GM_LIMIT: it is too expensive. */
+   such chunk. GM_LIMIT: it is too expensive, or `effort` runs out, which may be NULL. */
 enum gm_status gm_audit_strips(const struct gm_program *program, const struct gm_audit_tile *chunk,
-                               struct gm_audit_tiles *out, struct gm_error *err) GM_MUST_USE;
+                               struct gm_effort *effort, struct gm_audit_tiles *out,
+                               struct gm_error *err) GM_MUST_USE;
 /* By iteration, node, output, chunk, strip: negative, 0 or positive. */
 int gm_audit_tiles_order(const struct gm_audit_tile *a, const struct gm_audit_tile *b);
 void gm_audit_tiles_fini(struct gm_audit_tiles *tiles);
@@ -100,6 +121,9 @@ struct gm_audit_case {
     const struct gm_challenge_token *challenge;
     struct gm_bytes challenge_token;
     struct gm_bytes lease_token; /* may be empty; fraud proofs then leave it out */
+    /* Gives an older draw no more steps than a bounded one, as a broker does. That never changes
+       its tiles, but may end in GM_LIMIT. */
+    bool bounded;
 };
 
 /* Program, task, attestation, challenge (and lease) name one another: hashes, keys, leases, and the

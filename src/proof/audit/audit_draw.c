@@ -26,7 +26,9 @@ struct draw {
     struct gm_audit_groups groups;
     uint64_t iterations;
     enum gm_challenge_kind kind;
-    enum gm_challenge_draw version;
+    enum gm_challenge_draw version; /* without GM_CHALLENGE_BOUNDED */
+    struct gm_audit_limits limits;  /* of the tiles that are added from now on */
+    struct gm_effort *effort;
     bool for_outputs; /* of the tiles that are added from now on */
     struct gm_audit_tiles *out;
     uint32_t capacity;              /* of out->tiles */
@@ -57,14 +59,8 @@ static uint64_t next_below(struct draw *d, uint64_t limit)
     return word % limit;
 }
 
-static enum gm_status add(struct draw *d, const struct gm_audit_tile *tile, bool *taken,
-                          struct gm_error *err)
+static enum gm_status append(struct draw *d, const struct gm_audit_tile *tile, struct gm_error *err)
 {
-    bool dear;
-    GM_TRY(gm_audit_tile_too_expensive(d->view.program, tile, d->version, &dear, err));
-    *taken = !dear;
-    if (dear)
-        return GM_OK;
     if (d->out->count == d->capacity) {
         uint32_t capacity = d->capacity == 0 ? 64 : 2 * d->capacity;
         struct gm_audit_tile *grown = gm_mem_resize(d->out->tiles, capacity, sizeof *grown);
@@ -76,6 +72,15 @@ static enum gm_status add(struct draw *d, const struct gm_audit_tile *tile, bool
     d->out->tiles[d->out->count] = *tile;
     d->out->tiles[d->out->count++].for_outputs = d->for_outputs;
     return GM_OK;
+}
+
+static enum gm_status add(struct draw *d, const struct gm_audit_tile *tile, bool *taken,
+                          struct gm_error *err)
+{
+    enum gm_audit_tile_class found;
+    GM_TRY(gm_audit_tile_classify(d->view.program, tile, d->limits, d->effort, &found, err));
+    *taken = found != GM_AUDIT_TILE_TOO_EXPENSIVE;
+    return *taken ? append(d, tile, err) : GM_OK;
 }
 
 /* Which strip of the tile's chunk, or element: a word is drawn where there is a choice. */
@@ -258,7 +263,8 @@ static enum gm_status find_statistics(const struct draw *d, const struct gm_audi
     struct gm_cone *cone;
     uint32_t count;
     *found_count = 0;
-    GM_TRY(gm_cone_strip_new(program, reader, tile->chunk, tile->strip, &cone, err));
+    GM_TRY(gm_cone_outline_new(program, reader, tile->chunk, tile->strip, GM_CONE_WHOLE, d->effort,
+                               &cone, err));
     const struct gm_cone_leaf *leaves = gm_cone_leaves(cone, &count);
     for (uint32_t i = 0; i < count && *found_count < 2; i++) {
         gm_value value = leaves[i].value;
@@ -326,7 +332,8 @@ static enum gm_status draw_trail(struct draw *d, struct gm_error *err)
     for (uint32_t i = 0; i < count && status == GM_OK; i++) {
         const struct gm_audit_tile tile = tile_at(d, &trail[i], place);
         bool taken;
-        if (!is_drawn(d, &trail[i]))
+        status = gm_effort_spend(d->effort, d->out->count, err);
+        if (status == GM_OK && !is_drawn(d, &trail[i]))
             status = add(d, &tile, &taken, err);
     }
     gm_mem_free(trail);
@@ -354,6 +361,7 @@ static enum gm_status draw_output(struct draw *d, uint64_t chunks, struct gm_err
         uint32_t output = 0;
         for (; at >= output_chunks(program, output); output++)
             at -= output_chunks(program, output);
+        GM_TRY(gm_effort_spend(d->effort, GM_EFFORT_ITEM * (uint64_t)output, err));
         const struct gm_audit_value value = {d->iterations - 1, program->outputs[output].value};
         struct gm_audit_tile tile = tile_of(d, &value);
         tile.chunk = at;
@@ -372,23 +380,13 @@ struct opened {
     bool sums_allowed;
 };
 
-static enum gm_status count_leaves(const struct draw *d, const struct gm_audit_tile *tile,
-                                   struct gm_audit_needs *needs, struct gm_error *err)
-{
-    const gm_value value = d->view.program->nodes[tile->node].output_first + tile->output;
-    struct gm_cone *cone;
-    GM_TRY(gm_cone_strip_new(d->view.program, value, tile->chunk, tile->strip, &cone, err));
-    enum gm_status status = gm_audit_needs_add_cone(needs, &d->view, tile->iteration, cone, err);
-    gm_cone_free(cone);
-    return status;
-}
-
-static bool has_room(const struct opened *opened, uint64_t size_bytes)
+static bool has_room(const struct draw *d, const struct opened *opened, uint64_t size_bytes)
 {
     const uint64_t all =
         opened->before.chunk_count + opened->tiles.chunk_count + opened->sums.chunk_count;
     return opened->tiles.chunk_count < size_bytes / GM_TILE_BYTES &&
-           all < GM_AUDIT_TRAIL_ANSWER_BYTES / GM_TILE_BYTES;
+           all < GM_AUDIT_TRAIL_ANSWER_BYTES / GM_TILE_BYTES &&
+           (!d->limits.bounded || d->effort->spent < GM_AUDIT_TRAIL_STEPS_MAX);
 }
 
 /* Adds a tile of a value that has none, and to `opened` the leaves of its cone. */
@@ -396,17 +394,20 @@ static enum gm_status add_counted(struct draw *d, const struct gm_audit_value *a
                                   struct opened *opened, struct gm_error *err)
 {
     const struct gm_audit_tile tile = tile_at(d, at, place);
-    bool is_sum, taken = false;
+    enum gm_audit_tile_class found;
     /* Decided once for each operation: dv has the leaves of dk, and must not lose to it. */
     if (tile.output == 0)
         opened->sums_allowed = opened->sums.chunk_count < GM_AUDIT_TRAIL_SUMS_BYTES / GM_TILE_BYTES;
+    GM_TRY(gm_effort_spend(d->effort, d->out->count, err));
     if (is_drawn(d, at))
         return GM_OK;
-    GM_TRY(
-        gm_audit_tile_too_expensive(d->view.program, &tile, GM_CHALLENGE_BY_TRAIL, &is_sum, err));
-    if (!is_sum || opened->sums_allowed)
-        GM_TRY(add(d, &tile, &taken, err));
-    return taken ? count_leaves(d, &tile, is_sum ? &opened->sums : &opened->tiles, err) : GM_OK;
+    const struct gm_audit_limits limits = {opened->sums_allowed, d->limits.bounded};
+    GM_TRY(gm_audit_tile_classify(d->view.program, &tile, limits, d->effort, &found, err));
+    if (found == GM_AUDIT_TILE_TOO_EXPENSIVE)
+        return GM_OK;
+    GM_TRY(append(d, &tile, err));
+    return gm_audit_needs_add_part(found == GM_AUDIT_TILE_PLAIN ? &opened->tiles : &opened->sums,
+                                   &d->view, &tile, GM_CONE_WHOLE, err);
 }
 
 /* The trail of the tiles from `first` on. All of a large model's would take a home connection
@@ -415,7 +416,10 @@ static enum gm_status add_counted(struct draw *d, const struct gm_audit_value *a
 static enum gm_status draw_outputs_trail(struct draw *d, uint32_t first, uint64_t size_bytes,
                                          struct gm_error *err)
 {
-    struct opened opened = {.sums_allowed = true};
+    struct opened opened = {.before.effort = d->effort,
+                            .tiles.effort = d->effort,
+                            .sums.effort = d->effort,
+                            .sums_allowed = true};
     struct gm_audit_value *trail;
     uint32_t count;
     GM_TRY(gm_audit_outputs_trail(&d->view, &d->out->tiles[first], d->out->count - first, &trail,
@@ -424,8 +428,9 @@ static enum gm_status draw_outputs_trail(struct draw *d, uint32_t first, uint64_
     const uint64_t start = count == 0 ? 0 : next_below(d, count);
     enum gm_status status = GM_OK;
     for (uint32_t i = 0; i < d->out->count && status == GM_OK; i++)
-        status = count_leaves(d, &d->out->tiles[i], &opened.before, err);
-    for (uint32_t i = 0; i < count && status == GM_OK && has_room(&opened, size_bytes); i++)
+        status = gm_audit_needs_add_part(&opened.before, &d->view, &d->out->tiles[i], GM_CONE_WHOLE,
+                                         err);
+    for (uint32_t i = 0; i < count && status == GM_OK && has_room(d, &opened, size_bytes); i++)
         status = add_counted(d, &trail[(start + i) % count], place, &opened, err);
     gm_audit_needs_fini(&opened.before);
     gm_audit_needs_fini(&opened.tiles);
@@ -478,8 +483,12 @@ static enum gm_status draw_all(struct draw *d, uint64_t samples, struct gm_error
     if (d->groups.count == 0)
         return GM_OK; /* every output is an input: there is nothing to compute */
     GM_TRY(check_size(d, samples, err));
+    /* Samples by cost have the same reach in all bounded draws, which a job's report states. */
+    const struct gm_audit_limits limits = d->limits;
+    d->limits.large_sums |= limits.bounded;
     for (uint64_t i = 0; i < samples; i++)
         GM_TRY(draw_sample(d, err));
+    d->limits = limits;
     if (d->kind == GM_CHALLENGE_FULL_SET)
         GM_TRY(draw_full_set(d, err));
     if (d->kind == GM_CHALLENGE_OPERATION)
@@ -496,25 +505,41 @@ static enum gm_status draw_all(struct draw *d, uint64_t samples, struct gm_error
     return GM_OK;
 }
 
-enum gm_status gm_audit_draw(const struct gm_program *program, uint64_t iterations,
-                             const struct gm_hash *seed, enum gm_challenge_kind kind,
-                             uint64_t samples, enum gm_challenge_draw draw,
-                             struct gm_audit_tiles *out, struct gm_error *err)
+enum gm_status gm_audit_draw_within(const struct gm_program *program, uint64_t iterations,
+                                    const struct gm_hash *seed,
+                                    const struct gm_challenge_token *challenge,
+                                    struct gm_effort *effort, struct gm_audit_tiles *out,
+                                    struct gm_error *err)
 {
-    struct draw d = {
-        .iterations = iterations, .kind = kind, .version = draw, .out = out, .used = WORDS};
+    struct draw d = {.iterations = iterations,
+                     .kind = challenge->kind,
+                     .version = gm_challenge_draw_tiles(challenge->draw),
+                     .limits = gm_audit_limits_of(challenge->draw),
+                     .effort = effort,
+                     .out = out,
+                     .used = WORDS};
     *out = (struct gm_audit_tiles){0};
     if (iterations == 0)
         return gm_error_set(err, GM_INVALID, "audit: no iterations");
     memcpy(d.seed, seed->bytes, sizeof seed->bytes);
     enum gm_status status = gm_audit_view_init(&d.view, program, err);
     if (status == GM_OK)
-        status = draw_all(&d, samples, err);
+        status = draw_all(&d, challenge->samples, err);
     gm_audit_groups_fini(&d.groups);
     gm_audit_view_fini(&d.view);
     if (status != GM_OK)
         gm_audit_tiles_fini(out);
     return status;
+}
+
+enum gm_status gm_audit_draw(const struct gm_program *program, uint64_t iterations,
+                             const struct gm_hash *seed, enum gm_challenge_kind kind,
+                             uint64_t samples, enum gm_challenge_draw draw,
+                             struct gm_audit_tiles *out, struct gm_error *err)
+{
+    const struct gm_challenge_token challenge = {.kind = kind, .samples = samples, .draw = draw};
+    struct gm_effort effort = gm_audit_effort(gm_challenge_draw_is_bounded(draw));
+    return gm_audit_draw_within(program, iterations, seed, &challenge, &effort, out, err);
 }
 
 void gm_audit_tiles_fini(struct gm_audit_tiles *tiles)

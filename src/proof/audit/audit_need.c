@@ -46,6 +46,7 @@ static enum gm_status insert(struct gm_audit_needs *needs, const struct gm_audit
                              uint32_t place, uint64_t iteration, gm_value value,
                              struct gm_error *err)
 {
+    GM_TRY(gm_effort_spend(needs->effort, needs->count - place, err));
     if (needs->count == needs->capacity) {
         uint32_t capacity = needs->capacity == 0 ? 16 : 2 * needs->capacity;
         struct gm_audit_need *grown = gm_mem_resize(needs->needs, capacity, sizeof *grown);
@@ -73,7 +74,9 @@ enum gm_status gm_audit_needs_add(struct gm_audit_needs *needs, const struct gm_
         GM_TRY(insert(needs, view, place, iteration, value, err));
     struct gm_audit_need *need = &needs->needs[place];
     uint64_t before = gm_audit_need_chunks(need);
+    const uint64_t moved_count = need->runs.moved_count;
     GM_TRY(gm_chunk_runs_add(&need->runs, first, count, err));
+    GM_TRY(gm_effort_spend(needs->effort, (need->runs.moved_count - moved_count) / 8, err));
     needs->chunk_count += gm_audit_need_chunks(need) - before;
     if (needs->chunk_count > GM_AUDIT_ANSWER_MAX / GM_TILE_BYTES)
         return gm_error_set(err, GM_LIMIT, "audit: more than %d MiB would have to be opened",
@@ -86,6 +89,8 @@ static enum gm_status add_region(struct gm_audit_needs *needs, const struct gm_a
                                  const struct gm_region *region, struct gm_error *err)
 {
     struct gm_chunk_runs runs = {0};
+    GM_TRY(gm_effort_spend(needs->effort, GM_EFFORT_ITEM * (region->row_count / GM_TILE_SIDE + 1),
+                           err));
     enum gm_status status =
         gm_region_runs(&view->program->values[origin->value], region, &runs, err);
     for (uint32_t i = 0; i < runs.count && status == GM_OK; i++)
@@ -110,10 +115,16 @@ enum gm_status gm_audit_needs_add_cone(struct gm_audit_needs *needs,
     return GM_OK;
 }
 
-static enum gm_status add_made(struct gm_audit_needs *needs, const struct gm_audit_view *view,
-                               uint64_t iteration, struct gm_cone *cone, struct gm_error *err)
+enum gm_status gm_audit_needs_add_part(struct gm_audit_needs *needs,
+                                       const struct gm_audit_view *view,
+                                       const struct gm_audit_tile *tile, uint32_t part,
+                                       struct gm_error *err)
 {
-    enum gm_status status = gm_audit_needs_add_cone(needs, view, iteration, cone, err);
+    const gm_value value = view->program->nodes[tile->node].output_first + tile->output;
+    struct gm_cone *cone;
+    GM_TRY(gm_cone_outline_new(view->program, value, tile->chunk, tile->strip, part, needs->effort,
+                               &cone, err));
+    enum gm_status status = gm_audit_needs_add_cone(needs, view, tile->iteration, cone, err);
     gm_cone_free(cone);
     return status;
 }
@@ -124,17 +135,10 @@ enum gm_status gm_audit_needs_add_tile(struct gm_audit_needs *needs,
 {
     const struct gm_program *program = view->program;
     gm_value value = program->nodes[tile->node].output_first + tile->output;
-    struct gm_cone *cone;
     GM_TRY(gm_audit_needs_add(needs, view, tile->iteration, value, tile->chunk, 1, err));
-    GM_TRY(gm_cone_strip_new(program, value, tile->chunk, tile->strip, &cone, err));
-    GM_TRY(add_made(needs, view, tile->iteration, cone, err));
+    GM_TRY(gm_audit_needs_add_part(needs, view, tile, GM_CONE_WHOLE, err));
     const uint32_t stages = gm_cone_stages(program, value, tile->chunk, tile->strip).count;
-    for (uint32_t s = 0; s < stages; s++) {
-        GM_TRY(gm_cone_stage_new(program, value, tile->chunk, tile->strip, s, &cone, err));
-        GM_TRY(add_made(needs, view, tile->iteration, cone, err));
-    }
-    if (stages == 0)
-        return GM_OK;
-    GM_TRY(gm_cone_end_new(program, value, tile->chunk, tile->strip, &cone, err));
-    return add_made(needs, view, tile->iteration, cone, err);
+    for (uint64_t part = 0; stages > 0 && part <= stages; part++)
+        GM_TRY(gm_audit_needs_add_part(needs, view, tile, (uint32_t)part, err));
+    return GM_OK;
 }

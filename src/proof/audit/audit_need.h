@@ -23,6 +23,7 @@ struct gm_audit_needs {
     struct gm_audit_need *needs;
     uint64_t chunk_count; /* in all runs */
     bool with_inputs; /* tensors that are not frozen are listed too, unless rows are looked up */
+    struct gm_effort *effort; /* may be NULL */
 };
 
 void gm_audit_needs_fini(struct gm_audit_needs *needs);
@@ -36,6 +37,11 @@ enum gm_status gm_audit_needs_add(struct gm_audit_needs *needs, const struct gm_
 enum gm_status gm_audit_needs_add_cone(struct gm_audit_needs *needs,
                                        const struct gm_audit_view *view, uint64_t iteration,
                                        const struct gm_cone *cone,
+                                       struct gm_error *err) GM_MUST_USE;
+/* The same of the tile's cone, or of a part of it as in gm_cone_outline_new. */
+enum gm_status gm_audit_needs_add_part(struct gm_audit_needs *needs,
+                                       const struct gm_audit_view *view,
+                                       const struct gm_audit_tile *tile, uint32_t part,
                                        struct gm_error *err) GM_MUST_USE;
 /* A tile and everything that it is computed from, by stages too. */
 enum gm_status gm_audit_needs_add_tile(struct gm_audit_needs *needs,

@@ -16,17 +16,22 @@ static bool exists(const struct gm_program *program, const struct gm_audit_tile 
 }
 
 static enum gm_status cost_check(const struct gm_program *program, gm_value value,
-                                 const struct gm_audit_tiles *tiles, struct gm_error *err)
+                                 const struct gm_audit_tiles *tiles, struct gm_effort *effort,
+                                 struct gm_error *err)
 {
+    /* No tile has a bound of its own, because the two sides of a dispute may have different draws.
+     */
+    const struct gm_audit_limits limits = {.large_sums = true};
     uint64_t flops = 0;
     for (uint32_t i = 0; i < tiles->count; i++) {
         const struct gm_audit_tile *tile = &tiles->tiles[i];
         struct gm_cone *cone;
-        bool expensive;
-        GM_TRY(
-            gm_audit_tile_too_expensive(program, tile, GM_CHALLENGE_BY_OUTPUTS, &expensive, err));
-        GM_TRY(gm_cone_strip_new(program, value, tile->chunk, tile->strip, &cone, err));
-        expensive = expensive || !gm_u64_add(flops, gm_cone_flops(cone), &flops);
+        enum gm_audit_tile_class found;
+        GM_TRY(gm_audit_tile_classify(program, tile, limits, effort, &found, err));
+        GM_TRY(gm_cone_outline_new(program, value, tile->chunk, tile->strip, GM_CONE_WHOLE, effort,
+                                   &cone, err));
+        const bool expensive =
+            found == GM_AUDIT_TILE_TOO_EXPENSIVE || !gm_u64_add(flops, gm_cone_flops(cone), &flops);
         gm_cone_free(cone);
         if (expensive || flops > GM_AUDIT_CHUNK_FLOPS_MAX)
             return gm_error_set(err, GM_LIMIT, "audit: the chunk is too expensive to check");
@@ -35,7 +40,8 @@ static enum gm_status cost_check(const struct gm_program *program, gm_value valu
 }
 
 enum gm_status gm_audit_strips(const struct gm_program *program, const struct gm_audit_tile *chunk,
-                               struct gm_audit_tiles *out, struct gm_error *err)
+                               struct gm_effort *effort, struct gm_audit_tiles *out,
+                               struct gm_error *err)
 {
     *out = (struct gm_audit_tiles){0};
     if (!exists(program, chunk))
@@ -49,7 +55,7 @@ enum gm_status gm_audit_strips(const struct gm_program *program, const struct gm
         out->tiles[out->count] = *chunk;
         out->tiles[out->count].strip = out->count;
     }
-    const enum gm_status status = cost_check(program, value, out, err);
+    const enum gm_status status = cost_check(program, value, out, effort, err);
     if (status != GM_OK)
         gm_audit_tiles_fini(out);
     return status;

@@ -14,7 +14,7 @@ void gm_cone_free(struct gm_cone *cone)
 {
     if (cone == NULL)
         return;
-    for (uint32_t i = 0; i < cone->step_count; i++)
+    for (uint32_t i = 0; cone->steps != NULL && i < cone->step_count; i++)
         gm_mem_free(cone->steps[i]);
     gm_mem_free(cone->steps);
     gm_mem_free(cone->pieces);
@@ -26,7 +26,9 @@ static void builder_fini(struct gm_cone_builder *b)
 {
     gm_mem_free(b->known);
     gm_mem_free(b->first);
+    gm_mem_free(b->dense);
     gm_mem_free(b->wants);
+    gm_mem_free(b->scratch);
 }
 
 static enum gm_status no_memory(struct gm_error *err)
@@ -34,25 +36,44 @@ static enum gm_status no_memory(struct gm_error *err)
     return gm_error_set(err, GM_NO_MEMORY, "no memory for a cone");
 }
 
+bool gm_cone_is_leaf(const struct gm_program *program, gm_value value)
+{
+    if (value < program->input_count)
+        return true;
+    const struct gm_node *node = gm_program_writer(program, value);
+    return (node->commit >> (value - node->output_first) & 1) != 0;
+}
+
+/* To find its stages, gm_stages_behind looks at all that lies between a value and a long sum. */
+static uint64_t cone_steps(const struct gm_cone_builder *b, const struct gm_node *last)
+{
+    uint64_t steps = GM_EFFORT_CONE + b->end / 8;
+    for (uint32_t i = 0; i < last->input_count; i++) {
+        const gm_value input = last->inputs[i];
+        if (!gm_cone_is_leaf(b->program, input) && gm_stages_of(b->program, input).count > 0)
+            steps += GM_EFFORT_ITEM * (uint64_t)(b->end - input);
+    }
+    return steps;
+}
+
 static enum gm_status builder_init(struct gm_cone_builder *b, const struct gm_program *program,
-                                   gm_value value, struct gm_error *err)
+                                   gm_value value, struct gm_cone_goal goal, struct gm_error *err)
 {
     const struct gm_node *last = gm_program_writer(program, value);
-    *b = (struct gm_cone_builder){.program = program, .want_free = NONE, .ended = GM_VALUE_NONE};
+    *b = (struct gm_cone_builder){
+        .program = program, .effort = goal.effort, .want_free = NONE, .ended = GM_VALUE_NONE};
     b->end = last->output_first + gm_op_find(last->op)->output_count;
+    b->lowest = b->end;
     b->cone = gm_mem_new(1, sizeof *b->cone);
     b->known = gm_mem_new(b->end, sizeof *b->known);
     b->first = gm_mem_new(b->end, sizeof *b->first);
-    if (b->cone == NULL || b->known == NULL || b->first == NULL)
+    b->dense = gm_mem_new(b->end, sizeof *b->dense);
+    b->scratch = goal.outline ? gm_mem_new(1, sizeof *b->scratch) : NULL;
+    if (b->cone == NULL || b->known == NULL || b->first == NULL || b->dense == NULL ||
+        (goal.outline && b->scratch == NULL))
         return no_memory(err);
     memset(b->first, 0xff, b->end * sizeof *b->first);
-    for (uint32_t i = 0; i < program->input_count; i++)
-        b->known[i] = true;
-    for (const struct gm_node *node = program->nodes; node <= last; node++) {
-        for (uint32_t j = 0; node->commit >> j != 0; j++)
-            b->known[node->output_first + j] = (node->commit >> j & 1) != 0;
-    }
-    return GM_OK;
+    return gm_effort_spend(b->effort, cone_steps(b, last), err);
 }
 
 static enum gm_status check_asked(const struct gm_program *program, gm_value value, uint64_t chunk,
@@ -73,18 +94,19 @@ static enum gm_status check_asked(const struct gm_program *program, gm_value val
 /* Steps for whatever is wanted and not known, from the latest value to the earliest. */
 static enum gm_status walk_back(struct gm_cone_builder *b, gm_value from, struct gm_error *err)
 {
-    for (gm_value value = from; value-- > b->program->input_count;) {
+    for (gm_value value = from; value-- > b->lowest;) {
         if (b->known[value])
             continue;
         for (uint32_t at = b->first[value]; at != NONE; at = b->wants[at].next) {
             const struct gm_region region = b->wants[at].region; /* the list may move */
             if (value == b->ended && !gm_region_equal(&region, &b->ended_region))
                 return gm_error_set(err, GM_INTERNAL, "cone: states of another region");
-            const struct gm_cone_goal goal = {value == b->ended ? GM_PART_END : GM_PART_ALL, 0};
+            const struct gm_cone_goal goal = {.extent =
+                                                  value == b->ended ? GM_PART_END : GM_PART_ALL};
             GM_TRY(gm_cone_step_add(b, value, &region, goal, err));
         }
     }
-    return GM_OK;
+    return gm_effort_spend(b->effort, (b->end - b->lowest) / 2, err);
 }
 
 static int order_leaves(const void *a, const void *b)
@@ -104,14 +126,22 @@ static enum gm_status make_leaves(struct gm_cone_builder *b, struct gm_error *er
     cone->leaves = gm_mem_new(b->want_count, sizeof *cone->leaves);
     if (cone->leaves == NULL)
         return no_memory(err);
-    for (gm_value value = 0; value < b->end; value++) {
-        for (uint32_t at = b->first[value]; b->known[value] && at != NONE; at = b->wants[at].next)
+    for (uint32_t at = 0; at < b->want_count; at++) {
+        const struct gm_cone_want *want = &b->wants[at];
+        if (want->value != GM_VALUE_NONE && b->known[want->value])
             cone->leaves[cone->leaf_count++] =
-                (struct gm_cone_leaf){value, b->wants[at].region, b->wants[at].sparse};
+                (struct gm_cone_leaf){want->value, want->region, want->sparse};
     }
     if (cone->leaf_count > GM_CONE_LEAVES_MAX)
         return gm_error_set(err, GM_LIMIT, "cone: over %d leaves", GM_CONE_LEAVES_MAX);
     qsort(cone->leaves, cone->leaf_count, sizeof *cone->leaves, order_leaves);
+    for (const struct gm_cone_leaf *leaf = cone->leaves; leaf < cone->leaves + cone->leaf_count;
+         leaf++) {
+        if (!leaf->sparse)
+            cone->leaf_bytes = gm_cone_sum(
+                cone->leaf_bytes, gm_cone_region_bytes(b->program, leaf->value, &leaf->region));
+    }
+    cone->bytes = gm_cone_sum(cone->bytes, gm_cone_sum(cone->leaf_bytes, b->workspace_bytes));
     return GM_OK;
 }
 
@@ -154,15 +184,6 @@ static enum gm_status make_pieces(struct gm_cone_builder *b, struct gm_error *er
         step->piece =
             find_piece(cone, step->node->output_first + step->part.output, &step->part.wanted);
     }
-    cone->bytes = b->workspace_bytes;
-    for (uint32_t i = 0; i < cone->piece_count; i++) {
-        const struct gm_cone_piece *piece = &cone->pieces[i];
-        uint64_t bytes = gm_region_count(&piece->region) *
-                         gm_dtype_size_bytes(b->program->values[piece->value].dtype);
-        cone->bytes = gm_cone_sum(cone->bytes, bytes);
-        if (piece->leaf != NONE)
-            cone->leaf_bytes = gm_cone_sum(cone->leaf_bytes, bytes);
-    }
     return GM_OK;
 }
 
@@ -195,8 +216,10 @@ static enum gm_status make(struct gm_cone_builder *b, gm_value value, uint64_t c
     }
     GM_TRY(gm_cone_step_add(b, value, &region, goal, err));
     GM_TRY(walk_back(b, gm_program_writer(b->program, value)->output_first, err));
-    reverse_steps(cone);
     GM_TRY(make_leaves(b, err));
+    if (goal.outline)
+        return GM_OK;
+    reverse_steps(cone);
     return make_pieces(b, err);
 }
 
@@ -206,7 +229,7 @@ enum gm_status gm_cone_make(const struct gm_program *program, gm_value value, ui
 {
     GM_TRY(check_asked(program, value, chunk, err));
     struct gm_cone_builder builder;
-    enum gm_status status = builder_init(&builder, program, value, err);
+    enum gm_status status = builder_init(&builder, program, value, goal, err);
     if (status == GM_OK)
         status = make(&builder, value, chunk, strip, goal, err);
     builder_fini(&builder);
@@ -221,7 +244,7 @@ enum gm_status gm_cone_make(const struct gm_program *program, gm_value value, ui
 enum gm_status gm_cone_new(const struct gm_program *program, gm_value value, uint64_t chunk,
                            struct gm_cone **out, struct gm_error *err)
 {
-    const struct gm_cone_goal goal = {GM_PART_ALL, 0};
+    const struct gm_cone_goal goal = {.extent = GM_PART_ALL};
     return gm_cone_make(program, value, chunk, GM_CONE_ALL_STRIPS, goal, out, err);
 }
 

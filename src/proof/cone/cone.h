@@ -9,6 +9,7 @@
 #define GM_PROOF_CONE_H
 
 #include "core/program.h"
+#include "proof/effort.h"
 #include "proof/region.h"
 
 enum {
@@ -125,5 +126,16 @@ enum gm_status gm_cone_end_new(const struct gm_program *program, gm_value value,
 enum gm_status gm_cone_end_run(const struct gm_cone *cone, const struct gm_cone_source *source,
                                const uint8_t *states, uint8_t chunk[static GM_TILE_BYTES],
                                struct gm_error *err) GM_MUST_USE;
+
+/* ---- outlines ----
+   Planning needs only a cone's leaves and costs. An outline has these, and cannot be run. */
+
+#define GM_CONE_WHOLE UINT32_MAX
+
+/* `part` is GM_CONE_WHOLE for the cone of the strip, a stage, or the count of stages for the end.
+   GM_LIMIT also when `effort` runs out, which may be NULL. */
+enum gm_status gm_cone_outline_new(const struct gm_program *program, gm_value value, uint64_t chunk,
+                                   uint32_t strip, uint32_t part, struct gm_effort *effort,
+                                   struct gm_cone **out, struct gm_error *err) GM_MUST_USE;
 
 #endif

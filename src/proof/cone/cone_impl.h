@@ -43,6 +43,8 @@ struct gm_cone {
 /* A region that somebody reads, in a list per value. */
 struct gm_cone_want {
     struct gm_region region;
+    struct gm_region hull; /* holds it and all that follow it */
+    gm_value value;        /* GM_VALUE_NONE: it is in no list */
     bool sparse;
     uint32_t next; /* UINT32_MAX: the last */
 };
@@ -51,8 +53,12 @@ struct gm_cone_builder {
     const struct gm_program *program;
     struct gm_cone *cone;
     gm_value end;    /* of the values that can have a part in it */
-    bool *known;     /* per value before the end */
+    bool *known;     /* per value before the end; set for those that a step has named */
     uint32_t *first; /* the same: its list of wants */
+    uint16_t *dense; /* the same: how many of these are not sparse */
+    gm_value lowest; /* of the wanted values that are not known */
+    struct gm_effort *effort;
+    struct gm_cone_step *scratch; /* of an outline, which uses it for every step */
     struct gm_cone_want *wants;
     uint32_t want_count, want_capacity;
     uint32_t want_free; /* list of those given back */
@@ -67,6 +73,8 @@ struct gm_cone_builder {
 struct gm_cone_goal {
     enum gm_part_extent extent;
     uint32_t stage; /* of STAGE */
+    bool outline;
+    struct gm_effort *effort; /* may be NULL */
 };
 
 #define GM_CONE_ALL_STRIPS UINT32_MAX
@@ -87,6 +95,8 @@ void gm_cone_strip_pack(const struct gm_cone *cone, const struct gm_region *regi
 
 enum { GM_CONE_WANTS_PER_VALUE = 512 }; /* beyond, they become one region that holds them all */
 
+/* Whether the value is an input or committed. */
+bool gm_cone_is_leaf(const struct gm_program *program, gm_value value);
 /* The operand's elements, in the value's own matrix, as wants. */
 enum gm_status gm_cone_want_operand(struct gm_cone_builder *builder,
                                     const struct gm_part_operand *operand, gm_value value,
@@ -115,6 +125,12 @@ static inline uint32_t gm_cone_target(const struct gm_cone_step *step,
 static inline uint64_t gm_cone_sum(uint64_t a, uint64_t b)
 {
     return a > UINT64_MAX - b ? UINT64_MAX : a + b;
+}
+
+static inline uint64_t gm_cone_region_bytes(const struct gm_program *program, gm_value value,
+                                            const struct gm_region *region)
+{
+    return gm_region_count(region) * gm_dtype_size_bytes(program->values[value].dtype);
 }
 
 /* ---- running ---- */

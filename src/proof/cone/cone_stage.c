@@ -61,13 +61,28 @@ enum gm_status gm_cone_stage_new(const struct gm_program *program, gm_value valu
                                  uint32_t strip, uint32_t stage, struct gm_cone **out,
                                  struct gm_error *err)
 {
-    const struct gm_cone_goal goal = {GM_PART_STAGE, stage};
+    const struct gm_cone_goal goal = {.extent = GM_PART_STAGE, .stage = stage};
     return make(program, value, chunk, strip, goal, out, err);
 }
 
 enum gm_status gm_cone_end_new(const struct gm_program *program, gm_value value, uint64_t chunk,
                                uint32_t strip, struct gm_cone **out, struct gm_error *err)
 {
-    const struct gm_cone_goal goal = {GM_PART_END, 0};
+    const struct gm_cone_goal goal = {.extent = GM_PART_END};
+    return make(program, value, chunk, strip, goal, out, err);
+}
+
+enum gm_status gm_cone_outline_new(const struct gm_program *program, gm_value value, uint64_t chunk,
+                                   uint32_t strip, uint32_t part, struct gm_effort *effort,
+                                   struct gm_cone **out, struct gm_error *err)
+{
+    struct gm_cone_goal goal = {.extent = GM_PART_ALL, .outline = true, .effort = effort};
+    if (part == GM_CONE_WHOLE) {
+        GM_TRY(gm_cone_strip_pick(program, value, chunk, &strip, err));
+        return gm_cone_make(program, value, chunk, strip, goal, out, err);
+    }
+    const bool is_end = part == behind(program, value).count;
+    goal.extent = is_end ? GM_PART_END : GM_PART_STAGE;
+    goal.stage = is_end ? 0 : part;
     return make(program, value, chunk, strip, goal, out, err);
 }

@@ -111,13 +111,13 @@ static enum gm_status check_call(struct gm_cone_step *step, uint64_t *bytes, uin
     return check_runs(part, &lowered, err);
 }
 
-static enum gm_status append(struct gm_cone_builder *b, struct gm_cone_step *step,
-                             struct gm_error *err)
+static enum gm_status step_new(struct gm_cone_builder *b, struct gm_cone_step **out,
+                               struct gm_error *err)
 {
     struct gm_cone *cone = b->cone;
     if (cone->step_count == GM_CONE_STEPS_MAX)
         return gm_error_set(err, GM_LIMIT, "cone: over %d operations", GM_CONE_STEPS_MAX);
-    if (cone->step_count == b->step_capacity) {
+    if (b->scratch == NULL && cone->step_count == b->step_capacity) {
         uint32_t capacity = b->step_capacity == 0 ? 16 : b->step_capacity * 2;
         void *steps = gm_mem_resize(cone->steps, capacity, sizeof(*cone->steps));
         if (steps == NULL)
@@ -125,23 +125,28 @@ static enum gm_status append(struct gm_cone_builder *b, struct gm_cone_step *ste
         cone->steps = steps;
         b->step_capacity = capacity;
     }
-    cone->steps[cone->step_count++] = step;
-    return GM_OK;
+    *out = b->scratch;
+    if (b->scratch == NULL)
+        *out = cone->steps[cone->step_count] = gm_mem_new(1, sizeof **out);
+    if (*out == NULL)
+        return gm_error_set(err, GM_NO_MEMORY, "no memory for a cone");
+    cone->step_count++;
+    return gm_effort_spend(b->effort, GM_EFFORT_CALL, err);
 }
 
 enum gm_status gm_cone_step_add(struct gm_cone_builder *b, gm_value value,
                                 const struct gm_region *region, struct gm_cone_goal goal,
                                 struct gm_error *err)
 {
-    struct gm_cone_step *step = gm_mem_new(1, sizeof *step);
-    if (step == NULL)
-        return gm_error_set(err, GM_NO_MEMORY, "no memory for a cone");
-    enum gm_status status = append(b, step, err);
-    if (status != GM_OK) {
-        gm_mem_free(step);
-        return status;
-    }
+    struct gm_cone_step *step = NULL;
+    GM_TRY(step_new(b, &step, err));
     step->node = gm_program_writer(b->program, value);
+    const uint32_t slots = step->node->input_count + gm_op_find(step->node->op)->output_count;
+    for (uint32_t slot = 0; slot < slots; slot++) {
+        const gm_value named = gm_cone_slot(step->node, slot);
+        if (b->first[named] == UINT32_MAX)
+            b->known[named] = gm_cone_is_leaf(b->program, named);
+    }
     struct gm_part *part = &step->part;
     gm_part_ask(b->program, step->node, value - step->node->output_first, region, b->known, part);
     if (goal.extent != GM_PART_ALL) {
@@ -158,5 +163,7 @@ enum gm_status gm_cone_step_add(struct gm_cone_builder *b, gm_value value,
     }
     b->workspace_bytes = bytes > b->workspace_bytes ? bytes : b->workspace_bytes;
     b->cone->flops = gm_cone_sum(b->cone->flops, flops);
+    b->cone->bytes =
+        gm_cone_sum(b->cone->bytes, gm_cone_region_bytes(b->program, value, &part->wanted));
     return GM_OK;
 }

@@ -171,6 +171,6 @@ enum gm_status gm_cone_strip_new(const struct gm_program *program, gm_value valu
                                  uint32_t strip, struct gm_cone **out, struct gm_error *err)
 {
     GM_TRY(gm_cone_strip_pick(program, value, chunk, &strip, err));
-    const struct gm_cone_goal goal = {GM_PART_ALL, 0};
+    const struct gm_cone_goal goal = {.extent = GM_PART_ALL};
     return gm_cone_make(program, value, chunk, strip, goal, out, err);
 }

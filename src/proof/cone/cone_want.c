@@ -8,13 +8,15 @@
 
 #define NONE UINT32_MAX
 
-/* Takes want `at` out of its value's list. */
-static void drop(struct gm_cone_builder *b, gm_value value, uint32_t at)
+/* Takes the want that `link` leads to out of its value's list, and joins it to `region`. */
+static void absorb(struct gm_cone_builder *b, gm_value value, uint32_t *link,
+                   struct gm_region *region)
 {
-    uint32_t *link = &b->first[value];
-    while (*link != at)
-        link = &b->wants[*link].next;
+    const uint32_t at = *link;
+    *region = gm_region_join(region, &b->wants[at].region);
+    b->dense[value] -= !b->wants[at].sparse;
     *link = b->wants[at].next;
+    b->wants[at].value = GM_VALUE_NONE;
     b->wants[at].next = b->want_free;
     b->want_free = at;
 }
@@ -40,40 +42,57 @@ static enum gm_status push(struct gm_cone_builder *b, gm_value value,
         }
         at = b->want_count++;
     }
-    b->wants[at] = (struct gm_cone_want){*region, sparse, b->first[value]};
+    const uint32_t next = b->first[value];
+    const struct gm_region hull =
+        next == NONE ? *region : gm_region_join(region, &b->wants[next].hull);
+    b->wants[at] = (struct gm_cone_want){*region, hull, value, sparse, next};
     b->first[value] = at;
+    b->dense[value] += !sparse;
+    if (!b->known[value] && value < b->lowest)
+        b->lowest = value;
     return GM_OK;
 }
 
-/* A want that the region can be joined with at no cost; counts the list. */
-static uint32_t partner(const struct gm_cone_builder *b, gm_value value,
-                        const struct gm_region *region, bool sparse, uint32_t *count)
+/* Across a gap, a join always holds more than its two parts. */
+static bool touch(const struct gm_region *a, const struct gm_region *b)
 {
-    *count = 0;
-    for (uint32_t at = b->first[value]; at != NONE; at = b->wants[at].next) {
-        const struct gm_cone_want *want = &b->wants[at];
-        if (want->sparse != sparse)
+    return a->row_first <= b->row_first + b->row_count &&
+           b->row_first <= a->row_first + a->row_count &&
+           a->col_first <= b->col_first + b->col_count &&
+           b->col_first <= a->col_first + a->col_count;
+}
+
+/* Returns the link to the first want that the region can be joined with at no cost, or NULL. Most
+   regions come in order and miss the first hull, so that the planes of a convolution do not take
+   quadratic time. Sparse wants are few, and are counted on the way. */
+static uint32_t *partner(struct gm_cone_builder *b, gm_value value, const struct gm_region *region,
+                         bool sparse, uint32_t *count, uint64_t *steps)
+{
+    *count = sparse ? 0 : b->dense[value];
+    for (uint32_t *link = &b->first[value]; *link != NONE; link = &b->wants[*link].next) {
+        const struct gm_cone_want *want = &b->wants[*link];
+        if (!sparse && !touch(&want->hull, region))
+            break;
+        *steps += 1;
+        *count += sparse && want->sparse;
+        if (want->sparse != sparse || !touch(&want->region, region))
             continue;
         struct gm_region joined = gm_region_join(&want->region, region);
         if (gm_region_count(&joined) <= gm_region_count(&want->region) + gm_region_count(region))
-            return at;
-        *count += 1;
+            return link;
     }
-    return NONE;
+    return NULL;
 }
 
 /* All wants of one kind become one. */
 static void collapse(struct gm_cone_builder *b, gm_value value, struct gm_region *region,
                      bool sparse)
 {
-    uint32_t at = b->first[value];
-    while (at != NONE) {
-        uint32_t next = b->wants[at].next;
-        if (b->wants[at].sparse == sparse) {
-            *region = gm_region_join(region, &b->wants[at].region);
-            drop(b, value, at);
-        }
-        at = next;
+    for (uint32_t *link = &b->first[value]; *link != NONE;) {
+        if (b->wants[*link].sparse == sparse)
+            absorb(b, value, link, region);
+        else
+            link = &b->wants[*link].next;
     }
 }
 
@@ -84,13 +103,13 @@ static enum gm_status cone_want_add(struct gm_cone_builder *b, gm_value value,
     struct gm_region r = *region;
     if (b->known[value])
         r = gm_region_widen(&b->program->values[value], &r);
-    uint32_t count, at;
-    while ((at = partner(b, value, &r, sparse, &count)) != NONE) {
-        r = gm_region_join(&r, &b->wants[at].region);
-        drop(b, value, at);
-    }
+    uint64_t steps = GM_EFFORT_ITEM;
+    uint32_t count, *link;
+    while ((link = partner(b, value, &r, sparse, &count, &steps)) != NULL)
+        absorb(b, value, link, &r);
     if (count >= GM_CONE_WANTS_PER_VALUE)
         collapse(b, value, &r, sparse);
+    GM_TRY(gm_effort_spend(b->effort, steps, err));
     return push(b, value, &r, sparse, err);
 }
 

@@ -47,7 +47,9 @@ static enum gm_status read_draw(struct gm_cbor_reader *r, enum gm_challenge_draw
     *out = GM_CHALLENGE_BY_COST;
     if (!gm_cbor_map_try_key(r, 7))
         return GM_OK;
-    GM_TRY(gm_cbor_read_u64_max(r, "draw", GM_CHALLENGE_BY_OUTPUTS, &draw));
+    GM_TRY(gm_cbor_read_u64_max(r, "draw", GM_CHALLENGE_NEWEST, &draw));
+    if (draw == GM_CHALLENGE_BOUNDED)
+        return gm_error_set(r->err, GM_INVALID, "draw: there is no draw %d", (int)draw);
     if (draw <= GM_CHALLENGE_BY_COST)
         return gm_error_set(r->err, GM_INVALID, "draw: %d is said by leaving it out", (int)draw);
     *out = (enum gm_challenge_draw)draw;

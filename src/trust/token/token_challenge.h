@@ -21,7 +21,27 @@ enum gm_challenge_draw {
     GM_CHALLENGE_BY_TRAIL =
         2, /* also what the first of them hangs on (proof/audit/audit_trail.h) */
     GM_CHALLENGE_BY_OUTPUTS = 3, /* also tiles of the outputs, and all that these depend on */
+    /* Is added to one of the three, and limits the work of planning (proof/effort.h). */
+    GM_CHALLENGE_BOUNDED = 4,
+    GM_CHALLENGE_NEWEST = GM_CHALLENGE_BY_OUTPUTS + GM_CHALLENGE_BOUNDED,
 };
+
+static inline bool gm_challenge_draw_is_bounded(enum gm_challenge_draw draw)
+{
+    return (draw & GM_CHALLENGE_BOUNDED) != 0;
+}
+
+/* Returns which of the three it is. */
+static inline enum gm_challenge_draw gm_challenge_draw_tiles(enum gm_challenge_draw draw)
+{
+    return (enum gm_challenge_draw)(draw % GM_CHALLENGE_BOUNDED);
+}
+
+static inline enum gm_challenge_draw gm_challenge_draw_make(enum gm_challenge_draw tiles,
+                                                            bool bounded)
+{
+    return (enum gm_challenge_draw)(tiles + (bounded ? GM_CHALLENGE_BOUNDED : 0));
+}
 
 /* "tiles", "full set", "operation", "elements", "chunk"; "?" for no kind. */
 const char *gm_challenge_kind_name(enum gm_challenge_kind kind);

@@ -1,0 +1,88 @@
+#include "proof/audit/audit_reach.h"
+
+#include <math.h>
+
+#include "proof/audit/audit_group.h"
+#include "proof/audit/audit_limit.h"
+#include "proof/cone/cone.h"
+
+enum {
+    PROBES = 128,      /* a group gets its share of these, and at least one... */
+    LIGHT_PART = 1024, /* ...but groups below this part of the work take turns */
+    MILLION = 1000000,
+};
+
+struct survey {
+    struct gm_audit_view view;
+    struct gm_audit_groups groups;
+    struct gm_effort effort;
+    uint64_t place;            /* of the last probe, as a fraction of 2^64 */
+    double unreached, in_sums; /* weights */
+};
+
+/* Steps by the golden ratio spread evenly over any number of probes, and do not repeat with the
+   layers of a model. */
+static uint64_t place_next(struct survey *s, uint64_t count)
+{
+    s->place += UINT64_C(0x9e3779b97f4a7c15);
+    return gm_u64_min((uint64_t)(ldexp((double)s->place, -64) * (double)count), count - 1);
+}
+
+static enum gm_status probe(struct survey *s, const struct gm_audit_group *group, double weight,
+                            struct gm_error *err)
+{
+    const struct gm_program *program = s->view.program;
+    struct gm_audit_tile tile = {.node = group->node};
+    enum gm_audit_tile_class found = GM_AUDIT_TILE_TOO_EXPENSIVE;
+    if (!gm_effort_is_over(&s->effort)) {
+        gm_audit_group_chunk(&s->view, group, place_next(s, group->chunk_count), &tile.output,
+                             &tile.chunk);
+        const gm_value value = program->nodes[tile.node].output_first + tile.output;
+        tile.strip = (uint32_t)((s->place >> 32) % gm_cone_strips(program, value, tile.chunk));
+        const enum gm_status status = gm_audit_tile_classify(
+            program, &tile, gm_audit_limits_of(GM_CHALLENGE_NEWEST), &s->effort, &found, err);
+        GM_TRY(status == GM_LIMIT ? GM_OK : status);
+    }
+    s->unreached += found == GM_AUDIT_TILE_TOO_EXPENSIVE ? weight : 0;
+    s->in_sums += found == GM_AUDIT_TILE_LARGE_SUM ? weight : 0;
+    return GM_OK;
+}
+
+static enum gm_status survey_run(struct survey *s, struct gm_audit_unreached *out,
+                                 struct gm_error *err)
+{
+    const double all = (double)s->groups.groups[s->groups.count - 1].weight_end;
+    const double turn = all / LIGHT_PART;
+    double waiting = turn / 2;
+    for (uint32_t g = 0; g < s->groups.count; g++) {
+        const struct gm_audit_group *group = &s->groups.groups[g];
+        double weight = (double)group->weight;
+        if (weight < turn) {
+            waiting += weight;
+            if (waiting < turn)
+                continue;
+            waiting -= turn;
+            weight = turn;
+        }
+        const uint32_t count = (uint32_t)ceil(weight * PROBES / all);
+        for (uint32_t i = 0; i < count; i++)
+            GM_TRY(probe(s, group, weight / count, err));
+    }
+    out->ppm = (uint32_t)lround(fmin(1, s->unreached / all) * MILLION);
+    out->older_ppm = (uint32_t)lround(fmin(1, (s->unreached + s->in_sums) / all) * MILLION);
+    return GM_OK;
+}
+
+enum gm_status gm_audit_unreached_find(const struct gm_program *program,
+                                       struct gm_audit_unreached *out, struct gm_error *err)
+{
+    struct survey s = {.effort = gm_audit_effort(true)};
+    *out = (struct gm_audit_unreached){0, 0};
+    GM_TRY(gm_audit_view_init(&s.view, program, err));
+    enum gm_status status = gm_audit_groups_init(&s.groups, &s.view, err);
+    if (status == GM_OK && s.groups.count > 0)
+        status = survey_run(&s, out, err);
+    gm_audit_groups_fini(&s.groups);
+    gm_audit_view_fini(&s.view);
+    return status;
+}
