@@ -16,5 +16,6 @@ json_t *gm_job_money_add(json_t *object, const struct gm_job_view *view);
 json_t *gm_job_rounds_add(json_t *object, const struct gm_job_view *view);
 /* The same with what client/assurance.h says, as figures and as text. */
 json_t *gm_job_assurance_add(json_t *object, const struct gm_job_view *view);
+json_t *gm_unreached_json(const struct gm_unreached *unreached);
 
 #endif

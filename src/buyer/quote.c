@@ -9,9 +9,10 @@
 #include "base/os/file.h"
 #include "base/text.h"
 #include "buyer/job_json.h"
+#include "client/assurance.h"
 #include "job/cost.h"
 
-enum { NOTES_MAX = 12 };
+enum { NOTES_MAX = 13 };
 
 /* What the figures alone do not say. */
 struct notes {
@@ -105,6 +106,9 @@ static void notes_make(const struct gm_market_quote *quoted, const struct gm_mar
         gm_group_advice_append(&quote->group, note);
         gm_text_append(note, GM_WIRE_TEXT_MAX, ".");
     }
+    if (quoted->lacks_replays && !quoted->replicated)
+        NOTE(notes, "This broker is too old to make up for the work that audits cannot reach. For "
+                    "workers that you do not trust, set \"verify\": {\"replicate\": 1}.");
     if (quote->stops_early)
         NOTE(notes, "The figures are for all steps. With early stopping they are an upper bound.");
     if (quote->fed)
@@ -191,7 +195,7 @@ static void text_write(FILE *out, const struct gm_market_quote *quoted, uint64_t
 {
     const struct gm_estimate *quote = &quoted->quote;
     const char *about = is_upper_bound(quote) ? "at most about" : "about";
-    char text[GM_TEXT_SIZE_CHARS], advice[GM_ADVICE_TEXT_SIZE];
+    char text[GM_TEXT_SIZE_CHARS], advice[GM_ADVICE_TEXT_SIZE], unreached[GM_ASSURANCE_CHARS] = "";
     if (quoted->terms.price == 0)
         (void)fprintf(out, "cost     %s\n", gm_market_free_text(&quoted->terms));
     else if (quote->cost_low_nano > 0)
@@ -219,6 +223,8 @@ static void text_write(FILE *out, const struct gm_market_quote *quoted, uint64_t
     if (quote->rounds.replicas != 0)
         rounds_write(out, quoted);
     choices_write(out, quoted, currency);
+    gm_unreached_append(&quoted->unreached, unreached);
+    gm_assurance_print(out, "audits   ", unreached);
     (void)fputs(gm_advice_text(&quoted->advice, advice), out);
     if (quoted->terms.price == 0)
         return;
@@ -263,7 +269,7 @@ static json_t *quote_json(const struct gm_market_quote *quoted, const char *curr
         (void)json_array_append_new(list, gm_json_text(notes->at[i], strlen(notes->at[i])));
     return json_pack(
         "{s:s, s:o, s:o, s:o, s:s, s:s, s:s, s:s, s:b, s:b, s:o, s:o, s:s, s:I, s:s, s:o, s:o,"
-        " s:o, s:o, s:o, s:o, s:I, s:o}",
+        " s:o, s:o, s:o, s:o, s:I, s:o, s:o}",
         "event", "quote", "cost", amount_json(quote->cost_nano), "cost_high",
         amount_json(quote->cost_high_nano), "verification", amount_json(quote->checks_nano),
         "budget", gm_text_from_credits(budget, quote->budget_nano), "balance",
@@ -279,7 +285,8 @@ static json_t *quote_json(const struct gm_market_quote *quoted, const char *curr
         "cost_two_keys",
         quoted->checkable ? amount_json(choice_of(quoted, true)->cost_nano) : json_null(),
         "group_devices", (json_int_t)(quote->group.used > 1 ? quote->group.used : 1), "cost_low",
-        quote->cost_low_nano > 0 ? amount_json(quote->cost_low_nano) : json_null());
+        quote->cost_low_nano > 0 ? amount_json(quote->cost_low_nano) : json_null(), "unaudited",
+        gm_unreached_json(&quoted->unreached));
 }
 
 json_t *gm_market_quote_json(const struct gm_market_quote *quoted,

@@ -25,7 +25,8 @@ const char *gm_assurance_text(const struct gm_job_view *view, char out[static GM
                                                .disputes = view->disputes,
                                                .second = view->second,
                                                .rounds = view->replicas != 0,
-                                               .fed = view->fed != 0},
+                                               .fed = view->fed != 0,
+                                               .unreached = view->unreached},
                         out);
     return out;
 }

@@ -60,7 +60,11 @@ enum gm_status gm_estimate_job_make(const struct gm_recipe *recipe,
     }
     gm_op_set_add_program(&out->operations, programs->gradient);
     out->features = gm_fit_features(programs->gradient);
-    return gm_estimate_audit(recipe, programs, audit_samples, &out->audit, err);
+    GM_TRY(gm_estimate_audit(recipe, programs, audit_samples, &out->audit, err));
+    /* Any audit of a segment may be one that is beyond the limits. */
+    out->owed_ppm = out->audit.limited ? GM_PPM : gm_audit_owed_ppm(out->audit.unreached.ppm);
+    out->recipe = gm_audit_recipe_owing(recipe, out->owed_ppm);
+    return GM_OK;
 }
 
 /* ---- one device ---- */
@@ -273,6 +277,7 @@ static struct plan trainer_plan(const struct view *view, const struct gm_estimat
     const double flops = steps_of(job) * (double)job->sizes.cost.step_flops +
                          evaluations_of(job) * (double)job->sizes.cost.evaluate_flops;
     const bool twins = recipe->replicate_ppm == GM_PPM;
+    const bool waits = twins || job->owed_ppm > 0; /* for a second key, however slow */
     const bool checked = !trainer->trusted && !twins &&
                          (view->market->features & GM_FEATURE_TWINS) != 0 &&
                          gm_estimate_replayer_find(view, trainer, 0) != NULL;
@@ -285,9 +290,9 @@ static struct plan trainer_plan(const struct view *view, const struct gm_estimat
         all.seconds +
         traced_s(view, trainer, evaluations_of(job) * (double)job->sizes.cost.evaluate_flops);
     const struct gm_estimate_device *second =
-        gm_estimate_replayer_find(view, trainer, flops / count);
+        gm_estimate_replayer_find(view, trainer, job->owed_ppm > 0 ? 0 : flops / count);
     const double chance =
-        trainer->trusted || (second == NULL && !twins)
+        trainer->trusted || (second == NULL && !waits)
             ? 0
             : fmin(1, (double)(recipe->replay_ppm + recipe->replicate_ppm) / GM_PPM);
     const double replays = floor(count * chance + MEDIAN_OFFSET);
@@ -298,7 +303,7 @@ static struct plan trainer_plan(const struct view *view, const struct gm_estimat
                         .reserve_flops = (double)job->sizes.cost.step_flops,
                         .seconds = fetch_s(view, trainer) + work_s,
                         .in_segments = true,
-                        .lacks_second = twins && !trainer->trusted && second == NULL};
+                        .lacks_second = waits && !trainer->trusted && second == NULL};
     if (second != NULL && replays > 0 && twins && knows_twins(view, second))
         plan.seconds = fmax(plan.seconds, fetch_s(view, second) + untraced_s(view, second, flops) /
                                                                       gain_of(view, second));
@@ -396,7 +401,11 @@ static struct plan fed_plan(const struct view *view)
     const struct gm_estimate_device *trainer = trainer_find(view);
     struct plan plan =
         trainer != NULL ? segments_plan(view, trainer) : (struct plan){.in_segments = true};
-    plan.checks_flops = steps_of(job) * gm_feed_checks_flops(&job->recipe, &job->sizes.cost.fed);
+    struct gm_recipe own = job->recipe;
+    own.replay_ppm -= job->owed_ppm; /* these come on top of the replays for the tokens */
+    plan.checks_flops =
+        steps_of(job) * (gm_feed_checks_flops(&own, &job->sizes.cost.fed) +
+                         (double)job->sizes.cost.step_flops * job->owed_ppm / GM_PPM);
     plan.flops = steps_of(job) * (double)job->sizes.cost.step_flops + plan.checks_flops +
                  job->trusted_init_flops;
     plan.reserve_flops = (double)job->sizes.cost.step_flops;

@@ -27,9 +27,12 @@ struct gm_estimate_job {
     struct gm_estimate_audit {
         double bytes, ms; /* of a segment's step: its evidence, and for opening that */
         double shard_bytes;
-    } audit;                              /* on average */
-    struct gm_op_set operations;          /* of its gradients */
-    uint64_t features;                    /* likewise */
+        bool limited; /* some audit exceeds the limits, and a replay takes its place */
+        struct gm_audit_unreached unreached;
+    } audit;                     /* on average */
+    uint32_t owed_ppm;           /* of the replays in `recipe`, those that make up for audits */
+    struct gm_op_set operations; /* of its gradients */
+    uint64_t features;           /* likewise */
     uint64_t weights_bytes, update_bytes; /* of the trained parameters: in f32, and in 4 bits */
 };
 /* Plans the tasks' memory and draws some audits, at a broker with so many `audit_samples`. That

@@ -4,6 +4,13 @@
 
 enum { DRAWS = 8, SHARD_DRAWS = 2 }; /* a shard has more tiles, so its draws vary less */
 
+/* An audit beyond the limits gets no answer. */
+static enum gm_status limit_note(enum gm_status status, struct gm_estimate_audit *audit)
+{
+    audit->limited |= status == GM_LIMIT;
+    return status == GM_LIMIT ? GM_OK : status;
+}
+
 static enum gm_status draws_add(const struct gm_recipe *recipe, const struct gm_program *program,
                                 bool sum, uint64_t samples, struct gm_estimate_audit *audit,
                                 struct gm_error *err)
@@ -11,10 +18,10 @@ static enum gm_status draws_add(const struct gm_recipe *recipe, const struct gm_
     const double weight = 1.0 / DRAWS / (sum ? gm_segment_sums_every(recipe) : 1);
     for (uint32_t i = 0; i < DRAWS; i++) {
         struct gm_challenge_token token =
-            gm_audit_challenge(recipe, samples, sum, i % GM_SEGMENT_OUTPUTS_EVERY == 0);
+            gm_audit_challenge(recipe, samples, sum, i % GM_SEGMENT_OUTPUTS_EVERY == 0, true);
         struct gm_evidence_cost cost;
         token.nonce[0] = (uint8_t)i;
-        GM_TRY(gm_answer_cost(program, &token, &cost, err));
+        GM_TRY(limit_note(gm_answer_cost(program, &token, &cost, err), audit));
         audit->bytes += weight * (double)cost.size_bytes;
         audit->ms += weight * gm_speed_answer_ms(&cost);
     }
@@ -29,12 +36,12 @@ static enum gm_status shard_draws_add(const struct gm_recipe *recipe,
     const struct gm_attestation attestation = {0};
     struct gm_challenge_token token = {.kind = GM_CHALLENGE_TILES,
                                        .samples = gm_audit_shard_samples(recipe, samples),
-                                       .draw = GM_CHALLENGE_BY_OUTPUTS};
+                                       .draw = GM_CHALLENGE_NEWEST};
     const struct gm_audit_case asked = {
         .program = program, .task = &task, .attestation = &attestation, .challenge = &token};
     for (; token.nonce[0] < SHARD_DRAWS; token.nonce[0]++) {
-        uint64_t size_bytes;
-        GM_TRY(gm_audit_answer_size(&asked, &size_bytes, err));
+        uint64_t size_bytes = 0;
+        GM_TRY(limit_note(gm_audit_answer_size(&asked, &size_bytes, err), audit));
         audit->shard_bytes += (double)size_bytes / SHARD_DRAWS;
     }
     return GM_OK;
@@ -46,7 +53,9 @@ enum gm_status gm_estimate_audit(const struct gm_recipe *recipe,
 {
     const struct gm_recipe inner = gm_diloco_inner(recipe);
     const struct gm_recipe_programs own = gm_diloco_inner_programs(programs);
-    *out = (struct gm_estimate_audit){0, 0, 0};
+    *out = (struct gm_estimate_audit){0};
+    if (samples != 0 && gm_profile_is_exact(recipe->profile))
+        GM_TRY(gm_audit_job_unreached(recipe, programs, &out->unreached, err));
     if (samples == 0 || !gm_segment_suits(&inner))
         return GM_OK;
     if (!gm_diloco_is_outer(recipe))

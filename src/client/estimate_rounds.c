@@ -204,9 +204,11 @@ struct plan gm_estimate_rounds_plan(const struct view *view)
     const double replica_flops = steps / fmax(1, rounds) * (double)job->sizes.cost.step_flops;
     const double evaluations_flops =
         round_evaluations(job) * (double)job->sizes.cost.evaluate_flops;
-    const bool unchecked = count > 0 && recipe->replicate_ppm != GM_PPM &&
-                           (round.provider == NULL ||
-                            gm_estimate_replayer_find(view, round.provider, replica_flops) == NULL);
+    const bool unchecked =
+        count > 0 && recipe->replicate_ppm != GM_PPM &&
+        (round.provider == NULL ||
+         (job->owed_ppm == 0 &&
+          gm_estimate_replayer_find(view, round.provider, replica_flops) == NULL));
     const double chance =
         unchecked ? 0 : fmin(1, (double)(recipe->replay_ppm + recipe->replicate_ppm) / GM_PPM);
     const double runs = rounds * (replicas - round.by_trusted);

@@ -262,6 +262,7 @@ enum gm_status gm_job_view_get(struct gm_market *market, const uint8_t id[static
         .loss_validation = float_from(info->loss_validation),
         .tokens_per_s = info->tokens_per_s,
         .real_ppm = info->real_ppm,
+        .unreached = info->unreached,
         .workers = info->workers,
         .working = info->working,
         .reissued = info->reissued,

@@ -160,6 +160,7 @@ struct gm_job_view {
     uint64_t stored_steps, trusted_steps, confirmed_steps,
         unrecorded_steps; /* message/assurance.h */
     enum gm_second_choice second;
+    struct gm_unreached unreached;
     uint64_t replicas, inner_steps, inner_step_count; /* not 0: its steps are rounds of DiLoCo */
     uint64_t reasons;                                 /* a set: gm_job_view_has */
 };

@@ -16,7 +16,6 @@
 #include "job/best.h"
 #include "job/diloco.h"
 #include "job/evaluation.h"
-#include "model/families/exported.h"
 #include "train/compose/compose_words.h"
 #include "train/local/exported_precision.h"
 #include "trust/blake3/blake3.h"
@@ -512,11 +511,6 @@ static void job_tell(const struct gm_market *market, const struct gm_composed *c
 {
     (composed->recipe.fed == GM_FED_PROMPTS ? gm_composed_warn : gm_composed_tell_marked)(
         composed, market->tell, market->tell_ctx);
-    if (gm_exported_of(composed->model) != NULL && composed->recipe.site_count == 0)
-        market->tell(market->tell_ctx, GM_WARNING
-                     "audits of an exported model are incomplete, because they skip operations "
-                     "that are too expensive to check; for workers that you do not trust, set "
-                     "\"verify\": {\"replicate\": 1}");
 }
 
 static enum gm_status job_use(struct gm_market *market, const struct gm_job_source *source,

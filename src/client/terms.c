@@ -184,6 +184,18 @@ static void schedule_note(const struct gm_composed *composed, struct gm_estimate
     job->buyer_stops = view.patience != 0;
 }
 
+static void unreached_note(const struct gm_recipe *recipe, uint64_t features,
+                           struct gm_estimate_job *job, struct gm_market_quote *out)
+{
+    out->lacks_replays = job->owed_ppm > 0 && (features & GM_FEATURE_BOUNDED) == 0;
+    if (out->lacks_replays) {
+        job->recipe.replay_ppm = recipe->replay_ppm;
+        job->owed_ppm = 0;
+    }
+    out->unreached = (struct gm_unreached){true, job->audit.unreached.ppm,
+                                           job->audit.unreached.older_ppm, job->owed_ppm};
+}
+
 enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_composed *composed,
                                     uint32_t first_step, const struct gm_market_budget *budget,
                                     struct gm_market_quote *out, struct gm_error *err)
@@ -205,6 +217,8 @@ enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_co
     out->at_sites = job.recipe.site_count > 0;
     GM_TRY(supply_get(market, &job, budget->workers, &supply, out, err));
     supply.features = gm_client_features(market->client);
+    if (out->checkable && samples != 0)
+        unreached_note(&composed->recipe, supply.features, &job, out);
     out->advice = advice_make(composed, job, &supply);
     out->quote = gm_estimate_make(&job, &supply, budget->nano);
     job.recipe.replicate_ppm = job.recipe.replicate_ppm == GM_PPM ? 0 : GM_PPM;

@@ -35,6 +35,8 @@ struct gm_market_quote {
     struct gm_estimate quote;
     struct gm_estimate other;   /* with verify.replicate at 1; if the job has that, at 0 */
     bool replicated, checkable; /* it has verify.replicate at 1; its profile is exact */
+    struct gm_unreached unreached;
+    bool lacks_replays; /* too much is unreached, and the broker is too old to make up for it */
     struct gm_advice advice;
     struct gm_market_terms terms;
     bool knows_devices; /* false: the broker is too old to list them */

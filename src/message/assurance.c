@@ -74,6 +74,30 @@ static void second_add(const struct gm_assurance *known, char *out)
             "One host may hold both keys, and could then forge any step.\n");
 }
 
+static double percent(uint64_t ppm)
+{
+    return (double)ppm / 1e4;
+}
+
+void gm_unreached_append(const struct gm_unreached *unreached, char out[static GM_ASSURANCE_CHARS])
+{
+    enum { RESOLUTION_PPM = 1000 };
+    if (!unreached->known)
+        return;
+    const bool seen = unreached->ppm >= RESOLUTION_PPM;
+    gm_text_append(out, GM_ASSURANCE_CHARS, "%s %.1f %% of the work is beyond the reach of audits",
+                   seen ? "About" : "Less than", percent(seen ? unreached->ppm : RESOLUTION_PPM));
+    if (unreached->older_ppm >= unreached->ppm + RESOLUTION_PPM)
+        gm_text_append(out, GM_ASSURANCE_CHARS, ", or %.1f %% on older workers",
+                       percent(unreached->older_ppm));
+    gm_text_append(out, GM_ASSURANCE_CHARS, ".\n");
+    if (unreached->replay_ppm > 0)
+        gm_text_append(out, GM_ASSURANCE_CHARS,
+                       "To make up for that, %.1f %% of the results are replayed before they are "
+                       "paid.\n",
+                       percent(unreached->replay_ppm));
+}
+
 /* The weakest steps come first. */
 void gm_assurance_append(const struct gm_assurance *known, char out[static GM_ASSURANCE_CHARS])
 {
@@ -90,6 +114,7 @@ void gm_assurance_append(const struct gm_assurance *known, char out[static GM_AS
                        "Nothing is claimed of %llu later step%s, whose weights have not arrived.\n",
                        (unsigned long long)known->ahead, gm_text_s(known->ahead));
     second_add(known, out);
+    gm_unreached_append(&known->unreached, out);
     if (known->disputes > 0)
         gm_text_append(out, GM_ASSURANCE_CHARS,
                        "%llu dispute%s open, and the weights depend on %llu disputed %s%s.\n",

@@ -23,9 +23,12 @@ struct gm_assurance {
     uint64_t disputes; /* the number of open ones */
     enum gm_second_choice second;
     bool rounds, fed;
+    struct gm_unreached unreached;
 };
 
 /* Appends one sentence on each line. */
 void gm_assurance_append(const struct gm_assurance *known, char out[static GM_ASSURANCE_CHARS]);
+/* Appends those about the work that audits cannot reach, if that is known. */
+void gm_unreached_append(const struct gm_unreached *unreached, char out[static GM_ASSURANCE_CHARS]);
 
 #endif

@@ -61,6 +61,8 @@ enum gm_feature {
 /* Version 3 of the job file: tasks share prefixes, and an evaluation has several tasks. */
 #define GM_FEATURE_VERSION_3 (UINT64_C(1) << 50)
 #define GM_FEATURE_SOFTMAX   (UINT64_C(1) << 51) /* a broker knows permute and softmax */
-#define GM_FEATURES_ALL      ((UINT64_C(1) << 52) - 1)
+/* Draws that bound the work of planning; JOB_INFO says how much audits cannot reach. */
+#define GM_FEATURE_BOUNDED (UINT64_C(1) << 52)
+#define GM_FEATURES_ALL    ((UINT64_C(1) << 53) - 1)
 
 #endif

@@ -217,6 +217,10 @@ static const struct gm_field job_info_fields[] = {
     NEWER(job_info, contestable, GM_FEATURE_EVIDENCE),
     NEWER(job_info, working, GM_FEATURE_POOL),
     NEWER(job_info, real_ppm, GM_FEATURE_PRESENCE),
+    NEWER(job_info, unreached.known, GM_FEATURE_BOUNDED),
+    NEWER(job_info, unreached.ppm, GM_FEATURE_BOUNDED),
+    NEWER(job_info, unreached.older_ppm, GM_FEATURE_BOUNDED),
+    NEWER(job_info, unreached.replay_ppm, GM_FEATURE_BOUNDED),
     END};
 static const struct gm_field job_list_fields[] = {
     FIELD(TEXT, job_list, match, GM_WIRE_TEXT_MAX, 1, GM_FEATURE_MEMBERS),

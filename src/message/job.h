@@ -43,6 +43,12 @@ enum gm_second_choice {
     GM_SECOND_NAMED = 3,    /* by the buyer */
 };
 
+/* The share of a job's work that audits cannot reach (proof/audit/audit_reach.h). */
+struct gm_unreached {
+    uint64_t known; /* 0: the job is not audited, or an older release has run it */
+    uint64_t ppm, older_ppm;
+    uint64_t replay_ppm; /* of the results, which are replayed for that before they are paid */
+};
 struct gm_msg_job_info {
     uint8_t job[GM_ID_BYTES];
     struct gm_bytes name;
@@ -82,6 +88,7 @@ struct gm_msg_job_info {
     uint64_t contestable; /* 1: a claim of NaN has ended it, which a recheck can overturn */
     uint64_t working;     /* keys that hold a lease of this job */
     uint64_t real_ppm;    /* as in SUBMIT */
+    struct gm_unreached unreached;
 };
 enum { GM_JOBS_LISTED_MAX = 2048, GM_JOB_PREFIX_DIGITS_MIN = 4 };
 /* Whether the text is the job's name or the start of its id in hex. An empty one is neither. */

@@ -3,7 +3,7 @@
 #include <math.h>
 
 #include "base/mem.h"
-#include "proof/audit/audit.h"
+#include "job/feed.h"
 #include "segment/segment.h"
 
 enum {
@@ -60,13 +60,48 @@ uint64_t gm_audit_shard_samples(const struct gm_recipe *recipe, uint64_t samples
 }
 
 struct gm_challenge_token gm_audit_challenge(const struct gm_recipe *recipe, uint64_t samples,
-                                             bool sum, bool of_outputs)
+                                             bool sum, bool of_outputs, bool bounded)
 {
     /* Half of a shard's: each tile stops the device for long, and the stake needs only one. */
     const uint64_t tiles = gm_u64_max(recipe->audit_samples, (samples + 1) / 2);
+    const enum gm_challenge_draw draw = sum          ? GM_CHALLENGE_BY_COST
+                                        : of_outputs ? GM_CHALLENGE_BY_OUTPUTS
+                                                     : GM_CHALLENGE_BY_TRAIL;
     return (struct gm_challenge_token){.kind = GM_CHALLENGE_TILES,
                                        .samples = sum ? SUM_SAMPLES_TIMES * tiles : tiles,
-                                       .draw = sum          ? GM_CHALLENGE_BY_COST
-                                               : of_outputs ? GM_CHALLENGE_BY_OUTPUTS
-                                                            : GM_CHALLENGE_BY_TRAIL};
+                                       .draw = gm_challenge_draw_make(draw, bounded)};
+}
+
+/* Another job's evaluations repeat the forward pass of its gradients. */
+enum gm_status gm_audit_job_unreached(const struct gm_recipe *recipe,
+                                      const struct gm_recipe_programs *programs,
+                                      struct gm_audit_unreached *out, struct gm_error *err)
+{
+    const struct gm_program *const paid[] = {programs->gradient, programs->second,
+                                             recipe->fed ? programs->evaluate : NULL};
+    *out = (struct gm_audit_unreached){0, 0};
+    for (size_t i = 0; i < sizeof paid / sizeof *paid; i++) {
+        struct gm_audit_unreached own;
+        if (paid[i] == NULL)
+            continue;
+        GM_TRY(gm_audit_unreached_find(paid[i], &own, err));
+        out->ppm = (uint32_t)gm_u64_max(out->ppm, own.ppm);
+        out->older_ppm = (uint32_t)gm_u64_max(out->older_ppm, own.older_ppm);
+    }
+    return GM_OK;
+}
+
+/* Like false tokens, a lie there saves at most that share of a result's pay, and only a replay
+   finds it, which costs all of the pay. */
+uint32_t gm_audit_owed_ppm(uint32_t unreached_ppm)
+{
+    return unreached_ppm > GM_AUDIT_UNREACHED_PPM_MAX ? gm_feed_replay_ppm(unreached_ppm, GM_PPM)
+                                                      : 0;
+}
+
+struct gm_recipe gm_audit_recipe_owing(const struct gm_recipe *recipe, uint32_t owed_ppm)
+{
+    struct gm_recipe owing = *recipe;
+    owing.replay_ppm = (uint32_t)gm_u64_min(recipe->replay_ppm + owed_ppm, GM_PPM);
+    return owing;
 }

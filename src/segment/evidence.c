@@ -103,7 +103,8 @@ static enum gm_status part_check(struct check *c, uint32_t index, const struct g
                                         .attestation = &attestation,
                                         .attestation_token = part->attestation,
                                         .challenge = &c->challenges[index],
-                                        .challenge_token = query->challenges[index].token};
+                                        .challenge_token = query->challenges[index].token,
+                                        .bounded = true};
     GM_TRY(gm_attestation_open(&attestation, part->attestation, err));
     GM_TRY(attestation_check(c, number, &audit, err));
     const enum gm_status status = gm_reply_limit_check(&audit, kind, err);

@@ -195,6 +195,7 @@ enum gm_status gm_simulate_broker_check_end(const struct gm_simulate_event *mome
     const struct gm_broker_lease *lease = gm_simulate_lease_find(at, moment->lease);
     struct gm_broker_checked checked = {
         .outcome = moment->outcome,
+        .limited = moment->outcome == GM_BROKER_OUTCOME_FAILED,
         .tile_count = lease != NULL && lease->role == GM_BROKER_PROOF ? 128 : 8,
         .text = "simulated",
         .query = (uint32_t)moment->number,

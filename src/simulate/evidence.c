@@ -35,7 +35,9 @@ static enum gm_status cost_find(struct gm_market_sim *sim, const struct gm_progr
             known.kind == drawn.kind && known.draw == drawn.draw && known.number == drawn.number)
             return GM_OK;
     }
-    GM_TRY(gm_answer_cost(program, &challenge, &drawn.cost, err));
+    const enum gm_status status = gm_answer_cost(program, &challenge, &drawn.cost, err);
+    GM_TRY(status == GM_LIMIT ? GM_OK : status);
+    drawn.cost.limited = status == GM_LIMIT;
     *out = drawn.cost;
     gm_buf_append(&sim->draws, &drawn, sizeof drawn);
     return sim->draws.status;
@@ -60,6 +62,7 @@ enum gm_status gm_simulate_evidence_cost(struct gm_market_sim *sim, const struct
                          &cost, err));
         out->size_bytes += cost.size_bytes;
         out->hashed_bytes += cost.hashed_bytes;
+        out->limited |= cost.limited;
     }
     return GM_OK;
 }
@@ -92,8 +95,13 @@ enum gm_status gm_simulate_evidence_check(struct gm_market_sim *sim,
     bytes = check->sides[0].commit;
     GM_TRY(gm_step_commit_take(&job->inner, query.step, &bytes, &commit, err));
     const uint64_t lie = gm_fake_taint(&commit.trace);
+    struct gm_evidence_cost cost = {.limited = false};
+    if (query.kind == GM_QUERY_AUDIT)
+        GM_TRY(gm_simulate_evidence_cost(sim, job, &query, &cost, err));
     out->number = query.number;
-    if (check->side_count == 2)
+    if (cost.limited)
+        out->outcome = GM_BROKER_OUTCOME_FAILED;
+    else if (check->side_count == 2)
         out->difference = (struct gm_evidence_difference){
             .valid = {true, true}, .found = true, .place = place_of(sim, job, query.step)};
     else if (lie != 0 && query.kind != GM_QUERY_ANSWERS &&

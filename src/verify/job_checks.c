@@ -13,10 +13,9 @@
 #include "proof/confidence.h"
 
 /* What the broker's word comes to, if it is true. */
-static void bound_print(FILE *out, const char *share, const char *draws, uint64_t right,
-                        uint64_t wrong)
+static void bound_print(FILE *out, const char *share, double below, const char *draws,
+                        uint64_t right, uint64_t wrong)
 {
-    double below = gm_confidence_share(wrong, right + wrong);
     if (below >= 1.0)
         (void)fprintf(out, "%-11s no bound:", share);
     else
@@ -53,6 +52,15 @@ static void redo_print(FILE *out, const struct gm_redo *redo)
                   "unchecked   all other %ss: a broker that colludes with its workers knows "
                   "which %s it will show\n",
                   unit, unit);
+}
+
+double gm_job_wrong_work_below(const struct gm_job_checks *checks)
+{
+    const struct gm_msg_job_audit *audit = &checks->audit;
+    const double unreached = fmin(1, (double)checks->view.unreached.ppm / GM_PPM);
+    const double seen =
+        gm_confidence_share(audit->sampled_wrong, audit->sampled + audit->sampled_wrong);
+    return seen + unreached * (1 - seen);
 }
 
 double gm_job_forgery_chance(const struct gm_msg_job_audit *audit, double seen)
@@ -179,8 +187,14 @@ static void checks_print(FILE *out, const struct gm_job_checks *checks)
                       (unsigned long long)audit->wrong, gm_text_s(audit->wrong),
                       (unsigned long long)audit->silent, gm_text_s(audit->silent));
     if (shards) {
-        bound_print(out, "wrong tasks", "replays", audit->drawn, audit->drawn_wrong);
-        bound_print(out, "wrong work", "tiles", audit->sampled, audit->sampled_wrong);
+        bound_print(out, "wrong tasks",
+                    gm_confidence_share(audit->drawn_wrong, audit->drawn + audit->drawn_wrong),
+                    "replays", audit->drawn, audit->drawn_wrong);
+        bound_print(out, "wrong work", gm_job_wrong_work_below(checks), "tiles", audit->sampled,
+                    audit->sampled_wrong);
+        if (checks->view.unreached.ppm > 0)
+            (void)fprintf(out,
+                          "            this counts all work beyond the reach of audits as wrong\n");
     }
     if (shards && segments)
         (void)fprintf(out, "            these two bounds say nothing of the steps in segments\n");

@@ -12,6 +12,8 @@ struct gm_job_checks {
     struct gm_redo redo;
 };
 
+/* The bound on the share of wrong work in shards. Tiles say nothing of what they cannot reach. */
+double gm_job_wrong_work_below(const struct gm_job_checks *checks);
 /* The chance per attempt that one forged step of a segment is found, if an audit of that step sees
    the forgery with the chance `seen`. A replay sees all. */
 double gm_job_forgery_chance(const struct gm_msg_job_audit *audit, double seen);

@@ -76,8 +76,9 @@ static json_t *redo_json(const struct gm_redo *redo)
                      redo_weights_name(redo->weights));
 }
 
-static json_t *audit_json(const struct gm_msg_job_audit *audit)
+static json_t *audit_json(const struct gm_job_checks *checks)
 {
+    const struct gm_msg_job_audit *audit = &checks->audit;
     const struct {
         const char *name;
         uint64_t value;
@@ -105,10 +106,9 @@ static json_t *audit_json(const struct gm_msg_job_audit *audit)
     json_t *object = json_pack(
         "{s:f, s:f, s:o, s:o}", "wrong_tasks_below",
         gm_confidence_share(audit->drawn_wrong, audit->drawn + audit->drawn_wrong),
-        "wrong_work_below",
-        gm_confidence_share(audit->sampled_wrong, audit->sampled + audit->sampled_wrong),
-        "forged_step_found", segments ? json_real(gm_job_forgery_chance(audit, 0)) : json_null(),
-        "wrong_step_found", segments ? json_real(gm_job_forgery_chance(audit, 1)) : json_null());
+        "wrong_work_below", gm_job_wrong_work_below(checks), "forged_step_found",
+        segments ? json_real(gm_job_forgery_chance(audit, 0)) : json_null(), "wrong_step_found",
+        segments ? json_real(gm_job_forgery_chance(audit, 1)) : json_null());
     for (size_t i = 0; i < sizeof counts / sizeof *counts && object != NULL; i++) {
         if (json_object_set_new(object, counts[i].name,
                                 json_integer((json_int_t)counts[i].value)) == 0)
@@ -122,7 +122,7 @@ static json_t *audit_json(const struct gm_msg_job_audit *audit)
 static json_t *checks_json(const struct gm_job_checks *checks)
 {
     const struct gm_job_view *view = &checks->view;
-    json_t *object = gm_job_assurance_add(audit_json(&checks->audit), view);
+    json_t *object = gm_job_assurance_add(audit_json(checks), view);
     json_t *job = json_pack("{s:o, s:o, s:s, s:I}", "job", gm_json_hex(view->job, GM_ID_BYTES),
                             "name", gm_json_text(view->name, strlen(view->name)), "state",
                             gm_job_state_name(view->state), "doubtful_steps",

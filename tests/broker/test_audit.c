@@ -55,9 +55,11 @@ Test(audit, a_challenge_has_the_best_draw_that_the_worker_knows)
         uint64_t features;
         enum gm_challenge_draw draw;
         enum gm_challenge_kind kind;
-    } cases[] = {{0, GM_CHALLENGE_BY_COST, GM_CHALLENGE_FULL_SET},
-                 {BEFORE_OUTPUT_TILES, GM_CHALLENGE_BY_TRAIL, GM_CHALLENGE_FULL_SET},
-                 {GM_FEATURES_ALL, GM_CHALLENGE_BY_OUTPUTS, GM_CHALLENGE_TILES}};
+    } cases[] = {
+        {0, GM_CHALLENGE_BY_COST, GM_CHALLENGE_FULL_SET},
+        {BEFORE_OUTPUT_TILES, GM_CHALLENGE_BY_TRAIL, GM_CHALLENGE_FULL_SET},
+        {GM_FEATURES_ALL & ~GM_FEATURE_BOUNDED, GM_CHALLENGE_BY_OUTPUTS, GM_CHALLENGE_TILES},
+        {GM_FEATURES_ALL, GM_CHALLENGE_NEWEST, GM_CHALLENGE_TILES}};
     for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
         struct story story;
         struct gm_challenge_token challenge;

@@ -31,7 +31,7 @@ peer start up up --listen "$address"
 until_true grep -q 'verify.replicate=1' up.log
 peer start member worker --join "$(grep ' invitation .* gradmill worker' up.log | cut -d "'" -f 2)" --dir member
 until_true grep -q 'no task' member.log
-ends 0 "audits of an exported model are incomplete.*params  *$alone" "$gradmill" submit export/job.json --out pooled
+ends 0 "0.1 % of the work is beyond the reach of audits.*params  *$alone" "$gradmill" submit export/job.json --out pooled
 cmp pooled/model.safetensors alone-job/model.safetensors || fail "the pool gives another file"
 cmp pooled/config.json export/graph.json || fail "the result lacks its graph"
 grep -q 'Tagger' pooled/README.md || fail "the model card does not name the model"

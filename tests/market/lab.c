@@ -263,6 +263,7 @@ void gm_lab_init(struct gm_lab *lab, const struct gm_lab_options *options)
     recipe->evaluate_every = options->evaluate_every;
     recipe->save_every = options->save_every;
     recipe->patience = options->patience;
+    recipe->audit_samples = options->audit_samples;
     recipe->tokens_per_sample = 1;
     recipe->profile = options->profile;
     recipe->second_first = options->second_first;

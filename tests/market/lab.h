@@ -16,6 +16,7 @@ struct gm_lab_options {
     uint64_t seed;
     uint32_t step_count, shard_count, checkpoint_every, evaluate_every, replay_ppm;
     uint32_t replicate_ppm, save_every, patience;
+    uint32_t audit_samples;
     uint32_t evaluate_tasks; /* 0: one */
     uint32_t shard_samples;  /* of one gradient; 0: 2 */
     bool given;              /* the requester brings the parameters */

@@ -11,4 +11,4 @@ host_own box
 host_boot box
 laptop train job.json --ssh box --out model
 has_trained model job
-says 'audits of an exported model are incomplete'
+says 'beyond the reach of audits'

@@ -17,8 +17,10 @@
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
+#include "broker/state/trust.h"
 #include "job/cost.h"
 #include "message/reasons.h"
+#include "rules/audit.h"
 
 static uint64_t left(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
@@ -54,7 +56,9 @@ static uint64_t task_cost(const struct gm_broker *broker, const struct gm_broker
 /* Of all that is paid, if the whole job ran as it does now. */
 static double whole_flops(const struct gm_broker_job *job)
 {
-    const struct gm_recipe *recipe = &job->recipe;
+    const struct gm_recipe owing =
+        gm_audit_recipe_owing(&job->recipe, gm_audit_owed_ppm(job->unreached.ppm));
+    const struct gm_recipe *recipe = &owing;
     if (!job->segments.chosen || !gm_broker_unit(job)->chained)
         return job->whole_flops;
     const double replayed = fmin(1, (double)(recipe->replay_ppm + recipe->replicate_ppm) / GM_PPM);
@@ -318,6 +322,12 @@ static uint64_t need_ready(const struct gm_broker *broker, const struct gm_broke
             !(segment_evaluates && task->id.kind == GM_TASK_EVALUATE))
             most = gm_u64_max(most, gm_broker_need_nano(broker, job, task->id.kind));
     }
+    for (size_t i = 0; i < job->segments.count; i++) {
+        const struct gm_broker_segment *segment = job->segments.at[i];
+        if (segment->owed && gm_broker_second_wanted(broker, job, segment))
+            most = gm_u64_max(most,
+                              value(gm_broker_second_flops(job, segment), gm_broker_price(broker)));
+    }
     uint64_t least = most == 0 ? UINT64_MAX : most;
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = job->segments.at[i];
@@ -423,7 +433,12 @@ enum gm_status gm_broker_trusted_charge(struct gm_broker *broker, struct gm_brok
     GM_TRY(gm_broker_budget_spend(broker, job, nano));
     if (lease->role == GM_BROKER_REPLAY) {
         const struct gm_broker_task *task = gm_broker_task_find(job, lease->task);
-        budget->newcomers_nano += task != NULL && task->replay == GM_BROKER_FORCED ? nano : 0;
+        /* Replays that make up for audits must not use up what is allowed for new keys. */
+        const bool forced =
+            task != NULL && task->replay == GM_BROKER_FORCED &&
+            (gm_broker_owed_ppm(broker, job, true) == 0 ||
+             gm_broker_key_is_new(broker, &task->key, gm_broker_task_flops(job, task->id)));
+        budget->newcomers_nano += forced ? nano : 0;
     }
     return gm_broker_move(broker, GM_POSTING_TRUSTED_PAY,
                           gm_account_make(GM_ACCOUNT_JOB, job->id.bytes),

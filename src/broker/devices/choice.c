@@ -17,6 +17,7 @@
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
+#include "broker/state/trust.h"
 #include "job/cost.h"
 #include "rules/fit.h"
 
@@ -302,11 +303,13 @@ static void supply_update(struct gm_broker *broker, struct gm_broker_job *job)
         }
     }
     supply->replayable = gm_mode_is_replayable(capacity, broker->config.lease_ms_min);
-    supply->shards_ms = gm_mode_shards_ms(capacity, &job->recipe);
+    const struct gm_recipe owing =
+        gm_audit_recipe_owing(&job->recipe, gm_broker_owed_ppm(broker, job, false));
+    supply->shards_ms = gm_mode_shards_ms(capacity, &owing);
     if (capacity->shard_flops_per_s > 0)
         supply->alone_ms = (double)job->sizes.cost.step_flops * 1000 / capacity->shard_flops_per_s;
     supply->mode = gm_mode_choose(&(struct gm_mode_facts){
-        .recipe = &job->recipe,
+        .recipe = &owing,
         .sizes = &job->sizes,
         .capacity = capacity,
         .policy = broker->config.segments,

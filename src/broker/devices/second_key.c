@@ -369,7 +369,26 @@ static struct gm_key_public checker_draw(const struct gm_broker *broker,
     const struct gm_key_public key = key_draw(
         &(struct lottery){broker, job, salt, {&lease->key, &segment->quitter}, false, NULL}, NULL);
     const double rate = rate_of(broker, job, gm_broker_peer_find(broker, &key));
-    return required || gm_broker_replay_fits(broker, job, segment, rate) ? key : nobody;
+    return gm_broker_second_due(segment) || gm_broker_replay_fits(broker, job, segment, rate)
+               ? key
+               : nobody;
+}
+
+/* An owed replay has no end, so a drawn key that never begins it must make way for the next. */
+static void idler_strike(const struct gm_broker *broker, struct gm_broker_job *job,
+                         struct gm_broker_segment *segment)
+{
+    const uint64_t now_ms = broker->event->now.mono_ms;
+    if (!segment->owed || segment->second == GM_BROKER_SECOND_REQUIRED)
+        return;
+    if (gm_broker_is_nobody(&segment->checker) || is_checking(broker, &segment->checker) ||
+        !gm_broker_second_affordable(broker, job, segment)) {
+        segment->drawn_mono_ms = now_ms;
+    } else if (now_ms - segment->drawn_mono_ms > gm_broker_second_wait_ms(broker)) {
+        if (strikes_of(job, &segment->checker) < GM_BROKER_STRIKES_MAX)
+            gm_broker_strike(job, &segment->checker, GM_BROKER_STRIKES_MAX);
+        segment->drawn_mono_ms = now_ms;
+    }
 }
 
 /* ---- claims of NaN ---- */
@@ -457,10 +476,11 @@ void gm_broker_checkers_update(struct gm_broker *broker, struct gm_broker_job *j
         struct gm_broker_segment *segment = job->segments.at[i];
         if (!gm_broker_second_wanted(broker, job, segment))
             continue;
+        idler_strike(broker, job, segment);
         const struct gm_key_public key = checker_draw(broker, job, segment);
         job->news |= !gm_key_public_equal(&key, &segment->checker);
         segment->checker = key;
-        if (segment->second != GM_BROKER_SECOND_REQUIRED || supply->lacks_second)
+        if (!gm_broker_second_due(segment) || supply->lacks_second)
             continue;
         supply->awaited = key;
         supply->lacks_second = !gm_broker_key_can_run(broker, job, &key);

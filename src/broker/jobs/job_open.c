@@ -6,7 +6,9 @@
 #include "broker/devices/sites.h"
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
+#include "broker/state/trust.h"
 #include "job/cost.h"
+#include "rules/audit.h"
 #include "rules/fit.h"
 #include "trust/token/token.h"
 
@@ -65,8 +67,24 @@ static bool same_programs(const struct gm_recipe *a, const struct gm_recipe *b)
            memcmp(a->classes, b->classes, sizeof a->classes) == 0;
 }
 
-/* The least memory takes long to plan. So it is planned only for a job that has tasks to give out,
-   and once for all jobs with the same programs, such as those of a sweep. */
+static enum gm_status survey(const struct gm_broker *broker, struct gm_broker_job *job,
+                             const struct gm_broker_job *twin, struct gm_error *err)
+{
+    if (!job->surveyed && gm_profile_is_exact(job->recipe.profile)) {
+        if (twin != NULL && twin->surveyed && twin->recipe.fed == job->recipe.fed)
+            job->unreached = twin->unreached;
+        else
+            GM_TRY(gm_audit_job_unreached(&job->recipe, &job->programs, &job->unreached, err));
+        job->surveyed = true;
+    }
+    const struct gm_recipe owing =
+        gm_audit_recipe_owing(&job->recipe, gm_broker_owed_ppm(broker, job, false));
+    job->whole_flops = gm_cost_job_flops(&owing, &job->programs);
+    return GM_OK;
+}
+
+/* The least memory and the reach of audits take long to find. So that is done only for a job that
+   has tasks to give out, and once for all jobs with the same programs, such as those of a sweep. */
 static enum gm_status memory_lower(const struct gm_broker *broker, struct gm_broker_job *job,
                                    struct gm_error *err)
 {
@@ -82,6 +100,7 @@ static enum gm_status memory_lower(const struct gm_broker *broker, struct gm_bro
         job->sizes.memory[GM_TASK_GRADIENT] = twin->sizes.memory[GM_TASK_GRADIENT];
         job->sizes.memory[GM_TASK_EVALUATE] = twin->sizes.memory[GM_TASK_EVALUATE];
     }
+    GM_TRY(survey(broker, job, twin, err));
     job->memory_lowered = true;
     return GM_OK;
 }

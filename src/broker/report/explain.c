@@ -19,6 +19,7 @@
 #include "broker/schedule/share_requests.h"
 #include "broker/state/query.h"
 #include "broker/state/reply.h"
+#include "broker/state/segment/assurance.h"
 #include "broker/state/segment/doubt.h"
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/segment/unit.h"
@@ -115,6 +116,16 @@ static void segments_tell(const struct gm_broker *broker, const struct gm_broker
                 : "; a broker with --draw even would take an idle key");
 }
 
+static void unreached_tell(const struct gm_broker *broker, const struct gm_broker_job *job,
+                           struct gm_buf *out)
+{
+    const struct gm_assurance known = gm_broker_assurance(broker, job);
+    char text[GM_ASSURANCE_CHARS] = "";
+    gm_unreached_append(&known.unreached, text);
+    for (const char *at = text; *at != '\0'; at += strcspn(at, "\n") + 1)
+        say(out, "%.*s", (int)strcspn(at, "\n"), at);
+}
+
 static void job_tell(const struct gm_broker *broker, const struct gm_broker_job *job,
                      struct gm_buf *out)
 {
@@ -124,6 +135,7 @@ static void job_tell(const struct gm_broker *broker, const struct gm_broker_job 
     say(out, "job %s: %s", job->loaded ? job->recipe.name : "?", text);
     alarms_tell(broker, NULL, &job->id, out);
     slow_tell(broker, job, out);
+    unreached_tell(broker, job, out);
     if (job->state != GM_JOB_RUNNING || job->broken)
         return;
     if (gm_broker_admitted_text(broker, job, text))
@@ -265,7 +277,7 @@ static void own_segments_tell(const struct gm_broker *broker, const struct gm_ke
         const struct gm_broker_job *job = gm_broker_job_find(broker, &own.at[i]->job);
         unpaid += segment->adopted && segment->second != GM_BROKER_SECOND_NONE &&
                   own.at[i]->verdict == GM_VERDICT_PENDING;
-        stuck += segment->second == GM_BROKER_SECOND_REQUIRED && segment->adopted &&
+        stuck += gm_broker_second_due(segment) && segment->adopted &&
                  job->segments.supply.lacks_second && gm_broker_second_wanted(broker, job, segment);
         if (count++ >= SLOW_LINES_MAX)
             continue;

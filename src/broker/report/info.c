@@ -63,6 +63,7 @@ enum gm_status gm_broker_job_ask(struct gm_broker *broker, const struct gm_msg_j
         .loss_validation = gm_broker_loss_curve_validation(job),
         .tokens_per_s = gm_broker_job_over(job) ? 0 : job->timing.tokens_per_s,
         .real_ppm = job->real_ppm,
+        .unreached = known.unreached,
         .workers = gm_broker_workers_heard(broker, now),
         .reissued = job->reissued,
         .rejected = job->rejected,

@@ -100,8 +100,8 @@ enum gm_status gm_broker_difference_note(struct gm_broker *broker, struct gm_bro
         !spares_recheck(job, segment, second)) {
         *changed = true;
         second->checks = segment->lease->id;
-        if (segment->second == GM_BROKER_SECOND_DRAWN) /* the job's end does not wait for it */
-            segment->second = GM_BROKER_SECOND_NONE;
+        if (segment->second == GM_BROKER_SECOND_DRAWN && !segment->owed)
+            segment->second = GM_BROKER_SECOND_NONE; /* the job's end does not wait for it */
         second->disputed_trace = segment->disputed_trace = (struct gm_hash){{0}};
         gm_broker_segment_touch(job, segment);
         job->segments.disputes++;

@@ -29,6 +29,8 @@ enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
     GM_TRY(gm_broker_segment_add(job, lease, &segment));
     GM_TRY(gm_broker_segment_plan_copy(segment, plan));
     segment->side = offer->side;
+    struct gm_broker_peer *peer = gm_broker_peer_find(broker, &request->key);
+    segment->bounded = (peer->slots[request->slot].features & GM_FEATURE_BOUNDED) != 0;
     if (plan->purpose == GM_SEGMENT_DISPUTE)
         segment->answers = offer->other->lease->id;
     else if (plan->purpose == GM_SEGMENT_REPLAY)
@@ -46,7 +48,7 @@ enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
     if (gm_broker_is_diloco(job) && plan->purpose == GM_SEGMENT_TRAIN)
         gm_broker_diloco_begin(broker, job, segment);
     gm_broker_segment_touch(job, segment);
-    gm_broker_model_note(gm_broker_peer_find(broker, &request->key), job, GM_TASK_GRADIENT);
+    gm_broker_model_note(peer, job, GM_TASK_GRADIENT);
     gm_broker_share_charge(broker, job, lease, gm_broker_segment_flops(job, segment));
     const struct gm_broker_work work = {
         .name = &job->recipe_root, .profile = job->recipe.profile, .steps = plan->count};

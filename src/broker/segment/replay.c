@@ -198,12 +198,13 @@ static enum gm_status short_run_close(struct gm_broker *broker, struct gm_broker
                                       struct gm_broker_segment *second,
                                       struct gm_broker_segment *segment)
 {
-    const bool unpaid = segment->second == GM_BROKER_SECOND_REQUIRED && !second->finish;
+    const bool due = gm_broker_second_due(segment);
+    const bool unpaid = due && !second->finish;
     /* Otherwise first workers that differ and vanish could unseat the second key. */
-    const bool blameless = segment->second == GM_BROKER_SECOND_REQUIRED && second->contradicted;
+    const bool blameless = due && second->contradicted;
     if (!gm_broker_is_house(broker, &second->lease->key) && !blameless)
         gm_broker_strike(job, &second->lease->key, unpaid ? 1 : GM_BROKER_STRIKES_MAX);
-    if (segment->second != GM_BROKER_SECOND_REQUIRED)
+    if (!due)
         segment->quitter = second->lease->key;
     if (unpaid && can_be_continued(broker, job, second, segment)) {
         segment->handed_count = gm_broker_segment_end(second) - segment->plan.first;
@@ -268,7 +269,7 @@ static bool has_hope(const struct gm_broker *broker, const struct gm_broker_job 
     const uint64_t now = broker->event->now.mono_ms;
     if (job->recheck.closing || !gm_broker_segment_on_record(job, segment))
         return false;
-    if (segment->second == GM_BROKER_SECOND_REQUIRED || job->segments.supply.mono_ms == 0 ||
+    if (gm_broker_second_due(segment) || job->segments.supply.mono_ms == 0 ||
         !gm_broker_second_wanted(broker, job, segment))
         return true;
     if (!gm_broker_is_nobody(&segment->checker) ||

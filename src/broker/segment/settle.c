@@ -123,12 +123,14 @@ static void checks_note(struct gm_broker *broker, struct gm_broker_job *job,
     gm_broker_trust_add(gm_broker_worker_find(broker, &segment->lease->key),
                         gm_broker_segment_audited_flops(job, segment));
     gm_broker_draw(broker, drawn, sizeof drawn);
+    const uint64_t lot = gm_load_u64(drawn) % GM_PPM;
+    const uint32_t owed_ppm = gm_broker_owed_ppm(broker, job, !segment->bounded);
+    segment->owed |= lot < owed_ppm;
     if (segment->second == GM_BROKER_SECOND_NONE &&
         (replayed || is_contradicted(job, segment) || repeats_disputed(job, segment) ||
          gm_broker_lost_dispute_awaits(broker, segment) ||
-         gm_load_u64(drawn) % GM_PPM <
-             gm_u64_max(job->recipe.replay_ppm + job->recipe.replicate_ppm,
-                        gm_broker_tokens_replay_ppm(job, segment))))
+         lot < owed_ppm + gm_u64_max(job->recipe.replay_ppm + job->recipe.replicate_ppm,
+                                     gm_broker_tokens_replay_ppm(job, segment))))
         segment->second = GM_BROKER_SECOND_DRAWN;
 }
 

@@ -86,7 +86,10 @@ static enum gm_status one_check(struct gm_broker_check_thread *thread,
 {
     const struct gm_audit_known known = {thread->pool->blobs, gm_blob_store_reader};
     struct gm_evidence_result result;
-    GM_TRY(gm_evidence_check(evidence, bytes, &known, &result, &out->proof, err));
+    const enum gm_status status =
+        gm_evidence_check(evidence, bytes, &known, &result, &out->proof, err);
+    out->checked.limited = status == GM_LIMIT;
+    GM_TRY(status);
     out->checked.outcome = gm_broker_checker_outcome(result.outcome);
     out->checked.tile_count = result.tile_count;
     out->checked.idle = result.idle;

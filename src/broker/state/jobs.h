@@ -6,6 +6,7 @@
 #include "broker/state/accounts.h"
 #include "broker/state/drift.h"
 #include "broker/state/segment/segments.h"
+#include "proof/audit/audit_reach.h"
 #include "rules/sizes.h"
 
 /* READY -> LEASED -> COMMITTED -> UPLOADED -> ACCEPTED. A result that nothing is due to passes
@@ -200,6 +201,8 @@ struct gm_broker_job {
     struct gm_broker_buyer *buyer; /* its owner */
     bool released; /* it was cancelled, and its staged blobs are spare; not stored */
     struct gm_broker_tally tally;
+    bool surveyed; /* `unreached` is known; it is stored, since finding it takes time */
+    struct gm_audit_unreached unreached;
     struct gm_broker_budget budget;
     struct gm_broker_restore_loss restore;
     /* Ranges of the ledger (first, end) whose work restores have lost: newest first, then zeros. */

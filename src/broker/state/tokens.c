@@ -180,7 +180,8 @@ static enum gm_challenge_draw draw_of(uint64_t features, enum gm_challenge_kind 
     if (kind == GM_CHALLENGE_ELEMENTS)
         return GM_CHALLENGE_BY_COST;
     if ((features & GM_FEATURE_OUTPUTS) != 0)
-        return GM_CHALLENGE_BY_OUTPUTS;
+        return gm_challenge_draw_make(GM_CHALLENGE_BY_OUTPUTS,
+                                      (features & GM_FEATURE_BOUNDED) != 0);
     return (features & GM_FEATURE_TRAIL) != 0 ? GM_CHALLENGE_BY_TRAIL : GM_CHALLENGE_BY_COST;
 }
 

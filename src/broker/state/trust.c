@@ -5,6 +5,7 @@
 #include "base/os/clock.h"
 #include "broker/state/escrow.h"
 #include "broker/state/table.h"
+#include "rules/audit.h"
 
 enum { WEIGHT_DAYS = 91 }; /* without work, after which nothing is left of it */
 
@@ -25,6 +26,14 @@ uint32_t gm_broker_replica_ppm(const struct gm_broker *broker, const struct gm_b
         least = job->recipe.replicate_ppm;
     uint64_t ppm = times == 0 ? GM_PPM : GM_PPM / times;
     return ppm > least ? (uint32_t)ppm : least;
+}
+
+uint32_t gm_broker_owed_ppm(const struct gm_broker *broker, const struct gm_broker_job *job,
+                            bool older)
+{
+    return broker->config.audit_samples == 0
+               ? 0
+               : gm_audit_owed_ppm(older ? job->unreached.older_ppm : job->unreached.ppm);
 }
 
 void gm_broker_trust_add(struct gm_broker_worker *worker, uint64_t flops)

@@ -41,6 +41,7 @@ enum gm_status gm_broker_answer_size(const struct gm_program *program, const str
         .challenge = &challenge,
         .challenge_token = gm_broker_text_view(&lease->challenge),
         .lease_token = gm_broker_text_view(&lease->token),
+        .bounded = true,
     };
     GM_TRY(gm_attestation_open(&attestation, audit.attestation_token, NULL));
     GM_TRY(gm_challenge_token_open(&challenge, audit.challenge_token, NULL));

@@ -35,10 +35,10 @@ struct gm_store_ops {
 
 /* Of entries, wherever they are: each is an entry of the next version, which has fields that may be
    absent (4), entries of new kinds (5), segments (7), members (9), twins (11), the record of
-   evidence (13) and the names of proven devices (15). */
+   evidence (13), the names of proven devices (15) and the reach of audits (17). */
 enum {
-    GM_STORE_VERSION = 15,
-    GM_STORE_PARTITIONS_VERSION = 16, /* of a database that several brokers share: has messages */
+    GM_STORE_VERSION = 17,
+    GM_STORE_PARTITIONS_VERSION = 18, /* of a database that several brokers share: has messages */
     GM_STORE_PARTITIONS_OLDEST = 6,   /* from here on the even versions are of such databases */
 };
 

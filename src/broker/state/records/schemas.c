@@ -122,6 +122,12 @@ static bool job_had_segments(const void *record)
     return !gm_schema_is_zero(segmenting_fields, record);
 }
 
+static const struct gm_schema_field unreached_fields[] = {
+    JOB(0, unreached.ppm, UINT, .max = GM_PPM),
+    JOB(1, unreached.older_ppm, UINT, .max = GM_PPM),
+    GM_SCHEMA_END,
+};
+
 const struct gm_schema_field gm_broker_job_fields[] = {
     JOB(0, number, UINT),
     JOB(1, owner, BYTES),
@@ -161,6 +167,7 @@ const struct gm_schema_field gm_broker_job_fields[] = {
     JOB(41, submitted_unix_ms, UINT, .optional = true),
     JOB(42, ended_unix_ms, UINT, .optional = true),
     JOB(43, base_name, STRING, .optional = true),
+    GM_SCHEMA_GROUP(44, "unreached", unreached_fields, .flag = OF_JOB(surveyed)),
     GM_SCHEMA_END,
 };
 

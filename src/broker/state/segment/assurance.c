@@ -7,6 +7,7 @@
 #include "broker/state/segment/provenance.h"
 #include "broker/state/segment/second_runs.h"
 #include "broker/state/table.h"
+#include "broker/state/trust.h"
 
 enum { STEPS = GM_BROKER_PROVENANCE_STEPS };
 
@@ -118,6 +119,9 @@ struct gm_assurance gm_broker_assurance(const struct gm_broker *broker,
                                  .second = job->segments.second.choice,
                                  .rounds = gm_broker_is_diloco(job),
                                  .fed = job->recipe.fed != 0};
+    if (job->surveyed && broker->config.audit_samples != 0)
+        known.unreached = (struct gm_unreached){true, job->unreached.ppm, job->unreached.older_ppm,
+                                                gm_broker_owed_ppm(broker, job, false)};
     for (size_t i = 0; i < job->provenance_count; i++) {
         const uint32_t first = job->provenance[i]->number * STEPS;
         const struct gm_broker_standing_steps steps = block_weigh(broker, job, job->provenance[i]);

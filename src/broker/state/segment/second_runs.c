@@ -121,6 +121,13 @@ static bool serves(const struct gm_broker *broker, const struct gm_broker_job *j
                               (!segment->adopted && !gm_broker_disputes(second)));
 }
 
+bool gm_broker_second_due(const struct gm_broker_segment *segment)
+{
+    return segment->second == GM_BROKER_SECOND_REQUIRED ||
+           (segment->owed && segment->second != GM_BROKER_SECOND_NONE &&
+            segment->second != GM_BROKER_SECOND_ZEROS);
+}
+
 /* A twin can begin as soon as the first state is stored. That of a fed job needs the answers, and
    begins after the segment so that it never waits for them. Steps that follow from a doubtful state
    wait for its recheck, which may replace them. */

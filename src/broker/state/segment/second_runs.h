@@ -33,6 +33,8 @@ bool gm_broker_may_confirm(const struct gm_broker *broker, const struct gm_broke
 /* Whether some run on the other side differs from this one, and that has yet to be disputed. */
 bool gm_broker_run_contradicted(const struct gm_broker_job *job,
                                 const struct gm_broker_segment *run);
+/* The segment waits for its second run however long that takes. */
+bool gm_broker_second_due(const struct gm_broker_segment *segment);
 /* Whether a second run of the segment should be leased now. */
 bool gm_broker_second_wanted(const struct gm_broker *broker, const struct gm_broker_job *job,
                              const struct gm_broker_segment *segment);

@@ -96,6 +96,8 @@ static const struct gm_schema_field comparison_fields[] = {
             .exists = was_handed_over, .element_bytes = GM_HASH_SIZE),
     SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 9, rechecks, &gm_schema_bit, .optional = true),
     SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 10, decode_flops, &gm_schema_uint, .optional = true),
+    SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 11, bounded, &gm_schema_bit, .optional = true),
+    SEGMENT(GM_BROKER_LEASE_SEGMENT_KEY + 12, owed, &gm_schema_bit, .optional = true),
     GM_SCHEMA_END,
 };
 

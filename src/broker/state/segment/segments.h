@@ -41,7 +41,7 @@ struct gm_broker_query {
 /* Why a segment waits for a second run. */
 enum gm_broker_second_run {
     GM_BROKER_SECOND_NONE = 0,
-    GM_BROKER_SECOND_DRAWN = 1,    /* by chance; the segment is paid even if nobody comes */
+    GM_BROKER_SECOND_DRAWN = 1,    /* by chance; it is paid even if nobody comes, unless `owed` */
     GM_BROKER_SECOND_SUSPECT = 2,  /* the same, but audits have found mostly zeros */
     GM_BROKER_SECOND_REQUIRED = 3, /* the buyer has asked for it, so the job waits */
     GM_BROKER_SECOND_ZEROS = 4,    /* a replay has confirmed zeros; the first state is rechecked */
@@ -96,6 +96,7 @@ struct gm_broker_segment {
     bool finish;                   /* its worker is to begin no further step */
     bool diverged;                 /* its worker says that the step after its last one gives NaN */
     bool contradicted;             /* it was told to finish because another run differed */
+    bool bounded;                  /* its worker knows bounded draws */
     uint64_t asked;                /* the number of queries so far */
     uint64_t audits;               /* the number of audits that have passed */
     struct gm_hash disputed_trace; /* what its side's first rerun gave for the disputed step */
@@ -105,6 +106,7 @@ struct gm_broker_segment {
     bool doubted;   /* the job computes its steps again */
     bool rechecks;  /* it repeats steps, which are in doubt while a required second run is due */
     bool part_paid; /* a trusted worker has the pay for a replay of it that ended early */
+    bool owed;      /* audits could not do its second run's work, so its pay waits for that run */
     uint64_t decode_flops; /* the part of its pay for decoding, if that follows from the answers */
     enum gm_broker_second_run second;
     struct gm_broker_id follows; /* the segment whose state it began from before that arrived */
@@ -154,6 +156,7 @@ struct gm_broker_segment {
     uint64_t sent_bytes;          /* of evidence, since the attestation */
     struct gm_key_public quitter; /* whose replay of it has ended early */
     struct gm_key_public checker; /* who is drawn for its second run; zeros: nobody is */
+    uint64_t drawn_mono_ms;       /* since when that key could have begun an owed one */
 };
 
 enum {

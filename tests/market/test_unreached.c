@@ -1,0 +1,289 @@
+/* Jobs with work that audits cannot reach, and audits that take too long to plan. */
+#include "gm_test.h"
+
+#include <math.h>
+#include <string.h>
+
+#include "broker/report/standing.h"
+#include "broker/state/segment/assurance.h"
+#include "broker/state/table.h"
+#include "broker/state/trust.h"
+#include "rules/audit.h"
+#include "sim_state.h"
+
+enum {
+    HOUR_MS = 3600 * 1000,
+    /* A weight's gradient sums over all rows. With these it is a large sum, or too expensive. */
+    MANY_ROWS = 1 << 20,
+    TOO_MANY_ROWS = 1 << 24,
+};
+
+static struct gm_lab lab;
+
+static void lab_make(uint32_t rows, uint32_t step_count)
+{
+    gm_lab_init(&lab, &(struct gm_lab_options){.name = "wide",
+                                               .step_count = step_count,
+                                               .shard_count = 1,
+                                               .shard_samples = rows,
+                                               .checkpoint_every = 10,
+                                               .update_fanin = 8,
+                                               .given = true,
+                                               .diverge_step = UINT32_MAX});
+}
+
+/* No audit finds what its liars do, and they stay away from disputes. */
+static struct gm_sim_options market_of(uint64_t seed, bool segments, size_t honest, size_t liars)
+{
+    struct gm_sim_options options = gm_sim_calm(&lab, 1, seed);
+    options.segments = segments;
+    options.unsubmitted = options.shuns_disputes = options.alone = true;
+    options.worker_count = honest + liars;
+    options.liar_count = liars;
+    options.lie = GM_SIM_LIE_WIDE;
+    options.catch_ppm = 0;
+    options.forged_ppm = GM_PPM;
+    options.boast = 8;
+    options.house_slow = 8;
+    options.check_every = 64;
+    options.rebuild_every = 0;
+    return options;
+}
+
+static void room_set(struct gm_sim *sim, size_t machine, uint64_t segment_bytes)
+{
+    sim->market.machines[machine].segment_bytes = segment_bytes;
+    gm_simulate_workers_stop(&sim->market, machine);
+    GM_SIM_MUST(sim, gm_simulate_workers_start(&sim->market, machine, &err));
+}
+
+/* All keys are connected when the job comes, and no trusted worker can run segments. */
+static void job_submit(struct gm_sim *sim)
+{
+    room_set(sim, 0, 0);
+    for (enum gm_simulate_event_kind kind; sim->market.now_ms < 2000;)
+        GM_SIM_MUST(sim, gm_simulate_advance(&sim->market, &kind, &err));
+    gm_sim_submit(sim, 0);
+}
+
+/* All keys are established, and have nothing in escrow. */
+static struct gm_sim *market_open(const struct gm_sim_options *options, uint64_t features)
+{
+    struct gm_sim *sim = gm_sim_new(options);
+    for (size_t i = 1; i < sim->market.machine_count; i++) {
+        struct gm_machine *machine = &sim->market.machines[i];
+        struct gm_broker_worker *worker;
+        machine->features = features;
+        cr_assert_eq(gm_broker_worker_get(sim->at->broker, &machine->key.public_key, &worker),
+                     GM_OK);
+        gm_broker_trust_add(worker, 1000 * sim->market.jobs->cost.step_flops);
+    }
+    job_submit(sim);
+    return sim;
+}
+
+static void run_for(struct gm_sim *sim, uint64_t ms)
+{
+    (void)gm_sim_run(sim, gm_sim_now_ms(sim) + ms);
+}
+
+/* ---- what a liar earns ---- */
+
+/* The last key's first result that has been attested, or NULL. */
+static const struct gm_broker_lease *first_result(const struct gm_sim *sim)
+{
+    const struct gm_broker *broker = gm_sim_broker(sim);
+    const struct gm_key_public *key =
+        &sim->market.machines[sim->market.machine_count - 1].key.public_key;
+    const struct gm_broker_lease *first = NULL;
+    for (size_t i = 0; i < broker->lease_count; i++) {
+        const struct gm_broker_lease *lease = broker->leases[i];
+        if (gm_key_public_equal(&lease->key, key) && lease->receipt.size_bytes > 0 &&
+            (first == NULL || lease->granted_unix_ms < first->granted_unix_ms))
+            first = lease;
+    }
+    return first;
+}
+
+static bool is_decided(const struct gm_sim *sim)
+{
+    const struct gm_broker_lease *lease = first_result(sim);
+    return gm_sim_job(sim, 0)->segments.disputes > 0 ||
+           (lease != NULL && lease->verdict != 0 && lease->verdict != GM_VERDICT_PENDING);
+}
+
+/* A liar with many keys tells one lie with each. Returns the share of them that is paid. */
+static double paid_share(bool segments, bool blind, int keys, double *saved)
+{
+    int paid = 0;
+    for (int seed = 1; seed <= keys; seed++) {
+        const struct gm_sim_options options = market_of((uint64_t)seed, segments, segments, 1);
+        struct gm_sim *sim = market_open(&options, GM_FEATURES_ALL);
+        struct gm_broker_job *job = sim->at->broker->jobs[0];
+        *saved = (double)job->unreached.ppm / GM_PPM;
+        if (blind)
+            job->unreached.ppm = 0;
+        cr_assert(gm_sim_run_until(sim, HOUR_MS, is_decided), "seed %d", seed);
+        paid += first_result(sim)->verdict == GM_VERDICT_ACCEPTED;
+        gm_sim_free(sim);
+    }
+    return (double)paid / keys;
+}
+
+/* Work costs at most what it pays, so the lie gains nothing if it loses as much pay as it saves
+   work. A broker that knew nothing of the share would pay for every lie. */
+Test(unreached, lying_only_where_audits_cannot_reach_does_not_pay)
+{
+    enum { KEYS = 400 };
+    lab_make(TOO_MANY_ROWS, 40);
+    for (int segments = 0; segments <= 1; segments++) {
+        double saved;
+        cr_expect_eq(paid_share(segments, true, 10, &saved), 1);
+        const double paid = paid_share(segments, false, KEYS, &saved);
+        cr_assert(saved > 0.25 && saved < 0.6, "%.3f", saved);
+        cr_expect_lt(paid, 1 - saved, "%.3f are paid, and %.3f saved", paid, saved);
+        cr_expect_lt(fabs(paid - (1 - 1.25 * saved)), 4 * sqrt(0.25 / KEYS), "%.3f are paid", paid);
+    }
+    gm_lab_fini(&lab);
+}
+
+Test(unreached, nothing_is_owed_up_to_the_threshold)
+{
+    cr_assert_eq(gm_audit_owed_ppm(GM_AUDIT_UNREACHED_PPM_MAX), 0);
+    cr_assert_gt(gm_audit_owed_ppm(GM_AUDIT_UNREACHED_PPM_MAX + 1), GM_AUDIT_UNREACHED_PPM_MAX);
+    cr_assert_eq(gm_audit_owed_ppm(GM_PPM), GM_PPM);
+}
+
+/* ---- nobody to replay ---- */
+
+static uint32_t owed_count(const struct gm_sim *sim)
+{
+    const struct gm_broker_job *job = gm_sim_job(sim, 0);
+    uint32_t count = 0;
+    for (size_t i = 0; i < job->segments.count; i++) {
+        const struct gm_broker_segment *segment = job->segments.at[i];
+        count += segment->owed && segment->adopted && segment->lease->verdict == GM_VERDICT_PENDING;
+    }
+    return count;
+}
+
+/* The first of its two providers has no room for segments. The job waits for it, also after a
+ * restart. */
+static void expect_waiting(struct gm_sim *sim)
+{
+    char text[GM_WIRE_TEXT_MAX];
+    run_for(sim, HOUR_MS / 2);
+    const uint32_t count = owed_count(sim);
+    cr_assert_gt(count, 0);
+    GM_SIM_MUST(sim, gm_simulate_broker_start(sim->at, &err));
+    run_for(sim, 2 * HOUR_MS);
+    cr_assert_eq(owed_count(sim), count);
+    cr_assert_eq(gm_sim_job(sim, 0)->state, GM_JOB_RUNNING);
+    (void)gm_broker_job_text(sim->at->broker, gm_sim_job(sim, 0),
+                             gm_simulate_broker_now(sim->at).mono_ms, text);
+    cr_assert_not_null(strstr(text, "no other key is connected that could repeat it"), "%s", text);
+    room_set(sim, 1, sim->market.machines[2].segment_bytes);
+    cr_assert(gm_sim_run(sim, gm_sim_now_ms(sim) + HOUR_MS));
+    cr_assert_eq(gm_sim_job(sim, 0)->state, GM_JOB_DONE);
+    cr_assert(gm_sim_job(sim, 0)->segments.replayed > 0 &&
+              gm_sim_job(sim, 0)->segments.unreplayed == 0);
+    cr_assert_gt(gm_sim_earned(sim, 2), 0);
+    gm_sim_free(sim);
+    gm_lab_fini(&lab);
+}
+
+static struct gm_sim *lone_market_open(uint64_t features)
+{
+    const struct gm_sim_options options = market_of(1, true, 2, 0);
+    struct gm_sim *sim = gm_sim_new(&options);
+    sim->market.machines[2].features = features;
+    room_set(sim, 1, 0);
+    job_submit(sim);
+    return sim;
+}
+
+static void unreached_set(struct gm_sim *sim, uint32_t ppm, uint32_t older_ppm)
+{
+    struct gm_broker_job *job = sim->at->broker->jobs[0];
+    job->unreached = (struct gm_audit_unreached){ppm, older_ppm};
+    job->dirty = true;
+}
+
+Test(unreached, pay_and_job_wait_for_a_replay_that_is_owed)
+{
+    lab_make(2, 8);
+    struct gm_sim *sim = lone_market_open(GM_FEATURES_ALL);
+    unreached_set(sim, GM_PPM, GM_PPM);
+    expect_waiting(sim);
+}
+
+Test(unreached, replicas_of_diloco_wait_too)
+{
+    gm_lab_rounds_init(&lab, &(struct gm_lab_rounds){.replicas = 2, .inner_steps = 2, .steps = 4});
+    struct gm_sim *sim = lone_market_open(GM_FEATURES_ALL);
+    unreached_set(sim, GM_PPM, GM_PPM);
+    expect_waiting(sim);
+}
+
+Test(unreached, claiming_to_be_old_brings_the_replays_for_the_smaller_reach)
+{
+    lab_make(2, 8);
+    struct gm_sim *sim = lone_market_open(GM_FEATURES_ALL);
+    unreached_set(sim, 0, GM_PPM);
+    cr_assert(gm_sim_run(sim, HOUR_MS));
+    gm_sim_free(sim);
+    sim = lone_market_open(GM_FEATURES_ALL & ~GM_FEATURE_BOUNDED);
+    unreached_set(sim, 0, GM_PPM);
+    expect_waiting(sim);
+}
+
+/* ---- beyond the bound ---- */
+
+/* Each large sum is within its own bound, but there are too many for one audit. */
+static void slow_lab_make(void)
+{
+    gm_lab_init(&lab, &(struct gm_lab_options){.name = "slow",
+                                               .step_count = 1,
+                                               .shard_count = 1,
+                                               .shard_samples = MANY_ROWS,
+                                               .audit_samples = 1024,
+                                               .checkpoint_every = 10,
+                                               .update_fanin = 8,
+                                               .given = true,
+                                               .diverge_step = UINT32_MAX});
+}
+
+Test(unreached, a_segment_whose_audit_passes_the_bound_waits_for_a_replay)
+{
+    slow_lab_make();
+    struct gm_sim *sim = lone_market_open(GM_FEATURES_ALL);
+    cr_assert_eq(gm_broker_owed_ppm(sim->at->broker, gm_sim_job(sim, 0), false), 0);
+    expect_waiting(sim);
+}
+
+static bool has_result(const struct gm_sim *sim)
+{
+    return first_result(sim) != NULL;
+}
+
+/* The worker is of the last release, whose draw has no bound of its own. */
+Test(unreached, a_shard_whose_audit_passes_the_bound_is_replayed_before_it_is_paid)
+{
+    slow_lab_make();
+    for (uint64_t seed = 1;; seed++) { /* until the provider gets the shard */
+        struct gm_sim_options options = market_of(seed, false, 0, 1);
+        struct gm_sim *sim = market_open(&options, GM_FEATURES_ALL & ~GM_FEATURE_BOUNDED);
+        const bool attested = gm_sim_run_until(sim, HOUR_MS / 60, has_result);
+        if (attested) {
+            cr_assert_eq(first_result(sim)->audit, GM_BROKER_AUDIT_FAILED);
+            cr_assert(gm_sim_run(sim, HOUR_MS));
+            cr_assert(gm_sim_banned(sim, 1) && gm_sim_earned(sim, 1) == 0);
+            gm_sim_expect_alone(sim, 0, &lab, GM_JOB_DONE, 1, seed);
+        }
+        gm_sim_free(sim);
+        if (attested)
+            break;
+        cr_assert_lt(seed, 20);
+    }
+    gm_lab_fini(&lab);
+}
