@@ -237,13 +237,13 @@ Test(postgres, an_older_version_is_raised_unless_it_was_partitioned)
     gm_store_close(store_open(url, false));
     (void)ask(url, "UPDATE gradmill_broker SET version = 7");
     gm_store_close(store_open(url, false));
-    cr_assert_eq(ask(url, "SELECT version FROM gradmill_broker"), 15);
+    cr_assert_eq(ask(url, "SELECT version FROM gradmill_broker"), 17);
     (void)ask(url, "UPDATE gradmill_broker SET version = 8");
     cr_assert_eq(gm_store_postgres_open(url, 0, false, &store, &err), GM_UNSUPPORTED);
     cr_assert_not_null(strstr(err.text, "--desks"), "%s", err.text);
     cr_assert_eq(gm_store_postgres_open(url, 1, false, &store, &err), GM_OK, "%s", err.text);
     gm_store_close(store);
-    cr_assert_eq(ask(url, "SELECT version FROM gradmill_broker"), 16);
+    cr_assert_eq(ask(url, "SELECT version FROM gradmill_broker"), 18);
 }
 
 Test(postgres, what_cannot_be_used_is_named)
