@@ -236,7 +236,7 @@ enum gm_status gm_site_texts_take(struct gm_site *site, const struct gm_site_dat
         gm_site_texts_fini(texts);
         status = texts_make(set, task, place, texts, err);
     }
-    if (status == GM_OK) {
+    if (texts != NULL && status == GM_OK) {
         texts->users++;
         *out = texts;
     }

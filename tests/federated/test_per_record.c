@@ -13,7 +13,7 @@ static const float TOLERANCE = 0.01f; /* The noise has a deviation of 0.0008. */
 struct probe {
     struct gm_folder folder;
     struct hospital hospital;
-    struct gm_site_dataset *set; /* Each person has one record, whose class is their number. */
+    struct gm_site_dataset *set; /* Each person has one record, with a class of its own. */
     struct gm_builder *builder;
     gm_value x, y;
     struct gm_task task;
@@ -25,7 +25,8 @@ static void probe_open(struct probe *probe)
         "{\"classes\": 40, \"epsilon\": 5, \"delta\": 1e-5, \"columns\": {\"a\": [0, 1]}}";
     char text[1024] = "person,a,target\n";
     for (int i = 0; i < HOSPITAL_PEOPLE; i++)
-        (void)snprintf(text + strlen(text), sizeof text - strlen(text), "p%d,1,%d\n", i, i);
+        (void)snprintf(text + strlen(text), sizeof text - strlen(text), "p%d,1,%d\n", i,
+                       i == ROWS / 2 ? ROWS : i - (i > ROWS / 2));
     *probe = (struct probe){.folder = gm_folder_new(), .builder = gm_builder_new()};
     gm_folder_write(&probe->folder, "b", text, strlen(text));
     hospital_data(&probe->folder, "a", 0);
@@ -102,8 +103,8 @@ static void probe_close(struct probe *probe)
     gm_folder_free(&probe->folder);
 }
 
-/* Row p of the sum has person p's random numbers, from 1 to 2. The last person has no row, and so
-   makes the program fail. */
+/* Row p of the sum has the random numbers of class p, from 1 to 2. One person in the middle has a
+   class without a row, and so makes the program fail. */
 static void draws_finish(struct probe *probe)
 {
     const uint64_t range[] = {0, gm_attr_from_f32(1), gm_attr_from_f32(2)};
