@@ -190,7 +190,7 @@ struct gm_broker_checked {
     const char *text;      /* for people: one short line */
     struct gm_bytes proof; /* WRONG: a fraud proof */
     uint32_t query;        /* of a segment: the number of the first side's */
-    bool idle;             /* RIGHT, of one side: as in gm_evidence_result */
+    bool idle;             /* most tiles were zeros: RIGHT of a segment, FAILED of a shard */
     bool limited;          /* FAILED, of one side: a challenge exceeds the limits of an audit */
     struct gm_evidence_difference difference; /* RIGHT, of two sides */
 };

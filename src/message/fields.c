@@ -437,6 +437,7 @@ static const struct gm_field job_audit_fields[] = {
     NEWER(job_audit, segment_audit_ppm, GM_FEATURE_SEGMENTS),
     NEWER(job_audit, segment_replayed, GM_FEATURE_SEGMENTS),
     NEWER(job_audit, segment_unreplayed, GM_FEATURE_SEGMENTS),
+    NEWER(job_audit, zero_audits, GM_FEATURE_BOUNDED),
     END};
 static const struct gm_field kept_ask_fields[] = {ID(kept_ask, job), END};
 static const struct gm_field kept_fields[] = {

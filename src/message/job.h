@@ -215,6 +215,8 @@ struct gm_msg_job_audit {
     uint64_t segment_audit_ppm;  /* the least chance that a step's update was audited */
     uint64_t segment_replayed;   /* steps to which a second key has committed the same roots */
     uint64_t segment_unreplayed; /* steps that were drawn for a replay when nobody was at hand */
+    uint64_t
+        zero_audits; /* of shards or segments, which found mostly zeros and asked for a replay */
 };
 struct gm_msg_kept_ask {
     uint8_t job[GM_ID_BYTES];

@@ -186,6 +186,11 @@ static void checks_print(FILE *out, const struct gm_job_checks *checks)
                       "answer properly in time\n",
                       (unsigned long long)audit->wrong, gm_text_s(audit->wrong),
                       (unsigned long long)audit->silent, gm_text_s(audit->silent));
+    if (audit->zero_audits > 0)
+        (void)fprintf(out,
+                      "zeros       %llu audit%s found mostly zeros, and asked for a replay; honest "
+                      "work can cause that too\n",
+                      (unsigned long long)audit->zero_audits, gm_text_s(audit->zero_audits));
     if (shards) {
         bound_print(out, "wrong tasks",
                     gm_confidence_share(audit->drawn_wrong, audit->drawn + audit->drawn_wrong),

@@ -92,6 +92,7 @@ static json_t *audit_json(const struct gm_job_checks *checks)
         {"replicas", audit->replicas},
         {"wrong", audit->wrong},
         {"silent", audit->silent},
+        {"zero_audits", audit->zero_audits},
         {"drawn", audit->drawn},
         {"drawn_wrong", audit->drawn_wrong},
         {"sampled", audit->sampled},

@@ -236,6 +236,8 @@ Test(segments, a_buyer_pays_for_zeros_that_nobody_can_replay)
     market_wait(&market, 200, NULL);
     cr_assert_eq(market_earned(&market, FIRST), market_flops(&market, 0, 4));
     cr_assert_eq(market_report(&market).segment_unreplayed, 4);
+    gm_desk_restart(&market.story.desk);
+    cr_assert_eq(market_report(&market).zero_audits, 2);
 }
 
 Test(segments, one_audit_of_zeros_costs_no_pay)

@@ -49,6 +49,7 @@ e2e_story(validation)
 e2e_story(evaluation LABELS ci_once)
 e2e_story(exported LABELS ci_once)
 e2e_story(exported_softmax LABELS ci_once)
+e2e_story(zeros LABELS ci_once)
 e2e_story(resnet LABELS ci_once)
 gm_script_test(NAME e2e_resnet_published SCRIPT test_resnet.sh ARGS $<TARGET_FILE:gradmill> $<TARGET_FILE:gradmill_shared>
                LABELS e2e all peers)

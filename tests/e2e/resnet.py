@@ -1,7 +1,7 @@
-"""resnet.py FOLDER [published]: writes the job of a residual network on random images.
+"""resnet.py FOLDER [published|zeros]: writes the job of a residual network on random images.
 
 With "published" it exports timm's ResNet-18. Otherwise it writes a tiny graph of the same
-operations by hand, and needs no PyTorch.
+operations by hand, and needs no PyTorch. With "zeros" the head of that graph starts as zeros.
 """
 
 import json
@@ -35,18 +35,19 @@ def write_bytes(path, width, limit):
     path.write_bytes(b"\x93NUMPY\1\0" + struct.pack("<H", len(header)) + header.encode() + data)
 
 
-def write_weights(path, parameters):
+def write_weights(path, parameters, zeros):
     header, data = {}, b""
     for name, shape in parameters:
         count = math.prod(shape)
         end = len(data) + 4 * count
         header[name] = {"dtype": "F32", "shape": shape, "data_offsets": [len(data), end]}
-        data += struct.pack(f"<{count}f", *(random.gauss(0, 0.1) for _ in range(count)))
+        deviation = 0 if zeros and name == "head" else 0.1
+        data += struct.pack(f"<{count}f", *(random.gauss(0, deviation) for _ in range(count)))
     text = json.dumps(header).encode()
     path.write_bytes(struct.pack("<Q", len(text)) + text + data)
 
 
-def write_tiny(folder):
+def write_tiny(folder, zeros):
     parameters = [
         ["stem", [8, 3, 3, 3]],
         ["bias", [8]],
@@ -74,10 +75,13 @@ def write_tiny(folder):
     graph |= {"x": "u8", "y": "u32", "fields": [["image", "x", [3, 16, 16]], ["label", "y", []]]}
     folder.mkdir()
     (folder / "graph.json").write_text(json.dumps(graph | {"nodes": nodes, "loss": 19}))
-    write_weights(folder / "model.safetensors", parameters)
+    write_weights(folder / "model.safetensors", parameters, zeros)
     write_bytes(folder / "x.npy", 3 * 16 * 16, 256)
     write_bytes(folder / "y.npy", 1, CLASSES)
 
 
 if __name__ == "__main__":
-    (export_published if sys.argv[2:] == ["published"] else write_tiny)(pathlib.Path(sys.argv[1]))
+    if sys.argv[2:] == ["published"]:
+        export_published(pathlib.Path(sys.argv[1]))
+    else:
+        write_tiny(pathlib.Path(sys.argv[1]), sys.argv[2:] == ["zeros"])

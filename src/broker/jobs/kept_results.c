@@ -111,6 +111,7 @@ enum gm_status gm_broker_job_audit_ask(struct gm_broker *broker,
         .segment_audit_ppm = job->segments.audit_ppm,
         .segment_replayed = steps_replayed(broker, job),
         .segment_unreplayed = job->segments.unreplayed,
+        .zero_audits = job->zero_audits,
     };
     memcpy(reply.job_audit.job, job->id.bytes, GM_ID_BYTES);
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);

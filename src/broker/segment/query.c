@@ -267,6 +267,8 @@ static enum gm_status audit_checked(struct gm_broker *broker, struct gm_broker_j
         segment->second = second;
     segment->owed |= checked->limited && segment->second != GM_BROKER_SECOND_NONE;
     segment->audits += second == GM_BROKER_SECOND_NONE;
+    job->zero_audits += checked->idle;
+    job->dirty |= checked->idle;
     gm_broker_query_remove(segment, query);
     broker->out->sweep = true;
     return right ? GM_OK

@@ -112,6 +112,7 @@ static enum gm_status case_check(struct gm_broker_check_thread *thread,
         status = proof_make(audit, check, gm_buf_view(&answer), &known, &result, out, err);
     gm_buf_fini(&answer);
     GM_TRY(status);
+    out->checked.idle = result.idle;
     if (result.idle)
         return gm_error_set(err, GM_REFUSED, "most of the sampled multiplications are by zero");
     out->checked.outcome = gm_broker_checker_outcome(result.outcome);

@@ -201,7 +201,8 @@ struct gm_broker_job {
     struct gm_broker_buyer *buyer; /* its owner */
     bool released; /* it was cancelled, and its staged blobs are spare; not stored */
     struct gm_broker_tally tally;
-    bool surveyed; /* `unreached` is known; it is stored, since finding it takes time */
+    uint64_t zero_audits; /* audits that found mostly zeros, of shards and of segments */
+    bool surveyed;        /* `unreached` is known; it is stored, since finding it takes time */
     struct gm_audit_unreached unreached;
     struct gm_broker_budget budget;
     struct gm_broker_restore_loss restore;

@@ -349,6 +349,8 @@ enum gm_status gm_broker_checked(struct gm_broker *broker, const struct gm_broke
     }
     job->touched |= task->doubted; /* its second replay has waited for this */
     lease->tiles = checked->tile_count;
+    job->zero_audits += checked->idle;
+    job->dirty |= checked->idle;
     switch (checked->outcome) {
     case GM_BROKER_OUTCOME_RIGHT:
         return found_right(broker, job, task, lease);

@@ -168,6 +168,7 @@ const struct gm_schema_field gm_broker_job_fields[] = {
     JOB(42, ended_unix_ms, UINT, .optional = true),
     JOB(43, base_name, STRING, .optional = true),
     GM_SCHEMA_GROUP(44, "unreached", unreached_fields, .flag = OF_JOB(surveyed)),
+    JOB(45, zero_audits, UINT, .optional = true),
     GM_SCHEMA_END,
 };
 
