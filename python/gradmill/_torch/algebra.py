@@ -125,6 +125,8 @@ def _reshaped(g: Graph, node: Node, shape: Shape) -> Node:
     dims = tuple(shape) or (1,)
     if node.shape == dims:
         return node
+    if node.op == "permute":  # It takes any shape, and audits are cheaper without a reshape.
+        return g.once((node, dims), lambda: g.add(node.op, node.inputs, node.attrs, dims))
     return g.once((node, "reshape", dims), lambda: g.add("reshape", [node], [], dims))
 
 
