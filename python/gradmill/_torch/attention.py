@@ -12,7 +12,7 @@ from . import algebra
 from .algebra import apply, binary, pad, permute, real, resized, scale, view
 from .graph import Data, Graph, Operand, Shape, Value, require_rows, then
 from .layers import dropout
-from .rules import matmul, rule, softmax
+from .rules import is_bool, matmul, rule, softmax
 
 # No score competes with this, and every profile represents it exactly.
 _HIDDEN_SCORE = -(2.0**30)
@@ -92,9 +92,9 @@ def _fused(
 
 def _bias(g: Graph, mask: Operand) -> tuple[Operand, Operand]:
     """Returns what a mask adds to the scores, and whether each query has a key left."""
-    if isinstance(mask, Value):
-        return mask, 1
-    if (mask.example if isinstance(mask, Data) else torch.as_tensor(mask)).is_floating_point():
+    if not is_bool(mask):
+        if isinstance(mask, Value):
+            return mask, 1
         return mask, then(mask, lambda m: (m > -torch.inf).any(-1, keepdim=True))
     bias = scale(g, binary(g, "sub", algebra.compact(g, mask), 1), algebra.INFINITY)
     return bias, then(mask, lambda m: m.any(-1, keepdim=True))

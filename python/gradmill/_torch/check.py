@@ -160,7 +160,7 @@ class Reference:
         Each sample is given twice, since some models squeeze a batch of one away.
         """
         made, positions = document.translation, range(len(self._batch.indices))
-        if any(node.couples for node in made.nodes):
+        if document.divides_by_batch:
             return True
         counts = [1] * len(positions)
         if made.count is not None and (labels := made.count.inputs[1].origin).op == "fields":

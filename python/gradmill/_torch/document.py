@@ -65,12 +65,28 @@ def _check_same(small: Translation, large: Translation) -> None:
         raise _varies(small.loss)
 
 
+def _divides_by_batch(small: Translation, large: Translation) -> bool:
+    """Whether a divisor comes from all rows together, as that of a masked or weighted mean does.
+
+    That couples samples in a way that a few rows may not show.
+    """
+    of_rows: set[Node] = set()
+    of_batch: set[Node] = set()
+    for other, node in zip(small.nodes, large.nodes):
+        if node.op == "fields" or of_rows.intersection(node.inputs):
+            of_rows.add(node)
+            if other.shape == node.shape or of_batch.intersection(node.inputs):
+                of_batch.add(node)
+    return any(node.op == "div" and node.inputs[1] in of_batch for node in large.nodes)
+
+
 class Document:
     """`graph` is the JSON, and `arrays` has the type and the fields of "x" and of "y"."""
 
     def __init__(self, small: Translation, large: Translation) -> None:
         _check_same(small, large)
         self.translation = large
+        self.divides_by_batch = _divides_by_batch(small, large)
         self.notes = list(dict.fromkeys(node.note for node in large.nodes if node.note))
         self._sources = {op: [n for n in large.nodes if n.op == op] for op in (*_TENSORS, "fields")}
         self.arrays = self._arrays()

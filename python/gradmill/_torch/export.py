@@ -206,7 +206,7 @@ def export(
         logger.warning("%s", note)
     if newer := document.newer_operations():
         logger.warning(
-            "The graph uses %s, which older brokers and workers lack, so only newer ones can run it.",
+            "The graph uses %s, which older brokers and workers lack, so it needs newer ones.",
             " and ".join(newer),
         )
     return out / "job.json"

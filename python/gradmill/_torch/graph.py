@@ -62,7 +62,6 @@ class Node:
     place: Place
     trained: bool  # It depends on a trained parameter.
     note: str = ""  # It says how the node differs from PyTorch's, or why it is refused.
-    couples: bool = False  # It mixes samples in a way that a few rows may not show.
     name: str = ""  # Parameters have one.
     content: Any = None  # A constant has its tensor, and a field its Data.
 
@@ -84,6 +83,14 @@ class Value:
         self.plain = long == sorted(long)
         short = [axis for axis, size in enumerate(shape) if size == 1]
         self.order = list(range(len(shape))) if self.plain else short + long
+
+
+class Flags(Value):
+    """The result of a comparison, as 0 and 1. No other Value stands for a tensor of bool."""
+
+    @classmethod
+    def of(cls, x: Value) -> Flags:
+        return cls(x.node, x.shape, x.order)
 
 
 @dataclass(eq=False)

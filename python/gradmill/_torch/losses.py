@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from math import log, prod
+from string import ascii_letters
 
 import torch
 
@@ -10,10 +11,10 @@ from . import algebra
 from .algebra import apply, binary, real, scale, shape_of, total, unary, view
 from .graph import Data, Graph, Operand, Shape, Unsupported, Value, then
 from .layers import direction, indices
-from .rules import absolute, argument, detach, logarithm, power, rule, softmax
+from .rules import absolute, argument, einsum, is_positive, logarithm, power, rule, softmax
 
 _NONE, _MEAN, _SUM = range(3)  # These are ATen's numbers for `reduction`.
-# A smaller probability is taken for 0.
+# The logarithm of a smaller probability would overflow in its gradient.
 _PROBABILITY_MIN = 2.0**-120
 
 
@@ -54,9 +55,19 @@ def _smooth_l1(g: Graph, x: Operand, target: Operand, reduction: int, beta: floa
 
 @rule("cosine_similarity")
 def _cosine(g: Graph, x1: Operand, x2: Operand, dim: int, eps: float, result: Shape) -> Value:
+    """If both sides broadcast, as for all pairs of samples, this is a product of matrices."""
     shape = list(torch.broadcast_shapes(shape_of(x1), shape_of(x2)))
-    a, b = (direction(g, x, dim, eps) for x in _broadcast_tensors(g, [x1, x2], [shape]))
-    return view(g, total(g, binary(g, "mul", a, b), [dim]), result)
+    axes, sides = ascii_letters[: len(shape)], []
+    for x in (x1, x2):
+        own = algebra.resized([1] * (len(shape) - len(shape_of(x))) + shape_of(x), dim, shape[dim])
+        sides.append(direction(g, algebra.broadcast(g, real(g, x), own), dim, eps))
+    if sides[0].shape == shape or sides[1].shape == shape:
+        return view(g, total(g, binary(g, "mul", *sides), [dim]), result)
+    kept = axes.replace(axes[dim], "")
+    terms = ["".join(c for c, n in zip(axes, x.shape) if n > 1 or c not in kept) for x in sides]
+    a, b = (view(g, x, [shape[axes.index(c)] for c in term]) for x, term in zip(sides, terms))
+    output = "".join(c for c in kept if c in terms[0] + terms[1])
+    return einsum(g, f"{terms[0]},{terms[1]}->{output}", [a, b], result)
 
 
 @rule("cosine_embedding_loss")
@@ -92,8 +103,7 @@ def _binary_with_logits(
 
 def _log_probability(g: Graph, p: Value) -> Value:
     """This is -100 for 0, as in PyTorch's binary cross-entropy."""
-    is_zero = unary(g, "relu", binary(g, "sub", 1, scale(g, p, 1 / _PROBABILITY_MIN)))
-    rest = scale(g, detach(g, is_zero), -100 - log(_PROBABILITY_MIN))
+    rest = scale(g, binary(g, "sub", 1, is_positive(g, p)), -100 - log(_PROBABILITY_MIN))
     return binary(g, "add", logarithm(g, algebra.maximum(g, p, _PROBABILITY_MIN)), rest)
 
 
@@ -196,9 +206,7 @@ def _by_labels(
     if reduction != _MEAN:
         return losses
     if weights is not None:
-        divisor = _reduced(g, weights, _SUM)
-        divisor.node.couples = True
-        return binary(g, "div", losses, divisor)
+        return binary(g, "div", losses, _reduced(g, weights, _SUM))
     reciprocal = Value(g.add("reciprocal_count", [counted.node], [], [1]), [])
     mean = apply(g, "scale_by", [losses, reciprocal], [], [])
     g.means[mean.node] = algebra.stored(g, losses), counted.node

@@ -18,7 +18,7 @@ import torch
 
 from . import algebra
 from .algebra import binary, real, scale, shape_of, unary, view
-from .graph import Data, Graph, Number, Operand, Shape, Unsupported, Value, then
+from .graph import Data, Flags, Graph, Number, Operand, Shape, Unsupported, Value
 
 _Rule = TypeVar("_Rule", bound=Callable[..., Any])
 
@@ -41,7 +41,8 @@ def rule(names: str, *, exact: bool = False) -> Callable[[_Rule], _Rule]:
 @rule("alias clone contiguous", exact=True)
 @rule("to _to_copy type_as")
 def _same(g: Graph, x: Operand, **_: Any) -> Value:
-    return real(g, x)
+    y = real(g, x)
+    return Value(y.node, y.shape, y.order)  # Flags that are converted become numbers.
 
 
 @rule("detach")
@@ -240,7 +241,7 @@ def argument(x: Operand, op: str, *attrs: Number) -> Value | None:
 
 
 def logarithm(g: Graph, x: Value) -> Value:
-    """Programs have no logarithm, so this solves exp(y) = x, to about 1e-7 for a normal number.
+    """Programs have no logarithm, so this solves exp(y) = x, for x from about 1e-33 to 1e33.
 
     With q = x / exp(y), (q - 1) / (q + 1) is the tanh of half the error. Large multiples of it
     bisect the range of f32, and twice it is Halley's step. The result is NaN unless x is positive.
@@ -267,42 +268,67 @@ def _log(g: Graph, x: Operand) -> Value:
 rule("log_sigmoid")(log_sigmoid)
 
 
-def _flags(x: Operand) -> Operand:
-    """The graph has a flag as 0 or 1. It combines masks, so that rows store only their parts."""
+def is_positive(g: Graph, x: Operand) -> Value:
+    """Gives 1 from 2^-126 on, and 0 up to 0. On either side, a relu stops the gradient."""
+    large = unary(g, "relu", scale(g, x, 2.0**126))
+    return binary(g, "sub", 1, unary(g, "relu", binary(g, "sub", 1, large)))
+
+
+def _comparison(name: str) -> Callable[[Graph, Operand, Operand], Flags]:
+    def compare(g: Graph, x: Operand, other: Operand) -> Flags:
+        is_mask = name in ("eq", "ne") and isinstance(other, (int, float)) and other == 0
+        if not (is_mask or isinstance(x, Value) or isinstance(other, Value)):
+            raise Unsupported("of data")  # PyTorch compares it instead, with its own rounding.
+        excess = binary(g, "sub", *((other, x) if name in ("lt", "ge") else (x, other)))
+        y = is_positive(g, absolute(g, excess) if name in ("eq", "ne") else excess)
+        return Flags.of(binary(g, "sub", 1, y) if name in ("eq", "ge", "le") else y)
+
+    return compare
+
+
+for _op in ("eq", "ne", "gt", "ge", "lt", "le"):
+    rule(_op, exact=True)(_comparison(_op))
+
+
+def is_bool(x: Operand) -> bool:
     example = x.example if isinstance(x, Data) else x
-    if not torch.is_tensor(example) or example.dtype != torch.bool:
-        raise Unsupported("with a mask that depends on the weights, or with integers")
-    return x
+    return isinstance(x, Flags) or getattr(example, "dtype", None) == torch.bool
 
 
 @rule("__invert__ bitwise_not logical_not", exact=True)
 def _not(g: Graph, x: Operand) -> Operand:
-    return binary(g, "sub", 1, _flags(x)) if isinstance(x, Data) else then(x, torch.logical_not)
+    """The graph combines masks, so that the rows store only their parts."""
+    if not is_bool(x):
+        raise Unsupported("of numbers")
+    if not isinstance(x, (Value, Data)):
+        return torch.logical_not(x)
+    return Flags.of(binary(g, "sub", 1, x))
 
 
 @rule("__and__ bitwise_and logical_and", exact=True)
-def _and(g: Graph, x: Operand, other: Operand) -> Value:
-    return binary(g, "mul", _flags(x), _flags(other))
+def _and(g: Graph, x: Operand, other: Operand) -> Flags:
+    if not (is_bool(x) and is_bool(other)):
+        raise Unsupported("of numbers")
+    return Flags.of(binary(g, "mul", x, other))
 
 
 @rule("__or__ bitwise_or logical_or", exact=True)
-def _or(g: Graph, x: Operand, other: Operand) -> Value:
-    return binary(g, "sub", 1, binary(g, "mul", _not(g, _flags(x)), _not(g, _flags(other))))
+def _or(g: Graph, x: Operand, other: Operand) -> Operand:
+    return _not(g, _and(g, _not(g, x), _not(g, other)))
 
 
-@rule("eq", exact=True)
-def _is_zero(g: Graph, x: Operand, other: Operand) -> Value:
-    if isinstance(x, Value) or not isinstance(other, (int, float)) or other != 0:
-        raise Unsupported("")
-    shape = shape_of(x)
-    nonzero = algebra.apply(g, "relu_grad", [absolute(g, x), algebra.fill(g, 1, shape)], [], shape)
-    return binary(g, "sub", 1, nonzero)
+def _only_where(g: Graph, x: Operand, flags: Operand) -> Value:
+    """Data may be NaN where it is left out, so relu_grad selects it. That has no gradient."""
+    if not isinstance(x, Data):
+        return binary(g, "mul", x, flags)
+    shape = torch.broadcast_shapes(shape_of(x), shape_of(flags))
+    pair = [algebra.broadcast(g, algebra.compact(g, each), shape) for each in (flags, x)]
+    return algebra.apply(g, "relu_grad", pair, [], shape)
 
 
 @rule("masked_fill")
 def masked_fill(g: Graph, x: Operand, mask: Operand, value: Operand) -> Value:
-    kept = binary(g, "mul", x, _not(g, mask))
-    return binary(g, "add", kept, binary(g, "mul", mask, value))
+    return binary(g, "add", _only_where(g, x, _not(g, mask)), _only_where(g, value, mask))
 
 
 @rule("where")
@@ -393,7 +419,7 @@ def _product(g: Graph, a: Value, left: str, b: Value, right: str, kept: str) -> 
 
 
 @rule("einsum")
-def _einsum(g: Graph, equation: str, tensors: Sequence[Operand], result: Shape, **_: Any) -> Value:
+def einsum(g: Graph, equation: str, tensors: Sequence[Operand], result: Shape, **_: Any) -> Value:
     terms, output = _subscripts(equation, [len(shape_of(x)) for x in tensors])
     if any(len(set(term)) < len(term) for term in terms):
         raise Unsupported("with a diagonal")

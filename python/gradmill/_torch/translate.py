@@ -17,7 +17,7 @@ from torch.multiprocessing.reductions import StorageWeakRef
 
 from .._errors import error
 from . import algebra, attention, layers, losses  # noqa: F401 - they enter their rules
-from .graph import Data, Graph, Node, Place, Unsupported, Value
+from .graph import Data, Flags, Graph, Node, Place, Unsupported, Value
 from .rows import Batch
 from .rules import EXACT, RULES, detach
 from .shorten import shorten
@@ -258,7 +258,7 @@ class _Walk:
     def _translated(self, node: torch.fx.Node, args: list[Any], kwargs: Mapping[str, Any]) -> Any:
         try:
             result = _apply_rule(self.graph, node, args, kwargs)
-            if others := _other_types(node):
+            if not isinstance(result, Flags) and (others := _other_types(node)):
                 raise Unsupported(f"with a result of {others.pop()}")
             return result
         except Unsupported as reason:

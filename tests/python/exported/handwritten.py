@@ -8,7 +8,7 @@ from torch import nn
 
 
 class UNet(nn.Module):
-    """`up` is "transposed" or a mode of interpolation, and `norm` makes a norm of so many channels."""
+    """`up` is "transposed" or a mode of interpolation, and `norm` takes a number of channels."""
 
     def __init__(self, classes=3, width=8, up="transposed", norm=lambda n: nn.GroupNorm(2, n)):
         super().__init__()
@@ -56,8 +56,10 @@ def shapes(count, side=16):
 
 
 def dice(probabilities, truth):
-    overlap = (probabilities * truth).sum((2, 3))
-    return 1 - ((2 * overlap + 1) / (probabilities.sum((2, 3)) + truth.sum((2, 3)) + 1)).mean()
+    overlap = 2 * (probabilities * truth).sum((2, 3))
+    areas = probabilities.sum((2, 3)) + truth.sum((2, 3))
+    areas = torch.where(areas == 0, overlap, areas)
+    return 1 - ((overlap + 1) / (areas + 1)).mean()
 
 
 def pixel_loss(model, image, mask):

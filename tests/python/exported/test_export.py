@@ -134,7 +134,7 @@ def keeps_an_average(model, x, y):
         (lambda m, x, y: classify(m, x, y) * len(x) ** 0.5, "the exported graph is not the model"),
         (lambda m, x, y: classify(m, x, y) if x.sum() > 0 else m(x).mean(), "cannot trace"),
         (lambda m, x, y: m(x)[torch.arange(len(y)), y].mean(), "index with other indices"),
-        (lambda m, x, y: m(x).masked_fill(m(x) > 0, 0).mean(), "gt, in the loss"),
+        (lambda m, x, y: m(x).masked_fill(m(x).bool(), 0).mean(), "to with a result of torch.bool"),
         (lambda m, x, y: torch.einsum("bii", m[0](x)[:, :4].view(-1, 2, 2)).mean(), "a diagonal"),
         (lambda m, x, y: m(x).sum(1), "must return one number"),
         (lambda m, x, y: x.mean(), "no parameter"),

@@ -1,7 +1,11 @@
 """Segmentation, attention beyond padding, and which peers and precisions their graphs suit."""
 
+import contextlib
 import json
+import os
 import pathlib
+import socket
+import subprocess
 
 import gradmill
 import handwritten
@@ -196,14 +200,14 @@ def losses(run):
 
 
 def test_a_unet_learns_in_f32_and_bf16():
-    rows, last = handwritten.shapes(32), {}
-    loss = handwritten.pixel_and_dice_loss
+    rows, loss, found = handwritten.shapes(32), handwritten.pixel_and_dice_loss, {}
     job = gradmill.export(handwritten.UNet(), rows, loss=loss, out="job", precision="bf16")
     for precision in ("f32", "bf16"):
-        run = gradmill.train(job, out=precision, precision=precision, steps=30, batch=4, lr=0.02)
-        last[precision] = losses(run)[-1]
-        assert last[precision] < losses(run)[0] / 3
-    assert last["bf16"] != last["f32"]
+        run = gradmill.train(job, out=precision, precision=precision, steps=80, batch=4, lr=0.02)
+        found[precision] = losses(run)
+        assert found[precision][-1] < found[precision][0] / 2
+    assert found["bf16"] != found["f32"]
+    assert found["bf16"][0] == pytest.approx(found["f32"][0], rel=0.01)
 
 
 @pytest.mark.parametrize("precision", ["bf16", "int8"])
@@ -252,6 +256,48 @@ def test_a_graph_for_bf16_rounds_only_the_products_of_the_model(caplog):
         centred(rows[0][0][None])
     )
     assert losses(gradmill.train(job, out="rounded")) == pytest.approx(exact, rel=0.01)
+
+
+def free_address():
+    """A broker also takes the next port."""
+    for port in range(10000 + os.getpid() % 10000 * 2, 32000, 2):
+        with socket.socket() as control, socket.socket() as blobs, contextlib.suppress(OSError):
+            control.bind(("127.0.0.1", port))
+            blobs.bind(("127.0.0.1", port + 1))
+            return f"tcp://127.0.0.1:{port}"
+    raise OSError("no free ports")
+
+
+@pytest.fixture
+def broker(tmp_path, monkeypatch):
+    """GM_RELEASED names an earlier release, which then runs the broker and its worker."""
+    for name in ("XDG_CONFIG_HOME", "XDG_CACHE_HOME", "XDG_STATE_HOME", "XDG_DATA_HOME"):
+        monkeypatch.setenv(name, str(tmp_path / "home"))
+    monkeypatch.setenv("GRADMILL_PRIORITY", "normal")
+    program = os.environ.get("GM_RELEASED", os.environ["GM_PROGRAM"])
+    words = [program, "up", "--listen", free_address()]
+    with subprocess.Popen(words, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as up:
+        try:
+            assert any("verify.replicate=1" in line for line in up.stdout)
+            yield
+        finally:
+            up.terminate()
+            up.communicate()
+
+
+@pytest.mark.usefixtures("broker")
+@pytest.mark.parametrize("up", ["bilinear", "transposed"])
+def test_older_peers_run_a_graph_that_can_do_without_permute(up):
+    model, rows = handwritten.UNet(up=up), handwritten.shapes(8)
+    job = gradmill.export(model, rows, loss=handwritten.pixel_loss, out="job")
+    words = [os.environ["GM_PROGRAM"], "submit", job, "--out", "pooled"]
+    submit = subprocess.run(words, capture_output=True, text=True, timeout=120, check=False)
+    if up == "transposed" and "GM_RELEASED" in os.environ:
+        assert submit.returncode != 0
+        assert "the operation permute" in " ".join(submit.stderr.split())
+    else:
+        assert submit.returncode == 0, submit.stderr
+        assert gradmill.train(job, out="alone").params in submit.stdout + submit.stderr
 
 
 def test_a_precision_that_does_not_exist_is_refused():

@@ -256,10 +256,20 @@ EXPRESSIONS = {
     "repeats and crops": lambda m, h: [
         *(F.interpolate(h, scale_factor=(2, 3)), F.avg_pool2d(h, (3, 2)), F.pad(h, [-1, 2, 1, -2])),
     ],
+    "comparisons": lambda m, h: [
+        *(torch.where(each, h, h.tanh()) for each in (h > m.v, h <= 0.5, ~(h.mT < 0) | (h >= 1))),
+        *(each.float() * h for each in (h.relu() == 0, h.relu() != h, h.relu() >= 0)),
+        *(h.masked_fill((h.relu() > 0) & (h < 1), 2), h * (h.relu() <= 0)),
+    ],
     "more functions": lambda m, h: [
         *(F.logsigmoid(h), h.sigmoid().log(), F.prelu(h, m.c), F.instance_norm(h, weight=m.c)),
         *((h.square() * 10.0**power + 10.0**power).log() for power in (-30, -3, 0, 9, 30)),
-        *((h * 1e9).clamp(1e-3, 2e-3) * 1e3, h.clamp(m.v), h.clamp(0, torch.inf), h * m.s.clamp(max=0.9)),
+        *(
+            (h * 1e9).clamp(1e-3, 2e-3) * 1e3,
+            h.clamp(m.v),
+            h.clamp(0, torch.inf),
+            h * m.s.clamp(max=0.9),
+        ),
         *(torch.where(LATER[2].view(4, 1, 1), h, h.tanh()), torch.where(LATER[1, :1], 0.5, h)),
     ],
 }
@@ -393,10 +403,20 @@ LOSSES = {
         ),
         False,
     ),
+    "a mean of each sample": (lambda z, y: ((z[:, 0] * y).sum(1) / y.sum(1)).mean(), False),
     "two losses": (lambda z, y: F.cross_entropy(z, y) + 0.3 * F.mse_loss(z[:, 0], y / 5), False),
     "weighted logs": (lambda z, y: F.nll_loss(z.tanh(), ignoring(y), CLASSES), True),
     "weights and smoothing": (
         lambda z, y: F.cross_entropy(z, ignoring(y), CLASSES, label_smoothing=0.1),
+        True,
+    ),
+    "cosines of all pairs": (
+        lambda z, y: (
+            F.cross_entropy(
+                F.cosine_similarity(z[:, None, 0], z[None, :, 1], dim=-1), torch.arange(len(z))
+            )
+            + (z[:, 2] * y).mean()
+        ),
         True,
     ),
     "dice of the batch": (lambda z, y: (z.sigmoid() * shares(y)).sum() / z.sigmoid().sum(), True),
@@ -474,6 +494,31 @@ def test_only_a_late_row_shows_that_a_sum_of_losses_couples_samples(caplog):
     gradmill.export(nn.Linear(4, 4), rows, loss=loss, out="job", overwrite=True)
     assert graph_of_job()["couples_samples"]
     assert "one shard at a time" in caplog.text
+
+
+def test_a_masked_mean_couples_samples_although_the_compared_rows_agree():
+    rows = [(torch.randn(4), torch.arange(4) <= at // 39) for at in range(40)]
+    loss = lambda model, x, mask: (model(x) * mask / mask.sum()).sum()
+    gradmill.export(nn.Linear(4, 4), rows, loss=loss, out="job")
+    assert graph_of_job()["couples_samples"]
+
+
+def test_data_that_is_left_out_may_be_infinite(trains_like_pytorch):
+    loss = lambda model, x: model(torch.where(x == 0, 0, 1 / x)).square().mean()
+    rows = [(torch.arange(4, dtype=torch.uint8).roll(at),) for at in range(4)]
+    trains_like_pytorch(nn.Linear(4, 4), rows, loss)
+    assert graph_of_job()["x"] == "u8"
+
+
+def test_the_logarithm_of_tiny_and_huge_numbers():
+    """A step of SGD shows the derivative of each element, and the squares weigh in its value."""
+    x = torch.logspace(-33, 33, 5000, dtype=torch.float64).float()
+    model = nn.ParameterDict({"w": nn.Parameter(torch.ones(5000))})
+    loss = lambda model, x: (x * model["w"]).log().square().sum(1).mean() / 2
+    job = gradmill.export(model, [(x,)] * 2, loss=loss, out="job")
+    sgd = {"optimizer": {"name": "sgd", "lr": 1}, "schedule": {"name": "constant"}}
+    gradmill.train(job, out="result", steps=1, clip_norm=0, **sgd).load_into(model)
+    torch.testing.assert_close(1 - model["w"].detach(), x.log(), rtol=2e-5, atol=1e-6)
 
 
 def test_masks_are_combined_in_the_graph(trains_like_pytorch):
