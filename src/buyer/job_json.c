@@ -47,30 +47,36 @@ json_t *gm_job_rounds_add(json_t *object, const struct gm_job_view *view)
     return NULL;
 }
 
-json_t *gm_unreached_json(const struct gm_unreached *unreached)
+static json_t *share_json(const struct gm_unreached *unreached, uint64_t ppm)
 {
-    if (!unreached->known)
-        return json_null();
-    return json_pack("{s:f, s:f, s:f}", "share", (double)unreached->ppm / GM_PPM,
-                     "share_older_workers", (double)unreached->older_ppm / GM_PPM, "replayed",
-                     (double)unreached->replay_ppm / GM_PPM);
+    return unreached->known ? json_real((double)ppm / GM_PPM) : json_null();
+}
+
+json_t *gm_unreached_add(json_t *object, const struct gm_unreached *unreached)
+{
+    json_t *more = json_pack("{s:o, s:o, s:o}", "unaudited", share_json(unreached, unreached->ppm),
+                             "unaudited_older", share_json(unreached, unreached->older_ppm),
+                             "unaudited_replays", share_json(unreached, unreached->replay_ppm));
+    if (json_object_update_new(object, more) == 0)
+        return object;
+    json_decref(object);
+    return NULL;
 }
 
 json_t *gm_job_assurance_add(json_t *object, const struct gm_job_view *view)
 {
     char text[GM_ASSURANCE_CHARS];
     json_t *more = json_pack(
-        "{s:o, s:I, s:I, s:s?, s:o, s:I, s:I, s:I, s:o}", "single_steps",
+        "{s:o, s:I, s:I, s:s?, s:o, s:I, s:I, s:I}", "single_steps",
         view->single_steps == UINT64_MAX ? json_null()
                                          : json_integer((json_int_t)view->single_steps),
         "disputes", (json_int_t)view->disputes, "disputed_steps", (json_int_t)view->disputed_steps,
         "second_key", gm_assurance_second_name(view), "assurance",
         gm_text_json(gm_assurance_text(view, text)), "confirmed_steps",
         (json_int_t)view->confirmed_steps, "trusted_steps", (json_int_t)view->trusted_steps,
-        "unrecorded_steps", (json_int_t)view->unrecorded_steps, "unaudited",
-        gm_unreached_json(&view->unreached));
+        "unrecorded_steps", (json_int_t)view->unrecorded_steps);
     if (json_object_update_new(object, more) == 0)
-        return object;
+        return gm_unreached_add(object, &view->unreached);
     json_decref(object);
     return NULL;
 }

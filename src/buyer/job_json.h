@@ -16,6 +16,8 @@ json_t *gm_job_money_add(json_t *object, const struct gm_job_view *view);
 json_t *gm_job_rounds_add(json_t *object, const struct gm_job_view *view);
 /* The same with what client/assurance.h says, as figures and as text. */
 json_t *gm_job_assurance_add(json_t *object, const struct gm_job_view *view);
-json_t *gm_unreached_json(const struct gm_unreached *unreached);
+/* Adds the share of the work that audits cannot reach. It takes the object, and frees it on
+ * failure. */
+json_t *gm_unreached_add(json_t *object, const struct gm_unreached *unreached);
 
 #endif

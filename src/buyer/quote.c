@@ -269,7 +269,7 @@ static json_t *quote_json(const struct gm_market_quote *quoted, const char *curr
         (void)json_array_append_new(list, gm_json_text(notes->at[i], strlen(notes->at[i])));
     return json_pack(
         "{s:s, s:o, s:o, s:o, s:s, s:s, s:s, s:s, s:b, s:b, s:o, s:o, s:s, s:I, s:s, s:o, s:o,"
-        " s:o, s:o, s:o, s:o, s:I, s:o, s:o}",
+        " s:o, s:o, s:o, s:o, s:I, s:o}",
         "event", "quote", "cost", amount_json(quote->cost_nano), "cost_high",
         amount_json(quote->cost_high_nano), "verification", amount_json(quote->checks_nano),
         "budget", gm_text_from_credits(budget, quote->budget_nano), "balance",
@@ -285,8 +285,7 @@ static json_t *quote_json(const struct gm_market_quote *quoted, const char *curr
         "cost_two_keys",
         quoted->checkable ? amount_json(choice_of(quoted, true)->cost_nano) : json_null(),
         "group_devices", (json_int_t)(quote->group.used > 1 ? quote->group.used : 1), "cost_low",
-        quote->cost_low_nano > 0 ? amount_json(quote->cost_low_nano) : json_null(), "unaudited",
-        gm_unreached_json(&quoted->unreached));
+        quote->cost_low_nano > 0 ? amount_json(quote->cost_low_nano) : json_null());
 }
 
 json_t *gm_market_quote_json(const struct gm_market_quote *quoted,
@@ -304,5 +303,5 @@ json_t *gm_market_quote_json(const struct gm_market_quote *quoted,
     char *text = gm_memory_stream_close(&memory);
     json_t *quote = text != NULL ? quote_json(quoted, currency, &notes, text) : NULL;
     gm_mem_free(text);
-    return quote;
+    return gm_unreached_add(quote, &quoted->unreached);
 }

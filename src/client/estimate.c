@@ -277,7 +277,7 @@ static struct plan trainer_plan(const struct view *view, const struct gm_estimat
     const double flops = steps_of(job) * (double)job->sizes.cost.step_flops +
                          evaluations_of(job) * (double)job->sizes.cost.evaluate_flops;
     const bool twins = recipe->replicate_ppm == GM_PPM;
-    const bool waits = twins || job->owed_ppm > 0; /* for a second key, however slow */
+    const bool waits = twins || owes_replays(view);
     const bool checked = !trainer->trusted && !twins &&
                          (view->market->features & GM_FEATURE_TWINS) != 0 &&
                          gm_estimate_replayer_find(view, trainer, 0) != NULL;
@@ -290,7 +290,7 @@ static struct plan trainer_plan(const struct view *view, const struct gm_estimat
         all.seconds +
         traced_s(view, trainer, evaluations_of(job) * (double)job->sizes.cost.evaluate_flops);
     const struct gm_estimate_device *second =
-        gm_estimate_replayer_find(view, trainer, job->owed_ppm > 0 ? 0 : flops / count);
+        gm_estimate_replayer_find(view, trainer, owes_replays(view) ? 0 : flops / count);
     const double chance =
         trainer->trusted || (second == NULL && !waits)
             ? 0

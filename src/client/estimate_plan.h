@@ -108,6 +108,11 @@ struct plan {
 enum gm_status gm_estimate_audit(const struct gm_recipe *recipe,
                                  const struct gm_recipe_programs *programs, uint64_t samples,
                                  struct gm_estimate_audit *out, struct gm_error *err) GM_MUST_USE;
+/* The job's segments wait for a second key, however slow, because of what audits cannot do. */
+static inline bool owes_replays(const struct view *view)
+{
+    return view->job->owed_ppm > 0 && (view->market->price != 0 || view->job->audit.limited);
+}
 /* The time for which an audit stops the device. */
 double gm_estimate_audit_s(const struct view *view, const struct gm_estimate_device *device);
 /* The time of a segment of so many steps, of which `audits` are audited. */

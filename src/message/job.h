@@ -47,7 +47,7 @@ enum gm_second_choice {
 struct gm_unreached {
     uint64_t known; /* 0: the job is not audited, or an older release has run it */
     uint64_t ppm, older_ppm;
-    uint64_t replay_ppm; /* of the results, which are replayed for that before they are paid */
+    uint64_t replay_ppm; /* of the results, which are drawn for a replay to make up for that */
 };
 struct gm_msg_job_info {
     uint8_t job[GM_ID_BYTES];

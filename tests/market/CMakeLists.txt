@@ -22,7 +22,7 @@ gm_test(NAME market_groups SOURCES test_groups.c DEPENDS gm_market_kit)
 gm_test(NAME market_fed SOURCES test_fed.c DEPENDS gm_market_kit)
 gm_test(NAME market_pool SOURCES test_pool.c DEPENDS gm_market_kit gm_client)
 gm_test(NAME market_adversary SOURCES test_adversary.c DEPENDS gm_market_kit LABELS ci_once)
-gm_test(NAME market_unreached SOURCES test_unreached.c DEPENDS gm_market_kit LABELS ci_once)
+gm_test(NAME market_unreached SOURCES test_unreached.c DEPENDS gm_market_kit gm_client LABELS ci_once)
 gm_test(NAME market_restore SOURCES test_restore.c backups.c DEPENDS gm_market_kit LABELS ci_once)
 gm_test(NAME market_random SOURCES test_random.c DEPENDS gm_market_kit LABELS ci_once)
 gm_test(NAME market_faults SOURCES test_faults.c faults_clients.c faults_disk.c faults_invariants.c faults_ledger.c

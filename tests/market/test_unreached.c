@@ -8,6 +8,7 @@
 #include "broker/state/segment/assurance.h"
 #include "broker/state/table.h"
 #include "broker/state/trust.h"
+#include "job/cost.h"
 #include "rules/audit.h"
 #include "sim_state.h"
 
@@ -154,6 +155,24 @@ Test(unreached, nothing_is_owed_up_to_the_threshold)
     cr_assert_eq(gm_audit_owed_ppm(GM_PPM), GM_PPM);
 }
 
+/* Without devices, a quote assumes two established providers and shards. */
+Test(unreached, the_quote_prices_the_replays_that_the_broker_draws)
+{
+    const struct gm_estimate_market market = {.price = GM_COST_UNIT};
+    struct gm_estimate_job job;
+    lab_make(TOO_MANY_ROWS, 40);
+    cr_assert_eq(gm_estimate_job_make(&lab.recipe, &lab.programs, 0, 8, &job, NULL), GM_OK);
+    const struct gm_sim_options options = market_of(1, false, 1, 0);
+    struct gm_sim *sim = market_open(&options, GM_FEATURES_ALL);
+    const double replays =
+        40.0 * gm_broker_owed_ppm(sim->at->broker, gm_sim_job(sim, 0), false) / GM_PPM;
+    const double nano = replays * (double)job.sizes.trusted_flops[GM_TASK_GRADIENT];
+    cr_assert_gt(replays, 10);
+    cr_assert_lt(fabs(gm_estimate_make(&job, &market, 0).checks_nano / nano - 1), 0.01);
+    gm_sim_free(sim);
+    gm_lab_fini(&lab);
+}
+
 /* ---- nobody to replay ---- */
 
 static uint32_t owed_count(const struct gm_sim *sim)
@@ -167,11 +186,18 @@ static uint32_t owed_count(const struct gm_sim *sim)
     return count;
 }
 
+static const char *text_of(const struct gm_sim *sim)
+{
+    static char text[GM_WIRE_TEXT_MAX];
+    (void)gm_broker_job_text(sim->at->broker, gm_sim_job(sim, 0),
+                             gm_simulate_broker_now(sim->at).mono_ms, text);
+    return text;
+}
+
 /* The first of its two providers has no room for segments. The job waits for it, also after a
  * restart. */
 static void expect_waiting(struct gm_sim *sim)
 {
-    char text[GM_WIRE_TEXT_MAX];
     run_for(sim, HOUR_MS / 2);
     const uint32_t count = owed_count(sim);
     cr_assert_gt(count, 0);
@@ -179,12 +205,11 @@ static void expect_waiting(struct gm_sim *sim)
     run_for(sim, 2 * HOUR_MS);
     cr_assert_eq(owed_count(sim), count);
     cr_assert_eq(gm_sim_job(sim, 0)->state, GM_JOB_RUNNING);
-    (void)gm_broker_job_text(sim->at->broker, gm_sim_job(sim, 0),
-                             gm_simulate_broker_now(sim->at).mono_ms, text);
-    cr_assert_not_null(strstr(text, "no other key is connected that could repeat it"), "%s", text);
+    cr_assert_not_null(strstr(text_of(sim), "no other key is connected that could repeat it"), "%s",
+                       text_of(sim));
     room_set(sim, 1, sim->market.machines[2].segment_bytes);
-    cr_assert(gm_sim_run(sim, gm_sim_now_ms(sim) + HOUR_MS));
-    cr_assert_eq(gm_sim_job(sim, 0)->state, GM_JOB_DONE);
+    run_for(sim, HOUR_MS);
+    cr_assert_eq(gm_sim_job(sim, 0)->state, GM_JOB_DONE, "%s", text_of(sim));
     cr_assert(gm_sim_job(sim, 0)->segments.replayed > 0 &&
               gm_sim_job(sim, 0)->segments.unreplayed == 0);
     cr_assert_gt(gm_sim_earned(sim, 2), 0);
@@ -192,9 +217,10 @@ static void expect_waiting(struct gm_sim *sim)
     gm_lab_fini(&lab);
 }
 
-static struct gm_sim *lone_market_open(uint64_t features)
+static struct gm_sim *lone_market_open(uint64_t features, uint64_t price)
 {
-    const struct gm_sim_options options = market_of(1, true, 2, 0);
+    struct gm_sim_options options = market_of(1, true, 2, 0);
+    options.price = price;
     struct gm_sim *sim = gm_sim_new(&options);
     sim->market.machines[2].features = features;
     room_set(sim, 1, 0);
@@ -212,15 +238,26 @@ static void unreached_set(struct gm_sim *sim, uint32_t ppm, uint32_t older_ppm)
 Test(unreached, pay_and_job_wait_for_a_replay_that_is_owed)
 {
     lab_make(2, 8);
-    struct gm_sim *sim = lone_market_open(GM_FEATURES_ALL);
+    struct gm_sim *sim = lone_market_open(GM_FEATURES_ALL, GM_COST_UNIT);
     unreached_set(sim, GM_PPM, GM_PPM);
     expect_waiting(sim);
+}
+
+Test(unreached, a_free_job_ends_without_that_replay_and_says_so)
+{
+    lab_make(2, 8);
+    struct gm_sim *sim = lone_market_open(GM_FEATURES_ALL, 0);
+    unreached_set(sim, GM_PPM, GM_PPM);
+    cr_assert(gm_sim_run(sim, HOUR_MS));
+    cr_assert_eq(gm_sim_job(sim, 0)->segments.unreplayed, 8);
+    gm_sim_free(sim);
+    gm_lab_fini(&lab);
 }
 
 Test(unreached, replicas_of_diloco_wait_too)
 {
     gm_lab_rounds_init(&lab, &(struct gm_lab_rounds){.replicas = 2, .inner_steps = 2, .steps = 4});
-    struct gm_sim *sim = lone_market_open(GM_FEATURES_ALL);
+    struct gm_sim *sim = lone_market_open(GM_FEATURES_ALL, GM_COST_UNIT);
     unreached_set(sim, GM_PPM, GM_PPM);
     expect_waiting(sim);
 }
@@ -228,11 +265,11 @@ Test(unreached, replicas_of_diloco_wait_too)
 Test(unreached, claiming_to_be_old_brings_the_replays_for_the_smaller_reach)
 {
     lab_make(2, 8);
-    struct gm_sim *sim = lone_market_open(GM_FEATURES_ALL);
+    struct gm_sim *sim = lone_market_open(GM_FEATURES_ALL, GM_COST_UNIT);
     unreached_set(sim, 0, GM_PPM);
     cr_assert(gm_sim_run(sim, HOUR_MS));
     gm_sim_free(sim);
-    sim = lone_market_open(GM_FEATURES_ALL & ~GM_FEATURE_BOUNDED);
+    sim = lone_market_open(GM_FEATURES_ALL & ~GM_FEATURE_BOUNDED, GM_COST_UNIT);
     unreached_set(sim, 0, GM_PPM);
     expect_waiting(sim);
 }
@@ -256,7 +293,7 @@ static void slow_lab_make(void)
 Test(unreached, a_segment_whose_audit_passes_the_bound_waits_for_a_replay)
 {
     slow_lab_make();
-    struct gm_sim *sim = lone_market_open(GM_FEATURES_ALL);
+    struct gm_sim *sim = lone_market_open(GM_FEATURES_ALL, 0);
     cr_assert_eq(gm_broker_owed_ppm(sim->at->broker, gm_sim_job(sim, 0), false), 0);
     expect_waiting(sim);
 }

@@ -139,6 +139,8 @@ Test(audit, of_random_programs_is_right)
         (void)right(&scene, GM_CHALLENGE_FULL_SET, 8, seed, what, &tiles);
         scene.draw = GM_CHALLENGE_BY_OUTPUTS;
         (void)right(&scene, GM_CHALLENGE_TILES, 8, seed, what, &tiles);
+        scene.draw = GM_CHALLENGE_NEWEST;
+        (void)right(&scene, GM_CHALLENGE_TILES, 8, seed, what, &tiles);
         scene_fini(&scene);
         gm_host_tensors_fini(inputs, given);
         gm_mem_free(inputs);

@@ -232,17 +232,18 @@ Test(token, a_challenge_says_its_draw_where_it_is_not_the_first)
 {
     struct gm_key worker, broker;
     struct gm_challenge_token said, challenge = {.samples = 8, .kind = GM_CHALLENGE_TILES};
-    size_t sizes[5];
+    size_t sizes[9];
     sample_keys(&worker, &broker);
-    for (int draw = 0; draw < 5; draw++) {
+    for (int draw = 0; draw < 9; draw++) {
         struct gm_buf token;
         challenge.draw = (enum gm_challenge_draw)draw;
         gm_buf_init(&token, GM_TOKEN_BYTES_MAX);
         cr_assert_eq(gm_challenge_token_sign(&challenge, &broker, &token, NULL), GM_OK);
         sizes[draw] = token.size_bytes;
         enum gm_status status = gm_challenge_token_open(&said, gm_buf_view(&token), NULL);
-        cr_assert_eq(status, draw == 4 ? GM_INVALID : GM_OK);
-        cr_assert(draw == 4 || said.draw == (draw == 0 ? GM_CHALLENGE_BY_COST : challenge.draw));
+        const bool unknown = draw == 4 || draw == 8;
+        cr_assert_eq(status, unknown ? GM_INVALID : GM_OK);
+        cr_assert(unknown || said.draw == (draw == 0 ? GM_CHALLENGE_BY_COST : challenge.draw));
         gm_buf_fini(&token);
     }
     cr_assert_eq(sizes[0], sizes[1]);

@@ -231,13 +231,15 @@ void gm_broker_budget_repaid(struct gm_broker_job *job, uint64_t nano)
 
 /* ---- what is spare ---- */
 
-/* With `resting`, only of those that wait for a dispute, a recheck or the job's next steps. */
+/* With `resting`, only of those that wait for a dispute, a recheck, an owed replay or the job's
+   next steps. */
 static uint64_t segments_cost(const struct gm_broker_job *job, bool resting)
 {
     uint64_t sum = 0;
     for (size_t i = 0; i < job->segments.count; i++) {
         const struct gm_broker_segment *segment = job->segments.at[i];
         const bool rests = gm_broker_outlives_job(job, segment) ||
+                           (segment->owed && segment->adopted) ||
                            (gm_broker_segment_delivered(segment) &&
                             (gm_broker_is_twin(job, segment) ||
                              gm_broker_state_doubtful(job, gm_broker_segment_step(segment))));

@@ -105,6 +105,8 @@ void gm_broker_job_row(const struct gm_broker *broker, const struct gm_broker_jo
     gm_row_count(row, "doubtful_steps", known.doubtful);
 
     gm_row_count(row, "single_steps", known.single);
+    gm_row_real(row, "unaudited",
+                known.unreached.known ? (double)known.unreached.ppm / GM_PPM : NAN);
     gm_row_count(row, "disputes", known.disputes);
     gm_row_count(row, "disputed_steps", known.disputed);
     gm_row_count(row, "even_draw", job->segments.second.choice == GM_SECOND_EVEN);

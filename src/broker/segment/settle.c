@@ -125,7 +125,8 @@ static void checks_note(struct gm_broker *broker, struct gm_broker_job *job,
     gm_broker_draw(broker, drawn, sizeof drawn);
     const uint64_t lot = gm_load_u64(drawn) % GM_PPM;
     const uint32_t owed_ppm = gm_broker_owed_ppm(broker, job, !segment->bounded);
-    segment->owed |= lot < owed_ppm;
+    /* Without a price there is no pay to hold back, and a pool of one machine must not stall. */
+    segment->owed |= lot < owed_ppm && job->budget.priced;
     if (segment->second == GM_BROKER_SECOND_NONE &&
         (replayed || is_contradicted(job, segment) || repeats_disputed(job, segment) ||
          gm_broker_lost_dispute_awaits(broker, segment) ||

@@ -150,10 +150,10 @@ static void job_print_json(const gradmill_record *job)
                     "loss_validation tokens_per_s workers reissued rejected rewinds doubtful_steps "
                     "rechecking text budget left");
     gm_job_cost_print_fields(job);
-    gm_fields_print(job,
-                    "kept_until setback waits waiting needs_credits needs_owner nan_claimed "
-                    "single_steps disputes disputed_steps second_key assurance "
-                    "confirmed_steps trusted_steps unrecorded_steps working real_tokens_per_s");
+    gm_fields_print(job, "kept_until setback waits waiting needs_credits needs_owner nan_claimed "
+                         "single_steps disputes disputed_steps second_key assurance "
+                         "confirmed_steps trusted_steps unrecorded_steps working real_tokens_per_s "
+                         "unaudited unaudited_older unaudited_replays");
     (void)printf("}\n");
 }
 
@@ -186,6 +186,8 @@ void gm_job_print(const gradmill_record *job, bool json)
                    gradmill_record_text(job, "name"));
     if (text[0] != '\0' && strcmp(text, state) != 0)
         gm_plain_print(stdout, "  (%s)", text);
+    if (gradmill_record_number(job, "unaudited") >= 0.001)
+        (void)printf("  %.1f %% unaudited", 100 * gradmill_record_number(job, "unaudited"));
     budget_print(job);
     if (kept[0] != '\0')
         (void)printf("  kept until %s", kept);

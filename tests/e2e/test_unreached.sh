@@ -1,0 +1,46 @@
+#!/bin/sh
+# The quote and the reports state how much audits cannot reach, and such a job waits for a replay. So does the one that a
+# store 17 holds.
+# shellcheck source=tests/e2e/market.sh
+. "$(dirname "$0")/market.sh"
+# shellcheck source=tests/e2e/unreached.sh
+. "$(dirname "$0")/unreached.sh"
+market_open "$1"
+wide_write
+train_alone wide
+wide_strand
+
+states() { # VERB...
+    ask "$@" >"$dir/said.txt" 2>&1
+    tr -s '\n ' ' ' <"$dir/said.txt" | grep -q "About $percent % of the work is beyond the reach of audits.* their pay waits for it" ||
+        fail "$1 says: $(cat "$dir/said.txt")"
+}
+percent_of() { sed -n 's/.*"unaudited":\([0-9.]*\),.*/\1/p' | awk '{ printf "%.1f", 100 * $1 }'; }
+
+replay_finishes() {
+    worker_start b
+    job_wait
+    same_params "$1"
+    ask verify "$job" --json | grep -q '"segment_replayed":1,"segment_unreplayed":0' || fail "$1: no replay is reported"
+    for name in b house broker; do
+        finish TERM $name
+    done
+}
+
+percent=$(ask submit "$dir/wide.json" --dry-run --json | percent_of)
+[ "${percent%.*}" -ge 80 ] || fail "only $percent % are unreached"
+[ "$(ask status "$job" --json | percent_of)" = "$percent" ] || fail "the broker and the quote disagree"
+ask status "$job" | grep -q "$percent % unaudited" || fail "the status lacks the share"
+states submit "$dir/wide.json" --dry-run
+states explain "$job"
+states verify "$job"
+finish TERM a
+replay_finishes "a job that audits hardly reach"
+
+rm -r "$dir/broker" "$dir/fetched" "$dir/b" "$dir/house"
+tar -C "$dir" --no-same-owner -xJf "$(dirname "$0")/../stored/store17-unreached.txz"
+job=$(cat "$dir/job.txt")
+broker_start --segments always --price 1
+worker_start house --no-segments
+states explain "$job"
+replay_finishes "the stored job"
