@@ -490,7 +490,10 @@ static bool job_play(const char *folder, uint64_t samples)
                       gm_train_grad_program(model, samples, 1, &program, &err) == GM_OK;
     if (!made)
         (void)printf("%s: %s\n", folder, err.text);
-    const bool holds = made && game_play(folder, program, 1);
+    /* Most audits of a segment have no tiles of the outputs, and those of a shard have them. */
+    const enum gm_challenge_draw trail = gm_challenge_draw_make(GM_CHALLENGE_BY_TRAIL, true);
+    bool holds = made && game_play_by(trail, "by the trail", program, 1, 1);
+    holds = made && game_play_by(GM_CHALLENGE_NEWEST, "with the outputs", program, 1, 1) && holds;
     gm_program_free(program);
     gm_model_free(model);
     return holds;
