@@ -28,12 +28,13 @@ void gm_case_make_permute(struct gm_case *c)
     shape_draw(c, (uint64_t[]){matrices, cols, rows, inner}, c->dims);
 }
 
-/* Every fourth case at an edge has more blocks of the Sum rule than a GPU's group takes at once. */
+/* Every fourth case at an edge has more blocks of the Sum rule than a GPU's group takes at once.
+   The first two seeds reach the kernels of short and of long rows. */
 static void softmax_make(struct gm_case *c, bool is_log)
 {
-    const bool is_long = gm_case_is_edge(c) && c->seed % 4 == 3;
-    const uint64_t n = is_long ? 8 * 4096 + 1 + c->seed % 37 : gm_case_dim(c, 70, 5000);
+    const bool is_long = gm_case_is_edge(c) && c->seed % 4 == 1;
     const uint64_t rows = is_long ? 2 : gm_case_dim(c, 9, 40);
+    const uint64_t n = is_long ? 8 * 4096 + 1 + c->seed % 37 : gm_case_dim(c, 70, 5000);
     gm_case_input(c, GM_FILL_NORMAL, 0, DIMS(rows, n));
     if (c->op == GM_OP_SOFTMAX_GRAD)
         gm_case_input(c, GM_FILL_NORMAL, 0, DIMS(rows, n));
