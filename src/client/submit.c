@@ -469,6 +469,7 @@ enum gm_status gm_market_send(struct gm_market *market, const struct gm_composed
          gm_market_quote_make(market, composed, first_step, budget, &quoted, NULL) == GM_OK) &&
         market->tell != NULL)
         cost_tell(market, &composed->recipe, &quoted);
+    GM_TRY(gm_market_unreached_tell(market, composed, err));
     if (budget->payees.size_bytes > 0 && gm_profile_is_exact(composed->recipe.profile) &&
         market->tell != NULL)
         market->tell(market->tell_ctx,

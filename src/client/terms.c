@@ -5,6 +5,7 @@
 
 #include "base/plain_text.h"
 #include "job/best.h"
+#include "message/assurance.h"
 #include "train/compose/compose_prompts.h"
 
 static void currency_keep(struct gm_market *market, struct gm_bytes name)
@@ -182,6 +183,26 @@ static void schedule_note(const struct gm_composed *composed, struct gm_estimate
     const struct gm_recipe view = gm_composed_evaluations(composed);
     job->full_batches = gm_best_last_step(&view, (struct gm_best){.step = view.evaluate_every});
     job->buyer_stops = view.patience != 0;
+}
+
+enum gm_status gm_market_unreached_tell(const struct gm_market *market,
+                                        const struct gm_composed *composed, struct gm_error *err)
+{
+    struct gm_audit_unreached found;
+    char text[GM_ASSURANCE_CHARS] = "";
+    if (market->tell == NULL || !gm_profile_is_exact(composed->recipe.profile))
+        return GM_OK;
+    GM_TRY(gm_audit_job_unreached(&composed->recipe, &composed->programs, &found, err));
+    const bool replays = (gm_client_features(market->client) & GM_FEATURE_BOUNDED) != 0;
+    if (found.ppm >= GM_UNREACHED_RESOLUTION_PPM)
+        gm_unreached_append(&(struct gm_unreached){true, found.ppm, found.older_ppm,
+                                                   replays ? gm_audit_owed_ppm(found.ppm) : 0},
+                            text);
+    for (char *line = text, *end; (end = strchr(line, '\n')) != NULL; line = end + 1) {
+        *end = '\0';
+        market->tell(market->tell_ctx, line);
+    }
+    return GM_OK;
 }
 
 static void unreached_note(const struct gm_recipe *recipe, uint64_t features,

@@ -55,6 +55,12 @@ enum gm_status gm_market_quote_make(struct gm_market *market, const struct gm_co
                                     uint32_t first_step, const struct gm_market_budget *budget,
                                     struct gm_market_quote *out, struct gm_error *err) GM_MUST_USE;
 
+/* Tells the buyer how much of the job audits cannot reach, unless that is next to nothing. It needs
+   no quote, which a job without a price does not get. */
+enum gm_status gm_market_unreached_tell(const struct gm_market *market,
+                                        const struct gm_composed *composed,
+                                        struct gm_error *err) GM_MUST_USE;
+
 /* As gm_market_submit, gm_market_send and gm_market_give, but nothing is uploaded or booked. A job
    file's weights are not read. */
 enum gm_status gm_market_quote_job(struct gm_market *market, const struct gm_job_source *source,

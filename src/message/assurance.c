@@ -81,13 +81,13 @@ static double percent(uint64_t ppm)
 
 void gm_unreached_append(const struct gm_unreached *unreached, char out[static GM_ASSURANCE_CHARS])
 {
-    enum { RESOLUTION_PPM = 1000 };
     if (!unreached->known)
         return;
-    const bool seen = unreached->ppm >= RESOLUTION_PPM;
+    const bool seen = unreached->ppm >= GM_UNREACHED_RESOLUTION_PPM;
     gm_text_append(out, GM_ASSURANCE_CHARS, "%s %.1f %% of the work is beyond the reach of audits",
-                   seen ? "About" : "Less than", percent(seen ? unreached->ppm : RESOLUTION_PPM));
-    if (unreached->older_ppm >= unreached->ppm + RESOLUTION_PPM)
+                   seen ? "About" : "Less than",
+                   percent(seen ? unreached->ppm : GM_UNREACHED_RESOLUTION_PPM));
+    if (unreached->older_ppm >= unreached->ppm + GM_UNREACHED_RESOLUTION_PPM)
         gm_text_append(out, GM_ASSURANCE_CHARS, ", or %.1f %% on older workers",
                        percent(unreached->older_ppm));
     gm_text_append(out, GM_ASSURANCE_CHARS, ".\n");

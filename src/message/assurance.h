@@ -6,7 +6,7 @@
 
 #include "message/job.h"
 
-enum { GM_ASSURANCE_CHARS = 2048 };
+enum { GM_ASSURANCE_CHARS = 2048, GM_UNREACHED_RESOLUTION_PPM = 1000 };
 
 /* All counts are of steps, or under DiLoCo of rounds. A step is in at most one of `trusted`,
    `confirmed`, `unrecorded` and `single`, and a doubtful one is in none of the first three. */

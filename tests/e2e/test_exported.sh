@@ -31,7 +31,9 @@ peer start up up --listen "$address"
 until_true grep -q 'verify.replicate=1' up.log
 peer start member worker --join "$(grep ' invitation .* gradmill worker' up.log | cut -d "'" -f 2)" --dir member
 until_true grep -q 'no task' member.log
-ends 0 "0.1 % of the work is beyond the reach of audits.*params  *$alone" "$gradmill" submit export/job.json --out pooled
+ends 0 "params  *$alone" "$gradmill" submit export/job.json --out pooled
+[ -n "${GM_RELEASED:-}" ] || grep -q 'Less than 0.1 % of the work is beyond the reach of audits' pooled/README.md ||
+    fail "the model card does not say what audits reach"
 cmp pooled/model.safetensors alone-job/model.safetensors || fail "the pool gives another file"
 cmp pooled/config.json export/graph.json || fail "the result lacks its graph"
 grep -q 'Tagger' pooled/README.md || fail "the model card does not name the model"

@@ -31,6 +31,7 @@ percent=$(ask submit "$dir/wide.json" --dry-run --json | percent_of)
 [ "${percent%.*}" -ge 80 ] || fail "only $percent % are unreached"
 [ "$(ask status "$job" --json | percent_of)" = "$percent" ] || fail "the broker and the quote disagree"
 ask status "$job" | grep -q "$percent % unaudited" || fail "the status lacks the share"
+grep -q "About $percent % of the work" "$dir/submit.txt" || fail "submit says: $(cat "$dir/submit.txt")"
 states submit "$dir/wide.json" --dry-run
 states explain "$job"
 states verify "$job"

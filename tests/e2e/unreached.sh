@@ -1,5 +1,5 @@
 # For test_unreached.sh and tests/stored/make_unreached: a job that audits can hardly reach.
-# shellcheck shell=sh disable=SC2154
+# shellcheck shell=sh disable=SC2154,SC2034
 
 # A tile of a softmax needs a whole row, and these rows have over 16 MiB. So every result is owed a replay.
 wide_write() {
@@ -30,7 +30,7 @@ wide_strand() {
     worker_start a
     until_true grep -q 'slot 0' "$dir/a.log"
     operate credit "$dir/requester.key.pub" 1 >/dev/null || fail "no credits"
-    job=$(ask submit "$dir/wide.json" --budget 1 --json | text_field job)
+    job=$(ask submit "$dir/wide.json" --budget 1 --json 2>"$dir/submit.txt" | text_field job)
     worker_start house --no-segments
     until_true job_says 'no other key is connected that could repeat it'
 }

@@ -11,4 +11,4 @@ host_own box
 host_boot box
 laptop train job.json --ssh box --out model
 has_trained model job
-says 'beyond the reach of audits'
+grep -q 'beyond the reach of audits' "$dir/model/README.md" || fail "the model card does not say what audits reach"
