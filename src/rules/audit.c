@@ -77,10 +77,11 @@ enum gm_status gm_audit_job_unreached(const struct gm_recipe *recipe,
                                       const struct gm_recipe_programs *programs,
                                       struct gm_audit_unreached *out, struct gm_error *err)
 {
-    const struct gm_program *const paid[] = {programs->gradient, programs->second,
-                                             recipe->fed ? programs->evaluate : NULL};
+    enum { PAID = 3 };
+    const struct gm_program *const paid[PAID] = {programs->gradient, programs->second,
+                                                 recipe->fed ? programs->evaluate : NULL};
     *out = (struct gm_audit_unreached){0, 0};
-    for (size_t i = 0; i < sizeof paid / sizeof *paid; i++) {
+    for (size_t i = 0; i < PAID; i++) {
         struct gm_audit_unreached own;
         if (paid[i] == NULL)
             continue;

@@ -224,10 +224,10 @@ static void figures_print(const char *name, uint64_t size, const struct gm_progr
     for (int bounded = 0; bounded <= 1; bounded++) {
         uint64_t steps = 0, limited = 0;
         begun_s = cpu_s();
-        for (uint8_t seed = 0; seed < SEEDS; seed++) {
+        for (int seed = 0; seed < SEEDS; seed++) {
             const struct plan plan =
                 plan_make(program, GM_CHALLENGE_TILES,
-                          gm_challenge_draw_make(GM_CHALLENGE_BY_OUTPUTS, bounded), seed);
+                          gm_challenge_draw_make(GM_CHALLENGE_BY_OUTPUTS, bounded), (uint8_t)seed);
             steps += plan.steps;
             limited += plan.status == GM_LIMIT;
         }

@@ -119,7 +119,7 @@ static enum gm_status step_new(struct gm_cone_builder *b, struct gm_cone_step **
         return gm_error_set(err, GM_LIMIT, "cone: over %d operations", GM_CONE_STEPS_MAX);
     if (b->scratch == NULL && cone->step_count == b->step_capacity) {
         uint32_t capacity = b->step_capacity == 0 ? 16 : b->step_capacity * 2;
-        void *steps = gm_mem_resize(cone->steps, capacity, sizeof(*cone->steps));
+        void *steps = gm_mem_resize(cone->steps, capacity, sizeof(struct gm_cone_step *));
         if (steps == NULL)
             return gm_error_set(err, GM_NO_MEMORY, "no memory for a cone");
         cone->steps = steps;
