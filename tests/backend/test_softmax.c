@@ -83,7 +83,8 @@ static void masks_check(struct gm_device *device)
     gm_builder_output(b, "dx", binary(b, GM_OP_SOFTMAX_GRAD, weights, weights, (uint64_t[]){0}));
     run(device, b, GM_PROFILE_EXACT, &input, out);
     cr_assert(same_bits(&out[0], y) && same_bits(&out[1], m) && same_bits(&out[2], l));
-    cr_assert_eq(memcmp(out[3].data, logs, sizeof logs), 0);
+    for (size_t i = 0; i < COUNT(logs); i++)
+        cr_assert(((const float *)out[3].data)[i] == logs[i], "logarithm %zu", i);
     const float *dx = out[4].data;
     cr_assert(dx[1] == 0 && dx[3] == 0, "a hidden key has a gradient");
     gm_host_tensors_fini(out, COUNT(out));

@@ -74,7 +74,8 @@ static void elements_transpose(const struct permute *o, const float *x, size_t h
         for (size_t j = 0; j < width; j++)
             tile[j * height + i] = x[i * x_step + j];
     }
-    const size_t lines = height == o->rows ? 1 : width, length = height * width / lines;
+    const bool is_one_run = height == o->rows;
+    const size_t lines = is_one_run ? 1 : width, length = is_one_run ? height * width : height;
     for (size_t j = 0; j < lines; j++)
         run_copy(tile + j * length, length, y + j * o->rows);
 }
