@@ -1,6 +1,7 @@
 #!/bin/sh
 # What the documents point at exists: files and folders named `like/this.c`, pages and their headings. Each
 # page for users also keeps to a length that can be read at one sitting; the internals and the ADRs have no limit.
+# The functions and structs that the walks through the code name must occur in the sources.
 #
 #   docs.sh [ROOT]
 set -eu
@@ -52,7 +53,22 @@ length_check() { # PAGE
         echo "$1 has $words words, and may have $most: cut a list of handled cases, or split the page by topic"
 }
 
+# Only whole words count, so a name that has since gained a suffix is reported too.
+names_check() { # PAGE
+    # shellcheck disable=SC2016
+    names=$(grep -oE '`[^`]+`' "$1" | grep -owE '(gm|gradmill)_[A-Za-z0-9_]+' | sort -u)
+    [ -n "$names" ] || return 0
+    found=$(LC_ALL=C grep -rhowF --include='*.[ch]' --include='*.cl' --include='*.cu' -e "$names" \
+        src kernels | sort -u)
+    for name in $(echo "$names" | grep -vxF -e "$found"); do
+        echo "$1: there is no $name in the sources"
+    done
+}
+
 missing=$(
+    for page in docs/internals/walk-*.md; do
+        [ ! -e "$page" ] || names_check "$page"
+    done
     for page in $pages; do
         length_check "$page"
     done

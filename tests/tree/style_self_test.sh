@@ -65,3 +65,21 @@ for limit in README.md:1200 docs/guides/a.md:1000 docs/reference/a.md:3000 docs/
     sh "$docs" "$root"
 done
 echo "self-test: every long page was found"
+
+# A walk may name what the sources have. A part of a name, or a name that only a page has, is wrong.
+echo 'struct gm_thing *gm_thing_new(void);' >"$root/src/thing.c"
+walk=$root/docs/internals/walk-job.md
+# shellcheck disable=SC2016 # backquotes as text
+right='`gm_thing_new` gives no gm_other but a `struct gm_thing`.'
+echo "$right" >"$walk"
+sh "$docs" "$root"
+for name in gm_gone 'struct gm_gone' gm_thing_ne gradmill_gone; do
+    for before in '' "$right"; do
+        echo "$before See \`$name\`." >"$walk"
+        if said=$(sh "$docs" "$root") || ! echo "$said" | grep -qF "there is no ${name#struct } in"; then
+            echo "self-test: not found: the wrong name $name"
+            exit 1
+        fi
+    done
+done
+echo "self-test: every wrong name was found"
