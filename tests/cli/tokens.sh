@@ -106,6 +106,8 @@ done
 [ "$(says lease audit)" = "$(says challenge audit)" ] || fail "the lease committed to another nonce"
 [ "$(says challenge seed)" = "$(sed -n 's/^audit.seed //p' "$sources/tests/golden/attest.txt")" ] ||
     fail "another seed"
+"$gradmill" verify posting.cose --json | grep -q '"moves":.*"credits":"9.85.*"credits":"0.15' ||
+    fail "a move of the posting is missing"
 expect 4 'nothing.cose' verify nothing.cose
 expect 3 'not a token' verify bob.pub
 head -c 5000 /dev/zero >zeros.cose
