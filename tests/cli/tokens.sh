@@ -106,7 +106,7 @@ done
 [ "$(says lease audit)" = "$(says challenge audit)" ] || fail "the lease committed to another nonce"
 [ "$(says challenge seed)" = "$(sed -n 's/^audit.seed //p' "$sources/tests/golden/attest.txt")" ] ||
     fail "another seed"
-"$gradmill" verify posting.cose --json | grep -q '"moves":.*"credits":"9.85.*"credits":"0.15' ||
+[ "$(says posting credits_1) $(says posting credits)" = "9.85 0.15" ] ||
     fail "a move of the posting is missing"
 expect 4 'nothing.cose' verify nothing.cose
 expect 3 'not a token' verify bob.pub

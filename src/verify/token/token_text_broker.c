@@ -1,4 +1,5 @@
 /* What a broker signs: leases, receipts, challenges, verdicts, postings and terms. */
+#include <assert.h>
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -107,6 +108,11 @@ enum gm_status gm_token_text_verdict(struct gm_token_text *out, struct gm_bytes 
 enum gm_status gm_token_text_posting(struct gm_token_text *out, struct gm_bytes token,
                                      struct gm_error *err)
 {
+    /* Facts become the keys of an object, so all moves but the last have numbered names. */
+    static const char *const names[GM_POSTING_MOVES_MAX][3] = {{"from", "to", "credits"},
+                                                               {"from_1", "to_1", "credits_1"},
+                                                               {"from_2", "to_2", "credits_2"}};
+    static_assert(GM_POSTING_MOVES_MAX == 3, "every move has its names");
     struct gm_posting_token posting;
     char text[GM_ACCOUNT_CHARS], amount[GM_TEXT_CREDITS_CHARS];
     GM_TRY(gm_posting_token_open(&posting, token, err));
@@ -115,9 +121,10 @@ enum gm_status gm_token_text_posting(struct gm_token_text *out, struct gm_bytes 
     gm_fact_number(out, "number", posting.number);
     for (uint32_t i = 0; i < posting.move_count; i++) {
         const struct gm_posting_move *move = &posting.moves[i];
-        gm_fact_text(out, "from", gm_account_text(text, &move->from));
-        gm_fact_text(out, "to", gm_account_text(text, &move->to));
-        gm_fact_text(out, "credits", gm_text_from_credits(amount, move->nano));
+        const char *const *name = names[(i + 1) % posting.move_count];
+        gm_fact_text(out, name[0], gm_account_text(text, &move->from));
+        gm_fact_text(out, name[1], gm_account_text(text, &move->to));
+        gm_fact_text(out, name[2], gm_text_from_credits(amount, move->nano));
     }
     gm_fact_bytes(out, "job", posting.job, sizeof posting.job);
     gm_fact_bytes(out, "lease", posting.lease, sizeof posting.lease);

@@ -10,25 +10,6 @@ static json_t *fact_value(const struct gm_token_fact *fact)
     return gm_json_text(fact->text, strlen(fact->text));
 }
 
-/* A posting repeats "from", "to" and "credits" for each move, and an object keeps only the last. */
-static json_t *moves_json(const struct gm_token_text *token)
-{
-    json_t *moves = json_array();
-    for (const struct gm_token_fact *fact = token->facts; fact < token->facts + token->fact_count;
-         fact++) {
-        if (strcmp(fact->name, "from") != 0)
-            continue;
-        json_t *move =
-            json_pack("{s:o, s:o, s:o}", fact[0].name, fact_value(&fact[0]), fact[1].name,
-                      fact_value(&fact[1]), fact[2].name, fact_value(&fact[2]));
-        if (json_array_append_new(moves, move) != 0) {
-            json_decref(moves);
-            return NULL;
-        }
-    }
-    return moves;
-}
-
 json_t *gm_token_text_json(const struct gm_token_text *token, bool trusted)
 {
     struct gm_hash print = gm_key_thumbprint(&token->signer);
@@ -36,8 +17,6 @@ json_t *gm_token_text_json(const struct gm_token_text *token, bool trusted)
     bool whole = says != NULL;
     for (size_t i = 0; i < token->fact_count && whole; i++)
         whole = json_object_set_new(says, token->facts[i].name, fact_value(&token->facts[i])) == 0;
-    if (whole && token->kind == GM_TOKEN_POSTING)
-        whole = json_object_set_new(says, "moves", moves_json(token)) == 0;
     if (!whole) {
         json_decref(says);
         return NULL;
