@@ -152,10 +152,14 @@ def _label_weights(g: Graph, target: Operand, weight: Operand, ignore_index: int
     classes, shape = shape_of(weight)[0], shape_of(target)
     if not isinstance(target, Data):
         raise Unsupported("with constant labels, and weights or label smoothing")
-    ids = target.then(lambda labels: labels.masked_fill(labels == ignore_index, classes))
-    table = view(g, algebra.pad(g, real(g, weight), 0, 0, 1, 0), [classes + 1, 1])
-    rows = apply(g, "embedding", [table, indices(g, ids, classes + 1, "a label")], [], [*shape, 1])
-    return view(g, rows, shape)
+    table = real(g, weight)
+    # A site cannot point an ignored label at a weight of 0, so it takes only real labels here.
+    if not g.federated or ignore_index >= 0 or (target.example == ignore_index).any():
+        target = target.then(lambda labels: labels.masked_fill(labels == ignore_index, classes))
+        table = algebra.pad(g, table, 0, 0, 1, 0)
+    count = table.shape[0]
+    pair = [view(g, table, [count, 1]), indices(g, target, count, "a label")]
+    return view(g, apply(g, "embedding", pair, [], [*shape, 1]), shape)
 
 
 def _equals(g: Graph, numbers: Value, count: int) -> Value:

@@ -17,9 +17,10 @@ import numpy
 import torch
 
 from .._errors import error
+from .._library import logger
 from .._progress import Progress
 from .files import _NUMPY_TYPES
-from .rows import Rows, _entries
+from .rows import Rows, _entries, _tensor
 
 _GRAPH_BYTES_MAX = 1 << 20
 # Bytes never stand for floats, because the model would get an image that nobody has normalized.
@@ -138,6 +139,35 @@ def _packed(rows: Rows, index: int, row: Mapping[Any, Any], dtype: str, of: list
     return b"".join(part.tobytes() for part in parts or [numpy.zeros(1, dtype)])
 
 
+def _class_count(data: Any, key: str | int) -> int | None:
+    """How many classes an ImageFolder, or a ClassLabel of datasets, numbers in this column."""
+    while isinstance(data, torch.utils.data.Subset):
+        data = data.dataset
+    features = getattr(data, "features", None)
+    if isinstance(features, Mapping):
+        names = getattr(features.get(key), "names", None)
+    else:
+        names = getattr(data, "classes", None) if key == 1 else None
+    return len(names) if isinstance(names, (list, tuple)) else None
+
+
+def _warn_of_differences(data: Any, sources: list[Source], people: Any) -> None:
+    """Such rows fit the graph, but they may not mean what the buyer's examples did."""
+    used = {source.key for source in sources} | ({people} if isinstance(people, str) else set())
+    row = _entries(data[0])
+    if unused := [key for key in row if key not in used and _tensor(row[key]) is not None]:
+        logger.warning("the model does not take the columns %s, so they are left out", unused)
+    for key, limit in {source.key: source.limit for source in sources if source.limit}.items():
+        if (count := _class_count(data, key)) not in (None, limit):
+            logger.warning(
+                "the dataset numbers %d classes in the column %r, but the model has %d; "
+                "check that each class has the same number as at the buyer",
+                count,
+                key,
+                limit,
+            )
+
+
 @contextlib.contextmanager
 def _private_folder(path: Path) -> Iterator[None]:
     """Records go straight into it and nowhere else, and none stay after a failure."""
@@ -166,6 +196,7 @@ def write_records(
     if isinstance(people, Mapping) or not (isinstance(people, str) or len(names) == rows.count):
         expected = f"a column's name, or a list with the person of each of the {rows.count} rows"
         raise error("USAGE", f"people: expected {expected}")
+    _warn_of_differences(data, [*arrays["x"][1], *arrays["y"][1]], people)
     numbers_of: dict[str, int] = {}
     with _private_folder(out), contextlib.ExitStack() as stack:
         stack.callback(watch.end_bar)

@@ -7,6 +7,7 @@ import stat
 import subprocess
 import tempfile
 
+import datasets
 import gradmill
 import numpy
 import PIL.Image
@@ -129,6 +130,48 @@ def test_a_loss_that_couples_samples_is_refused():
     rows = [(torch.randn(3), at % 2) for at in range(5)]
     with pytest.raises(gradmill.InputError, match="one record at a time"):
         gradmill.export(nn.Linear(3, 2), rows, loss=loss, out="job", federated=True)
+
+
+@pytest.mark.parametrize(
+    "options",
+    [{"label_smoothing": 0.1}, {"weight": torch.tensor([1.0, 3, 2]), "reduction": "none"}],
+)
+def test_label_smoothing_and_class_weights(options):
+    def loss(model, x, y):
+        return F.cross_entropy(model(x), y, **options).mean()
+
+    rows = [(torch.randn(4), at % 3) for at in range(12)]
+    check_records(nn.Linear(4, 3), rows[:5], rows, loss)
+    for label in (3, -100):
+        with pytest.raises(gradmill.InputError, match=f"has {label}, but .* only 0 to 2"):
+            gradmill.write_records("job", [(torch.randn(4), label)], people=[1], out="other")
+
+
+def test_a_site_hears_of_columns_that_are_left_out(caplog):
+    rows = texts([3, LENGTH, 5, 7])
+    job = gradmill.export(encoder("bert"), rows, out="job", federated=True).parent
+    caplog.clear()
+    gradmill.write_records(job, [{**row, "who": 7} for row in rows], people="who", out="same")
+    assert not caplog.text
+    pairs = [{**row, "token_type_ids": row["attention_mask"]} for row in rows]
+    gradmill.write_records(job, pairs, people="who", out="pairs")
+    assert "does not take the columns ['token_type_ids']" in caplog.text
+
+
+@pytest.mark.parametrize("names", [["cat", "dog"], ["bird", "cat", "dog"]])
+def test_a_site_hears_that_it_numbers_other_classes(names, caplog):
+    class Folder(list):
+        classes = names
+
+    subset = torch.utils.data.Subset(Folder(pictures(2)), [1])
+    gradmill.write_records(image_job(), subset, people=[1], out="images")
+    gradmill.export(encoder("bert"), texts([3, LENGTH, 5, 7]), out="bert", federated=True)
+    table = datasets.Dataset.from_list(texts([3, 4]))
+    table = table.cast_column("label", datasets.ClassLabel(names=names))
+    gradmill.write_records("bert", table, people="who", out="texts")
+    for key in (1, "label"):
+        warning = f"classes in the column {key!r}, but the model has 3"
+        assert (warning in caplog.text) == (len(names) != 3)
 
 
 def test_records_are_private_and_name_nobody(monkeypatch):
