@@ -13,12 +13,15 @@
 #include "broker/state/records/record.h"
 #include "broker/state/table.h"
 
-enum { ANSWERED_MS = 3000 }; /* within which a key that lacked credits asks again */
-enum { NOTICES_MS = 3000 };  /* within which every partition renews its notice */
+/* A client whose key lacked credits retries its request within this time. */
+enum { ANSWERED_MS = 3000 };
+/* Every partition renews its status notice to the others within this time. */
+enum { NOTICES_MS = 3000 };
 
 /* ---- credits ---- */
 
-/* For the transparency log credits go out here, and come in there. */
+/* Books a transfer to or from another partition. Each partition has its own ledger, so the
+   transparency log shows a withdrawal at the sender and a deposit at the receiver. */
 static enum gm_status credits_post(struct gm_broker *broker, const struct gm_key_public *key,
                                    uint64_t nano, bool out, uint32_t partition)
 {
@@ -52,8 +55,8 @@ static enum gm_status wanted_give(struct gm_broker *broker, const struct gm_brok
     return transfer_send(broker, &want->key, nano, partition);
 }
 
-/* Only a gathering that fell short is remembered: after another, the others may still have more for
-   the key's next request. */
+/* Counts one partition's answer to a request for a key's credits. The outcome is cached only if the
+   answers fell short; otherwise the partitions may still have more for the key's next request. */
 static void answer_count(const struct gm_broker *broker, struct gm_broker_gathering *gathering,
                          uint64_t nano)
 {
@@ -67,7 +70,7 @@ static enum gm_status transfer_credit(struct gm_broker *broker, const struct gm_
                                       uint32_t partition)
 {
     const uint64_t nano = given->nano + given->repeated_nano;
-    /* One ledger holds no more: they stay where they were. */
+    /* Credits that would exceed this ledger's limit are sent back to their partition. */
     if (nano > GM_BROKER_CREDITS_MAX_NANO - gm_broker_issued_nano(broker))
         return transfer_send(broker, &given->key, nano, partition);
     return credits_post(broker, &given->key, nano, false, partition);
@@ -115,7 +118,7 @@ static enum gm_status member_take(struct gm_broker *broker, const struct gm_brok
     return gm_broker_members_take(broker, &entry);
 }
 
-/* ---- what others tell ---- */
+/* ---- messages from other partitions ---- */
 
 enum gm_status gm_broker_mail_take(struct gm_broker *broker)
 {
@@ -123,16 +126,18 @@ enum gm_status gm_broker_mail_take(struct gm_broker *broker)
     struct gm_broker_partition *from = &broker->partitions.at[event->partition - 1];
     struct gm_broker_mail mail;
     if (event->number != from->seen + 1)
-        return GM_OK; /* it was taken already */
+        return GM_OK; /* This message was already processed. */
     if (gm_broker_mail_read(event->mail, &mail) != GM_OK)
         return gm_error_set(&broker->out->err, GM_INTERNAL,
                             "a malformed message from another partition");
-    if (mail.kind > GM_MAIL_MEMBER) /* it waits, and so do those behind it */
+    /* A message of an unknown kind stays queued, and so do those behind it. */
+    if (mail.kind > GM_MAIL_MEMBER)
         return gm_broker_out_line(broker->out, GM_LOG_WARN,
                                   "partition %u runs a newer gradmill: upgrade this broker too",
                                   (unsigned)event->partition);
-    /* After a failover this broker may lack messages that it has sent. Credits that went out under
-   one of their numbers would never arrive, so they wait until the others have said what came. */
+    /* After a failover this broker may have forgotten messages that it sent. A transfer that reused
+       one of their sequence numbers would never arrive, so requests for credits wait until the
+       other partitions have reported what they received. */
     if (mail.kind == GM_MAIL_WANT && broker->partitions.resumed &&
         event->now.mono_ms - broker->loaded_mono_ms < NOTICES_MS)
         return GM_OK;
@@ -152,9 +157,10 @@ enum gm_status gm_broker_mail_take(struct gm_broker *broker)
     return GM_INTERNAL;
 }
 
-/* A standby that takes over from a lagging database forgets messages that were sent or received.
-   Both sides must agree on their numbers again, or no later ban or transfer would arrive. The
-   messages that the receiver forgot are deleted by now, so empty transfers take their numbers. */
+/* Resynchronizes the sequence numbers of messages to a partition. A standby that takes over from a
+   lagging database forgets messages that were sent or received, and without this no later ban or
+   transfer would arrive. The messages that the receiver forgot are deleted by now, so empty
+   transfers fill their numbers. */
 static enum gm_status numbers_agree(struct gm_broker *broker, uint32_t number, uint64_t seen)
 {
     struct gm_broker_partition *partition = &broker->partitions.at[number - 1];
@@ -172,7 +178,7 @@ static enum gm_status numbers_agree(struct gm_broker *broker, uint32_t number, u
                               (unsigned)number);
 }
 
-/* Messages that have arrived are thrown away. */
+/* Takes in each partition's status notice, and deletes the sent messages that it acknowledges. */
 enum gm_status gm_broker_notices_take(struct gm_broker *broker)
 {
     for (uint32_t i = 0; i < broker->config.partition_count; i++) {

@@ -46,8 +46,9 @@ static struct gm_account operator_account(void)
 
 /* ---- the operator's debts ---- */
 
-/* The debt is part of the ledger and outlives the job. The job keeps a copy, which tells a later
-   restore what was owed at the time of its backup. */
+/* Sets the refund that the operator owes for a job's lost work. The debt is part of the ledger and
+   outlives the job. The job keeps a copy, which tells a later restore what was owed at the time of
+   its backup. */
 static enum gm_status debt_set(struct gm_broker *broker, const struct gm_broker_id *job,
                                const struct gm_key_public *owner, uint64_t nano)
 {
@@ -62,7 +63,8 @@ static enum gm_status debt_set(struct gm_broker *broker, const struct gm_broker_
     return GM_OK;
 }
 
-/* Always through the job's account, so that the job's history has it. */
+/* Pays as much of a debt as the operator's account covers. The credits always pass through the
+   job's account, so that they show in the job's history. */
 static enum gm_status debt_pay(struct gm_broker *broker, struct gm_broker_debt *debt)
 {
     const struct gm_posting_move move = {
@@ -124,7 +126,7 @@ enum gm_status gm_broker_restore_refund(struct gm_broker *broker)
     return debts_gather(broker, owed);
 }
 
-/* Who gets a job's escrow back if its workers turn out to have lied. */
+/* Sets who gets the job's escrowed pay back if its workers turn out to have lied. */
 static void lots_assign(struct gm_broker *broker, const struct gm_broker_id *job,
                         const struct gm_key_public *owner)
 {
@@ -139,19 +141,21 @@ static void lots_assign(struct gm_broker *broker, const struct gm_broker_id *job
 
 /* ---- jobs that the backup has ---- */
 
-/* The worker has its pay, so the restored lease must not earn it again. */
+/* Keeps a restored lease from earning pay that its worker may already have received. */
 static enum gm_status lease_unprice(struct gm_broker *broker, struct gm_broker_lease *lease)
 {
     if (gm_broker_lease_open(lease))
         return gm_broker_lease_end(broker, lease, "the broker was restored from a backup");
     if (lease->verdict == GM_VERDICT_VOID || lease->verdict == GM_VERDICT_REJECTED)
-        return GM_OK; /* it earns nothing, and must not pass for one that was kept */
+        /* Such a lease earns nothing, and a price of 0 would mark it as paid after the backup. */
+        return GM_OK;
     lease->price = 0;
     gm_broker_mark_set(&lease->mark);
     return GM_OK;
 }
 
-/* Sets aside again what the owner got since the backup, as far as the owner still has it. */
+/* Moves refunds that the owner got since the backup into the job's budget again, as far as the
+   owner still has them. */
 static enum gm_status budget_renew(struct gm_broker *broker, const struct gm_broker_job *job,
                                    uint64_t nano)
 {
@@ -161,7 +165,8 @@ static enum gm_status budget_renew(struct gm_broker *broker, const struct gm_bro
     return gm_broker_budget_post(broker, GM_POSTING_BUDGET, move, &job->id, GM_BROKER_NOTE_AGAIN);
 }
 
-/* An older backup was restored before this one, which has work that was refunded as lost. */
+/* Returns a refund to the operator. It was paid for work that the restore of an older backup had
+   lost, and that the present backup has recovered. */
 static enum gm_status refund_take_back(struct gm_broker *broker, const struct gm_broker_job *job,
                                        uint64_t nano)
 {
@@ -173,8 +178,9 @@ static enum gm_status refund_take_back(struct gm_broker *broker, const struct gm
                                  GM_BROKER_NOTE_BACK);
 }
 
-/* Leases were given against the budget of that time. Those that it no longer covers were settled or
-   given up after the backup. */
+/* Takes the price off restored leases until the job's budget covers the rest. Leases were granted
+   against the budget of the backup's time, so those that it no longer covers were settled or given
+   up since. */
 static enum gm_status leases_cover(struct gm_broker *broker, struct gm_broker_job *job)
 {
     for (size_t i = 0; i < broker->lease_count && gm_broker_budget_lack_nano(broker, job) > 0;
@@ -206,9 +212,9 @@ static enum gm_status loss_note(struct gm_broker *broker, struct gm_broker_job *
                               GM_MONEY(history->paid, broker->config.currency));
 }
 
-/* The job agreed with the ledger at the backup, so the postings since then give the new balance
-   between its owner and the operator. Forfeited pay for lost work is the operator's, whoever got
-   it. */
+/* Works out what the operator and the job's owner owe each other after a restore. The job agreed
+   with the ledger at the backup, so the postings since then give the new balance. Forfeited pay for
+   lost work belongs to the operator, whoever received it. */
 static enum gm_status job_balance(struct gm_broker *broker, struct gm_broker_job *job,
                                   const struct gm_broker_history *history)
 {
@@ -233,8 +239,9 @@ static enum gm_status job_balance(struct gm_broker *broker, struct gm_broker_job
     return job->state == GM_JOB_RUNNING ? GM_OK : gm_broker_budget_end(broker, job);
 }
 
-/* A cancel pays for such results unless they are contradicted. So it came after the restore of an
-   older backup, which lacked them. */
+/* Returns whether the job has delivered results that are still unpaid. Cancelling a job pays for
+   them unless they are contradicted, so a cancellation that left them unpaid came after the restore
+   of an older backup, which lacked them. */
 static bool has_unpaid_results(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     for (size_t i = 0; job->loaded && i < broker->lease_count; i++) {
@@ -257,8 +264,8 @@ static enum gm_status decisions_apply(struct gm_broker *broker, struct gm_broker
         job->budget.redo_ppm = record.redo_ppm;
         job->dirty = true;
     }
-    /* A lost choice to pay is not made again for the owner: it may have been about another doubt.
-     */
+    /* The owner's choice to skip a recheck is restored. A lost choice to pay for one is not, since
+       it may have been about other doubtful steps. */
     if (record.no_recheck && gm_broker_job_doubtful(job)) {
         job->recheck.choice = GM_RECHECK_KEEP;
         job->touched = true;
@@ -282,7 +289,8 @@ static enum gm_status decisions_apply(struct gm_broker *broker, struct gm_broker
     return GM_OK;
 }
 
-/* A standby may have taken the cancel, and then the first broker's ledger.db does not know it. */
+/* Records the job's cancellation again. A standby broker may have handled it, and then it is
+   missing from the first broker's ledger.db. */
 static enum gm_status cancel_record_again(struct gm_broker *broker, struct gm_broker_job *job)
 {
     struct gm_broker_job_record record;
@@ -291,8 +299,8 @@ static enum gm_status cancel_record_again(struct gm_broker *broker, struct gm_br
     return gm_broker_job_record(broker, job);
 }
 
-/* `before` receives the budget that the job had left at the backup; 0 if nothing has moved since.
- */
+/* Brings a restored job into line with the ledger. `before` receives the budget that the job had
+   left at the backup, or 0 if no credits have moved since. */
 static enum gm_status job_reconcile(struct gm_broker *broker, struct gm_broker_job *job,
                                     const struct gm_broker_history *history, uint64_t *before)
 {
@@ -339,7 +347,7 @@ struct orphan {
     struct gm_broker_id job;
     struct gm_key_public owner;
     bool budgeted;
-    uint64_t first; /* its first posting */
+    uint64_t first; /* This is the number of the job's first posting. */
     struct gm_broker_histories histories;
 };
 
@@ -364,7 +372,8 @@ static enum gm_status orphan_posting_add(void *ctx, const struct gm_posting_toke
                : GM_OK;
 }
 
-/* The operator refunds all of its work, and in return gets whatever its workers forfeit. */
+/* Settles a job that the backup lacks. The operator refunds all of its work, and in return gets
+   whatever its workers forfeit. */
 static enum gm_status orphan_settle(struct gm_broker *broker, const struct orphan *orphan,
                                     const struct gm_broker_history *history)
 {
@@ -386,7 +395,8 @@ static enum gm_status orphan_settle(struct gm_broker *broker, const struct orpha
                               hex);
 }
 
-/* `recent` has its postings since the backup, or is NULL if those have not been read. */
+/* Refunds a job that the backup lacks. `recent` has the job's postings since the backup, or is NULL
+   if those have not been read. */
 static enum gm_status orphan_refund(struct gm_broker *broker, const struct gm_broker_id *job,
                                     const struct gm_broker_history *recent)
 {
@@ -405,7 +415,8 @@ static enum gm_status orphan_refund(struct gm_broker *broker, const struct gm_br
     return status;
 }
 
-/* A job that was removed before the backup has no budget, and can only have got refunds since. */
+/* Refunds all jobs that the ledger has and the backup lacks. It skips those that were removed
+   before the backup, which have no budget and can only have received refunds since. */
 static enum gm_status orphans_refund(struct gm_broker *broker,
                                      const struct gm_broker_histories *histories)
 {
@@ -496,9 +507,11 @@ static enum gm_status recent_add(void *ctx, const struct gm_posting_token *posti
 
 static enum gm_status all_reconcile(struct gm_broker *broker, struct recent *recent)
 {
-    if (!broker->restored.pending) /* earlier versions left budgets of lost jobs behind */
+    /* Even without a restore, earlier versions may have left budgets of lost jobs behind. */
+    if (!broker->restored.pending)
         return orphans_refund(broker, &recent->histories);
-    /* Their workers may know nonces of steps that this broker has not seen. */
+    /* Open segments are ended, since their workers may know audit nonces of steps that the restored
+       broker has not seen. */
     for (size_t i = 0; i < broker->lease_count; i++) {
         if (broker->leases[i]->segment != NULL && gm_broker_lease_open(broker->leases[i]))
             GM_TRY(lease_unprice(broker, broker->leases[i]));
@@ -514,7 +527,8 @@ static enum gm_status all_reconcile(struct gm_broker *broker, struct recent *rec
 enum gm_status gm_broker_restore_reconcile(struct gm_broker *broker)
 {
     struct recent recent = {.broker = broker};
-    GM_TRY(gm_broker_ledger_tick(broker)); /* the end of a day removes accounts from their list */
+    /* This comes first, since ending a day removes accounts from the list that is walked below. */
+    GM_TRY(gm_broker_ledger_tick(broker));
     const enum gm_status status = all_reconcile(broker, &recent);
     gm_broker_histories_fini(&recent.histories);
     return status == GM_OK ? bans_due_enforce(broker) : status;

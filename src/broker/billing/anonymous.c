@@ -4,7 +4,8 @@
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 
-/* Credits count from the deposit on, because crumbs could be spread over any number of keys. */
+/* Credits count only from the minimum deposit up, because tiny amounts could be spread over any
+   number of keys. */
 bool gm_broker_is_anonymous(const struct gm_broker *broker, const struct gm_key_public *key)
 {
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);

@@ -1,5 +1,6 @@
-/* Keys are free. So those without membership, credits or verified work, which are called anonymous,
-   together get at most half of any table that a peer can fill (docs/reference/quotas.md). */
+/* Anybody can make any number of keys. Those without membership, credits or verified work are
+   called anonymous, and together get at most half of any table that a peer can fill
+   (docs/reference/quotas.md). */
 #ifndef GM_BROKER_BILLING_ANONYMOUS_H
 #define GM_BROKER_BILLING_ANONYMOUS_H
 
@@ -7,7 +8,7 @@
 
 bool gm_broker_is_anonymous(const struct gm_broker *broker, const struct gm_key_public *key);
 
-/* A table with a single place still serves them. */
+/* Returns how many of a table's places anonymous keys may fill: half, or the only one. */
 static inline uint64_t gm_broker_anonymous_share(uint64_t places)
 {
     return places > 1 ? places / 2 : places;

@@ -27,22 +27,22 @@ static uint64_t left(const struct gm_broker *broker, const struct gm_broker_job 
     return gm_broker_balance(broker, gm_account_make(GM_ACCOUNT_JOB, job->id.bytes));
 }
 
-/* Rounded up. */
+/* Returns the cost of `flops` operations at `price`, rounded up. */
 static uint64_t value(uint64_t flops, uint64_t price)
 {
     uint64_t rest = 0;
     return flops == 0 || price == 0 ? 0 : gm_cost_nano(flops, price, &rest) + 1;
 }
 
-/* Of a task done by others: its pay, a second one's, and a replay. What only a trusted worker does
-   is done once. */
+/* Returns the most that a task can cost. A gradient may be paid three times: to its worker, for a
+   second run, and for a trusted worker's replay. Other tasks run once, on a trusted worker. */
 static uint64_t cost_most(const struct gm_broker_job *job, enum gm_task_kind kind, uint64_t price)
 {
     const uint64_t trusted = value(job->sizes.trusted_flops[kind], price);
     return kind == GM_TASK_GRADIENT ? 2 * value(job->sizes.flops[kind], price) + trusted : trusted;
 }
 
-/* What a task that is under way, or whose result waits for others, may still cost. */
+/* Returns what a task may still cost while it runs or its result waits to be checked. */
 static uint64_t task_cost(const struct gm_broker *broker, const struct gm_broker_job *job,
                           const struct gm_broker_task *task)
 {
@@ -53,7 +53,7 @@ static uint64_t task_cost(const struct gm_broker *broker, const struct gm_broker
     return lease == NULL ? 0 : cost_most(job, task->id.kind, lease->price);
 }
 
-/* Of all that is paid, if the whole job ran as it does now. */
+/* Returns the paid operations of the whole job, if all of it ran in its present mode. */
 static double whole_flops(const struct gm_broker_job *job)
 {
     const struct gm_recipe owing =
@@ -66,8 +66,8 @@ static double whole_flops(const struct gm_broker_job *job)
            (double)gm_segment_flops(recipe, job->sizes.cost, 0, recipe->step_count);
 }
 
-/* At which price what the running step began with pays for it and all that follow. Chance may ask
-   for more replays than usual, so it is taken for a quarter more. */
+/* Returns the highest price at which the budget, as of the start of the running step, pays for that
+   step and all later ones. A quarter is added, since chance may draw more replays than usual. */
 static uint64_t lasting_price(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     const struct gm_broker_kept *begun = gm_broker_kept_find(job, job->step);
@@ -80,8 +80,8 @@ static uint64_t lasting_price(const struct gm_broker *broker, const struct gm_br
     return price < 1 ? 1 : price < 1e18 ? (uint64_t)price : (uint64_t)1e18;
 }
 
-/* 0: any. The limits of a job that has ended cannot be changed, and its recheck has a budget of its
-   own, which was quoted at today's price. */
+/* Returns the highest price that the job accepts, or 0 for no limit. A job that has ended has none:
+   its limits cannot be changed, and its recheck has its own budget, quoted at today's price. */
 static uint64_t price_most(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     if (job->recheck.outcome != 0)
@@ -130,7 +130,7 @@ struct gm_broker_recheck_cost gm_broker_recheck_cost(const struct gm_broker *bro
     };
 }
 
-/* What the job may spend on work that it has paid for before. */
+/* Returns how much the job may spend on redoing work that it has already paid for. */
 static uint64_t redo_limit(const struct gm_broker_job *job)
 {
     const struct gm_broker_budget *budget = &job->budget;
@@ -143,7 +143,8 @@ uint64_t gm_broker_redo_left_nano(const struct gm_broker_job *job)
     return excess(redo_limit(job), job->budget.redone_nano);
 }
 
-/* A finished job holds only what was meant for its recheck. */
+/* Returns whether the owner has agreed to pay for a recheck beyond --redo. That holds for a
+   finished job, whose budget has only what was given for its recheck. */
 static bool is_approved(const struct gm_broker_job *job)
 {
     return job->recheck.choice == GM_RECHECK_PAY ||
@@ -155,8 +156,9 @@ static bool redo_limits(const struct gm_broker_job *job)
     return gm_broker_job_repeats(job) && !is_approved(job);
 }
 
-/* The buyer is asked before anything is spent on a recheck that --redo does not cover. What the
-   running step has cost so far is part of the estimate still. */
+/* Returns whether a recheck would cost more than --redo allows, so that the buyer is asked before
+   anything is spent on it. The estimate includes the running step, so what that has cost so far is
+   subtracted. */
 static bool recheck_is_too_dear(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     if (!redo_limits(job) || !job->loaded)
@@ -167,13 +169,14 @@ static bool recheck_is_too_dear(const struct gm_broker *broker, const struct gm_
            gm_broker_redo_left_nano(job);
 }
 
-/* What a fed job drops counts at once, as did the rollbacks of earlier releases. */
+/* Returns whether redone work already exceeds its limit. That can happen because the steps that a
+   fed job drops count at once, as did the rollbacks of earlier releases. */
 static bool is_redone_too_much(const struct gm_broker_job *job)
 {
     return !is_approved(job) && job->budget.redone_nano > redo_limit(job);
 }
 
-/* What is left of the budget, as far as the running step may use it. */
+/* Returns the remaining budget, limited by --redo if the running step is being redone. */
 static uint64_t usable(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     const uint64_t there = left(broker, job);
@@ -203,7 +206,7 @@ enum gm_status gm_broker_budget_spend(struct gm_broker *broker, struct gm_broker
 enum gm_status gm_broker_budget_waste(struct gm_broker *broker, struct gm_broker_job *job,
                                       uint64_t flops)
 {
-    /* What is left of a dispute's allowance was for the disputed steps alone. */
+    /* A dispute's exemption from --redo covers only the disputed steps, so its remainder lapses. */
     if (flops > 0 && !is_approved(job))
         job->recheck.approved_nano =
             gm_u64_min(job->recheck.approved_nano, job->budget.redone_nano);
@@ -215,7 +218,7 @@ uint64_t gm_broker_job_cost_nano(const struct gm_broker_job *job)
     return excess(job->budget.spent_nano, job->budget.returned_nano + job->budget.repaid_nano);
 }
 
-/* What the owner gets after the end allows no further work, but lowers the cost all the same. */
+/* Credits that reach the owner after the job's end allow no further work, but lower its cost. */
 void gm_broker_budget_repaid(struct gm_broker_job *job, uint64_t nano)
 {
     if (job == NULL)
@@ -229,7 +232,7 @@ void gm_broker_budget_repaid(struct gm_broker_job *job, uint64_t nano)
     job->dirty = true;
 }
 
-/* ---- what is spare ---- */
+/* ---- the unreserved budget ---- */
 
 /* With `resting`, only of those that wait for a dispute, a recheck, an owed replay or the job's
    next steps. */
@@ -263,14 +266,16 @@ uint64_t gm_broker_spare_nano(const struct gm_broker *broker, const struct gm_br
         return UINT64_MAX;
     if (is_too_dear(broker, job) || is_redone_too_much(job) || recheck_is_too_dear(broker, job))
         return 0;
-    /* Pay that rests is for work from before the recheck, so --redo does not have to cover it. */
+    /* Pay that is reserved for waiting segments is for work from before the recheck, so --redo does
+       not have to cover it. */
     const uint64_t aside = set_aside(broker, job);
     return gm_u64_min(
         excess(left(broker, job), aside),
         excess(usable(broker, job), redo_limits(job) ? aside - segments_cost(job, true) : 0));
 }
 
-/* Of the shortest segment that would do such a task; 0: it is leased as a task. */
+/* Returns the operations of the shortest segment that would do a task of this kind, or 0 if the
+   task is leased on its own. */
 static uint64_t segment_least_flops(const struct gm_broker_job *job, enum gm_task_kind kind)
 {
     const struct gm_segment_cost cost = job->sizes.cost;
@@ -311,8 +316,10 @@ bool gm_broker_budget_covers_all(const struct gm_broker *broker, const struct gm
 
 /* ---- why a job waits ---- */
 
-/* Of the most expensive task that is ready, since cheaper ones may be queued behind it. Nothing is
-   set aside for the twin of a segment that was paid before a restore. */
+/* Returns the budget that the job needs to go on, or UINT64_MAX if nothing is ready. That is the
+   cost of the most expensive ready task, since cheaper ones may be queued behind it. A required
+   second run of a segment that was paid before a restore counts too, as nothing is reserved for
+   it. */
 static uint64_t need_ready(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     const bool segment_evaluates =
@@ -367,7 +374,8 @@ enum gm_reason gm_broker_budget_stops(const struct gm_broker *broker,
                        GM_MONEY(budget->redone_nano - budget->returned_nano, currency));
         return GM_REASON_NEEDS_OWNER;
     }
-    /* What is under way may cost less than was set aside for it. */
+    /* The job lacks credits only once no work is under way, since that may cost less than was
+       reserved for it. */
     const uint64_t need = need_ready(broker, job);
     const uint64_t held = segments_cost(job, true), there = excess(left(broker, job), held);
     const bool lacks = need != UINT64_MAX && need > gm_broker_spare_nano(broker, job) &&
@@ -391,7 +399,7 @@ enum gm_reason gm_broker_budget_stops(const struct gm_broker *broker,
     return GM_REASON_NEEDS_CREDITS;
 }
 
-/* ---- in and out ---- */
+/* ---- funding, charges and refunds ---- */
 
 enum gm_status gm_broker_budget_add(struct gm_broker *broker, struct gm_broker_job *job,
                                     uint64_t nano)
@@ -403,7 +411,8 @@ enum gm_status gm_broker_budget_add(struct gm_broker *broker, struct gm_broker_j
                           gm_account_make(GM_ACCOUNT_JOB, job->id.bytes), nano, &job->id);
 }
 
-/* What workers get for certain, if what they do is right. */
+/* Returns the pay that untrusted workers are sure to get if their unsettled leases prove
+   correct. */
 static uint64_t promised(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     uint64_t sum = 0;

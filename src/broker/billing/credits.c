@@ -21,7 +21,7 @@
 #include "message/reasons.h"
 
 enum {
-    POSTINGS_BYTES = 48 << 10, /* of one answer */
+    POSTINGS_BYTES = 48 << 10, /* One reply carries at most this many bytes of postings. */
     GATHER_LOOK_MS = 500,
 };
 
@@ -47,7 +47,7 @@ enum gm_status gm_broker_terms_ask(struct gm_broker *broker)
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }
 
-/* ---- in and out ---- */
+/* ---- deposits and withdrawals ---- */
 
 enum gm_status gm_broker_credits_lack(struct gm_broker *broker, const struct gm_key_public *key,
                                       uint64_t there_nano, uint64_t wanted_nano)
@@ -145,7 +145,7 @@ enum gm_status gm_broker_budget(struct gm_broker *broker, const struct gm_msg_bu
 
 /* ---- accounts ---- */
 
-/* What a worker may wonder about. */
+/* Writes notes for a worker's account: why work went unpaid, its payout address and its stake. */
 static void account_text(const struct gm_broker *broker, const struct gm_broker_worker *worker,
                          char out[static GM_WIRE_TEXT_MAX])
 {

@@ -181,7 +181,8 @@ static bool is_lost(const struct gm_broker_job *job, uint64_t number)
     return lost;
 }
 
-/* Pay that is old, or was forfeited before, has left the escrow. */
+/* Sums a key's pay for lost work that was still in escrow when the key forfeited it. Pay that is
+   too old, or was forfeited earlier, had already left the escrow. */
 static enum gm_status lost_pay_add(void *ctx, const struct gm_posting_token *posting)
 {
     const uint64_t held_s = (uint64_t)GM_BROKER_HELD_DAYS * GM_DAY_MS / 1000;

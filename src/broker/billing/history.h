@@ -1,4 +1,5 @@
-/* What the ledger's postings say of jobs, for the books after a restore (broker/restore.h). */
+/* Sums up the ledger's postings by job, to reconcile the accounts after the broker was restored
+   from a backup (broker/restore.h). */
 #ifndef GM_BROKER_BILLING_HISTORY_H
 #define GM_BROKER_BILLING_HISTORY_H
 
@@ -11,53 +12,57 @@
 #define GM_BROKER_NOTE_AGAIN "set aside again after a restore"
 #define GM_BROKER_NOTE_BACK  "refund taken back: a restore has recovered the work"
 
-/* For gm_broker_books.read: every posting. No account has a party of this length. */
+/* Passed to gm_broker_books.read as the party, this selects every posting. No real account has a
+   party of this length. */
 #define GM_BROKER_PARTY_ALL ((struct gm_bytes){(const uint8_t *)"*", 1})
 
-/* What a key forfeited at one time of its pay for a job. */
+/* The escrowed pay from one job that a cheating worker's key lost on one occasion. */
 struct gm_broker_forfeit {
     struct gm_key_public key;
     uint64_t nano;
     uint64_t issued_s;
-    uint64_t number; /* of its first posting */
+    uint64_t number; /* This is the number of the forfeit's first posting. */
 };
 
 /* Sums of the postings that name a job, in nano-credits. */
 struct gm_broker_history {
     struct gm_broker_id job;
-    uint64_t given;       /* by the owner */
-    uint64_t paid;        /* for work, apart from `kept` */
-    uint64_t kept;        /* for segments that the backup has */
-    uint64_t refunded;    /* by the operator */
-    uint64_t taken_back;  /* of such refunds */
-    uint64_t amends;      /* from liars' stakes */
-    uint64_t forfeited;   /* from liars' escrow */
-    uint64_t to_operator; /* of `forfeited` */
-    uint64_t to_owner;    /* left over, or from liars after the job's end */
-    uint64_t again;       /* of `to_owner`: set aside again */
-    uint64_t in, out;     /* of the job's account */
-    bool cancelled;       /* as the last refund has it */
-    bool forfeiting;      /* no work was paid since the last forfeit */
+    uint64_t given;       /* The owner put this much into the budget. */
+    uint64_t paid;        /* The job paid this much for work, apart from `kept`. */
+    uint64_t kept;        /* The job paid this much for segments that the backup has. */
+    uint64_t refunded;    /* The operator refunded this much to the job. */
+    uint64_t taken_back;  /* The operator took back this much of those refunds. */
+    uint64_t amends;      /* The job got this much from cheating workers' stakes. */
+    uint64_t forfeited;   /* Cheating workers lost this much of their escrow. */
+    uint64_t to_operator; /* This part of `forfeited` went to the operator. */
+    /* The owner got this much: leftover budget, or compensation for fraud after the job's end. */
+    uint64_t to_owner;
+    uint64_t again;   /* This part of `to_owner` was put into the budget again. */
+    uint64_t in, out; /* These sums went into and out of the job's account. */
+    bool cancelled;   /* The note of the last refund says that the job was cancelled. */
+    bool forfeiting;  /* No work was paid since the last forfeit. */
     struct gm_broker_forfeit *forfeits;
     size_t forfeit_count, forfeit_capacity;
 };
 
-/* Zeroed, it is empty. */
+/* The histories of several jobs. A zeroed struct is an empty list. */
 struct gm_broker_histories {
     struct gm_broker_history **at; /* sorted by job */
     size_t count, capacity;
 };
 
-/* GM_CANCELLED ends the reading, which then succeeds. */
+/* A callback for each posting. Returning GM_CANCELLED stops the reading without an error. */
 typedef enum gm_status gm_broker_posting_visit(void *ctx, const struct gm_posting_token *posting);
 
-/* Visits a party's stored postings from number `first` on. Those of this step are not stored. */
+/* Visits a party's stored postings from number `first` on. Postings of the event that the broker is
+   handling now are not stored yet, and are left out. */
 enum gm_status gm_broker_postings_read(const struct gm_broker *broker, struct gm_bytes party,
                                        uint64_t first, gm_broker_posting_visit *visit,
                                        void *ctx) GM_MUST_USE;
 
-/* Whether a segment was delivered before a backup and paid after it. The job keeps its steps, so
-   that pay is not refunded. Such a lease is known by the price that the restore has taken off. */
+/* Returns whether the lease is for a segment that was delivered before a backup and paid after it.
+   The restored job keeps its steps, so that pay is not refunded. The restore marks such a lease by
+   setting its price to 0. */
 bool gm_broker_lease_is_kept(const struct gm_broker_lease *lease);
 bool gm_broker_pay_is_kept(const struct gm_broker *broker, const struct gm_posting_token *posting);
 
@@ -65,18 +70,20 @@ bool gm_broker_pay_is_kept(const struct gm_broker *broker, const struct gm_posti
 enum gm_status gm_broker_histories_add(struct gm_broker_histories *histories,
                                        const struct gm_posting_token *posting,
                                        bool kept) GM_MUST_USE;
-/* An empty history for a job without postings. */
+/* Returns the job's history, which is empty if it has no postings. */
 const struct gm_broker_history *gm_broker_history_find(const struct gm_broker_histories *histories,
                                                        const struct gm_broker_id *job);
 void gm_broker_histories_fini(struct gm_broker_histories *histories);
 
-/* How much of a forfeit was pay for work that the job has lost in restores. */
+/* Computes how much of a cheating worker's forfeited escrow was pay for work that the job has lost
+   in restores. */
 enum gm_status gm_broker_forfeit_lost(const struct gm_broker *broker,
                                       const struct gm_broker_job *job,
                                       const struct gm_broker_forfeit *forfeit,
                                       uint64_t *nano) GM_MUST_USE;
-/* Before a key's escrow goes back to the buyers: the operator gets that part of it, because the
-   buyers have been refunded for it. The caller removes the key's lots, which may be empty now. */
+/* Gives the operator the part of a key's escrow that paid for work lost in restores, since the
+   buyers were already refunded for it. Call it before the rest goes back to the buyers. The caller
+   removes the key's escrow entries (lots), which may be empty now. */
 enum gm_status gm_broker_forfeit_share(struct gm_broker *broker,
                                        const struct gm_key_public *key) GM_MUST_USE;
 

@@ -15,15 +15,18 @@
 
 enum {
     SAMPLE_MS = 200,
-    SAMPLE_MS_MAX = 10000, /* a longer gap is an outage */
-    YIELD_BUSY_MS = 10000, /* less work than this says nothing about the yield */
+    SAMPLE_MS_MAX = 10000, /* A longer gap between samples is an outage, and is not counted. */
+    /* With less busy time than this, the ratio of paid work to claimed speed is reported as
+       unknown. */
+    YIELD_BUSY_MS = 10000,
 };
 
 __extension__ typedef unsigned __int128 wide;
 
 /* ---- pay over time ---- */
 
-/* While a clock is set back, pay counts for the newest periods. */
+/* Shifts the income periods forward to `unix_s`. If the clock was set back, pay keeps counting for
+   the newest periods. */
 static void income_advance(struct gm_broker_income *income, uint64_t unix_s)
 {
     if (unix_s <= income->unix_s)
@@ -59,7 +62,8 @@ void gm_broker_income_forfeit(struct gm_broker_income *income, uint64_t nano)
     }
 }
 
-/* Earlier versions did not add up fees: what they released counts at today's rate. */
+/* Returns the total fee taken from a worker's pay. Earlier versions did not add up fees, so the pay
+   that they released counts at today's rate. */
 static uint64_t fee_taken(const struct gm_broker *broker, const struct gm_broker_pay *pay)
 {
     const uint64_t uncounted = pay->escrow.released - pay->income.released_nano;
@@ -78,7 +82,7 @@ static void disputes_add(const struct gm_broker *broker, const struct gm_key_pub
         out->disputes++;
         out->disputed_nano += gm_cost_nano(party->flops, party->price, &(uint64_t){0});
         const struct gm_broker_segment *run = gm_broker_dispute_record_run(broker, record);
-        if (run == NULL) /* a lost dispute needs no answer */
+        if (run == NULL) /* A dispute that was lost in a restore has no deadline to answer. */
             continue;
         const uint64_t deadline_s = (run->dispute.asked_unix_ms + broker->config.dispute_ms) / 1000;
         if (out->deadline_unix_s == 0 || deadline_s < out->deadline_unix_s)
@@ -117,7 +121,8 @@ enum gm_status gm_broker_earnings_ask(struct gm_broker *broker,
 
 /* ---- the load ---- */
 
-/* A provider's slot, the first time that this sample meets it; else NULL. */
+/* Returns a provider's slot (device) and marks it as counted in this sample. Returns NULL if it is
+   already counted, unknown, or a trusted worker's. */
 static const struct gm_broker_slot *slot_sample(struct gm_broker *broker,
                                                 const struct gm_key_public *key, uint32_t number)
 {
@@ -129,7 +134,8 @@ static const struct gm_broker_slot *slot_sample(struct gm_broker *broker,
     return &peer->slots[number];
 }
 
-/* Waiting slots come first: one that waits while it uploads has an idle device. */
+/* Slots that wait for work are counted first, because one that waits while it still uploads a
+   result has an idle device. */
 void gm_broker_load_tick(struct gm_broker *broker)
 {
     struct gm_broker_load *load = &broker->ledger.market.load;

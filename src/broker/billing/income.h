@@ -6,12 +6,12 @@
 #include "broker/state/state.h"
 
 void gm_broker_income_add(struct gm_broker_income *income, uint64_t nano, uint64_t unix_s);
-/* Forfeited pay was in escrow, so it is the newest. */
+/* Subtracts forfeited pay from the newest periods, since only recent pay is still in escrow. */
 void gm_broker_income_forfeit(struct gm_broker_income *income, uint64_t nano);
 enum gm_status gm_broker_earnings_ask(struct gm_broker *broker,
                                       const struct gm_msg_earnings_ask *ask) GM_MUST_USE;
 
-/* Samples which devices work and which wait. */
+/* Samples which devices are busy and which are idle. */
 void gm_broker_load_tick(struct gm_broker *broker);
 enum gm_status gm_broker_load_ask(struct gm_broker *broker) GM_MUST_USE;
 

@@ -93,7 +93,8 @@ static enum gm_status account_change(struct gm_broker *broker, const struct gm_a
 
 /* ---- postings ---- */
 
-/* In the log's chain over the day's postings, and where its party finds it. */
+/* Adds a posting to the account's hash chain for the day, and to the index by which the account's
+   owner finds its postings. */
 static enum gm_status account_mention(struct gm_broker *broker, const struct gm_account *name,
                                       uint64_t number, const struct gm_hash *hash)
 {
@@ -125,7 +126,7 @@ static struct parties parties_of(const struct gm_posting_token *posting)
     return parties;
 }
 
-/* What they have together, modulo 2^64. */
+/* Returns the sum of the accounts' balances, modulo 2^64. */
 static uint64_t parties_nano(const struct gm_broker *broker, const struct parties *parties)
 {
     uint64_t sum = 0;
@@ -207,7 +208,8 @@ static enum gm_status rows_put(struct gm_broker *broker, const struct gm_tlog_ro
     return status;
 }
 
-/* Accounts with nothing left are forgotten: the log remembers them. */
+/* Starts a new day for every account, and deletes the empty ones, whose history stays in the
+   log. */
 static enum gm_status accounts_renew(struct gm_broker *broker)
 {
     for (size_t i = broker->ledger.account_count; i-- > 0;) {
@@ -241,8 +243,8 @@ static enum gm_status day_end(struct gm_broker *broker)
     return accounts_renew(broker);
 }
 
-/* Into the log at a day's end: how far the others' logs are. A reader of one of them sees whether
-   another was rewritten. */
+/* Adds the other partitions' log checkpoints to this transparency log at the end of a day. A reader
+   of one log can then tell whether another was rewritten. */
 static enum gm_status other_logs_note(struct gm_broker *broker)
 {
     struct gm_buf leaf;
@@ -262,7 +264,7 @@ static enum gm_status other_logs_note(struct gm_broker *broker)
     return status;
 }
 
-/* A calendar that was set back stays in the day that it had reached. */
+/* If the clock was set back, the ledger stays in the day that it had reached. */
 enum gm_status gm_broker_ledger_tick(struct gm_broker *broker)
 {
     const uint64_t today = broker->event->now.unix_ms / 1000 / DAY_S;
@@ -316,7 +318,8 @@ enum gm_status gm_broker_order_note(struct gm_broker *broker,
                                     const uint8_t request[static GM_ID_BYTES])
 {
     struct gm_broker_order *order;
-    GM_TRY(gm_broker_ledger_tick(broker)); /* its leaves come before the posting */
+    /* Ending a day adds log entries, which must take their numbers before the posting does. */
+    GM_TRY(gm_broker_ledger_tick(broker));
     GM_TRY(order_add(broker, broker->ledger.book.next, &order));
     order->request = gm_broker_id_of(request);
     if (broker->ledger.order_count <= ORDERS_MAX)

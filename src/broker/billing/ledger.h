@@ -1,47 +1,52 @@
-/* The ledger: double entry in whole nano-credits. What moves credits is a posting, signed, numbered
-   and kept for good; its hash is a leaf of the transparency log, and each day's end tells there how
-   every account has changed. The sum of all accounts is 0, and none but OUTSIDE is below it.
-   docs/reference/billing.md has the rules, docs/internals/format-log.md the leaves. */
+/* The ledger, which uses double entry in whole nano-credits. Credits move only by postings, which
+   are signed, numbered and kept forever. Each posting's hash is a leaf of the transparency log, and
+   at the end of each day the log records how every account has changed. All accounts sum to 0, and
+   only OUTSIDE is negative. docs/reference/billing.md has the rules, and
+   docs/internals/format-log.md the leaves. */
 #ifndef GM_BROKER_BILLING_LEDGER_H
 #define GM_BROKER_BILLING_LEDGER_H
 
 #include "broker/state/state.h"
 #include "trust/token/token_posting.h"
 
-/* All credits together fit so many. */
+/* The credits of all accounts together may not exceed this. */
 #define GM_BROKER_CREDITS_MAX_NANO (INT64_MAX / 2)
 
-/* 0 for an account that there is not. */
+/* Returns an account's balance, or 0 if the account does not exist. */
 uint64_t gm_broker_balance(const struct gm_broker *broker, struct gm_account name);
 
-/* All that came in and has not gone out. */
+/* Returns the total of all deposits minus all withdrawals. */
 uint64_t gm_broker_issued_nano(const struct gm_broker *broker);
-/* Free credits of a key; of the broker's own, the operator's account. */
+/* Returns the account with a key's spendable credits. For the broker's own key this is the
+   operator's account. */
 struct gm_account gm_broker_account_free(const struct gm_broker *broker,
                                          const struct gm_key_public *key);
 
-/* Carries the posting out: number, time and nonce are filled in. The caller has seen to it that the
-   accounts cover it; GM_INTERNAL otherwise. */
+/* Fills in the posting's number, time and nonce, and books it. The caller has checked that the
+   accounts cover it; if they do not, this returns GM_INTERNAL. */
 enum gm_status gm_broker_post(struct gm_broker *broker,
                               struct gm_posting_token *posting) GM_MUST_USE;
-/* The usual posting: one move. Nothing happens for 0. */
+/* Books a posting with a single transfer, which is the usual case. Does nothing if `nano` is 0. */
 enum gm_status gm_broker_move(struct gm_broker *broker, enum gm_posting_kind kind,
                               struct gm_account from, struct gm_account to, uint64_t nano,
                               const struct gm_broker_id *job) GM_MUST_USE;
-/* Into the log as it is: the next place is its. */
+/* Appends `leaf` unchanged to the transparency log, under the next number. */
 enum gm_status gm_broker_leaf_add(struct gm_broker *broker, struct gm_bytes leaf) GM_MUST_USE;
-/* Ends the day in the log, once it is over. */
+/* Writes the day's account changes to the transparency log once that day is over. */
 enum gm_status gm_broker_ledger_tick(struct gm_broker *broker) GM_MUST_USE;
 
-/* The ids of the newest credits and debits, by which they are posted again if a failover loses
-   them. Earlier versions recognized all repeated requests by these alone (request.h). */
+/* Returns whether `request` is the id of one of the newest deposits and withdrawals (orders). These
+   ids are kept so that orders can be posted again if a failover loses them. Earlier versions
+   recognized all repeated requests by them alone (request.h). */
 bool gm_broker_order_done(const struct gm_broker *broker,
                           const uint8_t request[static GM_ID_BYTES]);
-/* Right before its posting, which there must be: it is known by that one's number. */
+/* Records the request id of a deposit or withdrawal. Its posting must follow at once, because the
+   id is stored under that posting's number. */
 enum gm_status gm_broker_order_note(struct gm_broker *broker,
                                     const uint8_t request[static GM_ID_BYTES]) GM_MUST_USE;
 
-/* For loading: a new object under its name; GM_EXISTS when there is one. */
+/* Creates an empty account, as when the state is loaded. Returns GM_EXISTS if there already is
+   one. */
 enum gm_status gm_broker_account_add(struct gm_broker *broker, const struct gm_account *name,
                                      struct gm_broker_account **out) GM_MUST_USE;
 struct gm_cbor_reader;

@@ -23,13 +23,15 @@
 #include "job/cost.h"
 #include "rules/audit.h"
 
-enum { LOOK_MS = 3600000 }; /* every release is a posting for good */
+/* Escrow is released only hourly, since every release adds a permanent posting. */
+enum { LOOK_MS = 3600000 };
 
 static_assert(GM_COST_NANO_MAX <= GM_BROKER_CREDITS_MAX_NANO, "any pay fits into the ledger");
 
 __extension__ typedef unsigned __int128 wide;
 
-/* The owner has named the key: nobody else can tell whether its work under fast/1 is right. */
+/* Returns whether the job's owner has named this key to be paid for fast/1 work, which nobody can
+   verify. */
 static bool is_payee(const struct gm_broker_job *job, const struct gm_key_public *key)
 {
     for (size_t at = 0; at < job->payees.size_bytes; at += GM_KEY_SIZE) {
@@ -45,8 +47,8 @@ uint64_t gm_broker_price_for(const struct gm_broker *broker, const struct gm_bro
 {
     const struct gm_broker_budget *budget = &job->budget;
     const uint64_t price = budget->priced ? gm_broker_price(broker) : 0;
-    /* A second run is paid alike, and a trusted worker for a replay as much as the first:
-       where that is half, both together cost what one task does. */
+    /* A second run or a trusted worker's replay is paid at the first result's price. If that was
+       half the price, the two together cost what one task does. */
     if (role == GM_BROKER_REPLICA || role == GM_BROKER_REPLAY) {
         const struct gm_broker_lease *first = gm_broker_lease_find(broker, &task->lease);
         return first == NULL ? 0 : first->price;
@@ -73,7 +75,7 @@ bool gm_broker_unpaid_declined(const struct gm_broker *broker, const struct gm_b
     return !job->budget.priced || (!gm_profile_is_exact(profile) && !is_payee(job, &request->key));
 }
 
-/* ---- lots ---- */
+/* ---- escrow entries (lots), one for each key, day and job ---- */
 
 static int compare_lots(const struct gm_broker_lot *a, const struct gm_broker_lot *b)
 {
@@ -126,7 +128,7 @@ static enum gm_status lot_remove(struct gm_broker *broker, size_t at)
     return GM_OK;
 }
 
-/* The key's oldest lot, or false. */
+/* Finds the index of the key's oldest escrow entry. Returns false if it has none. */
 static bool lot_first(const struct gm_broker *broker, const struct gm_key_public *key, size_t *at)
 {
     const struct gm_broker_lot before = {.key = *key};
@@ -150,7 +152,8 @@ static enum gm_status pay_hold(struct gm_broker *broker, struct gm_broker_worker
         (struct gm_posting_move){gm_account_make(GM_ACCOUNT_JOB, job.bytes),
                                  gm_account_make(GM_ACCOUNT_HELD, worker->key.bytes), nano};
     gm_broker_stake_wanted(broker, worker, nano, posting->price);
-    /* What is old enough is freed by a posting, and what may not be freed yet stays. */
+    /* Pay that is due is released first, with its own posting. Pay that cannot be released yet
+       stays in escrow. */
     GM_TRY(gm_broker_pay_release(broker, worker));
     gm_broker_escrow_wait(&worker->pay.escrow, now_ms);
     gm_broker_escrow_hold(&worker->pay.escrow, nano, now_ms);
@@ -191,8 +194,8 @@ enum gm_status gm_broker_earn(struct gm_broker *broker, struct gm_broker_job *jo
     return gm_broker_post(broker, &posting);
 }
 
-/* The credits pass through the job's account as a refund and a pay, which a later restore finds to
-   be in balance. */
+/* The credits pass through the job's account, as a refund and then a payment, so that a later
+   restore finds the job in balance. */
 enum gm_status gm_broker_lost_work_pay(struct gm_broker *broker, const struct gm_broker_id *id,
                                        const struct gm_broker_disputant *party, bool *paid)
 {
@@ -219,7 +222,7 @@ enum gm_status gm_broker_lost_work_pay(struct gm_broker *broker, const struct gm
     return gm_broker_post(broker, &posting);
 }
 
-/* ---- and what becomes of it ---- */
+/* ---- releasing and forfeiting escrow ---- */
 
 uint64_t gm_broker_held_since(const struct gm_broker *broker, const struct gm_key_public *key)
 {
@@ -242,8 +245,8 @@ uint64_t gm_broker_held_of(const struct gm_broker *broker, const struct gm_key_p
     return nano;
 }
 
-/* Takes so much out of the worker's lots, the oldest first. Which day's work it paid decides on
-   which chain it is due, less its part of the fee. */
+/* Takes `nano` out of the worker's escrow entries, oldest first. Each part, less its share of the
+   fee, becomes owed to the payout address that applied on the day of that work. */
 static enum gm_status lots_take(struct gm_broker *broker, struct gm_broker_worker *worker,
                                 const uint64_t nano, const uint64_t fee)
 {
@@ -265,7 +268,8 @@ static enum gm_status lots_take(struct gm_broker *broker, struct gm_broker_worke
     return GM_OK;
 }
 
-/* The worker's first, then the operator's, then nobody's; 0 is no move. */
+/* Posts a release from escrow: the worker's part, then the operator's, then the burnt part. Parts
+   of 0 are left out. */
 static enum gm_status release_post(struct gm_broker *broker, const struct gm_broker_worker *worker,
                                    uint64_t own, uint64_t to_operator, uint64_t burnt)
 {
@@ -295,7 +299,7 @@ enum gm_status gm_broker_pay_release(struct gm_broker *broker, struct gm_broker_
     if (due == 0)
         return GM_OK;
     const wide fees = (wide)due * broker->config.fee_ppm + pay->fee_rest;
-    if (fees / GM_PPM > due) /* only from a damaged store */
+    if (fees / GM_PPM > due) /* Only a damaged store can cause this. */
         return gm_error_set(&broker->out->err, GM_INTERNAL,
                             "a fee is larger than the pay that it is taken from");
     const uint64_t fee = (uint64_t)(fees / GM_PPM);

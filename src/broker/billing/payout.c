@@ -24,7 +24,8 @@ static uint64_t today(const struct gm_broker *broker)
     return broker->event->now.unix_ms / GM_DAY_MS;
 }
 
-/* What the terms pay with on that chain; NULL: nothing. */
+/* Returns the contract through which the broker pays out on a blockchain, or NULL if it has
+   none. */
 static const struct gm_chain_contract *contract_find(const struct gm_broker *broker, uint64_t chain)
 {
     const struct gm_broker_config *config = &broker->config;
@@ -37,7 +38,7 @@ static const struct gm_chain_contract *contract_find(const struct gm_broker *bro
 
 /* ---- naming an address ---- */
 
-/* Earlier addresses that nothing can come to any more. */
+/* Drops the worker's old payout addresses that are owed nothing and can get no more pay. */
 static void payouts_forget(const struct gm_broker *broker, struct gm_broker_worker *worker)
 {
     const uint64_t since = gm_broker_held_since(broker, &worker->key);
@@ -61,7 +62,8 @@ static bool is_same(const struct gm_broker_payout *payout, const struct gm_payou
            memcmp(payout->address, said->address, sizeof payout->address) == 0;
 }
 
-/* The first address also gets what was earned before it, as far as it is there still. */
+/* Returns the earlier earnings that a worker's first payout address gets, as far as they are
+   unspent. */
 static uint64_t earned_before(const struct gm_broker *broker, const struct gm_broker_worker *worker)
 {
     const uint64_t earned = worker->pay.escrow.released;
@@ -74,7 +76,9 @@ static enum gm_status payout_add(struct gm_broker *broker, struct gm_broker_work
                                  const struct gm_payout_token *said)
 {
     struct gm_buf leaf;
-    if (!is_same(newest_of(worker), said)) { /* else a change is taken back before it held */
+    /* If the address is the same, the worker is only withdrawing a change that was not in force
+       yet. */
+    if (!is_same(newest_of(worker), said)) {
         const bool first = worker->payout_count == 0;
         struct gm_broker_payout *payout = &worker->payouts[worker->payout_count++];
         *payout = (struct gm_broker_payout){.from_day = first ? 0 : today(broker) + WAIT_DAYS,
@@ -92,8 +96,9 @@ static enum gm_status payout_add(struct gm_broker *broker, struct gm_broker_work
     return status;
 }
 
-/* Why it cannot be taken up; NULL: it can. A log that everybody can add to would be no log, so only
-   who has earned something may, and once a day. */
+/* Returns why a new payout address is refused, or NULL if it is accepted. Each one enters the
+   transparency log, so to prevent spam only keys that have earned something may set one, once a
+   day. */
 static const char *refusal(const struct gm_broker *broker, struct gm_broker_worker *worker,
                            const struct gm_payout_token *said)
 {
@@ -124,7 +129,7 @@ enum gm_status gm_broker_payout_ask(struct gm_broker *broker, const struct gm_ms
     if (why != NULL)
         return gm_broker_refuse(broker, GM_REFUSED, why);
     payouts_forget(broker, worker);
-    /* One that does not hold yet gives way. */
+    /* The new address replaces one that is not in force yet. */
     const size_t pending =
         worker->payout_count > 0 && newest_of(worker)->from_day > today(broker) ? 1 : 0;
     if (worker->payout_count - pending == GM_BROKER_PAYOUTS_MAX)
@@ -173,7 +178,8 @@ static enum gm_status worker_settle(struct gm_broker *broker, struct gm_broker_w
     for (size_t i = 0; i < worker->payout_count; i++) {
         struct gm_broker_payout *payout = &worker->payouts[i];
         const struct gm_chain_contract *contract = contract_find(broker, payout->chain);
-        const uint64_t left = gm_broker_balance(broker, there); /* some may be spent */
+        /* The worker may have spent some of what is owed. */
+        const uint64_t left = gm_broker_balance(broker, there);
         if (contract == NULL || payout->due_nano == 0)
             continue;
         GM_TRY(gm_broker_move(broker, GM_POSTING_SETTLE, there,
@@ -186,7 +192,8 @@ static enum gm_status worker_settle(struct gm_broker *broker, struct gm_broker_w
     return GM_OK;
 }
 
-/* Once a day, so that what the log says at the day's end is what was settled. */
+/* Settles all workers, at most once a day, so that the log's entry at the day's end matches what
+   was settled. */
 static enum gm_status all_settle(struct gm_broker *broker)
 {
     GM_TRY(gm_broker_ledger_tick(broker));

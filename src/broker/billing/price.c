@@ -1,4 +1,4 @@
-/* The price that moves, and the metrics that move it. */
+/* Dynamic pricing: measures supply and demand, and adjusts the price to them. */
 #include "broker/billing/budget.h"
 #include "broker/billing/terms.h"
 #include "broker/state/query.h"
@@ -21,11 +21,13 @@ static uint64_t clamp(uint64_t value, uint64_t low, uint64_t high)
 uint64_t gm_broker_price_next(uint64_t price, uint64_t day_price,
                               const struct gm_broker_epoch *epoch)
 {
-    const uint64_t wanted = epoch->able / IDLE_PART; /* so that work begins at once */
+    /* This much idle capacity is wanted, so that new work begins at once. */
+    const uint64_t wanted = epoch->able / IDLE_PART;
     const uint64_t idle = epoch->idle > wanted ? epoch->idle - wanted : 0;
     const bool rises = epoch->waiting > idle;
     uint64_t gap = rises ? epoch->waiting - idle : idle - epoch->waiting;
-    uint64_t parts = 1000; /* of an eighth */
+    /* The change is counted in thousandths of the largest step, which is an eighth of the price. */
+    uint64_t parts = 1000;
     if (epoch->delivered != 0) {
         gap = gap < epoch->delivered ? gap : epoch->delivered;
         parts = (uint64_t)((double)gap / (double)epoch->delivered * 1000);
@@ -37,9 +39,10 @@ uint64_t gm_broker_price_next(uint64_t price, uint64_t day_price,
     return clamp(rises ? price + step : price - step, least, day_price * 2);
 }
 
-/* ---- an epoch's metrics ---- */
+/* ---- supply and demand in a pricing period ---- */
 
-/* What the job would pay for now, and nobody does. */
+/* Returns the operations of the job's ready gradient tasks that it can afford and no worker has
+   taken. */
 static uint64_t waiting_flops(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     uint64_t ready = 0;
@@ -56,7 +59,8 @@ static uint64_t waiting_flops(const struct gm_broker *broker, const struct gm_br
     return (ready < paid ? ready : paid) * task;
 }
 
-/* At the rate of work that was paid: others can be claimed by anybody, many times over. */
+/* Returns a slot's measured speed. Only keys that have been paid count, since anybody can make many
+   new keys that claim any speed. */
 static uint64_t paid_rate(const struct gm_broker *broker, const struct gm_key_public *key,
                           uint32_t slot)
 {

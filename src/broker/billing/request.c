@@ -39,8 +39,9 @@ static struct gm_request_id note_id(const struct gm_msg_credit *credit)
     return gm_request_id_of_note(credit->key, credit->nano, credit->out != 0, credit->note);
 }
 
-/* The hash is stored, so the features are fixed: fields that later versions add do not change it.
-   A credit counts as its ledger entry has it, from which it is posted again after a failover. */
+/* Hashes a request's arguments. The hash is stored, so the message is encoded with a fixed set of
+   features, and fields that later versions add do not change it. A CREDIT request is hashed as its
+   ledger entry records it, because it is posted again from there after a failover. */
 static enum gm_status arguments_hash(const struct gm_message *message, struct gm_hash *out)
 {
     const bool recheck = message->type == GM_MESSAGE_BUDGET && message->budget.recheck != 0;
@@ -108,8 +109,9 @@ static enum gm_status quota_check(struct gm_broker *broker, bool *refused)
 
 /* ---- ids ---- */
 
-/* A retry may arrive after an upgrade. The earlier version left only an order, without a sender,
-   whereas an order of this version is the operator's and has a record too. */
+/* Finds whether an earlier version handled this id, since a retry may arrive after an upgrade. That
+   version left only an order (ledger.h) without a sender, whereas this version's orders also have a
+   request record under the operator's key. */
 static enum gm_status legacy_find(const struct gm_broker *broker,
                                   const uint8_t id[static GM_ID_BYTES], bool *found)
 {
@@ -158,8 +160,9 @@ enum gm_status gm_broker_request_record(struct gm_broker *broker)
     return quota_use(broker);
 }
 
-/* A claim holds a partition and the time at which it expires. It outlasts any command that is under
-   way; by then that partition has the id's record, or has refused the request. */
+/* Reserves a request id for one partition, by storing that partition and an expiry time. The
+   reservation outlasts any running command; by then the partition has recorded the id or refused
+   the request. */
 static enum gm_status id_claim(struct gm_broker *broker, const struct gm_msg_request_ask *ask)
 {
     const uint64_t now_ms = broker->event->now.unix_ms;

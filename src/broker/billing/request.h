@@ -15,7 +15,8 @@ enum gm_status gm_broker_request_replay(struct gm_broker *broker, const struct g
                                         bool *answered) GM_MUST_USE;
 /* Records the event's request, after its postings. */
 enum gm_status gm_broker_request_record(struct gm_broker *broker) GM_MUST_USE;
-/* Answers whether the sender has used an id at this partition, or claims the id for one. */
+/* Answers whether the sender has used a request id at this partition. With `ask->claim`, it instead
+   reserves the id for that partition. */
 enum gm_status gm_broker_request_ask(struct gm_broker *broker,
                                      const struct gm_msg_request_ask *ask) GM_MUST_USE;
 

@@ -11,13 +11,15 @@
 #include "broker/state/trust.h"
 
 enum effect {
-    PAY = 1 << 0,     /* the job pays the lease's price: into escrow, or to the operator for the
-                         work of a trusted worker, to whom none of the next four applies */
-    ESCROW = 1 << 1,  /* the work counts as accepted, and a ban can void it for seven days; if it
-                         could be audited, it gives weight in draws */
+    /* The job pays the lease's price into escrow. For a trusted worker it pays the operator, and
+       none of the next four flags applies. */
+    PAY = 1 << 0,
+    /* The work counts as accepted, and a ban can void it for seven days. If it could be audited, it
+       raises the key's chance of being drawn to check others. */
+    ESCROW = 1 << 1,
     RELEASE = 1 << 2, /* the new work may free older work from escrow */
     TALLY = 1 << 3,   /* the job's report counts it as an accepted result */
-    TRUST = 1 << 4,   /* what was confirmed of the work raises the key's trust */
+    TRUST = 1 << 4,   /* The confirmed part of the work raises the key's trust. */
     WRONG = 1 << 5,   /* the job's report counts it as a lie */
 };
 
@@ -60,14 +62,14 @@ static void escrow_add(const struct gm_broker *broker, struct gm_broker_worker *
     gm_broker_escrow_hold(&worker->escrow, flops, broker->event->now.unix_ms);
     worker->accepted++;
     gm_broker_mark_set(&worker->mark);
-    if (worker->banned) /* since a replay confirmed this result */
+    if (worker->banned) /* The key may have been banned since a replay confirmed this result. */
         gm_broker_escrow_void(&worker->escrow);
     else if (effects & RELEASE)
         escrow_release(broker, worker);
 }
 
-/* Of a segment only the audited steps count. Those of one that carried the job on were counted when
-   it was adopted. */
+/* Adds a lease's verified work to its key's trust. For a segment only the audited steps count, and
+   those of a training segment were already counted when the job adopted it. */
 static void trust_add(const struct gm_broker_job *job, const struct gm_broker_lease *lease,
                       struct gm_broker_worker *worker)
 {
@@ -80,7 +82,8 @@ static void trust_add(const struct gm_broker_job *job, const struct gm_broker_le
     }
 }
 
-/* A buyer could feed its own keys with a job that admits no others. */
+/* Adds auditable work to the key's weight in random draws of checkers. Restricted jobs do not
+   count, or a buyer could boost its own keys with a job that admits no others. */
 static void weight_add(const struct gm_broker *broker, const struct gm_broker_job *job,
                        const struct gm_broker_lease *lease, struct gm_broker_worker *worker)
 {
@@ -121,9 +124,9 @@ static bool is_banned(const struct gm_broker *broker, const struct gm_key_public
     return worker != NULL && worker->banned;
 }
 
-/* During a restore the ledger is newer than the job, and may have paid already. The rerun of a
-   dispute is paid from what was set aside for the loser. If that was paid before, the rerun must
-   not take what is set aside for others. */
+/* Returns whether the job can pay for a segment now. During a restore it cannot, since the ledger
+   is newer than the job and may have paid already. A dispute's rerun is paid from what was reserved
+   for the loser; if that is spent, it must not take what is reserved for others. */
 static bool is_payable(const struct gm_broker *broker, const struct gm_broker_job *job,
                        const struct gm_broker_lease *lease)
 {
@@ -142,7 +145,7 @@ enum gm_status gm_broker_lease_settle(struct gm_broker *broker, struct gm_broker
     assert(rule.verdict != GM_VERDICT_ACCEPTED || lease->verdict == 0 ||
            lease->verdict == GM_VERDICT_PENDING);
     if (outcome == GM_SETTLE_UNUSED && is_banned(broker, &lease->key))
-        return GM_OK; /* it is voided with its task */
+        return GM_OK; /* A banned key's lease is voided later, together with its task. */
     if (outcome == GM_SETTLE_SEGMENT && !is_payable(broker, job, lease))
         lease->price = 0;
 

@@ -33,7 +33,7 @@ static struct gm_account stake_of(const struct gm_broker_worker *worker)
     return gm_account_make(GM_ACCOUNT_STAKE, worker->key.bytes);
 }
 
-/* ---- in and out ---- */
+/* ---- adding and withdrawing stake ---- */
 
 static enum gm_status notice_give(struct gm_broker *broker, struct gm_broker_worker *worker,
                                   uint64_t nano)
@@ -80,7 +80,8 @@ enum gm_status gm_broker_stake_ask(struct gm_broker *broker, const struct gm_msg
     return gm_broker_ok(broker);
 }
 
-/* Until then it answers for lies. */
+/* Completes a withdrawal of stake once its notice period is over. Until then the stake can still be
+   slashed for fraud. */
 static enum gm_status notice_end(struct gm_broker *broker, struct gm_broker_worker *worker)
 {
     static const struct gm_broker_id none;
@@ -149,7 +150,7 @@ struct gm_broker_fee gm_broker_fee_take(struct gm_broker *broker, struct gm_brok
     return gm_broker_fee_split(&broker->config, fee, freed, held, there - leaving, wanted);
 }
 
-/* At twice the price all of it was. */
+/* The share rises linearly with the price, and is the whole pay at twice the base price. */
 void gm_broker_stake_wanted(const struct gm_broker *broker, struct gm_broker_worker *worker,
                             uint64_t nano, uint64_t price)
 {
@@ -158,7 +159,7 @@ void gm_broker_stake_wanted(const struct gm_broker *broker, struct gm_broker_wor
         worker->stake.wanted_nano += part(nano, price - base, base);
 }
 
-/* ---- a lie ---- */
+/* ---- slashing after proven fraud ---- */
 
 static int compare_debt(const void *key, const void *element)
 {
@@ -205,7 +206,7 @@ void gm_broker_stake_freeze(const struct gm_broker *broker, struct gm_broker_wor
 {
     if (gm_broker_balance(broker, stake_of(worker)) == 0)
         return;
-    worker->stake.notice_day = today(broker); /* from here on, of its lie */
+    worker->stake.notice_day = today(broker); /* From now on this field holds the day of the ban. */
     worker->stake.notice_nano = 0;
 }
 
@@ -226,7 +227,7 @@ enum gm_status gm_broker_stake_owe(struct gm_broker *broker, const struct gm_bro
     return GM_OK;
 }
 
-/* The job, if it goes on; else who paid for it. */
+/* Pays a debt from a cheater's stake: to the job if it still runs, and otherwise to its owner. */
 static enum gm_status debt_pay(struct gm_broker *broker, const struct gm_broker_worker *worker,
                                const struct gm_broker_debt *debt, uint64_t nano)
 {
@@ -239,7 +240,8 @@ static enum gm_status debt_pay(struct gm_broker *broker, const struct gm_broker_
                           nano, &debt->job);
 }
 
-/* The first debt of the key and how many follow, sorted as they are. */
+/* Returns how many debts the key has. They are adjacent in the sorted list, from index *first
+   on. */
 static size_t debts_of(const struct gm_broker *broker, const struct gm_key_public *key,
                        size_t *first)
 {
@@ -254,8 +256,9 @@ static size_t debts_of(const struct gm_broker *broker, const struct gm_key_publi
     return count;
 }
 
-/* The harmed buyers are paid first, in proportion if there is not enough. Half of what is left is
-   burnt, so that a lie costs stake even where it did no harm; the other half stays the key's. */
+/* Slashes a banned key's stake. The harmed buyers are paid first, pro rata if there is not enough.
+   Half of the rest is burnt, so that fraud costs stake even where it did no harm, and the key keeps
+   the other half. */
 static enum gm_status stake_end(struct gm_broker *broker, struct gm_broker_worker *worker)
 {
     static const struct gm_broker_id none;

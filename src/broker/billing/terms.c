@@ -13,7 +13,7 @@
 #include "tlog/leaf.h"
 #include "trust/token/token_terms.h"
 
-/* What the broker was started with. */
+/* Returns the terms that the broker's start-up options ask for. */
 static struct gm_terms terms_wanted(const struct gm_broker *broker)
 {
     const struct gm_broker_config *config = &broker->wanted;
@@ -43,7 +43,7 @@ static struct gm_terms terms_wanted(const struct gm_broker *broker)
     return terms;
 }
 
-/* They hold from now on. */
+/* Copies the terms into the broker's configuration, which puts them into force. */
 static void terms_take(struct gm_broker *broker, const struct gm_terms *terms)
 {
     struct gm_broker_config *config = &broker->config;
@@ -101,7 +101,8 @@ static void assents_drop(struct gm_broker *broker)
     broker->ledger.assent_told = false;
 }
 
-/* Into the log, behind the signatures of those who had to agree. */
+/* Signs new terms and adds them to the transparency log, after the signatures of the operators who
+   had to approve them. */
 static enum gm_status terms_announce(struct gm_broker *broker, const struct gm_terms *terms,
                                      uint64_t from_s)
 {
@@ -134,7 +135,7 @@ static enum gm_status terms_hold(struct gm_broker *broker, const struct gm_terms
                               terms->moves ? ", dynamic" : "");
 }
 
-/* What is held and announced, or nothing. */
+/* Decodes a stored token of terms. An empty text gives zeros. */
 static enum gm_status terms_read(const struct gm_broker_text *text, struct gm_terms_token *out)
 {
     *out = (struct gm_terms_token){0};
@@ -142,14 +143,15 @@ static enum gm_status terms_read(const struct gm_broker_text *text, struct gm_te
                                  : gm_terms_token_open(out, gm_broker_text_view(text), NULL);
 }
 
-/* What was announced last. */
+/* Reads the terms that were announced last, whether or not they are in force yet. */
 static enum gm_status newest_read(const struct gm_broker *broker, struct gm_terms_token *out)
 {
     const struct gm_broker_book *book = &broker->ledger.book;
     return terms_read(book->terms_next.size_bytes != 0 ? &book->terms_next : &book->terms, out);
 }
 
-/* Signatures that are still needed before `wanted` can follow `newest`. */
+/* Counts the operators' signatures that are still needed before the terms `wanted` can replace
+   `newest`. */
 static enum gm_status assents_lacking(const struct gm_broker *broker, const struct gm_terms *newest,
                                       const struct gm_terms *wanted, uint64_t *lacking)
 {
@@ -180,7 +182,7 @@ static enum gm_status terms_change(struct gm_broker *broker, const struct gm_ter
     broker->ledger.book.dirty = true;
     if (from_s <= now_s)
         return GM_OK;
-    /* An operator who has only forgotten an option must notice. */
+    /* This is a warning, because the operator may merely have forgotten an option at this start. */
     return gm_broker_out_line(broker->out, GM_LOG_WARN,
                               "new terms are announced and take effect in %s: %s per TFLOPS-hour "
                               "and a fee of %g %%, as the options of this start say",
@@ -189,7 +191,8 @@ static enum gm_status terms_change(struct gm_broker *broker, const struct gm_ter
                               (double)wanted->fee_ppm / 1e4);
 }
 
-/* The broker may have been restarted with other options since they were signed. */
+/* Drops the collected signatures if they are for other terms, as after a restart with other
+   options. */
 static enum gm_status assents_review(struct gm_broker *broker, const struct gm_terms *wanted)
 {
     struct gm_terms_token first;

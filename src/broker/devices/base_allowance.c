@@ -11,7 +11,7 @@
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 
-/* What has been used drains at the daily rate. */
+/* Returns the bytes left in the allowance, a leaky bucket that drains at the daily rate. */
 static uint64_t left_bytes(const struct gm_broker *broker, const struct gm_broker_allowance *used,
                            uint64_t mono_ms)
 {
@@ -39,7 +39,8 @@ static enum gm_status spend(const struct gm_broker *broker, struct gm_broker_all
     return GM_OK;
 }
 
-/* The operator knows it, or it has paid. */
+/* Whether the key is exempt from the allowance, because the operator knows it or it has paid a
+   deposit. */
 static bool is_vouched_for(const struct gm_broker *broker, const struct gm_key_public *key)
 {
     const size_t at = gm_broker_buyer_place(broker, key);
@@ -70,7 +71,8 @@ static bool is_base_of(const struct gm_broker_job *job, const struct gm_hash *ro
     return false;
 }
 
-/* As a worker that is not established for the job, or as the job's owner. */
+/* Whether `root` is part of a job's base model, and the key reads it as a worker on probation for
+   that job or as the job's owner. */
 static bool reads_base(const struct gm_broker *broker, const struct gm_key_public *key,
                        const struct gm_hash *root)
 {

@@ -24,7 +24,9 @@
 enum {
     LOCAL_BYTES_PER_MS = 100000,
     SUPPLY_MS = 1000,
-    SMALL_MARKET = 1024, /* peers times jobs: up to here the supply follows every change at once */
+    /* While peers times jobs is at most this, each job's supply of devices is recomputed at every
+       change. */
+    SMALL_MARKET = 1024,
 };
 
 /* ---- one slot ---- */
@@ -162,7 +164,8 @@ bool gm_broker_replay_fits(const struct gm_broker *broker, const struct gm_broke
                            const struct gm_broker_segment *segment, double flops_per_s)
 {
     const struct gm_broker_lease *lease = segment->lease;
-    /* A group's segment is longer, and must not escape a checker that could replay one device's. */
+    /* A segment computed on several devices is longer. It counts as one device's, so that its
+       length cannot rule out a checker that could replay that. */
     const double flops =
         (double)gm_broker_segment_flops(job, segment) / gm_broker_run_gain(broker, job, segment);
     return flops_per_s >= 0 &&
@@ -178,7 +181,8 @@ static bool is_lacking(enum gm_broker_lack lack)
            lack != GM_BROKER_LACKS_LUCK;
 }
 
-/* With shards, reductions, updates and evaluations are left to trusted workers. */
+/* Whether the slot can run the reductions, updates and evaluations, which a job in shards leaves to
+   trusted workers. */
 static bool runs_all_tasks(const struct gm_broker *broker, const struct gm_broker_job *job,
                            const struct gm_broker_parked *request)
 {
@@ -219,7 +223,8 @@ static bool has_segment(const struct gm_broker *broker, const struct gm_broker_p
     return false;
 }
 
-/* Of a slot beside the broker, with an evaluation and both transfers. */
+/* Returns the time in which a slot on the broker's local network delivers one step, including an
+   evaluation, the download and the upload. */
 static double step_delivery_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
                                const struct gm_broker_parked *request, double rate)
 {
@@ -238,7 +243,7 @@ static void eligible_add(const struct gm_broker *broker, struct gm_broker_job *j
     supply->eligible_mono_ms = broker->event->now.mono_ms;
     supply->others += !gm_key_public_equal(&request->key, &job->segments.suspect);
     const bool claimed = gm_broker_divergence_claimed(job);
-    /* Others must not stand back for a key that cannot take the next step. */
+    /* A key that cannot take the next step is not counted, or others would be held back for it. */
     if (gm_broker_has_twin_at(job, request, job->step) ||
         (claimed && !gm_broker_may_test_claim(broker, job, &request->key)))
         return;
@@ -368,7 +373,7 @@ bool gm_broker_claim_pauses(const struct gm_broker *broker, const struct gm_brok
            mono_ms >= job->step_mono_ms + gm_broker_silence_ms(&broker->config);
 }
 
-/* ---- for people ---- */
+/* ---- explanations for users ---- */
 
 void gm_broker_choice_text(const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX])
 {

@@ -61,8 +61,8 @@ bool gm_broker_pace_known(const struct gm_broker *broker, const struct gm_broker
 /* Records that the lease's device computed `flops` operations in `took_ms`. */
 void gm_broker_pace_note(struct gm_broker *broker, const struct gm_broker_job *job,
                          const struct gm_broker_lease *lease, uint64_t flops, double took_ms);
-/* The time in which a provider delivers a shard that counts without a replay. 0: it does not, or
-   its speed is unknown. */
+/* Returns the time in which a provider's slot computes and uploads a shard whose result needs no
+   replay. Returns 0 if the slot would deliver no such result, or its speed is unknown. */
 double gm_broker_provider_shard_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
                                    const struct gm_broker_parked *request);
 

@@ -6,7 +6,7 @@
 #include "broker/state/absence.h"
 #include "broker/state/query.h"
 
-/* A rival repeats its HELLO sooner than this. */
+/* A second process that wants an occupied slot (a rival) repeats its HELLO sooner than this. */
 enum { RIVAL_GAP_MS = 5000 };
 
 bool gm_broker_slot_is_taken(const struct gm_broker *broker, const struct gm_broker_peer *peer,
@@ -19,7 +19,7 @@ bool gm_broker_slot_is_taken(const struct gm_broker *broker, const struct gm_bro
            gm_broker_slot_is_at_work(broker, peer, slot, broker->event->now.mono_ms);
 }
 
-/* From the top, since workers count their devices and --slot from the bottom. */
+/* Searches from the highest slot down, since workers number their devices and --slot from 0 up. */
 static bool free_slot_find(const struct gm_broker *broker, const struct gm_broker_peer *peer,
                            uint32_t *out)
 {
@@ -43,12 +43,14 @@ enum gm_status gm_broker_slot_assign(const struct gm_broker *broker, struct gm_b
     if (slot->rival.last_mono_ms == 0 || now > slot->rival.last_mono_ms + RIVAL_GAP_MS)
         slot->rival.first_mono_ms = now;
     slot->rival.last_mono_ms = now;
-    /* An outage excuses the holder's silence, but the rival shows that the way is open again. */
+    /* An outage would excuse the silence of the slot's holder. But the rival's HELLOs show that the
+       broker is reachable again, so the rival gets the slot. */
     if (now > gm_u64_max(slot->heard_mono_ms, slot->rival.first_mono_ms) +
                   gm_broker_silence_ms(&broker->config) + RIVAL_GAP_MS &&
         gm_broker_was_absent(broker, (int64_t)slot->heard_mono_ms))
         return GM_OK;
-    /* The last words of a process that was killed may arrive after those of its successor. */
+    /* A killed process's last messages may arrive after its successor's first, so they do not yet
+       prove that it is alive. */
     if (slot->heard_mono_ms <= slot->rival.first_mono_ms + gm_broker_silence_ms(&broker->config))
         return gm_error_set(err, GM_BUSY,
                             "waiting to see whether the last worker with this key in slot %u is "

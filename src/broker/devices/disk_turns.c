@@ -10,7 +10,8 @@
 
 enum { TURN_DOWNLOADS = 10, UNUSED_HEARTBEATS = 6 };
 
-/* A worker's devices share one disk, whose record is at its first slot. */
+/* Returns the list of jobs that the worker has cached. Its devices share one disk, so the list is
+   kept at its first slot. */
 static struct gm_broker_cached *cached_of(const struct gm_broker *broker,
                                           const struct gm_broker_parked *request)
 {
@@ -20,7 +21,8 @@ static struct gm_broker_cached *cached_of(const struct gm_broker *broker,
     return peer->slots[peer->slots[request->slot].slot_first].cached;
 }
 
-/* Returns what the job adds to a disk that holds the others. The jobs of a sweep share most. */
+/* Returns the bytes that the job adds to a disk that holds `others`. The jobs of a hyperparameter
+   sweep share most of their data. */
 static uint64_t added_bytes(const struct gm_broker_job *job,
                             const struct gm_broker_job *const *others, size_t count)
 {
@@ -36,7 +38,7 @@ static uint64_t added_bytes(const struct gm_broker_job *job,
     return data_bytes + base_bytes;
 }
 
-/* Returns the set of the cached jobs that this one would evict. The oldest go first. */
+/* Returns, as a bit set, the cached jobs that `job` would evict from the disk, oldest first. */
 static uint32_t evicted_set(const struct gm_broker *broker, const struct gm_broker_job *job,
                             const struct gm_broker_cached *cached, uint64_t disk_bytes)
 {

@@ -20,15 +20,17 @@ _Static_assert(GM_PROFILES_ALL == (1 << GM_PROFILE_COUNT) - 1, "messages know ev
 
 static const uint32_t VERSION_1 = 1u << GM_PROFILE_TENSOR25_1 | 1u << GM_PROFILE_TENSOR24_1;
 
-/* Only HELLO says whether it has tensor cores, and a broker that restarts has not heard that. */
+/* Whether it is unknown if an older worker's device has tensor cores. Only HELLO says so, and a
+   restarted broker has not received it. */
 static bool cores_unknown(const struct gm_broker_slot *slot, uint32_t profiles)
 {
     const uint64_t told = slot->features & (GM_FEATURE_NATIVE | GM_FEATURE_TENSOR_2);
     return !slot->greeted && told == GM_FEATURE_NATIVE && (profiles & VERSION_1) != 0;
 }
 
-/* An earlier release takes version 1 of a tensor profile for what its tensor cores compute. Where
-   its start-up test let that pass, its results are wrong now and then, through nobody's fault. */
+/* Whether the slot may compute these profiles wrongly. Earlier releases assume that their tensor
+   cores compute version 1 of a tensor profile. Where their start-up test missed the difference,
+   results are sometimes wrong through nobody's fault. */
 static bool may_miscompute(const struct gm_broker_slot *slot, uint32_t profiles)
 {
     return cores_unknown(slot, profiles) || ((profiles & VERSION_1) >> slot->native & 1) != 0;
@@ -201,7 +203,7 @@ static void lack_text(const struct gm_broker *broker, const struct gm_broker_par
     }
 }
 
-/* Why the slot cannot take the job's segments. */
+/* Writes why the slot cannot take the job's segments. */
 static void segment_lack_text(const struct gm_broker *broker,
                               const struct gm_broker_parked *request,
                               const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX])
@@ -232,7 +234,7 @@ static void segment_lack_text(const struct gm_broker *broker,
         snprintf(out, size, "%s, which need a faster device or a newer gradmill here", begin);
 }
 
-/* Of several the one that the least memory would do for. */
+/* If several tasks do not fit, the text explains the one that needs the least memory. */
 void gm_broker_idle_text(const struct gm_broker *broker, const struct gm_broker_parked *request,
                          char out[static GM_WIRE_TEXT_MAX])
 {
@@ -271,7 +273,7 @@ void gm_broker_idle_text(const struct gm_broker *broker, const struct gm_broker_
                      "no task is ready; a job that runs in segments uses one worker at a time");
         for (int kind = 0; !job->segments.chosen && kind <= GM_TASK_EVALUATE; kind++) {
             const uint64_t bytes =
-                job->sizes.memory[kind].least_bytes; /* 0: there is no such task */
+                job->sizes.memory[kind].least_bytes; /* 0 if the job has no such task */
             if (bytes == 0 || bytes >= least_bytes || (!trusted && kind != GM_TASK_GRADIENT) ||
                 gm_broker_lacks(broker, job, (enum gm_task_kind)kind, request) ==
                     GM_BROKER_LACKS_NOTHING)

@@ -56,8 +56,8 @@ void gm_broker_model_note(struct gm_broker_peer *peer, const struct gm_broker_jo
    considers all kinds of task that the running jobs have for such a slot. */
 void gm_broker_idle_text(const struct gm_broker *broker, const struct gm_broker_parked *request,
                          char out[static GM_WIRE_TEXT_MAX]);
-/* Whether the job has two tensor profiles, the slot reports tensor cores for one of them, and the
-   task uses the other. */
+/* Whether the task is better left to other hardware: the job uses two tensor-core profiles, and the
+   slot has tensor cores only for the one that this task does not use. */
 bool gm_broker_for_other_cores(const struct gm_broker *broker, const struct gm_broker_job *job,
                                const struct gm_broker_task *task,
                                const struct gm_broker_parked *request);

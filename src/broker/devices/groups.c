@@ -8,11 +8,12 @@
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 
-enum { ASK_MS = 30000 }; /* within which an idle slot asks again */
+enum { ASK_MS = 30000 }; /* An idle slot asks for work again within this time. */
 
 /* ---- who is in a group ---- */
 
-/* A group must not seem smaller between the answer to one request and the next request. */
+/* Whether the slot counts as connected. It still does between a reply and its next request, so that
+   its group does not seem to shrink. */
 static bool is_connected(const struct gm_broker *broker, const struct gm_broker_peer *peer,
                          uint32_t slot)
 {
@@ -57,7 +58,7 @@ bool gm_broker_group_is_at_work(const struct gm_broker *broker, const struct gm_
     return runs_count(broker, peer, slot, 2) > 0;
 }
 
-/* ---- gains ---- */
+/* ---- speedup from several devices ---- */
 
 static bool has_faulty_device(const struct gm_broker_peer *peer)
 {
@@ -68,8 +69,8 @@ static bool has_faulty_device(const struct gm_broker_peer *peer)
     return false;
 }
 
-/* A worker divides its devices evenly among its segments. Those that it has claimed and then not
- * used do not count. */
+/* Returns the speedup that the slot gets from its group. A worker divides its devices evenly among
+   its segments, and devices that it has claimed but not used do not count. */
 static double slot_gain(const struct gm_broker *broker, const struct gm_broker_job *job,
                         const struct gm_broker_peer *peer, uint32_t slot, double gain_max)
 {
@@ -84,7 +85,8 @@ static double slot_gain(const struct gm_broker *broker, const struct gm_broker_j
     return gm_group_gain(&step, gm_group_size(&step, devices, gain_max));
 }
 
-/* The key that computes the job's steps a second time, as far as that is known. */
+/* Returns the key that repeats the steps of the worker `first` to check them, as far as that is
+   known. */
 static const struct gm_key_public *twin_key(const struct gm_broker_job *job,
                                             const struct gm_key_public *first)
 {
@@ -97,7 +99,8 @@ static const struct gm_key_public *twin_key(const struct gm_broker_job *job,
                                                                  : &job->segments.second.key;
 }
 
-/* The most that a slot should gain as the job's first worker. */
+/* Returns the largest useful speedup for a slot that computes the job's steps, given the speed of
+   the key that repeats them. */
 static double gain_max(const struct gm_broker *broker, const struct gm_broker_job *job,
                        const struct gm_key_public *key, uint32_t slot)
 {
@@ -124,7 +127,7 @@ double gm_broker_group_gain(const struct gm_broker *broker, const struct gm_brok
                      gain_max(broker, job, &request->key, request->slot));
 }
 
-/* ---- a run ---- */
+/* ---- the devices of one running segment ---- */
 
 static struct gm_group_step run_step(const struct gm_broker *broker,
                                      const struct gm_broker_job *job,
@@ -154,8 +157,9 @@ struct gm_group_use gm_broker_run_use(const struct gm_broker *broker,
                                  : INFINITY);
 }
 
-/* A dispute must not depend on more than one device. Nobody audits a trusted worker, so a device
-   that was found wrong there must not compute under another slot's lease. */
+/* A dispute's rerun gets one device, since its outcome must not depend on several. So does a
+   trusted worker with a faulty device: nobody audits it, so that device must not compute under
+   another slot's lease. */
 uint32_t gm_broker_run_devices_max(const struct gm_broker *broker,
                                    const struct gm_broker_segment *run)
 {
@@ -166,7 +170,8 @@ uint32_t gm_broker_run_devices_max(const struct gm_broker *broker,
     return alone ? 1 : gm_broker_run_use(broker, job, run, GM_SLOTS_MAX).used;
 }
 
-/* A segment's first step may load the base, and then runs on one device. */
+/* A segment's first step says nothing about the group's size, since it may load the base model and
+   then runs on one device. */
 void gm_broker_run_devices_note(struct gm_broker *broker, struct gm_broker_segment *run,
                                 uint32_t devices)
 {

@@ -21,7 +21,8 @@ static bool is_alive(const struct gm_broker *broker, const struct gm_broker_mach
 
 /* ---- a device ---- */
 
-/* A device that has been busy since before a restart has only sent its lease's heartbeats. */
+/* Whether the device asks for work or has some. One that has been busy since before the broker's
+   restart has sent only its lease's heartbeats. */
 static bool seeks_work(const struct gm_broker *broker, const struct gm_broker_peer *peer,
                        uint32_t number, uint64_t mono_ms)
 {
@@ -66,8 +67,9 @@ static struct gm_machine_state state_of(const struct gm_broker *broker,
     return (struct gm_machine_state){GM_ACTIVITY_IDLE, "", label, seeks};
 }
 
-/* Several machines name one slot after a restart, or if a clone is paused. A slot that was heard
-   after its machine's end belongs to a worker that has not reported. */
+/* Returns the machine whose report covers the slot, or NULL. Several may name it after a restart,
+   or if a clone is paused. A slot that was heard after its machine's end belongs to a worker that
+   has not reported. */
 static const struct gm_broker_machine *machine_at(const struct gm_broker *broker,
                                                   const struct gm_broker_peer *peer, uint32_t slot,
                                                   uint64_t mono_ms)
@@ -139,7 +141,8 @@ static bool is_unreported(const struct gm_broker *broker, const struct gm_broker
            machine_at(broker, peer, slot, mono_ms) == NULL;
 }
 
-/* The devices of one worker name the same first slot. */
+/* Adds the machines that have sent no report. Their devices are grouped by `slot_first`, which is
+   the same for all devices of one worker. */
 static void unreported_add(const struct gm_broker *broker, const struct gm_broker_peer *peer,
                            uint64_t mono_ms, struct gm_broker_machines *out)
 {
@@ -190,7 +193,7 @@ struct gm_broker_machines gm_broker_machines_of(const struct gm_broker *broker,
     return all;
 }
 
-/* ---- what machines say ---- */
+/* ---- reports from machines ---- */
 
 /* In a full table, a new machine replaces the one that has been silent for longest. */
 static struct gm_broker_machine *machine_get(struct gm_broker_peer *peer, uint64_t id,
@@ -236,7 +239,7 @@ void gm_broker_machine_note(const struct gm_broker *broker, struct gm_broker_pee
                             const struct gm_msg_presence *report)
 {
     struct gm_broker_machine *machine = machine_get(peer, report->machine, report->label);
-    if (machine->left) /* its farewell has overtaken this report */
+    if (machine->left) /* The machine's exit message has overtaken this report. */
         return;
     peer->farewell[0] = '\0';
     machine->due_mono_ms =
@@ -247,8 +250,9 @@ void gm_broker_machine_note(const struct gm_broker *broker, struct gm_broker_pee
     earlier_runs_forget(broker, peer, *machine);
 }
 
-/* Just after the broker's restart, a machine may leave before its first report. It takes the
-   unreported devices along, and any that are another's come back when they are next heard. */
+/* Assigns the unreported devices to a machine that exits before its first report, as can happen
+   just after the broker's restart. Any that belong to another machine come back when they are next
+   heard. */
 static void unreported_adopt(const struct gm_broker *broker, const struct gm_broker_peer *peer,
                              struct gm_broker_machine *machine)
 {

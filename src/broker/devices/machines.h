@@ -10,7 +10,8 @@
 
 #include "broker/state/state.h"
 
-/* The texts are for the operator alone, and last until the next event. */
+/* A device's or machine's state. Only the operator may see the texts, which are valid until the
+   broker's next event. */
 struct gm_machine_state {
     enum gm_activity activity;
     const char *why, *label;
@@ -24,16 +25,19 @@ struct gm_machine_state gm_broker_device_state(const struct gm_broker *broker,
 /* Whether the device is online, and has told this process what it offers. */
 bool gm_broker_device_is_offered(const struct gm_broker *broker, const struct gm_broker_peer *peer,
                                  uint32_t slot, uint64_t mono_ms);
-/* Returns the activity of the lease's device if that has stopped computing, and otherwise NULL. */
+/* Returns the name of the device's state if the lease's device is connected but may not compute, as
+   when it is paused. Otherwise returns NULL. */
 const char *gm_broker_lease_halt(const struct gm_broker *broker,
                                  const struct gm_broker_lease *lease, uint64_t mono_ms);
 
 struct gm_broker_machines {
-    struct gm_machine_state whole; /* of the key, with the labels of all its machines */
+    /* This sums up the whole key, and has the labels of all its machines. */
+    struct gm_machine_state whole;
     size_t count;
     struct gm_machine_state at[2 * GM_SLOTS_MAX];
 };
-/* A key that the broker knows only from its store has one machine, which is gone. */
+/* Returns the states of a key's machines. A key that the broker knows only from its store is shown
+   with one machine, which is gone. */
 struct gm_broker_machines gm_broker_machines_of(const struct gm_broker *broker,
                                                 const struct gm_key_public *key, uint64_t mono_ms);
 

@@ -26,8 +26,8 @@ const struct gm_broker_presence *gm_broker_presence_of(const struct gm_broker *b
 
 /* ---- one sample ---- */
 
-/* Returns how many devices compute the slot's lease. Until its first step, a segment mostly
- * downloads. */
+/* Returns how many devices compute the slot's lease. A segment counts as 0 until its first step is
+   done, since it mostly downloads until then. */
 static uint32_t computing_count(const struct gm_broker *broker, const struct gm_broker_peer *peer,
                                 uint32_t slot)
 {
@@ -43,11 +43,13 @@ static uint32_t computing_count(const struct gm_broker *broker, const struct gm_
     return 0;
 }
 
-/* Devices count by their speed, so an idle CPU beside a busy GPU hardly lowers the share. */
+/* One sample of how busy a key is. Devices are weighted by speed, so an idle CPU beside a busy GPU
+   hardly lowers the busy share. */
 struct sample {
     double connected, computing;
     bool here;
-    bool greeted; /* A worker that was busy while the broker restarted has not said its label. */
+    /* The label is known. A worker that was busy while the broker restarted has not sent it. */
+    bool greeted;
     char label[GM_BROKER_LABELS_SIZE];
 };
 
@@ -82,7 +84,8 @@ static struct sample sample_take(const struct gm_broker *broker, const struct gm
 
 /* ---- the record ---- */
 
-/* Keys are free, so an anonymous one gets no record merely for connecting. */
+/* Stores the key's presence in its record. Anybody can make keys, so an anonymous one gets no
+   record merely for connecting. */
 static enum gm_status presence_store(struct gm_broker *broker, struct gm_broker_peer *peer,
                                      bool connected)
 {
@@ -122,7 +125,8 @@ static enum gm_status peer_sample(struct gm_broker *broker, struct gm_broker_pee
         memcpy(presence->label, sample.label, sizeof presence->label);
     (void)snprintf(presence->farewell, sizeof presence->farewell, "%s",
                    peer->sent ? "it was sent to another partition" : peer->farewell);
-    if (presence->seen_unix_ms == 0 || broker->paused[0] != '\0') /* the disk is full */
+    /* Nothing is stored while the broker is paused because its disk is full. */
+    if (presence->seen_unix_ms == 0 || broker->paused[0] != '\0')
         return GM_OK;
     return presence_store(broker, peer, sample.here);
 }
@@ -130,7 +134,7 @@ static enum gm_status peer_sample(struct gm_broker *broker, struct gm_broker_pee
 enum gm_status gm_broker_presence_leave(struct gm_broker *broker, struct gm_broker_peer *peer,
                                         const struct gm_msg_trouble *farewell)
 {
-    /* Only the first farewell is stored at once, so that repeating it forces no writes. */
+    /* Only the first exit message is stored at once, so that repeating it forces no writes. */
     const bool first = peer->farewell[0] == '\0';
     gm_broker_machine_leave(broker, peer, farewell);
     gm_plain_copy(peer->farewell, sizeof peer->farewell, farewell->text);
@@ -143,7 +147,8 @@ enum gm_status gm_broker_presence_leave(struct gm_broker *broker, struct gm_brok
     return first ? peer_sample(broker, peer, 0) : GM_OK;
 }
 
-/* A device must not seem gone between the answer to a long request and its next request. */
+/* Timestamps the slots whose requests wait for a task, so that a device does not seem gone between
+   the reply to a long poll and its next request. */
 static void parked_note(struct gm_broker *broker)
 {
     for (size_t i = 0; i < broker->parked_count; i++) {

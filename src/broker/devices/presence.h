@@ -1,5 +1,5 @@
-/* What an operator needs in order to end the right instance: a key's label, how much of its time it
-   has computed, when it was last connected, and why it left.
+/* Tracks what an operator needs in order to shut down the right machine: a key's label, how much of
+   its time it has computed, when it was last connected, and why it left.
 
    The broker samples its connected keys every second. It copies the result into a key's stored
    record only every ten minutes and when the key leaves or changes its label, so a crash loses at
@@ -11,7 +11,7 @@
 #include "broker/state/state.h"
 
 enum gm_status gm_broker_presence_tick(struct gm_broker *broker) GM_MUST_USE;
-/* Records a worker's farewell, even if it has never offered a device. */
+/* Records a worker's message that it is exiting, even if it has never offered a device. */
 enum gm_status gm_broker_presence_leave(struct gm_broker *broker, struct gm_broker_peer *peer,
                                         const struct gm_msg_trouble *farewell) GM_MUST_USE;
 

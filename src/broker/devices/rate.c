@@ -5,14 +5,18 @@
 
 /* How many times as long as f32 a tensor profile takes on a device that emulates it. */
 enum { EMULATION_CPU = 16, EMULATION_GPU = 40 };
-enum { INT8_CPU = 2 }; /* the same for one counted operation of int8/1, without VNNI */
-static const uint64_t GPU_FLOPS_PER_S = UINT64_C(2000000000000); /* at least */
+/* Without VNNI, a CPU takes this many times as long for a counted int8/1 operation as for f32. */
+enum { INT8_CPU = 2 };
+/* A device at least this fast is taken to be a GPU. */
+static const uint64_t GPU_FLOPS_PER_S = UINT64_C(2000000000000);
 
-/* An H100's tensor cores are about 14 times as fast as it is in f32. */
+/* An unproven claim for tensor cores is capped at this multiple of the f32 rate. An H100's are
+   about 14 times as fast. */
 enum { NATIVE_TIMES_MAX = 32 };
 
-/* Drawing and hashing take a third of a chain on tensor cores, so it proves about half the rate.
-   Until then the claim is bounded by the rate in f32. */
+/* Returns the slot's rate on tensor cores. A proof of capacity spends a third of its time on random
+   numbers and hashing, so it proves about half the rate. Without one, the rate in f32 bounds the
+   claim. */
 static uint64_t cores_rate(const struct gm_broker_slot *slot, const struct gm_broker_proven *proven,
                            uint64_t f32_per_s)
 {
@@ -46,7 +50,7 @@ uint64_t gm_broker_rate_claimed(const struct gm_broker *broker, const struct gm_
     const uint64_t f32_per_s = proven != NULL && (claimed == 0 || proven->flops_per_s < claimed)
                                    ? proven->flops_per_s
                                    : claimed;
-    /* With four operations on codes counted as one, a GPU is about as fast as in f32. */
+    /* Four int8 operations count as one, which makes a GPU about as fast as in f32. */
     if (profile == GM_PROFILE_INT8)
         return f32_per_s / (f32_per_s < GPU_FLOPS_PER_S ? INT8_CPU : 1);
     if (!gm_profile_is_tensor(profile))
@@ -60,14 +64,17 @@ uint64_t gm_broker_rate_claimed(const struct gm_broker *broker, const struct gm_
 uint64_t gm_broker_rate(const struct gm_broker *broker, const struct gm_key_public *key,
                         uint32_t slot, enum gm_profile profile)
 {
-    if (profile == GM_PROFILE_PRIVATE) /* a site takes the time that it always takes */
+    /* No rate applies to a federated site, which pads its task to a fixed time. */
+    if (profile == GM_PROFILE_PRIVATE)
         return 0;
     struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
     const uint64_t shown = worker != NULL ? *gm_broker_shown(worker, slot, profile) : 0;
     const uint64_t claimed = gm_broker_rate_claimed(broker, key, slot, profile);
     if (profile >= GM_PROFILE_COUNT && shown != 0)
         return shown;
-    if (profile == GM_PROFILE_INT8) /* its first lease must last if it multiplies codes in f32 */
+    /* The claim is halved so that the first lease lasts even if the device multiplies int8 values
+       in f32. */
+    if (profile == GM_PROFILE_INT8)
         return claimed / 2;
     return shown == 0 || (claimed != 0 && claimed < shown) ? claimed : shown;
 }

@@ -9,10 +9,11 @@
 
 #include "broker/state/state.h"
 
-/* Returns the field of the worker's record that holds the slot's shown rate for the profile. */
+/* Returns the field of the worker's record with the rate that the slot has shown on real tasks
+   under this profile. */
 uint64_t *gm_broker_shown(struct gm_broker_worker *worker, uint32_t slot, enum gm_profile profile);
-/* Returns the claimed rate, scaled to the profile. A proof caps the claim for every bitwise
-   reproducible profile. */
+/* Returns the rate that the worker's benchmark claims, scaled to the profile. For bitwise
+   reproducible profiles, the rate proven in a timed challenge caps it. */
 uint64_t gm_broker_rate_claimed(const struct gm_broker *broker, const struct gm_key_public *key,
                                 uint32_t slot, enum gm_profile profile);
 /* Returns the rate to plan with. That is the lower of the shown and claimed rates that are known,

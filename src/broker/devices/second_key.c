@@ -28,9 +28,10 @@ uint64_t gm_broker_second_wait_ms(const struct gm_broker *broker)
     return WAIT_SEGMENTS * broker->config.segment_ms + broker->config.lease_ms_min;
 }
 
-/* ---- strikes ---- */
+/* ---- strikes: a key's failures as a checker ---- */
 
-/* The last place, if the key has none. */
+/* Returns the index of the key's entry among the job's strikes, or the last index if it has
+   none. */
 static size_t strike_place(const struct gm_broker_job *job, const struct gm_key_public *key)
 {
     size_t at = 0;
@@ -59,8 +60,8 @@ void gm_broker_strike(struct gm_broker_job *job, const struct gm_key_public *key
 
 /* ---- keys that can run the job ---- */
 
-/* Of the peer's fastest slot that can compute for the job; 0: unknown; -1: there is no such slot.
- */
+/* Returns the FLOP/s of the peer's fastest slot that can compute for the job. That is 0 if the
+   speed is unknown, and -1 if there is no such slot. */
 static double rate_of(const struct gm_broker *broker, const struct gm_broker_job *job,
                       const struct gm_broker_peer *peer)
 {
@@ -86,7 +87,8 @@ bool gm_broker_key_can_run(const struct gm_broker *broker, const struct gm_broke
 
 /* ---- keys that serve other jobs ---- */
 
-/* Returns the other running job whose second key the peer is, or NULL. */
+/* Returns the other running job for which the peer is the standing checker (second key), or
+   NULL. */
 static const struct gm_broker_job *seconded_job(const struct gm_broker *broker,
                                                 const struct gm_broker_job *job,
                                                 const struct gm_broker_peer *peer)
@@ -114,8 +116,8 @@ static const struct gm_broker_id *leased_job(const struct gm_broker *broker,
     return NULL;
 }
 
-/* Whether a device of the peer is left for the job, and keeps up with this benchmark. A second key
-   is idle between two of its runs, but one of its devices is still spoken for. */
+/* Whether the peer has a device left for the job that keeps up with the benchmark `first_claimed`.
+   Another job's checker is idle between two runs, but one of its devices still counts as taken. */
 static bool has_free_device(const struct gm_broker *broker, const struct gm_broker_job *job,
                             const struct gm_broker_peer *peer, double first_claimed)
 {
@@ -151,18 +153,22 @@ bool gm_broker_draw_skips(const struct gm_broker *broker, const struct gm_broker
     return broker->config.draws_evenly && gm_broker_key_serves_others(broker, job, key);
 }
 
-/* ---- a draw ---- */
+/* ---- drawing a key at random ---- */
 
 struct lottery {
     const struct gm_broker *broker;
     const struct gm_broker_job *job;
-    const struct gm_broker_id *salt; /* equal ones give each key the same lot */
+    /* The same salt gives each key the same random number again. */
+    const struct gm_broker_id *salt;
     const struct gm_key_public *excluded[2];
-    bool for_panel; /* only established keys enter that are not on the panel yet */
-    const struct gm_broker_lease *idle_for; /* if set, only keys with a free device for it enter */
+    /* Only keys past probation take part, and only if they are not on the panel of testers yet. */
+    bool for_panel;
+    /* If this is set, only keys with a free device for repeating this lease take part. */
+    const struct gm_broker_lease *idle_for;
 };
 
-/* A worker that has just left or paused is not yet silent, and the job would wait for it. */
+/* Whether the peer offers a device now. A worker that has just left or paused has not timed out
+   yet, and the job would wait for it if it were drawn. */
 static bool has_device_offered(const struct gm_broker *broker, const struct gm_broker_peer *peer)
 {
     for (uint32_t slot = 0; slot < GM_SLOTS_MAX; slot++) {
@@ -201,7 +207,8 @@ static bool entrant_get(const void *ctx, size_t index, struct gm_draw_entrant *o
             !gm_key_public_among(&peer->key, supply->panel, supply->panel_count));
 }
 
-/* Workers that have lost their broker try again only every ten seconds. */
+/* Whether workers may still be reconnecting after the broker's start. They retry only every ten
+   seconds. */
 static bool has_just_started(const struct gm_broker *broker)
 {
     enum { RETURN_HEARTBEATS = 8 };
@@ -209,7 +216,8 @@ static bool has_just_started(const struct gm_broker *broker)
            RETURN_HEARTBEATS * broker->config.heartbeat_ms;
 }
 
-/* After a start, whoever connects first would win. */
+/* Whether draws must wait for known keys to reconnect after the broker's start. Otherwise whoever
+   connects first would win. */
 static bool keys_return(const struct gm_broker *broker)
 {
     const struct gm_broker_time now = broker->event->now;
@@ -225,7 +233,7 @@ static bool keys_return(const struct gm_broker *broker)
     return false;
 }
 
-/* Zeros: nobody is there. `tier` may be NULL. */
+/* Draws a key, or returns zeros if none is eligible. `tier` may be NULL. */
 static struct gm_key_public key_draw(const struct lottery *lottery, enum gm_draw_tier *tier)
 {
     const struct gm_broker *broker = lottery->broker;
@@ -252,7 +260,7 @@ static struct gm_key_public idle_key_draw(const struct gm_broker *broker,
     return tier == GM_DRAW_STRUCK ? nobody : key;
 }
 
-/* ---- the job's second key ---- */
+/* ---- the job's second key, which repeats all of its steps ---- */
 
 static bool is_own(const struct gm_broker_job *job, const struct gm_broker_segment *segment)
 {
@@ -280,7 +288,8 @@ static bool has_replica_due(const struct gm_broker_job *job)
     return false;
 }
 
-/* For any job: a buyer could otherwise force a new draw by keeping the key busy. */
+/* Whether the key is checking work for any job. All jobs count, or a buyer could force a new draw
+   by keeping the key busy. */
 static bool is_checking(const struct gm_broker *broker, const struct gm_key_public *key)
 {
     const struct gm_broker_leases own = gm_broker_leases_of(broker, key);
@@ -327,7 +336,8 @@ static void second_key_update(struct gm_broker *broker, struct gm_broker_job *jo
         second->busy_mono_ms = now_ms;
     struct gm_broker_peer *peer = gm_broker_peer_find(broker, &second->key);
     if (peer != NULL && seconded_job(broker, job, peer) == NULL)
-        peer->second_of = job->id; /* also for a named key, and after a restart */
+        /* Setting this here also covers a key that the buyer named, and a restart of the broker. */
+        peer->second_of = job->id;
     if (!needed || second->choice == GM_SECOND_NAMED)
         return;
     const bool vacant = !drawn || has_failed(broker, job);
@@ -350,8 +360,9 @@ static void second_key_update(struct gm_broker *broker, struct gm_broker_job *jo
 
 /* ---- the checker of a segment ---- */
 
-/* With the job's id as the salt, the same key is drawn again and has the model. The replays of a
-   DiLoCo job are too many for one key. */
+/* Draws the key that repeats a segment. With the job's id as the salt, the same key wins again and
+   already has the model. A DiLoCo job has too many replays for one key, so it uses the lease's
+   id. */
 static struct gm_key_public checker_draw(const struct gm_broker *broker,
                                          const struct gm_broker_job *job,
                                          const struct gm_broker_segment *segment)
@@ -393,7 +404,8 @@ static void idler_strike(const struct gm_broker *broker, struct gm_broker_job *j
 
 /* ---- claims of NaN ---- */
 
-/* Whether this established key has repeated the claim, or with NULL whether any has. */
+/* Whether this key, which is past probation, has reproduced the claim that a step yields NaN. With
+   NULL, whether any such key has. */
 static bool has_repeated_claim(const struct gm_broker_job *job, const struct gm_key_public *key)
 {
     for (size_t i = 0; i < job->segments.count; i++) {
@@ -406,7 +418,8 @@ static bool has_repeated_claim(const struct gm_broker_job *job, const struct gm_
     return false;
 }
 
-/* A few new keys may try too. Their finite result counts, but not their agreement. */
+/* A few keys on probation may test the claim too. A finite result from them refutes it, but their
+   NaN does not confirm it. */
 bool gm_broker_may_test_claim(const struct gm_broker *broker, const struct gm_broker_job *job,
                               const struct gm_key_public *key)
 {
@@ -421,7 +434,9 @@ bool gm_broker_may_test_claim(const struct gm_broker *broker, const struct gm_br
            !gm_key_public_among(key, all->claimers, all->claimer_count);
 }
 
-/* Under DiLoCo a trusted worker may be too slow for a replica, and has its own rule. */
+/* Whether a claim of NaN still waits for a panel member, or for a key that the buyer trusts. A
+   DiLoCo job does not wait for the latter, since a trusted worker may be too slow for a replica and
+   has its own rule there. */
 static bool claim_awaits_somebody(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     const struct gm_broker_job_supply *supply = &job->segments.supply;
@@ -443,7 +458,7 @@ static bool panel_agrees(const struct gm_broker *broker, const struct gm_broker_
     if (job->segments.nan_contested || !has_repeated_claim(job, NULL))
         return false;
     if (has_just_started(broker))
-        return false; /* honest keys may not have connected again */
+        return false; /* Honest keys may not have reconnected yet. */
     return !claim_awaits_somebody(broker, job) ||
            now_ms - job->step_mono_ms > gm_broker_second_wait_ms(broker);
 }

@@ -1,13 +1,13 @@
 /* Chooses who checks another key's work (docs/internals/segments.md#the-second-key).
 
    Repeating a segment proves nothing if a cheat can volunteer for it under another key. So the
-   broker draws checkers by a lottery (rules/draw.h) whose lots come from its secret key. A job that
-   runs all work twice keeps one checker, its second key, until that key fails or stays away, or,
-   under the option "--draw even" for rented cards, is busy with other jobs. A claim that a step
-   yields NaN goes to a drawn panel of keys that are past probation.
+   broker draws checkers by a lottery (rules/draw.h) whose random numbers come from its secret key.
+   A job that runs all work twice keeps one checker, its second key, until that key fails or stays
+   away, or, under the option "--draw even" for rented cards, is busy with other jobs. A claim that
+   a step yields NaN goes to a drawn panel of keys that are past probation.
 
    No key is drawn to check its own segment, and a second key that the buyer named is never
-   replaced. After a restart, draws wait up to three heartbeats for known keys to return, so that
+   replaced. After a restart, draws wait up to eight heartbeats for known keys to return, so that
    connecting first does not win. */
 #ifndef GM_BROKER_DEVICES_SECOND_KEY_H
 #define GM_BROKER_DEVICES_SECOND_KEY_H
@@ -24,8 +24,9 @@ enum {
 /* Draws the job's second key if it needs one, and the checker of each segment that waits for a
    second run. */
 void gm_broker_checkers_update(struct gm_broker *broker, struct gm_broker_job *job);
-/* Draws the panel for an open claim of NaN. An uncontested claim is confirmed once another key has
-   reproduced it, and the remaining testers have agreed or run out of time. */
+/* Draws the keys that test a worker's claim that a step yields NaN. Unless the buyer contests the
+   claim, it is confirmed once another key has reproduced it and the remaining testers have agreed
+   or timed out. */
 void gm_broker_panel_update(const struct gm_broker *broker, struct gm_broker_job *job);
 /* Adds `count` strikes for a failed second run or dispute. A count of 0 clears the key's
    strikes. */
@@ -36,13 +37,13 @@ uint64_t gm_broker_second_wait_ms(const struct gm_broker *broker);
 bool gm_broker_may_test_claim(const struct gm_broker *broker, const struct gm_broker_job *job,
                               const struct gm_key_public *key);
 
-/* Returns how long a drawn second key may be away before another one is drawn. */
+/* Returns how long the key drawn to check a job may be absent before another one is drawn. */
 uint64_t gm_broker_second_away_ms(const struct gm_broker *broker, const struct gm_broker_job *job);
-/* Whether the key has a connected device that can run the job, and is not struck out. */
+/* Whether the key has a connected device that can run the job, and has lost no dispute in it. */
 bool gm_broker_key_can_run(const struct gm_broker *broker, const struct gm_broker_job *job,
                            const struct gm_key_public *key);
 
-/* Whether the key could run the job, but other jobs have all its devices that would keep up. */
+/* Whether the key could run the job, but all its devices that are fast enough serve other jobs. */
 bool gm_broker_key_serves_others(const struct gm_broker *broker, const struct gm_broker_job *job,
                                  const struct gm_key_public *key);
 /* Whether the key serves other jobs, and --draw even therefore prefers other keys. */

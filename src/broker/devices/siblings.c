@@ -18,7 +18,8 @@ bool gm_broker_slot_can_run(const struct gm_broker *broker, const struct gm_brok
                : gm_broker_lacks(broker, job, GM_TASK_GRADIENT, request) == GM_BROKER_LACKS_NOTHING;
 }
 
-/* The devices of one worker share its private datasets. */
+/* Whether another slot of the same key can run the job. The devices of one worker share its private
+   datasets. */
 static bool sibling_can_run(const struct gm_broker *broker, const struct gm_broker_job *job,
                             const struct gm_broker_peer *peer, uint32_t slot,
                             const struct gm_broker_parked *request)
@@ -34,7 +35,8 @@ static bool sibling_can_run(const struct gm_broker *broker, const struct gm_brok
     return gm_broker_slot_can_run(broker, job, &sibling);
 }
 
-/* Few jobs reach a benchmark's rate, so measured rates are compared only if all slots have one. */
+/* Few jobs reach a benchmark's rate, so the two kinds are never mixed: measured rates are compared
+   only if all slots have one. */
 bool gm_broker_slot_keeps_up(const struct gm_broker *broker, const struct gm_broker_job *job,
                              const struct gm_broker_parked *request)
 {

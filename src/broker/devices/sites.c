@@ -14,9 +14,9 @@
 
 enum { SITE_WAIT_MS = 30000, SITE_AWAY_WAIT_MS = 5000, SITES_NAMED_MAX = 12 };
 
-/* ---- by the name of their data ---- */
+/* ---- the index of sites, by their datasets' hashes ---- */
 
-/* Two that are the same stand in the recipe's order. */
+/* Orders datasets by hash. Equal ones keep the order that they have in the job's recipe. */
 static int compare_places(const void *a, const void *b)
 {
     const struct gm_hash *x = *(struct gm_hash *const *)a, *y = *(struct gm_hash *const *)b;
@@ -44,7 +44,8 @@ static int compare_before(const void *key, const void *element)
     return memcmp(key, element, GM_HASH_SIZE) <= 0 ? -1 : 1;
 }
 
-/* In job->federation.sites: where this dataset stands first, if it does. */
+/* Returns the first index of this dataset in the sorted job->federation.sites, or where it would
+   be. */
 static size_t place_of(const struct gm_broker_job *job, const struct gm_hash *set)
 {
     int found;
@@ -65,21 +66,22 @@ size_t gm_broker_sites_skip(const struct gm_broker_job *job, size_t at)
     return at;
 }
 
-/* ---- who is waited for ---- */
+/* ---- late sites ---- */
 
 static uint32_t level_count(const struct gm_broker_job *job)
 {
     return job->recipe.keys != NULL ? 2 : 1;
 }
 
-/* `away`: it did not come the last time. */
+/* Whether a site's task is overdue. `away` means that the site missed its previous task. */
 static bool is_late(const struct gm_broker *broker, const struct gm_broker_job *job, uint32_t level,
                     bool away)
 {
     const uint64_t begun_ms = gm_u64_max(job->step_mono_ms, job->federation.gathered_mono_ms);
     const uint64_t since_ms = gm_u64_max(begun_ms, level > 0 ? job->federation.site_mono_ms : 0);
     if (level > 0 && away)
-        return true; /* it has just not come */
+        /* A site that has just missed this round's first task is not awaited for the second. */
+        return true;
     return gm_broker_listened_ms(broker, (int64_t)since_ms, broker->event->now.mono_ms) >=
            (away ? SITE_AWAY_WAIT_MS : SITE_WAIT_MS);
 }
@@ -127,7 +129,7 @@ enum gm_status gm_broker_site_note(const struct gm_broker *broker, struct gm_bro
     return away && !has_missed(job, task.index) ? miss_note(job, task.index) : GM_OK;
 }
 
-/* ---- who is there ---- */
+/* ---- present sites and the quorum ---- */
 
 static uint32_t quorum_of(const struct gm_broker_job *job)
 {
@@ -145,7 +147,8 @@ static bool is_federated(const struct gm_broker_job *job)
     return job->loaded && job->recipe.site_count > 0 && job->state == GM_JOB_RUNNING;
 }
 
-/* No site has been given a task of the round, and there are too few for one to be. */
+/* Whether the round waits for its quorum: too few sites are present, and none has been given a
+   task. */
 static bool is_gathering(const struct gm_broker_job *job)
 {
     for (uint32_t i = 0; !job->federation.quorate && i < job->recipe.site_count; i++) {
@@ -249,7 +252,8 @@ void gm_broker_sites_missed(const struct gm_broker_job *job, char out[static GM_
 
 /* ---- older releases ---- */
 
-/* The number of the job's first dataset that the slot has, from 1; 0: none. */
+/* Returns the position in the job, counted from 1, of the slot's first dataset that the job uses,
+   or 0 if there is none. */
 static size_t set_number(const struct gm_broker_job *job, const struct gm_broker_parked *request)
 {
     for (uint32_t i = 0; i < request->site_count; i++) {
@@ -260,7 +264,8 @@ static size_t set_number(const struct gm_broker_job *job, const struct gm_broker
     return 0;
 }
 
-/* Its name is in the cards that the site sent with HELLO, one to a line; else its number. */
+/* Writes a dataset's name, from the dataset cards that the site sent with HELLO, one to a line. If
+   no card matches, writes the dataset's number. */
 static void set_label(const struct gm_broker_job *job, const struct gm_broker_peer *peer,
                       size_t number, char out[static GM_CARD_TEXT_SIZE])
 {
@@ -327,7 +332,7 @@ bool gm_broker_sites_left_out(const struct gm_broker *broker, const struct gm_br
     return false;
 }
 
-/* ---- whose task ---- */
+/* ---- assigning tasks to sites ---- */
 
 bool gm_broker_site_named(const struct gm_broker_job *job, const struct gm_broker_parked *request)
 {

@@ -1,11 +1,11 @@
-/* A blob's hash grants access, once a job or a result names it. So a key may name only blobs that
-   it has uploaded. */
+/* A key may read any blob whose hash is in one of its jobs or results. So it may put there only the
+   hashes of blobs that it has uploaded itself. */
 #include "broker/jobs/blob_grants.h"
 
 #include "broker/jobs/access.h"
 #include "broker/state/table.h"
 
-/* Its worker has uploaded this output. */
+/* Whether the lease's worker has uploaded this output. */
 static bool output_uploaded(const struct gm_broker_lease *lease, uint32_t output)
 {
     return lease->brought == NULL || (lease->brought[output / 8] >> (output % 8) & 1) != 0;
@@ -45,7 +45,8 @@ static bool has_output(const struct gm_broker *broker, const struct gm_broker_le
     return false;
 }
 
-/* Notes it for the results that wait for their upload, and tells whether one did not know. */
+/* Returns whether one of the key's attested results still waits for the upload of this blob. With
+   `note`, the blob is also marked as uploaded. */
 static bool results_note(struct gm_broker *broker, const struct gm_key_public *key,
                          const struct gm_hash *root, bool note)
 {

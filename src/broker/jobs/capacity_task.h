@@ -1,11 +1,11 @@
-/* The task of a proof of capacity, which belongs to no job. */
+/* Builds the task of a proof of capacity, a timed chain of matmuls that belongs to no job. */
 #ifndef GM_BROKER_JOBS_CAPACITY_TASK_H
 #define GM_BROKER_JOBS_CAPACITY_TASK_H
 
 #include "broker/state/state.h"
 #include "broker/state/tokens.h"
 
-/* The chain's program and what is to be said of it; free the program. */
+/* Builds the proof's program, and describes it in `out`. The caller frees the program. */
 enum gm_status gm_broker_capacity_work(const struct gm_broker_lease *lease, struct gm_hash *name,
                                        struct gm_program **program,
                                        struct gm_broker_work *out) GM_MUST_USE;
@@ -13,7 +13,7 @@ enum gm_status gm_broker_capacity_task(const struct gm_broker *broker,
                                        const struct gm_broker_lease *lease,
                                        const struct gm_broker_work *work,
                                        struct gm_task *out) GM_MUST_USE;
-/* The task of a proof's lease; gm_task_fini. */
+/* Builds the task of a lease for a proof of capacity. Release it with gm_task_fini. */
 enum gm_status gm_broker_prove_task(const struct gm_broker *broker,
                                     const struct gm_broker_lease *lease,
                                     struct gm_task *out) GM_MUST_USE;

@@ -9,8 +9,8 @@
 #include "broker/state/table.h"
 #include "job/best.h"
 
-/* Some task needs the state of this step: to replay it, to evaluate it, or to make the next one
-   again. */
+/* Whether a task needs the state of this step, to replay it, to evaluate it, or to recompute the
+   next state. */
 static bool tasks_need(const struct gm_broker_job *job, uint32_t step)
 {
     if (step >= gm_broker_job_oldest(job) && step <= job->step)
@@ -21,21 +21,24 @@ static bool tasks_need(const struct gm_broker_job *job, uint32_t step)
             (task->id.kind == GM_TASK_EVALUATE || gm_broker_task_unconfirmed(task)))
             return true;
     }
-    for (size_t i = 0; i < job->segments.count; i++) { /* a dispute would have it computed again */
+    /* A dispute would need an adopted segment's first state, to compute the segment again. */
+    for (size_t i = 0; i < job->segments.count; i++) {
         if (job->segments.at[i]->adopted && gm_broker_segment_step(job->segments.at[i]) == step)
             return true;
     }
     return false;
 }
 
-/* A job that has moved here may have brought states from before the one that it began with. */
+/* Whether this is the job's first state. A job that moved here from another broker may also have
+   brought states from before the one that it began with. */
 static bool is_first(const struct gm_broker_job *job, uint32_t step)
 {
     return step == job->kept[0]->step || step == job->segments.moved_steps;
 }
 
-/* The first state, the newest, the newest multiples of the checkpoint interval, and the one before
-   the last step. Of a job that is done, the newest of which the buyer may redo results. */
+/* Whether the buyer needs this state: the first, the newest, the newest multiples of the checkpoint
+   interval, or the one before the last step. A finished job also keeps the newest state whose
+   results the buyer can recompute. */
 static bool buyer_needs(const struct gm_broker *broker, const struct gm_broker_job *job,
                         uint32_t step)
 {
@@ -48,15 +51,16 @@ static bool buyer_needs(const struct gm_broker *broker, const struct gm_broker_j
         return false;
     if (is_first(job, step) || step + 1 == gm_broker_loss_curve_last_step(job, head))
         return true;
-    /* Older stores lack `moved_steps`. A job that came with its best state began with its second.
-     */
+    /* Older stores lack `moved_steps`. There, a job that moved here with its best state began from
+       its second kept state. */
     if (gm_recipe_saves(&job->recipe) && job->kept[0]->step > 0 && step == job->kept[1]->step)
         return true;
     const uint32_t every = job->recipe.checkpoint_every;
     return step % every == 0 && head / every - step / every < broker->config.keep_checkpoints;
 }
 
-/* While its evaluation is pending, the curve may have the loss of a state that was replaced. */
+/* States with a pending evaluation are skipped, since the curve may still have the loss of a state
+   that they replaced. */
 uint32_t gm_broker_checkpoints_best(const struct gm_broker_job *job, uint32_t until)
 {
     struct gm_best best = {0};
@@ -68,9 +72,10 @@ uint32_t gm_broker_checkpoints_best(const struct gm_broker_job *job, uint32_t un
     return best.step;
 }
 
-/* What `fetch --best` and `fetch --step` download; kept state `at` is not the newest. A job that
-   asks for checkpoints also keeps the best state before each later one, as a recheck may go back
-   to that one and replace all that follows. Other jobs keep their best while there is room. */
+/* Whether `fetch --best` or `fetch --step` needs kept state `at`, which is not the newest. A job
+   that asks for checkpoints also keeps the best state before each later one, as a recheck may go
+   back to that one and replace all that follows. Other jobs keep their best state while the disk
+   has room. */
 static bool fetch_needs(const struct gm_broker_job *job, size_t at, bool tight)
 {
     const uint32_t step = job->kept[at]->step, head = gm_broker_job_head(job);
@@ -84,8 +89,8 @@ static bool fetch_needs(const struct gm_broker_job *job, size_t at, bool tight)
            gm_broker_checkpoints_best(job, saves && !tight ? job->kept[at + 1]->step : head);
 }
 
-/* The least multiple of the job's checkpoint interval that gives no more checkpoints than allowed.
- */
+/* Returns the steps between the checkpoints that are kept for rechecks: the least multiple of the
+   job's own interval that stays within the allowed number. */
 static uint64_t recheck_interval(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     const uint64_t every = job->recipe.checkpoint_every;
@@ -99,8 +104,9 @@ static bool has_tasks_in(const struct gm_broker_job *job, uint32_t from, uint32_
     return at < job->task_count && job->tasks[at]->id.step < end;
 }
 
-/* A recheck may begin here, because a step before the next such checkpoint is unverified or may
-   come to be. The first state stands in for checkpoints that were given up. */
+/* Whether a recheck may have to begin from this state, because a step before the next such
+   checkpoint is unverified or may become so. The first state stands in for checkpoints that were
+   deleted. */
 static bool recheck_needs(const struct gm_broker *broker, const struct gm_broker_job *job,
                           uint32_t step)
 {
@@ -120,7 +126,8 @@ static bool disk_is_tight(const struct gm_broker *broker)
     return limit_bytes != 0 && used_bytes > limit_bytes / 4 * 3;
 }
 
-/* A state at which a recheck has stopped was paid for, and is not given up for room. */
+/* Drops the states that nothing needs, and more of them if the disk is `tight`. A state at which a
+   recheck has stopped was paid for, and is never dropped to make room. */
 static enum gm_status trim(struct gm_broker *broker, struct gm_broker_job *job, bool tight)
 {
     const bool wanted = gm_broker_job_rechecking(job);
@@ -142,7 +149,8 @@ enum gm_status gm_broker_checkpoints_trim(struct gm_broker *broker, struct gm_br
     return trim(broker, job, false);
 }
 
-/* One job a tick, so that the sweep shows what that has freed. */
+/* Only one job is trimmed in each tick, so that the garbage collection of blobs shows how much that
+   has freed. */
 enum gm_status gm_broker_checkpoints_tick(struct gm_broker *broker)
 {
     if (!disk_is_tight(broker))

@@ -1,10 +1,11 @@
-/* Which of a job's states are kept. */
+/* Decides which of a job's states (weights and optimizer moments) are kept as checkpoints. */
 #ifndef GM_BROKER_JOBS_CHECKPOINTS_H
 #define GM_BROKER_JOBS_CHECKPOINTS_H
 
 #include "broker/state/state.h"
 
-/* The kept state with the lowest validation loss up to this step; 0: there is none. */
+/* Returns the step of the checkpoint with the lowest validation loss up to `until`, or 0 if there
+   is none. */
 uint32_t gm_broker_checkpoints_best(const struct gm_broker_job *job, uint32_t until);
 /* Drops the states that nothing needs. */
 enum gm_status gm_broker_checkpoints_trim(struct gm_broker *broker,

@@ -10,7 +10,7 @@
 
 enum { ANSWER_BYTES = 48 << 10 };
 
-/* Room for `count` points; what nobody has noted is NaN. */
+/* Extends the curve to `count` points. New points are NaN until a loss is recorded. */
 static enum gm_status curve_grow(struct gm_broker_job *job, size_t count)
 {
     struct gm_buf *points = &job->losses.curve;
@@ -114,7 +114,7 @@ uint32_t gm_broker_loss_curve_empty_rounds(const struct gm_broker_job *job, uint
 {
     const size_t points = job->losses.curve.size_bytes / GM_POINT_BYTES;
     uint32_t count = 0;
-    if (job->losses.last != UINT32_MAX) /* not a federated job */
+    if (job->losses.last != UINT32_MAX) /* A job that has a training loss is not federated. */
         return 0;
     for (uint32_t step = 0; step < job->step && step < points; step++) {
         if (gm_load_u32(job->losses.curve.data + (size_t)step * GM_POINT_BYTES) ==

@@ -16,13 +16,14 @@ static enum gm_status run_withdraw(struct gm_broker *broker, struct gm_broker_se
     const uint32_t step = gm_broker_segment_step(run);
     if (run->adopted)
         GM_TRY(gm_broker_segment_doubt(broker, job, run));
-    if (run->adopted && !job->loaded && step < job->step) /* it may be a replica of DiLoCo */
+    /* A job that is not loaded may use DiLoCo, so the run's whole round is marked as doubtful. */
+    if (run->adopted && !job->loaded && step < job->step)
         GM_TRY(gm_broker_provenance_doubt(job, step, false));
     return gm_broker_segment_void(broker, job, run, "a restore has lost its dispute");
 }
 
-/* A run that the backup has as it was before this dispute; NULL: there is none. A challenger whose
-   pay the record does not hold is left to its job. */
+/* Returns a run that the backup has in its state from before this dispute, or NULL. A challenger
+   whose pay the record does not hold is left for its job to settle. */
 static struct gm_broker_segment *outdated_run(const struct gm_broker *broker,
                                               const struct gm_broker_dispute_record *record)
 {
@@ -57,7 +58,8 @@ enum gm_status gm_broker_disputes_reconcile(struct gm_broker *broker)
     }
     for (size_t i = 0; i < broker->dispute_count;) {
         struct gm_broker_segment *run = outdated_run(broker, &broker->disputes[i]);
-        i = run == NULL ? i + 1 : 0; /* its end may drop another record */
+        /* Voiding a run may drop another record, so the scan starts again. */
+        i = run == NULL ? i + 1 : 0;
         if (run != NULL)
             GM_TRY(run_withdraw(broker, run));
     }
@@ -102,7 +104,8 @@ enum gm_status gm_broker_lost_disputes_judge(struct gm_broker *broker,
     return GM_OK;
 }
 
-/* A backup from another history may have the step already, and then no recheck will come. */
+/* Whether the job already has the first worker's result for the disputed step, verified. A backup
+   from another history may have it, and then no recheck will come. */
 static bool is_upheld_by_job(const struct gm_broker *broker,
                              const struct gm_broker_dispute_record *record)
 {
@@ -123,7 +126,8 @@ static bool is_banned(const struct gm_broker *broker, const struct gm_broker_dis
     return worker != NULL && worker->banned;
 }
 
-/* As in any dispute that nothing can decide, nobody loses then, except for a banned key. */
+/* Whether a lost dispute ends undecided, because a side is banned or time is up. Both sides are
+   then paid, except for a banned key. */
 static bool is_given_up(const struct gm_broker *broker,
                         const struct gm_broker_dispute_record *record)
 {
@@ -155,7 +159,8 @@ static enum gm_status record_tick(struct gm_broker *broker, struct gm_broker_dis
             GM_TRY(gm_broker_dispute_records_unprice(broker, party->lease));
         owes |= !settled;
     }
-    /* Another restore may yet bring back a job that this one has lost. */
+    /* The record is kept while its job exists, and for a while longer, since another restore may
+       bring back a job that this one has lost. */
     if (owes || gm_broker_job_find(broker, &record->job) != NULL ||
         broker->event->now.unix_ms <= record->since_unix_ms + broker->config.job_kept_ms)
         return GM_OK;

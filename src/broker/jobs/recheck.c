@@ -27,11 +27,11 @@
 #include "job/move.h"
 #include "message/reasons.h"
 
-/* ---- the begin ---- */
+/* ---- starting a recheck ---- */
 
-/* It goes to its first doubtful step at once, as it has no task that would keep it running. A job
-   that has diverged may have done so because of the lie, and so is an ordinary running job again.
- */
+/* Reopens an ended job for a recheck. It moves to its first doubtful step at once, as it has no
+   task that would keep it running. A job that diverged may have done so because of the false
+   result, and so becomes an ordinary running job again. */
 static enum gm_status job_reopen(struct gm_broker *broker, struct gm_broker_job *job)
 {
     gm_broker_job_visit(job);
@@ -49,13 +49,15 @@ static bool can_reopen(const struct gm_broker_job *job)
             (gm_broker_ended_by_claim(job) && !gm_broker_job_doubtful(job)));
 }
 
-/* A finished job has freed its programs. */
+/* Reads the job's programs again, since a finished job has freed them. Returns whether that
+   worked. */
 static bool programs_read(const struct gm_broker *broker, struct gm_broker_job *job)
 {
     return gm_broker_job_open(broker, job, NULL) == GM_OK;
 }
 
-/* Nobody has asked, so it has to cost the buyer nothing: neither credits nor sites' privacy. */
+/* Whether the cheating key's escrow covers the recheck of a finished job. The buyer has not asked
+   for it, so it must cost neither credits nor the privacy budget of federated sites. */
 static bool forfeit_pays(const struct gm_broker *broker, const struct gm_broker_job *job,
                          const struct gm_key_public *key)
 {
@@ -99,7 +101,8 @@ static bool is_unproven(const struct gm_broker *broker, const struct gm_broker_j
            !gm_broker_is_house(broker, &task->key);
 }
 
-/* Without the replays, one small lie in the recheck would discard everything after it. */
+/* The step's unverified results are replayed first, or one small lie in the recheck would discard
+   all later steps. */
 enum gm_status gm_broker_recheck_differs(struct gm_broker *broker, struct gm_broker_job *job,
                                          bool *proven)
 {
@@ -140,10 +143,10 @@ bool gm_broker_recheck_awaits_replays(const struct gm_broker_job *job)
     return false;
 }
 
-/* ---- moving ---- */
+/* ---- moving the job to another step ---- */
 
-/* A step that has begun is finished first, so that no honest result is wasted. That is of no use
-   where it has diverged, or where the buyer does not want it any more. */
+/* Whether the job may move to another step now. A step that has begun is finished first, so that no
+   honest result is wasted, unless it has diverged or the buyer has declined the recheck. */
 static bool may_move(const struct gm_broker_job *job)
 {
     const bool abandoned =
@@ -155,7 +158,8 @@ static bool may_move(const struct gm_broker_job *job)
     return gm_broker_job_idle(job) && gm_broker_job_behind(job) == NULL;
 }
 
-/* Other weights have other losses, with which early stopping may end the job sooner, or later. */
+/* Adjusts where the job ends. Recomputed weights have other losses, so early stopping may end it
+   sooner or later than before. */
 static enum gm_status end_settle(struct gm_broker *broker, struct gm_broker_job *job)
 {
     if (gm_broker_job_repeats(job) && job->recheck.choice != GM_RECHECK_KEEP &&
@@ -176,8 +180,8 @@ enum gm_status gm_broker_recheck_settle(struct gm_broker *broker, struct gm_brok
     if (wanted != job->step && may_move(job))
         GM_TRY(gm_broker_job_move(broker, job, wanted));
     if (gm_broker_job_repeats(job)) {
-        /* The job may have come to this step in order to move on, and is to compute it after all.
-         */
+        /* The job may have come here only to move on, and now has to compute this step after all,
+           so its old results are dropped. */
         if (wanted == job->step)
             GM_TRY(gm_broker_past_forget(broker, job, wanted, wanted));
         return gm_broker_job_fill(job); /* the update may have waited for replays */
@@ -224,8 +228,9 @@ bool gm_broker_recheck_knows(const struct gm_broker *broker, const struct gm_mov
 
 /* ---- disputed steps ---- */
 
-/* An absent key holds a dispute open for a week, so the buyer may have its steps recomputed. That
-   decides nothing about the dispute or its pay. */
+/* Marks the steps of disputed segments as doubtful, or clears them. An absent key holds a dispute
+   open for a week, so the buyer may have those steps recomputed. That decides nothing about the
+   dispute or its pay. */
 static enum gm_status disputed_mark(struct gm_broker_job *job, bool doubtful)
 {
     for (size_t i = 0; i < job->segments.count; i++) {
@@ -241,7 +246,8 @@ static enum gm_status disputed_mark(struct gm_broker_job *job, bool doubtful)
     return GM_OK;
 }
 
-/* The record does not tell a round's replicas apart, so a disputed one has to be replaced. */
+/* Has the disputed steps recomputed. The job's record does not tell a DiLoCo round's replicas
+   apart, so a disputed replica has to be replaced. */
 static enum gm_status disputed_recompute(struct gm_broker *broker, struct gm_broker_job *job)
 {
     GM_TRY(disputed_mark(job, true));
@@ -271,8 +277,8 @@ static const char *refusal(const struct gm_broker *broker, struct gm_broker_job 
     return NULL;
 }
 
-/* A job that is being paid for already holds some of the worst case, besides what its remaining
-   steps need. */
+/* Returns the budget that a recheck still lacks in the worst case. If the buyer is already paying
+   for one, the job holds part of that, besides what its remaining steps need. */
 static uint64_t worst_lack_nano(const struct gm_broker *broker, const struct gm_broker_job *job,
                                 struct gm_broker_recheck_cost cost)
 {
@@ -280,12 +286,14 @@ static uint64_t worst_lack_nano(const struct gm_broker *broker, const struct gm_
     const bool paying = job->recheck.choice == GM_RECHECK_PAY ||
                         (job->recheck.outcome != 0 && !job->recheck.closing);
     const uint64_t held = paying && left > cost.rest_nano ? left - cost.rest_nano : 0;
-    if (gm_broker_job_shown_state(job) == GM_JOB_DIVERGED) /* its budget has gone back */
+    /* A diverged job's budget has been refunded, so its remaining steps need one too. */
+    if (gm_broker_job_shown_state(job) == GM_JOB_DIVERGED)
         return cost.most_nano + 2 * cost.rest_nano;
     return cost.most_nano > held ? cost.most_nano - held : 0;
 }
 
-/* Without an amount, enough for the worst case is set aside, as far as the account goes. */
+/* Adds `nano` to the budget for a recheck. If it is 0, adds enough for the worst case, as far as
+   the owner's account covers it. */
 static enum gm_status recheck_fund(struct gm_broker *broker, struct gm_broker_job *job,
                                    uint64_t nano, bool *funded)
 {
@@ -306,8 +314,9 @@ static enum gm_status recheck_fund(struct gm_broker *broker, struct gm_broker_jo
                                GM_MONEY(least_nano, broker->config.currency));
 }
 
-/* Replies unless the request is granted. Checkpoints and cost follow from the doubtful steps, so
-   disputed ones are marked for the decision, and a refusal takes that back. */
+/* Decides a buyer's request about a recheck, and replies unless it is granted. The checkpoints and
+   cost depend on which steps are doubtful, so disputed steps are marked as such first, and cleared
+   again after a refusal. */
 static enum gm_status request_decide(struct gm_broker *broker, struct gm_broker_job *job,
                                      const struct gm_msg_budget *ask, bool *granted)
 {
@@ -346,7 +355,8 @@ enum gm_status gm_broker_recheck_ask(struct gm_broker *broker, const struct gm_m
         GM_TRY(job_reopen(broker, job));
     job->touched = !gm_broker_job_over(job);
     if (job->touched)
-        GM_TRY(gm_broker_job_fill(job)); /* it may have been about to move */
+        /* A job that was about to move to another step may lack tasks for this one. */
+        GM_TRY(gm_broker_job_fill(job));
     GM_TRY(gm_broker_job_record(broker, job));
     GM_TRY(gm_broker_request_record(broker));
     return gm_broker_ok(broker);

@@ -1,42 +1,46 @@
-/* Rechecks: after a ban, a job recomputes the steps that used the key's unverified results, each
-   from the checkpoint before it. If a step gives the state root on record, all that follows stands.
-   If not, the next step is in doubt in turn, until the job has replaced its newest state, which it
-   keeps until then. docs/internals/market.md. */
+/* Rechecks: after a ban, a job recomputes the steps that used the banned key's unverified results,
+   which are called doubtful, each from the checkpoint before it. If a step gives the recorded state
+   root, all later steps stand. If not, the next step becomes doubtful too, and so on until the job
+   has replaced its newest state, which it keeps until then. See docs/internals/market.md. */
 #ifndef GM_BROKER_JOBS_RECHECK_H
 #define GM_BROKER_JOBS_RECHECK_H
 
 #include "broker/state/state.h"
 
-/* The key was banned, or found wrong after an unanswered challenge: the steps of all jobs that used
-   its unverified results are in doubt. Call it before the key's escrow is forfeited, which pays for
-   the recheck of a finished job. NULL stands for all such keys, as after a restore. */
+/* Marks the steps of all jobs that used the key's unverified results as doubtful, after the key was
+   banned or found wrong after an unanswered challenge. Call it before the key's escrow is
+   forfeited, since that pays for the recheck of a finished job. NULL stands for all such keys, as
+   after a restore. */
 enum gm_status gm_broker_recheck_begin(struct gm_broker *broker,
                                        const struct gm_key_public *key) GM_MUST_USE;
-/* The running step was computed again and gave another state than the one on record. *proven says
-   whether that replaces the record; otherwise its results are replayed first. */
+/* Handles a recomputed step whose state differs from the recorded one. *proven says whether the new
+   state replaces the record; otherwise the step's results are replayed first. */
 enum gm_status gm_broker_recheck_differs(struct gm_broker *broker, struct gm_broker_job *job,
                                          bool *proven) GM_MUST_USE;
-/* This step's new state replaces the record. */
+/* Accepts that the recomputed `step` replaces the recorded one, so all later steps are
+   recomputed. */
 enum gm_status gm_broker_recheck_rewind(struct gm_broker *broker, struct gm_broker_job *job,
                                         uint32_t step) GM_MUST_USE;
-/* The update of the running step waits for those replays. */
+/* Whether the update of a recomputed step waits for trusted workers to replay its results. */
 bool gm_broker_recheck_awaits_replays(const struct gm_broker_job *job);
 /* Moves the job to the step at which it has to go on, once no work is under way. */
 enum gm_status gm_broker_recheck_settle(struct gm_broker *broker,
                                         struct gm_broker_job *job) GM_MUST_USE;
-/* Serves BUDGET with a choice about the job's doubtful or disputed steps. */
+/* Handles a BUDGET request by which the buyer pays for a recheck of doubtful or disputed steps, or
+   declines it. */
 enum gm_status gm_broker_recheck_ask(struct gm_broker *broker,
                                      const struct gm_msg_budget *ask) GM_MUST_USE;
-/* Whether the peer of the event is too old to be told that the state after `step` steps is in
-   doubt. Its request is then answered with gm_broker_recheck_refuse. */
+/* Whether the state after `step` steps is doubtful, and the sender's release is too old to be told
+   so. Its request is then answered with gm_broker_recheck_refuse. */
 bool gm_broker_recheck_hidden(const struct gm_broker *broker, const struct gm_broker_job *job,
                               uint32_t step);
 enum gm_status gm_broker_recheck_refuse(struct gm_broker *broker) GM_MUST_USE;
-/* Whether a state that the peer of the event submits is a doubtful one of a job of its own. */
+/* Whether the state that the sender submits to continue from is a doubtful state of one of its own
+   jobs. */
 struct gm_move;
 bool gm_broker_recheck_knows(const struct gm_broker *broker, const struct gm_move *move);
-/* Adds to a job's status text whether its weights are in doubt, and what the buyer can do. */
-/* Returns GM_REASON_WEIGHTS_WRONG if it says that. */
+/* Appends to a job's status text whether its weights are doubtful, and what the buyer can do.
+   Returns GM_REASON_WEIGHTS_WRONG if a recheck has shown them to be wrong. */
 enum gm_reason gm_broker_recheck_tell(const struct gm_broker *broker,
                                       const struct gm_broker_job *job,
                                       char text[static GM_WIRE_TEXT_MAX]);

@@ -37,7 +37,8 @@ enum gm_status gm_broker_dispute_end(struct gm_broker *broker, struct gm_broker_
     struct gm_broker_segment *rerun;
     bool paid = loser == GM_BROKER_NEITHER;
     for (size_t at = 0; (rerun = gm_broker_segment_next(job, dispute, GM_SEGMENT_DISPUTE, &at));) {
-        /* Evidence that is on its way is still taken, but decides nothing. */
+        /* Evidence that has arrived is dropped. Evidence still in transit is accepted, but decides
+           nothing. */
         if (rerun->query_count > gm_broker_segment_owed(rerun))
             gm_broker_query_remove(rerun, rerun->queries);
         if (paid || rerun->side == loser)
@@ -53,7 +54,8 @@ enum gm_status gm_broker_dispute_end(struct gm_broker *broker, struct gm_broker_
     return gm_broker_dispute_record_end(broker, dispute, loser);
 }
 
-/* A running job computes the steps again in any case, and so gets its second run of them. */
+/* Clears the doubt on a segment whose challenger has lost, if the job is over. A running job
+   computes the steps again in any case, which gives it a second run of them. */
 static enum gm_status winner_clear(const struct gm_broker *broker, struct gm_broker_job *job,
                                    const struct gm_broker_segment *loser)
 {
@@ -69,7 +71,9 @@ static enum gm_status winner_clear(const struct gm_broker *broker, struct gm_bro
     return GM_OK;
 }
 
-/* An accomplice may have repeated its steps meanwhile. Those say nothing against the winner. */
+/* Marks the steps of a segment that lost its dispute as doubtful, even if one key has reproduced
+   them meanwhile. That key may be an accomplice, so its result is no evidence against the
+   winner. */
 static enum gm_status loser_doubt(struct gm_broker_job *job, const struct gm_broker_segment *loser)
 {
     const bool repeated = gm_broker_unit(job)->chained && gm_broker_segment_on_record(job, loser);
@@ -81,7 +85,7 @@ static enum gm_status loser_doubt(struct gm_broker_job *job, const struct gm_bro
     return GM_OK;
 }
 
-/* A dispute ends with either of the two runs that it is about. */
+/* Removes a run, and ends the dispute that it takes part in. `lost` makes it the loser. */
 static enum gm_status segment_remove(struct gm_broker *broker, struct gm_broker_job *job,
                                      struct gm_broker_segment *segment, bool lost)
 {
@@ -96,11 +100,13 @@ static enum gm_status segment_remove(struct gm_broker *broker, struct gm_broker_
     if (dispute != NULL)
         GM_TRY(gm_broker_dispute_end(broker, job, dispute, lost ? side : GM_BROKER_NEITHER));
     if (segment->plan.purpose == GM_SEGMENT_REPLAY && lost)
-        job->segments.supply.mono_ms = 0; /* somebody has to be drawn again */
+        /* Resetting this timestamp makes the broker draw another checker. */
+        job->segments.supply.mono_ms = 0;
     return gm_broker_segment_remove(broker, job, segment);
 }
 
-/* It is about to be paid. Only now does an evaluation count, as nothing would correct it later. */
+/* Records the validation loss of an evaluation segment that is about to be paid. It counts only
+   now, as nothing would correct it later. */
 static enum gm_status evaluation_confirm(struct gm_broker *broker, struct gm_broker_job *job,
                                          const struct gm_broker_segment *segment)
 {
@@ -123,7 +129,7 @@ enum gm_status gm_broker_segment_pay(struct gm_broker *broker, struct gm_broker_
     return segment_remove(broker, job, segment, false);
 }
 
-/* The losses of steps that do not count are not shown. */
+/* Removes the losses of a void segment's steps from the job's curve. */
 static enum gm_status losses_forget(struct gm_broker_job *job,
                                     const struct gm_broker_segment *segment)
 {
@@ -139,7 +145,7 @@ static enum gm_status losses_forget(struct gm_broker_job *job,
     return GM_OK;
 }
 
-/* No second run will confirm it any more. */
+/* Records that no second run will confirm this segment any more. */
 static enum gm_status unconfirmed_note(struct gm_broker_job *job, struct gm_broker_segment *segment)
 {
     const enum gm_broker_second_run second = segment->second;
@@ -226,7 +232,8 @@ enum gm_status gm_broker_segment_fail(struct gm_broker *broker, struct gm_broker
     return gm_broker_segment_lose(broker, segment, why);
 }
 
-/* A result that is not in the weights yet is simply computed again. */
+/* Marks a DiLoCo replica's round as doubtful. If its result is not in the weights yet, the replica
+   is simply computed again. */
 static enum gm_status replica_doubt(struct gm_broker *broker, struct gm_broker_job *job,
                                     const struct gm_broker_segment *segment)
 {
@@ -250,14 +257,16 @@ static enum gm_status steps_doubt(struct gm_broker_job *job,
     return GM_OK;
 }
 
-/* The run that takes its place gets a second run of its own. */
+/* The segment needs no second run any more, since the run that replaces it gets its own. */
 enum gm_status gm_broker_segment_doubt(struct gm_broker *broker, struct gm_broker_job *job,
                                        struct gm_broker_segment *segment)
 {
     char name[GM_BROKER_SEGMENT_NAME_SIZE];
     const bool due = !segment->doubted && gm_broker_segment_on_record(job, segment);
     struct gm_broker_segment *dispute = gm_broker_dispute_of(job, segment);
-    if (!segment->doubted && dispute != NULL) { /* its worker may be asked only now */
+    /* The dispute's deadline restarts, since the segment's worker may be asked to answer only
+       now. */
+    if (!segment->doubted && dispute != NULL) {
         dispute->dispute.asked_unix_ms = broker->event->now.unix_ms;
         gm_broker_segment_touch(job, dispute);
     }
@@ -290,14 +299,15 @@ static bool had_same_feed(const struct gm_broker_job *job, const struct gm_broke
     return !job->recipe.fed || (feed != NULL && gm_feed_equal(&feed->at.fed.feed, &own.fed.feed));
 }
 
-/* A step that is itself in doubt, or follows from one, says nothing against the twin. */
+/* Whether the job's recorded steps contradict a twin (a simultaneous second run). A step that is
+   doubtful, or follows one that is, is no evidence against it. */
 static bool is_refuted(const struct gm_broker_job *job, const struct gm_broker_segment *twin)
 {
     const uint32_t head = gm_broker_job_head(job);
     const uint32_t clean = gm_broker_provenance_find(job, GM_BROKER_STEPS_DOUBTFUL, 0, head);
     if (gm_broker_divergence_claimed(job) && job->segments.claim == GM_BROKER_CLAIM_CONFIRMED &&
         clean == head && gm_broker_segment_end(twin) > head)
-        return true; /* it has gone through a step that gives NaN */
+        return true; /* The twin claims to have passed a step that is confirmed to give NaN. */
     for (uint32_t step = twin->plan.first + twin->matched;
          step < gm_broker_segment_end(twin) && step < clean && had_same_feed(job, twin, step);
          step++) {
@@ -322,7 +332,8 @@ enum gm_status gm_broker_second_close(struct gm_broker *broker, struct gm_broker
 enum gm_status gm_broker_segment_close(struct gm_broker *broker, struct gm_broker_job *job,
                                        struct gm_broker_segment *segment)
 {
-    if (gm_broker_dispute_of(job, segment) != NULL) /* which a job without its blobs cannot hold */
+    /* A dispute is still open here only if the job has lost its blobs and cannot continue it. */
+    if (gm_broker_dispute_of(job, segment) != NULL)
         GM_TRY(gm_broker_segment_doubt(broker, job, segment));
     GM_TRY(unconfirmed_note(job, segment));
     return gm_broker_segment_pay(broker, job, segment);
@@ -338,7 +349,8 @@ static bool stays(const struct gm_broker_job *job, const struct gm_broker_segmen
                : gm_broker_segment_step(run) < step || gm_broker_survives_move(job, run);
 }
 
-/* Segments first, so that the runs that dispute them are still there. */
+/* Returns the next run to close, or NULL. Segments come first, so that the runs that dispute them
+   still exist. */
 static struct gm_broker_segment *next_to_close(const struct gm_broker_job *job, uint32_t step)
 {
     struct gm_broker_segment *found = NULL;

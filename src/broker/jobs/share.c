@@ -1,7 +1,7 @@
 /* Slurm starts whole jobs in the order of their owners' fair-share factors. With tasks of seconds,
-   that order would give a newcomer every worker until its usage had caught up, which takes days.
-   So here the factor only scales the buyer's weight, within bounds, and a short memory (`turn`)
-   deals out the leases in proportion to the result. */
+   that order would give a newcomer every worker until its usage had caught up, which takes days. So
+   here the factor only scales the buyer's weight, within bounds. Each buyer's `turn` is its recent
+   usage divided by that scaled weight, and the next lease goes to the lowest. */
 #include "broker/jobs/share.h"
 
 #include <math.h>
@@ -9,8 +9,10 @@
 #include "broker/state/members.h"
 
 enum {
-    TURN_SEGMENTS = 6,   /* the half-life of `turn`: longer than any segment */
-    TURN_MS_MIN = 60000, /* where segments are set to be short */
+    /* Recent usage (`turn`) halves in this many segment times, which is longer than any segment. */
+    TURN_SEGMENTS = 6,
+    /* The half-life is at least this long, even if segments are configured to be short. */
+    TURN_MS_MIN = 60000,
     SPENT_HALF_LIVES = 20,
 };
 static const double FACTOR_MIN = 0.25;
@@ -55,9 +57,11 @@ static double turn_of(const struct gm_broker_buyer *buyer, double flops)
     return flops / ((double)buyer->weight * buyer->factor);
 }
 
-/* ---- the order ---- */
+/* ---- which job goes first ---- */
 
-/* Turns decay, so a detour that could outweigh the rival's whole turn would never be made. */
+/* Returns the buyer's recent usage plus the penalty for fetching the model. The penalty is capped
+   at half the rival's usage; since usage decays, a larger one could keep the model from ever being
+   fetched. */
 static double claim_turn(struct gm_broker_claim claim, const struct gm_broker_buyer *rival)
 {
     const struct gm_broker_buyer *buyer = claim.job->buyer;
@@ -116,7 +120,8 @@ void gm_broker_share_charge(struct gm_broker *broker, struct gm_broker_job *job,
                             struct gm_broker_lease *lease, uint64_t flops)
 {
     struct gm_broker_buyer *buyer = job->buyer;
-    /* Time away earns no run of turns: a newcomer joins the others where they are. */
+    /* An idle buyer saves up no claim: on its return it starts level with the buyer that was served
+       last. */
     if (age_ms(broker, buyer->charged) > turn_half_life_ms(broker)) {
         const struct gm_broker_usage served = decayed(broker, broker->buyers.served);
         buyer->usage.turn = fmax(buyer->usage.turn, served.turn);
@@ -137,7 +142,8 @@ void gm_broker_share_refund(const struct gm_broker *broker, struct gm_broker_job
 {
     if (flops == 0)
         return;
-    /* What is left of the charge by now. A restart forgets the rate. */
+    /* Only the part of the charge that has not decayed yet is refunded. After a restart the lease's
+       rate is unknown, so the current one is used. */
     const double rate = lease->turn_per_flop != 0 ? lease->turn_per_flop : turn_of(job->buyer, 1);
     const struct gm_broker_usage left =
         decayed(broker, (struct gm_broker_usage){(double)flops, (double)flops * rate,

@@ -6,13 +6,15 @@
 
 #include "broker/state/state.h"
 
-/* A job's claim to a worker. */
+/* A job that competes for a worker. */
 struct gm_broker_claim {
     const struct gm_broker_job *job;
-    uint64_t detour_flops; /* what it is worth to avoid fetching the job's model */
+    /* This penalty, in operations, applies if the worker would first have to fetch the job's
+       model. */
+    uint64_t detour_flops;
 };
 bool gm_broker_claim_precedes(struct gm_broker_claim a, struct gm_broker_claim b);
-/* The same where nothing has to be fetched. */
+/* Whether job `a` gets a worker before job `b`, if neither needs a model to be fetched. */
 bool gm_broker_job_precedes(const struct gm_broker_job *a, const struct gm_broker_job *b);
 
 /* Work is charged when it is leased, so a segment counts in full while it runs. What it has left
@@ -22,11 +24,12 @@ void gm_broker_share_charge(struct gm_broker *broker, struct gm_broker_job *job,
 void gm_broker_share_refund(const struct gm_broker *broker, struct gm_broker_job *job,
                             const struct gm_broker_lease *lease, uint64_t flops);
 
-/* The job joins its owner's other jobs of this priority, neither ahead of them nor behind. */
+/* Sets the job's priority. It starts level with its owner's other jobs of that priority, neither
+   ahead of them nor behind. */
 void gm_broker_priority_set(const struct gm_broker *broker, struct gm_broker_job *job,
                             uint64_t priority);
 
-/* Lets usage decay, and computes weights and factors. */
+/* Decays every buyer's past usage, and recomputes the buyers' weights and fair-share factors. */
 void gm_broker_shares_refresh(struct gm_broker *broker, uint64_t unix_ms);
 /* Whether the buyer's usage has decayed so far that it may be forgotten. */
 bool gm_broker_usage_spent(const struct gm_broker *broker, const struct gm_broker_buyer *buyer);

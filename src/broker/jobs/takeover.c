@@ -11,8 +11,9 @@
 #include "broker/state/table.h"
 #include "rules/fit.h"
 
-/* Otherwise a provider could take work and drop it for ever. A member's card may just have paused.
- */
+/* Returns how often work may be taken from a slow device. Without a limit, a provider could take
+   work and drop it forever. A closed broker allows more, since a member's GPU may merely have
+   paused. */
 static uint32_t attempts_max(const struct gm_broker *broker)
 {
     enum { CLOSED_ATTEMPTS = 4 };
@@ -29,13 +30,13 @@ static uint32_t shards_left(const struct gm_broker_job *job)
     return count;
 }
 
-/* The time of one shard at this rate; 0: unknown. */
+/* Returns the time for one shard at this rate, or 0 if the rate is unknown. */
 static double shard_ms(const struct gm_broker_job *job, double flops_per_s)
 {
     return flops_per_s > 0 ? (double)job->sizes.flops[GM_TASK_GRADIENT] * 1000 / flops_per_s : 0;
 }
 
-/* ---- a whole step ---- */
+/* ---- giving up a whole step for a segment ---- */
 
 static bool segment_waits(const struct gm_broker_job *job)
 {
@@ -44,8 +45,8 @@ static bool segment_waits(const struct gm_broker_job *job)
            gm_broker_kept_find(job, job->step) != NULL && gm_broker_shards_begun(job);
 }
 
-/* The trusted worker may have to compute or replay every shard that is left. A step that checks
-   somebody is not given up. */
+/* Whether a segment would finish the step much sooner than the trusted worker, which may have to
+   compute or replay every remaining shard. A step that checks another worker is never given up. */
 static bool segment_is_sooner(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     const struct gm_broker_job_supply *supply = &job->segments.supply;
@@ -55,8 +56,9 @@ static bool segment_is_sooner(const struct gm_broker *broker, const struct gm_br
                            shard_ms(job, supply->idle_rate), job->recipe.shard_count);
 }
 
-/* Shards that no trusted worker can confirm would wait for ever. In either case, those under way
-   get time to earn their pay first. */
+/* Whether to abandon a step that has begun in shards. It always is if no trusted worker can confirm
+   them, as they would wait forever. In either case, shards under way get time to earn their pay
+   first. */
 static bool gives_step_up(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     if (job->segments.supply.replayable)
@@ -70,7 +72,8 @@ enum gm_status gm_broker_takeover_tick(struct gm_broker *broker, struct gm_broke
     const struct gm_task_id evaluation = {GM_TASK_EVALUATE, job->step, 0, 0};
     if (!segment_waits(job) || !gives_step_up(broker, job))
         return GM_OK;
-    /* A segment does not evaluate the state that it begins with. */
+    /* A pending evaluation is added again below, since a segment does not evaluate the state that
+       it begins with. */
     const bool evaluates =
         job->segments.supply.replayable && gm_broker_task_find(job, evaluation) != NULL;
     job->takeover.step_count++;
@@ -83,8 +86,8 @@ enum gm_status gm_broker_takeover_tick(struct gm_broker *broker, struct gm_broke
 
 /* ---- single shards ---- */
 
-/* In an open market, no provider loses work through the speed that another one claims. A slot waits
-   no longer than it would have computed. */
+/* In an open market, no provider loses work because another one claims to be faster. A slot waits
+   no longer than it would have taken to compute the shard. */
 bool gm_broker_shards_withheld(const struct gm_broker *broker, const struct gm_broker_job *job,
                                const struct gm_broker_parked *request)
 {
@@ -109,7 +112,7 @@ bool gm_broker_may_take_over(const struct gm_broker *broker, const struct gm_bro
         return false;
     const double slow_ms = shard_ms(job, gm_broker_pace(broker, job, &lease->key, lease->slot));
     const double ran_ms = (double)((int64_t)broker->event->now.mono_ms - lease->granted_mono_ms);
-    /* A shard that is overdue is expected to be as late again. */
+    /* An overdue shard is expected to need as much more time as it is already late. */
     return slow_ms > 0 && gm_fit_holds_up(slow_ms, fabs(1 - ran_ms / slow_ms),
                                           gm_broker_provider_shard_ms(broker, job, request), 1);
 }

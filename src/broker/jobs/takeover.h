@@ -1,13 +1,12 @@
 /* Keeps a slow device, such as the CPU beside the broker, from holding up a fast one with shards.
-   Replays, updates and evaluations stay with trusted workers, however slow these are.
-
-   Speeds are the workers' own word. So each rule is limited in what a false one can cost. */
+   Replays, updates and evaluations stay with trusted workers, however slow these are. Workers
+   report their own speeds, so each rule limits the damage that a false speed can do. */
 #ifndef GM_BROKER_JOBS_TAKEOVER_H
 #define GM_BROKER_JOBS_TAKEOVER_H
 
 #include "broker/state/state.h"
 
-/* Whether the slot gets no shard now, because the step ends sooner without that. */
+/* Whether the slot gets no shard now, because the step ends sooner if faster devices compute it. */
 bool gm_broker_shards_withheld(const struct gm_broker *broker, const struct gm_broker_job *job,
                                const struct gm_broker_parked *request);
 
@@ -15,7 +14,8 @@ bool gm_broker_shards_withheld(const struct gm_broker *broker, const struct gm_b
 bool gm_broker_may_take_over(const struct gm_broker *broker, const struct gm_broker_job *job,
                              const struct gm_broker_task *task,
                              const struct gm_broker_parked *request);
-/* Ends that worker's lease without blame. A new task takes the place of `task`. */
+/* Ends the lease of the trusted worker that is computing `task`, without blaming it. A new task
+   takes the place of `task`. */
 enum gm_status gm_broker_take_over(struct gm_broker *broker, struct gm_broker_job *job,
                                    struct gm_broker_task *task) GM_MUST_USE;
 

@@ -20,7 +20,8 @@ enum gm_status gm_broker_unanswered_begin(struct gm_broker *broker, const struct
                                           struct gm_broker_lease *lease)
 {
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, &lease->key);
-    /* New keys cost nothing: they must not buy work of a trusted worker's. */
+    /* A key with nothing to lose is skipped, or free new keys could keep the trusted workers
+       busy. */
     if (worker == NULL || worker->banned ||
         (worker->verified_flops == 0 && gm_broker_escrow_held(&worker->escrow) == 0))
         return GM_OK;

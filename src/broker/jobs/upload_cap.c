@@ -5,10 +5,15 @@
 #include "broker/state/table.h"
 
 enum {
-    BYTES_PER_S_MIN = 2000, /* or a worker could claim any deadline */
-    SLOW_MS = 60000,        /* enough for uplink.c to take the rate seriously */
-    STALE_MS = 600000,      /* before uplink.c forgets a measurement */
-    SHARED_TIMES = 2,       /* a state and evidence may be on their way together */
+    /* Lower caps are raised to this, or a worker could claim any deadline. */
+    BYTES_PER_S_MIN = 2000,
+    /* A cap counts as this much time of slow uploads, which is enough for uplink.c to believe the
+       rate. */
+    SLOW_MS = 60000,
+    /* A cap is renewed at this age, before uplink.c would forget the measurement. */
+    STALE_MS = 600000,
+    /* Deadlines allow twice the time, as a state and audit evidence may be uploading together. */
+    SHARED_TIMES = 2,
     DECLINE_MS = 60000,
 };
 
@@ -23,7 +28,8 @@ void gm_broker_upload_cap_note(struct gm_broker_slot *slot, uint64_t bytes_per_s
         slot->uplink_slow_ms = 0;
         slot->uplink_mono_ms = mono_ms;
     }
-    /* Small uploads are too short to time, and seem slower than the link is. */
+    /* The cap also replaces a rate from small uploads, which are too short to time and seem slower
+       than the link is. */
     if (cap != 0 && (slot->uplink_bytes_per_s > cap || slot->uplink_slow_ms == 0)) {
         slot->uplink_bytes_per_s = cap;
         slot->uplink_slow_ms = SLOW_MS;

@@ -42,7 +42,7 @@ enum gm_status gm_broker_admitted_resolve(struct gm_broker *broker, struct gm_by
     gm_buf_fini(&list);
     if (status != GM_OK || !*refused)
         return status;
-    /* Not GM_NOT_FOUND, with which a client goes on to the other partitions. */
+    /* The status must not be GM_NOT_FOUND, which would make the client try the other partitions. */
     return gm_broker_out_error(broker->out, broker->event->handle,
                                err.status == GM_LIMIT ? GM_LIMIT : GM_USAGE, 0, "--workers: %.*s",
                                (int)gm_message_text(err.text).size_bytes, err.text);

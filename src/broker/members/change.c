@@ -56,7 +56,8 @@ static enum gm_status action_take(const struct gm_broker *broker,
     case GM_MEMBER_ADD:
         if (member->banned)
             return gm_error_set(err, GM_REFUSED, "this key is banned: run members unban first");
-        if (member->removed) /* it gets none of its old rights back */
+        /* A removed member that is added again gets none of its old settings back. */
+        if (member->removed)
             *member = (struct gm_broker_member){.key = member->key,
                                                 .roles = GM_ROLES_ALL,
                                                 .joined_unix_ms = broker->event->now.unix_ms,
@@ -113,7 +114,8 @@ enum gm_status gm_broker_member_change(struct gm_broker *broker,
     if (action_take(broker, set, &member, err) != GM_OK ||
         (rights_equal(&before, &member) && settings_equal(&before, &member)))
         return GM_OK;
-    /* Adding a key takes nothing from it, so an earlier invitation may still give it more. */
+    /* Invitations older than `decided_version` stop working for this key. Adding a key for the
+       first time takes nothing from it, so then they stay valid. */
     if (!rights_equal(&before, &member) && (record != NULL || member.banned))
         member.decided_version = gm_broker_members_version(broker);
     GM_TRY(gm_broker_member_store(broker, &member));

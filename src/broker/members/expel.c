@@ -21,7 +21,7 @@ static enum gm_status parked_refuse(struct gm_broker *broker)
     return GM_OK;
 }
 
-/* Their devices are no longer on offer. */
+/* Withdraws the devices of all keys that may no longer work here. */
 static void peers_forget(struct gm_broker *broker)
 {
     for (size_t i = 0; i < broker->peer_count; i++) {

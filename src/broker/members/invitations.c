@@ -9,7 +9,8 @@
 #include "broker/state/list.h"
 #include "trust/blake3/blake3.h"
 
-/* So long an expired one is still told apart from one that never was. */
+/* An expired invitation is kept this long, so that it is reported as expired rather than
+   unknown. */
 #define EXPIRED_KEPT_MS (UINT64_C(30) * 24 * 3600 * 1000)
 
 static struct gm_hash id_of(const uint8_t code[static GM_INVITATION_CODE_BYTES])
@@ -106,7 +107,7 @@ enum gm_status gm_broker_revoke(struct gm_broker *broker, const struct gm_msg_re
     return found->revoked ? GM_OK : gm_broker_invitation_store(broker, &invitation);
 }
 
-/* Why the invitation gives this key nothing; NULL: it is good. */
+/* Returns why the invitation is invalid for this key, or NULL if it is valid. */
 static const char *flaw_of(const struct gm_broker *broker,
                            const struct gm_broker_invitation *invitation,
                            const struct gm_broker_member *record)
@@ -138,7 +139,8 @@ static enum gm_status member_grant(const struct gm_broker *broker,
                                 member->groups, err);
 }
 
-/* A service redeems its invitation at every start, so a member is never refused for an old one. */
+/* A worker that runs as a service redeems its invitation at every start, so an existing member gets
+   no error for an outdated one. */
 enum gm_status gm_broker_redeem(struct gm_broker *broker, const struct gm_msg_redeem *redeem,
                                 struct gm_error *err)
 {

@@ -80,7 +80,8 @@ static bool name_used(const struct gm_broker *broker, struct gm_bytes name,
     return false;
 }
 
-/* Also groups that are empty now: buyers may still know them. */
+/* Whether a group has this name. With `or_removed`, groups that are empty now count too, since
+   buyers may still refer to them. */
 static bool group_used(const struct gm_broker *broker, struct gm_bytes name, bool or_removed)
 {
     bool used = gm_broker_group_exists(broker, name);
@@ -164,7 +165,8 @@ static void prefix_search(const struct gm_broker *broker, bool all, struct searc
         prefix_try(search, &broker->jobs[i]->owner);
 }
 
-/* A member goes before removed ones, and of those the one that was changed last. */
+/* Finds a key by name. A current member wins over removed ones, and among those the one that was
+   changed last wins. */
 static const struct gm_key_public *name_search(const struct gm_broker *broker, struct gm_bytes name,
                                                bool all)
 {

@@ -5,13 +5,15 @@
 
 #include "broker/state/state.h"
 
-/* Copies a name for `key` (NULL: for an invitation). The operator may reuse a removed member's
-   name; a key that names itself may not. GM_USAGE: it is no name. GM_EXISTS: it is taken. */
+/* Validates a name for `key`, or for an invitation if that is NULL, and copies it to `out`. The
+   operator may reuse a removed member's name; a key that names itself may not. Returns GM_USAGE if
+   the name is invalid, and GM_EXISTS if it is taken. */
 enum gm_status gm_broker_name_take(const struct gm_broker *broker, struct gm_bytes name,
                                    const struct gm_key_public *key, bool by_operator,
                                    char out[static GM_MEMBER_NAME_SIZE],
                                    struct gm_error *err) GM_MUST_USE;
-/* Appends the groups that `out` lacks, for a member whose name is `own`. */
+/* Appends those of `groups` that the list `out` lacks. `own` is the member's name, which no group
+   may have. */
 enum gm_status gm_broker_groups_add(const struct gm_broker *broker, struct gm_bytes groups,
                                     const char *own, char out[static GM_MEMBER_GROUPS_SIZE],
                                     struct gm_error *err) GM_MUST_USE;
@@ -19,8 +21,8 @@ bool gm_broker_group_exists(const struct gm_broker *broker, struct gm_bytes name
 bool gm_broker_invitation_usable(const struct gm_broker *broker,
                                  const struct gm_broker_invitation *invitation);
 
-/* The key that a name, a whole key in hex, or at least eight digits of one stands for. With `all`,
-   also removed members and keys without a record that the broker has seen. */
+/* Finds the key that `who` stands for: a name, a whole key in hex, or at least its first eight
+   digits. With `all`, it also finds removed members, and non-members that the broker has seen. */
 enum gm_status gm_broker_key_resolve(const struct gm_broker *broker, struct gm_bytes who, bool all,
                                      struct gm_key_public *out, struct gm_error *err) GM_MUST_USE;
 

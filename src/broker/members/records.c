@@ -9,12 +9,14 @@
 #include "broker/state/records/record.h"
 #include "trust/cbor/schema.h"
 
-/* All three kinds are stored as {0: version, 1: name, 2: groups, 3: [numbers]}. The version comes
-   first, so that two stores can be merged without knowing the rest. */
+/* Members, invitations and the access mode are all stored as {0: version, 1: name, 2: groups, 3:
+   [numbers]}. The version comes first, so that two stores can be merged without knowing the
+   rest. */
 enum { NUMBERS = 9 };
 struct record {
     enum gm_entry_kind kind;
-    const uint8_t *key; /* GM_KEY_SIZE bytes; NULL: none */
+    /* This has GM_KEY_SIZE bytes, or is NULL for the record of the access mode. */
+    const uint8_t *key;
     uint64_t version;
     uint64_t numbers[NUMBERS];
     char name[GM_MEMBER_NAME_SIZE], groups[GM_MEMBER_GROUPS_SIZE];
@@ -64,7 +66,8 @@ static enum gm_status record_put(struct gm_broker_out *out, struct record record
     struct gm_buf value;
     if (record.key != NULL)
         memcpy(key.bytes, record.key, key.size_bytes = GM_KEY_SIZE);
-    gm_buf_init(&value, GM_WIRE_TEXT_MAX - 1); /* what a message holds */
+    /* The record must fit into a message to another partition. */
+    gm_buf_init(&value, GM_WIRE_TEXT_MAX - 1);
     gm_schema_put(record_fields, &record, &value);
     const enum gm_status status =
         value.status != GM_OK ? value.status : gm_broker_out_put(out, key, gm_buf_view(&value));
@@ -72,7 +75,7 @@ static enum gm_status record_put(struct gm_broker_out *out, struct record record
     return status;
 }
 
-/* Also for the ledger's mirror and the other partitions. */
+/* Stores a record, and passes it on to the ledger's mirror and the other partitions. */
 static enum gm_status record_publish(struct gm_broker *broker, struct record record)
 {
     GM_TRY(record_put(broker->out, record));
@@ -261,6 +264,7 @@ enum gm_status gm_broker_members_take(struct gm_broker *broker, const struct gm_
     if (status != GM_OK)
         return status == GM_NO_MEMORY ? status : GM_INTERNAL;
     GM_TRY(gm_broker_out_put(broker->out, entry->key, entry->value));
-    GM_TRY(gm_broker_members_begin(broker)); /* its own --closed or --open holds */
+    /* This broker's own --closed or --open overrides what it has received. */
+    GM_TRY(gm_broker_members_begin(broker));
     return gm_broker_expel(broker);
 }

@@ -1,13 +1,14 @@
-/* Storing members, invitations and whether the broker is closed. Of partitions the first one
-   decides, and sends the others what it has stored. */
+/* Stores members, invitations and whether the broker is closed to non-members. If there are several
+   partitions, the first one decides, and sends the others what it has stored. */
 #ifndef GM_BROKER_MEMBERS_RECORDS_H
 #define GM_BROKER_MEMBERS_RECORDS_H
 
 #include "broker/state/state.h"
 
-/* A version that is newer than all so far, also those that a failover has lost. */
+/* Returns a new version number for a record, higher than all earlier ones, including those that a
+   failover has lost. */
 uint64_t gm_broker_members_version(struct gm_broker *broker);
-/* Each stores a copy under a new version. */
+/* Each of these two stores a copy of its argument under a new version number. */
 enum gm_status gm_broker_member_store(struct gm_broker *broker,
                                       const struct gm_broker_member *member) GM_MUST_USE;
 enum gm_status gm_broker_invitation_store(
@@ -15,14 +16,15 @@ enum gm_status gm_broker_invitation_store(
 size_t gm_broker_invitation_place(const struct gm_broker *broker, const struct gm_hash *id,
                                   int *found);
 
-/* Of the three kinds of entries. */
+/* Loads a stored entry of any of the three kinds: member, invitation, or open or closed access. */
 struct gm_cbor_reader;
 enum gm_status gm_broker_members_load(struct gm_broker *broker, const struct gm_entry_key *key,
                                       struct gm_cbor_reader *r) GM_MUST_USE;
 /* Takes an entry that the first partition has sent. */
 enum gm_status gm_broker_members_take(struct gm_broker *broker,
                                       const struct gm_entry *entry) GM_MUST_USE;
-/* In the first step: stores --closed or --open, and tells new partitions about the members. */
+/* Runs in the broker's first step. It stores --closed or --open, and tells new partitions about the
+   members. */
 enum gm_status gm_broker_members_begin(struct gm_broker *broker) GM_MUST_USE;
 enum gm_status gm_broker_members_snapshot(const struct gm_broker *broker,
                                           struct gm_broker_out *out) GM_MUST_USE;

@@ -62,7 +62,8 @@ static void invitation_write(const struct gm_broker *broker, size_t at, struct g
     gm_json_write_u64(out, "expires", invitation->expires_unix_ms / 1000);
 }
 
-/* The record with this key, or with `all` those from it on, as many as fit. */
+/* Replies with the member or invitation whose key is `first` or, with `all`, with as many from
+   there on as fit. */
 static enum gm_status listing_reply(struct gm_broker *broker, bool members,
                                     const uint8_t first[static GM_KEY_BYTES], bool all)
 {
@@ -133,7 +134,8 @@ enum gm_status gm_broker_members_request(struct gm_broker *broker)
         GM_TRY(gm_broker_revoke(broker, &message->revoke, &id, &err));
     if (err.status != GM_OK)
         return gm_broker_out_error(broker->out, handle, err.status, 0, "%s", err.text);
-    /* The sender repeats the request, and hears of success once it holds everywhere. */
+    /* The client is told to retry, and gets its success only once all partitions have the
+       change. */
     if ((change || redeem) && !gm_broker_members_told(broker))
         return gm_broker_out_error(broker->out, handle, GM_BUSY, PARTITIONS_RETRY_MS,
                                    "the change is stored, and on its way to the other partitions");

@@ -13,7 +13,7 @@ enum gm_status gm_broker_members_request(struct gm_broker *broker) GM_MUST_USE;
 
 /* ---- inside this folder ---- */
 
-/* These fill `err` and return GM_OK if they refuse the request; `err->status` says so. */
+/* To refuse a request, these functions set `err` and still return GM_OK, so check `err->status`. */
 enum gm_status gm_broker_member_change(struct gm_broker *broker,
                                        const struct gm_msg_member_set *set,
                                        struct gm_key_public *key, struct gm_error *err) GM_MUST_USE;
@@ -24,6 +24,7 @@ enum gm_status gm_broker_revoke(struct gm_broker *broker, const struct gm_msg_re
 enum gm_status gm_broker_redeem(struct gm_broker *broker, const struct gm_msg_redeem *redeem,
                                 struct gm_error *err) GM_MUST_USE;
 
-enum { GM_INVITATION_ID_BYTES = 6 }; /* of its hash, by which people name it */
+/* People refer to an invitation by this many bytes of its hash. */
+enum { GM_INVITATION_ID_BYTES = 6 };
 
 #endif

@@ -3,26 +3,28 @@
 #include "broker/billing/ledger.h"
 #include "broker/state/table.h"
 
-/* What a key is to the broker; it may be several of these. On an open broker every key that the
+/* The classes of keys, of which a key may belong to several. On an open broker every key that the
    operator has not banned is a worker and a buyer. */
 enum {
     WORKER = GM_ROLE_WORKER,
     BUYER = GM_ROLE_BUYER,
     OPERATOR = 4, /* the broker's own key */
-    SIGNER = 8,   /* of the terms: --operator */
-    KNOWN = 16,   /* it is or was a member, or has worked or paid here before the broker closed */
+    SIGNER = 8,   /* The key may sign new terms, because --operator names it. */
+    /* The key is or was a member, or has worked or paid here before the broker closed. */
+    KNOWN = 16,
     ANYONE = 32,
-    OWNER = 64, /* it is no buyer any more, but must be able to end the jobs that it pays for */
+    /* The key is no longer a buyer, but must be able to end the jobs that it pays for. */
+    OWNER = 64,
     MEMBER = WORKER | BUYER,
 };
 
 struct rule {
     unsigned who;
-    bool honest;      /* not for a key that is banned for a proven lie */
-    const char *what; /* for the refusal of an operator's request */
+    bool honest;      /* Keys that are banned for proven fraud may not send the request. */
+    const char *what; /* This completes the refusal "only the operator may ...". */
 };
 
-/* A request without a row is refused. Whose job, lease or blob it is, the handlers check. */
+/* A request without a row here is refused. The handlers check who owns the job, lease or blob. */
 static const struct rule rules[] = {
     [GM_MESSAGE_HELLO] = {.who = WORKER, .honest = true},
     [GM_MESSAGE_LEASE_ASK] = {.who = WORKER, .honest = true},
@@ -74,7 +76,7 @@ static const struct rule rules[] = {
     [GM_MESSAGE_PROPOSED_ASK] = {.who = MEMBER | SIGNER},
     [GM_MESSAGE_ASSENT] = {.who = MEMBER | SIGNER},
 
-    /* A key's money stays its own. */
+    /* A key keeps access to its money even after it is banned or removed. */
     [GM_MESSAGE_ACCOUNT_ASK] = {.who = MEMBER | KNOWN},
     [GM_MESSAGE_EARNINGS_ASK] = {.who = MEMBER | KNOWN},
     [GM_MESSAGE_PAYOUT] = {.who = MEMBER | KNOWN},

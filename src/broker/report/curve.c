@@ -21,7 +21,7 @@ static bool point_read(const uint8_t *losses, uint64_t step, struct point *out)
     return bits < GM_BROKER_LOSS_EMPTY_ROUND;
 }
 
-/* *last is the step that was written last. */
+/* Writes a point unless its step is *last, the step that was written last. */
 static void point_write(struct gm_buf *out, struct point point, uint64_t *last)
 {
     if (point.step == *last)
@@ -43,7 +43,8 @@ void gm_curve_write(struct gm_buf *out, const char *name, struct gm_bytes points
     uint64_t count = 0, seen = 0, last = UINT64_MAX, width = 1;
     for (uint64_t step = first; step < end; step++)
         count += point_read(losses, step, &point);
-    /* With a power of two, the points stay where they are while the curve grows. */
+    /* The bucket width is a power of two, so that the drawn points stay in place while the curve
+       grows. */
     while (count > 2 * choice->buckets && width * choice->buckets < count)
         width *= 2;
     gm_json_write_open(out, name, '[');

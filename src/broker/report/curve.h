@@ -1,4 +1,4 @@
-/* A loss curve with few enough points to draw. */
+/* Downsamples a loss curve to few enough points to draw. */
 #ifndef GM_BROKER_REPORT_CURVE_H
 #define GM_BROKER_REPORT_CURVE_H
 

@@ -45,7 +45,7 @@ static const char *ago(char out[GM_TEXT_SIZE_CHARS], uint64_t now_ms, uint64_t s
     return gm_text_from_seconds(out, now_ms > since_ms ? (double)(now_ms - since_ms) / 1000 : 0);
 }
 
-/* What looked odd of it, newest first. */
+/* Lists the anomalies that were detected for a key or a job, newest first. */
 static void alarms_tell(const struct gm_broker *broker, const struct gm_key_public *key,
                         const struct gm_broker_id *job, struct gm_buf *out)
 {
@@ -196,7 +196,7 @@ static const char *verdict_text(const struct gm_broker_lease *lease)
     }
 }
 
-/* "step 3 gradient 1", "a segment from step 3" */
+/* Returns a name for the lease's work, such as "step 3 gradient 1" or "a segment from step 3". */
 static const char *work_text(const struct gm_broker *broker, const struct gm_broker_lease *lease,
                              char out[static GM_WIRE_TEXT_MAX])
 {
@@ -326,9 +326,9 @@ static void worker_tell(const struct gm_broker *broker, const struct gm_key_publ
         say(out, "it has not connected since the broker started, or for a long time");
 }
 
-/* ---- all ---- */
+/* ---- requests for an explanation ---- */
 
-/* Whose lease it is may know, whose job it is, and the operator. */
+/* Only the lease's worker, those who may see its job, and the operator may ask about a lease. */
 static bool lease_visible(const struct gm_broker *broker, const struct gm_broker_lease *lease)
 {
     const struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
@@ -353,7 +353,8 @@ static bool id_tell(const struct gm_broker *broker, const uint8_t id_bytes[stati
     return true;
 }
 
-/* Whether it is known, and the peer of the event may ask about it. */
+/* Explains the job, lease or worker `what`. Returns false if it is unknown, or the sender may not
+   ask about it. */
 static bool story_tell(const struct gm_broker *broker, struct gm_bytes what, struct gm_buf *out)
 {
     const struct gm_key_public *peer = &broker->event->peer;

@@ -4,7 +4,7 @@
 
 #include "broker/state/state.h"
 
-/* Serves EXPLAIN_ASK: sentences, one a line. */
+/* Handles an EXPLAIN_ASK request. The reply is text, with one sentence on each line. */
 enum gm_status gm_broker_explain_ask(struct gm_broker *broker,
                                      const struct gm_msg_explain_ask *ask) GM_MUST_USE;
 

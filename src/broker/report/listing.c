@@ -115,7 +115,7 @@ static bool row_matches(const struct gm_row *row, const char *filter)
 
 enum { SORTED_BYTES = 96, STATES_MAX = 8 };
 
-/* What is kept of a row to sort it. */
+/* The sort key of one row. */
 struct place {
     size_t at;
     uint64_t rank;
@@ -139,11 +139,13 @@ static enum gm_status place_fill(struct place *place, const struct gm_row *row, 
     return sort[0] == '\0' ? GM_OK : GM_USAGE;
 }
 
-/* "run-9" comes before "run-10". */
+/* Compares in natural order, so that "run-9" comes before "run-10". */
 static int text_compare(const char *a, const char *b)
 {
     for (;;) {
-        for (; *a == *b && *a > '9'; a++) /* most of a sweep's names is the same letters */
+        /* This skips equal letters quickly, since the jobs of a sweep have nearly the same
+           names. */
+        for (; *a == *b && *a > '9'; a++)
             b++;
         const size_t digits_a = strspn(a, "0123456789"), digits_b = strspn(b, "0123456789");
         if (digits_a > 0 && digits_b > 0 && digits_a != digits_b)
@@ -180,7 +182,7 @@ struct selection {
     size_t total, matched;
     struct {
         const char *name;
-        uint64_t count; /* of the rows that pass the filter */
+        uint64_t count; /* This counts the rows in this state that pass the filter. */
     } states[STATES_MAX];
 };
 

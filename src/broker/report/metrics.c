@@ -1,5 +1,5 @@
-/* The broker's metrics for Prometheus, in its text format 0.0.4. No label per key or lease: their
-   number has no bound. */
+/* The broker's metrics for Prometheus, in its text format 0.0.4. There are no labels for keys or
+   leases, since their number is unbounded. */
 #include <inttypes.h>
 
 #include "base/buf_print.h"
@@ -24,7 +24,7 @@ static void figure(struct gm_buf *out, const char *name, const char *type, const
     gm_buf_print(out, "%s %.17g\n", name, value);
 }
 
-/* Names are what people gave: as text within quotation marks. */
+/* Escapes a name that a user chose, for use as a quoted label value. */
 static void label_put(struct gm_buf *out, const char *text)
 {
     for (; *text != '\0'; text++) {
@@ -114,7 +114,7 @@ static void jobs_put(const struct gm_broker *broker, struct gm_buf *out)
     }
 }
 
-/* Only of buyers with running jobs, whose number is bounded as that of the jobs is. */
+/* Only buyers with running jobs are listed, so the limit on jobs bounds the number of labels. */
 static void buyers_put(const struct gm_broker *broker, struct gm_buf *out)
 {
     family(out, "gradmill_buyer_usage_flops", "gauge",

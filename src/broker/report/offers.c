@@ -1,4 +1,4 @@
-/* The devices that are here, for whoever wants to rent them. */
+/* Lists the connected devices for buyers who want to rent them. */
 #include "broker/report/offers.h"
 
 #include <string.h>
@@ -11,7 +11,7 @@
 #include "broker/state/query.h"
 #include "broker/state/table.h"
 
-/* By key, then by slot. */
+/* Orders devices by key, then by slot. */
 static int compare(const struct gm_key_public *key, uint64_t slot, const uint8_t *other_key,
                    uint64_t other_slot)
 {

@@ -4,7 +4,7 @@
 
 #include "broker/state/state.h"
 
-/* The next device that is offered to everybody. */
+/* Replies with the next device, after the one in `ask`, that is offered to all buyers. */
 enum gm_status gm_broker_offer_ask(struct gm_broker *broker,
                                    const struct gm_msg_offer_ask *ask) GM_MUST_USE;
 

@@ -1,4 +1,4 @@
-/* What the broker's own key is told of the workers that it deals with. */
+/* Answers the operator's requests for the list of workers. */
 #include "broker/report/operator.h"
 
 #include <string.h>
@@ -27,7 +27,7 @@ uint64_t gm_broker_workers_known(const struct gm_broker *broker)
     return known;
 }
 
-/* The lesser of the two, if `key` stands behind `after`. */
+/* Replaces *nearest with `key` if that sorts after `after` and before *nearest. */
 static void nearer_take(const struct gm_key_public **nearest, const struct gm_key_public *key,
                         const uint8_t after[static GM_KEY_BYTES])
 {
@@ -36,7 +36,7 @@ static void nearer_take(const struct gm_key_public **nearest, const struct gm_ke
         *nearest = key;
 }
 
-/* Of those that are known for good and those that are here now. */
+/* Returns the next key after `after`, among both the stored workers and the connected ones. */
 static const struct gm_key_public *key_after(const struct gm_broker *broker,
                                              const uint8_t after[static GM_KEY_BYTES])
 {

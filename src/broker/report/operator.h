@@ -4,7 +4,8 @@
 
 #include "broker/state/state.h"
 
-/* How many workers the peer may ask about, and the next of them. */
+/* The first function counts the workers that the sender may ask about. The second replies with the
+   next worker after the one in `ask`. */
 uint64_t gm_broker_workers_known(const struct gm_broker *broker);
 enum gm_status gm_broker_worker_ask(struct gm_broker *broker,
                                     const struct gm_msg_worker_ask *ask) GM_MUST_USE;

@@ -27,7 +27,7 @@ static void credits_put(struct gm_buf *out, const char *name, uint64_t nano)
 
 /* ---- jobs ---- */
 
-/* Leaves the object open. */
+/* Writes a job as a JSON object, which it leaves open. */
 static void job_put(const struct gm_broker *broker, const struct gm_broker_job *job, uint64_t now,
                     struct gm_buf *out)
 {
@@ -123,7 +123,7 @@ static void worker_put(const struct gm_broker *broker, const struct gm_key_publi
     gm_json_write_close(out, '}');
 }
 
-/* ---- all ---- */
+/* ---- the whole broker ---- */
 
 static void ledger_put(const struct gm_broker *broker, struct gm_buf *out)
 {
@@ -141,7 +141,7 @@ static void ledger_put(const struct gm_broker *broker, struct gm_buf *out)
     gm_json_write_close(out, '}');
 }
 
-/* The newest first. */
+/* Writes the detected anomalies, newest first. */
 static void alarms_put(const struct gm_broker *broker, struct gm_buf *out)
 {
     const struct gm_broker_alarms *all = &broker->alarms;
@@ -162,7 +162,7 @@ static void alarms_put(const struct gm_broker *broker, struct gm_buf *out)
     gm_json_write_close(out, ']');
 }
 
-/* Leaves the object open. */
+/* Begins a JSON object with the market's totals, and leaves it open. */
 static void market_put(const struct gm_broker *broker, struct gm_broker_time now,
                        struct gm_buf *out)
 {

@@ -1,5 +1,5 @@
-/* Monitoring: the whole state as JSON for the status page, and metrics for Prometheus. Questions
-   that change nothing; the operator's view, so nobody else may have them. */
+/* Monitoring: the whole state as JSON for the status page, and metrics for Prometheus. These
+   functions change nothing. They give the operator's view, which nobody else may see. */
 #ifndef GM_BROKER_REPORT_OVERVIEW_H
 #define GM_BROKER_REPORT_OVERVIEW_H
 
@@ -8,31 +8,32 @@
 
 enum { GM_OVERVIEW_BYTES_MAX = 16 << 20 };
 
-/* Jobs with their curves, workers, offers, the ledger in sum. An object that is left open: the
-   caller adds what it knows, and closes it. */
+/* Writes the jobs with their loss curves, the workers, their offers and the ledger's totals. The
+   JSON object is left open, for the caller to add its own fields and close it. */
 void gm_broker_overview(const struct gm_broker *broker, struct gm_broker_time now,
                         struct gm_buf *out);
-/* The anomalies alone; left open in the same way. */
+/* Writes only the detected anomalies, and leaves the JSON object open. */
 void gm_broker_events(const struct gm_broker *broker, struct gm_buf *out);
-/* The totals at the top of the page. */
+/* Writes the totals for the top of the status page, as JSON. */
 void gm_broker_summary(const struct gm_broker *broker, struct gm_broker_time now,
                        struct gm_buf *out);
-/* One job, with its curves unless `range` is NULL. False: there is no such job. */
+/* Writes one job as JSON, with its loss curves unless `range` is NULL. Returns false if there is no
+   such job. */
 bool gm_broker_job_write(const struct gm_broker *broker, struct gm_broker_time now,
                          const uint8_t id[static GM_ID_BYTES], const struct gm_curve_range *range,
                          struct gm_buf *out);
-/* Why a job, a lease (16 bytes) or a worker (32) is as it is: sentences, one a line. False: nobody
-   of that name is known. */
+/* Explains the state of a job or lease (`what` has 16 bytes) or of a worker (32 bytes), with one
+   sentence on each line. Returns false if `what` is unknown. */
 bool gm_broker_story(struct gm_broker *broker, struct gm_broker_time now, struct gm_bytes what,
                      struct gm_buf *out);
 
-/* Workers and devices are those that are online. */
+/* Counts for the status page and metrics. Only workers and devices that are online count. */
 struct gm_broker_census {
     uint64_t jobs_running, workers, trusted_workers, devices, memory_bytes;
     uint64_t members, worker_members, buyer_members, banned;
 };
 struct gm_broker_census gm_broker_census_take(const struct gm_broker *broker, uint64_t mono_ms);
-/* docs/reference/monitoring.md names them. */
+/* Writes the Prometheus metrics, which docs/reference/monitoring.md lists. */
 void gm_broker_metrics(const struct gm_broker *broker, struct gm_broker_time now,
                        struct gm_buf *out);
 

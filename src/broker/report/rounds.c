@@ -25,13 +25,15 @@ const char *gm_broker_round_task_text(const struct gm_broker_job *job, struct gm
 
 /* ---- the replicas ---- */
 
-/* A replica is as far as the furthest of its runs. */
+/* A replica's stage is that of its most advanced run. */
 enum stage { WAITING, RUNNING, UPLOADING, IN_AUDIT, STAGES };
 
 struct round {
     unsigned at[STAGES];
-    unsigned open, twice;     /* not delivered; of those, with a second run */
-    unsigned slowest, length; /* inner steps of the running ones */
+    /* `open` replicas are not delivered yet, and `twice` of them are leased to two workers. */
+    unsigned open, twice;
+    /* The slowest running replica has done `slowest` of its `length` inner steps. */
+    unsigned slowest, length;
     unsigned evaluations, evaluations_waiting;
 };
 
@@ -105,7 +107,7 @@ static void replicas_tell(const struct gm_broker *broker, const struct gm_broker
         gm_text_append(out, GM_WIRE_TEXT_MAX, "; %u late and leased again", round->twice);
 }
 
-/* What trusted workers have to do; NULL: nothing. */
+/* Returns the job's pending task for a trusted worker (initialization or outer step), or NULL. */
 static const struct gm_broker_task *trusted_task(const struct gm_broker_job *job)
 {
     for (size_t i = 0; i < job->task_count; i++) {
@@ -179,7 +181,8 @@ void gm_broker_no_device_append(const struct gm_broker *broker, const struct gm_
     if (devices.resting > 0)
         gm_text_append(out, GM_WIRE_TEXT_MAX, "; %u connected device%s after repeated failures",
                        devices.resting, devices.resting == 1 ? " rests" : "s rest");
-    /* A device that has come since the job's supply was counted may well fit. */
+    /* The remaining devices are called unfit only if none has connected since the job's supply was
+       counted, as a new one may well fit. */
     if (others > 0 && job->segments.supply.serial == broker->offers_serial)
         gm_text_append(out, GM_WIRE_TEXT_MAX,
                        "; %u connected device%s too small, too slow, too expensive or not admitted",

@@ -6,10 +6,11 @@
 
 /* Counts the workers with a device that takes work. */
 uint64_t gm_broker_workers_heard(const struct gm_broker *broker, uint64_t mono_ms);
-/* What the job does or waits for, as a sentence. Returns the same as a set of reasons. */
+/* Writes what the job does or waits for, as a sentence. Returns the same information as a bit set
+   of reasons. */
 uint64_t gm_broker_job_text(const struct gm_broker *broker, const struct gm_broker_job *job,
                             uint64_t mono_ms, char out[static GM_WIRE_TEXT_MAX]);
-/* The rounds and the sites that a federated job has missed; "": none. */
+/* Writes which rounds and sites a federated job has missed, or "" if there are none. */
 void gm_broker_shortfall_text(const struct gm_broker_job *job, char out[static GM_WIRE_TEXT_MAX]);
 
 #endif

@@ -15,9 +15,9 @@
 
 enum {
     ROWS_BYTES = GM_SUPPLY_ROWS * GM_SUPPLY_ROW_BYTES
-}; /* the sizes of the groups follow them */
+}; /* In the buffer, the sizes of the device groups follow these bytes of rows. */
 
-/* As the choice between shards and segments counts it. */
+/* Returns the slot's upload bandwidth, as the choice between shards and segments counts it. */
 static uint64_t up_bytes_per_s(const struct gm_broker *broker, const struct gm_broker_peer *peer,
                                uint32_t slot)
 {
@@ -28,7 +28,8 @@ static uint64_t up_bytes_per_s(const struct gm_broker *broker, const struct gm_b
     return peer->house || peer->slots[slot].uplink_bytes_per_s != 0 ? UINT64_MAX : 0;
 }
 
-/* 0: unknown, as after a restart. Rates of earlier tasks say little: those may have been tiny. */
+/* Returns the slot's speed, or 0 if it is unknown, as after a restart. Rates measured on other
+   programs are ignored, since those tasks may have been tiny. */
 static uint64_t flops_per_s(const struct gm_broker *broker, const struct gm_msg_supply_ask *ask,
                             const struct gm_broker_peer *peer, uint32_t slot)
 {
@@ -65,7 +66,8 @@ static void row_write(const struct gm_broker *broker, const struct gm_msg_supply
     memcpy(out, slot->operations.bytes, GM_OPERATIONS_BYTES);
 }
 
-/* Keys are random, so those that come first are a fair sample of a large market. */
+/* Adds a row for each suitable device, up to the limit. Keys are random, so the first ones are a
+   fair sample of a large market. */
 static void rows_add(const struct gm_broker *broker, const struct gm_msg_supply_ask *ask,
                      const struct gm_broker_job *job, bool trusted, uint8_t *rows,
                      struct gm_msg_supply *out)

@@ -29,7 +29,8 @@ enum { TROUBLE_MS = 12000, DEVICES_TEXT_SIZE = GM_SLOTS_MAX * (GM_BROKER_DEVICE_
 struct source {
     const struct gm_broker *broker;
     uint64_t mono_ms;
-    const struct gm_broker_job **by_owner; /* these two are for the table of buyers */
+    /* Only the table of buyers uses this field and the next. */
+    const struct gm_broker_job **by_owner;
     double usage_flops;
 };
 
@@ -217,7 +218,7 @@ const struct gm_key_public *gm_broker_worker_at(const struct gm_broker *broker, 
     return listed ? &peer->key : NULL;
 }
 
-/* "2 x NVIDIA A100, CPU" */
+/* Writes a list of device names, such as "2 x NVIDIA A100, CPU". */
 static void names_join(const struct gm_broker_description *devices, uint32_t count,
                        char out[static DEVICES_TEXT_SIZE])
 {
@@ -247,7 +248,8 @@ static void devices_add(const struct gm_broker *broker, const struct gm_key_publ
         if (!gm_broker_device_online(broker, peer, i, mono_ms, &devices[count]))
             continue;
         const struct gm_broker_device_metrics *said = &devices[count++].figures;
-        const double pace = peer->slots[i].pace.flops_per_s; /* of its last shards or segment */
+        /* This speed was measured on the slot's last shards or segment. */
+        const double pace = peer->slots[i].pace.flops_per_s;
         const uint64_t measured = pace >= 1 && pace < 1e17 ? (uint64_t)pace : 0;
         job_flops_per_s += measured;
         const uint64_t rate =
@@ -317,7 +319,8 @@ bool gm_broker_key_has_lease(const struct gm_broker *broker, const struct gm_key
 void gm_broker_worker_row(const struct gm_broker *broker, const struct gm_key_public *key,
                           uint64_t mono_ms, struct gm_row *row)
 {
-    static const struct gm_broker_worker unknown; /* has done nothing yet */
+    /* This empty record stands in for a worker that has done nothing yet. */
+    static const struct gm_broker_worker unknown;
     const struct gm_broker_worker *worker = gm_broker_worker_find(broker, key);
     const struct gm_broker_member *member = gm_broker_member_find(broker, key);
     const char *banned = member != NULL && member->banned ? "banned by the operator" : NULL;
@@ -369,7 +372,7 @@ static int owner_compare(const void *left, const void *right)
     return memcmp((*a)->owner.bytes, (*b)->owner.bytes, GM_KEY_SIZE);
 }
 
-/* A buyer's row is at the place of the first of its jobs. */
+/* Fills in a buyer's row if job `at` is its first in `by_owner`, and otherwise returns false. */
 static bool buyer_get(const void *ctx, size_t at, struct gm_row *row)
 {
     const struct source *source = ctx;

@@ -15,7 +15,8 @@ enum { CELLS = 200, KEYS_MAX = 24 };
 enum deed { COMPUTED, CONFIRMED, DEEDS };
 
 struct row {
-    const struct gm_key_public *key; /* NULL in the row of all other keys */
+    /* This is NULL in the last row, which sums up all further keys. */
+    const struct gm_key_public *key;
     uint64_t steps[DEEDS];
     bool cells[DEEDS][CELLS];
 };
@@ -61,8 +62,9 @@ static uint64_t untrusted_steps(const struct gm_broker *broker,
     return steps;
 }
 
-/* A bar must not promise more than the assurance record. In shards, a trusted worker applies every
-   update, which says nothing about the gradients in it. */
+/* Adds a block of steps to the timeline, which must not show more verification than
+   gm_broker_assurance reports. In shards, a trusted worker applies every update, but that does not
+   confirm the gradients in it. */
 static void block_add(const struct gm_broker *broker, const struct gm_broker_job *job,
                       const struct gm_broker_provenance *block, struct timeline *timeline)
 {
@@ -90,7 +92,7 @@ static void block_add(const struct gm_broker *broker, const struct gm_broker_job
     }
 }
 
-/* Writes each run of cells as its first step and the step after its last. */
+/* Writes each stretch of set cells as a pair: its first step, and the step after its last. */
 static void ranges_write(const struct timeline *timeline, const char *name,
                          const bool cells[static CELLS], struct gm_buf *out)
 {

@@ -5,7 +5,8 @@
 
 #include "broker/state/state.h"
 
-/* Writes the member "timeline" (docs/reference/monitoring.md). Labels are for the operator. */
+/* Writes the JSON field "timeline" (docs/reference/monitoring.md). Only the operator may see the
+   workers' labels. */
 void gm_broker_timeline_write(const struct gm_broker *broker, const struct gm_broker_job *job,
                               bool with_labels, struct gm_buf *out);
 

@@ -1,15 +1,18 @@
-/* Requests for a lease, and those that wait for one. */
+/* Handles workers' requests for a lease, including those that wait until a task is ready. */
 #ifndef GM_BROKER_SCHEDULE_ASK_H
 #define GM_BROKER_SCHEDULE_ASK_H
 
 #include "broker/state/state.h"
 
-/* The operations that the asking slot computes: what it says, or those of the first release. */
+/* Returns the tensor operations that the slot supports: those in its request, or else those of the
+   first release. */
 struct gm_op_set gm_broker_operations(const struct gm_msg_lease_ask *ask);
-/* Serves LEASE_ASK: an old lease, a new one, a wait, or none. */
+/* Handles a LEASE_ASK request. The slot gets its existing lease again, gets a new one, waits, or is
+   told that there is none. */
 enum gm_status gm_broker_lease_ask(struct gm_broker *broker,
                                    const struct gm_msg_lease_ask *ask) GM_MUST_USE;
-/* Gives tasks to those who wait; tells those whose time is over that there is none. */
+/* Gives tasks to the waiting lease requests, and tells those that have timed out that there is
+   none. */
 enum gm_status gm_broker_parked_serve(struct gm_broker *broker) GM_MUST_USE;
 
 #endif

@@ -33,7 +33,7 @@ enum gm_status gm_broker_lease_expire(struct gm_broker *broker, struct gm_broker
                                               : gm_broker_lease_end(broker, lease, why);
 }
 
-/* Nobody will ask about it in earnest any more. */
+/* Whether the lease has ended for good, so that no important request will refer to it any more. */
 static bool forgettable(const struct gm_broker_lease *lease)
 {
     return lease->state == GM_BROKER_LEASE_OVER ||
@@ -41,7 +41,8 @@ static bool forgettable(const struct gm_broker_lease *lease)
             lease->segment == NULL);
 }
 
-/* A result that still counts for something keeps its lease: a ban must find it. */
+/* Whether the lease's result is still in use. Such a lease is kept, because a ban must be able to
+   find it. */
 static bool lease_used(const struct gm_broker *broker, const struct gm_broker_lease *lease)
 {
     const struct gm_broker_job *job = gm_broker_job_find(broker, &lease->job);
@@ -49,7 +50,8 @@ static bool lease_used(const struct gm_broker *broker, const struct gm_broker_le
     if (gm_broker_unanswered(lease))
         return true;
     if (job != NULL && job->restore.lost_nano != 0 && gm_broker_lease_is_kept(lease))
-        return true; /* a forfeit of its pay belongs to the buyer */
+        /* The lease shows that its pay goes to the buyer, not the operator, if it is forfeited. */
+        return true;
     if (task == NULL || task->state == GM_BROKER_READY)
         return false;
     return gm_broker_id_equal(&task->lease, &lease->id) ||
@@ -67,7 +69,8 @@ static int compare_over(const void *a, const void *b)
     return memcmp(x->id.bytes, y->id.bytes, GM_ID_BYTES);
 }
 
-/* An overtaken lease will be compared with its backup, which is taken off the list. */
+/* If a backup run has overtaken `lease`, removes that backup from `ended`, since the two will still
+   be compared. Returns the new count. */
 static size_t backup_keep(const struct gm_broker_lease *lease, struct gm_broker_lease **ended,
                           size_t count)
 {

@@ -16,10 +16,10 @@
 #include "broker/state/tokens.h"
 #include "broker/verify/straggler.h"
 
-enum { CPU_FLOPS_PER_S = 1000000000 }; /* at least, for a deadline */
+enum { CPU_FLOPS_PER_S = 1000000000 }; /* Deadlines assume that a CPU is at least this fast. */
 
-/* A trusted worker's device may be faulty. It never convicts anybody alone, and once it was found
-   faulty, the CPU does the rest. */
+/* Whether a trusted worker must run the task on its CPU. Its device may be faulty, so the device's
+   result alone never convicts anybody, and once it is found faulty the CPU does all its tasks. */
 static bool cpu_is_due(const struct gm_broker *broker, const struct gm_broker_offer *offer,
                        const struct gm_broker_parked *request)
 {
@@ -29,7 +29,8 @@ static bool cpu_is_due(const struct gm_broker *broker, const struct gm_broker_of
            (peer != NULL && peer->slots[request->slot].sick);
 }
 
-/* The download, and eight times what the slot's rate asks for; a fixed time if that is unknown. */
+/* Returns a lease's duration: the download plus eight times the expected compute time, or a fixed
+   time if the rate is unknown. */
 static uint64_t length_find(const struct gm_broker *broker, uint64_t rate, uint64_t flops,
                             uint64_t input_bytes)
 {
@@ -42,7 +43,7 @@ static uint64_t length_find(const struct gm_broker *broker, uint64_t rate, uint6
     return gm_u64_max(ms + gm_broker_transfer_ms(broker, input_bytes), config->lease_ms_min);
 }
 
-/* Fills in what the lease promises about its task. */
+/* Fills in the lease's task hash, input root and duration, and signs it. */
 static enum gm_status lease_fill(struct gm_broker *broker, const struct gm_broker_job *job,
                                  struct gm_broker_lease *lease)
 {
@@ -60,8 +61,8 @@ static enum gm_status lease_fill(struct gm_broker *broker, const struct gm_broke
     uint64_t rate = lease->by_processor
                         ? CPU_FLOPS_PER_S
                         : gm_broker_rate(broker, &lease->key, lease->slot, task_profile);
-    /* The weights are as large as their gradients. An update reads the state that it writes, and
-       the gradients, for which nothing is added. */
+    /* This estimates the download. The weights are as large as their gradients. An update reads as
+       much state as it writes; it also reads the gradients, for which no time is added. */
     const uint64_t input_bytes = gm_u64_max(job->sizes.upload_bytes[GM_TASK_GRADIENT],
                                             job->sizes.upload_bytes[lease->task.kind]);
     lease->length_ms = length_find(broker, rate, work.flops, input_bytes);
@@ -74,7 +75,7 @@ static enum gm_status lease_fill(struct gm_broker *broker, const struct gm_broke
     return gm_broker_sign_lease(broker, &work, lease, seed);
 }
 
-/* Somebody works on the task now. */
+/* Records in the task that this lease is computing it. */
 static void task_take(struct gm_broker_task *task, const struct gm_broker_lease *lease)
 {
     gm_broker_mark_set(&task->mark);
@@ -91,7 +92,7 @@ static void task_take(struct gm_broker_task *task, const struct gm_broker_lease 
         task->replica = GM_BROKER_REPLICA_RUNNING;
         task->replica_lease = lease->id;
         break;
-    case GM_BROKER_PROOF: /* of no task */
+    case GM_BROKER_PROOF: /* Leases with these roles do not change a task's state. */
     case GM_BROKER_REDO:
     case GM_BROKER_OVERTAKEN:
     case GM_BROKER_SEGMENT:
@@ -111,7 +112,7 @@ enum gm_status gm_broker_grant(struct gm_broker *broker, const struct gm_broker_
     const bool by_processor = cpu_is_due(broker, offer, request);
     const uint64_t price = gm_broker_price_for(
         broker, job, offer->task, backup ? GM_BROKER_RESULT : offer->role, &request->key);
-    /* A slow trusted worker, or one whose answer for its result is late, now loses the task. */
+    /* A slow trusted worker, or a worker whose answer to an audit is late, now loses the task. */
     if (offer->role == GM_BROKER_RESULT && offer->task->state == GM_BROKER_LEASED)
         GM_TRY(gm_broker_take_over(broker, job, offer->task));
     else if (offer->role == GM_BROKER_RESULT && offer->task->state != GM_BROKER_READY)

@@ -22,9 +22,13 @@
 #include "message/reasons.h"
 
 enum {
-    REREAD_MS = 60000,      /* between attempts to decode a recipe or program that is damaged */
-    STEP_REDO_MS = 600000,  /* without a blob coming back, before one step is computed again */
-    RESUBMIT_MS = 86400000, /* an upload that resumed a job may be followed by its SUBMIT */
+    REREAD_MS = 60000, /* A damaged recipe or program is decoded again after this time. */
+    /* If no blob has come back for this long, a job that would lose only its running step computes
+       it again. */
+    STEP_REDO_MS = 600000,
+    /* For this long after an upload has resumed a job, a SUBMIT of the same recipe continues that
+       job. */
+    RESUBMIT_MS = 86400000,
 };
 static const uint64_t WAIT_MAX_MS = (uint64_t)30 * 24 * 3600 * 1000;
 
@@ -63,7 +67,8 @@ static bool has_tasks(const struct gm_broker_job *job, uint32_t step)
     return false;
 }
 
-/* How many feeds come before the first one that lacks a blob; UINT32_MAX: none does. */
+/* Returns how many of the job's feeds (the data for each step) come before the first that lacks a
+   blob, or UINT32_MAX if none does. */
 static uint32_t feeds_complete(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     struct count count = {.blobs = &broker->config.blobs};
@@ -75,8 +80,9 @@ static uint32_t feeds_complete(const struct gm_broker *broker, const struct gm_b
     return UINT32_MAX;
 }
 
-/* The checkpoint to go on from, or NULL for the beginning. Each one for which an earlier task
-   still waits has to be there too. Without the others, a ban can only mark the job. */
+/* Returns the newest complete checkpoint to resume from, or NULL to start over. Earlier checkpoints
+   that a task still needs must be complete too. The others may be missing, though a ban can then
+   only mark the job as doubtful. */
 static const struct gm_broker_kept *fallback_find(const struct gm_broker *broker,
                                                   const struct gm_broker_job *job)
 {
@@ -144,7 +150,8 @@ static enum gm_status job_read(const struct gm_broker *broker, struct gm_broker_
     if (status == GM_OK)
         return GM_OK;
     const char *kind = gm_hash_equal(&job->missing.root, &job->recipe_root) ? "recipe" : "program";
-    gm_hex_encode(job->recipe.name, job->id.bytes, GM_ID_BYTES); /* for the log */
+    /* The job's id stands in for its unknown name in the log. */
+    gm_hex_encode(job->recipe.name, job->id.bytes, GM_ID_BYTES);
     job->missing.inputs = true;
     job->missing.reread_mono_ms = status == GM_NOT_FOUND ? 0 : now + REREAD_MS;
     if (status == GM_NOT_FOUND)
@@ -204,7 +211,8 @@ static enum gm_status pause_log(struct gm_broker *broker, const struct gm_broker
                               job->failure);
 }
 
-/* Its worker could not get its inputs, or answer a challenge about them. */
+/* Ends a lease without blaming its worker, which could not get its inputs or answer a challenge
+   about them. */
 static enum gm_status lease_withdraw(struct gm_broker *broker, struct gm_broker_lease *lease)
 {
     struct gm_broker_worker *worker = gm_broker_worker_find(broker, &lease->key);
@@ -228,7 +236,9 @@ enum gm_status gm_broker_missing_begin(struct gm_broker *broker)
             continue;
         if (gm_broker_lease_open(lease))
             GM_TRY(lease_withdraw(broker, lease));
-        else if (gm_broker_unanswered(lease)) /* or its pay would wait as long as the job does */
+        /* The comparison is given up, or the key's escrow would stay frozen as long as the job is
+           paused. */
+        else if (gm_broker_unanswered(lease))
             gm_broker_unanswered_end(broker, lease);
     }
     for (size_t i = 0; i < broker->job_count; i++) {
@@ -247,9 +257,10 @@ enum gm_status gm_broker_missing_begin(struct gm_broker *broker)
                               "into it; no restart is needed");
 }
 
-/* ---- going on ---- */
+/* ---- resuming ---- */
 
-/* Bans and a restore have passed the job by while its tasks and their costs were unknown. */
+/* Brings a job up to date once its recipe is readable. Bans and a restore have skipped it while its
+   tasks and their costs were unknown. */
 static enum gm_status job_catch_up(struct gm_broker *broker, struct gm_broker_job *job)
 {
     gm_broker_job_visit(job);
@@ -286,7 +297,8 @@ static enum gm_status job_resume(struct gm_broker *broker, struct gm_broker_job 
                               job->recipe.name, job->step);
 }
 
-/* Sets *read if the job has become loaded; the caller then enforces the bans. */
+/* Checks whether a job's blobs are back, and resumes it if so. Sets *read if its recipe has only
+   now been loaded; the caller then enforces the bans. */
 static enum gm_status job_look(struct gm_broker *broker, struct gm_broker_job *job, bool *read)
 {
     const struct gm_broker_blobs *blobs = &broker->config.blobs;
@@ -322,7 +334,7 @@ static enum gm_status loss_refund(struct gm_broker *broker, struct gm_broker_job
     return GM_OK;
 }
 
-/* Removes what is known of `step` and later ones, and every incomplete checkpoint. */
+/* Removes the job's records of `step` and later steps, and every incomplete checkpoint. */
 static enum gm_status steps_drop(struct gm_broker *broker, struct gm_broker_job *job, uint32_t step)
 {
     static const struct gm_hash unknown;
@@ -338,10 +350,12 @@ static enum gm_status steps_drop(struct gm_broker *broker, struct gm_broker_job 
     return gm_broker_past_forget(broker, job, step, UINT32_MAX);
 }
 
-/* The inputs are there, and what else is missing is computed again. */
+/* Rolls a job whose inputs are present back to a complete checkpoint, so that the other missing
+   blobs are computed again. */
 static enum gm_status job_fall_back(struct gm_broker *broker, struct gm_broker_job *job)
 {
-    if (gm_broker_job_repeats(job)) { /* its recheck begins anew from what is left */
+    /* A running recheck starts over from the checkpoints that are left. */
+    if (gm_broker_job_repeats(job)) {
         GM_TRY(gm_broker_tasks_close(broker, job, 0));
         gm_broker_job_step_set(job, gm_broker_job_head(job));
     }
@@ -356,7 +370,8 @@ static enum gm_status job_fall_back(struct gm_broker *broker, struct gm_broker_j
                               job->recipe.name, job->step, kept.step));
     GM_TRY(gm_broker_tasks_close(broker, job, kept.step));
     gm_broker_setback_note(job, "the broker lost the blobs of later steps");
-    GM_TRY(gm_broker_unanswered_drop(broker, &job->id, NULL)); /* their inputs may be missing */
+    /* Unanswered challenges are no longer followed up, since their inputs may be missing. */
+    GM_TRY(gm_broker_unanswered_drop(broker, &job->id, NULL));
     GM_TRY(loss_refund(broker, job, kept.spent_nano));
     GM_TRY(steps_drop(broker, job, kept.step));
     GM_TRY(gm_broker_feeds_drop(broker, job, feeds_complete(broker, job)));

@@ -7,9 +7,12 @@
 #include "broker/state/table.h"
 
 enum {
-    TRAVEL_MS = 3000, /* until a worker that was sent to a partition has work there */
-    HEARD_MS = 15000, /* of a trusted worker, which asks again after ten seconds */
-    IDLE_MS = 1000,   /* that a worker waits before it is sent elsewhere */
+    /* A worker that is sent to another partition takes this long to get work there. */
+    TRAVEL_MS = 3000,
+    /* A trusted worker counts as present this long after a request; it asks again after ten
+       seconds. */
+    HEARD_MS = 15000,
+    IDLE_MS = 1000, /* A worker is idle this long before it is sent to another partition. */
 };
 
 static bool replay_waits(const struct gm_broker_task *task)
@@ -28,7 +31,8 @@ static uint64_t trusted_count(const struct gm_broker *broker, uint64_t now_ms)
     return count;
 }
 
-/* Any key would do as its second one, except those that are here. */
+/* Whether the job needs a second key to repeat its steps, and none that is connected here
+   qualifies. */
 static bool lacks_other_key(const struct gm_broker_job *job)
 {
     return job->state == GM_JOB_RUNNING && job->segments.supply.lacks_second &&
@@ -54,16 +58,20 @@ void gm_broker_notice_make(struct gm_broker *broker, uint64_t mono_ms, struct gm
             wants.trusted += (ready && task->id.kind != GM_TASK_GRADIENT) || replay_waits(task);
         }
     }
-    for (size_t i = 0; i < broker->lease_count; i++) /* their keys' escrow waits for a rerun */
+    /* Each unanswered challenge needs a trusted worker's rerun, for which the key's escrow
+       waits. */
+    for (size_t i = 0; i < broker->lease_count; i++)
         wants.trusted += gm_broker_unanswered(broker->leases[i]);
-    wants.trusted += out->sites > 0; /* it stands in for a site that does not come */
+    /* A trusted worker has to stand in for a federated site that does not come. */
+    wants.trusted += out->sites > 0;
     for (size_t i = 0; i < broker->parked_count; i++) {
         uint64_t *want = broker->parked[i].house ? &wants.trusted : &wants.workers;
         *want -= *want > 0;
     }
     for (size_t i = 0; i < broker->index.active_count; i++)
         wants.workers += lacks_other_key(broker->index.active[i]);
-    /* What waits twice in a row is not about to be taken. */
+    /* Only demand that shows in two notices in a row is reported, since the rest is about to be
+       served. */
     out->waiting = gm_u64_min(wants.workers, broker->partitions.wants.workers);
     out->waiting_trusted = gm_u64_min(wants.trusted, broker->partitions.wants.trusted);
     broker->partitions.wants = wants;
@@ -81,9 +89,9 @@ static bool is_needed_site(const struct gm_broker *broker, const struct gm_broke
     return false;
 }
 
-/* A site that a job needs here leaves only for another federated job: ordinary tasks could keep it
-   away for good. A trusted worker leaves those alone who have more of them, unless there is nothing
-   to do here. */
+/* Whether another partition has work for this worker. A federated site that a job needs here leaves
+   only for another federated job, since ordinary tasks could keep it away forever. A trusted worker
+   goes only to a partition that has fewer of them, unless no job runs here. */
 static bool has_work(const struct gm_broker *broker, const struct gm_broker_partition *partition,
                      const struct gm_broker_parked *request, uint64_t now_ms)
 {

@@ -4,8 +4,8 @@
 
 #include "broker/state/state.h"
 
-/* Where a worker for whom there is nothing here may find some work, or 0. Nobody else is sent for
-   the same. */
+/* Returns a partition where a worker that is idle here may find work, or 0. That work is reserved,
+   so that no other worker is sent for it. */
 uint32_t gm_broker_partition_with_work(struct gm_broker *broker,
                                        const struct gm_broker_parked *request);
 

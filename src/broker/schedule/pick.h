@@ -4,17 +4,19 @@
 
 #include "broker/state/state.h"
 
-/* What can be given to whom. */
+/* A task that the scheduler has picked for a slot. */
 struct gm_broker_offer {
-    struct gm_broker_job *job; /* NULL: nothing */
+    struct gm_broker_job *job; /* This is NULL if there is no task. */
     struct gm_broker_task *task;
-    const struct gm_broker_lease *owed; /* REDO: what it is for; NULL: a backup for `task` */
+    /* For the role REDO, this is the lease with an unanswered challenge whose task is recomputed,
+       or NULL for a backup run of `task`. */
+    const struct gm_broker_lease *owed;
     enum gm_broker_role role;
 };
-/* The key's slot made the running state, and so has it on its device. */
+/* Whether the key's slot computed the job's current state, and so has it on its device. */
 bool gm_broker_made_state(const struct gm_broker_job *job, const struct gm_key_public *key,
                           uint32_t slot);
-/* Whether the slot would get the job's next tasks, and has its model. */
+/* Whether the slot could run the job's next tasks, and already has its model. */
 bool gm_broker_could_serve(const struct gm_broker *broker, const struct gm_broker_job *job,
                            const struct gm_broker_parked *request);
 /* Trusted workers get initial states, reductions and updates first, then replays of other keys'

@@ -16,8 +16,8 @@
 
 static const uint64_t STOPPED_MAX_MS = (uint64_t)30 * 24 * 3600 * 1000;
 
-/* The replay only checks the worker that left the task earlier, and a trusted worker can do that
-   without the job. */
+/* Whether the job can end without this task's replay. Such a replay only checks a worker that
+   abandoned the task earlier, and a trusted worker can do that without the job. */
 static bool may_be_dropped(const struct gm_broker_task *task)
 {
     return task->state == GM_BROKER_ACCEPTED && task->replay == GM_BROKER_FORCED &&
@@ -52,20 +52,22 @@ static enum gm_status job_finish(struct gm_broker *broker, struct gm_broker_job 
                        : job->recipe.fed
                            ? "stopped early by its buyer"
                            : "stopped early, because the validation loss no longer fell";
-    if (job->recheck.outcome == GM_JOB_DONE) /* a recheck may have moved its end */
+    /* The text is updated, since a recheck may have changed where the job ends. */
+    if (job->recheck.outcome == GM_JOB_DONE)
         snprintf(job->text, sizeof job->text, "%s", text);
     return gm_broker_job_end(broker, job, GM_JOB_DONE, text);
 }
 
-/* The recheck of a finished job does not wait for credits: its buyer can ask for it again. */
+/* Whether a finished job's recheck ends for lack of budget. It does not wait for credits, since the
+   buyer can ask for it again. */
 static bool recheck_gives_up(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     return job->recheck.outcome != 0 && gm_broker_job_idle(job) &&
            gm_broker_budget_stops(broker, job, (char[GM_WIRE_TEXT_MAX]){0});
 }
 
-/* It had stopped early, and only the evaluation of its new weights can say whether it still does.
- */
+/* Whether a rechecked job had stopped early, and only the pending evaluation of its new weights can
+   say whether it still does. */
 static bool end_is_undecided(const struct gm_broker_job *job)
 {
     return job->recheck.outcome == GM_JOB_DONE && !gm_broker_job_repeats(job) &&
@@ -90,13 +92,14 @@ enum gm_status gm_broker_job_settle(struct gm_broker *broker, struct gm_broker_j
     if (recheck_gives_up(broker, job)) {
         if (!end_is_undecided(job))
             return job_finish(broker, job);
-        job->recheck.outcome = 0; /* it waits for credits as a running job */
+        /* The job becomes an ordinary running job again, and waits for credits. */
+        job->recheck.outcome = 0;
         job->dirty = true;
     }
     if (gm_broker_job_wanted_step(job) != job->step)
         return gm_broker_checkpoints_trim(broker, job);
-    /* What is not confirmed yet, or has not come wholly, may still send the job back, so neither
-       end is final before. */
+    /* Results that are unconfirmed or still uploading may yet send the job back, so it ends as
+       diverged or done only after them. */
     const struct gm_broker_task *diverged = gm_broker_job_diverged(job);
     if (diverged != NULL && !replays_pending(job) && !gm_broker_runs_awaited(job) &&
         gm_broker_job_behind(job) == NULL) {
@@ -118,7 +121,9 @@ enum gm_status gm_broker_budgets_tick(struct gm_broker *broker)
         char why[GM_WIRE_TEXT_MAX];
         uint64_t *since = &job->budget.stopped_unix_ms;
         const bool stops = gm_broker_budget_stops(broker, job, why);
-        job->touched |= job->recheck.outcome != 0; /* it ends as soon as it can */
+        /* A job that has already ended for its buyer is checked in every tick, so that it stops as
+           soon as it can. */
+        job->touched |= job->recheck.outcome != 0;
         if (stops != (*since != 0)) {
             gm_broker_job_visit(job);
             *since = stops ? now : 0;

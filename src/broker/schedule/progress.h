@@ -4,7 +4,7 @@
 
 #include "broker/state/state.h"
 
-/* Ends it when it is done or has diverged, and drops the states that nothing needs. */
+/* Ends the job if it is done or has diverged, and drops the checkpoints that nothing needs. */
 enum gm_status gm_broker_job_settle(struct gm_broker *broker,
                                     struct gm_broker_job *job) GM_MUST_USE;
 /* Ends jobs whose budget has kept them waiting for a month. */

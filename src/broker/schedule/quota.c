@@ -16,11 +16,16 @@
 #include "message/reasons.h"
 
 enum {
-    POOL_JOBS_PART = 8,   /* of the broker's places, for all unfunded keys together */
-    POOL_BYTES_PART = 4,  /* of its staging space, and of its disk */
-    POOL_BLOBS = 1 << 16, /* since a blob of a few bytes costs memory, too */
+    /* All keys with less than the deposit together get one eighth of the broker's places for
+       jobs. */
+    POOL_JOBS_PART = 8,
+    /* Keys with less than the deposit share a quarter of the space for uploads, and of the disk. */
+    POOL_BYTES_PART = 4,
+    /* The number of blobs of such keys is limited too, since even a tiny blob costs memory. */
+    POOL_BLOBS = 1 << 16,
     UNFUNDED_RATE_PART = 10,
-    BURST_US = 10000000, /* a full bucket holds the requests of this time */
+    /* A full token bucket allows a burst of this much time's worth of requests. */
+    BURST_US = 10000000,
     FULL_RETRY_MS = 60000,
 };
 
@@ -38,7 +43,8 @@ static uint64_t pool_bytes(const struct gm_broker_config *config)
            POOL_BYTES_PART;
 }
 
-/* How many times the key has the deposit; UINT64_MAX where none is asked of it. */
+/* Returns how many whole deposits the key's credits amount to, or UINT64_MAX if it needs no
+   deposit. */
 static uint64_t deposits(const struct gm_broker *broker, const struct gm_broker_buyer *buyer)
 {
     const uint64_t deposit_nano = broker->config.quotas.deposit_nano;
@@ -83,7 +89,7 @@ struct gm_broker_quota gm_broker_quota(const struct gm_broker *broker,
     return quota;
 }
 
-/* ---- what keys hold ---- */
+/* ---- each key's jobs and uploads ---- */
 
 enum gm_status gm_broker_buyers_refresh(struct gm_broker *broker, uint64_t unix_ms)
 {
@@ -177,7 +183,8 @@ static bool pool_exceeds(const struct gm_broker *broker, enum gm_status status, 
                   GM_MONEY(broker->config.quotas.deposit_nano, broker->config.currency), limit);
 }
 
-/* A broker without a price or members has no other buyers for whom it could keep the rest. */
+/* Whether the buyer is limited to the half of the broker that anonymous keys share. Without a price
+   or members, there are no other buyers to keep the rest for. */
 static bool shares_half(const struct gm_broker *broker, const struct gm_broker_buyer *buyer)
 {
     return (gm_broker_price(broker) != 0 || broker->roster.member_count > 0) &&
@@ -275,7 +282,8 @@ enum gm_status gm_broker_excess_reply(struct gm_broker *broker,
 
 /* ---- requests ---- */
 
-/* A delay could cost a worker its lease, and small tasks take many requests a second. */
+/* Whether the request is a worker's about its leases. These are not rate-limited, since a delay
+   could cost it a lease, and small tasks take many requests a second. */
 static bool is_at_work(const struct gm_broker *broker)
 {
     switch (broker->event->message->type) {

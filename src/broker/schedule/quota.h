@@ -8,19 +8,21 @@
 
 struct gm_broker_quota {
     uint64_t jobs, bytes;
-    uint64_t requests_per_s; /* 0: any number */
+    uint64_t requests_per_s; /* 0 means no limit. */
     bool unfunded;
 };
 struct gm_broker_quota gm_broker_quota(const struct gm_broker *broker,
                                        const struct gm_broker_buyer *buyer);
 
-/* Counts what each key holds, and brings the shares up to date: after loading, and with each tick.
- */
+/* Recounts each buyer's jobs and uploaded bytes, and updates the fair shares. It runs after loading
+   and in each tick. */
 enum gm_status gm_broker_buyers_refresh(struct gm_broker *broker, uint64_t unix_ms) GM_MUST_USE;
-/* The same, and forgets keys that hold nothing. */
+/* Like gm_broker_buyers_refresh, but it also forgets keys that have no jobs, uploads or recent
+   usage. */
 enum gm_status gm_broker_buyers_tick(struct gm_broker *broker) GM_MUST_USE;
 
-/* Why the buyer may not have another job, or stage another blob. False: it may. */
+/* Says why a buyer may not have another job, or upload another blob. The two functions below fill
+   it in and return true if a quota is exceeded. */
 struct gm_broker_excess {
     enum gm_status status;
     uint64_t retry_ms;
@@ -33,8 +35,8 @@ bool gm_broker_bytes_exceed(const struct gm_broker *broker, const struct gm_brok
 enum gm_status gm_broker_excess_reply(struct gm_broker *broker,
                                       const struct gm_broker_excess *excess) GM_MUST_USE;
 
-/* Takes a token from the bucket of the event's key. *refused: there was none, and the request has
-   been answered. It changes nothing that is stored, so it also serves gm_broker_look. */
+/* Applies the sender's rate limit, a token bucket. If that is empty, the request is answered and
+ *refused is set. Nothing that is stored changes, so gm_broker_look can use it too. */
 enum gm_status gm_broker_throttle(struct gm_broker *broker, bool *refused) GM_MUST_USE;
 
 #endif

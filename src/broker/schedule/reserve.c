@@ -9,16 +9,24 @@
 #include "broker/state/table.h"
 
 enum {
-    LATE_TASKS = 2,  /* of the rival's, by which a step may be late before it counts as stalled */
-    DEBT_TIMES = 3,  /* a slot is held for at most a third of its time... */
-    DEBT_TASKS = 16, /* ...over about so many of the rival's tasks */
-    YIELD_TIMES = 2, /* the rival's operations per second, against the job's */
-    POOL_TIMES = 2,  /* the job's shards */
-    SLOW_TIMES = 3,  /* the time of the fastest slot */
+    /* A step counts as stalled once it is late by this many of the rival job's tasks. */
+    LATE_TASKS = 2,
+    DEBT_TIMES = 3, /* A slot is held idle for at most a third of its time. */
+    /* The share of idle time is averaged over about this many of the rival job's tasks. */
+    DEBT_TASKS = 16,
+    /* The rival job may yield at most this many times the job's operations per second. */
+    YIELD_TIMES = 2,
+    /* Slots are held only if there are at most this many for each of the job's shards. */
+    POOL_TIMES = 2,
+    /* A slot is not held if it takes over this many times as long as the fastest one. */
+    SLOW_TIMES = 3,
 };
-static const double BEHIND = 0.9; /* of what the rival's buyer has had */
+/* A slot is held only for a buyer that has had less than this share of the rival buyer's recent
+   work. */
+static const double BEHIND = 0.9;
 
-/* A job whose tasks are mostly overhead would turn the slot's time into little work. */
+/* Whether the job is efficient enough to wait for. One whose tasks are mostly overhead would turn
+   the slot's time into little work. */
 static bool is_worthwhile(struct gm_reserve_side job, struct gm_reserve_side rival)
 {
     return job.task_ms != 0 &&
@@ -30,15 +38,16 @@ uint64_t gm_reserve_ms(const struct gm_reserve_case *c)
     if (c->step_ms == 0 || c->job.served >= BEHIND * c->rival.served ||
         !is_worthwhile(c->job, c->rival))
         return 0;
-    if (c->slowness > SLOW_TIMES) /* the whole step would wait for its shard */
+    if (c->slowness > SLOW_TIMES) /* The job's whole step would wait for a slow slot's shard. */
         return 0;
     if (!c->trusted && c->slots >= c->shards)
         return 0;
-    /* In a larger pool a slot is soon free anyway, and all might wait for a held trusted one. */
+    /* In a larger pool some slot is soon free anyway, and all workers might have to wait for a
+       trusted one that is held. */
     if (c->pool > POOL_TIMES * c->shards)
         return 0;
-    /* Earlier, the rival's task fits into the gap (Slurm's backfill). Later, the job has stalled.
-     */
+    /* Early in the step, the rival's task still fits into the gap (Slurm's backfill). After
+       `end_ms`, the job counts as stalled. */
     const uint64_t end_ms = c->step_ms + LATE_TASKS * c->rival.task_ms;
     const uint64_t limit_ms = DEBT_TASKS * c->rival.task_ms;
     if (c->elapsed_ms + c->busy_ms < c->step_ms || c->elapsed_ms >= end_ms ||
@@ -47,8 +56,8 @@ uint64_t gm_reserve_ms(const struct gm_reserve_case *c)
     return gm_u64_min(end_ms - c->elapsed_ms, (limit_ms - c->debt_ms) / DEBT_TIMES);
 }
 
-/* Without the fair-share factor: a newcomer's bonus, which lasts for days, is worth no idle time.
- */
+/* Describes a job for the decision. Its buyer's usage omits the fair-share factor, since a
+   newcomer's bonus lasts for days and is not worth idle time. */
 static struct gm_reserve_side side_of(const struct gm_broker_job *job)
 {
     return (struct gm_reserve_side){.served = job->buyer->usage.recent,
@@ -71,7 +80,7 @@ static void slots_count(const struct gm_broker *broker, const struct gm_broker_j
     }
 }
 
-/* It goes from step to step in shards, and another step will follow. */
+/* Whether the job is running normally in shards, and another step will follow this one. */
 static bool is_under_way(const struct gm_broker_job *job)
 {
     return job->state == GM_JOB_RUNNING && !job->broken && job->budget.stopped_unix_ms == 0 &&
@@ -87,7 +96,7 @@ static uint64_t hold_ms(const struct gm_broker *broker, const struct gm_broker_j
     c.elapsed_ms = broker->event->now.mono_ms - job->step_mono_ms;
     c.shards = job->recipe.shard_count;
     c.pool = job->segments.supply.capacity.shard_devices;
-    /* Most jobs are out before anything has to be counted. */
+    /* The first call cheaply rules out most jobs, before any slots are counted. */
     if (gm_reserve_ms(&c) == 0 || !gm_broker_could_serve(broker, job, request))
         return 0;
     const double pace = gm_broker_pace(broker, job, &request->key, request->slot);

@@ -25,7 +25,8 @@ enum gm_status gm_broker_priority_ask(struct gm_broker *broker, const struct gm_
     return gm_broker_ok(broker);
 }
 
-/* Among those who compete, and the buyer itself. */
+/* Returns the buyer's share of the weights of all buyers with a runnable job, counting itself in
+   any case. */
 static double weight_part(const struct gm_broker_buyers *all, const struct gm_broker_buyer *buyer)
 {
     return (double)buyer->weight / (all->weight + (buyer->competes ? 0 : (double)buyer->weight));
@@ -78,7 +79,7 @@ static enum gm_status share_reply(struct gm_broker *broker, const struct gm_brok
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }
 
-/* Keys that have only sent requests are left out. */
+/* Returns the next buyer after `key`, or NULL. Keys that have only sent requests are skipped. */
 static const struct gm_broker_buyer *buyer_after(const struct gm_broker *broker,
                                                  const struct gm_key_public *key)
 {

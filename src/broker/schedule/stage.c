@@ -1,6 +1,7 @@
-/* Blobs that were uploaded for a submission. They count against their key's quota for an hour, and
-   beyond that for as long as a job holds them that does not get on. Those of a cancelled job are
-   spare: they save a corrected submission the upload, but go as soon as anybody needs the room. */
+/* Staged blobs are those uploaded for a submission. They count against their key's quota for an
+   hour, and beyond that while a job that makes no progress holds them. Those of a cancelled job are
+   called spare: they save a corrected submission the upload, but are deleted as soon as anybody
+   needs the room. */
 #include "broker/billing/terms.h"
 #include "broker/jobs/access.h"
 #include "broker/schedule/quota.h"
@@ -8,9 +9,10 @@
 #include "broker/state/reply.h"
 #include "broker/state/table.h"
 
-enum { UNPAID_KEPT = 256 }; /* cancelled jobs that have cost nothing */
+enum { UNPAID_KEPT = 256 }; /* This many cancelled jobs that have cost nothing are kept. */
 
-/* It has computed nothing, but keeps the weights that came with it. */
+/* Whether the job was cancelled before it paid for any work. It still takes up disk space for the
+   weights that came with it. */
 static bool ended_unpaid(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     return job->state == GM_JOB_CANCELLED && job->budget.priced && gm_broker_price(broker) != 0 &&
@@ -63,8 +65,9 @@ void gm_broker_stages_release(struct gm_broker *broker)
     broker->buyers.spares |= any;
 }
 
-/* All but the newest `kept` of those that belong to unfunded keys or to `needy`; with `anybody`, of
-   all. A stranger's upload must not cost a paying buyer a job. */
+/* Removes cancelled jobs that have cost nothing, except for the newest `kept`. Without `anybody`,
+   only the jobs of `needy` and of keys with less than the deposit go, since a stranger's upload
+   must not cost a paying buyer a job. */
 static enum gm_status unpaid_forget(struct gm_broker *broker, size_t kept,
                                     const struct gm_broker_buyer *needy, bool anybody)
 {
@@ -83,7 +86,8 @@ static enum gm_status unpaid_forget(struct gm_broker *broker, size_t kept,
     return GM_OK;
 }
 
-/* For the upload of `needy`; NULL: for the disk. */
+/* Frees the blobs of cancelled jobs, to make room for an upload by `needy` or, if that is NULL,
+   because the disk is filling up. */
 static enum gm_status spares_drop(struct gm_broker *broker, const struct gm_broker_buyer *needy)
 {
     broker->buyers.spares = false;
@@ -112,7 +116,8 @@ enum gm_status gm_broker_stage(struct gm_broker *broker)
             GM_TRY(spares_drop(broker, buyer));
         if (gm_broker_bytes_exceed(broker, buyer, more_bytes, &excess))
             return gm_broker_excess_reply(broker, &excess);
-    } else if (event->size_bytes < known_bytes) { /* or the bytes that have come would be free */
+        /* A size cannot shrink, or the bytes already uploaded would escape the quota. */
+    } else if (event->size_bytes < known_bytes) {
         return gm_broker_refuse(broker, GM_INVALID, "this blob was announced with a larger size");
     }
     buyer->staged_count += staged == NULL;

@@ -28,7 +28,8 @@
 
 enum { BUSY_MS = 1000, PACE_MS = 500 };
 
-/* The open segment that a request is about; else NULL, and the reply is written. */
+/* Returns the open segment that a request is about. If there is none, it writes the error reply and
+   returns NULL. */
 static struct gm_broker_segment *segment_of(struct gm_broker *broker,
                                             const uint8_t id[static GM_ID_BYTES],
                                             enum gm_status *status)
@@ -40,11 +41,11 @@ static struct gm_broker_segment *segment_of(struct gm_broker *broker,
         *status = gm_broker_refuse(broker, GM_STALE, "the lease is over, or not for a segment");
         return NULL;
     }
-    lease->heard_mono_ms = broker->event->now.mono_ms; /* as a heartbeat */
+    lease->heard_mono_ms = broker->event->now.mono_ms; /* Any such request counts as a heartbeat. */
     return lease->segment;
 }
 
-/* The token says this of the segment, by its worker's key. */
+/* Checks that the worker has signed `token`, and that it attests exactly the steps up to `head`. */
 static enum gm_status head_check(const struct gm_broker *broker, const struct gm_broker_job *job,
                                  const struct gm_broker_segment *segment,
                                  const struct gm_segment_head *head, struct gm_bytes token,
@@ -78,7 +79,8 @@ static bool contradicts(const struct gm_broker_segment *run, const struct gm_seg
     return !gm_hash_equal(&known.chain, &head->chain);
 }
 
-/* The buyer can recompute these, so they are those that the first step's commit names. */
+/* Checks that `results` are the attestations that the first step's commit names, since the buyer
+   may recompute them. */
 static enum gm_status results_check(const struct gm_recipe *recipe, uint32_t step,
                                     const struct gm_step_commit *commit, struct gm_bytes results,
                                     struct gm_error *err)
@@ -94,13 +96,15 @@ static enum gm_status results_check(const struct gm_recipe *recipe, uint32_t ste
     return GM_OK;
 }
 
-/* It carries the job on step by step. A DiLoCo job moves only by its outer steps. */
+/* Whether the segment's steps advance the job directly. A DiLoCo job advances only by its outer
+   steps. */
 static bool leads(const struct gm_broker_job *job, const struct gm_broker_segment *segment)
 {
     return segment->plan.purpose == GM_SEGMENT_TRAIN && gm_broker_unit(job)->chained;
 }
 
-/* Changes nothing. A step that is stored is never replaced, since its nonce is known. */
+/* Validates a commit without changing anything. A stored step is never replaced, since its audit
+   nonce has been revealed. */
 static enum gm_status commit_check(const struct gm_broker *broker, const struct gm_broker_job *job,
                                    const struct gm_broker_segment *segment,
                                    const struct gm_msg_commit *message, struct gm_error *err)
@@ -136,13 +140,14 @@ static enum gm_status commit_check(const struct gm_broker *broker, const struct 
     return head_check(broker, job, segment, &head, message->token, &diverged, err);
 }
 
-/* The NaN that stands for no loss would have the job wait for this evaluation. */
+/* Changes the one NaN that means "no loss yet" into another, or the job would keep waiting for this
+   evaluation. */
 static uint32_t validation_bits(uint32_t bits)
 {
     return bits - (bits == GM_STEP_NO_LOSS);
 }
 
-/* Until the segment is paid. */
+/* Keeps an evaluation's loss in its segment until that is paid. */
 static enum gm_status evaluation_keep(struct gm_broker_segment *segment,
                                       const struct gm_step_commit *commit)
 {
@@ -195,7 +200,8 @@ static enum gm_status steps_take(struct gm_broker *broker, struct gm_broker_job 
     return GM_OK;
 }
 
-/* From its first commit on, because the downloads come before that. A pace is one device's. */
+/* Measures the segment's speed from its first commit on, because downloads come before that. The
+   recorded speed is that of one device. */
 static void pace_note(struct gm_broker *broker, struct gm_broker_job *job,
                       struct gm_broker_segment *segment)
 {
@@ -215,10 +221,11 @@ static void pace_note(struct gm_broker *broker, struct gm_broker_job *job,
         return;
     }
     segment->saved_ms += passed_ms * (gm_broker_run_gain(broker, job, segment) - 1);
-    if (took_ms < PACE_MS || job->recipe.fed) /* whose time is partly its buyer's */
+    /* A fed job is not measured, since part of its time is spent waiting for its buyer. */
+    if (took_ms < PACE_MS || job->recipe.fed)
         return;
-    /* The first steps are mostly audited, and say little about the others. But a short replica has
-       no others. */
+    /* The first steps are mostly audited, which slows them, so the speed counts only after enough
+       steps. A short DiLoCo replica never has that many, so half of its steps suffice. */
     if (count >= 8 * GM_AUDIT_PROBATION ||
         (!gm_broker_unit(job)->divisible && 2 * count >= segment->plan.count))
         gm_broker_pace_note(broker, job, segment->lease,
@@ -270,7 +277,8 @@ static enum gm_status committed_reply(struct gm_broker *broker,
     return gm_broker_out_reply(broker->out, broker->event->handle, &reply);
 }
 
-/* One that is told to finish gets no more time for further steps. */
+/* Stores a valid commit. A segment that was already told to finish gets no more time for further
+   steps. */
 static enum gm_status commit_take(struct gm_broker *broker, struct gm_broker_job *job,
                                   struct gm_broker_segment *segment,
                                   const struct gm_msg_commit *commit)
@@ -284,7 +292,7 @@ static enum gm_status commit_take(struct gm_broker *broker, struct gm_broker_job
         GM_TRY(gm_broker_text_set(&segment->results, commit->results));
     gm_broker_run_devices_note(broker, segment, (uint32_t)commit->devices);
     pace_note(broker, job, segment);
-    /* Two runs that differ are told at once. */
+    /* A run that differs from another one is told to finish at once. */
     segment->contradicted |= gm_broker_run_contradicted(job, segment);
     segment->finish |= segment->contradicted;
     if (!finished)
@@ -312,7 +320,7 @@ enum gm_status gm_broker_commit(struct gm_broker *broker, const struct gm_msg_co
         }
         GM_TRY(commit_take(broker, job, segment, commit));
     }
-    /* A side of a dispute that has answered waits for the other one. */
+    /* A side of a dispute that has answered keeps its lease while it waits for the other side. */
     if (segment->plan.purpose == GM_SEGMENT_DISPUTE && !segment->finish && segment->asked > 0 &&
         gm_broker_segment_owed(segment) == 0 &&
         gm_broker_lease_left_ms(broker, segment->lease, broker->event->now.mono_ms) <
@@ -392,7 +400,8 @@ static enum gm_status end_check(const struct gm_broker *broker, const struct gm_
     return GM_OK;
 }
 
-/* A twin that its own worker ends early can earn its pay with the state that it has reached. */
+/* Whether a twin (a simultaneous second run) that its own worker ends early may earn its pay by
+   uploading the state that it has reached. */
 static bool may_hand_over(const struct gm_broker *broker, const struct gm_broker_job *job,
                           const struct gm_broker_segment *run)
 {
@@ -401,7 +410,8 @@ static bool may_hand_over(const struct gm_broker *broker, const struct gm_broker
            (broker->event->features & GM_FEATURE_EVIDENCE) != 0;
 }
 
-/* The next replay can be leased as soon as this one is attested, which is before it is paid. */
+/* Notes that a trusted worker is paid for an incomplete replay, so that its next one is free. This
+   cannot wait for the payment, since the next replay can be leased once this one is attested. */
 static void partial_replay_note(const struct gm_broker *broker, const struct gm_broker_segment *run)
 {
     struct gm_broker_segment *first = gm_broker_segment_find(broker, &run->checks);
@@ -448,7 +458,8 @@ enum gm_status gm_broker_segment_attest(struct gm_broker *broker, struct gm_brok
     return gm_broker_receipt_reply(broker, lease);
 }
 
-/* Only tiles at the matrix's edges have padding, and no tile begins with it. */
+/* Checks that a tensor's padding is zero. Only tiles at the matrix's edges have padding, and no
+   tile begins with it. */
 static enum gm_status padding_check(const struct gm_broker_blobs *blobs, const struct gm_hash *root,
                                     const struct gm_tile_layout *layout)
 {
@@ -465,7 +476,8 @@ static enum gm_status padding_check(const struct gm_broker_blobs *blobs, const s
     return GM_OK;
 }
 
-/* No worker would load a blob whose padding is not zero, and the job would stand for good. */
+/* Checks the padding of an uploaded state. No worker would load a blob whose padding is not zero,
+   so the job would be stuck forever. */
 static enum gm_status state_check(const struct gm_broker *broker, const struct gm_broker_job *job,
                                   const struct gm_broker_segment *segment)
 {
@@ -487,7 +499,8 @@ enum gm_status gm_broker_segment_uploaded(struct gm_broker *broker,
     bool missing;
     for (size_t i = 0; i < segment->query_count; i++)
         arrival_note(broker, job, segment, &segment->queries[i]);
-    /* A round that began as its worker left is put to the side's next rerun. */
+    /* A dispute's query that was asked just as the worker left is dropped, and goes to that side's
+       next rerun. */
     if (segment->plan.purpose == GM_SEGMENT_DISPUTE && gm_broker_segment_owed(segment) > 0)
         gm_broker_query_remove(segment, segment->queries);
     if (gm_broker_segment_owed(segment) > 0)

@@ -9,10 +9,12 @@ enum gm_status gm_broker_commit(struct gm_broker *broker,
                                 const struct gm_msg_commit *commit) GM_MUST_USE;
 enum gm_status gm_broker_evidence(struct gm_broker *broker,
                                   const struct gm_msg_evidence *evidence) GM_MUST_USE;
-/* Of a lease that is live, and in time. */
+/* Handles the attestation with which a worker ends a segment. Its lease must be live and not
+   expired. */
 enum gm_status gm_broker_segment_attest(struct gm_broker *broker, struct gm_broker_segment *segment,
                                         const struct gm_msg_attest *attest) GM_MUST_USE;
-/* Of one that is attested. */
+/* Handles the worker's report that it has uploaded the state and evidence of an attested
+   segment. */
 enum gm_status gm_broker_segment_uploaded(struct gm_broker *broker,
                                           struct gm_broker_segment *segment) GM_MUST_USE;
 

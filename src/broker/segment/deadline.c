@@ -17,7 +17,7 @@
 enum {
     STEP_TIMES = 8,
     UPLOAD_TIMES = 4,
-    SLOWEST_BYTES_PER_MS = 32, /* an upload that is waited for */
+    SLOWEST_BYTES_PER_MS = 32, /* The deadline allows for uploads down to this rate. */
 };
 
 double gm_broker_segment_upload_ms(const struct gm_broker *broker, const struct gm_key_public *key,
@@ -61,7 +61,8 @@ void gm_broker_segment_extend(const struct gm_broker *broker, const struct gm_br
     gm_broker_mark_set(&lease->mark);
 }
 
-/* A new key that has not begun must not keep the job from a worker who has its model. */
+/* Whether an established worker that has the job's model is waiting. A new key that has not begun
+   its segment must not keep the job from it. */
 static bool is_squatting(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     for (size_t i = 0; i < broker->parked_count; i++) {
@@ -74,7 +75,8 @@ static bool is_squatting(const struct gm_broker *broker, const struct gm_broker_
     return false;
 }
 
-/* Nothing that the key has said of itself counts here. */
+/* Returns the time that a new key gets for a segment. It follows from an established worker's
+   speed, and not from anything that the key claims. */
 static double allowed_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
                          const struct gm_broker_segment *segment, double flops_per_s)
 {

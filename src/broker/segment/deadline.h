@@ -4,13 +4,16 @@
 
 #include "broker/state/state.h"
 
-/* An uplink that has not been measured counts as a home connection's. */
+/* Returns the time that the slot needs to upload `bytes`. An uplink that has not been measured
+   counts as a home connection. */
 double gm_broker_segment_upload_ms(const struct gm_broker *broker, const struct gm_key_public *key,
                                    uint32_t slot, uint64_t bytes);
-/* The segment has shown progress: its deadline is as far ahead as its next sign may take. */
+/* Extends the deadline of a segment that has shown progress, by as long as its next commit or
+   upload may take. */
 void gm_broker_segment_extend(const struct gm_broker *broker, const struct gm_broker_job *job,
                               struct gm_broker_segment *segment);
-/* A new key's segment that takes too long, while a key with verified work could run its steps. */
+/* Whether a new key's segment is taking too long, while a key with verified work could run its
+   steps. */
 bool gm_broker_segment_late(const struct gm_broker *broker, const struct gm_broker_job *job,
                             const struct gm_broker_segment *segment);
 

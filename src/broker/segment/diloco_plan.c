@@ -17,10 +17,10 @@
 #include "rules/speed.h"
 
 enum {
-    RUNS_MAX = 2,       /* of one task at a time */
-    PATIENCE_STEPS = 4, /* without a commit */
-    AUDIT_STEPS = 2,    /* that an audit may take */
-    PACED_STEPS = 4,    /* after which a run's own speed is known */
+    RUNS_MAX = 2,       /* At most this many workers run the same task at a time. */
+    PATIENCE_STEPS = 4, /* A run may go without a commit for the time of this many steps. */
+    AUDIT_STEPS = 2,    /* An audit may take the time of this many steps. */
+    PACED_STEPS = 4,    /* After this many steps, a run's own speed is known. */
     /* A run may be this much later than expected before the buyer pays for a second one. */
     GRACE_HEARTBEATS = 15,
 };
@@ -45,7 +45,7 @@ static double download_ms(const struct gm_broker *broker, const struct gm_broker
            GM_SPEED_HOME_DOWN_BYTES_PER_MS;
 }
 
-/* Of one of the task's steps; 0: unknown. */
+/* Returns the slot's time for one of the task's steps, or 0 if it is unknown. */
 static double step_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
                       struct gm_task_id task, const struct gm_key_public *key, uint32_t slot)
 {
@@ -109,17 +109,19 @@ void gm_broker_diloco_begin(struct gm_broker *broker, const struct gm_broker_job
     struct gm_broker_round *round =
         &gm_broker_peer_find(broker, &lease->key)->slots[lease->slot].round;
     const bool undelivered = round->undelivered && gm_broker_id_equal(&round->job, &job->id);
-    /* Losing as the second run is no failure, or each loser would cause the next race. */
+    /* Only a task's first run can count as undelivered. If a backup run that lost did too, each
+       loser would cause another backup run. */
     const bool first = run_count(job, lease->task) == 1;
     segment->unreliable = undelivered && round->step != job->step;
-    /* A replay of an earlier round leaves the worker its newest weights. */
+    /* A replay of an earlier round does not replace the newest weights that the worker has
+       cached. */
     if (lease->task.step == job->step)
         *round = (struct gm_broker_round){job->id, job->step, first || undelivered};
 }
 
-/* By its own speed so far, or by its benchmark if that is lower. A few steps say little, unless
-   another slot would have run half of the task meanwhile. Steps are committed in batches, so those
-   since the last heartbeat may be unknown. */
+/* Estimates the run's remaining time from its speed so far, or from its benchmark if that is lower.
+   A few steps say little, unless another slot would have run half of the task meanwhile. Steps are
+   committed in batches, so those since the last heartbeat may be unknown. */
 static double left_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
                       const struct gm_broker_segment *run, double other_ms)
 {
@@ -134,8 +136,8 @@ static double left_ms(const struct gm_broker *broker, const struct gm_broker_job
     return ms * (run->plan.count - done);
 }
 
-/* Its slot has failed before, has fallen silent or stands still, or the asking slot would overtake
-   it from the beginning. */
+/* Whether the run's task should be leased again: its slot has failed before, has gone silent or has
+   stalled, or the requesting slot would finish sooner even from the beginning. */
 static bool is_late(const struct gm_broker *broker, const struct gm_broker_job *job,
                     const struct gm_broker_segment *run, const struct gm_broker_parked *request)
 {
@@ -154,7 +156,8 @@ static bool is_late(const struct gm_broker *broker, const struct gm_broker_job *
     return left_ms(broker, job, run, other_ms) > 1.5 * other_ms + (double)grace_ms;
 }
 
-/* It may have lost by being slower than it has said, so its own time for a step counts, too. */
+/* The run may have lost by being slower than it claimed, so the wait also allows for its actual
+   time per step. */
 bool gm_broker_diloco_loser_stalls(const struct gm_broker *broker,
                                    const struct gm_broker_segment *segment)
 {
@@ -170,7 +173,7 @@ bool gm_broker_diloco_loser_stalls(const struct gm_broker *broker,
 
 /* ---- who may run a task ---- */
 
-/* Compared with the slots that are running replicas. */
+/* Whether the slot is too slow compared with those that are running replicas. */
 static bool is_too_slow(const struct gm_broker *broker, const struct gm_broker_job *job,
                         const struct gm_broker_parked *request)
 {
@@ -187,8 +190,8 @@ static bool is_too_slow(const struct gm_broker *broker, const struct gm_broker_j
     return false;
 }
 
-/* A trusted worker must be free for outer steps and other jobs, and leaves the pay to idle
- * providers. */
+/* Whether a trusted worker may run a replica. It must stay free for outer steps and other jobs, and
+   leaves paid work to idle providers. */
 static bool trusted_may_run(const struct gm_broker *broker, const struct gm_broker_job *job,
                             const struct gm_broker_parked *request)
 {
@@ -207,8 +210,9 @@ static bool trusted_may_run(const struct gm_broker *broker, const struct gm_brok
            (!gm_broker_runs_awaited(job) && waited_ms > broker->config.segment_ms);
 }
 
-/* A claim that a replica diverges goes to a trusted worker if one is able, or else to another key.
-   In a recheck, a key that was found wrong would confirm its own error. */
+/* Whether this key may run the task. A replica that is claimed to diverge goes to a trusted worker
+   if one is able, or else to another key. A recheck avoids keys that were found wrong, which would
+   confirm their own error. */
 static bool key_may_run(const struct gm_broker *broker, const struct gm_broker_job *job,
                         struct gm_task_id task, const struct gm_broker_parked *request)
 {
@@ -234,7 +238,8 @@ static bool key_may_run(const struct gm_broker *broker, const struct gm_broker_j
 static bool may_run(const struct gm_broker *broker, const struct gm_broker_job *job,
                     struct gm_task_id task, const struct gm_broker_parked *request)
 {
-    /* New keys cannot keep an established one out by taking all runs. */
+    /* Runs by new keys do not count against an established key, or they could keep it out by taking
+       all runs. */
     const bool established = gm_broker_is_established(broker, job, &request->key);
     uint32_t count = 0;
     for (size_t i = 0; i < job->segments.count; i++) {
@@ -251,9 +256,9 @@ static bool may_run(const struct gm_broker *broker, const struct gm_broker_job *
 
 /* ---- who goes first ---- */
 
-/* Established keys come before new ones, whose benchmarks are only their word, and both before a
-   slot whose last run came to nothing. Then the quicker slot wins, and one that lacks the weights
-   has to be twice as quick. */
+/* Ranks slots for a task. Established keys come before new ones, whose benchmarks are unverified,
+   and both before a slot whose last run failed. Then the quicker slot wins, and one that lacks the
+   weights has to be twice as quick. */
 struct rank {
     uint32_t tier;
     double ms;
@@ -274,8 +279,8 @@ static struct rank rank_of(const struct gm_broker *broker, const struct gm_broke
                              (has_weights(broker, job, &request->key, request->slot) ? 1 : 2)};
 }
 
-/* The slots of the last round may be between two requests when the next one begins. One that would
-   have to fetch the weights gives them a moment. */
+/* Whether a slot that would have to download the weights should wait a moment. The last round's
+   slots, which have them, may be between two requests when the next round begins. */
 static bool is_too_early(const struct gm_broker *broker, const struct gm_broker_job *job,
                          const struct gm_broker_parked *request)
 {
@@ -292,7 +297,7 @@ static bool is_too_early(const struct gm_broker *broker, const struct gm_broker_
                 (double)broker->config.heartbeat_ms / 2);
 }
 
-/* Enough better slots are waiting for the `open` tasks like this one. */
+/* Whether enough better slots are waiting to take all `open` tasks of this kind. */
 static bool stands_back(const struct gm_broker *broker, const struct gm_broker_job *job,
                         struct gm_task_id task, uint32_t open,
                         const struct gm_broker_parked *request)
@@ -309,7 +314,8 @@ static bool stands_back(const struct gm_broker *broker, const struct gm_broker_j
     return better == open;
 }
 
-/* Tasks that nobody runs come before late ones, and those for the slot's own tensor cores first. */
+/* Picks a task of this kind for the slot. Tasks that nobody runs come before late ones, and among
+   them those that suit the slot's tensor cores. */
 static const struct gm_broker_task *kind_pick(const struct gm_broker *broker,
                                               const struct gm_broker_job *job,
                                               enum gm_task_kind kind,
@@ -334,7 +340,8 @@ static const struct gm_broker_task *kind_pick(const struct gm_broker *broker,
     return stands_back(broker, job, best->id, open > 0 ? open : 1, request) ? NULL : best;
 }
 
-/* A job that has to move for a recheck first ends a round that has begun. */
+/* Whether the round's replicas are still given out. A job that has to go back for a recheck first
+   completes a round that has begun. */
 static bool round_goes_on(const struct gm_broker_job *job)
 {
     bool begun = gm_broker_job_wanted_step(job) == job->step;

@@ -5,22 +5,26 @@
 
 #include "broker/state/state.h"
 
-/* The task that the slot is to run in a segment; NULL: there is none for it. `replicas`: the job
-   may go on with its rounds; otherwise only evaluations are given out. */
+/* Returns the task that the slot should run as a segment, or NULL. Unless `replicas` is set, the
+   job cannot go on with its rounds, and only evaluations are given out. */
 const struct gm_broker_task *gm_broker_diloco_pick(const struct gm_broker *broker,
                                                    const struct gm_broker_job *job,
                                                    const struct gm_broker_parked *request,
                                                    bool replicas);
-/* Without its share of audits. It points into the job's kept state. */
+/* Returns the segment plan for a task, without its audit rate. The plan points into the job's
+   checkpoint. */
 struct gm_segment gm_broker_diloco_plan(const struct gm_broker_job *job, struct gm_task_id task);
 
-/* The segment is being leased, and its slot will have the weights that it begins with. */
+/* Records that the segment is being leased, and that its slot will therefore have the round's
+   weights. */
 void gm_broker_diloco_begin(struct gm_broker *broker, const struct gm_broker_job *job,
                             struct gm_broker_segment *segment);
-/* It has shown progress, and is not late until its next sign is due. */
+/* Records that the run has shown progress, and sets the time by which it must show more or count as
+   late. */
 void gm_broker_diloco_progress(const struct gm_broker *broker, const struct gm_broker_job *job,
                                struct gm_broker_segment *segment);
-/* It has lost its race and stands still, while the winner's pay and perhaps the job wait for it. */
+/* Whether a run that lost the race for its replica has stalled, while the winner's pay and perhaps
+   the job wait for it. */
 bool gm_broker_diloco_loser_stalls(const struct gm_broker *broker,
                                    const struct gm_broker_segment *segment);
 /* Whether the next round would take twice as long if this slot were busy with a replay. */

@@ -8,7 +8,8 @@
 #include "broker/segment/divergence.h"
 #include "broker/state/table.h"
 
-/* Its steps were real work, and the winner's chain shows whether they were right. */
+/* Turns a run that lost the race into a replay of the winner. Its steps were real work, and the
+   winner's hash chain shows whether they were right. */
 static void loser_turn(struct gm_broker *broker, struct gm_broker_job *job,
                        struct gm_broker_segment *loser, const struct gm_broker_segment *winner)
 {
@@ -48,8 +49,8 @@ enum gm_status gm_broker_diloco_adopt(struct gm_broker *broker, struct gm_broker
     return gm_broker_job_follow(job, task);
 }
 
-/* Nobody could check such steps against another run, so they are paid only if the broker has ended
-   them. */
+/* Nobody could check an incomplete replica against another run, so it is paid only if the broker
+   has ended it. */
 enum gm_status gm_broker_diloco_unfinished(struct gm_broker *broker, struct gm_broker_job *job,
                                            struct gm_broker_segment *segment)
 {

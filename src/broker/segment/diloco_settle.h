@@ -5,11 +5,12 @@
 
 #include "broker/state/state.h"
 
-/* The segment is whole and has passed its audits: its task is done, and another run of that task
-   becomes its replay. */
+/* Accepts a complete segment that has passed its audits as its task's result. Any other run of that
+   task becomes its replay. */
 enum gm_status gm_broker_diloco_adopt(struct gm_broker *broker, struct gm_broker_job *job,
                                       struct gm_broker_segment *segment) GM_MUST_USE;
-/* It has passed its audits, but ends before its task does. It is gone afterwards. */
+/* Settles and frees a segment that has passed its audits, but ended before its task was
+   complete. */
 enum gm_status gm_broker_diloco_unfinished(struct gm_broker *broker, struct gm_broker_job *job,
                                            struct gm_broker_segment *segment) GM_MUST_USE;
 

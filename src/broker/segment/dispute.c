@@ -31,9 +31,10 @@ static bool claims_nan(const struct gm_broker_segment *segment,
     return gm_broker_overlap(segment, second).end == gm_broker_segment_end(second);
 }
 
-/* ---- the beginning ---- */
+/* ---- opening a dispute ---- */
 
-/* Whether the difference is reason to compute the steps again before the dispute has ended. */
+/* Whether the second run's differing result is credible enough to recompute the steps before the
+   dispute has ended. */
 static bool is_credible(const struct gm_broker *broker, const struct gm_broker_job *job,
                         const struct gm_broker_segment *segment,
                         const struct gm_broker_segment *second)
@@ -41,17 +42,20 @@ static bool is_credible(const struct gm_broker *broker, const struct gm_broker_j
     if (gm_broker_is_house(broker, &segment->lease->key))
         return false;
     if (gm_broker_disputes(second) && !gm_broker_id_equal(&second->checks, &segment->lease->id))
-        return false;     /* each run is believed once */
-    if (second->is_claim) /* or a mere word would undo every finite result */
+        return false; /* A second run can cast doubt on only one segment at a time. */
+    /* A claim of NaN needs evidence first, or merely making one would undo every finite result. */
+    if (second->is_claim)
         return gm_broker_dispute_answer(job, second, GM_BROKER_CHALLENGER) != NULL;
     if (gm_broker_is_established(broker, job, &second->lease->key))
         return true;
     if (job->segments.disputes > GM_BROKER_DISPUTES_APPROVED)
-        return false; /* new keys are free, so only a job's first few are believed */
+        /* New keys cost nothing, so they are believed only in a job's first few disputes. */
+        return false;
     if (segment->lease->task.kind == GM_TASK_EVALUATE)
-        return true; /* an evaluation is cheap, and its job would wait for it */
+        /* An evaluation is cheap to repeat, and its job would otherwise wait for the dispute. */
+        return true;
     if (second->demoted)
-        return false; /* nobody has drawn this key */
+        return false; /* This key was not drawn at random as a checker. */
     return !claims_nan(segment, second) ||
            gm_broker_dispute_answer(job, second, GM_BROKER_CHALLENGER) != NULL;
 }
@@ -78,7 +82,8 @@ static enum gm_status both_ask(struct gm_broker *broker, struct gm_broker_job *j
     return GM_OK;
 }
 
-/* Or each waiting claim would taint one recheck. It gets its turn against the first run. */
+/* Whether a claim of NaN should not dispute this recheck, because it is queued to dispute the
+   original run. Otherwise each waiting claim would cast doubt on one recheck. */
 static bool spares_recheck(const struct gm_broker_job *job, const struct gm_broker_segment *segment,
                            const struct gm_broker_segment *second)
 {
@@ -101,7 +106,9 @@ enum gm_status gm_broker_difference_note(struct gm_broker *broker, struct gm_bro
         *changed = true;
         second->checks = segment->lease->id;
         if (segment->second == GM_BROKER_SECOND_DRAWN && !segment->owed)
-            segment->second = GM_BROKER_SECOND_NONE; /* the job's end does not wait for it */
+            /* An optional replay is no longer required, so that the job's end does not wait for the
+               dispute. */
+            segment->second = GM_BROKER_SECOND_NONE;
         second->disputed_trace = segment->disputed_trace = (struct gm_hash){{0}};
         gm_broker_segment_touch(job, segment);
         job->segments.disputes++;
@@ -117,7 +124,7 @@ enum gm_status gm_broker_difference_note(struct gm_broker *broker, struct gm_bro
     return gm_broker_segment_doubt(broker, job, segment);
 }
 
-/* ---- the end ---- */
+/* ---- ending a dispute ---- */
 
 static enum gm_status run_forfeit(struct gm_broker *broker, struct gm_broker_job *job,
                                   struct gm_broker_segment *run, const char *why)
@@ -126,7 +133,9 @@ static enum gm_status run_forfeit(struct gm_broker *broker, struct gm_broker_job
                          broker->event->now.unix_ms);
     gm_broker_strike(job, &run->lease->key, GM_BROKER_STRIKES_OUT);
     job->tally.silent++;
-    if (run->is_claim) /* or the key would be asked about the next claim again */
+    /* A false claim of NaN also costs the key its trust, or it would be drawn to test the next
+       claim. */
+    if (run->is_claim)
         gm_broker_trust_reset(gm_broker_worker_find(broker, &run->lease->key));
     if (run->adopted)
         GM_TRY(gm_broker_segment_doubt(broker, job, run));
@@ -151,7 +160,7 @@ static enum gm_status side_loses(struct gm_broker *broker, struct gm_broker_job 
     return run_forfeit(broker, job, gm_broker_dispute_run(broker, dispute, rerun->side), why);
 }
 
-/* Nobody loses, and nobody is believed. */
+/* Ends a dispute that no tile can decide. Nobody loses, and the steps are computed again. */
 static enum gm_status undecided(struct gm_broker *broker, struct gm_broker_job *job,
                                 struct gm_broker_segment *dispute)
 {
@@ -189,15 +198,18 @@ enum gm_status gm_broker_dispute_settle(struct gm_broker *broker, struct gm_brok
     *changed = passed || absent[GM_BROKER_DEFENDER] || absent[GM_BROKER_CHALLENGER];
     if (passed)
         return undecided(broker, job, dispute);
-    if (absent[GM_BROKER_DEFENDER]) /* first, so that it is not recorded as the winner */
+    /* The defender goes first, so that it is not recorded as the winner if both sides are
+       absent. */
+    if (absent[GM_BROKER_DEFENDER])
         GM_TRY(run_forfeit(broker, job, segment, why));
     return absent[GM_BROKER_CHALLENGER] ? run_forfeit(broker, job, dispute, why) : GM_OK;
 }
 
 /* ---- reruns ---- */
 
-/* The disputed step must be the side's own, and have the same trace in every rerun. Of a NaN that
-   it has claimed the side has signed nothing, except that it is not what the other side has. */
+/* Whether a rerun is consistent with its side's original run: it must repeat that run's steps, and
+   give the disputed step the same trace every time. A side that claimed NaN has signed no result
+   for that step, which only has to differ from the other side's. */
 static bool stands_by(const struct gm_broker *broker, struct gm_broker_segment *dispute,
                       const struct gm_broker_segment *rerun, const struct gm_step_commit *commit)
 {
@@ -242,13 +254,15 @@ void gm_broker_rerun_answered(struct gm_broker *broker, struct gm_broker_job *jo
         gm_broker_query_remove(rerun, rerun->queries);
     } else if (rerun->side == GM_BROKER_CHALLENGER &&
                dispute->dispute.phase == GM_BROKER_DISPUTE_TRACE) {
-        dispute->dispute.asked_unix_ms = broker->event->now.unix_ms; /* for the first worker */
+        /* The deadline restarts, since the first worker may have to answer only now. */
+        dispute->dispute.asked_unix_ms = broker->event->now.unix_ms;
         gm_broker_segment_touch(job, dispute);
         job->news = true;
     }
 }
 
-/* A side that has answered keeps its state for the next stage, unless the other one is away. */
+/* A side that has answered keeps running, and so keeps its state for the next stage, unless the
+   other side is absent. */
 bool gm_broker_rerun_yields(const struct gm_broker *broker, const struct gm_broker_job *job,
                             const struct gm_broker_segment *rerun)
 {
@@ -267,7 +281,8 @@ bool gm_broker_rerun_yields(const struct gm_broker *broker, const struct gm_brok
     return broker->event->now.mono_ms - rerun->waits_mono_ms >= patience_ms;
 }
 
-/* Workers of earlier releases stop at a NaN, and so cannot trace it. */
+/* Handles a rerun that stopped at a NaN instead of tracing it. Its side loses, unless it is an
+   established challenger on an earlier release, which cannot trace a NaN. */
 static enum gm_status nan_untraced(struct gm_broker *broker, struct gm_broker_job *job,
                                    struct gm_broker_segment *dispute,
                                    const struct gm_broker_segment *rerun)
@@ -282,7 +297,8 @@ static enum gm_status nan_untraced(struct gm_broker *broker, struct gm_broker_jo
     return side_loses(broker, job, rerun, "its worker did not trace the step in a dispute");
 }
 
-/* A side's first whole rerun stays, because that one is paid if the side wins. */
+/* Whether an ended rerun is kept. A side's first complete rerun is, because it is paid if the side
+   wins. */
 static bool is_kept(const struct gm_broker_job *job, const struct gm_broker_segment *dispute,
                     const struct gm_broker_segment *rerun)
 {
@@ -327,7 +343,7 @@ enum gm_status gm_broker_dispute_checked(struct gm_broker *broker, struct gm_bro
         rerun->queries->state = GM_BROKER_QUERY_PASSED;
         return GM_OK;
     }
-    /* The other side's answer was lost during the check, and another one may have come since. */
+    /* The other side's answer may have been lost during the check, and replaced by a new one. */
     const struct gm_broker_segment *other =
         gm_broker_dispute_answer(job, dispute, GM_BROKER_CHALLENGER);
     rerun->queries->checking = false;

@@ -1,14 +1,15 @@
 /* Disputes between a segment and a second run that differs (docs/internals/segments.md#disputes).
-   Only a fraud proof convicts. A side that misses a deadline or contradicts itself loses the
-   disputed pay and its weight in draws, and for a claim of NaN its trust. Internal to this folder.
- */
+   Only a fraud proof leads to a ban. A side that misses a deadline or contradicts itself loses the
+   disputed pay and its weight in draws of checkers, and for a claim of NaN also its trust. Internal
+   to this folder. */
 #ifndef GM_BROKER_SEGMENT_DISPUTE_H
 #define GM_BROKER_SEGMENT_DISPUTE_H
 
 #include "broker/state/state.h"
 
-/* An adopted segment and a delivered second run differ. In this function and the next two, *changed
-   is set if a decision was taken; any run of the job may then be gone. */
+/* Handles a difference between an adopted segment and a delivered second run. In this function and
+   the next two, *changed is set if a decision was taken; any run of the job may then have been
+   freed. */
 enum gm_status gm_broker_difference_note(struct gm_broker *broker, struct gm_broker_job *job,
                                          struct gm_broker_segment *segment,
                                          struct gm_broker_segment *second,
@@ -16,27 +17,30 @@ enum gm_status gm_broker_difference_note(struct gm_broker *broker, struct gm_bro
 enum gm_status gm_broker_dispute_settle(struct gm_broker *broker, struct gm_broker_job *job,
                                         struct gm_broker_segment *dispute,
                                         bool *changed) GM_MUST_USE;
-/* Ends a claim of NaN that no segment contradicts. If trusted workers have computed its step in
-   shards, there is no tile to dispute, and its key loses as much as by staying away. */
+/* Ends a worker's claim of NaN that no segment contradicts. If trusted workers have computed that
+   step in shards, there is no tile to dispute, and the key is penalized as if it had not answered a
+   dispute. */
 enum gm_status gm_broker_claim_close(struct gm_broker *broker, struct gm_broker_job *job,
                                      struct gm_broker_segment *claim) GM_MUST_USE;
-/* Of a rerun whose lease is no longer open. */
+/* Pays, voids or keeps a dispute's rerun whose lease is no longer open. */
 enum gm_status gm_broker_rerun_settle(struct gm_broker *broker, struct gm_broker_job *job,
                                       struct gm_broker_segment *rerun, bool *changed) GM_MUST_USE;
 
-/* The rerun has just committed this step. It stays, even if that decides the dispute. */
+/* Handles a step that a dispute's rerun has just committed. The rerun is not freed, even if the
+   step decides the dispute. */
 enum gm_status gm_broker_rerun_step(struct gm_broker *broker, struct gm_broker_job *job,
                                     struct gm_broker_segment *rerun,
                                     const struct gm_step_commit *commit) GM_MUST_USE;
-/* Whether it has answered, and waited long enough for the other side. */
+/* Whether a dispute's rerun should end, because it has answered and has waited long enough for the
+   other side. */
 bool gm_broker_rerun_yields(const struct gm_broker *broker, const struct gm_broker_job *job,
                             const struct gm_broker_segment *rerun);
-/* What a check found of a rerun's answer; not a proof. */
+/* Handles the outcome of checking a rerun's answer, if that outcome is not a fraud proof. */
 enum gm_status gm_broker_dispute_checked(struct gm_broker *broker, struct gm_broker_job *job,
                                          struct gm_broker_segment *rerun,
                                          const struct gm_broker_checked *checked) GM_MUST_USE;
 
-/* The evidence for its query has arrived. */
+/* Records that the evidence for a rerun's query has arrived. */
 void gm_broker_rerun_answered(struct gm_broker *broker, struct gm_broker_job *job,
                               struct gm_broker_segment *rerun);
 

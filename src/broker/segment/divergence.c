@@ -13,8 +13,9 @@
 #include "broker/state/table.h"
 #include "trust/blake3/blake3.h"
 
-/* The segment's own lease ends with the verdict on its steps, so the claim gets an unpaid one. The
-   job has no state inside a replica of DiLoCo, whose claim therefore keeps the steps before it. */
+/* Stores a claim of NaN as a run with an unpaid lease of its own, since the segment's lease ends
+   with the verdict on its steps. The job has no state from inside a DiLoCo replica, so there the
+   claim also keeps the steps before it. */
 static enum gm_status claim_keep(struct gm_broker *broker, struct gm_broker_job *job,
                                  const struct gm_broker_segment *segment)
 {
@@ -51,8 +52,9 @@ static enum gm_status claim_keep(struct gm_broker *broker, struct gm_broker_job 
     return gm_broker_text_set(&lease->attestation, gm_broker_text_view(&own->attestation));
 }
 
-/* The claim about the lowest replica stands, since that replica is given out first. A new key
-   has nothing to lose in a dispute, and could only hold up the pay of others with it. */
+/* Under DiLoCo, the claim about the lowest replica prevails, since that replica is given out first.
+   A new key's claim is not kept for a dispute: it has nothing to lose, and could only hold up the
+   pay of others. */
 enum gm_status gm_broker_claim_note(struct gm_broker *broker, struct gm_broker_job *job,
                                     const struct gm_broker_segment *segment)
 {
@@ -82,7 +84,8 @@ enum gm_status gm_broker_claim_note(struct gm_broker *broker, struct gm_broker_j
     return established && !confirms ? claim_keep(broker, job, segment) : GM_OK;
 }
 
-/* A twin that is ahead of the claim would wait for steps that never come. */
+/* Whether the job must wait for other runs before it ends. A delivered twin does not count, since
+   one that is ahead of the claim would wait for steps that never come. */
 static bool others_awaited(const struct gm_broker_job *job)
 {
     for (size_t i = 0; i < job->segments.count; i++) {

@@ -18,7 +18,8 @@
 
 /* ---- the buyer ---- */
 
-/* NULL: the reply is written. */
+/* Returns the sender's job with this id, if it takes feeds. Otherwise it writes the error reply and
+   returns NULL. */
 static struct gm_broker_job *fed_job(struct gm_broker *broker, const uint8_t id[static GM_ID_BYTES],
                                      enum gm_status *status)
 {
@@ -61,7 +62,8 @@ enum gm_status gm_broker_feeds_ask(struct gm_broker *broker, const struct gm_msg
     return job == NULL ? status : feeds_reply(broker, job, ask->step);
 }
 
-/* The stage knows its size, and that the name does not open the blob of another key. */
+/* Whether the sender has uploaded a blob of this hash and size. Its upload record has the size, and
+   shows that the hash does not give access to another key's blob. */
 static bool is_uploaded(const struct gm_broker *broker, const struct gm_hash *root,
                         uint64_t size_bytes)
 {
@@ -107,7 +109,8 @@ enum gm_status gm_broker_feed(struct gm_broker *broker, const struct gm_msg_feed
     status = append_check(broker, job, message, &feed, &err);
     if (status != GM_OK)
         return gm_broker_refuse(broker, status, err.text);
-    if (gm_broker_feed_awaited(job)) /* the time that slots wait for better ones counts from here */
+    /* The time for which slots leave the job to better ones starts now, when it has work again. */
+    if (gm_broker_feed_awaited(job))
         job->step_mono_ms = job->segments.progress_mono_ms = broker->event->now.mono_ms;
     GM_TRY(gm_broker_feed_append(job, &feed));
     gm_broker_feed_touch(job, job->feeds[message->step]);
@@ -115,7 +118,8 @@ enum gm_status gm_broker_feed(struct gm_broker *broker, const struct gm_msg_feed
     return feeds_reply(broker, job, UINT64_MAX);
 }
 
-/* The job then finishes as it does after the recipe's last step, once all checks have ended. */
+/* Makes `last` the job's last step. The job then finishes as it does after the recipe's last step,
+   once all checks have ended. */
 static enum gm_status end_set(struct gm_broker *broker, struct gm_broker_job *job,
                               struct gm_broker_feed *last)
 {
@@ -128,7 +132,8 @@ static enum gm_status end_set(struct gm_broker *broker, struct gm_broker_job *jo
     return GM_OK;
 }
 
-/* Uploads are not paid, so a segment lasts at least as long as one that is never fed. */
+/* Ends the running segment at the buyer's request. Uploads are unpaid, so it must have lasted at
+   least as long as a segment that never gets a feed. */
 static void segment_halt(struct gm_broker *broker, struct gm_broker_job *job)
 {
     struct gm_broker_segment *tip = gm_broker_segment_tip(job);
@@ -161,7 +166,8 @@ enum gm_status gm_broker_feed_halt(struct gm_broker *broker, const struct gm_msg
 
 /* ---- the next step ---- */
 
-/* Its last step has other answers than those from which the later feeds may have been made. */
+/* Whether the segment's last step generated other answers than the recorded ones, from which later
+   feeds may have been made. */
 static bool departs(const struct gm_broker_job *job, const struct gm_broker_segment *segment)
 {
     return gm_broker_segment_done(segment) > 0 &&
@@ -176,7 +182,8 @@ bool gm_broker_feed_is_ready(const struct gm_broker_job *job, const struct gm_br
                        : gm_broker_segment_end(tip) < job->feed_count && !departs(job, tip);
 }
 
-/* The training segment whose feeds and answers a second run or a rerun takes; NULL: it is gone. */
+/* Returns the training segment whose feeds and answers a second run or a rerun takes, or NULL if it
+   is gone. */
 static const struct gm_broker_segment *origin_of(const struct gm_broker *broker,
                                                  const struct gm_broker_job *job,
                                                  const struct gm_broker_segment *run)
@@ -234,7 +241,8 @@ bool gm_broker_feed_is_overdue(const struct gm_broker *broker, const struct gm_b
 
 /* ---- answers ---- */
 
-/* A segment keeps the sum of its pay up to each step, and the job that of the step alone. */
+/* Copies a step's answers and cost to the job. A segment stores the running total of its
+   operations, and the job those of each step alone. */
 static void step_record(struct gm_broker_job *job, const struct gm_broker_segment *segment,
                         uint32_t step)
 {
@@ -263,7 +271,7 @@ bool gm_broker_feeds_repeated(const struct gm_broker_job *job,
     return true;
 }
 
-/* What was paid for the steps that a recheck still has before it. */
+/* Returns the paid operations of the steps that a recheck has yet to repeat. */
 static uint64_t repeated_flops(const struct gm_broker_job *job)
 {
     const struct gm_feed_cost *cost = &job->sizes.cost.fed;
@@ -282,7 +290,8 @@ static uint64_t repeated_flops(const struct gm_broker_job *job)
     return flops;
 }
 
-/* A segment ends with the first step that departs, so only its last one can. */
+/* Only the segment's last step can differ from the recorded answers, since it ends at the first
+   that does. */
 enum gm_status gm_broker_feeds_adopt(struct gm_broker *broker, struct gm_broker_job *job,
                                      const struct gm_broker_segment *segment)
 {
@@ -314,8 +323,9 @@ enum gm_status gm_broker_unfed_steps_cut(struct gm_broker *broker, struct gm_bro
     return gm_broker_job_fill(job);
 }
 
-/* The worker has claimed the lengths, so they may only raise the chance above that for answers
-   which reach the limit. The stored feeds have no lengths, and so give the latter. */
+/* The answers' lengths are only the worker's claim, so they may raise the probability but not lower
+   it below that for answers of maximum length. The stored feeds have no lengths, and so give that
+   minimum. */
 uint32_t gm_broker_tokens_replay_ppm(const struct gm_broker_job *job,
                                      const struct gm_broker_segment *segment)
 {

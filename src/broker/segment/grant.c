@@ -40,7 +40,8 @@ enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
     if (plan->purpose == GM_SEGMENT_TRAIN && job->recipe.replicate_ppm == GM_PPM && !request->house)
         segment->second = GM_BROKER_SECOND_REQUIRED;
     if (segment->second == GM_BROKER_SECOND_REQUIRED)
-        job->segments.supply.mono_ms = 0; /* its twin is drawn now */
+        /* Resetting this timestamp makes the broker draw the segment's checker now. */
+        job->segments.supply.mono_ms = 0;
     segment->waits_mono_ms = broker->event->now.mono_ms;
     lease->task_name = gm_blake3(segment->encoding.data, segment->encoding.size_bytes);
     lease->inputs_root = gm_state_root(plan->state, plan->state_count);

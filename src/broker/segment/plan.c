@@ -31,13 +31,16 @@
 #include "rules/length.h"
 
 enum {
-    UNPAID_MAX = 16, /* segments of a job, which may wait for their replays for long */
-    QUOTA_PART = 4,  /* of the broker's blob storage, for their states */
+    /* A job may have this many unpaid segments, which can wait long for their replays. */
+    UNPAID_MAX = 16,
+    /* The states of a job's unpaid segments may fill a quarter of the broker's blob storage. */
+    QUOTA_PART = 4,
 };
 
-static const double GROUP_TIMES = 1.5; /* a group has to be so much faster to go first */
+/* A group of devices must be this many times as fast as a slot to get the job before it. */
+static const double GROUP_TIMES = 1.5;
 
-/* 0: unknown. */
+/* Returns the slot's time for one step of the job, or 0 if it is unknown. */
 static double step_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
                       const struct gm_key_public *key, uint32_t slot)
 {
@@ -45,7 +48,7 @@ static double step_ms(const struct gm_broker *broker, const struct gm_broker_job
     return rate == 0 ? 0 : (double)job->sizes.cost.step_flops * 1000 / rate;
 }
 
-/* ---- how long, and how closely audited ---- */
+/* ---- a segment's length and audit rate ---- */
 
 static uint32_t audit_ppm(const struct gm_broker *broker, const struct gm_broker_job *job,
                           const struct gm_broker_parked *request)
@@ -64,7 +67,8 @@ static bool is_last_step(const struct gm_broker_job *job, uint32_t step)
     return step + 1 == gm_broker_loss_curve_last_step(job, step);
 }
 
-/* A segment also ends with a twin that can serve it, and in a recheck where its state can be
+/* Returns the step at which a segment from `first` must end at the latest. Besides the job's own
+   limits, it ends where a twin that can check it does, and in a recheck where its state can be
    compared. */
 static uint32_t end_max(const struct gm_broker_job *job, const struct gm_broker_parked *request,
                         uint32_t first)
@@ -101,7 +105,7 @@ static uint32_t steps_wanted(const struct gm_broker *broker, const struct gm_bro
                                   .steps_max = most});
 }
 
-/* As many of the steps as the budget covers. */
+/* Returns how many of `count` steps the job's budget covers. */
 static uint32_t steps_affordable(const struct gm_broker *broker, const struct gm_broker_job *job,
                                  uint32_t first, uint32_t count, uint64_t price)
 {
@@ -112,10 +116,10 @@ static uint32_t steps_affordable(const struct gm_broker *broker, const struct gm
     return count;
 }
 
-/* ---- who carries a job on ---- */
+/* ---- who runs a job's next segment ---- */
 
-/* Each keeps a state. If these filled the disk, not even the replays that free it would be leased.
- */
+/* Returns how many unpaid segments the job may have. Each keeps a state on disk, and if these
+   filled it, not even the replays that free them could be leased. */
 static uint64_t unpaid_max(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     const struct gm_broker_blobs *blobs = &broker->config.blobs;
@@ -127,7 +131,7 @@ static uint64_t unpaid_max(const struct gm_broker *broker, const struct gm_broke
                                           UNPAID_MAX));
 }
 
-/* The replicas of a running round share one state, and so do not count. Nor does a disputed
+/* The replicas of a running DiLoCo round share one state, and so do not count. Nor does a disputed
    segment, or absent keys could stop the job for a week. */
 bool gm_broker_has_room(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
@@ -138,7 +142,8 @@ bool gm_broker_has_room(const struct gm_broker *broker, const struct gm_broker_j
                   gm_broker_dispute_of(job, segment) == NULL &&
                   (gm_broker_unit(job)->chained || gm_broker_segment_step(segment) < job->step);
     }
-    /* Segments that wait for a recheck must leave room for it. */
+    /* The limit doubles during a recheck, or the segments that wait for it would leave it no
+       room. */
     return unpaid < unpaid_max(broker, job) * (gm_broker_job_repeats(job) ? 2 : 1);
 }
 
@@ -153,8 +158,8 @@ static bool goes_on(const struct gm_broker *broker, const struct gm_broker_job *
            (!gm_broker_divergence_claimed(job) || all->claim == GM_BROKER_CLAIM_OPEN);
 }
 
-/* The last step would cost this slot a second upload of the whole state, with nothing to compute
-   meanwhile, and a trusted worker is done sooner. */
+/* Whether the slot leaves the job's last step to a trusted worker that is done sooner. That step
+   would cost the slot a second upload of the whole state, with nothing to compute meanwhile. */
 static bool leaves_last_step(const struct gm_broker *broker, const struct gm_broker_job *job,
                              const struct gm_broker_parked *request, uint32_t first)
 {
@@ -166,7 +171,7 @@ static bool leaves_last_step(const struct gm_broker *broker, const struct gm_bro
             broker->event->now.mono_ms - job->step_mono_ms < broker->config.heartbeat_ms);
 }
 
-/* A provider that waits for work leaves the running step to a trusted worker. */
+/* Whether some waiting provider leaves the job's running step to a trusted worker. */
 static bool is_left_to_trusted(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     bool left = false;
@@ -176,7 +181,8 @@ static bool is_left_to_trusted(const struct gm_broker *broker, const struct gm_b
     return left;
 }
 
-/* Apart from who else is there. */
+/* Whether the slot may take the job's next segment, regardless of any better slots that are
+   waiting. */
 static bool may_take(const struct gm_broker *broker, const struct gm_broker_job *job,
                      const struct gm_broker_parked *request)
 {
@@ -200,8 +206,8 @@ static bool may_take(const struct gm_broker *broker, const struct gm_broker_job 
              broker->event->now.mono_ms - job->step_mono_ms < broker->config.segment_ms);
 }
 
-/* What the job loses if this slot takes it in place of one that has the base. After repeated stalls
-   that counts for nothing, or a holder that keeps failing would keep the job. */
+/* Returns the time that the job loses if this slot has to download the base model. After repeated
+   stalls it is 0, or a failing worker that has the model would keep the job. */
 static double download_loss_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
                                const struct gm_broker_parked *request)
 {
@@ -211,8 +217,9 @@ static double download_loss_ms(const struct gm_broker *broker, const struct gm_b
     return (double)job->sizes.frozen_bytes / GM_SPEED_HOME_DOWN_BYTES_PER_MS;
 }
 
-/* How long the job takes in all if a slot that has its base finishes it; infinite for any other.
-   The time that has passed counts, so a wrong pace is not believed for long. */
+/* Returns the job's total time if this slot finishes it, or infinity unless its key is established
+   and it has the base model. Elapsed time is included, so that a wrong speed is not believed for
+   long. */
 static double holder_total_ms(const struct gm_broker *broker, const struct gm_broker_job *job,
                               const struct gm_key_public *key, uint32_t slot, uint32_t next)
 {
@@ -223,8 +230,8 @@ static double holder_total_ms(const struct gm_broker *broker, const struct gm_br
            (job->recipe.step_count - next) * step_ms(broker, job, key, slot);
 }
 
-/* Established keys could take turns at letting a job wait, so that none is ever the last to fail.
- */
+/* Whether the key is among those that have recently stalled the job. Established keys could take
+   turns at that, so that none is ever the last to fail. */
 static bool keeps_stalling(const struct gm_broker_job *job, const struct gm_key_public *key)
 {
     const struct gm_broker_segmenting *all = &job->segments;
@@ -232,10 +239,10 @@ static bool keeps_stalling(const struct gm_broker_job *job, const struct gm_key_
            gm_key_public_among(key, all->losers, gm_u64_min(all->stalls, GM_BROKER_KEYS_NOTED));
 }
 
-/* A slot that waits for work, and is not the twin, is twice as fast, and its download of the base
-   would not outlast the job. One that has not run this model is compared by the benchmarks of both,
-   as few jobs reach those. The slot's own group counts with `gain`, but no group displaces anybody.
- */
+/* Whether a waiting slot, other than the twin, is twice as fast, and could download the base model
+   before the job would end. One that has not run this model is compared by both slots' benchmarks,
+   as few jobs reach those. `gain` is this slot's speedup from its device group; the other slot's
+   group does not count. */
 static bool is_outrun(const struct gm_broker *broker, const struct gm_broker_job *job,
                       const struct gm_key_public *key, uint32_t slot, double gain,
                       bool by_established)
@@ -260,8 +267,8 @@ static bool is_outrun(const struct gm_broker *broker, const struct gm_broker_job
     return false;
 }
 
-/* A new key takes a job from a slower worker only if the operator has admitted it, and only while
-   the job's segments succeed. */
+/* Whether a faster slot should take over the job. A new key may do so only if the operator has
+   admitted it, and only while the job's segments succeed. */
 static bool is_displaced(const struct gm_broker *broker, const struct gm_broker_job *job,
                          const struct gm_broker_segment *segment, uint32_t slot)
 {
@@ -278,8 +285,8 @@ static bool is_wanted_by_provider(const struct gm_broker *broker, const struct g
            gm_fit_keeps_up(idle_rate, gm_broker_pace(broker, job, &request->key, request->slot));
 }
 
-/* An idle slot has the base, and would be done with the job before this one is. A trusted one
-   leaves the work to providers unless it would be done before their download. */
+/* Whether an idle slot that has the base model would finish the job before this one. A trusted one
+   counts only if it would finish before this slot's download, since it leaves work to providers. */
 static bool holder_is_sooner(const struct gm_broker *broker, const struct gm_broker_job *job,
                              const struct gm_broker_parked *request)
 {
@@ -293,13 +300,15 @@ static bool holder_is_sooner(const struct gm_broker *broker, const struct gm_bro
                            work < supply->holder_rate * (lost_ms + own_ms));
 }
 
-/* A preferred slot may first have to finish a task, and to report it. */
+/* Returns how long to wait for a preferred slot, which may first have to finish a task and report
+   it. */
 static uint64_t long_wait_ms(const struct gm_broker *broker)
 {
     return 2 * gm_broker_silence_ms(&broker->config);
 }
 
-/* After a segment has come to nothing, keys that are more likely to deliver go first. */
+/* Whether this key has to wait after one of the job's segments has failed, so that more reliable
+   keys go first. */
 static bool yields_after_stall(const struct gm_broker *broker, const struct gm_broker_job *job,
                                const struct gm_key_public *key, uint64_t waited_ms)
 {
@@ -321,8 +330,9 @@ static bool yields_after_stall(const struct gm_broker *broker, const struct gm_b
     return keeps_stalling(job, key) && waited_ms < long_wait_ms(broker);
 }
 
-/* A worker's state may arrive before its next request. A job that has ever lost a segment leaves
-   that moment to established keys, or strangers could stall it again after each segment. */
+/* Whether new keys must briefly wait for the job's next segment, since the last worker may not have
+   asked again yet when its state arrives. This applies once the job has lost a segment, or
+   strangers could stall it again after each one. */
 static bool shuns_new_keys(const struct gm_broker *broker, const struct gm_broker_job *job)
 {
     return !broker->roster.closed && !gm_broker_is_nobody(&job->segments.losers[0]) &&
@@ -330,7 +340,7 @@ static bool shuns_new_keys(const struct gm_broker *broker, const struct gm_broke
 }
 
 /* Whether the slot leaves the job's next segment to a better one. That one may never ask, so each
-   rule ends after a while, unless it rests on a request that is waiting. */
+   rule times out, unless it rests on a request that is waiting. */
 static bool stands_back(const struct gm_broker *broker, const struct gm_broker_job *job,
                         const struct gm_broker_parked *request)
 {
@@ -344,7 +354,8 @@ static bool stands_back(const struct gm_broker *broker, const struct gm_broker_j
     if (is_wanted_by_provider(broker, job, request) &&
         waited_ms < gm_broker_silence_ms(&broker->config))
         return true;
-    /* Under even draws, another job would have to wait for this key. */
+    /* Under --draw even, a key that serves another job stands back, or that job would have to wait
+       for it. */
     if (fresh && gm_broker_draw_skips(broker, job, &request->key))
         return true;
     /* Downloading a large base can take longer than the job. */
@@ -357,7 +368,7 @@ static bool stands_back(const struct gm_broker *broker, const struct gm_broker_j
     if (wary && !established)
         return true;
     const double gain = established ? gm_broker_group_gain(broker, job, request) : 1;
-    /* A group displaces nobody later, so a faster one has to get the job now. */
+    /* A group of devices never takes a job over later, so a faster one has to get it now. */
     if (fresh && !stalled &&
         job->segments.supply.group_rate >
             GROUP_TIMES * gain * gm_broker_pace(broker, job, &request->key, request->slot))
@@ -366,7 +377,8 @@ static bool stands_back(const struct gm_broker *broker, const struct gm_broker_j
     return is_outrun(broker, job, &request->key, request->slot, gain, stalled || wary);
 }
 
-/* Audits of the segments that are still being delivered count, as this one falls with them. */
+/* Returns the key's trust, including the audits of segments that are still being delivered. These
+   may count because the new segment is void if they fail. */
 static uint64_t trust_ahead(const struct gm_broker *broker, const struct gm_broker_job *job,
                             const struct gm_key_public *key)
 {
@@ -379,7 +391,8 @@ static uint64_t trust_ahead(const struct gm_broker *broker, const struct gm_brok
     return trust;
 }
 
-/* The slot holds the last state of the tip, which it is still uploading. */
+/* Whether the slot may continue from `tip`, its own newest segment, whose last state it is still
+   uploading. */
 static bool may_continue(const struct gm_broker *broker, const struct gm_broker_job *job,
                          const struct gm_broker_segment *tip,
                          const struct gm_broker_parked *request)
@@ -442,7 +455,7 @@ static bool run_offer(const struct gm_broker *broker, struct gm_broker_job *job,
            out->plan.count;
 }
 
-/* An evaluation goes out even if no replica can. */
+/* Offers a DiLoCo replica, or else an evaluation, which is given out even if no replica can be. */
 static bool diloco_offer(const struct gm_broker *broker, struct gm_broker_job *job,
                          const struct gm_broker_parked *request,
                          struct gm_broker_segment_offer *out)
@@ -520,14 +533,15 @@ static bool has_dispute_due(const struct gm_broker *broker, const struct gm_brok
     return false;
 }
 
-/* Its twin is paid only for steps that are compared, so it runs on to where that one stops. */
+/* Whether the segment is behind its twin. It then runs on to where the twin stops, since that is
+   paid only for steps that are compared. */
 static bool trails_twin(const struct gm_broker_job *job, const struct gm_broker_segment *segment)
 {
     return segment->plan.purpose == GM_SEGMENT_TRAIN &&
            gm_broker_twin_at(job, gm_broker_segment_end(segment)) != NULL;
 }
 
-/* Some job has waited for what only a trusted worker does. */
+/* Whether some job is waiting for a task that only a trusted worker may do. */
 static bool trusted_is_needed(const struct gm_broker *broker)
 {
     for (size_t i = 0; i < broker->index.active_count; i++) {
@@ -568,7 +582,8 @@ bool gm_broker_segment_yields(const struct gm_broker *broker, const struct gm_br
         return ran_ms > gm_broker_replay_ms_max(broker, job, segment);
     if (!gm_broker_unit(job)->divisible)
         return false;
-    /* Zeros from a forged state are not paid, and the worker may have been given that state. */
+    /* A segment whose audits found mostly zeros ends early: its worker may have been given a forged
+       state, and steps from that are not paid. */
     return (segment->second == GM_BROKER_SECOND_SUSPECT && job->segments.zeros_step == 0 &&
             job->segments.supply.capacity.segment_devices > 1 && job->workers.size_bytes == 0) ||
            has_dispute_due(broker, lease) || ran_ms > longest_ms + longest_ms / 2 ||

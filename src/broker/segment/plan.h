@@ -5,17 +5,19 @@
 #include "broker/state/state.h"
 
 struct gm_broker_segment_offer {
-    struct gm_broker_job *job; /* NULL: there is none */
+    struct gm_broker_job *job; /* This is NULL if there is no segment to offer. */
     struct gm_segment plan;
-    const struct gm_broker_segment *other; /* as in the segment; NULL: none */
+    /* This is the run that the new one follows, checks or answers a dispute for, or NULL. */
+    const struct gm_broker_segment *other;
     enum gm_broker_party side;
     uint64_t price;
 };
 
-/* Disputes first, then second runs, then the job whose turn it is. */
+/* Picks a segment for the slot: reruns for disputes first, then second runs, then new steps of the
+   job whose turn it is. */
 struct gm_broker_segment_offer gm_broker_segment_pick(const struct gm_broker *broker,
                                                       const struct gm_broker_parked *request);
-/* Leases it, and replies with the lease. */
+/* Leases the offered segment, and replies with the lease. */
 enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
                                        const struct gm_broker_segment_offer *offer,
                                        const struct gm_broker_parked *request) GM_MUST_USE;
@@ -23,7 +25,7 @@ enum gm_status gm_broker_segment_grant(struct gm_broker *broker,
 /* Whether the job or the market is better off if this segment ends now. */
 bool gm_broker_segment_yields(const struct gm_broker *broker, const struct gm_broker_job *job,
                               const struct gm_broker_segment *segment);
-/* Whether the job may have one more segment that waits for its verdict. */
+/* Whether the job may begin another segment, given how many already wait for their verdict. */
 bool gm_broker_has_room(const struct gm_broker *broker, const struct gm_broker_job *job);
 
 #endif

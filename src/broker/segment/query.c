@@ -40,7 +40,8 @@ const struct gm_hash *gm_broker_nonces(struct gm_broker *broker,
 
 /* ---- asking ---- */
 
-/* `token` has what depends on the kind of challenge. */
+/* Signs a challenge about one task, and adds it to the query. The caller has set the fields of
+   `token` that depend on the kind of challenge. */
 static enum gm_status challenge_add(struct gm_broker *broker, const struct gm_broker_lease *lease,
                                     const struct gm_step_commit *commit, uint32_t task,
                                     struct gm_challenge_token token, struct gm_query *query)
@@ -69,7 +70,7 @@ static enum gm_status buffer_keep(struct gm_buf *bytes, struct gm_broker_text *o
     return status;
 }
 
-/* About the last committed step. */
+/* Numbers and stores a query about the segment's last committed step. */
 static enum gm_status query_set(struct gm_broker_segment *segment, struct gm_query *query,
                                 struct gm_broker_query *out)
 {
@@ -180,8 +181,8 @@ static enum gm_status side_add(struct gm_broker *broker, const struct gm_broker_
     return gm_broker_out_copy(broker->out, gm_broker_text_view(&query->query), &side->query);
 }
 
-/* The first two stages of a dispute compare both sides, and are asked for under the first one's
-   lease. */
+/* Starts the check of a query's evidence. The first two stages of a dispute compare both sides, and
+   are checked under the defender's lease. */
 static enum gm_status check_issue(struct gm_broker *broker, const struct gm_broker_job *job,
                                   struct gm_broker_segment *segment, struct gm_broker_query *query)
 {
@@ -202,7 +203,8 @@ static enum gm_status check_issue(struct gm_broker *broker, const struct gm_brok
     return gm_broker_out_check(broker->out, &check);
 }
 
-/* Counts those under way; with `issue`, starts others instead. */
+/* Adds the job's running checks to *under_way or, with `issue`, starts the waiting ones and counts
+   those. */
 static enum gm_status checks_walk(struct gm_broker *broker, const struct gm_broker_job *job,
                                   bool issue, uint32_t *under_way)
 {
@@ -229,7 +231,8 @@ enum gm_status gm_broker_evidence_checks_issue(struct gm_broker *broker, uint32_
     return GM_OK;
 }
 
-/* A proof holds also when its segment has ended meanwhile. */
+/* Bans the lease's key for a fraud proof, which is valid even if the segment has ended
+   meanwhile. */
 static enum gm_status convict(struct gm_broker *broker, struct gm_broker_job *job,
                               struct gm_broker_lease *lease,
                               const struct gm_broker_checked *checked)
@@ -247,7 +250,8 @@ static enum gm_status convict(struct gm_broker *broker, struct gm_broker_job *jo
     return gm_broker_ban(broker, &lease->key, why);
 }
 
-/* What the broker could not check, or what may have been no work, is left to a second key. */
+/* Handles an audit that gave no fraud proof. If the broker could not check it, or found mostly
+   zeros, which take no work, a second key replays the segment. */
 static enum gm_status audit_checked(struct gm_broker *broker, struct gm_broker_job *job,
                                     struct gm_broker_segment *segment,
                                     struct gm_broker_query *query,
@@ -258,7 +262,8 @@ static enum gm_status audit_checked(struct gm_broker *broker, struct gm_broker_j
         return gm_broker_segment_fail(broker, segment, GM_BROKER_BLAME_DEVICE, checked->text);
     }
     const bool right = checked->outcome == GM_BROKER_OUTCOME_RIGHT;
-    /* One audit may meet honest zeros, such as a padding token's embedding. */
+    /* Only repeated zeros are suspect, since one audit may meet honest ones, such as a padding
+       token's embedding. */
     const bool again = checked->idle && segment->second != GM_BROKER_SECOND_NONE;
     const enum gm_broker_second_run second = again                     ? GM_BROKER_SECOND_SUSPECT
                                              : !right || checked->idle ? GM_BROKER_SECOND_DRAWN

@@ -5,34 +5,38 @@
 
 #include "broker/state/state.h"
 
-/* Of the last of so many steps; of none, what the lease commits to. */
+/* Writes the audit nonce of the last of the segment's first `count` steps. For 0, that is the value
+   to which the lease commits. */
 void gm_broker_nonce(const struct gm_broker *broker, const struct gm_broker_segment *segment,
                      uint32_t count, uint8_t out[static GM_TOKEN_NONCE_BYTES]);
-/* Those of all steps from `step` on, until the broker's step ends; NULL without memory. */
+/* Returns the audit nonces of all the segment's steps from `step` on, or NULL if memory runs out.
+   They are valid while the broker handles this event. */
 const struct gm_hash *gm_broker_nonces(struct gm_broker *broker,
                                        const struct gm_broker_segment *segment, uint32_t step);
 
-/* Asks for an audit of the step that was committed last, if it is drawn. */
+/* Asks for an audit of the step that was committed last, if the random draw selects it. */
 enum gm_status gm_broker_step_audit(struct gm_broker *broker, const struct gm_broker_job *job,
                                     struct gm_broker_segment *segment,
                                     const struct gm_step_commit *commit,
                                     const uint8_t nonce[static GM_TOKEN_NONCE_BYTES]) GM_MUST_USE;
-/* Adds a query about that step, which does not ask anything yet. */
+/* Adds an empty query about the step that was committed last, for the caller to fill in. */
 enum gm_status gm_broker_step_query_add(struct gm_broker_segment *segment,
                                         const struct gm_step_commit *commit) GM_MUST_USE;
-/* Makes the one query of a rerun ask what the dispute's stage does. */
+/* Sets the only query of the rerun `side` to the question of the dispute's current stage. */
 enum gm_status gm_broker_dispute_query(struct gm_broker *broker, struct gm_broker_job *job,
                                        struct gm_broker_segment *side,
                                        const struct gm_broker_segment *dispute) GM_MUST_USE;
 
-/* Asks for checks of evidence that has arrived, as many as may be under way beside `under_way`. */
+/* Starts checks of evidence that has arrived, up to the broker's limit. *under_way counts the
+   running checks, and is updated. */
 enum gm_status gm_broker_evidence_checks_issue(struct gm_broker *broker,
                                                uint32_t *under_way) GM_MUST_USE;
-/* Takes CHECKED about a lease for a segment, which may have ended. */
+/* Handles the result of a check (CHECKED) about a segment's lease, which may have ended
+   meanwhile. */
 enum gm_status gm_broker_evidence_checked(struct gm_broker *broker, struct gm_broker_lease *lease,
                                           const struct gm_broker_checked *checked) GM_MUST_USE;
 
-/* Asks for the answers of the last committed step of a fed job. */
+/* Asks the worker for the answers that it generated in the last committed step of a fed job. */
 enum gm_status gm_broker_answers_query(struct gm_broker_segment *segment,
                                        const struct gm_step_commit *commit) GM_MUST_USE;
 

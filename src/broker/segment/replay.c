@@ -19,10 +19,10 @@
 #include "broker/state/segment/unit.h"
 #include "broker/state/table.h"
 
-/* ---- zeros ---- */
+/* ---- audits that find mostly zeros ---- */
 
-/* A replay of zeros agrees also if they come from a state that an earlier segment has forged. So
-   the unverified steps before them are rechecked, each of them once. */
+/* Has the unverified steps before a segment full of zeros rechecked, each of them once. Its replay
+   agrees even if the zeros come from a state that an earlier segment has forged. */
 static enum gm_status zeros_doubt(struct gm_broker *broker, struct gm_broker_job *job,
                                   const struct gm_broker_segment *segment)
 {
@@ -46,7 +46,8 @@ static enum gm_status zeros_doubt(struct gm_broker *broker, struct gm_broker_job
                               job->recipe.name, first);
 }
 
-/* A buyer who keeps the weights without that recheck pays for them. */
+/* Pays or voids a segment full of zeros once the earlier steps are rechecked. A buyer who keeps the
+   weights without that recheck pays for it. */
 static enum gm_status zeros_settle(struct gm_broker *broker, struct gm_broker_job *job,
                                    struct gm_broker_segment *segment, bool *changed)
 {
@@ -62,7 +63,7 @@ static enum gm_status zeros_settle(struct gm_broker *broker, struct gm_broker_jo
 
 /* ---- a second run ---- */
 
-/* Those that both runs have, before `end`. */
+/* Records the steps that both runs have, before `end`, as confirmed by the second run's key. */
 static enum gm_status steps_confirm(struct gm_broker *broker, struct gm_broker_job *job,
                                     const struct gm_broker_segment *segment,
                                     const struct gm_broker_segment *second, uint32_t end)
@@ -70,7 +71,7 @@ static enum gm_status steps_confirm(struct gm_broker *broker, struct gm_broker_j
     const uint32_t first = (uint32_t)gm_u64_max(segment->plan.first, second->plan.first);
     const struct gm_key_public *key = &second->lease->key;
     for (uint32_t step = first; step < end; step++) {
-        /* A recheck may have made the second key the step's first worker. */
+        /* A key cannot confirm its own step, which this may have become in a recheck. */
         if (gm_broker_provenance_by(job, step, key))
             continue;
         if (gm_broker_provenance_is(job, GM_BROKER_STEPS_SINGLE, step)) {
@@ -84,7 +85,7 @@ static enum gm_status steps_confirm(struct gm_broker *broker, struct gm_broker_j
     return GM_OK;
 }
 
-/* Whether the round still rests on the word of the replica's worker for some other replica. */
+/* Whether the same worker has another replica in this round that is still unconfirmed. */
 static bool has_other_unconfirmed(const struct gm_broker_job *job,
                                   const struct gm_broker_segment *replica)
 {
@@ -99,7 +100,8 @@ static bool has_other_unconfirmed(const struct gm_broker_job *job,
     return gm_broker_provenance_is(job, GM_BROKER_STEPS_SINGLE, round);
 }
 
-/* A replica of DiLoCo enters the record when its round ends, and is a task until then. */
+/* Records that `key` has confirmed a DiLoCo replica: in its task while the round runs, and in the
+   job's provenance afterwards. */
 static enum gm_status replica_confirm(struct gm_broker *broker, struct gm_broker_job *job,
                                       const struct gm_broker_segment *replica,
                                       const struct gm_key_public *key)
@@ -116,7 +118,8 @@ static enum gm_status replica_confirm(struct gm_broker *broker, struct gm_broker
     if (!gm_broker_provenance_by(job, lease->task.step, &lease->key))
         return GM_OK;
     GM_TRY(gm_broker_provenance_confirm(broker, job, lease->task.step, key, false));
-    /* With a named key, nobody else but a trusted worker confirms the replicas of others. */
+    /* If the buyer has named a second key, the confirmation comes from that key or a trusted
+       worker, so it verifies other keys' replicas. */
     if (job->segments.second.choice != GM_SECOND_NAMED ||
         gm_broker_is_named_second(job, &lease->key) || has_other_unconfirmed(job, replica))
         return GM_OK;
@@ -127,7 +130,8 @@ static enum gm_status confirm(struct gm_broker *broker, struct gm_broker_job *jo
                               struct gm_broker_segment *segment,
                               const struct gm_broker_segment *second)
 {
-    /* A round's weights come from a trusted worker, and cannot be forged. */
+    /* Zeros need no recheck under DiLoCo, where a round's weights come from a trusted worker and
+       cannot be forged. */
     const bool zeros = segment->second == GM_BROKER_SECOND_SUSPECT &&
                        gm_broker_unit(job)->chained && !job->recheck.closing;
     assert(!gm_key_public_equal(&segment->lease->key, &second->lease->key));
@@ -164,7 +168,7 @@ static enum gm_status compare(struct gm_broker *broker, struct gm_broker_job *jo
     return confirm(broker, job, segment, second);
 }
 
-/* The job may still compute steps of the twin that nothing has matched. */
+/* Whether a twin has steps that no segment has matched yet, and that the job may still compute. */
 static bool awaits_match(const struct gm_broker_job *job, const struct gm_broker_segment *second)
 {
     if (!gm_broker_is_twin(job, second) || job->recheck.closing ||
@@ -181,7 +185,8 @@ static bool claim_matters(const struct gm_broker_job *job, const struct gm_broke
            (gm_broker_backs_claim(job, claim) && gm_broker_job_wanted_step(job) == job->step);
 }
 
-/* The twin has confirmed the segment up to its own end, and has uploaded the state there. */
+/* Whether the next second run can begin where this twin stopped: it has confirmed the segment up to
+   there, and has uploaded its state. */
 static bool can_be_continued(const struct gm_broker *broker, const struct gm_broker_job *job,
                              const struct gm_broker_segment *twin,
                              const struct gm_broker_segment *segment)
@@ -191,16 +196,17 @@ static bool can_be_continued(const struct gm_broker *broker, const struct gm_bro
            gm_broker_second_counts(broker, job, segment, twin);
 }
 
-/* A worker that is paid for a part of a segment does not get the whole of it too, as it would
-   compute only the rest. A job's second key cannot be passed over like that, so its part is paid
-   only if the next run can begin from its state. */
+/* Settles a second run that ended early. A drawn key that is paid for part of a segment is not
+   offered all of it again, as it would compute only the rest. A job's fixed second key cannot be
+   passed over, so its part is paid only if the next run can begin from its state. */
 static enum gm_status short_run_close(struct gm_broker *broker, struct gm_broker_job *job,
                                       struct gm_broker_segment *second,
                                       struct gm_broker_segment *segment)
 {
     const bool due = gm_broker_second_due(segment);
     const bool unpaid = due && !second->finish;
-    /* Otherwise first workers that differ and vanish could unseat the second key. */
+    /* A second key is not blamed for stopping at a difference, or first workers that differ and
+       vanish could get it replaced. */
     const bool blameless = due && second->contradicted;
     if (!gm_broker_is_house(broker, &second->lease->key) && !blameless)
         gm_broker_strike(job, &second->lease->key, unpaid ? 1 : GM_BROKER_STRIKES_MAX);
@@ -248,7 +254,7 @@ enum gm_status gm_broker_second_settle(struct gm_broker *broker, struct gm_broke
                : gm_broker_second_close(broker, job, second);
 }
 
-/* ---- an adopted segment ---- */
+/* ---- a segment that the job has continued from ---- */
 
 static bool may_be_contradicted(const struct gm_broker_job *job,
                                 const struct gm_broker_segment *segment)
@@ -276,12 +282,13 @@ static bool has_hope(const struct gm_broker *broker, const struct gm_broker_job 
         gm_broker_replay_fits(broker, job, segment, job->segments.supply.trusted_rate))
         return now - segment->waits_mono_ms < gm_broker_second_wait_ms(broker) &&
                gm_broker_second_affordable(broker, job, segment);
-    /* A broker that has just started does not know yet who is here. */
+    /* A broker that has just started does not know yet which workers are there. */
     return now - broker->loaded_mono_ms < config->lease_ms_min &&
            segment->waits_mono_ms == broker->loaded_mono_ms;
 }
 
-/* The buyer's own key must not be able to hold it back. It goes into escrow, as any pay does. */
+/* Whether the segment is paid without waiting for its second run. A checker that the buyer has
+   named must not be able to withhold the pay, which goes into escrow as usual. */
 static bool is_paid_early(const struct gm_broker_job *job, const struct gm_broker_segment *segment)
 {
     return segment->second == GM_BROKER_SECOND_REQUIRED &&

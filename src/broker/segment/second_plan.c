@@ -24,7 +24,8 @@ bool gm_broker_knows_twins(const struct gm_broker *broker, const struct gm_broke
 
 /* ---- second runs ---- */
 
-/* Every outer step would cut short a replay that takes longer than a round. */
+/* Whether a trusted worker is fast enough to check the segment. Under DiLoCo it must match the
+   first worker, since each outer step would interrupt a replay that takes longer than a round. */
 static bool trusted_keeps_up(const struct gm_broker *broker, const struct gm_broker_job *job,
                              const struct gm_broker_segment *segment,
                              const struct gm_broker_parked *request)
@@ -45,7 +46,8 @@ static bool may_check(const struct gm_broker *broker, const struct gm_broker_job
         !gm_broker_slot_keeps_up(broker, job, request))
         return false;
     const struct gm_broker_segment *dispute = gm_broker_dispute_of(job, segment);
-    if (!request->house) /* while one new key disputes it, the next could only run up the bill */
+    /* While one key disputes the segment, a new key's replay could only run up the bill. */
+    if (!request->house)
         return gm_broker_key_can_run(broker, job, &request->key) &&
                (dispute == NULL || dispute->is_claim ||
                 gm_broker_is_established(broker, job, &request->key));
@@ -64,7 +66,8 @@ static bool may_check(const struct gm_broker *broker, const struct gm_broker_job
                                   gm_broker_pace(broker, job, &request->key, request->slot)));
 }
 
-/* An idle trusted worker goes first, as its run rules out more. */
+/* Whether the slot leaves this second run to an idle trusted worker, whose result is stronger
+   evidence, or is needed for a DiLoCo round instead. */
 static bool stands_back(const struct gm_broker *broker, const struct gm_broker_job *job,
                         const struct gm_broker_segment *segment,
                         const struct gm_broker_parked *request)
@@ -91,8 +94,9 @@ static bool is_confirmed_soon(const struct gm_broker *broker, const struct gm_br
     return false;
 }
 
-/* A twin is paid only for steps that the job keeps, so it must not begin from a forged state. Nor
-   may it learn the last root of a segment that it is still running. */
+/* Whether all earlier segments are about to be confirmed, so that this one may get a twin. A twin
+   is paid only for steps that the job keeps, so it must not begin from a forged state. Nor may it
+   learn the final root of a segment that it is still running. */
 static bool follows_in_order(const struct gm_broker *broker, const struct gm_broker_job *job,
                              const struct gm_broker_segment *segment)
 {
@@ -105,7 +109,8 @@ static bool follows_in_order(const struct gm_broker *broker, const struct gm_bro
     return true;
 }
 
-/* A recheck has replaced the state that it began from, so the job will keep none of its steps. */
+/* Whether a recheck has replaced the state that the segment began from, so that the job will keep
+   none of its steps. */
 static bool is_superseded(const struct gm_broker_job *job, const struct gm_broker_segment *segment)
 {
     const uint32_t first = segment->plan.first;
@@ -124,9 +129,10 @@ bool gm_broker_second_offer(const struct gm_broker *broker, struct gm_broker_job
         return false;
     const bool twin = segment->second == GM_BROKER_SECOND_REQUIRED &&
                       gm_broker_unit(job)->chained && follows_in_order(broker, job, segment);
-    /* Only their chains can compare the losses of a segment that store 10 has begun. */
+    /* A segment from store version 10 or older has no stored losses, so only a traced run's hash
+       chain can compare them. */
     const bool older = segment->losses.size_bytes == 0 && gm_broker_segment_done(segment) > 0;
-    /* The buyer does not pay again because the operator's worker was called away. */
+    /* The buyer does not pay again for a replay that the operator's worker had to interrupt. */
     const bool paid = request->house && segment->part_paid;
     *out =
         (struct gm_broker_segment_offer){.job = job,
@@ -143,7 +149,8 @@ bool gm_broker_second_offer(const struct gm_broker *broker, struct gm_broker_job
     return segment->adopted || out->plan.untraced;
 }
 
-/* A group's segment has more steps, and one device must have the time to check them all. */
+/* A segment computed on several devices has more steps, and a checker with one device must have the
+   time for them all. */
 uint64_t gm_broker_replay_ms_max(const struct gm_broker *broker, const struct gm_broker_job *job,
                                  const struct gm_broker_segment *second)
 {
@@ -163,7 +170,7 @@ uint64_t gm_broker_replay_ms_max(const struct gm_broker *broker, const struct gm
 
 /* ---- reruns ---- */
 
-/* It begins where the later of the two runs does, since both agree on that state. */
+/* A rerun begins where the later of the two disputed runs does, since both agree on that state. */
 bool gm_broker_rerun_offer(const struct gm_broker *broker, struct gm_broker_job *job,
                            struct gm_broker_segment *run, const struct gm_broker_parked *request,
                            struct gm_broker_segment_offer *out)
@@ -189,7 +196,8 @@ bool gm_broker_rerun_offer(const struct gm_broker *broker, struct gm_broker_job 
                      : gm_broker_segment_price(broker, job)};
     out->plan.purpose = GM_SEGMENT_DISPUTE;
     out->plan.count = gm_broker_overlap(segment, run).end + 1 - out->plan.first;
-    /* A traced run may differ in nothing but a trace, and has to give the same chain again. */
+    /* A rerun is traced if its side's run was, since the runs may differ only in a trace, and it
+       has to give the same hash chain again. */
     out->plan.untraced = own->plan.untraced && gm_broker_knows_twins(broker, request);
     return request->house || out->price >= request->price_min;
 }

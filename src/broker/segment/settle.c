@@ -30,7 +30,7 @@
 #include "broker/state/trust.h"
 #include "rules/length.h"
 
-/* ---- adoption ---- */
+/* ---- adoption: the job continues from a segment's state ---- */
 
 enum gm_status gm_broker_result_next(struct gm_bytes *results, struct gm_bytes *token,
                                      struct gm_error *err)
@@ -73,7 +73,8 @@ static enum gm_status provenance_note(const struct gm_broker *broker, struct gm_
     return GM_OK;
 }
 
-/* It repeats what is in dispute, and may come from an accomplice of the first worker. */
+/* Whether the segment repeats a result that is in dispute. It may then come from an accomplice of
+   the first worker. */
 static bool is_contradicted(const struct gm_broker_job *job,
                             const struct gm_broker_segment *segment)
 {
@@ -85,7 +86,8 @@ static bool is_contradicted(const struct gm_broker_job *job,
     return false;
 }
 
-/* The buyer has paid to clear disputed steps, which one untrusted key cannot do. */
+/* Whether the segment recomputes disputed steps that the buyer has paid to clear, which one
+   untrusted key alone cannot do. */
 static bool repeats_disputed(const struct gm_broker_job *job,
                              const struct gm_broker_segment *segment)
 {
@@ -110,7 +112,8 @@ static void checks_note(struct gm_broker *broker, struct gm_broker_job *job,
     const struct gm_segment_head head =
         gm_broker_segment_head(segment, gm_broker_segment_done(segment));
     const uint64_t ppm = gm_segment_head_audit_ppm(&segment->plan, recipe, job->sizes.cost, &head);
-    /* A step that evaluates has a better chance than the one before it. */
+    /* The report gives the lowest audit rate. A last step that evaluates is audited more often, so
+       the step before it counts. */
     const uint64_t last_ppm = gm_graph_evaluates(recipe, gm_broker_segment_end(segment)) &&
                                       gm_broker_segment_done(segment) > 1
                                   ? gm_segment_audit_ppm(&segment->plan, recipe, job->sizes.cost,
@@ -161,7 +164,8 @@ static enum gm_status steps_adopt(struct gm_broker *broker, struct gm_broker_job
     GM_TRY(provenance_note(broker, job, segment));
     checks_note(broker, job, segment, changed,
                 contradicts || refutes || gm_length_evaluation_decides(&job->recipe, end));
-    return gm_broker_job_fill(job); /* its last doubts may have gone only now */
+    /* Tasks are added again, since the job's last doubtful steps may have been cleared only now. */
+    return gm_broker_job_fill(job);
 }
 
 static void adopted_note(struct gm_broker *broker, struct gm_broker_job *job,
@@ -174,7 +178,8 @@ static void adopted_note(struct gm_broker *broker, struct gm_broker_job *job,
     if (segment->plan.audit_ppm != GM_PPM && gm_broker_segment_done(segment) > 0)
         job->segments.stalls = 0;
     if (segment->second != GM_BROKER_SECOND_NONE || job->recipe.replicate_ppm == GM_PPM)
-        job->segments.supply.mono_ms = 0; /* a key is drawn now */
+        /* Resetting this timestamp makes the broker draw a checker now. */
+        job->segments.supply.mono_ms = 0;
     segment->waits_mono_ms = job->segments.progress_mono_ms = broker->event->now.mono_ms;
     gm_broker_segment_touch(job, segment);
 }
@@ -242,7 +247,8 @@ static enum gm_status segment_settle(struct gm_broker *broker, struct gm_broker_
 
 enum gm_status gm_broker_segments_settle(struct gm_broker *broker, struct gm_broker_job *job)
 {
-    /* An adopted segment goes only when no other run has anything more to learn from it. */
+    /* There are two passes, so that an adopted segment is closed only after all other runs have
+       been compared with it. */
     for (size_t i = 0; i < 2 * job->segments.count;) {
         const size_t count = job->segments.count;
         struct gm_broker_segment *segment = job->segments.at[i < count ? i : i - count];

@@ -8,7 +8,7 @@
 
 struct loading {
     struct gm_blob_store *blobs;
-    struct gm_buf bytes; /* of the blob that was asked for last */
+    struct gm_buf bytes; /* This holds the blob that was loaded last. */
 };
 
 static enum gm_status blob_bytes(void *ctx, const struct gm_hash *name, struct gm_bytes *out,
@@ -77,7 +77,7 @@ static enum gm_status side_load(struct gm_broker_check_thread *thread,
     const enum gm_status status = gm_broker_checker_load(thread->pool->blobs, &side->evidence,
                                                          GM_SEGMENT_EVIDENCE_MAX, evidence, err);
     return evidence->status == GM_LIMIT ? GM_OK
-                                        : status; /* too large: it stays empty, and so fails */
+                                        : status; /* Oversized evidence stays empty, and fails. */
 }
 
 static enum gm_status one_check(struct gm_broker_check_thread *thread,

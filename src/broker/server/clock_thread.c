@@ -1,5 +1,5 @@
-/* The clock of the broker's decisions (broker/clock.h). A suspension stops the whole process, so
-   all of its runners share one. */
+/* The clock for the broker's decisions, which stands still while the process is suspended
+   (broker/clock.h). A suspension stops the whole process, so all brokers in it share one clock. */
 #include "base/os/clock.h"
 #include "broker/clock.h"
 #include "broker/server/state.h"
@@ -7,7 +7,9 @@
 static struct {
     pthread_mutex_t lock;
     struct gm_broker_clock clock;
-    int watcher_count; /* without a watcher, a gap between readings means nothing */
+    /* This counts the threads that read the clock regularly. Without one, a gap between readings
+       does not show a suspension. */
+    int watcher_count;
 } process = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 struct gm_broker_time gm_broker_time_now(void)

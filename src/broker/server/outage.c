@@ -1,5 +1,5 @@
-/* Disk, descriptors or memory failed the broker: it says so once, and nobody loses anything by it.
- */
+/* Handles failures of the disk and a lack of file descriptors or memory. The broker logs each once
+   and has clients retry, so that nobody loses anything. */
 #include <stdio.h>
 #include <string.h>
 
@@ -7,7 +7,7 @@
 
 enum { RETRY_MS = 500, FORGOTTEN_MS = 60000 };
 
-/* Without the name of the file, of which there may be many. */
+/* Returns an error text without its leading file name, since one failure may affect many files. */
 static const char *reason_of(const char *text)
 {
     const char *reason = strchr(text, ':');
@@ -51,7 +51,8 @@ void gm_broker_turn_away(struct gm_broker_runner *runner, struct gm_request *req
         gm_broker_full_note(runner);
     if (gm_broker_passes(status))
         gm_broker_outage_tell(runner, "requests are delayed", err);
-    /* A quota or disk that is full is for a person to know; the rest, for nobody but us. */
+    /* A full quota or disk is reported to the user. Other failures concern only the broker, so the
+       client just retries. */
     if (status == GM_IO || status == GM_NO_MEMORY)
         status = GM_BUSY;
     gm_request_refuse_because(

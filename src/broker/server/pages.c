@@ -1,5 +1,5 @@
-/* What the broker shows to browsers and to Prometheus. In the server's threads; the broker is asked
-   under its lock. */
+/* Serves the broker's status page and its Prometheus metrics. This runs in the HTTP server's
+   threads, which read the broker's state under its lock. */
 #include <stdio.h>
 #include <string.h>
 
@@ -24,7 +24,7 @@ static void text_answer(struct gm_http_answer *answer, unsigned code, const char
 
 /* ---- the overview ---- */
 
-/* Adds the recent log lines to an object, and closes it. */
+/* Adds the recent log lines to an open JSON object, and closes it. */
 static void log_put(struct gm_broker_runner *runner, struct gm_buf *out)
 {
     char line[GM_LOG_RECENT_SIZE];
@@ -35,7 +35,8 @@ static void log_put(struct gm_broker_runner *runner, struct gm_buf *out)
     gm_json_write_close(out, '}');
 }
 
-/* It is large, so it is made once for all who ask at the same time. */
+/* Rebuilds the cached overview. It is large, so all clients that ask at about the same time share
+   one. */
 static void overview_make(struct gm_broker_runner *runner)
 {
     struct gm_broker_pages *pages = &runner->pages;
@@ -63,9 +64,9 @@ static void overview_serve(struct gm_broker_runner *runner, struct gm_http_answe
     (void)pthread_mutex_unlock(&pages->lock);
 }
 
-/* ---- the parts of the page ---- */
+/* ---- JSON for the status page ---- */
 
-/* Leaves *out alone if the argument is absent. */
+/* Parses a number from the URL's query. *out is unchanged if the argument is absent. */
 static enum gm_status number_read(const struct gm_http_answer *answer, const char *name,
                                   uint64_t min, uint64_t max, uint64_t *out, struct gm_error *err)
 {
@@ -113,7 +114,7 @@ static enum gm_status job_write(const struct gm_broker *broker, const char *hex,
     return GM_OK;
 }
 
-/* `name` is what follows "/v1/". */
+/* Serves one JSON resource of the status page. `name` is the path after "/v1/". */
 static void part_serve(struct gm_broker_runner *runner, const char *name,
                        struct gm_http_answer *answer)
 {
@@ -147,7 +148,7 @@ static void part_serve(struct gm_broker_runner *runner, const char *name,
     gm_buf_append(&answer->body, "\n", 1);
 }
 
-/* ---- the rest ---- */
+/* ---- metrics, explanations, health and the log ---- */
 
 static void metrics_serve(struct gm_broker_runner *runner, struct gm_http_answer *answer)
 {
@@ -167,7 +168,7 @@ static void metrics_serve(struct gm_broker_runner *runner, struct gm_http_answer
     (void)pthread_mutex_unlock(&runner->core);
 }
 
-/* `name` is hex. */
+/* Serves the explanation of the job, lease or worker whose id is `name`, in hex. */
 static void story_serve(struct gm_broker_runner *runner, const char *name,
                         struct gm_http_answer *answer)
 {
@@ -189,7 +190,7 @@ static void health_serve(const struct gm_broker_runner *runner, struct gm_http_a
                 alive ? "ok\n" : "the broker is not processing requests\n");
 }
 
-/* The transparency log's files, as any web server would serve them. */
+/* Serves the transparency log's files, as a static web server would. */
 static void log_serve(const struct gm_broker_runner *runner, const char *name,
                       struct gm_http_answer *answer)
 {

@@ -1,9 +1,11 @@
-/* Status requests are answered here, because the deciding thread may be waiting for the disk. */
+/* Status requests are answered in their own thread, because the broker's main thread may be waiting
+   for the disk. */
 #include "base/mem.h"
 #include "broker/server/state.h"
 
-/* An end that is not stored yet may not be told: whoever hears of it acts upon it. Whether a
-   missing job was lost in a restore is in the store, which this thread may not read. */
+/* Whether the answer must be left to the main thread. A job's end is not reported before it is
+   stored, since clients act on it. Only the store, which this thread may not read, knows whether a
+   missing job was lost in a restore. */
 static bool too_early(const struct gm_broker_runner *runner, const struct gm_message *answer)
 {
     if (answer->type == GM_MESSAGE_ERROR)
@@ -12,7 +14,7 @@ static bool too_early(const struct gm_broker_runner *runner, const struct gm_mes
            answer->job_info.state != GM_JOB_RUNNING;
 }
 
-/* False: the thread that decides has to answer. */
+/* Answers a status request from memory. Returns false if the main thread has to answer it. */
 static bool look(struct gm_broker_runner *runner, const struct gm_broker_call *call,
                  struct gm_broker_out *out)
 {

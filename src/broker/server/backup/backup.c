@@ -1,6 +1,6 @@
-/* A backup is a folder as a broker has it, and a note whose it is. Files come first, then the state
-   that names them, then those go that it does not name: whenever it ends, the state that is there
-   has all its files. */
+/* A backup is a folder laid out like a broker's, plus a note that says whose it is. The files are
+   copied first, then the database that refers to them, and then unused files are deleted. So
+   whenever a backup is interrupted, the database in it has all its files. */
 #include <stdio.h>
 #include <string.h>
 
@@ -10,9 +10,9 @@
 #include "broker/server/backup/snapshot.h"
 #include "broker/server/store/ledger_mirror.h"
 
-/* Notes: one path each, with a newline. */
-#define OF "backup-of"   /* in a backup: the broker's folder */
-#define AT "last-backup" /* in that: the newest backup */
+/* These files, called notes, each hold one path and a newline. */
+#define OF "backup-of"   /* This note in a backup names the broker's folder. */
+#define AT "last-backup" /* This note in the broker's folder names its newest backup. */
 
 enum { NOTE_BYTES_MAX = 4096 };
 
@@ -36,7 +36,7 @@ static enum gm_status note_write(const char *folder, const char *name, const cha
     return status;
 }
 
-/* "": there is none. */
+/* Reads the path in a note, or gives "" if there is no such note. */
 static void note_read(const char *folder, const char *name, char out[static NOTE_BYTES_MAX])
 {
     char *path = gm_path_join(folder, name);
@@ -60,7 +60,8 @@ enum gm_status gm_broker_way_back(const char *folder, enum gm_status status, str
         return status;
     (void)snprintf(what, sizeof what, "%s", err->text);
     const bool is_named =
-        strstr(what, folder) != NULL; /* what it holds does not say where it lies */
+        /* An error about the database's contents does not name the file, so its path is added. */
+        strstr(what, folder) != NULL;
     note_read(folder, AT, backup);
     return gm_error_set(err, status,
                         "%s%s%.200s. gradmill broker restore %s %s restores the newest backup",
@@ -68,9 +69,9 @@ enum gm_status gm_broker_way_back(const char *folder, enum gm_status status, str
                         backup[0] == '\0' ? "BACKUP" : backup, folder);
 }
 
-/* ---- both ways ---- */
+/* ---- shared by backup and restore ---- */
 
-/* Nobody else writes there: no broker, and no other backup. */
+/* Locks the target folder, so that no broker and no other backup writes there. */
 static enum gm_status target_lock(const char *folder, struct gm_file **lock, struct gm_error *err)
 {
     char *path = gm_path_join(folder, "state.db.lock");
@@ -96,7 +97,7 @@ static char *log_path(const struct gm_backup *keep)
                                     : gm_path_join(keep->folder, "log");
 }
 
-/* ---- there ---- */
+/* ---- backup ---- */
 
 static enum gm_status target_claim(const struct gm_backup *keep, struct gm_error *err)
 {
@@ -164,7 +165,7 @@ enum gm_status gm_broker_backup(struct gm_backup *keep, struct gm_error *err)
     return status;
 }
 
-/* ---- and back ---- */
+/* ---- restore ---- */
 
 static enum gm_status move_if_there(const char *from, const char *to, struct gm_error *err)
 {
@@ -177,7 +178,8 @@ static enum gm_status move_if_there(const char *from, const char *to, struct gm_
     return gm_error_reword(err, status, from, "cannot move");
 }
 
-/* Makes room for another state.db; what SQLite has beside it belongs to it. */
+/* Renames a damaged state.db, along with SQLite's -shm and -wal files, to make room for the
+   restored one. */
 static enum gm_status damaged_move(const char *folder, struct gm_error *err)
 {
     static const char *const ends[] = {"-shm", "-wal", ""};
@@ -212,7 +214,8 @@ static enum gm_status target_check(const struct gm_backup *keep, struct gm_error
                               keep->folder);
 }
 
-/* The key comes last: a log that has one has all. */
+/* Restores the transparency log unless it is there. Its key is copied last, so a log that has a key
+   is complete. */
 static enum gm_status log_return(struct gm_link_tree *tree, const struct gm_backup *keep,
                                  struct gm_error *err)
 {
@@ -266,7 +269,7 @@ static void fault_take(void *ctx, const char *text)
     (void)gm_error_set(ctx, GM_INVALID, "%s", text);
 }
 
-/* The backup may be damaged itself. */
+/* Opens the backup's database and tests it, since the backup may be damaged too. */
 static enum gm_status backup_open(const struct gm_backup *keep, struct gm_store **state,
                                   struct gm_error *err)
 {
@@ -303,6 +306,6 @@ enum gm_status gm_broker_restore(struct gm_backup *keep, struct gm_error *err)
         status = state_return(state, keep, err);
     gm_file_close(&lock);
     gm_store_close(state);
-    /* Opening the store takes the folder's lock. */
+    /* This comes after the unlock, since opening the store takes the folder's lock itself. */
     return status == GM_OK ? state_mark(keep->folder, err) : status;
 }

@@ -6,7 +6,8 @@
 #include "broker/server/store/store.h"
 
 /* Brings a copy of `state` up to date from the ledger's mirror in `log_folder`, which may be NULL
-   or missing, loads it, and takes the first step. Returns what would keep a broker from that. */
+   or missing, loads it, and runs the broker's first step. Returns the error that would keep a real
+   broker from starting. */
 enum gm_status gm_broker_dry_run(struct gm_store *state, const char *log_folder,
                                  const struct gm_broker_config *rules,
                                  struct gm_error *err) GM_MUST_USE;

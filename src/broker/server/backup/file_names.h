@@ -14,14 +14,14 @@ struct gm_file_name {
 };
 
 struct gm_file_names {
-    struct gm_file_name *all; /* gm_mem_free */
+    struct gm_file_name *all; /* The owner releases this with gm_mem_free. */
     size_t count, capacity;
 };
 
-/* At the end. */
+/* Appends a name to the list, without sorting it. */
 enum gm_status gm_file_names_add(struct gm_file_names *names, const char *text) GM_MUST_USE;
 void gm_file_names_sort(struct gm_file_names *names);
-/* Of sorted ones. */
+/* Whether the list, which must be sorted, contains the name. */
 bool gm_file_names_have(const struct gm_file_names *names, const char *text);
 
 #endif

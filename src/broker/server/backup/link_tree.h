@@ -1,5 +1,5 @@
-/* Copies of immutable files in another folder: blobs, fraud proofs and the log's tiles. Where both
-   are on one file system they share the bytes. */
+/* Copies immutable files (blobs, fraud proofs and the transparency log's tiles) to another folder.
+   Within one file system it makes hard links instead. */
 #ifndef GM_BROKER_SERVER_BACKUP_LINK_TREE_H
 #define GM_BROKER_SERVER_BACKUP_LINK_TREE_H
 
@@ -10,24 +10,24 @@
 #include "base/status.h"
 
 struct gm_link_tree {
-    const atomic_bool *stop;         /* NULL: cannot be stopped */
-    bool replaces;                   /* also what is there already, which may be damaged */
-    uint64_t file_count, size_bytes; /* that were copied */
-    bool missed;                     /* something went while it was looked at */
+    const atomic_bool *stop; /* Setting it cancels the copy. It may be NULL. */
+    bool replaces;           /* Existing files are replaced too, since they may be damaged. */
+    uint64_t file_count, size_bytes; /* These count the files that were copied. */
+    bool missed;                     /* A file or folder vanished while it was being copied. */
 };
 
-/* Brings FROM/NAME, a file or a folder with all below it, to TO/NAME: what is not there yet, each
-   file whole or not at all. What is being written, or is not there, is left out. GM_CANCELLED:
-   stopped. */
+/* Copies FROM/NAME, a file or a whole folder, to TO/NAME, adding only the files that are not there
+   yet, each atomically. Source files that are missing or still being written are skipped. Returns
+   GM_CANCELLED if it was stopped. */
 enum gm_status gm_link_tree_add(struct gm_link_tree *tree, const char *from, const char *to,
                                 const char *name, struct gm_error *err) GM_MUST_USE;
-/* Puts a copy of one file in place of what is there. */
+/* Copies the single file FROM/NAME to TO/NAME, replacing any that is there. */
 enum gm_status gm_link_tree_put(struct gm_link_tree *tree, const char *from, const char *to,
                                 const char *name, struct gm_error *err) GM_MUST_USE;
-/* Removes below TO/NAME what is not below FROM/NAME. */
+/* Removes the files under TO/NAME that do not exist under FROM/NAME. */
 void gm_link_tree_prune(const char *from, const char *to, const char *name);
 
-/* Nothing lies in the folder, or it is not there. */
+/* Whether the folder is empty or does not exist. */
 bool gm_link_tree_is_empty(const char *path);
 
 #endif
